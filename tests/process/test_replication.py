@@ -273,6 +273,16 @@ class AsPrimary(harness.ProcessTest):
         self.assertEqual(self.primary.call("CLIENT", "KILL", "TYPE", "replica"), 1)
         wait_until(lambda: self.info()["repl_backlog_active"] == "0", 10, "it is gone")
 
+    def test_the_time_of_a_backlog_does_not_count_from_the_start_of_the_machine(self):
+        self.primary = self.server("--repl-backlog-ttl", "30")
+        self.primary.start()
+        replica = self.replica()
+        replica.sync()
+        replica.close()  # Before the server's first timer.
+        wait_until(lambda: int(self.primary.info("server")["uptime_in_seconds"]) >= 2, 10,
+                   "timers have fired")
+        self.assertEqual(self.replica().resume(replica.stream_id, replica.offset)[0], "CONTINUE")
+
     def test_going_on_does_not_exceed_the_output_limit(self):
         replica = self.replica()
         replica.sync()

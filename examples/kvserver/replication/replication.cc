@@ -128,6 +128,7 @@ std::string_view Replication::Attach(Client& client, const ReplicationPrimary::P
   // Whoever copied this node now would lose what others still have.
   if (withheld_ || cluster_.data_missing()) return "NOMASTERLINK data is missing here";
   primary_side_.Attach(client, position);
+  backlog_used_ms_ = NowMs();  // The replica may be gone again before Cron sees it.
   return {};
 }
 

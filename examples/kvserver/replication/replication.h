@@ -152,7 +152,7 @@ class Replication final : public ReplicationSink, private ReplicationReplica::Ow
   clusterkit::ReplicationStatus reported_;
   int64_t reported_at_ms_ = 0;
   bool reports_safe_writes_ = false;
-  int64_t backlog_used_ms_ = 0;  // when it was last of use
+  int64_t backlog_used_ms_ = NowMs();  // when it was last of use
   bool at_rest_ = false;         // the cron waits for the next second
   LoopTimer cron_;
   LoopTurnHook turn_;
