@@ -226,6 +226,8 @@ class FailoverCoordinator {
   struct FreshnessRefusal {
     NodeId primary;
     Instant first;
+    // The refusal is remembered while the primary has failed, and at least until this time.
+    Instant kept_until = Instant::InfinitePast();
   };
 
   // Candidate (candidate.cc).

@@ -36,6 +36,7 @@ bool FailoverCoordinator::OnView(const ClusterView& view, Epoch current_epoch, I
     if (won) ledger_.EndRound(vote.shard, vote.epoch, vote.candidate);
   }
   absl::erase_if(freshness_refusals_, [&](const auto& entry) {
+    if (now < entry.second.kept_until) return false;
     const NodeView* primary = view.Find(entry.second.primary);
     return primary == nullptr || primary->health != Health::kFail;
   });
@@ -207,11 +208,14 @@ VoteDecision FailoverCoordinator::ConsiderVote(const ClusterView& view, const He
     return {VoteRefusal::kRoundOpen, *wait, {}};
   }
   if (!candidate.progress.synced) return {VoteRefusal::kNeverSynced, {}, {}};
-  if (KnowsFresherSibling(view, candidate, request)) {
+  // A primary that has restarted may lack its last records, which were not safe yet. Its replicas
+  // may have these records, but no replica stands against a primary that lives.
+  if (!own_place && KnowsFresherSibling(view, candidate, request)) {
     // Freshness is a preference: it must not block a shard for ever.
     auto [it, added] =
         freshness_refusals_.try_emplace(shard, FreshnessRefusal{request.primary, now});
     if (it->second.primary != request.primary) it->second = {request.primary, now};
+    if (consents) it->second.kept_until = now + options_->ReportValidity();
     const absl::Duration patience = options_->RankUnit() * 4 + options_->RoundLength();
     if (now - it->second.first <= patience) {
       return {VoteRefusal::kFresherSibling, options_->RankUnit(), {}};

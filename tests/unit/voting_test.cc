@@ -190,6 +190,27 @@ TEST_CASE("only voters vote, and only in rounds of lawful length") {
   CHECK(f.Ask(8, request) == VoteRefusal::kRoundTooLong);
 }
 
+TEST_CASE("a primary keeps its place although a replica has more records") {
+  Fixture f;
+  f.nodes.Set(1, Health::kOnline);
+  f.voter.OnProgress(TestNode(9), {Epoch{1}, 101, true}, TestNode(1));
+  FailoverAuthRequest request = f.Request(10);
+  request.primary_consents = true;
+  CHECK(f.Ask(1, request) == VoteRefusal::kNone);
+}
+
+TEST_CASE("a fresher sibling is not awaited for ever when a living primary asks for a successor") {
+  Fixture f;
+  f.nodes.Set(1, Health::kOnline);
+  f.voter.OnProgress(TestNode(9), {Epoch{1}, 101, true}, TestNode(1));
+  FailoverAuthRequest request = f.Request(10);
+  request.primary_consents = true;
+  CHECK(f.Ask(8, request) == VoteRefusal::kFresherSibling);
+  f.t += f.options.RankUnit() * 4 + f.options.RoundLength() + Milliseconds(1);
+  f.voter.OnView(*f.nodes.As(2), Epoch{3}, At(f.t));
+  CHECK(f.Ask(8, request) == VoteRefusal::kNone);
+}
+
 TEST_CASE("a fresher sibling is preferred for four rank units and one round, not for ever") {
   Fixture f;
   f.voter.OnProgress(TestNode(9), {Epoch{1}, 101, true}, TestNode(1));
