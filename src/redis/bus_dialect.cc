@@ -63,6 +63,7 @@ class BusDialect::Impl {
     std::optional<NodeId> sought;   // Dialled. Empty: whoever answers is to be introduced.
     std::optional<NodeId> peer;     // Once it has spoken.
     bool takes_extensions = false;  // All types.
+    bool names_shards = false;      // Valkey, or Redis 7.2 and later.
     bool pause_asked = false;
     bool owes_successor = false;  // It has not heard who took the slots of this node.
     PacketStream stream;
@@ -170,6 +171,12 @@ void BusDialect::Impl::SayHeartbeat(LinkId id, Link& link, PacketType type, Pack
   }
   Gossip gossip{GossipOut(said.gossip),
                 ExtensionsOut(view_->self().details, said.forgotten, link.takes_extensions)};
+  // Valkey 8.0 does not start again if it has saved a replica and its primary under different
+  // shards. For a primary that names none, each server makes up its own. A replica that names none
+  // counts as of its primary's shard, which is right also if that primary is a Redis 7.0.
+  if (link.names_shards && !header.primary) {
+    gossip.extensions.push_back({Extension::kShardId, view_->self().shard.ToHex()});
+  }
   out.push_back(WritePacket({type, std::move(header), std::move(gossip)}));
 }
 
@@ -440,6 +447,7 @@ void BusDialect::Impl::HearPacket(LinkId id, Link& link, const Packet& packet, I
     // Versions that take all extensions say so also if they send none.
     const bool says_so = (said.message_flags & kTakesExtensions) != 0 && gossip->extensions.empty();
     link.takes_extensions = link.takes_extensions || told || says_so;
+    link.names_shards = link.names_shards || told;
   }
   if (!link.peer) {
     link.peer = said.sender;

@@ -22,8 +22,7 @@ namespace clusterkit::redis {
 PacketHeader HeaderOut(const Header& said, const ClusterView& view);
 std::vector<GossipItem> GossipOut(const std::vector<GossipEntry>& entries);
 // `all`: the server takes every type of extension. Redis 7.0 takes host names only, and warns of
-// the others in its log. No shard is named: a server does not start again if a replica and its
-// primary have named different ones, and one of them may be of a version that names none.
+// the others in its log.
 std::vector<Extension> ExtensionsOut(const NodeDetails& details,
                                      const std::vector<ForgottenNode>& forgotten, bool all);
 // Empty if it is a name, for which the bus has no place.

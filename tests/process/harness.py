@@ -5,6 +5,7 @@ KVSERVER names the program. Nothing sleeps for a fixed time to let something hap
 happen is polled for with a deadline.
 """
 
+import itertools
 import os
 import pathlib
 import shutil
@@ -28,20 +29,21 @@ if os.environ.get("KVSERVER_TLS"):
     os.environ["KVSERVER_CA"] = str(kvtools.speak_tls(pathlib.Path(_tls.name)))
 
 # With KVSERVER_MIXED_WITH set, every other server of a cluster is that program: redis-server or
-# valkey-server.
+# valkey-server. Several programs, with commas between them, take turns.
 MIXED_WITH = os.environ.get("KVSERVER_MIXED_WITH", "")
 
 # So that DEBUG may be used; refused by default.
 DEBUG = ("--enable-debug-command", "yes")
 
 
-def mix(cluster: Cluster, other: str) -> None:
+def mix(cluster: Cluster, others: str) -> None:
     """Makes every other server another program, and the kvservers members of its cluster."""
+    programs = itertools.cycle(others.split(","))
     for number, server in enumerate(cluster.servers):
         if number % 2 == 0:
             server.arguments += ["--cluster-bus", "redis"]
         else:
-            server.program = other
+            server.program = next(programs)
 
 
 class ProcessTest(unittest.TestCase):

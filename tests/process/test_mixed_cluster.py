@@ -1,6 +1,6 @@
 """One cluster of kvservers and redis-servers: the directive `cluster-bus redis`.
 
-KVSERVER_MIXED_WITH names another program than redis-server, such as valkey-server.
+KVSERVER_MIXED_WITH names another program than redis-server, such as valkey-server, or several.
 """
 
 import shutil
@@ -14,10 +14,10 @@ from cluster_client import Load, missing_keys
 from harness import KVSERVER, Cluster, Server, fill, lost_keys, wait_until
 from kvtools import HOST, redis_cli, tag_in
 
-OTHER = shutil.which(harness.MIXED_WITH or "redis-server")
+OTHERS = harness.MIXED_WITH or "redis-server"
 
 
-@unittest.skipUnless(OTHER, "needs redis-server")
+@unittest.skipUnless(all(map(shutil.which, OTHERS.split(","))), f"needs {OTHERS}")
 class MixedTest(harness.ProcessTest):
     """The even ones are kvservers, the odd ones are not."""
 
@@ -25,7 +25,7 @@ class MixedTest(harness.ProcessTest):
         """Six servers that do not know each other yet."""
         cluster = Cluster(KVSERVER, self.directory, 6, 1000, [*harness.DEBUG, *arguments])
         self.servers += cluster.servers
-        harness.mix(cluster, str(OTHER))
+        harness.mix(cluster, OTHERS)
         if start:
             cluster.start()
         return cluster
@@ -160,6 +160,20 @@ class WithPasswords(MixedTest):
                   "--cluster-yes", timeout=60)
         cluster.wait_healthy()
         cluster.wait_agreed()
+
+
+class Introduction(MixedTest):
+    def test_a_server_that_vanishes_in_a_handshake_leaves_no_trace_and_can_come_again(self) -> None:
+        ours, other = self.mixed(start=False).servers[:2]
+        ours.start()
+        other.start()
+        other.signal(signal.SIGSTOP)  # Its machine accepts the link, and nobody answers.
+        self.assertEqual(ours.call("CLUSTER", "MEET", other.host, other.port), "OK")
+        other.kill()
+        wait_until(lambda: len(ours.nodes()) == 1, 20, "the handshake is given up")
+        other.start()
+        self.assertEqual(ours.call("CLUSTER", "MEET", other.host, other.port), "OK")
+        wait_until(lambda: other.myself().id in [node.id for node in ours.nodes()], 20, "they meet")
 
 
 class Replacement(MixedTest):

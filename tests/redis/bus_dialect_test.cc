@@ -465,6 +465,22 @@ TEST_CASE("servers that know host names only get no other extension") {
   CHECK(types() == std::vector<uint16_t>{Extension::kHostname, Extension::kHumanName});
 }
 
+TEST_CASE("a primary names its shard to servers that name theirs, and a replica names none") {
+  Fixture f;
+  Message ping = f.Own(Ping(1));
+  const auto extensions = [&] {
+    return std::get<Gossip>(f.Say(kDialled, Frame(ping)).at(0).body).extensions;
+  };
+  f.Hear(kDialled, PacketType::kPong, Gossip{{}, {{Extension::kShardId, TestShard(2).ToHex()}}}, 2,
+         5, kTakesExtensions);
+  REQUIRE(extensions().size() == 1);
+  CHECK(extensions()[0].type == Extension::kShardId);
+  CHECK(extensions()[0].content == TestShard(1).ToHex());
+  ping.header.role = Role::kReplica;
+  ping.header.primary = TestNode(2);
+  CHECK(extensions().empty());
+}
+
 TEST_CASE("a node that was forgotten is forgotten on both sides") {
   Fixture f;
   f.Hear(kDialled, PacketType::kPong, Gossip(), 2, 5, kTakesExtensions);
