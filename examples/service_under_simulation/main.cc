@@ -60,18 +60,22 @@ int main(int argc, char** argv) {
   uint64_t first = 0, last = 19;
   bool mistake = false, on_disk = true;
   std::string replay;
+  sim::DrawOptions size = {.large = false};
   for (int i = 1; i < argc; ++i) {
     const std::string word = argv[i];
     if (word == "--mistake") {
       mistake = true;
     } else if (word == "--memory") {
       on_disk = false;
+    } else if (word == "--small") {
+      size.most_nodes = 4;
+      size.length = absl::Seconds(4);
     } else if (word == "--replay" && i + 1 < argc) {
       replay = argv[++i];
     } else if (const auto dash = word.find('-'); !absl::SimpleAtoi(word.substr(0, dash), &first) ||
                                                  !absl::SimpleAtoi(word.substr(dash + 1), &last)) {
       return std::cerr
-                 << "usage: service_under_simulation [SEED[-SEED]] [--mistake] [--memory]\n"
+                 << "usage: service_under_simulation [SEED[-SEED]] [--mistake] [--memory] [--small]\n"
                     "       service_under_simulation --replay SCRIPT [--mistake] [--memory]\n",
              2;
     }
@@ -80,9 +84,10 @@ int main(int argc, char** argv) {
   if (!replay.empty()) return Replay(replay, options);
   sim::CampaignReport report;
   for (uint64_t seed = first; seed <= last && report.failed() == 0; ++seed) {
-    const sim::FaultScript script = sim::DrawServiceScript(seed, on_disk);
+    const sim::FaultScript script = sim::DrawServiceScript(seed, on_disk, size);
     const sim::RunResult result = RunScript(script, options);
     report.Add(script, result);
+    if (report.runs() % 100 == 0) std::cerr << report.runs() << " seeds\n";
     if (result.violations.empty()) continue;
     const auto& [rule, text] = result.violations.front();
     std::cout << "seed " << seed << " breaks " << rule << ": " << text << "\n";

@@ -1,7 +1,5 @@
 #include "clusterkit/slot.h"
 
-#include <algorithm>
-
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "base/crc16.h"
@@ -64,15 +62,17 @@ void SlotSet::Remove(const SlotSet& other) {
   for (size_t word = 0; word < words_.size(); ++word) words_[word] &= ~other.words_[word];
 }
 
+// These two loops have no early exit, so that compilers vectorise them. Most calls would find none.
 bool SlotSet::Intersects(const SlotSet& other) const {
-  for (size_t word = 0; word < words_.size(); ++word) {
-    if ((words_[word] & other.words_[word]) != 0) return true;
-  }
-  return false;
+  uint64_t common = 0;
+  for (size_t word = 0; word < words_.size(); ++word) common |= words_[word] & other.words_[word];
+  return common != 0;
 }
 
 bool SlotSet::Empty() const {
-  return std::all_of(words_.begin(), words_.end(), [](uint64_t word) { return word == 0; });
+  uint64_t any = 0;
+  for (const uint64_t word : words_) any |= word;
+  return any == 0;
 }
 
 int SlotSet::Count() const {

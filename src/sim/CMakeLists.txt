@@ -40,6 +40,7 @@ clusterkit_library(sim
     lineage.cc
     loop.cc
     machine.cc
+    machine_on_disk.cc
     network.cc
     net_transport.cc
     safe_writer.cc

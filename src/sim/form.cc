@@ -234,15 +234,10 @@ absl::Status CheckOwnersRun(Cluster& cluster, const Name& observer, const Cluste
 
 absl::Status CompareSlots(Cluster& cluster, const Name& observer, const ClusterView& view,
                           const ClusterView& reference) {
-  const NodeId* last_owner = nullptr;
-  const NodeId* last_expected = nullptr;
+  if (view.slots() == reference.slots()) return absl::OkStatus();
   for (uint16_t slot = 0; slot < kSlotCount; ++slot) {
     const NodeId* owner = view.slots().OwnerOf(SlotId{slot});
     const NodeId* expected = reference.slots().OwnerOf(SlotId{slot});
-    // Slots come in runs, and ids are longer than pointers.
-    if (owner == last_owner && expected == last_expected) continue;
-    last_owner = owner;
-    last_expected = expected;
     if (owner == expected || (owner != nullptr && expected != nullptr && *owner == *expected)) {
       continue;
     }

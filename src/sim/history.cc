@@ -1,6 +1,7 @@
 #include "clusterkit/sim/history.h"
 
-#include <compare>
+#include <algorithm>
+#include <deque>
 #include <map>
 #include <set>
 #include <utility>
@@ -19,7 +20,41 @@ struct Possibility {
   // Of those that are never answered it does not matter which one was done, but how many with the
   // same text.
   std::map<std::string, int> unanswered_done;
-  friend auto operator<=>(const Possibility&, const Possibility&) = default;
+};
+
+// A request that is never answered can still be done later. So of two possibilities that differ
+// only in such requests, the one that has done fewer of each can go on in all ways that the other
+// can. The other is left out: else n lost writes to one key would make 2^n possibilities.
+class Possibilities {
+ public:
+  // False: one that is at least as good is here already.
+  bool Add(const Possibility& next) {
+    std::vector<Counts>& alike = all_[{next.state, next.done}];
+    const auto better = [&](const Counts& other) { return AtMost(other, next.unanswered_done); };
+    if (std::any_of(alike.begin(), alike.end(), better)) return false;
+    std::erase_if(alike, [&](const Counts& other) { return AtMost(next.unanswered_done, other); });
+    alike.push_back(next.unanswered_done);
+    return true;
+  }
+  std::deque<Possibility> List() const {
+    std::deque<Possibility> list;
+    for (const auto& [key, alike] : all_) {
+      for (const Counts& counts : alike) list.push_back({key.first, key.second, counts});
+    }
+    return list;
+  }
+  bool empty() const { return all_.empty(); }
+
+ private:
+  using Counts = std::map<std::string, int>;
+  static bool AtMost(const Counts& few, const Counts& many) {
+    return std::all_of(few.begin(), few.end(), [&](const auto& count) {
+      const auto found = many.find(count.first);
+      return found != many.end() && count.second <= found->second;
+    });
+  }
+
+  std::map<std::pair<std::string, std::set<size_t>>, std::vector<Counts>> all_;
 };
 
 }  // namespace
@@ -41,7 +76,7 @@ void History::Refuse(size_t number) { requests_[number].refused = true; }
 // Goes through time, and keeps all possibilities. What nobody has heard the answer of yet is done
 // no earlier than another answer needs it.
 absl::Status History::CheckLinearizable(const Model& model, const std::string& first_state) const {
-  std::set<Possibility> possible = {{first_state, {}, {}}};
+  std::deque<Possibility> possible = {{first_state, {}, {}}};
   std::set<size_t> pending;               // Called, and answered later.
   std::map<std::string, int> unanswered;  // Called, and never answered.
   for (const Moment& moment : moments_) {
@@ -55,18 +90,18 @@ absl::Status History::CheckLinearizable(const Model& model, const std::string& f
       }
       continue;
     }
-    std::set<Possibility> fitting, seen;
-    std::vector<Possibility> open(possible.begin(), possible.end());
-    while (!open.empty()) {
-      Possibility now = std::move(open.back());
-      open.pop_back();
-      if (!seen.insert(now).second) continue;
-      if (seen.size() > kMostPossibilities) {
+    Possibilities fitting, seen;
+    size_t looked_at = 0;
+    // Breadth first, so that the better possibilities come first.
+    for (std::deque<Possibility> open = possible; !open.empty(); open.pop_front()) {
+      Possibility now = std::move(open.front());
+      if (!seen.Add(now)) continue;
+      if (++looked_at > kMostPossibilities) {
         return absl::ResourceExhaustedError("too many requests at a time to tell");
       }
       if (now.done.contains(moment.request)) {
         now.done.erase(moment.request);
-        fitting.insert(std::move(now));
+        fitting.Add(now);
         continue;
       }
       for (const size_t next : pending) {
@@ -93,7 +128,7 @@ absl::Status History::CheckLinearizable(const Model& model, const std::string& f
                        possible.begin()->state, "\""));
     }
     pending.erase(moment.request);
-    possible = std::move(fitting);
+    possible = fitting.List();
   }
   return absl::OkStatus();
 }

@@ -9,6 +9,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "clusterkit/sim/history.h"
+#include "sim/machine_on_disk.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -16,43 +17,15 @@ namespace {
 constexpr absl::Duration kBetweenRequests = absl::Milliseconds(20);
 // Requests after which their slot moves.
 constexpr uint32_t kMovesPerMille = 5;
+// Moves that are called off, at most this much later.
+constexpr uint32_t kCancelsPerMille = 200;
+constexpr absl::Duration kLatestCancel = absl::Milliseconds(200);
 // Of one client.
 constexpr int kMostPending = 3;
 // Of a disk. Requests come and go meanwhile.
 constexpr uint64_t kSlowestSyncMs = 10;
 // For a cluster that is whole and idle.
 constexpr absl::Duration kSoon = absl::Seconds(10);
-
-// Keeps the state machine of the service as a disk would: the changes that were made, each with its
-// bookmark.
-class Disk : public StateMachine {
- public:
-  Disk(std::unique_ptr<StateMachine> machine, bool lasts)
-      : machine_(std::move(machine)), lasts_(lasts) {}
-
-  absl::StatusOr<std::string> Apply(const Change& record) override {
-    bookmark_ = record.bookmark;
-    return machine_->Apply(record);
-  }
-  absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
-    return machine_->Read(slot, query);
-  }
-  Pieces Copy(SlotId slot) override { return machine_->Copy(slot); }
-  absl::Status Restore(const Change& piece, bool first) override {
-    bookmark_ = piece.bookmark;
-    return machine_->Restore(piece, first);
-  }
-  std::string Bookmark() override { return lasts_ ? bookmark_ : ""; }
-  Wait Sync(std::string_view bookmark) override {
-    bookmark_ = bookmark;
-    return [] { return absl::OkStatus(); };
-  }
-
- private:
-  std::unique_ptr<StateMachine> machine_;
-  const bool lasts_;
-  std::string bookmark_;
-};
 
 // All pieces of a slot as one text.
 std::string TakeOut(StateMachine& machine, SlotId slot) {
@@ -96,6 +69,9 @@ class ServiceWorkload : public Workload {
     return processes_.at(name)->service().status().progress;
   }
 
+  // The log decides who serves them, and the histories show whether that is right.
+  bool GuardsMovingSlots() const override { return true; }
+
   void AtRest() override {
     std::set<SlotId> silent;
     for (const auto& [slot, history] : histories_) silent.insert(slot);
@@ -106,16 +82,15 @@ class ServiceWorkload : public Workload {
     }
     answered_ = nullptr;
     stopped_ = true;
-    cluster_.Advance(kSoon);
+    if (!cluster_.AdvanceUntil([&] { return !Unfinished(); }, kSoon)) {
+      violations_.push_back(*Unfinished());
+    }
     for (const auto& [name, process] : processes_) {
       if (!cluster_.Running(name)) continue;
       const absl::Status agreement = process->service().status().agreement;
       if (!agreement.ok()) Broken("copies-agree", absl::StrCat(name, ": ", agreement.message()));
     }
-    for (const auto& [slot, history] : histories_) {
-      CheckCopies(slot);
-      CheckHistory(slot, history);
-    }
+    for (const auto& [slot, history] : histories_) CheckHistory(slot, history);
   }
 
   Violations violations() const override { return violations_; }
@@ -130,7 +105,7 @@ class ServiceWorkload : public Workload {
           cluster_(workload->cluster_),
           name_(name),
           transport_(cluster_.NewTransport(name)),
-          service_(workload->service_.options, workload->DiskOf(name),
+          service_(workload->service_.options, workload->StartMachine(name),
                    {transport_.get(), [this] { return cluster_.LocalNow(name_); },
                     [this](std::function<void()> then) {
                       cluster_.After(name_, absl::ZeroDuration(), std::move(then));
@@ -197,7 +172,10 @@ class ServiceWorkload : public Workload {
       SlotSet slots;
       slots.Add(slot);
       // Refused if that is this node, or it does not lead yet.
-      (void)service_.MoveSlots(slots, to->id);
+      if (!service_.MoveSlots(slots, to->id).ok()) return;
+      if (!workload_.rng_.Chance(kCancelsPerMille)) return;
+      cluster_.After(name_, workload_.rng_.Between(absl::ZeroDuration(), kLatestCancel),
+                     [this] { (void)service_.CancelMove(); });
     }
 
     ServiceWorkload& workload_;
@@ -208,12 +186,17 @@ class ServiceWorkload : public Workload {
     int pending_ = 0;
   };
 
-  Disk* DiskOf(const Name& name) {
-    std::unique_ptr<Disk>& disk = disks_[name];
-    if (disk == nullptr || !service_.on_disk) {
-      disk = std::make_unique<Disk>(service_.machine(), service_.on_disk);
+  // For a new process.
+  StateMachine* StartMachine(const Name& name) {
+    std::unique_ptr<StateMachine>& machine = machines_[name];
+    if (!service_.on_disk) {
+      machine = service_.machine();
+    } else if (machine == nullptr) {
+      machine = std::make_unique<MachineOnDisk>(service_.machine);
+    } else {
+      static_cast<MachineOnDisk&>(*machine).Restart(rng_);
     }
-    return disk.get();
+    return machine.get();
   }
 
   void OnOutcome(SlotId slot, size_t number, const Outcome& outcome) {
@@ -224,16 +207,24 @@ class ServiceWorkload : public Workload {
     if (answered_ != nullptr) answered_->erase(slot);
   }
 
-  void CheckCopies(SlotId slot) {
-    for (const auto& [name, disk] : disks_) {
+  // What a service without clients has still to do.
+  std::optional<Violation> Unfinished() const {
+    for (const auto& [name, process] : processes_) {
+      if (!cluster_.Running(name)) continue;
+      if (process->service().status().slots_to_move > 0) {
+        return Violation{"moves-end", absl::StrCat(name, " still has slots to move")};
+      }
       const auto view = cluster_.node(name).view();
-      const NodeView* owner = view->OwnerOf(slot);
-      if (owner == nullptr || view->self().primary != owner->id) continue;
-      const Name leader = cluster_.NameOf(owner->id);
-      if (TakeOut(*disk, slot) == TakeOut(*disks_[leader], slot)) continue;
-      Broken("copies-agree", absl::StrCat("slot ", slot.value, " of ", name,
-                                          " is not what its primary ", leader, " has"));
+      for (const auto& [slot, history] : histories_) {
+        const NodeView* owner = view->OwnerOf(slot);
+        if (owner == nullptr || view->self().primary != owner->id) continue;
+        const Name leader = cluster_.NameOf(owner->id);
+        if (TakeOut(*machines_.at(name), slot) == TakeOut(*machines_.at(leader), slot)) continue;
+        return Violation{"copies-agree", absl::StrCat("slot ", slot.value, " of ", name,
+                                                      " is not what its primary ", leader, " has")};
+      }
     }
+    return std::nullopt;
   }
 
   // The state of the model is the copy of a slot.
@@ -248,8 +239,12 @@ class ServiceWorkload : public Workload {
           state = TakeOut(*machine, slot);
           return answer.value_or("");
         });
-    if (absl::IsResourceExhausted(status) || status.ok()) return;
-    Broken("linearizable", absl::StrCat("slot ", slot.value, ": ", status.message()));
+    if (absl::IsResourceExhausted(status)) {
+      Broken("history-checked", absl::StrCat("slot ", slot.value, ": ", status.message(),
+                                             "; spread the requests over more slots"));
+    } else if (!status.ok()) {
+      Broken("linearizable", absl::StrCat("slot ", slot.value, ": ", status.message()));
+    }
   }
 
   void Broken(const std::string& rule, const std::string& text) {
@@ -260,7 +255,7 @@ class ServiceWorkload : public Workload {
   Cluster& cluster_;
   const ServiceUnderTest service_;
   Rng rng_;
-  std::map<Name, std::unique_ptr<Disk>> disks_;
+  std::map<Name, std::unique_ptr<StateMachine>> machines_;
   std::map<Name, Process*> processes_;  // Of a node that runs.
   std::map<SlotId, History> histories_;
   std::set<SlotId>* answered_ = nullptr;
@@ -277,7 +272,7 @@ WorkloadFactory RunService(ServiceUnderTest service) {
   };
 }
 
-FaultScript DrawServiceScript(uint64_t seed, bool on_disk) {
+FaultScript DrawServiceScript(uint64_t seed, bool on_disk, DrawOptions options) {
   // Missing are those that take disks away, those with which operators decide against the data, and
   // moves of slots.
   std::vector<std::string> kinds = {
@@ -286,7 +281,8 @@ FaultScript DrawServiceScript(uint64_t seed, bool on_disk) {
   if (on_disk) {
     kinds.insert(kinds.end(), {"crash", "power-cut", "at-election", "failing-disk", "stop"});
   }
-  FaultScript script = DrawScript(seed, {.large = false, .kinds = kinds});
+  if (options.kinds.empty()) options.kinds = std::move(kinds);
+  FaultScript script = DrawScript(seed, options);
   if (on_disk) {  // A single node will do for a shard.
     script.cluster += " safe-writes=on min-copies=1";
     return script;
@@ -303,7 +299,7 @@ FaultScript DrawServiceScript(uint64_t seed, bool on_disk) {
   // With two deaths a shard could lose all copies that may be elected.
   Rng rng(seed);
   const std::string victim = absl::StrCat("p", 1 + rng.Below(static_cast<uint64_t>(primaries)));
-  const absl::Duration at = rng.Between(absl::Milliseconds(100), absl::Seconds(10));
+  const absl::Duration at = rng.Between(absl::ZeroDuration(), options.length);
   script.steps.push_back({at, "crash " + victim});
   script.steps.push_back(
       {at + rng.Between(absl::Milliseconds(10), absl::Seconds(5)), "restart " + victim});

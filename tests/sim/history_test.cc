@@ -89,5 +89,19 @@ TEST_CASE("Many writes without an answer are no more to think of than one") {
   CHECK_FALSE(f.Check().ok());
 }
 
+TEST_CASE("Many different writes without an answer are checked, and each is done at most once") {
+  const auto overwrite = [](std::string& state, const std::string& request) {
+    return request == "?" ? state : state = request;
+  };
+  Fixture f;
+  for (int i = 0; i < 50; ++i) f.history.Call(std::to_string(i));
+  f.Do("x", "x");
+  f.Do("?", "7");
+  f.Do("?", "3");
+  CHECK(f.history.CheckLinearizable(overwrite).ok());
+  f.Do("?", "7");
+  CHECK(f.history.CheckLinearizable(overwrite).code() == absl::StatusCode::kFailedPrecondition);
+}
+
 }  // namespace
 }  // namespace clusterkit::sim

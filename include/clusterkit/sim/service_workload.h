@@ -3,8 +3,10 @@
 //
 //   linearizable        Reads and writes of each slot could have come from a single machine.
 //                       What that machine does your own state machine tells.
+//   history-checked     Few enough requests were open at a time, so that this could be decided.
 //   serves-again        When the faults are over, every slot that was asked for answers.
-//   copies-agree        And all copies of a shard have the same data.
+//   moves-end           Every move of slots comes to its end.
+//   copies-agree        All copies of a shard have the same data.
 
 #ifndef CLUSTERKIT_SIM_SERVICE_WORKLOAD_H_
 #define CLUSTERKIT_SIM_SERVICE_WORKLOAD_H_
@@ -27,8 +29,9 @@ namespace clusterkit::sim {
 struct ServiceUnderTest {
   // A new one, without data.
   std::function<std::unique_ptr<StateMachine>()> machine;
-  // A simulated disk keeps what is in it, from process to process. Else a process that restarts has
-  // nothing, and a shard whose copies have all ended is lost.
+  // A simulated disk keeps the data from process to process. Changes after the last completed sync
+  // may be lost. False: a process that restarts has nothing, and a shard whose copies have all
+  // ended is lost.
   bool on_disk = true;
 
   struct Request {
@@ -38,7 +41,7 @@ struct ServiceUnderTest {
   };
   // What a client asks next. A few slots are best: then requests meet.
   std::function<Request(Rng&)> request;
-  // Now and then a slot that is asked for moves to another shard.
+  // Now and then a slot that is asked for moves to another shard. Some moves are called off.
   bool moves = true;
   // How clients read and write. Fast writes may be lost, and this shows when.
   Safety safety = Safety::kSafe;
@@ -51,7 +54,9 @@ WorkloadFactory RunService(ServiceUnderTest service);
 // A script for such a run: a cluster, and the faults under which a service keeps its promises
 // without an operator. See DrawScript. If the data is not on disk each shard has three copies, and
 // one process dies: a second one could take the last copy that may be elected.
-FaultScript DrawServiceScript(uint64_t seed, bool on_disk = true);
+// `options.kinds` chooses other faults.
+FaultScript DrawServiceScript(uint64_t seed, bool on_disk = true,
+                              DrawOptions options = {.large = false});
 
 }  // namespace clusterkit::sim
 

@@ -48,6 +48,9 @@ class Workload {
   // How long ago, by its clock, a replica last heard of the primary that it follows. Infinite: not
   // since it follows it, or since its process began. Empty if the service does not tell.
   virtual std::optional<absl::Duration> AgeOf(const Name& name) const;
+  // Whether the host keeps its own record of who serves a slot that moves. A view may then show a
+  // slot that the host has given away, and `one-server` is not checked for slots that have moved.
+  virtual bool GuardsMovingSlots() const { return false; }
   // The faults are over and the nodes agree: what does not hold now never will. Asked once, and
   // may advance the cluster.
   virtual void AtRest();

@@ -67,7 +67,8 @@ std::vector<const DrawnFault*> DrawKinds(Draft& d, const DrawOptions& options) {
   return kinds;
 }
 
-std::string DrawClusterLine(Draft& d, uint64_t seed, const std::vector<const DrawnFault*>& kinds) {
+std::string DrawClusterLine(Draft& d, uint64_t seed, const DrawOptions& options,
+                            const std::vector<const DrawnFault*>& kinds) {
   Rng& rng = d.rng;
   d.node_timeout = rng.Between(absl::Milliseconds(500), absl::Seconds(2));
   std::vector<std::string> names;
@@ -89,7 +90,7 @@ std::string DrawClusterLine(Draft& d, uint64_t seed, const std::vector<const Dra
     absl::StrAppend(&line, " validity-factor=", 1 + rng.Below(3), " validity-base=",
                     Draft::Ms(rng.Between(absl::ZeroDuration(), absl::Seconds(2))));
   }
-  if (rng.Chance(400)) {
+  if (rng.Chance(400) || options.safe_writes) {
     absl::StrAppend(&line, " safe-writes=on min-copies=", 1 + rng.Below(2));
   }
   absl::StrAppend(&line, on("crash-evidence", 700), on("full-coverage", 500), on("migration", 700),
@@ -129,7 +130,7 @@ FaultScript DrawScript(uint64_t seed, const DrawOptions& options) {
   Draft draft(seed);
   DrawShape(draft, options);
   const std::vector<const DrawnFault*> kinds = DrawKinds(draft, options);
-  draft.script.cluster = DrawClusterLine(draft, seed, kinds);
+  draft.script.cluster = DrawClusterLine(draft, seed, options, kinds);
   DrawSteps(draft, options, kinds);
   return std::move(draft.script);
 }

@@ -114,6 +114,8 @@ absl::Status CheckPrimariesServe(const Cluster& cluster, const std::vector<Name>
     const auto view = cluster.node(name).view();
     if (view->self().role != Role::kPrimary || view->self().slot_count == 0) continue;
     if (view->data_missing() || view->serve_until() > cluster.LocalNow(name)) continue;
+    // Its heartbeats wait for its disk whenever it takes a slot.
+    if (cluster.DiskFaultsOf(name).sync_latency > kGoodDisk) continue;
     // With safe writes the only voter waits for a successor that it has voted for.
     if (cluster.node(name).options().safe_writes && view->voters().size() == 1) continue;
     const std::set<Name> clique = Clique(cluster, awake, name);

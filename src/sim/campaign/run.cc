@@ -113,6 +113,9 @@ class Run {
       if (left) needs_repair_ = true;
       if (left || departed->kind == Departure::kStop) halted_.insert(traced.node);
     }
+    if (const auto* moving = std::get_if<SlotMigrationChanged>(&traced.event)) {
+      if (workload_->GuardsMovingSlots()) checkers_.one_server.ExcuseSlots(moving->slots);
+    }
     const auto* ended = std::get_if<ElectionEnded>(&traced.event);
     if (ended != nullptr && ended->how == ElectionEnded::How::kNotInSync) {
       too_old_.insert(traced.node);

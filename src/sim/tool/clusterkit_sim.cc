@@ -46,6 +46,7 @@ constexpr char kUsage[] =
   --seeds A-B | N    the seeds to run; each is a cluster and a script of faults (0-99)
   --nodes N          usual greatest number of nodes (12)
   --no-large         not one seed in twenty with up to 50 shards
+  --safe-writes      every cluster has safe writes, not just four in ten
   --seconds S        virtual time with faults in each run (12)
   --chaos            all kinds of faults, alone and together; this is the default
   --faults A,B       only these kinds, together
@@ -114,6 +115,9 @@ std::optional<Wrong> Parse(int argc, char** argv, Arguments& arguments) {
       arguments.draw.kinds.clear();
     } else if (flag == "--no-large") {
       arguments.draw.large = false;
+    } else if (flag == "--safe-writes") {
+      arguments.draw.safe_writes = true;
+      arguments.coverage = false;  // Some branches are for clusters without.
     } else if (flag == "--trace") {
       arguments.trace = true;
     } else if (flag == "--decisions") {

@@ -1,0 +1,67 @@
+#include "sim/machine_on_disk.h"
+
+#include <utility>
+
+namespace clusterkit::sim {
+
+MachineOnDisk::MachineOnDisk(std::function<std::unique_ptr<StateMachine>()> make)
+    : make_(std::move(make)), machine_(make_()) {}
+
+void MachineOnDisk::Restart(Rng& rng) {
+  durable_ += rng.Below(journal_.size() - durable_ + 1);
+  if (durable_ == journal_.size()) return;
+  journal_.resize(durable_);
+  machine_ = make_();
+  for (const Entry& entry : journal_) {
+    const Change change = {entry.slot, entry.data, entry.bookmark};
+    // The service has heard the results already.
+    if (entry.kind == Entry::Kind::kRecord) {
+      (void)machine_->Apply(change);
+    } else if (entry.kind == Entry::Kind::kFirstPiece || entry.kind == Entry::Kind::kPiece) {
+      (void)machine_->Restore(change, entry.kind == Entry::Kind::kFirstPiece);
+    }
+  }
+}
+
+void MachineOnDisk::Note(Entry::Kind kind, const Change& change) {
+  journal_.push_back({kind, change.slot, std::string(change.data), std::string(change.bookmark)});
+}
+
+absl::StatusOr<std::string> MachineOnDisk::Apply(const Change& record) {
+  used_.Add(record.slot);
+  Note(Entry::Kind::kRecord, record);
+  return machine_->Apply(record);
+}
+
+absl::StatusOr<std::string> MachineOnDisk::Read(SlotId slot, std::string_view query) {
+  return machine_->Read(slot, query);
+}
+
+StateMachine::Pieces MachineOnDisk::Copy(SlotId slot) { return machine_->Copy(slot); }
+
+absl::Status MachineOnDisk::Restore(const Change& piece, bool first) {
+  if (!piece.data.empty() || used_.Contains(piece.slot)) {
+    used_.Add(piece.slot);
+    Note(first ? Entry::Kind::kFirstPiece : Entry::Kind::kPiece, piece);
+    return machine_->Restore(piece, first);
+  }
+  // Each full copy empties thousands of slots that are empty already. They share one entry.
+  if (journal_.size() > durable_ && journal_.back().kind == Entry::Kind::kEmptySlots) {
+    journal_.back().bookmark = piece.bookmark;
+  } else {
+    Note(Entry::Kind::kEmptySlots, piece);
+  }
+  return absl::OkStatus();
+}
+
+std::string MachineOnDisk::Bookmark() { return journal_.empty() ? "" : journal_.back().bookmark; }
+
+StateMachine::Wait MachineOnDisk::Sync(std::string_view bookmark) {
+  Note(Entry::Kind::kSync, {SlotId{}, "", bookmark});
+  return [this, synced = journal_.size()] {
+    durable_ = synced;
+    return absl::OkStatus();
+  };
+}
+
+}  // namespace clusterkit::sim
