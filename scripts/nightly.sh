@@ -39,6 +39,13 @@ if ! build/release/bin/clusterkit-sim --seeds "$first-$last" --out "$out" >"$out
 fi
 cat "$out/sim.log"
 
+say "simulation of a service: data on disk, and in memory"
+scripts/build.sh release service_under_simulation
+for flag in "" --memory; do
+  build/release/bin/service_under_simulation "$first-$((first + seeds / 4))" $flag |
+    tee "$out/service$flag.log" || failed+=("service: see $out/service$flag.log")
+done
+
 say "planted mistakes"
 scripts/mutants.sh | tee "$out/mutants.log" || failed+=("planted mistakes: see $out/mutants.log")
 
@@ -62,6 +69,16 @@ if ! KVSERVER=$PWD/build/release/bin/kvserver python3 -B tests/process/storm.py 
   failed+=("storm: see $out/storm.log")
 fi
 tail -n 20 "$out/storm.log"
+
+say "storm: histories of sharded_rocksdb"
+scripts/build.sh release sharded_rocksdb check_history
+STORM_SECONDS=300 python3 -B tests/examples/test_sharded_rocksdb.py || failed+=("sharded_rocksdb")
+
+say "clusters with valkey-server, if it is installed"
+for others in valkey-server redis-server,valkey-server; do
+  KVSERVER=$PWD/build/release/bin/kvserver KVSERVER_MIXED_WITH=$others \
+    python3 -B tests/process/test_mixed_cluster.py || failed+=("a cluster with $others")
+done
 
 say "each public header alone, and a project built by clang"
 scripts/build.sh release

@@ -1,6 +1,5 @@
 // Counters that survive the loss of any node: INCR key, GET key.
 
-#include <cstdlib>
 #include <iostream>
 
 #include "clusterkit/server/server.h"
@@ -8,15 +7,10 @@
 #include "sharded_counter/counters.h"
 
 int main(int argc, char** argv) {
-  if (argc < 2) return std::cerr << "usage: sharded_counter PORT [PORT OF EACH NODE]...\n", 2;
-  clusterkit::ServerOptions options;
-  options.node = clusterkit::Options::Loopback();
-  options.port = static_cast<uint16_t>(std::atoi(argv[1]));
-  for (int i = 2; i < argc; ++i) {
-    options.founders.push_back({options.host, static_cast<uint16_t>(std::atoi(argv[i]))});
-  }
+  const auto options = clusterkit::ServerOptions::FromCommandLine(argc, argv);
+  if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
   Counters counters;
-  auto server = clusterkit::Server::Start(options, &counters);
+  auto server = clusterkit::Server::Start(*options, &counters);
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;
 
   clusterkit::Service& service = (*server)->service();

@@ -1,35 +1,58 @@
-// A durable key-value store on several machines: SET key value, GET key, DEL key.
+// A durable key-value store on several machines. CLUSTER_PEM names a file for TLS between nodes.
 
 #include <cstdlib>
 #include <iostream>
+#include <sstream>
 
+#include "clusterkit/describe.h"
 #include "clusterkit/server/server.h"
-#include "clusterkit/slot.h"
+#include "clusterkit/tls/tls.h"
 #include "sharded_rocksdb/store.h"
 
-int main(int argc, char** argv) {
-  if (argc < 2) return std::cerr << "usage: sharded_rocksdb PORT [PORT OF EACH NODE]...\n", 2;
-  clusterkit::ServerOptions options;
-  options.node = clusterkit::Options::Loopback();
-  options.port = static_cast<uint16_t>(std::atoi(argv[1]));
-  for (int i = 2; i < argc; ++i) {
-    options.founders.push_back({options.host, static_cast<uint16_t>(std::atoi(argv[i]))});
+namespace ck = clusterkit;
+using Kind = ck::Outcome::Kind;
+
+// `words`: the first slot, the last one, and the address of the primary that is to have them.
+static absl::Status Move(ck::Server& server, std::istringstream words) {
+  ck::SlotId first, last;
+  std::string to;
+  if (!(words >> first.value >> last.value >> to) || last < first || last.value >= ck::kSlotCount) {
+    return absl::InvalidArgumentError("say MOVE first last host:port, with slots from 0 to 16383");
   }
-  auto store = Store::Open("store-" + std::string(argv[1]), std::getenv("NO_SYNC") == nullptr);
+  for (const auto view = server.node().view(); const auto& node : view->nodes()) {
+    if (ck::Describe(node->client) != to) continue;
+    return server.service().MoveSlots(ck::SlotSet::Of({first, last}), node->id);
+  }
+  return absl::NotFoundError("no node has the address " + to);
+}
+
+int main(int argc, char** argv) {
+  auto options = ck::ServerOptions::FromCommandLine(argc, argv);
+  if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
+  options->on_event = [](const ck::Event& event) { std::cout << ck::Describe(event) << std::endl; };
+  absl::StatusOr<std::unique_ptr<ck::tls::Channels>> tls = nullptr;
+  if (const char* pem = std::getenv("CLUSTER_PEM")) tls = ck::tls::Channels::Load({pem, pem, pem});
+  if (!tls.ok()) return std::cerr << tls.status() << "\n", 1;
+  options->security = tls->get();
+  const std::string path = options->directory + "/store-" + std::to_string(options->port);
+  auto store = Store::Open(path, /*power_cuts=*/std::getenv("NO_SYNC") == nullptr);
   if (!store.ok()) return std::cerr << store.status() << "\n", 1;
-  auto server = clusterkit::Server::Start(options, store->get());
+  auto server = ck::Server::Start(*options, store->get());
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;
 
-  clusterkit::Service& service = (*server)->service();
-  (*server)->OnRequest([&](std::string_view line, clusterkit::Service::Done reply) {
-    const std::string_view key = line.substr(std::min<size_t>(line.size(), 4));
-    const clusterkit::SlotId slot = clusterkit::SlotForKey(key.substr(0, key.find(' ')));
+  ck::Service& service = (*server)->service();
+  (*server)->OnRequest([&](std::string_view line, ck::Service::Done reply) {
+    const std::string_view rest = line.substr(line.find(' ') + 1);
+    const ck::SlotId slot = ck::SlotForKey(rest.substr(0, rest.find(' ')));
     if (line.starts_with("SET ") || line.starts_with("DEL ")) {
-      service.Write(slot, std::string(line), clusterkit::Safety::kSafe, std::move(reply));
+      service.Write(slot, std::string(line), ck::Safety::kSafe, std::move(reply));
     } else if (line.starts_with("GET ")) {
-      service.Read(slot, std::string(key), clusterkit::Safety::kSafe, std::move(reply));
+      service.Read(slot, std::string(rest), ck::Safety::kSafe, std::move(reply));
+    } else if (line.starts_with("MOVE ")) {
+      const absl::Status begun = Move(**server, std::istringstream(std::string(rest)));
+      reply({begun.ok() ? Kind::kDone : Kind::kRefused, begun.ToString(), {}});
     } else {
-      reply({clusterkit::Outcome::Kind::kRefused, "say SET key value, GET key or DEL key", {}});
+      reply({Kind::kRefused, "say SET key value, GET key, DEL key, MOVE first last host:port", {}});
     }
   });
   return (*server)->Run();

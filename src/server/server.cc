@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/loopback.h"
 #include "base/status_macros.h"
 #include "clusterkit/event.h"
 #include "clusterkit/file/file_state_store.h"
@@ -29,6 +30,24 @@ constexpr absl::Duration kFarewell = absl::Seconds(5);
 
 Endpoint BusOf(const Endpoint& client) {
   return {client.host, static_cast<uint16_t>(client.port + kBusAbove)};
+}
+
+absl::Status CheckPort(uint16_t port) {
+  if (port > 0 && port <= UINT16_MAX - kBusAbove) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("port ", port, ": 1 to ", UINT16_MAX - kBusAbove, " are allowed"));
+}
+
+absl::Status CheckAddresses(const ServerOptions& options) {
+  const bool closed = options.security == nullptr && !options.node.open_bus;
+  for (const Endpoint& founder : options.founders) {
+    CLUSTERKIT_RETURN_IF_ERROR(CheckPort(founder.port));
+    if (!closed || founder.host == options.host || IsLoopback(founder.host)) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the founder ", founder.host, " is another machine, and this node takes links from its own",
+        " only: use TLS (ServerOptions::security), or trust the network (--open-bus)"));
+  }
+  return CheckPort(options.port);
 }
 
 size_t MostOpenFiles() {
@@ -116,6 +135,7 @@ class Server::Impl : public Observer, public Transport::Handler {
 
   // --- Observer ------------------------------------------------------------------------------
   void OnEvent(const Event& event, Instant now) override {
+    if (options_.on_event) options_.on_event(event);
     service_.OnEvent(event, now);
     halted_ = halted_ || std::holds_alternative<Halted>(event);
     if (halted_ || std::holds_alternative<Departed>(event)) uv_stop(&uv_);
@@ -301,10 +321,7 @@ Server::~Server() = default;
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
                                                       StateMachine* machine) {
-  if (options.port == 0 || options.port > UINT16_MAX - kBusAbove) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("port ", options.port, ": 1 to ", UINT16_MAX - kBusAbove, " are allowed"));
-  }
+  CLUSTERKIT_RETURN_IF_ERROR(CheckAddresses(options));
   auto impl = std::make_unique<Impl>(options, machine);
   CLUSTERKIT_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<Server>(new Server(std::move(impl)));

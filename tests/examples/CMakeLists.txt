@@ -4,17 +4,17 @@ clusterkit_test(custom_transport_test LABEL contract
   LINK custom_transport_lib contract_suites)
 set_property(TEST custom_transport_test APPEND PROPERTY LABELS examples)
 
-add_executable(check_counters check_counters.cc)
-target_link_libraries(check_counters PRIVATE clusterkit::sim)
-clusterkit_warnings(check_counters)
+add_executable(check_history check_history.cc)
+target_link_libraries(check_history PRIVATE clusterkit::sim)
+clusterkit_warnings(check_history)
 
 # As processes, on ports that are free.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(subject hello_cluster sharded_counter sim_failover topology_watch)
+foreach(subject hello_cluster sharded_counter sharded_rocksdb sim_failover topology_watch)
   add_test(NAME example_${subject}
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py)
   set_tests_properties(example_${subject} PROPERTIES LABELS examples TIMEOUT 300
-    ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:hello_cluster>)
+    ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:hello_cluster> SKIP_RETURN_CODE 77)
 endforeach()
 
 add_test(NAME example_service_under_simulation COMMAND service_under_simulation 0-4)

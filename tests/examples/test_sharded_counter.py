@@ -4,62 +4,15 @@
 import contextlib
 import resource
 import signal
-import socket
-import subprocess
-import threading
 import time
 import unittest
 from typing import List
 
-from programs import ExampleTest, Program, free_ports, kvtools, path_of
+from line_clients import Client, History
+from programs import ExampleTest, Program, free_ports, kvtools
 
 wait_until = kvtools.wait_until
 KEYS = ("apples", "pears", "plums", "figs")
-
-
-class Client:
-    """Says a line, gets a line. OSError: the connection is gone."""
-
-    def __init__(self, port: int, patience: float = 10) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=patience)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.file = self.socket.makefile("r", newline="\n")
-
-    def say(self, line: str) -> None:
-        self.socket.sendall(line.encode() + b"\n")
-
-    def hear(self) -> str:
-        line = self.file.readline()
-        if not line.endswith("\n"):
-            raise ConnectionError("closed")
-        return line.rstrip("\n")
-
-    def ask(self, line: str) -> str:
-        self.say(line)
-        return self.hear()
-
-    def close(self) -> None:
-        self.file.close()
-        self.socket.close()
-
-
-class Recorder:
-    """What all clients sent and heard, for check_counters."""
-
-    def __init__(self) -> None:
-        self.lock = threading.Lock()
-        self.lines: List[str] = []
-        self.calls = 0
-
-    def call(self, line: str) -> int:
-        with self.lock:
-            self.calls += 1
-            self.lines.append(f"call {self.calls} {line}")
-            return self.calls
-
-    def note(self, what: str, number: int, answer: str = "") -> None:
-        with self.lock:
-            self.lines.append(f"{what} {number} {answer}")
 
 
 class ShardedCounter(ExampleTest):
@@ -115,56 +68,23 @@ class ShardedCounter(ExampleTest):
 
     def test_clients_cannot_tell_the_nodes_from_a_single_machine(self) -> None:
         self.form(6)
-        recorder, stop = Recorder(), threading.Event()
-
-        def work(number: int) -> None:
-            turn, where, open_to = number, {}, {}
-            while not stop.is_set():
-                turn += 1
-                key = KEYS[turn % len(KEYS)]
-                line = f"{'GET' if turn % 3 == 0 else 'INCR'} n{key}"
-                port = where.setdefault(key, self.ports[turn % 6])
-                call = recorder.call(line)
-                try:
-                    if port not in open_to:
-                        open_to[port] = Client(port, 3)
-                    answer = open_to[port].ask(line)
-                except OSError:  # Perhaps it was done.
-                    if port in open_to:
-                        open_to.pop(port).close()
-                    del where[key]
-                    time.sleep(0.01)
-                    continue
-                if answer.isdigit():
-                    recorder.note("return", call, answer)
-                elif not answer.startswith("UNKNOWN"):
-                    recorder.note("refuse", call)
-                if answer.startswith("MOVED "):
-                    where[key] = int(answer.split()[2])
-            for client in open_to.values():
-                client.close()
-
-        clients = [threading.Thread(target=work, args=(n,), daemon=True) for n in range(6)]
-        for client in clients:
-            client.start()
-        time.sleep(1)
-        killed = self.owner("napples")
-        self.programs[killed].kill()
-        time.sleep(3)
-        self.programs[killed] = self.start_node(killed)
-        time.sleep(3)
-        hung = self.programs[self.owner("npears")].process
-        hung.send_signal(signal.SIGSTOP)
-        time.sleep(4)
-        hung.send_signal(signal.SIGCONT)
-        time.sleep(2)
-        stop.set()
-        for client in clients:
-            client.join()
-        checked = subprocess.run([path_of("check_counters")], input="\n".join(recorder.lines),
-                                 text=True, stdout=subprocess.PIPE, timeout=120)
-        self.assertEqual(checked.returncode, 0, checked.stdout)
-        self.assertGreater(sum("return" in line for line in recorder.lines), 500)
+        nodes = [("127.0.0.1", port) for port in self.ports]
+        with History(nodes, [f"n{key}" for key in KEYS], "INCR {key}") as history:
+            for _ in nodes:
+                history.add_client()
+            time.sleep(1)
+            killed = self.owner("napples")
+            self.programs[killed].kill()
+            time.sleep(3)
+            self.programs[killed] = self.start_node(killed)
+            time.sleep(3)
+            hung = self.programs[self.owner("npears")].process
+            hung.send_signal(signal.SIGSTOP)
+            time.sleep(4)
+            hung.send_signal(signal.SIGCONT)
+            before = history.answers()
+            wait_until(lambda: history.answers() > before + 500, 60, "clients are served")
+        history.check()
 
     def test_what_is_too_long_ends_the_connection_and_not_the_node(self) -> None:
         self.form(3)

@@ -70,6 +70,40 @@ void Echo(std::string_view line, Service::Done reply) {
   reply({Outcome::Kind::kDone, std::string(line), {}});
 }
 
+absl::StatusOr<ServerOptions> FromWords(std::vector<const char*> words) {
+  words.insert(words.begin(), "program");
+  return ServerOptions::FromCommandLine(static_cast<int>(words.size()), words.data());
+}
+
+TEST_CASE("A command line names the node, the founders and options") {
+  const auto options = FromWords({"10.0.0.1:7001", "[::1]:7002", "7003", "--copies=3", "--open-bus",
+                                  "--directory=/d", "--listen=0.0.0.0", "--node-timeout=2s"});
+  REQUIRE(options.ok());
+  CHECK(Endpoint{options->host, options->port} == Endpoint{"10.0.0.1", 7001});
+  CHECK(options->founders == std::vector<Endpoint>{{"::1", 7002}, {"127.0.0.1", 7003}});
+  CHECK(options->copies == 3);
+  CHECK(options->node.open_bus);
+  CHECK(options->directory == "/d");
+  CHECK(options->listen_host == "0.0.0.0");
+  CHECK(options->node.node_timeout == absl::Seconds(2));
+  CHECK(FromWords({"7001"})->node.node_timeout == absl::Seconds(1));
+  CHECK(FromWords({"10.0.0.1:7001"})->node.node_timeout == absl::Seconds(15));
+}
+
+TEST_CASE("A bad argument is named") {
+  CHECK_FALSE(FromWords({}).ok());
+  for (const char* bad : {"70000", ":1", "x", "--copies=0", "--listen=", "--node-timeout=1"}) {
+    CHECK(FromWords({"7001", bad}).status().ToString().find(std::string("bad argument: ") + bad) !=
+          std::string::npos);
+  }
+}
+
+TEST_CASE("A server does not wait for founders whose links it would refuse") {
+  TextMachine machine;
+  CHECK(absl::IsFailedPrecondition(
+      Server::Start(*FromWords({"7001", "10.0.0.2:7001"}), &machine).status()));
+}
+
 TEST_CASE("Clients beyond the limit are told so, and have room when others leave") {
   ServerOptions options;
   options.max_clients = 2;

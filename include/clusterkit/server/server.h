@@ -1,7 +1,9 @@
 // A replicated service as a process: brings everything that a Service stands on.
 //
 //   clusterkit::ServerOptions options;
+//   options.host = "10.0.0.1";
 //   options.port = 7001;
+//   options.security = tls.get();
 //   options.founders = {{"10.0.0.1", 7001}, {"10.0.0.2", 7001}, {"10.0.0.3", 7001}};
 //   auto server = clusterkit::Server::Start(options, &my_state_machine);
 //   return (*server)->Run();
@@ -20,6 +22,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "clusterkit/event.h"
 #include "clusterkit/node.h"
 #include "clusterkit/options.h"
 #include "clusterkit/secure_channel.h"
@@ -32,6 +35,13 @@ struct uv_loop_s;  // uv_loop_t of libuv.
 namespace clusterkit {
 
 struct ServerOptions {
+  // For a program without a configuration of its own. Takes the arguments of main():
+  //   ADDRESS [ADDRESS OF EACH FOUNDER]... [--copies=N] [--directory=PATH] [--listen=HOST]
+  //           [--node-timeout=TIME] [--open-bus]
+  // An address is HOST:PORT, or a PORT of 127.0.0.1; there `node` is Options::Loopback().
+  // InvalidArgument: the message names the bad argument, and tells the usage.
+  static absl::StatusOr<ServerOptions> FromCommandLine(int argc, const char* const* argv);
+
   // Where clients and other nodes reach this one. Nodes talk on a port 10000 above, so that `port`
   // is at most 55535.
   std::string host = "127.0.0.1";
@@ -61,12 +71,16 @@ struct ServerOptions {
   // nothing does. See clusterkit/tls/tls.h.
   SecureChannels* security = nullptr;
   ServiceOptions service;
+  // For a log: hears what happens in the cluster, on the server's thread. Must not block. May be
+  // null.
+  std::function<void(const Event&)> on_event;
 };
 
 // Everything lives on one thread: that which calls Start() and Run().
 class Server {
  public:
   // `machine` outlives the server. The error of the options, the state file or a socket.
+  // FailedPrecondition: a founder is on another machine, which the bus is closed to.
   static absl::StatusOr<std::unique_ptr<Server>> Start(const ServerOptions& options,
                                                        StateMachine* machine);
   ~Server();

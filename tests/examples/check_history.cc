@@ -1,8 +1,8 @@
-// Reads what clients of sharded_counter sent and heard, in the order of time, and says whether each
-// counter could have been that of a single machine. Status 1: it could not.
+// Reads what clients of an example sent and heard, in the order of time, and says whether a single
+// machine could have given these answers. Status 1: it could not.
 //
-//   call NUMBER INCR key
-//   return NUMBER answer
+//   call NUMBER INCR key, or GET key, or SET key value
+//   return NUMBER value    of the key after the request; each key begins with 0
 //   refuse NUMBER          nothing was done
 
 #include <iostream>
@@ -18,6 +18,7 @@ int main() {
   for (int number = 0; std::cin >> what >> number;) {
     if (what == "call") {
       std::cin >> command >> key;
+      if (command == "SET") std::cin >> command;  // The value stands for the request.
       requests[number] = {key, histories[key].Call(command)};
       continue;
     }
@@ -33,8 +34,8 @@ int main() {
   for (const auto& [of, history] : histories) {
     const absl::Status found = history.CheckLinearizable(
         [](std::string& state, const std::string& request) {
-          const int count = std::stoi(state) + (request == "INCR" ? 1 : 0);
-          return state = std::to_string(count);
+          if (request == "GET") return state;
+          return state = request == "INCR" ? std::to_string(std::stoi(state) + 1) : request;
         },
         "0");
     std::cout << of << ": " << history.answered() << " answers, " << found << "\n";
