@@ -47,10 +47,18 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
     HangUp(other);
   }
   if (replicas_.size() >= kMostReplicas) return HangUp(link);
+  const std::optional<Position> shared = copy_->log().LastShared(follow.ends);
+  // A replica drops its data to be copied anew. If all did that at once, the safe writes would be
+  // here alone. So this replica keeps its data for now, and asks again.
+  const bool has_data = !follow.ends.empty() && follow.ends.front() != Position();
+  const auto unfinished = [](const auto& other) { return other.second.confirmed.offset == 0; };
+  if (!shared && has_data && std::any_of(replicas_.begin(), replicas_.end(), unfinished)) {
+    return HangUp(link);
+  }
   Replica& replica = replicas_[link];
   replica.node = follow.node;
   replica.heard = now;
-  if (const auto shared = copy_->log().LastShared(follow.ends)) {
+  if (shared) {
     replica.next = shared->offset + 1;
     Send(link, replica, ResumeMessage{term_, shared->offset});
   } else {

@@ -34,7 +34,7 @@ ShardCopy::ShardCopy(StateMachine* machine, uint64_t number, size_t max_log_byte
   if (whole_) number_ = named;
   followed_ = applied_.term;
   changed_ = applied_;
-  synced_ = applied_.offset;
+  // Nothing counts as synced: what outlived the last process may not outlive a power cut.
   log_.Restart(applied_);
 }
 

@@ -474,6 +474,37 @@ TEST_CASE("A leader on disk counts itself for what is synced") {
   CHECK(leader.copy.log().end() == Position{Epoch{1}, 2});
 }
 
+TEST_CASE("What a copy finds after a restart counts only when it is synced") {
+  DiskCopy copy(1);
+  copy.Lead(1);
+  copy.Write(1, "a");
+  copy.Restart();
+  CHECK(copy.copy.kept() == 0);
+  Sync(copy.copy);
+  CHECK(copy.copy.kept() == 2);
+}
+
+TEST_CASE("Replicas that have data are replaced one after the other") {
+  DiskCopy leader(1), first(2), second(3);
+  leader.Lead(1);
+  leader.Write(1, "a");
+  Follow(first, leader);
+  Follow(second, leader);
+  leader.Write(1, "b");
+  leader.Restart();  // Its log is gone, so neither replica can go on.
+  leader.Lead(2);
+  Connect(first, leader);
+  Talk(leader, first, /*most=*/1);
+  REQUIRE_FALSE(first.copy.whole());
+  Follow(second, leader);
+  CHECK(second.copy.whole());
+  CHECK(second.machine.texts[1] == "a");
+  Follow(first, leader);
+  Follow(second, leader);
+  CHECK(first.machine.texts[1] == "ab");
+  CHECK(second.machine.texts[1] == "ab");
+}
+
 TEST_CASE("A sync counts for what was there when it began, and the next one waits for its end") {
   DiskCopy leader(1);
   leader.Lead(1);
