@@ -174,7 +174,10 @@ void BusDialect::Impl::SayHeartbeat(LinkId id, Link& link, PacketType type, Pack
   // Valkey 8.0 does not start again if it has saved a replica and its primary under different
   // shards. For a primary that names none, each server makes up its own. A replica that names none
   // counts as of its primary's shard, which is right also if that primary is a Redis 7.0.
-  if (link.names_shards && !header.primary) {
+  const NodeView* peer = link.peer ? view_->Find(*link.peer) : nullptr;
+  // A successor is to go on under the same name.
+  const bool heir = link.takes_extensions && peer != nullptr && peer->primary == header.sender;
+  if ((link.names_shards || heir) && !header.primary) {
     gossip.extensions.push_back({Extension::kShardId, view_->self().shard.ToHex()});
   }
   out.push_back(WritePacket({type, std::move(header), std::move(gossip)}));

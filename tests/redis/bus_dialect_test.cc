@@ -481,6 +481,13 @@ TEST_CASE("a primary names its shard to servers that name theirs, and a replica 
   CHECK(extensions().empty());
 }
 
+TEST_CASE("a primary names its shard to its own replica, which may succeed it") {
+  Fixture f;
+  f.Hear(kAccepted, PacketType::kPing, Gossip(), 11, 5, kTakesExtensions);
+  const Packet said = f.Say(kAccepted, Pong(1)).at(0);
+  CHECK(std::get<Gossip>(said.body).extensions.at(0).content == TestShard(1).ToHex());
+}
+
 TEST_CASE("a node that was forgotten is forgotten on both sides") {
   Fixture f;
   f.Hear(kDialled, PacketType::kPong, Gossip(), 2, 5, kTakesExtensions);
