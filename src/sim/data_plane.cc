@@ -112,12 +112,14 @@ class DataPlane::Impl::Host final : public Observer, public Transport::Handler {
   void OnLinkUp(LinkId) override {}
   void OnLinkDown(LinkId link, LinkDownCause, const absl::Status&) override {
     safe_.OnLinkDown(link);
+    confirmed_at_.erase(link);
     if (replicas_.erase(link) == 0 && link == upstream_) LoseUpstream();
   }
   void OnFrame(LinkId link, std::string_view frame) override {
     if (!data_.host_alive) return;
     if (replicas_.contains(link)) {
       if (const auto confirmed = DecodeConfirmed(frame)) safe_.OnConfirmed(link, *confirmed);
+      confirmed_at_[link] = Now();
       return AcknowledgeSafe();
     }
     if (link != upstream_) return;
@@ -190,8 +192,19 @@ class DataPlane::Impl::Host final : public Observer, public Transport::Handler {
     data_.lineage.clear();
   }
 
+  // After a long cut, TCP may take as long again to repeat what a replica has confirmed.
+  void DropSilentReplicas() {
+    std::erase_if(confirmed_at_, [this](const auto& heard) {
+      if (Now() - heard.second <= plane_->options.link_timeout) return false;
+      if (replicas_.erase(heard.first) > 0) transport_->Close(heard.first);
+      safe_.OnLinkDown(heard.first);
+      return true;
+    });
+  }
+
   void ActAsPrimary(const ClusterView& view) {
     DropUpstream();
+    DropSilentReplicas();
     const bool serves = view.self().slot_count > 0 && view.state() == ClusterState::kOk &&
                         !view.data_missing() && Now() < view.serve_until();
     // What is served is the data from now on, however old it is.
@@ -379,6 +392,7 @@ class DataPlane::Impl::Host final : public Observer, public Transport::Handler {
   uint16_t port_ = 0;  // Where it listens.
   uint64_t next_link_ = 1;
   std::set<LinkId> replicas_;
+  std::map<LinkId, Instant> confirmed_at_;  // Of replicas that confirm safe writes.
   SafeWriter safe_;
   std::optional<LinkId> upstream_;
   Endpoint upstream_address_;

@@ -8,9 +8,10 @@ MachineOnDisk::MachineOnDisk(std::function<std::unique_ptr<StateMachine>()> make
     : make_(std::move(make)), machine_(make_()) {}
 
 void MachineOnDisk::Restart(Rng& rng) {
-  durable_ += rng.Below(journal_.size() - durable_ + 1);
-  if (durable_ == journal_.size()) return;
-  journal_.resize(durable_);
+  // What is left may only be in the cache of the machine, so the next restart can still lose it.
+  const size_t left = durable_ + rng.Below(journal_.size() - durable_ + 1);
+  if (left == journal_.size()) return;
+  journal_.resize(left);
   machine_ = make_();
   for (const Entry& entry : journal_) {
     const Change change = {entry.slot, entry.data, entry.bookmark};

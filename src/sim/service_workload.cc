@@ -73,6 +73,11 @@ class ServiceWorkload : public Workload {
   bool GuardsMovingSlots() const override { return true; }
 
   void AtRest() override {
+    // First the moves end, so that clients see what each move has left.
+    moving_ = false;
+    if (!cluster_.AdvanceUntil([&] { return !AnyHas(&Service::Status::slots_to_move); }, kSoon)) {
+      Broken("moves-end", "slots still move when the faults are long over");
+    }
     std::set<SlotId> silent;
     for (const auto& [slot, history] : histories_) silent.insert(slot);
     answered_ = &silent;
@@ -82,9 +87,9 @@ class ServiceWorkload : public Workload {
     }
     answered_ = nullptr;
     stopped_ = true;
-    if (!cluster_.AdvanceUntil([&] { return !Unfinished(); }, kSoon)) {
-      violations_.push_back(*Unfinished());
-    }
+    const auto idle = [&] { return !AnyHas(&Service::Status::waiting) && !FindDifference(); };
+    (void)cluster_.AdvanceUntil(idle, kSoon);
+    if (const auto difference = FindDifference()) Broken("copies-agree", *difference);
     for (const auto& [name, process] : processes_) {
       if (!cluster_.Running(name)) continue;
       const absl::Status agreement = process->service().status().agreement;
@@ -113,6 +118,7 @@ class ServiceWorkload : public Workload {
                     workload->rng_.Next(),
                     [this](auto work, auto then) {
                       const absl::Duration slow =
+                          cluster_.DiskFaultsOf(name_).sync_latency +
                           absl::Milliseconds(workload_.rng_.Below(kSlowestSyncMs));
                       cluster_.After(
                           name_, slow,
@@ -151,7 +157,7 @@ class ServiceWorkload : public Workload {
       const NodeView* owner = view->OwnerOf(request.slot);
       // Another client is closer to the owner.
       if (owner == nullptr || owner->id != view->self().id) return;
-      if (workload_.service_.moves && workload_.rng_.Chance(kMovesPerMille)) Move(request.slot);
+      if (workload_.moving_ && workload_.rng_.Chance(kMovesPerMille)) Move(request.slot);
       ++pending_;
       const size_t number = workload_.histories_[request.slot].Call(Describe(request));
       auto done = [this, slot = request.slot, number](const Outcome& outcome) {
@@ -207,21 +213,25 @@ class ServiceWorkload : public Workload {
     if (answered_ != nullptr) answered_->erase(slot);
   }
 
-  // What a service without clients has still to do.
-  std::optional<Violation> Unfinished() const {
-    for (const auto& [name, process] : processes_) {
+  template <typename Count>
+  bool AnyHas(Count Service::Status::*count) const {
+    return std::any_of(processes_.begin(), processes_.end(), [&](const auto& process) {
+      return cluster_.Running(process.first) && process.second->service().status().*count > 0;
+    });
+  }
+
+  // Between a replica and its primary.
+  std::optional<std::string> FindDifference() const {
+    for (const auto& [name, machine] : machines_) {
       if (!cluster_.Running(name)) continue;
-      if (process->service().status().slots_to_move > 0) {
-        return Violation{"moves-end", absl::StrCat(name, " still has slots to move")};
-      }
       const auto view = cluster_.node(name).view();
       for (const auto& [slot, history] : histories_) {
         const NodeView* owner = view->OwnerOf(slot);
         if (owner == nullptr || view->self().primary != owner->id) continue;
         const Name leader = cluster_.NameOf(owner->id);
-        if (TakeOut(*machines_.at(name), slot) == TakeOut(*machines_.at(leader), slot)) continue;
-        return Violation{"copies-agree", absl::StrCat("slot ", slot.value, " of ", name,
-                                                      " is not what its primary ", leader, " has")};
+        if (TakeOut(*machine, slot) == TakeOut(*machines_.at(leader), slot)) continue;
+        return absl::StrCat("slot ", slot.value, " of ", name, " is not what its primary ", leader,
+                            " has");
       }
     }
     return std::nullopt;
@@ -259,7 +269,7 @@ class ServiceWorkload : public Workload {
   std::map<Name, Process*> processes_;  // Of a node that runs.
   std::map<SlotId, History> histories_;
   std::set<SlotId>* answered_ = nullptr;
-  bool stopped_ = false;
+  bool moving_ = service_.moves, stopped_ = false;
   Writes writes_;
   Violations violations_;
 };
@@ -282,20 +292,22 @@ FaultScript DrawServiceScript(uint64_t seed, bool on_disk, DrawOptions options) 
     kinds.insert(kinds.end(), {"crash", "power-cut", "at-election", "failing-disk", "stop"});
   }
   if (options.kinds.empty()) options.kinds = std::move(kinds);
+  options.safe_writes = true;
   FaultScript script = DrawScript(seed, options);
-  if (on_disk) {  // A single node will do for a shard.
-    script.cluster += " safe-writes=on min-copies=1";
-    return script;
-  }
   const auto drawn = [&](const std::string& name) {
     const size_t at = script.cluster.find(name) + name.size();
     int value = 0;
     (void)absl::SimpleAtoi(script.cluster.substr(at, script.cluster.find(' ', at) - at), &value);
     return value;
   };
+  if (on_disk) {
+    // The drawn min-copies holds if each shard can have two copies.
+    script.cluster += drawn(" replicas=") >= drawn(" primaries=") ? " uneven=off" : " min-copies=1";
+    return script;
+  }
   const int primaries = drawn(" primaries="),
             replicas = std::max(drawn(" replicas="), 2 * primaries);
-  script.cluster += absl::StrCat(" safe-writes=on min-copies=2 uneven=off replicas=", replicas);
+  script.cluster += absl::StrCat(" min-copies=2 uneven=off replicas=", replicas);
   // With two deaths a shard could lose all copies that may be elected.
   Rng rng(seed);
   const std::string victim = absl::StrCat("p", 1 + rng.Below(static_cast<uint64_t>(primaries)));

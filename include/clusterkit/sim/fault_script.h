@@ -56,7 +56,7 @@ struct DrawOptions {
   absl::Duration length = absl::Seconds(12);  // From the first fault to the last.
   // Empty: drawn too, sometimes all of them, sometimes a few, often a single one.
   std::vector<std::string> kinds = {};
-  // Every cluster has safe writes. Otherwise four in ten have.
+  // Every cluster has safe writes, and a replica at least. Otherwise four in ten have safe writes.
   bool safe_writes = false;
 };
 FaultScript DrawScript(uint64_t seed, const DrawOptions& options = {});

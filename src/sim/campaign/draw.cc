@@ -40,6 +40,10 @@ void DrawShape(Draft& d, const DrawOptions& options) {
   d.replicas = static_cast<int>(rng.Below(Draft::Size(d.primaries * kMostReplicas + 1)));
   const int room = std::max(0, options.most_nodes - d.primaries);
   d.replicas = std::min(d.replicas, d.large ? d.primaries : room);
+  if (options.safe_writes && d.replicas == 0) {
+    d.replicas = 1;
+    d.primaries = std::max(1, d.primaries - 1);
+  }
   if (d.large || !rng.Chance(250)) return;
   d.vote_always = rng.Chance(700);
   d.witnesses = static_cast<int>(rng.Below(3));

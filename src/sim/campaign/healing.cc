@@ -109,13 +109,15 @@ bool HasMajority(const Cluster& cluster, const std::set<Name>& clique, const Nam
 }
 
 // A primary serves its slots if each node of its clique finds a majority of its voters there.
-absl::Status CheckPrimariesServe(const Cluster& cluster, const std::vector<Name>& awake) {
+absl::Status CheckPrimariesServe(const Cluster& cluster, const Workload& workload,
+                                 const std::vector<Name>& awake) {
   for (const Name& name : awake) {
     const auto view = cluster.node(name).view();
     if (view->self().role != Role::kPrimary || view->self().slot_count == 0) continue;
     if (view->data_missing() || view->serve_until() > cluster.LocalNow(name)) continue;
-    // Its heartbeats wait for its disk whenever it takes a slot.
-    if (cluster.DiskFaultsOf(name).sync_latency > kGoodDisk) continue;
+    // Such a host takes slots at any time, and then its heartbeats wait for its disk.
+    const bool slow = cluster.DiskFaultsOf(name).sync_latency > kGoodDisk;
+    if (slow && workload.GuardsMovingSlots()) continue;
     // With safe writes the only voter waits for a successor that it has voted for.
     if (cluster.node(name).options().safe_writes && view->voters().size() == 1) continue;
     const std::set<Name> clique = Clique(cluster, awake, name);
@@ -242,7 +244,7 @@ absl::Status CheckHealedInSpite(Cluster& cluster, const Workload& workload,
     return Wrong(replica, absl::StrCat("follows ", owner, ", which is lost, with ", voters, " of ",
                                        view->voters().size(), " voters at hand"));
   }
-  return CheckPrimariesServe(cluster, awake);
+  return CheckPrimariesServe(cluster, workload, awake);
 }
 
 }  // namespace clusterkit::sim

@@ -2,6 +2,7 @@
 
 #include "clusterkit/sim/checkers.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -222,7 +223,13 @@ void Checkers::OnEvent(const Cluster::TracedEvent& traced) {
       if (now - traced.decided < kSlow) fail.OnFail(self, *health, Electorates(watched));
     } else if (health->to == Health::kOnline) {
       fail.OnOnline(self, health->id, now);
-      freshest.OnPrimaryBack(self, health->id);
+      // A primary that asks for a successor does not begin the voter's patience anew.
+      const bool asks = std::any_of(requests_.begin(), requests_.end(), [&](const auto& asked) {
+        const FailoverAuthRequest& request = asked.second.request;
+        return asked.first.first == self && request.primary == health->id &&
+               request.primary_consents;
+      });
+      if (!asks) freshest.OnPrimaryBack(self, health->id);
     }
   } else if (const auto* rebound = std::get_if<SlotsRebound>(&traced.event)) {
     // Of what waited for the disk together, `before` is the view before the first change.
@@ -271,7 +278,7 @@ void Checkers::OnVoteCast(const Name& voter, const VoteCast& vote) {
     freshest.OnRefusal(self, vote.shard, asked.request.primary, asked.at);
   } else if (cluster_->node(voter).options().safe_writes) {
     // What matters is which copies have all safe writes.
-  } else if (vote.reason == VoteRefusal::kNone) {
+  } else if (vote.reason == VoteRefusal::kNone && vote.candidate != asked.request.primary) {
     freshest.OnVote(self, vote.candidate, vote.shard, asked.request.primary,
                     Patience(cluster_->node(voter).options()), asked.at);
   }

@@ -46,7 +46,7 @@ constexpr char kUsage[] =
   --seeds A-B | N    the seeds to run; each is a cluster and a script of faults (0-99)
   --nodes N          usual greatest number of nodes (12)
   --no-large         not one seed in twenty with up to 50 shards
-  --safe-writes      every cluster has safe writes, not just four in ten
+  --safe-writes      every cluster has safe writes (otherwise four in ten), and a replica
   --seconds S        virtual time with faults in each run (12)
   --chaos            all kinds of faults, alone and together; this is the default
   --faults A,B       only these kinds, together
