@@ -15,10 +15,18 @@ namespace {
 constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION]...
   an address is HOST:PORT, or a PORT of 127.0.0.1
   --copies=N           of each shard's data (2)
+  --copies-port=PORT   where other nodes copy data from this one (any free port)
   --directory=PATH     for the files of this node (.)
   --listen=HOST        where to listen, if not at the HOST of the first address
   --node-timeout=TIME  a node that is silent for so long is replaced (15s; at 127.0.0.1 1s)
   --open-bus           trust every machine that reaches this one)";
+
+bool ParsePort(absl::string_view text, uint16_t& port) {
+  uint32_t number = 0;
+  if (!absl::SimpleAtoi(text, &number) || number > UINT16_MAX) return false;
+  port = static_cast<uint16_t>(number);
+  return true;
+}
 
 std::optional<Endpoint> ParseAddress(absl::string_view text) {
   absl::string_view host = "127.0.0.1";
@@ -26,10 +34,9 @@ std::optional<Endpoint> ParseAddress(absl::string_view text) {
     host = absl::StripSuffix(absl::StripPrefix(text.substr(0, colon), "["), "]");
     text.remove_prefix(colon + 1);
   }
-  uint32_t port = 0;
-  if (host.empty() || host.front() == '-' || !absl::SimpleAtoi(text, &port)) return std::nullopt;
-  if (port > UINT16_MAX) return std::nullopt;
-  return Endpoint{std::string(host), static_cast<uint16_t>(port)};
+  uint16_t port = 0;
+  if (host.empty() || host.front() == '-' || !ParsePort(text, port)) return std::nullopt;
+  return Endpoint{std::string(host), port};
 }
 
 // For the arguments after the node's own address. False: the argument is malformed.
@@ -37,6 +44,7 @@ bool TakeArgument(absl::string_view word, ServerOptions& options) {
   if (absl::ConsumePrefix(&word, "--copies=")) {
     return absl::SimpleAtoi(word, &options.copies) && options.copies > 0;
   }
+  if (absl::ConsumePrefix(&word, "--copies-port=")) return ParsePort(word, options.copies_port);
   if (absl::ConsumePrefix(&word, "--node-timeout=")) {
     return absl::ParseDuration(word, &options.node.node_timeout);
   }

@@ -42,9 +42,10 @@ absl::Status CheckAddresses(const ServerOptions& options) {
   const bool closed = options.security == nullptr && !options.node.open_bus;
   for (const Endpoint& founder : options.founders) {
     CLUSTERKIT_RETURN_IF_ERROR(CheckPort(founder.port));
-    if (!closed || founder.host == options.host || IsLoopback(founder.host)) continue;
+    const bool self = founder == Endpoint{options.host, options.port};
+    if (!closed || self || IsLoopback(founder.host) || founder.host == "localhost") continue;
     return absl::FailedPreconditionError(absl::StrCat(
-        "the founder ", founder.host, " is another machine, and this node takes links from its own",
+        "a founder is at ", founder.host, ", and this node takes links from loopback addresses",
         " only: use TLS (ServerOptions::security), or trust the network (--open-bus)"));
   }
   return CheckPort(options.port);

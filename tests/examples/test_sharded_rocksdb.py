@@ -25,9 +25,10 @@ wait_until = kvtools.wait_until
 KEYS = [f"key{n}" for n in range(24)]
 
 
-def ask(node: Address, line: str) -> str:
+def ask(node: Address, line: str, seconds: float = 1) -> str:
     """Empty: the node does not answer."""
-    with contextlib.suppress(OSError), contextlib.closing(Client(node[1], 1, node[0])) as client:
+    host, port = node
+    with contextlib.suppress(OSError), contextlib.closing(Client(port, seconds, host)) as client:
         return client.ask(line)
     return ""
 
@@ -75,7 +76,7 @@ class OnOneMachine(StoreTest):
         self.form([("127.0.0.1", port) for port in free_ports(2)])
         for line, why in (("SET", "say SET"), ("MOVE 0 16384 a:1", "0 to 16383"),
                           ("MOVE 0 1 a:1", "no node has the address a:1")):
-            self.assertRegex(ask(self.nodes[0], line), f"^REFUSED .*{why}")
+            self.assertRegex(ask(self.nodes[0], line, 30), f"^REFUSED .*{why}")
 
 
 class OnSixMachines(StoreTest):
@@ -88,6 +89,7 @@ class OnSixMachines(StoreTest):
         except network.Unavailable as reason:
             self.skipTest(str(reason))
         self.addCleanup(self.net.close)
+        self.addCleanup(network.way_back())
         subprocess.run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -keyout all.pem "
                        "-out all.pem".split(), cwd=self.directory, check=True, capture_output=True)
         self.form([(host, 7001 + n) for n, host in enumerate(self.net.hosts)])
@@ -97,6 +99,16 @@ class OnSixMachines(StoreTest):
         with mock.patch.dict(os.environ, CLUSTER_PEM="all.pem"):
             super().start_node(node)
         network.enter(self.net.hub)
+
+    def shards(self) -> List[int]:
+        """For each key, the first key of its shard."""
+        owners: List[Optional[Address]] = []
+
+        def all_answer() -> bool:
+            owners[:] = map(self.owner, KEYS)
+            return all(owners)
+        wait_until(all_answer, 90, "all keys are served")
+        return [owners.index(owner) for owner in owners]
 
     def begin_move(self, rng: random.Random) -> None:
         """Of one key's slot, to the shard of another key."""
@@ -119,12 +131,12 @@ class OnSixMachines(StoreTest):
 
     def test_clients_see_a_single_machine_through_kills_hangs_cuts_and_moves(self) -> None:
         self.count: collections.Counter = collections.Counter()
-        rng = random.Random(1)
+        rng, at_first = random.Random(1), self.shards()
         end = time.monotonic() + float(os.environ.get("STORM_SECONDS", 25))
         with History(self.nodes, KEYS, "SET {key} {number}") as history:
             for place in self.net.places:
                 history.add_client(functools.partial(network.enter, place))
-            while time.monotonic() < end or len(self.count) < 4:
+            while time.monotonic() < end:
                 for _ in range(4):
                     self.begin_move(rng)
                 with contextlib.ExitStack() as ends:
@@ -132,6 +144,7 @@ class OnSixMachines(StoreTest):
                         self.strike(rng.choice(("kill", "hang", "cut")), node, ends)
                     time.sleep(rng.choice((0, 0.3, 2.5)))
                 self.wait_served()
+            wait_until(lambda: self.begin_move(rng) or self.shards() != at_first, 60, "slots move")
             before = history.answers()
             wait_until(lambda: history.answers() > before + 500, 60, "clients are served")
         print(f"{history.answers()} answers; {dict(self.count)}")

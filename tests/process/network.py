@@ -9,7 +9,7 @@ import itertools
 import os
 import shutil
 import subprocess
-from typing import List, Optional
+from typing import Callable, List, Optional
 
 _CLONE_NEWNET = 0x40000000
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -25,6 +25,16 @@ def enter(namespace: str) -> None:
     with open(f"/run/netns/{namespace}", "rb") as handle:
         if _libc.setns(handle.fileno(), _CLONE_NEWNET) != 0:
             raise OSError(ctypes.get_errno(), f"cannot enter {namespace}")
+
+
+def way_back() -> Callable[[], None]:
+    """A function that brings the calling thread back to its present namespace, once."""
+    handle = open("/proc/thread-self/ns/net", "rb")
+
+    def go_back() -> None:
+        with handle:
+            _libc.setns(handle.fileno(), _CLONE_NEWNET)
+    return go_back
 
 
 class Network:

@@ -86,6 +86,7 @@ TEST_CASE("A command line names the node, the founders and options") {
   CHECK(options->directory == "/d");
   CHECK(options->listen_host == "0.0.0.0");
   CHECK(options->node.node_timeout == absl::Seconds(2));
+  CHECK(FromWords({"7001", "--copies-port=8001"})->copies_port == 8001);
   CHECK(FromWords({"7001"})->node.node_timeout == absl::Seconds(1));
   CHECK(FromWords({"10.0.0.1:7001"})->node.node_timeout == absl::Seconds(15));
 }

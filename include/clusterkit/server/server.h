@@ -36,8 +36,8 @@ namespace clusterkit {
 
 struct ServerOptions {
   // For a program without a configuration of its own. Takes the arguments of main():
-  //   ADDRESS [ADDRESS OF EACH FOUNDER]... [--copies=N] [--directory=PATH] [--listen=HOST]
-  //           [--node-timeout=TIME] [--open-bus]
+  //   ADDRESS [ADDRESS OF EACH FOUNDER]... [--copies=N] [--copies-port=PORT] [--directory=PATH]
+  //           [--listen=HOST] [--node-timeout=TIME] [--open-bus]
   // An address is HOST:PORT, or a PORT of 127.0.0.1; there `node` is Options::Loopback().
   // InvalidArgument: the message names the bad argument, and tells the usage.
   static absl::StatusOr<ServerOptions> FromCommandLine(int argc, const char* const* argv);
