@@ -503,6 +503,15 @@ TEST_CASE("OneServer measures for how long a slot has two servers") {
   CHECK(checker.doubled() == absl::Seconds(3));
 }
 
+TEST_CASE("OneServer excuses a clock that leaps only as long as a lease from before lasts") {
+  OneServer checker;
+  checker.ExcuseUntil(At(2));
+  checker.OnServers(At(1), {{Node(1), kLow}, {Node(2), kLow}});
+  CHECK(checker.violations().empty());
+  checker.OnServers(At(2), {{Node(1), kLow}, {Node(2), kLow}});
+  CHECK(checker.violations().size() == 1);
+}
+
 TEST_CASE("ForgottenStay finds a node that gossip brings back too early") {
   ForgottenStay checker;
   const auto added = [](NodeAdded::By by) { return NodeAdded{by, Node(2), {}}; };

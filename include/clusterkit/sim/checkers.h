@@ -294,11 +294,14 @@ class OneServer : public Checker {
   void OnServers(Instant now, const std::vector<Server>& servers);
   // These were given to somebody behind the back of who served them.
   void ExcuseSlots(const SlotSet& slots) { excused_.Add(slots); }
+  // A clock has leapt, so a voter may take a lease for over that lasts until `end`.
+  void ExcuseUntil(Instant end) { excused_until_ = end; }
   // How long any slot had two servers, as sampled.
   absl::Duration doubled() const { return doubled_; }
 
  private:
   SlotSet excused_;
+  Instant excused_until_ = Instant::InfinitePast();
   std::set<std::pair<NodeId, NodeId>> reported_;  // As long as it lasts.
   std::optional<Instant> doubled_since_;
   absl::Duration doubled_;

@@ -118,7 +118,10 @@ void Checkers::BeforeAction(const Command& action) {
 }
 
 void Checkers::AfterAction(const Command& action) {
-  if (action.name() == "restore") {
+  if (action.name() == "clock" && cluster_->Running(action.words()[0])) {
+    const Options& options = cluster_->node(action.words()[0]).options();
+    one_server.ExcuseUntil(cluster_->now() + options.node_timeout);
+  } else if (action.name() == "restore") {
     // Of whoever was restored, not of who ran there last.
     const std::optional<PersistentState> disk = cluster_->DiskOf(action.words()[0]);
     if (!disk) return;

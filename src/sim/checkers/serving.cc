@@ -79,6 +79,7 @@ void OneServer::OnServers(Instant now, const std::vector<Server>& servers) {
       const Server &one = servers[i], &other = servers[j];
       if (!one.slots.Intersects(other.slots)) continue;
       doubled = true;
+      if (now < excused_until_) continue;
       SlotSet promised = one.slots;
       promised.Remove(excused_);
       if (!promised.Intersects(other.slots)) continue;
