@@ -74,10 +74,9 @@ int main(int argc, char** argv) {
       replay = argv[++i];
     } else if (const auto dash = word.find('-'); !absl::SimpleAtoi(word.substr(0, dash), &first) ||
                                                  !absl::SimpleAtoi(word.substr(dash + 1), &last)) {
-      return std::cerr
-                 << "usage: service_under_simulation [SEED[-SEED]] [--mistake] [--memory] [--small]\n"
-                    "       service_under_simulation --replay SCRIPT [--mistake] [--memory]\n",
-             2;
+      std::cerr << "usage: service_under_simulation [SEED[-SEED] [--small] | --replay SCRIPT]\n"
+                   "                                [--mistake] [--memory]\n";
+      return 2;
     }
   }
   const sim::RunOptions options = RunCounters(mistake, on_disk);

@@ -1,7 +1,7 @@
 # The data plane of a replicated service: its rules, and the whole under the simulator's faults.
 clusterkit_test(service_unit_test LABEL unit
-  SOURCES copies_test.cc founding_test.cc moves_between_test.cc moves_test.cc
-          service_test.cc
+  SOURCES copies_on_disk_test.cc copies_test.cc founding_test.cc moves_between_test.cc
+          moves_test.cc service_test.cc
   LINK clusterkit::service)
 
 clusterkit_test(service_sim_test LABEL sim

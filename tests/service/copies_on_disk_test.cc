@@ -1,0 +1,172 @@
+// Copies whose data is on disk: syncs and restarts.
+
+#include <string>
+
+#include "service/test_copies.h"
+#include "support/catch.h"
+
+namespace clusterkit {
+namespace {
+
+struct DiskCopy : TestCopy {
+  explicit DiskCopy(uint8_t name) : TestCopy(name) {
+    machine.on_disk = true;
+    copy.Clear(ShardId(), copy.number());
+  }
+  // Another process, which draws the number 999.
+  void Restart() {
+    feed.reset();
+    intake.reset();
+    copy = ShardCopy(&machine, 999, 1000);
+  }
+};
+
+TEST_CASE("After a restart, data on disk has its name and needs only what came since") {
+  TestCopy leader(1);
+  DiskCopy replica(2);
+  leader.Lead(1);
+  leader.Write(1, "a");
+  Follow(replica, leader);
+  const uint64_t number = replica.copy.number();
+  CHECK(leader.feed->Confirmed().at(0).offset == 2);
+
+  leader.feed->OnLinkDown(replica.link());
+  leader.Write(1, "b");
+  replica.Restart();
+  CHECK(replica.copy.whole());
+  CHECK(replica.copy.number() == number);
+  const int before = replica.machine.applied;
+  Follow(replica, leader);
+  CHECK(replica.machine.texts[1] == "ab");
+  CHECK(replica.machine.applied == before + 1);
+}
+
+TEST_CASE("A copy on disk is saved as a whole before it counts") {
+  TestCopy leader(1, 0);
+  DiskCopy replica(2);
+  leader.Lead(1);
+  leader.Write(1, "a");
+  Follow(replica, leader);
+  CHECK(leader.feed->Confirmed().at(0).offset == 2);
+  CHECK(replica.machine.saved);
+}
+
+TEST_CASE("A copy on disk that was cut off in the middle is of no use after a restart") {
+  TestCopy leader(1, 0);
+  DiskCopy replica(2);
+  leader.Lead(1);
+  for (uint16_t slot = 0; slot < 10; ++slot) leader.Write(slot, std::string(100000, 'x'));
+  Connect(replica, leader);
+  Talk(leader, replica, /*most=*/4);
+  REQUIRE(replica.copy.replaced() < kSlotCount);
+  leader.feed->OnLinkDown(replica.link());
+  replica.Restart();
+  CHECK_FALSE(replica.copy.whole());
+  CHECK(replica.copy.number() == 999);
+  CHECK(replica.copy.Ends().empty());
+  Follow(replica, leader);
+  CHECK(replica.machine.texts == leader.machine.texts);
+}
+
+TEST_CASE("Who goes on with a part of the data has nothing in common with other copies") {
+  TestCopy leader(1, 0), fresh(3);
+  DiskCopy partial(2);
+  leader.Lead(1);
+  for (uint16_t slot = 0; slot < 10; ++slot) leader.Write(slot, std::string(100000, 'x'));
+  Connect(partial, leader);
+  Talk(leader, partial, /*most=*/4);
+  partial.Restart();
+  partial.Lead(2);  // An operator has decided so.
+  Follow(fresh, partial);
+  CHECK(fresh.machine.texts == partial.machine.texts);
+}
+
+TEST_CASE("A leader on disk counts itself for what is synced") {
+  DiskCopy leader(1);
+  leader.Lead(1);
+  leader.Write(1, "a");
+  CHECK(leader.copy.kept() == 0);
+  Sync(leader.copy);
+  CHECK(leader.copy.kept() == 2);
+  leader.Restart();
+  CHECK(leader.copy.log().end() == Position{Epoch{1}, 2});
+}
+
+TEST_CASE("What a copy finds after a restart counts only when it is synced") {
+  DiskCopy copy(1);
+  copy.Lead(1);
+  copy.Write(1, "a");
+  copy.Restart();
+  CHECK(copy.copy.kept() == 0);
+  Sync(copy.copy);
+  CHECK(copy.copy.kept() == 2);
+}
+
+TEST_CASE("Replicas that have data are replaced one after the other") {
+  DiskCopy leader(1), first(2), second(3);
+  leader.Lead(1);
+  leader.Write(1, "a");
+  Follow(first, leader);
+  Follow(second, leader);
+  leader.Write(1, "b");
+  leader.Restart();  // Its log is gone, so neither replica can go on.
+  leader.Lead(2);
+  Connect(first, leader);
+  Talk(leader, first, /*most=*/1);
+  REQUIRE_FALSE(first.copy.whole());
+  Follow(second, leader);
+  CHECK(second.copy.whole());
+  CHECK(second.machine.texts[1] == "a");
+  Follow(first, leader);
+  Follow(second, leader);
+  CHECK(first.machine.texts[1] == "ab");
+  CHECK(second.machine.texts[1] == "ab");
+}
+
+TEST_CASE("A sync counts for what was there when it began, and the next one waits for its end") {
+  DiskCopy leader(1);
+  leader.Lead(1);
+  leader.Write(1, "a");
+  StateMachine::Wait wait = leader.copy.BeginSync();
+  REQUIRE(wait);
+  leader.Write(1, "b");
+  CHECK_FALSE(leader.copy.BeginSync());
+  CHECK_FALSE(leader.copy.MustSync());
+  leader.copy.EndSync(wait());
+  CHECK(leader.copy.kept() == 2);
+  CHECK(leader.copy.MustSync());
+  CHECK(leader.copy.BeginSync());
+}
+
+TEST_CASE("A sync of data that was replaced meanwhile counts for nothing") {
+  TestCopy leader(1);
+  DiskCopy replica(2);
+  replica.Lead(1);
+  replica.Write(1, "old");
+  StateMachine::Wait wait = replica.copy.BeginSync();
+  leader.Lead(2);
+  leader.Write(1, "new");
+  Connect(replica, leader);
+  Talk(leader, replica);
+  REQUIRE(replica.copy.whole());
+  replica.copy.EndSync(wait());
+  CHECK(replica.copy.kept() == 0);
+  Sync(replica.copy);
+  CHECK(replica.copy.kept() == replica.end());
+}
+
+TEST_CASE("The beginning of a term that nobody else knows costs no copy") {
+  DiskCopy first(1), second(2);
+  first.Lead(1);
+  first.Write(1, "a");
+  Follow(second, first);
+  first.Lead(3);
+  second.Lead(5);
+  const uint64_t number = first.copy.number();
+  Follow(first, second);
+  CHECK(first.copy.number() == number);
+  CHECK(first.copy.log().end() == second.copy.log().end());
+}
+
+}  // namespace
+}  // namespace clusterkit

@@ -1,0 +1,107 @@
+// Copies of a shard that talk to each other without a network.
+
+#ifndef CLUSTERKIT_TESTS_SERVICE_TEST_COPIES_H_
+#define CLUSTERKIT_TESTS_SERVICE_TEST_COPIES_H_
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "service/copy_feed.h"
+#include "service/copy_intake.h"
+#include "service/shard_copy.h"
+#include "service/text_machine.h"
+#include "support/catch.h"
+#include "support/view_builder.h"
+
+namespace clusterkit {
+
+inline constexpr absl::Duration kPatience = absl::Seconds(1);
+
+// A node of the shard. Its process may end, and leaves what is in `machine`.
+struct TestCopy {
+  explicit TestCopy(uint8_t name, size_t max_log_bytes = size_t{1} << 20)
+      : name(name), copy(&machine, name * 100u, max_log_bytes) {}
+
+  uint8_t name;
+  uint64_t draws = 0;
+  TextMachine machine;
+  ShardCopy copy;
+  std::optional<CopyFeed> feed;      // Of a leader.
+  std::optional<CopyIntake> intake;  // Of a replica.
+  absl::Status broken;               // Why the replica has hung up.
+
+  int links = 0;
+  LinkId link() const { return LinkId{name * 1000u + static_cast<unsigned>(links)}; }
+  void Lead(uint64_t term) {
+    copy.Adopt();
+    REQUIRE(copy.Lead(Epoch{term}));
+    if (feed) return feed->OnTerm(Epoch{term});
+    feed.emplace(&copy, Epoch{term}, kPatience);
+  }
+  std::string Write(uint16_t slot, const std::string& text) {
+    return copy.Execute(SlotId{slot}, text).value();
+  }
+  uint64_t end() const { return copy.log().end().offset; }
+};
+
+inline void Sync(ShardCopy& copy) {
+  if (StateMachine::Wait wait = copy.BeginSync()) copy.EndSync(wait());
+}
+
+inline CopyMessage OverTheWire(const CopyMessage& message) {
+  return DecodeCopyMessage(EncodeCopyMessage(message)).value();
+}
+
+// What the replica sends when the link is up.
+inline void Connect(TestCopy& replica, TestCopy& leader, absl::Duration now = {}) {
+  replica.broken = absl::OkStatus();
+  ++replica.links;
+  replica.intake.emplace(&replica.copy,
+                         [&replica] { return replica.name * 100 + ++replica.draws; });
+  FollowMessage follow{{}, replica.copy.Ends()};
+  follow.node.bytes[0] = replica.name;
+  const CopyMessage arrived = OverTheWire(follow);
+  leader.feed->OnFollow(replica.link(), std::get<FollowMessage>(arrived), At(now));
+}
+
+// Carries `most` messages of the leader to their replica, and its answers back, until all is said.
+// Returns how many there were.
+inline int Talk(TestCopy& leader, TestCopy& replica, int most = 100000, absl::Duration now = {}) {
+  int count = 0;
+  leader.feed->Feed();
+  for (bool more = true; more && count < most;) {
+    more = false;
+    for (const CopyFeed::Outgoing& out : leader.feed->Take()) {
+      if (out.link != replica.link() || !replica.intake) continue;
+      if (out.message) replica.broken = replica.intake->Take(OverTheWire(*out.message));
+      if (!out.message || !replica.broken.ok()) {
+        replica.intake.reset();
+        leader.feed->OnLinkDown(replica.link());
+        continue;
+      }
+      Sync(replica.copy);
+      leader.feed->OnConfirm(replica.link(), replica.intake->Confirmation(), At(now));
+      ++count;
+      more = true;
+    }
+    leader.feed->Feed();
+  }
+  return count;
+}
+
+inline void Follow(TestCopy& replica, TestCopy& leader) {
+  Connect(replica, leader);
+  Talk(leader, replica);
+}
+
+// The leader has learned that the voters' copies have everything up to there.
+inline void MakeSafe(TestCopy& leader, TestCopy& replica, uint64_t offset) {
+  leader.feed->OnSafe(offset);
+  leader.feed->Tick(At({}));
+  Talk(leader, replica);
+}
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_TESTS_SERVICE_TEST_COPIES_H_
