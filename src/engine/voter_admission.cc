@@ -19,13 +19,18 @@ bool VoterAdmission::TakesPlace(const ClusterView& view) const {
 // least one in common with each majority that there was.
 void VoterAdmission::LookForLostVoters(const ClusterView& view, Instant now) {
   const size_t before = std::exchange(voters_, view.voters().size());
+  // A replica that has a vote may have missed the latest set of its own shard. If it takes over
+  // without an election, no votes tell it that set.
+  const bool took_over = sets_matter_ && promotion_ && !promotion_->elected;
+  memory_.inherits = memory_.inherits || took_over;
   if (!memory_.admitted || !sets_matter_) {
     memory_.to_hear = 0;  // A new voter hears enough anyway.
     return;
   }
   // Only who was asked afterwards tells its sets.
-  if (voters_ < before || first_view_) lost_at_ = now;
-  if (voters_ < before) {
+  const bool must_hear = voters_ < before || took_over;
+  if (must_hear || first_view_) lost_at_ = now;
+  if (must_hear) {
     memory_.to_hear = std::max(memory_.to_hear, static_cast<uint32_t>((before + 1) / 2));
     heard_.clear();
   }
@@ -39,6 +44,7 @@ std::optional<Epoch> VoterAdmission::OnView(const ClusterView& view, bool sets_m
   const VoterMemory before = first_view_ ? memory_ : VoterMemory();
   sets_matter_ = sets_matter;
   LookForLostVoters(view, now);
+  if (memory_.admitted && !MustHear()) memory_.inherits = false;
   if (!is_voter) {
     memory_ = VoterMemory();
     waiting_.reset();

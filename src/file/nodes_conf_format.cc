@@ -133,6 +133,7 @@ std::string FormatCopies(const CopySet& set) {
 }
 
 std::string_view LedgerSettled(const VoterMemory& voter) {
+  if (voter.admitted && voter.inherits) return voter.gave_up ? "5" : "4";
   if (voter.admitted) return voter.gave_up ? "3" : "1";
   return voter.inherits ? "2" : "0";
 }

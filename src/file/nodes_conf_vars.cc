@@ -226,12 +226,12 @@ absl::Status ParsePair(std::string_view key, std::string_view value, std::string
   }
   if (key == kLedgerSettled) {
     CLUSTERKIT_RETURN_IF_ERROR(once(seen.settled));
-    if (value.size() != 1 || value[0] < '0' || value[0] > '3') {
+    if (value.size() != 1 || value[0] < '0' || value[0] > '5') {
       return Reason(absl::StrCat("bad ledger-settled ", Quote(value)));
     }
-    ledger.voter.admitted = value == "1" || value == "3";
-    ledger.voter.inherits = value == "2";
-    ledger.voter.gave_up = value == "3";
+    ledger.voter.admitted = value != "0" && value != "2";
+    ledger.voter.inherits = value == "2" || value == "4" || value == "5";
+    ledger.voter.gave_up = value == "3" || value == "5";
     return absl::OkStatus();
   }
   if (key == kLedger) {

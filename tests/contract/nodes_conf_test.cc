@@ -74,6 +74,13 @@ TEST_CASE("a state is written as Redis's text with our pairs in the vars line") 
   CHECK(text.back() == '\n');
 }
 
+TEST_CASE("a voter that took over by command still has to hear the sets after a restart") {
+  PersistentState state = SmallState();
+  const bool gave_up = GENERATE(false, true);
+  state.ledger->voter = {.admitted = true, .inherits = true, .gave_up = gave_up, .to_hear = 2};
+  CHECK((Parsed(FormatNodesConf(state)) == state));
+}
+
 TEST_CASE("hostname and name stand where Redis has them") {
   PersistentState state = SmallState();
   state.nodes[0].hostname = "one.example.org";

@@ -279,6 +279,18 @@ struct Admitted : Fixture {
   void Lose(uint8_t voter) { nodes.Remove(voter); }
 };
 
+TEST_CASE("a voter that takes over without an election first hears which sets there are") {
+  Admitted f(3);
+  f.nodes[1].voting = Voting::kAlways;  // So the voters stay the same.
+  const bool elected = GENERATE(false, true);
+  f.admission.OnPromoted({TestNode(1), elected, /*was_admitted=*/true});
+  f.Look();
+  CHECK(f.admission.inherits() == !elected);
+  f.Answer(3);
+  f.Look();
+  CHECK_FALSE(f.admission.inherits());
+}
+
 TEST_CASE("who loses voters hears half of those that there were, itself included") {
   Admitted f(5);
   f.Lose(4);
