@@ -89,8 +89,8 @@ def kvserver(program: str, safe: str) -> Iterator[int]:
             cluster.start()
             one.call("CLUSTER", "ADDSLOTSRANGE", 0, kvtools.SLOTS - 1)
             two.call("CLUSTER", "MEET", kvtools.HOST, one.port)
-            kvtools.wait_until(lambda: len(two.nodes()) == 2, 30, "they know each other")
-            two.call("CLUSTER", "REPLICATE", one.myself().id)
+            kvtools.wait_until(lambda: two.call("CLUSTER", "REPLICATE", one.myself().id), 30,
+                               "the replica knows its primary")
             state = "ready" if safe == "yes" else "off"
             kvtools.wait_until(lambda: one.info("replication")["safe_writes"] == state
                                and one.info("replication")["connected_slaves"] == "1", 30, state)

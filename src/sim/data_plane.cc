@@ -323,6 +323,7 @@ class DataPlane::Impl::Host final : public Observer, public Transport::Handler {
     data_.shard = view->self().shard;
     data_.heard_of.reset();
     standing_.reset();
+    caught_up_ = false;
     safe_.Reset();
     new_segment_ = true;
     if (role.to == Role::kPrimary) {
