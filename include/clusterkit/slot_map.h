@@ -80,7 +80,7 @@ class SlotMap {
   SlotSet Release(const NodeId& owner);
 
   // Same owner of each slot, same unclaimed slots.
-  friend bool operator==(const SlotMap& a, const SlotMap& b);
+  bool operator==(const SlotMap& other) const;
 
  private:
   struct Owner {

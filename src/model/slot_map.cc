@@ -272,16 +272,16 @@ uint64_t SlotMap::HeldBits(size_t word, uint16_t index) const {
   return held;
 }
 
-bool operator==(const SlotMap& a, const SlotMap& b) {
-  if (a.assigned_ != b.assigned_ || a.unclaimed_ != b.unclaimed_) return false;
-  if (a.Owners() != b.Owners()) return false;
+bool SlotMap::operator==(const SlotMap& other) const {
+  if (assigned_ != other.assigned_ || unclaimed_ != other.unclaimed_) return false;
+  if (Owners() != other.Owners()) return false;
   // Each map numbers its owners in its own way.
-  std::vector<uint16_t> index_in_b(a.owners_.size());
-  for (size_t i = 0; i < a.by_id_.size(); ++i) index_in_b[a.by_id_[i]] = b.by_id_[i];
+  std::vector<uint16_t> index_in_other(owners_.size());
+  for (size_t i = 0; i < by_id_.size(); ++i) index_in_other[by_id_[i]] = other.by_id_[i];
   for (size_t slot = 0; slot < kSlotCount; ++slot) {
-    const uint16_t index = a.owner_index_[slot];
-    const uint16_t expected = index == SlotMap::kUnbound ? index : index_in_b[index];
-    if (b.owner_index_[slot] != expected) return false;
+    const uint16_t index = owner_index_[slot];
+    const uint16_t expected = index == kUnbound ? index : index_in_other[index];
+    if (other.owner_index_[slot] != expected) return false;
   }
   return true;
 }
