@@ -60,6 +60,7 @@ PUBLIC: Dict[str, str] = {
     "gossip_engine.h": "engine",
     "vote_ledger.h": "engine",
     "voter_admission.h": "engine",
+    "voter_hearing.h": "engine",
     "node_core.h": "core",
     "codec.h": "port",
     "dialect.h": "port",
@@ -77,9 +78,10 @@ PUBLIC: Dict[str, str] = {
 ENGINES = {"copy_exit", "copy_sets", "data_guard", "empty_shard", "failover_coordinator",
            "failure_detector", "gossip_engine", "handover", "membership", "own_copy",
            "replica_migration", "serving", "slot_marks", "slot_mover", "vote_ledger",
-           "voter_admission"}
+           "voter_admission", "voter_hearing"}
 ENGINE_MAY_USE = {"copy_sets": {"failover_coordinator"},
-                  "failover_coordinator": {"vote_ledger", "voter_admission"}}
+                  "failover_coordinator": {"vote_ledger", "voter_admission"},
+                  "voter_admission": {"voter_hearing"}}
 
 # Headers that bring a clock, a thread, a lock, a file, a socket or foreign randomness.
 OUTSIDE = re.compile(

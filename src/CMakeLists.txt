@@ -46,6 +46,7 @@ clusterkit_library(core
     engine/slot_mover.cc
     engine/vote_ledger.cc
     engine/voter_admission.cc
+    engine/voter_hearing.cc
     core/causes.cc
     core/commands.cc
     core/configuration.cc

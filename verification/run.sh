@@ -95,6 +95,10 @@ copies_voters | SAME_VOTER        | C1      | -DBACK -DSAME_VOTER
 copies_fewer | FOUR_VOTERS        | pass    | -DVOTERS=4
 copies_fewer | FORGETS            | C1      | -DFORGETS
 copies_fewer | HEARS_FEWER        | C1      | -DHEARS_FEWER
+copies_newcomers | -              | pass    |
+copies_newcomers | ADMITTED_ALONE | C1      | -DADMITTED_ALONE
+copies_newcomers | ALL_SUFFICE    | C1      | -DALL_SUFFICE
+copies_newcomers | COUNTS_NO_LOST | C1      | -DCOUNTS_NO_LOST
 recall      | -                   | pass    |
 recall      | ASKS_NOBODY         | O1      | -DASKS_NOBODY
 recall      | FORGETS             | O1      | -DFORGETS
@@ -144,7 +148,7 @@ verdict() {
   elif [ "$1" = reached ]; then echo reached
   elif grep -qE 'assertion violated .*members' "$log"; then echo C2
   elif grep -qE 'assertion violated 0 ' "$log"; then echo C3
-  elif grep -qE 'assertion violated .*(has&|confirmed|!\((set[23]|[rp]_won)\))' "$log"; then echo C1
+  elif grep -qE 'assertion violated .*(has&|confirmed|!\((set[23]|decided|[rp]_won)\))' "$log"; then echo C1
   elif grep -qE 'assertion violated .*living' "$log"; then echo O1
   elif grep -qE 'assertion violated .*for_p' "$log"; then echo L1
   elif grep -qE 'assertion violated .*(majorities|admitted)' "$log"; then echo D1
@@ -175,7 +179,7 @@ row() {
     cat "$work/run/log" >&2
   fi
   number() { sed -nE "s/^ *([0-9.e+]+) $1.*/\1/p" "$work/run/log" | head -1; }
-  printf '%-13s %-20s %-9s %-9s %10s %12s %6s %7s %6s%s\n' "$model" "$name" "$expected" "$got" \
+  printf '%-16s %-20s %-9s %-9s %10s %12s %6s %7s %6s%s\n' "$model" "$name" "$expected" "$got" \
     "$(number 'states, stored')" "$(number transitions)" \
     "$(sed -nE 's/.*depth reached ([0-9]+).*/\1/p' "$work/run/log")" \
     "$(sed -nE 's/^State-vector ([0-9]+) byte.*/\1/p' "$work/run/log")" \
@@ -197,7 +201,7 @@ trace() {
 case ${1-} in
 ''|--all)
   [ "${1-}" = '' ] || runs+=$long_runs
-  printf '%-13s %-20s %-9s %-9s %10s %12s %6s %7s %6s\n' \
+  printf '%-16s %-20s %-9s %-9s %10s %12s %6s %7s %6s\n' \
     model switch expected result states transitions depth 'vector' seconds
   each_run row
   [ "$failures" = 0 ] && echo "all as expected" || { echo "$failures not as expected"; exit 1; }

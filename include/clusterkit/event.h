@@ -321,7 +321,7 @@ struct CopiesChanged {
     kLeftBehind,  // A copy kept a safe write waiting for too long, and left the set.
     kGone,        // A copy does not exist any more, or belongs to another shard.
     kTooFew,      // A copy is left behind, but without it there would be too few.
-    kCommand,     // Safe writes were switched on or off.
+    kCommand,     // Safe writes were switched on or off, or an operator gave some up.
     // Only the host needs to know. The voters are still to agree to a change, or this node, a
     // replica, has to confirm what it has to another leader.
     kPending,

@@ -159,7 +159,8 @@ class FailoverCoordinator {
   const std::optional<NodeId>& FormerVoter() const { return admission_.former(); }
   // This node has to learn which sets of copies the other voters hold. If a voter has told a part
   // of them, HeardUpTo() is the last shard of that part.
-  bool MustHearVoters() const { return Abstaining() || admission_.MustHear(); }
+  bool MustHearVoters() const { return Abstaining() || LostVoters(); }
+  bool LostVoters() const { return admission_.MustHear(); }
   std::optional<ShardId> HeardUpTo(const NodeId& voter) const;
   // An operator has this voter go on without what nobody can tell it any more. False: it waits for
   // nothing of the kind.

@@ -174,8 +174,9 @@ class Node {
   // handover fails, this node stays. FailedPrecondition: no replica could take the slots.
   absl::Status Leave(absl::Duration at_most);
 
-  // Lets this node serve although its data is missing; see ReportDataPresent. FailedPrecondition:
-  // it is not held back.
+  // Lets this node serve although its data is missing; see ReportDataPresent. Also lets it vote
+  // without what lost voters knew. Both can lose safe writes, and CopySet::tainted says so.
+  // FailedPrecondition: this node is not held back.
   absl::Status OverruleDataGuard();
   // Changes options at run time: all but the cluster's name, the seed, redis_peers, and the
   // limits of nodes, frames and queues. Peers hear of another address in the next messages, and

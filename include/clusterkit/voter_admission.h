@@ -8,11 +8,11 @@
 #include <optional>
 
 #include "absl/container/btree_map.h"
-#include "absl/container/btree_set.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/message.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "clusterkit/voter_hearing.h"
 #include "clusterkit/voter_sets.h"
 
 namespace clusterkit {
@@ -26,17 +26,18 @@ namespace clusterkit {
 //
 // Shards with safe writes need more. A vote matters for seconds, but the sets of copies that voters
 // have accepted matter as long as the shard lives. So whoever tells a new voter tells it those
-// sets, too. And when voters are lost for good, without anybody in their place, the rest may be a
-// majority of which nobody knows the latest set. So each of them votes in such shards only after it
-// has heard a majority of the voters that there were.
+// sets, too. When voters are lost, the others have to hear of the sets again: see VoterHearing.
+//
+// A witness is a voter from its first start, before it has met its cluster. So no voter is admitted
+// while it knows of no slots.
 //
 // Thread-compatible. Models: replacement.pml, lease.pml, two_voters.pml, copies_voters.pml and
-// copies_fewer.pml in verification/.
+// copies_newcomers.pml in verification/.
 class VoterAdmission {
  public:
   // `sets` outlives this. `memory`: from before a restart.
   VoterAdmission(const VoterSets& sets, const VoterMemory& memory)
-      : sets_(&sets), memory_(memory) {}
+      : sets_(&sets), memory_(memory), hearing_(memory.to_hear) {}
 
   // This node took the place of a primary.
   struct Promotion {
@@ -61,12 +62,12 @@ class VoterAdmission {
   // This node is a voter that may not use its vote yet.
   bool Abstains() const { return waiting_.has_value(); }
   // Voters were lost. In shards with safe writes this node may not use its vote yet.
-  bool MustHear() const { return memory_.to_hear > 0; }
+  bool MustHear() const { return hearing_.to_hear() > 0; }
   // Whether this node took the place of a voter, and does not know yet what that one knew.
   bool inherits() const { return memory_.inherits; }
   // Whom to ask beside the voters.
   const std::optional<NodeId>& former() const { return memory_.former; }
-  const VoterMemory& memory() const { return memory_; }
+  VoterMemory memory() const;
   // An operator decides that this node shall not wait for what nobody can tell it any more. Safe
   // writes may be lost by that. Changes nothing, and returns false, if it waits for nothing of the
   // kind.
@@ -90,7 +91,8 @@ class VoterAdmission {
     bool untold;
     // By those who count the same voters. `sets_` may move on.
     struct Told {
-      bool abstains = false, inherits = false;
+      bool abstains = false;
+      bool misses_sets = false;  // A voter that is gone may have known more than this one.
     };
     uint64_t counts;
     absl::btree_map<NodeId, Told> told;
@@ -98,16 +100,13 @@ class VoterAdmission {
 
   bool TakesPlace(const ClusterView& view) const;
   std::optional<Epoch> Admit(const ClusterView& view, Epoch current_epoch);
-  void LookForLostVoters(const ClusterView& view, Instant now);
+  void FollowHearing(const ClusterView& view, Instant now);
+  void BeginWaiting(const ClusterView& view, Instant now);
 
   const VoterSets* sets_;
-  VoterMemory memory_;
+  VoterMemory memory_;  // Without `to_hear`, which belongs to `hearing_`.
+  VoterHearing hearing_;
   bool sets_matter_ = false;
-  // After the loss of voters: who has told its sets, and by whose count.
-  size_t voters_ = 0;
-  Instant lost_at_ = Instant::InfinitePast();
-  uint64_t heard_count_ = 0;
-  absl::btree_set<NodeId> heard_;
   bool is_voter_ = false;
   bool first_view_ = true;
   std::optional<Promotion> promotion_;  // Shows in the next view.

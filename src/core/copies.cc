@@ -64,7 +64,7 @@ void NodeCore::Impl::AdvanceCopies() {
   // The voters know this copy now. An operator's word was for the one before.
   const CopySet& agreed = copy_sets_.copies()->agreed;
   if (decision.changed && !agreed.open() && data_guard_.overruled()) {
-    data_guard_.OnReport(/*present=*/true);
+    data_guard_.OnCopyAccepted();
   }
   if (decision.changed) {
     for (const NodeId& peer : table_.Peers()) {

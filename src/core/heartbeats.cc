@@ -70,7 +70,7 @@ Header NodeCore::Impl::MakeHeader() const {
   header.data_missing = data_guard_.active();
   header.abstaining = coordinator_.Abstaining();
   header.inherits_vote = coordinator_.InheritsVote();
-  header.lost_voters = coordinator_.MustHearVoters() && !coordinator_.Abstaining();
+  header.lost_voters = coordinator_.LostVoters();
   header.voters_digest = voter_sets_.own();
   header.state = serving_.state();
   header.facts_version = facts_->header.facts_version;

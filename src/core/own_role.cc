@@ -109,6 +109,7 @@ absl::Status NodeCore::Impl::Reset(ResetMode mode, Instant now) {
     me.term = Epoch{};
   }
   std::optional<VoteLedgerState> ledger = coordinator_.state();
+  ledger->voter = {};  // This node is a new voter in whichever cluster it meets next.
   if (mode == ResetMode::kHard) {
     causes_.Forget(me.id);
     me.id = NodeId::Random(rng_);

@@ -222,6 +222,8 @@ CopySets::Decision CopySets::Advance(const Situation& situation) {
     Publish(situation, Beginning(situation), std::nullopt, decision);
     return decision;
   }
+  // An operator has had this node go on without what lost voters knew.
+  before_.tainted = before_.tainted || situation.accepted.tainted;
   Follow(situation);
   std::optional<Cause> news;
   if (proposed_ && Commit(situation)) news = proposed_for_;
@@ -235,7 +237,10 @@ CopySets::Decision CopySets::Advance(const Situation& situation) {
   // One that enters can wait for the set before; safe writes wait for one that is to leave.
   const bool urgent = last != nullptr && !std::includes(members.begin(), members.end(),
                                                         last->members.begin(), last->members.end());
-  if (enough && (last == nullptr || last->members != members) && (!proposed_ || urgent)) {
+  const bool other_members = last == nullptr || last->members != members;
+  const bool newly_tainted = last != nullptr && !release && before_.tainted && !last->tainted;
+  if (newly_tainted) cause = Cause::kCommand;
+  if (enough && (other_members || newly_tainted) && (!proposed_ || urgent)) {
     Propose(std::move(members), cause, situation.now);
   }
   if (proposed_ && situation.now >= next_request_) {
@@ -271,11 +276,8 @@ void CopySets::Publish(const Situation& situation, State state, std::optional<Ca
     next.must_have.push_back(Own(situation));
     for (const auto& [id, copy] : copies_by_id_) next.must_have.push_back(id);
     std::sort(next.must_have.begin(), next.must_have.end());
-    if (agreed_) {
-      next.agreed = *agreed_;
-    } else {
-      next.agreed.tainted = before_.tainted;  // Said at once, even if there will be no set.
-    }
+    if (agreed_) next.agreed = *agreed_;
+    next.agreed.tainted = before_.tainted;  // Said at once, even if there will be no set.
   }
   const bool fresh = std::any_of(copies_by_id_.begin(), copies_by_id_.end(),
                                  [](const auto& entry) { return entry.second.number == 0; });

@@ -48,6 +48,7 @@ DataGuard::Decision DataGuard::Advance(const NodeTable& table, const ClusterView
   const bool has_slots = table.slots().CountOf(table.self_id()) > 0;
   const bool lost = ((!present_ && has_slots) || lacks) && view.self().role == Role::kPrimary &&
                     !options_->redis_peers;
+  if (overruled_ && lacks && options_->safe_writes) waives_safe_writes_ = true;
   Situation found;
   // Safe writes are guarded whatever the option says.
   if (lost && (options_->guard_missing_data || lacks) && !overruled_) {

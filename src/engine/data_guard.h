@@ -31,13 +31,18 @@ class DataGuard {
   // What the host says of the data of this node's slots; see Node::ReportDataPresent.
   void OnReport(bool present) {
     present_ = present;
-    overruled_ = false;
+    if (!present || !waives_safe_writes_) EndOverruling();
   }
   // An operator decides that this node serves what it has.
   absl::Status Overrule();
   bool overruled() const { return overruled_; }
   // This node is a primary or a replica anew. What the host said was about its former slots.
-  void OnNewRole() { OnReport(/*present=*/true); }
+  void OnNewRole() { OnCopyAccepted(); }
+  // The copy here counts as the data of the shard, and needs no word of an operator any more.
+  void OnCopyAccepted() {
+    present_ = true;
+    EndOverruling();
+  }
 
   // Which copies have all safe writes the voters know.
   enum class SafeWrites : uint8_t {
@@ -81,10 +86,13 @@ class DataGuard {
   };
   Situation Assess(const NodeTable& table, const ClusterView& view, const Progress& own,
                    SafeWrites safe_writes, Instant now) const;
+  void EndOverruling() { overruled_ = waives_safe_writes_ = false; }
 
   const Options* options_;
   bool present_ = true;  // As the host said last.
   bool overruled_ = false;
+  // The operator has overruled the voters, too. Only the voters can end that, not the host.
+  bool waives_safe_writes_ = false;
   std::optional<Instant> guarded_since_;
   bool goes_on_ = false;  // Without all of its data.
   Stage stage_ = Stage::kOff;

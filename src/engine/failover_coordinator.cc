@@ -80,6 +80,8 @@ bool FailoverCoordinator::OnVoterAnswered(const ClusterView& view, const Header&
   }
   if (MustHearVoters()) {
     for (const VoteRecord& told : pong.copies) ledger_.Learn(told);
+    // The operator may have spoken before there was a set to mark.
+    if (Abstaining() && admission_.memory().gave_up) ledger_.TaintCopies();
     if (pong.more_copies && !pong.copies.empty()) {
       heard_up_to_[voter.sender] = pong.copies.back().shard;
       return false;

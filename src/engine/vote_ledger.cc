@@ -115,7 +115,10 @@ const CopySet& VoteLedger::CopiesOf(const ShardId& shard) const {
 
 void VoteLedger::Hold(Entry& entry, const CopySet& set) {
   held_sets_ += entry.copies.term.value == 0 ? 1 : 0;
+  // The primary may have proposed this set before an operator gave writes up.
+  const bool stays_tainted = entry.copies.tainted && !set.open();
   entry.copies = set;
+  entry.copies.tainted = set.tainted || stays_tainted;
 }
 
 VoteLedger::Acceptance VoteLedger::Accept(const ShardId& shard, const NodeId& of,

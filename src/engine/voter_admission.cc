@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <memory>
-#include <utility>
 
 namespace clusterkit {
 
@@ -14,52 +13,47 @@ bool VoterAdmission::TakesPlace(const ClusterView& view) const {
   return replaced == nullptr || replaced->voting == Voting::kWithSlots;
 }
 
-// The fewer voters there are, the fewer are a majority, and the more of those who knew a set may be
-// among the lost. Half of the most voters since this node knew enough, itself included, have at
-// least one in common with each majority that there was.
-void VoterAdmission::LookForLostVoters(const ClusterView& view, Instant now) {
-  const size_t before = std::exchange(voters_, view.voters().size());
+VoterMemory VoterAdmission::memory() const {
+  VoterMemory memory = memory_;
+  memory.to_hear = hearing_.to_hear();
+  return memory;
+}
+
+void VoterAdmission::FollowHearing(const ClusterView& view, Instant now) {
   // A replica that has a vote may have missed the latest set of its own shard. If it takes over
   // without an election, no votes tell it that set.
   const bool took_over = sets_matter_ && promotion_ && !promotion_->elected;
-  memory_.inherits = memory_.inherits || took_over;
-  if (!memory_.admitted || !sets_matter_) {
-    memory_.to_hear = 0;  // A new voter hears enough anyway.
-    return;
-  }
-  // Only who was asked afterwards tells its sets.
-  const bool must_hear = voters_ < before || took_over;
-  if (must_hear || first_view_) lost_at_ = now;
-  if (must_hear) {
-    memory_.to_hear = std::max(memory_.to_hear, static_cast<uint32_t>((before + 1) / 2));
-    heard_.clear();
-  }
-  if (memory_.to_hear == 1) memory_.to_hear = 0;
+  hearing_.OnVoters(view.voters(), took_over, now);
+  // A new voter hears enough anyway.
+  if (!memory_.admitted || !sets_matter_) hearing_.End();
+  if (memory_.admitted) memory_.inherits = (memory_.inherits || took_over) && MustHear();
+}
+
+void VoterAdmission::BeginWaiting(const ClusterView& view, Instant now) {
+  const VoterMemory before = first_view_ ? memory_ : VoterMemory();
+  memory_ = VoterMemory();
+  memory_.inherits = promotion_ ? promotion_->elected || sets_matter_ : before.inherits;
+  memory_.former = before.former;
+  if (promotion_) memory_.former.reset();
+  if (promotion_ && promotion_->was_admitted) memory_.former = promotion_->replaced;
+  waiting_.emplace().since = now;
+  waiting_->overruled = promotion_ && !promotion_->elected;
+  waiting_->untold = sets_matter_ && memory_.inherits && !(promotion_ && promotion_->elected);
+  waiting_->replaces = promotion_ ? promotion_->elected : first_view_ && view.self().slot_count > 0;
 }
 
 std::optional<Epoch> VoterAdmission::OnView(const ClusterView& view, bool sets_matter,
                                             Epoch current_epoch, Instant now) {
   const bool is_voter = view.IsVoter(view.self().id);
   const bool restarted = first_view_ && memory_.admitted;
-  const VoterMemory before = first_view_ ? memory_ : VoterMemory();
   sets_matter_ = sets_matter;
-  LookForLostVoters(view, now);
-  if (memory_.admitted && !MustHear()) memory_.inherits = false;
   if (!is_voter) {
     memory_ = VoterMemory();
     waiting_.reset();
   } else if ((!is_voter_ && !restarted) || TakesPlace(view)) {
-    memory_ = VoterMemory();
-    memory_.inherits = promotion_ ? promotion_->elected || sets_matter : before.inherits;
-    memory_.former = before.former;
-    if (promotion_) memory_.former.reset();
-    if (promotion_ && promotion_->was_admitted) memory_.former = promotion_->replaced;
-    waiting_.emplace().since = now;
-    waiting_->overruled = promotion_ && !promotion_->elected;
-    waiting_->untold = sets_matter && memory_.inherits && !(promotion_ && promotion_->elected);
-    waiting_->replaces =
-        promotion_ ? promotion_->elected : first_view_ && view.self().slot_count > 0;
+    BeginWaiting(view, now);
   }
+  FollowHearing(view, now);
   is_voter_ = is_voter;
   first_view_ = false;
   promotion_.reset();
@@ -78,11 +72,7 @@ std::optional<Epoch> VoterAdmission::OnView(const ClusterView& view, bool sets_m
 std::optional<Epoch> VoterAdmission::OnAnswer(const ClusterView& view, const Header& voter,
                                               bool confirms, Instant sent, Epoch current_epoch) {
   const bool agrees = voter.voters_digest == sets_->own() || voter.voters_digest == 0;
-  if (MustHear() && sent >= lost_at_ && view.IsVoter(voter.sender) && !voter.abstaining && agrees) {
-    if (std::exchange(heard_count_, sets_->own()) != sets_->own()) heard_.clear();
-    heard_.insert(voter.sender);
-    if (heard_.size() + 1 >= memory_.to_hear) memory_.to_hear = 0;
-  }
+  if (agrees && view.IsVoter(voter.sender)) hearing_.OnAnswer(voter, sets_->own(), sent);
   if (!waiting_ || sent < waiting_->since) return std::nullopt;
   if (!view.IsVoter(voter.sender) && voter.sender != memory_.former) return std::nullopt;
   // Who owns no slots needs no lease.
@@ -90,18 +80,20 @@ std::optional<Epoch> VoterAdmission::OnAnswer(const ClusterView& view, const Hea
   if (voter.vote_open || !agrees) return std::nullopt;
   if (waiting_->counts != sets_->own()) waiting_->told.clear();
   waiting_->counts = sets_->own();
-  waiting_->told[voter.sender] = {voter.abstaining || voter.lost_voters, voter.inherits_vote};
+  waiting_->told[voter.sender] = {.abstains = voter.abstaining || voter.lost_voters,
+                                  .misses_sets = voter.inherits_vote || voter.lost_voters};
   return Admit(view, current_epoch);
 }
 
 bool VoterAdmission::GiveUpLearning() {
   if (!sets_matter_ || (!waiting_ && !MustHear())) return false;
   memory_.gave_up = true;
-  memory_.to_hear = 0;
+  hearing_.End();
   return true;
 }
 
 std::optional<Epoch> VoterAdmission::Admit(const ClusterView& view, Epoch current_epoch) {
+  if (view.slot_owners().empty()) return std::nullopt;
   size_t told = 0, settled = 0;
   bool sets_lost = memory_.inherits;
   bool former_told = false;
@@ -110,7 +102,7 @@ std::optional<Epoch> VoterAdmission::Admit(const ClusterView& view, Epoch curren
       told += view.IsVoter(node) ? 1 : 0;
       former_told = former_told || node == memory_.former;
       settled += teller.abstains ? 0 : 1;
-      sets_lost = sets_lost || teller.inherits;
+      sets_lost = sets_lost || teller.misses_sets;
     }
   }
   const size_t others = view.voters().size() - 1;
@@ -121,7 +113,7 @@ std::optional<Epoch> VoterAdmission::Admit(const ClusterView& view, Epoch curren
   const bool ignorant = others == 0 && waiting_->untold && !former_told;
   const bool majority = !ignorant && settled >= std::min(needed, others);
   // Voters that abstain themselves know no more than this one. If all of them have told, nobody
-  // else can have voted, except those whose place they took: these may be a majority of their own.
+  // else can have voted, except replaced and lost voters: these may be a majority of their own.
   // What those knew of sets of copies is lost, and only an operator can do without it.
   if (!majority &&
       (waiting_->predecessor || told < others || (sets_matter_ && sets_lost && !memory_.gave_up))) {

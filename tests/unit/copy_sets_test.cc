@@ -450,6 +450,18 @@ TEST_CASE("a set after an election in spite of the voters' knowledge says so") {
   CHECK(decision.propose->tainted);
 }
 
+TEST_CASE("a primary that goes on without what lost voters knew says so, and tells the voters") {
+  Fixture f;
+  f.Begin();
+  f.accepted.tainted = true;
+  const auto decision = f.Advance();
+  CHECK(f.sets.copies()->agreed.tainted);
+  REQUIRE(decision.propose);
+  CHECK(decision.propose->tainted);
+  f.Agree();
+  CHECK_FALSE(f.Advance(f.options.RankUnit()).propose);
+}
+
 TEST_CASE("no more copies are waited for than a set can have") {
   Fixture f;
   f.sets.OnElected(Epoch{5}, {});

@@ -121,6 +121,20 @@ TEST_CASE("without the guard a primary that lacks safe writes waits all the same
   CHECK(f.Advance().begins_history);
 }
 
+TEST_CASE("an operator's word for a copy without all safe writes holds until voters accept it") {
+  Fixture f;
+  f.options.safe_writes = true;
+  f.safe_writes = DataGuard::SafeWrites::kMissing;
+  f.Advance();
+  REQUIRE(f.guard.Overrule().ok());
+  f.Advance();
+  f.guard.OnReport(/*present=*/true);
+  CHECK(f.guard.overruled());
+  SECTION("they accept it") { f.guard.OnCopyAccepted(); }
+  SECTION("or the data is lost again") { f.guard.OnReport(/*present=*/false); }
+  CHECK_FALSE(f.guard.overruled());
+}
+
 // The answer of a redis-server does not say whom it takes for the owner.
 TEST_CASE("beside redis-servers a primary without its data does not outbid a successor") {
   Fixture f;

@@ -256,6 +256,19 @@ TEST_CASE("a voter that went on without knowing the sets says so with its votes"
   CHECK(f.self.CopiesToTell(TestShard(1)).tainted);
 }
 
+TEST_CASE("a voter that goes on by an operator's word marks the sets that reach it later, too") {
+  Voter2 f(std::nullopt);
+  REQUIRE(f.self.GiveUpLearning());
+  Heartbeat pong;
+  pong.copies = {{TestShard(1), Epoch{5}, TestNode(1), kWithUs}};
+  f.Answer(pong);
+  CHECK(f.self.CopiesToTell(TestShard(1)).tainted);
+
+  VoteLedger ledger = f.self.ledger();
+  REQUIRE(ledger.Accept(TestShard(1), TestNode(1), kWithoutUs).changed);
+  CHECK(ledger.CopiesOf(TestShard(1)).tainted);
+}
+
 TEST_CASE("a candidate that has to hear of sets has no vote for itself") {
   VoteLedgerState ledger = Holding(kWithUs);
   ledger.voter.to_hear = 2;

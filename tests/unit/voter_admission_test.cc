@@ -277,6 +277,15 @@ struct Admitted : Fixture {
     Look();
   }
   void Lose(uint8_t voter) { nodes.Remove(voter); }
+  // Returns what the new voter answers.
+  Header AddWitness(uint8_t voter) {
+    nodes[voter].id = TestNode(voter);
+    nodes[voter].voting = Voting::kWitness;
+    Look();
+    Header header = Settled(voter);
+    header.abstaining = true;
+    return header;
+  }
 };
 
 TEST_CASE("a voter that takes over without an election first hears which sets there are") {
@@ -364,6 +373,59 @@ TEST_CASE("of two voters the one that is left knows all that both had decided") 
   f.Lose(1);
   f.Look();
   CHECK_FALSE(f.admission.MustHear());
+}
+
+TEST_CASE("a voter that was never admitted is not one of those of whom half must be heard") {
+  const int voters = GENERATE(2, 3);
+  Admitted f(voters);
+  Header witness = f.AddWitness(7);
+  f.Lose(1);
+  f.Look();
+  REQUIRE(f.admission.MustHear());
+  bool enough = false;
+  SECTION("as it says") { enough = voters == 2; }
+  SECTION("unless it took the place of a voter") { witness.inherits_vote = true; }
+  SECTION("unless a restart has hidden how many voters were lost") {
+    f.admission = VoterAdmission(f.sets, f.admission.memory());
+    f.Look();
+  }
+  f.Answer(witness);
+  CHECK(f.admission.MustHear() == !enough);
+}
+
+TEST_CASE("a new voter that came as another went counts among those of whom half must be heard") {
+  Admitted f(3);
+  f.Lose(3);
+  const Header witness = f.AddWitness(7);
+  f.Lose(1);
+  f.Look();
+  f.Answer(witness);
+  CHECK(f.admission.MustHear());
+}
+
+TEST_CASE("a new voter is not admitted by voters that miss what lost voters knew") {
+  Fixture f(2);
+  f.sets_matter = true;
+  f.Look();
+  Header survivor = Fixture::Settled(1);
+  survivor.lost_voters = true;
+  CHECK_FALSE(f.Answer(survivor));
+  CHECK(f.Answer(1));
+}
+
+TEST_CASE("a witness does not admit itself before it has met its cluster") {
+  Fixture f;
+  f.nodes.slots().Release(TestNode(2));
+  f.nodes[2].voting = Voting::kWitness;
+  const ViewBuilder cluster = f.nodes;
+  f.nodes.Remove(1);
+  f.nodes.Remove(3);
+  CHECK_FALSE(f.Look());
+  CHECK(f.admission.Abstains());
+  f.nodes = cluster;
+  CHECK_FALSE(f.Look());
+  CHECK_FALSE(f.Answer(1));
+  CHECK(f.Answer(3));
 }
 
 TEST_CASE("without safe writes the loss of voters asks for nothing") {

@@ -96,6 +96,8 @@ bool HasMajority(const Cluster& cluster, const std::set<Name>& clique, const Nam
   for (const Name& name : clique) {
     const NodeId id = cluster.IdOf(name);
     if (!view->IsVoter(id)) continue;
+    // A node that was reset has given its slots up, whatever the others believe.
+    if (!cluster.node(name).view()->IsVoter(id)) continue;
     if (!cluster.node(name).Measure().now.abstaining) {
       ++voting;
       continue;
@@ -154,6 +156,7 @@ absl::Status CheckWhole(Cluster& cluster) {
     const NodeView& self = view->self();
     if (FollowsReplica(*view)) return Wrong(name, "follows a replica");
     if (view->data_missing()) return Wrong(name, "owns slots without their data");
+    if (cluster.node(name).Measure().now.lost_voters) return Wrong(name, "waits for lost voters");
     if (self.role != Role::kPrimary || self.slot_count == 0) continue;
     const auto [other, unique] = epochs.try_emplace(self.config_epoch, name);
     if (!unique) {
@@ -171,7 +174,8 @@ void Repair(Cluster& cluster, Workload& workload) {
   for (const Name& name : awake) {
     Node& node = cluster.node(name);
     const auto view = node.view();
-    if (view->data_missing() && node.OverruleDataGuard().ok()) workload.OnOverruled(name);
+    const bool held_back = view->data_missing() || node.Measure().now.lost_voters;
+    if (held_back && node.OverruleDataGuard().ok()) workload.OnOverruled(name);
     if (OthersKnowGreaterEpoch(cluster, awake, view->self())) (void)node.BumpEpoch();
     if (FollowsReplica(*view)) (void)node.Failover(FailoverMode::kTakeover);
     for (const auto& known : view->nodes()) {

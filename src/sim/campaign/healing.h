@@ -18,7 +18,8 @@ absl::Status CheckWhole(Cluster& cluster);
 
 // What an operator does about a cluster that does not heal by itself: introduces nodes that do not
 // know each other, forgets nodes that are no more, gives slots that nobody claims to somebody,
-// overrules the guard of data that is nowhere, bumps the epoch of who came back with an old file.
+// overrules the guard of data that is nowhere and the wait for voters that are gone, bumps the
+// epoch of who came back with an old file.
 void Repair(Cluster& cluster, Workload& workload);
 
 // While faults are in force: each shard that has lost its primary, but not a replica that may
