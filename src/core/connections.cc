@@ -308,7 +308,10 @@ void NodeCore::Impl::ResetDeafLinks() {
     const Link* link = links_.Outbound(peer);
     const std::optional<Instant> ping = detector_.PingOutstandingSince(peer);
     if (link == nullptr || !ping || now_ - link->since <= options_.node_timeout) continue;
-    if (now_ - *ping > half && now_ - *detector_.LastHeard(peer) > half) CloseLink(link->id);
+    // Redis keeps this link while the peer is heard on the other one. But a lease needs answers,
+    // and after an outage TCP may wait for minutes before it sends the ping again.
+    const bool silent = now_ - *detector_.LastHeard(peer) > half;
+    if (now_ - *ping > (silent ? half : options_.node_timeout)) CloseLink(link->id);
   }
 }
 

@@ -25,6 +25,18 @@ TEST_CASE("refused connections are evidence against a peer that broke its link, 
   CHECK(changes[0].cause == expected);
 }
 
+TEST_CASE("a link that brings no answers is dialled anew, though the peer speaks on its own link") {
+  CoreWithPeers node(ViewBuilder(3), 1);
+  const std::optional<LinkId> first = node.LinkTo(2);
+  const bool answers = GENERATE(true, false);
+  if (!answers) node.Silence(2);
+  for (int i = 0; i < 8; ++i) {
+    node.Hear(2);
+    node.Advance(node.core().options().node_timeout / 4);
+  }
+  CHECK((node.LinkTo(2) == first) == answers);
+}
+
 TEST_CASE("an answer on a new link to what was asked on an old one is no answer") {
   CoreWithPeers node(ViewBuilder(3), 1);
   const auto answered = [&] {
