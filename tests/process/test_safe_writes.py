@@ -85,6 +85,16 @@ class SafeWrites(harness.ProcessTest):
             found = connection.pipeline([("EXISTS", key) for key in keys])
         self.assertEqual([k for k, there in zip(keys, found) if there != 1], [])
 
+    def test_a_primary_names_the_nodes_that_have_all_safe_writes(self):
+        def names(*servers):
+            ids = ",".join(sorted(server.myself().id for server in servers))
+            return (self.primary.info("replication")["safe_writes_in_sync"] == ids and
+                    self.primary.cluster_info().get("cluster_in_sync_nodes") == ids)
+        stays, dies = self.nodes.replicas_of(self.primary)
+        wait_until(lambda: names(self.primary, stays, dies), 20, "all three are named")
+        self.write_while(dies.kill)
+        wait_until(lambda: names(self.primary, stays), 20, "the dead replica is not named")
+
     def test_nothing_is_lost_when_the_primary_is_killed(self):
         self.assert_all_there(self.write_while(self.primary.kill))
 

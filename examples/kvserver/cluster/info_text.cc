@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "clusterkit/message.h"
 #include "kvserver/cluster/report.h"
+#include "kvserver/replication/safe_writes.h"
 
 namespace kv {
 namespace {
@@ -90,6 +91,8 @@ std::string ClusterInfoText(const ClusterReport& report) {
   Field(text, "cluster_stats_elections_lost", metrics.elections_ended.Total() - won);
   Field(text, "cluster_stats_votes_granted", metrics.votes_granted);
   Field(text, "cluster_stats_votes_refused", metrics.votes_refused.Total());
+  const clusterkit::CopySet& in_sync = report.view->copies().agreed;
+  if (!in_sync.open()) Field(text, "cluster_in_sync_nodes", MembersText(in_sync));
   return text;
 }
 

@@ -86,6 +86,7 @@ void WriteReplication(const Config& config, const Replication& replication, Info
   info.Field("safe_writes", replication.safe_writes().StateText());
   info.Field("safe_writes_term", static_cast<int64_t>(copies.term.value));
   info.Field("safe_writes_copies", static_cast<int64_t>(copies.must_have.size()));
+  info.Field("safe_writes_in_sync", MembersText(copies.agreed));
   info.Field("safe_writes_tainted", int64_t{copies.agreed.tainted ? 1 : 0});
 }
 

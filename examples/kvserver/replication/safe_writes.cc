@@ -164,4 +164,12 @@ uint64_t TakeCopyNumber(const std::string& path, std::string_view stream_id, uin
   return whole && taken && same ? number : 0;
 }
 
+std::string MembersText(const clusterkit::CopySet& set) {
+  std::string text;
+  for (const clusterkit::CopyId& copy : set.members) {
+    absl::StrAppend(&text, text.empty() ? "" : ",", copy.node.ToHex());
+  }
+  return text;
+}
+
 }  // namespace kv

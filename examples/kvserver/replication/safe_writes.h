@@ -19,6 +19,9 @@ namespace kv {
 
 class Server;
 
+// The ids of the nodes that hold these copies, with commas between them.
+std::string MembersText(const clusterkit::CopySet& set);
+
 // Answers to writes that no failover may lose. Such an answer leaves when every copy of the data
 // that could be elected has the write. Which copies these are the cluster says.
 //
