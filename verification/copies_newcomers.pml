@@ -2,8 +2,9 @@
  * Sets of copies while voters are forgotten and new voters join, in any order.
  *
  * FIRST voters are there at the start, and the other nodes may join.  At some moment a majority
- * accepts a set.  All nodes learn of a change of voters at once: news that travels is the subject of
- * copies_voters.pml and copies_fewer.pml.
+ * accepts a set.  All nodes learn of a change of voters at once: news that travels is the subject
+ * of copies_voters.pml and copies_fewer.pml.
+ * One admitted voter always stays, and no voter comes in the step in which another goes.
  *
  * C1  After that, each majority that may answer has a voter that knows the set.
  */
@@ -85,7 +86,8 @@ inline tells(u, v) {
 #define VOTER(v) \
   :: d_step { (voters & BIT(v)) && COUNT(ANSWERING | hearing | BIT(v)) > 1 -> forget(v) } \
   :: d_step { (hearing & BIT(v)) && \
-              (COUNT(useful[v]) + 1 >= to_hear[v] || COUNT(useful[v]) + 1 >= HALF(EVER_VOTED(v))) -> \
+              (COUNT(useful[v]) + 1 >= to_hear[v] || \
+               COUNT(useful[v]) + 1 >= HALF(EVER_VOTED(v))) -> \
        printf("V%d has heard enough\n", (v) + 1); goes_on(v) } \
   :: d_step { (fresh & BIT(v)) && \
               (COUNT(useful[v]) > OTHERS / 2 || (COUNT(told[v]) == OTHERS && !WARNED(v))) -> \

@@ -148,7 +148,8 @@ verdict() {
   elif [ "$1" = reached ]; then echo reached
   elif grep -qE 'assertion violated .*members' "$log"; then echo C2
   elif grep -qE 'assertion violated 0 ' "$log"; then echo C3
-  elif grep -qE 'assertion violated .*(has&|confirmed|!\((set[23]|decided|[rp]_won)\))' "$log"; then echo C1
+  elif grep -qE 'assertion violated .*(has&|confirmed|!\((set[23]|[rp]_won)\))' "$log"; then echo C1
+  elif grep -qE 'assertion violated .*decided' "$log"; then echo C1
   elif grep -qE 'assertion violated .*living' "$log"; then echo O1
   elif grep -qE 'assertion violated .*for_p' "$log"; then echo L1
   elif grep -qE 'assertion violated .*(majorities|admitted)' "$log"; then echo D1

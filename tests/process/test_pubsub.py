@@ -200,7 +200,9 @@ class Changes(harness.ProcessTest):
 
     def test_who_has_the_address_of_another_node_gets_no_messages_for_that(self):
         cluster = self.cluster(3, 0, node_timeout_ms=30000)
-        publisher, _, replaced = cluster.servers
+        publisher, third, replaced = cluster.servers
+        # Nothing is sent to a node that has failed. Without the third voter no majority says so.
+        third.signal(signal.SIGSTOP)
         replaced.kill()
         shutil.rmtree(replaced.directory)
         replaced.directory.mkdir()
@@ -210,9 +212,10 @@ class Changes(harness.ProcessTest):
                 publish(publisher, "c", ["for the node that was here"])
                 return pubsub_figure(publisher, "pubsub_dropped_messages") > 0
             wait_until(dropped, 10, "the link is refused")
+            third.signal(signal.SIGCONT)
             publish(replaced, "c", ["alone"])
             self.assertEqual(subscriber.messages(1), ["alone"])
-            # The others do not know yet that the node is gone; once is enough all the same.
+            # The others may not know yet that the node is gone; once is enough all the same.
             replaced.call("CLUSTER", "MEET", harness.kvtools.HOST, publisher.port)
             wait_until(lambda: len(replaced.nodes()) == 4, 20, "it knows all, and its predecessor")
             reach(publisher, subscriber, "c", "again")
