@@ -133,7 +133,8 @@ def locate(mutant: Mutant, sources: Sources) -> Place:
     # By the layout that clang-format gives: only a function begins and ends without a blank.
     *_, head = re.finditer(r"^\w", text[:begin + 1], re.M)
     opened = re.compile(r"(?:\)|const) \{").search(text, head.start())
-    closed = re.compile(r"^\}$", re.M).search(text, head.start())
+    one_line = opened and re.compile(r".*\}$", re.M).match(text, opened.end())
+    closed = re.compile(r"\}$" if one_line else r"^\}$", re.M).search(text, head.start())
     if not opened or not closed or not opened.end() <= begin < end <= closed.start():
         raise Problem(f"{mutant.name}: must be in the body of a function")
     signature = text[head.start():opened.end()]
