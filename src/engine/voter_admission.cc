@@ -2,8 +2,22 @@
 
 #include <algorithm>
 #include <memory>
+#include <vector>
 
 namespace clusterkit {
+namespace {
+
+// Whether a peer that counts the set `digest` knows of the voters of `view`, and of no others. The
+// peer may doubt other voters than this node does; see VoteLedger::Doubt.
+bool KnowsSameVoters(const VoterSets& sets, const ClusterView& view, uint64_t digest) {
+  std::vector<Voter> voters;
+  for (const NodeId& id : view.voters()) {
+    voters.push_back({id, sets.Doubts(digest, id) ? 0 : view.Find(id)->voter_turn});
+  }
+  return VoterSets::Digest(voters) == digest;
+}
+
+}  // namespace
 
 // Whether a promoted node that had a vote before counts as a new voter. Where the node that it
 // replaces loses its own vote, there is one voter less, and nodes differ on the number.
@@ -72,7 +86,12 @@ std::optional<Epoch> VoterAdmission::OnView(const ClusterView& view, bool sets_m
 std::optional<Epoch> VoterAdmission::OnAnswer(const ClusterView& view, const Header& voter,
                                               bool confirms, Instant sent, Epoch current_epoch) {
   const bool agrees = voter.voters_digest == sets_->own() || voter.voters_digest == 0;
-  if (agrees && view.IsVoter(voter.sender)) hearing_.OnAnswer(voter, sets_->own(), sent);
+  // A doubt ends with an election, which may need the vote of this node. So the hearing must not
+  // wait for the end of a doubt. It is enough that the other voter knows of the loss.
+  if (MustHear() && view.IsVoter(voter.sender) &&
+      (agrees || KnowsSameVoters(*sets_, view, voter.voters_digest))) {
+    hearing_.OnAnswer(voter, sets_->own(), sent);
+  }
   if (!waiting_ || sent < waiting_->since) return std::nullopt;
   if (!view.IsVoter(voter.sender) && voter.sender != memory_.former) return std::nullopt;
   // Who owns no slots needs no lease.

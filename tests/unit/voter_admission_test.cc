@@ -323,6 +323,16 @@ TEST_CASE("who loses voters hears half of those that there were, itself included
     f.Answer(header);
     CHECK(f.admission.MustHear());
   }
+  SECTION("one that knows of the loss, and doubts a voter") {
+    std::vector<Voter> doubting = f.sets.own_voters();
+    doubting.front() = {TestNode(1), 0};
+    Header header = Fixture::Settled(3);
+    header.voters_digest = VoterSets::Digest(doubting);
+    REQUIRE(header.voters_digest != f.sets.own());
+    f.sets.Learn(doubting);
+    f.Answer(header);
+    CHECK_FALSE(f.admission.MustHear());
+  }
   SECTION("one that is new itself") {
     Header header = Fixture::Settled(3);
     header.abstaining = true;
