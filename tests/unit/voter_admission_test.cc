@@ -398,6 +398,7 @@ TEST_CASE("a voter that was never admitted is not one of those of whom half must
   SECTION("unless a restart has hidden how many voters were lost") {
     f.admission = VoterAdmission(f.sets, f.admission.memory());
     f.Look();
+    witness = f.AddWitness(8);
   }
   f.Answer(witness);
   CHECK(f.admission.MustHear() == !enough);
