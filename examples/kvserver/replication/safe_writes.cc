@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "kvserver/server/log.h"
 #include "kvserver/server/server.h"
 
@@ -165,11 +166,9 @@ uint64_t TakeCopyNumber(const std::string& path, std::string_view stream_id, uin
 }
 
 std::string MembersText(const clusterkit::CopySet& set) {
-  std::string text;
-  for (const clusterkit::CopyId& copy : set.members) {
-    absl::StrAppend(&text, text.empty() ? "" : ",", copy.node.ToHex());
-  }
-  return text;
+  return absl::StrJoin(set.members, ",", [](std::string* text, const clusterkit::CopyId& copy) {
+    text->append(copy.node.ToHex());
+  });
 }
 
 }  // namespace kv
