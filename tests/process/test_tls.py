@@ -9,6 +9,7 @@ import socket
 import ssl
 import subprocess
 import threading
+import time
 import unittest
 from typing import Iterator, Optional
 
@@ -259,7 +260,10 @@ class Rotation(harness.ProcessTest):
         self.addCleanup(setattr, kvtools, "_tls_file", None)
 
     def test_files_change_without_a_failover(self):
-        cluster: Cluster = self.cluster(size=6, replicas=1)
+        # The last step ends every link. All six servers shake hands again on the same few cores,
+        # and how long that takes is not the subject here.
+        node_timeout = 5
+        cluster: Cluster = self.cluster(size=6, replicas=1, node_timeout_ms=node_timeout * 1000)
         before = {s.port: s.cluster_info()["cluster_current_epoch"] for s in cluster.servers}
         old = self.file.read_text()
         next_file = kvtools.speak_tls(self.directory_of("next"))
@@ -274,7 +278,7 @@ class Rotation(harness.ProcessTest):
         def write(server: Server) -> None:
             with server.connect(10) as connection:
                 for n in range(10**9):
-                    if stop.is_set():
+                    if stop.wait(0.002):
                         return
                     try:
                         connection.call("SET", f"{{{tags[server]}}}{n}", "1")
@@ -283,6 +287,7 @@ class Rotation(harness.ProcessTest):
                         errors.append(error)
                         return
         writers = [threading.Thread(target=write, args=(server,)) for server in tags]
+        self.addCleanup(stop.set)
         for writer in writers:
             writer.start()
 
@@ -295,6 +300,7 @@ class Rotation(harness.ProcessTest):
         everywhere(ca_cert=both)
         everywhere(cert=next_file, key=next_file)
         everywhere(ca_cert=next_file)
+        time.sleep(1.2 * node_timeout)  # A link that has not come back shows only then.
         stop.set()
         for writer in writers:
             writer.join()
