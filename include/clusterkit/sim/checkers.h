@@ -77,8 +77,8 @@ class OneVotePerEpoch : public Checker {
  public:
   OneVotePerEpoch() : Checker("one-vote-per-epoch") {}
   void OnAck(const NodeId& voter, const ShardId& shard, Epoch epoch, const NodeId& candidate);
-  // An operator gave it an old state file.
-  void OnRestored(const NodeId& voter);
+  // An operator gave it an old state file. Returns the elections that it had voted in.
+  std::vector<std::pair<ShardId, Epoch>> OnRestored(const NodeId& voter);
 
  private:
   std::map<std::tuple<NodeId, ShardId, Epoch>, NodeId> granted_;
@@ -89,6 +89,8 @@ class OneWinner : public Checker {
  public:
   OneWinner() : Checker("one-winner") {}
   void OnWin(const NodeId& winner, const ShardId& shard, Epoch epoch);
+  // A voter has forgotten this election, because an operator gave it an old state file.
+  void OnVoteForgotten(const ShardId& shard, Epoch epoch) { winners_.erase({shard, epoch}); }
   // A primary that forgets everybody may be elected by itself alone, in the shard that goes on
   // without it.
   void OnReset(const NodeId& node) { reset_.insert(node); }
@@ -223,7 +225,8 @@ class CandidateIsSynced : public Checker {
  public:
   CandidateIsSynced() : Checker("candidate-is-synced") {}
   // `truth`: what its data really is, not what it says.
-  void OnRequest(const NodeId& candidate, Epoch epoch, const Progress& truth);
+  void OnRequest(const NodeId& candidate, Epoch epoch, const Progress& truth,
+                 bool may_be_stale = false);
   void OnWin(const NodeId& candidate, Epoch epoch);
 
  private:
@@ -363,6 +366,7 @@ class Checkers {
   void OnDelivered(const Cluster::TracedFrame& traced);
   void OnEvent(const Cluster::TracedEvent& traced);
   void OnElectionStarted(const Name& candidate, const ElectionStarted& started);
+  void OnRestored(const PersistentState& state);
   void OnVoteCast(const Name& voter, const VoteCast& vote);
   void Watch(const Name& name);
 
@@ -388,6 +392,7 @@ class Checkers {
     std::deque<Growth> growths;
   };
   std::vector<LeaseNeedsMajority::Voters> Electorates(Watched& watched) const;
+  void NoteVotersWithinStep(const SlotsRebound& rebound, Watched& watched);
   void CheckLeases(const Node& node, Watched& watched, bool electorate_changed, Instant now);
   std::map<Name, Watched> watched_;
 

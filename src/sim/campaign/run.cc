@@ -320,7 +320,9 @@ class Run {
     if (needs_repair_) AwaitMoves();
     // Long enough for what is under way to show.
     AdvanceTo(cluster_.now() + 2 * setup_.options.node_timeout);
-    if (!halted_.empty()) BecomeWhole();  // One left only now: its copy was still needed.
+    // A node may have left only now, because its copy was still needed. And a primary that an
+    // operator has put in place may have learned only now, by its election, that it lacks writes.
+    if (!halted_.empty() || (needs_repair_ && DataIsMissing())) BecomeWhole();
     // News takes a moment to reach everybody.
     if (!AdvanceUntilWhole(setup_.options.PingInterval())) {
       Broken("stays-whole", CheckWhole(cluster_));
@@ -328,6 +330,12 @@ class Run {
     }
     workload_->AtRest();
     Drill();
+  }
+
+  bool DataIsMissing() {
+    return std::ranges::any_of(cluster_.names(), [this](const Name& name) {
+      return cluster_.Running(name) && cluster_.node(name).view()->data_missing();
+    });
   }
 
   // A primary without its data, whose replicas are too old to take over, or must not: an operator

@@ -124,10 +124,7 @@ void Checkers::AfterAction(const Command& action) {
   } else if (action.name() == "restore") {
     // Of whoever was restored, not of who ran there last.
     const std::optional<PersistentState> disk = cluster_->DiskOf(action.words()[0]);
-    if (!disk) return;
-    one_vote.OnRestored(disk->self);
-    epochs.OnRestored(disk->self);
-    one_winner.OnReset(disk->self);  // It may have forgotten who else votes.
+    if (disk) OnRestored(*disk);
   } else if (action.name() == "reset") {
     one_winner.OnReset(cluster_->IdOf(action.words()[0]));
   } else if (action.name() == "forget") {
@@ -136,6 +133,29 @@ void Checkers::AfterAction(const Command& action) {
                           cluster_->node(observer).options().forget_ban,
                           cluster_->LocalNow(observer));
   }
+}
+
+void Checkers::OnRestored(const PersistentState& state) {
+  epochs.OnRestored(state.self);
+  one_winner.OnReset(state.self);  // It may have forgotten who else votes.
+  const VoteLedgerState ledger = state.ledger.value_or(VoteLedgerState());
+  for (const auto& [shard, epoch] : one_vote.OnRestored(state.self)) {
+    const auto kept = std::ranges::find(ledger.votes, shard, &VoteRecord::shard);
+    if (kept != ledger.votes.end() && kept->epoch >= epoch) continue;
+    // The voter may vote again, or support the primary that its vote has replaced.
+    one_winner.OnVoteForgotten(shard, epoch);
+    one_server.Excuse();
+  }
+}
+
+// A node can get slots and lose them within one step. No view shows that it was a voter meanwhile.
+void Checkers::NoteVotersWithinStep(const SlotsRebound& rebound, Watched& watched) {
+  if (rebound.changes.empty()) return;
+  const std::optional<NodeId> owner = rebound.changes.front().to;
+  if (!owner || watched.last->IsVoter(*owner)) return;
+  LeaseNeedsMajority::Voters voters = watched.last->voters();
+  voters.push_back(*owner);
+  watched.electorates.insert(watched.electorates.begin(), {std::move(voters), cluster_->now()});
 }
 
 void Checkers::OnSent(const Cluster::TracedFrame& traced) {
@@ -149,7 +169,11 @@ void Checkers::OnSent(const Cluster::TracedFrame& traced) {
     lease.OnRequest(sender, request->epoch, request->round,
                     cluster_->node(traced.from).options().ServeLease(),
                     cluster_->LocalNow(traced.from));
-    if (truth_) synced.OnRequest(sender, request->epoch, truth_(traced.from).progress);
+    // Behind a slow disk, several requests may be older than the loss of the copy.
+    const bool may_be_stale = cluster_->now() < watched_[traced.from].slow_until;
+    if (truth_) {
+      synced.OnRequest(sender, request->epoch, truth_(traced.from).progress, may_be_stale);
+    }
   }
   if (const auto* notice = std::get_if<FailNotice>(&message->body)) {
     fail.OnConcluded(sender, notice->subject,
@@ -235,6 +259,7 @@ void Checkers::OnEvent(const Cluster::TracedEvent& traced) {
       if (!asks) freshest.OnPrimaryBack(self, health->id);
     }
   } else if (const auto* rebound = std::get_if<SlotsRebound>(&traced.event)) {
+    NoteVotersWithinStep(*rebound, watched);
     // Of what waited for the disk together, `before` is the view before the first change.
     if (watched.before != nullptr && now - traced.decided < kSlow) {
       slots.OnRebound(self, *rebound, *watched.before, view);

@@ -20,8 +20,14 @@ void OneVotePerEpoch::OnAck(const NodeId& voter, const ShardId& shard, Epoch epo
                       epoch.value, ": for ", Who(found->second), " and ", Who(candidate)));
 }
 
-void OneVotePerEpoch::OnRestored(const NodeId& voter) {
-  std::erase_if(granted_, [&](const auto& entry) { return std::get<0>(entry.first) == voter; });
+std::vector<std::pair<ShardId, Epoch>> OneVotePerEpoch::OnRestored(const NodeId& voter) {
+  std::vector<std::pair<ShardId, Epoch>> elections;
+  for (const auto& [vote, candidate] : granted_) {
+    const auto& [by, shard, epoch] = vote;
+    if (by == voter) elections.emplace_back(shard, epoch);
+  }
+  for (const auto& [shard, epoch] : elections) granted_.erase({voter, shard, epoch});
+  return elections;
 }
 
 void OneWinner::OnWin(const NodeId& winner, const ShardId& shard, Epoch epoch) {
@@ -33,7 +39,8 @@ void OneWinner::OnWin(const NodeId& winner, const ShardId& shard, Epoch epoch) {
                       Who(found->second), " and ", Who(winner)));
 }
 
-void CandidateIsSynced::OnRequest(const NodeId& candidate, Epoch epoch, const Progress& truth) {
+void CandidateIsSynced::OnRequest(const NodeId& candidate, Epoch epoch, const Progress& truth,
+                                  bool may_be_stale) {
   Saw();
   if (truth.synced) {
     incomplete_.erase(candidate);
@@ -42,6 +49,7 @@ void CandidateIsSynced::OnRequest(const NodeId& candidate, Epoch epoch, const Pr
   // The copy may have been found outdated while the request waited for the disk. The candidate
   // withdraws then, and does not stand again.
   const auto [before, first] = incomplete_.try_emplace(candidate, epoch);
+  if (may_be_stale) before->second = epoch;  // It still must not win.
   if (first || before->second == epoch) return;
   Report(
       absl::StrCat(Who(candidate), " stands in epoch ", epoch.value, " without a complete copy"));
