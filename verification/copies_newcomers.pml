@@ -1,115 +1,123 @@
 /*
- * Sets of copies while voters are forgotten and new voters join, in any order.
+ * Sets of copies while voters join, give their slots away and are forgotten, in any order.
  *
  * FIRST voters are there at the start, and the other nodes may join.  At some moment a majority
- * accepts a set.  All nodes learn of a change of voters at once: news that travels is the subject
- * of copies_voters.pml and copies_fewer.pml.
- * One admitted voter always stays, and no voter comes in the step in which another goes.
+ * accepts a set.  All nodes learn of a change of voters at once, and a node gets the answers of
+ * voters in one step: news that travels is the subject of copies_voters.pml and copies_fewer.pml.
+ * One voter always stays, though it may be a new one.
  *
  * C1  After that, each majority that may answer has a voter that knows the set.
  */
 
-#define NODES 5
+#ifndef NODES
+#define NODES 4                         /* 5 at most                                         */
+#endif
+#ifndef LOSSES
+#define LOSSES 3
+#endif
 #ifndef FIRST
-#define FIRST 3
+#define FIRST 2
 #endif
 #define BIT(n) (1 << (n))
 #define COUNT(s) (((s) & 1) + ((s) >> 1 & 1) + ((s) >> 2 & 1) + ((s) >> 3 & 1) + ((s) >> 4 & 1))
-#define HALF(n) (((n) + 1) / 2)
+#define HALF(s) ((COUNT(s) + 1) / 2)
 
 byte voters = BIT(FIRST) - 1;
+byte admitted = BIT(FIRST) - 1;         /* former voters too, if they were                   */
+byte former;                            /* gave their slots away, and still answer           */
 byte joined = FIRST;                    /* the next node to join                             */
-byte fresh;                             /* new voters that are not admitted yet              */
-byte hearing;                           /* admitted voters that have lost others             */
+byte hearing;                           /* nodes that have lost voters                       */
 byte knows;                             /* who holds the set                                 */
-byte to_hear[NODES], lost[NODES];
-byte told[NODES];                       /* who answered since the last change of voters      */
-byte useful[NODES];                     /* those of them whose answer counts                 */
-byte warned;                            /* new voters that were told of lost voters          */
+byte to_hear[NODES];
+byte lost[NODES];                       /* the lost voters that a node has not heard         */
 bool decided;
-byte i;
+byte v, some, i;                        /* within a step: who acts, and who answers          */
 
-#define ANSWERING (voters & ~fresh & ~hearing)
-#define OTHERS (COUNT(voters) - 1)
+#define MAY_GO ((voters & BIT(v)) && COUNT(former) < LOSSES)
+#define ANSWERING (voters & admitted & ~hearing)
 
-#ifdef ADMITTED_ALONE                   /* a witness admits itself before it meets anybody   */
-#define IS_FRESH(v) 0
+#ifdef ADMITTED_ALONE                   /* a node keeps the vote that it had when alone      */
+#define KEEPS_VOTE(s) (s)
 #else
-#define IS_FRESH(v) BIT(v)
+#define KEEPS_VOTE(s) 0
+#endif
+#if defined(SWAP_UNNOTICED)             /* only fewer voters begin a hearing                 */
+#define NOTICING(come) ((come) -> 0 : voters)
+#elif defined(NEW_NOTICE_NOTHING)       /* only admitted voters begin a hearing              */
+#define NOTICING(come) (voters & admitted)
+#else
+#define NOTICING(come) (voters | hearing | (come))
 #endif
 #ifdef ALL_SUFFICE                      /* all others have told, whatever they have lost     */
-#define WARNED(v) false
+#define WARNED (hearing & BIT(v))
 #else
-#define WARNED(v) (warned & BIT(v))
+#define WARNED (hearing & voters)
 #endif
-/* A voter that is still new after the loss was in no majority. */
 #ifdef COUNTS_NO_LOST
-#define EVER_VOTED(v) (COUNT(voters) - COUNT(told[v] & ~useful[v]))
+#define MAY_KNOW (voters & ~(some & ~admitted))
 #else
-#define EVER_VOTED(v) (lost[v] + COUNT(voters) - COUNT(told[v] & ~useful[v]))
+#define MAY_KNOW (lost[v] | voters & ~(some & ~admitted))
+#endif
+#ifdef ANY_FORMER_TELLS                 /* even one that has lost voters itself              */
+#define TELLING former
+#else
+#define TELLING (admitted & BIT(v) -> former : former & ~hearing)
 #endif
 
-inline ask_anew() {
-  for (i : 0 .. NODES - 1) { told[i] = 0; useful[i] = 0 }
-  warned = 0; i = 0
+inline end_hearing() { hearing = hearing & ~BIT(v); to_hear[v] = 0; lost[v] = 0 }
+inline learn() { knows = knows | (knows & some -> BIT(v) : 0) }
+
+inline join() {
+  printf("V%d joins\n", joined + 1);
+  voters = voters | BIT(joined); admitted = admitted | KEEPS_VOTE(BIT(joined)); joined++
 }
 
-inline goes_on(v) {
-  fresh = fresh & ~BIT(v); hearing = hearing & ~BIT(v); warned = warned & ~BIT(v);
-  to_hear[v] = 0; lost[v] = 0; told[v] = 0; useful[v] = 0
-}
-
-inline forget(v) {
-  printf("V%d is forgotten\n", v + 1);
+/* `come`: the node that gets the slots of v, if that node is a new voter. */
+inline go(come) {
+  printf("V%d is a voter no more\n", v + 1);
   for (i : 0 .. NODES - 1) {
     if
-    :: (voters & ~fresh & BIT(i)) ->
-       to_hear[i] = (to_hear[i] > HALF(COUNT(voters)) -> to_hear[i] : HALF(COUNT(voters)));
-       lost[i]++; hearing = hearing | BIT(i)
+    :: i != v && (NOTICING(come) & BIT(i)) ->
+       to_hear[i] = (to_hear[i] > HALF(voters) -> to_hear[i] : HALF(voters));
+       lost[i] = lost[i] | BIT(v); hearing = hearing | BIT(i)
     :: else
     fi
   }
-  voters = voters & ~BIT(v); knows = knows & ~BIT(v);
-  goes_on(v); ask_anew()
+  voters = voters & ~BIT(v); former = former | BIT(v)
 }
 
-inline tells(u, v) {
-  printf("V%d answers V%d\n", u + 1, v + 1);
-  told[v] = told[v] | BIT(u);
-  knows = knows | (knows & BIT(u) -> BIT(v) : 0);
-  useful[v] = useful[v] | (BIT(u) & (fresh & BIT(v) -> ANSWERING : ~fresh));
-  warned = warned | (hearing & BIT(u) -> fresh & BIT(v) : 0)
-}
-
-#define TELLS(u, v) \
-  :: d_step { (u) != (v) && (voters & BIT(u)) && ((fresh | hearing) & BIT(v)) -> tells(u, v) }
-#define VOTER(v) \
-  :: d_step { (voters & BIT(v)) && COUNT(ANSWERING | hearing | BIT(v)) > 1 -> forget(v) } \
-  :: d_step { (hearing & BIT(v)) && \
-              (COUNT(useful[v]) + 1 >= to_hear[v] || \
-               COUNT(useful[v]) + 1 >= HALF(EVER_VOTED(v))) -> \
-       printf("V%d has heard enough\n", (v) + 1); goes_on(v) } \
-  :: d_step { (fresh & BIT(v)) && \
-              (COUNT(useful[v]) > OTHERS / 2 || (COUNT(told[v]) == OTHERS && !WARNED(v))) -> \
-       printf("V%d is admitted\n", (v) + 1); goes_on(v) } \
-  TELLS(0, v) TELLS(1, v) TELLS(2, v) TELLS(3, v) TELLS(4, v)
-
+/* A forgotten voter is a former voter that nobody happens to hear. */
 active proctype Cluster() {
-  byte some;
-end:
   do
-  :: d_step { joined < NODES ->
-       printf("V%d joins\n", joined + 1);
-       voters = voters | BIT(joined); fresh = fresh | IS_FRESH(joined); joined++; ask_anew() }
-  :: atomic { !decided ->
-       select(some : 1 .. 31);
+  :: atomic {
+       select(v : 0 .. NODES - 1);
        if
-       :: (some & ~ANSWERING) == 0 && 2 * COUNT(some) > COUNT(voters) ->
-          printf("the voters with the bits %d accept a set\n", some); knows = some; decided = true
+       :: joined < NODES -> join()
+       :: MAY_GO && COUNT(voters) > 1 -> go(0)
+       :: MAY_GO && joined < NODES -> go(BIT(joined)); join()
+       :: v == 0 || ((hearing | voters & ~admitted) & BIT(v)) ->
+          select(some : 1 .. BIT(NODES) - 1);
+          if
+          :: v == 0 && !decided && !(some & ~ANSWERING) && 2 * COUNT(some) > COUNT(voters) ->
+             printf("the voters with the bits %d accept a set\n", some);
+             knows = some; decided = true
+          :: !(some & ~(lost[v] & TELLING)) ->
+             printf("V%d hears the former voters with the bits %d\n", v + 1, some);
+             learn(); lost[v] = lost[v] & ~some
+          :: (hearing & BIT(v)) && !(some & ~voters) &&
+             (COUNT(some & admitted) >= to_hear[v] || COUNT(some & admitted) >= HALF(MAY_KNOW) ||
+              COUNT(some & ANSWERING) >= HALF(voters)) ->
+             printf("V%d has heard enough, of the bits %d\n", v + 1, some);
+             learn(); end_hearing()
+          :: (voters & ~admitted & BIT(v)) && !(some & ~voters) &&
+             (COUNT(some & ANSWERING) >= HALF(voters) || (some == voters && !WARNED)) ->
+             printf("V%d is admitted, by the bits %d\n", v + 1, some);
+             learn(); end_hearing(); admitted = admitted | BIT(v)
+          :: else
+          fi
        :: else
        fi;
-       some = 0 }
+       v = 0; some = 0; i = 0 }
   :: decided && 2 * COUNT(ANSWERING & ~knows) > COUNT(voters) -> assert(!decided)
-  VOTER(0) VOTER(1) VOTER(2) VOTER(3) VOTER(4)
   od
 }

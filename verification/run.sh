@@ -96,9 +96,14 @@ copies_fewer | FOUR_VOTERS        | pass    | -DVOTERS=4
 copies_fewer | FORGETS            | C1      | -DFORGETS
 copies_fewer | HEARS_FEWER        | C1      | -DHEARS_FEWER
 copies_newcomers | -              | pass    |
+copies_newcomers | ONE_VOTER      | pass    | -DFIRST=1
+copies_newcomers | THREE_VOTERS   | pass    | -DFIRST=3
 copies_newcomers | ADMITTED_ALONE | C1      | -DADMITTED_ALONE
 copies_newcomers | ALL_SUFFICE    | C1      | -DALL_SUFFICE
 copies_newcomers | COUNTS_NO_LOST | C1      | -DCOUNTS_NO_LOST
+copies_newcomers | SWAP_UNNOTICED | C1      | -DSWAP_UNNOTICED
+copies_newcomers | NEW_NOTICE_NOTHING | C1      | -DNEW_NOTICE_NOTHING
+copies_newcomers | ANY_FORMER_TELLS | C1      | -DANY_FORMER_TELLS
 recall      | -                   | pass    |
 recall      | ASKS_NOBODY         | O1      | -DASKS_NOBODY
 recall      | FORGETS             | O1      | -DFORGETS
@@ -124,6 +129,7 @@ copies      | EACH_VOTER          | pass    | -DEACH_VOTER
 copies      | EACH_VOTER+AT_ONCE  | pass    | -DEACH_VOTER -DAT_ONCE
 copies_fewer | -                  | pass    |
 copies_fewer | HEARS_ANYBODY      | C1      | -DHEARS_ANYBODY
+copies_newcomers | FIVE_NODES     | pass    | -DFIRST=3 -DNODES=5
 '
 
 # Runs one model in $work/run; leaves pan's report in $work/run/log.

@@ -155,12 +155,11 @@ class FailoverCoordinator {
                        Instant sent, Epoch current_epoch);
   bool SupportsOwnLease() const { return admission_.SupportsOwnLease(); }
   bool InheritsVote() const { return admission_.inherits(); }
-  // The voter whose place this node took, and that may tell what it knows.
-  const std::optional<NodeId>& FormerVoter() const { return admission_.former(); }
+  std::vector<NodeId> FormerVoters() const { return admission_.FormerVoters(); }
   // This node has to learn which sets of copies the other voters hold. If a voter has told a part
   // of them, HeardUpTo() is the last shard of that part.
-  bool MustHearVoters() const { return Abstaining() || LostVoters(); }
-  bool LostVoters() const { return admission_.MustHear(); }
+  bool MustHearVoters() const { return Abstaining() || HasLostVoters(); }
+  bool HasLostVoters() const { return admission_.MustHear(); }
   std::optional<ShardId> HeardUpTo(const NodeId& voter) const;
   // An operator has this voter go on without what nobody can tell it any more. False: it waits for
   // nothing of the kind.

@@ -313,7 +313,7 @@ struct Header {
   // Digest of the voters that the sender counts; see VoterSets. Zero: it does not say.
   uint64_t voters_digest = 0;
   bool abstaining = false;  // Is a voter, but may not vote yet; see VoterAdmission.
-  // It abstains, and took the place of a voter whose knowledge it lacks.
+  // The sender took the place of a voter, and has not learned what that voter knew.
   bool inherits_vote = false;
   // Voters were lost. It does not know yet which sets of copies these had accepted.
   bool lost_voters = false;

@@ -174,7 +174,7 @@ struct Metrics {
     int64_t lease_left = 0;  // Nanoseconds; negative: lapsed for so long.
     bool has_lease = false;  // False: there has been none in this term; left is 0.
     bool primary = false, voter = false, abstaining = false, state_ok = false;
-    bool lost_voters = false;  // This voter has yet to learn what lost voters knew.
+    bool lost_voters = false;  // This node has yet to learn what lost voters knew.
     bool campaigning = false;  // Votes are being asked for.
     bool host_stalled = false, data_missing = false;
     // By Node.

@@ -113,6 +113,7 @@ class Node {
   // node. InvalidArgument: this node. FailedPrecondition: the primary of this node.
   absl::Status Forget(const NodeId& node);
   // Makes this node forget all others, and its slots. If it was a replica, the host drops its data.
+  // A primary with safe writes begins another shard: it gives up the writes with the slots.
   absl::Status Reset(ResetMode mode);
   // Sets the config epoch of a node that is alone. FailedPrecondition: other nodes are known, or
   // the epoch is not zero any more. InvalidArgument: the epoch is more than 2^32 above the current

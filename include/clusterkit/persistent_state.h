@@ -49,6 +49,17 @@ struct VoteRecord {
   friend bool operator==(const VoteRecord&, const VoteRecord&) = default;
 };
 
+// Voters were lost, and what they knew of sets of copies is still to be learned. See VoterHearing.
+struct LostVoters {
+  // A list of this length may be incomplete.
+  static constexpr size_t kMostUnheard = 256;
+
+  // The sets of so many admitted voters are enough. Zero: nothing is to be learned.
+  uint32_t to_hear = 0;
+  std::vector<NodeId> unheard = {};  // The lost voters that have not told their sets. Ascending.
+  friend bool operator==(const LostVoters&, const LostVoters&) = default;
+};
+
 // How far a new voter has come. See VoterAdmission.
 struct VoterMemory {
   bool admitted = false;  // This node is a voter that may use its vote.
@@ -56,9 +67,9 @@ struct VoterMemory {
   bool inherits = false;
   // It never learned that. An operator had it go on without.
   bool gave_up = false;
-  // Voters were lost, and what they knew of sets of copies must be learned from this many of those
-  // that were there, this node included. Zero: nothing is to be learned.
-  uint32_t to_hear = 0;
+  // This node admitted itself as the only voter, and no other node has agreed yet that it is.
+  bool alone = false;
+  LostVoters lost = {};
   std::optional<NodeId> former = {};  // The voter whose place it took, if its word helps.
   friend bool operator==(const VoterMemory&, const VoterMemory&) = default;
 };

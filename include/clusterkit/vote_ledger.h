@@ -61,6 +61,9 @@ class VoteLedger {
   // not count before it wins again, or that election turns out to be lost. Zero: a shard without
   // terms has no safe writes that could be lost by this.
   void Doubt(const ShardId& shard, const NodeId& leader, Epoch term);
+  // Ends a doubt of `leader` for good if the leader counts with `term`. Otherwise the next vote in
+  // the shard would bring the doubt back.
+  void EndDoubt(const ShardId& shard, const NodeId& leader, Epoch term);
   // Changes whenever Counts() may have changed by itself.
   uint64_t doubts_version() const { return doubts_version_; }
   void RaiseFloor(Epoch floor);

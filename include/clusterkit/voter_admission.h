@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "clusterkit/cluster_view.h"
@@ -29,7 +30,8 @@ namespace clusterkit {
 // sets, too. When voters are lost, the others have to hear of the sets again: see VoterHearing.
 //
 // A witness is a voter from its first start, before it has met its cluster. So no voter is admitted
-// while it knows of no slots.
+// while it knows of no slots. A node that gets slots before it meets its cluster is the only voter
+// of a cluster of its own. So with safe writes such a node is new again when it meets other voters.
 //
 // Thread-compatible. Models: replacement.pml, lease.pml, two_voters.pml, copies_voters.pml and
 // copies_newcomers.pml in verification/.
@@ -37,7 +39,7 @@ class VoterAdmission {
  public:
   // `sets` outlives this. `memory`: from before a restart.
   VoterAdmission(const VoterSets& sets, const VoterMemory& memory)
-      : sets_(&sets), memory_(memory), hearing_(memory.to_hear) {}
+      : sets_(&sets), memory_(memory), hearing_(memory.lost) {}
 
   // This node took the place of a primary.
   struct Promotion {
@@ -62,11 +64,11 @@ class VoterAdmission {
   // This node is a voter that may not use its vote yet.
   bool Abstains() const { return waiting_.has_value(); }
   // Voters were lost. In shards with safe writes this node may not use its vote yet.
-  bool MustHear() const { return hearing_.to_hear() > 0; }
+  bool MustHear() const { return hearing_.under_way(); }
   // Whether this node took the place of a voter, and does not know yet what that one knew.
   bool inherits() const { return memory_.inherits; }
   // Whom to ask beside the voters.
-  const std::optional<NodeId>& former() const { return memory_.former; }
+  std::vector<NodeId> FormerVoters() const;
   VoterMemory memory() const;
   // An operator decides that this node shall not wait for what nobody can tell it any more. Safe
   // writes may be lost by that. Changes nothing, and returns false, if it waits for nothing of the
@@ -104,7 +106,7 @@ class VoterAdmission {
   void BeginWaiting(const ClusterView& view, Instant now);
 
   const VoterSets* sets_;
-  VoterMemory memory_;  // Without `to_hear`, which belongs to `hearing_`.
+  VoterMemory memory_;  // Without `lost`, which belongs to `hearing_`.
   VoterHearing hearing_;
   bool sets_matter_ = false;
   bool is_voter_ = false;

@@ -1,57 +1,78 @@
-// When a voter that has lost other voters knows the sets of copies again.
+// When a node that has seen voters go knows the sets of copies again.
 
 #ifndef CLUSTERKIT_VOTER_HEARING_H_
 #define CLUSTERKIT_VOTER_HEARING_H_
 
-#include <cstddef>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
-#include "absl/container/btree_set.h"
+#include "absl/container/btree_map.h"
+#include "clusterkit/cluster_view.h"
 #include "clusterkit/message.h"
+#include "clusterkit/persistent_state.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
 
 namespace clusterkit {
 
-// When voters are lost without successors, the remaining voters may be a majority in which nobody
-// knows the latest set of copies. So each remaining voter first asks the others for their sets. It
-// has heard enough when it knows what half of the earlier voters hold, itself included. Half of the
-// voters have one voter in common with each majority.
+// A voter is *lost* if it goes without a successor in its shard: it is forgotten, or gives its last
+// slot away. The remaining voters may then be a majority in which nobody knows the latest set of
+// copies. So each voter, admitted or new, first asks for the sets again. It has heard enough when
+// it knows what half of the earlier voters hold. Half of the voters have one voter in common with
+// each majority. A lost voter that still answers can tell its sets itself.
+//
+// A hearing goes on if this node ceases to be a voter, because new voters may rely on its answer.
 //
 // A part of VoterAdmission. Thread-compatible. Models: copies_fewer.pml and copies_newcomers.pml in
 // verification/.
 class VoterHearing {
  public:
-  // `to_hear`: the value of to_hear() before a restart.
-  explicit VoterHearing(uint32_t to_hear) : to_hear_(to_hear), resumed_(to_hear > 0) {}
+  // `lost`: the value of lost() before a restart.
+  explicit VoterHearing(LostVoters lost) : lost_(std::move(lost)) {}
 
-  // `voters`: ascending. A hearing begins if they are fewer than before, or if `hear_anyway`.
-  void OnVoters(const std::vector<NodeId>& voters, bool hear_anyway, Instant now);
-  // A voter has told all its sets, in answer to what this node sent at `sent`. `counts`: the digest
-  // of the voters, on which both nodes agree.
-  void OnAnswer(const Header& voter, uint64_t counts, Instant sent);
+  // Begins a hearing if voters were lost since the last view. `admitted`: this node is.
+  void OnView(const ClusterView& view, bool admitted, Instant now);
+  // `voter` is not lost if the next view lacks it. This node waits as a new voter in its place.
+  void OnReplacedBySelf(const NodeId& voter);
+  // A node has told all its sets, in answer to what this node sent at `sent`. Both nodes know of
+  // the same voters. `counts`: the digest of these voters.
+  void OnAnswer(const Header& teller, uint64_t counts, Instant sent);
+  // Begins a hearing of the voters of the last view. Earlier answers count no more.
+  void Begin(Instant now);
   // Ends a hearing, however little was heard.
-  void End();
+  void End() { lost_ = {}; }
 
-  // Of how many voters this node has to know the sets. Zero: no hearing is under way.
-  uint32_t to_hear() const { return to_hear_; }
+  bool under_way() const { return lost_.to_hear > 0; }
+  const LostVoters& lost() const { return lost_; }
 
  private:
-  void Follow(const std::vector<NodeId>& voters);
+  enum class Standing {
+    kNoVoter,
+    kNewcomer,  // Has accepted nothing, and replaces nobody.
+    kHeir,      // Lacks what the voter before it knew.
+    kAdmitted,  // Knows what it has accepted, but may have lost voters.
+    kSettled,   // Uses its vote.
+  };
+  struct Seat {
+    NodeId voter;
+    ShardId shard;  // As it was: a lost voter may have joined another shard since.
+  };
+
+  static Standing StandingOf(const Header& voter);
+  bool IsVoter(const NodeId& node) const;
+  bool LosesVoters(const ClusterView& view) const;
+  void Follow(const ClusterView& view, Instant now);
+  bool KnowsWhoIsUnheard() const { return lost_.unheard.size() < LostVoters::kMostUnheard; }
   bool HeardEnough() const;
 
-  uint32_t to_hear_;
-  bool resumed_;  // The hearing began before a restart, so `lost_` is not known.
-  std::vector<NodeId> voters_;
-  absl::btree_set<NodeId> added_;  // Voters that came while none went: they may be newcomers.
-  size_t lost_ = 0;  // Voters that have gone during this hearing, with a successor or without.
+  LostVoters lost_;
+  std::vector<Seat> seats_;  // Ascending by voter.
+  Standing self_ = Standing::kNoVoter;
+  bool was_admitted_ = false;                  // When this node was a voter last.
   Instant since_ = Instant::InfiniteFuture();  // Earlier pings did not ask for sets.
-  struct Answers {
-    uint64_t counts = 0;
-    absl::btree_set<NodeId> admitted;   // These know what they have accepted.
-    absl::btree_set<NodeId> newcomers;  // These have accepted nothing, and replace nobody.
-  } answers_;
+  uint64_t counts_ = 0;                        // For which voters `answers_` were given.
+  absl::btree_map<NodeId, Standing> answers_;
 };
 
 }  // namespace clusterkit

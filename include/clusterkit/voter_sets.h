@@ -53,6 +53,8 @@ class VoterSets {
   // Whether who counts this set knows `node` as a voter, and does not count it; see
   // VoteLedger::Doubt. False if the set is not known.
   bool Doubts(uint64_t digest, const NodeId& node) const;
+  // Whether this set names the voters of `view` and no others, whichever of them it doubts.
+  bool NamesVotersOf(uint64_t digest, const ClusterView& view) const;
 
   struct Answer {
     NodeId voter;

@@ -17,7 +17,7 @@ DataGuard::SafeWrites NodeCore::Impl::SafeWritesHere() {
     return SafeWrites::kThere;
   }
   // An operator had this node take over. Nobody has told it yet which copies there are.
-  if (coordinator_.InheritsVote() && options_.safe_writes) return SafeWrites::kUnknown;
+  if (votes_ && coordinator_.InheritsVote() && options_.safe_writes) return SafeWrites::kUnknown;
   const bool there = ledger().CopiesOf(self().shard).Admits({table_.self_id(), copy});
   return there ? SafeWrites::kThere : SafeWrites::kMissing;
 }

@@ -70,7 +70,7 @@ Header NodeCore::Impl::MakeHeader() const {
   header.data_missing = data_guard_.active();
   header.abstaining = coordinator_.Abstaining();
   header.inherits_vote = coordinator_.InheritsVote();
-  header.lost_voters = coordinator_.LostVoters();
+  header.lost_voters = coordinator_.HasLostVoters();
   header.voters_digest = voter_sets_.own();
   header.state = serving_.state();
   header.facts_version = facts_->header.facts_version;
@@ -158,7 +158,7 @@ bool NodeCore::Impl::SendHeartbeat(Link& link, Heartbeat::Kind kind, uint64_t st
     }
     heartbeat.asks_voters = kind == Heartbeat::Kind::kPing &&
                             !voter_sets_.Knows(table_.facts(*link.peer).voters_digest);
-    heartbeat.asks_copies = kind == Heartbeat::Kind::kPing && coordinator_.MustHearVoters();
+    heartbeat.asks_copies = kind != Heartbeat::Kind::kPong && coordinator_.MustHearVoters();
     if (heartbeat.asks_copies) heartbeat.copies_after = coordinator_.HeardUpTo(*link.peer);
   } else {
     heartbeat.withholds_lease = true;  // No voter of ours, whatever it believes.
@@ -244,8 +244,9 @@ void NodeCore::Impl::AskVoters() {
   for (const NodeId& voter : voters) {
     if (!detector_.PingOutstandingSince(voter)) Ping(voter);
   }
-  const std::optional<NodeId>& former = coordinator_.FormerVoter();
-  if (former && !View().IsVoter(*former) && !detector_.PingOutstandingSince(*former)) Ping(*former);
+  for (const NodeId& former : coordinator_.FormerVoters()) {
+    if (!detector_.PingOutstandingSince(former)) Ping(former);
+  }
 }
 
 void NodeCore::Impl::Announce() {
@@ -341,6 +342,8 @@ void NodeCore::Impl::OnMessage(Link& link, const Message& message) {
   if (!link.outbound) membership_.OnSpokenTo(header.sender);
   FollowEpoch(GreatestEpochIn(message));
   ApplyHeader(link, header);
+  // The header may have changed who votes. The body is judged and answered by the new voters.
+  if (View().version() != voters_as_of_.first) FollowVoters();
 
   struct Dispatch {
     Impl* core;

@@ -54,7 +54,7 @@ Metrics NodeCore::Impl::Measure(Instant now) const {
   gauges.primary = IsPrimary();
   gauges.voter = view.IsVoter(view.self().id);
   gauges.abstaining = coordinator_.Abstaining();
-  gauges.lost_voters = coordinator_.LostVoters();
+  gauges.lost_voters = coordinator_.HasLostVoters();
   gauges.state_ok = view.state() == ClusterState::kOk;
   gauges.campaigning = coordinator_.RoundStartedAt().has_value();
   gauges.host_stalled = serving_.HostStalled(now);

@@ -104,7 +104,10 @@ absl::Status NodeCore::Impl::Reset(ResetMode mode, Instant now) {
   KnownNode me = self();
   me.role = Role::kPrimary;
   me.primary.reset();
-  if (was_replica || mode == ResetMode::kHard) {
+  // A shard with a term may have sets of copies, and a successor may go on with them. If this node
+  // kept the shard's id and got other slots, two primaries would replace each other's sets.
+  const bool leaves_shard = was_replica || me.term.value != 0 || options_.safe_writes;
+  if (leaves_shard || mode == ResetMode::kHard) {
     me.shard = ShardId::Random(rng_);
     me.term = Epoch{};
   }

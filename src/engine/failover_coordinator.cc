@@ -49,6 +49,7 @@ bool FailoverCoordinator::OnView(const ClusterView& view, Epoch current_epoch, I
 void FailoverCoordinator::OnVoters(const ClusterView& view, const std::vector<Voter>& before) {
   for (const NodeId& id : view.voters()) {
     const NodeView& node = *view.Find(id);
+    ledger_.EndDoubt(node.shard, id, node.term);
     const auto is_predecessor = [&](const Voter& voter) {
       const NodeView* other = view.Find(voter.id);
       return other != nullptr && voter.id != id && other->shard == node.shard;

@@ -240,6 +240,19 @@ bool Handover::AnySuccessorLater(const Situation& situation) const {
   return false;
 }
 
+// Until half of the voters are admitted, a former voter may be the only node that can tell the new
+// voters the sets of copies.
+bool Handover::NewVotersMayAsk(const Situation& situation) const {
+  const ClusterView& view = situation.view;
+  const bool was_voter = view.self().voter_turn > 1;
+  if (!options_->safe_writes || !was_voter) return false;
+  const auto is_new = [&](const NodeView* owner) {
+    const PeerFacts& said = situation.table.facts(owner->id);
+    return owner->health == Health::kOnline && (said.abstaining || !said.claims_slots);
+  };
+  return std::ranges::count_if(view.slot_owners(), is_new) >= view.Quorum();
+}
+
 Handover::End Handover::AdvancePrimary(const Situation& situation, bool news, bool copy_needed) {
   const NodeTable& table = situation.table;
   const Instant now = situation.now;
@@ -269,7 +282,7 @@ Handover::End Handover::AdvancePrimary(const Situation& situation, bool news, bo
     if (copy_needed) {
       if (late)
         finish(absl::FailedPreconditionError("too few copies of safe writes would be left"));
-    } else if (!news || late) {
+    } else if (late || (!news && !NewVotersMayAsk(situation))) {
       finish(absl::OkStatus());
     }
     return end;

@@ -151,6 +151,7 @@ class Handover {
   static bool MayBeElected(const Situation& situation, const NodeId& replica);
   bool MayElectSuccessor(const Situation& situation) const;
   std::optional<NodeId> BestSuccessor(const Situation& situation) const;
+  bool NewVotersMayAsk(const Situation& situation) const;
   bool AnySuccessorLater(const Situation& situation) const;
 
   const Options* options_;

@@ -60,6 +60,13 @@ void VoteLedger::Doubt(const ShardId& shard, const NodeId& leader, Epoch term) {
   ++doubts_version_;
 }
 
+void VoteLedger::EndDoubt(const ShardId& shard, const NodeId& leader, Epoch term) {
+  const auto entry = entries_.find(shard);
+  if (entry == entries_.end()) return;
+  VoteDoubt& doubt = entry->second.doubt;
+  if (doubt.leader == leader && term >= doubt.undecided) doubt.leader = NodeId();
+}
+
 Epoch VoteLedger::Undecided(const ShardId& shard) const {
   const auto entry = entries_.find(shard);
   return entry == entries_.end() ? Epoch() : entry->second.doubt.undecided;

@@ -2,22 +2,10 @@
 
 #include <algorithm>
 #include <memory>
+#include <utility>
 #include <vector>
 
 namespace clusterkit {
-namespace {
-
-// Whether a peer that counts the set `digest` knows of the voters of `view`, and of no others. The
-// peer may doubt other voters than this node does; see VoteLedger::Doubt.
-bool KnowsSameVoters(const VoterSets& sets, const ClusterView& view, uint64_t digest) {
-  std::vector<Voter> voters;
-  for (const NodeId& id : view.voters()) {
-    voters.push_back({id, sets.Doubts(digest, id) ? 0 : view.Find(id)->voter_turn});
-  }
-  return VoterSets::Digest(voters) == digest;
-}
-
-}  // namespace
 
 // Whether a promoted node that had a vote before counts as a new voter. Where the node that it
 // replaces loses its own vote, there is one voter less, and nodes differ on the number.
@@ -27,19 +15,26 @@ bool VoterAdmission::TakesPlace(const ClusterView& view) const {
   return replaced == nullptr || replaced->voting == Voting::kWithSlots;
 }
 
+std::vector<NodeId> VoterAdmission::FormerVoters() const {
+  std::vector<NodeId> former = hearing_.lost().unheard;
+  if (memory_.former) former.push_back(*memory_.former);
+  return former;
+}
+
 VoterMemory VoterAdmission::memory() const {
   VoterMemory memory = memory_;
-  memory.to_hear = hearing_.to_hear();
+  memory.lost = hearing_.lost();
   return memory;
 }
 
 void VoterAdmission::FollowHearing(const ClusterView& view, Instant now) {
   // A replica that has a vote may have missed the latest set of its own shard. If it takes over
   // without an election, no votes tell it that set.
-  const bool took_over = sets_matter_ && promotion_ && !promotion_->elected;
-  hearing_.OnVoters(view.voters(), took_over, now);
-  // A new voter hears enough anyway.
-  if (!memory_.admitted || !sets_matter_) hearing_.End();
+  const bool took_over = memory_.admitted && promotion_ && !promotion_->elected;
+  if (took_over) hearing_.Begin(now);
+  if (promotion_ && waiting_) hearing_.OnReplacedBySelf(promotion_->replaced);
+  hearing_.OnView(view, memory_.admitted, now);
+  if (!sets_matter_) hearing_.End();
   if (memory_.admitted) memory_.inherits = (memory_.inherits || took_over) && MustHear();
 }
 
@@ -60,11 +55,15 @@ std::optional<Epoch> VoterAdmission::OnView(const ClusterView& view, bool sets_m
                                             Epoch current_epoch, Instant now) {
   const bool is_voter = view.IsVoter(view.self().id);
   const bool restarted = first_view_ && memory_.admitted;
-  sets_matter_ = sets_matter;
+  if (promotion_) memory_.alone = false;
+  const bool meets_voters = view.voters().size() > 1 && std::exchange(memory_.alone, false);
+  // The voters that had safe writes may be the very ones that are lost.
+  sets_matter_ = sets_matter || MustHear() || (sets_matter_ && waiting_);
   if (!is_voter) {
-    memory_ = VoterMemory();
+    // Others may still ask this node for its sets. They have to know what it lacks.
+    memory_ = {.inherits = memory_.inherits && sets_matter};
     waiting_.reset();
-  } else if ((!is_voter_ && !restarted) || TakesPlace(view)) {
+  } else if ((!is_voter_ && !restarted) || TakesPlace(view) || (meets_voters && sets_matter)) {
     BeginWaiting(view, now);
   }
   FollowHearing(view, now);
@@ -85,13 +84,14 @@ std::optional<Epoch> VoterAdmission::OnView(const ClusterView& view, bool sets_m
 
 std::optional<Epoch> VoterAdmission::OnAnswer(const ClusterView& view, const Header& voter,
                                               bool confirms, Instant sent, Epoch current_epoch) {
-  const bool agrees = voter.voters_digest == sets_->own() || voter.voters_digest == 0;
-  // A doubt ends with an election, which may need the vote of this node. So the hearing must not
-  // wait for the end of a doubt. It is enough that the other voter knows of the loss.
-  if (MustHear() && view.IsVoter(voter.sender) &&
-      (agrees || KnowsSameVoters(*sets_, view, voter.voters_digest))) {
-    hearing_.OnAnswer(voter, sets_->own(), sent);
-  }
+  if (voter.voters_digest == sets_->own()) memory_.alone = false;
+  if (!waiting_ && !MustHear()) return std::nullopt;
+  if (!sets_->NamesVotersOf(voter.voters_digest, view)) return std::nullopt;
+  // A doubt ends with an election, which may need the vote of this node. So a hearing does not wait
+  // for the end of a doubt, nor does a new voter that an operator has told to go on.
+  hearing_.OnAnswer(voter, sets_->own(), sent);
+  const bool agrees =
+      voter.voters_digest == sets_->own() || voter.voters_digest == 0 || memory_.gave_up;
   if (!waiting_ || sent < waiting_->since) return std::nullopt;
   if (!view.IsVoter(voter.sender) && voter.sender != memory_.former) return std::nullopt;
   // Who owns no slots needs no lease.
@@ -113,15 +113,16 @@ bool VoterAdmission::GiveUpLearning() {
 
 std::optional<Epoch> VoterAdmission::Admit(const ClusterView& view, Epoch current_epoch) {
   if (view.slot_owners().empty()) return std::nullopt;
-  size_t told = 0, settled = 0;
-  bool sets_lost = memory_.inherits;
+  size_t told = 0, settled = 0, settled_voters = 0;
+  bool voters_are_gone = memory_.inherits;
   bool former_told = false;
   if (waiting_->counts == sets_->own()) {
     for (const auto& [node, teller] : waiting_->told) {
       told += view.IsVoter(node) ? 1 : 0;
       former_told = former_told || node == memory_.former;
       settled += teller.abstains ? 0 : 1;
-      sets_lost = sets_lost || teller.misses_sets;
+      settled_voters += !teller.abstains && view.IsVoter(node) ? 1 : 0;
+      voters_are_gone = voters_are_gone || teller.misses_sets;
     }
   }
   const size_t others = view.voters().size() - 1;
@@ -130,16 +131,21 @@ std::optional<Epoch> VoterAdmission::Admit(const ClusterView& view, Epoch curren
   const size_t needed = waiting_->replaces ? static_cast<size_t>(view.Quorum()) : others / 2 + 1;
   // Where nobody else votes, only the voter that it replaced knows the sets.
   const bool ignorant = others == 0 && waiting_->untold && !former_told;
+  if (MustHear() && settled < needed) return std::nullopt;
   const bool majority = !ignorant && settled >= std::min(needed, others);
   // Voters that abstain themselves know no more than this one. If all of them have told, nobody
   // else can have voted, except replaced and lost voters: these may be a majority of their own.
-  // What those knew of sets of copies is lost, and only an operator can do without it.
-  if (!majority &&
-      (waiting_->predecessor || told < others || (sets_matter_ && sets_lost && !memory_.gave_up))) {
+  // Unless half of the voters are settled, the sets that only those knew are lost. Then only an
+  // operator can do without the sets.
+  const bool sets_lost = sets_matter_ && voters_are_gone && settled_voters <= others / 2;
+  if (!majority && (waiting_->predecessor || told < others || (sets_lost && !memory_.gave_up))) {
     return std::nullopt;
   }
   waiting_.reset();
-  memory_ = {.admitted = true, .gave_up = memory_.gave_up && !majority};
+  hearing_.End();
+  memory_ = {.admitted = true,
+             .gave_up = memory_.gave_up && (!majority || others == 0),
+             .alone = others == 0 && !memory_.inherits && !memory_.gave_up};
   return current_epoch;
 }
 

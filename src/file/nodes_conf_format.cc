@@ -133,6 +133,7 @@ std::string FormatCopies(const CopySet& set) {
 }
 
 std::string_view LedgerSettled(const VoterMemory& voter) {
+  if (voter.alone) return "6";
   if (voter.admitted && voter.inherits) return voter.gave_up ? "5" : "4";
   if (voter.admitted) return voter.gave_up ? "3" : "1";
   return voter.inherits ? "2" : "0";
@@ -142,6 +143,13 @@ std::string FormatEpoch(const VoteRecord& vote) {
   if (vote.doubt == VoteDoubt{vote.epoch, {}, {}}) return absl::StrCat(vote.epoch.value);
   return absl::StrCat(vote.epoch.value, "/", vote.doubt.undecided.value, "/",
                       vote.doubt.before.value, "/", vote.doubt.leader.ToHex());
+}
+
+void AppendLostVoters(const LostVoters& lost, std::string& out) {
+  if (lost.to_hear != 0) AppendPair(kLedgerToHear, absl::StrCat(lost.to_hear), out);
+  if (lost.unheard.empty()) return;
+  const auto hex = [](std::string* text, const NodeId& id) { text->append(id.ToHex()); };
+  AppendPair(kLedgerUnheard, absl::StrJoin(lost.unheard, ";", hex), out);
 }
 
 void AppendLedger(const VoteLedgerState& ledger, std::string& out) {
@@ -154,7 +162,7 @@ void AppendLedger(const VoteLedgerState& ledger, std::string& out) {
   AppendPair(kLedgerFloor, absl::StrCat(ledger.floor.value), out);
   AppendPair(kLedgerSettled, std::string(LedgerSettled(ledger.voter)), out);
   if (ledger.voter.former) AppendPair(kLedgerFormer, ledger.voter.former->ToHex(), out);
-  if (ledger.voter.to_hear != 0) AppendPair(kLedgerToHear, absl::StrCat(ledger.voter.to_hear), out);
+  AppendLostVoters(ledger.voter.lost, out);
   AppendPair(kLedger, votes.empty() ? "-" : absl::StrJoin(votes, ";"), out);
 }
 

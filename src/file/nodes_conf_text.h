@@ -31,6 +31,7 @@ inline constexpr std::string_view kVotesAlways = "always", kWitness = "witness";
 inline constexpr std::string_view kTerms = "terms";
 inline constexpr std::string_view kVoterTurns = "voter-turns";
 inline constexpr std::string_view kLedgerFormer = "ledger-former";
+inline constexpr std::string_view kLedgerUnheard = "ledger-unheard";
 inline constexpr std::string_view kLedgerToHear = "ledger-to-hear";
 inline constexpr std::string_view kLedgerFloor = "ledger-floor";
 inline constexpr std::string_view kLedgerSettled = "ledger-settled";

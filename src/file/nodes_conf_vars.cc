@@ -67,6 +67,18 @@ absl::Status ParseVoting(std::string_view value, Vars& vars) {
   return absl::OkStatus();
 }
 
+absl::Status ParseUnheard(std::string_view value, std::vector<NodeId>& unheard) {
+  for (std::string_view entry : Split(value, ';')) {
+    const absl::StatusOr<NodeId> id = NodeId::FromHex(entry);
+    if (!id.ok() || (!unheard.empty() && *id <= unheard.back())) {
+      return Reason(absl::StrCat("bad ledger-unheard entry ", Quote(entry),
+                                 ": expected node ids in ascending order"));
+    }
+    unheard.push_back(*id);
+  }
+  return absl::OkStatus();
+}
+
 absl::Status ParseNumbers(std::string_view key, std::string_view value,
                           absl::btree_map<NodeId, uint64_t>& numbers) {
   for (std::string_view entry : Split(value, ';')) {
@@ -167,7 +179,7 @@ absl::Status CompareChecksum(std::string_view value, std::string_view text) {
 struct Seen {
   bool current_epoch = false, last_vote_epoch = false, hosts = false, move = false, voting = false,
        terms = false, voter_turns = false, floor = false, settled = false, to_hear = false,
-       former = false, ledger = false, checksum = false;
+       unheard = false, former = false, ledger = false, checksum = false;
 };
 
 absl::Status ParsePair(std::string_view key, std::string_view value, std::string_view text,
@@ -217,8 +229,12 @@ absl::Status ParsePair(std::string_view key, std::string_view value, std::string
     CLUSTERKIT_RETURN_IF_ERROR(once(seen.to_hear));
     const std::optional<uint32_t> number = ParseNumber<uint32_t>(value);
     if (!number) return Reason(absl::StrCat("bad ledger-to-hear ", Quote(value)));
-    ledger.voter.to_hear = *number;
+    ledger.voter.lost.to_hear = *number;
     return absl::OkStatus();
+  }
+  if (key == kLedgerUnheard) {
+    CLUSTERKIT_RETURN_IF_ERROR(once(seen.unheard));
+    return ParseUnheard(value, ledger.voter.lost.unheard);
   }
   if (key == kLedgerFloor) {
     CLUSTERKIT_RETURN_IF_ERROR(once(seen.floor));
@@ -226,11 +242,12 @@ absl::Status ParsePair(std::string_view key, std::string_view value, std::string
   }
   if (key == kLedgerSettled) {
     CLUSTERKIT_RETURN_IF_ERROR(once(seen.settled));
-    if (value.size() != 1 || value[0] < '0' || value[0] > '5') {
+    if (value.size() != 1 || value[0] < '0' || value[0] > '6') {
       return Reason(absl::StrCat("bad ledger-settled ", Quote(value)));
     }
     ledger.voter.admitted = value != "0" && value != "2";
     ledger.voter.inherits = value == "2" || value == "4" || value == "5";
+    ledger.voter.alone = value == "6";
     ledger.voter.gave_up = value == "3" || value == "5";
     return absl::OkStatus();
   }

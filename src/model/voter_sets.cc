@@ -73,6 +73,15 @@ bool VoterSets::Doubts(uint64_t digest, const NodeId& node) const {
          std::binary_search(set->voters.begin(), set->voters.end(), Voter{node, 0});
 }
 
+bool VoterSets::NamesVotersOf(uint64_t digest, const ClusterView& view) const {
+  if (digest == 0 || digest == own()) return true;
+  std::vector<Voter> voters;
+  for (const NodeId& id : view.voters()) {
+    voters.push_back({id, Doubts(digest, id) ? 0 : view.Find(id)->voter_turn});
+  }
+  return Digest(voters) == digest;
+}
+
 void VoterSets::FindMajority(const std::vector<Group>& groups, Majority fn) const {
   size_t most = own_voters().size();
   std::vector<const Answer*> counted;

@@ -77,7 +77,14 @@ TEST_CASE("a state is written as Redis's text with our pairs in the vars line") 
 TEST_CASE("a voter that took over by command still has to hear the sets after a restart") {
   PersistentState state = SmallState();
   const bool gave_up = GENERATE(false, true);
-  state.ledger->voter = {.admitted = true, .inherits = true, .gave_up = gave_up, .to_hear = 2};
+  state.ledger->voter = {.admitted = true, .inherits = true, .gave_up = gave_up};
+  state.ledger->voter.lost = {2, {TestNode(7), TestNode(8)}};
+  CHECK((Parsed(FormatNodesConf(state)) == state));
+}
+
+TEST_CASE("a voter that has only admitted itself knows that after a restart") {
+  PersistentState state = SmallState();
+  state.ledger->voter = {.admitted = true, .alone = true};
   CHECK((Parsed(FormatNodesConf(state)) == state));
 }
 

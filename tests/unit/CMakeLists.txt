@@ -49,6 +49,7 @@ clusterkit_test(unit_test LABEL unit
     utf8_test.cc
     vote_ledger_test.cc
     voter_admission_test.cc
+    voter_hearing_test.cc
     voter_sets_test.cc
     voting_test.cc
   LINK clusterkit::core clusterkit::node Threads::Threads)

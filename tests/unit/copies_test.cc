@@ -335,6 +335,64 @@ TEST_CASE("a new voter asks the others which sets they hold") {
                     [](const auto& ping) { return ping.body.asks_copies; }));
 }
 
+TEST_CASE("a new voter asks for the sets when it introduces itself, too") {
+  Replica8 replica;
+  replica.Silence(3);
+  REQUIRE(replica.Failover(FailoverMode::kTakeover).ok());
+  const Endpoint bus = replica.core().view().Find(TestNode(2))->bus;
+  REQUIRE(replica.Do([&](NodeCore& core, Instant now) { return core.Meet(bus, now); }).ok());
+  replica.Advance(absl::Milliseconds(200));
+  CHECK(std::ranges::any_of(replica.ToldTo<Heartbeat>(2), [](const auto& told) {
+    return told.body.kind == Heartbeat::Kind::kMeet && told.body.asks_copies;
+  }));
+}
+
+TEST_CASE("a primary with safe writes that is reset begins another shard") {
+  Member primary(1);
+  const auto reset = [](NodeCore& core, Instant now) { return core.Reset(ResetMode::kSoft, now); };
+  REQUIRE(primary.Do(reset).ok());
+  CHECK(primary.core().view().self().shard != TestShard(1));
+}
+
+TEST_CASE("an answer by which a voter gives up its vote does not count as that of a voter") {
+  ViewBuilder nodes(4);
+  CoreWithPeers voter(nodes, 1, SafeWrites());
+  voter.Silence(4);
+  for (const uint8_t n : {2, 3}) {
+    const auto forget = [n](NodeCore& core, Instant now) { return core.Forget(TestNode(n), now); };
+    REQUIRE(voter.Do(forget).ok());
+  }
+  voter.Advance(absl::Milliseconds(200));
+  Heartbeat pong;
+  pong.kind = Heartbeat::Kind::kPong;
+  pong.stamp = voter.ToldTo<Heartbeat>(4).back().body.stamp;
+  REQUIRE(voter.ToldTo<Heartbeat>(4).back().body.asks_copies);
+  Header replica = voter.ClaimOf(4, SlotSet(), Epoch{});
+  replica.role = Role::kReplica;
+  replica.primary = TestNode(1);
+  voter.HearOn(*voter.LinkTo(4), Message{replica, pong});
+  voter.Hear(replica);
+  CHECK(voter.ToldTo<Heartbeat>(4).back().header.lost_voters);
+}
+
+TEST_CASE("the former only voter leaves when the new owner of its slots is admitted") {
+  ViewBuilder nodes(2);
+  nodes.slots().MoveAll(TestNode(2), TestNode(1));
+  CoreWithPeers former(nodes, 1, SafeWrites());
+  Header owner = former.ClaimOf(2, nodes.slots().SlotsOf(TestNode(1)), Epoch{9});
+  owner.abstaining = true;
+  former.Hear(owner);
+  const auto leave = [](NodeCore& core, Instant now) {
+    return core.Depart(Departure::kLeave, absl::Seconds(5), now);
+  };
+  REQUIRE(former.Do(leave).ok());
+  former.Advance(absl::Seconds(1));
+  CHECK(former.Events<Departed>().empty());
+  owner.abstaining = false;
+  former.Hear(owner);
+  CHECK(former.Events<Departed>().size() == 1);
+}
+
 TEST_CASE("a voter that was replaced counts as another one when it votes again") {
   Member voter(3);
   voter.HearClaim(2, ViewBuilder::SlotsOf(3), Epoch{9});

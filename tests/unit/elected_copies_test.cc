@@ -218,7 +218,7 @@ TEST_CASE("after a loss of voters a voter decides nothing until it has heard of 
   Voter2 f;
   f.nodes.Remove(3);
   f.Look();
-  CHECK(f.self.state().voter.to_hear == 2);  // So a restart changes nothing.
+  CHECK(f.self.state().voter.lost.to_hear == 2);  // So a restart changes nothing.
   const auto abstains = [&f] {
     CHECK((f.AskForVote() == VoteRefusal::kAbstaining) == f.self.MustHearVoters());
     return f.self.MustHearVoters() && f.Propose() == CopiesRefusal::kAbstaining;
@@ -271,7 +271,7 @@ TEST_CASE("a voter that goes on by an operator's word marks the sets that reach 
 
 TEST_CASE("a candidate that has to hear of sets has no vote for itself") {
   VoteLedgerState ledger = Holding(kWithUs);
-  ledger.voter.to_hear = 2;
+  ledger.voter.lost.to_hear = 2;
   Fixture f(ledger);
   f.nodes[8].voting = Voting::kAlways;
   f.voters.Follow(*f.nodes.As(8));

@@ -88,6 +88,12 @@ TEST_CASE("a voter that voted in a later election counts no successor from an ea
     CHECK(counts(8, 5));
     CHECK_FALSE(counts(8, 4));
   }
+  SECTION("until the successor wins again, and then for good") {
+    const uint64_t term = GENERATE(8, 10);
+    ledger.EndDoubt(TestShard(1), TestNode(8), Epoch{term});
+    ledger.Grant(TestShard(1), Epoch{11}, TestNode(9), At(kRound * 3));
+    CHECK(ledger.Counts(TestShard(1), TestNode(8), Epoch{term}) == (term == 10));
+  }
   SECTION("or was forgotten") {
     ledger.OnForgotten(TestNode(9));
     CHECK(counts(8, 5));
