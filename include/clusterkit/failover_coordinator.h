@@ -154,6 +154,7 @@ class FailoverCoordinator {
   bool OnVoterAnswered(const ClusterView& view, const Header& voter, const Heartbeat& pong,
                        Instant sent, Epoch current_epoch);
   bool SupportsOwnLease() const { return admission_.SupportsOwnLease(); }
+  bool VotesProvisionally() const { return admission_.provisional(); }
   bool InheritsVote() const { return admission_.inherits(); }
   std::vector<NodeId> FormerVoters() const { return admission_.FormerVoters(); }
   // This node has to learn which sets of copies the other voters hold. If a voter has told a part

@@ -57,6 +57,7 @@ struct LostVoters {
   // The sets of so many admitted voters are enough. Zero: nothing is to be learned.
   uint32_t to_hear = 0;
   std::vector<NodeId> unheard = {};  // The lost voters that have not told their sets. Ascending.
+  bool was_admitted = false;         // This node was, when it was a voter last.
   friend bool operator==(const LostVoters&, const LostVoters&) = default;
 };
 
@@ -67,8 +68,9 @@ struct VoterMemory {
   bool inherits = false;
   // It never learned that. An operator had it go on without.
   bool gave_up = false;
-  // This node admitted itself as the only voter, and no other node has agreed yet that it is.
-  bool alone = false;
+  // This node is admitted, but has never seen an owner for each slot. So the voters that admitted
+  // it may not be the cluster that it is to join.
+  bool provisional = false;
   LostVoters lost = {};
   std::optional<NodeId> former = {};  // The voter whose place it took, if its word helps.
   friend bool operator==(const VoterMemory&, const VoterMemory&) = default;

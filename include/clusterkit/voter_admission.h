@@ -30,8 +30,9 @@ namespace clusterkit {
 // sets, too. When voters are lost, the others have to hear of the sets again: see VoterHearing.
 //
 // A witness is a voter from its first start, before it has met its cluster. So no voter is admitted
-// while it knows of no slots. A node that gets slots before it meets its cluster is the only voter
-// of a cluster of its own. So with safe writes such a node is new again when it meets other voters.
+// while it knows of no slots. Nodes that get slots before they meet their cluster admit each other,
+// but only provisionally while slots are without an owner. Such a voter is new again when it meets
+// an owner of further slots whose shard has had safe writes.
 //
 // Thread-compatible. Models: replacement.pml, lease.pml, two_voters.pml, copies_voters.pml and
 // copies_newcomers.pml in verification/.
@@ -49,7 +50,10 @@ class VoterAdmission {
     bool elected;
     bool was_admitted;  // `replaced` was a voter, and did not abstain.
   };
-  void OnPromoted(const Promotion& promotion) { promotion_ = promotion; }
+  void OnPromoted(const Promotion& promotion) {
+    promotion_ = promotion;
+    memory_.provisional = false;
+  }
 
   // Both return the epoch at or below which this node must not vote, when it has just been
   // admitted. `current_epoch`: the greatest epoch known. `sets_matter`: shards may have safe
@@ -67,6 +71,7 @@ class VoterAdmission {
   bool MustHear() const { return hearing_.under_way(); }
   // Whether this node took the place of a voter, and does not know yet what that one knew.
   bool inherits() const { return memory_.inherits; }
+  bool provisional() const { return memory_.provisional; }
   // Whom to ask beside the voters.
   std::vector<NodeId> FormerVoters() const;
   VoterMemory memory() const;
@@ -101,6 +106,7 @@ class VoterAdmission {
   };
 
   bool TakesPlace(const ClusterView& view) const;
+  bool JoinsCluster(const ClusterView& view);
   std::optional<Epoch> Admit(const ClusterView& view, Epoch current_epoch);
   void FollowHearing(const ClusterView& view, Instant now);
   void BeginWaiting(const ClusterView& view, Instant now);
@@ -111,6 +117,7 @@ class VoterAdmission {
   bool sets_matter_ = false;
   bool is_voter_ = false;
   bool first_view_ = true;
+  int most_slots_owned_ = 0;  // By anybody, in the views since a provisional admission.
   std::optional<Promotion> promotion_;  // Shows in the next view.
   std::optional<Waiting> waiting_;
 };

@@ -43,6 +43,7 @@ class VoterHearing {
   // Ends a hearing, however little was heard.
   void End() { lost_ = {}; }
 
+  bool IsVoter(const NodeId& node) const;  // In the last view.
   bool under_way() const { return lost_.to_hear > 0; }
   const LostVoters& lost() const { return lost_; }
 
@@ -60,7 +61,6 @@ class VoterHearing {
   };
 
   static Standing StandingOf(const Header& voter);
-  bool IsVoter(const NodeId& node) const;
   bool LosesVoters(const ClusterView& view) const;
   void Follow(const ClusterView& view, Instant now);
   bool KnowsWhoIsUnheard() const { return lost_.unheard.size() < LostVoters::kMostUnheard; }
@@ -69,7 +69,6 @@ class VoterHearing {
   LostVoters lost_;
   std::vector<Seat> seats_;  // Ascending by voter.
   Standing self_ = Standing::kNoVoter;
-  bool was_admitted_ = false;                  // When this node was a voter last.
   Instant since_ = Instant::InfiniteFuture();  // Earlier pings did not ask for sets.
   uint64_t counts_ = 0;                        // For which voters `answers_` were given.
   absl::btree_map<NodeId, Standing> answers_;

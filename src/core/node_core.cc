@@ -101,7 +101,10 @@ void NodeCore::Impl::FollowVoters() {
     announce_ = true;
   }
   CountVoters();
+  const bool provisional = coordinator_.VotesProvisionally();
   if (coordinator_.OnView(View(), epoch_.value(), now_)) OnAdmitted();
+  // The cluster that this node has joined knows neither its term nor its set of copies.
+  if (provisional && coordinator_.Abstaining()) copy_sets_.OnNewRole();
   serving_.CountOwnAnswer(coordinator_.SupportsOwnLease());
 }
 

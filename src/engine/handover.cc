@@ -248,7 +248,9 @@ bool Handover::NewVotersMayAsk(const Situation& situation) const {
   if (!options_->safe_writes || !was_voter) return false;
   const auto is_new = [&](const NodeView* owner) {
     const PeerFacts& said = situation.table.facts(owner->id);
-    return owner->health == Health::kOnline && (said.abstaining || !said.claims_slots);
+    // A node that only stops can answer when it is back.
+    const bool awaited = owner->health == Health::kOnline || (leaving() && said.heard);
+    return awaited && (said.abstaining || !said.claims_slots);
   };
   return std::ranges::count_if(view.slot_owners(), is_new) >= view.Quorum();
 }
@@ -282,6 +284,10 @@ Handover::End Handover::AdvancePrimary(const Situation& situation, bool news, bo
     if (copy_needed) {
       if (late)
         finish(absl::FailedPreconditionError("too few copies of safe writes would be left"));
+    } else if (late && leaving() && NewVotersMayAsk(situation)) {
+      finish(absl::FailedPreconditionError(
+          "the new voters have yet to learn from this node which copies have the safe writes: "
+          "leave when they abstain no more"));
     } else if (late || (!news && !NewVotersMayAsk(situation))) {
       finish(absl::OkStatus());
     }

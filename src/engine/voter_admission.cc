@@ -6,6 +6,15 @@
 #include <vector>
 
 namespace clusterkit {
+namespace {
+
+int SlotsOwned(const ClusterView& view) {
+  int slots = 0;
+  for (const NodeView* owner : view.slot_owners()) slots += owner->slot_count;
+  return slots;
+}
+
+}  // namespace
 
 // Whether a promoted node that had a vote before counts as a new voter. Where the node that it
 // replaces loses its own vote, there is one voter less, and nodes differ on the number.
@@ -13,6 +22,19 @@ bool VoterAdmission::TakesPlace(const ClusterView& view) const {
   if (!promotion_) return false;
   const NodeView* replaced = view.Find(promotion_->replaced);
   return replaced == nullptr || replaced->voting == Voting::kWithSlots;
+}
+
+// A node that meets the voters first and gets its slots afterwards has no term yet. A successor has
+// a term, but brings no further slots.
+bool VoterAdmission::JoinsCluster(const ClusterView& view) {
+  if (!memory_.provisional) return false;
+  const int owned = SlotsOwned(view);
+  if (owned <= most_slots_owned_) return false;
+  most_slots_owned_ = owned;
+  memory_.provisional = owned < kSlotCount;
+  return !first_view_ && std::ranges::any_of(view.slot_owners(), [this](const NodeView* owner) {
+    return owner->term.value != 0 && !hearing_.IsVoter(owner->id);
+  });
 }
 
 std::vector<NodeId> VoterAdmission::FormerVoters() const {
@@ -55,15 +77,13 @@ std::optional<Epoch> VoterAdmission::OnView(const ClusterView& view, bool sets_m
                                             Epoch current_epoch, Instant now) {
   const bool is_voter = view.IsVoter(view.self().id);
   const bool restarted = first_view_ && memory_.admitted;
-  if (promotion_) memory_.alone = false;
-  const bool meets_voters = view.voters().size() > 1 && std::exchange(memory_.alone, false);
   // The voters that had safe writes may be the very ones that are lost.
   sets_matter_ = sets_matter || MustHear() || (sets_matter_ && waiting_);
   if (!is_voter) {
     // Others may still ask this node for its sets. They have to know what it lacks.
     memory_ = {.inherits = memory_.inherits && sets_matter};
     waiting_.reset();
-  } else if ((!is_voter_ && !restarted) || TakesPlace(view) || (meets_voters && sets_matter)) {
+  } else if ((!is_voter_ && !restarted) || TakesPlace(view) || JoinsCluster(view)) {
     BeginWaiting(view, now);
   }
   FollowHearing(view, now);
@@ -84,7 +104,6 @@ std::optional<Epoch> VoterAdmission::OnView(const ClusterView& view, bool sets_m
 
 std::optional<Epoch> VoterAdmission::OnAnswer(const ClusterView& view, const Header& voter,
                                               bool confirms, Instant sent, Epoch current_epoch) {
-  if (voter.voters_digest == sets_->own()) memory_.alone = false;
   if (!waiting_ && !MustHear()) return std::nullopt;
   if (!sets_->NamesVotersOf(voter.voters_digest, view)) return std::nullopt;
   // A doubt ends with an election, which may need the vote of this node. So a hearing does not wait
@@ -107,6 +126,7 @@ std::optional<Epoch> VoterAdmission::OnAnswer(const ClusterView& view, const Hea
 bool VoterAdmission::GiveUpLearning() {
   if (!sets_matter_ || (!waiting_ && !MustHear())) return false;
   memory_.gave_up = true;
+  memory_.provisional = false;
   hearing_.End();
   return true;
 }
@@ -143,9 +163,10 @@ std::optional<Epoch> VoterAdmission::Admit(const ClusterView& view, Epoch curren
   }
   waiting_.reset();
   hearing_.End();
+  most_slots_owned_ = SlotsOwned(view);
   memory_ = {.admitted = true,
              .gave_up = memory_.gave_up && (!majority || others == 0),
-             .alone = others == 0 && !memory_.inherits && !memory_.gave_up};
+             .provisional = most_slots_owned_ < kSlotCount && !memory_.gave_up};
   return current_epoch;
 }
 

@@ -17,7 +17,7 @@ void VoterHearing::OnView(const ClusterView& view, bool admitted, Instant now) {
   if (IsVoter(view.self().id)) {
     // What this node lacks as an heir is for VoterAdmission to wait for.
     self_ = admitted ? Standing::kAdmitted : Standing::kNewcomer;
-    was_admitted_ = admitted;
+    if (under_way()) lost_.was_admitted = admitted;
   }
   if (under_way() && HeardEnough()) End();
 }
@@ -27,6 +27,7 @@ void VoterHearing::OnReplacedBySelf(const NodeId& voter) {
 }
 
 void VoterHearing::Begin(Instant now) {
+  if (!under_way()) lost_.was_admitted = self_ == Standing::kAdmitted;
   lost_.to_hear = std::max(lost_.to_hear, HalfOf(seats_.size()));
   since_ = now;
   answers_.clear();
@@ -74,7 +75,7 @@ void VoterHearing::OnAnswer(const Header& teller, uint64_t counts, Instant sent)
   if (!under_way() || sent < since_) return;
   if (std::exchange(counts_, counts) != counts) answers_.clear();
   // A new voter may have come too late to see the losses that the teller has seen.
-  const bool lacks_sets = teller.inherits_vote || (teller.lost_voters && !was_admitted_);
+  const bool lacks_sets = teller.inherits_vote || (teller.lost_voters && !lost_.was_admitted);
   if (IsVoter(teller.sender)) {
     answers_[teller.sender] = StandingOf(teller);
   } else if (!lacks_sets && KnowsWhoIsUnheard()) {

@@ -133,7 +133,7 @@ std::string FormatCopies(const CopySet& set) {
 }
 
 std::string_view LedgerSettled(const VoterMemory& voter) {
-  if (voter.alone) return "6";
+  if (voter.provisional) return "6";
   if (voter.admitted && voter.inherits) return voter.gave_up ? "5" : "4";
   if (voter.admitted) return voter.gave_up ? "3" : "1";
   return voter.inherits ? "2" : "0";
@@ -146,7 +146,9 @@ std::string FormatEpoch(const VoteRecord& vote) {
 }
 
 void AppendLostVoters(const LostVoters& lost, std::string& out) {
-  if (lost.to_hear != 0) AppendPair(kLedgerToHear, absl::StrCat(lost.to_hear), out);
+  if (lost.to_hear != 0) {
+    AppendPair(kLedgerToHear, absl::StrCat(lost.to_hear, lost.was_admitted ? "" : "?"), out);
+  }
   if (lost.unheard.empty()) return;
   const auto hex = [](std::string* text, const NodeId& id) { text->append(id.ToHex()); };
   AppendPair(kLedgerUnheard, absl::StrJoin(lost.unheard, ";", hex), out);

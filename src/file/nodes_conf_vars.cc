@@ -227,8 +227,10 @@ absl::Status ParsePair(std::string_view key, std::string_view value, std::string
   }
   if (key == kLedgerToHear) {
     CLUSTERKIT_RETURN_IF_ERROR(once(seen.to_hear));
-    const std::optional<uint32_t> number = ParseNumber<uint32_t>(value);
-    if (!number) return Reason(absl::StrCat("bad ledger-to-hear ", Quote(value)));
+    const bool was_new = value.ends_with('?');
+    const auto number = ParseNumber<uint32_t>(value.substr(0, value.size() - (was_new ? 1 : 0)));
+    if (number.value_or(0) == 0) return Reason(absl::StrCat("bad ledger-to-hear ", Quote(value)));
+    ledger.voter.lost.was_admitted = !was_new;
     ledger.voter.lost.to_hear = *number;
     return absl::OkStatus();
   }
@@ -247,7 +249,7 @@ absl::Status ParsePair(std::string_view key, std::string_view value, std::string
     }
     ledger.voter.admitted = value != "0" && value != "2";
     ledger.voter.inherits = value == "2" || value == "4" || value == "5";
-    ledger.voter.alone = value == "6";
+    ledger.voter.provisional = value == "6";
     ledger.voter.gave_up = value == "3" || value == "5";
     return absl::OkStatus();
   }

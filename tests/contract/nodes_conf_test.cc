@@ -78,13 +78,13 @@ TEST_CASE("a voter that took over by command still has to hear the sets after a 
   PersistentState state = SmallState();
   const bool gave_up = GENERATE(false, true);
   state.ledger->voter = {.admitted = true, .inherits = true, .gave_up = gave_up};
-  state.ledger->voter.lost = {2, {TestNode(7), TestNode(8)}};
+  state.ledger->voter.lost = {2, {TestNode(7), TestNode(8)}, GENERATE(false, true)};
   CHECK((Parsed(FormatNodesConf(state)) == state));
 }
 
-TEST_CASE("a voter that has only admitted itself knows that after a restart") {
+TEST_CASE("a voter that is admitted provisionally knows that after a restart") {
   PersistentState state = SmallState();
-  state.ledger->voter = {.admitted = true, .alone = true};
+  state.ledger->voter = {.admitted = true, .provisional = true};
   CHECK((Parsed(FormatNodesConf(state)) == state));
 }
 

@@ -34,6 +34,7 @@ struct NewVoter {
   void Swap(uint8_t from, uint8_t to) {
     nodes[to].id = TestNode(to);
     nodes[to].shard = TestShard(to);
+    nodes[to].slot_count = nodes[from].slot_count;
     nodes.slots().MoveAll(TestNode(from), TestNode(to));
   }
   static Header Newcomer(uint8_t voter) {

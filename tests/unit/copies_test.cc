@@ -388,9 +388,12 @@ TEST_CASE("the former only voter leaves when the new owner of its slots is admit
   REQUIRE(former.Do(leave).ok());
   former.Advance(absl::Seconds(1));
   CHECK(former.Events<Departed>().empty());
-  owner.abstaining = false;
+  owner.abstaining = GENERATE(false, true);
   former.Hear(owner);
-  CHECK(former.Events<Departed>().size() == 1);
+  former.Silence(2);
+  former.Advance(absl::Seconds(5));
+  REQUIRE(former.Events<Departed>().size() == 1);
+  CHECK(former.Events<Departed>()[0].status.ok() == !owner.abstaining);
 }
 
 TEST_CASE("a voter that was replaced counts as another one when it votes again") {

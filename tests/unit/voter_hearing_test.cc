@@ -244,22 +244,45 @@ TEST_CASE("a node that got slots before it met its cluster is a new voter there"
   f.nodes.Remove(1);
   f.nodes.Remove(3);
   REQUIRE(f.Look());
+  ViewBuilder cluster(3);
+  cluster[1].term = Epoch{5};
   bool is_new = true;
-  Header replica = NewVoter::Settled(9);
   SECTION("also after a restart") { f.Restart(); }
-  SECTION("also if it meets a replica first") {
-    replica.voters_digest = 77;
-    f.Answer(replica);
+  SECTION("also if it has met another such node") {
+    f.nodes = cluster;
+    f.nodes.Remove(1);
+    f.Look();
+    f.Answer(3);
   }
-  SECTION("unless a node has agreed that it is the only voter") {
-    replica.voters_digest = f.sets.own();
-    f.Answer(replica);
+  SECTION("unless no shard there has had safe writes") {
+    cluster[1].term = Epoch{};
     is_new = false;
   }
-  SECTION("unless nobody has safe writes") { f.sets_matter = is_new = false; }
-  f.nodes = ViewBuilder(3);
+  SECTION("unless it has seen owners of these slots before") {
+    f.nodes = ViewBuilder(3);
+    f.Swap(1, 7);
+    f.Look();
+    is_new = false;
+  }
+  REQUIRE_FALSE(f.admission.Abstains());
+  f.nodes = cluster;
   f.Look();
   CHECK(f.admission.Abstains() == is_new);
+}
+
+TEST_CASE("former voters that have lost each other hear each other, also after a restart") {
+  Admitted f(2);
+  f.Swap(1, 7);
+  f.Swap(2, 8);
+  f.Look();
+  f.Restart();
+  f.Answer(NewVoter::Newcomer(7));
+  f.Answer(NewVoter::Newcomer(8));
+  REQUIRE(f.admission.MustHear());
+  Header former = NewVoter::Settled(1);
+  former.lost_voters = true;
+  f.Answer(former);
+  CHECK_FALSE(f.admission.MustHear());
 }
 
 TEST_CASE("two heirs among four voters are admitted when all voters have told") {

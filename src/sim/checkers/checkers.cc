@@ -144,7 +144,9 @@ void Checkers::OnRestored(const PersistentState& state) {
     if (kept != ledger.votes.end() && kept->epoch >= epoch) continue;
     // The voter may vote again, or support the primary that its vote has replaced.
     one_winner.OnVoteForgotten(shard, epoch);
-    one_server.Excuse();
+    for (const NodeRecord& node : state.nodes) {
+      if (node.shard == shard) one_server.ExcuseSlots(state.slots.SlotsOf(node.id));
+    }
   }
 }
 
