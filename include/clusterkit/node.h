@@ -173,6 +173,8 @@ class Node {
   absl::Status Stop(absl::Duration at_most);
   // Hands over as above if this node owns slots. Then all others forget this node for good. If the
   // handover fails, this node stays. FailedPrecondition: no replica could take the slots.
+  // With safe writes this node also stays, without slots, if its copy or its knowledge as a former
+  // voter is still needed after `at_most`. The event Departed says so.
   absl::Status Leave(absl::Duration at_most);
 
   // Lets this node serve although its data is missing; see ReportDataPresent. Also lets it vote

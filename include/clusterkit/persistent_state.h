@@ -68,7 +68,7 @@ struct VoterMemory {
   bool inherits = false;
   // It never learned that. An operator had it go on without.
   bool gave_up = false;
-  // This node is admitted, but has never seen an owner for each slot. So the voters that admitted
+  // This node is admitted, but has not yet seen an owner for each slot. So the voters that admitted
   // it may not be the cluster that it is to join.
   bool provisional = false;
   LostVoters lost = {};

@@ -117,7 +117,7 @@ class VoterAdmission {
   bool sets_matter_ = false;
   bool is_voter_ = false;
   bool first_view_ = true;
-  int most_slots_owned_ = 0;  // By anybody, in the views since a provisional admission.
+  int most_slots_owned_ = 0;  // By anybody, in any view since this node was alone.
   std::optional<Promotion> promotion_;  // Shows in the next view.
   std::optional<Waiting> waiting_;
 };

@@ -27,10 +27,16 @@ bool VoterAdmission::TakesPlace(const ClusterView& view) const {
 // A node that meets the voters first and gets its slots afterwards has no term yet. A successor has
 // a term, but brings no further slots.
 bool VoterAdmission::JoinsCluster(const ClusterView& view) {
-  if (!memory_.provisional) return false;
+  if (view.nodes().size() == 1) {
+    // A node that is alone may give up slots in order to join a cluster.
+    most_slots_owned_ = 0;
+    memory_.provisional = memory_.admitted && !memory_.gave_up && !MustHear() && !promotion_;
+  }
+  if (most_slots_owned_ == kSlotCount) return false;
   const int owned = SlotsOwned(view);
   if (owned <= most_slots_owned_) return false;
   most_slots_owned_ = owned;
+  if (!memory_.provisional) return false;
   memory_.provisional = owned < kSlotCount;
   return !first_view_ && std::ranges::any_of(view.slot_owners(), [this](const NodeView* owner) {
     return owner->term.value != 0 && !hearing_.IsVoter(owner->id);
@@ -77,13 +83,14 @@ std::optional<Epoch> VoterAdmission::OnView(const ClusterView& view, bool sets_m
                                             Epoch current_epoch, Instant now) {
   const bool is_voter = view.IsVoter(view.self().id);
   const bool restarted = first_view_ && memory_.admitted;
+  const bool joins = JoinsCluster(view) && sets_matter;
   // The voters that had safe writes may be the very ones that are lost.
   sets_matter_ = sets_matter || MustHear() || (sets_matter_ && waiting_);
   if (!is_voter) {
     // Others may still ask this node for its sets. They have to know what it lacks.
     memory_ = {.inherits = memory_.inherits && sets_matter};
     waiting_.reset();
-  } else if ((!is_voter_ && !restarted) || TakesPlace(view) || JoinsCluster(view)) {
+  } else if ((!is_voter_ && !restarted) || TakesPlace(view) || joins) {
     BeginWaiting(view, now);
   }
   FollowHearing(view, now);
@@ -163,7 +170,6 @@ std::optional<Epoch> VoterAdmission::Admit(const ClusterView& view, Epoch curren
   }
   waiting_.reset();
   hearing_.End();
-  most_slots_owned_ = SlotsOwned(view);
   memory_ = {.admitted = true,
              .gave_up = memory_.gave_up && (!majority || others == 0),
              .provisional = most_slots_owned_ < kSlotCount && !memory_.gave_up};

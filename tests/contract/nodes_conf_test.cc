@@ -78,7 +78,7 @@ TEST_CASE("a voter that took over by command still has to hear the sets after a 
   PersistentState state = SmallState();
   const bool gave_up = GENERATE(false, true);
   state.ledger->voter = {.admitted = true, .inherits = true, .gave_up = gave_up};
-  state.ledger->voter.lost = {2, {TestNode(7), TestNode(8)}, GENERATE(false, true)};
+  state.ledger->voter.lost = {2, {state.nodes[0].id, state.nodes[1].id}, GENERATE(false, true)};
   CHECK((Parsed(FormatNodesConf(state)) == state));
 }
 

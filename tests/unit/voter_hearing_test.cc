@@ -270,6 +270,19 @@ TEST_CASE("a node that got slots before it met its cluster is a new voter there"
   CHECK(f.admission.Abstains() == is_new);
 }
 
+TEST_CASE("a node that has seen owners for all slots is admitted for good, unless it is alone") {
+  NewVoter f;
+  f.nodes[2].slot_count = kSlotCount - f.nodes[1].slot_count - f.nodes[3].slot_count;
+  f.Look();
+  f.nodes.Remove(3);
+  f.Look();
+  REQUIRE(f.Answer(1));
+  CHECK_FALSE(f.admission.provisional());
+  f.nodes.Remove(1);
+  f.Look();
+  CHECK(f.admission.provisional());
+}
+
 TEST_CASE("former voters that have lost each other hear each other, also after a restart") {
   Admitted f(2);
   f.Swap(1, 7);
