@@ -106,7 +106,7 @@ TEST_CASE("after each loss of voters the others have to be heard anew") {
   CHECK_FALSE(f.admission.MustHear());
 }
 
-TEST_CASE("who has heard enough of lost voters is not asked to after a restart") {
+TEST_CASE("a hearing goes on after a restart") {
   Admitted f(5);
   f.Lose(4);
   f.Lose(5);
