@@ -1,4 +1,4 @@
-// Start here: one member of a cluster, wired to a network, a disk and a clock.
+// The control plane alone: one member of a cluster, wired to a network, a disk and a clock.
 
 #ifndef CLUSTERKIT_NODE_H_
 #define CLUSTERKIT_NODE_H_
@@ -22,8 +22,8 @@
 
 namespace clusterkit {
 
-// A NodeCore with its effects carried out. Loop thread only, except where noted. The library
-// starts no thread, never exits and never logs: everything worth telling is an Event.
+// A NodeCore with its effects carried out. Loop thread only, except where noted. A Node starts
+// no thread and never logs: it reports by Events. Only a broken invariant aborts the process.
 class Node {
  public:
   // Not owned; all must outlive the Node.
