@@ -11,7 +11,6 @@ busy machine. Abseil, protobuf and libuv are shared libraries, and in no size.
 import argparse
 import os
 import pathlib
-import re
 import subprocess
 import sys
 import tempfile
@@ -44,16 +43,13 @@ def table(head: List[str], rows: Iterable[List[str]]) -> None:
 # --- Sizes ----------------------------------------------------------------------------------------
 
 def programs() -> Dict[Program, str]:
-    readme = re.search(r"^```cpp\n(.*?)^```$", (ROOT / "README.md").read_text(), re.M | re.S)
-    if readme is None:
-        sys.exit("footprint: README.md shows no program")
     return {
         Program("the protocol alone", "parts/core.cc", "clusterkit-core"):
             (CONSUMER / "parts/core.cc").read_text(),
         Program("a node on a host's own ports", "parts/node.cc", "clusterkit-node"):
             (CONSUMER / "parts/node.cc").read_text(),
-        Program("a node with libuv, protobuf and a state file", "README.md", "clusterkit"):
-            readme.group(1),
+        Program("a node with libuv, protobuf and a state file", "hello_cluster.cc", "clusterkit"):
+            (ROOT / "examples/hello_cluster/hello_cluster.cc").read_text(),
         Program("the simulator", "app/main.cc", "clusterkit-sim"):
             (CONSUMER / "app/main.cc").read_text(),
     }

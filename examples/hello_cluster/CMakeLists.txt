@@ -1,4 +1,4 @@
-# The smallest node there is. The README shows the same program.
+# The smallest node there is.
 add_executable(hello_cluster hello_cluster.cc)
 target_link_libraries(hello_cluster PRIVATE clusterkit::clusterkit)
 clusterkit_warnings(hello_cluster)

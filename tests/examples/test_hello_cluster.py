@@ -43,10 +43,6 @@ class HelloCluster(NodeTest):
         again.wait_for("ALREADY_EXISTS")
         again.wait_for("^cluster .*ok")
 
-    def test_the_readme_shows_this_very_program(self) -> None:
-        program = (ROOT / "examples/hello_cluster/hello_cluster.cc").read_text()
-        self.assertIn(f"```cpp\n{program}```\n", (ROOT / "README.md").read_text())
-
     def test_it_is_about_forty_lines(self) -> None:
         program = (ROOT / "examples/hello_cluster/hello_cluster.cc").read_text()
         self.assertLessEqual(len(program.splitlines()), 42)

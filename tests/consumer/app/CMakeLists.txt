@@ -5,7 +5,7 @@ find_package(clusterkit 0.1 REQUIRED COMPONENTS sim)
 add_executable(app main.cc)
 target_link_libraries(app PRIVATE clusterkit::sim)
 
-# The example of the README.
+# The example hello_cluster.
 find_package(clusterkit 0.1 REQUIRED COMPONENTS node wire file uv)
 add_executable(hello hello.cc)
 target_link_libraries(hello PRIVATE clusterkit::clusterkit)
