@@ -29,6 +29,18 @@ def facts(root: pathlib.Path) -> List[Fact]:
              _members((root / "include/clusterkit/options.h").read_text(), "Options")),
         Fact("event", "docs/operations.md",
              _alternatives((root / "include/clusterkit/event.h").read_text(), "Event")),
+        Fact("fault", "docs/testing.md",
+             _found(r'\{\{"([a-z-]+)",', root, "src/sim/campaign/draw*.cc")),
+        Fact("rule of a checker", "docs/testing.md",
+             _found(r'Checker\("([a-z-]+)"\)', root, "include/clusterkit/sim/*.h",
+                    "src/sim/checkers/*.h")),
+        Fact("fuzz target", "docs/testing.md",
+             _found(r"(?m)^clusterkit_fuzzer\((\w+)", root, "fuzz/CMakeLists.txt")),
+        Fact("engine", "docs/architecture.md",
+             sorted({file.stem for file in (root / "src/engine").rglob("*")
+                     if file.suffix in (".h", ".cc")})),
+        Fact("model", "verification/README.md",
+             sorted(file.stem for file in (root / "verification").glob("*.pml"))),
     ]
 
 
@@ -50,6 +62,12 @@ def count(root: pathlib.Path) -> int:
 def _named(text: str) -> Set[str]:
     return {word for quoted in re.findall(r"`([^`\n]+)`", text)
             for word in re.findall(r"[\w-]+", quoted)}
+
+
+def _found(pattern: str, root: pathlib.Path, *globs: str) -> List[str]:
+    """What the group of `pattern` matches in the files of these globs."""
+    return sorted({name for glob in globs for file in root.glob(glob)
+                   for name in re.findall(pattern, file.read_text())})
 
 
 def _fields(proto: str) -> List[str]:

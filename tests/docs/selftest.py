@@ -138,6 +138,9 @@ FACTS = [
      ["a", "b", "c", "d"]),
     ("alternatives", facts._alternatives("using Event = std::variant<A, BcD>;", "Event"),
      ["A", "BcD"]),
+    ("found",
+     facts._found(r"f\((\w+)\)", tree({"a.h": "f(y) f(x)", "b.h": "f(x)", "c.cc": "f(z)"}), "*.h"),
+     ["x", "y"]),
     ("named", sorted(facts._named("| `a`, `b-c` | d `e::f` |")), ["a", "b-c", "e", "f"]),
 ]
 
