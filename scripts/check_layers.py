@@ -42,6 +42,7 @@ PUBLIC: Dict[str, str] = {
     "describe.h": "model",
     "event.h": "model",
     "fault_injection.h": "model",
+    "first_release.h": "model",
     "message.h": "model",
     "metrics.h": "model",
     "node_details.h": "model",

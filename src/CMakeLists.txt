@@ -35,6 +35,7 @@ clusterkit_library(core
     engine/data_guard.cc
     engine/empty_shard.cc
     engine/failover_coordinator.cc
+    engine/failover_first_release.cc
     engine/failure_detector.cc
     engine/gossip_engine.cc
     engine/handover.cc

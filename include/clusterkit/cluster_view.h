@@ -32,7 +32,7 @@ struct NodeView {
   // The epoch of the election that gave a primary its shard; a replica has that of the primary
   // whose data it follows. Of two primaries of a shard the one of the later term leads it. Zero as
   // long as the shard has had no safe writes.
-  Epoch term;
+  Epoch term = {};
   uint64_t voter_turn = 1;  // Grows each time the node ceases to be a voter.
   bool safe_writes = false;  // The node has said that its Options::safe_writes is set.
   bool no_failover = false;

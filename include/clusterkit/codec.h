@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_CODEC_H_
 #define CLUSTERKIT_CODEC_H_
 
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>

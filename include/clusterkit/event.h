@@ -331,7 +331,9 @@ struct CopiesChanged {
   friend bool operator==(const CopiesChanged&, const CopiesChanged&) = default;
 };
 
-// Saving failed. Nothing depends on an unsaved state, so the node sends and changes nothing more.
+// A vote, an epoch, or a change of slots or voters could not be saved. Nothing depends on an
+// unsaved state, so the node sends and changes nothing more. Observer::OnWarning tells of other
+// saves that fail.
 struct Halted {
   absl::Status cause;
   friend bool operator==(const Halted&, const Halted&) = default;

@@ -73,6 +73,9 @@ class FailureDetector {
   // What we said to a peer may still extend its lease: we heard it directly within node_timeout,
   // and its process is not known to be gone. For how long yet, if it stays silent; zero: no.
   absl::Duration MayServeFor(const NodeId& peer, Instant now) const;
+  [[deprecated("use MayServeFor")]] bool SeemsAlive(const NodeId& peer, Instant now) const {
+    return MayServeFor(peer, now) > absl::ZeroDuration();
+  }
   // Its link broke and its address refuses connections: the evidence of a dead process.
   bool ProcessGone(const NodeId& peer) const;
   std::optional<Instant> PingOutstandingSince(const NodeId& peer) const;

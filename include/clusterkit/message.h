@@ -107,13 +107,13 @@ struct Heartbeat {
   // PING: the sender does not know the set of voters that the receiver's digest stands for. The
   // PONG names them: ascending, all of them.
   bool asks_voters = false;
-  std::vector<Voter> voters;
+  std::vector<Voter> voters = {};
   // PING: the sender is a voter that has to learn which sets of copies the others hold, of the
   // shards after `copies_after`, or of all. The PONG names up to kMaxCopySets of them, ascending by
   // shard, and says whether there are more.
   bool asks_copies = false;
-  std::optional<ShardId> copies_after;
-  std::vector<VoteRecord> copies;
+  std::optional<ShardId> copies_after = std::nullopt;
+  std::vector<VoteRecord> copies = {};
   bool more_copies = false;
   std::vector<GossipEntry> gossip;
   // Who knows such a node forgets it, too. The receiver may be among them.
@@ -168,6 +168,9 @@ struct FailoverAuthAck {
   ShardId shard;
   Epoch epoch;
   CopySet copies = {};  // The set that the voter holds for the shard.
+  // How many voters the voter knows; the candidate needs a majority of that many. Only for nodes
+  // that do not say whom they count (Header::voters_digest). Otherwise zero.
+  uint32_t voters = 0;
   friend bool operator==(const FailoverAuthAck&, const FailoverAuthAck&) = default;
 };
 
@@ -185,6 +188,7 @@ enum class VoteRefusal : uint8_t {
   kNeverSynced,       // The candidate holds no complete copy.
   kFresherSibling,    // A sibling that can stand has more data.
   kRoundTooLong,      // Over kLongestRound.
+  kNotConfirmed,      // I have not heard a majority recently. Only the first release says this.
 };
 
 struct FailoverAuthRefusal {
@@ -287,7 +291,7 @@ struct Header {
   std::optional<NodeId> primary;  // A replica's, when known.
   Epoch current_epoch;
   Epoch config_epoch;  // A replica sends its primary's.
-  Epoch term;          // See NodeView, as the next.
+  Epoch term = {};     // See NodeView, as the next.
   uint64_t voter_turn = 1;
   // Of the sender's own slots; zero for a node without slots.
   uint64_t claim_digest = 0;

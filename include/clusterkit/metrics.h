@@ -58,8 +58,9 @@ constexpr size_t CountEnumerators() {
 
 }  // namespace internal
 
-// A count for each value of an enum whose values are 0, 1, 2 and so on.
-template <typename Enum>
+// A count for each value of an enum whose values are 0, 1, 2 and so on. Leave `kSize` out: an enum
+// gains values from release to release.
+template <typename Enum, size_t kSize = internal::CountEnumerators<Enum>()>
 class CountBy {
  public:
   uint64_t& operator[](Enum value) { return counts_[static_cast<size_t>(value)]; }
@@ -72,8 +73,15 @@ class CountBy {
   }
   friend bool operator==(const CountBy&, const CountBy&) = default;
 
+  // For programs that name the size which the enum had in an earlier release.
+  template <size_t kOther>
+  operator CountBy<Enum, kOther>() const {  // NOLINT(google-explicit-constructor)
+    CountBy<Enum, kOther> other;
+    for (size_t i = 0; i < kSize && i < kOther; ++i) other[static_cast<Enum>(i)] = counts_[i];
+    return other;
+  }
+
  private:
-  static constexpr size_t kSize = internal::CountEnumerators<Enum>();
   std::array<uint64_t, kSize> counts_{};
 };
 
@@ -97,6 +105,8 @@ enum class FrameRefusal : uint8_t {
   kTooManyNodes,      // Options::max_nodes.
   kInjected,          // By Node::InjectFaults.
 };
+[[deprecated("use CountBy<FrameRefusal>::size")]] inline constexpr size_t kFrameRefusals =
+    internal::CountEnumerators<FrameRefusal>();
 
 // Why a frame that was to be sent was not.
 enum class FrameDrop : uint8_t {
@@ -104,6 +114,8 @@ enum class FrameDrop : uint8_t {
   kOutdated,  // It waited for the disk for so long that newer ones took its place.
   kHalted,    // Saving failed while it waited.
 };
+[[deprecated("use CountBy<FrameDrop>::size")]] inline constexpr size_t kFrameDrops =
+    internal::CountEnumerators<FrameDrop>();
 
 struct Metrics {
   struct Traffic {

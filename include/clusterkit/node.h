@@ -9,8 +9,10 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "clusterkit/cluster_view.h"
+#include "clusterkit/codec.h"
 #include "clusterkit/dialect.h"
 #include "clusterkit/event_loop.h"
+#include "clusterkit/first_release.h"
 #include "clusterkit/metrics.h"
 #include "clusterkit/node_core.h"
 #include "clusterkit/observer.h"
@@ -30,7 +32,11 @@ class Node {
   struct Deps {
     EventLoop* loop = nullptr;
     Transport* transport = nullptr;
-    Dialect* dialect = nullptr;  // A Codec, for example; see clusterkit/wire/protobuf_codec.h.
+    // One pointer under two names. A Codec has the address of its Dialect.
+    union {
+      Dialect* dialect = nullptr;  // A Codec, for example; see clusterkit/wire/protobuf_codec.h.
+      [[deprecated("use dialect")]] Codec* codec;
+    };
     StateStore* store = nullptr;
     Observer* observer = nullptr;  // May be null.
     TraceSink* trace = nullptr;    // Null: nothing is traced.
@@ -192,6 +198,10 @@ class Node {
   // effect: it is saved, view() shows it, and events have told of it. Answer your own operator
   // then. `then` is not called if the node halts or is destroyed before.
   void AfterEffects(absl::AnyInvocable<void()> then);
+  // Saves the state durably although it has not changed: for a state file that was deleted. Calls
+  // `done` from the event loop with the store's answer; never if the node halts or is destroyed
+  // before.
+  void SaveState(absl::AnyInvocable<void(absl::Status)> done);
 
   // --- For tests of the cluster around this node ---------------------------------------------
   // Replaces what was injected before.

@@ -142,6 +142,8 @@ class NodeCore {
   // This node takes part no longer: views given out must not be served from, from now on. Peers
   // see closed links, and may have replaced it within moments.
   virtual void EndAuthority() = 0;
+  // The next batch has a save that must be synced, whether or not the state has changed.
+  virtual void RequestSave() = 0;
 
   // --- Outputs -------------------------------------------------------------------------------
   virtual Ready TakeReady() = 0;                // Moves the pending batch out.

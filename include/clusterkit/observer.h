@@ -3,6 +3,8 @@
 #ifndef CLUSTERKIT_OBSERVER_H_
 #define CLUSTERKIT_OBSERVER_H_
 
+#include <string_view>
+
 #include "clusterkit/event.h"
 #include "clusterkit/time.h"
 
@@ -21,6 +23,9 @@ class Observer {
   virtual void OnStampedEvent(const StampedEvent& stamped, Instant now) {
     OnEvent(stamped.event, now);
   }
+  // A line for the operator's log about trouble that the node goes on with, or about its end: a
+  // state file that was edited, a save that failed. Loop thread. The rules of OnEvent apply.
+  virtual void OnWarning(std::string_view /*text*/) {}
 };
 
 }  // namespace clusterkit

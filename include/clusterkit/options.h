@@ -29,7 +29,7 @@ struct Options {
   // Where the node listens for its peers, if that is not `bus`: behind NAT a node cannot listen at
   // the address that peers dial. An empty host means all addresses of the machine. Read once, by
   // Node::Start.
-  std::optional<Endpoint> bus_listen;
+  std::optional<Endpoint> bus_listen = std::nullopt;
   // Whoever reaches the bus port of a node controls the cluster, unless the transport proves who
   // peers are (Transport::ProvesPeers; clusterkit/tls/tls.h has certificates). Without such a
   // transport a node takes links from its own machine's loopback addresses only. True: from
@@ -109,7 +109,7 @@ struct Options {
   int min_copies = 2;
   // A copy that keeps a safe write waiting for longer is left behind, until it has caught up. Unset
   // means RoundLength(). At least 1 ms.
-  std::optional<absl::Duration> copy_timeout;
+  std::optional<absl::Duration> copy_timeout = std::nullopt;
 
   // Whether this node votes while it owns no slots. With one primary and one replica that vote
   // always, and one witness, a cluster survives the loss of any of them. Set it alike on all nodes

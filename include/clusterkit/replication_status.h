@@ -9,6 +9,7 @@
 
 #include "absl/time/time.h"
 #include "clusterkit/copy_set.h"
+#include "clusterkit/first_release.h"
 #include "clusterkit/types.h"
 
 namespace clusterkit {
@@ -27,7 +28,13 @@ struct ReplicationStatus {
   // continue or replace the copy here, not when the connection is made. Empty while the link is
   // down. Name the node that the link really leads to: a report may be under way while the role or
   // the primary changes, and one about another node says nothing of the age of the copy.
-  std::optional<NodeId> linked_to = std::nullopt;
+  //
+  // `link_up` is the same member under its first name. True is taken for a link to the present
+  // primary, unless the link was up when the primary changed and was not reported down since.
+  union {
+    LinkUpFlag link_up;  // Deprecated: use linked_to.
+    std::optional<NodeId> linked_to = std::nullopt;
+  };
   // A replica: time since the last byte arrived on the replication link, also in the report that
   // tells of its end. Without effect before the link to the present primary was up.
   absl::Duration since_last_io = absl::ZeroDuration();
@@ -52,7 +59,14 @@ struct ReplicationStatus {
   // A primary: the offset that must be safe before the oldest safe write can be acknowledged.
   // Empty: no safe write waits.
   std::optional<uint64_t> safe_write_waits = std::nullopt;
-  friend bool operator==(const ReplicationStatus&, const ReplicationStatus&) = default;
+
+  // The union rules out the default; a new member has to be named here.
+  friend bool operator==(const ReplicationStatus& a, const ReplicationStatus& b) {
+    return a.progress == b.progress && a.linked_to == b.linked_to &&
+           a.since_last_io == b.since_last_io && a.obeys_pause == b.obeys_pause &&
+           a.copy == b.copy && a.confirmed == b.confirmed && a.obeys_copies == b.obeys_copies &&
+           a.safe_write_waits == b.safe_write_waits;
+  }
 };
 
 }  // namespace clusterkit

@@ -3,6 +3,8 @@
 #ifndef CLUSTERKIT_STATE_STORE_H_
 #define CLUSTERKIT_STATE_STORE_H_
 
+#include <string>
+
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -20,6 +22,9 @@ class StateStore {
   // NotFound: first start. DataLoss: damaged, with place and reason; the caller must not go on,
   // and nothing was overwritten. FailedPrecondition: in use by another process.
   virtual absl::StatusOr<PersistentState> Load() = 0;
+  // What an operator should know of the last successful Load; empty if there is nothing. A Node
+  // passes it to Observer::OnWarning.
+  virtual std::string LoadWarning() const { return {}; }
 
   // Replaces the whole state: after a crash either an older state or this one is found, never a
   // mix. With `sync`, `done(OK)` means durable. `done` is called once, on the loop thread,

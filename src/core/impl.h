@@ -57,6 +57,7 @@ class NodeCore::Impl final : public NodeCore {
   void ReportHostAlive(Instant now) override;
   void ReportDataPresent(bool present, Instant now) override;
   void EndAuthority() override { serving_.Revoke(); }
+  void RequestSave() override { saves_.Want(/*sync=*/true); }
   Ready TakeReady() override;
   Instant NextDeadline() const override;
   CoreStatus Status(Instant now) const override;

@@ -166,6 +166,7 @@ std::vector<ElectionStep> FailoverCoordinator::Resign(const ClusterView& view) {
 std::vector<ElectionStep> FailoverCoordinator::Advance(const ClusterView& view, Epoch current_epoch,
                                                        Instant now, Rng& rng,
                                                        const ShardServed& served) {
+  if (first_release_.sets != nullptr) first_release_.sets->Follow(view);
   std::vector<ElectionStep> steps;
   const NodeView& self = view.self();
   const NodeView* primary =
@@ -295,6 +296,7 @@ VoteRefusal FailoverCoordinator::VoteForSelf(const ClusterView& view,
     round.refusals.emplace(self, retry_after);
     return reason;
   };
+  if (const auto why = FirstReleaseRefusal(now)) return refuse(why->refusal, why->retry_after);
   if (MustHearVoters()) return refuse(VoteRefusal::kAbstaining, options_->RankUnit());
   const absl::Duration serves = served.Longest(request.primary_consents);
   if (serves > absl::ZeroDuration()) return refuse(VoteRefusal::kPrimaryAnswers, serves);
@@ -310,6 +312,7 @@ bool FailoverCoordinator::OnAck(const NodeId& voter, uint64_t counts, const Fail
                                 Instant now) {
   auto* round = std::get_if<Campaigning>(&state_);
   if (round == nullptr || round->epoch != ack.epoch || now >= round->ends_at) return false;
+  round->most_voters = std::max(round->most_voters, ack.voters);
   return round->votes.emplace(voter, Campaigning::Vote{counts, ack.copies}).second;
 }
 
@@ -398,10 +401,12 @@ void FailoverCoordinator::Count(const ClusterView& view, Instant now, Rng& rng,
       ++possible;
     }
   }
-  const int needed = view.Quorum(), counted = static_cast<int>(votes.size());
+  const int told = static_cast<int>(std::min<size_t>(round->most_voters, options_->max_nodes));
+  const int needed = std::max(view.Quorum(), told / 2 + 1);
+  const int counted = static_cast<int>(votes.size());
   const bool agreed = !round->agreed || round->votes.contains(round->primary);
   const NodeId& self = view.self().id;
-  const bool majority = agreed && sets_->MajoritySince(votes);
+  const bool majority = agreed && counted > told / 2 && sets_->MajoritySince(votes);
   const bool in_sync = majority && (round->anyway || IsInSync(self, *round, votes));
   if (now < round->ends_at && in_sync) {
     if (!round->anyway) LearnCopies(view.self(), *round, /*won=*/true);

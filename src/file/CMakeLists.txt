@@ -5,6 +5,7 @@ clusterkit_library(file
     file_state_store.cc
     files.cc
     memory_state_store.cc
+    nodes_conf_edits.cc
     nodes_conf_format.cc
     nodes_conf_parse.cc
     nodes_conf_text.cc

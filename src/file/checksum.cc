@@ -1,6 +1,7 @@
 #include "file/checksum.h"
 
 #include <array>
+#include <charconv>
 
 #include "absl/strings/str_cat.h"
 
@@ -31,6 +32,21 @@ uint64_t Checksum(std::string_view bytes) {
 
 std::string ChecksumText(std::string_view bytes) {
   return absl::StrCat(absl::Hex(Checksum(bytes), absl::kZeroPad16));
+}
+
+// A CRC is linear: two checksums differ by the changed bits, shifted through the register once for
+// each byte from there to the end. So the difference is shifted back until it fits into a byte.
+std::optional<size_t> FindChangedByte(std::string_view bytes, std::string_view written) {
+  uint64_t difference = 0;
+  std::from_chars(written.data(), written.data() + written.size(), difference, 16);
+  difference ^= Checksum(bytes);
+  for (size_t at = bytes.size(); at > 0 && difference != 0; --at) {
+    for (int bit = 0; bit < 8; ++bit) {
+      difference = (difference >> 63) != 0 ? (difference ^ kPolynomial) << 1 | 1 : difference << 1;
+    }
+    if (difference <= 0xff) return at - 1;
+  }
+  return std::nullopt;
 }
 
 }  // namespace clusterkit::file

@@ -5,10 +5,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cctype>
 #include <cerrno>
 #include <cstdio>
+#include <filesystem>
 #include <system_error>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -36,17 +39,26 @@ absl::Status WriteAll(int fd, std::string_view content, const std::string& path)
   return absl::OkStatus();
 }
 
-absl::Status WriteNewFile(const std::string& path, std::string_view content, bool flush) {
+// The descriptor holds a lock on the new file.
+absl::StatusOr<Descriptor> WriteNewFile(const std::string& path, const std::string& like,
+                                        std::string_view content, bool flush) {
   Descriptor file(Retry([&] {
     return open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, kMode);
   }));
   if (file.get() < 0) return ErrnoStatus("open", path, errno);
+  if (struct stat old = {}; stat(like.c_str(), &old) == 0 && S_ISREG(old.st_mode)) {
+    // Neither is worth a failed save.
+    std::ignore = fchown(file.get(), old.st_uid, old.st_gid);
+    std::ignore = fchmod(file.get(), old.st_mode & ACCESSPERMS);
+  }
   CLUSTERKIT_RETURN_IF_ERROR(WriteAll(file.get(), content, path));
   if (flush && Retry([&] { return fsync(file.get()); }) != 0) {
     return ErrnoStatus("fsync", path, errno);
   }
+  Descriptor lock(fcntl(file.get(), F_DUPFD_CLOEXEC, 0));
+  if (lock.get() >= 0) flock(lock.get(), LOCK_EX | LOCK_NB);
   if (file.Close() != 0) return ErrnoStatus("close", path, errno);
-  return absl::OkStatus();
+  return lock;
 }
 
 absl::Status SyncDirectoryOf(const std::string& path) {
@@ -73,15 +85,23 @@ bool TakePlaceOf(const std::string& path, const std::string& temporary) {
   return rename(temporary.c_str(), path.c_str()) == 0;
 }
 
-absl::Status Replace(const std::string& path, std::string_view content, bool flush) {
+absl::Status Replace(const std::string& path, std::string_view content, bool flush,
+                     Descriptor& lock) {
   const std::string temporary = path + ".tmp";
   // A crash in ReplaceFileDurably can leave it as a second name of the file that is to be replaced.
   unlink(temporary.c_str());
-  absl::Status status = WriteNewFile(temporary, content, flush);
+  absl::StatusOr<Descriptor> written = WriteNewFile(temporary, path, content, flush);
+  absl::Status status = written.status();
   if (status.ok() && !TakePlaceOf(path, temporary)) {
+    const bool mounted = errno == EBUSY;
     status = ErrnoStatus("rename", path, errno);
+    if (mounted) status = absl::AbortedError(status.message());
   }
-  if (!status.ok()) unlink(temporary.c_str());
+  if (status.ok()) {
+    lock = *std::move(written);
+  } else {
+    unlink(temporary.c_str());
+  }
   return status;
 }
 
@@ -115,6 +135,32 @@ absl::StatusOr<Descriptor> LockFile(const std::string& path) {
   return absl::FailedPreconditionError(absl::StrCat(path, " is held by another process"));
 }
 
+absl::StatusOr<Descriptor> LockIfThere(const std::string& path) {
+  // NFS locks only what is open for writing.
+  Descriptor file(Retry([&] { return open(path.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC); }));
+  if (file.get() < 0) {
+    file = Descriptor(Retry([&] { return open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC); }));
+  }
+  if (file.get() < 0) return Descriptor();
+  if (Retry([&] { return flock(file.get(), LOCK_EX | LOCK_NB); }) == 0) return file;
+  if (errno != EWOULDBLOCK) return Descriptor();
+  return absl::FailedPreconditionError(
+      absl::StrCat(path, " is in use by another process, such as a redis-server: stop that ",
+                   "process, or give this node a state file of its own"));
+}
+
+std::string FollowLinks(const std::string& path) {
+  constexpr int kMostLinks = 40;  // As the kernel, which refuses a longer chain later.
+  std::filesystem::path at = path;
+  for (int links = 0; links < kMostLinks; ++links) {
+    std::error_code error;
+    const std::filesystem::path target = std::filesystem::read_symlink(at, error);
+    if (error) return at.string();
+    at = at.parent_path() / target;
+  }
+  return path;
+}
+
 absl::StatusOr<std::string> ReadFile(const std::string& path, size_t max_bytes) {
   const Descriptor file(Retry([&] { return open(path.c_str(), O_RDONLY | O_CLOEXEC); }));
   if (file.get() < 0) return ErrnoStatus("open", path, errno);
@@ -131,20 +177,41 @@ absl::StatusOr<std::string> ReadFile(const std::string& path, size_t max_bytes) 
   }
 }
 
-absl::Status ReplaceFile(const std::string& path, std::string_view content) {
-  return Replace(path, content, /*flush=*/false);
+absl::Status ReplaceFile(const std::string& path, std::string_view content, Descriptor& lock) {
+  return Replace(path, content, /*flush=*/false, lock);
 }
 
 // The content is flushed before the rename: some file systems make a rename durable first.
 absl::StatusOr<bool> ReplaceFileDurably(const std::string& path, const std::string& copy,
-                                        std::string_view content) {
-  CLUSTERKIT_RETURN_IF_ERROR(Replace(path, content, /*flush=*/true));
+                                        std::string_view content, Descriptor& lock) {
+  CLUSTERKIT_RETURN_IF_ERROR(Replace(path, content, /*flush=*/true, lock));
   const std::string temporary = path + ".tmp";
   const bool copied =
       link(path.c_str(), temporary.c_str()) == 0 && rename(temporary.c_str(), copy.c_str()) == 0;
   if (!copied) unlink(temporary.c_str());
   CLUSTERKIT_RETURN_IF_ERROR(SyncDirectoryOf(path));
   return copied;
+}
+
+bool IsMountPoint(const absl::Status& error) { return absl::IsAborted(error); }
+
+absl::Status OverwriteDurably(const std::string& path, const std::string& copy,
+                              std::string_view content) {
+  Descriptor lock_of_copy;
+  CLUSTERKIT_RETURN_IF_ERROR(Replace(copy, content, /*flush=*/true, lock_of_copy));
+  CLUSTERKIT_RETURN_IF_ERROR(SyncDirectoryOf(copy));
+  const Descriptor file(Retry([&] { return open(path.c_str(), O_WRONLY | O_CLOEXEC); }));
+  struct stat old = {};
+  if (file.get() < 0 || fstat(file.get(), &old) != 0) return ErrnoStatus("open", path, errno);
+  // Empty lines cover the rest of a longer text, so that one write leaves a whole file.
+  std::string padded(content);
+  padded.resize(std::max(content.size(), static_cast<size_t>(old.st_size)), '\n');
+  CLUSTERKIT_RETURN_IF_ERROR(WriteAll(file.get(), padded, path));
+  if (Retry([&] { return ftruncate(file.get(), static_cast<off_t>(content.size())); }) != 0 ||
+      Retry([&] { return fsync(file.get()); }) != 0) {
+    return ErrnoStatus("fsync", path, errno);
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace clusterkit::file

@@ -36,21 +36,38 @@ absl::Status ErrnoStatus(std::string_view action, const std::string& path, int e
 // closed, and ends with the process. FailedPrecondition: somebody else holds it.
 absl::StatusOr<Descriptor> LockFile(const std::string& path);
 
+// The same lock on a file that exists, as redis-server takes it on its nodes.conf. A closed
+// descriptor if the file cannot be opened or its file system has no locks.
+absl::StatusOr<Descriptor> LockIfThere(const std::string& path);
+
+// Where a symbolic link leads in the end, whether or not a file is there. Other paths stay.
+std::string FollowLinks(const std::string& path);
+
 // DataLoss if the file is larger than `max_bytes`.
 absl::StatusOr<std::string> ReadFile(const std::string& path, size_t max_bytes);
 
 // Both replace a file as a whole: whoever reads it meanwhile finds the old content or the new one.
 // The caller is the only one who replaces this file; what a crash left of <path>.tmp is
-// overwritten.
+// overwritten. The new file gets the mode and, if allowed, the owner of the old one. It is locked
+// before it has the name, and `lock` holds that lock from then on.
+//
+// A file that is a mount point, as in a container, cannot be replaced: see OverwriteDurably.
 
 // The new content outlives this process, but not a power cut: the file may then be cut off or
 // empty.
-absl::Status ReplaceFile(const std::string& path, std::string_view content);
+absl::Status ReplaceFile(const std::string& path, std::string_view content, Descriptor& lock);
 
 // The new content outlives a power cut, too, and is also found under the name `copy`, which later
 // calls of ReplaceFile leave alone. False: this file system has no second names for a file.
 absl::StatusOr<bool> ReplaceFileDurably(const std::string& path, const std::string& copy,
-                                        std::string_view content);
+                                        std::string_view content, Descriptor& lock);
+
+// Whether the error of a replacement says that the file is a mount point.
+bool IsMountPoint(const absl::Status& error);
+// Replaces `copy` durably, and then writes into the file at `path`. A crash in between leaves the
+// old content there; a power cut may spoil the file, but not the copy.
+absl::Status OverwriteDurably(const std::string& path, const std::string& copy,
+                              std::string_view content);
 
 }  // namespace clusterkit::file
 

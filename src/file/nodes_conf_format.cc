@@ -161,11 +161,14 @@ void AppendLedger(const VoteLedgerState& ledger, std::string& out) {
                                  vote.candidate.ToHex(),
                                  vote.copies.term.value != 0 ? FormatCopies(vote.copies) : ""));
   }
+  const size_t begin = out.size() + 1;
   AppendPair(kLedgerFloor, absl::StrCat(ledger.floor.value), out);
-  AppendPair(kLedgerSettled, std::string(LedgerSettled(ledger.voter)), out);
+  AppendPair(kLedgerSettled, std::string(LedgerSettled(ledger.GetVoter())), out);
   if (ledger.voter.former) AppendPair(kLedgerFormer, ledger.voter.former->ToHex(), out);
   AppendLostVoters(ledger.voter.lost, out);
   AppendPair(kLedger, votes.empty() ? "-" : absl::StrJoin(votes, ";"), out);
+  // Operators edit the rest of the file, so the votes have a checksum of their own.
+  AppendPair(kLedgerChecksum, ChecksumText(std::string_view(out).substr(begin)), out);
 }
 
 // What Redis, which knows one ledger for all shards, must not vote at or below.
@@ -191,6 +194,7 @@ std::string Format(const PersistentState& state) {
   AppendNumbers(
       kVoterTurns, state, 1, [](const NodeRecord& node) { return node.voter_turn; }, out);
   if (state.ledger) AppendLedger(*state.ledger, out);
+  AppendPair(kFormat, absl::StrCat(kFormatVersion), out);
   absl::StrAppend(&out, " ", Av(kChecksum), " ");
   absl::StrAppend(&out, ChecksumText(out), "\n");
   return out;

@@ -73,6 +73,8 @@ absl::StatusOr<PersistentState> Parser::Parse() && {
     return absl::DataLossError(absl::StrCat("nodes.conf: ", text_.size(), " bytes; more than ",
                                             kMaxFileBytes, " are no state"));
   }
+  // First, because the lines of a newer format may look damaged.
+  CLUSTERKIT_RETURN_IF_ERROR(CheckFormat(text_));
   CLUSTERKIT_RETURN_IF_ERROR(ParseLines());
   CLUSTERKIT_RETURN_IF_ERROR(Assemble());
   return std::move(state_);
@@ -101,7 +103,7 @@ absl::Status Parser::ParseLine(std::string_view line) {
   if (fields.empty()) return absl::OkStatus();
   if (fields[0] != "vars") return ParseNode(fields);
   if (vars_) return Damaged(absl::StrCat("second vars line, the first is line ", vars_line_));
-  absl::StatusOr<Vars> vars = ParseVars(fields, text_);
+  absl::StatusOr<Vars> vars = ParseVars(fields, text_, origin_);
   if (!vars.ok()) return Damaged(Sv(vars.status().message()));
   vars_ = *std::move(vars);
   vars_line_ = line_;
@@ -283,6 +285,7 @@ absl::Status Parser::ParseRange(std::string_view field, SlotRange& range) const 
 absl::Status Parser::Assemble() {
   if (!vars_) return Damaged("no vars line: the file was cut off");
   if (self_line_ == 0) return Damaged("no node is marked as myself");
+  if (origin_ == Origin::kEdited) DropDeletedNodes();
   CLUSTERKIT_RETURN_IF_ERROR(ApplyHosts());
   CLUSTERKIT_RETURN_IF_ERROR(ApplyVoting());
   CLUSTERKIT_RETURN_IF_ERROR(ApplyNumbers());
@@ -294,6 +297,14 @@ absl::Status Parser::Assemble() {
   state_.ledger = std::move(vars_->ledger);
   state_.open_slots.SetPlan(std::move(vars_->move));
   return absl::OkStatus();
+}
+
+void Parser::DropDeletedNodes() {
+  const auto deleted = [this](const auto& entry) { return !nodes_.contains(entry.first); };
+  absl::erase_if(vars_->hosts, deleted);
+  absl::erase_if(vars_->voting, deleted);
+  absl::erase_if(vars_->terms, deleted);
+  absl::erase_if(vars_->voter_turns, deleted);
 }
 
 absl::Status Parser::ApplyHosts() {
@@ -353,7 +364,7 @@ void Parser::AdoptShards() {
 namespace clusterkit {
 
 absl::StatusOr<PersistentState> ParseNodesConf(std::string_view text) {
-  return file::Parser(text).Parse();
+  return file::Parser(file::WithPlainLines(text), file::Origin::kWritten).Parse();
 }
 
 }  // namespace clusterkit

@@ -37,12 +37,19 @@ struct Vars {
   bool has_checksum = false;
 };
 
+// Whether a text has to be as it was written. In an edited one the checksum of the whole does not
+// count, and the vars line may name nodes whose lines were deleted.
+enum class Origin : uint8_t { kWritten, kEdited };
+
 // `fields` are views into `text`, which the checksum covers. The error is the reason alone.
-absl::StatusOr<Vars> ParseVars(const Fields& fields, std::string_view text);
+absl::StatusOr<Vars> ParseVars(const Fields& fields, std::string_view text, Origin origin);
+
+// DataLoss if the text bears the mark of a format that this release does not know.
+absl::Status CheckFormat(std::string_view text);
 
 class Parser {
  public:
-  explicit Parser(std::string_view text) : text_(text) {}
+  Parser(std::string_view text, Origin origin) : text_(text), origin_(origin) {}
   absl::StatusOr<PersistentState> Parse() &&;
 
  private:
@@ -59,12 +66,14 @@ class Parser {
   absl::Status ParseRange(std::string_view field, SlotRange& range) const;
   absl::Status Assemble();
   void AdoptShards();
+  void DropDeletedNodes();
   absl::Status ApplyHosts();
   absl::Status ApplyVoting();
   absl::Status ApplyNumbers();
   absl::Status Damaged(std::string_view reason) const;  // In the current line.
 
   const std::string_view text_;
+  const Origin origin_;
   size_t line_ = 0;
   PersistentState state_;
   Epoch greatest_epoch_;

@@ -2,6 +2,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "base/strings.h"
 
 namespace clusterkit::file {
@@ -10,6 +11,12 @@ namespace {
 constexpr size_t kMaxQuotedBytes = 40;
 
 }  // namespace
+
+std::string WithPlainLines(std::string_view text) {
+  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
+  return absl::StrReplaceAll(Av(text), {{"\r\n", "\n"}});
+}
 
 std::string EscapeHost(std::string_view host) {
   if (host.size() > kMaxHostBytes) return "";

@@ -36,7 +36,16 @@ inline constexpr std::string_view kLedgerToHear = "ledger-to-hear";
 inline constexpr std::string_view kLedgerFloor = "ledger-floor";
 inline constexpr std::string_view kLedgerSettled = "ledger-settled";
 inline constexpr std::string_view kLedger = "ledger";
+inline constexpr std::string_view kLedgerChecksum = "ledger-checksum";
+inline constexpr std::string_view kFormat = "format";
 inline constexpr std::string_view kChecksum = "checksum";
+
+// The format that is written, and the newest that is read. A file without the mark has format 1.
+// Raise it when an older release would misread a file, not for a pair that it may skip.
+inline constexpr uint32_t kFormatVersion = 2;
+
+// The text without a byte order mark, and with LF for each CRLF.
+std::string WithPlainLines(std::string_view text);
 
 // Bytes with a meaning in the format, or unprintable ones, as %XX: a peer that chooses an odd host
 // must not be able to make our own file unreadable.

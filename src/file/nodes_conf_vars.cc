@@ -175,6 +175,19 @@ absl::Status CompareChecksum(std::string_view value, std::string_view text) {
   return Reason(absl::StrCat("checksum is ", expected, ", the file says ", Quote(value)));
 }
 
+// `key` is a view into `text`: the pairs of the ledger stand before it.
+absl::Status CompareLedgerChecksum(std::string_view key, std::string_view value,
+                                   std::string_view text) {
+  const std::string_view before = text.substr(0, key.data() - text.data() - 1);
+  const size_t begin = before.rfind(kLedgerFloor);
+  if (begin != std::string_view::npos && value == ChecksumText(before.substr(begin))) {
+    return absl::OkStatus();
+  }
+  return Reason(
+      "the record of this node's votes does not match ledger-checksum. Restore the file, or delete "
+      "everything from ' ledger-floor' to the end of the line: the node then waits as a new voter");
+}
+
 // The pair's key and value, and whether the key was there before.
 struct Seen {
   bool current_epoch = false, last_vote_epoch = false, hosts = false, move = false, voting = false,
@@ -183,7 +196,7 @@ struct Seen {
 };
 
 absl::Status ParsePair(std::string_view key, std::string_view value, std::string_view text,
-                       Vars& vars, VoteLedgerState& ledger, Seen& seen) {
+                       Origin origin, Vars& vars, VoteLedgerState& ledger, Seen& seen) {
   const auto once = [key](bool& flag) {
     return std::exchange(flag, true) ? Reason(absl::StrCat(Av(key), " given twice"))
                                      : absl::OkStatus();
@@ -251,6 +264,7 @@ absl::Status ParsePair(std::string_view key, std::string_view value, std::string
     ledger.voter.inherits = value == "2" || value == "4" || value == "5";
     ledger.voter.provisional = value == "6";
     ledger.voter.gave_up = value == "3" || value == "5";
+    ledger.SetVoter(ledger.voter);
     return absl::OkStatus();
   }
   if (key == kLedger) {
@@ -259,27 +273,46 @@ absl::Status ParsePair(std::string_view key, std::string_view value, std::string
   }
   if (key == kChecksum) {
     CLUSTERKIT_RETURN_IF_ERROR(once(seen.checksum));
-    return CompareChecksum(value, text);
+    return origin == Origin::kEdited ? absl::OkStatus() : CompareChecksum(value, text);
   }
+  if (key == kLedgerChecksum) return CompareLedgerChecksum(key, value, text);
   return absl::OkStatus();  // As Redis does: a pair for somebody else.
 }
 
 }  // namespace
 
-absl::StatusOr<Vars> ParseVars(const Fields& fields, std::string_view text) {
+absl::Status CheckFormat(std::string_view text) {
+  const size_t vars = text.starts_with("vars ") ? 0 : text.find("\nvars ");
+  if (vars == std::string_view::npos) return absl::OkStatus();
+  const std::string_view line = text.substr(vars, text.find('\n', vars + 1) - vars);
+  const std::string key = absl::StrCat(" ", Av(kFormat), " ");
+  const size_t mark = line.find(key);
+  if (mark == std::string_view::npos) return absl::OkStatus();
+  const std::string_view value = Split(line.substr(mark + key.size()), ' ')[0];
+  const std::optional<uint32_t> format = ParseNumber<uint32_t>(value);
+  if (value.empty() || (format && *format <= kFormatVersion)) return absl::OkStatus();
+  return Reason(absl::StrCat("nodes.conf has format ", Quote(value), ", of a newer release; this ",
+                             "release reads formats up to ", kFormatVersion,
+                             ". Start the node with the release that wrote the file"));
+}
+
+absl::StatusOr<Vars> ParseVars(const Fields& fields, std::string_view text, Origin origin) {
   if (fields.size() % 2 == 0) return Reason("a key of the vars line has no value");
   Vars vars;
   VoteLedgerState ledger;
   Seen seen;
   for (size_t i = 1; i < fields.size(); i += 2) {
-    CLUSTERKIT_RETURN_IF_ERROR(ParsePair(fields[i], fields[i + 1], text, vars, ledger, seen));
+    CLUSTERKIT_RETURN_IF_ERROR(
+        ParsePair(fields[i], fields[i + 1], text, origin, vars, ledger, seen));
   }
   if (!seen.current_epoch) return Reason("currentEpoch is missing");
   if (seen.floor != seen.ledger || seen.settled != seen.ledger) {
     return Reason("ledger, ledger-floor and ledger-settled belong together");
   }
   // Redis drops the ledger when it saves; only damage or an editor leaves it without a checksum.
-  if (seen.ledger && !seen.checksum) return Reason("a ledger without a checksum");
+  if (seen.ledger && !seen.checksum && origin == Origin::kWritten) {
+    return Reason("a ledger without a checksum");
+  }
   if (seen.ledger) vars.ledger = std::move(ledger);
   return vars;
 }

@@ -328,6 +328,8 @@ std::string_view Describe(VoteRefusal refusal) {
       return "fresher sibling";
     case VoteRefusal::kRoundTooLong:
       return "round too long";
+    case VoteRefusal::kNotConfirmed:
+      return "not confirmed";
   }
   return "unknown";
 }

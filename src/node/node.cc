@@ -44,6 +44,16 @@ absl::StatusOr<std::optional<PersistentState>> LoadState(StateStore& store) {
   return loaded.status();
 }
 
+// The host of a remembered peer that a closed bus will refuse; empty if there is none.
+std::string PeerOnAnotherMachine(const PersistentState& state) {
+  for (const NodeRecord& node : state.nodes) {
+    const std::string& host = node.bus.host;
+    const bool here = host.empty() || host == "localhost" || IsLoopback(host);
+    if (node.id != state.self && !here) return host;
+  }
+  return {};
+}
+
 }  // namespace
 
 // Turns what arrives into inputs of the core, each at one moment, and pumps after each. An
@@ -65,6 +75,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     deps_.dialect->OnView(first.view);
     CLUSTERKIT_RETURN_IF_ERROR(
         deps_.transport->Listen(options.bus_listen.value_or(options.bus), this));
+    if (std::string text = deps_.store->LoadWarning(); !text.empty()) pump_->Warn(std::move(text));
     return pump_->Begin(std::move(first));
   }
 
@@ -90,6 +101,12 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
 
   const ViewPublisher& views() const { return views_; }
   void AfterEffects(absl::AnyInvocable<void()> then) { pump_->AfterEffects(std::move(then)); }
+  void SaveState(absl::AnyInvocable<void(absl::Status)> done) {
+    if (!pump_->halted().ok()) return;
+    core_->RequestSave();
+    pump_->RunSoon();
+    pump_->AfterEffects([this, done = std::move(done)]() mutable { done(pump_->save_error()); });
+  }
   CoreStatus Status() const {
     CoreStatus status = core_->Status(deps_.loop->Now());
     for (LinkStatus& link : status.links) {
@@ -221,11 +238,17 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Options& options, const 
   CLUSTERKIT_RETURN_IF_ERROR(CheckDeps(deps));
   CLUSTERKIT_RETURN_IF_ERROR(options.Validate());
   CLUSTERKIT_ASSIGN_OR_RETURN(std::optional<PersistentState> state, LoadState(*deps.store));
+  const bool closed = !options.open_bus && !deps.transport->ProvesPeers();
+  const std::string shut_out = closed && state ? PeerOnAnotherMachine(*state) : "";
   const uint64_t seed = options.seed ? *options.seed : SeedFromSystem();
   CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<NodeCore> core,
                               NodeCore::Create(options, std::move(state), seed, deps.loop->Now()));
   core->SetTracing(deps.trace != nullptr);
   core->SetThorough(deps.thorough);
+  // The bus of the first release was open. Its operators hear of the change before any peer dials.
+  if (!shut_out.empty()) {
+    core->OnStranger(shut_out, absl::PermissionDeniedError(kClosedBus), deps.loop->Now());
+  }
   Ready first = core->TakeReady();
   CLUSTERKIT_CHECK(first.view != nullptr);
   auto impl = std::make_unique<Impl>(deps, std::move(core), first.view);
@@ -237,6 +260,9 @@ Node::Node(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Node::~Node() = default;
 
 void Node::AfterEffects(absl::AnyInvocable<void()> then) { impl_->AfterEffects(std::move(then)); }
+void Node::SaveState(absl::AnyInvocable<void(absl::Status)> done) {
+  impl_->SaveState(std::move(done));
+}
 std::shared_ptr<const ClusterView> Node::view() const { return impl_->views().Latest(); }
 const ViewPublisher& Node::views() const { return impl_->views(); }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "node/promises.h"
 
 namespace clusterkit {
 namespace {
@@ -13,11 +14,15 @@ namespace {
 // A save that nobody waits for begins no sooner after the one before: many small changes become one
 // save, and a save that is waited for finds the disk free.
 constexpr absl::Duration kBetweenSaves = absl::Milliseconds(20);
+// A save that failed is tried again this often.
+constexpr absl::Duration kBetweenTries = absl::Seconds(1);
 
 }  // namespace
 
 absl::Status Pump::Begin(Ready first) {
   running_ = true;
+  // After a restart the first save holds what was loaded, unless it must be synced.
+  if (first.save && !first.save->must_sync) promised_ = std::make_shared<SaveRequest>(*first.save);
   Accept(std::move(first));
   StartSave();
   running_ = false;
@@ -72,6 +77,12 @@ bool Pump::Step() {
   if (!failure_.ok()) {
     Halt(failure_);
     return false;
+  }
+  if (!warnings_.empty()) {
+    const std::string text = std::move(warnings_.front());
+    warnings_.pop_front();
+    if (ports_.observer != nullptr) ports_.observer->OnWarning(text);
+    return true;
   }
   if (reported_ < durable_) {
     reported_ = durable_;
@@ -171,38 +182,56 @@ void Pump::Send(const std::vector<Outbound>& frames) {
 
 Instant Pump::NextSave() const {
   if (saving_ || !next_save_) return Instant::InfiniteFuture();
+  if (!save_error_.ok() && gate_ <= durable_) return save_started_ + kBetweenTries;
   const bool at_once = next_save_->must_sync || urgent_;
   return at_once ? Instant::InfinitePast() : save_started_ + kBetweenSaves;
 }
 
 void Pump::StartSave() {
   if (!failure_.ok() || ports_.loop->Now() < NextSave()) return;
-  // A local copy: `done` may be called inside Save, while the store still reads the state.
-  const SaveRequest request = *std::exchange(next_save_, std::nullopt);
+  // Held here, too: `done` may be called inside Save, while the store still reads the state.
+  const auto request =
+      std::make_shared<const SaveRequest>(*std::exchange(next_save_, std::nullopt));
   saving_ = true;
   urgent_ = false;
   save_started_ = ports_.loop->Now();
-  ports_.store->Save(request.state, request.must_sync,
-                     [weak = weak_from_this(), number = request.number,
-                      synced = request.must_sync](const absl::Status& status) {
+  ports_.store->Save(request->state, request->must_sync,
+                     [weak = weak_from_this(), request](const absl::Status& status) {
                        if (std::shared_ptr<Pump> self = weak.lock()) {
-                         self->OnSaveDone(number, synced, status);
+                         self->OnSaveDone(request, status);
                        }
                      });
 }
 
-void Pump::OnSaveDone(uint64_t number, bool synced, const absl::Status& status) {
+void Pump::OnSaveDone(const std::shared_ptr<const SaveRequest>& request,
+                      const absl::Status& status) {
   if (Stopped()) return;
   saving_ = false;
   if (status.ok()) {
-    durable_ = number;
-    ++(synced ? saves_synced_ : saves_);
+    durable_ = request->number;
+    if (request->must_sync) promised_ = request;
+    if (!save_error_.ok()) Warn("the state is saved again");
+    ++(request->must_sync ? saves_synced_ : saves_);
     const absl::Duration took = ports_.loop->Now() - save_started_;
     save_.Add(static_cast<uint64_t>(std::max<int64_t>(absl::ToInt64Nanoseconds(took), 0)));
+  } else if (promised_ != nullptr && KeepsPromises(promised_->state, request->state)) {
+    GoOnWithout(*request, status);
   } else {
     failure_ = status;
   }
+  save_error_ = status;
   Run();
+}
+
+// All that anybody relies on is on the disk already, so nothing has to wait for this save.
+void Pump::GoOnWithout(const SaveRequest& request, const absl::Status& error) {
+  durable_ = request.number;
+  if (!next_save_) next_save_ = request;
+  next_save_->must_sync |= request.must_sync;
+  if (!save_error_.ok()) return;
+  Warn(absl::StrCat("cannot save the state: ", error.message(),
+                    ". This node goes on and tries again each second; it halts if a vote, an "
+                    "epoch or a change of slots cannot be saved"));
 }
 
 void Pump::Halt(const absl::Status& cause) {

@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -78,6 +79,11 @@ class Pump : public std::enable_shared_from_this<Pump> {
   // sent and told. Never, if the pump halts or is closed before.
   void AfterEffects(absl::AnyInvocable<void()> then);
 
+  // Tells the observer at the next run.
+  void Warn(std::string text) { warnings_.push_back(std::move(text)); }
+  // How the latest save ended.
+  const absl::Status& save_error() const { return save_error_; }
+
   // Drops what is held, closes every link. No port is called afterwards.
   void Close();
 
@@ -105,7 +111,8 @@ class Pump : public std::enable_shared_from_this<Pump> {
   void Send(const std::vector<Outbound>& frames);
   void StartSave();
   Instant NextSave() const;  // When the save that waits may begin.
-  void OnSaveDone(uint64_t number, bool synced, const absl::Status& status);
+  void OnSaveDone(const std::shared_ptr<const SaveRequest>& request, const absl::Status& status);
+  void GoOnWithout(const SaveRequest& request, const absl::Status& error);
   void Halt(const absl::Status& cause);
   void Arm();
   void OnWake();
@@ -128,6 +135,9 @@ class Pump : public std::enable_shared_from_this<Pump> {
   std::optional<uint64_t> gate_;          // The latest save that somebody waits for.
   std::optional<uint64_t> durable_;       // The latest save that is done.
   std::optional<uint64_t> reported_;      // The latest that the source was told of.
+  std::shared_ptr<const SaveRequest> promised_;  // What a restart is sure to find. Null: nothing.
+  absl::Status save_error_;
+  std::deque<std::string> warnings_;
 
   std::deque<Held> held_;  // In the order taken; gates never decrease.
   size_t held_frames_ = 0;

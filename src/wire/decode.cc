@@ -329,6 +329,9 @@ absl::Status Decode(const FieldPath& parent, const v1::FailoverAuthRequest& in,
 
 absl::Status Decode(const FieldPath& parent, const v1::FailoverAuthAck& in, FailoverAuthAck& out) {
   const FieldPath at(parent, "failover_auth_ack");
+  if (v1::VoterCount count; count.ParseFromString(in.SerializeAsString())) {
+    out.voters = count.voters();
+  }
   out.epoch.value = in.epoch();
   if (in.has_copies()) CLUSTERKIT_RETURN_IF_ERROR(Decode(at, in.copies(), out.copies));
   return Decode(FieldPath(at, "shard"), in.shard(), out.shard);

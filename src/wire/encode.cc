@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
+#include <tuple>
 #include <variant>
 #include <vector>
 
@@ -202,6 +203,10 @@ void Encode(const FailoverAuthAck& body, v1::Message& message) {
   out.set_shard(Bytes(body.shard));
   out.set_epoch(body.epoch.value);
   if (body.copies != CopySet()) Encode(body.copies, *out.mutable_copies());
+  if (body.voters == 0) return;
+  v1::VoterCount count;
+  count.set_voters(body.voters);
+  std::ignore = out.MergeFromString(count.SerializeAsString());  // Kept as an unknown field.
 }
 
 void Encode(const FailoverAuthRefusal& body, v1::Message& message) {

@@ -61,6 +61,7 @@ constexpr Pair<VoteRefusal, PbRefusal::Reason> kRefusals[] = {
     {VoteRefusal::kNeverSynced, PbRefusal::NEVER_SYNCED},
     {VoteRefusal::kFresherSibling, PbRefusal::FRESHER_SIBLING},
     {VoteRefusal::kRoundTooLong, PbRefusal::ROUND_TOO_LONG},
+    {VoteRefusal::kNotConfirmed, PbRefusal::NOT_CONFIRMED},
 };
 constexpr Pair<CopiesRefusal, v1::CopiesAnswer::Refusal> kCopiesRefusals[] = {
     {CopiesRefusal::kNone, v1::CopiesAnswer::NONE},

@@ -13,6 +13,7 @@ clusterkit_test(contract_test LABEL contract
     file_state_store_test.cc
     nodes_conf_damage_test.cc
     nodes_conf_test.cc
+    state_file_edits_test.cc
     stores_test.cc
     tls_channel_test.cc
     uv_accept_test.cc

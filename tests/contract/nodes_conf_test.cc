@@ -68,8 +68,10 @@ TEST_CASE("a state is written as Redis's text with our pairs in the vars line") 
                               " master,fail - 0 0 5 disconnected 101-199\n" +
                               "vars currentEpoch 7 lastVoteEpoch 6 hosts " + three +
                               "=10.0.0.3,10.1.0.3" + " ledger-floor 3 ledger-settled 1 ledger " +
-                              a + ":5:" + two + ";" + b + ":6:" + three + " checksum ";
-  REQUIRE(text.size() == covered.size() + 17);
+                              a + ":5:" + two + ";" + b + ":6:" + three + " ledger-checksum ";
+  const std::string mark = " format 2 checksum ";
+  REQUIRE(text.size() == covered.size() + 16 + mark.size() + 17);
+  CHECK(text.substr(covered.size() + 16, mark.size()) == mark);
   CHECK(text.substr(0, covered.size()) == covered);
   CHECK(text.back() == '\n');
 }

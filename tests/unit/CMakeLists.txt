@@ -57,5 +57,6 @@ clusterkit_test(unit_test LABEL unit
 clusterkit_test(node_test LABEL unit
   SOURCES
     node_test.cc
+    failed_saves_test.cc
     pump_test.cc
   LINK clusterkit::node clusterkit::wire)

@@ -18,9 +18,13 @@ using BlockingRunner =
 
 // Saves by writing a temporary file and renaming it. With `sync`, file and directory are flushed.
 // That state is also found under <path>.synced, in case a power cut spoils a later save without
-// `sync`. Holds a lock on <path>.lock for life, so that two processes cannot share an identity. A
-// damaged file is refused with line and reason and never overwritten; one without checksum (from
-// Redis) is accepted. docs/state_file.md has the format.
+// `sync`. If the path is a symbolic link, all of this happens at its target. Holds locks on
+// <path>.lock and, as redis-server does, on the file itself, so that two processes cannot share an
+// identity.
+//
+// A file that is damaged, or of a newer format, is refused with line and reason and never
+// overwritten. A file from Redis, or one that an operator has edited, is accepted with a
+// LoadWarning. docs/state_file.md has the format and the rules.
 //
 // A save under way when the store is destroyed is finished, without `done`, and keeps the lock
 // that long.
@@ -34,6 +38,7 @@ class FileStateStore : public StateStore {
   ~FileStateStore() override;
 
   absl::StatusOr<PersistentState> Load() override;
+  std::string LoadWarning() const override;
   void Save(const PersistentState& state, bool sync, Done done) override;
 
  private:

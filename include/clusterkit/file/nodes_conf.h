@@ -14,7 +14,9 @@ namespace clusterkit {
 // Same state, same text.
 std::string FormatNodesConf(const PersistentState& state);
 
-// DataLoss naming line and reason; nothing is half loaded.
+// DataLoss naming line and reason, also for a newer format; nothing is half loaded. A byte order
+// mark and CRLF are skipped. Any other change to a text of FormatNodesConf counts as damage here;
+// FileStateStore tells edits from damage.
 absl::StatusOr<PersistentState> ParseNodesConf(std::string_view text);
 
 }  // namespace clusterkit

@@ -165,7 +165,7 @@ class Cluster {
     Name node;
     Event event;
     uint64_t number = 0, cause = 0;  // In the stream of this process; see StampedEvent.
-    Instant decided;                 // By the node's clock. It told of it when it was durable.
+    Instant decided = {};            // By the node's clock. It told of it when it was durable.
   };
   // Called for each event of each node, after the node's own host.
   using EventSink = std::function<void(const TracedEvent&)>;

@@ -135,6 +135,12 @@ void Checkers::AfterAction(const Command& action) {
   }
 }
 
+void Checkers::OnRestored(const Name& name) {
+  if (const std::optional<PersistentState> disk = cluster_->DiskOf(name)) OnRestored(*disk);
+  one_winner.Excuse();
+  one_server.Excuse();
+}
+
 void Checkers::OnRestored(const PersistentState& state) {
   epochs.OnRestored(state.self);
   one_winner.OnReset(state.self);  // It may have forgotten who else votes.

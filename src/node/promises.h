@@ -1,0 +1,17 @@
+// Which parts of the saved state a node has promised to others.
+
+#ifndef CLUSTERKIT_SRC_NODE_PROMISES_H_
+#define CLUSTERKIT_SRC_NODE_PROMISES_H_
+
+#include "clusterkit/persistent_state.h"
+
+namespace clusterkit {
+
+// Whether a restart from `saved` keeps all that a node in state `now` may have promised: epochs,
+// votes, slots, its own role, and who votes. The rest returns with the heartbeats of the peers:
+// health, addresses, names, and nodes that have no vote.
+bool KeepsPromises(const PersistentState& saved, const PersistentState& now);
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_NODE_PROMISES_H_
