@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "clusterkit/file/file_state_store.h"
@@ -50,14 +51,15 @@ absl::Status StoreFault(const absl::Status& status, const std::string& file) {
     return absl::FailedPreconditionError(absl::StrCat(
         "Sorry, the cluster configuration file ", file,
         " is already used by a different kvserver node. Please make sure that different nodes use "
-        "different cluster configuration files."));
+        "different cluster configuration files. (",
+        status.message(), ")"));
   }
   return absl::Status(status.code(),
                       absl::StrCat("Can't use the cluster config file: ", status.message()));
 }
 
 absl::Status NodeFault(const absl::Status& status) {
-  if (absl::IsDataLoss(status)) {
+  if (absl::IsDataLoss(status) && !absl::StrContains(status.message(), "of a newer release")) {
     return absl::Status(
         status.code(),
         absl::StrCat("Unrecoverable error: corrupted cluster config file: ", status.message()));
@@ -125,6 +127,7 @@ absl::Status ClusterHost::StartNode(const Config& config) {
       });
   if (!store.ok()) return StoreFault(store.status(), config.cluster_config_file);
   store_ = *std::move(store);
+  if (absl::Status status = CheckCopyFormat(CopyFile(config)); !status.ok()) return status;
   clusterkit::Options options = OptionsFor(config);
   options.bus_listen = BusListenAddress(config);
   const bool redis = config.cluster_bus == ClusterBus::kRedis;
@@ -215,6 +218,18 @@ void ClusterHost::Ask(Client& client, absl::AnyInvocable<Answer(Node&) &&> work,
       });
 }
 
+void ClusterHost::SaveState(Client& client) {
+  client.Block();
+  Post([this, id = client.id](Node& node) {
+    node.SaveState([this, id](const absl::Status& status) {
+      PostAnswer(id, [status](ReplyWriter& reply) {
+        if (status.ok()) return reply.Ok();
+        reply.Error(absl::StrCat("ERR error saving the cluster node config: ", status.message()));
+      });
+    });
+  });
+}
+
 void ClusterHost::PostAnswer(ClientId id, Answer answer) {
   server_.PostToDataThread([this, id, answer = std::move(answer)]() mutable {
     server_.Resume(id, [&answer](ReplyWriter& reply) { answer(reply); });
@@ -286,6 +301,8 @@ void ClusterHost::OnStampedEvent(const clusterkit::StampedEvent& stamped, Instan
   slot_jobs_.OnEvent(stamped.event, absl::ToUnixSeconds(now));
   Act(stamped.event);
 }
+
+void ClusterHost::OnWarning(std::string_view text) { Log(LogLevel::kWarning, text); }
 
 void ClusterHost::Act(const clusterkit::Event& event) {
   const NodeId self = node_->view()->self().id;

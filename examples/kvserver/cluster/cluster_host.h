@@ -71,6 +71,8 @@ class ClusterHost final : public CommandGate,
   using Shown = absl::AnyInvocable<bool(const clusterkit::ClusterView&)>;
   void Ask(Client& client, absl::AnyInvocable<Answer(clusterkit::Node&) &&> work,
            Shown shown = nullptr);
+  // Saves the state file, changed or not, and then replies.
+  void SaveState(Client& client);
   // For what only prints what the node knows; this does not wait for the disk.
   void AskReport(Client& client,
                  absl::AnyInvocable<void(const ClusterReport&, ReplyWriter&)> write);
@@ -100,6 +102,7 @@ class ClusterHost final : public CommandGate,
   absl::Status StartNode(const Config& config);
   bool OwnSnapshot() const;
   void OnStampedEvent(const clusterkit::StampedEvent& stamped, clusterkit::Instant now) override;
+  void OnWarning(std::string_view text) override;
   void Act(const clusterkit::Event& event);
   void Post(absl::AnyInvocable<void(clusterkit::Node&) &&> work);  // From any thread.
   void PostAnswer(ClientId id, Answer answer);

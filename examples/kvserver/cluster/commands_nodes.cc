@@ -126,10 +126,7 @@ void BumpEpoch(CommandContext& context) {
   });
 }
 
-// Every change is saved when it is made, so there is nothing to be forced.
-void SaveConfig(CommandContext& context) {
-  AskForChange(context, [](Node&) { return Refusal(); });
-}
+void SaveConfig(CommandContext& context) { ClusterOf(context).SaveState(context.client); }
 
 void OverruleDataGuard(CommandContext& context) {
   AskForChange(context, [](Node& node) { return RefusalFor(node.OverruleDataGuard()); });

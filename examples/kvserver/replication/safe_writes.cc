@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <fstream>
+#include <sstream>
 #include <utility>
 #include <vector>
 
@@ -141,11 +142,24 @@ bool Sync(const std::string& path) {
   return synced;
 }
 
+// Of the file with the number of a copy. One without the mark has format 1, and the same fields.
+constexpr uint64_t kCopyFileFormat = 2;
+
+// The file is one short line. Editors may have put a byte order mark before it.
+std::istringstream ReadCopyFile(const std::string& path) {
+  std::string text(1024, '\0');
+  std::ifstream file(path);
+  file.read(text.data(), static_cast<std::streamsize>(text.size()));
+  text.resize(static_cast<size_t>(file.gcount()));
+  return std::istringstream(text.substr(text.starts_with("\xEF\xBB\xBF") ? 3 : 0));
+}
+
 }  // namespace
 
 void KeepCopyNumber(const std::string& path, const DataState& data) {
   std::ofstream file(path, std::ios::trunc);
-  file << data.copy << ' ' << data.stream_id << ' ' << data.progress.offset << '\n';
+  file << data.copy << ' ' << data.stream_id << ' ' << data.progress.offset << " format "
+       << kCopyFileFormat << '\n';
   file.close();
   if (file.good() && Sync(path) && Sync(".")) return;
   Log(LogLevel::kWarning,
@@ -153,15 +167,30 @@ void KeepCopyNumber(const std::string& path, const DataState& data) {
   unlink(path.c_str());
 }
 
+absl::Status CheckCopyFormat(const std::string& path) {
+  std::istringstream file = ReadCopyFile(path);
+  for (std::string word; file >> word;) {
+    uint64_t format = 0;
+    if (word != "format" || !(file >> format) || format <= kCopyFileFormat) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        path, " has format ", format, ", of a newer release; this release reads formats up to ",
+        kCopyFileFormat, ". Start the release that wrote the file, or delete the file: the data ",
+        "then counts as a new copy"));
+  }
+  return absl::OkStatus();
+}
+
 uint64_t TakeCopyNumber(const std::string& path, std::string_view stream_id, uint64_t offset) {
   uint64_t number = 0, kept_offset = 0;
   std::string kept_stream;
-  std::ifstream file(path);
-  const bool whole = static_cast<bool>(file >> number >> kept_stream >> kept_offset);
-  file.close();
+  const bool whole = static_cast<bool>(ReadCopyFile(path) >> number >> kept_stream >> kept_offset);
   // Gone for good before anything is confirmed under this number.
   const bool taken = unlink(path.c_str()) == 0 && Sync(".");
   const bool same = kept_stream == stream_id && kept_offset == offset;
+  if (taken && !(whole && same)) {
+    Log(LogLevel::kWarning, absl::StrCat(path, whole ? " is of another snapshot" : " is damaged",
+                                         ": this copy counts as a new one"));
+  }
   return whole && taken && same ? number : 0;
 }
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/status/status.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/copy_set.h"
 #include "clusterkit/replication_status.h"
@@ -78,6 +79,8 @@ class SafeWrites {
 // it away: after a crash the snapshot is not complete any more.
 void KeepCopyNumber(const std::string& path, const DataState& data);
 uint64_t TakeCopyNumber(const std::string& path, std::string_view stream_id, uint64_t offset);
+// FailedPrecondition: a newer release wrote that file.
+absl::Status CheckCopyFormat(const std::string& path);
 
 }  // namespace kv
 
