@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22)
-project(clusterkit VERSION 0.1.0 LANGUAGES CXX)
+project(clusterkit VERSION 0.2.0 LANGUAGES CXX)
 
 option(BUILD_SHARED_LIBS "Build shared libraries" OFF)
 # The tests reach into the libraries, which shared ones do not let them.
@@ -11,7 +11,8 @@ option(CLUSTERKIT_BUILD_BENCH "Build the measurements" ${PROJECT_IS_TOP_LEVEL})
 option(CLUSTERKIT_FUZZ "Build the libFuzzer targets (clang)" OFF)
 option(CLUSTERKIT_WERROR "Treat warnings as errors" ${PROJECT_IS_TOP_LEVEL})
 option(CLUSTERKIT_UNITY "Compile sources in batches: two to three times as fast from scratch" OFF)
-set(CLUSTERKIT_COMPONENTS core wire node file uv tls service server redis sim CACHE STRING
+set(clusterkit_all_components core wire node file uv tls service server redis sim)
+set(CLUSTERKIT_COMPONENTS ${clusterkit_all_components} CACHE STRING
   "Libraries to build; what they need is built too. Without wire no protobuf, without uv no libuv, without tls no OpenSSL")
 set(CLUSTERKIT_SANITIZE "" CACHE STRING "Sanitizers for everything, as for -fsanitize=")
 

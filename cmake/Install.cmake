@@ -39,6 +39,7 @@ function(clusterkit_install_library component)
   endforeach()
   set_target_properties(${target} PROPERTIES
     VERSION ${PROJECT_VERSION}
+    # Sources stay compatible, binaries do not: each minor version has its own soname.
     SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
     # Shared libraries find each other wherever the installation is.
     INSTALL_RPATH "$ORIGIN")
@@ -114,8 +115,9 @@ clusterkit_pkgconfig(clusterkit umbrella "An embeddable cluster control plane" "
 configure_package_config_file(${PROJECT_SOURCE_DIR}/cmake/clusterkit-config.cmake.in
   ${generated_dir}/clusterkit-config.cmake INSTALL_DESTINATION ${package_dir}
   NO_SET_AND_CHECK_MACRO)
+# A program that was written for any release builds with each later one: docs/versioning.md.
 write_basic_package_version_file(${generated_dir}/clusterkit-config-version.cmake
-  COMPATIBILITY SameMinorVersion)
+  COMPATIBILITY AnyNewerVersion)
 install(FILES ${generated_dir}/clusterkit-config.cmake
               ${generated_dir}/clusterkit-config-version.cmake
   DESTINATION ${package_dir} COMPONENT core)
