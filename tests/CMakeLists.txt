@@ -26,7 +26,7 @@ function(clusterkit_test name)
   set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT 1800 ${has_a_core})
 endfunction()
 
-foreach(dir unit wire contract scenarios sim service redis repo consumer)
+foreach(dir unit wire contract scenarios sim service redis repo consumer released)
   add_subdirectory(${dir})
 endforeach()
 if(CLUSTERKIT_BUILD_EXAMPLES)

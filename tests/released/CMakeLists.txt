@@ -1,0 +1,41 @@
+# The two promises of docs/versioning.md. Each directory in stored/ names a release.
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+
+clusterkit_test(deprecated_test LABEL released
+  SOURCES deprecated_engines_test.cc deprecated_types_test.cc
+  LINK clusterkit::file clusterkit::sim clusterkit::wire)
+target_compile_options(deprecated_test PRIVATE -Wno-deprecated-declarations)
+
+function(clusterkit_released_test name labels script)
+  add_test(NAME ${name}
+    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
+  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 1200 SKIP_RETURN_CODE 77)
+endfunction()
+
+# The instrumented builds have nothing to add to the rest.
+if(CLUSTERKIT_SANITIZE)
+  return()
+endif()
+
+file(GLOB releases RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/stored stored/*)
+foreach(release IN LISTS releases)
+  # These two compile for a minute, so they have the label that scripts/test.sh leaves out.
+  foreach(kind surface programs)
+    clusterkit_released_test(released_${kind}_${release} "released;ci" ${kind}.py
+      ${release} ${PROJECT_BINARY_DIR})
+    set_tests_properties(released_${kind}_${release} PROPERTIES ${has_a_core})
+  endforeach()
+  clusterkit_released_test(released_scripts_${release} released scripts.py
+    ${release} $<TARGET_FILE:clusterkit-sim>)
+endforeach()
+
+if(TARGET kvserver)
+  set(programs KVSERVER=$<TARGET_FILE:kvserver>)
+  if(TARGET sharded_rocksdb)
+    list(APPEND programs SHARDED_ROCKSDB=$<TARGET_FILE:sharded_rocksdb>)
+  endif()
+  foreach(subject stored first_release_peer)
+    clusterkit_released_test(released_${subject} released test_${subject}.py)
+    set_tests_properties(released_${subject} PROPERTIES ENVIRONMENT "${programs}")
+  endforeach()
+endif()

@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+"""The examples and consumers of a release build against today's installation, and work.
+
+  tests/released/programs.py COMMIT BUILD_DIRECTORY
+
+Each program is compiled as one batch, linked, and run if it ends by itself. Of kvserver and the
+terminal view, which take minutes, only the sources that include a header of the library are
+compiled; today's libraries must define each function of clusterkit that those sources call.
+The release's CMake projects are configured, also as on a machine without OpenSSL.
+"""
+
+import argparse
+import re
+import sys
+from pathlib import Path
+from typing import Dict, Iterator, List, Optional, Set
+
+from releases import ROOT, Installation, output_of, run, sources_of
+
+IN_PART = {"kvserver", "clusterkit_top"}
+# A program of the release that has the sources of another one in it, but for main.cc.
+BUILT_ON = {"host_under_simulation": "sharded_counter"}
+# The programs that end by themselves, with their arguments.
+RUNS: Dict[str, List[str]] = {
+    "app_main": [], "parts_core": [], "parts_node": [], "sim_failover": [],
+    "host_under_simulation": ["--seeds", "0-9"], "replicated_register": ["--seeds", "0-9"],
+    "service_under_simulation": ["--seeds", "0-2"]}
+# Parsed once. No header of the library is here, so that a lost #include shows.
+COMMON = """algorithm deque functional iostream map memory optional set sstream string variant
+    vector absl/container/btree_map.h absl/container/btree_set.h absl/functional/any_invocable.h
+    absl/status/statusor.h absl/strings/str_cat.h absl/time/time.h""".split()
+
+
+class Builder:
+    def __init__(self, work: Path, today: Installation) -> None:
+        self.work, self.today = work, today
+        common = work / "common.h"
+        common.write_text("".join(f"#include <{header}>\n" for header in COMMON))
+        output_of([*today.compile, "-x", "c++-header", common, "-o", f"{common}.gch"])
+        self.compile = [*today.compile, "-include", str(common), f"-I{work}/examples"]
+
+    def objects(self, name: str, sources: List[Path]) -> List[Path]:
+        """Raises RuntimeError. Sources whose private names collide are compiled one by one."""
+        batch = self.work / f"{name}.cc"
+        batch.write_text("".join(f'#include "{source}"\n' for source in sources))
+        done = run([*self.compile, "-c", batch, "-o", batch.with_suffix(".o")])
+        if done.returncode == 0:
+            return [batch.with_suffix(".o")]
+        if len(sources) == 1 or not re.search("error: (redefinition|conflicting)", done.stdout):
+            raise RuntimeError(done.stdout)
+        half = len(sources) // 2
+        return self.objects(name + "_a", sources[:half]) + self.objects(name + "_b", sources[half:])
+
+    def whole(self, name: str, sources: List[Path], libraries: List[str]) -> None:
+        program = self.work / name
+        commands = [["g++", *map(str, self.objects(name, sources)), "-o", str(program),
+                     *libraries, *self.today.link]]
+        if name in RUNS:
+            commands.append(["env", "-C", str(self.work), str(program), *RUNS[name]])
+        for command in commands:
+            if (done := run(command)).returncode != 0:
+                raise RuntimeError(done.stdout)
+
+    def part(self, name: str, sources: List[Path]) -> None:
+        users = [source for source in sources if '#include "clusterkit/' in source.read_text()]
+        if not users:
+            return
+        libraries = sorted(self.today.prefix.rglob("libclusterkit_*.a"))
+        missing = (symbols("--undefined-only", self.objects(name, users))
+                   - symbols("--defined-only", libraries))
+        if missing:
+            raise RuntimeError(f"error: not defined: {', '.join(sorted(missing))}")
+
+
+def symbols(which: str, files: List[Path]) -> Set[str]:
+    names = output_of(["nm", "--demangle", "--format=just-symbols", which, *files]).splitlines()
+    return {name for name in names if name.startswith("clusterkit::")}
+
+
+def has_header(header: str) -> bool:
+    return run(["g++", "-E", "-x", "c++", "-include", header, "/dev/null"]).returncode == 0
+
+
+def build(builder: Builder, folder: Path) -> Optional[str]:
+    """Why it was left out; None if it was built."""
+    name, sources = folder.name, sorted(folder.rglob("*.cc"))
+    if name in BUILT_ON:
+        sources += [source for source in sorted(folder.with_name(BUILT_ON[name]).glob("*.cc"))
+                    if source.name != "main.cc"]
+    needs = {"sharded_rocksdb": "rocksdb/version.h", "clusterkit_top": "nlohmann/json_fwd.hpp"}
+    if name in needs and not has_header(needs[name]):
+        return f"{needs[name]} is not installed"
+    if name in IN_PART:
+        builder.part(name, sources)
+    else:
+        builder.whole(name, sources, ["-lrocksdb"] if name == "sharded_rocksdb" else [])
+    return None
+
+
+def configure_projects(work: Path, today: Installation) -> Iterator[str]:
+    """The faults."""
+    consumer, without = work / "tests/consumer", "-DCMAKE_DISABLE_FIND_PACKAGE_OpenSSL=ON"
+    (consumer / "app/hello.cc").touch()
+    (work / "plain").mkdir()
+    (work / "plain/CMakeLists.txt").write_text(
+        "cmake_minimum_required(VERSION 3.22)\nproject(plain LANGUAGES CXX)\n"
+        "find_package(clusterkit 0.1 REQUIRED)\nfind_package(clusterkit 0.2 REQUIRED)\n"
+        "find_package(clusterkit 99 QUIET)\n"
+        "if(clusterkit_FOUND OR NOT TARGET clusterkit::uv)\n"
+        "  message(FATAL_ERROR wrong)\nendif()\n")
+    components = re.search(r"set\(CLUSTERKIT_COMPONENTS ([a-z ]+) CACHE",
+                           (work / "CMakeLists.txt").read_text())
+    assert components is not None
+    for number, (project, *options) in enumerate([
+            (consumer / "app", without), (consumer / "parts", without), (work / "plain", without),
+            (ROOT, without), (ROOT, f"-DCLUSTERKIT_COMPONENTS={components[1].replace(' ', ';')}")]):
+        done = run(["cmake", "-S", project, "-B", work / f"configured{number}",
+                    f"-DCMAKE_PREFIX_PATH={today.prefix}", *options])
+        if done.returncode != 0:
+            yield f"cmake {project} {' '.join(map(str, options))}:\n{done.stdout[-2000:]}"
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("commit")
+    parser.add_argument("build", type=Path)
+    parser.add_argument("only", nargs="*", help="names of examples")
+    arguments = parser.parse_args()
+    with sources_of(arguments.commit, "examples", "tests/consumer", "CMakeLists.txt") as work:
+        today = Installation(arguments.build, work / "prefix")
+        for source in (work / "tests/consumer").glob("*/*.cc"):
+            folder = work / "examples" / f"{source.parent.name}_{source.stem}"
+            folder.mkdir()
+            (folder / source.name).write_text(source.read_text())
+        faults = [] if arguments.only else list(configure_projects(work, today))
+        builder = Builder(work, today)
+        for folder in sorted(path for path in (work / "examples").iterdir() if path.is_dir()):
+            if arguments.only and folder.name not in arguments.only:
+                continue
+            try:
+                print(f"{folder.name}: {build(builder, folder) or 'ok'}", flush=True)
+            except RuntimeError as error:
+                lines = [line[:300] for line in str(error).splitlines()]
+                errors = [line for line in lines if "error" in line]
+                faults.append("\n".join([f"{folder.name}:", *(errors[:10] or lines[-30:])]))
+    print("\n".join([*faults, f"{len(faults)} faults"]))
+    return 1 if faults else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,32 @@
+#!/usr/bin/env python3
+"""The simulator scripts that a release kept are read and run, and break no rule.
+
+  tests/released/scripts.py COMMIT CLUSTERKIT_SIM
+"""
+
+import sys
+
+from releases import ROOT, run, sources_of
+
+FOUND = "tests/sim/found"
+
+
+def main() -> int:
+    commit, simulator = sys.argv[1:]
+    faults = 0
+    with sources_of(commit, FOUND) as work:
+        scripts = sorted((work / FOUND).glob("*.txt"))
+        # Those that are still in the tree, unchanged, are tests of their own.
+        changed = [script for script in scripts if not (ROOT / FOUND / script.name).exists()
+                   or (ROOT / FOUND / script.name).read_bytes() != script.read_bytes()]
+        for script in changed:
+            done = run([simulator, "--replay", script, "--jobs", "1", "--out", work])
+            if done.returncode != 0:
+                faults += 1
+                print(f"{script.name}: status {done.returncode}\n{done.stdout[-2000:]}")
+    print(f"{len(scripts)} scripts of {commit}, {len(changed)} changed since, {faults} faults")
+    return 1 if faults or not scripts else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

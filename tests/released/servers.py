@@ -1,0 +1,89 @@
+"""Clients of kvserver and sharded_rocksdb, for the tests of stored data and of upgrades."""
+
+import socket
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any, List, Optional, Sequence
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts"))
+import kvtools  # noqa: E402
+
+PATIENCE = 90.0  # Seconds, for a loaded machine.
+
+
+def value_at(server: kvtools.Server, key: bytes) -> List[Any]:
+    """The type, the value with bytes as Latin-1, and the time of expiry in milliseconds or -1."""
+    def texts(*command: Any) -> List[str]:
+        return [word.decode("latin-1") for word in server.call(command[0], key, *command[1:])]
+
+    kind = server.text("TYPE", key)
+    value: Any = None
+    if kind == "string":
+        value = server.call("GET", key).decode("latin-1")
+    elif kind == "list":
+        value = texts("LRANGE", 0, -1)
+    elif kind == "set":
+        value = sorted(texts("SMEMBERS"))
+    elif kind == "hash":
+        words = texts("HGETALL")
+        value = dict(zip(words[::2], words[1::2]))
+    elif kind == "zset":
+        words = texts("ZRANGE", 0, -1, "WITHSCORES")
+        value = {member: repr(float(score)) for member, score in zip(words[::2], words[1::2])}
+    return [kind, value, server.call("PEXPIRETIME", key)]
+
+
+def owner_of(servers: Sequence[kvtools.Server], key: bytes) -> kvtools.Server:
+    slot = kvtools.slot_of(key)
+    return next(server for server in servers if server.running() and
+                any(first <= slot <= last for first, last in server.myself().ranges))
+
+
+class Store:
+    """A process of sharded_rocksdb."""
+
+    def __init__(self, program: str, directory: Path, port: int, arguments: Sequence[Any]) -> None:
+        self.program, self.directory, self.port = program, directory, port
+        self.arguments = [str(word) for word in (port, *arguments)]
+        self.process: Optional["subprocess.Popen[bytes]"] = None
+        directory.mkdir(parents=True, exist_ok=True)
+
+    def start(self) -> None:
+        with open(self.directory / "log", "ab") as log:
+            self.process = subprocess.Popen(
+                [self.program, *self.arguments], cwd=self.directory, stdin=subprocess.DEVNULL,
+                stdout=log, stderr=log, preexec_fn=kvtools.die_with_parent)
+
+    def stop(self) -> None:
+        if self.process is not None:
+            self.process.terminate()
+            self.process.wait(PATIENCE)
+
+    def kill(self) -> None:
+        if self.process is not None:
+            self.process.kill()
+            self.process.wait()
+
+    def log_tail(self) -> str:
+        return "\n".join((self.directory / "log").read_text(errors="replace").splitlines()[-30:])
+
+
+def ask_stores(stores: Sequence[Store], line: str) -> str:
+    """The answer of the first node that serves the key. Asks again until there is one."""
+    answers: List[str] = []
+
+    def served() -> bool:
+        for store in stores:
+            try:
+                with socket.create_connection((kvtools.HOST, store.port), 10) as link:
+                    link.sendall(line.encode() + b"\n")
+                    answers.append(link.makefile("rb").readline().decode().rstrip("\n"))
+            except OSError:
+                continue
+            if answers[-1] and not answers[-1].startswith(("MOVED", "REFUSED", "UNKNOWN")):
+                return True
+        return False
+
+    kvtools.wait_until(served, PATIENCE, f"an answer to {line[:40]}")
+    return answers[-1]

@@ -1,0 +1,178 @@
+#!/usr/bin/env python3
+"""What each release stored opens whole, and a newer format is refused.
+
+stored/<commit>/ holds files as that release wrote them. expected.json has what the release was told
+and what it reported then. KVSERVER and SHARDED_ROCKSDB name today's programs.
+"""
+
+import ctypes
+import fcntl
+import json
+import os
+import shutil
+import socket
+import struct
+import tarfile
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any, Dict, Iterator, List, Tuple
+
+from releases import skip
+from servers import PATIENCE, Store, ask_stores, kvtools, owner_of, value_at
+
+STORED = Path(__file__).resolve().parent / "stored"
+PORTS = [base + number for base in (7001, 17001) for number in range(6)]
+
+
+def setUpModule() -> None:
+    """The state files name fixed ports. A network namespace keeps them apart from other users."""
+    new_user, new_network, set_flags, up = 0x10000000, 0x40000000, 0x8914, 1
+    libc, user, group = ctypes.CDLL(None), os.geteuid(), os.getegid()
+    if libc.unshare(new_network) != 0:
+        if libc.unshare(new_user | new_network) != 0:
+            return require_free_ports()
+        for name, text in ("setgroups", "deny"), ("uid_map", f"0 {user} 1"), \
+                ("gid_map", f"0 {group} 1"):
+            Path("/proc/self", name).write_text(text)
+    with socket.socket() as control:
+        fcntl.ioctl(control, set_flags, struct.pack("16sH22x", b"lo", up))
+
+
+def require_free_ports() -> None:
+    for port in PORTS:
+        try:
+            socket.create_server((kvtools.HOST, port)).close()
+        except OSError:
+            skip(f"network namespaces are not allowed here, and port {port} is in use")
+
+
+def view_of(server: kvtools.Server) -> Dict[str, Any]:
+    """What a node remembers, without what depends on who else runs."""
+    view: Dict[str, Any] = {"epoch": int(server.cluster_info()["cluster_current_epoch"])}
+    for fields in map(str.split, server.text("CLUSTER", "NODES").splitlines()):
+        flags = [flag for flag in fields[2].split(",") if flag not in ("fail", "fail?")]
+        epoch = None if "slave" in flags else int(fields[6])
+        view[fields[0]] = [fields[1], flags, fields[3], epoch, fields[8:]]
+    return view
+
+
+def votes_in(state_file: Path) -> Dict[str, List[str]]:
+    words = state_file.read_text().split()
+    ledger = words[words.index("ledger") + 1]
+    votes = [] if ledger == "-" else [vote.split(":") for vote in ledger.split(";")]
+    return {vote[0]: [vote[1].partition("/")[0], *vote[2:]] for vote in votes}
+
+
+class Stored(unittest.TestCase):
+    maxDiff = 2000
+
+    def cases(self, kind: str) -> Iterator[Tuple[Dict[str, Any], Path]]:
+        """Each case with a copy of its release's files. What it started ends with it."""
+        listings = sorted(STORED.glob("*/expected.json"))
+        self.assertGreaterEqual(len(listings), 2)
+        for listing in listings:
+            for name, case in json.loads(listing.read_text()).items():
+                if case["kind"] != kind:
+                    continue
+                print(f"{listing.parent.name}: {name}", flush=True)
+                work = Path(tempfile.mkdtemp(prefix="clusterkit-stored-"))
+                self.addCleanup(shutil.rmtree, work)
+                yield case, Path(shutil.copytree(listing.parent, work / "files"))
+                self.doCleanups()
+
+    def server(self, directory: Path, port: Any, options: List[str]) -> kvtools.Server:
+        server = kvtools.Server(os.environ["KVSERVER"], directory, int(port), options)
+        self.addCleanup(server.kill)
+        return server
+
+    def assert_keys(self, servers: List[kvtools.Server], keys: Dict[str, Any]) -> None:
+        for name, expected in keys.items():
+            key = name.encode("latin-1")
+            server = owner_of(servers, key) if len(servers) > 1 else servers[0]
+            self.assertEqual(value_at(server, key), expected, name)
+
+    def test_a_snapshot_has_each_value_and_no_other_key(self) -> None:
+        for case, files in self.cases("snapshot"):
+            server = self.server(files, 7001, ["--dbfilename", case["file"]])
+            server.start(PATIENCE)
+            kvtools.wait_until(lambda: server.call("DBSIZE") > 0, PATIENCE, "it has loaded")
+            self.assert_keys([server], case["keys"])
+            self.assertEqual(server.call("DBSIZE"),
+                             sum(kind != "none" for kind, _, _ in case["keys"].values()))
+
+    def test_a_node_alone_remembers_its_view_and_saves_its_votes_again(self) -> None:
+        for case, files in self.cases("state file"):
+            folder = files / case["folder"]
+            (folder / "dump.rdb.copy").unlink(missing_ok=True)  # It would stand for election.
+            server = self.server(folder, case["port"], case["options"])
+            server.start(PATIENCE)
+            self.assertEqual(view_of(server), case["view"])
+            self.assertEqual(server.call("CLUSTER", "SAVECONFIG"), "OK")
+            self.assertIn(" format ", (folder / "nodes.conf").read_text())
+            self.assertEqual(votes_in(folder / "nodes.conf"), case["votes"])
+            self.assertNotIn("was edited", server.log())
+
+    def test_a_stopped_cluster_serves_each_value_and_takes_writes(self) -> None:
+        for case, files in self.cases("cluster"):
+            servers = [self.server(files / case["folder"] / port, port, options)
+                       for port, options in case["options"].items()]
+            for server in servers:
+                server.start(PATIENCE)
+            self.assertEqual([server.text("CLUSTER", "MYID") for server in servers], case["ids"])
+
+            def serves(server: kvtools.Server) -> bool:
+                info = server.info("replication")
+                if server.cluster_info()["cluster_state"] != "ok":
+                    return False
+                if info["role"] == "slave":
+                    return info["master_link_status"] == "up"
+                return "--safe-writes" not in server.options or (
+                    info["safe_writes"], info["safe_writes_tainted"]) == ("ready", "0")
+
+            def whole() -> bool:
+                return all(map(serves, servers)) and all(
+                    value_at(owner_of(servers, name.encode("latin-1")), name.encode("latin-1"))
+                    == expected for name, expected in case["keys"].items())
+
+            kvtools.wait_until(whole, PATIENCE, "each shard serves all of its keys", 0.2)
+            kvtools.wait_until(
+                lambda: sum(server.call("DBSIZE") for server in servers) == 2 * len(case["keys"]),
+                PATIENCE, "each key has two copies")
+            for key in b"{a}new", b"{b}new", b"{c}new":
+                kvtools.wait_until(lambda: owner_of(servers, key).call("SET", key, 1) == "OK",
+                                   PATIENCE, "each shard takes a write")
+
+    def test_a_newer_format_is_refused_and_left_as_it_is(self) -> None:
+        newer = {"nodes.conf": (" checksum ", " format 3 checksum "),
+                 "dump.rdb.copy": ("\n", " format 3 more\n")}
+        for case, files in self.cases("cluster"):
+            folder = files / case["folder"] / "7002"
+            for path in (folder / name for name in newer if (folder / name).exists()):
+                released = path.read_text()
+                changed = released.replace(*newer[path.name])
+                path.write_text(changed)
+                server = self.server(folder, 7002, case["options"]["7002"])
+                server.start(wait=0)
+                kvtools.wait_until(lambda: not server.running(), PATIENCE, "it refuses to start")
+                self.assertRegex(server.log_tail(3), f"{path.name} has format .*newer release")
+                self.assertEqual(path.read_text(), changed)
+                path.write_text(released)
+
+    @unittest.skipUnless(os.environ.get("SHARDED_ROCKSDB"), "sharded_rocksdb was not built")
+    def test_the_folders_of_sharded_rocksdb_serve_each_value(self) -> None:
+        for case, files in self.cases("service"):
+            with tarfile.open(files / case["file"]) as archive:
+                archive.extractall(files)
+            stores = [Store(os.environ["SHARDED_ROCKSDB"], files / str(port), port,
+                            [*case["ports"], *case["options"]]) for port in case["ports"]]
+            for store in stores:
+                self.addCleanup(store.kill)
+                store.start()
+            for key, answer in case["answers"].items():
+                self.assertEqual(ask_stores(stores, f"GET {key}"), answer, key)
+            self.assertEqual(ask_stores(stores, "SET new 1"), "OK")
+
+
+if __name__ == "__main__":
+    unittest.main()
