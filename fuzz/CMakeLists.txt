@@ -2,9 +2,15 @@
 #
 # Everything is instrumented (the flags are in the top-level file, before the first target); the
 # fuzzer's main is linked only here. scripts/fuzz.sh runs them.
+#
+# The other builds with AddressSanitizer have the same targets as tests that replay the seeds.
 
 enable_testing()  # ctest --test-dir build/fuzz/fuzz
 add_custom_target(fuzzers)
+if(NOT CLUSTERKIT_FUZZ)
+  add_library(replay_main STATIC replay_main.cc)
+  clusterkit_warnings(replay_main)
+endif()
 
 # clusterkit_fuzzer(decode_fuzz SOURCES decode_fuzz.cc LINK clusterkit::wire)
 # The name without _fuzz (and _formats) is the directory of its seeds under corpus/, and its
@@ -16,14 +22,20 @@ function(clusterkit_fuzzer name)
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests ${PROJECT_SOURCE_DIR}/src
                                              ${CMAKE_CURRENT_SOURCE_DIR})
   target_link_libraries(${name} PRIVATE ${ARG_LINK})
-  target_link_options(${name} PRIVATE -fsanitize=fuzzer)
-  clusterkit_warnings(${name})
 
   string(REGEX REPLACE "(_formats)?_fuzz$" "" corpus ${name})
   set(corpus ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${corpus})
   if(NOT EXISTS ${corpus})
     set(corpus)
   endif()
+  if(NOT CLUSTERKIT_FUZZ)
+    target_link_libraries(${name} PRIVATE replay_main)
+    add_test(NAME ${name} COMMAND ${name} ${corpus})
+    set_tests_properties(${name} PROPERTIES LABELS fuzz TIMEOUT 600 PROCESSORS 2)
+    return()
+  endif()
+  target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+  clusterkit_warnings(${name})
   # New inputs would go into the first directory; no runs beyond the seeds, so there are none.
   add_test(NAME ${name}_corpus COMMAND ${name} -runs=0 ${corpus})
   set_tests_properties(${name}_corpus PROPERTIES LABELS fuzz TIMEOUT 600)
@@ -82,14 +94,16 @@ clusterkit_fuzzer(core_formats_fuzz
 
 # The same for speed: a run has hundreds of inputs, and sanitizers make each of them cost ten times
 # as much. So this one has a core of its own.
-get_target_property(core_sources clusterkit_core SOURCES)
-list(FILTER core_sources INCLUDE REGEX "^(base|model|engine|core)/")
-list(TRANSFORM core_sources PREPEND ${PROJECT_SOURCE_DIR}/src/)
-clusterkit_fuzzer(core_fuzz SOURCES ${core_fuzz_sources} core/no_formats.cc ${core_sources})
-target_compile_options(core_fuzz PRIVATE -O2 -fno-sanitize=address,undefined
-                                         -fno-sanitize-coverage=trace-cmp)
-target_compile_definitions(core_fuzz PRIVATE _GLIBCXX_ASSERTIONS)
-target_include_directories(core_fuzz PRIVATE ${PROJECT_SOURCE_DIR}/include)
-get_target_property(core_libraries clusterkit_core LINK_LIBRARIES)
-target_link_libraries(core_fuzz PRIVATE ${core_libraries})
-target_link_options(core_fuzz PRIVATE -fno-sanitize=address,undefined)
+if(CLUSTERKIT_FUZZ)
+  get_target_property(core_sources clusterkit_core SOURCES)
+  list(FILTER core_sources INCLUDE REGEX "^(base|model|engine|core)/")
+  list(TRANSFORM core_sources PREPEND ${PROJECT_SOURCE_DIR}/src/)
+  clusterkit_fuzzer(core_fuzz SOURCES ${core_fuzz_sources} core/no_formats.cc ${core_sources})
+  target_compile_options(core_fuzz PRIVATE -O2 -fno-sanitize=address,undefined
+                                           -fno-sanitize-coverage=trace-cmp)
+  target_compile_definitions(core_fuzz PRIVATE _GLIBCXX_ASSERTIONS)
+  target_include_directories(core_fuzz PRIVATE ${PROJECT_SOURCE_DIR}/include)
+  get_target_property(core_libraries clusterkit_core LINK_LIBRARIES)
+  target_link_libraries(core_fuzz PRIVATE ${core_libraries})
+  target_link_options(core_fuzz PRIVATE -fno-sanitize=address,undefined)
+endif()

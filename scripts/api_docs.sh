@@ -5,6 +5,7 @@
 #
 # Status 77 if there is no doxygen.
 set -euo pipefail
+case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
 
 if [[ $# -gt 1 || ${1:-} == -* ]]; then

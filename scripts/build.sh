@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Configures and builds one preset; binaries land in build/<preset>/bin.
 #
-#   scripts/build.sh <release|debug|asan|tsan|fuzz> [target...]
+#   scripts/build.sh <release|debug|asan|asan-library|tsan|fuzz> [target...]
 set -euo pipefail
+case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
 
 if [[ $# -lt 1 || $1 == -* ]]; then

@@ -4,6 +4,7 @@
 #
 #   scripts/coverage.sh [seeds of the campaign, 200]
 set -euo pipefail
+case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
 
 seeds=${1:-200}

@@ -6,6 +6,7 @@
 # Installs what is missing first (see scripts/install_deps.sh). Needs about two minutes and ports
 # of its own choice on 127.0.0.1; leaves nothing running, and no files if all went well.
 set -euo pipefail
+case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
 
 printf 'Dependencies and build\n'

@@ -8,6 +8,7 @@
 # build/fuzz/found. Seeds that are worth it go into fuzz/corpus by hand, minimised:
 #   build/fuzz/bin/decode_fuzz -merge=1 fuzz/corpus/decode build/fuzz/kept/decode
 set -euo pipefail
+case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
 
 seconds=${1:-10}

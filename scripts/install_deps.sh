@@ -5,17 +5,18 @@
 #   scripts/install_deps.sh --demo   what building kvserver and running scripts/demo.sh need
 #   scripts/install_deps.sh --all    also clang with its sanitizers and fuzzer, linters, gcovr,
 #                                    what draws the diagrams and the API reference, the browser
-#                                    that kvserver's page is tested with, RocksDB for an example
+#                                    that kvserver's page is tested with
 set -euo pipefail
+case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 
 build=(g++ make cmake ninja-build ccache pkg-config libabsl-dev libprotobuf-dev protobuf-compiler
        libuv1-dev libssl-dev libcpp-httplib-dev libncurses-dev nlohmann-json3-dev python3 openssl)
 demo=(redis-tools)
-test=(catch2 libbenchmark-dev redis-server spin python3-redis iproute2)
+test=(catch2 libbenchmark-dev redis-server spin python3-redis iproute2 librocksdb-dev git)
 # Any node will do that has npm.
 if ! command -v node >/dev/null || ! command -v npm >/dev/null; then test+=(nodejs npm); fi
-extra=(clang-14 libclang-rt-14-dev clang-format clang-tidy gcovr doxygen graphviz mscgen chromium
-       dpkg-dev file librocksdb-dev)
+extra=(clang-14 libclang-rt-14-dev clang-format clang-tidy flake8 mypy shellcheck gcovr doxygen
+       graphviz mscgen chromium dpkg-dev file)
 
 case "${1:-}" in
   "") wanted=("${build[@]}" "${demo[@]}" "${test[@]}") ;;

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # What takes too long for every change: fuzzing, simulations of seeds that nobody has run yet, all
-# planted mistakes, the long searches of the models, and with sanitizers all tests and a cluster of
-# kvserver under load and faults; then safe writes while servers are killed, hung and cut off.
+# planted mistakes, all searches of the models, shared libraries and packages, upgrades from each
+# release, and with sanitizers all tests and a cluster of kvserver under load and faults; then safe
+# writes while servers are killed, hung and cut off.
 #
 #   scripts/nightly.sh [seconds for each fuzz target, 600] [seeds, 20000] [minutes of soak, 30]
 #
@@ -9,6 +10,7 @@
 # failed is in build/nightly, as is that of the soak. If the soak fails, its last lines name a
 # directory with the servers' logs and data.
 set -euo pipefail
+case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
 
 seconds=${1:-600} seeds=${2:-20000} minutes=${3:-30}
@@ -18,82 +20,63 @@ if [[ ! $seconds =~ ^[1-9][0-9]*$ || ! $seeds =~ ^[1-9][0-9]*$ ||
   exit 2
 fi
 
-out=$PWD/build/nightly
+# shellcheck source=stages.sh
+source scripts/stages.sh
+out=$PWD/build/nightly bin=$PWD/build/release/bin
 mkdir -p "$out"
-failed=()
-say() { printf '\n=== nightly: %s\n' "$*"; }
+
+logged() {  # logged <name> <command>...: keeps the output in a file, and shows its end.
+  local log=$out/$1.log status=0
+  shift
+  "$@" >"$log" 2>&1 || status=$?
+  tail -n 40 "$log"
+  printf 'all of the output is in %s\n' "$log"
+  return "$status"
+}
+
+packages() {
+  scripts/package.sh build/shared &&
+    python3 -B scripts/check_exports.py build/shared &&
+    tests/consumer/run.sh build/shared &&
+    tests/consumer/debs.sh build/shared
+}
 
 scripts/install_deps.sh --all
+stage "the release build" scripts/build.sh release
+stage "fuzzing: $seconds s for each target" scripts/fuzz.sh "$seconds"
 
-say "fuzz: $seconds s for each target"
-scripts/fuzz.sh "$seconds" || failed+=("fuzz: see build/fuzz/found")
-
-say "simulation: build"
-scripts/build.sh release clusterkit-sim
 # A band of its own for each day, clear of the seeds that the tests use.
 first=$((1000000 + ($(date -u +%s) / 86400) * seeds))
 last=$((first + seeds - 1))
-say "simulation: seeds $first to $last"
-if ! build/release/bin/clusterkit-sim --seeds "$first-$last" --out "$out" >"$out/sim.log"; then
-  failed+=("simulation: see $out/sim.log")
-fi
-cat "$out/sim.log"
+stage "simulation: seeds $first to $last" \
+  logged sim "$bin/clusterkit-sim" --seeds "$first-$last" --out "$out"
+band=$first-$((first + seeds / 4))
+stage "simulation of a service: data on disk" logged service "$bin/service_under_simulation" "$band"
+stage "simulation of a service: data in memory" \
+  logged service--memory "$bin/service_under_simulation" "$band" --memory
 
-say "simulation of a service: data on disk, and in memory"
-scripts/build.sh release service_under_simulation
-for flag in "" --memory; do
-  build/release/bin/service_under_simulation "$first-$((first + seeds / 4))" $flag |
-    tee "$out/service$flag.log" || failed+=("service: see $out/service$flag.log")
-done
+stage "planted mistakes" logged mutants scripts/mutants.sh
+stage "models" logged models verification/run.sh --all
+stage "shared libraries: build, exports, packages, consumers" packages
+stage "upgrades from each release, node by node" logged upgrade tests/released/upgrade.sh
 
-say "planted mistakes"
-scripts/mutants.sh | tee "$out/mutants.log" || failed+=("planted mistakes: see $out/mutants.log")
+stage "the threaded parts with TSan" scripts/test.sh --tsan
+stage "all tests with ASan+UBSan" scripts/test.sh --asan
+stage "soak: $minutes minutes" logged soak \
+  env KVSERVER="$PWD/build/asan/bin/kvserver" python3 -B tests/process/soak.py "$minutes"
+stage "storm: safe writes for $minutes minutes" logged storm \
+  env KVSERVER="$bin/kvserver" python3 -B tests/process/storm.py $((60 * minutes))
+stage "storm: histories of sharded_rocksdb" \
+  env STORM_SECONDS=300 python3 -B tests/examples/test_sharded_rocksdb.py
 
-say "models"
-verification/run.sh --all | tee "$out/models.log" || failed+=("models: see $out/models.log")
-
-say "all tests with ASan+UBSan"
-scripts/test.sh --asan || failed+=("tests with ASan+UBSan")
-
-say "soak: $minutes minutes"
-if ! KVSERVER=$PWD/build/asan/bin/kvserver python3 -B tests/process/soak.py "$minutes" \
-    >"$out/soak.log" 2>&1; then
-  failed+=("soak: see $out/soak.log")
-fi
-tail -n 20 "$out/soak.log"
-
-say "storm: safe writes for $minutes minutes"
-scripts/build.sh release kvserver
-if ! KVSERVER=$PWD/build/release/bin/kvserver python3 -B tests/process/storm.py $((60 * minutes)) \
-    >"$out/storm.log" 2>&1; then
-  failed+=("storm: see $out/storm.log")
-fi
-tail -n 20 "$out/storm.log"
-
-say "storm: histories of sharded_rocksdb"
-scripts/build.sh release sharded_rocksdb check_history
-STORM_SECONDS=300 python3 -B tests/examples/test_sharded_rocksdb.py || failed+=("sharded_rocksdb")
-
-say "clusters with valkey-server, if it is installed"
 for others in valkey-server redis-server,valkey-server; do
-  KVSERVER=$PWD/build/release/bin/kvserver KVSERVER_MIXED_WITH=$others \
-    python3 -B tests/process/test_mixed_cluster.py || failed+=("a cluster with $others")
+  stage "a cluster with $others, if installed" env KVSERVER="$bin/kvserver" \
+    KVSERVER_MIXED_WITH="$others" python3 -B tests/process/test_mixed_cluster.py
 done
 
-say "each public header alone, and a project built by clang"
-scripts/build.sh release
 for compiler in g++ clang++-14; do
-  if ! python3 -B tests/consumer/headers.py build/release "$compiler" >"$out/headers.log"; then
-    failed+=("headers with $compiler: see $out/headers.log")
-  fi
+  stage "each public header alone, by $compiler" \
+    logged "headers-$compiler" python3 -B tests/consumer/headers.py build/release "$compiler"
 done
-if ! tests/consumer/subproject.sh clang++-14 >"$out/subproject.log"; then
-  failed+=("project built by clang: see $out/subproject.log")
-fi
-
-say "summary"
-if [[ ${#failed[@]} -gt 0 ]]; then
-  printf '%s\n' "${failed[@]}"
-  exit 1
-fi
-printf 'nothing found\n'
+stage "a project built by clang" logged subproject tests/consumer/subproject.sh clang++-14
+sum_up_stages

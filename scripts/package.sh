@@ -6,6 +6,7 @@
 # libclusterkit<version>_*.deb, which programs need, and libclusterkit-dev_*.deb, to build them, are
 # then in deb/ of the build directory.
 set -euo pipefail
+case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
 
 if [[ ${1:-} == -* ]]; then

@@ -1,19 +1,26 @@
 #!/usr/bin/env bash
 # Runs the tests: installs what is missing, builds, runs everything, sums up.
 #
-#   scripts/test.sh            the release build, all tests
+#   scripts/test.sh            the release build, all tests but the slow ones, which have label ci
+#   scripts/test.sh --all      the release build, all tests
+#   scripts/test.sh --ci       what the last run left out: label ci, and what was skipped
 #   scripts/test.sh --asan     instead the build with AddressSanitizer and UBSan
+#   scripts/test.sh --asan-library
+#                              the same for the library's quick tests and the fuzz corpora alone
 #   scripts/test.sh --tsan     instead that with ThreadSanitizer, for the tests that use threads
 #   scripts/test.sh --skipped  of the release build only what was skipped the last time
 #   scripts/test.sh -L unit    only tests whose label matches (unit contract scenario sim examples
-#                              process docs repo model consumer)
+#                              process docs repo model consumer released ci)
 set -euo pipefail
+case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
 
-presets=() select=()
+presets=() select=() all=no
 while [[ $# -gt 0 ]]; do
   case "$1" in
-    --asan | --tsan) presets+=("${1#--}") ;;
+    --asan | --asan-library | --tsan) presets+=("${1#--}") ;;
+    --all) all=yes ;;
+    --ci) select=(--ci) ;;  # Which tests those are is known once the build is configured.
     --skipped)
       if [[ ! -s build/release/tests.xml ]]; then
         printf 'test: build/release has no results yet; run scripts/test.sh first\n' >&2
@@ -26,11 +33,18 @@ while [[ $# -gt 0 ]]; do
       fi
       ;;
     -L | -R) select+=("$1" "${2:?$1 needs an expression}"); shift ;;
-    *) sed -n '2,10s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+    *) sed -n '2,13s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
   esac
   shift
 done
 if [[ ${#presets[@]} -eq 0 ]]; then presets=(release); fi
+if [[ ${select[0]:-} == --ci && (${#select[@]} -gt 1 || ${presets[*]} != release) ]]; then
+  printf 'test: --ci takes no other option\n' >&2
+  exit 2
+fi
+if [[ ${#select[@]} -eq 0 && $all == no && ${presets[*]} == release ]]; then
+  select=(-LE '^ci$')
+fi
 
 started=$SECONDS
 say() {
@@ -42,8 +56,11 @@ results=()
 run_tests() {  # run_tests <preset>
   local preset=$1 directory=$PWD/build/$1
   say "$preset: test"
-  rm -f "$directory"/tests.{xml,json}
   ctest --preset "$preset" --show-only=json-v1 >"$directory/tests.json"
+  if [[ ${select[0]:-} == --ci ]]; then
+    select=(-R "$(python3 -B scripts/test_summary.py --left-out "$directory")")
+  fi
+  rm -f "$directory/tests.xml"
   # Its exit status says no more than the summary does.
   # Two places for each core: see tests/CMakeLists.txt.
   ctest --preset "$preset" --parallel "$((2 * $(nproc)))" "${select[@]}" \
@@ -62,7 +79,8 @@ scripts/install_deps.sh
 for preset in "${presets[@]}"; do
   say "$preset: build"
   targets=()
-  if [[ $preset == tsan || ($preset == asan && ${#select[@]} -gt 0) ]]; then
+  if [[ $preset == tsan || $preset == asan-library ||
+        ($preset == asan && ${#select[@]} -gt 0) ]]; then
     # Only what the tests run: each is named like its target.
     cmake --preset "$preset" -UCLUSTERKIT_COMPONENTS >/dev/null
     mapfile -t targets < <(ctest --preset "$preset" "${select[@]}" --show-only=json-v1 2>/dev/null |
@@ -80,4 +98,4 @@ for test in json.load(sys.stdin)["tests"]:
 done
 
 say "summary"
-python3 -B scripts/test_summary.py "${results[@]}"
+python3 -B scripts/test_summary.py "${results[@]}" | tee build/test_summary.txt

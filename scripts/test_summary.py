@@ -4,6 +4,7 @@
   scripts/test_summary.py <build directory> ...         exit status 1 if a test failed or none ran
   scripts/test_summary.py --skipped <build directory>   names the programs that were skipped, as a
                                                         pattern for ctest -R; nothing if none was
+  scripts/test_summary.py --left-out <build directory>  the same, and those with the label ci
   scripts/test_summary.py --selftest                    proves that failures are told from skips
 
 Each directory holds tests.xml (ctest --output-junit) and tests.json (ctest --show-only=json-v1).
@@ -81,11 +82,11 @@ def results(directory: pathlib.Path) -> Iterator[ET.Element]:
     return ET.parse(directory / "tests.xml").getroot().iter("testcase")
 
 
-def labels(directory: pathlib.Path) -> Dict[str, str]:
+def labels(directory: pathlib.Path) -> Dict[str, List[str]]:
     found = {}
     for test in json.loads((directory / "tests.json").read_text())["tests"]:
         properties = {p["name"]: p["value"] for p in test.get("properties", [])}
-        found[test["name"]] = (properties.get("LABELS") or ["-"])[0]
+        found[test["name"]] = properties.get("LABELS") or []
     return found
 
 
@@ -99,7 +100,7 @@ def sum_up(directories: List[pathlib.Path]) -> int:
             output = test.findtext("system-out") or ""
             count = cases(test, output)
             name = test.get("name", "?")
-            key = (run, label_of.get(name, "-"))
+            key = (run, next((label for label in label_of.get(name, []) if label != "ci"), "-"))
             programs, seconds, total = rows.get(key, (0, 0.0, Count()))
             rows[key] = (programs + 1, seconds + float(test.get("time") or 0), total + count)
             if count.failed:
@@ -110,12 +111,12 @@ def sum_up(directories: List[pathlib.Path]) -> int:
         print(f"\n--- failed: {name} ({run}) " + "-" * 40)
         print("\n".join(output.rstrip().splitlines()[-25:]))
 
-    print(f"\n{'run':10}{'label':12}{'programs':>9}{'passed':>9}{'failed':>9}{'skipped':>9}"
+    print(f"\n{'run':14}{'label':12}{'programs':>9}{'passed':>9}{'failed':>9}{'skipped':>9}"
           f"{'seconds':>10}")
     total = Count()
     for (run, label), (programs, seconds, count) in sorted(rows.items()):
         total += count
-        print(f"{run:10}{label:12}{programs:9}{count.passed:9}{count.failed:9}{count.skipped:9}"
+        print(f"{run:14}{label:12}{programs:9}{count.passed:9}{count.failed:9}{count.skipped:9}"
               f"{seconds:10.1f}")
     if skips:
         print("\nskipped:")
@@ -125,9 +126,17 @@ def sum_up(directories: List[pathlib.Path]) -> int:
     return 1 if total.failed or not total.passed else 0
 
 
-def skipped_programs(directory: pathlib.Path) -> str:
-    names = [re.escape(test.get("name", "")) for test in results(directory) if is_skipped(test)]
-    return f"^({'|'.join(names)})$" if names else ""
+def skipped_programs(directory: pathlib.Path) -> List[str]:
+    return [test.get("name", "") for test in results(directory) if is_skipped(test)]
+
+
+def left_out(directory: pathlib.Path) -> List[str]:
+    slow = [name for name, its in labels(directory).items() if "ci" in its]
+    return slow + (skipped_programs(directory) if (directory / "tests.xml").exists() else [])
+
+
+def pattern(names: List[str]) -> str:
+    return f"^({'|'.join(map(re.escape, names))})$" if names else ""
 
 
 # Each with what the summary says if it runs beside a test that passes, and whether all is well.
@@ -169,10 +178,16 @@ def selftest() -> int:
 
 
 def main(arguments: List[str]) -> int:
+    if arguments[:1] in (["--help"], ["-h"]):
+        print(__doc__)
+        return 0
     if arguments == ["--selftest"]:
         return selftest()
     if arguments[:1] == ["--skipped"]:
-        print(skipped_programs(pathlib.Path(arguments[1])))
+        print(pattern(skipped_programs(pathlib.Path(arguments[1]))))
+        return 0
+    if arguments[:1] == ["--left-out"]:
+        print(pattern(left_out(pathlib.Path(arguments[1]))))
         return 0
     return sum_up([pathlib.Path(argument) for argument in arguments])
 

@@ -2,13 +2,28 @@
 # scripts/test.sh gives each core two.
 set(has_a_core PROCESSORS 2)
 
-# What tests say of a failure needs no debug information, and only the libraries have to be fast.
-add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:Release>:-g0>)
+# Only the libraries have to be fast, and tests compile in half the time without optimisation. What
+# tests say of a failure needs no debug information.
+add_compile_options(-O0 $<$<CONFIG:Release>:-g0>)
+# Most of that time goes into templates that each batch instantiates again, so batches are large.
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 32)
+
+# Unoptimised programs have many symbols, which gold links several times as fast as ld.
+include(CheckLinkerFlag)
+check_linker_flag(CXX -fuse-ld=gold CLUSTERKIT_HAS_GOLD)
+if(CLUSTERKIT_HAS_GOLD AND NOT CLUSTERKIT_SANITIZE AND NOT CMAKE_EXE_LINKER_FLAGS MATCHES fuse-ld)
+  add_link_options(-fuse-ld=gold)
+endif()
 
 # One Catch2 main for all test programs, since it is slow to compile.
 add_library(catch_main STATIC support/catch_main.cc)
 target_include_directories(catch_main PUBLIC ${PROJECT_SOURCE_DIR}/tests ${PROJECT_SOURCE_DIR}/src)
 target_compile_features(catch_main PUBLIC cxx_std_20)
+# Version 2 is one header; version 3 is a library.
+find_package(Catch2 QUIET)
+if(TARGET Catch2::Catch2)
+  target_link_libraries(catch_main PUBLIC Catch2::Catch2)
+endif()
 
 # Each test file may have a Fixture. In a batch that is another name for each of them.
 function(clusterkit_fixtures target)
@@ -24,6 +39,24 @@ function(clusterkit_test name)
   clusterkit_warnings(${name})
   add_test(NAME ${name} COMMAND ${name} ${ARG_ARGS})
   set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT 1800 ${has_a_core})
+endfunction()
+
+# Tests that take long and repeat what quicker ones show: scripts/test.sh leaves them to .ci/run.
+function(clusterkit_slow_tests)
+  foreach(name IN LISTS ARGN)
+    if(TEST ${name})
+      set_property(TEST ${name} APPEND PROPERTY LABELS ci)
+    endif()
+  endforeach()
+endfunction()
+
+# ctest starts these first, so that no long test runs alone at the end.
+function(clusterkit_long_tests)
+  foreach(name IN LISTS ARGN)
+    if(TEST ${name})
+      set_tests_properties(${name} PROPERTIES COST 100)
+    endif()
+  endforeach()
 endfunction()
 
 foreach(dir unit wire contract scenarios sim service redis repo consumer released)

@@ -3,10 +3,13 @@
 #
 #   run.sh                 the short runs, one table; exit status 1 when one is not as expected
 #   run.sh --all           also the long ones, which take up to two minutes and 5 GB each
+#   run.sh --changed       the short runs of those models that passed.txt does not vouch for
+#   run.sh --record        the same, and if all are as expected writes passed.txt, to be committed
 #   run.sh --trace SWITCH  the shortest counterexample (or witness) of one run, in words
 #
 # Needs spin 6.5 and gcc.  Everything temporary lives in one mktemp directory.
 set -euo pipefail
+case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 here=$(cd "$(dirname "$0")" && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -205,7 +208,33 @@ trace() {
   spin -t -T -k "$model.pml.trail" "$@" "$here/$model.pml" | sed -nE '/^(spin:|#proc)/q; s/^/  /p'
 }
 
+# One line for each model, with a digest of all that its short runs depend on: its text, their
+# switches and expected results, and the commands that search it. Models read no other file.
+digests() {
+  local model
+  for model in $(cut -d '|' -f 1 <<< "$runs" | tr -d ' ' | LC_ALL=C sort -u); do
+    printf '%s %s\n' "$model" "$({
+      cat "$here/$model.pml"
+      grep "^$model *|" <<< "$runs" | tr -d ' '
+      sed -n '/^check() /,/^}/p' "$here/run.sh"
+    } | sha256sum | cut -c 1-32)"
+  done
+}
+
 case ${1-} in
+--changed|--record)
+  current=$(digests)
+  while read -r model digest; do
+    if grep -qsxF "$model $digest" "$here/passed.txt"; then
+      echo "$model: unchanged since it passed"
+      runs=$(sed "/^$model *|/d" <<< "$runs")
+    fi
+  done <<< "$current"
+  each_run row
+  [ "$failures" = 0 ] || { echo "$failures not as expected"; exit 1; }
+  [ "$1" = --changed ] || echo "$current" > "$here/passed.txt"
+  echo "all as expected"
+  ;;
 ''|--all)
   [ "${1-}" = '' ] || runs+=$long_runs
   printf '%-16s %-20s %-9s %-9s %10s %12s %6s %7s %6s\n' \
@@ -220,5 +249,5 @@ case ${1-} in
   [ -n "$found" ] || { echo "no such switch: '$wanted'; see the table in $0" >&2; exit 2; }
   ;;
 *)
-  sed -n '2,8s/^# \{0,1\}//p' "$0"; exit 2 ;;
+  sed -n '2,10s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac

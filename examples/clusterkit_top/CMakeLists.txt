@@ -8,11 +8,10 @@ endif()
 
 # Of the JSON libraries that Debian has, nlohmann-json: it is released regularly, and it can parse
 # without exceptions and without recursion, which matters for what comes from a network.
-pkg_check_modules(TOP_HTTPLIB IMPORTED_TARGET cpp-httplib)
 pkg_check_modules(TOP_NCURSES IMPORTED_TARGET ncursesw)
 find_package(nlohmann_json QUIET)
 set(missing)
-if(NOT TOP_HTTPLIB_FOUND)
+if(NOT HTTPLIB_FOUND)
   list(APPEND missing libcpp-httplib-dev)
 endif()
 if(NOT TOP_NCURSES_FOUND)
@@ -76,7 +75,7 @@ add_executable(clusterkit-top
 )
 target_link_libraries(clusterkit-top PRIVATE
   clusterkit_top_lib
-  PkgConfig::TOP_HTTPLIB
+  clusterkit_httplib
   PkgConfig::TOP_NCURSES
   Threads::Threads
 )

@@ -249,12 +249,9 @@ add_custom_command(OUTPUT ${status_page}
 target_sources(kvserver_lib PRIVATE ${status_page})
 
 option(CLUSTERKIT_HTTP "kvserver's HTTP endpoint, if cpp-httplib is installed" ON)
-if(CLUSTERKIT_HTTP)
-  pkg_check_modules(HTTPLIB IMPORTED_TARGET GLOBAL cpp-httplib)
-endif()
 if(CLUSTERKIT_HTTP AND HTTPLIB_FOUND)
   target_sources(kvserver_lib PRIVATE http/endpoint.cc)
-  target_link_libraries(kvserver_lib PRIVATE PkgConfig::HTTPLIB)
+  target_link_libraries(kvserver_lib PRIVATE clusterkit_httplib)
 else()
   message(STATUS "kvserver is built without its HTTP endpoint")
   target_sources(kvserver_lib PRIVATE http/endpoint_none.cc)

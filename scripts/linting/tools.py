@@ -29,7 +29,7 @@ def find(*names: str) -> str:
     for name in names:
         if found := shutil.which(name, path="/usr/bin") or shutil.which(name):
             return found
-    raise CannotLint(f"{names[-1]} is not installed; scripts/install_deps.sh --ci installs it")
+    raise CannotLint(f"{names[-1]} is not installed; scripts/install_deps.sh --all installs it")
 
 
 def run(linter: str, command: list[str], root: Path,

@@ -25,3 +25,5 @@ if(TARGET kvserver AND NOT CLUSTERKIT_SANITIZE)
       "KVSERVER=$<TARGET_FILE:kvserver>;CLIENTS_DIR=${CMAKE_BINARY_DIR}/clients;KVSERVER_TLS=1")
   endforeach()
 endif()
+
+clusterkit_slow_tests(clients_tls_ioredis clients_tls_redis_py)

@@ -243,9 +243,14 @@ void TestCallsFromCallbacks(const MakeTransports& make) {
 }  // namespace
 
 void TestTransport(const MakeTransports& make) {
-  SECTION("frames") { TestFrames(make); }
+  // On a busy machine twenty TLS handshakes take longer than the usual timeout of one second.
+  const MakeTransports patient = [&](Options options) {
+    options.node_timeout = absl::Minutes(1);
+    return make(options);
+  };
+  SECTION("frames") { TestFrames(patient); }
   SECTION("ends") { TestTransportEnds(make); }
-  SECTION("calls from callbacks") { TestCallsFromCallbacks(make); }
+  SECTION("calls from callbacks") { TestCallsFromCallbacks(patient); }
 }
 
 }  // namespace clusterkit

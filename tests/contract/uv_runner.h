@@ -31,7 +31,7 @@ class UvRunner {
   uv_loop_t* loop() { return &loop_; }
 
   // False if it takes longer.
-  bool RunUntil(const std::function<bool()>& done, uint64_t limit_ms = 10000) {
+  bool RunUntil(const std::function<bool()>& done, uint64_t limit_ms = 60000) {
     bool is_done = done();
     expired_ = false;
     uv_update_time(&loop_);

@@ -156,6 +156,6 @@ class OnSixMachines(StoreTest):
 
 if __name__ == "__main__":
     if not os.path.exists(path_of("sharded_rocksdb")):
-        print("skipped: needs librocksdb-dev, which scripts/install_deps.sh --all installs")
+        print("skipped: needs librocksdb-dev, which scripts/install_deps.sh installs")
         sys.exit(77)
     unittest.main()

@@ -44,3 +44,7 @@ if(TARGET kvserver)
       ENVIRONMENT CLUSTERKIT_TOP=$<TARGET_FILE:clusterkit-top>)
   endif()
 endif()
+
+clusterkit_slow_tests(process_storm process_tls_failover process_tls_mixed_cluster
+                      process_tls_pubsub)
+clusterkit_long_tests(process_storm)

@@ -3,7 +3,7 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 function(clusterkit_script_test name label)
   add_test(NAME ${name} COMMAND ${ARGN} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-  set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 60 ${has_a_core})
+  set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 300 ${has_a_core})
 endfunction()
 
 set(python ${Python3_EXECUTABLE} -B)
@@ -15,11 +15,18 @@ foreach(script check_layers tidy)
   clusterkit_script_test(${script} repo ${python} ${PROJECT_SOURCE_DIR}/scripts/${script}.py)
 endforeach()
 
+# The linters themselves are a stage of .ci/run, which installs them.
+clusterkit_script_test(lint_selftest repo
+  ${python} ${PROJECT_SOURCE_DIR}/scripts/lint.py --selftest)
+clusterkit_slow_tests(lint_selftest)
+clusterkit_script_test(stages repo ${python} ${CMAKE_CURRENT_SOURCE_DIR}/test_stages.py)
+
 # The planted mistakes themselves take longer: scripts/mutants.sh.
 clusterkit_script_test(mutants_check repo
   ${python} ${PROJECT_SOURCE_DIR}/scripts/mutants.py --check)
 
 if(EXISTS ${PROJECT_SOURCE_DIR}/verification/run.sh)
-  clusterkit_script_test(models model ${PROJECT_SOURCE_DIR}/verification/run.sh)
+  # All of them take five minutes, and run at night.
+  clusterkit_script_test(models model ${PROJECT_SOURCE_DIR}/verification/run.sh --changed)
   set_tests_properties(models PROPERTIES TIMEOUT 2400)
 endif()

@@ -18,6 +18,8 @@ clusterkit_test(sim_test LABEL sim
           observability_test.cc
   LINK sim_support clusterkit::sim)
 
+clusterkit_long_tests(sim_test)
+
 # By hand: see the comment at its beginning.
 add_executable(mass_failure mass_failure.cc)
 target_link_libraries(mass_failure PRIVATE sim_support)
@@ -35,10 +37,14 @@ endforeach()
 # enough: scripts/nightly.sh does, with others.
 # Instrumented builds run the smaller band of sim_test.
 if(NOT CLUSTERKIT_SANITIZE)
-  add_test(NAME campaign
-    COMMAND clusterkit-sim --seeds 0-499 --no-coverage --jobs 1
-      --out ${PROJECT_BINARY_DIR}/campaign)
-  set_tests_properties(campaign PROPERTIES LABELS sim TIMEOUT 900 ${has_a_core})
+  foreach(seeds 0-249 250-499)
+    add_test(NAME campaign_${seeds}
+      COMMAND clusterkit-sim --seeds ${seeds} --no-coverage --jobs 1
+        --out ${PROJECT_BINARY_DIR}/campaign)
+    set_tests_properties(campaign_${seeds} PROPERTIES LABELS sim TIMEOUT 900 ${has_a_core})
+    clusterkit_slow_tests(campaign_${seeds})
+    clusterkit_long_tests(campaign_${seeds})
+  endforeach()
 endif()
 
 add_test(NAME campaign_out COMMAND clusterkit-sim --seeds 0 --out /dev/null/campaign)

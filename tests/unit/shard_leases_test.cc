@@ -9,8 +9,8 @@ namespace {
 constexpr Epoch kWon{7};
 
 // Shard 1 has the replicas 8 and 9. Its primary was replaced by 8, and may not know. We are 2.
-struct Voter : CoreWithPeers {
-  Voter() : CoreWithPeers(Nodes(), 2) {
+struct Supporter : CoreWithPeers {
+  Supporter() : CoreWithPeers(Nodes(), 2) {
     Advance(core().options().node_timeout * 2);  // What a process before this one said is over.
   }
   static ViewBuilder Nodes() {
@@ -56,7 +56,7 @@ struct Voter : CoreWithPeers {
 };
 
 // Eight wins unheard, and fails when everybody takes it for dead.
-struct HeirStands : Voter {
+struct HeirStands : Supporter {
   HeirStands() {
     Silence(8);
     Advance(core().options().node_timeout * 2);
@@ -96,7 +96,7 @@ TEST_CASE("a primary that says that it owns no slots any more does not serve") {
 }
 
 TEST_CASE("a vote supports the lease that it wins") {
-  Voter voter;
+  Supporter voter;
   REQUIRE(voter.Ask(8, 1, kWon.value, /*consents=*/true) == VoteRefusal::kNone);
   voter.Hear(8);  // It has not won yet. This tells nothing of the time after.
   voter.Silence(8);
@@ -121,7 +121,7 @@ TEST_CASE("a process that is gone does not serve") {
 }
 
 TEST_CASE("a primary can consent to the end of its own lease, and of no other") {
-  Voter voter;
+  Supporter voter;
   voter.Support(1);
   SECTION("its own") { CHECK(voter.Ask(8, 1, 10, /*consents=*/true) == VoteRefusal::kNone); }
   SECTION("a candidate that lost has none") {
