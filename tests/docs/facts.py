@@ -35,7 +35,7 @@ def facts(root: pathlib.Path) -> List[Fact]:
              _found(r'Checker\("([a-z-]+)"\)', root, "include/clusterkit/sim/*.h",
                     "src/sim/checkers/*.h")),
         Fact("fuzz target", "docs/testing.md",
-             _found(r"(?m)^clusterkit_fuzzer\((\w+)", root, "fuzz/CMakeLists.txt")),
+             _found(r"(?m)^ *clusterkit_fuzzer\((\w+)", root, "fuzz/CMakeLists.txt")),
         Fact("engine", "docs/architecture.md",
              sorted({file.stem for file in (root / "src/engine").rglob("*")
                      if file.suffix in (".h", ".cc")})),
