@@ -140,7 +140,8 @@ void NodeCore::Impl::OnAuthRequest(Link& link, const Header& header,
     saves_.Want(/*sync=*/true);
     RefreshFacts();
     // Below the save in Ready: the vote leaves only when the ledger on disk knows of it.
-    FailoverAuthAck ack{header.shard, request.epoch, coordinator_.CopiesToTell(header.shard)};
+    FailoverAuthAck ack{header.shard, request.epoch};
+    ack.copies = coordinator_.CopiesToTell(header.shard);
     // The first release does not compare sets of voters, but their number.
     if (header.voters_digest == 0) ack.voters = static_cast<uint32_t>(View().voters().size());
     SendBody(link, std::move(ack), Path::kDurable);

@@ -110,6 +110,9 @@ TEST_CASE("the number of voters and the refusal of the first release cross the w
   message.header.sender = TestNode(1);
   message.header.shard = TestShard(1);
   FailoverAuthAck ack{.shard = TestShard(1), .epoch = Epoch{7}, .voters = 300};
+  CHECK(ack == FailoverAuthAck{TestShard(1), Epoch{7}, 300});
+  const CopySet set{Epoch{3}, 1, {}};
+  CHECK(FailoverAuthAck{TestShard(1), Epoch{7}, set}.copies == set);
   message.body = ack;
   const std::string bytes = codec->Encode(message);
   CHECK(bytes.ends_with("\x10\x07\x18\xac\x02"));  // Fields 2 and 3, both varints.

@@ -7,7 +7,7 @@ clang lists the declarations of the release. Each becomes one line of a program 
 user would: it calls each function with each number of arguments, overrides each virtual function,
 reads and assigns each member, fills each struct by name and by position, and compares the number
 of each enumerator. g++ builds that program against today's installation. Each header must also
-include what it included. conflicts.txt lists the uses on which two releases contradict each other.
+provide what it provided. conflicts.txt lists the uses on which two releases contradict each other.
 """
 
 import argparse
@@ -37,9 +37,18 @@ def included_by(include: Path, header: str, found: Set[str]) -> Set[str]:
     return found
 
 
+def provided_by(include: Path, header: str) -> Set[str]:
+    """The headers that come with this one, and the names that they declare at the left margin."""
+    headers = included_by(include, header, set())
+    text = "".join((include / other).read_text() for other in headers)
+    types = re.findall(r"^(?:struct|class|enum class|using) (\w+)", text, re.MULTILINE)
+    others = re.findall(r"^[\w\[][^\n]*?\b(k?[A-Z]\w*)(?:\(| =)", text, re.MULTILINE)
+    return headers | {*types, *others}
+
+
 def lost_includes(then: Path, now: Path) -> List[str]:
-    return [f"{header} no longer provides {lost}" for header in headers_in(then) for lost in
-            sorted(included_by(then, header, set()) - included_by(now, header, set()))]
+    return [f"{header} no longer provides {lost}" for header in headers_in(then)
+            for lost in sorted(provided_by(then, header) - provided_by(now, header))][:20]
 
 
 def declarations(clang: str, include: Path, source: Path) -> Iterator[Dict[str, Any]]:

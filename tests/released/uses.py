@@ -14,11 +14,15 @@ template <typename T, typename Member> void ReadAndAssign(Member& member) {
   const T& read = member;
   if constexpr (std::is_move_assignable_v<T>) member = Some<T>();
 }
-template <typename T> using Type = T;
+template <typename T> using Exactly = T;
 """
 
-# The members of a class template are used through one instance.
-INSTANCES = {"RandomId": "NodeId", "CountBy": "decltype(Metrics::frames_refused)"}
+# The members of a class template are used through one instance: its name, and its parameters.
+INSTANCES = {
+    "RandomId": ("NodeId", "using Tag = NodeIdTag;"),
+    "CountBy": ("decltype(Metrics::frames_refused)",
+                "using Enum = FrameRefusal; static constexpr size_t kSize = Self::size();"),
+}
 
 
 class Use(NamedTuple):
@@ -30,21 +34,22 @@ class Scope(NamedTuple):
     """Code stands in structs that derive from the classes around a declaration, so that the names
     in its type are found as they were in the header."""
     namespace: str
-    classes: Tuple[str, ...] = ()  # As C++ spells each one within the one before.
+    classes: Tuple[str, ...] = ()  # What follows the name of each such struct, up to its members.
     names: Tuple[str, ...] = ()
 
     def name_of(self, name: str) -> str:
         return "::".join([*self.namespace.split("::")[1:], *self.names, name])
 
+    def qualified(self, name: str) -> str:
+        return f"Self::{name}" if self.classes else name
+
     def use(self, name: str, members: str) -> Use:
-        for spelling in reversed(self.classes or ("",)):
-            base = f" : {spelling}" if spelling else ""
-            self_type = f"using Self = {spelling}; " if spelling else ""
-            members = f"struct Use{next(_numbers)}{base} {{ {self_type}{members} }};"
+        for opening in reversed(self.classes or ("{",)):
+            members = f"struct Use{next(_numbers)} {opening} {members} }};"
         return Use(self.name_of(name), f"namespace {self.namespace} {{ {members} }}")
 
     def statement(self, name: str, code: str, result: str = "void") -> Use:
-        return self.use(name, f"[[gnu::used]] static Type<{result}> Run() {{ {code} }}")
+        return self.use(name, f"[[gnu::used]] static Exactly<{result}> Run() {{ {code} }}")
 
 
 _numbers = itertools.count()
@@ -80,7 +85,7 @@ def argument_lists(function: Node) -> Iterator[List[str]]:
 
 
 def calls(function: Node, scope: Scope, member: bool) -> Iterator[Use]:
-    name = function["name"]
+    name, friend = function["name"], function["kind"] == "FunctionDecl"
     if function.get("explicitlyDeleted"):
         return
     result, qualifiers = signature_of(function)
@@ -90,14 +95,15 @@ def calls(function: Node, scope: Scope, member: bool) -> Iterator[Use]:
             operands = [this] * member + arguments
             yield scope.statement(name, f"(void)({operator[1].join(operands)});")
             continue
-        callee = f"{this}.{name}" if member else name
-        yield scope.statement(name, f"return {callee}({', '.join(arguments)});", result)
+        callee = f"{this}.{name}" if member else name if friend else scope.qualified(name)
+        use = "(void)" if result == "void" else "return "
+        yield scope.statement(name, f"{use}{callee}({', '.join(arguments)});", result)
 
 
 def override(method: Node) -> str:
     result, qualifiers = signature_of(method)
     parameters = ", ".join(map(type_of, children(method, "ParmVarDecl")))
-    return f"Type<{result}> {method['name']}({parameters}){qualifiers} override;"
+    return f"Exactly<{result}> {method['name']}({parameters}){qualifiers} override;"
 
 
 def public_members(record: Node) -> Iterator[Node]:
@@ -111,11 +117,21 @@ def public_members(record: Node) -> Iterator[Node]:
             yield member
 
 
-def record_uses(record: Node, outer: Scope, spelling: Optional[str] = None) -> Iterator[Use]:
+def opening_for(record: Node, spelling: str, parameters: str) -> str:
+    if not children(record, "FinalAttr"):
+        return f": {spelling} {{ using Self = {spelling}; {parameters}"
+    types = [member["name"] for member in public_members(record)
+             if member["kind"] in ("CXXRecordDecl", "EnumDecl", "TypeAliasDecl")]
+    return f"{{ using Self = {spelling}; " + " ".join(f"using {t} = Self::{t};" for t in types)
+
+
+def record_uses(record: Node, outer: Scope, spelling: Optional[str] = None,
+                parameters: str = "") -> Iterator[Use]:
     if not record.get("completeDefinition") or "name" not in record:
         return
     name = record["name"]
-    scope = Scope(outer.namespace, (*outer.classes, spelling or name), (*outer.names, name))
+    opening = opening_for(record, spelling or name, parameters)
+    scope = Scope(outer.namespace, (*outer.classes, opening), (*outer.names, name))
     traits = record["definitionData"]
     members = list(public_members(record))
     yield outer.statement(name, f"(void)sizeof({spelling or name});")
@@ -129,7 +145,8 @@ def record_uses(record: Node, outer: Scope, spelling: Optional[str] = None) -> I
     virtual = [member for member in members
                if member["kind"] == "CXXMethodDecl" and member.get("virtual")]
     constructors = children(record, "CXXConstructorDecl")
-    if virtual and all(constructor in members for constructor in constructors):
+    derivable = not children(record, "FinalAttr") and all(c in members for c in constructors)
+    if virtual and derivable:
         # A function that has become pure, or a new pure one, would leave a user's class abstract.
         own = " ".join(override(method) for method in virtual if not method.get("pure"))
         pure = " ".join(override(method) for method in virtual if method.get("pure"))
@@ -163,7 +180,7 @@ def uses_of(node: Node, scope: Scope) -> Iterator[Use]:
     elif kind == "CXXRecordDecl":
         yield from record_uses(node, scope)
     elif kind == "ClassTemplateDecl":
-        yield from record_uses(children(node, "CXXRecordDecl")[0], scope, INSTANCES[name])
+        yield from record_uses(children(node, "CXXRecordDecl")[0], scope, *INSTANCES[name])
     elif kind == "EnumDecl":
         yield from enum_uses(node, scope)
     elif kind in ("FunctionDecl", "CXXMethodDecl"):
@@ -177,7 +194,8 @@ def uses_of(node: Node, scope: Scope) -> Iterator[Use]:
     elif kind == "FieldDecl":
         yield scope.statement(name, f"ReadAndAssign<{type_of(node)}>(Some<Self&>().{name});")
     elif kind == "VarDecl":
-        yield scope.statement(name, f"const Type<{type_of(node)}>& read = {name};")
+        yield scope.statement(
+            name, f"const Exactly<{type_of(node)}>& read = {scope.qualified(name)};")
     elif kind == "TypeAliasDecl":
         # A variant may gain alternatives, but each one that it had is taken.
         variant = re.fullmatch(r"std::variant<(.*)>", type_of(node))
