@@ -34,7 +34,7 @@ struct CopySet {
   // The epoch of the election that the proposing primary had won. Zero: there is no set.
   Epoch term;
   uint64_t version = 0;         // Grows with each set of a term.
-  std::vector<CopyId> members;  // Ascending. Empty: any copy may be elected.
+  std::vector<CopyId> members = {};  // Ascending. Empty: any copy may be elected.
   // An operator had a copy elected that was in no set, or a voter go on without knowing the sets
   // there were. Safe writes from before may be lost. All later sets say so, too.
   bool tainted = false;

@@ -5,7 +5,7 @@
 
 Each program is compiled as one batch, linked, and run if it ends by itself. Of kvserver and the
 terminal view, which take minutes, only the sources that include a header of the library are
-compiled; today's libraries must define each function of clusterkit that those sources call.
+compiled, without code; surface.py links each function that those sources can call.
 The release's CMake projects are configured, also as on a machine without OpenSSL.
 """
 
@@ -13,7 +13,7 @@ import argparse
 import re
 import sys
 from pathlib import Path
-from typing import Dict, Iterator, List, Optional, Set
+from typing import Dict, Iterator, List, Optional
 
 from releases import ROOT, Installation, output_of, run, sources_of
 
@@ -24,7 +24,7 @@ BUILT_ON = {"host_under_simulation": "sharded_counter"}
 RUNS: Dict[str, List[str]] = {
     "app_main": [], "parts_core": [], "parts_node": [], "sim_failover": [],
     "host_under_simulation": ["--seeds", "0-9"], "replicated_register": ["--seeds", "0-9"],
-    "service_under_simulation": ["--seeds", "0-2"]}
+    "service_under_simulation": ["0-2", "--small"]}
 # Parsed once. No header of the library is here, so that a lost #include shows.
 COMMON = """algorithm deque functional iostream map memory optional set sstream string variant
     vector absl/container/btree_map.h absl/container/btree_set.h absl/functional/any_invocable.h
@@ -39,17 +39,18 @@ class Builder:
         output_of([*today.compile, "-x", "c++-header", common, "-o", f"{common}.gch"])
         self.compile = [*today.compile, "-include", str(common), f"-I{work}/examples"]
 
-    def objects(self, name: str, sources: List[Path]) -> List[Path]:
+    def objects(self, name: str, sources: List[Path], mode: str = "-c") -> List[Path]:
         """Raises RuntimeError. Sources whose private names collide are compiled one by one."""
         batch = self.work / f"{name}.cc"
         batch.write_text("".join(f'#include "{source}"\n' for source in sources))
-        done = run([*self.compile, "-c", batch, "-o", batch.with_suffix(".o")])
+        done = run([*self.compile, mode, batch, "-o", batch.with_suffix(".o")])
         if done.returncode == 0:
             return [batch.with_suffix(".o")]
         if len(sources) == 1 or not re.search("error: (redefinition|conflicting)", done.stdout):
             raise RuntimeError(done.stdout)
         half = len(sources) // 2
-        return self.objects(name + "_a", sources[:half]) + self.objects(name + "_b", sources[half:])
+        return (self.objects(name + "_a", sources[:half], mode)
+                + self.objects(name + "_b", sources[half:], mode))
 
     def whole(self, name: str, sources: List[Path], libraries: List[str]) -> None:
         program = self.work / name
@@ -63,18 +64,7 @@ class Builder:
 
     def part(self, name: str, sources: List[Path]) -> None:
         users = [source for source in sources if '#include "clusterkit/' in source.read_text()]
-        if not users:
-            return
-        libraries = sorted(self.today.prefix.rglob("libclusterkit_*.a"))
-        missing = (symbols("--undefined-only", self.objects(name, users))
-                   - symbols("--defined-only", libraries))
-        if missing:
-            raise RuntimeError(f"error: not defined: {', '.join(sorted(missing))}")
-
-
-def symbols(which: str, files: List[Path]) -> Set[str]:
-    names = output_of(["nm", "--demangle", "--format=just-symbols", which, *files]).splitlines()
-    return {name for name in names if name.startswith("clusterkit::")}
+        self.objects(name, users, "-fsyntax-only")
 
 
 def has_header(header: str) -> bool:

@@ -7,7 +7,7 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from typing import Iterator, List, NoReturn, Sequence, Union
+from typing import Iterator, NoReturn, Sequence, Union
 
 ROOT = Path(__file__).resolve().parents[2]
 SKIPPED = 77
@@ -53,11 +53,8 @@ class Installation:
         package_files = next(prefix.rglob("clusterkit-core.pc")).parent
         os.environ["PKG_CONFIG_PATH"] = os.pathsep.join(
             filter(None, [str(package_files), os.environ.get("PKG_CONFIG_PATH")]))
-        self.compile = ["g++", "-std=c++20", "-O0", "-w", *self._flags("--cflags")]
-        self.link = ["-Wl,-S", *self._flags("--libs")]
-        if shutil.which("ld.gold"):
-            self.link.append("-fuse-ld=gold")
-
-    @staticmethod
-    def _flags(kind: str) -> List[str]:
-        return output_of(["pkg-config", kind, "clusterkit-sim", "clusterkit"]).split()
+        flags = output_of(["pkg-config", "--cflags", "--libs", "clusterkit-sim",
+                           "clusterkit"]).split()
+        to_link = [flag for flag in flags if flag.startswith(("-l", "-L", "-Wl,", "-pthread"))]
+        self.compile = ["g++", "-std=c++20", "-O0", "-w", *(f for f in flags if f not in to_link)]
+        self.link = ["-Wl,-S", *to_link, *(["-fuse-ld=gold"] if shutil.which("ld.gold") else [])]

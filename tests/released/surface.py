@@ -11,6 +11,7 @@ provide what it provided. conflicts.txt lists the uses on which two releases con
 """
 
 import argparse
+import itertools
 import json
 import re
 import shutil
@@ -71,9 +72,17 @@ def conflicts_of(commit: str) -> Set[str]:
 
 def write_program(path: Path, includes: str, uses: List[Use]) -> Dict[int, Use]:
     """Returns the uses by the numbers of their lines."""
-    head = includes + PRELUDE
-    path.write_text(head + "".join(use.code + "\n" for use in uses) + "int main() {}\n")
-    return dict(enumerate(uses, head.count("\n") + 1))
+    lines = (includes + PRELUDE).splitlines()
+    by_line = {}
+    for scope, group in itertools.groupby(uses, lambda use: use.scope):
+        before, after = scope.around()
+        lines.append(before)
+        for use in group:
+            lines.append(use.member)
+            by_line[len(lines)] = use
+        lines.append(after)
+    path.write_text("\n".join([*lines, "int main() {}\n"]))
+    return by_line
 
 
 def broken_uses(errors: str, program: Path, by_line: Dict[int, Use]) -> List[Tuple[Use, str]]:

@@ -25,11 +25,6 @@ INSTANCES = {
 }
 
 
-class Use(NamedTuple):
-    name: str  # For messages and for conflicts.txt.
-    code: str  # One line.
-
-
 class Scope(NamedTuple):
     """Code stands in structs that derive from the classes around a declaration, so that the names
     in its type are found as they were in the header."""
@@ -43,13 +38,24 @@ class Scope(NamedTuple):
     def qualified(self, name: str) -> str:
         return f"Self::{name}" if self.classes else name
 
-    def use(self, name: str, members: str) -> Use:
-        for opening in reversed(self.classes or ("{",)):
-            members = f"struct Use{next(_numbers)} {opening} {members} }};"
-        return Use(self.name_of(name), f"namespace {self.namespace} {{ {members} }}")
+    def around(self) -> Tuple[str, str]:
+        """What stands before and after uses of this scope."""
+        openings = [f"struct Uses{next(_numbers)} {opening}" for opening in self.classes or ("{",)]
+        return f"namespace {self.namespace} {{ {' '.join(openings)}", "}; " * len(openings) + "}"
 
-    def statement(self, name: str, code: str, result: str = "void") -> Use:
-        return self.use(name, f"[[gnu::used]] static Exactly<{result}> Run() {{ {code} }}")
+    def use(self, name: str, member: str) -> "Use":
+        return Use(self.name_of(name), self, member)
+
+    def statement(self, name: str, code: str, result: str = "void", link: bool = False) -> "Use":
+        """Most of the compiler's time goes into machine code, so only `link` asks for some."""
+        used = "[[gnu::used]] " * link
+        return self.use(name, f"{used}static Exactly<{result}> Run{next(_numbers)}() {{ {code} }}")
+
+
+class Use(NamedTuple):
+    name: str  # For messages and for conflicts.txt.
+    scope: Scope
+    member: str  # One line.
 
 
 _numbers = itertools.count()
@@ -76,6 +82,11 @@ def signature_of(function: Node) -> Tuple[str, str]:
     return text[:at].strip(), text[text.rindex(")") + 1:]
 
 
+def in_library(function: Node) -> bool:
+    return not any(function.get(key) for key in ("explicitlyDefaulted", "pure")) and \
+        not children(function, "CompoundStmt")
+
+
 def argument_lists(function: Node) -> Iterator[List[str]]:
     """With all arguments, and without each default one."""
     parameters = children(function, "ParmVarDecl")
@@ -88,16 +99,17 @@ def calls(function: Node, scope: Scope, member: bool) -> Iterator[Use]:
     name, friend = function["name"], function["kind"] == "FunctionDecl"
     if function.get("explicitlyDeleted"):
         return
+    link = in_library(function)
     result, qualifiers = signature_of(function)
     this = f"Some<{'const ' * ('const' in qualifiers)}Self{'' if '&&' in qualifiers else '&'}>()"
     for arguments in argument_lists(function):
         if operator := re.fullmatch(r"operator(==|<=>|<|<<|\+|-)", name):
             operands = [this] * member + arguments
-            yield scope.statement(name, f"(void)({operator[1].join(operands)});")
+            yield scope.statement(name, f"(void)({operator[1].join(operands)});", link=link)
             continue
         callee = f"{this}.{name}" if member else name if friend else scope.qualified(name)
         use = "(void)" if result == "void" else "return "
-        yield scope.statement(name, f"{use}{callee}({', '.join(arguments)});", result)
+        yield scope.statement(name, f"{use}{callee}({', '.join(arguments)});", result, link)
 
 
 def override(method: Node) -> str:
@@ -157,7 +169,8 @@ def record_uses(record: Node, outer: Scope, spelling: Optional[str] = None,
             yield from uses_of(member, scope)
         elif not traits.get("isAbstract") and not member.get("explicitlyDeleted"):
             for arguments in argument_lists(member):
-                yield scope.statement(name, f"delete new Self({', '.join(arguments)});")
+                yield scope.statement(name, f"delete new Self({', '.join(arguments)});",
+                                      link=in_library(member))
 
 
 def enum_uses(enum: Node, scope: Scope) -> Iterator[Use]:
