@@ -107,6 +107,14 @@ copies_newcomers | COUNTS_NO_LOST | C1      | -DCOUNTS_NO_LOST
 copies_newcomers | SWAP_UNNOTICED | C1      | -DSWAP_UNNOTICED
 copies_newcomers | NEW_NOTICE_NOTHING | C1      | -DNEW_NOTICE_NOTHING
 copies_newcomers | ANY_FORMER_TELLS | C1      | -DANY_FORMER_TELLS
+restart     | -                   | pass    |
+restart     | WAIT_OVER           | pass    | -DWAIT_OVER
+restart     | NO_CHECK            | C1      | -DNO_CHECK
+restart     | ONLY_COMMITTED      | C1      | -DONLY_COMMITTED
+restart     | WRITES_FIRST        | C1      | -DWRITES_FIRST
+restart     | VERIFIED_AT_ONCE    | C1      | -DVERIFIED_AT_ONCE
+restart     | HEARS_NOBODY        | C1      | -DHEARS_NOBODY
+restart     | DROPS_COMMITTED     | C1      | -DWAIT_OVER -DDROPS_COMMITTED
 recall      | -                   | pass    |
 recall      | ASKS_NOBODY         | O1      | -DASKS_NOBODY
 recall      | FORGETS             | O1      | -DFORGETS
