@@ -240,6 +240,10 @@ struct ElectionEnded {
   } how = How::kWon;
   Epoch epoch;
   int votes = 0, needed = 0;
+  // Of a won election: the latest in-sync set that its voters held, and whether the election was
+  // unclean, which means that an operator had this copy win although it may lack safe writes.
+  CopySet in_sync = {};
+  bool unclean = false;
   friend bool operator==(const ElectionEnded&, const ElectionEnded&) = default;
 };
 // A voter refused us.
@@ -310,6 +314,7 @@ struct HostStalled {
 struct DataGuardChanged {
   bool active = true;
   std::optional<NodeId> successor;
+  bool steps_down = false;  // The guard is active because the host has called Node::StepDown.
   friend bool operator==(const DataGuardChanged&, const DataGuardChanged&) = default;
 };
 

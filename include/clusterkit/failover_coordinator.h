@@ -52,6 +52,8 @@ struct WithdrawElection {  // Tell the voters that this epoch no longer counts.
 struct SafeWritesBefore {
   bool any = false;      // There were some: a voter holds a set of copies.
   bool tainted = false;  // Some may be lost; see CopySet.
+  CopySet in_sync = {};  // The latest set among the votes.
+  bool unclean = false;  // An operator had this copy win, whatever the sets say.
 };
 struct Promote {  // Won: take the primary's slots under this config epoch.
   Epoch epoch;

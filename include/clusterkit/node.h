@@ -4,6 +4,7 @@
 #define CLUSTERKIT_NODE_H_
 
 #include <memory>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -81,6 +82,18 @@ class Node {
   //
   // Report `true` when the data is complete again: after it was copied from the new primary.
   void ReportDataPresent(bool present);
+  // This primary cannot commit writes, for example because its disk hangs. The node gives up its
+  // lease at once, and asks `successors`, which are replicas of it, to stand for election. Unlike
+  // HandOver this needs neither the disk of this node nor a replica that catches up: no safe write
+  // is lost, but others may be. If all successors are suspected here, the node falls silent
+  // instead, so that the voters find it failed. Call it again to name other successors.
+  //
+  // The view shows data_missing() until this node is a replica, CancelStepDown is called, or an
+  // operator calls OverruleDataGuard. No effect on a node without slots, or with redis_peers.
+  void StepDown(const std::vector<NodeId>& successors);
+  // This primary can go on after all. It serves again when a majority of the voters has confirmed
+  // it, and with safe writes it stands for its own place anew.
+  void CancelStepDown();
   // The host has sent every key of these slots to the target of the move, and has deleted the keys
   // here after the target acknowledged them. `number`: that of the SlotTransferDue which named the
   // slots; a part of them will do. No effect if that transfer is void by now.

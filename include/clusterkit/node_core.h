@@ -113,6 +113,9 @@ class NodeCore {
   virtual void ReportReplication(const ReplicationStatus& status, Instant now) = 0;
   virtual void ReportHostAlive(Instant now) = 0;
   virtual void ReportDataPresent(bool present, Instant now) = 0;
+  // Node::StepDown; without a value, Node::CancelStepDown.
+  virtual void ReportStepDown(const std::optional<std::vector<NodeId>>& /*successors*/,
+                              Instant /*now*/) {}
   virtual void ReportSlotsTransferred(uint64_t number, const SlotSet& slots, Instant now) = 0;
 
   // --- Commands: not OK means that nothing changed. See Node for each. -----------------------

@@ -25,6 +25,20 @@ bool ExpectsSlots(const OpenSlots& open) {
 
 }  // namespace
 
+// A primary with safe writes that shows an older config epoch than it had has come back with an old
+// state file. The voters would never elect it again, and if that file makes it a replica, its slots
+// would lose their owner. So the node is not heard until a replica has taken over from it.
+bool NodeCore::Impl::AwaitsReplacement(const Header& header) {
+  const KnownNode& known = *table_.Find(header.sender);
+  const bool went_back = header.config_epoch < known.config_epoch && header.term <= known.term;
+  if (!went_back || known.term.value == 0 || !SameShard(known.shard, header.shard)) return false;
+  if (known.role != Role::kPrimary || table_.slots().CountOf(known.id) == 0) return false;
+  const ClusterView::Nodes& nodes = View().nodes();
+  return std::any_of(nodes.begin(), nodes.end(), [&](const auto& node) {
+    return node->primary == known.id && node->health == Health::kOnline && !node->no_failover;
+  });
+}
+
 void NodeCore::Impl::ApplyHeader(Link& link, const Header& header) {
   PeerFacts& facts = table_.facts(header.sender);
   facts.progress = header.progress;

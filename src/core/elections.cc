@@ -204,15 +204,18 @@ void NodeCore::Impl::AdvanceDataGuard() {
   const DataGuard::Decision decision =
       data_guard_.Advance(table_, View(), copy_.progress(), authority, now_);
   if (decision.begins_history) BeginHistory();
+  serving_.FallSilent(decision.silent);
   if (decision.changed) {
     serving_.Revoke();
     extras_changed_ = true;
     announce_ = true;
-    Emit(DataGuardChanged{data_guard_.active(), data_guard_.successor()});
+    Emit(DataGuardChanged{data_guard_.active(), data_guard_.successor(), data_guard_.steps_down()});
   }
   if (decision.ask.empty()) return;
   RefreshFacts();
-  for (const NodeId& replica : decision.ask) SendTo(replica, StandRequest{}, Path::kDurable);
+  // A node may step down because its disk hangs.
+  const Path path = data_guard_.steps_down() ? Path::kPrompt : Path::kDurable;
+  for (const NodeId& replica : decision.ask) SendTo(replica, StandRequest{}, path);
 }
 
 }  // namespace clusterkit

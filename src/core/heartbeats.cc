@@ -106,6 +106,8 @@ bool NodeCore::Impl::SendBody(Link& link, MessageBody body, Path path) {
   message.body = std::move(body);
   message.header.current_epoch = epoch_.value();
   message.header.progress = copy_.progress();
+  // Also while a save hangs: without this word the successors would give up their election.
+  if (data_guard_.steps_down()) message.header.data_missing = true;
   message.header.writes_paused = handover_.Paused(copy_.status());
   const bool leaves =
       link.peer && table_.Find(*link.peer) != nullptr && table_.facts(*link.peer).leaves_shard;
@@ -338,6 +340,7 @@ void NodeCore::Impl::OnMessage(Link& link, const Message& message) {
   if (LoseByInjection(link, message)) return;
   if (!AdmitSender(link, message)) return;
   const Header& header = message.header;
+  if (AwaitsReplacement(header)) return Ignore(link.id, FrameRefusal::kImplausibleEpoch);
   detector_.OnHeard(header.sender, now_);
   if (!link.outbound) membership_.OnSpokenTo(header.sender);
   FollowEpoch(GreatestEpochIn(message));

@@ -56,6 +56,7 @@ class NodeCore::Impl final : public NodeCore {
   void ReportReplication(const ReplicationStatus& status, Instant now) override;
   void ReportHostAlive(Instant now) override;
   void ReportDataPresent(bool present, Instant now) override;
+  void ReportStepDown(const std::optional<std::vector<NodeId>>& successors, Instant now) override;
   void EndAuthority() override { serving_.Revoke(); }
   void RequestSave() override { saves_.Want(/*sync=*/true); }
   Ready TakeReady() override;
@@ -218,6 +219,7 @@ class NodeCore::Impl final : public NodeCore {
   void Announce();  // An unsolicited PONG to everybody.
 
   // --- configuration.cc: roles, slots, epochs ----------------------------------------------------
+  bool AwaitsReplacement(const Header& header);
   void ApplyHeader(Link& link, const Header& header);
   void ApplyVoting(const Header& header);
   void ApplyTerm(const Header& header);

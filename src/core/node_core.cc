@@ -196,6 +196,7 @@ void NodeCore::Impl::ReportHostAlive(Instant now) {
   const bool was_stalled = serving_.HostStalled(now_);
   serving_.OnHostAlive(now_);
   if (!was_stalled) return;  // The usual case, several times a second: no consequences.
+  if (serving_.HostStalled(now_)) return;  // The node is silent because it steps down.
   host_was_stalled_ = false;
   Emit(HostStalled{false});
   Settle();
@@ -204,6 +205,15 @@ void NodeCore::Impl::ReportHostAlive(Instant now) {
 void NodeCore::Impl::ReportDataPresent(bool present, Instant now) {
   Begin(now);
   data_guard_.OnReport(present);
+  Settle();
+}
+
+void NodeCore::Impl::ReportStepDown(const std::optional<std::vector<NodeId>>& successors,
+                                    Instant now) {
+  Begin(now);
+  if (successors && (!IsPrimary() || table_.OwnSlots().Empty() || options_.redis_peers)) return;
+  // A successor may be elected without this node's knowledge, so its term is over.
+  if (data_guard_.OnStepDown(successors)) copy_sets_.OnNewRole();
   Settle();
 }
 

@@ -41,7 +41,8 @@ void NodeCore::Impl::BecomeReplica(const NodeId& primary, RoleChanged::Cause cau
 }
 
 void NodeCore::Impl::Apply(const Promote& step) {
-  Emit(ElectionEnded{ElectionEnded::How::kWon, step.epoch, step.votes, step.needed});
+  Emit(ElectionEnded{ElectionEnded::How::kWon, step.epoch, step.votes, step.needed,
+                     step.before.in_sync, step.before.unclean});
   const Epoch from = self().config_epoch;
   const PeerFacts& said = table_.facts(step.primary);
   const bool was_admitted = said.heard && said.claims_slots && !said.abstaining;
@@ -76,7 +77,8 @@ void NodeCore::Impl::Apply(const Promote& step) {
 }
 
 void NodeCore::Impl::Apply(const KeepPlace& step) {
-  Emit(ElectionEnded{ElectionEnded::How::kWon, step.epoch, step.votes, step.needed});
+  Emit(ElectionEnded{ElectionEnded::How::kWon, step.epoch, step.votes, step.needed,
+                     step.before.in_sync, step.before.unclean});
   KnownNode& me = table_.Edit(table_.self_id(), /*config=*/true);
   if (options_.safe_writes || me.term.value != 0) me.term = step.epoch;
   saves_.Want(/*sync=*/true);

@@ -366,8 +366,9 @@ bool FailoverCoordinator::IsInSync(const NodeId& self, const Campaigning& round,
 }
 
 SafeWritesBefore FailoverCoordinator::Before(const Campaigning& round) {
-  SafeWritesBefore before{.tainted = round.anyway};
+  SafeWritesBefore before{.tainted = round.anyway, .unclean = round.anyway};
   for (const auto& [voter, vote] : round.votes) {
+    if (CopySet::Compare(vote.copies, before.in_sync) > 0) before.in_sync = vote.copies;
     before.any = before.any || !vote.copies.open();
     before.tainted = before.tainted || vote.copies.tainted;
   }

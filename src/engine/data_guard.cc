@@ -10,6 +10,31 @@ absl::Status DataGuard::Overrule() {
   return absl::OkStatus();
 }
 
+bool DataGuard::OnStepDown(const std::optional<std::vector<NodeId>>& successors) {
+  const bool begins = successors && !successors_;
+  successors_ = successors;
+  if (!begins) return false;
+  stepped_down_ = true;
+  EndOverruling();
+  return true;
+}
+
+DataGuard::Situation DataGuard::AssessSuccessors(const NodeTable& table) const {
+  Situation found;
+  found.stage = Stage::kActive;
+  bool suspected = false;
+  for (const NodeId& id : *successors_) {
+    const KnownNode* node = table.Find(id);
+    if (node == nullptr || node->primary != table.self_id() || node->no_failover) continue;
+    suspected = suspected || node->health == Health::kPfail;
+    if (node->health != Health::kOnline) continue;
+    found.able.push_back(id);
+    if (!found.successor || table.IsBetterSuccessor(id, *found.successor)) found.successor = id;
+  }
+  found.silent = suspected && found.able.empty();
+  return found;
+}
+
 DataGuard::Situation DataGuard::Assess(const NodeTable& table, const ClusterView& view,
                                        const Progress& own, SafeWrites safe_writes,
                                        Instant now) const {
@@ -48,18 +73,24 @@ DataGuard::Decision DataGuard::Advance(const NodeTable& table, const ClusterView
   const bool has_slots = table.slots().CountOf(table.self_id()) > 0;
   const bool lost = ((!present_ && has_slots) || lacks) && view.self().role == Role::kPrimary &&
                     !options_->redis_peers;
-  if (overruled_ && lacks && options_->safe_writes) waives_safe_writes_ = true;
+  const bool stepped_down = stepped_down_ && has_slots;
+  if (overruled_ && (lacks || successors_) && options_->safe_writes) waives_safe_writes_ = true;
   Situation found;
-  // Safe writes are guarded whatever the option says.
-  if (lost && (options_->guard_missing_data || lacks) && !overruled_) {
+  if (stepped_down && successors_ && !overruled_ && authority.safe_writes != SafeWrites::kMissing) {
+    found = AssessSuccessors(table);
+  } else if (lost && (options_->guard_missing_data || lacks) && !overruled_) {
+    // Safe writes are guarded whatever the option says.
     if (!guarded_since_) guarded_since_ = now;
     found = Assess(table, view, own, authority.safe_writes, now);
   } else {
     guarded_since_.reset();
   }
   // A primary that was replaced without its knowledge must not outbid its successor.
-  const bool goes_on = lost && found.stage == Stage::kOff && (goes_on_ || authority.confirmed);
+  const bool goes_on =
+      (lost || stepped_down) && found.stage == Stage::kOff && (goes_on_ || authority.confirmed);
   decision.begins_history = goes_on && !goes_on_;
+  decision.silent = found.silent;
+  if (goes_on && !successors_) stepped_down_ = false;
   // This node has begun to serve what there is: that is the data now. With safe writes the voters
   // have to agree to that first.
   if (goes_on_ && goes_on && authority.serves && !lacks) OnReport(/*present=*/true);

@@ -20,6 +20,8 @@ namespace clusterkit {
 // serves what it has, as the data from now on. With safe writes the voters know which copies have
 // all of them, and no other copy is served without an operator's word.
 //
+// A primary whose host steps down is guarded in the same way, and the host names the successors.
+//
 // Beside redis-servers there is no guard, and no new history. The answers of their voters do not
 // tell this node whether it was replaced, and a new history would outbid its successor.
 //
@@ -33,11 +35,19 @@ class DataGuard {
     present_ = present;
     if (!present || !waives_safe_writes_) EndOverruling();
   }
+  // See Node::StepDown; without a value, Node::CancelStepDown. True if the node begins to step
+  // down.
+  bool OnStepDown(const std::optional<std::vector<NodeId>>& successors);
+  bool steps_down() const { return active() && successors_.has_value(); }
   // An operator decides that this node serves what it has.
   absl::Status Overrule();
   bool overruled() const { return overruled_; }
   // This node is a primary or a replica anew. What the host said was about its former slots.
-  void OnNewRole() { OnCopyAccepted(); }
+  void OnNewRole() {
+    successors_.reset();
+    stepped_down_ = false;
+    OnCopyAccepted();
+  }
   // The copy here counts as the data of the shard, and needs no word of an operator any more.
   void OnCopyAccepted() {
     present_ = true;
@@ -56,6 +66,7 @@ class DataGuard {
     bool changed = false;         // active() or successor() did.
     bool begins_history = false;  // The node goes on without all of its data.
     std::vector<NodeId> ask;      // These replicas are to stand for election.
+    bool silent = false;          // No successor can be asked: the node is to answer no pings.
   };
   struct Authority {
     bool confirmed;  // A majority of the voters has lately taken this node for the owner of its
@@ -83,13 +94,18 @@ class DataGuard {
     Stage stage = Stage::kOff;
     std::optional<NodeId> successor;
     std::vector<NodeId> able;  // Have more, and can stand.
+    bool silent = false;
   };
+  Situation AssessSuccessors(const NodeTable& table) const;
   Situation Assess(const NodeTable& table, const ClusterView& view, const Progress& own,
                    SafeWrites safe_writes, Instant now) const;
   void EndOverruling() { overruled_ = waives_safe_writes_ = false; }
 
   const Options* options_;
   bool present_ = true;  // As the host said last.
+  std::optional<std::vector<NodeId>> successors_;  // While the host steps down.
+  // Replicas may hold a request to stand, which only a greater config epoch makes void.
+  bool stepped_down_ = false;
   bool overruled_ = false;
   // The operator has overruled the voters, too. Only the voters can end that, not the host.
   bool waives_safe_writes_ = false;

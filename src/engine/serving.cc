@@ -117,6 +117,7 @@ void Serving::OnElected(Instant asked) {
 }
 
 bool Serving::HostStalled(Instant now) const {
+  if (silent_) return true;
   const absl::Duration limit = options_->HostStallTimeout();
   return host_alive_ && limit > absl::ZeroDuration() && now - *host_alive_ > limit;
 }

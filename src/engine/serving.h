@@ -71,6 +71,8 @@ class Serving {
 
   // --- The host ------------------------------------------------------------------------------
   void OnHostAlive(Instant now) { host_alive_ = now; }
+  // While `silent`, the host counts as stalled whatever it reports.
+  void FallSilent(bool silent) { silent_ = silent; }
   bool HostStalled(Instant now) const;
 
   // No answers are remembered of other nodes than the known ones.
@@ -113,6 +115,7 @@ class Serving {
   DownReason reason_ = DownReason::kStarting;
   std::optional<Instant> minority_since_;  // Last moment in a minority.
   std::optional<Instant> host_alive_;
+  bool silent_ = false;
 };
 
 }  // namespace clusterkit

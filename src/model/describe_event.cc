@@ -256,7 +256,7 @@ std::string Line(const HostStalled& event, NameOf) {
 
 std::string Line(const DataGuardChanged& event, NameOf name) {
   if (!event.active) return "data guard ended";
-  std::string line = "data missing, not serving";
+  std::string line = event.steps_down ? "steps down, not serving" : "data missing, not serving";
   if (event.successor) absl::StrAppend(&line, ", asked ", name(*event.successor), " to stand");
   return line;
 }

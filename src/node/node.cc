@@ -275,6 +275,12 @@ void Node::ReportHostAlive() {
 void Node::ReportDataPresent(bool present) {
   impl_->Report([&](NodeCore& core, Instant now) { core.ReportDataPresent(present, now); });
 }
+void Node::StepDown(const std::vector<NodeId>& successors) {
+  impl_->Report([&](NodeCore& core, Instant now) { core.ReportStepDown(successors, now); });
+}
+void Node::CancelStepDown() {
+  impl_->Report([](NodeCore& core, Instant now) { core.ReportStepDown(std::nullopt, now); });
+}
 
 void Node::ReportSlotsTransferred(uint64_t number, const SlotSet& slots) {
   impl_->Report(

@@ -67,6 +67,23 @@ TEST_CASE("the guard waits for replicas that have not told how much they have") 
   CHECK_FALSE(f.guard.active());
 }
 
+TEST_CASE("a primary that steps down asks the successors that its host names") {
+  Fixture f;
+  f.guard.OnReport(/*present=*/true);
+  CHECK(f.guard.OnStepDown(std::vector{TestNode(9)}));
+  CHECK(f.Advance().ask == std::vector{TestNode(9)});
+  CHECK(f.guard.steps_down());
+  CHECK_FALSE(f.Advance().silent);
+  f.table.Edit(TestNode(9)).health = Health::kPfail;
+  CHECK(f.Advance().silent);
+  // The request to stand may still be on its way, and only a new epoch makes it void.
+  CHECK_FALSE(f.guard.OnStepDown(std::nullopt));
+  CHECK_FALSE(f.Advance({}, /*serves=*/false, /*confirmed=*/false).begins_history);
+  CHECK_FALSE(f.guard.active());
+  CHECK(f.Advance().begins_history);
+  CHECK_FALSE(f.Advance().begins_history);
+}
+
 TEST_CASE("the guard asks all replicas that have more, again and again, and names the best") {
   Fixture f;
   f.Says(8, 101);
