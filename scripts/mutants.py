@@ -34,12 +34,12 @@ from typing import Dict, Iterator, List, NamedTuple, Optional, Sequence, Tuple
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 BUILD = ROOT / "build/release"
 OUT = ROOT / "build/mutants"
-LAYERS = ("model", "engine", "core", "node")
+LAYERS = ("model", "engine", "core", "node", "service")
 
 # Programs by kind of test, quick ones first. The campaign begins with what once broke a rule.
 KINDS = {
-    "unit": ["unit_test", "node_test"],
-    "scenario": ["scenario_test"],
+    "unit": ["unit_test", "node_test", "service_unit_test"],
+    "scenario": ["scenario_test", "service_sim_test"],
     "campaign": ["clusterkit-sim"],
 }
 SEEDS = "0-299"
@@ -252,8 +252,11 @@ def build(planted: Dict[str, str], programs: Sequence[str], jobs: int) -> None:
     for program in programs:
         command = run_shell(f"ninja -t commands -s bin/{program}", "ninja").strip()
         # They come before the libraries that hold the originals, which are then not taken.
+        # Those of the service need its library, which not every program links.
+        linked = [path for path, unit in zip(objects, touched)
+                  if "/service/" not in unit.sources[0] or "clusterkit_service" in command]
         run_shell(command.replace(f" -o bin/{program} ",
-                                  f" {' '.join(objects)} -o {OUT}/{program} "),
+                                  f" {' '.join(linked)} -o {OUT}/{program} "),
                   f"{program} cannot be linked")
 
 

@@ -34,6 +34,13 @@ class BytesWriter {
     Number(position.term.value);
     Number(position.offset);
   }
+  void WholeRecord(const Record& record) {
+    At(record.at);
+    Number(static_cast<uint64_t>(record.kind));
+    Number(record.slot.value);
+    Bytes(record.data);
+  }
+  void Reserve(size_t bytes) { out_.reserve(bytes); }
   std::string Take() { return std::move(out_); }
 
  private:
@@ -74,6 +81,14 @@ class BytesReader {
     return position;
   }
   SlotId Slot() { return SlotId{static_cast<uint16_t>(Number(kSlotCount - 1))}; }
+  Record WholeRecord() {
+    Record record;
+    record.at = At();
+    record.kind = static_cast<Record::Kind>(Number(static_cast<uint64_t>(Record::Kind::kKeep)));
+    record.slot = Slot();
+    record.data = Bytes();
+    return record;
+  }
   // Of things that take one byte or more each.
   uint64_t Count() { return Number(rest_.size()); }
   uint64_t Fail() {

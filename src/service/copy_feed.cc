@@ -7,29 +7,70 @@ namespace clusterkit {
 namespace {
 
 // Of one message, but for the last record or slot in it.
-constexpr size_t kMessageBytes = 64 << 10;
+constexpr size_t kFeedBytes = 64 << 10;
 constexpr size_t kMostRecords = 1024;
 // Slots are looked at in one go, though they may all be empty.
 constexpr int kMostSlots = 1024;
-// Messages that a replica has not confirmed yet. While it is copied there are fewer, so that it is
-// the network that works meanwhile, and not the leader.
-constexpr size_t kWindow = 32;
+// Messages that a replica has not confirmed yet. Those of a snapshot have a window of their own,
+// so that neither they nor the records can starve the others.
+constexpr size_t kFeedWindow = 32;
 constexpr size_t kCopyWindow = 4;
-constexpr size_t kWindowBytes = size_t{2} << 20;
+constexpr size_t kFeedWindowBytes = size_t{2} << 20;
 constexpr size_t kMostReplicas = 64;
 
 }  // namespace
 
 void CopyFeed::Send(LinkId link, Replica& replica, CopyMessage message, size_t bytes) {
   ++replica.sent;
-  replica.under_way.push_back(bytes);
+  const bool slots = std::holds_alternative<SlotsMessage>(message);
+  replica.under_way.push_back({bytes, slots});
   replica.bytes_under_way += bytes;
+  replica.slots_under_way += slots ? 1 : 0;
   outgoing_.push_back({link, std::move(message)});
 }
 
 bool CopyFeed::HasRoom(const Replica& replica) {
-  const size_t most = replica.copied < kSlotCount ? kCopyWindow : kWindow;
-  return replica.under_way.size() < most && replica.bytes_under_way < kWindowBytes;
+  return replica.under_way.size() - replica.slots_under_way < kFeedWindow &&
+         replica.bytes_under_way < kFeedWindowBytes;
+}
+
+// A slot that begins would have changes in it that are still to be sent.
+bool CopyFeed::MaySendSlots(const Replica& replica) const {
+  return replica.copied < kSlotCount && replica.slots_under_way < kCopyWindow &&
+         (replica.pieces || replica.next > copy_->log().end().offset) && copy_->health().ok();
+}
+
+bool CopyFeed::HasWork() const {
+  return std::any_of(replicas_.begin(), replicas_.end(),
+                     [this](const auto& replica) { return MaySendSlots(replica.second); });
+}
+
+bool CopyFeed::Holds(SlotId slot) const {
+  return std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& entry) {
+    return entry.second.deferred_bytes > most_deferred_bytes_ && entry.second.copied == slot.value;
+  });
+}
+
+SlotSet CopyFeed::SlotsToSend(const FollowMessage& follow) const {
+  const std::optional<Position> shared = copy_->history().LastShared(follow.history);
+  if (!shared || shared->offset < follow.recent_from) return SlotsFrom(0);
+  SlotSet slots = copy_->changes().After(shared->offset).value_or(SlotsFrom(0));
+  if (*shared != follow.history.end()) slots.Add(follow.recent);
+  slots.Add(follow.missing);
+  return slots;
+}
+
+// A replica cannot be elected from the beginning of its snapshot until the voters know its new
+// copy. If all were in that state at once, the safe writes would be here alone. But neither a
+// snapshot that stands still nor a longer one keeps the shard from getting its second copy back.
+bool CopyFeed::MustWaitForOthers(int slots, Instant now) const {
+  return std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& entry) {
+    const Replica& other = entry.second;
+    const CopyId id{other.node, other.confirmed.copy};
+    const bool known = !in_sync_ || std::binary_search(in_sync_->begin(), in_sync_->end(), id);
+    const bool finished = other.confirmed.offset > 0 && known;
+    return !finished && now - other.advanced <= patience_ && other.missing.Count() <= slots;
+  });
 }
 
 void CopyFeed::HangUp(LinkId link) {
@@ -48,24 +89,26 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
   }
   if (replicas_.size() >= kMostReplicas) return HangUp(link);
   const std::optional<Position> shared = copy_->log().LastShared(follow.ends);
-  // A replica drops its data to be copied anew. If all did that at once, the safe writes would be
-  // here alone. So this replica keeps its data for now, and asks again.
+  const SlotSet slots = shared ? SlotSet() : SlotsToSend(follow);
   const bool has_data = !follow.ends.empty() && follow.ends.front() != Position();
-  const auto unfinished = [](const auto& other) { return other.second.confirmed.offset == 0; };
-  if (!shared && has_data && std::any_of(replicas_.begin(), replicas_.end(), unfinished)) {
-    return HangUp(link);
+  if (!shared && has_data && MustWaitForOthers(slots.Count(), now)) {
+    return HangUp(link);  // The replica keeps its data for now, and asks again.
   }
   Replica& replica = replicas_[link];
   replica.node = follow.node;
-  replica.heard = now;
+  replica.version = std::min(follow.version, kStreamVersion);
+  replica.heard = replica.advanced = now;
+  const Position end = copy_->log().end();
   if (shared) {
     replica.next = shared->offset + 1;
-    Send(link, replica, ResumeMessage{term_, shared->offset});
+    Send(link, replica, ResumeMessage{term_, shared->offset, replica.version, end.offset});
   } else {
-    const Position at = copy_->log().end();
-    replica.next = at.offset + 1;
-    replica.copied = 0;
-    Send(link, replica, ReplaceMessage{term_, at, copy_->ledger().Encode()});
+    replica.next = end.offset + 1;
+    replica.missing = slots;
+    replica.copied = NextSlotOf(slots, 0);
+    Send(link, replica,
+         ReplaceMessage{term_, end, copy_->ledger().Encode(), replica.version, copy_->history(),
+                        slots});
   }
 }
 
@@ -75,32 +118,35 @@ void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now
   Replica& replica = found->second;
   if (confirm.taken > replica.sent || confirm.offset >= replica.next) return HangUp(link);
   while (replica.sent - replica.under_way.size() < confirm.taken) {
-    replica.bytes_under_way -= replica.under_way.front();
+    const Sent& sent = replica.under_way.front();
+    replica.bytes_under_way -= sent.bytes;
+    if (sent.slots) {
+      --replica.slots_under_way;
+      replica.advanced = now;
+    }
     replica.under_way.pop_front();
   }
   replica.confirmed = confirm;
   replica.heard = now;
 }
 
-void CopyFeed::Feed() {
+void CopyFeed::Feed(const Turn& turn) {
   for (auto next = replicas_.begin(); next != replicas_.end();) {
     const auto replica = next++;  // It may be given up.
-    FeedOne(replica->first, replica->second);
+    FeedOne(replica->first, replica->second, turn);
   }
 }
 
-void CopyFeed::FeedOne(LinkId link, Replica& replica) {
+void CopyFeed::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
   const ShardLog& log = copy_->log();
   while (copy_->health().ok()) {
-    const bool copying = replica.copied < kSlotCount;
     if (replica.next <= log.before().offset) return HangUp(link);
-    if (!HasRoom(replica)) return;
-    if (replica.pieces) {
-      SendSlots(link, replica);  // A slot is as it was at the last record that was sent.
-    } else if (replica.next <= log.end().offset) {
+    // A replica of version 0 would drop records that come in the middle of their slot.
+    const bool takes_records = replica.version > 0 || !replica.pieces;
+    if (replica.next <= log.end().offset && takes_records && HasRoom(replica)) {
       SendRecords(link, replica);
-    } else if (copying) {
-      SendSlots(link, replica);
+    } else if (MaySendSlots(replica) && !turn.Over()) {
+      SendSlots(link, replica, turn);
     } else {
       return;
     }
@@ -110,19 +156,22 @@ void CopyFeed::FeedOne(LinkId link, Replica& replica) {
 void CopyFeed::SendRecords(LinkId link, Replica& replica) {
   RecordsMessage message{term_, safe_, {}};
   size_t bytes = 0;
-  while (replica.next <= copy_->log().end().offset && bytes < kMessageBytes &&
+  while (replica.next <= copy_->log().end().offset && bytes < kFeedBytes &&
          message.records.size() < kMostRecords) {
     message.records.push_back(copy_->log().At(replica.next++));
-    bytes += message.records.back()->data.size();
+    const Record& record = *message.records.back();
+    bytes += record.data.size();
+    const bool deferred = replica.pieces && record.slot.value == replica.copied;
+    if (deferred) replica.deferred_bytes += record.Bytes();
   }
   Send(link, replica, std::move(message), bytes);
 }
 
-void CopyFeed::SendSlots(LinkId link, Replica& replica) {
+void CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
   SlotsMessage message;
   size_t bytes = 0;
-  for (int looked = 0; looked < kMostSlots && bytes < kMessageBytes; ++looked) {
-    if (replica.copied == kSlotCount) break;
+  for (int looked = 0; looked < kMostSlots && bytes < kFeedBytes; ++looked) {
+    if (replica.copied == kSlotCount || (looked > 0 && turn.Over())) break;
     const SlotId slot{static_cast<uint16_t>(replica.copied)};
     if (!replica.pieces) {
       // The next one would have changes in it that are still to be sent.
@@ -137,10 +186,12 @@ void CopyFeed::SendSlots(LinkId link, Replica& replica) {
     }
     if (replica.piece.empty()) {  // There are no more.
       replica.pieces = nullptr;
-      ++replica.copied;
+      replica.deferred_bytes = 0;
+      replica.missing.Remove(slot);
+      replica.copied = NextSlotOf(replica.missing, replica.copied);
       continue;
     }
-    std::string part = replica.piece.substr(replica.piece_sent, kMessageBytes - bytes);
+    std::string part = replica.piece.substr(replica.piece_sent, kFeedBytes - bytes);
     bytes += part.size();
     replica.piece_sent += part.size();
     const bool last = replica.piece_sent == replica.piece.size();
@@ -173,9 +224,11 @@ SlotDigests CopyFeed::NextDigests() {
   // A state machine that makes copies differ shows it where the last write was. What was damaged
   // otherwise shows when it is its turn.
   const ShardLog& log = copy_->log();
-  const bool written =
-      std::exchange(compare_written_, !compare_written_) && log.before().offset < log.end().offset;
-  if (written) return copy_->Digests(log.At(log.end().offset)->slot);
+  const uint64_t end = log.end().offset;
+  if (std::exchange(compare_written_, !compare_written_) && log.before().offset < end &&
+      std::exchange(compared_write_, end) != end) {
+    return copy_->Digests(log.At(end)->slot);
+  }
   SlotDigests digests = copy_->Digests(compare_next_);
   const size_t next = compare_next_.value + digests.digests.size() + (digests.more ? 1 : 0);
   compare_next_.value = next % kSlotCount;
@@ -184,11 +237,12 @@ SlotDigests CopyFeed::NextDigests() {
 }
 
 void CopyFeed::Tick(Instant now) {
-  Feed();
+  Feed(Turn::Spent());
   const SlotDigests digests = NextDigests();
   std::vector<LinkId> silent;
   for (auto& [link, replica] : replicas_) {
-    if (now - replica.heard > patience_) {
+    const bool blocks_writes = replica.deferred_bytes > most_deferred_bytes_;
+    if (now - (blocks_writes ? replica.advanced : replica.heard) > patience_) {
       silent.push_back(link);
     } else if (!digests.Empty() && link == compares_) {
       Send(link, replica, RecordsMessage{term_, safe_, {}, digests});
@@ -212,7 +266,7 @@ std::vector<ConfirmedCopy> CopyFeed::Confirmed() const {
 std::vector<CopyFeed::Progress> CopyFeed::ProgressOfAll() const {
   std::vector<Progress> all;
   for (const auto& [link, replica] : replicas_) {
-    all.push_back({link, replica.node, replica.confirmed.offset, replica.copied});
+    all.push_back({link, replica.node, replica.confirmed.offset, replica.copied, replica.heard});
   }
   return all;
 }

@@ -16,12 +16,14 @@
 #include "clusterkit/types.h"
 #include "service/message.h"
 #include "service/shard_copy.h"
+#include "service/turn.h"
 
 namespace clusterkit {
 
-// A replica goes on where it stopped, if the log here still has what it missed. Otherwise it gets
-// all slots, a few at a time, and in between the records since. A slow replica is sent no more than
-// it confirms, and costs no memory: who falls behind the log begins anew.
+// A replica goes on where it stopped, if the log here still has what it missed. Otherwise it gets a
+// snapshot of the slots that may differ, a few at a time, and in between the records since. A slow
+// replica is sent no more than it confirms, and costs no memory: if it falls behind the log, it has
+// to ask again.
 //
 // Thread-compatible. What is to be sent gathers in here until Take().
 class CopyFeed {
@@ -32,22 +34,31 @@ class CopyFeed {
   };
 
   // `copy` outlives this, and leads in `term`. A link that confirms nothing for `patience` is given
-  // up.
-  CopyFeed(ShardCopy* copy, Epoch term, absl::Duration patience)
-      : copy_(copy), term_(term), patience_(patience) {}
+  // up. A replica keeps the records of a slot in memory while that slot arrives; beyond
+  // `most_deferred_bytes` writes to the slot wait.
+  CopyFeed(ShardCopy* copy, Epoch term, absl::Duration patience,
+           size_t most_deferred_bytes = size_t{256} << 20)
+      : copy_(copy), term_(term), patience_(patience), most_deferred_bytes_(most_deferred_bytes) {}
 
   Epoch term() const { return term_; }
   // This leader was elected to its own place, and has written the first record of that term.
   void OnTerm(Epoch term) { term_ = term; }
   // No failover takes back the records up to here.
   void OnSafe(uint64_t offset) { safe_ = offset; }
+  // The copies that the voters would elect. Without a call all copies count as such.
+  void OnInSync(const std::vector<CopyId>& members) { in_sync_ = members; }
 
   // A replica of this shard has asked for a copy. Its former link is given up.
   void OnFollow(LinkId link, const FollowMessage& follow, Instant now);
   void OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now);
   void OnLinkDown(LinkId link) { replicas_.erase(link); }
-  // Call it after each change of the data, and after the above.
-  void Feed();
+  // Call it after each change of the data, and after the above. Records are sent at once, and
+  // snapshots go on until the turn is over.
+  void Feed(const Turn& turn = Turn());
+  // A snapshot could go on now.
+  bool HasWork() const;
+  // Writes to this slot have to wait until its snapshot has reached a replica.
+  bool Holds(SlotId slot) const;
   // From time to time, so that replicas hear that the leader is there, and compare what they have.
   void Tick(Instant now);
   std::vector<Outgoing> Take() { return std::exchange(outgoing_, {}); }
@@ -59,29 +70,42 @@ class CopyFeed {
     NodeId node;
     uint64_t confirmed = 0;       // Offset. Zero while the first copy is on its way.
     uint32_t slots = kSlotCount;  // Of the copy, that were sent.
+    Instant heard = {};
   };
   std::vector<Progress> ProgressOfAll() const;
 
  private:
+  struct Sent {
+    size_t bytes = 0;  // Roughly.
+    bool slots = false;
+  };
   struct Replica {
     NodeId node;
+    uint64_t version = 0;          // Of the stream.
     uint64_t next = 1;             // The offset that is sent next.
-    uint32_t copied = kSlotCount;  // The slot that is copied next.
+    SlotSet missing;               // The slots of its snapshot that are not sent yet.
+    uint32_t copied = kSlotCount;  // The first of them.
     StateMachine::Pieces pieces;   // The rest of that slot. Null: between two slots.
     std::string piece;             // The next one, of which a part was sent.
     size_t piece_sent = 0;
-    uint64_t sent = 0;             // Messages.
-    std::deque<size_t> under_way;  // The sizes of those that are not confirmed, roughly.
-    size_t bytes_under_way = 0;
+    size_t deferred_bytes = 0;   // Of the records of that slot since its first piece.
+    uint64_t sent = 0;           // Messages.
+    std::deque<Sent> under_way;  // Those that are not confirmed.
+    size_t bytes_under_way = 0, slots_under_way = 0;
     ConfirmMessage confirmed;
     Instant heard;
+    Instant advanced;  // When the link began, or its snapshot last came further.
   };
 
-  void FeedOne(LinkId link, Replica& replica);
+  // The slots in which the replica's data may differ from the data here.
+  SlotSet SlotsToSend(const FollowMessage& follow) const;
+  bool MustWaitForOthers(int slots, Instant now) const;
+  void FeedOne(LinkId link, Replica& replica, const Turn& turn);
   void SendRecords(LinkId link, Replica& replica);
-  void SendSlots(LinkId link, Replica& replica);
+  void SendSlots(LinkId link, Replica& replica, const Turn& turn);
   void Send(LinkId link, Replica& replica, CopyMessage message, size_t bytes = 0);
   static bool HasRoom(const Replica& replica);
+  bool MaySendSlots(const Replica& replica) const;
   // It has been sent everything.
   bool IsCurrent(const Replica& replica) const;
   // Replicas take turns, for all slots each: should the copy here be the wrong one, the others are
@@ -93,8 +117,11 @@ class CopyFeed {
   ShardCopy* copy_;
   Epoch term_;
   absl::Duration patience_;
+  size_t most_deferred_bytes_;
   uint64_t safe_ = 0;
+  std::optional<std::vector<CopyId>> in_sync_;
   bool compare_written_ = true;
+  uint64_t compared_write_ = 0;  // The offset of the last record whose slot was compared.
   SlotId compare_next_;
   uint32_t compared_ = 0;
   std::optional<LinkId> compares_;  // Who gets the digests.

@@ -1,5 +1,6 @@
 #include "service/copy_intake.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -10,18 +11,76 @@ namespace clusterkit {
 namespace {
 
 // Of a slot. It is in memory as a whole, here and at the leader.
-constexpr size_t kMostPieceBytes = size_t{1} << 30;
+constexpr size_t kMostIntakeBytes = size_t{1} << 30;
+// Of records that wait for the end of their slot. A leader holds writes back long before.
+constexpr size_t kMostDeferredBytes = size_t{1} << 30;
+// Of messages that wait. A leader sends far fewer ahead.
+constexpr size_t kMostMessages = 1024;
+constexpr size_t kMostInboxBytes = size_t{128} << 20;
 
 }  // namespace
 
-absl::Status CopyIntake::Take(CopyMessage message) {
-  CLUSTERKIT_RETURN_IF_ERROR(std::visit([this](auto& body) { return On(body); }, message));
-  ++taken_;
+FollowMessage CopyIntake::Request(const NodeId& node) const {
+  FollowMessage follow{node, copy_->Ends(), kStreamVersion};
+  follow.committed = copy_->committed();
+  if (copy_->distrusted()) return follow;
+  follow.history = copy_->history();
+  follow.recent_from = copy_->changes().recent_from();
+  follow.recent = copy_->changes().After(follow.recent_from).value_or(SlotsFrom(0));
+  follow.missing = copy_->missing();
+  return follow;
+}
+
+absl::Status CopyIntake::Queue(CopyMessage message, size_t bytes) {
+  if (inbox_.size() >= kMostMessages || inbox_bytes_ + bytes > kMostInboxBytes) {
+    return absl::ResourceExhaustedError("the leader sends more than this replica has confirmed");
+  }
+  inbox_.push_back({std::move(message), bytes});
+  inbox_bytes_ += bytes;
+  return absl::OkStatus();
+}
+
+bool CopyIntake::MustApply() const {
+  return copy_->applied().offset < std::min(safe_, copy_->log().end().offset);
+}
+
+bool CopyIntake::HasWork() const {
+  return copy_->health().ok() && (MustApply() || (!inbox_.empty() && !copy_->backlogged()));
+}
+
+absl::Status CopyIntake::Work(const Turn& turn) {
+  while (HasWork()) {
+    if (const absl::Status stepped = Step(); !stepped.ok()) {
+      inbox_.clear();
+      inbox_bytes_ = done_ = 0;
+      return copy_->health().ok() ? stepped : copy_->health();
+    }
+    if (turn.Over()) break;
+  }
+  copy_->Commit(safe_);
+  if (verified_at_ && copy_->whole() && copy_->log().end().offset >= *verified_at_) {
+    copy_->Verify(term_);
+  }
   return copy_->health();
 }
 
+absl::Status CopyIntake::Step() {
+  if (MustApply()) {
+    copy_->ApplyUpTo(copy_->applied().offset + 1);
+    return absl::OkStatus();
+  }
+  CLUSTERKIT_ASSIGN_OR_RETURN(
+      const bool last, std::visit([this](auto& body) { return On(body); }, inbox_.front().message));
+  if (!last) return absl::OkStatus();
+  inbox_bytes_ -= inbox_.front().bytes;
+  inbox_.pop_front();
+  done_ = 0;
+  ++taken_;
+  return absl::OkStatus();
+}
+
 ConfirmMessage CopyIntake::Confirmation() const {
-  if (!copy_->whole()) return {taken_, 0, Epoch{}, 0};
+  if (!begun_ || !copy_->whole()) return {taken_, 0, Epoch{}, 0};
   return {taken_, copy_->number(), term_, copy_->kept()};
 }
 
@@ -34,58 +93,85 @@ absl::Status CopyIntake::Follow(Epoch term) {
   return absl::OkStatus();
 }
 
-absl::Status CopyIntake::On(const ResumeMessage& resume) {
+absl::StatusOr<bool> CopyIntake::On(const ResumeMessage& resume) {
   CLUSTERKIT_RETURN_IF_ERROR(Follow(resume.term));
   if (begun_ || !copy_->GoBack(resume.offset)) {
     return absl::FailedPreconditionError(absl::StrCat("cannot go on from record ", resume.offset));
   }
-  begun_ = true;
-  return absl::OkStatus();
+  if (resume.version > 0) verified_at_ = resume.end;
+  return begun_ = true;
 }
 
-absl::Status CopyIntake::On(const ReplaceMessage& replace) {
+absl::StatusOr<bool> CopyIntake::On(const ReplaceMessage& replace) {
   CLUSTERKIT_RETURN_IF_ERROR(Follow(replace.term));
   if (begun_) return absl::InvalidArgumentError("a copy begins in the middle of the stream");
   SlotLedger ledger;
   if (!ledger.Decode(replace.ledger)) return absl::InvalidArgumentError("malformed slot ledger");
-  copy_->BeginReplacement(draw_(), replace.at, std::move(ledger));
-  begun_ = true;
-  return absl::OkStatus();
-}
-
-absl::Status CopyIntake::On(SlotsMessage& slots) {
-  const auto skip_to = [this](uint32_t slot) {
-    while (copy_->health().ok() && copy_->replaced() < slot) copy_->EndSlot();
-  };
-  for (SlotsMessage::Part& part : slots.parts) {
-    if (part.slot.value < copy_->replaced() ||
-        (!part_.empty() && part.slot.value != copy_->replaced())) {
-      return absl::InvalidArgumentError(absl::StrCat("slot ", part.slot.value, " out of turn"));
-    }
-    skip_to(part.slot.value);
-    if (part_.size() + part.data.size() > kMostPieceBytes) {
-      return absl::ResourceExhaustedError(
-          absl::StrCat("a piece of slot ", part.slot.value, " is too large"));
-    }
-    part_ += part.data;
-    if (part.last && copy_->health().ok()) copy_->ReplaceNext(std::exchange(part_, {}));
+  TermHistory history = replace.version > 0 ? replace.history : TermHistory::EndingAt(replace.at);
+  SlotSet left_out = copy_->missing();
+  left_out.Remove(replace.slots);
+  if (history.end() != replace.at || replace.at.offset == 0 || replace.at.offset > kMostOffset ||
+      !left_out.Empty()) {
+    return absl::InvalidArgumentError("the snapshot would not make this copy complete");
   }
-  if (part_.empty()) skip_to(slots.complete);
-  return absl::OkStatus();
+  if (const Position& committed = copy_->committed(); copy_->whole() && history.Lacks(committed)) {
+    return absl::DataLossError(absl::StrCat(
+        "the primary lacks record ", committed.offset, " of term ", committed.term.value,
+        ", which this copy knows to be committed: the primary's data went back in time while this "
+        "node was away. This copy is kept, and does not follow. Save what you need of it, then "
+        "delete this node's data and start the node again"));
+  }
+  copy_->BeginReplacement(draw_(), std::move(history), std::move(ledger), replace.slots);
+  return begun_ = true;
 }
 
-absl::Status CopyIntake::On(RecordsMessage& records) {
+absl::StatusOr<bool> CopyIntake::On(SlotsMessage& slots) {
+  if (!begun_) return absl::InvalidArgumentError("slots before the beginning");
+  if (done_ == slots.parts.size()) {
+    if (!part_.empty() || copy_->replaced() >= slots.complete) return true;
+    copy_->EndSlot();
+    return false;
+  }
+  const SlotsMessage::Part& part = slots.parts[done_];
+  const bool current = part.slot.value == copy_->replaced();
+  if (!copy_->missing().Contains(part.slot) || (!part_.empty() && !current)) {
+    return absl::InvalidArgumentError(absl::StrCat("slot ", part.slot.value, " out of turn"));
+  }
+  if (!current) {
+    copy_->EndSlot();
+    return false;
+  }
+  if (part_.size() + part.data.size() > kMostIntakeBytes) {
+    return absl::ResourceExhaustedError(
+        absl::StrCat("a piece of slot ", part.slot.value, " is too large"));
+  }
+  copy_->BeginSlot();
+  part_ += part.data;
+  if (part.last) copy_->ReplaceNext(std::exchange(part_, {}));
+  ++done_;
+  return false;
+}
+
+absl::StatusOr<bool> CopyIntake::On(RecordsMessage& records) {
   if (!begun_) return absl::InvalidArgumentError("records before the beginning");
-  CLUSTERKIT_RETURN_IF_ERROR(Follow(records.term));
-  for (RecordPtr& record : records.records) {
-    if (copy_->Append(record)) continue;
-    CLUSTERKIT_RETURN_IF_ERROR(copy_->health());
+  if (done_ == 0) CLUSTERKIT_RETURN_IF_ERROR(Follow(records.term));
+  if (done_ < records.records.size()) {
+    const RecordPtr& record = records.records[done_++];
+    if (copy_->deferred_bytes() > kMostDeferredBytes) {
+      return absl::ResourceExhaustedError("too many records wait for the end of their slot");
+    }
+    if (copy_->Append(record)) return false;
     return absl::InvalidArgumentError(
         absl::StrCat("record ", record->at.offset, " does not follow ", copy_->log().end().offset));
   }
-  if (!records.digests.Empty()) copy_->Compare(std::move(records.digests));
-  copy_->ApplyUpTo(records.safe);
-  return absl::OkStatus();
+  if (!records.digests.Empty()) {
+    copy_->Compare(std::move(records.digests));
+    copy_->ApplyUpTo(copy_->applied().offset);
+  }
+  safe_ = std::max(safe_, records.safe);
+  // A leader of version 0 does not tell where its log ends.
+  if (!verified_at_ && safe_ > 0) verified_at_ = safe_;
+  return true;
 }
 
 }  // namespace clusterkit

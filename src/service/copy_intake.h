@@ -3,13 +3,17 @@
 #ifndef CLUSTERKIT_SRC_SERVICE_COPY_INTAKE_H_
 #define CLUSTERKIT_SRC_SERVICE_COPY_INTAKE_H_
 
+#include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
 #include "service/message.h"
 #include "service/shard_copy.h"
+#include "service/turn.h"
 
 namespace clusterkit {
 
@@ -20,23 +24,42 @@ class CopyIntake {
   CopyIntake(ShardCopy* copy, std::function<uint64_t()> draw)
       : copy_(copy), draw_(std::move(draw)) {}
 
+  // What the replica `node` says first on the link.
+  FollowMessage Request(const NodeId& node) const;
+
+  // A message of `bytes` has arrived. ResourceExhausted: more wait than a leader sends ahead.
+  absl::Status Queue(CopyMessage message, size_t bytes);
+  // Carries out what has arrived, until the turn is over or the disk has to catch up.
   // An error: the leader is none to follow, or what it sends does not fit what is here. The link
-  // is of no use any more. A new one begins with what this copy has then.
-  absl::Status Take(CopyMessage message);
+  // is of no use any more. A new one begins with what this copy has then. DataLoss while the state
+  // machine is healthy: the leader lacks committed records, and this copy keeps them.
+  absl::Status Work(const Turn& turn);
+  bool HasWork() const;
+  // Messages wait here, so that the leader has good reason to send nothing.
+  bool behind() const { return !inbox_.empty(); }
+
   // The leader has taken up or begun to replace what is here.
   bool begun() const { return begun_; }
   // To be sent after each message that was taken.
   ConfirmMessage Confirmation() const;
 
  private:
-  absl::Status On(const ResumeMessage& resume);
-  absl::Status On(const ReplaceMessage& replace);
-  absl::Status On(SlotsMessage& slots);
-  absl::Status On(RecordsMessage& records);
+  struct Arrived {
+    CopyMessage message;
+    size_t bytes = 0;
+  };
+
+  // Each does one step of the first message. True: that was its last step.
+  absl::StatusOr<bool> On(const ResumeMessage& resume);
+  absl::StatusOr<bool> On(const ReplaceMessage& replace);
+  absl::StatusOr<bool> On(SlotsMessage& slots);
+  absl::StatusOr<bool> On(RecordsMessage& records);
   template <typename Other>
-  absl::Status On(const Other&) {
+  absl::StatusOr<bool> On(const Other&) {
     return absl::InvalidArgumentError("that is for a leader, and this is a replica");
   }
+  absl::Status Step();
+  bool MustApply() const;
   absl::Status Follow(Epoch term);
 
   ShardCopy* copy_;
@@ -45,6 +68,12 @@ class CopyIntake {
   Epoch term_;
   uint64_t taken_ = 0;
   std::string part_;  // Of the next piece.
+  std::deque<Arrived> inbox_;
+  size_t inbox_bytes_ = 0;
+  size_t done_ = 0;    // Records or parts of the first message.
+  uint64_t safe_ = 0;  // The commit index of the leader.
+  // With this record the copy has all that it may have confirmed before a restart.
+  std::optional<uint64_t> verified_at_;
 };
 
 }  // namespace clusterkit

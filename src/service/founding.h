@@ -3,6 +3,8 @@
 #ifndef CLUSTERKIT_SRC_SERVICE_FOUNDING_H_
 #define CLUSTERKIT_SRC_SERVICE_FOUNDING_H_
 
+#include <optional>
+#include <string>
 #include <variant>
 #include <vector>
 
@@ -12,7 +14,8 @@
 
 namespace clusterkit {
 
-// The first nodes of a cluster, in the same order at each of them.
+// The first nodes of a cluster. Each founder tells the others its place in its own list. If these
+// places fit together they are the order of the founders, and otherwise their addresses are.
 //
 // Of N founders the first N / copies share the slots, and the others replicate them, each one that
 // is as far away in the list as can be: so copies are on different machines, whether the list goes
@@ -21,11 +24,16 @@ namespace clusterkit {
 struct Founding {
   std::vector<Endpoint> founders;  // Buses.
   int copies = 2;                  // Of each shard's data.
+  // The slots got their owners a moment ago, so founders that are unknown here may still turn up.
+  bool patient = false;
 };
 
-struct WaitForOthers {};
+struct WaitForOthers {
+  std::string why = {};  // For an operator, if the wait lasts. May be empty.
+};
 struct MeetNodes {
   std::vector<Endpoint> buses;
+  std::string why = {};  // As above.
 };
 struct TakeSlots {
   SlotSet slots;
@@ -35,6 +43,13 @@ struct FollowPrimary {
 };
 struct HasItsPlace {};
 using FoundingStep = std::variant<WaitForOthers, MeetNodes, TakeSlots, FollowPrimary, HasItsPlace>;
+
+// The value of Service::kFounder for the node with this bus. Empty: the node is no founder.
+std::optional<std::string> FounderTag(const Founding& founding, const Endpoint& self);
+
+// The founders' addresses at which a member has to look for its peers, because it reaches no
+// majority of the voters. All of them may have moved.
+std::vector<Endpoint> FoundersToMeetAgain(const Founding& founding, const ClusterView& view);
 
 // What the node with this bus has to do next.
 FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,

@@ -17,9 +17,11 @@
 
 #include "clusterkit/random.h"
 #include "clusterkit/service/service.h"
+#include "service/commit_watch.h"
 #include "service/copy_feed.h"
 #include "service/copy_intake.h"
 #include "service/founding.h"
+#include "service/restart_check.h"
 #include "service/shard_copy.h"
 #include "service/slot_moves.h"
 
@@ -34,7 +36,7 @@ class Service::Impl : public Transport::Handler {
         copy_(machine, Draw(), options.max_log_bytes) {}
 
   absl::Status Start(Node* node, const Endpoint& listen);
-  void Join(Founding founding) { founding_ = std::move(founding); }
+  void Join(Founding founding);
 
   void Tick();
   void OnEvent(const Event& event);
@@ -79,10 +81,23 @@ class Service::Impl : public Transport::Handler {
     CopyIntake intake;
   };
 
+  // What lasts as long as this node is a primary.
+  struct Tenure {
+    std::optional<ElectionEnded> election;  // The last one that it has won.
+    Instant since;                          // When it won the first one.
+    RestartCheck check;
+    std::map<LinkId, FollowMessage> followers;      // They wait until this node leads.
+    std::optional<std::vector<NodeId>> successors;  // While it steps down.
+    Instant stepped_down;
+  };
+
   Instant Now() const { return ports_.now(); }
   std::shared_ptr<const ClusterView> View() const { return node_->view(); }
   uint64_t Draw() { return rng_.Next() | 1; }
 
+  // Tells the host of a trouble, unless that was told a short while ago.
+  void Say(const absl::Status& notice);
+  bool Ready() const;
   absl::Status CheckMayMove() const;
   int CountSlotsToMove() const;
 
@@ -104,6 +119,9 @@ class Service::Impl : public Transport::Handler {
   void Finish(Waiting& waiting, bool safe);
   // What comes together goes on together: in one message to each copy, and with one sync.
   void Soon();
+  // Goes on for one turn with what takes long: clearing, catching up, snapshots.
+  void Work();
+  bool HasWork() const;
   // Other copies and clients are heard meanwhile.
   void Sync();
   void Later(std::function<void()> then);
@@ -121,6 +139,18 @@ class Service::Impl : public Transport::Handler {
   void Settle(const ClusterView& view);
   void StopLeading();
   void Follow(const ClusterView& view);
+
+  // --- fitness.cc: whether this primary may lead ----------------------------------------------
+  void OnElected(const ElectionEnded& election);
+  void EndTenure();
+  bool ChecksRestart() const;
+  // Begins or ends to step down, as is due.
+  bool FitToLead(const ClusterView& view);
+  // Returns false.
+  bool StepDown(std::vector<NodeId> successors);
+  void WatchCommits();
+
+  // --- joining.cc: the place of this node -----------------------------------------------------
   // What the node refuses now is tried again.
   void TakePlace();
 
@@ -131,7 +161,8 @@ class Service::Impl : public Transport::Handler {
   void OnFollow(LinkId link, const FollowMessage& follow);
   // A shard without slots has no log, so that it cannot take what is in one.
   void OnOffer(LinkId link, const OfferMessage& offer);
-  void OnLeader(CopyMessage message);
+  void OnLeader(CopyMessage message, size_t bytes);
+  void TakeFromLeader(const Turn& turn);
   // True: this copy is to be replaced.
   bool Disagrees();
   // The voters know the copies of a shard by the term in which they follow, so this node must have
@@ -156,8 +187,16 @@ class Service::Impl : public Transport::Handler {
   bool soon_ = false, confirm_due_ = false;
   bool lost_ = false;  // The node was told that the data of its slots is not here.
   uint64_t next_link_ = 1;
-  std::optional<Founding> founding_;  // Until this node has its place.
-  Instant met_at_ = Instant::InfinitePast();
+  bool left_ = false;  // This node has stopped, or left the cluster.
+  struct Joining {
+    Founding founding;
+    Instant began;
+    bool placed = false;
+    Instant met_at = Instant::InfinitePast();
+    std::optional<Instant> slots_owned_since = {};
+  };
+  std::optional<Joining> joining_;
+  std::map<std::string, Instant> said_;  // Notices, and when each was last due.
 
   std::deque<Request> held_;  // Not executed.
   size_t held_bytes_ = 0;
@@ -168,7 +207,9 @@ class Service::Impl : public Transport::Handler {
   bool answering_ = false;
 
   // As the leader.
-  std::optional<Epoch> won_;  // The last election, since the process began.
+  std::optional<Epoch> won_;  // The last election, unless this node has stepped down since.
+  Tenure tenure_;
+  CommitWatch watch_;
   std::optional<CopyFeed> feed_;
   std::optional<SlotMoves> moves_;  // As long as feed_.
   uint64_t safe_ = 0;
@@ -183,6 +224,7 @@ class Service::Impl : public Transport::Handler {
   Epoch confirmed_term_;
   absl::Status agreement_;
   Instant distrusted_at_ = Instant::InfinitePast();
+  bool diverged_ = false;  // The leader lacks records that this copy knows to be committed.
   bool awaited_ = false;  // This node is to take over as soon as it has everything.
 
   ReplicationStatus reported_;

@@ -21,6 +21,12 @@ constexpr size_t kMostMessageBytes = size_t{32} << 20;
 // Of this copy, because it differs from the leader's.
 constexpr absl::Duration kBetweenReplacements = absl::Hours(1);
 
+absl::Status PeerIsNewer() {
+  return absl::FailedPreconditionError(
+      absl::StrCat("a peer needs a later version of the replication stream than ", kStreamVersion,
+                   ", and is refused: upgrade this node"));
+}
+
 }  // namespace
 
 LinkId Service::Impl::OnAccept(const std::string& peer_host) {
@@ -34,16 +40,19 @@ LinkId Service::Impl::OnAccept(const std::string& peer_host) {
 void Service::Impl::OnLinkUp(LinkId link) {
   if (moves_) moves_->departures.OnLinkUp(link);
   if (!upstream_ || link != upstream_->link) return;
-  Send(link, FollowMessage{View()->self().id, copy_.Ends()});
+  Send(link, upstream_->intake.Request(View()->self().id));
 }
 
 void Service::Impl::OnLinkDown(LinkId link, LinkDownCause, const absl::Status&) {
   strangers_.erase(link);
   pieces_.erase(link);
+  tenure_.followers.erase(link);
   if (feed_) feed_->OnLinkDown(link);
   if (moves_) moves_->departures.OnLinkDown(link);
   if (moves_) moves_->arrivals.OnLinkDown(link);
   if (!upstream_ || link != upstream_->link) return;
+  // The last words of a leader that died may be records that no other copy has.
+  if (upstream_->intake.begun()) (void)upstream_->intake.Work(Turn(&ports_.now));
   upstream_.reset();
   Report();  // Elections wait for this.
 }
@@ -57,10 +66,12 @@ void Service::Impl::OnFrame(LinkId link, std::string_view frame) {
   if (pieces.size() + frame.size() > kMostMessageBytes) return HangUp(link);
   pieces += frame.substr(1);
   if (frame[0] == kMoreFollows) return;
+  const size_t bytes = pieces.size();
   absl::StatusOr<CopyMessage> message = DecodeCopyMessage(std::exchange(pieces, {}));
+  if (absl::IsUnimplemented(message.status())) Say(PeerIsNewer());
   if (!message.ok()) return HangUp(link);
   if (upstream_ && link == upstream_->link) {
-    OnLeader(*std::move(message));
+    OnLeader(*std::move(message), bytes);
   } else if (const auto* follow = std::get_if<FollowMessage>(&*message)) {
     OnFollow(link, *follow);
   } else if (const auto* confirm = std::get_if<ConfirmMessage>(&*message)) {
@@ -112,14 +123,26 @@ void Service::Impl::EndStrangers() {
 }
 
 void Service::Impl::OnFollow(LinkId link, const FollowMessage& follow) {
-  Look();  // This node may have been elected a moment ago.
+  if (follow.least_version > kStreamVersion) {
+    Say(PeerIsNewer());
+    return HangUp(link);
+  }
   const std::shared_ptr<const ClusterView> view = View();
+  const NodeView& self = view->self();
   const NodeView* replica = view->Find(follow.node);
   const bool ours =
-      replica != nullptr && replica->role == Role::kReplica && replica->shard == view->self().shard;
-  if (!feed_ || !ours) return HangUp(link);  // It tries again.
+      replica != nullptr && replica->role == Role::kReplica && replica->shard == self.shard;
+  if (self.role != Role::kPrimary || !ours) return HangUp(link);  // It tries again.
   strangers_.erase(link);
-  feed_->OnFollow(link, follow, Now());
+  watch_.OnHeard(follow.node, Now());
+  if (feed_) return feed_->OnFollow(link, follow, Now());
+  tenure_.check.OnFollow(follow);
+  std::erase_if(tenure_.followers, [&](const auto& former) {
+    if (former.second.node != follow.node) return false;
+    if (former.first != link) Close(former.first);
+    return true;
+  });
+  tenure_.followers[link] = follow;
 }
 
 void Service::Impl::OnOffer(LinkId link, const OfferMessage& offer) {
@@ -144,8 +167,21 @@ void Service::Impl::OnOffer(LinkId link, const OfferMessage& offer) {
   (void)node_->CompleteImport(first);  // It is offered again.
 }
 
-void Service::Impl::OnLeader(CopyMessage message) {
-  if (!upstream_->intake.Take(std::move(message)).ok()) return HangUp(upstream_->link);
+void Service::Impl::OnLeader(CopyMessage message, size_t bytes) {
+  if (!upstream_->intake.Queue(std::move(message), bytes).ok()) return HangUp(upstream_->link);
+  last_io_ = Now();
+}
+
+void Service::Impl::TakeFromLeader(const Turn& turn) {
+  if (const absl::Status taken = upstream_->intake.Work(turn); !taken.ok()) {
+    if (absl::IsDataLoss(taken) && copy_.health().ok()) {
+      diverged_ = true;
+      agreement_ = taken;
+      Say(taken);
+    }
+    return HangUp(upstream_->link);
+  }
+  if (upstream_->intake.begun() && std::exchange(diverged_, false)) agreement_ = absl::OkStatus();
   last_io_ = Now();
   if (Disagrees()) return HangUp(upstream_->link);  // The next link begins with a copy.
   confirm_due_ = true;
@@ -162,12 +198,14 @@ bool Service::Impl::Disagrees() {
   const bool again = Now() - distrusted_at_ < kBetweenReplacements;
   // Of two copies nobody can tell which one is right, and one would be the last.
   const bool others = CountCopies(*view, view->self().shard) > 2;
+  const bool first = agreement_.ok();
   agreement_ = absl::DataLossError(absl::StrCat(
       "slot ", difference->slot.value, " was other than the leader's after record ",
       difference->offset, ": ",
       again    ? "Apply() or Copy() does not depend on the records alone, and must be mended"
       : others ? "this copy is replaced; if that happens again, mend Apply() or Copy()"
                : "there are only two copies, so this one stays: find out which one is right"));
+  if (first) Say(agreement_);
   if (again || !others) return false;
   distrusted_at_ = Now();
   copy_.Distrust();

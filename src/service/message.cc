@@ -6,6 +6,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "service/bytes.h"
+#include "service/changed_slots.h"
 
 namespace clusterkit {
 namespace {
@@ -17,17 +18,34 @@ struct WriteBody {
     out.Id(message.node);
     out.Number(message.ends.size());
     for (const Position& end : message.ends) out.At(end);
+    if (message.version == 0) return;
+    out.Number(message.version);
+    out.Number(message.least_version);
+    out.At(message.committed);
+    message.history.Write(out);
+    out.Number(message.recent_from);
+    out.Bytes(EncodeSlots(message.recent));
+    out.Bytes(EncodeSlots(message.missing));
   }
   void operator()(const ConfirmMessage& message) const {
     out.Number(message.taken);
     out.Number(message.copy);
     out.At({message.term, message.offset});
   }
-  void operator()(const ResumeMessage& message) const { out.At({message.term, message.offset}); }
+  void operator()(const ResumeMessage& message) const {
+    out.At({message.term, message.offset});
+    if (message.version == 0) return;
+    out.Number(message.version);
+    out.Number(message.end);
+  }
   void operator()(const ReplaceMessage& message) const {
     out.Number(message.term.value);
     out.At(message.at);
     out.Bytes(message.ledger);
+    if (message.version == 0) return;
+    out.Number(message.version);
+    message.history.Write(out);
+    out.Bytes(EncodeSlots(message.slots));
   }
   void operator()(const SlotsMessage& message) const {
     out.Number(message.complete);
@@ -41,12 +59,7 @@ struct WriteBody {
   void operator()(const RecordsMessage& message) const {
     out.At({message.term, message.safe});
     out.Number(message.records.size());
-    for (const RecordPtr& record : message.records) {
-      out.At(record->at);
-      out.Number(static_cast<uint64_t>(record->kind));
-      out.Number(record->slot.value);
-      out.Bytes(record->data);
-    }
+    for (const RecordPtr& record : message.records) out.WholeRecord(*record);
     if (message.digests.Empty()) return;
     out.Number(message.digests.first.value);
     out.Number(message.digests.more ? 1 : 0);
@@ -82,9 +95,27 @@ struct WriteBody {
   }
 };
 
+// The fields of version 1 follow unless the result is zero.
+uint64_t ReadVersion(BytesReader& in) { return in.rest().empty() ? 0 : in.Number(); }
+
+SlotSet ReadSlots(BytesReader& in) {
+  const std::optional<SlotSet> slots = DecodeSlots(in.Bytes());
+  if (!slots) in.Fail();
+  return slots.value_or(SlotSet());
+}
+
 void Read(BytesReader& in, FollowMessage& message) {
   in.Id(message.node);
   for (uint64_t left = in.Count(); left > 0 && in.ok(); --left) message.ends.push_back(in.At());
+  message.version = ReadVersion(in);
+  if (message.version == 0) return;
+  message.least_version = in.Number();
+  if (message.least_version > kStreamVersion) return;  // The rest may have another form.
+  message.committed = in.At();
+  message.history = TermHistory::Read(in);
+  message.recent_from = in.Number();
+  message.recent = ReadSlots(in);
+  message.missing = ReadSlots(in);
 }
 void Read(BytesReader& in, ConfirmMessage& message) {
   message.taken = in.Number();
@@ -97,11 +128,17 @@ void Read(BytesReader& in, ResumeMessage& message) {
   const Position at = in.At();
   message.term = at.term;
   message.offset = at.offset;
+  message.version = ReadVersion(in);
+  if (message.version > 0) message.end = in.Number();
 }
 void Read(BytesReader& in, ReplaceMessage& message) {
   message.term.value = in.Number();
   message.at = in.At();
   message.ledger = in.Bytes();
+  message.version = ReadVersion(in);
+  if (message.version == 0) return;
+  message.history = TermHistory::Read(in);
+  message.slots = ReadSlots(in);
 }
 void Read(BytesReader& in, SlotsMessage& message) {
   message.complete = static_cast<uint32_t>(in.Number(kSlotCount));
@@ -118,12 +155,7 @@ void Read(BytesReader& in, RecordsMessage& message) {
   message.term = head.term;
   message.safe = head.offset;
   for (uint64_t left = in.Count(); left > 0 && in.ok(); --left) {
-    Record record;
-    record.at = in.At();
-    record.kind = static_cast<Record::Kind>(in.Number(static_cast<uint64_t>(Record::Kind::kKeep)));
-    record.slot = in.Slot();
-    record.data = in.Bytes();
-    message.records.push_back(std::make_shared<Record>(std::move(record)));
+    message.records.push_back(std::make_shared<Record>(in.WholeRecord()));
   }
   if (in.rest().empty()) return;
   message.digests.first = in.Slot();
@@ -167,7 +199,7 @@ void Read(BytesReader& in, PartsMessage& message) {
 template <size_t kKind = 0>
 absl::StatusOr<CopyMessage> ReadKind(uint64_t kind, BytesReader& in) {
   if constexpr (kKind == std::variant_size_v<CopyMessage>) {
-    return absl::InvalidArgumentError(absl::StrCat("copy message of unknown kind ", kind));
+    return absl::UnimplementedError(absl::StrCat("copy message of unknown kind ", kind));
   } else {
     if (kind != kKind) return ReadKind<kKind + 1>(kind, in);
     std::variant_alternative_t<kKind, CopyMessage> message;

@@ -23,12 +23,26 @@
 #include "clusterkit/types.h"
 #include "service/record.h"
 #include "service/slot_digests.h"
+#include "service/term_history.h"
 
 namespace clusterkit {
+
+// The version of the replication stream. Version 0, that of release 0.1, has no mark. A replica
+// names its version in Follow, and the leader answers in the lower one of the two. From version 1
+// on a snapshot may leave slots out, and records may come between the pieces of a slot.
+inline constexpr uint64_t kStreamVersion = 1;
 
 struct FollowMessage {
   NodeId node;
   std::vector<Position> ends;  // See ShardCopy::Ends().
+  uint64_t version = 0;
+  // From version 1 on:
+  uint64_t least_version = 0;  // The replica speaks no lower one.
+  Position committed = {};
+  TermHistory history = {};  // Empty: the replica needs all slots.
+  uint64_t recent_from = 0;
+  SlotSet recent = {};   // The records after `recent_from` have changed these slots, and no others.
+  SlotSet missing = {};  // An unfinished snapshot has not brought these.
   friend bool operator==(const FollowMessage&, const FollowMessage&) = default;
 };
 struct ConfirmMessage {
@@ -45,16 +59,22 @@ struct ConfirmMessage {
 struct ResumeMessage {
   Epoch term;
   uint64_t offset = 0;
+  uint64_t version = 0;
+  uint64_t end = 0;  // From version 1 on: of the leader's log.
   friend bool operator==(const ResumeMessage&, const ResumeMessage&) = default;
 };
-// All that the replica has is to be replaced. What comes is at `at`.
+// A snapshot begins. The replica is at `at` when `slots` have come; its other slots are so already.
 struct ReplaceMessage {
   Epoch term;
   Position at;
   std::string ledger;  // See SlotLedger::Encode().
+  uint64_t version = 0;
+  // From version 1 on:
+  TermHistory history = {};  // Of the leader. It ends at `at`.
+  SlotSet slots = SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}});
   friend bool operator==(const ReplaceMessage&, const ReplaceMessage&) = default;
 };
-// Slots as they are at the last record that was sent.
+// Each slot as it was at the last record that was sent before the slot's first part.
 struct SlotsMessage {
   struct Part {
     SlotId slot;
@@ -124,7 +144,8 @@ using CopyMessage =
                  RecordsMessage, OfferMessage, HasMessage, TakenMessage, PartsMessage>;
 
 std::string EncodeCopyMessage(const CopyMessage& message);
-// InvalidArgument: malformed. What a later version adds at the end of a message is skipped.
+// InvalidArgument: malformed. Unimplemented: the kind of the message is that of a later version.
+// What a later version adds at the end of a message is skipped.
 absl::StatusOr<CopyMessage> DecodeCopyMessage(std::string_view bytes);
 
 }  // namespace clusterkit

@@ -24,7 +24,7 @@ struct Position {
 
 struct Record {
   enum class Kind : uint8_t {
-    kTerm = 0,     // The first of a term. It changes nothing.
+    kTerm = 0,     // The first of a term. It has data only after an unclean election.
     kChange = 1,   // For the state machine.
     kPlan = 2,     // Slots are to move, or to stay. This and the rest: see SlotLedger.
     kHandOff = 3,  // `slot` goes to another shard.

@@ -85,7 +85,13 @@ bool Service::Impl::Try(Request& request) {
     Answer(request.done, {Outcome::Kind::kElsewhere, "", moved->to});
     return true;
   }
+  // A successor is elected within moments, but a hung disk keeps this node from learning of it.
+  if (tenure_.successors && Now() - tenure_.stepped_down > node_->options().RoundLength()) {
+    Refuse(request, "this node has stepped down: ask another one");
+    return true;
+  }
   if (!std::holds_alternative<Serve>(decision) || !feed_) return false;
+  if (request.write && (copy_.backlogged() || feed_->Holds(request.slot))) return false;
   // A slot that was handed off waits for its new owner.
   if (!copy_.ledger().Serves(request.slot) || (request.write && pause_ != 0)) return false;
   // An answer may be much longer than its question.
@@ -126,15 +132,34 @@ void Service::Impl::Soon() {
   if (std::exchange(soon_, true)) return;
   Later([this] {
     soon_ = false;
-    Look();
-    Deliver();  // The other copies work while this one syncs.
+    Work();
     const uint64_t kept = copy_.kept();
+    soon_ = true;  // The sync that Look() asks for begins right below.
+    Look();
+    soon_ = false;
+    Deliver();  // The other copies work while this one syncs.
     Sync();
-    if (upstream_ && confirm_due_ && copy_.kept() == copy_.log().end().offset) Confirm();
-    if (copy_.kept() == kept) return;
+    // The end of a sync confirms more, but a snapshot should not wait for each one.
+    const bool synced = copy_.kept() == copy_.log().end().offset;
+    if (upstream_ && confirm_due_ && (synced || !copy_.whole())) Confirm();
+    if (HasWork()) Soon();
+    if (copy_.kept() == kept && copy_.health().ok()) return;
     Look();
     Deliver();
   });
+}
+
+void Service::Impl::Work() {
+  if (!HasWork()) return;
+  const Turn turn(&ports_.now);
+  copy_.GoOnClearing(turn);
+  if (upstream_) TakeFromLeader(turn);
+  if (feed_) feed_->Feed(turn);
+}
+
+bool Service::Impl::HasWork() const {
+  return (copy_.clearing() && copy_.health().ok()) || (upstream_ && upstream_->intake.HasWork()) ||
+         (feed_ && feed_->HasWork());
 }
 
 void Service::Impl::Sync() {

@@ -4,17 +4,35 @@
 #include <utility>
 #include <variant>
 
+#include "absl/strings/str_cat.h"
 #include "clusterkit/routing.h"
 #include "service/impl.h"
 
 namespace clusterkit {
+namespace {
+
+// Between two requests to a leader that lacks what this copy has. Each begins a snapshot in vain.
+constexpr absl::Duration kAfterDivergence = absl::Seconds(5);
+
+}  // namespace
 
 void Service::Impl::Look() {
   const std::shared_ptr<const ClusterView> shared = View();
   const ClusterView& view = *shared;
   if (!copy_.IsOf(view.self().shard)) {
     StopLeading();
-    copy_.Clear(view.self().shard, Draw());
+    // What this copy has told its leader of itself is true no more.
+    if (upstream_) Close(std::exchange(upstream_, std::nullopt)->link);
+    copy_.Clear(view.self().shard, Draw(), Turn(&ports_.now));
+    diverged_ = false;
+    EndTenure();
+    return Look();  // The node may have answered with another view.
+  }
+  if (!copy_.health().ok()) {
+    Say(absl::Status(copy_.health().code(),
+                     absl::StrCat("the state machine has failed with an error, and this node gives "
+                                  "up its part until the cause is mended and the node restarted: ",
+                                  copy_.health().message())));
   }
   if (view.self().role == Role::kPrimary) {
     if (upstream_) HangUp(upstream_->link);
@@ -24,18 +42,19 @@ void Service::Impl::Look() {
     Follow(view);
   }
   // Whoever waits for this node to serve, or for another one, need not wait for a tick.
-  const auto situation = std::make_pair(view.version(), feed_ && pause_ == 0);
+  const auto situation =
+      std::make_pair(view.version(), feed_ && pause_ == 0 && !copy_.backlogged());
   if (std::exchange(seen_, situation) != situation) TryHeld();
-  if (feed_) {
-    feed_->Feed();
-    if (copy_.MustSync()) Soon();
-  }
+  if (feed_) feed_->Feed(Turn::Spent());
+  if (copy_.MustSync() || HasWork()) Soon();
   if (NewsForNode(view)) Report();
 }
 
 void Service::Impl::Lead(const ClusterView& view) {
   const NodeView& self = view.self();
-  if (self.slot_count == 0 || view.data_missing() || !copy_.health().ok()) return StopLeading();
+  if (self.slot_count == 0 || !FitToLead(view) || view.data_missing() || copy_.clearing()) {
+    return StopLeading();
+  }
   if (!copy_.whole()) {
     // That this node may serve means that nobody else has the data, or that an operator has
     // decided.
@@ -43,8 +62,9 @@ void Service::Impl::Lead(const ClusterView& view) {
     copy_.Adopt();
     if (std::exchange(lost_, false)) node_->ReportDataPresent(true);
   }
-  if (won_ && self.term == *won_ && (!feed_ || feed_->term() != *won_)) {
-    if (!copy_.Lead(*won_)) return StopLeading();
+  if (won_ && tenure_.election && self.term == *won_ && (!feed_ || feed_->term() != *won_)) {
+    if (!copy_.Lead(*won_, tenure_.election->unclean)) return StopLeading();
+    diverged_ = false;
     if (feed_) {
       feed_->OnTerm(*won_);
     } else {
@@ -52,6 +72,10 @@ void Service::Impl::Lead(const ClusterView& view) {
       moves_.emplace(
           &copy_, [this] { return LinkId{next_link_++}; }, node_->options().min_copies,
           node_->options().CopyTimeout());
+      feed_->OnInSync({});
+      for (const auto& [link, follow] : std::exchange(tenure_.followers, {})) {
+        feed_->OnFollow(link, follow, Now());
+      }
     }
   }
   if (!feed_) return;
@@ -64,8 +88,11 @@ void Service::Impl::Settle(const ClusterView& view) {
   const ShardCopies& copies = view.copies();
   if (copies.state == ShardCopies::State::kReady && copies.term == feed_->term()) {
     const auto safe = copies.SafeUpTo(view.self().id, copy_.kept(), feed_->Confirmed()).value_or(0);
+    if (safe > safe_) watch_.OnCommit();
     safe_ = std::max(safe_, safe);
+    copy_.Commit(safe_);
     feed_->OnSafe(safe_);
+    feed_->OnInSync(copies.agreed.members);
   }
   while (!waiting_.empty() && waiting_.front().offset <= safe_) {
     Finish(waiting_.front(), /*safe=*/true);
@@ -95,8 +122,10 @@ void Service::Impl::Follow(const ClusterView& view) {
   const auto& id = view.self().primary;
   const NodeView* leader = id ? view.Find(*id) : nullptr;
   const Endpoint to = leader == nullptr ? Endpoint() : CopiesEndpoint(*leader);
-  const bool silent = Now() - std::max(last_io_, last_try_) > silence_;
-  if (upstream_ && (silent || id != upstream_->leader || to != upstream_->address)) {
+  const bool silent = Now() - std::max(last_io_, last_try_) > silence_ &&
+                      !(upstream_ && upstream_->intake.behind());
+  if (upstream_ &&
+      (silent || !copy_.health().ok() || id != upstream_->leader || to != upstream_->address)) {
     HangUp(upstream_->link);
   }
   if (upstream_) {
@@ -105,9 +134,9 @@ void Service::Impl::Follow(const ClusterView& view) {
     if (term != confirmed_term_ && term == view.copies().term) Confirm();
     return;
   }
-  if (to.host.empty() || !copy_.health().ok()) return;
+  if (to.host.empty() || !copy_.health().ok() || copy_.clearing()) return;
   // Whoever refused us a moment ago may not know yet that it leads.
-  if (id == tried_ && Now() - last_try_ < kTick) return;
+  if (id == tried_ && Now() - last_try_ < (diverged_ ? kAfterDivergence : kTick)) return;
   tried_ = id;
   last_try_ = Now();
   upstream_.emplace(
@@ -115,24 +144,9 @@ void Service::Impl::Follow(const ClusterView& view) {
   ports_.transport->Dial(upstream_->link, to);
 }
 
-void Service::Impl::TakePlace() {
-  const FoundingStep step = NextFoundingStep(*founding_, node_->options().bus, *View());
-  if (const auto* meet = std::get_if<MeetNodes>(&step)) {
-    if (Now() - met_at_ < node_->options().HandshakeTimeout()) return;
-    met_at_ = Now();
-    for (const Endpoint& bus : meet->buses) (void)node_->Meet(bus);
-  } else if (const auto* take = std::get_if<TakeSlots>(&step)) {
-    (void)node_->AddSlots(take->slots);
-  } else if (const auto* follow = std::get_if<FollowPrimary>(&step)) {
-    (void)node_->Replicate(follow->primary);
-  } else if (std::holds_alternative<HasItsPlace>(step)) {
-    founding_.reset();
-  }
-}
-
 Progress Service::Impl::OwnProgress() const {
   const Position end = copy_.log().end();
-  return {end.term, end.offset, copy_.whole()};
+  return {end.term, end.offset, copy_.whole() && copy_.health().ok()};
 }
 
 ReplicationStatus Service::Impl::Replication(const ClusterView& view) const {

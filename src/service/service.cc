@@ -15,6 +15,7 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
   if (!node->options().safe_writes) {
     return absl::InvalidArgumentError("a Service needs Options::safe_writes");
   }
+  if (absl::IsFailedPrecondition(copy_.bookmark_status())) return copy_.bookmark_status();
   // Replicas may have lost their state files, too, so this may be the only data there is.
   const std::shared_ptr<const ClusterView> view = node->view();
   if (copy_.whole() && !copy_.IsOf(view->self().shard) && view->nodes().size() == 1) {
@@ -29,7 +30,13 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
   silence_ = std::clamp(node->options().node_timeout, absl::Seconds(1), absl::Seconds(5));
   last_io_ = Now();
   const NodeView self = View()->self();
-  if (!copy_.IsOf(self.shard)) copy_.Clear(self.shard, Draw());
+  if (!copy_.bookmark_status().ok()) {
+    copy_.Ascribe(self.shard);
+    Say(absl::DataLossError(
+        "the bookmark of this node's data is malformed, so nobody knows which records the data "
+        "has: it counts as lost, and stays until a snapshot of another copy replaces it"));
+  }
+  if (!copy_.IsOf(self.shard)) copy_.Clear(self.shard, Draw(), Turn(&ports_.now));
   // If another copy has the data, that one shall take over.
   lost_ = self.slot_count > 0 && !copy_.whole();
   if (lost_) node_->ReportDataPresent(false);
@@ -40,7 +47,8 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
 
 void Service::Impl::Tick() {
   if (node_ == nullptr) return;
-  if (founding_) TakePlace();
+  copy_.CheckInvariants();
+  if (joining_ && !left_) TakePlace();
   // A node whose data is of no use falls silent, and is replaced.
   if (copy_.health().ok()) node_->ReportHostAlive();
   if (feed_) {
@@ -48,7 +56,10 @@ void Service::Impl::Tick() {
   } else {
     (void)copy_.GoOnComparing();
   }
+  // A replica whose disk keeps it from confirming is still there.
+  if (upstream_ && (confirm_due_ || upstream_->intake.behind())) Confirm();
   EndStrangers();
+  WatchCommits();
   Look();
   TryHeld();
   GiveUpLate();
@@ -59,7 +70,7 @@ void Service::Impl::Tick() {
 void Service::Impl::OnEvent(const Event& event) {
   if (const auto* ended = std::get_if<ElectionEnded>(&event)) {
     // Without any votes an operator has decided, and perhaps another one elsewhere.
-    if (ended->how == ElectionEnded::How::kWon && ended->needed > 0) won_ = ended->epoch;
+    if (ended->how == ElectionEnded::How::kWon && ended->needed > 0) OnElected(*ended);
   } else if (const auto* pause = std::get_if<WritePauseChanged>(&event)) {
     pause_ = pause->number;
   } else if (const auto* failover = std::get_if<FailoverProgress>(&event)) {
@@ -68,11 +79,38 @@ void Service::Impl::OnEvent(const Event& event) {
     if (node_ != nullptr && role->id == View()->self().id) {
       awaited_ = false;
       last_io_ = Now();
+      if (role->to == Role::kReplica) EndTenure();
     }
+  } else if (const auto* departed = std::get_if<Departed>(&event)) {
+    left_ = left_ || departed->kind == Departure::kStop ||
+            (departed->kind == Departure::kLeave && departed->status.ok());
+  } else if (std::holds_alternative<Halted>(event)) {
+    left_ = true;
   }
   if (node_ == nullptr) return;
   Look();
   Deliver();
+}
+
+void Service::Impl::Say(const absl::Status& notice) {
+  constexpr absl::Duration kNewAfter = absl::Minutes(1);
+  constexpr size_t kMostRemembered = 64;
+  if (!options_.on_notice) return;
+  const Instant now = Now();
+  std::erase_if(said_, [&](const auto& said) { return now - said.second > kNewAfter; });
+  std::string text(notice.message());
+  if (said_.size() >= kMostRemembered && !said_.contains(text)) return;
+  if (said_.insert_or_assign(std::move(text), now).second) options_.on_notice(notice);
+}
+
+bool Service::Impl::Ready() const {
+  if (node_ == nullptr || left_ || diverged_ || !copy_.health().ok()) return false;
+  if (joining_ && !joining_->placed) return false;
+  const std::shared_ptr<const ClusterView> view = View();
+  if (view->state() != ClusterState::kOk || view->data_missing()) return false;
+  const NodeView* owner = view->PrimaryOf(view->self().shard);
+  if (owner == nullptr) return true;  // The shard has no slots, and so no data.
+  return copy_.whole() && (owner->id != view->self().id || !ChecksRestart());
 }
 
 absl::Status Service::Impl::MoveSlots(const SlotSet& slots, const NodeId& to) {
@@ -135,8 +173,7 @@ Service::Status Service::Impl::status() const {
   status.agreement = agreement_;
   status.leads = feed_.has_value();
   status.progress = OwnProgress();
-  status.ready =
-      node_ != nullptr && copy_.whole() && !founding_ && View()->state() == ClusterState::kOk;
+  status.ready = Ready();
   status.safe = feed_ ? safe_ : copy_.applied().offset;
   status.slots_to_move = CountSlotsToMove();
   status.waiting = held_.size() + waiting_.size();

@@ -5,6 +5,8 @@
 #include <memory>
 #include <utility>
 
+#include "base/check.h"
+#include "service/bookmark.h"
 #include "service/bytes.h"
 
 namespace clusterkit {
@@ -16,28 +18,6 @@ constexpr size_t kMostBytesCompared = 64 << 10;
 
 }  // namespace
 
-ShardCopy::ShardCopy(StateMachine* machine, uint64_t number, size_t max_log_bytes)
-    : machine_(machine), max_log_bytes_(max_log_bytes), number_(number) {
-  const std::string bookmark = machine_->Bookmark();
-  if (bookmark.empty()) return;
-  on_disk_ = true;
-  BytesReader in(bookmark);
-  shard_ = in.Number();
-  const uint64_t named = in.Number();
-  applied_ = in.At();
-  replaced_ = static_cast<uint32_t>(in.Number(kSlotCount));
-  // Unreadable: nobody knows what the data is.
-  if (!in.ok() || !ledger_.Decode(in.rest())) replaced_ = 0;
-  moved_text_ = ledger_.EncodeMoved();
-  // An empty copy that never followed anybody has position zero.
-  whole_ = replaced_ == kSlotCount && applied_ != Position();
-  if (whole_) number_ = named;
-  followed_ = applied_.term;
-  changed_ = applied_;
-  // Nothing counts as synced: what outlived the last process may not outlive a power cut.
-  log_.Restart(applied_);
-}
-
 // Enough to tell shards apart.
 uint64_t ShardCopy::Short(const ShardId& shard) {
   uint64_t first = 0;
@@ -45,29 +25,23 @@ uint64_t ShardCopy::Short(const ShardId& shard) {
   return first;
 }
 
-std::string ShardCopy::Bookmark(const Position& at, uint32_t replaced) const {
-  if (!on_disk_) return {};
-  BytesWriter out;
-  out.Number(shard_);
-  out.Number(number_);
-  out.At(at);
-  out.Number(replaced);
-  return out.Take() + ledger_.EncodeArriving() + moved_text_;
+void ShardCopy::Commit(uint64_t offset) {
+  offset = std::min(offset, applied_.offset);
+  const Position& before = log_.before();
+  if (offset <= committed_.offset || offset < before.offset) return;
+  committed_ = offset == before.offset ? before : log_.At(offset)->at;
+  changes_.Commit(offset);
 }
 
-StateMachine::Wait ShardCopy::BeginSync() {
-  if (!on_disk_ || syncing_ || synced_ == applied_.offset || !health_.ok()) return nullptr;
-  syncing_ = true;
-  synced_soon_ = applied_.offset;
-  StateMachine::Wait wait = machine_->Sync(Bookmark(applied_, replaced_));
-  if (!wait) EndSync(absl::OkStatus());
-  return wait;
-}
-
-void ShardCopy::EndSync(const absl::Status& status) {
-  syncing_ = false;
-  Remember(status);
-  if (health_.ok() && synced_soon_) synced_ = *synced_soon_;
+void ShardCopy::CheckInvariants() const {
+  if (!health_.ok()) return;
+  CLUSTERKIT_CHECK(history_.end() == applied_);
+  CLUSTERKIT_CHECK(log_.before().offset <= applied_.offset && applied_.offset <= log_.end().offset);
+  CLUSTERKIT_CHECK(committed_.offset <= applied_.offset && changed_.offset <= applied_.offset);
+  CLUSTERKIT_CHECK(kept() <= log_.end().offset);
+  CLUSTERKIT_CHECK(!on_disk_ || applied_ == log_.end());
+  CLUSTERKIT_CHECK(!whole_ || (replaced_ == kSlotCount && !clearing_));
+  CLUSTERKIT_CHECK(in_transfer_ || deferred_.empty());
 }
 
 ShardCopy::Call ShardCopy::ApplyCopy(const Record& record) {
@@ -120,8 +94,14 @@ ShardCopy::Call ShardCopy::ApplyToLedger(const Record& record) {
 
 absl::StatusOr<std::string> ShardCopy::ApplyNext() {
   const RecordPtr record = log_.At(applied_.offset + 1);
+  if (log_store_ != nullptr) {
+    log_store_->AppendEntry(record->at.offset, EncodeLogEntry(applied_.term, *record));
+    unsynced_ += record->data.size();
+  }
+  history_.Extend(record->at);
   Call call;
   if (record->kind == Record::Kind::kTerm) {
+    if (!record->data.empty()) history_.unclean = record->at.term;
     applied_ = record->at;
     return "";
   }
@@ -134,44 +114,54 @@ absl::StatusOr<std::string> ShardCopy::ApplyNext() {
     if (on_disk_) moved_text_ = ledger_.EncodeMoved();
   }
   absl::StatusOr<std::string> answer = std::string();
-  // What was not replaced yet will come with this change in it.
-  if (call.kind != Call::Kind::kNone && record->slot.value < replaced_) {
-    const std::string bookmark = Bookmark(record->at, replaced_);
-    const StateMachine::Change change = {record->slot, call.data, bookmark};
-    if (call.kind == Call::Kind::kApply) {
-      answer = machine_->Apply(change);
-    } else if (const absl::Status restored =
-                   machine_->Restore(change, /*first=*/call.kind == Call::Kind::kReplace);
-               !restored.ok()) {
-      answer = restored;
+  if (call.kind != Call::Kind::kNone) {
+    changes_.Note(record->slot, record->at.offset);
+    // A slot that has not begun to arrive will come with this change in it.
+    if (!missing_.Contains(record->slot)) {
+      answer = Carry(record->slot, call, replaced_);
+    } else if (in_transfer_ && record->slot.value == replaced_) {
+      deferred_.push_back({record, call});
+      deferred_bytes_ += record->Bytes();
     }
-    Remember(answer.status());
   }
   if (answer.ok()) applied_ = changed_ = record->at;
   return answer;
 }
 
+absl::StatusOr<std::string> ShardCopy::Carry(SlotId slot, const Call& call, uint32_t complete) {
+  constexpr size_t kBytesOfCall = 32;
+  unsynced_ += call.data.size() + kBytesOfCall;
+  const std::string bookmark = Bookmark(complete);
+  const StateMachine::Change change = {slot, call.data, bookmark};
+  if (call.kind == Call::Kind::kApply) {
+    absl::StatusOr<std::string> answer = machine_->Apply(change);
+    Remember(answer.status());
+    return answer;
+  }
+  Remember(machine_->Restore(change, /*first=*/call.kind == Call::Kind::kReplace));
+  if (!health_.ok()) return health_;
+  return std::string();
+}
+
 // --- As the leader -------------------------------------------------------------------------------
 
 void ShardCopy::Adopt() {
-  if (replaced_ < kSlotCount) {
-    // No other copy is like this one, so it must not have a position that another one has.
-    applied_ = changed_ = Position{Epoch{}, 1};
-    ForgetSync();
-    log_.Restart(applied_);
-  }
-  replaced_ = kSlotCount;
+  // No other copy is like this one, so it must not have a position that another one has.
+  if (replaced_ < kSlotCount) RestartAt(TermHistory::EndingAt({Epoch{}, 1}));
+  SetMissing({});
   whole_ = true;
 }
 
-bool ShardCopy::Lead(Epoch term) {
+bool ShardCopy::Lead(Epoch term, bool unclean) {
   if (!Follow(term) || term < log_.end().term) return false;
   StopComparing();
   distrusted_ = false;  // What is here is what counts now.
   ApplyUpTo(log_.end().offset);
   const Position at{term, log_.end().offset + 1};
-  if (!Append(std::make_shared<Record>(Record{at, Record::Kind::kTerm, {}, {}}))) return false;
+  const Record first{at, Record::Kind::kTerm, {}, unclean ? "unclean" : ""};
+  if (!Append(std::make_shared<Record>(first))) return false;
   ApplyUpTo(at.offset);
+  Verify(term);
   return health_.ok();
 }
 
@@ -257,7 +247,12 @@ bool ShardCopy::GoBack(uint64_t offset) {
   if (replaced_ < kSlotCount || offset < least || offset > log_.end().offset) return false;
   log_.GoBack(offset);
   StopComparing();
-  applied_ = std::min(applied_, log_.end());
+  if (applied_.offset > offset) {  // Only beginnings of terms are undone.
+    applied_ = log_.end();
+    history_.GoBack(applied_);
+    if (committed_.offset > offset) committed_ = applied_;
+    if (changes_.recent_from() > offset) changes_.Restart(offset);
+  }
   synced_ = std::min(synced_, offset);
   if (synced_soon_) synced_soon_ = std::min(*synced_soon_, offset);
   return whole_ = true;
@@ -324,52 +319,6 @@ void ShardCopy::CompareLong() {
   if (!long_->done || !long_->theirs) return;
   if (long_->digester.digest() != *long_->theirs) difference_ = {long_->slot, long_->offset};
   long_.reset();
-}
-
-void ShardCopy::BeginReplacement(uint64_t number, const Position& at, SlotLedger ledger) {
-  number_ = number;
-  distrusted_ = false;
-  StopComparing();
-  ledger_ = std::move(ledger);
-  moved_text_ = ledger_.EncodeMoved();
-  whole_ = false;
-  replaced_ = 0;
-  replaces_ = false;
-  applied_ = changed_ = at;
-  ForgetSync();
-  log_.Restart(at);
-}
-
-void ShardCopy::ReplaceNext(std::string_view piece) {
-  if (!health_.ok()) return;
-  const SlotId slot{static_cast<uint16_t>(replaced_)};
-  const std::string bookmark = Bookmark(applied_, replaced_);
-  Remember(machine_->Restore({slot, piece, bookmark}, /*first=*/!replaces_));
-  replaces_ = true;
-}
-
-void ShardCopy::EndSlot() {
-  if (!health_.ok()) return;
-  if (!replaces_) {
-    const SlotId slot{static_cast<uint16_t>(replaced_)};
-    const std::string bookmark = Bookmark(applied_, replaced_ + 1);
-    Remember(machine_->Restore({slot, "", bookmark}, /*first=*/true));
-    if (!health_.ok()) return;
-  }
-  replaces_ = false;
-  ++replaced_;
-  whole_ = replaced_ == kSlotCount;
-  if (whole_) ForgetSync();  // The slots came without a new position.
-}
-
-void ShardCopy::Clear(const ShardId& shard, uint64_t number) {
-  on_disk_ = true;  // Whether it really is shows when it has got a bookmark.
-  shard_ = Short(shard);
-  followed_ = Epoch{};
-  BeginReplacement(number, Position(), SlotLedger());
-  while (health_.ok() && replaced_ < kSlotCount) EndSlot();
-  whole_ = false;
-  on_disk_ = !machine_->Bookmark().empty();
 }
 
 std::string EncodePlan(const SlotSet& slots, const ShardId& to) {

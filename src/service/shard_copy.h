@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,10 +16,13 @@
 #include "absl/status/statusor.h"
 #include "clusterkit/service/state_machine.h"
 #include "clusterkit/slot.h"
+#include "service/changed_slots.h"
 #include "service/record.h"
 #include "service/shard_log.h"
 #include "service/slot_digests.h"
 #include "service/slot_ledger.h"
+#include "service/term_history.h"
+#include "service/turn.h"
 
 namespace clusterkit {
 
@@ -34,14 +38,35 @@ class ShardCopy {
   // executes more.
   ShardCopy(StateMachine* machine, uint64_t number, size_t max_log_bytes);
 
-  // Whether the data is of this shard. If not, only Clear() helps.
+  // Not OK: the bookmark could not be read; see DecodeBookmark(). The data is of no use then.
+  const absl::Status& bookmark_status() const { return bookmark_status_; }
+  // Whether the data is of this shard. If not, only Clear() helps. Data whose bookmark could not be
+  // read may be of any shard, and stays until a snapshot replaces it.
   bool IsOf(const ShardId& shard) const { return shard_ == Short(shard); }
-  // Drops the data. What comes is of this shard.
-  void Clear(const ShardId& shard, uint64_t number);
+  void Ascribe(const ShardId& shard) { shard_ = Short(shard); }
+  // Begins to drop the data. What comes is of this shard.
+  void Clear(const ShardId& shard, uint64_t number, const Turn& turn = Turn());
+  // Until that is done this copy can neither lead nor follow.
+  bool clearing() const { return clearing_; }
+  void GoOnClearing(const Turn& turn);
 
   uint64_t number() const { return number_; }
   const ShardLog& log() const { return log_; }
   const Position& applied() const { return applied_; }
+  // Of the records up to applied().
+  const TermHistory& history() const { return history_; }
+  const ChangedSlots& changes() const { return changes_; }
+  // The last applied record that this copy knows to be committed.
+  const Position& committed() const { return committed_; }
+  // The commit index of the leader, whose records are those of the log here.
+  void Commit(uint64_t offset);
+  // Whether this copy may lack records that it confirmed before a restart, because its disk went
+  // back in time. `term`: that of the in-sync set which names the copy.
+  bool MayHaveGoneBack(Epoch term) const {
+    return restarted_ && !(verified_in_ && *verified_in_ >= term);
+  }
+  // This copy has all that the leader of `term` had at some moment since the restart.
+  void Verify(Epoch term) { verified_in_ = term; }
   // What the executed records say of slots that have moved.
   const SlotLedger& ledger() const { return ledger_; }
   // All data of the shard is here, up to the end of the log.
@@ -53,7 +78,12 @@ class ShardCopy {
   // Begins to make that all records. The result takes its time, on any thread, and EndSync() is
   // owed what it returns. Null: there is nothing to wait for, or the last one has not ended.
   StateMachine::Wait BeginSync();
-  bool MustSync() const { return !syncing_ && kept() < log_.end().offset; }
+  bool MustSync() const {
+    return on_disk_ && !syncing_ && health_.ok() && (synced_ != applied_.offset || unsynced_ > 0);
+  }
+  // So much waits for the disk that no more changes should come for now.
+  bool backlogged() const { return on_disk_ && unsynced_ + syncing_bytes_ > kMostUnsyncedBytes; }
+  bool throttled() const { return machine_->Throttled(); }
   void EndSync(const absl::Status& status);
   // Not OK: the state machine has failed. From then on nothing changes here any more.
   const absl::Status& health() const { return health_; }
@@ -62,8 +92,9 @@ class ShardCopy {
   // What is here is all data of the shard from now on.
   void Adopt();
   // Writes the first record of the term. False: there are records of a later term here, or the
-  // state machine has failed. REQUIRES: whole().
-  bool Lead(Epoch term);
+  // state machine has failed. `unclean`: an operator has given up what this copy lacks.
+  // REQUIRES: whole().
+  bool Lead(Epoch term, bool unclean = false);
   // REQUIRES: since Lead() nothing was called of the section below.
   absl::StatusOr<std::string> Execute(SlotId slot, std::string data);
   // Writes a record of another kind, and returns its offset.
@@ -101,19 +132,39 @@ class ShardCopy {
   std::optional<Difference> TakeDifference() { return std::exchange(difference_, std::nullopt); }
   // The next leader is to replace this copy. Until it begins the data is good for an emergency.
   void Distrust() { distrusted_ = true; }
-  // Another copy replaces this one slot by slot, beginning with the first. It is at `at`. Meanwhile
-  // records change the slots that were replaced already.
-  void BeginReplacement(uint64_t number, const Position& at, SlotLedger ledger);
-  // A piece of the next slot; then that this was all of it. REQUIRES: replaced() < kSlotCount.
+  bool distrusted() const { return distrusted_; }
+
+  // --- Installing a snapshot: shard_copy_snapshot.cc -------------------------------------------
+  // The leader's `slots` replace those here, in ascending order, and then this copy has the
+  // leader's `history`. Meanwhile records change the slots that are not missing.
+  // REQUIRES: `slots` has all of missing().
+  void BeginReplacement(uint64_t number, TermHistory history, SlotLedger ledger,
+                        const SlotSet& slots);
+  // The slots that are still to come, and the first of them. kSlotCount: there is none.
+  const SlotSet& missing() const { return missing_; }
+  uint32_t replaced() const { return replaced_; }
+  // These three REQUIRE: replaced() < kSlotCount.
+  // The first bytes of that slot have arrived. Its records are deferred from now on.
+  void BeginSlot() { in_transfer_ = true; }
   void ReplaceNext(std::string_view piece);
+  // The slot has no more pieces. Applies one deferred record, or else goes on to the next slot.
   void EndSlot();
-  uint32_t replaced() const { return replaced_; }  // kSlotCount: no replacement is under way.
+  size_t deferred_bytes() const { return deferred_bytes_; }
+
+  // Ends the process if the fields contradict each other, which no input can cause.
+  void CheckInvariants() const;
 
  private:
+  static constexpr size_t kMostUnsyncedBytes = size_t{16} << 20;
+
   // What a record is for the state machine.
   struct Call {
     enum class Kind : uint8_t { kNone, kApply, kReplace, kAdd } kind = Kind::kNone;
     std::string_view data = {};
+  };
+  struct Deferred {
+    RecordPtr record;  // Holds the data of the call.
+    Call call;
   };
   // A slot that both ends look at for longer.
   struct LongSlot {
@@ -136,7 +187,15 @@ class ShardCopy {
   void CompareLong();
   Call ApplyToLedger(const Record& record);
   Call ApplyCopy(const Record& record);
-  std::string Bookmark(const Position& at, uint32_t replaced) const;
+  // Calls the state machine. `complete`: see BookmarkFields.
+  absl::StatusOr<std::string> Carry(SlotId slot, const Call& call, uint32_t complete);
+  // The data is as `history` says from now on, and nothing is known of earlier records.
+  void RestartAt(TermHistory history);
+  void SetMissing(const SlotSet& slots);
+  // shard_copy_disk.cc
+  absl::Status Load(std::string_view text);
+  void LoadLog();
+  std::string Bookmark(uint32_t complete) const;
   void Remember(const absl::Status& status) { health_.Update(status); }
 
   StateMachine* machine_;
@@ -146,12 +205,19 @@ class ShardCopy {
   ShardLog log_;
   SlotLedger ledger_;
   std::string moved_text_;  // Of the ledger, if the data is on disk.
-  Position applied_;
+  Position applied_, committed_;
+  TermHistory history_;
+  ChangedSlots changes_;
+  bool restarted_ = false;  // The data is from before this process.
+  std::optional<Epoch> verified_in_;
+  LogStore* log_store_ = nullptr;  // Null: the log is in memory only.
   // The last one that changed the state machine. What came after it can be undone.
   Position changed_;
   bool on_disk_ = false;
   uint64_t synced_ = 0;
   bool syncing_ = false;
+  // Bytes of changes, roughly: since the last sync began, and in the sync that is under way.
+  size_t unsynced_ = 0, syncing_bytes_ = 0;
   std::optional<uint64_t> synced_soon_;
   Epoch followed_;      // The greatest term.
   SlotDigests theirs_;  // At `compare_at_`. Empty: there is nothing to compare.
@@ -160,9 +226,14 @@ class ShardCopy {
   std::optional<Difference> difference_;
   bool distrusted_ = false;
   uint32_t replaced_ = kSlotCount;
-  bool replaces_ = false;  // A piece of the next slot is here.
+  SlotSet missing_;
+  bool in_transfer_ = false;  // See BeginSlot().
+  bool replaces_ = false;     // A piece of the next slot is here.
+  std::deque<Deferred> deferred_;
+  size_t deferred_bytes_ = 0;
+  bool clearing_ = false;
   bool whole_ = false;
-  absl::Status health_;
+  absl::Status health_, bookmark_status_;
 };
 
 // The data of a record kPlan.

@@ -1,6 +1,7 @@
 # Virtual network, disk and time, and a cluster of nodes on them.
 clusterkit_library(sim
   SOURCES
+    ballast.cc
     campaign/actions.cc
     campaign/actions_links.cc
     campaign/actions_machines.cc
@@ -10,6 +11,7 @@ clusterkit_library(sim
     campaign/coverage.cc
     campaign/draft.cc
     campaign/draw.cc
+    campaign/draw_bad_days.cc
     campaign/draw_data.cc
     campaign/draw_elections.cc
     campaign/draw_links.cc
@@ -46,6 +48,8 @@ clusterkit_library(sim
     safe_writer.cc
     network_dial.cc
     scheduler.cc
+    service_faults.cc
+    service_script.cc
     service_workload.cc
   PUBLIC clusterkit_service
   PRIVATE clusterkit_wire absl::str_format)

@@ -4,14 +4,41 @@
 
 namespace clusterkit::sim {
 
-MachineOnDisk::MachineOnDisk(std::function<std::unique_ptr<StateMachine>()> make)
-    : make_(std::move(make)), machine_(make_()) {}
+MachineOnDisk::MachineOnDisk(std::function<std::unique_ptr<StateMachine>()> make, bool keeps_log)
+    : make_(std::move(make)), machine_(make_()), keeps_log_(keeps_log) {}
 
 void MachineOnDisk::Restart(Rng& rng) {
   // What is left may only be in the cache of the machine, so the next restart can still lose it.
   const size_t left = durable_ + rng.Below(journal_.size() - durable_ + 1);
   if (left == journal_.size()) return;
   journal_.resize(left);
+  Replay();
+}
+
+bool MachineOnDisk::RollBack() {
+  if (!snapshot_) return false;
+  journal_ = *snapshot_;
+  durable_ = journal_.size();
+  log_.clear();
+  Replay();
+  return true;
+}
+
+void MachineOnDisk::AppendEntry(uint64_t index, std::string_view entry) {
+  log_.emplace_back(index, entry);
+}
+
+void MachineOnDisk::TrimEntries(uint64_t index) {
+  while (!log_.empty() && log_.front().first <= index) log_.pop_front();
+}
+
+std::vector<std::string> MachineOnDisk::LoadEntries() {
+  std::vector<std::string> entries;
+  for (const auto& [index, entry] : log_) entries.push_back(entry);
+  return entries;
+}
+
+void MachineOnDisk::Replay() {
   machine_ = make_();
   for (const Entry& entry : journal_) {
     const Change change = {entry.slot, entry.data, entry.bookmark};

@@ -5,10 +5,13 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "clusterkit/random.h"
@@ -20,14 +23,19 @@ namespace clusterkit::sim {
 // Keeps a journal of the changes to a state machine in memory, each with its bookmark. The disk
 // promises no more than StateMachine::Sync() asks for: a restart may lose the end of the journal,
 // back to the last sync that was completed.
-class MachineOnDisk : public StateMachine {
+class MachineOnDisk : public StateMachine, private LogStore {
  public:
-  // `make` returns a state machine without data.
-  explicit MachineOnDisk(std::function<std::unique_ptr<StateMachine>()> make);
+  // `make` returns a state machine without data. `keeps_log`: the disk has a LogStore.
+  explicit MachineOnDisk(std::function<std::unique_ptr<StateMachine>()> make,
+                         bool keeps_log = false);
 
   // The process has ended, and a new one finds what is left. Results of Copy() and Sync() from
   // before must not be called any more.
   void Restart(Rng& rng);
+  // Keeps an image of the disk; and brings the image back, while no process runs. False: there is
+  // none.
+  void TakeSnapshot() { snapshot_ = journal_; }
+  bool RollBack();
 
   absl::StatusOr<std::string> Apply(const Change& record) override;
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override;
@@ -35,6 +43,7 @@ class MachineOnDisk : public StateMachine {
   absl::Status Restore(const Change& piece, bool first) override;
   std::string Bookmark() override;
   Wait Sync(std::string_view bookmark) override;
+  LogStore* log_store() override { return keeps_log_ ? this : nullptr; }
 
  private:
   struct Entry {
@@ -43,10 +52,18 @@ class MachineOnDisk : public StateMachine {
     std::string data, bookmark;
   };
   void Note(Entry::Kind kind, const Change& change);
+  void Replay();
+  void AppendEntry(uint64_t index, std::string_view entry) override;
+  void TrimEntries(uint64_t index) override;
+  std::vector<std::string> LoadEntries() override;
 
   const std::function<std::unique_ptr<StateMachine>()> make_;
   std::unique_ptr<StateMachine> machine_;
   std::vector<Entry> journal_;
+  std::optional<std::vector<Entry>> snapshot_;
+  const bool keeps_log_;
+  // A restart takes none of these back, so the service meets entries that it has not applied.
+  std::deque<std::pair<uint64_t, std::string>> log_;
   size_t durable_ = 0;  // So many entries survive a restart.
   SlotSet used_;        // The other slots have never had data.
 };

@@ -1,6 +1,7 @@
 #include "clusterkit/sim/service_workload.h"
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -8,8 +9,11 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
 #include "clusterkit/sim/history.h"
+#include "sim/ballast.h"
 #include "sim/machine_on_disk.h"
+#include "sim/service_faults.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -26,6 +30,11 @@ constexpr int kMostPending = 3;
 constexpr uint64_t kSlowestSyncMs = 10;
 // For a cluster that is whole and idle.
 constexpr absl::Duration kSoon = absl::Seconds(10);
+// For which a process may hold its loop, by the costs of its calls to the state machine.
+constexpr absl::Duration kLongestTurn = absl::Milliseconds(20);
+// Ballast: writes that fill slots at each request of a client, and the size of a large slot.
+constexpr int kFillsAtOnce = 256;
+constexpr uint64_t kLargeSlotBytes = uint64_t{4} << 20;
 
 // All pieces of a slot as one text.
 std::string TakeOut(StateMachine& machine, SlotId slot) {
@@ -72,6 +81,41 @@ class ServiceWorkload : public Workload {
   // The log decides who serves them, and the histories show whether that is right.
   bool GuardsMovingSlots() const override { return true; }
 
+  void TakeSnapshot(const Name& name) override {
+    if (MachineOnDisk* disk = DiskOf(name)) disk->TakeSnapshot();
+  }
+  bool RollBack(const Name& name) override {
+    MachineOnDisk* disk = DiskOf(name);
+    return disk != nullptr && disk->RollBack();
+  }
+
+  absl::Status RunServiceLine(const Command& command) override {
+    CLUSTERKIT_ASSIGN_OR_RETURN(const std::string what, command.Word(0, "what the service does"));
+    if (what == "unattended") {
+      unattended_ = true;
+    } else if (what == "load") {
+      load_ = true;
+    } else if (what == "costs") {
+      CLUSTERKIT_ASSIGN_OR_RETURN(const absl::Duration cost, command.Time("call", {}));
+      for (const Name& name : cluster_.names()) faults_[name].call_cost = cost;
+    } else if (what == "expect") {
+      expected_.clear();
+      for (const auto& [slot, history] : histories_) expected_.insert(slot);
+    } else if (what == "check") {
+      if (expected_.empty()) return absl::OkStatus();
+      Broken("serves-by-itself",
+             absl::StrCat("slot ", expected_.begin()->value, " has not answered in time"));
+    } else {
+      CLUSTERKIT_ASSIGN_OR_RETURN(const std::string word, command.Word(1, "a node, or slots"));
+      return what == "fill" ? Fill(word) : Strike(what, word);
+    }
+    return absl::OkStatus();
+  }
+  void EndServiceFaults() override {
+    for (auto& [name, faults] : faults_) faults = {.call_cost = faults.call_cost};
+  }
+  bool Unattended() const override { return unattended_; }
+
   void AtRest() override {
     // First the moves end, so that clients see what each move has left.
     moving_ = false;
@@ -89,7 +133,8 @@ class ServiceWorkload : public Workload {
     stopped_ = true;
     const auto idle = [&] { return !AnyHas(&Service::Status::waiting) && !FindDifference(); };
     (void)cluster_.AdvanceUntil(idle, kSoon);
-    if (const auto difference = FindDifference()) Broken("copies-agree", *difference);
+    if (!ballast_slots_.Empty()) cluster_.Advance(absl::Seconds(1));
+    if (const auto difference = FindDifference(ballast_slots_)) Broken("copies-agree", *difference);
     for (const auto& [name, process] : processes_) {
       if (!cluster_.Running(name)) continue;
       const absl::Status agreement = process->service().status().agreement;
@@ -109,28 +154,28 @@ class ServiceWorkload : public Workload {
         : workload_(*workload),
           cluster_(workload->cluster_),
           name_(name),
-          transport_(cluster_.NewTransport(name)),
-          service_(workload->service_.options, workload->StartMachine(name),
-                   {transport_.get(), [this] { return cluster_.LocalNow(name_); },
+          restarted_(workload->machines_.contains(name)),
+          faults_(workload->faults_[name]),
+          transport_(cluster_.NewTransport(name), &faults_),
+          machine_(workload->StartMachine(name), &faults_,
+                   [this] { return cluster_.LocalNow(name_); }),
+          service_(workload->service_.options, &machine_,
+                   {&transport_, [this] { return machine_.Now(); },
                     [this](std::function<void()> then) {
-                      cluster_.After(name_, absl::ZeroDuration(), std::move(then));
+                      cluster_.After(name_, machine_.Busy(), std::move(then));
                     },
                     workload->rng_.Next(),
                     [this](auto work, auto then) {
                       const absl::Duration slow =
                           cluster_.DiskFaultsOf(name_).sync_latency +
                           absl::Milliseconds(workload_.rng_.Below(kSlowestSyncMs));
-                      cluster_.After(
-                          name_, slow,
-                          [job = std::make_shared<Job>(Job{std::move(work), std::move(then)})] {
-                            job->work();
-                            job->then();
-                          });
+                      Finish(std::make_shared<Job>(Job{std::move(work), std::move(then)}), slow);
                     }}) {
       cluster_.After(name, absl::ZeroDuration(), [this] {
         Node& node = cluster_.node(name_);
         // If the port is taken nobody reaches us; there is nobody to tell.
         (void)service_.Start(&node, node.options().client);
+        if (restarted_ && workload_.unattended_) JoinAgain();
         Tick();
         Ask();
       });
@@ -144,13 +189,59 @@ class ServiceWorkload : public Workload {
       absl::AnyInvocable<void()> work, then;
     };
 
+    void Finish(const std::shared_ptr<Job>& job, absl::Duration after) {
+      cluster_.After(name_, after, [this, job] {
+        if (faults_.sync_hangs) return Finish(job, Service::kTick);
+        job->work();
+        job->then();
+      });
+    }
+
+    // As a process does that has the present addresses of all nodes on its command line.
+    void JoinAgain() {
+      std::vector<Endpoint> buses;
+      for (const Name& name : cluster_.names()) buses.push_back(cluster_.BusOf(name));
+      service_.Join(std::move(buses), static_cast<int>(cluster_.names().size()));
+    }
+
+    void WriteBallast(SlotId slot, uint64_t bytes) {
+      workload_.ballast_slots_.Add(slot);
+      service_.Write(slot, WithBallast::Record(bytes, workload_.rng_.Next()), Safety::kSafe,
+                     [](const Outcome&) {});
+    }
+
+    // Writes that nobody waits for, so that many records are uncommitted at each fault.
+    void AddBallast() {
+      if (!service_.status().leads) return;
+      const auto view = cluster_.node(name_).view();
+      const auto ours = [&](SlotId slot) { return view->OwnerOf(slot) == &view->self(); };
+      std::deque<std::pair<SlotId, uint64_t>>& fills = workload_.fills_;
+      for (int i = 0; i < kFillsAtOnce && !fills.empty() && ours(fills.front().first); ++i) {
+        const auto [slot, bytes] = fills.front();
+        fills.pop_front();
+        WriteBallast(slot, bytes);
+      }
+      for (int i = 0; i < 4 && workload_.load_; ++i) {
+        Rng& rng = workload_.rng_;
+        const SlotId slot{static_cast<uint16_t>(i == 0 ? 0 : rng.Below(kSlotCount))};
+        if (ours(slot)) WriteBallast(slot, 1);
+      }
+    }
+
     void Tick() {
+      if (machine_.longest_busy() > kLongestTurn && !std::exchange(held_loop_, true)) {
+        workload_.Broken("turns-are-short",
+                         absl::StrCat(name_, " has held its loop for ",
+                                      absl::FormatDuration(machine_.longest_busy())));
+      }
+      transport_.Tick();
       service_.Tick();
       cluster_.After(name_, Service::kTick, [this] { Tick(); });
     }
 
     void Ask() {
       cluster_.After(name_, kBetweenRequests, [this] { Ask(); });
+      if (!workload_.stopped_ && (workload_.load_ || !workload_.fills_.empty())) AddBallast();
       if (workload_.stopped_ || pending_ >= kMostPending) return;
       const ServiceUnderTest::Request request = workload_.service_.request(workload_.rng_);
       const auto view = cluster_.node(name_).view();
@@ -187,18 +278,57 @@ class ServiceWorkload : public Workload {
     ServiceWorkload& workload_;
     Cluster& cluster_;
     const Name name_;
-    const std::unique_ptr<Transport> transport_;
+    const bool restarted_;
+    const ServiceFaults& faults_;
+    CuttablePort transport_;
+    FaultyMachine machine_;
     Service service_;
     int pending_ = 0;
+    bool held_loop_ = false;
   };
+
+  MachineOnDisk* DiskOf(const Name& name) {
+    const auto found = machines_.find(name);
+    if (!service_.on_disk || found == machines_.end()) return nullptr;
+    return static_cast<MachineOnDisk*>(found->second.get());
+  }
+
+  absl::Status Fill(const std::string& slots) {
+    if (slots == "large-slot") {
+      fills_.emplace_back(SlotId{0}, kLargeSlotBytes);
+    } else if (slots == "all-slots") {
+      for (uint16_t slot = 0; slot < kSlotCount; ++slot) fills_.emplace_back(SlotId{slot}, 1);
+    } else {
+      return absl::InvalidArgumentError("a service fills all-slots or a large-slot");
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Strike(const std::string& what, const Name& name) {
+    if (!machines_.contains(name)) return absl::InvalidArgumentError("there is no node " + name);
+    ServiceFaults& faults = faults_[name];
+    if (what == "hang-sync") {
+      faults.sync_hangs = true;
+    } else if (what == "fail-sync") {
+      faults.sync_fails = true;
+    } else if (what == "cut-port") {
+      faults.port_cut = true;
+    } else if (what == "mend") {
+      faults = {.call_cost = faults.call_cost};
+    } else {
+      return absl::InvalidArgumentError("a service does not know " + what);
+    }
+    return absl::OkStatus();
+  }
 
   // For a new process.
   StateMachine* StartMachine(const Name& name) {
     std::unique_ptr<StateMachine>& machine = machines_[name];
+    const auto make = [this] { return std::make_unique<WithBallast>(service_.machine()); };
     if (!service_.on_disk) {
-      machine = service_.machine();
+      machine = make();
     } else if (machine == nullptr) {
-      machine = std::make_unique<MachineOnDisk>(service_.machine);
+      machine = std::make_unique<MachineOnDisk>(make, /*keeps_log=*/cluster_.seed() % 4 >= 2);
     } else {
       static_cast<MachineOnDisk&>(*machine).Restart(rng_);
     }
@@ -210,6 +340,7 @@ class ServiceWorkload : public Workload {
     if (outcome.kind != Outcome::Kind::kDone) return histories_[slot].Refuse(number);
     histories_[slot].Return(number, outcome.text);
     ++writes_.acknowledged;
+    expected_.erase(slot);
     if (answered_ != nullptr) answered_->erase(slot);
   }
 
@@ -220,12 +351,15 @@ class ServiceWorkload : public Workload {
     });
   }
 
-  // Between a replica and its primary.
-  std::optional<std::string> FindDifference() const {
+  // Between a replica and its primary, in these slots and those that clients have asked for.
+  std::optional<std::string> FindDifference(SlotSet more = {}) const {
+    for (const auto& [slot, history] : histories_) more.Add(slot);
+    std::vector<SlotId> slots;
+    more.ForEach([&](SlotId slot) { slots.push_back(slot); });
     for (const auto& [name, machine] : machines_) {
       if (!cluster_.Running(name)) continue;
       const auto view = cluster_.node(name).view();
-      for (const auto& [slot, history] : histories_) {
+      for (const SlotId slot : slots) {
         const NodeView* owner = view->OwnerOf(slot);
         if (owner == nullptr || view->self().primary != owner->id) continue;
         const Name leader = cluster_.NameOf(owner->id);
@@ -269,7 +403,11 @@ class ServiceWorkload : public Workload {
   std::map<Name, Process*> processes_;  // Of a node that runs.
   std::map<SlotId, History> histories_;
   std::set<SlotId>* answered_ = nullptr;
-  bool moving_ = service_.moves, stopped_ = false;
+  std::set<SlotId> expected_;  // These have not answered since `service expect`.
+  std::map<Name, ServiceFaults> faults_;
+  std::deque<std::pair<SlotId, uint64_t>> fills_;  // Ballast that is still to be written.
+  SlotSet ballast_slots_;
+  bool moving_ = service_.moves, stopped_ = false, load_ = false, unattended_ = false;
   Writes writes_;
   Violations violations_;
 };
@@ -280,44 +418,6 @@ WorkloadFactory RunService(ServiceUnderTest service) {
   return [service = std::move(service)](Cluster& cluster) {
     return std::make_unique<ServiceWorkload>(cluster, service);
   };
-}
-
-FaultScript DrawServiceScript(uint64_t seed, bool on_disk, DrawOptions options) {
-  // Missing are those that take disks away, those with which operators decide against the data, and
-  // moves of slots.
-  std::vector<std::string> kinds = {
-      "partition", "one-way-cut", "partial-partition", "latency", "stall",    "refuse", "reset",
-      "pause",     "suspend",     "slow-disk",         "clock",   "handover", "meet"};
-  if (on_disk) {
-    kinds.insert(kinds.end(), {"crash", "power-cut", "at-election", "failing-disk", "stop"});
-  }
-  if (options.kinds.empty()) options.kinds = std::move(kinds);
-  options.safe_writes = true;
-  FaultScript script = DrawScript(seed, options);
-  const auto drawn = [&](const std::string& name) {
-    const size_t at = script.cluster.find(name) + name.size();
-    int value = 0;
-    (void)absl::SimpleAtoi(script.cluster.substr(at, script.cluster.find(' ', at) - at), &value);
-    return value;
-  };
-  if (on_disk) {
-    // The drawn min-copies holds if each shard can have two copies.
-    script.cluster += drawn(" replicas=") >= drawn(" primaries=") ? " uneven=off" : " min-copies=1";
-    return script;
-  }
-  const int primaries = drawn(" primaries="),
-            replicas = std::max(drawn(" replicas="), 2 * primaries);
-  script.cluster += absl::StrCat(" min-copies=2 uneven=off replicas=", replicas);
-  // With two deaths a shard could lose all copies that may be elected.
-  Rng rng(seed);
-  const std::string victim = absl::StrCat("p", 1 + rng.Below(static_cast<uint64_t>(primaries)));
-  const absl::Duration at = rng.Between(absl::ZeroDuration(), options.length);
-  script.steps.push_back({at, "crash " + victim});
-  script.steps.push_back(
-      {at + rng.Between(absl::Milliseconds(10), absl::Seconds(5)), "restart " + victim});
-  std::stable_sort(script.steps.begin(), script.steps.end(),
-                   [](const auto& a, const auto& b) { return a.at < b.at; });
-  return script;
 }
 
 }  // namespace clusterkit::sim

@@ -1,14 +1,21 @@
 # The data plane of a replicated service: its rules, and the whole under the simulator's faults.
 clusterkit_test(service_unit_test LABEL unit
-  SOURCES copies_on_disk_test.cc copies_test.cc founding_test.cc moves_between_test.cc
-          moves_test.cc service_test.cc
+  SOURCES catching_up_test.cc commit_watch_test.cc copies_on_disk_test.cc copies_test.cc
+          formats_test.cc founding_test.cc going_back_test.cc moves_between_test.cc moves_test.cc
+          service_test.cc
   LINK clusterkit::service)
 
 clusterkit_test(service_sim_test LABEL sim
-  SOURCES difference_test.cc lost_shard_test.cc
+  SOURCES bad_days_test.cc difference_test.cc lost_shard_test.cc
   LINK clusterkit::sim)
 
 # With sockets, on ports that are free.
 clusterkit_test(server_test LABEL contract
   SOURCES server_test.cc
   LINK clusterkit::server)
+
+if(TARGET clusterkit::rocksdb)
+  clusterkit_test(rocks_store_test LABEL unit
+    SOURCES rocks_store_test.cc
+    LINK clusterkit::rocksdb)
+endif()

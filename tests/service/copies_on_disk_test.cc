@@ -8,19 +8,6 @@
 namespace clusterkit {
 namespace {
 
-struct DiskCopy : TestCopy {
-  explicit DiskCopy(uint8_t name) : TestCopy(name) {
-    machine.on_disk = true;
-    copy.Clear(ShardId(), copy.number());
-  }
-  // Another process, which draws the number 999.
-  void Restart() {
-    feed.reset();
-    intake.reset();
-    copy = ShardCopy(&machine, 999, 1000);
-  }
-};
-
 TEST_CASE("After a restart, data on disk has its name and needs only what came since") {
   TestCopy leader(1);
   DiskCopy replica(2);
@@ -109,6 +96,8 @@ TEST_CASE("Replicas that have data are replaced one after the other") {
   Follow(first, leader);
   Follow(second, leader);
   leader.Write(1, "b");
+  leader.copy.Commit(leader.end());
+  Sync(leader.copy);
   leader.Restart();  // Its log is gone, so neither replica can go on.
   leader.Lead(2);
   Connect(first, leader);

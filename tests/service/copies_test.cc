@@ -321,11 +321,11 @@ TEST_CASE("What a peer sends out of turn ends the link, and changes nothing") {
   const auto record = [](uint64_t offset) {
     return std::make_shared<Record>(Record{{Epoch{1}, offset}, Record::Kind::kChange, {}, "x"});
   };
-  CHECK_FALSE(replica.intake->Take(RecordsMessage{Epoch{1}, 0, {record(9)}}).ok());
-  CHECK_FALSE(replica.intake->Take(ResumeMessage{Epoch{1}, 1}).ok());
-  CHECK_FALSE(replica.intake->Take(ReplaceMessage{Epoch{1}, {}, ""}).ok());
-  CHECK_FALSE(replica.intake->Take(SlotsMessage{{{SlotId{3}, "x", true}}, 4}).ok());
-  CHECK_FALSE(replica.intake->Take(ConfirmMessage{}).ok());
+  CHECK_FALSE(Take(replica, RecordsMessage{Epoch{1}, 0, {record(9)}}).ok());
+  CHECK_FALSE(Take(replica, ResumeMessage{Epoch{1}, 1}).ok());
+  CHECK_FALSE(Take(replica, ReplaceMessage{Epoch{1}, {}, ""}).ok());
+  CHECK_FALSE(Take(replica, SlotsMessage{{{SlotId{3}, "x", true}}, 4}).ok());
+  CHECK_FALSE(Take(replica, ConfirmMessage{}).ok());
   CHECK(replica.end() == 2);
   leader.feed->OnConfirm(replica.link(), {1, 200, Epoch{1}, /*offset=*/50}, At({}));
   CHECK(leader.feed->ProgressOfAll().empty());

@@ -2,8 +2,10 @@
 
 #include "service/founding.h"
 
+#include <string>
 #include <vector>
 
+#include "clusterkit/service/service.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 
@@ -71,6 +73,47 @@ TEST_CASE("A founder without its former state takes no slots that have an owner"
   Fixture f;
   f.Own(2, 0, 100);
   CHECK(std::holds_alternative<WaitForOthers>(f.Next(1)));
+}
+
+TEST_CASE("Founders with different orders and spellings share the slots all the same") {
+  Fixture f;
+  for (uint8_t n = 1; n <= 6; ++n) f.nodes[n].details.metadata[Service::kFounder] = "0/6";
+  SlotSet taken;
+  for (uint8_t n = 1; n <= 6; ++n) {
+    f.founding.founders = {f.nodes[n].bus};
+    for (uint16_t other = 1; other <= 5; ++other) f.founding.founders.push_back({"name", other});
+    const FoundingStep step = f.Next(n);
+    REQUIRE(std::holds_alternative<TakeSlots>(step) == (n <= 3));
+    if (n <= 3) taken.Add(std::get<TakeSlots>(step).slots);
+  }
+  CHECK(taken.Count() == kSlotCount);
+}
+
+TEST_CASE("Founders whose lists have different lengths say so") {
+  Fixture f;
+  f.nodes[2].details.metadata[Service::kFounder] = "1/5";
+  CHECK(std::get<WaitForOthers>(f.Next(1)).why.find("the same list") != std::string::npos);
+}
+
+TEST_CASE("Founders keep to their shards when the slots have owners before they ask") {
+  Fixture f;
+  f.Own(1, 0, 5000);
+  f.Own(2, 5001, 10000);
+  f.Own(3, 10001, 16383);
+  CHECK(std::get<FollowPrimary>(f.Next(4)).primary == TestNode(2));
+  CHECK(std::get<FollowPrimary>(f.Next(5)).primary == TestNode(3));
+  f.nodes[6].linked = false;
+  f.founding.patient = true;
+  CHECK(std::holds_alternative<WaitForOthers>(f.Next(4)));
+}
+
+TEST_CASE("A member meets the founders again only while it reaches no majority") {
+  ViewBuilder nodes(3);
+  const Founding founding{{nodes[1].bus, {"10.9.0.2", 17000}, {"10.9.0.3", 17000}}};
+  nodes[2].linked = false;
+  CHECK(FoundersToMeetAgain(founding, *nodes.As(1)).empty());
+  nodes[3].linked = false;
+  CHECK(FoundersToMeetAgain(founding, *nodes.As(1)).size() == 2);
 }
 
 TEST_CASE("A node that has its place keeps it") {

@@ -102,6 +102,22 @@ TEST_CASE("Data on disk is not dropped because the node has lost its state") {
   CHECK(f.machine.texts[1] == "data");
 }
 
+TEST_CASE(
+    "A service does not start on data of a later release, and keeps data that it cannot name") {
+  StartedNode f;
+  f.machine.on_disk = true;
+  f.machine.texts[1] = "data";
+  const bool later = GENERATE(false, true);
+  f.machine.bookmark = later ? std::string("\x01\x00\x09", 3) : "garbage";
+  int notices = 0;
+  f.service.emplace(ServiceOptions{.on_notice = [&](const absl::Status&) { ++notices; }},
+                    &f.machine,
+                    Service::Ports{&f.copies, [&] { return f.loop.now; }, [](const auto&) {}, 1});
+  CHECK(absl::IsFailedPrecondition(f.Start()) == later);
+  CHECK(notices == (later ? 0 : 1));
+  CHECK(f.machine.texts[1] == "data");
+}
+
 TEST_CASE("Data is open to those machines to which the bus is") {
   StartedNode f;
   f.copies.proves_peers = false;

@@ -24,6 +24,7 @@ struct TestCopy {
       : name(name), copy(&machine, name * 100u, max_log_bytes) {}
 
   uint8_t name;
+  uint64_t version = kStreamVersion;  // Of the stream that it asks for.
   uint64_t draws = 0;
   TextMachine machine;
   ShardCopy copy;
@@ -45,6 +46,20 @@ struct TestCopy {
   uint64_t end() const { return copy.log().end().offset; }
 };
 
+struct DiskCopy : TestCopy {
+  explicit DiskCopy(uint8_t name, bool keeps_log = false) : TestCopy(name) {
+    machine.on_disk = true;
+    machine.keeps_log = keeps_log;
+    copy.Clear(ShardId(), copy.number());
+  }
+  // Another process, which draws the number 999.
+  void Restart() {
+    feed.reset();
+    intake.reset();
+    copy = ShardCopy(&machine, 999, 1000);
+  }
+};
+
 inline void Sync(ShardCopy& copy) {
   if (StateMachine::Wait wait = copy.BeginSync()) copy.EndSync(wait());
 }
@@ -53,14 +68,23 @@ inline CopyMessage OverTheWire(const CopyMessage& message) {
   return DecodeCopyMessage(EncodeCopyMessage(message)).value();
 }
 
+inline absl::Status Take(TestCopy& replica, CopyMessage message) {
+  REQUIRE(replica.intake->Queue(std::move(message), 0).ok());
+  const absl::Status taken = replica.intake->Work(Turn());
+  replica.copy.CheckInvariants();
+  return taken;
+}
+
 // What the replica sends when the link is up.
 inline void Connect(TestCopy& replica, TestCopy& leader, absl::Duration now = {}) {
   replica.broken = absl::OkStatus();
   ++replica.links;
   replica.intake.emplace(&replica.copy,
                          [&replica] { return replica.name * 100 + ++replica.draws; });
-  FollowMessage follow{{}, replica.copy.Ends()};
-  follow.node.bytes[0] = replica.name;
+  NodeId node;
+  node.bytes[0] = replica.name;
+  FollowMessage follow = replica.intake->Request(node);
+  follow.version = replica.version;
   const CopyMessage arrived = OverTheWire(follow);
   leader.feed->OnFollow(replica.link(), std::get<FollowMessage>(arrived), At(now));
 }
@@ -74,7 +98,7 @@ inline int Talk(TestCopy& leader, TestCopy& replica, int most = 100000, absl::Du
     more = false;
     for (const CopyFeed::Outgoing& out : leader.feed->Take()) {
       if (out.link != replica.link() || !replica.intake) continue;
-      if (out.message) replica.broken = replica.intake->Take(OverTheWire(*out.message));
+      if (out.message) replica.broken = Take(replica, OverTheWire(*out.message));
       if (!out.message || !replica.broken.ok()) {
         replica.intake.reset();
         leader.feed->OnLinkDown(replica.link());

@@ -6,16 +6,20 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "clusterkit/service/state_machine.h"
 
 namespace clusterkit {
 
-struct TextMachine : StateMachine {
+struct TextMachine : StateMachine, LogStore {
   std::map<uint16_t, std::string> texts;
   bool on_disk = false;
   std::string bookmark;
-  int applied = 0, copied = 0;
+  bool keeps_log = false;
+  std::vector<std::pair<uint64_t, std::string>> log;
+  int applied = 0, copied = 0, restored = 0;
   size_t given = 0;  // Bytes, by copies.
   bool broken = false;
   size_t piece_bytes = 60000;
@@ -43,6 +47,7 @@ struct TextMachine : StateMachine {
   }
   absl::Status Restore(const Change& piece, bool first) override {
     saved = false;
+    ++restored;
     bookmark = piece.bookmark;
     if (first) texts.erase(piece.slot.value);
     if (!piece.data.empty()) texts[piece.slot.value] += piece.data;
@@ -55,6 +60,18 @@ struct TextMachine : StateMachine {
       saved = true;
       return absl::OkStatus();
     };
+  }
+  LogStore* log_store() override { return keeps_log ? this : nullptr; }
+  void AppendEntry(uint64_t index, std::string_view entry) override {
+    log.emplace_back(index, entry);
+  }
+  void TrimEntries(uint64_t index) override {
+    std::erase_if(log, [index](const auto& entry) { return entry.first <= index; });
+  }
+  std::vector<std::string> LoadEntries() override {
+    std::vector<std::string> entries;
+    for (const auto& [index, entry] : log) entries.push_back(entry);
+    return entries;
   }
 };
 

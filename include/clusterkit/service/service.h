@@ -59,8 +59,12 @@ struct ServiceOptions {
   size_t max_waiting_bytes = size_t{64} << 20;
   // Of a record or a query. Must fit into a frame of the transport, with 64 KiB to spare.
   size_t max_request_bytes = size_t{512} << 10;
-  // Records that are kept in memory for copies that were away. Who missed more is copied anew.
+  // Records that are kept in memory for copies that were away. A replica that missed more gets a
+  // snapshot of the slots that have changed.
   size_t max_log_bytes = size_t{64} << 20;
+  // For a log: hears once of each trouble of this node, with its cause and the way out. It is
+  // called on the loop's thread, and must neither block nor call the service. May be null.
+  std::function<void(const absl::Status&)> on_notice = {};
 };
 
 // Lives on the thread of the node's loop, as the state machine does.
@@ -71,6 +75,8 @@ class Service : public Observer {
   // In the metadata of a node: the port at which other copies reach it, or 0 while it has none.
   // Without it they use the client endpoint.
   static constexpr char kCopiesPort[] = "copies-port";
+  // In the metadata of a founder: its place in the list that Join() was given, as "index/count".
+  static constexpr char kFounder[] = "founder";
 
   struct Ports {
     // Between the copies of a shard, so not that of the node. Not owned, and outlives this.
@@ -93,13 +99,16 @@ class Service : public Observer {
   // Once `node` runs, with Options::safe_writes. The node outlives this, and its events come to
   // OnEvent(), also those from before this call. `listen`: where other copies reach this node. The
   // error of Transport::Listen; InvalidArgument without safe_writes; FailedPrecondition if the
-  // state machine has data on disk, and the node's state was lost.
+  // state machine has data on disk, and the node's state was lost or a later release wrote the
+  // data.
   absl::Status Start(Node* node, const Endpoint& listen);
   // Has this node find its place in a cluster, without commands of an operator. `founders`: the
-  // buses of the first nodes of the cluster, in the same order at each of them. When all of them
-  // are there, every `copies`-th of them takes a share of the slots, and the others replicate. A
-  // node that comes later replicates where there are the fewest copies. One that has its place
-  // already, from before a restart, keeps it. After Start().
+  // buses of the first nodes of the cluster; a founder lists itself as Options::bus spells it. When
+  // all of them are there, the first of each `copies` take a share of the slots, and the others
+  // replicate. If the founders were given different orders, their addresses decide. A node that
+  // comes later replicates where there are the fewest copies. A node that has its place from before
+  // a restart keeps it, and meets the founders again while it reaches no majority of the voters, so
+  // that all nodes may return at new addresses. After Start().
   void Join(std::vector<Endpoint> founders, int copies);
   void Tick();
   void OnEvent(const Event& event, Instant now) override;
@@ -143,9 +152,12 @@ class Service : public Observer {
     absl::Status health;
     // DataLoss: since the process began, this copy was once found to have other data than its
     // leader after the same records. The message says where, and what to do. Copies are compared
-    // all the time, a few slots at once.
+    // all the time, a few slots at once. Also DataLoss while this copy keeps committed records that
+    // its leader lacks.
     absl::Status agreement;
-    bool ready = false;  // The cluster serves all slots, and this node has its part of the data.
+    // For a readiness probe: the cluster serves all slots, and this node is a healthy member that
+    // has the data of its shard, if that shard has any.
+    bool ready = false;
     bool leads = false;  // It takes writes for its slots.
     // Of the copy here, in records since the shard began.
     Progress progress;

@@ -3,8 +3,10 @@
 #ifndef CLUSTERKIT_SERVICE_STATE_MACHINE_H_
 #define CLUSTERKIT_SERVICE_STATE_MACHINE_H_
 
+#include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -12,6 +14,23 @@
 #include "clusterkit/slot.h"
 
 namespace clusterkit {
+
+// Keeps the records that are not committed yet beside the data of a state machine on disk. After a
+// restart of all nodes the replicas then get those records. Without a LogStore they get the slots
+// that those records have changed, which takes longer if the slots are large.
+//
+// All calls come on the thread of the state machine. A lost entry costs time, and never data.
+class LogStore {
+ public:
+  virtual ~LogStore() = default;
+  // Saves an entry together with the next change or Sync(). An index may come again.
+  virtual void AppendEntry(uint64_t index, std::string_view entry) = 0;
+  // The entries appended so far with at most this index may be deleted.
+  virtual void TrimEntries(uint64_t index) = 0;
+  // The entries that earlier processes left, in the order of their appending. Called at most once,
+  // before the other calls.
+  virtual std::vector<std::string> LoadEntries() = 0;
+};
 
 // The data of one node, in parts that do not know each other: one for each slot.
 //
@@ -52,9 +71,9 @@ class StateMachine {
   // --- For data on disk ------------------------------------------------------------------------
   // Save the bookmark of each change together with the change, so that a crash leaves both or
   // neither, and return the last one here. After a restart the node then copies only what it
-  // missed, and its copy still counts as one that has all safe writes. Some 50 bytes, and 30 for
-  // each run of slots that have moved together. Empty: there is no data yet, or it ends with the
-  // process.
+  // missed, and its copy still counts as one that has all safe writes. A bookmark has some 50 to
+  // 200 bytes, two for each slot with an uncommitted change (2,048 at most), and 30 for each run of
+  // slots that have moved together. Empty: there is no data yet, or it ends with the process.
   virtual std::string Bookmark() { return {}; }
   // Saves this bookmark, too, and returns what waits for the disk. Another thread calls that, while
   // other calls go on here; when it has returned, the bookmark and all changes before it survive
@@ -66,6 +85,11 @@ class StateMachine {
   // what it has confirmed.
   using Wait = absl::AnyInvocable<absl::Status()>;
   virtual Wait Sync(std::string_view /*bookmark*/) { return nullptr; }
+  // True while the store delays its syncs on purpose and the disk makes progress, as in a write
+  // stall of RocksDB. A primary whose sync is late is then not taken for one with a hung disk.
+  virtual bool Throttled() { return false; }
+  // Null: no log is kept on disk. The result lives as long as the state machine.
+  virtual LogStore* log_store() { return nullptr; }
 };
 
 }  // namespace clusterkit

@@ -25,6 +25,7 @@
 //   data p1 missing              its data is lost; present: it is back
 //   data p1 saved                a snapshot of its data is taken; old: that is what it has again,
 //                                while it is down
+//   service ...                  faults of a replicated service: see service_workload.h
 //   meet p1 p2, addslots p1 0-99, delslots p1 0-99, import p1 0-99, replicate r1 p1,
 //   forget p1 p2, reset p1 [hard], set-config-epoch p1 epoch=5, bump p1, overrule p1,
 //   reconfigure p1 node-timeout=1s client-host=10.1.1.1 client-port=7000
@@ -109,6 +110,7 @@ class Actions {
   Output Clock(const Command& c);
   Output HostAlive(const Command& c);
   Output Data(const Command& c);
+  Output ServiceLine(const Command& c);
 
   Output Meet(const Command& c);
   Output AddSlots(const Command& c);

@@ -7,6 +7,19 @@
 //   serves-again        When the faults are over, every slot that was asked for answers.
 //   moves-end           Every move of slots comes to its end.
 //   copies-agree        All copies of a shard have the same data.
+//   serves-by-itself    Every slot answers soon after a fault at a minority, with no operator.
+//   turns-are-short     No process holds its loop for more than 20 ms, if calls have costs.
+//
+// Scripts for such a run have these lines beside those of actions.h:
+//
+//   service hang-sync p1      the syncs of its data do not end; fail-sync: they end with an error
+//   service cut-port p1       nothing passes on the links that others dial to its port for copies
+//   service mend p1           ends these three
+//   service fill all-slots    ballast is written beside your data; large-slot: 4 MiB into slot 0
+//   service load              ballast is written all the time
+//   service costs call=20us   each call to a state machine takes so long
+//   service expect            every slot has to answer between this line and `service check`
+//   service unattended        no operator repairs; restarted nodes know the addresses of all others
 
 #ifndef CLUSTERKIT_SIM_SERVICE_WORKLOAD_H_
 #define CLUSTERKIT_SIM_SERVICE_WORKLOAD_H_
@@ -54,7 +67,9 @@ WorkloadFactory RunService(ServiceUnderTest service);
 // A script for such a run: a cluster, and the faults under which a service keeps its promises
 // without an operator. See DrawScript. If the data is not on disk each shard has three copies, and
 // one process dies: a second one could take the last copy that may be elected.
-// `options.kinds` chooses other faults.
+// With data on disk each odd seed is a series of bad days instead, for shards of three copies:
+// data-goes-back, node-goes-back, hung-sync, failed-sync, data-port-cut, all-restart and all-move.
+// `options.kinds` chooses among these, or else among those of FaultKinds().
 FaultScript DrawServiceScript(uint64_t seed, bool on_disk = true,
                               DrawOptions options = {.large = false});
 

@@ -13,9 +13,11 @@
 #include <memory>
 #include <optional>
 
+#include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "clusterkit/sim/checkers.h"
 #include "clusterkit/sim/cluster.h"
+#include "clusterkit/sim/command.h"
 #include "clusterkit/types.h"
 
 namespace clusterkit::sim {
@@ -35,6 +37,13 @@ class Workload {
   // there is none, or the service takes no snapshots, and nothing happened.
   virtual void TakeSnapshot(const Name& name);
   virtual bool RollBack(const Name& name);
+
+  // Carries out a script line `service ...`; the errors are those of Actions::Run.
+  virtual absl::Status RunServiceLine(const Command& command);
+  // Ends the faults that such lines have begun.
+  virtual void EndServiceFaults() {}
+  // True: the cluster has to heal by itself, and the campaign plays no operator that repairs it.
+  virtual bool Unattended() const { return false; }
 
   // An old state file of the node came back. As a voter the node has forgotten what it promised
   // since.

@@ -62,6 +62,7 @@ Actions::Output Actions::ForEach(const Command& c,
 
 void Actions::EndFaults() {
   cluster_->Heal();
+  if (workload_ != nullptr) workload_->EndServiceFaults();
   for (const Name& name : cluster_->names()) {
     cluster_->Resume(name);
     cluster_->SetDiskFaults(name, DiskFaults());

@@ -24,6 +24,7 @@ void Actions::AddMachines() {
   table_["clock"] = &Actions::Clock;
   table_["host-alive"] = &Actions::HostAlive;
   table_["data"] = &Actions::Data;
+  table_["service"] = &Actions::ServiceLine;
 }
 
 Actions::Output Actions::Crash(const Command& c) {
@@ -134,6 +135,12 @@ Actions::Output Actions::HostAlive(const Command& c) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const bool alive, ParseSwitch(text));
   if (workload_ == nullptr) return absl::FailedPreconditionError("there are no hosts");
   workload_->SetHostAlive(name, alive);
+  return "ok\n";
+}
+
+Actions::Output Actions::ServiceLine(const Command& c) {
+  if (workload_ == nullptr) return absl::FailedPreconditionError("there are no hosts");
+  CLUSTERKIT_RETURN_IF_ERROR(workload_->RunServiceLine(c));
   return "ok\n";
 }
 

@@ -9,6 +9,7 @@
 #include "absl/strings/strip.h"
 #include "base/status_macros.h"
 #include "clusterkit/sim/command.h"
+#include "sim/campaign/draw_bad_days.h"
 
 namespace clusterkit::sim {
 
@@ -54,7 +55,8 @@ absl::StatusOr<std::vector<FaultKind>> KindsOf(const FaultScript& script) {
   const std::string named = Command::Parse(script.cluster).Named("faults", "");
   for (const std::string& name :
        std::vector<std::string>(absl::StrSplit(named, ',', absl::SkipEmpty()))) {
-    const auto& all = FaultKinds();
+    std::vector<FaultKind> all = FaultKinds();
+    all.insert(all.end(), BadDayKinds().begin(), BadDayKinds().end());
     const auto kind =
         std::find_if(all.begin(), all.end(), [&](const FaultKind& k) { return k.name == name; });
     if (kind == all.end()) {

@@ -291,7 +291,7 @@ class Run {
       AdvanceTo(cluster_.now() + setup_.options.node_timeout);
       whole = AdvanceUntilWhole(result_.healing_bound);
     }
-    needs_repair_ = needs_repair_ || OnlyOldCopiesAreLeft();
+    needs_repair_ = (needs_repair_ || OnlyOldCopiesAreLeft()) && !workload_->Unattended();
     for (int i = 0; i < kMostRepairs && !whole && needs_repair_; ++i) {
       Trace("", absl::StrCat("# repair: ", std::string(CheckWhole(cluster_).message())));
       result_.coverage.Count("action: repair");
@@ -307,6 +307,7 @@ class Run {
     strikes_.Clear();
     actions_->EndFaults();
     BringBack();
+    if (workload_->Unattended()) needs_repair_ = false;
     if (!needs_repair_) AwaitMoves();
     const Instant calm = cluster_.now();
     // The consequences of the last step have not shown yet.

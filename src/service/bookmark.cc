@@ -1,0 +1,92 @@
+// Each field is a varint, or bytes behind their length.
+//
+//   without a version   shard, copy, term, offset, complete, slot ledger
+//   version 1           shard, 0, 1, 0, 0, copy, complete, committed term and offset, term history,
+//                       recent_from, recent, slot ledger
+//
+// No copy has the number zero, so that zero marks the forms with a version. The two zeros after the
+// version make release 0.1 take the data for an unfinished snapshot, and not for another shard's.
+
+#include "service/bookmark.h"
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "service/bytes.h"
+
+namespace clusterkit {
+
+std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& history) {
+  constexpr size_t kRoomForNumbers = 192;
+  BytesWriter out;
+  out.Reserve(kRoomForNumbers + fields.recent.size() + fields.arriving.size() +
+              fields.moved.size());
+  out.Number(fields.shard);
+  out.Number(0);
+  out.Number(kBookmarkVersion);
+  out.Number(0);
+  out.Number(0);
+  out.Number(fields.copy);
+  out.Number(fields.complete);
+  out.At(fields.committed);
+  history.Write(out);
+  out.Number(fields.recent_from);
+  out.Bytes(fields.recent);
+  std::string text = out.Take();
+  text.append(fields.arriving).append(fields.moved);
+  return text;
+}
+
+absl::StatusOr<DecodedBookmark> DecodeBookmark(std::string_view text) {
+  DecodedBookmark bookmark;
+  BookmarkFields& fields = bookmark.fields;
+  BytesReader in(text);
+  fields.shard = in.Number();
+  fields.copy = in.Number();
+  if (fields.copy != 0) {
+    bookmark.history = TermHistory::EndingAt(in.At());
+    fields.complete = static_cast<uint32_t>(in.Number(kSlotCount));
+    fields.recent_from = bookmark.history.end().offset;
+  } else {
+    const uint64_t version = in.Number();
+    if (version > kBookmarkVersion) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the data's bookmark has format version ", version, ", and this release reads up to ",
+          kBookmarkVersion, ": run the newer release that wrote the data. Nothing was changed"));
+    }
+    if (version == 0 || in.At() != Position()) in.Fail();
+    fields.copy = in.Number();
+    fields.complete = static_cast<uint32_t>(in.Number(kSlotCount));
+    fields.committed = in.At();
+    bookmark.history = TermHistory::Read(in);
+    fields.recent_from = in.Number();
+    fields.recent = in.Bytes();
+  }
+  fields.arriving = in.rest();
+  const uint64_t applied = bookmark.history.end().offset;
+  const bool fits = fields.copy != 0 && fields.committed.offset <= applied && applied < kMostOffset;
+  if (!in.ok() || !fits) return absl::DataLossError("the bookmark is malformed");
+  return bookmark;
+}
+
+std::string EncodeLogEntry(Epoch previous_term, const Record& record) {
+  constexpr size_t kRoomForNumbers = 32;
+  BytesWriter out;
+  out.Reserve(kRoomForNumbers + record.data.size());
+  out.Number(previous_term.value);
+  out.WholeRecord(record);
+  return out.Take();
+}
+
+absl::StatusOr<LogEntry> DecodeLogEntry(std::string_view text) {
+  BytesReader in(text);
+  LogEntry entry;
+  entry.previous_term.value = in.Number();
+  entry.record = in.WholeRecord();
+  const Position& at = entry.record.at;
+  if (!in.ok() || !in.rest().empty() || at.offset == 0 || at.term < entry.previous_term) {
+    return absl::DataLossError("the log entry is malformed");
+  }
+  return entry;
+}
+
+}  // namespace clusterkit

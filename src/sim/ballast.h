@@ -1,0 +1,46 @@
+// Bulk data beside that of a state machine under test, so that snapshots have something to carry.
+
+#ifndef CLUSTERKIT_SRC_SIM_BALLAST_H_
+#define CLUSTERKIT_SRC_SIM_BALLAST_H_
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "clusterkit/service/state_machine.h"
+#include "clusterkit/slot.h"
+
+namespace clusterkit::sim {
+
+// Records and pieces of ballast begin with a mark, and all others go to the state machine within.
+// Of its ballast a slot keeps only the size and a hash, which depends on the order of the records:
+// a record that is lost, repeated or out of turn makes two copies differ.
+class WithBallast : public StateMachine {
+ public:
+  explicit WithBallast(std::unique_ptr<StateMachine> machine) : machine_(std::move(machine)) {}
+
+  // A record that makes its slot `bytes` larger. `salt` tells it from other records.
+  static std::string Record(uint64_t bytes, uint64_t salt);
+
+  absl::StatusOr<std::string> Apply(const Change& record) override;
+  absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
+    return machine_->Read(slot, query);
+  }
+  Pieces Copy(SlotId slot) override;
+  absl::Status Restore(const Change& piece, bool first) override;
+
+ private:
+  struct Load {
+    uint64_t bytes = 0, hash = 0;
+  };
+
+  const std::unique_ptr<StateMachine> machine_;
+  std::map<SlotId, Load> loads_;
+};
+
+}  // namespace clusterkit::sim
+
+#endif  // CLUSTERKIT_SRC_SIM_BALLAST_H_

@@ -1,0 +1,88 @@
+#include "sim/service_faults.h"
+
+#include <algorithm>
+
+namespace clusterkit::sim {
+
+absl::Duration FaultyMachine::Busy() const {
+  if (busy_until_ == Instant::InfinitePast()) return absl::ZeroDuration();
+  return std::max(busy_until_ - clock_(), absl::ZeroDuration());
+}
+
+void FaultyMachine::Spend() {
+  if (faults_->call_cost == absl::ZeroDuration()) return;
+  busy_until_ = Now() + faults_->call_cost;
+  longest_busy_ = std::max(longest_busy_, Busy());
+}
+
+absl::StatusOr<std::string> FaultyMachine::Apply(const Change& record) {
+  Spend();
+  return machine_->Apply(record);
+}
+
+absl::StatusOr<std::string> FaultyMachine::Read(SlotId slot, std::string_view query) {
+  Spend();
+  return machine_->Read(slot, query);
+}
+
+StateMachine::Pieces FaultyMachine::Copy(SlotId slot) {
+  return [this, pieces = machine_->Copy(slot)]() mutable {
+    Spend();
+    return pieces();
+  };
+}
+
+absl::Status FaultyMachine::Restore(const Change& piece, bool first) {
+  Spend();
+  return machine_->Restore(piece, first);
+}
+
+StateMachine::Wait FaultyMachine::Sync(std::string_view bookmark) {
+  Wait wait = machine_->Sync(bookmark);
+  if (!faults_->sync_fails) return wait;
+  return [] { return absl::DataLossError("input/output error"); };
+}
+
+absl::Status CuttablePort::Listen(const Endpoint& at, Transport::Handler* handler) {
+  handler_ = handler;
+  return transport_->Listen(at, this);
+}
+
+bool CuttablePort::Loses(LinkId link) {
+  if (faults_->port_cut && accepted_.contains(link)) lossy_.insert(link);
+  return lossy_.contains(link);
+}
+
+void CuttablePort::Tick() {
+  while (!faults_->port_cut && !lossy_.empty()) {
+    const LinkId link = *lossy_.begin();
+    transport_->Close(link);
+    OnLinkDown(link, LinkDownCause::kReset, absl::OkStatus());
+  }
+}
+
+void CuttablePort::Send(LinkId link, std::string frame) {
+  if (!Loses(link)) transport_->Send(link, std::move(frame));
+}
+
+void CuttablePort::Close(LinkId link) {
+  accepted_.erase(link);
+  lossy_.erase(link);
+  transport_->Close(link);
+}
+
+LinkId CuttablePort::OnAccept(const std::string& peer_host) {
+  return *accepted_.insert(handler_->OnAccept(peer_host)).first;
+}
+
+void CuttablePort::OnLinkDown(LinkId link, LinkDownCause cause, const absl::Status& detail) {
+  accepted_.erase(link);
+  lossy_.erase(link);
+  handler_->OnLinkDown(link, cause, detail);
+}
+
+void CuttablePort::OnFrame(LinkId link, std::string_view frame) {
+  if (!Loses(link)) handler_->OnFrame(link, frame);
+}
+
+}  // namespace clusterkit::sim

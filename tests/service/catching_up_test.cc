@@ -1,0 +1,206 @@
+// Catching up ends, moves only what differs, and takes its time in turns.
+
+#include <functional>
+#include <string>
+
+#include "service/test_copies.h"
+#include "support/catch.h"
+
+namespace clusterkit {
+namespace {
+
+// A hundred slots have data, which is committed.
+void FillAndCommit(TestCopy& leader, TestCopy& replica) {
+  leader.Lead(1);
+  for (uint16_t slot = 0; slot < 100; ++slot) leader.Write(slot, "old");
+  Follow(replica, leader);
+  leader.copy.Commit(leader.end());
+  MakeSafe(leader, replica, leader.end());
+  replica.machine.restored = leader.machine.restored = 0;
+}
+
+// Carries the messages that the leader has ready, and no further ones.
+void TalkOnce(TestCopy& leader, TestCopy& replica) { Talk(leader, replica, /*most=*/1); }
+
+TEST_CASE("After a restart of all, a replica gets only the slots of the records that it lacks") {
+  DiskCopy leader(1), replica(2);
+  FillAndCommit(leader, replica);
+  leader.Write(7, "new");
+  leader.Write(9000, "new");
+  leader.Restart();
+  replica.Restart();
+  leader.Lead(2);
+  Follow(replica, leader);
+  CHECK(replica.copy.whole());
+  CHECK(replica.machine.texts == leader.machine.texts);
+  CHECK(replica.machine.restored == 2);
+}
+
+TEST_CASE("With a log on disk it gets only those records, and stays the copy that it was") {
+  DiskCopy leader(1, /*keeps_log=*/true), replica(2);
+  FillAndCommit(leader, replica);
+  leader.Write(7, "new");
+  Sync(leader.copy);
+  CHECK(leader.machine.log.size() == 1);
+  leader.machine.log.emplace_back(0, "damaged");
+  const uint64_t number = replica.copy.number();
+  leader.Restart();
+  replica.Restart();
+  leader.Lead(2);
+  Follow(replica, leader);
+  CHECK(replica.machine.texts == leader.machine.texts);
+  CHECK(replica.machine.restored == 0);
+  CHECK(replica.copy.number() == number);
+}
+
+TEST_CASE("A former leader gives up its uncommitted records by their slots alone") {
+  DiskCopy first(1), second(2);
+  FillAndCommit(first, second);
+  const int uncommitted = GENERATE(1, 3000);
+  for (int slot = 0; slot < uncommitted; ++slot) first.Write(static_cast<uint16_t>(slot), "lost");
+  first.Restart();
+  second.Lead(2);
+  second.Write(5000, "new");
+  Follow(first, second);
+  CHECK(first.machine.texts == second.machine.texts);
+  CHECK(first.machine.restored == uncommitted + 1);
+}
+
+TEST_CASE("A snapshot that was interrupted goes on where it stopped") {
+  TestCopy leader(1, 0);
+  DiskCopy replica(2);
+  leader.Lead(1);
+  for (uint16_t slot = 0; slot < 40; ++slot) leader.Write(slot, std::string(50000, 'x'));
+  Connect(replica, leader);
+  TalkOnce(leader, replica);
+  while (replica.copy.replaced() < 20) TalkOnce(leader, replica);
+  REQUIRE_FALSE(replica.copy.whole());
+  leader.feed->OnLinkDown(replica.link());
+  if (GENERATE(false, true)) replica.Restart();
+  leader.Write(3, "later");
+  leader.machine.given = 0;
+  Follow(replica, leader);
+  CHECK(replica.copy.whole());
+  CHECK(replica.machine.texts == leader.machine.texts);
+  CHECK(leader.machine.given < size_t{23} * 50000);
+}
+
+TEST_CASE("Records flow while a large slot is copied, so the log need not hold them") {
+  TestCopy leader(1, /*max_log_bytes=*/2000), replica(2);
+  leader.Lead(1);
+  for (int i = 0; i < 100; ++i) leader.Write(5, std::string(50000, 'x'));
+  Connect(replica, leader);
+  int rounds = 0;
+  for (; !replica.copy.whole(); ++rounds) {
+    for (const uint16_t slot : {4, 5, 6}) leader.Write(slot, std::to_string(rounds) + ",");
+    TalkOnce(leader, replica);
+    REQUIRE(replica.intake);
+  }
+  CHECK(rounds > 15);
+  MakeSafe(leader, replica, leader.end());
+  CHECK(replica.machine.texts == leader.machine.texts);
+}
+
+TEST_CASE("Writes to a slot wait when a replica has deferred too many of them") {
+  TestCopy leader(1), replica(2);
+  leader.Lead(1);
+  leader.feed.emplace(&leader.copy, Epoch{1}, kPatience, /*most_deferred_bytes=*/1000);
+  for (int i = 0; i < 30; ++i) leader.Write(5, std::string(50000, 'x'));
+  Connect(replica, leader);
+  TalkOnce(leader, replica);
+  leader.Write(5, std::string(900, 'y'));
+  TalkOnce(leader, replica);
+  CHECK_FALSE(leader.feed->Holds(SlotId{5}));
+  leader.Write(5, std::string(900, 'y'));
+  TalkOnce(leader, replica);
+  CHECK(leader.feed->Holds(SlotId{5}));
+  CHECK_FALSE(leader.feed->Holds(SlotId{6}));
+  Talk(leader, replica);
+  CHECK_FALSE(leader.feed->Holds(SlotId{5}));
+}
+
+TEST_CASE("A replica of the first stream version gets all slots, and no record within one") {
+  TestCopy leader(1), replica(2);
+  leader.Lead(1);
+  for (int i = 0; i < 30; ++i) leader.Write(5, std::string(50000, 'x'));
+  leader.feed.reset();
+  leader.copy.BeginReplacement(1, leader.copy.history(), SlotLedger(), SlotSet());
+  leader.Lead(2);
+  replica.version = 0;
+  Connect(replica, leader);
+  while (!replica.copy.whole()) {
+    leader.Write(5, "y");
+    TalkOnce(leader, replica);
+    REQUIRE(replica.copy.deferred_bytes() == 0);
+  }
+  MakeSafe(leader, replica, leader.end());
+  CHECK(replica.machine.texts == leader.machine.texts);
+  CHECK(replica.machine.restored >= kSlotCount);
+}
+
+TEST_CASE("A snapshot that stands still keeps no other replica waiting") {
+  DiskCopy leader(1), first(2), second(3);
+  FillAndCommit(leader, first);
+  Follow(second, leader);
+  leader.Write(1, "b");
+  leader.Restart();
+  leader.Lead(2);
+  Connect(first, leader);
+  Connect(second, leader);
+  CHECK(leader.feed->ProgressOfAll().size() == 1);
+  Connect(second, leader, kPatience + absl::Milliseconds(1));
+  CHECK(leader.feed->ProgressOfAll().size() == 2);
+}
+
+TEST_CASE("Snapshots and clearing stop when their turn is over") {
+  Instant now;
+  const std::function<Instant()> clock = [&] { return now = now + absl::Microseconds(100); };
+  TestCopy leader(1, 0), replica(2);
+  leader.Lead(1);
+  leader.Write(16383, "last");
+  Connect(replica, leader);
+  leader.feed->Feed(Turn(&clock));
+  CHECK(leader.machine.copied <= 20);
+  CHECK(leader.feed->HasWork());
+
+  leader.feed->Feed();
+  for (const CopyFeed::Outgoing& out : leader.feed->Take()) {
+    REQUIRE(replica.intake->Queue(*out.message, 0).ok());
+  }
+  REQUIRE(replica.intake->Work(Turn(&clock)).ok());
+  CHECK(replica.machine.restored <= 20);
+  CHECK(replica.intake->HasWork());
+
+  leader.copy.Clear(TestShard(2), 5, Turn(&clock));
+  CHECK(leader.machine.restored <= 21);
+  CHECK(leader.copy.clearing());
+  leader.copy.GoOnClearing(Turn());
+  CHECK(leader.machine.texts.empty());
+}
+
+TEST_CASE("A replica whose disk is behind takes no more, and a flood ends its link") {
+  TestCopy leader(1);
+  DiskCopy replica(2);
+  leader.Lead(1);
+  Follow(replica, leader);
+  uint64_t offset = replica.end();
+  const auto send = [&](size_t bytes) {
+    const Record record{{Epoch{1}, ++offset}, Record::Kind::kChange, {}, std::string(bytes, 'x')};
+    return replica.intake->Queue(RecordsMessage{Epoch{1}, 0, {std::make_shared<Record>(record)}},
+                                 bytes);
+  };
+  REQUIRE(send(size_t{17} << 20).ok());
+  REQUIRE(send(1).ok());
+  REQUIRE(replica.intake->Work(Turn()).ok());
+  CHECK(replica.end() == offset - 1);
+  CHECK_FALSE(replica.intake->HasWork());
+  CHECK(replica.intake->Confirmation().offset == offset - 2);
+  Sync(replica.copy);
+  REQUIRE(replica.intake->Work(Turn()).ok());
+  CHECK(replica.end() == offset);
+  for (int i = 0; i < 1024; ++i) REQUIRE(send(1).ok());
+  CHECK(absl::IsResourceExhausted(send(1)));
+}
+
+}  // namespace
+}  // namespace clusterkit

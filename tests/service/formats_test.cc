@@ -1,0 +1,105 @@
+// Bookmarks and the replication stream: the forms of release 0.1, and the refusal of later ones.
+
+#include <string>
+
+#include "service/bookmark.h"
+#include "service/test_copies.h"
+#include "support/catch.h"
+
+namespace clusterkit {
+namespace {
+
+using namespace std::string_literals;  // NOLINT(google-build-using-namespace)
+
+TEST_CASE("A bookmark without a version opens with its copy's number and position") {
+  DiskCopy copy(1);
+  // Shard 2, copy 77, term 3, offset 300, all slots, and an empty slot ledger.
+  copy.machine.bookmark = "\x02\x4d\x03\xac\x02\x80\x80\x01\x00"s;
+  copy.Restart();
+  CHECK(copy.copy.bookmark_status().ok());
+  CHECK(copy.copy.IsOf(TestShard(2)));
+  CHECK(copy.copy.whole());
+  CHECK(copy.copy.number() == 77);
+  CHECK(copy.copy.applied() == Position{Epoch{3}, 300});
+}
+
+TEST_CASE("The bookmark of version 1 has these bytes") {
+  const TermHistory history{{{Epoch{2}, 9}, {Epoch{3}, 12}}, Epoch{2}};
+  const std::string recent = "\x01\x02"s, ledger = "\x00"s;
+  const std::string text = "\x02\x00\x01\x00\x00\x4d\x80\x80\x01\x03\x0b"s +
+                           "\x02\x02\x02\x09\x03\x0c\x0b\x02\x01\x02\x00"s;
+  CHECK(EncodeBookmark({2, 77, kSlotCount, {Epoch{3}, 11}, 11, recent, ledger, ""}, history) ==
+        text);
+  DiskCopy copy(1);
+  copy.machine.bookmark = text;
+  copy.Restart();
+  CHECK(copy.copy.history() == history);
+  CHECK(copy.copy.committed() == Position{Epoch{3}, 11});
+  CHECK(copy.copy.changes().After(11) == SlotSet::Of({SlotId{258}, SlotId{258}}));
+}
+
+TEST_CASE("A later bookmark is refused by its version, and a damaged one is named as such") {
+  DiskCopy copy(1);
+  copy.Lead(1);
+  copy.Write(1, "kept");
+  const std::string good = copy.machine.bookmark;
+  const auto open = [&](const std::string& bookmark) {
+    copy.machine.bookmark = bookmark;
+    copy.Restart();
+    copy.copy.CheckInvariants();
+    CHECK_FALSE(copy.copy.whole());
+    CHECK_FALSE(copy.copy.clearing());
+    return copy.copy.bookmark_status();
+  };
+  const absl::Status later = open("\x00\x00\x02\x00\x00 anything"s);
+  CHECK(absl::IsFailedPrecondition(later));
+  CHECK(later.ToString().find("version 2") != std::string::npos);
+  CHECK(absl::IsDataLoss(open(good + "x")));
+  for (size_t size = 1; size < good.size(); ++size) {
+    CHECK(absl::IsDataLoss(open(good.substr(0, size))));
+  }
+  CHECK(copy.machine.texts[1] == "kept");
+}
+
+TEST_CASE("A replica of release 0.1 is answered in the bytes of that release") {
+  TestCopy leader(1, 0);
+  leader.Lead(3);
+  const auto answer = [&](const std::string& ends) {
+    const auto follow = DecodeCopyMessage("\x00"s + std::string(NodeId::kSize, 'n') + ends);
+    REQUIRE(follow.ok());
+    leader.feed->OnFollow(LinkId{1}, std::get<FollowMessage>(*follow), At({}));
+    leader.feed->OnLinkDown(LinkId{1});
+    return EncodeCopyMessage(*leader.feed->Take().back().message);
+  };
+  CHECK(answer("\x01\x03\x01"s) == "\x02\x03\x01"s);
+  CHECK(answer("\x00"s) == "\x03\x03\x03\x01\x01\x00"s);
+}
+
+TEST_CASE("A snapshot in the bytes of release 0.1 replaces all slots") {
+  TestCopy leader(1), replica(2);
+  leader.Lead(1);
+  Connect(replica, leader);
+  REQUIRE(Take(replica, DecodeCopyMessage("\x03\x03\x03\x01\x01\x00"s).value()).ok());
+  CHECK(replica.copy.missing().Count() == kSlotCount);
+  CHECK(replica.copy.applied() == Position{Epoch{3}, 1});
+}
+
+TEST_CASE("A later stream is told from a damaged one") {
+  CHECK(absl::IsUnimplemented(DecodeCopyMessage("\x3f").status()));
+  const auto follow =
+      DecodeCopyMessage("\x00"s + std::string(NodeId::kSize, 'n') + "\x00\x03\x02 anything"s);
+  REQUIRE(follow.ok());
+  CHECK(std::get<FollowMessage>(*follow).least_version == 2);
+}
+
+TEST_CASE("Sets of slots are a list, or a bitmap if that is shorter") {
+  const uint32_t from = GENERATE(0, 15360, 15361, 16384);
+  const std::string text = EncodeSlots(SlotsFrom(from));
+  CHECK(text.size() == std::min(2 * (kSlotCount - from), 2048U));
+  CHECK(DecodeSlots(text) == SlotsFrom(from));
+  CHECK_FALSE(DecodeSlots(text + "x"));
+  CHECK_FALSE(DecodeSlots("\x40\x00"s));
+}
+
+}  // namespace
+}  // namespace clusterkit
