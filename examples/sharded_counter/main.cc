@@ -8,6 +8,9 @@
 
 int main(int argc, char** argv) {
   const auto options = clusterkit::ServerOptions::FromCommandLine(argc, argv);
+  if (absl::IsCancelled(options.status())) {  // By --help.
+    return std::cout << options.status().message() << "\n", 0;
+  }
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
   Counters counters;
   auto server = clusterkit::Server::Start(*options, &counters);
@@ -17,10 +20,13 @@ int main(int argc, char** argv) {
   (*server)->OnRequest([&](std::string_view line, clusterkit::Service::Done reply) {
     const std::string key(line.substr(line.find(' ') + 1));
     const clusterkit::SlotId slot = clusterkit::SlotForKey(key);
-    if (line.starts_with("INCR ")) {
+    const bool one_key = !key.empty() && key.find(' ') == std::string::npos;
+    if (one_key && line.starts_with("INCR ")) {
       service.Write(slot, key, clusterkit::Safety::kSafe, std::move(reply));
-    } else {
+    } else if (one_key && line.starts_with("GET ")) {
       service.Read(slot, key, clusterkit::Safety::kSafe, std::move(reply));
+    } else {
+      reply({clusterkit::Outcome::Kind::kRefused, "say INCR key or GET key", {}});
     }
   });
   return (*server)->Run();

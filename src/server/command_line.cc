@@ -3,8 +3,11 @@
 #include <optional>
 #include <string>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "base/loopback.h"
 #include "clusterkit/server/server.h"
@@ -13,13 +16,14 @@ namespace clusterkit {
 namespace {
 
 constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION]...
-  an address is HOST:PORT, or a PORT of 127.0.0.1
+  an address is HOST:PORT, or a PORT of 127.0.0.1; founders may be joined by commas
   --copies=N           of each shard's data (2)
   --copies-port=PORT   where other nodes copy data from this one (any free port)
   --directory=PATH     for the files of this node (.)
   --listen=HOST        where to listen, if not at the HOST of the first address
   --node-timeout=TIME  a node that is silent for so long is replaced (15s; at 127.0.0.1 1s)
-  --open-bus           trust every machine that reaches this one)";
+  --open-bus           trust every machine that reaches this one
+  --help               print this)";
 
 bool ParsePort(absl::string_view text, uint16_t& port) {
   uint32_t number = 0;
@@ -39,44 +43,77 @@ std::optional<Endpoint> ParseAddress(absl::string_view text) {
   return Endpoint{std::string(host), port};
 }
 
-// For the arguments after the node's own address. False: the argument is malformed.
-bool TakeArgument(absl::string_view word, ServerOptions& options) {
-  if (absl::ConsumePrefix(&word, "--copies=")) {
-    return absl::SimpleAtoi(word, &options.copies) && options.copies > 0;
+bool TakesValue(absl::string_view name) {
+  return name == "--copies" || name == "--copies-port" || name == "--directory" ||
+         name == "--listen" || name == "--node-timeout";
+}
+
+// Returns what the option needs instead of this value, or null if the value is good.
+const char* TakeOption(absl::string_view name, absl::string_view value, ServerOptions& options) {
+  if (name == "--copies") {
+    const bool good = absl::SimpleAtoi(value, &options.copies) && options.copies > 0;
+    return good ? nullptr : "a number of copies, 1 or more";
   }
-  if (absl::ConsumePrefix(&word, "--copies-port=")) return ParsePort(word, options.copies_port);
-  if (absl::ConsumePrefix(&word, "--node-timeout=")) {
-    return absl::ParseDuration(word, &options.node.node_timeout);
+  if (name == "--copies-port") {
+    return ParsePort(value, options.copies_port) ? nullptr : "a port from 0 to 65535";
   }
-  if (absl::ConsumePrefix(&word, "--directory=")) {
-    options.directory = std::string(word);
-  } else if (absl::ConsumePrefix(&word, "--listen=")) {
-    options.listen_host = std::string(word);
-  } else if (word == "--open-bus") {
-    options.node.open_bus = true;
-  } else if (const std::optional<Endpoint> founder = ParseAddress(word)) {
+  if (name == "--node-timeout") {
+    const bool good = absl::ParseDuration(value, &options.node.node_timeout);
+    return good ? nullptr : "a time with its unit, such as 2s or 2000ms";
+  }
+  if (name == "--directory") {
+    options.directory = std::string(value);
+    return value.empty() ? "a path" : nullptr;
+  }
+  options.listen_host = std::string(value);
+  return value.empty() ? "a host" : nullptr;
+}
+
+bool TakeFounders(absl::string_view list, ServerOptions& options) {
+  for (absl::string_view text : absl::StrSplit(list, ',', absl::SkipWhitespace())) {
+    const std::optional<Endpoint> founder = ParseAddress(absl::StripAsciiWhitespace(text));
+    if (!founder) return false;
     options.founders.push_back(*founder);
-  } else {
-    return false;
   }
-  return !word.empty();
+  return !list.empty();
 }
 
 }  // namespace
 
 absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const char* const* argv) {
-  const auto refuse = [&](const std::string& why) {
-    return absl::InvalidArgumentError(
-        absl::StrCat(why, "\nusage: ", argc > 0 ? argv[0] : "server", kArguments));
+  const std::string usage = absl::StrCat("usage: ", argc > 0 ? argv[0] : "server", kArguments);
+  const auto refuse = [&](const auto&... why) {
+    return absl::InvalidArgumentError(absl::StrCat(why..., "\n", usage));
   };
+  for (int i = 1; i < argc; ++i) {
+    const absl::string_view word = argv[i];
+    if (word == "--help" || word == "-h") return absl::CancelledError(usage);
+  }
   const std::optional<Endpoint> own = argc > 1 ? ParseAddress(argv[1]) : std::nullopt;
-  if (!own) return refuse("the first argument must be the address of this node");
+  if (!own || absl::StrContains(own->host, ',')) {
+    return refuse("the first argument must be the address of this node, and no other");
+  }
   ServerOptions options;
   options.host = own->host;
   options.port = own->port;
-  if (IsLoopback(own->host)) options.node = Options::Loopback();
+  if (IsLoopback(own->host) || own->host == "localhost") options.node = Options::Loopback();
   for (int i = 2; i < argc; ++i) {
-    if (!TakeArgument(argv[i], options)) return refuse(absl::StrCat("bad argument: ", argv[i]));
+    std::string word = argv[i];
+    if (TakesValue(word) && i + 1 < argc && !absl::StartsWith(argv[i + 1], "--")) {
+      absl::StrAppend(&word, "=", argv[++i]);
+    }
+    const std::pair<std::string, std::string> parts = absl::StrSplit(word, absl::MaxSplits('=', 1));
+    if (TakesValue(parts.first)) {
+      if (const char* needed = TakeOption(parts.first, parts.second, options)) {
+        return refuse("bad argument: ", word, ": ", parts.first, " needs ", needed);
+      }
+    } else if (word == "--open-bus") {
+      options.node.open_bus = true;
+    } else if (absl::StartsWith(word, "-")) {
+      return refuse("bad argument: ", word, ": there is no such option");
+    } else if (!TakeFounders(word, options)) {
+      return refuse("bad argument: ", word, ": an address is HOST:PORT or PORT, up to port 65535");
+    }
   }
   return options;
 }

@@ -1,100 +1,66 @@
 #include "clusterkit/server/server.h"
 
-#include <sys/resource.h>
-
 #include <algorithm>
 #include <csignal>
-#include <deque>
-#include <map>
+#include <cstdio>
 #include <random>
 #include <utility>
 #include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "base/loopback.h"
 #include "base/status_macros.h"
 #include "clusterkit/event.h"
 #include "clusterkit/file/file_state_store.h"
 #include "clusterkit/uv/uv.h"
 #include "clusterkit/wire/protobuf_codec.h"
+#include "server/founders.h"
+#include "server/line_clients.h"
 
 namespace clusterkit {
 namespace {
 
-// Of one client, without an answer.
-constexpr size_t kMostRequests = 1000;
-constexpr uint16_t kBusAbove = 10000;
 // What SIGTERM has to be given, at most, before the process ends.
 constexpr absl::Duration kFarewell = absl::Seconds(5);
-
-Endpoint BusOf(const Endpoint& client) {
-  return {client.host, static_cast<uint16_t>(client.port + kBusAbove)};
-}
-
-absl::Status CheckPort(uint16_t port) {
-  if (port > 0 && port <= UINT16_MAX - kBusAbove) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("port ", port, ": 1 to ", UINT16_MAX - kBusAbove, " are allowed"));
-}
-
-absl::Status CheckAddresses(const ServerOptions& options) {
-  const bool closed = options.security == nullptr && !options.node.open_bus;
-  for (const Endpoint& founder : options.founders) {
-    CLUSTERKIT_RETURN_IF_ERROR(CheckPort(founder.port));
-    const bool self = founder == Endpoint{options.host, options.port};
-    if (!closed || self || IsLoopback(founder.host) || founder.host == "localhost") continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        "a founder is at ", founder.host, ", and this node takes links from loopback addresses",
-        " only: use TLS (ServerOptions::security), or trust the network (--open-bus)"));
-  }
-  return CheckPort(options.port);
-}
-
-size_t MostOpenFiles() {
-  rlimit files{};
-  return getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : SIZE_MAX;
-}
+// A primary whose state machine has failed waits so long for a successor before its process ends.
+constexpr absl::Duration kLastWait = absl::Seconds(1);
 
 uint64_t RandomSeed() {
   std::random_device device;
   return uint64_t{device()} << 32 | device();
 }
 
-std::string ToLine(Outcome outcome) {
-  switch (outcome.kind) {
-    case Outcome::Kind::kDone:
-      return std::move(outcome.text);
-    case Outcome::Kind::kElsewhere:
-      return absl::StrCat("MOVED ", outcome.to.host, " ", outcome.to.port);
-    case Outcome::Kind::kRefused:
-      return absl::StrCat("REFUSED ", outcome.text);
-    case Outcome::Kind::kUnknown:
-      break;
-  }
-  return absl::StrCat("UNKNOWN ", outcome.text);
+ServerOptions WithNotices(ServerOptions options) {
+  if (options.service.on_notice) return options;
+  options.service.on_notice = [](const absl::Status& notice) {
+    std::string line(notice.message());
+    std::replace_if(
+        line.begin(), line.end(), [](unsigned char c) { return c < ' '; }, ' ');
+    std::fprintf(stderr, "clusterkit: %s\n", line.c_str());
+  };
+  return options;
 }
 
 }  // namespace
 
 // Members are destroyed from the last to the first.
-class Server::Impl : public Observer, public Transport::Handler {
+class Server::Impl : public Observer {
  public:
   Impl(const ServerOptions& options, StateMachine* machine)
-      : options_(options),
+      : options_(WithNotices(options)),
         loop_(&uv_),
         bus_(&uv_, options.node, options.security),
         copies_(&uv_, options.node, options.security),
-        clients_(&uv_, options.node, nullptr, uv::Framing::kLines),
+        clients_(&uv_, options_, [this](auto then) { later_.Add(std::move(then)); }),
         later_(&uv_),
-        service_(options.service, machine,
+        service_(options_.service, machine,
                  {&copies_, [this] { return loop_.Now(); },
                   [this](std::function<void()> then) { later_.Add(std::move(then)); }, RandomSeed(),
                   [this](auto work, auto then) {
                     loop_.RunBlocking(std::move(work), std::move(then));
                   }}) {}
 
-  absl::Status Start() {
+  absl::Status Start(std::vector<Endpoint> founders) {
     const std::string listen_host = options_.listen_host.value_or(options_.host);
     const std::string path = absl::StrCat(options_.directory, "/nodes-", options_.port, ".conf");
     CLUSTERKIT_ASSIGN_OR_RETURN(store_, FileStateStore::Open(path, [this](auto work, auto then) {
@@ -104,8 +70,7 @@ class Server::Impl : public Observer, public Transport::Handler {
     node.client = {options_.host, options_.port};
     node.bus = BusOf(node.client);
     node.bus_listen = {listen_host, node.bus.port};
-    std::string& copies_port = node.details.metadata[Service::kCopiesPort];
-    copies_port = absl::StrCat(0);  // Not known yet.
+    node.details.metadata[Service::kCopiesPort] = absl::StrCat(0);  // Not known yet.
     node.safe_writes = true;
     // With a single copy there is none to wait for.
     node.min_copies = std::min(node.min_copies, std::max(1, options_.copies));
@@ -113,15 +78,13 @@ class Server::Impl : public Observer, public Transport::Handler {
     CLUSTERKIT_ASSIGN_OR_RETURN(node_,
                                 Node::Start(node, {&loop_, &bus_, &codec_, store_.get(), this}));
     CLUSTERKIT_RETURN_IF_ERROR(service_.Start(node_.get(), {listen_host, options_.copies_port}));
-    copies_port = absl::StrCat(copies_.port());
+    // Other founders take a node with a port for one that has told whether it is a founder.
+    if (!founders.empty()) service_.Join(std::move(founders), options_.copies);
+    node = node_->options();
+    node.details.metadata[Service::kCopiesPort] = absl::StrCat(copies_.port());
     CLUSTERKIT_RETURN_IF_ERROR(node_->Reconfigure(node));
-    CLUSTERKIT_RETURN_IF_ERROR(clients_.Listen({listen_host, options_.port}, this));
-    if (!options_.founders.empty()) {
-      std::vector<Endpoint> buses;
-      for (const Endpoint& founder : options_.founders) buses.push_back(BusOf(founder));
-      service_.Join(std::move(buses), options_.copies);
-    }
-    tick_ = std::make_unique<uv::Ticker>(&uv_, Service::kTick, [this] { service_.Tick(); });
+    CLUSTERKIT_RETURN_IF_ERROR(clients_.Listen({listen_host, options_.port}));
+    tick_ = std::make_unique<uv::Ticker>(&uv_, Service::kTick, [this] { Tick(); });
     for (const int number : {SIGTERM, SIGINT}) {
       auto signal = std::make_unique<Signal>(&uv_, number, [this] { Stop(); });
       signals_.push_back(std::move(signal));
@@ -131,7 +94,7 @@ class Server::Impl : public Observer, public Transport::Handler {
 
   int Run() {
     uv_run(&uv_, UV_RUN_DEFAULT);
-    return halted_ ? 1 : 0;
+    return halted_ || failed_at_ ? 1 : 0;
   }
 
   // --- Observer ------------------------------------------------------------------------------
@@ -139,40 +102,15 @@ class Server::Impl : public Observer, public Transport::Handler {
     if (options_.on_event) options_.on_event(event);
     service_.OnEvent(event, now);
     halted_ = halted_ || std::holds_alternative<Halted>(event);
-    if (halted_ || std::holds_alternative<Departed>(event)) uv_stop(&uv_);
+    // After HandOver, and after a Leave that was refused, the node is a member as before.
+    const auto* departed = std::get_if<Departed>(&event);
+    const bool gone =
+        departed != nullptr && (departed->kind == Departure::kStop ||
+                                (departed->kind == Departure::kLeave && departed->status.ok()));
+    if (halted_ || gone) uv_stop(&uv_);
   }
 
-  // --- Transport::Handler, for clients -------------------------------------------------------
-  LinkId OnAccept(const std::string&) override {
-    const LinkId client{next_client_++};
-    if (replies_.size() < std::min(options_.max_clients, MostOpenFiles() / 2)) {
-      replies_[client];
-      return client;
-    }
-    later_.Add([this, client] {  // Nothing can be sent before this returns.
-      clients_.Send(client, "REFUSED too many clients are connected");
-      clients_.Close(client);
-    });
-    return client;
-  }
-  void OnLinkUp(LinkId) override {}
-  void OnLinkDown(LinkId client, LinkDownCause, const absl::Status&) override {
-    replies_.erase(client);
-  }
-  void OnBadFrame(LinkId client, const absl::Status&) override { HangUp(client); }
-  void OnFrame(LinkId client, std::string_view line) override {
-    const auto found = replies_.find(client);
-    if (found == replies_.end()) return;  // It is refused.
-    Replies& replies = found->second;
-    if (!handler_ || replies.lines.size() >= kMostRequests) return HangUp(client);
-    const uint64_t number = replies.sent + replies.lines.size();
-    replies.lines.emplace_back();
-    handler_(line, [this, client, number](Outcome outcome) {
-      Reply(client, number, ToLine(std::move(outcome)));
-    });
-  }
-
-  void set_handler(Server::Handler handler) { handler_ = std::move(handler); }
+  void set_handler(Server::Handler handler) { clients_.set_handler(std::move(handler)); }
   Service& service() { return service_; }
   Node& node() { return *node_; }
   uv_loop_t* loop() { return &uv_; }
@@ -247,51 +185,18 @@ class Server::Impl : public Observer, public Transport::Handler {
     State* state_;  // Deletes itself when libuv is done with it.
   };
 
-  // Answers leave in the order of the requests.
-  struct Replies {
-    uint64_t sent = 0;
-    std::deque<std::optional<std::string>> lines;  // Empty: not known yet.
-    size_t bytes = 0;                              // Of those that are known.
-  };
-
-  void Reply(LinkId client, uint64_t number, std::string line) {
-    const auto found = replies_.find(client);
-    if (found == replies_.end()) return;  // It has gone.
-    Replies& replies = found->second;
-    std::replace(line.begin(), line.end(), '\n', ' ');  // One request, one line.
-    if (line.size() > options_.node.max_frame_bytes) line = "UNKNOWN the answer is too long";
-    replies.bytes += line.size();
-    unread_ += line.size();
-    replies.lines[number - replies.sent] = std::move(line);
-    while (!replies.lines.empty() && replies.lines.front()) {
-      replies.bytes -= replies.lines.front()->size();
-      clients_.Send(client, *std::move(replies.lines.front()));
-      replies.lines.pop_front();
-      ++replies.sent;
+  // A node whose state machine has failed is of no more use. A supervisor may start it anew.
+  void Tick() {
+    service_.Tick();
+    clients_.Tick();
+    const absl::Status health = service_.status().health;
+    if (health.ok()) return;
+    if (!failed_at_) {
+      failed_at_ = loop_.Now();
+      if (options_.on_event) options_.on_event(Halted{health});
     }
-    if (replies.bytes > options_.node.max_link_queue_bytes) HangUp(client);
-    if (unread_ > options_.max_unread_bytes) BoundUnread();
-  }
-  // Clients read without a word, so what is left is counted when it may be too much. If it is, room
-  // is made for some more answers, so that this is seldom.
-  void BoundUnread() {
-    std::multimap<size_t, LinkId> by_size;
-    unread_ = 0;
-    for (const auto& [client, replies] : replies_) {
-      const size_t bytes = replies.bytes + clients_.QueuedBytes(client);
-      by_size.emplace(bytes, client);
-      unread_ += bytes;
-    }
-    if (unread_ <= options_.max_unread_bytes) return;
-    for (auto most = by_size.rbegin();
-         most != by_size.rend() && unread_ > options_.max_unread_bytes / 4 * 3; ++most) {
-      unread_ -= most->first;
-      HangUp(most->second);
-    }
-  }
-  void HangUp(LinkId client) {
-    clients_.Close(client);
-    replies_.erase(client);
+    const bool replaced = node_->view()->self().slot_count == 0;
+    if (replaced || loop_.Now() - *failed_at_ >= kLastWait) uv_stop(&uv_);
   }
 
   // The second signal does not wait for a successor.
@@ -302,7 +207,8 @@ class Server::Impl : public Observer, public Transport::Handler {
   ServerOptions options_;
   UvLoop uv_;
   uv::Loop loop_;
-  uv::Transport bus_, copies_, clients_;
+  uv::Transport bus_, copies_;
+  LineClients clients_;
   ProtobufCodec codec_;
   std::unique_ptr<FileStateStore> store_;
   Later later_;
@@ -310,10 +216,7 @@ class Server::Impl : public Observer, public Transport::Handler {
   std::unique_ptr<Node> node_;
   std::unique_ptr<uv::Ticker> tick_;
   std::vector<std::unique_ptr<Signal>> signals_;
-  Server::Handler handler_;
-  uint64_t next_client_ = 1;
-  std::map<LinkId, Replies> replies_;
-  size_t unread_ = 0;  // At most so many bytes of answers are unread.
+  std::optional<Instant> failed_at_;  // When the state machine was found to have failed.
   bool stopping_ = false, halted_ = false;
 };
 
@@ -322,9 +225,9 @@ Server::~Server() = default;
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
                                                       StateMachine* machine) {
-  CLUSTERKIT_RETURN_IF_ERROR(CheckAddresses(options));
+  CLUSTERKIT_ASSIGN_OR_RETURN(std::vector<Endpoint> founders, FounderBuses(options));
   auto impl = std::make_unique<Impl>(options, machine);
-  CLUSTERKIT_RETURN_IF_ERROR(impl->Start());
+  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(founders)));
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }
 

@@ -63,6 +63,17 @@ void Connection::Start() {
   uv_tcp_nodelay(socket_, 1);
   const int64_t seconds = std::clamp<int64_t>(absl::ToInt64Seconds(limits_.keepalive), 1, 32767);
   uv_tcp_keepalive(socket_, 1, static_cast<unsigned>(seconds));
+  StartReading();
+}
+
+void Connection::SetReading(bool reading) {
+  if (owner_ == nullptr || broken_ || input_ended_) return;
+  if (std::exchange(paused_, !reading) == !reading) return;
+  if (reading) return StartReading();
+  uv_read_stop(stream());
+}
+
+void Connection::StartReading() {
   const int error = uv_read_start(
       stream(),
       [](uv_handle_t* handle, size_t, uv_buf_t* buffer) {
@@ -85,6 +96,8 @@ void Connection::OnRead(ssize_t size) {
   if (size == 0) return;  // Nothing to read after all.
   uv_read_stop(stream());
   const int error = write_error_ != 0 ? write_error_ : static_cast<int>(size);
+  input_ended_ = true;
+  if (error == UV_EOF && owner_->OnEndOfInput(link_)) return;
   owner_->OnBroken(link_, CauseOf(error), absl::UnavailableError(uv_strerror(error)));
 }
 

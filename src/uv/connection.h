@@ -34,6 +34,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
     virtual void OnFrame(LinkId link, std::string_view frame) = 0;
     virtual void OnBadFrame(LinkId link, const absl::Status& error) = 0;
     virtual void OnBroken(LinkId link, LinkDownCause cause, const absl::Status& detail) = 0;
+    // The peer sends nothing more. True: the link stays up for sending.
+    virtual bool OnEndOfInput(LinkId link) = 0;
     // Report() has something to say, from a later turn of the loop.
     virtual void ReportSoon(LinkId link) = 0;
   };
@@ -57,6 +59,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // read.
   void Take(std::string_view plain);
   void Send(std::string frame);
+  void SetReading(bool reading);
   // Empty: the connection is gone.
   std::string LocalHost() const;
   size_t queued_bytes() const { return queued_bytes_; }
@@ -72,6 +75,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   Connection(uv_tcp_t* socket, LinkId link, Owner* owner, const Limits& limits,
              std::shared_ptr<ReadBuffer> read_buffer, std::unique_ptr<SecureChannel> channel);
   void Start();
+  void StartReading();
   void OnRead(ssize_t size);
   void Decrypt(std::string_view bytes);
   void Append(std::string_view plain);
@@ -100,6 +104,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   size_t queued_bytes_ = 0;
   // What writing found. Nothing is sent any more, but what has arrived is still to be read.
   int write_error_ = 0;
+  bool paused_ = false, input_ended_ = false;
   bool broken_ = false;  // Found in Send(), to be reported.
   LinkDownCause cause_ = LinkDownCause::kLocal;
   absl::Status detail_;

@@ -37,6 +37,14 @@ class LineReader {
       if (!line.empty()) return line;
     }
   }
+  // Drops what has arrived of the next line. True if that was all of the line.
+  bool SkipLine() {
+    const size_t end = buffer_.find('\n', consumed_);
+    consumed_ = end == std::string::npos ? buffer_.size() : end + 1;
+    return end != std::string::npos;
+  }
+  // What has arrived and was not handed out.
+  std::string_view rest() const { return std::string_view(buffer_).substr(consumed_); }
 
  private:
   size_t max_line_bytes_;

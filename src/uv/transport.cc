@@ -64,6 +64,12 @@ class Transport::Impl final : public Connection::Owner, public std::enable_share
     return found->second.connection->LocalHost();
   }
   void LimitQueues(size_t bytes);
+  void SetReading(LinkId link, bool reading) {
+    const auto found = links_.find(link);
+    if (found == links_.end() || found->second.connection == nullptr) return;
+    found->second.connection->SetReading(reading);
+  }
+  void KeepHalfClosed(std::function<void(LinkId)> on_end) { on_end_ = std::move(on_end); }
   void Close(LinkId link);
   void Shutdown();
   uint16_t port() const { return listener_ == nullptr ? 0 : listener_->port(); }
@@ -74,6 +80,12 @@ class Transport::Impl final : public Connection::Owner, public std::enable_share
     handler_->OnBadFrame(link, error);
   }
   void OnBroken(LinkId link, LinkDownCause cause, const absl::Status& detail) override;
+  bool OnEndOfInput(LinkId link) override {
+    if (!on_end_) return false;
+    const std::shared_ptr<Impl> self = shared_from_this();
+    on_end_(link);
+    return true;
+  }
   void ReportSoon(LinkId link) override;
 
  private:
@@ -107,6 +119,7 @@ class Transport::Impl final : public Connection::Owner, public std::enable_share
   uint64_t next_stranger_ms_ = 0;           // When the next one may be told of.
   absl::btree_map<LinkId, Link> links_;
   std::vector<LinkId> to_report_;
+  std::function<void(LinkId)> on_end_;  // Null: a link ends when its peer ends its side.
   uv_timer_t* report_timer_;  // Null after Shutdown().
 };
 
@@ -283,6 +296,10 @@ void Transport::Close(LinkId link) { impl_->Close(link); }
 void Transport::Shutdown() { impl_->Shutdown(); }
 void Transport::LimitQueues(size_t max_link_queue_bytes) {
   impl_->LimitQueues(max_link_queue_bytes);
+}
+void Transport::SetReading(LinkId link, bool reading) { impl_->SetReading(link, reading); }
+void Transport::KeepHalfClosed(std::function<void(LinkId)> on_end) {
+  impl_->KeepHalfClosed(std::move(on_end));
 }
 uint16_t Transport::port() const { return impl_->port(); }
 

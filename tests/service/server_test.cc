@@ -16,6 +16,7 @@
 
 #include "contract/raw_socket.h"
 #include "contract/temp_dir.h"
+#include "server/founders.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 
@@ -97,6 +98,87 @@ TEST_CASE("A bad argument is named") {
     CHECK(FromWords({"7001", bad}).status().ToString().find(std::string("bad argument: ") + bad) !=
           std::string::npos);
   }
+}
+
+TEST_CASE("A command line may be typed in the usual ways, and a refusal tells the cause") {
+  const auto options = FromWords({"7001", "7001,7002,", "localhost:7003", "--copies", "3"});
+  REQUIRE(options.ok());
+  CHECK(options->founders.size() == 3);
+  CHECK(options->copies == 3);
+  CHECK(absl::IsCancelled(FromWords({"--help"}).status()));
+  CHECK(FromWords({"7001", "--node-timeout=2000"}).status().ToString().find("2000ms") !=
+        std::string::npos);
+  TextMachine machine;
+  const auto twice = Server::Start(*FromWords({"7001", "7002", "7002"}), &machine);
+  CHECK(twice.status().ToString().find("named twice") != std::string::npos);
+}
+
+TEST_CASE("A founder finds itself in the list under another name") {
+  ServerOptions options = *FromWords({"7001", "localhost:7002", "localhost:7001"});
+  CHECK(FounderBuses(options).value() ==
+        std::vector<Endpoint>{{"localhost", 17002}, {"127.0.0.1", 17001}});
+}
+
+TEST_CASE("A client that sends much at once and ends its side gets all its answers") {
+  TestServer f;
+  std::vector<Service::Done> replies;
+  f.server->OnRequest(
+      [&](std::string_view, Service::Done reply) { replies.push_back(std::move(reply)); });
+  RawSocket client;
+  client.Connect(f.port);
+  std::string lines;
+  for (int i = 0; i < 2500; ++i) lines += "x\n";
+  client.Send(lines + "cut off");
+  shutdown(client.fd(), SHUT_WR);
+  for (size_t i = 0; i < 2500; ++i) {
+    REQUIRE(f.RunUntil([&] { return replies.size() > i; }));
+    REQUIRE(replies.size() <= i + 1000);
+    replies[i]({Outcome::Kind::kDone, std::to_string(i), {}});
+    REQUIRE(f.Hear(client) == std::to_string(i) + "\n");
+  }
+  CHECK(f.Hear(client) == "REFUSED the last request does not end with a line break\n");
+  CHECK(f.Hear(client).empty());
+}
+
+TEST_CASE("A line that is too long is refused in words, and the next one is served") {
+  TestServer f;
+  f.server->OnRequest(Echo);
+  RawSocket client;
+  client.Connect(f.port);
+  const std::string text = "first\n" + std::string(3000000, 'x') + "\nlast\n";
+  std::string_view rest = text;
+  REQUIRE(f.RunUntil([&] {
+    const ssize_t sent = send(client.fd(), rest.data(), rest.size(), MSG_DONTWAIT);
+    rest.remove_prefix(static_cast<size_t>(std::max<ssize_t>(sent, 0)));
+    return rest.empty();
+  }));
+  CHECK(f.Hear(client) == "first\n");
+  CHECK(f.Hear(client) == "REFUSED a line may have 1048576 bytes at most\n");
+  CHECK(f.Hear(client) == "last\n");
+}
+
+TEST_CASE("A server runs on after a handover, and ends with 1 when its state machine fails") {
+  ServerOptions options;
+  std::vector<Event> events;
+  std::function<void()> on_departed;
+  options.on_event = [&](const Event& event) {
+    events.push_back(event);
+    if (std::holds_alternative<Departed>(event)) on_departed();
+  };
+  std::string said;
+  options.service.on_notice = [&](const absl::Status& notice) { said += notice.ToString(); };
+  TestServer f(options);
+  Service& service = f.server->service();
+  REQUIRE(f.RunUntil([&] { return service.status().ready && service.status().leads; }));
+  on_departed = [&] {
+    f.machine.broken = true;
+    service.Write(SlotId{1}, "x", Safety::kFast, [](const Outcome&) {});
+  };
+  REQUIRE(f.server->node().HandOver(absl::Seconds(1)).ok());
+  CHECK(f.server->Run() == 1);
+  CHECK_FALSE(service.status().ready);
+  CHECK(said.find("the disk is full") != std::string::npos);
+  CHECK(std::count(events.begin(), events.end(), Event(Halted{service.status().health})) == 1);
 }
 
 TEST_CASE("A server does not wait for founders whose links it would refuse") {

@@ -38,8 +38,10 @@ struct ServerOptions {
   // For a program without a configuration of its own. Takes the arguments of main():
   //   ADDRESS [ADDRESS OF EACH FOUNDER]... [--copies=N] [--copies-port=PORT] [--directory=PATH]
   //           [--listen=HOST] [--node-timeout=TIME] [--open-bus]
-  // An address is HOST:PORT, or a PORT of 127.0.0.1; there `node` is Options::Loopback().
-  // InvalidArgument: the message names the bad argument, and tells the usage.
+  // An address is HOST:PORT, or a PORT of 127.0.0.1; there `node` is Options::Loopback(). Founders
+  // may be joined by commas, and a value may follow its option as the next argument.
+  // InvalidArgument: the message names the bad argument, and tells the usage. Cancelled: --help was
+  // given, and the message is the usage.
   static absl::StatusOr<ServerOptions> FromCommandLine(int argc, const char* const* argv);
 
   // Where clients and other nodes reach this one. Nodes talk on a port 10000 above, so that `port`
@@ -50,7 +52,8 @@ struct ServerOptions {
   uint16_t copies_port = 0;
   // Where it listens, if that is not `host`: "0.0.0.0", behind a NAT.
   std::optional<std::string> listen_host;
-  // The first nodes of the cluster, as clients reach them, in the same order at each of them.
+  // The first nodes of the cluster, as clients reach them, in any order and spelling. If all
+  // founders list them in the same order, the first ones become the primaries.
   // Empty: an operator gives this node its place, by the functions of node().
   std::vector<Endpoint> founders;
   int copies = 2;  // Of each shard's data, if the founders share it out.
@@ -70,6 +73,7 @@ struct ServerOptions {
   // Proves who other nodes are, and encrypts what they say and copy. Outlives the server; null:
   // nothing does. See clusterkit/tls/tls.h.
   SecureChannels* security = nullptr;
+  // Without an `on_notice` of your own the notices go to standard error.
   ServiceOptions service;
   // For a log: hears what happens in the cluster, on the server's thread. Must not block. May be
   // null.
@@ -91,11 +95,14 @@ class Server {
   //   MOVED host port     ask there
   //   REFUSED reason      nothing was done
   //   UNKNOWN reason      perhaps it was done
+  // A client may end its side of the connection, and still gets its answers. While 1,000 of its
+  // requests wait, no more are read. A line longer than Options::max_frame_bytes is refused.
   using Handler = std::function<void(std::string_view line, Service::Done reply)>;
   void OnRequest(Handler handler);
 
-  // Serves until SIGTERM or SIGINT, and hands over to a replica then. Returns the status for
-  // main(): 0, or 1 if the node halted (see event.h).
+  // Serves until SIGTERM or SIGINT, and hands over to a replica then; or until Node::Stop, or a
+  // Node::Leave that succeeds. Returns the status for main(): 0, or 1 if the state file could not
+  // be saved or the state machine has failed. `on_event` hears the cause of either as Halted.
   int Run();
 
   Service& service();

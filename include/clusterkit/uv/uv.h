@@ -95,6 +95,12 @@ class Transport : public clusterkit::Transport {
   // Changes for all links how many bytes may wait to be sent, at first max_link_queue_bytes. A link
   // that has more goes down with its next frame.
   void LimitQueues(size_t max_link_queue_bytes);
+  // Stops or resumes the reading of a link, so that a fast peer is slowed down by TCP. Frames that
+  // were read already still arrive.
+  void SetReading(LinkId link, bool reading);
+  // From now on a link whose peer has ended its side stays up, so that it can still be answered.
+  // `on_end` is called instead of OnLinkDown, and the handler closes the link.
+  void KeepHalfClosed(std::function<void(LinkId)> on_end);
   // Where it listens; the port the system chose if 0 was asked for. Zero before Listen().
   uint16_t port() const;
 

@@ -1,0 +1,174 @@
+#include "server/line_clients.h"
+
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+
+namespace clusterkit {
+namespace {
+
+// Of one client, without an answer. Further requests are read when half of these are answered.
+constexpr size_t kMostRequests = 1000;
+
+size_t MostOpenFiles() {
+  rlimit files{};
+  return getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : SIZE_MAX;
+}
+
+std::string ToLine(Outcome outcome) {
+  switch (outcome.kind) {
+    case Outcome::Kind::kDone:
+      return std::move(outcome.text);
+    case Outcome::Kind::kElsewhere:
+      return absl::StrCat("MOVED ", outcome.to.host, " ", outcome.to.port);
+    case Outcome::Kind::kRefused:
+      return absl::StrCat("REFUSED ", outcome.text);
+    case Outcome::Kind::kUnknown:
+      break;
+  }
+  return absl::StrCat("UNKNOWN ", outcome.text);
+}
+
+}  // namespace
+
+LineClients::LineClients(uv_loop_t* loop, const ServerOptions& options,
+                         std::function<void(std::function<void()>)> later)
+    : options_(&options),
+      later_(std::move(later)),
+      transport_(loop, options.node, nullptr, uv::Framing::kNone) {
+  transport_.KeepHalfClosed([this](LinkId link) {
+    Client* client = Find(link);
+    if (client == nullptr) return transport_.Close(link);
+    client->ended = true;
+    ended_.insert(link);
+    Serve(link);
+  });
+}
+
+LineClients::Client* LineClients::Find(LinkId link) {
+  const auto found = clients_.find(link);
+  return found == clients_.end() ? nullptr : &found->second;
+}
+
+LinkId LineClients::OnAccept(const std::string&) {
+  const LinkId link{next_link_++};
+  if (clients_.size() < std::min(options_->max_clients, MostOpenFiles() / 2)) {
+    clients_.emplace(link, Client(options_->node.max_frame_bytes));
+    return link;
+  }
+  later_([this, link] {  // Nothing can be sent before this returns.
+    transport_.Send(link, "REFUSED too many clients are connected\n");
+    transport_.Close(link);
+  });
+  return link;
+}
+
+void LineClients::OnFrame(LinkId link, std::string_view bytes) {
+  Client* client = Find(link);
+  if (client == nullptr) return;  // It is refused.
+  if (!handler_) return HangUp(link);
+  client->input.Append(bytes);
+  Serve(link);
+}
+
+uint64_t LineClients::Expect(Client& client) {
+  client.answers.emplace_back();
+  return client.sent + client.answers.size() - 1;
+}
+
+// Each answer may end the client, so it is looked up anew for each line.
+void LineClients::Serve(LinkId link) {
+  while (Client* client = Find(link)) {
+    if (client->answers.size() >= kMostRequests) {
+      client->paused = true;
+      return transport_.SetReading(link, false);
+    }
+    if (client->skipping) client->skipping = !client->input.SkipLine();
+    const absl::StatusOr<std::optional<std::string_view>> next = client->input.Next();
+    if (!next.ok()) {
+      client->skipping = true;
+      Reply(link, Expect(*client),
+            absl::StrCat("REFUSED a line may have ", options_->node.max_frame_bytes,
+                         " bytes at most"));
+    } else if (next->has_value()) {
+      const std::string line(**next);  // The client may be gone before the handler returns.
+      handler_(line, [this, link, number = Expect(*client)](Outcome outcome) {
+        Reply(link, number, ToLine(std::move(outcome)));
+      });
+    } else if (client->ended && !client->input.rest().empty()) {
+      // The sender may have died in the middle of the request.
+      client->input.SkipLine();
+      Reply(link, Expect(*client), "REFUSED the last request does not end with a line break");
+    } else {
+      transport_.SetReading(link, true);
+      return CloseIfDone(link);
+    }
+  }
+}
+
+void LineClients::Reply(LinkId link, uint64_t number, std::string line) {
+  Client* client = Find(link);
+  if (client == nullptr) return;  // It has gone.
+  const size_t longest = options_->node.max_frame_bytes;
+  std::replace(line.begin(), line.end(), '\n', ' ');  // One request, one line.
+  if (line.size() > longest) line = "UNKNOWN the answer is too long";
+  client->bytes += line.size();
+  unread_ += line.size();
+  client->answers[number - client->sent] = std::move(line);
+  while (!client->answers.empty() && client->answers.front()) {
+    std::string next = *std::move(client->answers.front());
+    client->answers.pop_front();
+    client->bytes -= next.size();
+    ++client->sent;
+    if (next.size() == longest) transport_.Send(link, std::exchange(next, {}));
+    transport_.Send(link, std::move(next += '\n'));
+  }
+  const bool resumes = client->paused && client->answers.size() <= kMostRequests / 2;
+  if (resumes) client->paused = false;
+  if (resumes || (client->ended && client->answers.empty())) later_([this, link] { Serve(link); });
+  if (client->bytes > options_->node.max_link_queue_bytes) HangUp(link);
+  if (unread_ > options_->max_unread_bytes) BoundUnread();
+}
+
+// Clients read without a word, so what is left is counted when it may be too much. If it is, room
+// is made for some more answers, so that this is seldom.
+void LineClients::BoundUnread() {
+  std::multimap<size_t, LinkId> by_size;
+  unread_ = 0;
+  for (const auto& [link, client] : clients_) {
+    const size_t bytes = client.bytes + transport_.QueuedBytes(link);
+    by_size.emplace(bytes, link);
+    unread_ += bytes;
+  }
+  if (unread_ <= options_->max_unread_bytes) return;
+  for (auto most = by_size.rbegin();
+       most != by_size.rend() && unread_ > options_->max_unread_bytes / 4 * 3; ++most) {
+    unread_ -= most->first;
+    HangUp(most->second);
+  }
+}
+
+void LineClients::Tick() {
+  for (const LinkId link : std::vector<LinkId>(ended_.begin(), ended_.end())) CloseIfDone(link);
+}
+
+void LineClients::CloseIfDone(LinkId link) {
+  const Client* client = Find(link);
+  if (client == nullptr || !client->ended || !client->input.rest().empty()) return;
+  if (client->answers.empty() && transport_.QueuedBytes(link) == 0) HangUp(link);
+}
+
+void LineClients::HangUp(LinkId link) {
+  transport_.Close(link);
+  Forget(link);
+}
+
+void LineClients::Forget(LinkId link) {
+  clients_.erase(link);
+  ended_.erase(link);
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,80 @@
+// The clients of a Server: a line for each request, and a line for each answer.
+
+#ifndef CLUSTERKIT_SRC_SERVER_LINE_CLIENTS_H_
+#define CLUSTERKIT_SRC_SERVER_LINE_CLIENTS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "clusterkit/server/server.h"
+#include "clusterkit/uv/uv.h"
+#include "uv/line_reader.h"
+
+namespace clusterkit {
+
+// Each request that is executed gets its answer, in the order of the requests: also if the client
+// has ended its side of the connection, or sends faster than the service answers.
+//
+// Loop thread only.
+class LineClients : public Transport::Handler {
+ public:
+  // `options` outlives this. `later` runs a function when the present call has returned.
+  LineClients(uv_loop_t* loop, const ServerOptions& options,
+              std::function<void(std::function<void()>)> later);
+
+  absl::Status Listen(const Endpoint& at) { return transport_.Listen(at, this); }
+  void set_handler(Server::Handler handler) { handler_ = std::move(handler); }
+  // Closes the connections of clients that have ended and got all answers. Call it regularly.
+  void Tick();
+
+  LinkId OnAccept(const std::string& peer_host) override;
+  void OnLinkUp(LinkId) override {}
+  void OnLinkDown(LinkId link, LinkDownCause, const absl::Status&) override { Forget(link); }
+  void OnBadFrame(LinkId link, const absl::Status&) override { HangUp(link); }
+  void OnFrame(LinkId link, std::string_view bytes) override;
+
+ private:
+  struct Client {
+    explicit Client(size_t max_line_bytes) : input(max_line_bytes) {}
+    uv::LineReader input;
+    bool skipping = false;  // The rest of a line that was too long is still to come.
+    bool paused = false;    // Too many requests wait for their answers.
+    bool ended = false;     // The client sends nothing more.
+    uint64_t sent = 0;      // Answers.
+    std::deque<std::optional<std::string>> answers;  // Empty: not known yet.
+    size_t bytes = 0;                                // Of the answers that are known.
+  };
+
+  Client* Find(LinkId link);
+  // Hands the lines that have arrived to the handler, as far as the client has room for answers.
+  void Serve(LinkId link);
+  // Keeps the place of the next answer, and returns its number.
+  static uint64_t Expect(Client& client);
+  void Reply(LinkId link, uint64_t number, std::string line);
+  void BoundUnread();
+  void CloseIfDone(LinkId link);
+  void HangUp(LinkId link);
+  void Forget(LinkId link);
+
+  const ServerOptions* options_;
+  std::function<void(std::function<void()>)> later_;
+  uv::Transport transport_;
+  Server::Handler handler_;
+  uint64_t next_link_ = 1;
+  std::map<LinkId, Client> clients_;
+  std::set<LinkId> ended_;
+  size_t unread_ = 0;  // At most so many bytes of answers are unread.
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVER_LINE_CLIENTS_H_
