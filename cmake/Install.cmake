@@ -3,9 +3,9 @@
 
 option(CLUSTERKIT_INSTALL "Generate the install target" ${PROJECT_IS_TOP_LEVEL})
 
-# Everything a node on a real machine needs; the simulator is asked for by name.
+# Everything a node on a real machine needs; the simulator and RocksDB are asked for by name.
 set(CLUSTERKIT_UMBRELLA ${CLUSTERKIT_COMPONENTS})
-list(REMOVE_ITEM CLUSTERKIT_UMBRELLA sim)
+list(REMOVE_ITEM CLUSTERKIT_UMBRELLA sim rocksdb)
 add_library(clusterkit INTERFACE)
 add_library(clusterkit::clusterkit ALIAS clusterkit)
 foreach(component IN LISTS CLUSTERKIT_UMBRELLA)
@@ -93,6 +93,7 @@ set(pc_server REQUIRES clusterkit-service libuv
 set(pc_redis REQUIRES clusterkit-core
   PRIVATE clusterkit-node clusterkit-wire clusterkit-file clusterkit-uv)
 set(pc_sim REQUIRES clusterkit-service PRIVATE clusterkit-wire absl_str_format)
+set(pc_rocksdb REQUIRES clusterkit-service rocksdb)
 set(about_core "Cluster membership, failure detection and failover: the protocol")
 set(about_wire "clusterkit: the protobuf encoding of the cluster bus")
 set(about_node "clusterkit: a member of a cluster, for embedding")
@@ -103,6 +104,7 @@ set(about_service "clusterkit: a sharded, replicated service around a state mach
 set(about_server "clusterkit: such a service as a process")
 set(about_redis "clusterkit: watches clusters of Redis and Valkey")
 set(about_sim "clusterkit: many nodes in one process and virtual time")
+set(about_rocksdb "clusterkit: a state machine on RocksDB")
 foreach(component IN LISTS CLUSTERKIT_COMPONENTS)
   clusterkit_install_library(${component})
   clusterkit_pkgconfig(clusterkit-${component} ${component} "${about_${component}}"

@@ -26,6 +26,7 @@ ALLOWED: Dict[str, Set[str]] = {
     "tls": {"base", "port"},
     "service": {"base", "model", "port", "node"},
     "server": {"base", "model", "port", "wire", "node", "file", "uv", "service"},
+    "rocksdb": {"base", "model", "service"},
     "redis": {"base", "model", "port", "node", "file", "uv"},
     "sim": {"base", "model", "engine", "core", "port", "wire", "node", "service"},
 }

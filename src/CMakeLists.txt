@@ -75,7 +75,7 @@ clusterkit_library(core
 # into frames whatever the codec.
 target_sources(clusterkit_core PRIVATE wire/framing.cc)
 
-foreach(component wire node file uv tls service server redis sim)
+foreach(component wire node file uv tls service server redis sim rocksdb)
   if(component IN_LIST CLUSTERKIT_COMPONENTS)
     add_subdirectory(${component})
   endif()

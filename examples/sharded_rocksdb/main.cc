@@ -28,14 +28,20 @@ static absl::Status Move(ck::Server& server, std::istringstream words) {
 
 int main(int argc, char** argv) {
   auto options = ck::ServerOptions::FromCommandLine(argc, argv);
+  if (absl::IsCancelled(options.status())) {  // By --help.
+    return std::cout << options.status().message() << "\n", 0;
+  }
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
   options->on_event = [](const ck::Event& event) { std::cout << ck::Describe(event) << std::endl; };
   absl::StatusOr<std::unique_ptr<ck::tls::Channels>> tls = nullptr;
   if (const char* pem = std::getenv("CLUSTER_PEM")) tls = ck::tls::Channels::Load({pem, pem, pem});
   if (!tls.ok()) return std::cerr << tls.status() << "\n", 1;
   options->security = tls->get();
-  const std::string path = options->directory + "/store-" + std::to_string(options->port);
-  auto store = Store::Open(path, /*power_cuts=*/std::getenv("NO_SYNC") == nullptr);
+  auto store = ck::RocksStore::Open(
+      {.path = options->directory + "/store-" + std::to_string(options->port),
+       .sync = std::getenv("NO_SYNC") == nullptr,
+       .on_notice = [](const absl::Status& notice) { std::cerr << notice << "\n"; }},
+      ApplyRecord, AnswerQuery);
   if (!store.ok()) return std::cerr << store.status() << "\n", 1;
   auto server = ck::Server::Start(*options, store->get());
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;
@@ -43,11 +49,13 @@ int main(int argc, char** argv) {
   ck::Service& service = (*server)->service();
   (*server)->OnRequest([&](std::string_view line, ck::Service::Done reply) {
     const std::string_view rest = line.substr(line.find(' ') + 1);
-    const ck::SlotId slot = ck::SlotForKey(rest.substr(0, rest.find(' ')));
-    if (line.starts_with("SET ") || line.starts_with("DEL ")) {
+    const std::string_view key = rest.substr(0, rest.find(' '));
+    const ck::SlotId slot = ck::SlotForKey(key);
+    const bool one_key = !key.empty() && key == rest;
+    if ((line.starts_with("SET ") && !key.empty()) || (line.starts_with("DEL ") && one_key)) {
       service.Write(slot, std::string(line), ck::Safety::kSafe, std::move(reply));
-    } else if (line.starts_with("GET ")) {
-      service.Read(slot, std::string(rest), ck::Safety::kSafe, std::move(reply));
+    } else if (line.starts_with("GET ") && one_key) {
+      service.Read(slot, std::string(key), ck::Safety::kSafe, std::move(reply));
     } else if (line.starts_with("MOVE ")) {
       const absl::Status begun = Move(**server, std::istringstream(std::string(rest)));
       reply({begun.ok() ? Kind::kDone : Kind::kRefused, begun.ToString(), {}});

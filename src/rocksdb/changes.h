@@ -1,0 +1,34 @@
+// Changes that are not in the database yet.
+
+#ifndef CLUSTERKIT_SRC_ROCKSDB_CHANGES_H_
+#define CLUSTERKIT_SRC_ROCKSDB_CHANGES_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "clusterkit/slot.h"
+
+namespace clusterkit::rocks {
+
+struct SlotChanges {
+  bool cleared = false;  // All earlier keys of the slot are gone.
+  // A key without a value is deleted.
+  std::map<std::string, std::optional<std::string>, std::less<>> keys;
+};
+
+// What one sync writes, as a whole or not at all.
+struct Changes {
+  std::map<SlotId, SlotChanges> slots;
+  std::string bookmark;
+  std::string log;  // Entries of the LogStore, each behind its length.
+  uint64_t log_number = 0;
+  std::vector<uint64_t> trimmed_logs;  // The numbers of earlier `log`s that are deleted.
+};
+
+}  // namespace clusterkit::rocks
+
+#endif  // CLUSTERKIT_SRC_ROCKSDB_CHANGES_H_
