@@ -48,6 +48,7 @@ clusterkit_library(core
     engine/vote_ledger.cc
     engine/voter_admission.cc
     engine/voter_hearing.cc
+    core/addresses.cc
     core/causes.cc
     core/commands.cc
     core/configuration.cc
@@ -68,6 +69,7 @@ clusterkit_library(core
     core/own_role.cc
     core/slot_moves.cc
     core/state_io.cc
+    core/twins.cc
   PUBLIC absl::status absl::statusor absl::strings absl::time absl::span
          absl::function_ref absl::any_invocable absl::btree)
 

@@ -21,10 +21,12 @@ struct Options {
   // Nodes of different names refuse each other. At most 64 bytes; may be empty.
   std::string cluster_name;
 
-  // Where peers reach this node, and where clients reach it. A port is required. An empty host is
-  // learned from the first peer that reaches us or that we reach; a set one is announced as is:
-  // at most 255 printable ASCII characters, without those that part fields of the state file
-  // (space , @ =). Both can change at run time, but the node goes on listening where it did.
+  // Where peers reach this node, and where clients reach it. A port is required. With an empty bus
+  // host, peers know this node under the address at which it answers them, and look for it where
+  // its links come from when it has moved. An empty client host is that of the bus. A set host is
+  // announced as is: at most 255 printable ASCII characters, without those that part fields of the
+  // state file (space , @ =). Both can change at run time, but the node goes on listening where it
+  // did.
   Endpoint bus, client;
   // Where the node listens for its peers, if that is not `bus`: behind NAT a node cannot listen at
   // the address that peers dial. An empty host means all addresses of the machine. Read once, by

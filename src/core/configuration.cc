@@ -44,8 +44,8 @@ void NodeCore::Impl::ApplyHeader(Link& link, const Header& header) {
   facts.progress = header.progress;
   facts.progress_unknown = header.progress_unknown;
   coordinator_.OnProgress(header.sender, header.progress, std::nullopt);
-  // A peer has two links with us, and may have restarted: older statements are history.
-  if (link.incarnation != facts.incarnation || header.facts_version < facts.facts_version) return;
+  // A peer has two links with us: older statements are history.
+  if (header.facts_version < facts.facts_version) return;
   facts.facts_version = header.facts_version;
   facts.heard = true;
   facts.data_missing = header.data_missing;
@@ -100,27 +100,6 @@ void NodeCore::Impl::ApplyTerm(const Header& header) {
   if (!same) saves_.Want(/*sync=*/false);
 }
 
-void NodeCore::Impl::ApplyAddress(const Link& link, const Header& header) {
-  Endpoint bus = header.bus, client = header.client;
-  if (bus.host.empty()) bus.host = link.remote_host;
-  if (client.host.empty()) client.host = link.remote_host;
-  const KnownNode& known = *table_.Find(header.sender);
-  const bool same_traits =
-      known.no_failover == header.no_failover && known.replica_priority == header.replica_priority;
-  if (known.bus == bus && known.client == client && same_traits) return;
-  const bool moved = known.bus != bus;
-  KnownNode& node = table_.Edit(header.sender);
-  node.no_failover = header.no_failover;
-  node.replica_priority = header.replica_priority;
-  saves_.Want(/*sync=*/false);
-  SetAddress(header.sender, bus, client, AddressChanged::Cause::kSaidSo);
-  if (!moved) return;
-  Link* outbound = links_.Outbound(header.sender);
-  if (outbound != nullptr && outbound->id != link.id) CloseLink(outbound->id);
-  detector_.OnLinkUp(header.sender);
-  links_.WantDial(header.sender, now_, /*at_once=*/true);
-}
-
 void NodeCore::Impl::ApplyDetails(const Header& header) {
   if (table_.Find(header.sender)->details_digest == header.details_digest) return;
   if (!header.details && header.details_digest != 0) return;  // What we echo will bring it.
@@ -131,19 +110,6 @@ void NodeCore::Impl::ApplyDetails(const Header& header) {
   if (node.details == before) return;
   saves_.Want(/*sync=*/false);
   Emit(NodeDetailsChanged{NodeDetailsChanged::Cause::kSaidSo, node.id, node.details});
-}
-
-void NodeCore::Impl::SetAddress(const NodeId& id, const Endpoint& bus, const Endpoint& client,
-                                AddressChanged::Cause cause) {
-  const KnownNode& known = *table_.Find(id);
-  if (known.bus == bus && known.client == client) return;
-  // The first full address of a peer is no change.
-  const bool tell =
-      id == table_.self_id() || (!known.client.host.empty() && known.client.port != 0);
-  KnownNode& node = table_.Edit(id);
-  node.bus = bus;
-  node.client = client;
-  if (tell) Emit(AddressChanged{cause, id, bus, client});
 }
 
 void NodeCore::Impl::ApplyRole(const Header& header) {

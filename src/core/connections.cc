@@ -102,10 +102,7 @@ void NodeCore::Impl::OnAnswerOfAnother(Link& link, const NodeId& found) {
   const KnownNode* node = table_.Find(found);
   if (node == nullptr || links_.Outbound(found) != nullptr) return;
   if (node->bus != bus) {
-    Endpoint client = node->client;
-    if (client.host == node->bus.host) client.host = bus.host;  // It will tell the port.
-    SetAddress(found, bus, client, AddressChanged::Cause::kFound);
-    saves_.Want(/*sync=*/false);
+    OnFoundAt(found, bus);
     for (LinkId old : links_.AllOf(found)) {
       if (links_.Find(old)->outbound) CloseLink(old);
     }
@@ -119,6 +116,9 @@ void NodeCore::Impl::OnHello(Link& link, const Hello& hello) {
     CloseLink(link.id);  // Our own dial: we live where somebody else used to.
     return;
   }
+  if (link.lead_to && (link.lead_to != hello.sender || table_.Find(hello.sender) == nullptr)) {
+    return CloseLink(link.id);
+  }
   if (std::optional<Goodbye> objection = ObjectionTo(link, hello)) {
     Refuse(link.id, *std::move(objection));
     return;
@@ -128,11 +128,17 @@ void NodeCore::Impl::OnHello(Link& link, const Hello& hello) {
     DialDue();
     return;
   }
+  if (TurnAwayNewcomer(link, hello)) return;
+  if (link.lead_to) {
+    link.target = link.lead_to;
+    OnFoundAt(hello.sender, {link.remote_host, link.remote_port});
+  }
   if (!link.outbound) SendHello(link);
   link.incarnation = hello.incarnation;
   link.features = hello.features & kSupportedFeatures;
-  LearnOwnHost(hello.receiver_host);
+  link.own_host = hello.receiver_host;
   if (std::optional<LinkId> replaced = links_.Bind(link, hello.sender)) CloseLink(*replaced);
+  if (link.own_host != self().bus.host || self().client.host.empty()) LearnOwnHost();
   if (const KnownNode* known = table_.Find(hello.sender)) {
     if (known->shard.IsZero()) table_.Edit(hello.sender, /*config=*/true).shard = hello.shard;
     PeerFacts& facts = table_.facts(hello.sender);
@@ -141,6 +147,7 @@ void NodeCore::Impl::OnHello(Link& link, const Hello& hello) {
       facts.incarnation = hello.incarnation;
       facts.facts_version = 0;
       facts.heard = false;
+      facts.newcomers.clear();
     }
   }
   if (link.outbound) {
@@ -150,6 +157,7 @@ void NodeCore::Impl::OnHello(Link& link, const Hello& hello) {
     links_.WantDial(hello.sender, now_, /*at_once=*/true);
     DialDue();
   }
+  AskLateVoter(hello.sender);
 }
 
 void NodeCore::Impl::OnOutboundReady(Link& link) {
@@ -187,17 +195,9 @@ void NodeCore::Impl::OnGoodbye(Link& link, const Goodbye& goodbye) {
     membership_.OnLeaving(*link.peer);
   }
   Emit(PeerRefused{NameFor(link), goodbye.reason, absl::StrCat("refused by peer: ", goodbye.text)});
-  CloseLink(link.id);
-}
-
-void NodeCore::Impl::LearnOwnHost(const std::string& host) {
-  if (host.empty()) return;
-  if (!self().bus.host.empty() && !self().client.host.empty()) return;
-  Endpoint bus = self().bus, client = self().client;
-  if (bus.host.empty()) bus.host = host;
-  if (client.host.empty()) client.host = host;
-  SetAddress(table_.self_id(), bus, client, AddressChanged::Cause::kLearned);
-  saves_.Want(/*sync=*/false);
+  const LinkId id = link.id;
+  EndIfTwin(link, goodbye);
+  CloseLink(id);
 }
 
 void NodeCore::Impl::OnLinkDown(LinkId id, LinkDownCause cause, Instant now) {
@@ -205,8 +205,10 @@ void NodeCore::Impl::OnLinkDown(LinkId id, LinkDownCause cause, Instant now) {
   Link* link = links_.Find(id);
   if (link == nullptr) return;
   ++meter_.counts().links_ended[cause];
+  const bool proved_own_host = !link->outbound && !link->own_host.empty();
   ForgetLink(*link, cause);
   links_.Erase(id);
+  if (proved_own_host) LearnOwnHost();
   DialDue();
   Settle();
 }

@@ -66,9 +66,18 @@ void NodeCore::Impl::Apply(const StartElection& step) {
   // What the primary has given away others may own, under epochs below its own.
   FailoverAuthRequest request = step.request;
   request.slots = table_.Heritage(request.primary);
+  unasked_ = {request, coordinator_.RoundStartedAt(), {}};
   for (const NodeId& voter : View().voters()) {
-    SendTo(voter, request, Path::kDurable);
+    if (!SendTo(voter, request, Path::kDurable)) unasked_.voters.insert(voter);
   }
+}
+
+// To the voter that is a request that was slow on its way. Without it a candidate that has just
+// restarted would lose a round.
+void NodeCore::Impl::AskLateVoter(const NodeId& voter) {
+  if (unasked_.voters.erase(voter) == 0) return;
+  if (!unasked_.round || unasked_.round != coordinator_.RoundStartedAt()) return;
+  SendTo(voter, unasked_.request, Path::kDurable);
 }
 
 void NodeCore::Impl::Apply(const WithdrawElection& step) {

@@ -60,8 +60,9 @@ Header NodeCore::Impl::MakeHeader() const {
   header.voter_turn = self().voter_turn;
   header.claim_digest = table_.OwnDigest();
   header.details_digest = self().details_digest;
-  header.bus = self().bus;
-  header.client = self().client;
+  // Not the hosts that were learned: they may be out of date, or hold for some peers only.
+  header.bus = options_.bus;
+  header.client = options_.client;
   header.no_failover = options_.no_failover;
   header.safe_writes = options_.safe_writes;
   header.replica_priority = options_.replica_priority;
@@ -323,7 +324,7 @@ bool NodeCore::Impl::AdmitSender(Link& link, const Message& message) {
   node.bus = header.bus;
   node.client = header.client;
   if (node.bus.host.empty()) node.bus.host = link.remote_host;
-  if (node.client.host.empty()) node.client.host = link.remote_host;
+  if (node.client.host.empty()) node.client.host = node.bus.host;
   AddNode(std::move(node), NodeAdded::By::kMeet);
   DialDue();
   return true;
@@ -340,6 +341,11 @@ void NodeCore::Impl::OnMessage(Link& link, const Message& message) {
   if (LoseByInjection(link, message)) return;
   if (!AdmitSender(link, message)) return;
   const Header& header = message.header;
+  // Another process has taken the sender's place: what this one says is history.
+  if (link.incarnation != table_.facts(header.sender).incarnation) {
+    Ignore(link.id, FrameRefusal::kWrongSender);
+    return CloseLink(link.id);
+  }
   if (AwaitsReplacement(header)) return Ignore(link.id, FrameRefusal::kImplausibleEpoch);
   detector_.OnHeard(header.sender, now_);
   if (!link.outbound) membership_.OnSpokenTo(header.sender);
@@ -428,6 +434,7 @@ void NodeCore::Impl::OnPong(Link& link, const Header& header, const Heartbeat& h
   if (sent > now_ || sent < link.since) return;  // Not a stamp that we sent on this link.
   if (AheadOfUs(link, GreatestEpochOf(heartbeat.copies))) return;
   detector_.OnPong(*link.peer, now_);
+  table_.facts(*link.peer).answered_ping_of = sent;
   serving_.OnSuccessorSpoke(header, sent);
   gossip_.OnPong(*link.peer, now_);
   meter_.OnPingAnswered(sent, now_);
@@ -450,6 +457,8 @@ void NodeCore::Impl::MergeGossip(const NodeId& from, const std::vector<GossipEnt
     if (item.suspected) Touch(item.subject);
   }
   for (const GossipEntry& entry : merge.moved) {
+    const bool narrower = ScopeOf(entry.bus.host) < ScopeOf(table_.Find(entry.id)->bus.host);
+    if (IsLocalTo(from, entry) && narrower) continue;
     SetAddress(entry.id, entry.bus, entry.client, AddressChanged::Cause::kGossip);
     for (LinkId id : links_.AllOf(entry.id)) {
       if (links_.Find(id)->outbound) CloseLink(id);
@@ -468,6 +477,7 @@ void NodeCore::Impl::MergeGossip(const NodeId& from, const std::vector<GossipEnt
     node.role = entry.role;
     node.voting = entry.voting;
     AddNode(std::move(node), NodeAdded::By::kGossip);
+    if (IsLocalTo(from, entry)) leads_.Add(entry.id, table_.Find(from)->bus.host, now_);
   }
   DialDue();
 }

@@ -22,6 +22,7 @@
 #include "clusterkit/gossip_engine.h"
 #include "clusterkit/node_core.h"
 #include "clusterkit/voter_sets.h"
+#include "core/address_leads.h"
 #include "core/causes.h"
 #include "core/current_epoch.h"
 #include "core/links.h"
@@ -182,13 +183,27 @@ class NodeCore::Impl final : public NodeCore {
   void SendHello(const Link& link);
   void OnGoodbye(Link& link, const Goodbye& goodbye);
   void OnOutboundReady(Link& link);
-  void LearnOwnHost(const std::string& host);
   void CloseLink(LinkId id);  // From our side: never evidence against the peer.
   void Refuse(LinkId id, Goodbye goodbye);
   void DialDue();
   void ExpireLinks();
   void ResetDeafLinks();
   void ForgetLink(const Link& link, LinkDownCause cause);
+
+  // --- addresses.cc -----------------------------------------------------------------------------
+  void ApplyAddress(const Link& link, const Header& header);
+  void SetAddress(const NodeId& id, const Endpoint& bus, const Endpoint& client,
+                  AddressChanged::Cause cause);
+  void OnFoundAt(const NodeId& peer, const Endpoint& bus);
+  bool AnsweredSince(const NodeId& peer, Instant since);  // At its known address.
+  void LookForBetterHost(const Link& link, const std::string& known_host);
+  void FollowLeads();
+  bool IsLocalTo(const NodeId& teller, const GossipEntry& entry) const;
+  void LearnOwnHost();
+
+  // --- twins.cc: two processes with one id -------------------------------------------------------
+  bool TurnAwayNewcomer(const Link& link, const Hello& hello);  // True: the link is closed.
+  void EndIfTwin(const Link& link, const Goodbye& goodbye);     // May close all links.
 
   // --- heartbeats.cc: what we say and hear -------------------------------------------------------
   void OnMessage(Link& link, const Message& message);
@@ -223,9 +238,6 @@ class NodeCore::Impl final : public NodeCore {
   void ApplyHeader(Link& link, const Header& header);
   void ApplyVoting(const Header& header);
   void ApplyTerm(const Header& header);
-  void ApplyAddress(const Link& link, const Header& header);
-  void SetAddress(const NodeId& id, const Endpoint& bus, const Endpoint& client,
-                  AddressChanged::Cause cause);
   void ApplyDetails(const Header& header);
   void ApplyRole(const Header& header);
   void FollowPrimary(const Header& header);
@@ -276,6 +288,7 @@ class NodeCore::Impl final : public NodeCore {
   void Apply(const StartElection& step);
   void Apply(const WithdrawElection& step);
   void Apply(const ReportIneligible& step);
+  void AskLateVoter(const NodeId& voter);
   void StandForOwnPlace();
   void RecallSuccessor();
   void OnAdmitted();  // As a voter.
@@ -328,6 +341,7 @@ class NodeCore::Impl final : public NodeCore {
   NodeTable table_;
   VoterSets voter_sets_;  // Engines look at it.
   Links links_;
+  AddressLeads leads_;
   FailureDetector detector_;
   GossipEngine gossip_;
   FailoverCoordinator coordinator_;
@@ -351,7 +365,14 @@ class NodeCore::Impl final : public NodeCore {
   // Since then this node knows of a later leader of its shard. It may still have slots of its own.
   std::optional<Instant> replaced_at_;
 
-  bool gone_ = false;  // Stopped, or left.
+  // Voters with which there was no link when the last election began.
+  struct {
+    FailoverAuthRequest request;
+    std::optional<Instant> round;  // When it began.
+    absl::btree_set<NodeId> voters;
+  } unasked_;
+
+  bool gone_ = false;  // Stopped, left, or ended as a twin.
 
   absl::btree_set<NodeId> touched_;  // Health to be evaluated in Settle.
   absl::btree_map<NodeId, std::vector<SuspicionReport::Item>> reports_;  // To send in Settle.

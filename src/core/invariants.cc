@@ -56,6 +56,7 @@ void NodeCore::Impl::CheckThoroughly() const {
   CLUSTERKIT_CHECK(coordinator_.RemembersOnly(known));
   CLUSTERKIT_CHECK(serving_.RemembersOnly(known));
   CLUSTERKIT_CHECK(links_.RemembersOnly(known));
+  CLUSTERKIT_CHECK(leads_.RemembersOnly(known));
   CLUSTERKIT_CHECK(causes_.RemembersOnly(known));
   CLUSTERKIT_CHECK(meter_.RemembersOnly(known));
   CLUSTERKIT_CHECK(membership_.IsConsistent(known));

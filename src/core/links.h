@@ -34,6 +34,9 @@ struct Link {
   uint64_t incarnation = 0;      // Of the peer.
   uint64_t features = 0;         // Common to both.
   Instant since;                 // Opened or connected.
+  std::string own_host;          // Under which the peer dialled or sees this node.
+  // Outbound, without a target: whom we hope to find at this address. See AddressLeads.
+  std::optional<NodeId> lead_to;
   // Digests of the last full claim and of the last details sent on it.
   std::optional<uint64_t> claim_sent, details_sent;
 };

@@ -32,6 +32,7 @@ NodeCore::Impl::Impl(const Options& options, KnownNode self, uint64_t seed, bool
       now_(now),
       table_(std::move(self)),
       links_(options_),
+      leads_(options_),
       detector_(options_),
       gossip_(options_),
       coordinator_(options_, voter_sets_, std::move(ledger), now),
@@ -137,6 +138,7 @@ void NodeCore::Impl::OnTick(Instant now) {
 void NodeCore::Impl::Cron() {
   ExpireLinks();
   ResetDeafLinks();
+  FollowLeads();
   const bool stalled = serving_.HostStalled(now_);
   if (stalled != host_was_stalled_) Emit(HostStalled{stalled});
   host_was_stalled_ = stalled;
@@ -283,7 +285,7 @@ bool NodeCore::Impl::AtRest() const {
   return !detector_.HasDoubts() && view_->state() == ClusterState::kOk && !view_->data_missing() &&
          !slots_move && !vote_open && !write_waits && !coordinator_.MustHearVoters() &&
          !serving_.NeedsAnswers(*view_, now_) && membership_.invitations().empty() &&
-         handover_.NextDeadline() == Instant::InfiniteFuture();
+         handover_.NextDeadline() == Instant::InfiniteFuture() && !leads_.AnyUntried();
 }
 
 std::optional<NodeId> NodeCore::Impl::ShardHead() const {
@@ -324,6 +326,7 @@ void NodeCore::Impl::AddNode(KnownNode node, NodeAdded::By by) {
 void NodeCore::Impl::RemoveNode(const NodeId& id, std::optional<NodeId> told_by) {
   for (LinkId link : links_.AllOf(id)) CloseLink(link);
   links_.StopDialing(id);
+  leads_.Drop(id);
   detector_.Untrack(id);
   gossip_.Untrack(id);
   coordinator_.Untrack(id);

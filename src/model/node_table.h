@@ -50,6 +50,10 @@ struct PeerFacts {
   bool progress_unknown = true;  // Its host has not reported any progress.
   std::optional<Instant> met;    // When an operator last asked us to meet it.
   uint64_t incarnation = 0;
+  // Other incarnations that have said hello while that one may run, and when they first did.
+  absl::btree_map<uint64_t, Instant> newcomers;
+  // When the last ping that it answered was sent.
+  Instant answered_ping_of = Instant::InfinitePast();
   uint64_t facts_version = 0;
   Progress progress;
   bool data_missing = false;

@@ -36,6 +36,11 @@ class Cluster::Impl final : public Machine::World, public FrameTap {
     return *found->second;
   }
   HostId HostOf(const Name& name) const { return Find(name).host(); }
+  // With the address of the machine, if the node announces no host.
+  Endpoint Located(const Name& name, Endpoint endpoint) const {
+    if (endpoint.host.empty()) endpoint.host = network->AddressOf(HostOf(name));
+    return endpoint;
+  }
 
   absl::Status Add(const Name& name, const NodeSetup& setup) {
     if (machines_by_name_.contains(name)) return absl::AlreadyExistsError(name);
@@ -67,7 +72,7 @@ class Cluster::Impl final : public Machine::World, public FrameTap {
     std::vector<std::pair<Endpoint, Endpoint>> addresses;
     for (const Name& name : names) {
       const Options& options = Find(name).options();
-      addresses.emplace_back(options.bus, options.client);
+      addresses.emplace_back(Located(name, options.bus), Located(name, options.client));
     }
     for (size_t i = 0; i < names.size(); ++i) {
       const auto& [bus, client] = addresses[(i + 1) % names.size()];
@@ -213,7 +218,9 @@ Name Cluster::NameOf(const NodeId& id) const {
   return found == impl_->names_by_id_.end() ? ShortName(id) : found->second;
 }
 
-Endpoint Cluster::BusOf(const Name& name) const { return impl_->Find(name).options().bus; }
+Endpoint Cluster::BusOf(const Name& name) const {
+  return impl_->Located(name, impl_->Find(name).options().bus);
+}
 
 std::optional<PersistentState> Cluster::DiskOf(const Name& name) const {
   return impl_->Find(name).disk().durable();

@@ -96,8 +96,9 @@ void Machine::Suspend() {
 
 void Machine::SetAddress(const Endpoint& bus, const Endpoint& client) {
   CLUSTERKIT_CHECK(process_ == nullptr);
-  options_.bus = bus;
-  options_.client = client;
+  // A host that is not announced stays so.
+  options_.bus = {options_.bus.host.empty() ? "" : bus.host, bus.port};
+  options_.client = {options_.client.host.empty() ? "" : client.host, client.port};
 }
 
 // A stopped process may have been anywhere in its loop: whether it sees its timers or its input

@@ -61,12 +61,20 @@ absl::StatusOr<NodeId> ParseId(const std::string& text) {
   return NodeId::FromHex(hex);
 }
 
-// node a b c <options>; node d id=smallest
+// node a b c <options>; node d id=smallest; node e announce=off; node f copy-of=a
 absl::StatusOr<std::string> AddNodes(WorldPtr& world, const sim::Command& c) {
   for (const std::string& name : c.words()) {
     sim::NodeSetup setup;
     absl::Status parsed;
-    setup.adjust = [&](Options& options) { parsed = sim::ApplyOptions(c, options); };
+    CLUSTERKIT_ASSIGN_OR_RETURN(const bool announces, c.Switch("announce", true));
+    setup.adjust = [&](Options& options) {
+      parsed = sim::ApplyOptions(c, options);
+      if (!announces) options.bus.host = options.client.host = "";
+    };
+    if (const std::string original = c.Named("copy-of", ""); !original.empty()) {
+      CLUSTERKIT_ASSIGN_OR_RETURN(const sim::Name known, world->Known(original));
+      setup.disk = world->cluster().DiskOf(known);
+    }
     if (const std::string id = c.Named("id", ""); !id.empty()) {
       CLUSTERKIT_ASSIGN_OR_RETURN(const NodeId node_id, ParseId(id));
       setup.disk = sim::FreshState(node_id);

@@ -1,5 +1,6 @@
 clusterkit_test(unit_test LABEL unit
   SOURCES
+    addresses_test.cc
     candidate_test.cc
     causes_test.cc
     cluster_view_test.cc
@@ -45,6 +46,7 @@ clusterkit_test(unit_test LABEL unit
     slot_moves_test.cc
     slot_test.cc
     successor_test.cc
+    twins_test.cc
     types_test.cc
     utf8_test.cc
     vote_ledger_test.cc

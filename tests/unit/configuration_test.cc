@@ -26,6 +26,9 @@ TEST_CASE("a statement that was made before a known one, and arrives after it, c
 TEST_CASE("what a node said before it restarted is history") {
   CoreWithPeers node(ViewBuilder(3), 1);
   const LinkId old = *node.LinkTo(2);
+  node.Silence(2);
+  node.DialIn(2, /*incarnation=*/2);
+  node.Advance(node.core().options().RoundLength());
   node.DialIn(2, /*incarnation=*/2);
   Header header = node.HeaderOf(2);
   header.facts_version = 5;

@@ -203,6 +203,9 @@ TEST_CASE("a primary without its data waits for a replica that says nothing, but
   ViewBuilder nodes(3);
   nodes.Replica(8, 1);
   CoreWithPeers primary(nodes, 1);
+  primary.Silence(8);
+  primary.DialIn(8, /*incarnation=*/2);
+  primary.Advance(primary.core().options().RoundLength());
   primary.DialIn(8, /*incarnation=*/2);  // It restarted, and has not told what it has.
   const auto lose = [](NodeCore& core, Instant now) {
     core.ReportDataPresent(false, now);

@@ -146,8 +146,9 @@ TEST_CASE("gossip holds a tenth of the nodes, at least three, and every PFAIL no
 
 TEST_CASE("without news gossip is about the nodes that answered last") {
   Fixture f(100);
-  for (uint8_t n = 40; n < 45; ++n) f.gossip.OnPong(TestNode(n), At(kTimeout));
-  const auto gossip = f.gossip.BuildGossip(*f.nodes.As(1), TestNode(2), At(kTimeout), f.rng);
+  for (uint8_t n = 40; n < 45; ++n) f.gossip.OnPong(TestNode(n), At(absl::Seconds(1)));
+  const auto gossip =
+      f.gossip.BuildGossip(*f.nodes.As(1), TestNode(2), At(absl::Seconds(1)), f.rng);
   REQUIRE(gossip.size() == 5);
   for (const GossipEntry& entry : gossip) CHECK(entry.pong_age == absl::ZeroDuration());
 }
