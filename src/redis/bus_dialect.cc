@@ -64,6 +64,7 @@ class BusDialect::Impl {
     std::optional<NodeId> peer;     // Once it has spoken.
     bool takes_extensions = false;  // All types.
     bool names_shards = false;      // Valkey, or Redis 7.2 and later.
+    bool ipv6 = false;
     bool pause_asked = false;
     bool owes_successor = false;  // It has not heard who took the slots of this node.
     PacketStream stream;
@@ -169,7 +170,7 @@ void BusDialect::Impl::SayHeartbeat(LinkId id, Link& link, PacketType type, Pack
   if (type != PacketType::kPong && link.asked.size() < kMostAsked) {
     link.asked.push_back({said.stamp, header.primary ? 0 : header.slots.Digest()});
   }
-  Gossip gossip{GossipOut(said.gossip),
+  Gossip gossip{GossipOut(said.gossip, *view_),
                 ExtensionsOut(view_->self().details, said.forgotten, link.takes_extensions)};
   // Valkey 8.0 does not start again if it has saved a replica and its primary under different
   // shards. For a primary that names none, each server makes up its own. A replica that names none
@@ -384,7 +385,9 @@ struct BusDialect::Impl::Listener {
     Heartbeat heartbeat = dialect.TimeOf(link, packet.type, now);
     heartbeat.gossip = GossipIn(body.items);
     heartbeat.forgotten = ForgottenIn(body.extensions);
-    const NodeDetails details = DetailsIn(body.extensions);
+    NodeDetails details = DetailsIn(body.extensions);
+    ClientEndpointIn(body.extensions, link.ipv6, dialect.transport_->ProvesPeers(), header.client,
+                     details);
     header.details_digest = details.Digest();
     if (!details.Empty()) header.details = details;
     // Of a replica that was elected a moment ago the flag is a rest.
@@ -461,6 +464,7 @@ void BusDialect::Impl::HearPacket(LinkId id, Link& link, const Packet& packet, I
     // The bus does not tell one process of a server from the next. But this node must know itself.
     hello.incarnation = said.sender == view_->self().id ? incarnation_ : 1;
     hello.receiver_host = transport_->LocalHost(id);
+    link.ipv6 = hello.receiver_host.find(':') != std::string::npos;
     in.push_back(std::move(hello));
   }
   Header header = HeaderIn(said, shard, progress_.history, /*heartbeat=*/gossip != nullptr);

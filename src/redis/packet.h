@@ -76,7 +76,17 @@ struct GossipItem {
 };
 
 struct Extension {
-  enum Type : uint16_t { kHostname = 0, kHumanName = 1, kForgottenNode = 2, kShardId = 3 };
+  enum Type : uint16_t {
+    kHostname = 0,
+    kHumanName = 1,
+    kForgottenNode = 2,
+    kShardId = 3,
+    // Valkey's cluster-announce-client-*.
+    kClientIpv4 = 4,
+    kClientIpv6 = 5,
+    kClientPort = 6,
+    kClientTlsPort = 7,
+  };
   uint16_t type = kHostname;
   std::string content;  // With its padding.
 };

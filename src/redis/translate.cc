@@ -6,6 +6,11 @@
 #include <cstdint>
 #include <utility>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "clusterkit/redis/bus_dialect.h"
+
 namespace clusterkit::redis {
 namespace {
 
@@ -13,6 +18,9 @@ namespace {
 constexpr absl::Duration kServersBan = absl::Seconds(60);
 constexpr size_t kHexIdBytes = 40;
 constexpr size_t kForgottenBytes = kHexIdBytes + sizeof(uint64_t);
+constexpr size_t kLongestHost = 45;
+// In the metadata of a server that tells clients another address.
+constexpr char kServerPortKey[] = "redis/server-port";
 
 uint16_t HealthOut(Health health) {
   if (health == Health::kFail) return kFailed;
@@ -62,7 +70,20 @@ std::string AddressOrNothing(const std::string& host) {
   in6_addr address;
   const bool literal = inet_pton(AF_INET, host.c_str(), &address) == 1 ||
                        inet_pton(AF_INET6, host.c_str(), &address) == 1;
-  return literal ? host : std::string();
+  const auto of_a_name = [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-' || c == '.' || c == '_';
+  };
+  const bool name = host.size() <= kLongestHost && std::all_of(host.begin(), host.end(), of_a_name);
+  return literal || name ? host : std::string();
+}
+
+Endpoint ServerEndpoint(const NodeView& node) {
+  const auto told = node.details.metadata.find(kServerPortKey);
+  uint32_t port = 0;
+  if (told == node.details.metadata.end() || !absl::SimpleAtoi(told->second, &port)) {
+    return node.client;
+  }
+  return {node.bus.host, static_cast<uint16_t>(port)};
 }
 
 PacketHeader HeaderOut(const Header& said, const ClusterView& view) {
@@ -88,13 +109,15 @@ PacketHeader HeaderOut(const Header& said, const ClusterView& view) {
   return out;
 }
 
-std::vector<GossipItem> GossipOut(const std::vector<GossipEntry>& entries) {
+std::vector<GossipItem> GossipOut(const std::vector<GossipEntry>& entries,
+                                  const ClusterView& view) {
   std::vector<GossipItem> items;
   for (const GossipEntry& entry : entries) {
     GossipItem item;
     item.id = entry.id;
     item.ip = AddressOrNothing(entry.bus.host);
-    item.client_port = entry.client.port;
+    const NodeView* node = view.Find(entry.id);
+    item.client_port = node != nullptr ? ServerEndpoint(*node).port : entry.client.port;
     item.bus_port = entry.bus.port;
     item.flags = static_cast<uint16_t>((entry.role == Role::kReplica ? kReplica : kPrimary) |
                                        HealthOut(entry.health));
@@ -162,8 +185,26 @@ NodeDetails DetailsIn(const std::vector<Extension>& extensions) {
   if (const Extension* name = Find(extensions, Extension::kHostname)) {
     details.hostname = TextOf(*name);
   }
+  // Servers allow more in names than NodeDetails does. One such name must not cost the other.
+  if (!details.Validate().ok()) details.hostname.clear();
   if (const Extension* name = Find(extensions, Extension::kHumanName)) details.name = TextOf(*name);
-  return details.Validate().ok() ? details : NodeDetails();
+  if (!details.Validate().ok()) details.name.clear();
+  return details;
+}
+
+void ClientEndpointIn(const std::vector<Extension>& extensions, bool ipv6, bool tls,
+                      Endpoint& client, NodeDetails& details) {
+  const Endpoint for_servers = client;
+  const Extension* host = Find(extensions, ipv6 ? Extension::kClientIpv6 : Extension::kClientIpv4);
+  if (host != nullptr && !AddressOrNothing(TextOf(*host)).empty()) client.host = TextOf(*host);
+  const Extension* port =
+      Find(extensions, tls ? Extension::kClientTlsPort : Extension::kClientPort);
+  if (port != nullptr && port->content.size() >= 2) {
+    const auto number = static_cast<uint16_t>(static_cast<uint8_t>(port->content[0]) << 8 |
+                                              static_cast<uint8_t>(port->content[1]));
+    if (number != 0) client.port = number;
+  }
+  if (client != for_servers) details.metadata[kServerPortKey] = absl::StrCat(for_servers.port);
 }
 
 std::optional<ShardId> ShardIn(const std::vector<Extension>& extensions) {

@@ -139,7 +139,7 @@ TEST_CASE("a node tells the address that an operator has set, and no other") {
   f.options.bus.host = "10.0.0.77";
   REQUIRE(f.dialect.OnOptions(f.options).ok());
   CHECK(f.Say(kDialled, Ping(1)).at(0).header.ip == "10.0.0.77");
-  f.options.bus.host = "a.name";  // The bus has no place for it.
+  f.options.bus.host = std::string(46, 'n');  // The bus has no place for it.
   REQUIRE(f.dialect.OnOptions(f.options).ok());
   CHECK(f.Say(kDialled, Ping(1)).at(0).header.ip.empty());
 }

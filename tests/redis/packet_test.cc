@@ -25,7 +25,7 @@ TEST_CASE("every recorded packet is read, and written again as it was") {
     CHECK((WritePacket(*packet) == bytes));
     ++count;
   }
-  CHECK(count == 28);
+  CHECK(count == 29);
 }
 
 TEST_CASE("a heartbeat tells who its sender is, and what it thinks of others") {

@@ -71,6 +71,10 @@ class BusDialect final : public Dialect {
   const std::unique_ptr<Impl> impl_;
 };
 
+// Where a replica reaches a server. That is NodeView::client, unless the server is a Valkey that
+// tells clients another address (cluster-announce-client-*). Any thread.
+Endpoint ServerEndpoint(const NodeView& node);
+
 }  // namespace clusterkit::redis
 
 #endif  // CLUSTERKIT_REDIS_BUS_DIALECT_H_
