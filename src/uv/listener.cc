@@ -18,8 +18,8 @@ constexpr uint64_t kAtOnce = 16;  // Connections.
 
 }  // namespace
 
-Listener::Listener(uv_loop_t* loop, OnConnection on_connection)
-    : loop_(loop), on_connection_(std::move(on_connection)) {}
+Listener::Listener(uv_loop_t* loop, OnConnection on_connection, bool one_family)
+    : loop_(loop), on_connection_(std::move(on_connection)), one_family_(one_family) {}
 
 absl::Status Listener::Listen(const Endpoint& endpoint) {
   int error = 0;
@@ -33,6 +33,8 @@ absl::Status Listener::Listen(const Endpoint& endpoint) {
     // Without IPv6, or without the address, the next candidate may do. A port in use will not.
     if (error == UV_EADDRINUSE || error == UV_EACCES) break;
   }
+  lacks_address_ =
+      error == UV_EADDRNOTAVAIL || error == UV_EAFNOSUPPORT || error == UV_EPROTONOSUPPORT;
   if (error == UV_EINVAL) return InvalidEndpoint("bind", endpoint, "not an address");
   return UnavailableOf("bind", endpoint, error);
 }
@@ -61,7 +63,8 @@ int Listener::ListenOn(const Address& address) {
   socket_ = new uv_tcp_t;
   CLUSTERKIT_CHECK(uv_tcp_init(loop_, socket_) == 0);
   socket_->data = this;
-  int error = uv_tcp_bind(socket_, address.get(), 0);  // Sets SO_REUSEADDR.
+  const unsigned flags = one_family_ && address.get()->sa_family == AF_INET6 ? UV_TCP_IPV6ONLY : 0;
+  int error = uv_tcp_bind(socket_, address.get(), flags);  // Sets SO_REUSEADDR.
   if (error == 0) {
     error = uv_listen(reinterpret_cast<uv_stream_t*>(socket_), kBacklog,
                       [](uv_stream_t* handle, int status) {

@@ -22,12 +22,15 @@ class Listener : public std::enable_shared_from_this<Listener> {
   // Gets an accepted socket, which is the receiver's to close and delete.
   using OnConnection = std::function<void(uv_tcp_t*)>;
 
-  Listener(uv_loop_t* loop, OnConnection on_connection);
+  // `one_family`: an IPv6 socket takes no IPv4 connections.
+  Listener(uv_loop_t* loop, OnConnection on_connection, bool one_family = false);
 
   // An empty host means all addresses, of IPv6 and IPv4 where the system can. Unavailable, or
   // InvalidArgument for a host that is none.
   absl::Status Listen(const Endpoint& endpoint);
   uint16_t port() const { return port_; }
+  // Listen() failed because the machine has no such address, or not its family.
+  bool lacks_address() const { return lacks_address_; }
   // No connection is handed out afterwards.
   void Close();
 
@@ -43,6 +46,8 @@ class Listener : public std::enable_shared_from_this<Listener> {
 
   uv_loop_t* const loop_;
   OnConnection on_connection_;
+  const bool one_family_;
+  bool lacks_address_ = false;
   uv_tcp_t* socket_ = nullptr;
   std::optional<Address> address_;  // With the port that the system chose.
   uint16_t port_ = 0;

@@ -50,6 +50,7 @@ class Transport::Impl final : public Connection::Owner, public std::enable_share
   }
 
   absl::Status Listen(const Endpoint& bus, Handler* handler);
+  void ListenOnlyAt(std::vector<ListenHost> hosts) { listen_hosts_ = std::move(hosts); }
   absl::Status DialOnly(Handler* handler);
   void Dial(LinkId link, const Endpoint& to);
   void Send(LinkId link, std::string frame);
@@ -72,7 +73,7 @@ class Transport::Impl final : public Connection::Owner, public std::enable_share
   void KeepHalfClosed(std::function<void(LinkId)> on_end) { on_end_ = std::move(on_end); }
   void Close(LinkId link);
   void Shutdown();
-  uint16_t port() const { return listener_ == nullptr ? 0 : listener_->port(); }
+  uint16_t port() const { return listeners_.empty() ? 0 : listeners_.front()->port(); }
 
   // --- Connection::Owner ---------------------------------------------------------------------
   void OnFrame(LinkId link, std::string_view frame) override { handler_->OnFrame(link, frame); }
@@ -114,7 +115,8 @@ class Transport::Impl final : public Connection::Owner, public std::enable_share
   const absl::Duration dial_timeout_;
   const std::shared_ptr<ReadBuffer> read_buffer_;
   Handler* handler_ = nullptr;  // Null before Listen() or DialOnly(), and after Shutdown().
-  std::shared_ptr<Listener> listener_;
+  std::vector<ListenHost> listen_hosts_;
+  std::vector<std::shared_ptr<Listener>> listeners_;  // All on one port.
   std::unique_ptr<Handshakes> handshakes_;  // Null without security, and after Shutdown().
   uint64_t next_stranger_ms_ = 0;           // When the next one may be told of.
   absl::btree_map<LinkId, Link> links_;
@@ -136,11 +138,20 @@ absl::Status Transport::Impl::DialOnly(Handler* handler) {
 
 absl::Status Transport::Impl::Listen(const Endpoint& bus, Handler* handler) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckUnused());
-  auto listener =
-      std::make_shared<Listener>(loop_, [this](uv_tcp_t* socket) { OnAccepted(socket); });
-  absl::Status status = listener->Listen(bus);
-  if (!status.ok()) return status;
-  listener_ = std::move(listener);
+  const bool exact = !listen_hosts_.empty();
+  absl::Status status;
+  for (const ListenHost& at : exact ? listen_hosts_ : std::vector<ListenHost>{{bus.host}}) {
+    auto listener = std::make_shared<Listener>(
+        loop_, [this](uv_tcp_t* socket) { OnAccepted(socket); }, /*one_family=*/exact);
+    status = listener->Listen({at.host, listeners_.empty() ? bus.port : port()});
+    if (status.ok()) {
+      listeners_.push_back(std::move(listener));
+    } else if (!at.optional || !listener->lacks_address()) {
+      for (const auto& open : std::exchange(listeners_, {})) open->Close();
+      break;
+    }
+  }
+  if (listeners_.empty()) return status;
   handler_ = handler;
   return absl::OkStatus();
 }
@@ -265,7 +276,7 @@ void Transport::Impl::Report() {
 void Transport::Impl::Shutdown() {
   if (report_timer_ == nullptr) return;
   handler_ = nullptr;
-  if (listener_ != nullptr) listener_->Close();
+  for (const auto& listener : listeners_) listener->Close();
   const absl::btree_map<LinkId, Link> links = std::exchange(links_, {});
   for (const auto& [id, link] : links) {
     if (link.dialer != nullptr) link.dialer->Cancel();
@@ -286,6 +297,9 @@ Transport::~Transport() { impl_->Shutdown(); }
 
 absl::Status Transport::Listen(const Endpoint& bus, Handler* handler) {
   return impl_->Listen(bus, handler);
+}
+void Transport::ListenOnlyAt(std::vector<ListenHost> hosts) {
+  impl_->ListenOnlyAt(std::move(hosts));
 }
 absl::Status Transport::DialOnly(Handler* handler) { return impl_->DialOnly(handler); }
 void Transport::Dial(LinkId link, const Endpoint& to) { impl_->Dial(link, to); }

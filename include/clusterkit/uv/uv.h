@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -81,6 +82,14 @@ class Transport : public clusterkit::Transport {
   ~Transport() override;
 
   absl::Status Listen(const Endpoint& bus, Handler* handler) override;
+  struct ListenHost {
+    std::string host;
+    bool optional = false;  // Passed over if the machine lacks the address, or its family.
+  };
+  // Before Listen(), which then listens at each of these hosts instead of the one that it is given,
+  // and fails if none is left. An IPv6 address takes no IPv4 links, not even "::". An empty list
+  // has no effect.
+  void ListenOnlyAt(std::vector<ListenHost> hosts);
   // For who dials others, and is dialled by nobody: `handler` hears of the links, and nothing
   // listens. Instead of Listen(). FailedPrecondition: after either.
   absl::Status DialOnly(Handler* handler);
