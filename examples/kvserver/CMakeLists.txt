@@ -14,6 +14,8 @@ add_library(kvserver_lib STATIC
   cluster/event_log.h
   cluster/event_ring.cc
   cluster/event_ring.h
+  cluster/foreign_snapshot.cc
+  cluster/foreign_snapshot.h
   cluster/gate.cc
   cluster/info_text.cc
   cluster/links_text.cc
@@ -143,6 +145,8 @@ add_library(kvserver_lib STATIC
   replication/first_release_snapshot.h
   replication/info.cc
   replication/input.cc
+  replication/newer_commands.cc
+  replication/newer_commands.h
   replication/primary.cc
   replication/primary.h
   replication/replica.cc
@@ -169,6 +173,7 @@ add_library(kvserver_lib STATIC
   server/config.cc
   server/config.h
   server/config_directives.cc
+  server/config_file.cc
   server/config_rewrite.cc
   server/config_without_effect.cc
   server/connection.cc
@@ -179,6 +184,8 @@ add_library(kvserver_lib STATIC
   server/executor.h
   server/executor_blocked.cc
   server/executor_transaction.cc
+  server/files_found.cc
+  server/files_found.h
   server/info.cc
   server/info.h
   server/info_sections.cc

@@ -61,6 +61,10 @@ Config LoadConfig(const std::vector<std::string>& args, std::vector<std::string>
     std::fputs(error.ToString().c_str(), stderr);
     std::exit(1);
   }
+  if (const absl::Status status = CheckNothingIsLeftOpen(config); !status.ok()) {
+    std::fputs(ConfigError{0, "", std::string(status.message())}.ToString().c_str(), stderr);
+    std::exit(1);
+  }
   return config;
 }
 
@@ -85,11 +89,11 @@ void EnterEnvironment(Config& config) {
 }
 
 int Main(const std::vector<std::string>& args) {
-  if (args.size() == 1 && (args[0] == "-v" || args[0] == "--version")) {
+  if (HasFlag(args, "--version", "-v")) {
     std::printf("kvserver, compatible with Redis v=%s\n", std::string(kRedisVersion).c_str());
     return 0;
   }
-  if (args.size() == 1 && (args[0] == "-h" || args[0] == "--help")) {
+  if (HasFlag(args, "--help", "-h")) {
     std::fputs(kUsage, stdout);
     return 0;
   }

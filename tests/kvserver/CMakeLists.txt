@@ -13,6 +13,7 @@ add_executable(kvserver_test
   keyspace_test.cc
   member_table_test.cc
   memory_use_test.cc
+  newer_servers_test.cc
   pause_test.cc
   pubsub_test.cc
   rdb_test.cc
@@ -30,6 +31,8 @@ add_executable(kvserver_test
   value_digest_test.cc
 )
 target_link_libraries(kvserver_test PRIVATE kvserver_lib)
+target_compile_definitions(kvserver_test PRIVATE
+  KVSERVER_RECORDED="${CMAKE_CURRENT_SOURCE_DIR}/recorded")
 if(TARGET catch_main)
   target_link_libraries(kvserver_test PRIVATE catch_main)
 endif()

@@ -214,6 +214,14 @@ TEST_CASE("the bus listens at the only bind address, and announces it") {
   CHECK(BusListenAddress(config) == Endpoint{"127.0.0.1", 17000});
 }
 
+TEST_CASE("the bus listens at the addresses of bind, and at no other") {
+  Config config;
+  config.bind = {"10.0.0.1", "localhost", "*", "-::*"};
+  std::string hosts;
+  for (const auto& at : BusListenHosts(config)) hosts += at.host + (at.optional ? "? " : " ");
+  CHECK(hosts == "10.0.0.1 127.0.0.1 0.0.0.0 ::? ");
+}
+
 TEST_CASE("without one bind address the node learns its own from its peers") {
   Config config;
   config.port = 7000;

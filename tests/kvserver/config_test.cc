@@ -128,13 +128,13 @@ TEST_CASE("memory sizes come in powers of 1000 and of 1024") {
 }
 
 TEST_CASE("a directive of Redis without effect is accepted, remembered and warned about") {
-  const Parsed parsed = Parse("maxmemory-samples 7\nrename-command CONFIG \"\"\n");
+  const Parsed parsed = Parse("maxmemory-samples 7\nlocale-collate \"\"\n");
   REQUIRE(parsed.ok);
   CHECK(parsed.warnings.size() == 2);
   CHECK(parsed.warnings[0] ==
         "WARNING: the directive 'maxmemory-samples' has no effect in kvserver");
   CHECK(parsed.config.without_effect.at("maxmemory-samples") == "7");
-  CHECK(parsed.config.without_effect.at("rename-command") == "CONFIG \"\"");
+  CHECK(parsed.config.without_effect.at("locale-collate") == "\"\"");
 }
 
 TEST_CASE("what would be persisted is warned about, and switching it off is not") {
@@ -223,7 +223,102 @@ TEST_CASE("a file that includes itself is refused") {
   const TestDirectory directory;
   const std::string path = directory.path() + "/loop.conf";
   directory.Write("loop.conf", "include " + path + "\n");
-  CHECK_FALSE(Parse("include " + path).ok);
+  CHECK(Parse("include " + path).error.cause == "The file '" + path + "' includes itself");
+  directory.Write("loop.conf", "include " + directory.path() + "/*.conf\n");
+  CHECK(Parse("include " + path).error.cause == "The file '" + path + "' includes itself");
+}
+
+TEST_CASE("a wildcard includes files in the order of their names, and may match none") {
+  const TestDirectory directory;
+  directory.Write("b.conf", "port 7002");
+  directory.Write("a.conf", "port 7001\ntimeout 5");
+  const std::string bad = directory.Write("c.txt", "port x");
+  const Parsed parsed = Parse("include " + directory.path() + "/*.conf");
+  CHECK((parsed.ok && parsed.config.port == 7002 && parsed.config.timeout == 5));
+  CHECK(Parse("include " + directory.path() + "/*.none").ok);
+  CHECK(Parse("include " + directory.path() + "/*").error.file == bad);
+}
+
+TEST_CASE("a configuration has a limit of size, however it is included") {
+  const TestDirectory directory;
+  const auto refused = [](const std::string& text, const std::string& cause) {
+    return Parse(text).error.cause.find(cause) != std::string::npos;
+  };
+  const std::string full =
+      "include " + directory.Write("full", std::string(kMaxConfigBytes, '#')) + "\n";
+  const std::string line = "include " + directory.Write("line", "#") + "\n";
+  CHECK(Parse(full).ok);
+  CHECK(refused(full + line, "Too much is included"));
+  CHECK(refused("include " + directory.Write("over", std::string(kMaxConfigBytes + 1, '#')),
+                "is larger than 4 MiB"));
+  CHECK(refused("include /dev/zero", "is larger than 4 MiB"));
+  CHECK(refused("include " + directory.path(), "Is a directory"));
+  std::string lines;
+  for (size_t i = 0; i < kMaxConfigIncludes; ++i) lines += line;
+  CHECK(Parse(lines).ok);
+  CHECK(refused(lines + line, "Too much is included"));
+}
+
+TEST_CASE("a configuration is read as editors save it") {
+  const TestDirectory directory;
+  const auto read = [&](const std::string& bytes) {
+    return Parse("include " + directory.Write("saved.conf", bytes));
+  };
+  const auto utf16 = [](std::u16string_view text, bool big_endian) {
+    std::string bytes;
+    for (const char16_t unit : text) {
+      bytes += static_cast<char>(big_endian ? unit >> 8 : unit);
+      bytes += static_cast<char>(big_endian ? unit : unit >> 8);
+    }
+    return bytes;
+  };
+  const std::string password = "ü€\U0001f511";
+  const std::u16string_view wide = u"﻿# mine\r\nrequirepass ü€\U0001f511\r\n";
+  for (const std::string& bytes :
+       {"﻿requirepass " + password, "﻿# mine\r\nrequirepass " + password + "\r\n",
+        "# mine\rrequirepass " + password + "\r", utf16(wide, false), utf16(wide, true)}) {
+    CHECK(read(bytes).config.requirepass == password);
+  }
+  for (const std::string& bytes :
+       {utf16(wide.substr(1), false), utf16(wide, false) + "x", utf16(u"﻿\xd83d!", true)}) {
+    CHECK(read(bytes).error.cause.find("save it as UTF-8") != std::string::npos);
+  }
+}
+
+TEST_CASE("a directive that keeps clients out is refused rather than passed over") {
+  const auto starts = [](const std::string& text) {
+    const Parsed parsed = Parse(text);
+    return parsed.ok && CheckNothingIsLeftOpen(parsed.config).ok();
+  };
+  for (const char* text :
+       {"rename-command FLUSHALL \"\"", "aclfile users.acl", "user default off",
+        "user default on >secret ~* &* +@all", "user default on #5e88 ~* &* +@all",
+        "user default on nopass ~* &* +@all -flushall", "user default on nopass ~app:* +@all",
+        "user default on ~* +@all", "user alice on >secret ~* +@all",
+        "requirepass old\nuser default on >new ~* +@all"}) {
+    CAPTURE(text);
+    CHECK_FALSE(starts(text));
+  }
+  // As CONFIG REWRITE of Redis writes them.
+  CHECK(starts("user default on nopass sanitize-payload ~* &* +@all\naclfile \"\""));
+  CHECK(starts("user default on #5e88 ~* &* +@all\nrequirepass password"));
+}
+
+TEST_CASE("directives of newer servers are accepted") {
+  const Parsed parsed =
+      Parse("set-max-listpack-entries 128\narray-slice-size 4096\nprimaryauth x\nloglevel nothing");
+  REQUIRE(parsed.ok);
+  CHECK(parsed.config.masterauth == "x");
+}
+
+TEST_CASE("arguments are read as people type them") {
+  CHECK(Parse(FromArguments({"--port=7000", "--requirepass=a= b"})).config.requirepass == "a= b");
+  const auto asks = [](const std::vector<std::string>& args) {
+    return HasFlag(args, "--help", "-h");
+  };
+  CHECK(asks({"a.conf", "--help"}));
+  CHECK(asks({"--port", "7000", "-h"}));
+  CHECK_FALSE(asks({"--requirepass", "--help"}));
 }
 
 TEST_CASE("CONFIG REWRITE keeps comments, changes what changed and appends the rest") {
@@ -237,7 +332,9 @@ TEST_CASE("CONFIG REWRITE keeps comments, changes what changed and appends the r
   parsed.config.requirepass = "a b";
   parsed.config.save = "60 1";
   parsed.config.without_effect["maxmemory-samples"] = "2";
+  std::filesystem::permissions(path, std::filesystem::perms(0600));
   REQUIRE(RewriteConfigFile(parsed.config).ok());
+  CHECK(std::filesystem::status(path).permissions() == std::filesystem::perms(0600));
   CHECK(directory.Read(path) ==
         "# mine\nport 7000\ntimeout 7\n\nmaxmemory-samples 2\nhz 10\n"
         "# Generated by CONFIG REWRITE\nrequirepass \"a b\"\nsave 60 1\n");

@@ -181,7 +181,7 @@ def refuse(redis: Connection, kvserver: Connection) -> int:
             redis.call("DEL", "k")
     wrong = "ERR DUMP payload version or checksum are wrong"
     good = payloads.sealed(b"\0\x01a")
-    for name, payload in {"too new": payloads.sealed(b"\0\x01a", 12),
+    for name, payload in {"too new": payloads.sealed(b"\0\x01a", 15),
                           "much too new": payloads.sealed(b"\0\x01a", 65535),
                           "damaged": b"\1" + good[1:], "cut off": good[:-1],
                           "too short": good[-9:]}.items():

@@ -202,7 +202,8 @@ TEST_CASE("a fault is told with its offset and its cause") {
   CHECK(FaultOf("") == "at offset 0: the file ends in the middle");
   CHECK(FaultOf("KVSNAP1\n12345678") == "at offset 0: this is no RDB file");
   CHECK(FaultOf("REDIS0099") ==
-        "at offset 0: RDB version 99 is not known here, only up to 11, that of Redis 7.2");
+        "at offset 0: RDB version 99 is not known here, only up to 14, that of Redis 8.8, "
+        "and 80, that of Valkey 9");
   CHECK(FaultOf("REDISxxxx") == "at offset 0: this is no RDB file");
   CHECK(cause("\xfe\x03\xff") == "at offset 9: keys of database 3, but there is only 0 here");
   CHECK(cause("\xf7") == "at offset 9: data of a module, which kvserver has not");
@@ -298,6 +299,23 @@ TEST_CASE("a file is there whole or not at all") {
   }
   copy.Clear();
   CHECK(load().ok());
+}
+
+TEST_CASE("a save that was given up does not touch the one that follows it") {
+  TemporaryDirectory directory;
+  const std::string path = directory.at("dump.rdb");
+  Keyspace keyspace;
+  RdbFile earlier(path);
+  REQUIRE(earlier.Append(Encode(keyspace)).ok());
+  earlier.Cancel();
+  Fill(keyspace);
+  RdbFile later(path);
+  REQUIRE(later.Append(Encode(keyspace)).ok());
+  REQUIRE(later.Commit().ok());
+  CHECK(absl::IsCancelled(earlier.Commit()));
+  Keyspace loaded;
+  REQUIRE(LoadRdbFile(path, loaded, [](size_t, size_t) {}).ok());
+  CHECK(Contents(loaded) == Contents(keyspace));
 }
 
 TEST_CASE("a file that cannot be written is an error, and stays one") {

@@ -157,11 +157,14 @@ std::string Sealed(std::string body, uint16_t version) {
   return body;
 }
 
-TEST_CASE("versions up to that of Redis 7.2 are read") {
+TEST_CASE("versions up to those of Redis 8.8 and Valkey 9 are read") {
   CHECK(ParsePayload(Sealed("\0\1a"s, 1)).ok());
   CHECK(ParsePayload(Sealed("\0\1a"s, 10)).ok());
   CHECK(ParsePayload(Sealed("\0\1a"s, 11)).ok());
-  CHECK(absl::IsDataLoss(ParsePayload(Sealed("\0\1a"s, 12)).status()));
+  CHECK(ParsePayload(Sealed("\0\1a"s, 14)).ok());
+  CHECK(ParsePayload(Sealed("\0\1a"s, 80)).ok());
+  CHECK(absl::IsDataLoss(ParsePayload(Sealed("\0\1a"s, 81)).status()));
+  CHECK(absl::IsDataLoss(ParsePayload(Sealed("\0\1a"s, 15)).status()));
   CHECK(absl::IsDataLoss(ParsePayload(Sealed("\0\1a"s, 0x100)).status()));
 }
 

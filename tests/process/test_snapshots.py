@@ -271,6 +271,7 @@ class Alone(harness.ProcessTest):
             for start in range(0, 300_000, 10_000):
                 client.pipeline([("SET", f"key:{n}", n) for n in range(start, start + 10_000)],
                                 10_000)
+            client.call("SET", "large", os.urandom(8 << 20))  # A small file is just waited for.
             client.call("SAVE")
         server.kill()
         server.start(wait=0)

@@ -14,6 +14,7 @@
 #include "clusterkit/file/file_state_store.h"
 #include "kvserver/cluster/commands.h"
 #include "kvserver/cluster/event_log.h"
+#include "kvserver/cluster/foreign_snapshot.h"
 #include "kvserver/cluster/options.h"
 #include "kvserver/replication/commands.h"
 #include "kvserver/server/log.h"
@@ -87,6 +88,12 @@ absl::StatusOr<std::unique_ptr<ClusterHost>> ClusterHost::Start(Server& server) 
   absl::Status status;
   host->thread_.Run([&] { status = host->StartNode(config); });
   if (!status.ok()) return status;
+  const std::optional<RdbHead>& loaded = server.persistence().loaded();
+  if (loaded.has_value() && !host->OwnSnapshot()) {
+    status =
+        SettleForeignSnapshot(config.dbfilename, *loaded, *host->node_->view(), server.keyspace());
+    if (!status.ok()) return status;
+  }
   host->JoinData();
   return host;
 }
@@ -135,6 +142,7 @@ absl::Status ClusterHost::StartNode(const Config& config) {
   transport_ =
       std::make_unique<clusterkit::uv::Transport>(thread_.loop(), options, server_.security().bus(),
                                                   redis ? Framing::kNone : Framing::kLengthPrefix);
+  transport_->ListenOnlyAt(BusListenHosts(config));
   clusterkit::Dialect* dialect = &codec_;
   if (redis) {
     redis_bus_ = std::make_unique<BusDialect>(
@@ -176,9 +184,6 @@ void ClusterHost::JoinData() {
   if (adopted) {
     replication_.Adopt(*server_.persistence().loaded());
     if (kept_copy_ != 0) replication_.TakeUpCopy(kept_copy_);
-  } else if (const auto& head = server_.persistence().loaded(); head && !head->shard_id.empty()) {
-    Log(LogLevel::kWarning, "The snapshot is of another shard than this node's, and is not used.");
-    server_.keyspace().Clear();
   }
   server_.persistence().set_source([this] { return replication_.Describe(); });
   const NodeView& self = view().self();
@@ -332,7 +337,8 @@ void ClusterHost::Act(const clusterkit::Event& event) {
       if (left_) Drain(server_.pause().now_ms() + kMostDrainMs, server_.stats().requests);
     });
   } else if (std::holds_alternative<clusterkit::Halted>(event)) {
-    // A node that can save nothing can promise nothing. It is replaced soonest if it is gone.
+    // A node that can save nothing can promise nothing. It is replaced soonest if it is gone. And a
+    // twin must not write a snapshot.
     _exit(1);
   }
 }
@@ -413,7 +419,8 @@ clusterkit::Endpoint ClusterHost::PrimaryAddress() {
   const ClusterView& view = this->view();
   if (!view.self().primary.has_value()) return {};
   const NodeView* primary = view.Find(*view.self().primary);
-  return primary == nullptr ? clusterkit::Endpoint() : primary->client;
+  if (primary == nullptr) return {};
+  return redis_bus_ != nullptr ? clusterkit::redis::ServerEndpoint(*primary) : primary->client;
 }
 
 }  // namespace kv

@@ -199,6 +199,9 @@ LogLine Line(const clusterkit::CopiesChanged& event, const Teller&) {
 }
 
 LogLine Line(const clusterkit::Halted& event, const Teller&) {
+  if (absl::IsAlreadyExists(event.cause)) {
+    return {LogLevel::kWarning, absl::StrCat("Fatal: ", event.cause.message())};
+  }
   return {LogLevel::kWarning,
           absl::StrCat("Fatal: can't update cluster config file: ", event.cause.ToString())};
 }

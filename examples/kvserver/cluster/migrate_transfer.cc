@@ -130,10 +130,13 @@ void MigrateTransfer::SendPreamble() {
     select_due_ = 1;
     Append(&out, {"SELECT", absl::StrCat(request_.database)});
   }
+  id_due_ = !request_.node_id.empty() && link_->node_id != request_.node_id;
+  if (id_due_) Append(&out, {"CLUSTER", "MYID"});
   if (!out.empty()) link_->Send(std::move(out));
 }
 
 void MigrateTransfer::SendMore() {
+  if (id_due_) return;
   std::string out;
   while (next_to_send_ < keys_.size() && out.size() + link_->unsent() < kWindow) {
     AppendKey(keys_[next_to_send_++], &out);
@@ -179,6 +182,15 @@ void MigrateTransfer::ProcessReplies() {
     replies_.pop_front();
     if (auth_due_ + select_due_ > 0) {
       OnPreambleReply(line);
+    } else if (id_due_) {
+      if (line.starts_with('$')) continue;  // The id is on the next line.
+      if (line != request_.node_id) {
+        return End(absl::StrCat("ERR the target does not prove to be node ", request_.node_id,
+                                ". It answers: ", line.substr(0, 128)));
+      }
+      id_due_ = false;
+      link_->node_id = line;
+      return lost_ ? Fail(Failure::kWriting, /*timed_out=*/false) : SendMore();
     } else {
       ok = OnKeyReply(line);
     }
@@ -268,7 +280,7 @@ void MigrateTransfer::Fail(Failure failure, bool timed_out) {
 }
 
 bool MigrateTransfer::done() const {
-  return auth_due_ + select_due_ == 0 &&
+  return auth_due_ + select_due_ == 0 && !id_due_ &&
          std::all_of(keys_.begin(), keys_.end(),
                      [](const Key& key) { return key.state == Key::State::kDone; });
 }

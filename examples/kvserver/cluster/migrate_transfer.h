@@ -32,6 +32,7 @@ struct MigrateRequest {
   bool replace = false;
   std::optional<std::string> user;
   std::optional<std::string> password;
+  std::string node_id;  // if set: no key goes to another node that has this address by now
   std::vector<std::string> keys;
   // What is not here is deleted there, too: an earlier transfer may have brought it there.
   bool delete_missing = false;
@@ -128,6 +129,7 @@ class MigrateTransfer final : private TargetLink::Listener {
   std::deque<std::string> replies_;
   int auth_due_ = 0;            // replies before those of the keys
   int select_due_ = 0;          // after auth_due_
+  bool id_due_ = false;         // after select_due_; keys wait for it
   std::string preamble_error_;  // the first one of these
   std::string target_error_;    // the first one of all
   size_t last_unsent_ = 0;

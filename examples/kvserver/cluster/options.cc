@@ -16,7 +16,7 @@ bool IsWildcard(const std::string& address) {
 }
 
 // The address to bind to, if there is but one. Those with a dash may be absent, so they do not
-// count; with several, the bus listens everywhere.
+// count.
 std::string OnlyBindAddress(const Config& config) {
   std::string only;
   for (const std::string& word : config.bind) {
@@ -81,6 +81,19 @@ clusterkit::Options OptionsFor(const Config& config) {
 
 clusterkit::Endpoint BusListenAddress(const Config& config) {
   return {OnlyBindAddress(config), BusPort(config)};
+}
+
+std::vector<clusterkit::uv::Transport::ListenHost> BusListenHosts(const Config& config) {
+  std::vector<clusterkit::uv::Transport::ListenHost> hosts;
+  for (const std::string& word : config.bind) {
+    const bool optional = word.starts_with('-');
+    std::string host = word.substr(optional ? 1 : 0);
+    if (host == "*") host = "0.0.0.0";
+    if (host == "::*") host = "::";
+    if (host == "localhost") host = "127.0.0.1";
+    hosts.push_back({host, optional});
+  }
+  return hosts;
 }
 
 }  // namespace kv

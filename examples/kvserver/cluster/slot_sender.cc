@@ -119,6 +119,7 @@ void SlotSender::Send(Batch batch) {
   MigrateRequest request;
   request.host = to.host;
   request.port = absl::StrCat(to.port);
+  request.node_id = batch.target.ToHex();
   request.timeout_ms = kTimeoutMs;
   request.replace = batch.replace;
   request.delete_missing = batch.repeated;

@@ -52,6 +52,7 @@ class TargetLink {
 
   // What its users keep with it: the database that was selected, and since when nobody uses it.
   int64_t database = -1;
+  std::string node_id;  // that the other end has told; empty: it was not asked
   int64_t idle_since_ms = 0;
 
  private:

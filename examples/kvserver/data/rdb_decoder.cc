@@ -21,9 +21,9 @@ namespace {
 
 using rdb::Mark;
 
-constexpr std::string_view kMagicWord = "REDIS";
+constexpr std::string_view kRedisWord = "REDIS";
+constexpr std::string_view kValkeyWord = "VALKEY";  // from Valkey 9 on
 constexpr int64_t kOldestVersion = 1;
-constexpr int64_t kNewestVersion = 11;  // Redis 7.2
 constexpr int64_t kFirstWithChecksum = 5;
 constexpr size_t kStep = 1 << 20;
 
@@ -41,7 +41,13 @@ std::string_view NameOf(uint8_t type) {
     case 15:
     case 19:
     case 21:
+    case 26:
+    case 27:
       return "a stream";
+    case 22:
+    case 24:
+    case 25:
+      return "a hash with fields that expire";
     default:
       return "something newer";
   }
@@ -108,15 +114,17 @@ bool RdbDecoder::ReadVersion(RdbReader& reader) {
   std::string_view text;
   int64_t version = 0;
   // Refuses strangers at their first byte.
-  const std::string_view word = reader.rest().substr(0, kMagicWord.size());
-  if (word != kMagicWord.substr(0, word.size())) return Damaged("this is no RDB file");
+  const std::string_view magic = reader.rest().starts_with('V') ? kValkeyWord : kRedisWord;
+  const std::string_view word = reader.rest().substr(0, magic.size());
+  if (!magic.starts_with(word)) return Damaged("this is no RDB file");
   if (!reader.Take(rdb::kMagic.size(), &text)) return false;
-  if (!ParseInt(DropZeros(text.substr(kMagicWord.size())), &version) || version < kOldestVersion) {
+  if (!ParseInt(DropZeros(text.substr(magic.size())), &version) || version < kOldestVersion) {
     return Damaged("this is no RDB file");
   }
-  if (version > kNewestVersion) {
+  if (magic == kValkeyWord ? version != kValkeyRdbVersion : version > kNewestRedisRdbVersion) {
     return Lacking(absl::StrCat("RDB version ", version, " is not known here, only up to ",
-                                kNewestVersion, ", that of Redis 7.2"));
+                                kNewestRedisRdbVersion, ", that of Redis 8.8, and ",
+                                kValkeyRdbVersion, ", that of Valkey 9"));
   }
   has_checksum_ = version >= kFirstWithChecksum;
   stage_ = Stage::kHead;
@@ -143,6 +151,13 @@ bool RdbDecoder::ReadItem(RdbReader& reader) {
       return Lacking(absl::StrCat("keys of database ", number, ", but there is only 0 here"));
     case Mark::kResize:
       return reader.ReadLength(&number) && reader.ReadLength(&expiring);
+    case Mark::kSlotSizes:  // The slot, its keys, and those of them that expire.
+      return reader.ReadLength(&number) && reader.ReadLength(&number) &&
+             reader.ReadLength(&expiring);
+    case Mark::kKeyMetadataOrImport:
+      return Lacking(
+          "a module's metadata of a key (Redis) or an unfinished import of slots (Valkey), which "
+          "kvserver has not");
     case Mark::kExpiryMs:
       return ReadExpiry(reader, /*width=*/8, /*unit_ms=*/1);
     case Mark::kExpirySeconds:

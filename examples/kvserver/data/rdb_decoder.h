@@ -20,7 +20,7 @@ struct RdbContents {
   size_t keys = 0;
 };
 
-// Reads a snapshot as it comes in, written by kvserver or by Redis up to 7.2, into an empty
+// Reads a snapshot as it comes in, written by kvserver, Redis or Valkey, into an empty
 // keyspace. Keys that have expired are loaded too: whoever follows this data set has them as well,
 // until it is told of their end. So the keyspace must be in mode kIgnore.
 class RdbDecoder {

@@ -32,6 +32,8 @@ inline constexpr std::string_view kShardId = "kvserver-shard-id";
 
 // What begins an item, if it is not the type of a value.
 enum class Mark : uint8_t {
+  kKeyMetadataOrImport = 0xf3,
+  kSlotSizes = 0xf4,
   kFunctions = 0xf5,
   kModuleAux = 0xf7,
   kIdleTime = 0xf8,

@@ -42,7 +42,6 @@ constexpr uint64_t kPlainNode = 1;
 constexpr uint64_t kPackedNode = 2;
 
 constexpr uint16_t kWrittenVersion = 10;  // Redis 7.0
-constexpr uint16_t kNewestReadable = 11;  // Redis 7.2, Valkey 8: adds kSetListpack
 constexpr size_t kFooter = 2 + 8;         // version, checksum
 
 // Redis's list-max-listpack-size, and what becomes a node of its own.
@@ -352,7 +351,8 @@ absl::StatusOr<std::string_view> OpenPayload(std::string_view payload) {
   if (payload.size() < kFooter) return damaged;
   const size_t checksum = payload.size() - sizeof(uint64_t);
   const size_t version = payload.size() - kFooter;
-  if (GetLittleEndian<uint16_t>(payload, version) > kNewestReadable) return damaged;
+  const auto number = GetLittleEndian<uint16_t>(payload, version);
+  if (number > kNewestRedisRdbVersion && number != kValkeyRdbVersion) return damaged;
   if (GetLittleEndian<uint64_t>(payload, checksum) != Crc64(payload.substr(0, checksum))) {
     return damaged;
   }

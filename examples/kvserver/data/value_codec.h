@@ -15,10 +15,14 @@ namespace kv {
 // Values as bytes, in the encoding that Redis has for them in its RDB files and DUMP payloads, so
 // that data can move between kvserver and Redis either way.
 
+// The versions of it that are read. Up to these, newer ones have only added types.
+inline constexpr uint16_t kNewestRedisRdbVersion = 14;  // Redis 8.8
+inline constexpr uint16_t kValkeyRdbVersion = 80;       // Valkey 9.0 and 9.1
+
 // What DUMP answers: the value, the version of the encoding (that of Redis 7.0), a checksum.
 std::string DumpPayload(const Value& value);
 
-// Reads what Redis before 7.4 or Valkey before 9 dumped of a string, list, set, hash
+// Reads what Redis up to 8.8 or Valkey up to 9.1 dumped of a string, list, set, hash
 // or sorted set. DataLoss:
 // the checksum is wrong, or the version is too new. InvalidArgument: anything else is wrong, or the
 // value is of a type that kvserver has not. The messages are what RESTORE answers behind "ERR ".

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvserver/data/text.h"
+#include "kvserver/replication/newer_commands.h"
 #include "kvserver/replication/replica.h"
 #include "kvserver/server/log.h"
 #include "kvserver/server/loop_handles.h"
@@ -71,6 +72,14 @@ bool ReplicationReplica::ConsumeHandshakeLine() {
   std::string_view line = input.substr(0, end);
   if (!line.empty() && line.back() == '\r') line.remove_suffix(1);
   if (line.empty()) return true;  // keeps the connection alive while a snapshot is awaited
+  if (replies_due_ == 1 && !expected_id_.empty()) {
+    if (line[0] == '$') return true;  // The id is on the next line.
+    if (!ProvesPrimary(line)) {
+      Fail(absl::StrCat("it does not prove to be node ", expected_id_,
+                        ", and is not copied. It answers: ", std::string(line.substr(0, 128))));
+      return false;
+    }
+  }
   if (replies_due_ > 0) {
     // PSYNC's answer decides; this one may tell the reason, such as a wrong password.
     --replies_due_;
@@ -84,6 +93,14 @@ bool ReplicationReplica::ConsumeHandshakeLine() {
   }
   OnPsyncReply(line);
   return socket_ != nullptr;
+}
+
+// Somebody else may have the primary's address by now.
+bool ReplicationReplica::ProvesPrimary(std::string_view answer) const {
+  if (server_.config().cluster_bus == ClusterBus::kClusterkit) return answer == "+OK";
+  // An ACL or rename-command may keep CLUSTER from replicas. These are as safe as Redis's own.
+  return answer == expected_id_ || answer.starts_with("-NOPERM") ||
+         answer.starts_with("-ERR unknown command");
 }
 
 void ReplicationReplica::OnPsyncReply(std::string_view line) {
@@ -241,7 +258,10 @@ bool ReplicationReplica::Apply(Args args) {
   }
   if (!EqualsIgnoreCase(args[0], "PING")) {
     applying_ = true;
-    const bool applied = server_.executor().ApplyFromPrimary(client_, args);
+    Keyspace* slots = server_.config().cluster_enabled ? &server_.keyspace() : nullptr;
+    const bool applied = ApplyInKnownCommands(args, slots, [this](Args known) {
+      return server_.executor().ApplyFromPrimary(client_, known);
+    });
     applying_ = false;
     if (!applied) {
       // Going on would spread the difference.

@@ -232,8 +232,8 @@ void ReplicationReplica::StartReading() {
       });
 }
 
-// All but PSYNC at once: the answers come in the same order, and none matters. redis-server refuses
-// PSYNC while it has answers to send.
+// All but PSYNC at once: the answers come in the same order, and only the last matters.
+// redis-server refuses PSYNC while it has answers to send.
 void ReplicationReplica::SendHandshake() {
   const Config& config = server_.config();
   std::string out;
@@ -241,7 +241,7 @@ void ReplicationReplica::SendHandshake() {
     AppendRequest(out, Args(args.begin(), args.size()));
   };
   const std::string port_text = absl::StrCat(config.announced_port());
-  const std::string primary_id = owner_.PrimaryId();
+  expected_id_ = owner_.PrimaryId();
   replies_due_ = 3;
   add({"PING"});
   if (!config.masterauth.empty()) {
@@ -254,13 +254,17 @@ void ReplicationReplica::SendHandshake() {
   }
   add({"REPLCONF", "listening-port", port_text});
   add({"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "history"});
-  if (!primary_id.empty()) {
-    ++replies_due_;
-    add({"REPLCONF", "primary-id", primary_id});
-  }
   if (!config.cluster_announce_ip.empty()) {
     ++replies_due_;
     add({"REPLCONF", "ip-address", config.cluster_announce_ip});
+  }
+  if (!expected_id_.empty()) {
+    ++replies_due_;
+    if (config.cluster_bus == ClusterBus::kClusterkit) {
+      add({"REPLCONF", "primary-id", expected_id_});
+    } else {
+      add({"CLUSTER", "MYID"});
+    }
   }
   Send(std::move(out));
 }

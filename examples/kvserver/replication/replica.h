@@ -129,6 +129,7 @@ class ReplicationReplica {
   bool ConsumeWith(Decoder& decoder);
   bool ConsumeEndMark();
   bool ConsumeStream();
+  bool ProvesPrimary(std::string_view answer) const;
   void OnPsyncReply(std::string_view line);
   // The words behind the reply's first.
   void OnFullResync(std::string_view words);
@@ -179,6 +180,7 @@ class ReplicationReplica {
   bool stopped_short_ = false;
   bool applying_ = false;
   int replies_due_ = 0;        // before the one to PSYNC
+  std::string expected_id_;    // that the last of them is to prove; empty: none
   bool may_continue_ = false;  // as asked
   std::string stream_id_;
   uint64_t offset_ = 0;  // that the snapshot stands for

@@ -191,9 +191,7 @@ std::pair<std::string, std::string> Replication::CopyWords() {
 }
 
 std::string Replication::PrimaryId() {
-  // A redis-server does not know the question.
-  const bool in_cluster =
-      !cluster_.MyId().empty() && server_.config().cluster_bus == ClusterBus::kClusterkit;
+  const bool in_cluster = !cluster_.MyId().empty();
   return primary_id_.has_value() && in_cluster ? primary_id_->ToHex() : std::string();
 }
 

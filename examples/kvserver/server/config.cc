@@ -1,9 +1,9 @@
 #include "kvserver/server/config.h"
 
-#include <cerrno>
-#include <cstring>
-#include <fstream>
-#include <sstream>
+#include <glob.h>
+
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -14,7 +14,9 @@
 namespace kv {
 namespace {
 
-constexpr int kMaxIncludeDepth = 16;
+constexpr size_t kMaxIncludeDepth = 16;
+constexpr size_t kMaxQuotedLine = 256;  // in an error
+constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
 // The words of a directive's value as one text, so that SplitWords gives them back.
 std::string JoinWords(absl::Span<const std::string> words) {
@@ -33,7 +35,20 @@ std::string WarningFor(const Config& config, std::string_view name) {
   return "";
 }
 
+// In alphabetical order. As in Redis, a pattern may match nothing.
+std::vector<std::string> FilesMatching(const std::string& pattern) {
+  if (pattern.find_first_of("*?[") == std::string::npos) return {pattern};
+  glob_t found = {};
+  const int error = glob(pattern.c_str(), 0, nullptr, &found);
+  std::vector<std::string> paths;
+  if (error == 0) paths.assign(found.gl_pathv, found.gl_pathv + found.gl_pathc);
+  globfree(&found);
+  return paths;
+}
+
 std::string_view Trim(std::string_view line) {
+  // Of files that were joined, each may bring its own.
+  if (line.starts_with(kByteOrderMark)) line.remove_prefix(kByteOrderMark.size());
   constexpr std::string_view kBlanks = " \t\r\n";
   const size_t first = line.find_first_not_of(kBlanks);
   if (first == std::string_view::npos) return {};
@@ -54,7 +69,9 @@ class Parser {
       const std::string_view line = Trim(text.substr(begin, end - begin));
       if (!ParseLine(line, &cause)) {
         // A fault in an included file has been described already.
-        if (!cause.empty()) *error_ = {number, std::string(line), cause};
+        if (cause.empty()) return false;
+        *error_ = {number, std::string(line.substr(0, kMaxQuotedLine)), cause,
+                   open_files_.empty() ? "" : open_files_.back()};
         return false;
       }
       begin = end + 1;
@@ -85,15 +102,35 @@ class Parser {
     return true;
   }
 
-  bool Include(const std::string& path, std::string* cause) {
-    if (depth_ == kMaxIncludeDepth) {
-      *cause = "Too many nested includes";
-      return false;
+  bool Include(const std::string& pattern, std::string* cause) {
+    const std::vector<std::string> paths = FilesMatching(pattern);
+    if (paths.empty()) {
+      warnings_.push_back(absl::StrCat("WARNING: no file matches 'include ", pattern, "'"));
     }
+    return std::all_of(paths.begin(), paths.end(),
+                       [&](const std::string& path) { return IncludeFile(path, cause); });
+  }
+
+  bool IncludeFile(const std::string& path, std::string* cause) {
+    const auto same = [&path](const std::string& open) {
+      std::error_code unknown;
+      return std::filesystem::equivalent(open, path, unknown);
+    };
     std::string text;
-    ++depth_;
-    const bool ok = ReadConfigFile(path, &text, error_) && ParseText(text);
-    --depth_;
+    if (!ReadConfigFile(path, &text, error_)) return false;
+    included_bytes_ += text.size();
+    if (std::any_of(open_files_.begin(), open_files_.end(), same)) {
+      *cause = absl::StrCat("The file '", path, "' includes itself");
+    } else if (open_files_.size() == kMaxIncludeDepth) {
+      *cause = "Too many nested includes";
+    } else if (++includes_ > kMaxConfigIncludes || included_bytes_ > kMaxConfigBytes) {
+      *cause = absl::StrCat("Too much is included: at most ", kMaxConfigIncludes, " files with ",
+                            kMaxConfigBytes >> 20, " MiB in all");
+    }
+    if (!cause->empty()) return false;
+    open_files_.push_back(path);
+    const bool ok = ParseText(text);
+    open_files_.pop_back();
     return ok;
   }
 
@@ -110,7 +147,9 @@ class Parser {
   Config& config_;
   std::vector<std::string>& warnings_;
   ConfigError* error_;
-  int depth_ = 0;
+  std::vector<std::string> open_files_;  // included ones, the innermost last
+  size_t includes_ = 0;
+  size_t included_bytes_ = 0;
   bool save_seen_ = false;
 };
 
@@ -141,6 +180,7 @@ absl::Status ApplyDirective(Config& config, absl::Span<const std::string> words,
     if (!IsRedisDirective(name) || args.empty()) {
       return absl::InvalidArgumentError("Bad directive or wrong number of arguments");
     }
+    if (absl::Status status = CheckMayBeIgnored(name, args); !status.ok()) return status;
     config.without_effect[name] = JoinWords(args);
     *warning = absl::StrCat("WARNING: the directive '", name, "' has no effect in kvserver");
     return absl::OkStatus();
@@ -191,8 +231,8 @@ std::string ConfigError::ToString() const {
   std::string text = absl::StrCat("\n*** FATAL CONFIG FILE ERROR (kvserver ",
                                   std::string(kRedisVersion), ") ***\n");
   if (line > 0) {
-    absl::StrAppend(&text, "Reading the configuration file, at line ", line, "\n>>> '", this->text,
-                    "'\n");
+    absl::StrAppend(&text, "Reading the configuration file", file.empty() ? "" : " ", file,
+                    ", at line ", line, "\n>>> '", this->text, "'\n");
   }
   return absl::StrCat(text, cause, "\n");
 }
@@ -202,17 +242,12 @@ bool ParseConfigText(std::string_view text, Config& config, std::vector<std::str
   return Parser(config, warnings, error).ParseText(text);
 }
 
-bool ReadConfigFile(const std::string& path, std::string* text, ConfigError* error) {
-  std::ifstream file(path, std::ios::binary);
-  std::ostringstream contents;
-  if (file && file.peek() != std::ifstream::traits_type::eof()) contents << file.rdbuf();
-  if (file.is_open()) {
-    *text = contents.str();
-    return true;
+bool HasFlag(absl::Span<const std::string> args, std::string_view flag, std::string_view letter) {
+  bool value_due = false;
+  for (const std::string& arg : args) {
+    if (!value_due && (arg == flag || arg == letter)) return true;
+    value_due = !value_due && arg.starts_with("--") && arg.find_first_of(" =") == std::string::npos;
   }
-  *error = {
-      0, "",
-      absl::StrCat("Fatal error, can't open config file '", path, "': ", std::strerror(errno))};
   return false;
 }
 
@@ -230,6 +265,10 @@ std::string ArgumentsToConfigText(absl::Span<const std::string> args, std::strin
       continue;
     }
     if (!text.empty()) text += "\n";
+    if (const size_t end = arg.find_first_of(" ="); end != std::string::npos && arg[end] == '=') {
+      text += arg.substr(2, end - 2) + " " + Quote(arg.substr(end + 1)) + " ";  // "--port=7000"
+      continue;
+    }
     text += arg.substr(2) + " ";
     const auto words = SplitWords(arg);
     has_value = words.has_value() && words->size() > 1;  // "--port 7000" in one argument

@@ -19,7 +19,7 @@ namespace kv {
 
 inline constexpr int64_t kMaxPort = 65535;
 
-enum class LogLevel : uint8_t { kDebug, kVerbose, kNotice, kWarning };
+enum class LogLevel : uint8_t { kDebug, kVerbose, kNotice, kWarning, kNothing };
 
 struct OutputLimit {
   uint64_t hard_bytes = 0;  // 0: none
@@ -181,8 +181,12 @@ struct Directive {
 // In alphabetical order.
 const std::vector<Directive>& Directives();
 const Directive* FindDirective(std::string_view name_or_alias);
-// Whether Redis 7.0 has a directive of that name (lower case) that we do not implement.
+// Whether Redis or Valkey has a directive of that name (lower case) that we do not implement.
 bool IsRedisDirective(std::string_view name);
+// InvalidArgument if such a directive keeps clients out: to pass it over would let them in.
+absl::Status CheckMayBeIgnored(std::string_view name, absl::Span<const std::string> args);
+// The same for what depends on several directives, once all are set.
+absl::Status CheckNothingIsLeftOpen(const Config& config);
 
 // Sets one directive. InvalidArgument with Redis's text if it is unknown or its arguments are bad;
 // `*warning` is set when the directive has no effect here, or only a part of its effect.
@@ -198,13 +202,19 @@ struct ConfigError {
   int line = 0;       // 0: not tied to a line
   std::string text;   // the line
   std::string cause;  // "Bad directive or wrong number of arguments"
+  std::string file = {};  // of the line, if that is an included one
   std::string ToString() const;
 };
 
+// Of one file; and of all included files together, which are at most kMaxConfigIncludes.
+inline constexpr size_t kMaxConfigBytes = size_t{4} << 20;
+inline constexpr size_t kMaxConfigIncludes = 1024;
+
 // Parses redis-server's configuration syntax: a directive per line, '#' comments, quoted words,
-// CRLF, include. Appends warnings. False: `*error` is set.
+// CRLF, include, also with wildcards. Appends warnings. False: `*error` is set.
 bool ParseConfigText(std::string_view text, Config& config, std::vector<std::string>& warnings,
                      ConfigError* error);
+// The file is UTF-8, or UTF-16 with a byte order mark; `*text` is UTF-8 without one.
 bool ReadConfigFile(const std::string& path, std::string* text, ConfigError* error);
 
 // A word as it has to stand in the configuration file.
@@ -214,6 +224,9 @@ std::string QuoteIfNeeded(std::string_view word);
 // 7000 --save
 // ''" becomes "port 7000\nsave \"\"\n". A first argument without dashes is the configuration file.
 std::string ArgumentsToConfigText(absl::Span<const std::string> args, std::string* config_file);
+
+// Whether one of the two stands among the arguments, and not as the value of a directive.
+bool HasFlag(absl::Span<const std::string> args, std::string_view flag, std::string_view letter);
 
 // CONFIG REWRITE: replaces the file's lines of changed directives, keeps the others and their
 // comments, appends what is missing and not default. Atomic.

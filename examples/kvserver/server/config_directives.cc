@@ -36,6 +36,11 @@ Directive Text(std::string_view name, std::string Config::*field,
   return directive;
 }
 
+Directive WithAlias(Directive directive, std::string_view alias) {
+  directive.alias = alias;
+  return directive;
+}
+
 Directive YesNo(std::string_view name, bool Config::*field, Change change = Change::kAnyTime,
                 std::string_view alias = {}) {
   Directive directive{name, alias, change};
@@ -164,7 +169,17 @@ constexpr std::string_view kBuses[] = {"clusterkit", "redis"};
 constexpr std::string_view kVotings[] = {"with-slots", "always", "witness"};
 constexpr std::string_view kSafeWrites[] = {"no", "on-request", "yes"};
 constexpr std::string_view kTlsClients[] = {"no", "yes", "optional"};
-constexpr std::string_view kLevels[] = {"debug", "verbose", "notice", "warning"};
+constexpr std::string_view kLevels[] = {"debug", "verbose", "notice", "warning", "nothing"};
+
+// The error is that of Redis 7.0, which lacks the last level.
+Directive Loglevel() {
+  Directive directive = Choice("loglevel", &Config::loglevel, kLevels);
+  directive.set = [set = directive.set](Config& config, Words args) {
+    if (set(config, args).ok()) return absl::OkStatus();
+    return Bad("argument(s) must be one of the following: debug, verbose, notice, warning");
+  };
+  return directive;
+}
 
 // A text that must be good as a part of the node's details.
 Directive Detail(std::string_view name, std::string Config::*field,
@@ -380,9 +395,9 @@ std::vector<Directive> MakeDirectives() {
       EnableDebug(),
       Number("hz", &Config::hz, kFromZero),
       Text("logfile", &Config::logfile, Change::kNever),
-      Choice("loglevel", &Config::loglevel, kLevels),
-      Text("masterauth", &Config::masterauth),
-      Text("masteruser", &Config::masteruser),
+      Loglevel(),
+      WithAlias(Text("masterauth", &Config::masterauth), "primaryauth"),
+      WithAlias(Text("masteruser", &Config::masteruser), "primaryuser"),
       Number("maxclients", &Config::maxclients, {1, std::numeric_limits<uint32_t>::max()}),
       Memory("maxmemory", &Config::maxmemory, {0, kMaxLong}),
       MaxMemoryClients(),

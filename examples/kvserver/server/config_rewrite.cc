@@ -1,5 +1,6 @@
 // CONFIG REWRITE.
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -86,6 +87,9 @@ absl::Status WriteAtomically(const std::string& path, const std::string& text) {
   const std::string temporary = absl::StrCat(path, ".", getpid(), ".tmp");
   std::FILE* file = std::fopen(temporary.c_str(), "w");
   if (file == nullptr) return Failed("open");
+  // The file may hold a password that others must not read.
+  struct stat before = {};
+  if (stat(path.c_str(), &before) == 0) fchmod(fileno(file), before.st_mode & 0777);
   bool ok = std::fwrite(text.data(), 1, text.size(), file) == text.size();
   ok = std::fflush(file) == 0 && fsync(fileno(file)) == 0 && ok;
   ok = std::fclose(file) == 0 && ok;

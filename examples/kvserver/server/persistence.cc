@@ -22,6 +22,10 @@ constexpr uint64_t kStepBudgetNs = 500'000;
 constexpr uint64_t kStepIntervalMs = 1;
 constexpr int64_t kRetryAfterFailureS = 5;
 constexpr int64_t kReportIntervalMs = 2000;
+// Bytes. Clients wait the moment that such a file takes, instead of getting an error.
+constexpr size_t kQuickToLoad = size_t{8} << 20;
+// By one process: two servers that share a file by mistake must not fill the disk.
+constexpr int kMostFilesKept = 3;
 
 int64_t UnixSeconds() {
   return std::chrono::duration_cast<std::chrono::seconds>(
@@ -52,6 +56,7 @@ void Persistence::Abandon() {
   Job* job = std::exchange(job_, nullptr);
   if (job == nullptr) return;
   job->owner = nullptr;
+  job->file.Cancel();  // It must not replace a later snapshot.
   if (!job->writing) delete job;
 }
 
@@ -60,12 +65,14 @@ std::string Persistence::path() const { return server_.config().dbfilename; }
 // --- Loading ---
 
 absl::Status Persistence::Load(absl::FunctionRef<void()> meanwhile) {
+  if (absl::Status status = CheckNoAppendOnlyFile(server_.config()); !status.ok()) return status;
   RemoveAbandonedRdbFiles(path());
+  own_file_ = StampOfFile(path());
   const int64_t began_ms = NowMs();
   int64_t told_ms = began_ms;
   absl::StatusOr<RdbContents> contents =
       LoadRdbFile(path(), server_.keyspace(), [&](size_t read, size_t all) {
-        meanwhile();
+        if (all > kQuickToLoad) meanwhile();
         if (NowMs() - told_ms < kReportIntervalMs) return;
         told_ms = NowMs();
         Log(LogLevel::kNotice, absl::StrCat("Loading ", path(), ": ", read / (all / 100 + 1),
@@ -106,6 +113,7 @@ absl::Status Persistence::Save() {
   absl::StatusOr<RdbHead> head = Head();
   if (!head.ok()) return head.status();
   Keyspace& keyspace = server_.keyspace();
+  KeepFileOfOthers();
   RdbFile file(path());
   std::string bytes;
   RdbEncoder encoder(&bytes, *head, keyspace.size(), keyspace.expiring_size());
@@ -119,6 +127,7 @@ absl::Status Persistence::Save() {
   encoder.Finish();
   status.Update(file.Append(bytes));
   status.Update(file.Commit());
+  own_file_ = StampOfFile(path());
   last_ok_ = status.ok();
   if (!status.ok()) {
     Log(LogLevel::kWarning, absl::StrCat("Error saving the DB: ", status.message()));
@@ -127,6 +136,18 @@ absl::Status Persistence::Save() {
   NoteSaved(keyspace.changes());
   Log(LogLevel::kNotice, "DB saved on disk");
   return absl::OkStatus();
+}
+
+// Most likely a backup, which an operator has put in place before a restart.
+void Persistence::KeepFileOfOthers() {
+  const std::optional<FileStamp> found = StampOfFile(path());
+  if (!found.has_value() || found == own_file_ || files_kept_ == kMostFilesKept) return;
+  ++files_kept_;
+  const absl::StatusOr<std::string> kept = KeepFile(path());
+  Log(LogLevel::kWarning,
+      absl::StrCat(path(), " was replaced while this server ran, and was not loaded. ",
+                   kept.ok() ? "It is kept as " + *kept : std::string(kept.status().message()),
+                   ". To restore a backup, stop the server first."));
 }
 
 void Persistence::NoteSaved(uint64_t changes) {
@@ -152,6 +173,7 @@ void Persistence::Begin(const RdbHead& head) {
   Log(LogLevel::kNotice, "Background saving started");
   began_s_ = last_try_s_ = UnixSeconds();
   changes_at_begin_ = keyspace.changes();
+  KeepFileOfOthers();
   job_ = new Job(path());
   job_->owner = this;
   job_->work.data = job_;
@@ -217,7 +239,9 @@ void Persistence::End(const absl::Status& status) {
   } else {
     Log(LogLevel::kWarning, absl::StrCat("Background saving error: ", status.message()));
   }
+  const bool may_be_in_place = job_->last;
   Abandon();
+  if (may_be_in_place) own_file_ = StampOfFile(path());
 }
 
 void Persistence::StopBackground() {

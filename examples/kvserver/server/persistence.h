@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "kvserver/data/rdb_encoder.h"
+#include "kvserver/server/files_found.h"
 #include "kvserver/server/loop_handles.h"
 
 namespace kv {
@@ -38,7 +39,7 @@ class Persistence {
   absl::StatusOr<RdbHead> Head() const;
 
   // Before data are served. No file is no error; any other error leaves the data useless. Calls
-  // `meanwhile` now and then.
+  // `meanwhile` now and then if the file is large.
   absl::Status Load(absl::FunctionRef<void()> meanwhile);
   // The head of the file that was loaded.
   const std::optional<RdbHead>& loaded() const { return loaded_; }
@@ -78,12 +79,15 @@ class Persistence {
   void End(const absl::Status& status);
   void Abandon();
   void NoteSaved(uint64_t changes);
+  void KeepFileOfOthers();
   bool Due() const;
 
   Server& server_;
   Source source_;
   std::optional<RdbHead> loaded_;
   uint64_t keys_loaded_ = 0;
+  std::optional<FileStamp> own_file_;  // as it was loaded, or last saved
+  int files_kept_ = 0;
 
   Job* job_ = nullptr;
   std::optional<RdbEncoder> encoder_;  // while there is more to encode

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
@@ -29,10 +30,16 @@ std::string DirectoryOf(const std::string& path) {
 
 std::string FileNameOf(const std::string& path) { return path.substr(path.rfind('/') + 1); }
 
-// Between these, a temporary file has the id of the process that writes it. The name is none of
-// redis-server's, which may work in the same directory.
+// Between these, a temporary file has the id of the process that writes it, a dot and a number of
+// its own. The name is none of redis-server's, which may work in the same directory.
 constexpr std::string_view kPrefix = "temp-";
 std::string SuffixFor(const std::string& path) { return absl::StrCat("-", FileNameOf(path)); }
+
+std::string NextTemporaryFor(const std::string& path) {
+  static std::atomic<uint64_t> files = 0;
+  return absl::StrCat(DirectoryOf(path), "/", std::string(kPrefix), getpid(), ".", ++files,
+                      SuffixFor(path));
+}
 
 // The process that this is a temporary file of; 0 if it is none for `path`.
 pid_t WriterOf(std::string_view name, const std::string& path) {
@@ -44,15 +51,16 @@ pid_t WriterOf(std::string_view name, const std::string& path) {
   }
   name.remove_prefix(kPrefix.size());
   name.remove_suffix(suffix.size());
-  return ParseInt(name, &pid) && pid > 0 ? static_cast<pid_t>(pid) : 0;
+  int64_t number = 0;
+  const size_t dot = name.find('.');  // Earlier versions wrote no number.
+  if (dot != std::string_view::npos && !ParseInt(name.substr(dot + 1), &number)) return 0;
+  return ParseInt(name.substr(0, dot), &pid) && pid > 0 ? static_cast<pid_t>(pid) : 0;
 }
 
 }  // namespace
 
 RdbFile::RdbFile(std::string path)
-    : path_(std::move(path)),
-      temporary_(absl::StrCat(DirectoryOf(path_), "/", std::string(kPrefix), getpid(),
-                              SuffixFor(path_))) {}
+    : path_(std::move(path)), temporary_(NextTemporaryFor(path_)) {}
 
 RdbFile::~RdbFile() {
   if (fd_ < 0) return;
@@ -97,9 +105,21 @@ absl::Status RdbFile::Commit() {
   PutLittleEndian(end, checksum_);
   if (absl::Status status = Write(end); !status.ok()) return status;
   if (fsync(fd_) != 0) return Fault("can't sync");
-  if (std::rename(temporary_.c_str(), path_.c_str()) != 0) return Fault("can't rename");
+  if (absl::Status status = Rename(); !status.ok()) return status;
   close(std::exchange(fd_, -1));
   return SyncDirectory();
+}
+
+absl::Status RdbFile::Rename() {
+  const std::lock_guard<std::mutex> lock(renaming_);
+  if (cancelled_) return status_ = absl::CancelledError("it was stopped");
+  if (std::rename(temporary_.c_str(), path_.c_str()) != 0) return Fault("can't rename");
+  return absl::OkStatus();
+}
+
+void RdbFile::Cancel() {
+  const std::lock_guard<std::mutex> lock(renaming_);
+  cancelled_ = true;
 }
 
 absl::Status RdbFile::SyncDirectory() {

@@ -2,6 +2,7 @@
 #define KVSERVER_SERVER_RDB_FILE_H_
 
 #include <cstdint>
+#include <mutex>
 #include <string>
 #include <string_view>
 
@@ -23,10 +24,13 @@ class RdbFile {
   absl::Status Append(std::string_view bytes);
   // Adds the checksum and takes the place of the file before.
   absl::Status Commit();
+  // From any thread. Once it has returned, this file takes the place of no other.
+  void Cancel();
 
  private:
   absl::Status Fault(std::string_view what);
   absl::Status Write(std::string_view bytes);
+  absl::Status Rename();
   absl::Status SyncDirectory();
 
   const std::string path_;
@@ -35,6 +39,8 @@ class RdbFile {
   uint64_t checksum_ = 0;
   size_t unsynced_ = 0;
   absl::Status status_;
+  std::mutex renaming_;
+  bool cancelled_ = false;  // guarded by renaming_
 };
 
 // Removes what processes that were killed in the middle of writing that file left behind.
