@@ -110,6 +110,10 @@ class Server::Impl : public Observer {
     if (halted_ || gone) uv_stop(&uv_);
   }
 
+  void OnWarning(std::string_view text) override {
+    options_.service.on_notice(absl::UnavailableError(std::string(text)));
+  }
+
   void set_handler(Server::Handler handler) { clients_.set_handler(std::move(handler)); }
   Service& service() { return service_; }
   Node& node() { return *node_; }

@@ -73,7 +73,7 @@ struct ServerOptions {
   // Proves who other nodes are, and encrypts what they say and copy. Outlives the server; null:
   // nothing does. See clusterkit/tls/tls.h.
   SecureChannels* security = nullptr;
-  // Without an `on_notice` of your own the notices go to standard error.
+  // Without an `on_notice` of your own the notices, and the node's warnings, go to standard error.
   ServiceOptions service;
   // For a log: hears what happens in the cluster, on the server's thread. Must not block. May be
   // null.
