@@ -86,7 +86,7 @@ set(pc_wire REQUIRES clusterkit-core PRIVATE protobuf-lite)
 set(pc_node REQUIRES clusterkit-core)
 set(pc_file REQUIRES clusterkit-core)
 set(pc_uv REQUIRES clusterkit-core libuv LIBS_PRIVATE -pthread)
-set(pc_tls REQUIRES clusterkit-core PRIVATE libssl)
+set(pc_tls REQUIRES clusterkit-core PRIVATE libssl libcrypto)
 set(pc_service REQUIRES clusterkit-node)
 set(pc_server REQUIRES clusterkit-service libuv
   PRIVATE clusterkit-wire clusterkit-file clusterkit-uv)

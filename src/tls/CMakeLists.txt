@@ -3,6 +3,7 @@ clusterkit_library(tls
   SOURCES
     context.cc
     errors.cc
+    pem_file.cc
     tls.cc
   PUBLIC clusterkit_core
   PRIVATE OpenSSL::SSL)

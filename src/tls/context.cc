@@ -1,5 +1,6 @@
 #include "tls/context.h"
 
+#include <openssl/err.h>
 #include <openssl/x509.h>
 #include <openssl/x509_vfy.h>
 #include <openssl/x509v3.h>
@@ -7,13 +8,12 @@
 #include <algorithm>
 #include <ctime>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "base/strings.h"
 #include "tls/errors.h"
+#include "tls/pem_file.h"
 
 namespace clusterkit::tls {
 namespace {
@@ -24,11 +24,30 @@ absl::Time TimeOf(const ASN1_TIME* time) {
   return absl::FromTM(utc, absl::UTCTimeZone());
 }
 
-// What a list of revoked certificates says counts, however old it is, and if there is none for
+// An intermediate CA as the anchor: nothing here has the key that signed the list of its issuer.
+bool IsAtAnchorWithoutIssuer(X509_STORE_CTX* check) {
+  const STACK_OF(X509)* path = X509_STORE_CTX_get0_chain(check);
+  const int last = sk_X509_num(path) - 1;
+  return X509_STORE_CTX_get_error_depth(check) == last &&
+         X509_self_signed(sk_X509_value(path, last), /*verify_signature=*/0) == 0;
+}
+
+// What a list of revoked certificates says counts, whatever its dates, and if there is none for
 // another CA: nodes must not fall apart because nobody has renewed it.
 int Tolerate(int good, X509_STORE_CTX* check) {
-  const int error = X509_STORE_CTX_get_error(check);
-  if (error != X509_V_ERR_CRL_HAS_EXPIRED && error != X509_V_ERR_UNABLE_TO_GET_CRL) return good;
+  switch (X509_STORE_CTX_get_error(check)) {
+    case X509_V_ERR_CRL_HAS_EXPIRED:
+    case X509_V_ERR_CRL_NOT_YET_VALID:
+    case X509_V_ERR_UNABLE_TO_GET_CRL:
+      break;
+    case X509_V_ERR_CRL_SIGNATURE_FAILURE:
+    case X509_V_ERR_UNABLE_TO_GET_CRL_ISSUER:
+      if (!IsAtAnchorWithoutIssuer(check)) return good;
+      ERR_clear_error();
+      break;
+    default:
+      return good;
+  }
   X509_STORE_CTX_set_error(check, X509_V_OK);
   return 1;
 }
@@ -41,34 +60,28 @@ bool HasRevocations(const SSL_CTX* context) {
   return false;
 }
 
-// Whether `certificate` is good, as the settings of `judge` ask it of a peer that accepts or that
-// dials. `on_path` sees each certificate up to that of the CA.
+// What speaks against `certificate`, as the settings of `judge` ask it of a peer that accepts or
+// that dials; empty if it is good. `on_path` sees each certificate up to that of the CA.
 template <typename Fn>
-long Verify(SSL_CTX* judge, bool of_dialler, X509* certificate, STACK_OF(X509) * others,
-            Fn on_path) {
+std::string Verify(SSL_CTX* judge, bool of_dialler, X509* certificate, STACK_OF(X509) * others,
+                   Fn on_path) {
   const std::unique_ptr<X509_STORE_CTX, Free> check(X509_STORE_CTX_new());
   if (X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(judge), certificate, others) != 1) {
-    return X509_V_ERR_OUT_OF_MEM;
+    return X509_verify_cert_error_string(X509_V_ERR_OUT_OF_MEM);
   }
   X509_STORE_CTX_set_default(check.get(), of_dialler ? "ssl_client" : "ssl_server");
   X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(check.get()), SSL_CTX_get0_param(judge));
   X509_STORE_CTX_set_verify_cb(check.get(), Tolerate);
-  if (X509_verify_cert(check.get()) != 1) return X509_STORE_CTX_get_error(check.get());
+  if (X509_verify_cert(check.get()) != 1) return Objection(check.get());
   const STACK_OF(X509)* path = X509_STORE_CTX_get0_chain(check.get());
   for (int i = 0; i < sk_X509_num(path); ++i) on_path(sk_X509_value(path, i));
-  return X509_V_OK;
-}
-
-absl::Status Unusable(std::string_view what, const std::string& file) {
-  return absl::InvalidArgumentError(absl::StrCat(Av(what), " ", file, ": ", TakeReason()));
+  return "";
 }
 
 // OpenSSL forgets whose certificate it refuses during a handshake.
 int NoteRefused(int good, X509_STORE_CTX* check) {
   good = Tolerate(good, check);
-  if (good != 1) {
-    RaiseObjection(X509_STORE_CTX_get_error(check), X509_STORE_CTX_get0_cert(check));
-  }
+  if (good != 1) RaiseObjection(check);
   return good;
 }
 
@@ -90,16 +103,8 @@ absl::StatusOr<std::unique_ptr<SSL_CTX, Free>> MakeContext(const Files& files, c
   // Otherwise OpenSSL would ask the terminal.
   SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return 0; });
 
-  if (!files.ca.empty() && SSL_CTX_load_verify_file(context, files.ca.c_str()) != 1) {
-    return Unusable("CA", files.ca);
-  }
-  if (SSL_CTX_use_certificate_chain_file(context, shown.certificate.c_str()) != 1) {
-    return Unusable("certificate", shown.certificate);
-  }
-  // Also checks that the two belong together.
-  if (SSL_CTX_use_PrivateKey_file(context, shown.key.c_str(), SSL_FILETYPE_PEM) != 1) {
-    return Unusable("key", shown.key);
-  }
+  if (!files.ca.empty()) CLUSTERKIT_RETURN_IF_ERROR(LoadAuthorities(context, files.ca));
+  CLUSTERKIT_RETURN_IF_ERROR(LoadIdentity(context, shown.certificate, shown.key));
   X509_VERIFY_PARAM* param = SSL_CTX_get0_param(context);
   if (!files.peer_name.empty() &&
       X509_VERIFY_PARAM_set1_host(param, files.peer_name.data(), files.peer_name.size()) != 1) {
@@ -107,7 +112,9 @@ absl::StatusOr<std::unique_ptr<SSL_CTX, Free>> MakeContext(const Files& files, c
   }
   // A certificate for all names of a domain is not meant for this one.
   X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_NO_WILDCARDS);
-  if (HasRevocations(context)) X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_CRL_CHECK);
+  if (HasRevocations(context)) {
+    X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
+  }
   SSL_CTX_set_verify(context, verify, NoteRefused);
   return made;
 }
@@ -157,14 +164,13 @@ absl::Status Context::LookAtOurs(SSL_CTX* shown, SSL_CTX* judge, const std::stri
     expires_ = std::min(expires_, TimeOf(X509_get0_notAfter(sk_X509_value(others, i))));
   }
   if (judge == nullptr) return absl::OkStatus();
-  const long result = Verify(judge, /*of_dialler=*/judge == accept(), certificate, others,
-                             [this](const X509* on_path) {
-                               expires_ = std::min(expires_, TimeOf(X509_get0_notAfter(on_path)));
-                             });
-  if (result == X509_V_OK) return absl::OkStatus();
+  const std::string objection = Verify(
+      judge, /*of_dialler=*/judge == accept(), certificate, others, [this](const X509* on_path) {
+        expires_ = std::min(expires_, TimeOf(X509_get0_notAfter(on_path)));
+      });
+  if (objection.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
-      "certificate ", file,
-      ": peers with the same files would refuse it: ", Objection(result, certificate)));
+      "certificate ", file, ": peers with the same files would refuse it: ", objection));
 }
 
 absl::Status Context::Judge(const SSL* ssl) const {
@@ -177,11 +183,11 @@ absl::Status Context::Judge(const SSL* ssl) const {
     if ((asked & SSL_VERIFY_FAIL_IF_NO_PEER_CERT) == 0) return absl::OkStatus();
     return absl::PermissionDeniedError("it has shown no certificate, which is asked for now");
   }
-  const long result =
+  const std::string objection =
       Verify(judge, dialled_us, certificate, SSL_get_peer_cert_chain(ssl), [](const X509*) {});
-  if (result == X509_V_OK) return absl::OkStatus();
+  if (objection.empty()) return absl::OkStatus();
   return absl::PermissionDeniedError(
-      absl::StrCat("its certificate is not trusted any more: ", Objection(result, certificate)));
+      absl::StrCat("its certificate is not trusted any more: ", objection));
 }
 
 }  // namespace clusterkit::tls

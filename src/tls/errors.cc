@@ -18,6 +18,12 @@ std::string TextOf(unsigned long code) {
   return reason == nullptr ? "unknown error" : reason;
 }
 
+std::string Printable(const X509_NAME* name) {
+  char text[kMaxSubject] = {};  // What is no printable ASCII comes escaped.
+  X509_NAME_oneline(name, text, sizeof(text));
+  return text;
+}
+
 }  // namespace
 
 std::string TakeReason() {
@@ -38,18 +44,27 @@ std::string TakeReason() {
   return TextOf(first);
 }
 
-void RaiseObjection(long verify_result, const X509* certificate) {
-  const std::string text =
-      absl::StrCat("its certificate is refused: ", Objection(verify_result, certificate));
+void RaiseObjection(const X509_STORE_CTX* check) {
+  const std::string text = absl::StrCat("its certificate is refused: ", Objection(check));
   ERR_raise_data(ERR_LIB_USER, 1, "%s", text.c_str());
 }
 
-std::string Objection(long verify_result, const X509* certificate) {
-  std::string text = X509_verify_cert_error_string(verify_result);
-  if (certificate == nullptr) return text;
-  char subject[kMaxSubject];  // What is no printable ASCII comes escaped.
-  X509_NAME_oneline(X509_get_subject_name(certificate), subject, sizeof(subject));
-  return absl::StrCat(text, " (", subject, ")");
+std::string Objection(const X509_STORE_CTX* check) {
+  const int error = X509_STORE_CTX_get_error(check);
+  std::string text = X509_verify_cert_error_string(error);
+  const X509* shown = X509_STORE_CTX_get0_cert(check);
+  if (shown == nullptr) return text;
+  absl::StrAppend(&text, " (", Printable(X509_get_subject_name(shown)), ")");
+  const X509* at_fault = X509_STORE_CTX_get_current_cert(check);
+  if (at_fault == nullptr) return text;
+  if (error == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY) {
+    absl::StrAppend(&text, ": ", Printable(X509_get_issuer_name(at_fault)),
+                    " is neither in the CA file nor behind the certificate");
+  } else if (X509_STORE_CTX_get_error_depth(check) > 0) {
+    absl::StrAppend(&text, ": the fault is with its CA ",
+                    Printable(X509_get_subject_name(at_fault)));
+  }
+  return text;
 }
 
 }  // namespace clusterkit::tls

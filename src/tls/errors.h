@@ -12,10 +12,10 @@ namespace clusterkit::tls {
 // The cause of the errors that this thread has collected, which are forgotten then.
 std::string TakeReason();
 
-// "certificate has expired (/CN=node-3)".
-std::string Objection(long verify_result, const X509* certificate);
+// Why `check` has failed: "certificate has expired (/CN=node-3)".
+std::string Objection(const X509_STORE_CTX* check);
 // Has the handshake that is under way fail with this as its reason.
-void RaiseObjection(long verify_result, const X509* certificate);
+void RaiseObjection(const X509_STORE_CTX* check);
 
 }  // namespace clusterkit::tls
 

@@ -23,4 +23,14 @@ for static in "" --static; do
   read -r -a libs <<<"$(pkg-config $static --libs clusterkit)"
   step "link by pkg-config $static" g++ "$work/hello.o" "${libs[@]}" -o "$work/hello"
 done
+
+# Each library must link by its own file alone. With all of it taken in, every symbol is looked for.
+printf 'int main() {}\n' >"$work/empty.cc"
+step "compile an empty program" g++ -c "$work/empty.cc" -o "$work/empty.o"
+for file in "$PKG_CONFIG_PATH"/clusterkit-*.pc; do
+  library=$(basename "$file" .pc)
+  read -r -a libs <<<"$(pkg-config --libs "$library")"
+  step "link all of $library" g++ "$work/empty.o" -o "$work/empty" \
+    -Wl,--whole-archive "-l${library/-/_}" -Wl,--no-whole-archive "${libs[@]}"
+done
 printf 'consumer: passed\n'

@@ -20,6 +20,7 @@ class Authority {
     std::string name = "node";  // Common name, and DNS name.
     int from_days = -1, until_days = 100;
     std::string usage = "serverAuth,clientAuth";
+    std::string curve = "P-256";
   };
 
   explicit Authority(const std::string& name = "authority")
@@ -27,12 +28,25 @@ class Authority {
   explicit Authority(const Wanted& own) : key_(EVP_EC_gen("P-256"), EVP_PKEY_free) {
     certificate_ = Make(own, key_.get(), nullptr);
   }
+  // An intermediate CA.
+  Authority(const Wanted& own, const Authority& parent) : key_(EVP_EC_gen("P-256"), EVP_PKEY_free) {
+    certificate_ = parent.Make(own, key_.get(), parent.certificate_.get(), /*is_ca=*/true);
+  }
+
+  // Takes `made` over, and encrypts it if there is a passphrase.
+  static std::string KeyPem(EVP_PKEY* made, std::string passphrase = "") {
+    const Key key(made, EVP_PKEY_free);
+    return Written([&](BIO* out) {
+      const EVP_CIPHER* cipher = passphrase.empty() ? nullptr : EVP_aes_128_cbc();
+      return PEM_write_bio_PrivateKey(out, made, cipher, nullptr, 0, nullptr, passphrase.data());
+    });
+  }
 
   // What a CA file holds.
   std::string certificate() const { return PemOf(*certificate_); }
   // Certificate and key in one.
   std::string Issue(const Wanted& wanted) const {
-    const Key key(EVP_EC_gen("P-256"), EVP_PKEY_free);
+    const Key key(EVP_EC_gen(wanted.curve.c_str()), EVP_PKEY_free);
     return PemOf(*Make(wanted, key.get(), certificate_.get())) + PemOf(key.get());
   }
   // A list, until then, that has the certificate in `pem`.
@@ -74,7 +88,7 @@ class Authority {
     X509_EXTENSION_free(extension);
   }
 
-  Certificate Make(const Wanted& wanted, EVP_PKEY* key, X509* issuer) const {
+  Certificate Make(const Wanted& wanted, EVP_PKEY* key, X509* issuer, bool is_ca = false) const {
     static long serial = 0;
     const Certificate made(X509_new(), X509_free);
     X509* certificate = made.get();
@@ -90,7 +104,7 @@ class Authority {
     X509_set_issuer_name(certificate, X509_get_subject_name(issuer));
     Extend(certificate, issuer, NID_subject_key_identifier, "hash");
     Extend(certificate, issuer, NID_basic_constraints,
-           issuer == certificate ? "critical,CA:TRUE" : "CA:FALSE");
+           is_ca || issuer == certificate ? "critical,CA:TRUE" : "CA:FALSE");
     if (!wanted.usage.empty()) Extend(certificate, issuer, NID_ext_key_usage, wanted.usage);
     if (issuer != certificate) {
       Extend(certificate, issuer, NID_subject_alt_name, "DNS:" + wanted.name);

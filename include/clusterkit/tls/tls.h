@@ -20,10 +20,11 @@
 
 namespace clusterkit::tls {
 
-// Paths of PEM files. All may be the same file.
+// Paths of regular PEM files of at most 64 MiB. All may be the same file.
 struct Files {
   // Whose signature makes a certificate good. May hold several, and lists of the certificates that
-  // they have revoked (CRL). A list counts for ever, also when its time is over.
+  // they have revoked (CRL). A list counts whatever its dates, and revoking an intermediate CA
+  // revokes all below it. An intermediate CA is trusted by itself unless its issuer is here too.
   std::string ca;
   std::string certificate;  // Ours, and behind it what leads from it to the CA.
   std::string key;          // Of the certificate; without a passphrase.
@@ -45,7 +46,8 @@ enum class Admission : uint8_t {
 // Thread-safe; each channel that it makes is for one thread at a time, and may outlive it.
 class Channels final : public SecureChannels {
  public:
-  // Reads the files. InvalidArgument: one cannot be read, the key is not that of the certificate.
+  // Reads the files. InvalidArgument: one cannot be read; the key is encrypted, is not that of the
+  // certificate, or is of a kind that TLS 1.3 cannot sign with.
   // FailedPrecondition: our certificate is not valid now, or, with kNodes, peers with the same
   // files would refuse it. The message names the file, and what is wrong.
   static absl::StatusOr<std::unique_ptr<Channels>> Load(const Files& files,
