@@ -7,8 +7,10 @@ clusterkit_library(uv
     errors.cc
     handshakes.cc
     listener.cc
+    lookup.cc
     loop.cc
     loop_thread.cc
+    resolver.cc
     ticker.cc
     transport.cc
   PUBLIC clusterkit_core PkgConfig::LIBUV

@@ -29,16 +29,20 @@ std::vector<Address> Address::FromResolver(const addrinfo* found, uint16_t port)
     Address address;
     if (found->ai_addrlen > sizeof(address.storage_)) continue;
     std::memcpy(&address.storage_, found->ai_addr, found->ai_addrlen);
-    if (found->ai_family == AF_INET) {
-      reinterpret_cast<sockaddr_in*>(&address.storage_)->sin_port = htons(port);
-    } else if (found->ai_family == AF_INET6) {
-      reinterpret_cast<sockaddr_in6*>(&address.storage_)->sin6_port = htons(port);
-    } else {
-      continue;
-    }
-    addresses.push_back(address);
+    if (found->ai_family != AF_INET && found->ai_family != AF_INET6) continue;
+    addresses.push_back(address.WithPort(port));
   }
   return addresses;
+}
+
+Address Address::WithPort(uint16_t port) const {
+  Address address = *this;
+  if (storage_.ss_family == AF_INET) {
+    reinterpret_cast<sockaddr_in*>(&address.storage_)->sin_port = htons(port);
+  } else {
+    reinterpret_cast<sockaddr_in6*>(&address.storage_)->sin6_port = htons(port);
+  }
+  return address;
 }
 
 std::optional<Address> Address::Local(const uv_tcp_t& socket) {

@@ -17,6 +17,9 @@ namespace clusterkit::uv {
 
 class Address {
  public:
+  Address() = default;
+  explicit Address(const sockaddr_storage& storage) : storage_(storage) {}
+
   // Empty unless the host is a literal IPv4 or IPv6 address.
   static std::optional<Address> FromLiteral(const std::string& host, uint16_t port);
   // Of every entry of what the resolver found, in its order.
@@ -26,6 +29,8 @@ class Address {
   static std::optional<Address> Peer(const uv_tcp_t& socket);
 
   const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage_); }
+  const sockaddr_storage& storage() const { return storage_; }
+  Address WithPort(uint16_t port) const;
   // An IPv4 address that arrived over an IPv6 socket is written as IPv4.
   std::string Host() const;
   // What one machine has to itself: the host, or of an IPv6 address the first 64 bits.

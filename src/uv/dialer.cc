@@ -14,6 +14,11 @@
 namespace clusterkit::uv {
 namespace {
 
+// How long an address has to itself, unless the timeout is too short for that (RFC 8305).
+constexpr uint64_t kHeadStartMs = 250;
+// Of one dial. A further attempt ends the oldest.
+constexpr size_t kMaxAttempts = 8;
+
 // TCP can connect a socket to itself: a dial to a free port of this machine may get that very
 // port as its own. Nobody listens there.
 bool ConnectedToItself(const uv_tcp_t& socket) {
@@ -24,10 +29,6 @@ bool ConnectedToItself(const uv_tcp_t& socket) {
 }  // namespace
 
 // Requests outlive their Dialer's interest in them, but not the Dialer.
-struct Dialer::Lookup {
-  uv_getaddrinfo_t request;
-  std::shared_ptr<Dialer> dialer;
-};
 struct Dialer::Attempt {
   uv_connect_t request;
   std::shared_ptr<Dialer> dialer;
@@ -55,9 +56,8 @@ Dialer::Dialer(uv_loop_t* loop, const Endpoint& to, absl::Duration timeout, Done
 void Dialer::Begin() {
   const int64_t ms = absl::ToInt64Milliseconds(absl::Ceil(timeout_, absl::Milliseconds(1)));
   uv_update_time(loop_);  // libuv counts from its cached time.
-  uv_timer_start(
-      &timer_, [](uv_timer_t* handle) { static_cast<Dialer*>(handle->data)->OnTimer(); },
-      static_cast<uint64_t>(std::max<int64_t>(ms, 1)), 0);
+  deadline_ms_ = uv_now(loop_) + static_cast<uint64_t>(std::max<int64_t>(ms, 1));
+  StartTimer(MsLeft());
   if (!IsPlausibleHost(to_.host) || to_.port == 0) {
     return FailSoon(LinkDownCause::kLocal, InvalidEndpoint("dial", to_, "not an address"));
   }
@@ -65,79 +65,84 @@ void Dialer::Begin() {
     addresses_.push_back(*literal);
     return TryNext();
   }
-  Resolve();
+  lookup_.emplace(loop_, to_.host, to_.port,
+                  [this](const Lookup::Answer& answer) { OnResolved(answer); });
 }
 
-void Dialer::Resolve() {
-  auto lookup = std::make_unique<Lookup>();
-  lookup->request.data = lookup.get();
-  lookup->dialer = shared_from_this();
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  const int error = uv_getaddrinfo(
-      loop_, &lookup->request,
-      [](uv_getaddrinfo_t* request, int status, addrinfo* found) {
-        const std::unique_ptr<Lookup> ended(static_cast<Lookup*>(request->data));
-        ended->dialer->OnResolved(status, found);
-        uv_freeaddrinfo(found);
-      },
-      to_.host.c_str(), nullptr, &hints);
-  if (error != 0) return FailSoon(CauseOf(error), UnavailableOf("resolve", to_, error));
-  static_cast<void>(lookup.release());  // The callback owns it.
-}
-
-void Dialer::OnResolved(int error, const addrinfo* found) {
-  if (!done_) return;
-  if (error != 0) return FailSoon(CauseOf(error), UnavailableOf("resolve", to_, error));
-  addresses_ = Address::FromResolver(found, to_.port);
+void Dialer::OnResolved(const Lookup::Answer& answer) {
+  lookup_.reset();
+  if (!answer.ok()) {
+    return FailSoon(LinkDownCause::kLocal,
+                    absl::UnavailableError(
+                        absl::StrCat("resolve ", Describe(to_), ": ", answer.status().message())));
+  }
+  for (const sockaddr_storage& address : *answer) addresses_.emplace_back(address);
   TryNext();
 }
 
 void Dialer::TryNext() {
-  int error = UV_EADDRNOTAVAIL;
   while (next_address_ < addresses_.size()) {
     const Address& address = addresses_[next_address_++];
-    socket_ = new uv_tcp_t;
-    CLUSTERKIT_CHECK(uv_tcp_init(loop_, socket_) == 0);
+    auto* socket = new uv_tcp_t;
+    CLUSTERKIT_CHECK(uv_tcp_init(loop_, socket) == 0);
     auto attempt = std::make_unique<Attempt>();
     attempt->request.data = attempt.get();
     attempt->dialer = shared_from_this();
-    error = uv_tcp_connect(
-        &attempt->request, socket_, address.get(), [](uv_connect_t* request, int status) {
+    const int error = uv_tcp_connect(
+        &attempt->request, socket, address.get(), [](uv_connect_t* request, int status) {
           const std::unique_ptr<Attempt> ended(static_cast<Attempt*>(request->data));
           // A closed socket's callback belongs to an attempt given up.
-          if (status != UV_ECANCELED) ended->dialer->OnConnected(status);
+          if (status == UV_ECANCELED) return;
+          ended->dialer->OnConnected(reinterpret_cast<uv_tcp_t*>(request->handle), status);
         });
-    if (error == 0) {
-      static_cast<void>(attempt.release());  // The callback owns it.
-      return;
+    if (error != 0) {
+      last_error_ = error;
+      CloseAndDelete(socket);
+      continue;
     }
-    CloseSocket();
+    static_cast<void>(attempt.release());  // The callback owns it.
+    sockets_.push_back(socket);
+    if (sockets_.size() > kMaxAttempts) {
+      CloseAndDelete(sockets_.front());
+      sockets_.erase(sockets_.begin());
+    }
+    const size_t waiting = addresses_.size() - next_address_;
+    return StartTimer(waiting == 0 ? MsLeft() : std::min(kHeadStartMs, MsLeft() / (waiting + 1)));
   }
-  FailSoon(CauseOf(error), UnavailableOf("dial", to_, error));
+  if (!sockets_.empty()) return StartTimer(MsLeft());
+  FailSoon(CauseOf(last_error_), UnavailableOf("dial", to_, last_error_));
 }
 
-void Dialer::OnConnected(int error) {
-  if (!done_) return;
-  if (error == 0 && ConnectedToItself(*socket_)) error = UV_ECONNREFUSED;
-  if (error == 0) return Finish({std::exchange(socket_, nullptr), LinkDownCause::kLocal, {}});
-  CloseSocket();
-  if (next_address_ < addresses_.size()) return TryNext();
+void Dialer::OnConnected(uv_tcp_t* socket, int error) {
+  if (std::erase(sockets_, socket) == 0) return;
+  if (error == 0 && ConnectedToItself(*socket)) error = UV_ECONNREFUSED;
+  if (error == 0) return Finish({socket, LinkDownCause::kLocal, {}});
+  CloseAndDelete(socket);
+  last_error_ = error;
+  if (next_address_ < addresses_.size() || !sockets_.empty()) return TryNext();
   Finish({nullptr, CauseOf(error), UnavailableOf("dial", to_, error)});
 }
 
+void Dialer::StartTimer(uint64_t ms) {
+  uv_timer_start(
+      &timer_, [](uv_timer_t* handle) { static_cast<Dialer*>(handle->data)->OnTimer(); }, ms, 0);
+}
+
+uint64_t Dialer::MsLeft() const { return deadline_ms_ - std::min(deadline_ms_, uv_now(loop_)); }
+
 void Dialer::OnTimer() {
   if (!failure_.ok()) return Finish({nullptr, failure_cause_, failure_});
+  if (!lookup_ && MsLeft() > 0) return TryNext();
   Finish({nullptr, LinkDownCause::kTimeout,
-          absl::UnavailableError(absl::StrCat("dial ", Describe(to_), ": no answer within ",
+          absl::UnavailableError(absl::StrCat("dial ", Describe(to_), ": no answer ",
+                                              lookup_ ? "from the name server " : "", "within ",
                                               absl::FormatDuration(timeout_)))});
 }
 
 void Dialer::FailSoon(LinkDownCause cause, absl::Status error) {
   failure_cause_ = cause;
   failure_ = std::move(error);
-  uv_timer_start(
-      &timer_, [](uv_timer_t* handle) { static_cast<Dialer*>(handle->data)->OnTimer(); }, 0, 0);
+  StartTimer(0);
 }
 
 void Dialer::Finish(const Outcome& outcome) {
@@ -148,14 +153,11 @@ void Dialer::Finish(const Outcome& outcome) {
 
 void Dialer::Cancel() {
   done_ = nullptr;
-  CloseSocket();
+  lookup_.reset();
+  for (uv_tcp_t* socket : std::exchange(sockets_, {})) CloseAndDelete(socket);
   auto* timer = reinterpret_cast<uv_handle_t*>(&timer_);
   if (uv_is_closing(timer)) return;
   uv_close(timer, [](uv_handle_t* handle) { static_cast<Dialer*>(handle->data)->self_.reset(); });
-}
-
-void Dialer::CloseSocket() {
-  if (socket_ != nullptr) CloseAndDelete(std::exchange(socket_, nullptr));
 }
 
 }  // namespace clusterkit::uv

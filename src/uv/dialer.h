@@ -5,7 +5,9 @@
 
 #include <uv.h>
 
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -13,11 +15,13 @@
 #include "absl/time/time.h"
 #include "clusterkit/transport.h"
 #include "clusterkit/types.h"
+#include "clusterkit/uv/lookup.h"
 #include "uv/address.h"
 
 namespace clusterkit::uv {
 
-// Resolves a name if it is one, tries its addresses in turn, gives up at the timeout.
+// Resolves a name if it is one, tries its addresses in turn, gives up at the timeout. An address
+// that does not answer soon keeps its chance while the next is tried; the first to connect wins.
 class Dialer : public std::enable_shared_from_this<Dialer> {
  public:
   struct Outcome {
@@ -33,20 +37,19 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
   void Cancel();
 
  private:
-  struct Lookup;
   struct Attempt;
 
   Dialer(uv_loop_t* loop, const Endpoint& to, absl::Duration timeout, Done done);
   void Begin();
-  void Resolve();
-  void OnResolved(int error, const addrinfo* found);
+  void OnResolved(const Lookup::Answer& answer);
   void TryNext();
-  void OnConnected(int error);
+  void OnConnected(uv_tcp_t* socket, int error);
+  void StartTimer(uint64_t ms);
+  uint64_t MsLeft() const;
   void OnTimer();
   // The error is reported from the timer, as Begin() may still be on the stack.
   void FailSoon(LinkDownCause cause, absl::Status error);
   void Finish(const Outcome& outcome);
-  void CloseSocket();
 
   uv_loop_t* const loop_;
   const Endpoint to_;
@@ -54,9 +57,12 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
   Done done_;  // Null once called or cancelled.
   uv_timer_t timer_;
   std::shared_ptr<Dialer> self_;  // Until libuv has closed the timer.
-  uv_tcp_t* socket_ = nullptr;    // Of the attempt under way.
+  uint64_t deadline_ms_ = 0;      // On the loop's clock.
+  std::optional<Lookup> lookup_;  // While the name is resolved.
+  std::vector<uv_tcp_t*> sockets_;  // Of the attempts under way, oldest first.
   std::vector<Address> addresses_;
   size_t next_address_ = 0;
+  int last_error_ = UV_EADDRNOTAVAIL;
   absl::Status failure_;  // Waits to be reported.
   LinkDownCause failure_cause_ = LinkDownCause::kLocal;
 };

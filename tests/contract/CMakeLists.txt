@@ -16,8 +16,10 @@ clusterkit_test(contract_test LABEL contract
     state_file_edits_test.cc
     stores_test.cc
     tls_channel_test.cc
+    tls_files_test.cc
     uv_accept_test.cc
     uv_loop_test.cc
+    uv_names_test.cc
     uv_node_test.cc
     uv_tls_test.cc
     uv_transport_test.cc

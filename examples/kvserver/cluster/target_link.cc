@@ -1,6 +1,5 @@
 #include "kvserver/cluster/target_link.h"
 
-#include <atomic>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -12,11 +11,6 @@ namespace {
 
 constexpr size_t kReadBuffer = 4096;
 constexpr size_t kMaxLine = size_t{64} << 10;
-
-// Names are looked up on libuv's threads, which also write the cluster's state to the disk. Slow
-// name servers must not take all of them.
-constexpr int kMaxLookups = 2;
-std::atomic<int> g_lookups{0};
 
 bool ParseAddress(const std::string& host, const std::string& port, sockaddr_storage* out) {
   int64_t number = 0;
@@ -34,11 +28,6 @@ struct TargetLink::Socket {
   uv_connect_t connect;
   TargetLink* link;  // null: it is gone
   char buffer[kReadBuffer];
-};
-
-struct TargetLink::Lookup {
-  uv_getaddrinfo_t request;
-  TargetLink* link;  // null: it is gone
 };
 
 TargetLink::TargetLink(uv_loop_t* loop, std::string host, std::string port,
@@ -59,9 +48,6 @@ TargetLink::~TargetLink() {
   socket_->link = nullptr;
   uv_close(reinterpret_cast<uv_handle_t*>(&socket_->tcp),
            [](uv_handle_t* handle) { delete static_cast<Socket*>(handle->data); });
-  if (lookup_ == nullptr) return;
-  lookup_->link = nullptr;
-  uv_cancel(reinterpret_cast<uv_req_t*>(&lookup_->request));
 }
 
 // --- Connecting ---
@@ -77,34 +63,15 @@ void TargetLink::Connect() {
 }
 
 void TargetLink::LookUp() {
-  if (g_lookups >= kMaxLookups) return refused_.Start(0, 0);
-  lookup_ = new Lookup{{}, this};
-  lookup_->request.data = lookup_;
-  addrinfo hints = {};
-  hints.ai_socktype = SOCK_STREAM;
-  const int error = uv_getaddrinfo(
-      loop_, &lookup_->request,
-      [](uv_getaddrinfo_t* request, int status, addrinfo* found) {
-        --g_lookups;
-        auto* lookup = static_cast<Lookup*>(request->data);
-        if (TargetLink* link = lookup->link) {
-          link->lookup_ = nullptr;
-          if (status == 0) {
-            link->ConnectTo(found->ai_addr);
-          } else {
-            link->Lose(/*had_address=*/false);
-          }
-        }
-        delete lookup;
-        uv_freeaddrinfo(found);
-      },
-      host_.c_str(), port_.c_str(), &hints);
-  if (error == 0) {
-    ++g_lookups;
-  } else {
-    delete std::exchange(lookup_, nullptr);
-    refused_.Start(0, 0);
-  }
+  using clusterkit::uv::Lookup;
+  int64_t port = 0;
+  if (!ParseInt(port_, &port) || port < 0 || port > 65535) port = 0;
+  lookup_ = std::make_unique<Lookup>(
+      loop_, host_, static_cast<uint16_t>(port), [this](const Lookup::Answer& found) {
+        lookup_.reset();
+        if (!found.ok()) return Lose(/*had_address=*/false);
+        ConnectTo(reinterpret_cast<const sockaddr*>(&found->front()));
+      });
 }
 
 void TargetLink::ConnectTo(const sockaddr* address) {

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "clusterkit/secure_channel.h"
+#include "clusterkit/uv/lookup.h"
 #include "kvserver/server/loop_handles.h"
 
 namespace kv {
@@ -58,7 +59,6 @@ class TargetLink {
  private:
   enum class State : uint8_t { kNew, kConnecting, kConnected, kLost };
   struct Socket;
-  struct Lookup;
 
   void LookUp();
   void ConnectTo(const sockaddr* address);
@@ -76,7 +76,7 @@ class TargetLink {
   State state_ = State::kNew;
   // libuv may need these longer than the link lives.
   Socket* socket_;
-  Lookup* lookup_ = nullptr;
+  std::unique_ptr<clusterkit::uv::Lookup> lookup_;
   const std::unique_ptr<clusterkit::SecureChannel> channel_;  // null: in the clear
   LoopTimer refused_;                                         // tells later what was known at once
   std::string line_;                                          // unfinished

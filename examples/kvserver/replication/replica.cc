@@ -38,11 +38,6 @@ struct ReplicationReplica::Socket {
   ReplicationReplica* replica;  // null once it has let go
 };
 
-struct ReplicationReplica::Lookup {
-  uv_getaddrinfo_t request;
-  ReplicationReplica* replica;  // null once it has let go
-};
-
 ReplicationReplica::ReplicationReplica(Server& server, const DataState& data, Owner& owner)
     : server_(server), data_(data), owner_(owner), client_(server.NewClientId()) {
   client_.kind = ClientKind::kPrimary;
@@ -88,7 +83,7 @@ void ReplicationReplica::CloseSocket() {
   stream_id_.clear();
   channel_.reset();
   server_.SetPrimaryLink(nullptr, nullptr);
-  if (lookup_ != nullptr) std::exchange(lookup_, nullptr)->replica = nullptr;
+  lookup_.reset();
   if (socket_ == nullptr) return;
   Socket* socket = std::exchange(socket_, nullptr);
   socket->replica = nullptr;
@@ -133,28 +128,14 @@ void ReplicationReplica::Connect() {
 }
 
 void ReplicationReplica::LookUp() {
-  lookup_ = new Lookup{{}, this};
-  lookup_->request.data = lookup_;
-  addrinfo hints = {};
-  hints.ai_socktype = SOCK_STREAM;
-  const auto done = [](uv_getaddrinfo_t* request, int status, addrinfo* found) {
-    const std::unique_ptr<Lookup> lookup(static_cast<Lookup*>(request->data));
-    if (ReplicationReplica* self = lookup->replica) {
-      self->lookup_ = nullptr;
-      const addrinfo* address = found;
-      // With each try the next one.
-      for (uint8_t skip = self->lookups_++; address != nullptr && skip > 0; --skip) {
-        address = address->ai_next == nullptr ? found : address->ai_next;
-      }
-      status == 0 ? self->ConnectTo(address->ai_addr) : self->Fail(uv_strerror(status));
-    }
-    uv_freeaddrinfo(found);
-  };
-  const int error = uv_getaddrinfo(server_.loop(), &lookup_->request, done, peer_.host.c_str(),
-                                   absl::StrCat(peer_.port).c_str(), &hints);
-  if (error == 0) return;
-  delete std::exchange(lookup_, nullptr);
-  Fail(uv_strerror(error));
+  using clusterkit::uv::Lookup;
+  lookup_ = std::make_unique<Lookup>(
+      server_.loop(), peer_.host, peer_.port, [this](const Lookup::Answer& found) {
+        lookup_.reset();
+        if (!found.ok()) return Fail(std::string(found.status().message()));
+        // With each try the next one.
+        ConnectTo(reinterpret_cast<const sockaddr*>(&(*found)[lookups_++ % found->size()]));
+      });
 }
 
 void ReplicationReplica::ConnectTo(const sockaddr* address) {

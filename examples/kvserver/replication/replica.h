@@ -12,6 +12,7 @@
 
 #include "clusterkit/secure_channel.h"
 #include "clusterkit/types.h"
+#include "clusterkit/uv/lookup.h"
 #include "kvserver/data/keyspace.h"
 #include "kvserver/data/rdb_decoder.h"
 #include "kvserver/replication/first_release_snapshot.h"
@@ -92,7 +93,6 @@ class ReplicationReplica {
 
  private:
   struct Socket;  // Outlives this object until libuv lets go of it.
-  struct Lookup;  // The same.
 
   // A snapshot on its way.
   struct Incoming {
@@ -159,7 +159,7 @@ class ReplicationReplica {
   Client client_;  // stands for the primary when its commands run
   State state_ = State::kNone;
   Socket* socket_ = nullptr;
-  Lookup* lookup_ = nullptr;  // while the primary's host name is being resolved
+  std::unique_ptr<clusterkit::uv::Lookup> lookup_;  // while the primary's name is being resolved
   uint8_t lookups_ = 0;       // since the start
   std::unique_ptr<clusterkit::SecureChannel> channel_;  // null: in the clear
   std::string encrypted_;                               // what libuv reads into, with a channel
