@@ -25,6 +25,7 @@ clusterkit_library(sim
     campaign/run.cc
     campaign/setup.cc
     campaign/strikes.cc
+    campaign/syntax.cc
     campaign/workload.cc
     checkers/checker.cc
     checkers/checkers.cc

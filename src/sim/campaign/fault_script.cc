@@ -2,16 +2,36 @@
 
 #include <algorithm>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "base/status_macros.h"
 #include "clusterkit/sim/command.h"
 #include "sim/campaign/draw_bad_days.h"
+#include "sim/campaign/syntax.h"
 
 namespace clusterkit::sim {
+namespace {
+
+constexpr size_t kMostShownBytes = 1000;
+
+// A line without a byte order mark, a comment, tabs, and blanks at its ends.
+std::string WithoutLayout(absl::string_view raw) {
+  absl::ConsumePrefix(&raw, "\xef\xbb\xbf");
+  const std::string line = " " + absl::StrReplaceAll(raw, {{"\t", " "}});
+  return std::string(absl::StripAsciiWhitespace(line.substr(0, line.find(" #"))));
+}
+
+// Makes visible what an editor does not show, such as a no-break space.
+std::string Shown(absl::string_view text) {
+  return absl::CHexEscape(text.substr(0, kMostShownBytes));
+}
+
+}  // namespace
 
 std::string FormatScript(const FaultScript& script) {
   std::string text = script.cluster + "\n";
@@ -22,16 +42,26 @@ std::string FormatScript(const FaultScript& script) {
 }
 
 absl::StatusOr<FaultScript> ParseScript(const std::string& text) {
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
+    return absl::InvalidArgumentError("line 1: the script is saved as UTF-16; save it as UTF-8");
+  }
   FaultScript script;
+  Topology nodes;
   int number = 0;
-  for (const std::string& line : std::vector<std::string>(absl::StrSplit(text, '\n'))) {
+  const std::string lines = absl::StrReplaceAll(text, {{"\r\n", "\n"}, {"\r", "\n"}});
+  for (const absl::string_view raw : absl::StrSplit(lines, '\n')) {
     ++number;
-    const auto wrong = [&](const std::string& why) {
-      return absl::InvalidArgumentError(absl::StrCat("line ", number, ": ", why, ": ", line));
+    const std::string line = WithoutLayout(raw);
+    if (line.empty()) continue;
+    const auto wrong = [&](absl::string_view why) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("line ", number, ": ", Shown(why), ": ", Shown(line)));
     };
-    if (line.find_first_not_of(" \t\r") == std::string::npos || line[0] == '#') continue;
     if (script.cluster.empty()) {
       if (Command::Parse(line).name() != "cluster") return wrong("expected cluster ...");
+      const absl::StatusOr<Topology> asked = CheckClusterLine(line);
+      if (!asked.ok()) return wrong(asked.status().message());
+      nodes = *asked;
       script.cluster = line;
       continue;
     }
@@ -39,10 +69,15 @@ absl::StatusOr<FaultScript> ParseScript(const std::string& text) {
     if (!absl::StartsWith(parts.first, "+") || parts.second.empty()) {
       return wrong("expected +TIME and an action");
     }
-    FaultScript::Step step;
-    CLUSTERKIT_ASSIGN_OR_RETURN(step.at, ParseTime(parts.first.substr(1)));
-    step.line = parts.second;
-    script.steps.push_back(std::move(step));
+    const absl::StatusOr<absl::Duration> at = ParseTime(parts.first.substr(1));
+    if (!at.ok()) return wrong(at.status().message());
+    if (*at < absl::ZeroDuration() || *at == absl::InfiniteDuration()) {
+      return wrong("the time must be finite and not negative");
+    }
+    if (const absl::Status fits = CheckStep(parts.second, nodes); !fits.ok()) {
+      return wrong(fits.message());
+    }
+    script.steps.push_back({*at, std::string(absl::StripLeadingAsciiWhitespace(parts.second))});
   }
   if (script.cluster.empty()) return absl::InvalidArgumentError("there is no line cluster ...");
   std::stable_sort(script.steps.begin(), script.steps.end(),

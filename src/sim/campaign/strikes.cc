@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "base/check.h"
@@ -27,7 +28,8 @@ std::string OccasionOf(const Event& event) {
 }  // namespace
 
 absl::Status Strikes::Arm(const std::string& line) {
-  const std::vector<std::string> words = absl::StrSplit(line, absl::MaxSplits(' ', 2));
+  const std::string tight = absl::StrJoin(absl::StrSplit(line, ' ', absl::SkipEmpty()), " ");
+  const std::vector<std::string> words = absl::StrSplit(tight, absl::MaxSplits(' ', 2));
   static const auto* const occasions = new std::set<std::string>{"vote", "election", "win"};
   if (words.size() < 3 || !occasions->contains(words[1])) {
     return absl::InvalidArgumentError(line + ": arm vote, election or win ACTION");

@@ -12,7 +12,6 @@
 #include <map>
 #include <mutex>
 #include <optional>
-#include <sstream>
 #include <string>
 #include <system_error>
 #include <thread>
@@ -52,6 +51,7 @@ constexpr char kUsage[] =
   --faults A,B       only these kinds, together
   --list-faults      tells the kinds
   --rule NAME        only this rule counts
+  --list-rules       tells the rules
   --for S            stop after S seconds of real time, whatever seeds are left
   --jobs N           threads, each with runs of its own (all cores)
   --out DIR          where scripts of failed runs go (.); made if it is not there
@@ -65,7 +65,7 @@ constexpr char kUsage[] =
 
 A failed seed leaves <out>/seed-<n>.txt, with the fewest steps that still fail, and
 <out>/seed-<n>.trace. Ends with status 1 if a run failed or too little was exercised, 2 for wrong
-arguments. docs/testing.md tells how to read a failure.
+arguments or a faulty script. docs/testing.md tells how to read a failure.
 )";
 
 struct Arguments {
@@ -108,9 +108,38 @@ std::optional<Wrong> ParseKinds(const std::string& text, Arguments& arguments) {
   return std::nullopt;
 }
 
+// Those of the checkers, of the data plane, and of the run itself.
+std::vector<std::string> Rules() {
+  std::vector<std::string> rules = {"commands-work", "forms",
+                                    "heals",         "heals-in-spite-of-faults",
+                                    "moves-end",     "safe-writes-kept",
+                                    "script",        "starts",
+                                    "stays-whole",   "writes-kept"};
+  const clusterkit::sim::Checkers checkers;
+  for (const auto* checker : checkers.all()) rules.push_back(checker->rule());
+  std::sort(rules.begin(), rules.end());
+  return rules;
+}
+
+std::optional<Wrong> ParseRule(const std::string& name, Arguments& arguments) {
+  arguments.rule = name;
+  const std::vector<std::string> rules = Rules();
+  if (std::find(rules.begin(), rules.end(), name) != rules.end()) return std::nullopt;
+  return Wrong(absl::StrCat("there is no rule ", name, "; see --list-rules"));
+}
+
+bool TakesValue(const std::string& flag) {
+  const auto flags = {"--seeds", "--nodes", "--seconds", "--faults", "--rule",
+                      "--for",   "--jobs",  "--out",     "--replay"};
+  return std::find(flags.begin(), flags.end(), flag) != flags.end();
+}
+
 std::optional<Wrong> Parse(int argc, char** argv, Arguments& arguments) {
   for (int i = 1; i < argc; ++i) {
-    const std::string flag = argv[i];
+    const std::string word = argv[i];
+    const size_t equals = word.find('=');
+    const bool joined = equals != std::string::npos && TakesValue(word.substr(0, equals));
+    const std::string flag = joined ? word.substr(0, equals) : word;
     if (flag == "--chaos") {
       arguments.draw.kinds.clear();
     } else if (flag == "--no-large") {
@@ -128,14 +157,16 @@ std::optional<Wrong> Parse(int argc, char** argv, Arguments& arguments) {
       arguments.coverage = false;
     } else if (flag == "--print") {
       arguments.print = true;
-    } else if (i + 1 == argc) {
-      return Wrong(absl::StrCat(flag, ": unknown, or its value is missing"));
+    } else if (!TakesValue(flag)) {
+      return Wrong(absl::StrCat("unknown argument ", flag));
+    } else if (!joined && i + 1 == argc) {
+      return Wrong(absl::StrCat(flag, ": its value is missing"));
     } else {
-      const std::string value = argv[++i];
+      const std::string value = joined ? word.substr(equals + 1) : argv[++i];
       const auto number = [&](auto& field, int64_t low) -> std::optional<Wrong> {
         int64_t parsed = 0;
         if (!absl::SimpleAtoi(value, &parsed) || parsed < low || parsed > 1'000'000) {
-          return Wrong(absl::StrCat(flag, " ", value, ": not a number of at least ", low));
+          return Wrong(absl::StrCat(flag, " ", value, ": not a number from ", low, " to 1000000"));
         }
         field = static_cast<std::decay_t<decltype(field)>>(parsed);
         return std::nullopt;
@@ -152,17 +183,16 @@ std::optional<Wrong> Parse(int argc, char** argv, Arguments& arguments) {
       } else if (flag == "--faults") {
         wrong = ParseKinds(value, arguments);
       } else if (flag == "--rule") {
-        arguments.rule = value;
+        wrong = ParseRule(value, arguments);
       } else if (flag == "--for") {
         wrong = number(arguments.limit_seconds, 1);
       } else if (flag == "--jobs") {
         wrong = number(arguments.jobs, 1);
       } else if (flag == "--out") {
         arguments.out = value;
-      } else if (flag == "--replay") {
-        arguments.replay = value;
       } else {
-        wrong = Wrong(absl::StrCat("unknown argument ", flag));
+        arguments.replay = value;
+        if (value.empty()) wrong = Wrong("--replay: the name of the script is empty");
       }
       if (wrong) return wrong;
     }
@@ -176,7 +206,9 @@ RunResult RunOne(const Arguments& arguments, const FaultScript& script,
                  const clusterkit::sim::RunOptions& options) {
   RunResult result = RunScript(script, options);
   std::erase_if(result.violations, [&](const Violation& violation) {
-    return !arguments.rule.empty() && violation.rule != arguments.rule;
+    // A script that makes no sense has shown nothing about any rule.
+    return !arguments.rule.empty() && violation.rule != arguments.rule &&
+           violation.rule != "script";
   });
   return result;
 }
@@ -221,15 +253,21 @@ void Keep(const Arguments& arguments, const std::string& name, FaultScript scrip
             << std::flush;
 }
 
-int Replay(const Arguments& arguments) {
-  std::ifstream file(arguments.replay);
-  std::stringstream text;
-  text << file.rdbuf();
-  if (!file) {
-    std::cerr << "cannot read " << arguments.replay << "\n";
-    return 2;
+absl::StatusOr<FaultScript> ReadScript(const std::string& path) {
+  constexpr size_t kMaxBytes = size_t{16} << 20;
+  std::ifstream file(path, std::ios::binary);
+  std::string text(kMaxBytes + 1, '\0');
+  if (file) file.read(text.data(), static_cast<std::streamsize>(text.size()));
+  if (!file && !file.eof()) {
+    return absl::InvalidArgumentError("cannot read: " + std::generic_category().message(errno));
   }
-  const absl::StatusOr<FaultScript> script = clusterkit::sim::ParseScript(text.str());
+  text.resize(static_cast<size_t>(file.gcount()));
+  if (text.size() > kMaxBytes) return absl::InvalidArgumentError("a script has at most 16 MiB");
+  return clusterkit::sim::ParseScript(text);
+}
+
+int Replay(const Arguments& arguments) {
+  const absl::StatusOr<FaultScript> script = ReadScript(arguments.replay);
   if (!script.ok()) {
     std::cerr << arguments.replay << ": " << script.status().message() << "\n";
     return 2;
@@ -239,6 +277,11 @@ int Replay(const Arguments& arguments) {
   options.decisions = arguments.decisions;
   const RunResult result = RunOne(arguments, *script, options);
   std::cout << result.trace << Told(result);
+  for (const Violation& violation : result.violations) {
+    if (violation.rule != "script") continue;
+    std::cerr << arguments.replay << ": " << violation.text << "\n";
+    return 2;
+  }
   std::cout << (result.violations.empty() ? "no rule is broken; whole again " : "last seen ")
             << result.healed_after << " after the last fault; digest "
             << absl::StrFormat("%016x", result.digest) << "\n";
@@ -338,6 +381,10 @@ int main(int argc, char** argv) {
     const std::string flag = argv[i];
     if (flag == "--help" || flag == "-h") {
       std::cout << kUsage;
+      return 0;
+    }
+    if (flag == "--list-rules") {
+      std::cout << absl::StrJoin(Rules(), "\n") << "\n";
       return 0;
     }
     if (flag == "--list-faults") {
