@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <functional>
+#include <type_traits>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -19,6 +20,8 @@ constexpr std::chrono::seconds kMaxConnectTime{1};
 // For a whole request with its answer. The server itself gives up after two.
 constexpr std::chrono::seconds kMaxTime{3};
 
+// `Start`: the further parameter that process_socket() has in later versions of cpp-httplib.
+template <typename... Start>
 class BoundedClient final : public httplib::ClientImpl {
  public:
   BoundedClient(const Address& address, const std::atomic<bool>* stopping)
@@ -28,7 +31,7 @@ class BoundedClient final : public httplib::ClientImpl {
   }
 
  private:
-  bool process_socket(const Socket& socket,
+  bool process_socket(const Socket& socket, Start...,
                       std::function<bool(httplib::Stream&)> callback) override {
     kv::BoundedStream stream(socket.sock, {kMaxAnswerBytes, kMaxTime, kMaxTime}, stopping_);
     return callback(stream);
@@ -36,6 +39,15 @@ class BoundedClient final : public httplib::ClientImpl {
 
   const std::atomic<bool>* const stopping_;
 };
+
+// That parameter came together with Stream::duration().
+template <typename Stream>
+concept HasDuration = requires(const Stream& stream) {
+  stream.duration();
+};
+using Client =
+    std::conditional_t<HasDuration<httplib::Stream>,
+                       BoundedClient<std::chrono::steady_clock::time_point>, BoundedClient<>>;
 
 std::string Reason(httplib::Error error) {
   switch (error) {
@@ -55,7 +67,7 @@ std::string Reason(httplib::Error error) {
 absl::StatusOr<std::string> Fetch(const Address& address, const std::string& path,
                                   const std::atomic<bool>& stopping) {
   try {
-    BoundedClient client(address, &stopping);
+    Client client(address, &stopping);
     httplib::Result result = client.Get(path);
     if (!result) return absl::UnavailableError(Reason(result.error()));
     if (result->status != 200) {

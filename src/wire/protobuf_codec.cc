@@ -16,7 +16,8 @@ class FrameArena {
  public:
   FrameArena() : arena_(Options(block_, sizeof(block_))) {}
 
-  v1::Frame& NewFrame() { return *google::protobuf::Arena::CreateMessage<v1::Frame>(&arena_); }
+  // Unlike Arena::CreateMessage and Arena::Create, New() means the same in every version.
+  v1::Frame& NewFrame() { return *v1::Frame::default_instance().New(&arena_); }
 
  private:
   static google::protobuf::ArenaOptions Options(char* block, size_t size) {

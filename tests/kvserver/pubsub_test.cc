@@ -198,12 +198,14 @@ TEST_CASE("clients with subscriptions are shown and listed as such") {
   server.RunOther("SUBSCRIBE a b");
   server.RunOther("PSUBSCRIBE *");
   server.RunOther("SSUBSCRIBE 1 2 3");
-  CHECK_THAT(server.RunOther("CLIENT INFO"), Catch::Contains(" flags=P db=0 sub=2 psub=1 ssub=3 "));
+  CHECK(server.RunOther("CLIENT INFO").find(" flags=P db=0 sub=2 psub=1 ssub=3 ") !=
+        std::string::npos);
   const auto listed = [&](const std::string& type) {
     return Bulks(server.Run("CLIENT LIST TYPE " + type)).at(0);
   };
-  CHECK_THAT(listed("pubsub"), Catch::StartsWith("id=8 "));
-  CHECK_THAT(listed("normal"), Catch::StartsWith("id=7 ") && !Catch::Contains("id=8 "));
+  CHECK(listed("pubsub").starts_with("id=8 "));
+  CHECK(listed("normal").starts_with("id=7 "));
+  CHECK(listed("normal").find("id=8 ") == std::string::npos);
   CHECK(server.Run("CLIENT KILL TYPE pubsub") == ":1\r\n");
   CHECK(server.host.closed == std::vector<ClientId>{8});
 }

@@ -16,6 +16,11 @@
 
 namespace kv {
 
+template <typename Stream>
+concept HasWaitReadable = requires(const Stream& stream) {
+  stream.wait_readable();
+};
+
 class BoundedStream final : public httplib::Stream {
  public:
   struct Limits {
@@ -39,21 +44,29 @@ class BoundedStream final : public httplib::Stream {
         crowd_(crowd),
         left_(limits.request_bytes) {}
 
-  bool is_readable() const override { return left_ > 0 && Wait(POLLIN); }
-  bool is_writable() const override { return Wait(POLLOUT); }
-  ssize_t read(char* to, size_t size) override {
-    if (!is_readable()) return -1;
+  // Which of these httplib::Stream declares depends on its version, so none says `override`. All
+  // are pure there: a version that needs another fails to compile.
+  bool wait_readable() const { return left_ > 0 && Wait(POLLIN); }
+  bool wait_writable() const { return Wait(POLLOUT); }
+  // Since wait_readable() exists, this asks whether bytes are buffered, and none are.
+  bool is_readable() const { return !HasWaitReadable<httplib::Stream> && wait_readable(); }
+  bool is_writable() const { return wait_writable(); }
+  time_t duration() const {
+    return std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - begun_).count();
+  }
+  ssize_t read(char* to, size_t size) {
+    if (!wait_readable()) return -1;
     const ssize_t got = recv(socket_, to, std::min(size, left_), 0);
     if (got > 0) left_ -= static_cast<size_t>(got);
     return got;
   }
-  ssize_t write(const char* from, size_t size) override {
-    return is_writable() ? send(socket_, from, size, MSG_NOSIGNAL | MSG_DONTWAIT) : -1;
+  ssize_t write(const char* from, size_t size) {
+    return wait_writable() ? send(socket_, from, size, MSG_NOSIGNAL | MSG_DONTWAIT) : -1;
   }
   // Nobody asks who it is.
-  void get_remote_ip_and_port(std::string& ip, int& port) const override { ip.clear(), port = 0; }
-  void get_local_ip_and_port(std::string& ip, int& port) const override { ip.clear(), port = 0; }
-  socket_t socket() const override { return socket_; }
+  void get_remote_ip_and_port(std::string& ip, int& port) const { ip.clear(), port = 0; }
+  void get_local_ip_and_port(std::string& ip, int& port) const { ip.clear(), port = 0; }
+  socket_t socket() const { return socket_; }
 
  private:
   using Clock = std::chrono::steady_clock;

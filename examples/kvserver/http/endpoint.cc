@@ -39,12 +39,15 @@ class BoundedQueue final : public httplib::TaskQueue {
   explicit BoundedQueue(std::atomic<size_t>* waiting) : waiting_(waiting) {
     for (size_t i = 0; i < kThreads; ++i) threads_.emplace_back([this] { Work(); });
   }
-  void enqueue(std::function<void()> task) override {
+  // Void before cpp-httplib 0.15, and since then whether the task was taken.
+  using Taken = decltype(std::declval<httplib::TaskQueue&>().enqueue(nullptr));
+  Taken enqueue(std::function<void()> task) override {
     std::unique_lock lock(mutex_);
     changed_.wait(lock, [this] { return tasks_.size() < kMaxWaiting; });
     tasks_.push_back(std::move(task));
     *waiting_ = tasks_.size();
     changed_.notify_all();
+    return static_cast<Taken>(true);
   }
   void shutdown() override {
     {
@@ -91,12 +94,22 @@ class BoundedServer final : public httplib::Server {
   }
 
  private:
+  // Later versions of cpp-httplib also want both addresses, which no page asks for.
+  template <typename Self>
+  static bool ProcessOne(Self& self, httplib::Stream& stream) {
+    bool closed = false;
+    if constexpr (requires { self.process_request(stream, true, closed, nullptr); }) {
+      return self.process_request(stream, /*close_connection=*/true, closed, nullptr);
+    } else {
+      return self.process_request(stream, "", 0, "", 0, /*close_connection=*/true, closed, nullptr);
+    }
+  }
+
   bool process_and_close_socket(socket_t socket) override {
     bool done = false;
     try {
       BoundedStream stream(socket, kLimits, &stopping_, {&waiting_, kRequestTimeInCrowd});
-      bool closed = false;
-      done = process_request(stream, /*close_connection=*/true, closed, nullptr);
+      done = ProcessOne(*this, stream);
     } catch (...) {
       // Whatever a request can make the parser throw, it is over.
     }
