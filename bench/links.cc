@@ -60,8 +60,11 @@ double ProcessorSeconds() {
 }  // namespace
 
 int main(int argc, char** argv) {
+  constexpr char kUsage[] = "usage: links NODES [cluster.pem]\n";
+  const std::string first_word = argc > 1 ? argv[1] : "";
+  if (first_word == "--help" || first_word == "-h") return std::cout << kUsage, 0;
   const int count = argc > 1 ? std::atoi(argv[1]) : 0;
-  if (count < 2) return std::cerr << "usage: links NODES [cluster.pem]\n", 2;
+  if (count < 2) return std::cerr << kUsage, 2;
   std::unique_ptr<clusterkit::tls::Channels> security;
   if (argc > 2) {
     auto loaded = clusterkit::tls::Channels::Load({argv[2], argv[2], argv[2]});

@@ -96,7 +96,10 @@ class Client {
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc != 5) return std::cerr << "usage: safe_writes KIND PORT CLIENTS SECONDS\n", 2;
+  constexpr char kUsage[] = "usage: safe_writes KIND PORT CLIENTS SECONDS\n";
+  const std::string first_word = argc > 1 ? argv[1] : "";
+  if (first_word == "--help" || first_word == "-h") return std::cout << kUsage, 0;
+  if (argc != 5) return std::cerr << kUsage, 2;
   const std::string kind = argv[1];
   const auto port = static_cast<uint16_t>(std::atoi(argv[2]));
   const int clients = std::atoi(argv[3]);

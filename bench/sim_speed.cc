@@ -57,6 +57,11 @@ void Measure(const std::string& name, Cluster& cluster, const std::function<void
 
 int main(int argc, char** argv) {
   Flags flags = {{"--nodes", 200}, {"--seconds", 30}, {"--node-timeout-ms", 2000}, {"--seed", 1}};
+  if (argc > 1 && (argv[1] == std::string("--help") || argv[1] == std::string("-h"))) {
+    std::cout << "usage: sim_speed";
+    for (const auto& [name, value] : flags) std::cout << " [" << name << "=" << value << "]";
+    return std::cout << "\n", 0;
+  }
   if (!ParseFlags(argc, argv, flags)) return 2;
 
   Options options;

@@ -156,10 +156,13 @@ double Ms(Clock::duration time) { return std::chrono::duration<double, std::mill
 }  // namespace
 
 int main(int argc, char** argv) {
+  constexpr char kUsage[] = "usage: slot_moves [SLOTS] [KILOBYTES]\n";
+  const std::string first_word = argc > 1 ? argv[1] : "";
+  if (first_word == "--help" || first_word == "-h") return std::cout << kUsage, 0;
   const int slots = argc > 1 ? std::atoi(argv[1]) : 1000;
   const int kilobytes = argc > 2 ? std::atoi(argv[2]) : 100;
   if (slots < 1 || slots > clusterkit::kSlotCount / 2 || kilobytes < 1) {
-    return std::cerr << "usage: slot_moves [SLOTS] [KILOBYTES]\n", 2;
+    return std::cerr << kUsage, 2;
   }
   std::string directory = std::filesystem::temp_directory_path() / "slot-moves-XXXXXX";
   if (mkdtemp(directory.data()) == nullptr || chdir(directory.c_str()) != 0) return 1;

@@ -52,7 +52,7 @@ absl::StatusOr<Arguments> ParseArguments(const std::vector<std::string>& words) 
       arguments.once = true;
     } else if (word == "--no-color") {
       arguments.color = false;
-    } else if (word == "--help") {
+    } else if (word == "--help" || word == "-h") {
       arguments.help = true;
     } else if (word == "--interval") {
       double seconds = 0;

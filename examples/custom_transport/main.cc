@@ -33,11 +33,14 @@ bool ReadPort(const char* text, clusterkit::Endpoint& endpoint) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  constexpr char kUsage[] = "usage: custom_transport PORT [PORT-TO-MEET]\n";
+  const std::string first_word = argc > 1 ? argv[1] : "";
+  if (first_word == "--help" || first_word == "-h") return std::cout << kUsage, 0;
   clusterkit::Options options = clusterkit::Options::Loopback();
   clusterkit::Endpoint peer;
   if (argc < 2 || argc > 3 || !ReadPort(argv[1], options.bus) ||
       (argc == 3 && !ReadPort(argv[2], peer))) {
-    std::cerr << "usage: custom_transport PORT [PORT-TO-MEET]\n";
+    std::cerr << kUsage;
     return 2;
   }
   options.client = options.bus;  // There are no clients to serve.

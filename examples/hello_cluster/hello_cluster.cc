@@ -1,6 +1,5 @@
 // A node in a process, which prints what happens. Start one, then others that meet it:
-//   hello_cluster 17001
-//   hello_cluster 17002 17001
+//   hello_cluster 17001 & hello_cluster 17002 17001
 #include <iostream>
 #include <string>
 
@@ -17,10 +16,13 @@ struct PrintEvents : clusterkit::Observer {
 };
 
 int main(int argc, char** argv) {
-  if (argc < 2) return std::cerr << "usage: hello_cluster PORT [PORT-TO-MEET]\n", 2;
-  const auto at = [](const std::string& port) {
-    return clusterkit::Endpoint{"127.0.0.1", static_cast<uint16_t>(std::stoul(port))};
+  const std::string usage = "usage: hello_cluster PORT [PORT-TO-MEET]\n", last = argv[argc - 1];
+  if (last == "--help" || last == "-h") return std::cout << usage, 0;
+  const auto at = [](const std::string& word) {  // Port 0 if the word is no port.
+    const int n = std::atoi(word.c_str());
+    return clusterkit::Endpoint{"127.0.0.1", static_cast<uint16_t>(n > 0 && n < 65536 ? n : 0)};
   };
+  if (argc < 2 || at(argv[1]).port == 0 || at(last).port == 0) return std::cerr << usage, 2;
   clusterkit::Options options = clusterkit::Options::Loopback();
   options.bus = options.client = at(argv[1]);  // There are no clients to serve.
   clusterkit::uv::Loop loop(uv_default_loop());

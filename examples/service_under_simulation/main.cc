@@ -43,6 +43,7 @@ sim::RunOptions RunCounters(bool mistake, bool on_disk) {
 // Prints all that happens.
 int Replay(const std::string& path, sim::RunOptions options) {
   std::ifstream file(path);
+  if (file.peek(); !file) return std::cerr << "cannot read " << path << "\n", 2;
   const std::string text{std::istreambuf_iterator<char>(file), {}};
   const absl::StatusOr<sim::FaultScript> script = sim::ParseScript(text);
   if (!script.ok()) return std::cerr << path << ": " << script.status() << "\n", 2;
@@ -74,9 +75,11 @@ int main(int argc, char** argv) {
       replay = argv[++i];
     } else if (const auto dash = word.find('-'); !absl::SimpleAtoi(word.substr(0, dash), &first) ||
                                                  !absl::SimpleAtoi(word.substr(dash + 1), &last)) {
-      std::cerr << "usage: service_under_simulation [SEED[-SEED] [--small] | --replay SCRIPT]\n"
-                   "                                [--mistake] [--memory]\n";
-      return 2;
+      const bool help = word == "--help" || word == "-h";
+      (help ? std::cout : std::cerr)
+          << "usage: service_under_simulation [SEED[-SEED] [--small] | --replay SCRIPT]\n"
+             "                                [--mistake] [--memory]\n";
+      return help ? 0 : 2;
     }
   }
   const sim::RunOptions options = RunCounters(mistake, on_disk);

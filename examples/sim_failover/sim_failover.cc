@@ -45,7 +45,11 @@ class Timeline {
 
 }  // namespace
 
-int main() {
+int main(int argc, char** argv) {
+  constexpr char kUsage[] = "usage: sim_failover\nShows a failover in virtual time.\n";
+  const std::string first_word = argc > 1 ? argv[1] : "";
+  if (first_word == "--help" || first_word == "-h") return std::cout << kUsage, 0;
+  if (argc > 1) return std::cerr << kUsage, 2;
   Cluster cluster(/*seed=*/1, clusterkit::Options::Loopback());
   const absl::Status formed =
       clusterkit::sim::Form(cluster, {.primaries = 3, .replicas_per_primary = 1});

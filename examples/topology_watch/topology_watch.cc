@@ -2,10 +2,10 @@
 //   topology_watch 127.0.0.1:7000
 #include <unistd.h>
 
-#include <cstdlib>
 #include <iostream>
 #include <string>
 
+#include "absl/strings/numbers.h"
 #include "absl/time/clock.h"
 #include "clusterkit/describe.h"
 #include "clusterkit/redis/watcher.h"
@@ -22,12 +22,18 @@ std::string Address(const ClusterView& view, const NodeId& id) {
 }
 
 int main(int argc, char** argv) {
+  constexpr char kUsage[] = "usage: topology_watch HOST:PORT...\n";
+  const std::string first_word = argc > 1 ? argv[1] : "";
+  if (first_word == "--help" || first_word == "-h") return std::cout << kUsage, 0;
   clusterkit::redis::WatcherOptions options;
   for (int i = 1; i < argc; ++i) {
     const std::string server = argv[i];
     const size_t colon = server.rfind(':');
-    if (colon == std::string::npos) return std::cerr << "usage: topology_watch HOST:PORT...\n", 2;
-    const int port = std::atoi(server.c_str() + colon + 1);
+    int port = 0;
+    if (colon == std::string::npos || !absl::SimpleAtoi(server.substr(colon + 1), &port) ||
+        port < 1 || port > 65535) {
+      return std::cerr << server << " is not HOST:PORT\n" << kUsage, 2;
+    }
     options.servers.push_back(Endpoint{server.substr(0, colon), static_cast<uint16_t>(port)});
   }
   const auto print = [](const clusterkit::Event& event, const ClusterView& view) {

@@ -17,6 +17,11 @@ foreach(subject hello_cluster sharded_counter sharded_rocksdb sim_failover topol
     ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:hello_cluster> SKIP_RETURN_CODE 77)
 endforeach()
 
+add_test(NAME example_command_lines
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_command_lines.py)
+set_tests_properties(example_command_lines PROPERTIES LABELS examples TIMEOUT 300
+  ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:hello_cluster>)
+
 add_test(NAME example_service_under_simulation COMMAND service_under_simulation 0-4)
 add_test(NAME example_service_with_a_mistake COMMAND service_under_simulation 0-39 --mistake)
 set_tests_properties(example_service_under_simulation example_service_with_a_mistake

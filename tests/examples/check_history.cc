@@ -11,7 +11,11 @@
 
 #include "clusterkit/sim/history.h"
 
-int main() {
+int main(int argc, char** argv) {
+  constexpr char kUsage[] = "usage: check_history < HISTORY\n";
+  const std::string first_word = argc > 1 ? argv[1] : "";
+  if (first_word == "--help" || first_word == "-h") return std::cout << kUsage, 0;
+  if (argc > 1) return std::cerr << kUsage, 2;
   std::map<std::string, clusterkit::sim::History> histories;  // By key.
   std::map<int, std::pair<std::string, size_t>> requests;
   std::string what, command, key, answer;

@@ -45,6 +45,11 @@ std::string Seconds(absl::Duration duration) {
 int main(int argc, char** argv) {
   Flags flags = {{"--shards", 100}, {"--replicas", 1},       {"--kill", 49},     {"--seed", 1},
                  {"--node-timeout-ms", 2000}, {"--crash-evidence", 1}, {"--host-gone", 0}};
+  if (argc > 1 && (argv[1] == std::string("--help") || argv[1] == std::string("-h"))) {
+    std::cout << "usage: mass_failure";
+    for (const auto& [name, value] : flags) std::cout << " [" << name << "=" << value << "]";
+    return std::cout << "\n", 0;
+  }
   if (!ParseFlags(argc, argv, flags)) return 2;
 
   clusterkit::sim::MassFailure setup;
