@@ -4,6 +4,7 @@ Standard library only. Nothing here knows the library's code: a server is a prog
 """
 
 import binascii
+import concurrent.futures
 import contextlib
 import ctypes
 import fcntl
@@ -460,10 +461,28 @@ class Cluster:
 
     def form(self, replicas: int = 1) -> str:
         """Stock redis-cli makes it a cluster; returns what redis-cli said."""
-        output = redis_cli("--cluster", "create", *[f"{s.host}:{s.port}" for s in self.servers],
-                           "--cluster-replicas", str(replicas), "--cluster-yes", timeout=120)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            creating = pool.submit(
+                redis_cli, "--cluster", "create", *[f"{s.host}:{s.port}" for s in self.servers],
+                "--cluster-replicas", str(replicas), "--cluster-yes", timeout=120)
+            while concurrent.futures.wait([creating], timeout=5).not_done:
+                self._meet_again()
+        output = creating.result()
         self.wait_healthy()
         return output
+
+    def _meet_again(self) -> None:
+        """A MEET expires after the node timeout, which a TLS handshake on a busy machine can
+        outlast. redis-cli sends it only once, and would then wait for ever."""
+        first, *others = self.servers
+        with contextlib.suppress(OSError, EOFError, RespError):
+            # redis-cli gives each server an epoch just before it introduces them.
+            if any(server.cluster_info()["cluster_my_epoch"] == "0" for server in self.servers):
+                return
+            known = {node.port for node in first.nodes()}
+            for server in others:
+                if server.port not in known or len(server.nodes()) == 1:
+                    server.call("CLUSTER", "MEET", first.host, first.port)
 
     def wait_healthy(self, seconds: float = 30.0) -> None:
         """All running servers agree on a complete cluster, and every replica has its copy."""

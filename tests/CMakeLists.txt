@@ -41,7 +41,7 @@ function(clusterkit_test name)
   set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT 1800 ${has_a_core})
 endfunction()
 
-# Tests that take long and repeat what quicker ones show: scripts/test.sh leaves them to .ci/run.
+# Tests that take long for what they add: scripts/test.sh leaves them to .ci/run.
 function(clusterkit_slow_tests)
   foreach(name IN LISTS ARGN)
     if(TEST ${name})

@@ -26,4 +26,5 @@ if(TARGET kvserver AND NOT CLUSTERKIT_SANITIZE)
   endforeach()
 endif()
 
-clusterkit_slow_tests(clients_tls_ioredis clients_tls_redis_py)
+clusterkit_slow_tests(clients_mixed_ioredis clients_node_redis clients_tls_ioredis
+                      clients_tls_redis_py)

@@ -21,5 +21,5 @@ clusterkit_consumer_test(consumer_subproject ${here}/subproject.sh)
 # A second compiler has its say where it is there.
 clusterkit_consumer_test(consumer_headers_clang
   ${Python3_EXECUTABLE} -B ${here}/headers.py --together ${PROJECT_BINARY_DIR} clang++-14)
-clusterkit_slow_tests(consumer_subproject consumer_headers consumer_headers_clang)
+clusterkit_slow_tests(consumer consumer_subproject consumer_headers consumer_headers_clang)
 clusterkit_long_tests(consumer consumer_subproject)

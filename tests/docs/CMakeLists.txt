@@ -44,4 +44,4 @@ clusterkit_doc_test(diagrams ${Python3_EXECUTABLE} -B
                     ${PROJECT_SOURCE_DIR}/scripts/diagrams.py --check)
 clusterkit_doc_test(api ${PROJECT_SOURCE_DIR}/scripts/api_docs.sh ${CMAKE_CURRENT_BINARY_DIR}/api)
 set_tests_properties(docs_api PROPERTIES SKIP_RETURN_CODE 77)
-clusterkit_slow_tests(docs_demo)
+clusterkit_slow_tests(docs_api docs_demo docs_shell)

@@ -8,3 +8,4 @@ target_compile_definitions(redis_unit_test PRIVATE
 clusterkit_test(redis_sim_test LABEL sim
   SOURCES sim_test.cc
   LINK clusterkit::redis clusterkit::sim)
+clusterkit_slow_tests(redis_sim_test)
