@@ -33,10 +33,22 @@ bool NodeCore::Impl::AwaitsReplacement(const Header& header) {
   const bool went_back = header.config_epoch < known.config_epoch && header.term <= known.term;
   if (!went_back || known.term.value == 0 || !SameShard(known.shard, header.shard)) return false;
   if (known.role != Role::kPrimary || table_.slots().CountOf(known.id) == 0) return false;
-  const ClusterView::Nodes& nodes = View().nodes();
-  return std::any_of(nodes.begin(), nodes.end(), [&](const auto& node) {
+  const ClusterView& view = View();
+  const auto may_succeed = [&](const auto& node) {
     return node->primary == known.id && node->health == Health::kOnline && !node->no_failover;
-  });
+  };
+  const bool replaceable = static_cast<int>(view.voters().size()) > view.Quorum() &&
+                           std::any_of(view.nodes().begin(), view.nodes().end(), may_succeed);
+  if (!replaceable) return false;
+  // An old message of a process that was heard before is merely late.
+  PeerFacts& facts = table_.facts(known.id);
+  if (facts.facts_version == 0 &&
+      std::exchange(facts.ignored, facts.incarnation) != facts.incarnation) {
+    Emit(PeerRefused{known.bus.host, Goodbye::Reason::kProtocol,
+                     "its state file went back in time, so it is ignored until a replica has "
+                     "replaced it; if none can, force an election at a replica"});
+  }
+  return true;
 }
 
 void NodeCore::Impl::ApplyHeader(Link& link, const Header& header) {

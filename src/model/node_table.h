@@ -54,6 +54,7 @@ struct PeerFacts {
   absl::btree_map<uint64_t, Instant> newcomers;
   // When the last ping that it answered was sent.
   Instant answered_ping_of = Instant::InfinitePast();
+  uint64_t ignored = 0;  // The last incarnation that was reported to have an old state file.
   uint64_t facts_version = 0;
   Progress progress;
   bool data_missing = false;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -22,7 +23,8 @@ struct SlotChanges {
 
 // What one sync writes, as a whole or not at all.
 struct Changes {
-  std::map<SlotId, SlotChanges> slots;
+  // Cursors share them, so they are copied before they change while a cursor is open.
+  std::map<SlotId, std::shared_ptr<SlotChanges>> slots;
   std::string bookmark;
   std::string log;  // Entries of the LogStore, each behind its length.
   uint64_t log_number = 0;

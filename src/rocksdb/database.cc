@@ -216,8 +216,10 @@ std::string Database::Key(uint32_t slot, std::string_view key) {
 }
 
 absl::Status Database::Judge(const ::rocksdb::Status& status) const {
-  if (status.IsCorruption()) std::ofstream(path_ + kDamageNote) << status.ToString() << "\n";
-  return ToStatus(status, path_);
+  // RocksDB misses a blob file only when it reads one of its values.
+  if (!status.IsCorruption() && !status.IsPathNotFound()) return ToStatus(status, path_);
+  std::ofstream(path_ + kDamageNote) << status.ToString() << "\n";
+  return absl::DataLossError(ToStatus(status, path_).message());
 }
 
 bool Database::Throttled() const { return stalls_->Throttled(); }
@@ -258,15 +260,15 @@ absl::Status Database::Write(const Changes& changes) {
   SlotSet cleared;
   bool clears = false;
   for (const auto& [slot, slot_changes] : changes.slots) {
-    if (slot_changes.cleared) cleared.Add(slot);
-    clears = clears || slot_changes.cleared;
+    if (slot_changes->cleared) cleared.Add(slot);
+    clears = clears || slot_changes->cleared;
   }
   // Neighbours are cleared together.
   for (const SlotRange& run : clears ? cleared.Ranges() : std::vector<SlotRange>()) {
     CLUSTERKIT_RETURN_IF_ERROR(DeleteSlots(run.first.value, run.last.value + 1U, batch));
   }
   for (const auto& [slot, slot_changes] : changes.slots) {
-    for (const auto& [key, value] : slot_changes.keys) {
+    for (const auto& [key, value] : slot_changes->keys) {
       const std::string whole = Key(slot.value, key);
       CLUSTERKIT_RETURN_IF_ERROR(Judge(value ? batch.Put(whole, *value) : batch.Delete(whole)));
     }

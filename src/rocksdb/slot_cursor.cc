@@ -5,14 +5,18 @@
 namespace clusterkit::rocks {
 
 SlotCursor::SlotCursor(std::shared_ptr<const Database> database, SlotId slot, std::string_view from,
-                       SlotChanges pending)
-    : database_(std::move(database)),
-      pending_(std::move(pending)),
-      pending_at_(pending_.keys.lower_bound(from)) {
-  if (!pending_.cleared) {
+                       const PendingChanges& pending)
+    : database_(std::move(database)) {
+  bool cleared = false;
+  for (const std::shared_ptr<const SlotChanges>& changes : pending) {
+    if (changes == nullptr || cleared) continue;
+    layers_.push_back({changes, changes->keys.lower_bound(from)});
+    cleared = changes->cleared;
+  }
+  if (!cleared) {
     stored_ = database_->Seek(Database::Key(slot.value, from), Database::Key(slot.value + 1U));
   }
-  SkipDeleted();
+  Settle();
 }
 
 absl::Status SlotCursor::status() const {
@@ -24,29 +28,38 @@ std::string_view SlotCursor::StoredKey() const {
   return stored_->at->key().ToStringView().substr(2);
 }
 
-bool SlotCursor::AtPending() const {
-  return HasPending() && (!HasStored() || pending_at_->first <= StoredKey());
+std::string_view SlotCursor::key() const {
+  return newest_ != nullptr ? newest_->at->first : StoredKey();
 }
 
-std::string_view SlotCursor::key() const { return AtPending() ? pending_at_->first : StoredKey(); }
-
 std::string_view SlotCursor::value() const {
-  return AtPending() ? *pending_at_->second : stored_->at->value().ToStringView();
+  return newest_ != nullptr ? *newest_->at->second : stored_->at->value().ToStringView();
+}
+
+void SlotCursor::Settle() {
+  while (true) {
+    newest_ = nullptr;
+    for (const Layer& layer : layers_) {
+      if (layer.Valid() && (newest_ == nullptr || layer.at->first < key())) newest_ = &layer;
+    }
+    if (newest_ != nullptr && HasStored() && StoredKey() < key()) newest_ = nullptr;
+    if (newest_ == nullptr || newest_->at->second) return;
+    Advance();
+  }
 }
 
 void SlotCursor::Advance() {
-  if (!AtPending()) return stored_->at->Next();
-  if (HasStored() && StoredKey() == pending_at_->first) stored_->at->Next();
-  ++pending_at_;
-}
-
-void SlotCursor::SkipDeleted() {
-  while (AtPending() && !pending_at_->second) Advance();
+  if (newest_ == nullptr) return stored_->at->Next();
+  const std::string_view present = key();  // Its layer does not change.
+  if (HasStored() && StoredKey() == present) stored_->at->Next();
+  for (Layer& layer : layers_) {
+    if (layer.Valid() && layer.at->first == present) ++layer.at;
+  }
 }
 
 void SlotCursor::Next() {
   Advance();
-  SkipDeleted();
+  Settle();
 }
 
 }  // namespace clusterkit::rocks

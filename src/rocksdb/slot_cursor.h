@@ -3,8 +3,10 @@
 #ifndef CLUSTERKIT_SRC_ROCKSDB_SLOT_CURSOR_H_
 #define CLUSTERKIT_SRC_ROCKSDB_SLOT_CURSOR_H_
 
+#include <array>
 #include <memory>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "clusterkit/slot.h"
@@ -13,17 +15,20 @@
 
 namespace clusterkit::rocks {
 
+// Of one slot, the newest first. Either may be null.
+using PendingChanges = std::array<std::shared_ptr<const SlotChanges>, 2>;
+
 // Shows the slot as it was when the cursor was made. Thread-compatible.
 class SlotCursor {
  public:
   // Begins at the key `from`. The database may or may not have some of `pending` already.
   SlotCursor(std::shared_ptr<const Database> database, SlotId slot, std::string_view from,
-             SlotChanges pending);
+             const PendingChanges& pending);
   SlotCursor(const SlotCursor&) = delete;
   SlotCursor& operator=(const SlotCursor&) = delete;
 
   // False at the end of the slot, and after an error.
-  bool Valid() const { return status().ok() && (HasPending() || HasStored()); }
+  bool Valid() const { return status().ok() && (newest_ != nullptr || HasStored()); }
   absl::Status status() const;
   // These REQUIRE: Valid(). The views last until Next().
   std::string_view key() const;
@@ -31,18 +36,23 @@ class SlotCursor {
   void Next();
 
  private:
-  bool HasPending() const { return pending_at_ != pending_.keys.end(); }
+  struct Layer {
+    std::shared_ptr<const SlotChanges> changes;
+    decltype(SlotChanges::keys)::const_iterator at;
+    bool Valid() const { return at != changes->keys.end(); }
+  };
+
   bool HasStored() const { return stored_ != nullptr && stored_->at->Valid(); }
   std::string_view StoredKey() const;
-  // Whether the next key is a pending one, which hides a stored one of the same name.
-  bool AtPending() const;
+  // Finds the next key that is not deleted.
+  void Settle();
+  // Moves all layers and the database past the present key.
   void Advance();
-  void SkipDeleted();
 
   const std::shared_ptr<const Database> database_;
-  const SlotChanges pending_;
-  decltype(SlotChanges::keys)::const_iterator pending_at_;
+  std::vector<Layer> layers_;                // The newest first.
   std::unique_ptr<Database::Range> stored_;  // Null if the slot was cleared.
+  const Layer* newest_ = nullptr;            // It has the present key. Null: the database has it.
 };
 
 }  // namespace clusterkit::rocks

@@ -4,7 +4,6 @@
 #include "clusterkit/rocksdb/store.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <map>
 #include <utility>
@@ -78,8 +77,9 @@ class Store final : public RocksStore, private LogStore {
   }
 
   absl::Status Restore(const Change& piece, bool first) override {
-    SlotChanges& changes = next_.slots[piece.slot];
-    if (first) changes = {/*cleared=*/true, {}};
+    if (first) next_.slots.erase(piece.slot);
+    SlotChanges& changes = Edit(piece.slot);
+    changes.cleared = changes.cleared || first;
     for (std::string_view rest = piece.data; !rest.empty();) {
       const auto key = TakeText(rest), value = TakeText(rest);
       if (!key || !value) {
@@ -128,10 +128,10 @@ class Store final : public RocksStore, private LogStore {
       store_->failure_.Update(cursor->status());
     }
     void Put(std::string_view key, std::string_view value) override {
-      store_->next_.slots[slot_].keys.insert_or_assign(std::string(key), std::string(value));
+      store_->Edit(slot_).keys.insert_or_assign(std::string(key), std::string(value));
     }
     void Delete(std::string_view key) override {
-      store_->next_.slots[slot_].keys.insert_or_assign(std::string(key), std::nullopt);
+      store_->Edit(slot_).keys.insert_or_assign(std::string(key), std::nullopt);
     }
 
    private:
@@ -160,17 +160,23 @@ class Store final : public RocksStore, private LogStore {
 
   std::vector<std::string> LoadEntries() override { return std::exchange(found_entries_, {}); }
 
-  // Of the slot, the newest first. Either may be null.
-  std::array<const SlotChanges*, 2> PendingOf(SlotId slot) const {
-    const auto find = [slot](const Changes& changes) -> const SlotChanges* {
+  SlotChanges& Edit(SlotId slot) {
+    std::shared_ptr<SlotChanges>& changes = next_.slots[slot];
+    if (changes == nullptr) changes = std::make_shared<SlotChanges>();
+    if (changes.use_count() > 1) changes = std::make_shared<SlotChanges>(*changes);
+    return *changes;
+  }
+
+  PendingChanges PendingOf(SlotId slot) const {
+    const auto find = [slot](const Changes& changes) {
       const auto found = changes.slots.find(slot);
-      return found == changes.slots.end() ? nullptr : &found->second;
+      return found == changes.slots.end() ? nullptr : found->second;
     };
     return {find(next_), find(*last_)};
   }
 
   std::optional<std::string> Get(SlotId slot, std::string_view key) {
-    for (const SlotChanges* changes : PendingOf(slot)) {
+    for (const auto& changes : PendingOf(slot)) {
       if (changes == nullptr) continue;
       const auto found = changes->keys.find(key);
       if (found != changes->keys.end()) return found->second;
@@ -183,13 +189,7 @@ class Store final : public RocksStore, private LogStore {
   }
 
   std::unique_ptr<SlotCursor> Walk(SlotId slot, std::string_view from) const {
-    SlotChanges pending;
-    for (const SlotChanges* changes : PendingOf(slot)) {
-      if (changes == nullptr || pending.cleared) continue;
-      pending.keys.insert(changes->keys.lower_bound(from), changes->keys.end());
-      pending.cleared = changes->cleared;
-    }
-    return std::make_unique<SlotCursor>(database_, slot, from, std::move(pending));
+    return std::make_unique<SlotCursor>(database_, slot, from, PendingOf(slot));
   }
 
   const std::shared_ptr<Database> database_;  // Syncs and cursors may outlive the store.

@@ -47,7 +47,9 @@ bool CopyFeed::HasWork() const {
 
 bool CopyFeed::Holds(SlotId slot) const {
   return std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& entry) {
-    return entry.second.deferred_bytes > most_deferred_bytes_ && entry.second.copied == slot.value;
+    const Replica& replica = entry.second;
+    return (replica.deferred_bytes > most_deferred_bytes_ && replica.copied == slot.value) ||
+           (replica.draining && replica.draining->first == slot);
   });
 }
 
@@ -126,6 +128,7 @@ void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now
     }
     replica.under_way.pop_front();
   }
+  if (replica.draining && confirm.taken >= replica.draining->second) replica.draining.reset();
   replica.confirmed = confirm;
   replica.heard = now;
 }
@@ -186,7 +189,10 @@ void CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
     }
     if (replica.piece.empty()) {  // There are no more.
       replica.pieces = nullptr;
-      replica.deferred_bytes = 0;
+      // The replica takes no new records meanwhile, and must not fall behind the log again.
+      if (std::exchange(replica.deferred_bytes, 0) > most_deferred_bytes_ / 8) {
+        replica.draining = {slot, replica.sent + 1};
+      }
       replica.missing.Remove(slot);
       replica.copied = NextSlotOf(replica.missing, replica.copied);
       continue;
@@ -241,6 +247,7 @@ void CopyFeed::Tick(Instant now) {
   const SlotDigests digests = NextDigests();
   std::vector<LinkId> silent;
   for (auto& [link, replica] : replicas_) {
+    if (now - replica.advanced > patience_) replica.draining.reset();
     const bool blocks_writes = replica.deferred_bytes > most_deferred_bytes_;
     if (now - (blocks_writes ? replica.advanced : replica.heard) > patience_) {
       silent.push_back(link);

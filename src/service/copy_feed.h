@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "clusterkit/copy_set.h"
@@ -89,6 +90,8 @@ class CopyFeed {
     std::string piece;             // The next one, of which a part was sent.
     size_t piece_sent = 0;
     size_t deferred_bytes = 0;   // Of the records of that slot since its first piece.
+    // The slot whose many deferred records the replica applies, until it takes this message.
+    std::optional<std::pair<SlotId, uint64_t>> draining;
     uint64_t sent = 0;           // Messages.
     std::deque<Sent> under_way;  // Those that are not confirmed.
     size_t bytes_under_way = 0, slots_under_way = 0;

@@ -22,6 +22,7 @@ constexpr size_t kMostInboxBytes = size_t{128} << 20;
 
 FollowMessage CopyIntake::Request(const NodeId& node) const {
   FollowMessage follow{node, copy_->Ends(), kStreamVersion};
+  follow.copy = copy_->number();
   follow.committed = copy_->committed();
   if (copy_->distrusted()) return follow;
   follow.history = copy_->history();

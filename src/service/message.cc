@@ -21,6 +21,7 @@ struct WriteBody {
     if (message.version == 0) return;
     out.Number(message.version);
     out.Number(message.least_version);
+    out.Number(message.copy);
     out.At(message.committed);
     message.history.Write(out);
     out.Number(message.recent_from);
@@ -111,6 +112,7 @@ void Read(BytesReader& in, FollowMessage& message) {
   if (message.version == 0) return;
   message.least_version = in.Number();
   if (message.least_version > kStreamVersion) return;  // The rest may have another form.
+  message.copy = in.Number();
   message.committed = in.At();
   message.history = TermHistory::Read(in);
   message.recent_from = in.Number();

@@ -38,6 +38,7 @@ struct FollowMessage {
   uint64_t version = 0;
   // From version 1 on:
   uint64_t least_version = 0;  // The replica speaks no lower one.
+  uint64_t copy = 0;           // See CopyId.
   Position committed = {};
   TermHistory history = {};  // Empty: the replica needs all slots.
   uint64_t recent_from = 0;

@@ -6,7 +6,7 @@
 namespace clusterkit {
 
 void RestartCheck::OnFollow(const FollowMessage& follow) {
-  Told told{std::nullopt, follow.committed};
+  Told told{std::nullopt, follow.committed, follow.copy};
   if (!follow.ends.empty() && follow.ends.front() != Position()) told.end = follow.ends.front();
   told_[follow.node] = told;
 }
@@ -38,7 +38,9 @@ RestartCheck::Decision RestartCheck::Judge(const Situation& situation) const {
     yield.furthest = std::max({yield.furthest, told.committed, told.end.value_or(Position())});
     if (told.end && *told.end > situation.own) {
       further = true;
-      member_further = member_further || (member && online && !node->no_failover);
+      // After a snapshot the node has another copy than the one that the voters would elect.
+      const bool known = told.copy == 0 ? member : situation.in_sync.Admits({node->id, told.copy});
+      member_further = member_further || (known && online && !node->no_failover);
       if (online) yield.successors.push_back(node->id);
     } else if (told.end && member) {
       ++witnesses;

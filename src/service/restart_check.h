@@ -56,6 +56,7 @@ class RestartCheck {
   struct Told {
     std::optional<Position> end;  // Empty: the node has no complete data.
     Position committed;
+    uint64_t copy = 0;  // Zero: a node of release 0.1 does not tell its number.
   };
 
   std::map<NodeId, Told> told_;

@@ -115,6 +115,9 @@ TEST_CASE("Writes to a slot wait when a replica has deferred too many of them") 
   TalkOnce(leader, replica);
   CHECK(leader.feed->Holds(SlotId{5}));
   CHECK_FALSE(leader.feed->Holds(SlotId{6}));
+  // Also while the replica applies them.
+  while (leader.feed->ProgressOfAll().at(0).slots == 5) TalkOnce(leader, replica);
+  CHECK(leader.feed->Holds(SlotId{5}));
   Talk(leader, replica);
   CHECK_FALSE(leader.feed->Holds(SlotId{5}));
 }

@@ -57,6 +57,14 @@ TEST_CASE("A restarted winner gives way to a copy that has come further") {
   CHECK(f.Judge(/*waited=*/true).kind == Verdict::kBehind);
 }
 
+TEST_CASE("A restarted winner does not wait for ever for a copy that no voter would elect") {
+  Fixture f;
+  f.nodes.Remove(9);
+  f.check.OnFollow({TestNode(8), {{Epoch{3}, 101}}, kStreamVersion, 0, /*copy=*/77});
+  CHECK(f.Judge().kind == Verdict::kBehind);
+  CHECK(f.Judge(/*waited=*/true).kind == Verdict::kLeadUnproven);
+}
+
 TEST_CASE("A winner that lacks a committed record never leads") {
   Fixture f;
   f.Tells(8, 100);

@@ -167,6 +167,15 @@ TEST_CASE("A damaged database is set aside, and never opens with a part of its d
     f.store.reset();
     fs::remove(GENERATE(true, false) ? f.File(".sst") : fs::path(f.options.path + "/CURRENT"));
   }
+  SECTION("a lost file of large values") {
+    f.Apply(2, "large=" + std::string(100000, 'v'));
+    f.Sync();
+    REQUIRE(f.Open().ok());
+    f.store.reset();
+    REQUIRE(fs::remove(f.File(".blob")));
+    REQUIRE(f.Open().ok());
+    if (f.notices.empty()) CHECK(absl::IsDataLoss(f.store->Read(SlotId{2}, "").status()));
+  }
   SECTION("a bit of a table, which only a read finds") {
     REQUIRE(f.Open().ok());
     f.store.reset();
