@@ -339,7 +339,8 @@ struct CopiesChanged {
 // A vote, an epoch, or a change of slots or voters could not be saved. Nothing depends on an
 // unsaved state, so the node sends and changes nothing more. Observer::OnWarning tells of other
 // saves that fail. Or, with AlreadyExists: a peer has found another process with this node's id.
-// This node then serves and sends nothing more, and the host is to end.
+// This node then serves and sends nothing more, and the host is to end. A Server also tells its
+// `on_event` in this way that the state machine has failed.
 struct Halted {
   absl::Status cause;
   friend bool operator==(const Halted&, const Halted&) = default;

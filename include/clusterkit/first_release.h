@@ -11,10 +11,14 @@
 
 #include "clusterkit/types.h"
 
-// Such members share an anonymous union. The -Wall of clang, unlike that of g++, would ask every
-// program that fills Node::Deps or ReplicationStatus by position for braces around the union.
-#if defined(__clang__) && !defined(CLUSTERKIT_KEEP_MISSING_BRACES_WARNING)
+// Such members share an anonymous union, for which compilers warn of programs that were clean: the
+// -Wall of clang asks for braces around the union, and the -Wextra of both for a value although the
+// union has a default. A program built with -Werror would break.
+#ifndef CLUSTERKIT_KEEP_INITIALIZER_WARNINGS
+#pragma GCC diagnostic ignored "-Wmissing-field-initializers"
+#ifdef __clang__
 #pragma clang diagnostic ignored "-Wmissing-braces"
+#endif
 #endif
 
 namespace clusterkit {

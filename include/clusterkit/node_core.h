@@ -146,7 +146,7 @@ class NodeCore {
   // see closed links, and may have replaced it within moments.
   virtual void EndAuthority() = 0;
   // The next batch has a save that must be synced, whether or not the state has changed.
-  virtual void RequestSave() = 0;
+  virtual void RequestSave() {}
 
   // --- Outputs -------------------------------------------------------------------------------
   virtual Ready TakeReady() = 0;                // Moves the pending batch out.
