@@ -93,8 +93,8 @@ class ClusterView {
 
   ClusterState state() const { return own_.state; }
   DownReason down_reason() const { return own_.down_reason; }
-  // This node owns slots, but has lost their data. The host must not serve these slots, and must
-  // not copy what is here to replicas.
+  // This node owns slots, but has lost their data or has stepped down. The host must not serve
+  // these slots, and must not copy what is here to replicas.
   bool data_missing() const { return own_.data_missing; }
   bool allow_reads_when_down() const { return own_.allow_reads_when_down; }
   // Slots that this node, a primary, gives away or receives.

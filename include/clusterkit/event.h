@@ -70,7 +70,7 @@ struct AddressChanged {
     kGossip,   // A third node's, while it failed here.
     kLearned,  // Ours, as a peer sees us.
     kCommand,  // Ours, by Reconfigure.
-    kFound,    // It answered there, when we looked for another node.
+    kFound,    // It answered at an address that we tried.
   } cause = Cause::kSaidSo;
   NodeId id;
   Endpoint bus, client;

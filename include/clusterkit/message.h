@@ -317,11 +317,11 @@ struct Header {
   // there will be.
   bool writes_paused = false;
   bool progress_unknown = false;  // The sender's host has not reported any since its start.
-  Endpoint bus, client;           // Hosts may be empty: the receiver uses what it sees.
+  Endpoint bus, client;           // Hosts may be empty: the receiver finds where it answers.
   bool no_failover = false;
   bool safe_writes = false;  // Options::safe_writes.
   int replica_priority = kUsualReplicaPriority;
-  bool data_missing = false;  // Owns slots but has lost their content.
+  bool data_missing = false;  // Owns slots but has lost their content, or has stepped down.
   // Digest of the voters that the sender counts; see VoterSets. Zero: it does not say.
   uint64_t voters_digest = 0;
   bool abstaining = false;  // Is a voter, but may not vote yet; see VoterAdmission.

@@ -101,7 +101,7 @@ class Node {
 
   // --- Commands ----------------------------------------------------------------------------
   // A command that does not return OK has changed nothing. Each of them returns Unavailable if the
-  // node has halted (see Halted). Effects follow the call: see AfterEffects.
+  // node has halted because a save failed (see Halted). Effects follow the call: see AfterEffects.
   //
   // Introduces this node to the node at `bus`. Gossip then introduces both to all others. Ends in
   // the event NodeAdded or MeetFailed. While nobody listens at the address, this node dials it

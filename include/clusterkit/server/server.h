@@ -101,8 +101,8 @@ class Server {
   void OnRequest(Handler handler);
 
   // Serves until SIGTERM or SIGINT, and hands over to a replica then; or until Node::Stop, or a
-  // Node::Leave that succeeds. Returns the status for main(): 0, or 1 if the state file could not
-  // be saved or the state machine has failed. `on_event` hears the cause of either as Halted.
+  // Node::Leave that succeeds. Returns the status for main(): 0, or 1 if the node has halted or
+  // the state machine has failed. `on_event` hears the cause of either as Halted.
   int Run();
 
   Service& service();
