@@ -52,10 +52,10 @@ class Builder:
         return (self.objects(name + "_a", sources[:half], mode)
                 + self.objects(name + "_b", sources[half:], mode))
 
-    def whole(self, name: str, sources: List[Path], libraries: List[str]) -> None:
+    def whole(self, name: str, sources: List[Path]) -> None:
         program = self.work / name
         commands = [["g++", *map(str, self.objects(name, sources)), "-o", str(program),
-                     *libraries, *self.today.link]]
+                     *self.today.link]]
         if name in RUNS:
             commands.append(["env", "-C", str(self.work), str(program), *RUNS[name]])
         for command in commands:
@@ -83,7 +83,7 @@ def build(builder: Builder, folder: Path) -> Optional[str]:
     if name in IN_PART:
         builder.part(name, sources)
     else:
-        builder.whole(name, sources, ["-lrocksdb"] if name == "sharded_rocksdb" else [])
+        builder.whole(name, sources)
     return None
 
 

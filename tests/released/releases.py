@@ -1,7 +1,6 @@
 """What the tests of released programs share: the sources of a release, and today's library."""
 
 import contextlib
-import os
 import shutil
 import subprocess
 import sys
@@ -50,11 +49,16 @@ class Installation:
     def __init__(self, build: Path, prefix: Path) -> None:
         output_of(["cmake", "--install", build, "--prefix", prefix])
         self.prefix = prefix
-        package_files = next(prefix.rglob("clusterkit-core.pc")).parent
-        os.environ["PKG_CONFIG_PATH"] = os.pathsep.join(
-            filter(None, [str(package_files), os.environ.get("PKG_CONFIG_PATH")]))
-        flags = output_of(["pkg-config", "--cflags", "--libs", "clusterkit-sim",
-                           "clusterkit"]).split()
-        to_link = [flag for flag in flags if flag.startswith(("-l", "-L", "-Wl,", "-pthread"))]
-        self.compile = ["g++", "-std=c++20", "-O0", "-w", *(f for f in flags if f not in to_link)]
-        self.link = ["-Wl,-S", *to_link, *(["-fuse-ld=gold"] if shutil.which("ld.gold") else [])]
+        # pkg-config takes ten seconds to walk from the library's own packages to those of Abseil,
+        # so it is asked only for what they require. tests/consumer tries the package files.
+        required = {name for path in prefix.rglob("clusterkit-*.pc")
+                    for line in path.read_text().splitlines() if line.startswith("Requires:")
+                    for name in line.replace(",", " ").split()[1:]}
+        others = sorted(name for name in required if not name.startswith("clusterkit"))
+        self.compile = ["g++", "-std=c++20", "-O0", "-w", f"-I{prefix}/include",
+                        *output_of(["pkg-config", "--cflags", *others]).split()]
+        self.link = ["-Wl,-S", "-Wl,--start-group", *map(str, sorted(prefix.rglob("*.a"))),
+                     "-Wl,--end-group", "-Wl,--as-needed", "-pthread",
+                     *output_of(["pkg-config", "--libs", *others]).split()]
+        if shutil.which("ld.gold"):
+            self.link.append("-fuse-ld=gold")
