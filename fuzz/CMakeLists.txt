@@ -62,6 +62,7 @@ add_library(fuzzed_kvserver STATIC
   ${kvserver}/data/ziplist.cc
   ${kvserver}/server/config.cc
   ${kvserver}/server/config_directives.cc
+  ${kvserver}/server/config_file.cc
   ${kvserver}/server/config_rewrite.cc
   ${kvserver}/server/config_without_effect.cc
   ${kvserver}/server/resp_parser.cc)
