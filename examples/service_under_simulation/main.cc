@@ -52,6 +52,9 @@ int Replay(const std::string& path, sim::RunOptions options) {
   std::cout << result.trace;
   for (const auto& [rule, why] : result.violations) std::cout << rule << ": " << why << "\n";
   std::cout << result.writes.acknowledged << " answers\n";
+  for (const auto& violation : result.violations) {
+    if (violation.rule == "script") return 2;
+  }
   return result.violations.empty() ? 0 : 1;
 }
 

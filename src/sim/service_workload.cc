@@ -91,6 +91,9 @@ class ServiceWorkload : public Workload {
 
   absl::Status RunServiceLine(const Command& command) override {
     CLUSTERKIT_ASSIGN_OR_RETURN(const std::string what, command.Word(0, "what the service does"));
+    if (command.named().size() > (what == "costs" ? command.named().count("call") : 0)) {
+      return absl::InvalidArgumentError("the only key is that of service costs call=TIME");
+    }
     if (what == "unattended") {
       unattended_ = true;
     } else if (what == "load") {

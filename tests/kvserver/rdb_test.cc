@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "catch2/catch.hpp"
 #include "kvserver/data/crc64.h"
 #include "kvserver/data/keyspace.h"
 #include "kvserver/data/little_endian.h"
@@ -17,6 +16,7 @@
 #include "kvserver/data/value_digest.h"
 #include "kvserver/server/rdb_file.h"
 #include "large_values.h"
+#include "support/catch.h"
 
 namespace kv {
 namespace {

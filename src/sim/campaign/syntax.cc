@@ -114,7 +114,7 @@ class FormChecker {
       }
     }
     CLUSTERKIT_RETURN_IF_ERROR(CheckKeys(command, keys));
-    const absl::Status fits = CheckWords(words, places);
+    absl::Status fits = CheckWords(words, places);
     if (fits.ok()) return fits;
     const bool long_form = keys.size() > 6;
     return Nonsense(fits.message(), " (", command.name(), form.empty() ? "" : " ",
