@@ -2,16 +2,20 @@
 
 #include <iostream>
 
+#include "clusterkit/describe.h"
 #include "clusterkit/server/server.h"
 #include "clusterkit/slot.h"
 #include "sharded_counter/counters.h"
 
 int main(int argc, char** argv) {
-  const auto options = clusterkit::ServerOptions::FromCommandLine(argc, argv);
+  auto options = clusterkit::ServerOptions::FromCommandLine(argc, argv);
   if (absl::IsCancelled(options.status())) {  // By --help.
     return std::cout << options.status().message() << "\n", 0;
   }
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
+  options->on_event = [](const clusterkit::Event& event) {
+    std::cout << clusterkit::Describe(event) << std::endl;
+  };
   Counters counters;
   auto server = clusterkit::Server::Start(*options, &counters);
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;
