@@ -40,6 +40,9 @@ int Tolerate(int good, X509_STORE_CTX* check) {
     case X509_V_ERR_CRL_NOT_YET_VALID:
     case X509_V_ERR_UNABLE_TO_GET_CRL:
       break;
+    case X509_V_ERR_DIFFERENT_CRL_SCOPE:  // A list for end entities says nothing about CAs.
+      if (X509_STORE_CTX_get_error_depth(check) == 0) return good;
+      break;
     case X509_V_ERR_CRL_SIGNATURE_FAILURE:
     case X509_V_ERR_UNABLE_TO_GET_CRL_ISSUER:
       if (!IsAtAnchorWithoutIssuer(check)) return good;

@@ -69,6 +69,14 @@ TEST_CASE("revoking an intermediate CA revokes the nodes below it") {
   CHECK(Mentions(f.Refusal(f.FilesOf(trusted, f.under_old)), "certificate revoked"));
 }
 
+TEST_CASE("a revocation list for end entities alone is no objection to its CA") {
+  Fixture f;
+  const std::string own = f.root.Issue({}), revoked = f.root.Issue({});
+  const std::string trusted = f.root.certificate() + f.root.Revoke(revoked, 9, /*no_cas=*/true);
+  CHECK(f.Verdict(trusted, own, f.root.Issue({})) == "admitted");
+  CHECK(Mentions(f.Verdict(trusted, own, revoked), "certificate revoked"));
+}
+
 TEST_CASE("an intermediate CA alone admits its own nodes and no others") {
   Fixture f;
   const std::string revoked = f.good.Issue({}) + f.good.certificate();

@@ -49,8 +49,8 @@ class Authority {
     const Key key(EVP_EC_gen(wanted.curve.c_str()), EVP_PKEY_free);
     return PemOf(*Make(wanted, key.get(), certificate_.get())) + PemOf(key.get());
   }
-  // A list, until then, that has the certificate in `pem`.
-  std::string Revoke(const std::string& pem, int until_days) const {
+  // A list, until then, that has the certificate in `pem`. With `no_cas` its scope excludes CAs.
+  std::string Revoke(const std::string& pem, int until_days, bool no_cas = false) const {
     const std::unique_ptr<BIO, decltype(&BIO_free)> in(
         BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), BIO_free);
     const Certificate revoked(PEM_read_bio_X509(in.get(), nullptr, nullptr, nullptr), X509_free);
@@ -67,6 +67,12 @@ class Authority {
     X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(revoked.get()));
     X509_REVOKED_set_revocationDate(entry, time(-9).get());
     X509_CRL_add0_revoked(list.get(), entry);
+    if (no_cas) {
+      ISSUING_DIST_POINT* scope = ISSUING_DIST_POINT_new();
+      scope->onlyuser = 0xff;
+      X509_CRL_add1_ext_i2d(list.get(), NID_issuing_distribution_point, scope, /*crit=*/1, 0);
+      ISSUING_DIST_POINT_free(scope);
+    }
     CLUSTERKIT_CHECK(X509_CRL_sign(list.get(), key_.get(), EVP_sha256()) > 0);
     return Written([&](BIO* out) { return PEM_write_bio_X509_CRL(out, list.get()); });
   }
