@@ -74,12 +74,13 @@ absl::StatusOr<PersistentState> FileStateStore::Impl::Load() {
   if (file::SpoiltByPowerCut(*text)) {
     absl::StatusOr<PersistentState> synced = LoadSynced();
     if (synced.ok()) {
+      CLUSTERKIT_RETURN_IF_ERROR(file::Flush(synced_path_));
       warning_ = absl::StrCat(path_, " is empty or unfinished, as after a power cut: this node ",
                               "goes on with ", synced_path_, KeepSpoilt(*text));
       return synced;
     }
     // An empty file would be a first start, and the node would forget its votes.
-    if (text->empty() && absl::IsDataLoss(synced.status())) {
+    if (text->empty() && !absl::IsNotFound(synced.status())) {
       return refuse(absl::DataLossError(absl::StrCat(path_, " is empty, and ", synced_path_,
                                                      " cannot be read: ", synced.status().message(),
                                                      ". Delete both to start as a new node")));
@@ -90,6 +91,8 @@ absl::StatusOr<PersistentState> FileStateStore::Impl::Load() {
   if (!read.ok()) {
     return refuse(absl::DataLossError(absl::StrCat(path_, ": ", read.status().message())));
   }
+  // The node relies on what it loads, and the former process may have ended before its fsync.
+  CLUSTERKIT_RETURN_IF_ERROR(file::Flush(path_));
   if (!read->state.ledger) {
     RecallVotes(read->state);
   } else if (read->edited) {

@@ -177,6 +177,14 @@ absl::StatusOr<std::string> ReadFile(const std::string& path, size_t max_bytes) 
   }
 }
 
+absl::Status Flush(const std::string& path) {
+  const Descriptor file(Retry([&] { return open(path.c_str(), O_RDONLY | O_CLOEXEC); }));
+  if (file.get() < 0) return ErrnoStatus("open", path, errno);
+  if (Retry([&] { return fsync(file.get()); }) == 0) return SyncDirectoryOf(path);
+  // Such a file system has nothing to write.
+  return errno == EROFS || errno == EINVAL ? absl::OkStatus() : ErrnoStatus("fsync", path, errno);
+}
+
 absl::Status ReplaceFile(const std::string& path, std::string_view content, Descriptor& lock) {
   return Replace(path, content, /*flush=*/false, lock);
 }
@@ -206,6 +214,12 @@ absl::Status OverwriteDurably(const std::string& path, const std::string& copy,
   // Empty lines cover the rest of a longer text, so that one write leaves a whole file.
   std::string padded(content);
   padded.resize(std::max(content.size(), static_cast<size_t>(old.st_size)), '\n');
+  // A full disk must refuse the write before the write has spoilt the old text.
+  const auto size = static_cast<off_t>(padded.size());
+  if (Retry([&] { return fallocate(file.get(), FALLOC_FL_KEEP_SIZE, 0, size); }) != 0 &&
+      (errno == ENOSPC || errno == EDQUOT)) {
+    return ErrnoStatus("fallocate", path, errno);
+  }
   CLUSTERKIT_RETURN_IF_ERROR(WriteAll(file.get(), padded, path));
   if (Retry([&] { return ftruncate(file.get(), static_cast<off_t>(content.size())); }) != 0 ||
       Retry([&] { return fsync(file.get()); }) != 0) {

@@ -46,6 +46,9 @@ std::string FollowLinks(const std::string& path);
 // DataLoss if the file is larger than `max_bytes`.
 absl::StatusOr<std::string> ReadFile(const std::string& path, size_t max_bytes);
 
+// Makes the content and the name of an existing file outlive a power cut.
+absl::Status Flush(const std::string& path);
+
 // Both replace a file as a whole: whoever reads it meanwhile finds the old content or the new one.
 // The caller is the only one who replaces this file; what a crash left of <path>.tmp is
 // overwritten. The new file gets the mode and, if allowed, the owner of the old one. It is locked

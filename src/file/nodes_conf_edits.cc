@@ -88,7 +88,7 @@ absl::Status RefuseChangedByte(std::string_view tidy) {
 
 bool SpoiltByPowerCut(std::string_view text) {
   if (text.find(std::string(64, '\0')) != kNowhere) return true;
-  return !IsUtf16(text) && LacksItsEnd(text, Tidy(text));
+  return !IsUtf16(text) && (text.ends_with('\0') || LacksItsEnd(text, Tidy(text)));
 }
 
 absl::StatusOr<Reading> ReadWithEdits(std::string_view text) {

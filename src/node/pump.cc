@@ -22,7 +22,9 @@ constexpr absl::Duration kBetweenTries = absl::Seconds(1);
 absl::Status Pump::Begin(Ready first) {
   running_ = true;
   // After a restart the first save holds what was loaded, unless it must be synced.
-  if (first.save && !first.save->must_sync) promised_ = std::make_shared<SaveRequest>(*first.save);
+  if (first.save && !first.save->must_sync) {
+    written_ = promised_ = std::make_shared<SaveRequest>(*first.save);
+  }
   Accept(std::move(first));
   StartSave();
   running_ = false;
@@ -209,12 +211,14 @@ void Pump::OnSaveDone(const std::shared_ptr<const SaveRequest>& request,
   saving_ = false;
   if (status.ok()) {
     durable_ = request->number;
+    written_ = request;
     if (request->must_sync) promised_ = request;
     if (!save_error_.ok()) Warn("the state is saved again");
     ++(request->must_sync ? saves_synced_ : saves_);
     const absl::Duration took = ports_.loop->Now() - save_started_;
     save_.Add(static_cast<uint64_t>(std::max<int64_t>(absl::ToInt64Nanoseconds(took), 0)));
-  } else if (promised_ != nullptr && KeepsPromises(promised_->state, request->state)) {
+  } else if (promised_ != nullptr && KeepsPromises(promised_->state, request->state) &&
+             KeepsPromises(written_->state, request->state)) {
     GoOnWithout(*request, status);
   } else {
     failure_ = status;

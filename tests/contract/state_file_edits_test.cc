@@ -162,6 +162,23 @@ TEST_CASE("a file that is cut off anywhere loses no vote, and the log says what 
   CHECK(f.Refuses("", "Delete both"));
 }
 
+TEST_CASE("a file whose end was never written gives way to the synced one") {
+  Fixture f;
+  for (size_t zeros = 1; zeros < 100; ++zeros) {
+    INFO(zeros);
+    const std::string spoilt = f.text.substr(0, f.text.size() - zeros) + std::string(zeros, '\0');
+    CHECK((f.Loaded(spoilt) == f.state));
+    CHECK(f.Warns("as after a power cut"));
+  }
+}
+
+TEST_CASE("an empty file is no first start while the synced one cannot be read") {
+  Fixture f;
+  fs::remove(f.path + ".synced");
+  fs::create_directory(f.path + ".synced");
+  CHECK(f.Refuses("", "cannot be read"));
+}
+
 TEST_CASE("a file of a newer format is refused as such, whatever its lines are") {
   Fixture f;
   CHECK(f.Refuses("a new kind of line\n" + f.With("format 2", "format 3"), "of a newer release"));

@@ -3,6 +3,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "clusterkit/node.h"
@@ -99,6 +100,18 @@ TEST_CASE("an epoch that cannot be saved halts a node that went on without other
   REQUIRE(f.node->BumpEpoch());
   CHECK(f.halted);
   CHECK(f.node->view()->self().config_epoch == Epoch{});
+}
+
+TEST_CASE("a node halts if it cannot take back a change that was saved without a sync") {
+  Fixture f;
+  const absl::Status full = *std::exchange(f.store.at_once, absl::OkStatus());
+  f.Start();
+  REQUIRE(f.node->BeginImport(ViewBuilder::SlotsOf(2), TestNode(2)) == absl::OkStatus());
+  f.Pass(absl::Seconds(1));
+  f.store.at_once = full;
+  REQUIRE(f.node->EndMigration(ViewBuilder::SlotsOf(2)) == absl::OkStatus());
+  f.Pass(absl::Seconds(1));
+  CHECK(f.halted);
 }
 
 TEST_CASE("epochs, votes, slots and voters are promises; health, addresses and replicas are not") {
