@@ -280,6 +280,7 @@ void NodeCore::Impl::CloseLink(LinkId id) {
 }
 
 void NodeCore::Impl::DialDue() {
+  if (gone_) return;
   for (const NodeId& peer : links_.TakeDueDials(now_)) {
     const KnownNode* node = table_.Find(peer);
     if (node == nullptr || node->bus.host.empty() || node->bus.port == 0) continue;
