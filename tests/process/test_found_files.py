@@ -4,6 +4,7 @@ import os
 import pathlib
 import shutil
 import socket
+import time
 from typing import Tuple
 
 import harness
@@ -64,6 +65,21 @@ class Files(Case):
         low.call("SAVE")
         self.assertEqual((low.directory / "dump.rdb.kept-1").read_bytes(), backup.read_bytes())
 
+    def test_the_snapshot_of_a_shard_that_a_node_has_left_is_no_backup(self):
+        primary, replica = self.owner_of_all(), self.started(*CLUSTER)
+        self.wait_write(primary, LOW, "of the shard")
+        replica.call("CLUSTER", "MEET", HOST, primary.port)
+        name = primary.text("CLUSTER", "MYID")
+        wait_until(lambda: replica.call("CLUSTER", "REPLICATE", name) == "OK", 20, "it follows")
+        wait_until(lambda: replica.call("DBSIZE") == 1, 20, "it has a copy")
+        wait_until(lambda: replica.call("SAVE") == "OK", 20, "it has saved")
+        primary.kill()
+        replica.call("CLUSTER", "RESET", "HARD")
+        wait_until((replica.directory / "dump.rdb.former").exists, 20, "the file is set aside")
+        replica.kill()
+        replica.start()
+        self.assertEqual(replica.call("DBSIZE"), 0)
+
     def test_a_file_that_is_put_in_place_under_a_running_server_is_kept(self):
         server = self.started()
         server.call("SAVE")
@@ -84,6 +100,9 @@ class Files(Case):
         log.parent.mkdir()
         log.write_bytes(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n")
         os.utime(snapshot, (1000, 1000))
+        self.assert_refused(self.run_to_end(*server.arguments), "dump.rdb is older")
+        os.utime(log, (time.time() + 60,) * 2)  # As if the directory were copied later.
+        os.utime(snapshot, (time.time() + 70,) * 2)
         self.assert_refused(self.run_to_end(*server.arguments), "dump.rdb is older")
         os.utime(log, (999, 999))
         server.start()

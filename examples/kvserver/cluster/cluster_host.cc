@@ -345,6 +345,7 @@ void ClusterHost::Act(const clusterkit::Event& event) {
 
 void ClusterHost::OnOwnRole(const clusterkit::RoleChanged& event) {
   if (left_) return;  // About to end; what it holds does not matter any more.
+  if (event.shard_changed) server_.persistence().SetAside();
   if (event.to == Role::kReplica) {
     if (event.primary.has_value()) replication_.Follow(*event.primary, event.shard_changed);
   } else if (event.cause == clusterkit::RoleChanged::Cause::kElected) {

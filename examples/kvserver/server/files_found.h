@@ -24,12 +24,12 @@ struct FileStamp {
 std::optional<FileStamp> StampOfFile(const std::string& path);
 
 // Gives the file a second name, "<path>.kept-<number>", under which it outlasts the next snapshot,
-// and returns that name. Takes no room until then. Without hard links the file is renamed.
+// and returns that name. Takes no room until then. Where no hard link is allowed it is a copy.
 absl::StatusOr<std::string> KeepFile(const std::string& path);
 
 // FailedPrecondition if the working directory has an append-only file of Redis with data that the
-// snapshot may lack.
-absl::Status CheckNoAppendOnlyFile(const Config& config);
+// snapshot may lack. `snapshot_taken_s` is the unix time in the snapshot's head; 0: unknown.
+absl::Status CheckNoAppendOnlyFile(const Config& config, int64_t snapshot_taken_s);
 
 }  // namespace kv
 

@@ -1,6 +1,7 @@
 #include "kvserver/server/persistence.h"
 
 #include <chrono>
+#include <cstdio>
 #include <utility>
 #include <vector>
 
@@ -65,7 +66,6 @@ std::string Persistence::path() const { return server_.config().dbfilename; }
 // --- Loading ---
 
 absl::Status Persistence::Load(absl::FunctionRef<void()> meanwhile) {
-  if (absl::Status status = CheckNoAppendOnlyFile(server_.config()); !status.ok()) return status;
   RemoveAbandonedRdbFiles(path());
   own_file_ = StampOfFile(path());
   const int64_t began_ms = NowMs();
@@ -78,12 +78,14 @@ absl::Status Persistence::Load(absl::FunctionRef<void()> meanwhile) {
         Log(LogLevel::kNotice, absl::StrCat("Loading ", path(), ": ", read / (all / 100 + 1),
                                             " %, ", server_.keyspace().size(), " keys"));
       });
-  if (absl::IsNotFound(contents.status())) return absl::OkStatus();
+  if (absl::IsNotFound(contents.status())) return CheckNoAppendOnlyFile(server_.config(), 0);
   if (!contents.ok()) {
     return absl::Status(contents.status().code(),
                         absl::StrCat("Fatal error loading the DB, check server logs. Exiting: ",
                                      path(), " ", contents.status().message()));
   }
+  absl::Status current = CheckNoAppendOnlyFile(server_.config(), contents->head.created_s);
+  if (!current.ok()) return current;
   keys_loaded_ = contents->keys;
   loaded_ = std::move(contents->head);
   changes_at_save_ = server_.keyspace().changes();
@@ -113,7 +115,6 @@ absl::Status Persistence::Save() {
   absl::StatusOr<RdbHead> head = Head();
   if (!head.ok()) return head.status();
   Keyspace& keyspace = server_.keyspace();
-  KeepFileOfOthers();
   RdbFile file(path());
   std::string bytes;
   RdbEncoder encoder(&bytes, *head, keyspace.size(), keyspace.expiring_size());
@@ -126,6 +127,7 @@ absl::Status Persistence::Save() {
   });
   encoder.Finish();
   status.Update(file.Append(bytes));
+  KeepFileOfOthers();
   status.Update(file.Commit());
   own_file_ = StampOfFile(path());
   last_ok_ = status.ok();
@@ -148,6 +150,17 @@ void Persistence::KeepFileOfOthers() {
       absl::StrCat(path(), " was replaced while this server ran, and was not loaded. ",
                    kept.ok() ? "It is kept as " + *kept : std::string(kept.status().message()),
                    ". To restore a backup, stop the server first."));
+}
+
+void Persistence::SetAside() {
+  const bool disk_was_ok = last_ok_;
+  StopBackground();
+  last_ok_ = disk_was_ok;
+  if (!own_file_.has_value() || StampOfFile(path()) != own_file_) return;
+  const std::string former = path() + ".former";
+  if (std::rename(path().c_str(), former.c_str()) != 0) return;
+  own_file_.reset();
+  Log(LogLevel::kNotice, absl::StrCat("The snapshot of the former shard is now ", former));
 }
 
 void Persistence::NoteSaved(uint64_t changes) {
@@ -173,7 +186,6 @@ void Persistence::Begin(const RdbHead& head) {
   Log(LogLevel::kNotice, "Background saving started");
   began_s_ = last_try_s_ = UnixSeconds();
   changes_at_begin_ = keyspace.changes();
-  KeepFileOfOthers();
   job_ = new Job(path());
   job_->owner = this;
   job_->work.data = job_;
@@ -202,6 +214,7 @@ void Persistence::HandToDisk() {
   job_->bytes.clear();
   job_->bytes.swap(chunk_);
   job_->last = !encoder_.has_value();
+  if (job_->last) KeepFileOfOthers();
   job_->writing = true;
   uv_queue_work(
       server_.loop(), &job_->work,

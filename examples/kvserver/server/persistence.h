@@ -50,6 +50,8 @@ class Persistence {
   absl::Status StartInBackground(bool* scheduled);
   // What is being saved in the background is not to be saved.
   void StopBackground();
+  // The node has left its shard: a later start must not take that shard's snapshot for a backup.
+  void SetAside();
   // About ten times a second.
   void Cron();
   // Whether the configuration asks for a snapshot at the end of the process.
