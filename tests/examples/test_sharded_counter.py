@@ -86,12 +86,13 @@ class ShardedCounter(ExampleTest):
             wait_until(lambda: history.answers() > before + 500, 60, "clients are served")
         history.check()
 
-    def test_what_is_too_long_ends_the_connection_and_not_the_node(self) -> None:
+    def test_what_is_too_long_is_refused_in_words(self) -> None:
         self.form(3)
         before = self.count("GET", "apples")
-        with contextlib.closing(Client(self.ports[0])) as flood, self.assertRaises(OSError):
+        with contextlib.closing(Client(self.ports[0])) as flood:
             flood.socket.sendall(b"x" * (4 << 20))
-            flood.hear()
+            self.assertEqual(flood.hear(), "REFUSED a line may have 1048576 bytes at most")
+            self.assertEqual(flood.ask("x\nhello"), "REFUSED say INCR key or GET key")
         self.assertEqual(self.count("GET", "apples"), before)
 
     def test_clients_leave_half_of_the_open_files_to_the_node(self) -> None:

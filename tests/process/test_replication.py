@@ -509,7 +509,7 @@ class AsPrimary(harness.ProcessTest):
             stranger.call("PSYNC", "?", "-1")
         replica = self.replica()
         own = self.primary.text("CLUSTER", "MYID")
-        self.assertEqual(replica.call("REPLCONF", "primary-id", own), "OK")
+        self.assertEqual(replica.call("REPLCONF", "primary-id", own, "capa", "history"), "OK")
         replica.sync()
         self.assertEqual(replica.data, {b"ready": b"1"})
 

@@ -392,6 +392,7 @@ class Impostors(harness.ProcessTest):
                 (hello() + heartbeat(more=bytes_field(62, bytes_field(1, name[third])
                                                       + number_field(2, 600))),
                  lambda: not sees(name[third]))}
+        other.kill()  # While it runs, even a node that speaks in its name is refused as a twin.
         for who, context in self.strangers.items():
             for act, (data, _) in acts.items():
                 with self.subTest(who=who, act=act), contextlib.suppress(OSError):
