@@ -106,8 +106,8 @@ bool Service::Impl::StepDown(std::vector<NodeId> successors) {
     tenure_.stepped_down = Now();
     won_.reset();
   }
-  tenure_.successors = successors;
-  node_->StepDown(successors);
+  tenure_.successors = std::move(successors);
+  node_->StepDown(std::vector(*tenure_.successors));
   return false;
 }
 

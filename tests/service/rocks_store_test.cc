@@ -53,8 +53,9 @@ struct Fixture {
   absl::Status Open() {
     store.reset();
     auto opened = RocksStore::Open(options, SetOrDelete, ListFrom);
-    if (opened.ok()) store = *std::move(opened);
-    return opened.status();
+    if (!opened.ok()) return opened.status();
+    store = *std::move(opened);
+    return absl::OkStatus();
   }
   std::string Apply(uint16_t slot, const std::string& record) const {
     return store->Apply({SlotId{slot}, record, "applied"}).value();
@@ -62,7 +63,11 @@ struct Fixture {
   std::string List(uint16_t slot, const std::string& from = "") const {
     return store->Read(SlotId{slot}, from).value();
   }
-  void Sync(const std::string& bookmark = "synced") const { REQUIRE(store->Sync(bookmark)().ok()); }
+  void Sync(const std::string& bookmark = "synced") const {
+    StateMachine::Wait wait = store->Sync(bookmark);
+    const absl::Status status = wait ? wait() : absl::UnknownError("the store did not sync");
+    REQUIRE(status == absl::OkStatus());
+  }
   // The newest file of the database with this ending.
   fs::path File(const std::string& ending) const {
     fs::path newest;

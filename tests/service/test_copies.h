@@ -69,7 +69,8 @@ inline CopyMessage OverTheWire(const CopyMessage& message) {
 }
 
 inline absl::Status Take(TestCopy& replica, CopyMessage message) {
-  REQUIRE(replica.intake->Queue(std::move(message), 0).ok());
+  const absl::Status queued = replica.intake->Queue(std::move(message), 0);
+  REQUIRE(queued.ok());
   const absl::Status taken = replica.intake->Work(Turn());
   replica.copy.CheckInvariants();
   return taken;

@@ -16,7 +16,8 @@ constexpr uint64_t kMostValueBytes = uint64_t{1} << 40;
 constexpr size_t kPieceBytes = size_t{64} << 10;
 constexpr uint64_t kChecksumStart = 0xcbf29ce484222325;
 
-enum Kind : char { kEnd, kString, kContainer, kMoreString, kMoreMembers };
+// Kinds of records.
+constexpr char kEnd = 0, kString = 1, kContainer = 2, kMoreString = 3, kMoreMembers = 4;
 
 uint64_t Checksum(uint64_t seed, std::string_view bytes) {
   constexpr uint64_t kPrime = 0x9e3779b97f4a7c15;
