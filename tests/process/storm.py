@@ -23,7 +23,7 @@ import tempfile
 import threading
 import time
 from collections import Counter
-from typing import Callable, Dict, List, Optional, Tuple
+from typing import Callable, Dict, List, Optional, Set, Tuple
 
 import harness  # Finds kvtools.
 import network
@@ -91,6 +91,8 @@ class Storm:
         # Until when, and how it ends.
         self.struck: Dict[int, Tuple[float, Callable[[], None]]] = {}
         self.count: Counter = Counter()
+        self.names = [server.myself().id for server in cluster.servers]
+        self.down: Set[str] = set()  # Nodes whose process has ended.
 
     def turn(self) -> None:
         now = time.monotonic()
@@ -108,6 +110,7 @@ class Storm:
 
     def let_go(self, at: int) -> None:
         self.struck.pop(at)[1]()
+        self.down.discard(self.names[at])
 
     def end(self) -> None:
         for at in list(self.struck):
@@ -133,6 +136,7 @@ class Storm:
         if not self.has_two_other_copies(at):
             return None
         end(server)
+        self.down.add(self.names[at])
         return functools.partial(server.start, wait=0)
 
     def has_two_other_copies(self, at: int) -> bool:
@@ -146,7 +150,9 @@ class Storm:
             info = leader.info("replication")
         except (OSError, EOFError, RespError):
             return False
-        return info["safe_writes"] == "ready" and int(info["safe_writes_copies"]) == REPLICAS + 1
+        # Not safe_writes_copies, which also counts replicas that are only about to be in sync.
+        in_sync = set(info["safe_writes_in_sync"].split(",")) - self.down
+        return info["safe_writes"] == "ready" and len(in_sync) == REPLICAS + 1
 
 
 def look_for(cluster: Cluster, keys: List[str]) -> None:
