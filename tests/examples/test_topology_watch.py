@@ -35,8 +35,11 @@ class Watched(ExampleTest):
         watch.wait_for(rf"slots {slot} .*:{other.port} -> .*:{primary.port}")
         # Otherwise the heir leaves the slot to the old primary, which then stays one.
         wait_until(lambda: slot in heir.sees(primary.port).slots, 20, "the heir hears of the slot")
+        # Redis stops gossiping about a dead node once that node has no slots.
+        heir.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
         primary.kill()
         watch.wait_for(f":{primary.port} FAIL")
+        heir.call("CONFIG", "SET", "cluster-replica-no-failover", "no")
         watch.wait_for(f":{heir.port} is primary")
         watch.wait_for(f"slots .* -> .*:{heir.port}")
         # Six servers and nobody else.

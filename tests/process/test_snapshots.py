@@ -441,6 +441,7 @@ class InCluster(harness.ProcessTest):
         time.sleep(0.3)  # For its configuration to be on disk.
         before = self.syncs(other)
         self.replica.kill()
+        (self.replica.directory / "dump.rdb.former").rename(self.replica.directory / "dump.rdb")
         self.replica.start()
         self.assertIn("The snapshot is of another shard", self.replica.log())
         wait_until(lambda: self.replica.info("replication").get("master_link_status") == "up"
