@@ -24,3 +24,8 @@ if(TARGET clusterkit_server)
   target_link_libraries(slot_moves PRIVATE clusterkit::server)
   clusterkit_warnings(slot_moves)
 endif()
+
+add_executable(digests digests.cc)
+target_include_directories(digests PRIVATE ${PROJECT_SOURCE_DIR}/examples)
+target_link_libraries(digests PRIVATE clusterkit::sim absl::str_format)
+clusterkit_warnings(digests)
