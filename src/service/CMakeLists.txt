@@ -6,19 +6,24 @@ clusterkit_library(service
     commit_watch.cc
     copy_feed.cc
     copy_intake.cc
-    fitness.cc
+    follower_role.cc
     founding.cc
     joining.cc
-    links.cc
+    leader.cc
     message.cc
-    requests.cc
+    move_commands.cc
+    peer_links.cc
+    primary_role.cc
+    replies.cc
+    request_queue.cc
     restart_check.cc
-    roles.cc
     service.cc
+    service_host.cc
     shard_copy.cc
     shard_copy_disk.cc
     shard_copy_snapshot.cc
     shard_log.cc
+    shard_replica.cc
     slot_arrivals.cc
     slot_departures.cc
     slot_ledger.cc

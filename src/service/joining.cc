@@ -1,9 +1,11 @@
-// How this node finds its place, and its peers after a move: what founding.h decides, carried out.
+#include "service/joining.h"
 
+#include <memory>
+#include <optional>
+#include <string>
 #include <utility>
 #include <variant>
-
-#include "service/impl.h"
+#include <vector>
 
 namespace clusterkit {
 namespace {
@@ -15,49 +17,48 @@ constexpr absl::Duration kFirstDials = absl::Milliseconds(500);
 
 }  // namespace
 
-void Service::Impl::Join(Founding founding) {
-  joining_ = Joining{std::move(founding), Now()};
-  if (node_ == nullptr) return;
-  const std::optional<std::string> tag = FounderTag(joining_->founding, node_->options().bus);
+Joining::Joining(ServiceHost& host, Founding founding)
+    : host_(host), founding_(std::move(founding)), began_(host.Now()) {
+  if (!host_.started()) return;
+  const std::optional<std::string> tag = FounderTag(founding_, host_.node().options().bus);
   if (!tag) return;
-  Options options = node_->options();
-  options.details.metadata[kFounder] = *tag;
+  Options options = host_.node().options();
+  options.details.metadata[Service::kFounder] = *tag;
   // If the metadata has no room, the other founders go by the order of their own lists.
-  (void)node_->Reconfigure(options);
+  (void)host_.node().Reconfigure(options);
 }
 
-void Service::Impl::TakePlace() {
-  Joining& joining = *joining_;
-  const std::shared_ptr<const ClusterView> view = View();
-  const Instant now = Now();
+void Joining::Tick() {
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const Instant now = host_.Now();
   const auto meet = [&](const std::vector<Endpoint>& buses) {
-    if (buses.empty() || now - joining.met_at < node_->options().HandshakeTimeout()) return;
-    joining.met_at = now;
-    for (const Endpoint& bus : buses) (void)node_->Meet(bus);
+    if (buses.empty() || now - met_at_ < host_.node().options().HandshakeTimeout()) return;
+    met_at_ = now;
+    for (const Endpoint& bus : buses) (void)host_.node().Meet(bus);
   };
   const auto explain = [&](const std::string& why) {
-    if (!why.empty() && now - joining.began > kAcquaintance) Say(absl::UnavailableError(why));
+    if (!why.empty() && now - began_ > kAcquaintance) host_.Say(absl::UnavailableError(why));
   };
-  if (view->nodes().size() > 1 && now - joining.began > kFirstDials) {
-    meet(FoundersToMeetAgain(joining.founding, *view));
+  if (view->nodes().size() > 1 && now - began_ > kFirstDials) {
+    meet(FoundersToMeetAgain(founding_, *view));
   }
-  if (joining.placed) return;
-  if (!joining.slots_owned_since && view->slots().AssignedCount() == kSlotCount) {
-    joining.slots_owned_since = now;
+  if (placed_) return;
+  if (!slots_owned_since_ && view->slots().AssignedCount() == kSlotCount) {
+    slots_owned_since_ = now;
   }
-  joining.founding.patient = now - joining.slots_owned_since.value_or(now) < kAcquaintance;
-  const FoundingStep step = NextFoundingStep(joining.founding, node_->options().bus, *view);
+  founding_.patient = now - slots_owned_since_.value_or(now) < kAcquaintance;
+  const FoundingStep step = NextFoundingStep(founding_, host_.node().options().bus, *view);
   if (const auto* nodes = std::get_if<MeetNodes>(&step)) {
     meet(nodes->buses);
     explain(nodes->why);
   } else if (const auto* wait = std::get_if<WaitForOthers>(&step)) {
     explain(wait->why);
   } else if (const auto* take = std::get_if<TakeSlots>(&step)) {
-    (void)node_->AddSlots(take->slots);
+    (void)host_.node().AddSlots(take->slots);
   } else if (const auto* follow = std::get_if<FollowPrimary>(&step)) {
-    (void)node_->Replicate(follow->primary);
+    (void)host_.node().Replicate(follow->primary);
   } else {
-    joining.placed = true;
+    placed_ = true;
   }
 }
 

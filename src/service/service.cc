@@ -1,208 +1,195 @@
 #include "clusterkit/service/service.h"
 
-#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
-#include "absl/strings/str_cat.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "base/status_macros.h"
-#include "clusterkit/routing.h"
-#include "service/impl.h"
+#include "service/joining.h"
+#include "service/move_commands.h"
+#include "service/peer_links.h"
+#include "service/replies.h"
+#include "service/request_queue.h"
+#include "service/service_host.h"
+#include "service/shard_replica.h"
 
 namespace clusterkit {
+
+// The way of a write: RequestQueue, Leader::Execute, CopyFeed, PeerLinks; and on its confirmation
+// Leader::AdvanceCommitIndex and Replies. This class wires the parts, and tells when each runs.
+class Service::Impl final : public PeerLinks::Receiver {
+ public:
+  Impl(const ServiceOptions& options, StateMachine* machine, Ports ports)
+      : host_(options, std::move(ports)), shard_(host_, links_, replies_, machine) {}
+
+  absl::Status Start(Node* node, const Endpoint& listen);
+  void Join(Founding founding) { joining_.emplace(host_, std::move(founding)); }
+  void Tick();
+  void OnEvent(const Event& event);
+  void Submit(Request request);
+  // Runs a command of MoveCommands, and what follows from it.
+  template <typename Call>
+  auto Move(Call call) {
+    auto result = call(moves_);
+    if (result.ok()) {
+      Advance();
+      Flush();
+    }
+    return result;
+  }
+  Service::Status status() const;
+
+  void OnLinkUp(LinkId link) override { shard_.OnLinkUp(link); }
+  void OnLinkDown(LinkId link) override { shard_.OnLinkDown(link); }
+  void OnMessage(LinkId link, CopyMessage message, size_t bytes) override;
+
+ private:
+  // Does what the view says now.
+  void Advance();
+  // Sends what has gathered, and calls back.
+  void Flush();
+  // Has RunBatch() run when the loop has read what is there. So what comes together goes on
+  // together, in one message to each follower and with one sync.
+  void ScheduleBatch();
+  void RunBatch();
+  void Sync();
+
+  ServiceHost host_;
+  PeerLinks links_{host_, *this};
+  Replies replies_{host_};
+  ShardReplica shard_;
+  RequestQueue requests_{host_, shard_, replies_};
+  MoveCommands moves_{host_, links_, shard_};
+  std::optional<Joining> joining_;
+
+  // The version of the view, and whether writes were executed, when held requests were last tried.
+  std::pair<uint64_t, bool> tried_ = {0, false};
+  bool scheduled_ = false;
+  bool left_ = false;  // This node has stopped, or has left the cluster.
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
 
 absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
   if (!node->options().safe_writes) {
     return absl::InvalidArgumentError("a Service needs Options::safe_writes");
   }
-  if (absl::IsFailedPrecondition(copy_.bookmark_status())) return copy_.bookmark_status();
-  // Replicas may have lost their state files, too, so this may be the only data there is.
-  const std::shared_ptr<const ClusterView> view = node->view();
-  if (copy_.whole() && !copy_.IsOf(view->self().shard) && view->nodes().size() == 1) {
-    return absl::FailedPreconditionError(
-        "the state machine has data of a cluster that this node does not know: bring back the "
-        "node's state file, or delete the data and have it copied from the others");
-  }
-  if (const absl::Status status = ports_.transport->Listen(listen, this); !status.ok()) {
-    return status;
-  }
-  node_ = node;
-  silence_ = std::clamp(node->options().node_timeout, absl::Seconds(1), absl::Seconds(5));
-  last_io_ = Now();
-  const NodeView self = View()->self();
-  if (!copy_.bookmark_status().ok()) {
-    copy_.Ascribe(self.shard);
-    Say(absl::DataLossError(
-        "the bookmark of this node's data is malformed, so nobody knows which records the data "
-        "has: it counts as lost, and stays until a snapshot of another copy replaces it"));
-  }
-  if (!copy_.IsOf(self.shard)) copy_.Clear(self.shard, Draw(), Turn(&ports_.now));
-  // If another copy has the data, that one shall take over.
-  lost_ = self.slot_count > 0 && !copy_.whole();
-  if (lost_) node_->ReportDataPresent(false);
-  Report();
+  CLUSTERKIT_RETURN_IF_ERROR(shard_.CheckData(*node->view()));
+  CLUSTERKIT_RETURN_IF_ERROR(host_.ports().transport->Listen(listen, &links_));
+  host_.Start(node);
+  shard_.Start();
   Tick();
   return absl::OkStatus();
 }
 
 void Service::Impl::Tick() {
-  if (node_ == nullptr) return;
-  copy_.CheckInvariants();
-  if (joining_ && !left_) TakePlace();
-  // A node whose data is of no use falls silent, and is replaced.
-  if (copy_.health().ok()) node_->ReportHostAlive();
-  if (feed_) {
-    feed_->Tick(Now());
-  } else {
-    (void)copy_.GoOnComparing();
-  }
-  // A replica whose disk keeps it from confirming is still there.
-  if (upstream_ && (confirm_due_ || upstream_->intake.behind())) Confirm();
-  EndStrangers();
-  WatchCommits();
-  Look();
-  TryHeld();
-  GiveUpLate();
-  Report();
-  Deliver();
+  if (!host_.started()) return;
+  if (joining_ && !left_) joining_->Tick();
+  shard_.Tick();
+  links_.EndStrangers();
+  Advance();
+  requests_.RetryHeld();
+  replies_.FailLate();
+  requests_.RefuseLate();
+  shard_.Report();
+  Flush();
 }
 
 void Service::Impl::OnEvent(const Event& event) {
-  if (const auto* ended = std::get_if<ElectionEnded>(&event)) {
-    // Without any votes an operator has decided, and perhaps another one elsewhere.
-    if (ended->how == ElectionEnded::How::kWon && ended->needed > 0) OnElected(*ended);
-  } else if (const auto* pause = std::get_if<WritePauseChanged>(&event)) {
-    pause_ = pause->number;
-  } else if (const auto* failover = std::get_if<FailoverProgress>(&event)) {
-    awaited_ = failover->step != FailoverProgress::Step::kTimedOut;
-  } else if (const auto* role = std::get_if<RoleChanged>(&event)) {
-    if (node_ != nullptr && role->id == View()->self().id) {
-      awaited_ = false;
-      last_io_ = Now();
-      if (role->to == Role::kReplica) EndTenure();
-    }
-  } else if (const auto* departed = std::get_if<Departed>(&event)) {
+  if (const auto* departed = std::get_if<Departed>(&event)) {
     left_ = left_ || departed->kind == Departure::kStop ||
             (departed->kind == Departure::kLeave && departed->status.ok());
-  } else if (std::holds_alternative<Halted>(event)) {
-    left_ = true;
   }
-  if (node_ == nullptr) return;
-  Look();
-  Deliver();
+  left_ = left_ || std::holds_alternative<Halted>(event);
+  shard_.OnEvent(event);
+  if (!host_.started()) return;
+  Advance();
+  Flush();
 }
 
-void Service::Impl::Say(const absl::Status& notice) {
-  constexpr absl::Duration kNewAfter = absl::Minutes(1);
-  constexpr size_t kMostRemembered = 64;
-  if (!options_.on_notice) return;
-  const Instant now = Now();
-  std::erase_if(said_, [&](const auto& said) { return now - said.second > kNewAfter; });
-  std::string text(notice.message());
-  if (said_.size() >= kMostRemembered && !said_.contains(text)) return;
-  if (said_.insert_or_assign(std::move(text), now).second) options_.on_notice(notice);
+void Service::Impl::Submit(Request request) {
+  requests_.Submit(std::move(request));
+  if (shard_.leader() != nullptr) ScheduleBatch();
+  Flush();
 }
 
-bool Service::Impl::Ready() const {
-  if (node_ == nullptr || left_ || diverged_ || !copy_.health().ok()) return false;
-  if (joining_ && !joining_->placed) return false;
-  const std::shared_ptr<const ClusterView> view = View();
-  if (view->state() != ClusterState::kOk || view->data_missing()) return false;
-  const NodeView* owner = view->PrimaryOf(view->self().shard);
-  if (owner == nullptr) return true;  // The shard has no slots, and so no data.
-  return copy_.whole() && (owner->id != view->self().id || !ChecksRestart());
+void Service::Impl::OnMessage(LinkId link, CopyMessage message, size_t bytes) {
+  if (!shard_.Take(link, message, bytes) && !moves_.OnMessage(link, message))
+    return links_.HangUp(link);
+  ScheduleBatch();
 }
 
-absl::Status Service::Impl::MoveSlots(const SlotSet& slots, const NodeId& to) {
-  if (const absl::Status status = CheckMayMove(); !status.ok()) return status;
-  const std::shared_ptr<const ClusterView> view = View();
-  const NodeView* target = view->Find(to);
-  if (target == nullptr) return absl::NotFoundError("unknown node");
-  if (target->role != Role::kPrimary || target->shard == view->self().shard) {
-    return absl::InvalidArgumentError("the target must be the primary of another shard");
-  }
-  const int copies = CountCopies(*view, target->shard), least = node_->options().min_copies;
-  if (copies < least) {
-    return absl::FailedPreconditionError(absl::StrCat("the target's shard has ", copies,
-                                                      " nodes, and safe writes need ", least,
-                                                      ": give it replicas first"));
-  }
-  SlotSet foreign = slots;
-  foreign.Remove(view->slots().SlotsOf(view->self().id));
-  if (!foreign.Empty()) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("slot ", foreign.Ranges().front().first.value, " is not here"));
-  }
-  copy_.Write(Record::Kind::kPlan, {}, EncodePlan(slots, target->shard));
-  Look();
-  Deliver();
-  return absl::OkStatus();
+void Service::Impl::Advance() {
+  const std::shared_ptr<const ClusterView> view = shard_.Advance();
+  // A request that waits for this node to serve, or for another one, need not wait for a tick.
+  const bool writable =
+      shard_.leader() != nullptr && !shard_.paused() && !shard_.copy().backlogged();
+  const auto situation = std::make_pair(view->version(), writable);
+  if (std::exchange(tried_, situation) != situation) requests_.RetryHeld();
+  if (Leader* leader = shard_.leader()) leader->feed().Feed(Turn::Spent());
+  if (shard_.copy().MustSync() || shard_.HasWork()) ScheduleBatch();
+  if (shard_.HasNews(*view)) shard_.Report();
 }
 
-absl::Status Service::Impl::CancelMove() {
-  if (const absl::Status status = CheckMayMove(); !status.ok()) return status;
-  SlotSet stay;
-  for (const SlotId slot : copy_.ledger().leaving()) stay.Add(slot);
-  copy_.Write(Record::Kind::kPlan, {}, EncodePlan(stay, ShardId()));
-  (void)node_->EndMigration(stay);  // Some may be marked.
-  Look();
-  Deliver();
-  return absl::OkStatus();
+void Service::Impl::Flush() {
+  moves_.CarryOut();
+  if (Leader* leader = shard_.leader()) leader->SendRecords();
+  replies_.Deliver();
 }
 
-absl::StatusOr<SlotSet> Service::Impl::TakeBackSlots() {
-  CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
-  const std::shared_ptr<const ClusterView> view = View();
-  // What a node that is cut off knows of the other shard may be old.
-  if (!MayAcknowledge(*view, Now())) {
-    return absl::FailedPreconditionError("this node does not reach a majority of the voters");
-  }
-  const SlotSet back = moves_->departures.TakeBack(*view);
-  if (back.Empty()) {
-    return absl::FailedPreconditionError(
-        "no slot waits for a shard whose nodes have all failed or were forgotten");
-  }
-  Look();
-  Deliver();
-  return back;
+void Service::Impl::ScheduleBatch() {
+  if (std::exchange(scheduled_, true)) return;
+  host_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
+    if (!alive.expired()) RunBatch();
+  });
+}
+
+void Service::Impl::RunBatch() {
+  const ShardCopy& copy = shard_.copy();
+  scheduled_ = false;
+  shard_.Work();
+  const uint64_t kept = copy.kept();
+  scheduled_ = true;  // The sync that Advance() asks for begins right below.
+  Advance();
+  scheduled_ = false;
+  Flush();  // The followers work while this copy syncs.
+  Sync();
+  // The end of a sync confirms more, but a snapshot should not wait for each one.
+  const bool synced = copy.kept() == copy.log().end().offset;
+  if (shard_.follower() != nullptr && (synced || !copy.whole())) shard_.follower()->ConfirmIfDue();
+  if (shard_.HasWork()) ScheduleBatch();
+  if (copy.kept() == kept && copy.health().ok()) return;
+  Advance();
+  Flush();
+}
+
+// Other nodes and clients are heard meanwhile.
+void Service::Impl::Sync() {
+  StateMachine::Wait wait = shard_.copy().BeginSync();
+  if (!wait) return;
+  if (!host_.ports().run_aside) return shard_.copy().EndSync(wait());
+  auto result = std::make_shared<absl::Status>();
+  host_.ports().run_aside([wait = std::move(wait), result]() mutable { *result = wait(); },
+                          [this, alive = std::weak_ptr<bool>(alive_), result] {
+                            if (alive.expired()) return;
+                            shard_.copy().EndSync(*result);
+                            if (shard_.follower() != nullptr) shard_.follower()->Confirm();
+                            ScheduleBatch();  // What came meanwhile is next.
+                          });
 }
 
 Service::Status Service::Impl::status() const {
   Service::Status status;
-  status.health = copy_.health();
-  status.agreement = agreement_;
-  status.leads = feed_.has_value();
-  status.progress = OwnProgress();
-  status.ready = Ready();
-  status.safe = feed_ ? safe_ : copy_.applied().offset;
-  status.slots_to_move = CountSlotsToMove();
-  status.waiting = held_.size() + waiting_.size();
-  if (!feed_) return status;
-  status.bytes_copied = moves_->departures.bytes_copied();
-  for (const CopyFeed::Progress& replica : feed_->ProgressOfAll()) {
-    status.replicas.push_back({replica.node, replica.confirmed, static_cast<int>(replica.slots)});
-  }
+  shard_.Describe(status);
+  status.ready = host_.started() && !left_ && (!joining_ || joining_->placed()) && shard_.IsReady();
+  status.slots_to_move = moves_.CountSlotsToMove();
+  status.waiting = requests_.held() + replies_.waiting();
   return status;
-}
-
-// A shard that has given away all its slots has no leader that could hear that they were taken.
-int Service::Impl::CountSlotsToMove() const {
-  const SlotLedger& ledger = copy_.ledger();
-  if (node_ == nullptr) return 0;
-  const std::shared_ptr<const ClusterView> view = View();
-  const auto waits = [&](SlotId slot) {
-    const NodeView* owner = view->OwnerOf(slot);
-    return owner == nullptr || owner->shard == view->self().shard;
-  };
-  const auto handed_off =
-      std::count_if(ledger.handed_off().begin(), ledger.handed_off().end(), waits);
-  return static_cast<int>(ledger.leaving().size()) + static_cast<int>(handed_off);
-}
-
-absl::Status Service::Impl::CheckMayMove() const {
-  if (!moves_) return absl::FailedPreconditionError("this node does not lead its shard");
-  if (pause_ == 0) return absl::OkStatus();
-  return absl::FailedPreconditionError("another node is about to lead this shard: ask that one");
 }
 
 Service::Service(const ServiceOptions& options, StateMachine* machine, Ports ports)
@@ -216,10 +203,14 @@ void Service::Join(std::vector<Endpoint> founders, int copies) {
   impl_->Join({std::move(founders), copies});
 }
 absl::Status Service::MoveSlots(const SlotSet& slots, const NodeId& to) {
-  return impl_->MoveSlots(slots, to);
+  return impl_->Move([&](MoveCommands& moves) { return moves.MoveSlots(slots, to); });
 }
-absl::Status Service::CancelMove() { return impl_->CancelMove(); }
-absl::StatusOr<SlotSet> Service::TakeBackSlots() { return impl_->TakeBackSlots(); }
+absl::Status Service::CancelMove() {
+  return impl_->Move([](MoveCommands& moves) { return moves.CancelMove(); });
+}
+absl::StatusOr<SlotSet> Service::TakeBackSlots() {
+  return impl_->Move([](MoveCommands& moves) { return moves.TakeBackSlots(); });
+}
 void Service::Tick() { impl_->Tick(); }
 void Service::OnEvent(const Event& event, Instant) { impl_->OnEvent(event); }
 void Service::Write(SlotId slot, std::string record, Safety safety, Done done) {

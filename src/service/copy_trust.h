@@ -1,0 +1,21 @@
+// What is known against this node's copy of the data, whatever the role.
+
+#ifndef CLUSTERKIT_SERVICE_COPY_TRUST_H_
+#define CLUSTERKIT_SERVICE_COPY_TRUST_H_
+
+#include "absl/status/status.h"
+#include "clusterkit/time.h"
+
+namespace clusterkit {
+
+struct CopyTrust {
+  bool lost = false;       // The node was told that the data of its slots is not here.
+  bool diverged = false;   // The leader lacks records that this copy knows to be committed.
+  absl::Status agreement;  // See Service::Status.
+  Instant distrusted_at =
+      Instant::InfinitePast();  // When the copy was last replaced for differing.
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_COPY_TRUST_H_

@@ -1,0 +1,127 @@
+#include "service/follower_role.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "service/slot_departures.h"
+
+namespace clusterkit {
+namespace {
+
+// Between two requests to a leader that lacks what this copy has. Each begins a snapshot in vain.
+constexpr absl::Duration kAfterDivergence = absl::Seconds(5);
+
+// Between two replacements of this copy because it differs from that of the leader.
+constexpr absl::Duration kBetweenReplacements = absl::Hours(1);
+
+}  // namespace
+
+void FollowerRole::Advance(const ClusterView& view) {
+  const auto& id = view.self().primary;
+  const NodeView* leader = id ? view.Find(*id) : nullptr;
+  const Endpoint to = leader == nullptr ? Endpoint() : CopiesEndpoint(*leader);
+  const bool silent = host_.Now() - std::max(last_io_, last_try_) > host_.silence() &&
+                      !(upstream_ && upstream_->intake.behind());
+  if (upstream_ &&
+      (silent || !copy_.health().ok() || id != upstream_->leader || to != upstream_->address)) {
+    links_.HangUp(upstream_->link);
+  }
+  if (upstream_) {
+    // The leader waits for a word of its term.
+    const Epoch term = upstream_->intake.Confirmation().term;
+    if (term != confirmed_term_ && term == view.copies().term) Confirm();
+    return;
+  }
+  if (to.host.empty() || !copy_.health().ok() || copy_.clearing()) return;
+  // Whoever refused us a moment ago may not know yet that it leads.
+  if (id == tried_ &&
+      host_.Now() - last_try_ < (trust_.diverged ? kAfterDivergence : Service::kTick))
+    return;
+  tried_ = id;
+  last_try_ = host_.Now();
+  upstream_.emplace(
+      Upstream{links_.NewId(), *id, to, CopyIntake(&copy_, [this] { return host_.Draw(); })});
+  links_.Dial(upstream_->link, to);
+}
+
+void FollowerRole::OnLinkUp() {
+  CLUSTERKIT_CHECK(upstream_);
+  links_.Send(upstream_->link, upstream_->intake.Request(host_.View()->self().id));
+}
+
+void FollowerRole::OnLinkDown() {
+  CLUSTERKIT_CHECK(upstream_);
+  // The last words of a leader that died may be records that no other copy has.
+  if (upstream_->intake.begun()) (void)upstream_->intake.Work(host_.NewTurn());
+  upstream_.reset();
+}
+
+void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
+  if (!upstream_->intake.Queue(std::move(message), bytes).ok())
+    return links_.HangUp(upstream_->link);
+  last_io_ = host_.Now();
+}
+
+void FollowerRole::Work(const Turn& turn) {
+  if (!upstream_) return;
+  if (const absl::Status taken = upstream_->intake.Work(turn); !taken.ok()) {
+    if (absl::IsDataLoss(taken) && copy_.health().ok()) {
+      trust_.diverged = true;
+      trust_.agreement = taken;
+      host_.Say(taken);
+    }
+    return links_.HangUp(upstream_->link);
+  }
+  if (upstream_->intake.begun() && std::exchange(trust_.diverged, false))
+    trust_.agreement = absl::OkStatus();
+  last_io_ = host_.Now();
+  if (Disagrees()) return links_.HangUp(upstream_->link);  // The next link begins with a copy.
+  confirm_due_ = true;
+  // The node may answer with an event that ends this link.
+  if (copy_.whole() && std::exchange(trust_.lost, false)) host_.node().ReportDataPresent(true);
+}
+
+// To be copied anew mends what was damaged here. It does not mend a state machine that makes copies
+// differ again and again, and there is one copy less meanwhile.
+bool FollowerRole::Disagrees() {
+  const auto difference = copy_.TakeDifference();
+  if (!difference) return false;
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const bool again = host_.Now() - trust_.distrusted_at < kBetweenReplacements;
+  // Of two copies nobody can tell which one is right, and one would be the last.
+  const bool others = CountCopies(*view, view->self().shard) > 2;
+  const bool first = trust_.agreement.ok();
+  trust_.agreement = absl::DataLossError(absl::StrCat(
+      "slot ", difference->slot.value, " was other than the leader's after record ",
+      difference->offset, ": ",
+      again    ? "Apply() or Copy() does not depend on the records alone, and must be mended"
+      : others ? "this copy is replaced; if that happens again, mend Apply() or Copy()"
+               : "there are only two copies, so this one stays: find out which one is right"));
+  if (first) host_.Say(trust_.agreement);
+  if (again || !others) return false;
+  trust_.distrusted_at = host_.Now();
+  copy_.Distrust();
+  return true;
+}
+
+// The voters know the copies of a shard by the term in which they follow, so this node must have
+// heard of the term itself.
+void FollowerRole::Confirm() {
+  if (!upstream_) return;
+  ConfirmMessage confirm = upstream_->intake.Confirmation();
+  if (confirm.term != host_.View()->copies().term) confirm.term = Epoch{};
+  confirmed_term_ = confirm.term;
+  confirm_due_ = false;
+  links_.Send(upstream_->link, confirm);
+}
+
+void FollowerRole::Describe(ReplicationStatus& status) const {
+  if (upstream_ && upstream_->intake.begun()) status.linked_to = upstream_->leader;
+  status.since_last_io = host_.Now() - last_io_;
+}
+
+}  // namespace clusterkit

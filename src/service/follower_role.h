@@ -1,0 +1,77 @@
+// A replica while its node follows a primary: the link to the leader, and confirmations.
+
+#ifndef CLUSTERKIT_SERVICE_FOLLOWER_ROLE_H_
+#define CLUSTERKIT_SERVICE_FOLLOWER_ROLE_H_
+
+#include <optional>
+#include <utility>
+
+#include "service/copy_intake.h"
+#include "service/copy_trust.h"
+#include "service/peer_links.h"
+#include "service/shard_copy.h"
+
+namespace clusterkit {
+
+class FollowerRole {
+ public:
+  // All outlive this.
+  FollowerRole(ServiceHost& host, PeerLinks& links, ShardCopy& copy, CopyTrust& trust)
+      : host_(host), links_(links), copy_(copy), trust_(trust) {}
+
+  // Dials the leader, or gives up a link that is of no use.
+  void Advance(const ClusterView& view);
+  // Carries out what the leader has sent, until the turn is over.
+  void Work(const Turn& turn);
+  bool HasWork() const { return upstream_ && upstream_->intake.HasWork(); }
+  // A follower whose disk keeps it from confirming is still there.
+  void Tick() {
+    if (upstream_ && (confirm_due_ || upstream_->intake.behind())) Confirm();
+  }
+  void ConfirmIfDue() {
+    if (confirm_due_) Confirm();
+  }
+  void Confirm();
+  void OnNewPrimary() { last_io_ = host_.Now(); }
+  void HangUp() {
+    if (upstream_) links_.HangUp(upstream_->link);
+  }
+  // Ends the link, and drops what has come on it.
+  void Abandon() {
+    if (upstream_) links_.Close(std::exchange(upstream_, std::nullopt)->link);
+  }
+
+  bool Owns(LinkId link) const { return upstream_ && upstream_->link == link; }
+  // These three are for the link that the follower owns.
+  void OnLinkUp();
+  void OnLinkDown();
+  void OnMessage(CopyMessage message, size_t bytes);
+
+  void Describe(ReplicationStatus& status) const;
+
+ private:
+  struct Upstream {
+    LinkId link;
+    NodeId leader;
+    Endpoint address;
+    CopyIntake intake;
+  };
+
+  // True: this copy is to be replaced.
+  bool Disagrees();
+
+  ServiceHost& host_;
+  PeerLinks& links_;
+  ShardCopy& copy_;
+  CopyTrust& trust_;
+
+  std::optional<Upstream> upstream_;
+  std::optional<NodeId> tried_;
+  Instant last_io_, last_try_ = Instant::InfinitePast();
+  Epoch confirmed_term_;
+  bool confirm_due_ = false;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_FOLLOWER_ROLE_H_

@@ -1,0 +1,33 @@
+// How this node finds its place, and its peers after a move: what founding.h decides, carried out.
+
+#ifndef CLUSTERKIT_SERVICE_JOINING_H_
+#define CLUSTERKIT_SERVICE_JOINING_H_
+
+#include <optional>
+
+#include "service/founding.h"
+#include "service/service_host.h"
+
+namespace clusterkit {
+
+class Joining {
+ public:
+  // `host` outlives this.
+  Joining(ServiceHost& host, Founding founding);
+
+  // What the node refuses now is tried again at the next tick.
+  void Tick();
+  bool placed() const { return placed_; }
+
+ private:
+  ServiceHost& host_;
+  Founding founding_;
+  Instant began_;
+  bool placed_ = false;
+  Instant met_at_ = Instant::InfinitePast();
+  std::optional<Instant> slots_owned_since_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_JOINING_H_

@@ -1,0 +1,45 @@
+// Moves of slots as the program and other shards see them: commands, messages, and effects.
+
+#ifndef CLUSTERKIT_SERVICE_MOVE_COMMANDS_H_
+#define CLUSTERKIT_SERVICE_MOVE_COMMANDS_H_
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "service/peer_links.h"
+#include "service/shard_replica.h"
+
+namespace clusterkit {
+
+// SlotMoves, a part of the leader, decides. This class connects it with the links and the node.
+class MoveCommands {
+ public:
+  // All outlive this.
+  MoveCommands(ServiceHost& host, PeerLinks& links, ShardReplica& shard)
+      : host_(host), links_(links), shard_(shard), copy_(shard.copy()) {}
+
+  // See Service for these three.
+  absl::Status MoveSlots(const SlotSet& slots, const NodeId& to);
+  absl::Status CancelMove();
+  absl::StatusOr<SlotSet> TakeBackSlots();
+  int CountSlotsToMove() const;
+
+  // False: this node has no use for the message, and the link is to end.
+  bool OnMessage(LinkId link, const CopyMessage& message);
+  void CarryOut();
+
+ private:
+  SlotMoves* moves() const {
+    return shard_.leader() != nullptr ? &shard_.leader()->moves() : nullptr;
+  }
+  absl::Status CheckMayMove() const;
+  void OnOffer(LinkId link, const OfferMessage& offer);
+
+  ServiceHost& host_;
+  PeerLinks& links_;
+  ShardReplica& shard_;
+  ShardCopy& copy_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_MOVE_COMMANDS_H_

@@ -1,0 +1,227 @@
+#include "service/primary_role.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "clusterkit/routing.h"
+
+namespace clusterkit {
+namespace {
+
+std::string PositionText(const Position& at) {
+  return absl::StrCat("record ", at.offset, " of term ", at.term.value);
+}
+
+std::vector<NodeId> OnlineReplicas(const ClusterView& view) {
+  std::vector<NodeId> replicas;
+  for (const auto& node : view.nodes()) {
+    const bool ours = node->primary == view.self().id;
+    if (ours && node->health == Health::kOnline) replicas.push_back(node->id);
+  }
+  return replicas;
+}
+
+absl::Status Explain(const CommitWatch::Trouble& trouble) {
+  if (trouble.kind == CommitWatch::Trouble::Kind::kDiskHangs) {
+    return absl::UnavailableError(
+        "this node steps down, because a sync of its data does not end while a replica has synced "
+        "the same records: check this node's disk");
+  }
+  return absl::UnavailableError(
+      "this node steps down, because its in-sync replicas are alive and do not reach it: check the "
+      "network and the firewall before this node's port for copies");
+}
+
+}  // namespace
+
+void PrimaryRole::OnElected(const ElectionEnded& election) {
+  won_ = election.epoch;
+  if (!election_) since_ = host_.Now();
+  election_ = election;
+  watch_.OnElected(host_.Now());
+  if (election.unclean) watch_.Forget();
+}
+
+void PrimaryRole::Advance(const ClusterView& view, bool paused) {
+  const NodeView& self = view.self();
+  if (self.slot_count == 0 || !FitToLead(view) || view.data_missing() || copy_.clearing()) {
+    return StopLeading();
+  }
+  if (!copy_.whole()) {
+    // That this node may serve means that nobody else has the data, or that an operator has
+    // decided.
+    if (host_.Now() >= view.serve_until()) return;
+    copy_.Adopt();
+    if (std::exchange(trust_.lost, false)) host_.node().ReportDataPresent(true);
+  }
+  if (won_ && election_ && self.term == *won_ && (!leader_ || leader_->feed().term() != *won_)) {
+    if (!copy_.Lead(*won_, election_->unclean)) return StopLeading();
+    trust_.diverged = false;
+    if (leader_) {
+      leader_->feed().OnTerm(*won_);
+    } else {
+      leader_.emplace(host_, links_, replies_, copy_, *won_);
+      for (const auto& [link, follow] : std::exchange(followers_, {})) {
+        leader_->feed().OnFollow(link, follow, host_.Now());
+      }
+    }
+  }
+  if (!leader_) return;
+  if (leader_->AdvanceCommitIndex(view)) watch_.OnCommit();
+  // A successor that is about to be elected must have all records, and outbid all claims.
+  if (paused) return;
+  leader_->moves().Advance(view, leader_->commit_index(), MayAcknowledge(view, host_.Now()),
+                           host_.Now());
+}
+
+void PrimaryRole::StopLeading() {
+  if (leader_) leader_->Stop();
+  leader_.reset();
+}
+
+void PrimaryRole::End() {
+  StopLeading();
+  for (const auto& [link, follow] : std::exchange(followers_, {})) links_.Close(link);
+  election_.reset();
+  check_ = RestartCheck();
+  watch_.Forget();
+  if (std::exchange(successors_, std::nullopt)) host_.node().CancelStepDown();
+}
+
+void PrimaryRole::OnFollow(LinkId link, const FollowMessage& follow) {
+  if (follow.least_version > kStreamVersion) return links_.RefuseNewer(link);
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const NodeView& self = view->self();
+  const NodeView* replica = view->Find(follow.node);
+  const bool ours =
+      replica != nullptr && replica->role == Role::kReplica && replica->shard == self.shard;
+  if (self.role != Role::kPrimary || !ours) return links_.HangUp(link);  // The peer tries again.
+  links_.Keep(link);
+  watch_.OnHeard(follow.node, host_.Now());
+  if (leader_) return leader_->feed().OnFollow(link, follow, host_.Now());
+  check_.OnFollow(follow);
+  std::erase_if(followers_, [&](const auto& former) {
+    if (former.second.node != follow.node) return false;
+    if (former.first != link) links_.Close(former.first);
+    return true;
+  });
+  followers_[link] = follow;
+}
+
+void PrimaryRole::OnLinkDown(LinkId link) {
+  followers_.erase(link);
+  if (!leader_) return;
+  leader_->feed().OnLinkDown(link);
+  leader_->moves().departures.OnLinkDown(link);
+  leader_->moves().arrivals.OnLinkDown(link);
+}
+
+bool PrimaryRole::ChecksRestart() const {
+  return election_ && !election_->unclean && copy_.MayHaveGoneBack(election_->in_sync.term);
+}
+
+bool PrimaryRole::FitToLead(const ClusterView& view) {
+  if (!copy_.health().ok()) return StepDown(OnlineReplicas(view));
+  if (const auto& trouble = watch_.trouble()) {
+    host_.Say(Explain(*trouble));
+    return StepDown(trouble->successors);
+  }
+  using Kind = RestartCheck::Decision::Kind;
+  RestartCheck::Decision decision{Kind::kLead};
+  if (ChecksRestart()) {
+    const Options& options = host_.node().options();
+    const bool waited = host_.Now() - since_ >= options.ReportValidity();
+    decision =
+        check_.Judge({view, election_->in_sync, copy_.log().end(), options.min_copies, waited});
+    if (decision.kind == Kind::kWait && waited) {
+      host_.Say(absl::UnavailableError(
+          "this node has restarted, and serves when another in-sync replica has shown that the "
+          "data here is current: start the other nodes of its shard, or add a replica"));
+    }
+  }
+  if (decision.kind == Kind::kDamaged) {
+    host_.Say(absl::DataLossError(absl::StrCat(
+        "the data of this node went back in time, by damage or a restored snapshot: it ends at ",
+        PositionText(copy_.log().end()), ", and a replica has committed records beyond that. This ",
+        "node steps down, and catches up from its successor")));
+  } else if (decision.kind == Kind::kBehind) {
+    host_.Say(absl::UnavailableError(absl::StrCat(
+        "this node steps down, because it has restarted with data up to ",
+        PositionText(copy_.log().end()), ", and a replica has ", PositionText(decision.furthest))));
+  } else if (decision.kind == Kind::kLeadUnproven) {
+    host_.Say(absl::UnavailableError(
+        "this node leads after its restart without word from the other in-sync replicas; if its "
+        "data went back in time, they will refuse to follow it"));
+  }
+  if (decision.kind == Kind::kDamaged || decision.kind == Kind::kBehind) {
+    return StepDown(decision.successors);
+  }
+  if (std::exchange(successors_, std::nullopt)) host_.node().CancelStepDown();
+  return decision.kind != Kind::kWait;
+}
+
+// The node may answer with events, which come back in here. So the state changes first.
+bool PrimaryRole::StepDown(std::vector<NodeId> successors) {
+  StopLeading();
+  if (successors_ == successors) return false;
+  if (!successors_) {
+    stepped_down_ = host_.Now();
+    won_.reset();
+  }
+  successors_ = std::move(successors);
+  host_.node().StepDown(std::vector(*successors_));
+  return false;
+}
+
+void PrimaryRole::WatchCommits() {
+  if (!election_ || (!leader_ && !ChecksRestart() && !watch_.trouble())) return;
+  if (successors_ && !watch_.trouble()) return;
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const Options& options = host_.node().options();
+  const Instant now = host_.Now();
+  const CopySet& agreed = view->copies().agreed;
+  const CopySet& in_sync = agreed.open() ? election_->in_sync : agreed;
+  // Before it may lead, a restarted copy needs a majority of the in-sync set as its witnesses.
+  const int witnesses = leader_ ? 0 : static_cast<int>(in_sync.members.size() / 2);
+  CommitWatch::Situation situation{options.node_timeout,
+                                   {},
+                                   std::max(options.min_copies - 1, witnesses),
+                                   copy_.kept(),
+                                   copy_.throttled(),
+                                   MayAcknowledge(*view, now),
+                                   now};
+  const std::vector<CopyFeed::Progress> fed =
+      leader_ ? leader_->feed().ProgressOfAll() : std::vector<CopyFeed::Progress>();
+  std::optional<CoreStatus> bus;
+  for (const auto& node : view->nodes()) {
+    if (node->primary != view->self().id) continue;
+    CommitWatch::Replica replica{node->id, in_sync.AdmitsCopyAt(node->id) && !node->no_failover,
+                                 node->health};
+    if (!leader_ && check_.Heard(node->id)) watch_.OnHeard(node->id, now);
+    for (const CopyFeed::Progress& progress : fed) {
+      if (progress.node != node->id) continue;
+      watch_.OnHeard(node->id, progress.heard);
+      replica.confirmed = progress.confirmed;
+    }
+    const bool matters = replica.may_succeed && node->health != Health::kFail;
+    if (matters && watch_.Misses(node->id, options.node_timeout, now)) {
+      if (!bus) bus = host_.node().Status();
+      for (const NodeStatus& status : bus->nodes) {
+        if (status.view.id != node->id) continue;
+        replica.may_succeed = status.progress.synced;
+        if (status.pong_age) replica.answered = now - *status.pong_age;
+        replica.failure_reports = status.failure_reports;
+      }
+    }
+    situation.replicas.push_back(replica);
+  }
+  watch_.Judge(situation);
+}
+
+}  // namespace clusterkit

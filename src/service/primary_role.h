@@ -1,0 +1,69 @@
+// A replica while its node is a primary: whether it is fit to lead, and what it hears.
+
+#ifndef CLUSTERKIT_SERVICE_PRIMARY_ROLE_H_
+#define CLUSTERKIT_SERVICE_PRIMARY_ROLE_H_
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "service/commit_watch.h"
+#include "service/copy_trust.h"
+#include "service/leader.h"
+#include "service/restart_check.h"
+
+namespace clusterkit {
+
+// A primary leads once it has won an election and passed RestartCheck, and until CommitWatch or a
+// failed state machine has it step down.
+class PrimaryRole {
+ public:
+  // All outlive this.
+  PrimaryRole(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy,
+              CopyTrust& trust)
+      : host_(host), links_(links), replies_(replies), copy_(copy), trust_(trust) {}
+
+  void OnElected(const ElectionEnded& election);
+  // Begins or ceases to lead, as is due, and commits.
+  void Advance(const ClusterView& view, bool paused);
+  void WatchCommits();
+  void StopLeading();
+  // The node is no primary of this shard any more.
+  void End();
+
+  void OnFollow(LinkId link, const FollowMessage& follow);
+  void OnLinkDown(LinkId link);
+
+  Leader* leader() { return leader_ ? &*leader_ : nullptr; }
+  const Leader* leader() const { return leader_ ? &*leader_ : nullptr; }
+  bool ChecksRestart() const;
+  // A successor is elected within moments, but a hung disk keeps this node from learning of it.
+  bool HasSteppedDown() const {
+    return successors_ && host_.Now() - stepped_down_ > host_.node().options().RoundLength();
+  }
+
+ private:
+  bool FitToLead(const ClusterView& view);
+  // Returns false.
+  bool StepDown(std::vector<NodeId> successors);
+
+  ServiceHost& host_;
+  PeerLinks& links_;
+  Replies& replies_;
+  ShardCopy& copy_;
+  CopyTrust& trust_;
+
+  std::optional<ElectionEnded> election_;  // The last one that this primary has won.
+  std::optional<Epoch> won_;               // Its epoch, unless this node has stepped down since.
+  Instant since_;                          // When this primary won its first election.
+  RestartCheck check_;
+  CommitWatch watch_;
+  std::map<LinkId, FollowMessage> followers_;      // They wait until this node leads.
+  std::optional<std::vector<NodeId>> successors_;  // While this node steps down.
+  Instant stepped_down_;
+  std::optional<Leader> leader_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_PRIMARY_ROLE_H_

@@ -1,0 +1,71 @@
+#include "service/replies.h"
+
+#include <cstdint>
+#include <utility>
+
+#include "clusterkit/routing.h"
+
+namespace clusterkit {
+
+void Replies::Add(Service::Done& done, Outcome outcome) {
+  bytes_ += outcome.text.size();
+  due_.emplace_back(std::move(done), std::move(outcome));
+}
+
+void Replies::Add(Pending pending, Safety safety, uint64_t commit_index) {
+  bytes_ += pending.answer.size();
+  if (safety == Safety::kSafe && pending.offset > commit_index) {
+    waiting_.push_back(std::move(pending));
+  } else {
+    Finish(pending, /*committed=*/safety == Safety::kSafe);
+  }
+}
+
+// A round trip lies between the request and now, or the process was stopped. A committed write
+// needs no lease, because any successor has the write, too.
+void Replies::Finish(Pending& pending, bool committed) {
+  if (!(committed && pending.write) && !MayAcknowledge(*host_.View(), host_.Now())) {
+    return Fail(pending, "another node may have taken over");
+  }
+  bytes_ -= pending.answer.size();
+  Add(pending.done, {Outcome::Kind::kDone, std::move(pending.answer), {}});
+}
+
+void Replies::Fail(Pending& pending, const char* why) {
+  bytes_ -= pending.answer.size();
+  Add(pending.done, {pending.write ? Outcome::Kind::kUnknown : Outcome::Kind::kRefused, why, {}});
+}
+
+void Replies::OnCommit(uint64_t commit_index) {
+  while (!waiting_.empty() && waiting_.front().offset <= commit_index) {
+    Finish(waiting_.front(), /*committed=*/true);
+    waiting_.pop_front();
+  }
+}
+
+void Replies::FailAll(const char* why) {
+  for (Pending& pending : std::exchange(waiting_, {})) Fail(pending, why);
+}
+
+void Replies::FailLate() {
+  const Instant now = host_.Now();
+  std::erase_if(waiting_, [&](Pending& pending) {
+    if (pending.until > now) return false;
+    Fail(pending, "other copies do not answer");
+    return true;
+  });
+}
+
+void Replies::Deliver() {
+  // What a callback asks for is answered after the callback, and not within.
+  if (std::exchange(delivering_, true)) return;
+  while (!due_.empty()) {
+    for (auto& [done, outcome] : std::exchange(due_, {})) {
+      bytes_ -= outcome.text.size();
+      done(std::move(outcome));
+    }
+  }
+  delivering_ = false;
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,60 @@
+// The answers to requests: those that wait for the commit index, and those that are due.
+
+#ifndef CLUSTERKIT_SERVICE_REPLIES_H_
+#define CLUSTERKIT_SERVICE_REPLIES_H_
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "service/service_host.h"
+
+namespace clusterkit {
+
+class Replies {
+ public:
+  // The answer to a request that was executed.
+  struct Pending {
+    uint64_t offset = 0;  // A safe answer leaves when the commit index has come this far.
+    bool write = false;
+    std::string answer;
+    Service::Done done;
+    Instant until;
+  };
+
+  explicit Replies(const ServiceHost& host) : host_(host) {}  // Outlives this.
+
+  void Add(Service::Done& done, Outcome outcome);
+  void Add(Pending pending, Safety safety, uint64_t commit_index);
+  // A write may or may not count, and a read is refused.
+  void Fail(Pending& pending, const char* why);
+
+  void OnCommit(uint64_t commit_index);
+  void FailAll(const char* why);
+  void FailLate();
+  // Calls back. A callback may make further requests.
+  void Deliver();
+
+  size_t waiting() const { return waiting_.size(); }
+  // The offset for which the oldest answer waits.
+  std::optional<uint64_t> awaited() const {
+    return waiting_.empty() ? std::nullopt : std::optional(waiting_.front().offset);
+  }
+  size_t bytes() const { return bytes_; }
+
+ private:
+  void Finish(Pending& pending, bool committed);
+
+  const ServiceHost& host_;
+  std::deque<Pending> waiting_;  // Ascending by offset.
+  std::vector<std::pair<Service::Done, Outcome>> due_;
+  size_t bytes_ = 0;  // Of both.
+  bool delivering_ = false;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_REPLIES_H_

@@ -1,0 +1,86 @@
+#include "service/request_queue.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "clusterkit/routing.h"
+
+namespace clusterkit {
+
+void RequestQueue::Submit(Request request) {
+  request.until = host_.Now() + host_.options().patience;
+  const bool full =
+      held_.size() + replies_.waiting() >= host_.options().max_waiting ||
+      held_bytes_ + replies_.bytes() + request.data.size() > host_.options().max_waiting_bytes;
+  if (request.data.size() > host_.options().max_request_bytes) {
+    Refuse(request, absl::StrCat("longer than ", host_.options().max_request_bytes, " bytes"));
+  } else if ((full && request.safety == Safety::kSafe) || held_slots_.contains(request.slot) ||
+             !Try(request)) {
+    if (full) {
+      Refuse(request, "too many requests wait");
+    } else {
+      Hold(std::move(request));
+    }
+  }
+}
+
+bool RequestQueue::Try(Request& request) {
+  if (!host_.started()) return false;
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  RouteQuery query;
+  query.slots = {&request.slot, 1};
+  query.write = request.write;
+  const RouteDecision decision = Route(*view, query, host_.Now());
+  if (const auto* moved = std::get_if<Moved>(&decision)) {
+    replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", moved->to});
+    return true;
+  }
+  if (shard_.HasSteppedDown()) {
+    Refuse(request, "this node has stepped down: ask another one");
+    return true;
+  }
+  Leader* leader = shard_.leader();
+  if (!std::holds_alternative<Serve>(decision) || leader == nullptr) return false;
+  if (!leader->Takes(request) || (request.write && shard_.paused())) return false;
+  // An answer may be much longer than its question.
+  if (replies_.bytes() >= host_.options().max_waiting_bytes) return false;
+  if (request.safety == Safety::kSafe && view->copies().state == ShardCopies::State::kTooFew) {
+    Refuse(request, "too few copies of the data are there");
+    return true;
+  }
+  leader->Execute(request);
+  return true;
+}
+
+void RequestQueue::Refuse(Request& request, std::string why) {
+  replies_.Add(request.done, {Outcome::Kind::kRefused, std::move(why), {}});
+}
+
+void RequestQueue::Hold(Request request) {
+  held_slots_.insert(request.slot);
+  held_bytes_ += request.data.size();
+  held_.push_back(std::move(request));
+}
+
+void RequestQueue::RetryHeld() {
+  held_slots_.clear();
+  held_bytes_ = 0;
+  for (Request& request : std::exchange(held_, {})) {
+    if (held_slots_.contains(request.slot) || !Try(request)) Hold(std::move(request));
+  }
+}
+
+void RequestQueue::RefuseLate() {
+  const Instant now = host_.Now();
+  std::erase_if(held_, [&](Request& request) {
+    if (request.until > now) return false;
+    held_bytes_ -= request.data.size();
+    Refuse(request, "nobody serves this slot at present");
+    return true;
+  });
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,59 @@
+// What the parts of a service need of their process: the node, the clock, and a log.
+
+#ifndef CLUSTERKIT_SERVICE_SERVICE_HOST_H_
+#define CLUSTERKIT_SERVICE_SERVICE_HOST_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "base/check.h"
+#include "clusterkit/random.h"
+#include "clusterkit/service/service.h"
+#include "service/turn.h"
+
+namespace clusterkit {
+
+class ServiceHost {
+ public:
+  ServiceHost(ServiceOptions options, Service::Ports ports)
+      : options_(std::move(options)), ports_(std::move(ports)), rng_(ports_.seed) {}
+
+  void Start(Node* node) {
+    node_ = node;
+    silence_ = std::clamp(node->options().node_timeout, absl::Seconds(1), absl::Seconds(5));
+  }
+  bool started() const { return node_ != nullptr; }
+  Node& node() const {
+    CLUSTERKIT_CHECK(started());
+    return *node_;
+  }
+  std::shared_ptr<const ClusterView> View() const { return node().view(); }
+
+  const ServiceOptions& options() const { return options_; }
+  const Service::Ports& ports() const { return ports_; }
+  // A link on which nothing comes for so long is given up.
+  absl::Duration silence() const { return silence_; }
+  Instant Now() const { return ports_.now(); }
+  Turn NewTurn() const { return Turn(&ports_.now); }
+  uint64_t Draw() { return rng_.Next() | 1; }
+
+  // Tells the program of a trouble, unless the same was told a short while ago.
+  void Say(const absl::Status& notice);
+
+ private:
+  const ServiceOptions options_;
+  const Service::Ports ports_;
+  Rng rng_;
+  Node* node_ = nullptr;
+  absl::Duration silence_;
+  std::map<std::string, Instant> said_;  // Notices, and when each was last due.
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_SERVICE_HOST_H_

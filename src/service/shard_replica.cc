@@ -1,0 +1,214 @@
+#include "service/shard_replica.h"
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <variant>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+
+namespace clusterkit {
+
+absl::Status ShardReplica::CheckData(const ClusterView& view) const {
+  if (absl::IsFailedPrecondition(copy_.bookmark_status())) return copy_.bookmark_status();
+  // Replicas may have lost their state files, too, so this may be the only data there is.
+  if (copy_.whole() && !copy_.IsOf(view.self().shard) && view.nodes().size() == 1) {
+    return absl::FailedPreconditionError(
+        "the state machine has data of a cluster that this node does not know: bring back the "
+        "node's state file, or delete the data and have it copied from the others");
+  }
+  return absl::OkStatus();
+}
+
+void ShardReplica::Start() {
+  follower_.OnNewPrimary();
+  const NodeView self = host_.View()->self();
+  if (!copy_.bookmark_status().ok()) {
+    copy_.Ascribe(self.shard);
+    host_.Say(absl::DataLossError(
+        "the bookmark of this node's data is malformed, so nobody knows which records the data "
+        "has: it counts as lost, and stays until a snapshot of another copy replaces it"));
+  }
+  if (!copy_.IsOf(self.shard)) copy_.Clear(self.shard, host_.Draw(), host_.NewTurn());
+  // If another copy has the data, that copy is to take over.
+  trust_.lost = self.slot_count > 0 && !copy_.whole();
+  if (trust_.lost) host_.node().ReportDataPresent(false);
+  Report();
+}
+
+void ShardReplica::OnEvent(const Event& event) {
+  if (const auto* ended = std::get_if<ElectionEnded>(&event)) {
+    // Without any votes an operator has decided, and perhaps another one elsewhere.
+    if (ended->how == ElectionEnded::How::kWon && ended->needed > 0) primary_.OnElected(*ended);
+  } else if (const auto* pause = std::get_if<WritePauseChanged>(&event)) {
+    pause_ = pause->number;
+  } else if (const auto* failover = std::get_if<FailoverProgress>(&event)) {
+    awaited_ = failover->step != FailoverProgress::Step::kTimedOut;
+  } else if (const auto* role = std::get_if<RoleChanged>(&event)) {
+    if (host_.started() && role->id == host_.View()->self().id) {
+      awaited_ = false;
+      follower_.OnNewPrimary();
+      if (role->to == Role::kReplica) primary_.End();
+    }
+  }
+}
+
+void ShardReplica::Tick() {
+  copy_.CheckInvariants();
+  // A node whose data is of no use falls silent, and is replaced.
+  if (copy_.health().ok()) host_.node().ReportHostAlive();
+  if (leader() != nullptr) {
+    leader()->feed().Tick(host_.Now());
+  } else {
+    (void)copy_.GoOnComparing();
+  }
+  if (follower() != nullptr) follower()->Tick();
+  if (primary() != nullptr) primary()->WatchCommits();
+}
+
+std::shared_ptr<const ClusterView> ShardReplica::Advance() {
+  std::shared_ptr<const ClusterView> shared = host_.View();
+  const ClusterView& view = *shared;
+  if (!copy_.IsOf(view.self().shard)) {
+    primary_.StopLeading();
+    // What this copy has told its leader of itself is true no more.
+    follower_.Abandon();
+    copy_.Clear(view.self().shard, host_.Draw(), host_.NewTurn());
+    trust_.diverged = false;
+    primary_.End();
+    return Advance();  // The node may have answered with another view.
+  }
+  if (!copy_.health().ok()) {
+    host_.Say(
+        absl::Status(copy_.health().code(),
+                     absl::StrCat("the state machine has failed with an error, and this node gives "
+                                  "up its part until the cause is mended and the node restarted: ",
+                                  copy_.health().message())));
+  }
+  if (view.self().role == Role::kPrimary) {
+    follower_.HangUp();
+    primary_.Advance(view, paused());
+  } else {
+    primary_.StopLeading();
+    follower_.Advance(view);
+  }
+  return shared;
+}
+
+void ShardReplica::Work() {
+  if (!HasWork()) return;
+  const Turn turn = host_.NewTurn();
+  copy_.GoOnClearing(turn);
+  if (follower() != nullptr) follower()->Work(turn);
+  if (leader() != nullptr) leader()->feed().Feed(turn);
+}
+
+bool ShardReplica::HasWork() const {
+  return (copy_.clearing() && copy_.health().ok()) || follower_.HasWork() ||
+         (leader() != nullptr && leader()->feed().HasWork());
+}
+
+// --- Other nodes ---------------------------------------------------------------------------------
+
+void ShardReplica::OnLinkUp(LinkId link) {
+  if (leader() != nullptr) leader()->moves().departures.OnLinkUp(link);
+  if (follower() != nullptr && follower()->Owns(link)) follower()->OnLinkUp();
+}
+
+void ShardReplica::OnLinkDown(LinkId link) {
+  if (primary() != nullptr) primary()->OnLinkDown(link);
+  if (follower() == nullptr || !follower()->Owns(link)) return;
+  follower()->OnLinkDown();
+  Report();  // Elections wait for this.
+}
+
+bool ShardReplica::Take(LinkId link, CopyMessage& message, size_t bytes) {
+  if (follower() != nullptr && follower()->Owns(link)) {
+    follower()->OnMessage(std::move(message), bytes);
+    return true;
+  }
+  if (const auto* follow = std::get_if<FollowMessage>(&message);
+      follow != nullptr && primary() != nullptr) {
+    primary()->OnFollow(link, *follow);
+    return true;
+  }
+  // The target of a move confirms, too.
+  if (const auto* confirm = std::get_if<ConfirmMessage>(&message);
+      confirm != nullptr && leader() != nullptr) {
+    leader()->feed().OnConfirm(link, *confirm, host_.Now());
+  }
+  return false;
+}
+
+// --- Reports -------------------------------------------------------------------------------------
+
+Progress ShardReplica::OwnProgress() const {
+  const Position end = copy_.log().end();
+  return {end.term, end.offset, copy_.whole() && copy_.health().ok()};
+}
+
+ReplicationStatus ShardReplica::Replication(const ClusterView& view) const {
+  ReplicationStatus status;
+  status.progress = OwnProgress();
+  status.copy = copy_.number();
+  if (view.self().role == Role::kReplica) {
+    follower_.Describe(status);
+    return status;
+  }
+  status.obeys_pause = pause_;
+  status.obeys_copies = view.copies().number;
+  if (leader() == nullptr) return status;
+  status.confirmed = leader()->feed().Confirmed();
+  status.safe_write_waits = replies_.awaited();
+  // A copy that hangs is left out for a move, too.
+  const uint64_t move = leader()->moves().awaited();
+  if (!status.safe_write_waits && move > 0) status.safe_write_waits = move;
+  return status;
+}
+
+bool ShardReplica::HasNews(const ClusterView& view) const {
+  const ReplicationStatus status = Replication(view);
+  const ReplicationStatus& told = reported_;
+  if (status.copy != told.copy || status.linked_to != told.linked_to ||
+      status.progress.synced != told.progress.synced || status.obeys_pause != told.obeys_pause ||
+      status.obeys_copies != told.obeys_copies) {
+    return true;
+  }
+  if (awaited_ && status.progress != told.progress) return true;
+  const ShardCopies& copies = view.copies();
+  const bool settled = copies.state == ShardCopies::State::kReady &&
+                       copies.agreed.members == copies.must_have &&
+                       copies.must_have.size() == status.confirmed.size() + 1;
+  return !settled && status.confirmed != told.confirmed;
+}
+
+void ShardReplica::Report() {
+  reported_ = Replication(*host_.View());
+  host_.node().ReportReplication(reported_);
+}
+
+bool ShardReplica::IsReady() const {
+  if (trust_.diverged || !copy_.health().ok()) return false;
+
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  if (view->state() != ClusterState::kOk || view->data_missing()) return false;
+  const NodeView* owner = view->PrimaryOf(view->self().shard);
+  if (owner == nullptr) return true;  // The shard has no slots, and so no data.
+  return copy_.whole() && (owner->id != view->self().id || !primary_.ChecksRestart());
+}
+
+void ShardReplica::Describe(Service::Status& status) const {
+  status.health = copy_.health();
+  status.agreement = trust_.agreement;
+  status.leads = leader() != nullptr;
+  status.progress = OwnProgress();
+  status.safe = status.leads ? leader()->commit_index() : copy_.applied().offset;
+  if (!status.leads) return;
+  status.bytes_copied = leader()->moves().departures.bytes_copied();
+  for (const CopyFeed::Progress& replica : leader()->feed().ProgressOfAll()) {
+    status.replicas.push_back({replica.node, replica.confirmed, static_cast<int>(replica.slots)});
+  }
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,78 @@
+// This node's replica of one shard: its copy of the data, as a primary or as a follower.
+
+#ifndef CLUSTERKIT_SERVICE_SHARD_REPLICA_H_
+#define CLUSTERKIT_SERVICE_SHARD_REPLICA_H_
+
+#include <cstdint>
+#include <memory>
+
+#include "absl/status/status.h"
+#include "service/copy_trust.h"
+#include "service/follower_role.h"
+#include "service/primary_role.h"
+#include "service/shard_copy.h"
+
+namespace clusterkit {
+
+// Does what the view says, and reports to the node.
+class ShardReplica {
+ public:
+  // All outlive this.
+  ShardReplica(ServiceHost& host, PeerLinks& links, Replies& replies, StateMachine* machine)
+      : host_(host),
+        links_(links),
+        replies_(replies),
+        copy_(machine, host.Draw(), host.options().max_log_bytes),
+        primary_(host, links, replies, copy_, trust_),
+        follower_(host, links, copy_, trust_) {}
+
+  // Whether the data may be used with this node.
+  absl::Status CheckData(const ClusterView& view) const;
+  void Start();
+  void OnEvent(const Event& event);
+  void Tick();
+  // Takes the role that the view names, and goes on in it. Returns that view.
+  std::shared_ptr<const ClusterView> Advance();
+  // Goes on for one turn with what takes long: clearing, catching up, snapshots.
+  void Work();
+  bool HasWork() const;
+
+  void OnLinkUp(LinkId link);
+  void OnLinkDown(LinkId link);
+  // True: the message was for this replica alone, and has been moved from.
+  bool Take(LinkId link, CopyMessage& message, size_t bytes);
+
+  void Report();
+  // Elections, handovers and new copies wait for some reports. The others can wait for a tick.
+  bool HasNews(const ClusterView& view) const;
+
+  ShardCopy& copy() { return copy_; }
+  PrimaryRole* primary() { return &primary_; }
+  FollowerRole* follower() { return &follower_; }
+  Leader* leader() { return primary_.leader(); }
+  const Leader* leader() const { return primary_.leader(); }
+  bool paused() const { return pause_ != 0; }
+  bool HasSteppedDown() const { return primary_.HasSteppedDown(); }
+  // Whether this node is healthy and has the data of its shard.
+  bool IsReady() const;
+  void Describe(Service::Status& status) const;
+
+ private:
+  Progress OwnProgress() const;
+  ReplicationStatus Replication(const ClusterView& view) const;
+
+  ServiceHost& host_;
+  PeerLinks& links_;
+  Replies& replies_;
+  ShardCopy copy_;
+  CopyTrust trust_;
+  PrimaryRole primary_;
+  FollowerRole follower_;
+  uint64_t pause_ = 0;    // Not 0: the node wants no writes.
+  bool awaited_ = false;  // This node is to take over as soon as it has everything.
+  ReplicationStatus reported_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_SHARD_REPLICA_H_
