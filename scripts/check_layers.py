@@ -78,9 +78,9 @@ PUBLIC: Dict[str, str] = {
 
 # Engines do not know each other; the core hands results from one to the next.
 ENGINES = {"copy_exit", "copy_sets", "data_guard", "empty_shard", "failover_coordinator",
-           "failure_detector", "gossip_engine", "handover", "membership", "own_copy",
-           "replica_migration", "serving", "slot_marks", "slot_mover", "vote_ledger",
-           "voter_admission", "voter_hearing"}
+           "failure_detector", "gossip_engine", "handover", "lease_quorum", "membership",
+           "own_copy", "replica_migration", "serving", "slot_marks", "slot_mover",
+           "vote_ledger", "voter_admission", "voter_hearing"}
 ENGINE_MAY_USE = {"copy_sets": {"failover_coordinator"},
                   "failover_coordinator": {"vote_ledger", "voter_admission"},
                   "voter_admission": {"voter_hearing"}}

@@ -115,7 +115,7 @@ def source(text: str) -> Source:
 
 def read_sources() -> Sources:
     return {path.relative_to(ROOT).as_posix(): source(path.read_text())
-            for layer in LAYERS for path in sorted((ROOT / "src" / layer).glob("*.cc"))}
+            for layer in LAYERS for path in sorted((ROOT / "src" / layer).rglob("*.cc"))}
 
 
 def locate(mutant: Mutant, sources: Sources) -> Place:

@@ -39,6 +39,7 @@ clusterkit_library(core
     engine/failure_detector.cc
     engine/gossip_engine.cc
     engine/handover.cc
+    engine/lease_quorum.cc
     engine/membership.cc
     engine/own_copy.cc
     engine/replica_migration.cc
@@ -51,25 +52,35 @@ clusterkit_library(core
     core/addresses.cc
     core/causes.cc
     core/commands.cc
-    core/configuration.cc
     core/connections.cc
-    core/copies.cc
     core/current_epoch.cc
-    core/elections.cc
-    core/forgetting.cc
-    core/handover.cc
-    core/health.cc
+    core/effect_runner.cc
+    core/handshake.cc
+    core/health_monitor.cc
     core/heartbeats.cc
+    core/inbox.cc
     core/invariants.cc
+    core/journal.cc
     core/links.cc
     core/measure.cc
     core/meter.cc
     core/node_core.cc
-    core/open_slots.cc
+    core/outbox.cc
     core/own_role.cc
-    core/slot_moves.cc
+    core/peers.cc
+    core/slot_transfers.cc
     core/state_io.cc
-    core/twins.cc
+    core/topology.cc
+    core/gossip/acceptor.cc
+    core/gossip/candidate.cc
+    core/gossip/claims.cc
+    core/gossip/forgetting.cc
+    core/gossip/gossip_decider.cc
+    core/gossip/in_sync_sets.cc
+    core/gossip/lease_grants.cc
+    core/gossip/own_slots.cc
+    core/gossip/peer_roles.cc
+    core/gossip/voters.cc
   PUBLIC absl::status absl::statusor absl::strings absl::time absl::span
          absl::function_ref absl::any_invocable absl::btree)
 

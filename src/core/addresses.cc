@@ -1,14 +1,23 @@
-// Where nodes are. A node announces only hosts that were configured. Of any other node the address
-// is the one at which it answers; and that node shows the host under which its peers know it.
+#include "core/addresses.h"
 
-#include <string>
 #include <tuple>
 
-#include "core/impl.h"
+#include "clusterkit/failure_detector.h"
+#include "core/connections.h"
+#include "core/heartbeats.h"
+#include "core/outbox.h"
 
 namespace clusterkit {
 
-void NodeCore::Impl::ApplyAddress(const Link& link, const Header& header) {
+Addresses::Addresses(const Platform& platform)
+    : Part(platform),
+      detector_(platform.detector),
+      connections_(platform.connections),
+      outbox_(platform.outbox),
+      heartbeats_(platform.heartbeats),
+      leads_(options_) {}
+
+void Addresses::OnHeader(const Link& link, const Header& header) {
   const KnownNode& known = *table_.Find(header.sender);
   Endpoint bus = header.bus;
   Endpoint client = header.client;
@@ -24,17 +33,17 @@ void NodeCore::Impl::ApplyAddress(const Link& link, const Header& header) {
   KnownNode& node = table_.Edit(header.sender);
   node.no_failover = header.no_failover;
   node.replica_priority = header.replica_priority;
-  saves_.Want(/*sync=*/false);
-  SetAddress(header.sender, bus, client, AddressChanged::Cause::kSaidSo);
+  outbox_.SaveLater();
+  Set(header.sender, bus, client, AddressChanged::Cause::kSaidSo);
   if (!moved) return;
-  const Link* outbound = links_.Outbound(header.sender);
-  if (outbound != nullptr && outbound->id != link.id) CloseLink(outbound->id);
+  const Link* outbound = connections_.Outbound(header.sender);
+  if (outbound != nullptr && outbound->id != link.id) connections_.Close(outbound->id);
   detector_.OnLinkUp(header.sender);
-  links_.WantDial(header.sender, now_, /*at_once=*/true);
+  connections_.WantDial(header.sender, /*at_once=*/true);
 }
 
-void NodeCore::Impl::SetAddress(const NodeId& id, const Endpoint& bus, const Endpoint& client,
-                                AddressChanged::Cause cause) {
+void Addresses::Set(const NodeId& id, const Endpoint& bus, const Endpoint& client,
+                    AddressChanged::Cause cause) {
   const KnownNode& known = *table_.Find(id);
   if (known.bus == bus && known.client == client) return;
   // The first full address of a peer is no change.
@@ -46,27 +55,74 @@ void NodeCore::Impl::SetAddress(const NodeId& id, const Endpoint& bus, const End
   if (tell) Emit(AddressChanged{cause, id, bus, client});
 }
 
-void NodeCore::Impl::OnFoundAt(const NodeId& peer, const Endpoint& bus) {
+void Addresses::OnFoundAt(const NodeId& peer, const Endpoint& bus) {
   const KnownNode& node = *table_.Find(peer);
   Endpoint client = node.client;
   if (client.host == node.bus.host) client.host = bus.host;  // The peer will tell the port.
-  SetAddress(peer, bus, client, AddressChanged::Cause::kFound);
-  saves_.Want(/*sync=*/false);
+  Set(peer, bus, client, AddressChanged::Cause::kFound);
+  outbox_.SaveLater();
   leads_.Drop(peer);
 }
 
-// --- Peers that announce no host -----------------------------------------------------------------
+void Addresses::OnMoved(const NodeId& from, const GossipEntry& entry) {
+  const bool narrower = ScopeOf(entry.bus.host) < ScopeOf(table_.Find(entry.id)->bus.host);
+  if (IsLocalTo(from, entry) && narrower) return;
+  Set(entry.id, entry.bus, entry.client, AddressChanged::Cause::kGossip);
+  connections_.CloseOutbound(entry.id);
+  detector_.OnLinkUp(entry.id);  // Refusals at the old address say nothing about the new one.
+  connections_.WantDial(entry.id, /*at_once=*/true);
+  outbox_.SaveLater();
+}
 
-bool NodeCore::Impl::AnsweredSince(const NodeId& peer, Instant since) {
-  const Link* outbound = links_.Outbound(peer);
+void Addresses::OnIntroduced(const NodeId& from, const GossipEntry& entry) {
+  if (IsLocalTo(from, entry)) leads_.Add(entry.id, table_.Find(from)->bus.host, now_);
+}
+
+void Addresses::FollowLeads() {
+  for (const AddressLeads::Lead& lead : leads_.TakeDue(now_)) {
+    const Endpoint& known = table_.Find(lead.peer)->bus;
+    const bool wider = ScopeOf(lead.host) > ScopeOf(known.host);
+    if (lead.host == known.host || (!wider && AnsweredSince(lead.peer, lead.since))) {
+      leads_.Drop(lead.peer);
+      continue;
+    }
+    const Endpoint bus{lead.host, known.port};
+    connections_.Dial(bus, std::nullopt, lead.peer).lead_to = lead.peer;
+  }
+}
+
+// Goes by the links that are up, so that a host from before a move or a restart does not last.
+void Addresses::LearnOwnHost() {
+  if (!options_.bus.host.empty() && !options_.client.host.empty()) return;
+  const std::string& shown = self().bus.host;
+  // A host that a peer has dialled is proven; one that a peer sees may be that of a gateway.
+  const auto merit = [&shown](const Link& link) {
+    return std::make_tuple(ScopeOf(link.own_host), !link.outbound, link.own_host == shown);
+  };
+  const Link* best = nullptr;
+  connections_.links().ForEachReady([&](const Link& link) {
+    if (!link.own_host.empty() && (best == nullptr || merit(link) > merit(*best))) best = &link;
+  });
+  if (best == nullptr) return;
+  Endpoint bus = self().bus;
+  Endpoint client = self().client;
+  if (options_.bus.host.empty()) bus.host = best->own_host;
+  if (options_.client.host.empty()) client.host = bus.host;
+  if (bus == self().bus && client == self().client) return;
+  Set(table_.self_id(), bus, client, AddressChanged::Cause::kLearned);
+  outbox_.SaveLater();
+}
+
+bool Addresses::AnsweredSince(const NodeId& peer, Instant since) {
+  const Link* outbound = connections_.Outbound(peer);
   if (outbound == nullptr) return false;
   return outbound->since >= since || detector_.LastPong(peer) >= since;
 }
 
-void NodeCore::Impl::LookForBetterHost(const Link& link, const std::string& known_host) {
+void Addresses::LookForBetterHost(const Link& link, const std::string& known_host) {
   const NodeId& peer = *link.peer;
   if (link.remote_host != known_host && !AnsweredSince(peer, link.since)) {
-    if (leads_.Add(peer, link.remote_host, now_) && !serving_.HostStalled(now_)) Ping(peer);
+    if (leads_.Add(peer, link.remote_host, now_) && !HostIsStalled()) heartbeats_.Ping(peer);
     return;
   }
   // A peer on this machine is to be known as other machines can reach it: redirects go there.
@@ -76,49 +132,10 @@ void NodeCore::Impl::LookForBetterHost(const Link& link, const std::string& know
   }
 }
 
-void NodeCore::Impl::FollowLeads() {
-  for (const AddressLeads::Lead& lead : leads_.TakeDue(now_)) {
-    const Endpoint& known = table_.Find(lead.peer)->bus;
-    const bool wider = ScopeOf(lead.host) > ScopeOf(known.host);
-    if (lead.host == known.host || (!wider && AnsweredSince(lead.peer, lead.since))) {
-      leads_.Drop(lead.peer);
-      continue;
-    }
-    const Endpoint bus{lead.host, known.port};
-    Link& link = links_.OpenOutbound(std::nullopt, bus, now_);
-    link.lead_to = lead.peer;
-    ready_.dials.push_back({link.id, bus, lead.peer});
-  }
-}
-
 // A loopback address that comes from another machine means a node on that machine.
-bool NodeCore::Impl::IsLocalTo(const NodeId& teller, const GossipEntry& entry) const {
+bool Addresses::IsLocalTo(const NodeId& teller, const GossipEntry& entry) const {
   const KnownNode* node = table_.Find(teller);
   return node != nullptr && ScopeOf(entry.bus.host) < ScopeOf(node->bus.host);
-}
-
-// --- This node -----------------------------------------------------------------------------------
-
-// Goes by the links that are up, so that a host from before a move or a restart does not last.
-void NodeCore::Impl::LearnOwnHost() {
-  if (!options_.bus.host.empty() && !options_.client.host.empty()) return;
-  const std::string& shown = self().bus.host;
-  // A host that a peer has dialled is proven; one that a peer sees may be that of a gateway.
-  const auto merit = [&shown](const Link& link) {
-    return std::make_tuple(ScopeOf(link.own_host), !link.outbound, link.own_host == shown);
-  };
-  const Link* best = nullptr;
-  links_.ForEachReady([&](const Link& link) {
-    if (!link.own_host.empty() && (best == nullptr || merit(link) > merit(*best))) best = &link;
-  });
-  if (best == nullptr) return;
-  Endpoint bus = self().bus;
-  Endpoint client = self().client;
-  if (options_.bus.host.empty()) bus.host = best->own_host;
-  if (options_.client.host.empty()) client.host = bus.host;
-  if (bus == self().bus && client == self().client) return;
-  SetAddress(table_.self_id(), bus, client, AddressChanged::Cause::kLearned);
-  saves_.Want(/*sync=*/false);
 }
 
 }  // namespace clusterkit

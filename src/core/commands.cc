@@ -1,155 +1,143 @@
-// What the host can ask for. Each checks everything first: not OK means that nothing changed.
+// What the host can ask for. Each command checks everything first, so an error changes nothing.
 
-#include <algorithm>
-#include <utility>
-
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "core/impl.h"
 
 namespace clusterkit {
 
-absl::Status NodeCore::Impl::Meet(const Endpoint& bus, Instant now) {
+absl::Status NodeCore::Impl::Run(Instant now, absl::FunctionRef<absl::Status()> change) {
   Begin(now);
-  if (bus.host.empty() || bus.host.size() > 255 || bus.port == 0) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("cannot meet '", bus.host, "' port ", bus.port, ": no usable address"));
-  }
-  if (membership_.Invites(bus)) return absl::OkStatus();
-  CLUSTERKIT_RETURN_IF_ERROR(membership_.CheckRoomFor(bus, table_.size()));
-  const Link& link = links_.OpenOutbound(std::nullopt, bus, now_);
-  membership_.Invite(bus, link.id, now_);
-  ready_.dials.push_back({link.id, bus});
+  CLUSTERKIT_RETURN_IF_ERROR(change());
   Settle();
   return absl::OkStatus();
 }
 
-absl::Status NodeCore::Impl::CheckMayOwnSlots() const {
-  if (!IsPrimary()) return absl::FailedPreconditionError("a replica cannot own slots");
-  if (options_.voting != Voting::kWitness) return absl::OkStatus();
-  return absl::FailedPreconditionError("a witness cannot own slots");
+absl::Status NodeCore::Impl::Execute(const Command& command, Instant now) {
+  return Run(now, [&] { return decider_->Execute(command); });
+}
+
+absl::Status NodeCore::Impl::Meet(const Endpoint& bus, Instant now) {
+  return Run(now, [&] { return peers_.Meet(bus); });
+}
+
+absl::Status NodeCore::Impl::KillLinks(const NodeId& peer, LinksWith which, Instant now) {
+  return Run(now, [&] { return connections_.Kill(peer, which); });
+}
+
+absl::Status NodeCore::Impl::BeginExport(const SlotSet& slots, const NodeId& to, Instant now) {
+  return Run(now, [&] { return moves_.BeginExport(slots, to); });
+}
+
+absl::Status NodeCore::Impl::BeginImport(const SlotSet& slots, const NodeId& from, Instant now) {
+  return Run(now, [&] { return moves_.BeginImport(slots, from); });
+}
+
+absl::Status NodeCore::Impl::EndMigration(const SlotSet& slots, Instant now) {
+  return Run(now, [&] { return moves_.EndMigration(slots); });
+}
+
+absl::Status NodeCore::Impl::MoveSlots(const SlotSet& slots, const NodeId& to, Instant now) {
+  return Run(now, [&] { return moves_.Move(slots, to); });
+}
+
+absl::Status NodeCore::Impl::CancelMove(Instant now) {
+  return Run(now, [&] { return moves_.Cancel(); });
 }
 
 absl::Status NodeCore::Impl::AddSlots(const SlotSet& slots, Instant now) {
-  Begin(now);
-  if (absl::Status status = CheckMayOwnSlots(); !status.ok()) return status;
-  SlotMap map = table_.slots();
-  if (absl::Status status = map.Assign(slots, table_.self_id()); !status.ok()) return status;
-  if (slot_marks_.TakeUnbound(slots)) {
-    TakeSlots(slots);
-    Settle();
-    return absl::OkStatus();
-  }
-  table_.EditSlots() = std::move(map);
-  SlotsRebound rebound;
-  slots.ForEach([&](SlotId slot) {
-    rebound.changes.push_back({slot, std::nullopt, table_.self_id()});
-  });
-  Emit(std::move(rebound));
-  saves_.Want(/*sync=*/true);  // An operator says it once.
-  announce_ = true;
-  Settle();
-  return absl::OkStatus();
+  return Execute(command::AddSlots{slots}, now);
 }
 
 absl::Status NodeCore::Impl::RemoveSlots(const SlotSet& slots, Instant now) {
-  Begin(now);
-  SlotMap map = table_.slots();
-  if (absl::Status status = map.Unassign(slots); !status.ok()) return status;
-  SlotSet of_others = slots;
-  of_others.Remove(table_.OwnSlots());
-  slot_marks_.OnUnbound(of_others);
-  if (slots.Intersects(table_.OwnSlots())) {
-    serving_.Revoke();
-    extras_changed_ = true;
-    announce_ = true;
-  }
-  table_.EditSlots() = std::move(map);
-  saves_.Want(/*sync=*/true);  // An operator says it once.
-  Settle();
-  return absl::OkStatus();
+  return Execute(command::RemoveSlots{slots}, now);
 }
 
 absl::Status NodeCore::Impl::CompleteImport(const SlotSet& slots, Instant now) {
-  Begin(now);
-  if (absl::Status status = CheckMayOwnSlots(); !status.ok()) return status;
-  TakeSlots(slots);  // The operator knows that the content is here.
-  Settle();
-  return absl::OkStatus();
+  return Execute(command::CompleteImport{slots}, now);
 }
+
+absl::Status NodeCore::Impl::BindSlots(const SlotSet& slots, const NodeId& owner, Instant now) {
+  return Execute(command::BindSlots{slots, owner}, now);
+}
+
+absl::Status NodeCore::Impl::Forget(const NodeId& node, Instant now) {
+  return Execute(command::Forget{node}, now);
+}
+
+absl::Status NodeCore::Impl::Reset(ResetMode mode, Instant now) {
+  return Execute(command::Reset{mode}, now);
+}
+
+absl::Status NodeCore::Impl::OverruleDataGuard(Instant now) {
+  return Execute(command::OverruleDataGuard{}, now);
+}
+
+bool NodeCore::Impl::BumpEpoch(Instant now) { return Execute(command::BumpEpoch{}, now).ok(); }
 
 absl::Status NodeCore::Impl::Replicate(const NodeId& primary, Instant now) {
   Begin(now);
-  if (primary == table_.self_id()) return absl::InvalidArgumentError("cannot replicate myself");
-  if (options_.voting == Voting::kWitness) {
+  if (primary == table().self_id()) return absl::InvalidArgumentError("cannot replicate myself");
+  if (process_.options.voting == Voting::kWitness) {
     return absl::FailedPreconditionError("a witness cannot be a replica");
   }
-  const KnownNode* node = table_.Find(primary);
+  const KnownNode* node = table().Find(primary);
   if (node == nullptr) return absl::NotFoundError(absl::StrCat("unknown node ", primary.ToHex()));
   if (node->role == Role::kReplica) {
     return absl::FailedPreconditionError(
         absl::StrCat("node ", primary.ToHex(), " is a replica, not a primary"));
   }
   if (self().primary == primary) {
-    copy_exit_.Follow(std::nullopt);
+    shard_.copy_exit.Follow(std::nullopt);
     return absl::OkStatus();
   }
-  if (!table_.OwnSlots().Empty()) {
+  if (!table().OwnSlots().Empty()) {
     return absl::FailedPreconditionError(
-        absl::StrCat("this node owns ", table_.OwnSlots().Count(), " slots"));
+        absl::StrCat("this node owns ", table().OwnSlots().Count(), " slots"));
   }
-  copy_exit_.Follow(primary);
-  FollowNextPrimary();
-  Settle();
-  return absl::OkStatus();
+  return Execute(command::Replicate{primary}, now);
 }
 
 absl::Status NodeCore::Impl::SetConfigEpoch(Epoch epoch, Instant now) {
   Begin(now);
-  if (table_.size() > 1) {
+  if (table().size() > 1) {
     return absl::FailedPreconditionError(
-        absl::StrCat("this node knows ", table_.size() - 1, " others"));
+        absl::StrCat("this node knows ", table().size() - 1, " others"));
   }
   if (self().config_epoch.value != 0) {
     return absl::FailedPreconditionError(
         absl::StrCat("the config epoch is ", self().config_epoch.value, " already"));
   }
-  if (epoch > epoch_.value() && epoch.value - epoch_.value().value > CurrentEpoch::kStep) {
+  if (epoch > topology_.epoch().value() &&
+      epoch.value - topology_.epoch().value().value > CurrentEpoch::kStep) {
     return absl::InvalidArgumentError(absl::StrCat("epoch ", epoch.value, " is more than ",
                                                    CurrentEpoch::kStep, " above the current one, ",
-                                                   epoch_.value().value));
+                                                   topology_.epoch().value().value));
   }
-  SetOwnEpoch(epoch, ConfigEpochChanged::Cause::kCommand, std::nullopt);
-  Settle();
-  return absl::OkStatus();
+  return Execute(command::SetConfigEpoch{epoch}, now);
 }
 
-bool NodeCore::Impl::BumpEpoch(Instant now) {
+absl::Status NodeCore::Impl::Failover(FailoverMode mode, Instant now) {
   Begin(now);
-  if (OwnEpochIsUniqueMaximum()) return false;
-  SetOwnEpoch({GreatestEpoch().value + 1}, ConfigEpochChanged::Cause::kCommand, std::nullopt);
-  Settle();
-  return true;
+  if (IsPrimary()) return absl::FailedPreconditionError("this node is a primary");
+  const KnownNode* primary = self().primary ? table().Find(*self().primary) : nullptr;
+  if (primary == nullptr) return absl::NotFoundError("the primary of this node is not known");
+  const bool reachable =
+      primary->health != Health::kFail && connections_.Any(primary->id) != nullptr;
+  if (mode == FailoverMode::kCatchUp && !reachable) {
+    return absl::UnavailableError(
+        absl::StrCat("primary ", primary->id.ToHex(), " has failed or is not connected"));
+  }
+  return Execute(command::Failover{mode, primary->id}, now);
 }
 
-absl::Status NodeCore::Impl::OverruleDataGuard(Instant now) {
+absl::Status NodeCore::Impl::Depart(Departure kind, absl::Duration at_most, Instant now) {
   Begin(now);
-  const bool voter = coordinator_.GiveUpLearning();
-  if (voter) saves_.Want(/*sync=*/true);
-  if (data_guard_.active() || !voter) CLUSTERKIT_RETURN_IF_ERROR(data_guard_.Overrule());
-  Settle();
-  return absl::OkStatus();
-}
-
-absl::Status NodeCore::Impl::KillLinks(const NodeId& peer, LinksWith which, Instant now) {
-  Begin(now);
-  if (table_.Find(peer) == nullptr) {
-    return absl::NotFoundError(absl::StrCat("unknown node ", peer.ToHex()));
-  }
-  for (const LinkId id : links_.AllOf(peer)) {
-    const bool outbound = links_.Find(id)->outbound;
-    if (which == LinksWith::kAll || outbound == (which == LinksWith::kTo)) CloseLink(id);
-  }
+  if (process_.gone) return absl::FailedPreconditionError("this node has stopped");
+  CLUSTERKIT_RETURN_IF_ERROR(shard_.handover.CheckMayDepart(kind, role_.HandoverSituation()));
+  effects_.Carry(shard_.handover.Depart(kind, at_most, process_.now));
   Settle();
   return absl::OkStatus();
 }
@@ -157,42 +145,44 @@ absl::Status NodeCore::Impl::KillLinks(const NodeId& peer, LinksWith which, Inst
 absl::Status NodeCore::Impl::Reconfigure(const Options& options, Instant now) {
   Begin(now);
   if (absl::Status status = options.Validate(); !status.ok()) return status;
-  if (options.cluster_name != options_.cluster_name || options.max_nodes != options_.max_nodes ||
-      options.max_first_frame_bytes != options_.max_first_frame_bytes ||
-      options.max_frame_bytes != options_.max_frame_bytes ||
-      options.max_link_queue_bytes != options_.max_link_queue_bytes ||
-      options.redis_peers != options_.redis_peers || options.seed != options_.seed) {
+  if (options.cluster_name != process_.options.cluster_name ||
+      options.max_nodes != process_.options.max_nodes ||
+      options.max_first_frame_bytes != process_.options.max_first_frame_bytes ||
+      options.max_frame_bytes != process_.options.max_frame_bytes ||
+      options.max_link_queue_bytes != process_.options.max_link_queue_bytes ||
+      options.redis_peers != process_.options.redis_peers ||
+      options.seed != process_.options.seed) {
     return absl::InvalidArgumentError(
         "name, seed, redis_peers, and limits of nodes, frames and queues are fixed at the "
         "start");
   }
   if (options.voting == Voting::kWitness &&
-      (!IsPrimary() || !table_.OwnSlots().Empty() || !slot_marks_.open()->HasNoMarks())) {
+      (!IsPrimary() || !table().OwnSlots().Empty() || !shard_.slot_marks.open()->HasNoMarks())) {
     return absl::FailedPreconditionError("voting: a witness owns no slots and follows nobody");
   }
   // A host that is no longer announced is learned anew.
-  Endpoint bus = options.bus.host != options_.bus.host ? options.bus : self().bus;
+  Endpoint bus = options.bus.host != process_.options.bus.host ? options.bus : self().bus;
   bus.port = options.bus.port;
-  Endpoint client = options.client.host != options_.client.host ? options.client : self().client;
+  Endpoint client =
+      options.client.host != process_.options.client.host ? options.client : self().client;
   client.port = options.client.port;
-  SetAddress(table_.self_id(), bus, client, AddressChanged::Cause::kCommand);
-  if (options.voting != options_.voting) {
-    Emit(VotingChanged{table_.self_id(), options_.voting, options.voting});
+  addresses_.Set(table().self_id(), bus, client, AddressChanged::Cause::kCommand);
+  if (options.voting != process_.options.voting) {
+    journal_.Emit(VotingChanged{table().self_id(), process_.options.voting, options.voting});
   }
-  if (options.details != options_.details) {
-    table_.Edit(table_.self_id()).SetDetails(options.details);
-    Emit(
-        NodeDetailsChanged{NodeDetailsChanged::Cause::kCommand, table_.self_id(), options.details});
+  if (options.details != process_.options.details) {
+    topology_.table().Edit(table().self_id()).SetDetails(options.details);
+    journal_.Emit(NodeDetailsChanged{NodeDetailsChanged::Cause::kCommand, table().self_id(),
+                                     options.details});
   }
-  options_ = options;
-  KnownNode& me = table_.Edit(table_.self_id());
+  process_.options = options;
+  KnownNode& me = topology_.table().Edit(table().self_id());
   me.no_failover = options.no_failover;
   me.safe_writes = options.safe_writes;
   me.replica_priority = options.replica_priority;
-  saves_.Want(/*sync=*/me.voting != options.voting);
+  outbox_.Save(/*sync=*/me.voting != options.voting);
   me.voting = options.voting;
-  extras_changed_ = true;
-  announce_ = true;
+  heartbeats_.Announce();
   Settle();
   return absl::OkStatus();
 }

@@ -11,27 +11,28 @@ namespace clusterkit {
 // Cheap, and after each input.
 void NodeCore::Impl::CheckInvariants() {
   const KnownNode& me = self();
-  const bool owns_slots = !table_.OwnSlots().Empty();
+  const bool owns_slots = !table().OwnSlots().Empty();
   if (IsPrimary()) {
     CLUSTERKIT_CHECK(!me.primary.has_value());
   } else {
     CLUSTERKIT_CHECK(me.primary != me.id);
     CLUSTERKIT_CHECK(!owns_slots);
-    CLUSTERKIT_CHECK(slot_marks_.open()->marks().empty() && !slot_marks_.open()->plan());
+    CLUSTERKIT_CHECK(shard_.slot_marks.open()->marks().empty() &&
+                     !shard_.slot_marks.open()->plan());
     CLUSTERKIT_CHECK(me.voting != Voting::kWitness);
     // Only a primary serves, or pauses for its successor.
-    CLUSTERKIT_CHECK(serving_.lease()->until() < now_);
-    CLUSTERKIT_CHECK(!handover_.pausing());
+    CLUSTERKIT_CHECK(shard_.serving.lease()->until() < process_.now);
+    CLUSTERKIT_CHECK(!shard_.handover.pausing());
   }
   CLUSTERKIT_CHECK(!owns_slots || me.voting != Voting::kWitness);
-  CLUSTERKIT_CHECK(!data_guard_.active() || IsPrimary());
+  CLUSTERKIT_CHECK(!shard_.data_guard.active() || IsPrimary());
   CLUSTERKIT_CHECK(me.health == Health::kOnline);
-  CLUSTERKIT_CHECK(me.config_epoch <= epoch_.value());
+  CLUSTERKIT_CHECK(me.config_epoch <= topology_.epoch().value());
 
-  CLUSTERKIT_CHECK(touched_.empty() && reports_.empty() && !announce_);
-  CLUSTERKIT_CHECK(table_.size() <= options_.max_nodes);
-  CLUSTERKIT_CHECK(detector_.tracked() + 1 == table_.size());
-  CLUSTERKIT_CHECK(gossip_.tracked() + 1 == table_.size());
+  CLUSTERKIT_CHECK(health_.idle() && !heartbeats_.announcing());
+  CLUSTERKIT_CHECK(table().size() <= process_.options.max_nodes);
+  CLUSTERKIT_CHECK(detector_.tracked() + 1 == table().size());
+  CLUSTERKIT_CHECK(gossip_.tracked() + 1 == table().size());
   if (ThoroughCheckDue()) CheckThoroughly();
 }
 
@@ -39,35 +40,31 @@ void NodeCore::Impl::CheckInvariants() {
 // for a record that outlives its node or never had one, and such a record stays. So it is enough to
 // look for those once in a while, which costs each input the same, however many nodes there are.
 bool NodeCore::Impl::ThoroughCheckDue() {
-  if (!thorough_) return false;
-  const bool changed = checked_generation_ != table_.generation();
-  if (!changed && ++inputs_unchecked_ < table_.size()) return false;
-  checked_generation_ = table_.generation();
-  inputs_unchecked_ = 0;
+  if (!checks_.thorough) return false;
+  const bool changed = checks_.generation != table().generation();
+  if (!changed && ++checks_.inputs < table().size()) return false;
+  checks_.generation = table().generation();
+  checks_.inputs = 0;
   return true;
 }
 
 // What takes as long as there are nodes.
-void NodeCore::Impl::CheckThoroughly() const {
-  const auto known = [this](const NodeId& id) { return table_.Find(id) != nullptr; };
+void NodeCore::Impl::CheckThoroughly() {
+  const auto known = [this](const NodeId& id) { return table().Find(id) != nullptr; };
   CLUSTERKIT_CHECK(!self().primary || known(*self().primary));
   CLUSTERKIT_CHECK(detector_.IsConsistent(known));
   CLUSTERKIT_CHECK(gossip_.RemembersOnly(known));
-  CLUSTERKIT_CHECK(coordinator_.RemembersOnly(known));
-  CLUSTERKIT_CHECK(serving_.RemembersOnly(known));
-  CLUSTERKIT_CHECK(links_.RemembersOnly(known));
-  CLUSTERKIT_CHECK(leads_.RemembersOnly(known));
-  CLUSTERKIT_CHECK(causes_.RemembersOnly(known));
-  CLUSTERKIT_CHECK(meter_.RemembersOnly(known));
+  CLUSTERKIT_CHECK(connections_.links().RemembersOnly(known));
+  CLUSTERKIT_CHECK(addresses_.leads().RemembersOnly(known));
+  CLUSTERKIT_CHECK(journal_.RemembersOnly(known));
   CLUSTERKIT_CHECK(membership_.IsConsistent(known));
-  for (const NodeId& id : table_.Ids()) {
-    CLUSTERKIT_CHECK(table_.ConfigEpochOf(id) <= epoch_.value());
+  for (const NodeId& id : table().Ids()) {
+    CLUSTERKIT_CHECK(table().ConfigEpochOf(id) <= topology_.epoch().value());
   }
-  for (const NodeId& owner : table_.slots().Owners()) {
-    CLUSTERKIT_CHECK(known(owner) && table_.Find(owner)->role == Role::kPrimary);
+  for (const NodeId& owner : table().slots().Owners()) {
+    CLUSTERKIT_CHECK(known(owner) && table().Find(owner)->role == Role::kPrimary);
   }
-  const VoteLedger& votes = coordinator_.ledger();
-  CLUSTERKIT_CHECK(std::max(votes.LastVoteEpoch(), votes.floor()) <= epoch_.value());
+  decider_->CheckThoroughly(known);
 }
 
 }  // namespace clusterkit

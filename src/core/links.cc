@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "absl/strings/str_cat.h"
+
 namespace clusterkit {
 namespace {
 
@@ -9,6 +11,12 @@ constexpr absl::Duration kQuickRedial = absl::Milliseconds(50);
 constexpr int kQuickRedials = 2;
 
 }  // namespace
+
+std::string NameOf(const Link& link) {
+  const std::optional<NodeId>& peer = link.peer ? link.peer : link.target;
+  if (!peer) return link.remote_host;
+  return absl::StrCat(link.remote_host, " ", peer->ToHex());
+}
 
 Link& Links::OpenOutbound(std::optional<NodeId> target, const Endpoint& to, Instant now) {
   LinkId id{next_id_++};

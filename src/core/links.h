@@ -41,6 +41,9 @@ struct Link {
   std::optional<uint64_t> claim_sent, details_sent;
 };
 
+// For an operator: the address, and the id as far as it is known.
+std::string NameOf(const Link& link);
+
 // A node has at most one link of each direction with each peer. Thread-compatible.
 class Links {
  public:

@@ -14,28 +14,19 @@ bool HasLease(const ClusterView& view) {
   return view.serve_until() > Instant{absl::Nanoseconds(INT64_MIN)};
 }
 
-struct NameOfStep {
-  const char* operator()(const ScheduleElection&) const { return "schedule"; }
-  const char* operator()(const StartElection&) const { return "stand"; }
-  const char* operator()(const WithdrawElection&) const { return "withdraw"; }
-  const char* operator()(const Promote&) const { return "promote"; }
-  const char* operator()(const KeepPlace&) const { return "keep place"; }
-  const char* operator()(const ReportIneligible&) const { return "not eligible"; }
-};
-
 }  // namespace
 
 Metrics NodeCore::Impl::Measure(Instant now) const {
-  Metrics metrics = meter_.counts();
+  Metrics metrics = journal_.meter().counts();
   Metrics::Gauges& gauges = metrics.now;
-  const ClusterView& view = *published_view_;
+  const ClusterView& view = topology_.published();
   gauges.nodes_known = view.nodes().size();
   for (const auto& node : view.nodes()) {
     if (node->health == Health::kPfail) ++gauges.nodes_pfail;
     if (node->health == Health::kFail) ++gauges.nodes_fail;
     if (node->linked && node->id != view.self().id) ++gauges.nodes_linked;
   }
-  links_.ForEachReady([&gauges](const Link&) { ++gauges.links_up; });
+  connections_.links().ForEachReady([&gauges](const Link&) { ++gauges.links_up; });
   gauges.voters = view.voters().size();
   gauges.quorum = static_cast<uint64_t>(view.Quorum());
   gauges.slots_owned = static_cast<uint64_t>(view.self().slot_count);
@@ -45,77 +36,77 @@ Metrics NodeCore::Impl::Measure(Instant now) const {
     }
   }
   gauges.slots_open = view.open_slots().Count();
-  gauges.current_epoch = epoch_.value().value;
-  gauges.config_epoch = ShownConfigEpoch().value;
-  gauges.last_vote_epoch = ledger().LastVoteEpoch().value;
+  gauges.current_epoch = topology_.epoch().value().value;
+  gauges.config_epoch = topology_.ShownConfigEpoch().value;
+  decider_->Measure(gauges);
   gauges.view_version = view.version();
   gauges.has_lease = HasLease(view);
   if (gauges.has_lease) gauges.lease_left = absl::ToInt64Nanoseconds(view.serve_until() - now);
   gauges.primary = IsPrimary();
   gauges.voter = view.IsVoter(view.self().id);
-  gauges.abstaining = coordinator_.Abstaining();
-  gauges.lost_voters = coordinator_.HasLostVoters();
   gauges.state_ok = view.state() == ClusterState::kOk;
-  gauges.campaigning = coordinator_.RoundStartedAt().has_value();
-  gauges.host_stalled = serving_.HostStalled(now);
+  gauges.host_stalled = shard_.serving.HostStalled(now);
   gauges.data_missing = view.data_missing();
   return metrics;
 }
 
-// --- Traces --------------------------------------------------------------------------------------
-
-void NodeCore::Impl::TraceHealth(const KnownNode& node, Health to, bool vote_open) {
-  HealthJudged judged;
-  judged.subject = node.id;
-  judged.from = node.health;
-  judged.to = to;
-  judged.silence = now_ - detector_.LastHeard(node.id).value_or(now_);
-  if (const auto since = detector_.PingOutstandingSince(node.id)) judged.ping_age = now_ - *since;
-  judged.process_gone = detector_.ProcessGone(node.id);
-  judged.reporters = detector_.Reporters(View(), node.id, now_);
-  judged.needed = View().Quorum();
-  judged.vote_open = vote_open;
-  Trace(std::move(judged));
-}
-
-void NodeCore::Impl::TraceVote(const NodeId& candidate, const ShardId& shard,
-                               const Progress& progress, const FailoverAuthRequest& request,
-                               Epoch last_voted, const VoteDecision& decision) {
-  VoteJudged judged;
-  judged.candidate = candidate;
-  judged.shard = shard;
-  judged.request = request;
-  judged.progress = progress;
-  if (const NodeView* primary = View().Find(request.primary)) judged.primary = primary->health;
-  judged.primary_answers = detector_.MayServeFor(request.primary, now_) > absl::ZeroDuration();
-  judged.confirmed = View().IsVoter(table_.self_id()) && !coordinator_.MustHearVoters();
-  judged.last_voted = last_voted;
-  judged.result = decision.refusal;
-  judged.retry_after = decision.retry_after;
-  Trace(std::move(judged));
-}
-
-void NodeCore::Impl::TraceElection(const ClusterView& view,
-                                   const std::vector<ElectionStep>& steps) {
-  const NodeView* primary = self().primary ? view.Find(*self().primary) : nullptr;
-  if (primary == nullptr || (primary->health == Health::kOnline && steps.empty())) return;
-  ElectionJudged judged;
-  judged.primary = primary->id;
-  judged.health = primary->health;
-  judged.progress = copy_.progress();
-  judged.link_up = copy_.Replicates(self().primary);
-  judged.current_epoch = epoch_.value();
-  for (const ElectionStep& step : steps) judged.steps.push_back(std::visit(NameOfStep(), step));
-  Trace(std::move(judged));
+CoreStatus NodeCore::Impl::Status(Instant now) const {
+  CoreStatus status;
+  status.role = self().role;
+  status.current_epoch = topology_.epoch().value();
+  status.my_epoch = topology_.ShownConfigEpoch();
+  Metrics::Gauges gauges;
+  decider_->Measure(gauges);
+  status.last_vote_epoch = Epoch{gauges.last_vote_epoch};
+  for (const auto& node : topology_.published().nodes()) {
+    NodeStatus entry;
+    entry.view = *node;
+    entry.self = node->id == table().self_id();
+    auto age = [now](std::optional<Instant> at) {
+      return at ? std::optional<absl::Duration>(std::max(now - *at, absl::ZeroDuration()))
+                : std::nullopt;
+    };
+    entry.ping_age = age(detector_.PingOutstandingSince(node->id));
+    entry.pong_age = age(detector_.LastPong(node->id));
+    entry.failure_reports =
+        static_cast<int>(detector_.Reporters(topology_.published(), node->id, now).size());
+    if (entry.self) {
+      entry.progress = shard_.copy.progress();
+    } else if (table().Find(node->id) != nullptr) {
+      entry.progress = table().facts(node->id).progress;
+    }
+    entry.shown_epoch = node->role == Role::kReplica && node->primary
+                            ? table().ConfigEpochOf(*node->primary)
+                            : node->config_epoch;
+    status.nodes.push_back(std::move(entry));
+  }
+  connections_.links().ForEachReady([&](const Link& link) {
+    if (table().Find(*link.peer) == nullptr) return;
+    status.links.push_back(
+        {link.id, *link.peer, link.outbound, std::max(now - link.since, absl::ZeroDuration()), 0});
+  });
+  for (const Membership::Invitation& meet : membership_.invitations()) {
+    NodeStatus entry;
+    entry.handshake = true;
+    // A handshake has no id yet.
+    for (size_t i = 0; i < 8; ++i) {
+      entry.view.id.bytes[NodeId::kSize - 1 - i] =
+          static_cast<uint8_t>(static_cast<uint64_t>(meet.name) >> (8 * i));
+    }
+    entry.view.bus = meet.bus;
+    status.nodes.push_back(std::move(entry));
+  }
+  return status;
 }
 
 void NodeCore::Impl::TraceServing() {
   ServingJudged judged;
-  judged.state = serving_.state();
-  judged.reason = serving_.reason();
-  judged.confirmed = serving_.Confirmed(View(), now_);
-  if (HasLease(View())) judged.lease_left = View().serve_until() - now_;
-  Trace(std::move(judged));
+  judged.state = shard_.serving.state();
+  judged.reason = shard_.serving.reason();
+  judged.confirmed = decider_->Confirmed();
+  if (HasLease(*topology_.View()))
+    judged.lease_left = topology_.View()->serve_until() - process_.now;
+  journal_.Trace(std::move(judged));
 }
 
 }  // namespace clusterkit

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "core/gossip/gossip_decider.h"
 #include "core/impl.h"
 
 namespace clusterkit {
@@ -112,11 +113,7 @@ absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::Create(const Options& option
     self.id = NodeId::Random(identity);
     self.shard = ShardId::Random(identity);
     SetOwnAddress(self, options);
-    auto impl = std::make_unique<Impl>(options, std::move(self), identity.Next(),
-                                       /*restarted=*/false, std::nullopt, now);
-    impl->saves_.Want(/*sync=*/true);
-    impl->Settle();
-    return impl;
+    return std::make_unique<Impl>(options, std::move(self), identity.Next(), nullptr, now);
   }
   if (absl::Status status = CheckState(*state, options); !status.ok()) return status;
   Rng draw(seed);
@@ -134,66 +131,60 @@ absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::Create(const Options& option
     return absl::InvalidArgumentError(
         "voting: a witness owns no slots and follows nobody; reset this node first");
   }
-  auto impl = std::make_unique<Impl>(options, std::move(self), draw.Next(),
-                                     /*restarted=*/true, state->ledger, now);
-  impl->epoch_.Adopt(GreatestEpochIn(*state));
-  for (const NodeRecord& record : state->nodes) {
-    if (record.id == state->self) continue;
+  return std::make_unique<Impl>(options, std::move(self), draw.Next(), &*state, now);
+}
+
+NodeCore::Impl::Impl(const Options& options, KnownNode self, uint64_t seed,
+                     const PersistentState* loaded, Instant now)
+    : process_{options, Rng(seed), 0, now},
+      shard_(process_.options, loaded != nullptr && loaded->slots.CountOf(self.id) > 0, now),
+      topology_(std::move(self), process_.options, shard_) {
+  process_.incarnation = process_.rng.Next() | 1;
+  auto decider = std::make_unique<GossipDecider>(platform_, loaded ? loaded->ledger : std::nullopt);
+  GossipDecider& gossip = *decider;
+  decider_ = std::move(decider);
+  if (loaded != nullptr) {
+    Load(*loaded);
+    gossip.OnRestart();
+  }
+  outbox_.Save(/*sync=*/loaded == nullptr);
+  Settle();
+}
+
+void NodeCore::Impl::Load(const PersistentState& state) {
+  topology_.epoch().Adopt(GreatestEpochIn(state));
+  for (const NodeRecord& record : state.nodes) {
+    if (record.id == state.self) continue;
     KnownNode node = FromRecord(record);
     NameShard(node);
-    impl->AddNode(std::move(node), NodeAdded::By::kGossip);
+    peers_.Add(std::move(node), NodeAdded::By::kGossip);
   }
-  impl->table_.EditSlots() = state->slots;
-  if (impl->IsPrimary()) impl->slot_marks_.Load(state->open_slots);
-  for (const NodeId& id : impl->table_.Ids()) {
+  SlotMap& slots = topology_.table().EditSlots();
+  slots = state.slots;
+  if (IsPrimary()) shard_.slot_marks.Load(state.open_slots);
+  for (const NodeId& id : table().Ids()) {
     // A replica owns nothing; slots it is said to own wait for whoever claims them.
-    if (impl->table_.Find(id)->role == Role::kReplica) impl->table_.EditSlots().Release(id);
+    if (table().Find(id)->role == Role::kReplica) slots.Release(id);
   }
-  impl->ready_ = Ready{};  // What was loaded is no news.
-  impl->saves_.WantNone();
-  if (!owned_slots) {
-    impl->serving_ = Serving(impl->options_, impl->voter_sets_, /*restarted=*/false, now);
-  }
-  impl->RecallSuccessor();
-  impl->saves_.Want(/*sync=*/false);
-  impl->Settle();
-  return impl;
+  outbox_.Discard();
 }
 
 PersistentState NodeCore::Impl::MakeState() const {
-  PersistentState state{.self = table_.self_id(),
-                        .current_epoch = epoch_.value(),
-                        .ledger = coordinator_.state(),
+  PersistentState state{.self = table().self_id(),
+                        .current_epoch = topology_.epoch().value(),
+                        .ledger = {},
                         .nodes = {},
-                        .slots = table_.slots(),
-                        .open_slots = *slot_marks_.open()};
-  state.nodes.reserve(table_.size());
-  for (const NodeId& id : table_.Ids()) {
-    const KnownNode& node = *table_.Find(id);
+                        .slots = table().slots(),
+                        .open_slots = *shard_.slot_marks.open()};
+  decider_->Save(state);
+  state.nodes.reserve(table().size());
+  for (const NodeId& id : table().Ids()) {
+    const KnownNode& node = *table().Find(id);
     state.nodes.push_back({node.id, node.shard, node.bus, node.client, node.role, node.voting,
                            node.primary, node.health, node.config_epoch, node.term, node.voter_turn,
                            node.no_failover, node.details.hostname, node.details.name});
   }
   return state;
-}
-
-void NodeCore::Impl::OnSaved(uint64_t number, Instant now) {
-  Begin(now);
-  saves_.OnSaved(number);
-  if (!saves_.SyncPending()) durable_facts_ = facts_;
-  // The claimant waits to hear that a majority of the voters knows, and that this will last.
-  absl::erase_if(claims_to_confirm_, [this](const NodeId& claimant) {
-    if (table_.Find(claimant) == nullptr) return true;
-    const PeerFacts& facts = table_.facts(claimant);
-    const bool latest = saves_.IsDurable(facts.claim_saved_by);
-    const bool earlier =
-        facts.claim_to_disk.saved_by != 0 && saves_.IsDurable(facts.claim_to_disk.saved_by);
-    if (!latest && !earlier) return false;
-    if (Link* link = links_.Any(claimant)) {
-      SendHeartbeat(*link, Heartbeat::Kind::kPong, 0, Path::kPrompt);
-    }
-    return latest;
-  });
 }
 
 }  // namespace clusterkit

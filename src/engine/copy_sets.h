@@ -21,6 +21,7 @@
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
 #include "clusterkit/voter_sets.h"
+#include "engine/effects.h"
 
 namespace clusterkit {
 
@@ -59,10 +60,9 @@ class CopySets {
     bool leads;  // It is a primary with slots, and has their data.
     Instant now;
   };
-  struct Decision {
+  struct Decision : Effects {
     bool stand = false;              // This node has to be elected to its own place.
     std::optional<CopySet> propose;  // All voters are to be asked to accept this set.
-    std::vector<Event> events;
     bool changed = false;  // copies() is another value.
   };
   // Call it when anything has changed, and from time to time.

@@ -23,7 +23,7 @@ Handover::Next Handover::Begin(const NodeId& primary, bool force, bool anyway, I
   return next;
 }
 
-Handover::Effects Handover::OnPrimaryPaused(const NodeId& primary, const Progress& progress) {
+Effects Handover::OnPrimaryPaused(const NodeId& primary, const Progress& progress) {
   Effects effects;
   if (!failover_ || failover_->primary != primary) return effects;
   if (failover_->standing || failover_->target == progress) return effects;
@@ -71,8 +71,8 @@ Handover::Next Handover::GiveUp() {
 
 // --- The primary -------------------------------------------------------------------------------
 
-Handover::Effects Handover::OnPauseRequest(const Header& replica, const PauseRequest& request,
-                                           const Situation& situation) {
+Effects Handover::OnPauseRequest(const Header& replica, const PauseRequest& request,
+                                 const Situation& situation) {
   Effects effects;
   const bool paused_for_it = pause_ && pause_->successor == replica.sender;
   wanted_.reset();
@@ -150,13 +150,13 @@ bool Handover::MayGiveWayTo(const Header& candidate, const ReplicationStatus& re
          Progress::Compare(candidate.progress, replication.progress) >= 0;
 }
 
-Handover::Effects Handover::OnReplicationReported(const ReplicationStatus& replication) const {
+Effects Handover::OnReplicationReported(const ReplicationStatus& replication) const {
   Effects effects;
   if (Paused(replication)) effects.pings.push_back(pause_->successor);
   return effects;
 }
 
-Handover::Effects Handover::Repeat(const ReplicationStatus& replication) {
+Effects Handover::Repeat(const ReplicationStatus& replication) {
   Effects effects;
   if (failover_ && !failover_->standing && !failover_->target) {
     effects.messages.emplace_back(failover_->primary, PauseRequest{});
@@ -197,7 +197,7 @@ absl::Status Handover::CheckMayDepart(Departure kind, const Situation& situation
   return absl::OkStatus();
 }
 
-Handover::Effects Handover::Depart(Departure kind, absl::Duration at_most, Instant now) {
+Effects Handover::Depart(Departure kind, absl::Duration at_most, Instant now) {
   Effects effects;
   if (departing_) {
     effects.events.push_back(

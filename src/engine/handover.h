@@ -16,6 +16,7 @@
 #include "clusterkit/replication_status.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "engine/effects.h"
 #include "model/node_table.h"
 
 namespace clusterkit {
@@ -44,11 +45,6 @@ class Handover {
     // This node may vote, and a majority of the voters has confirmed it lately.
     bool confirmed;
     Instant now;
-  };
-  struct Effects {
-    std::vector<Event> events;
-    std::vector<std::pair<NodeId, MessageBody>> messages;  // May leave at once.
-    std::vector<NodeId> pings;  // These nodes are to hear how far the data here has come.
   };
 
   // --- The replica ---------------------------------------------------------------------------

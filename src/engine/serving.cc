@@ -1,7 +1,6 @@
 #include "engine/serving.h"
 
 #include <algorithm>
-#include <vector>
 
 namespace clusterkit {
 namespace {
@@ -11,60 +10,12 @@ constexpr absl::Duration kAfterRestart = absl::Seconds(2);
 
 }  // namespace
 
-Serving::Serving(const Options& options, const VoterSets& sets, bool restarted, Instant now)
-    : options_(&options), sets_(&sets), started_(now), restarted_(restarted) {}
+Serving::Serving(const Options& options, bool restarted, Instant now)
+    : options_(&options), started_(now), restarted_(restarted) {}
 
-void Serving::OnVoterAnswered(const NodeId& voter, uint64_t counts, Instant sent) {
-  if (sent < role_began_) return;
-  auto [it, added] = answered_.try_emplace(voter, Answer{counts, sent});
-  if (!added && sent >= it->second.sent) it->second = {counts, sent};
-  majority_version_ = 0;
-}
-
-void Serving::Untrack(const NodeId& node) { answered_.erase(node); }
-
-bool Serving::RemembersOnly(absl::FunctionRef<bool(const NodeId&)> known) const {
-  return std::all_of(answered_.begin(), answered_.end(),
-                     [known](const auto& answer) { return known(answer.first); });
-}
-
-void Serving::CountOwnAnswer(bool counts) {
-  if (own_answer_ != counts) majority_version_ = 0;
-  own_answer_ = counts;
-}
-
-std::optional<Instant> Serving::AnsweredByMajority(const ClusterView& view, Instant now) {
-  // The set of voters follows the view, but a moment later.
-  if (majority_version_ != view.version() || majority_of_ != sets_->own()) {
-    majority_version_ = view.version();
-    majority_of_ = sets_->own();
-    std::vector<VoterSets::Answer> answers;
-    for (const auto& [voter, answer] : answered_) {
-      if (view.IsVoter(voter)) answers.push_back({voter, answer.counts, answer.sent});
-    }
-    if (own_answer_ && view.IsVoter(view.self().id)) {
-      // There at once, whenever it is.
-      answers.push_back({view.self().id, sets_->own(), Instant::InfiniteFuture()});
-    }
-    majority_answered_ = sets_->MajoritySince(answers);
-  }
-  if (!majority_answered_) return std::nullopt;
-  return std::min(*majority_answered_, now);
-}
-
-void Serving::Renew(const ClusterView& view, Instant now) {
-  if (view.self().role != Role::kPrimary || view.self().slot_count == 0) return;
-  if (view.data_missing() || HostStalled(now)) return;
-  if (gave_way_ && MayBeReplaced(view)) return;
-  gave_way_.reset();
-  if (std::optional<Instant> sent = AnsweredByMajority(view, now)) {
-    lease_->Extend(*sent + options_->ServeLease());
-  }
-}
-
-bool Serving::Confirmed(const ClusterView& view, Instant now) {
-  std::optional<Instant> sent = AnsweredByMajority(view, now);
-  return sent && now - *sent < options_->ServeLease();
+bool Serving::MayServe(const ClusterView& view, Instant now) const {
+  if (view.self().role != Role::kPrimary || view.self().slot_count == 0) return false;
+  return !view.data_missing() && !HostStalled(now);
 }
 
 // Voters answer all at about the same time, so that no later answer is on its way. Half of a lease
@@ -78,38 +29,6 @@ bool Serving::NeedsAnswers(const ClusterView& view, Instant now) const {
 void Serving::Revoke() {
   lease_->Revoke();
   lease_ = std::make_shared<ServeLease>();
-}
-
-void Serving::BeginAnew(Instant now) {
-  Revoke();
-  answered_.clear();
-  majority_version_ = 0;
-  role_began_ = now;
-}
-
-void Serving::OnVotedForSuccessor(const NodeId& successor, Instant until) {
-  gave_way_ = GaveWay{successor, until};
-  Revoke();
-}
-
-// A successor that has failed may have taken safe writes before, and still have them. With other
-// voters they know what to wait for. A lone voter waits until the successor is back or forgotten.
-bool Serving::MayBeReplaced(const ClusterView& view) const {
-  const NodeView* successor = view.Find(gave_way_->to);
-  if (successor == nullptr) return false;
-  const bool lone = view.voters().size() == 1;
-  return successor->health != Health::kFail || (lone && options_->safe_writes);
-}
-
-bool Serving::MadeAnotherSuccessor(const ClusterView& view, const NodeId& candidate) const {
-  if (!gave_way_ || gave_way_->to == candidate || view.voters().size() > 1) return false;
-  return MayBeReplaced(view);
-}
-
-void Serving::OnSuccessorSpoke(const Header& header, Instant asked) {
-  if (!gave_way_ || gave_way_->to != header.sender) return;
-  const bool lost = header.role == Role::kReplica && !header.taking_over;
-  if (lost && asked > gave_way_->until) gave_way_.reset();
 }
 
 void Serving::OnElected(Instant asked) {

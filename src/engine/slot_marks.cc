@@ -17,9 +17,9 @@ using Step = SlotMoveStep::Step;
 
 SlotSet All() { return SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}}); }
 
-void Append(SlotMarks::Events& to, SlotMarks::Events events) {
-  to.insert(to.end(), std::make_move_iterator(events.begin()),
-            std::make_move_iterator(events.end()));
+void Append(Effects& to, Effects more) {
+  to.events.insert(to.events.end(), std::make_move_iterator(more.events.begin()),
+                   std::make_move_iterator(more.events.end()));
 }
 
 // Of more claims the digests are not kept; then other slots are looked at.
@@ -37,13 +37,13 @@ void SlotMarks::Edit(absl::FunctionRef<void(OpenSlots&)> edit) {
   settled_ = 0;
 }
 
-SlotMarks::Events SlotMarks::Open(const SlotSet& slots, const OpenSlots::Mark& mark, Cause cause) {
+Effects SlotMarks::Open(const SlotSet& slots, const OpenSlots::Mark& mark, Cause cause) {
   if (slots.Empty()) return {};
   Edit([&](OpenSlots& open) { open.Open(slots, mark); });
-  return {SlotMigrationChanged{cause, slots, mark}};
+  return {{SlotMigrationChanged{cause, slots, mark}}};
 }
 
-SlotMarks::Events SlotMarks::Close(const SlotSet& slots, Cause cause) {
+Effects SlotMarks::Close(const SlotSet& slots, Cause cause) {
   SlotSet closed;
   for (const auto& [slot, mark] : open_->marks()) {
     if (slots.Contains(slot)) closed.Add(slot);
@@ -52,7 +52,7 @@ SlotMarks::Events SlotMarks::Close(const SlotSet& slots, Cause cause) {
   arrived_.Remove(closed);
   absl::erase_if(abandoned_, [&](const auto& slot) { return closed.Contains(slot.first); });
   Edit([&](OpenSlots& open) { open.Close(closed); });
-  return {SlotMigrationChanged{cause, closed, std::nullopt}};
+  return {{SlotMigrationChanged{cause, closed, std::nullopt}}};
 }
 
 void SlotMarks::SetPlan(const std::optional<SlotMovePlan>& plan) {
@@ -60,14 +60,14 @@ void SlotMarks::SetPlan(const std::optional<SlotMovePlan>& plan) {
   Edit([&](OpenSlots& open) { open.SetPlan(plan); });
 }
 
-SlotMarks::Events SlotMarks::OnNewRole(Cause cause) {
+Effects SlotMarks::OnNewRole(Cause cause) {
   abandoned_.clear();
   arrived_ = lost_ = unbound_ = SlotSet{};
   return Close(All(), cause);
 }
 
-SlotMarks::Events SlotMarks::Adopt(const OpenSlots& of_primary, const NodeId& self) {
-  Events events;
+Effects SlotMarks::Adopt(const OpenSlots& of_primary, const NodeId& self) {
+  Effects events;
   for (const OpenSlots::Group& group : of_primary.Groups()) {
     if (group.mark.peer == self) continue;
     Append(events, Open(group.slots, group.mark, Cause::kPromoted));
@@ -116,11 +116,11 @@ SlotMarks::Decision SlotMarks::Advance(const NodeTable& table, const ClusterView
     });
   }
   Decision decision;
-  Append(decision.events, Close(Settled(arrived, table, view), Cause::kOwnerMoved));
-  Append(decision.events, Close(gone, Cause::kPeerGone));
-  Append(decision.events, Close(done, Cause::kOwnerMoved));
+  Append(decision, Close(Settled(arrived, table, view), Cause::kOwnerMoved));
+  Append(decision, Close(gone, Cause::kPeerGone));
+  Append(decision, Close(done, Cause::kOwnerMoved));
   for (const auto& [mark, slots] : replaced) {
-    Append(decision.events, Open(slots, {mark.first, mark.second}, Cause::kReplaced));
+    Append(decision, Open(slots, {mark.first, mark.second}, Cause::kReplaced));
   }
   decision.due = AbandonedFor(abandoned, table, view, now);
   return decision;
@@ -170,14 +170,14 @@ void SlotMarks::OnTaken(const SlotSet& slots) {
 
 SlotMarks::Reply SlotMarks::OnStep(const NodeId& source, const SlotMoveStep& step,
                                    const NodeTable& table) {
-  Reply reply{{step.step, {}, {}}, {}, {}};
+  Reply reply{{}, {step.step, {}, {}}, {}};
   const OpenSlots::Mark mark{SlotMigration::kImporting, source};
   if (table.self().role != Role::kPrimary) {
     reply.answer.refusal = "the target is a replica";
   } else if (options_->voting == Voting::kWitness) {
     reply.answer.refusal = "the target is a witness";
   } else if (step.step == Step::kDrop) {
-    reply.events = Close(Common(step.slots, open_->SlotsWith(mark)), Cause::kMove);
+    Append(reply, Close(Common(step.slots, open_->SlotsWith(mark)), Cause::kMove));
   } else if (step.step == Step::kOpen) {
     SlotSet fresh;
     step.slots.ForEach([&](SlotId slot) {
@@ -189,7 +189,7 @@ SlotMarks::Reply SlotMarks::OnStep(const NodeId& source, const SlotMoveStep& ste
       const OpenSlots::Mark* known = open_->Find(slot);
       if (known == nullptr || !(*known == mark)) fresh.Add(slot);
     });
-    reply.events = Open(fresh, mark, Cause::kMove);
+    Append(reply, Open(fresh, mark, Cause::kMove));
   } else {
     const SlotSet arrived = Common(step.slots, open_->SlotsWith(mark));
     reply.due = arrived;

@@ -19,6 +19,7 @@
 #include "clusterkit/options.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "engine/effects.h"
 #include "model/node_table.h"
 
 namespace clusterkit {
@@ -32,7 +33,6 @@ namespace clusterkit {
 class SlotMarks {
  public:
   using Cause = SlotMigrationChanged::Cause;
-  using Events = std::vector<Event>;  // For the host, in this order.
 
   explicit SlotMarks(const Options& options) : options_(&options) {}  // Outlives this.
 
@@ -45,17 +45,16 @@ class SlotMarks {
 
   // --- Changes from outside ------------------------------------------------------------------
   void Load(const OpenSlots& saved) { open_ = std::make_shared<OpenSlots>(saved); }
-  Events Open(const SlotSet& slots, const OpenSlots::Mark& mark, Cause cause);
-  Events Close(const SlotSet& slots, Cause cause);
+  Effects Open(const SlotSet& slots, const OpenSlots::Mark& mark, Cause cause);
+  Effects Close(const SlotSet& slots, Cause cause);
   void SetPlan(const std::optional<SlotMovePlan>& plan);
   // This node is a primary or a replica anew. Its former marks end.
-  Events OnNewRole(Cause cause);
+  Effects OnNewRole(Cause cause);
   // This node replaces its primary, and goes on with the primary's marks and plan.
-  Events Adopt(const OpenSlots& of_primary, const NodeId& self);
+  Effects Adopt(const OpenSlots& of_primary, const NodeId& self);
 
   // --- What becomes of them ------------------------------------------------------------------
-  struct Decision {
-    Events events;
+  struct Decision : Effects {
     SlotSet due;  // This node is to own these slots, as soon as it may take any.
   };
   // Call it when anything has changed, and from time to time.
@@ -63,9 +62,8 @@ class SlotMarks {
   // This node owns the slots that Advance() has named.
   void OnTaken(const SlotSet& slots);
 
-  struct Reply {
+  struct Reply : Effects {
     SlotMoveAnswer answer;
-    Events events;
     SlotSet due;  // As above.
   };
   // `source` moves slots to this node.

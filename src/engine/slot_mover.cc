@@ -202,6 +202,7 @@ SlotMover::Decision SlotMover::OnAnswer(const Header& from, const SlotMoveAnswer
     const uint64_t number = ++last_transfer_;
     batch_.due[number] = agreed;
     decision.agreed = agreed;
+    decision.save_first = true;
     decision.events.push_back(SlotTransferDue{number, agreed, from.sender});
   } else if (answer.step == Step::kTake) {
     // After a restart the target may not expect these slots any more. They begin anew.

@@ -17,6 +17,7 @@
 #include "clusterkit/options.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "engine/effects.h"
 #include "model/node_table.h"
 
 namespace clusterkit {
@@ -35,13 +36,12 @@ class SlotMover {
   explicit SlotMover(const Options& options) : options_(&options) {}  // Outlives this.
 
   // What a call has led to. `plan` replaces the plan that the call was given.
-  struct Decision {
+  struct Decision : Effects {
     std::optional<SlotMovePlan> plan;  // Empty: there is no move any more.
     SlotSet dropped;                   // The target need not expect these slots any more.
     // The target expects these slots, so they are exported from now on. The new marks must be
     // durable before the host hears of the events: the host then sends keys away.
     SlotSet agreed;
-    std::vector<Event> events;  // For the host, in this order.
   };
 
   // --- Commands --------------------------------------------------------------------------------

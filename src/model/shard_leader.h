@@ -8,6 +8,8 @@
 
 namespace clusterkit {
 
+inline bool SameShard(const ShardId& a, const ShardId& b) { return a == b && !a.IsZero(); }
+
 // The primary that leads the shard of `node` now: the node itself, or its successor. The node
 // itself, too, if no other leader is known. REQUIRES: the view shows the node.
 NodeId LeaderOfShardOf(const NodeId& node, const ClusterView& view);

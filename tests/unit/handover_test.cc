@@ -71,7 +71,7 @@ struct Fixture {
     return header;
   }
   // The host obeys the pause that was asked for last.
-  void Obey(const Handover::Effects& effects) {
+  void Obey(const Effects& effects) {
     replication.obeys_pause = Of<WritePauseChanged>(effects.events).back().number;
   }
 };

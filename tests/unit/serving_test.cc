@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "engine/lease_quorum.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 
@@ -16,7 +17,8 @@ struct Fixture {
   Options options = Options::Loopback();
   ViewBuilder nodes;
   VoterSets sets;
-  Serving serving{options, sets, /*restarted=*/false, At({})};
+  Serving serving{options, /*restarted=*/false, At({})};
+  LeaseQuorum quorum{options, sets};
   std::shared_ptr<const ClusterView> view;
 
   explicit Fixture(int primaries) : nodes(primaries) { Look(); }
@@ -25,11 +27,12 @@ struct Fixture {
     sets.Follow(*view);
   }
   void Answers(uint8_t voter, absl::Duration sent) {
-    serving.OnVoterAnswered(TestNode(voter), sets.own(), At(sent));
+    quorum.OnVoterAnswered(TestNode(voter), sets.own(), At(sent));
   }
   // For how long after `t` this node may serve.
   absl::Duration LeaseAt(absl::Duration t) {
-    serving.Renew(*view, At(t));
+    const auto end = quorum.LeaseEnd(*view, At(t));
+    if (end && serving.MayServe(*view, At(t))) serving.Extend(*end);
     return std::max(serving.lease()->until() - At(t), absl::ZeroDuration());
   }
 };
@@ -48,33 +51,33 @@ TEST_CASE("the last voter needs nobody's answer, as soon as it counts itself alo
   Fixture f(2);
   f.nodes.Remove(2);
   f.view = f.nodes.As(1);
-  CHECK_FALSE(f.serving.Confirmed(*f.view, At({})));
+  CHECK_FALSE(f.quorum.Confirmed(*f.view, At({})));
   f.sets.Follow(*f.view);
-  CHECK(f.serving.Confirmed(*f.view, At({})));
+  CHECK(f.quorum.Confirmed(*f.view, At({})));
 }
 
 TEST_CASE("answers to another role are no reason to serve") {
   Fixture f(3);
   f.Answers(2, Milliseconds(10));
-  CHECK(f.serving.Confirmed(*f.view, At(Milliseconds(20))));
-  f.serving.OnNewRole(At(Milliseconds(20)));
+  CHECK(f.quorum.Confirmed(*f.view, At(Milliseconds(20))));
+  f.quorum.OnNewRole(At(Milliseconds(20)));
   f.Answers(2, Milliseconds(15));  // On its way at that moment.
-  CHECK_FALSE(f.serving.Confirmed(*f.view, At(Milliseconds(20))));
+  CHECK_FALSE(f.quorum.Confirmed(*f.view, At(Milliseconds(20))));
 }
 
 TEST_CASE("who voted for its successor serves again when the successor has lost") {
   Fixture f(3);
   f.nodes.Replica(9, 1);
   f.Look();
-  f.serving.OnVotedForSuccessor(TestNode(9), /*until=*/At(Milliseconds(100)));
+  f.quorum.OnVotedForSuccessor(TestNode(9), /*until=*/At(Milliseconds(100)));
   f.Answers(2, Milliseconds(110));
   CHECK(f.LeaseAt(Milliseconds(120)) == absl::ZeroDuration());
   Header replica;
   replica.sender = TestNode(9);
   replica.role = Role::kReplica;
-  f.serving.OnSuccessorSpoke(replica, /*asked=*/At(Milliseconds(90)));
+  f.quorum.OnSuccessorSpoke(replica, /*asked=*/At(Milliseconds(90)));
   CHECK(f.LeaseAt(Milliseconds(120)) == absl::ZeroDuration());  // It may have won since.
-  f.serving.OnSuccessorSpoke(replica, /*asked=*/At(Milliseconds(110)));
+  f.quorum.OnSuccessorSpoke(replica, /*asked=*/At(Milliseconds(110)));
   CHECK(f.LeaseAt(Milliseconds(120)) > absl::ZeroDuration());
 }
 

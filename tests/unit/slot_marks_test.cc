@@ -61,7 +61,7 @@ SlotMigrationChanged Only(const SlotMarks::Events& events) {
 
 TEST_CASE("marks stay while nobody and nothing changes, and changes are told once") {
   Fixture f;
-  CHECK(Only(f.marks.Open(Slots(100, 101), kTo2, Cause::kCommand)).mark == kTo2);
+  CHECK(Only(f.marks.Open(Slots(100, 101), kTo2, Cause::kCommand).events).mark == kTo2);
   f.marks.Open(Slots(200, 201), kFrom2, Cause::kCommand);
   CHECK(f.marks.TakeChanged());
   const uint64_t version = f.marks.version();
@@ -268,7 +268,7 @@ TEST_CASE("a successor goes on with the marks and the plan of its primary") {
   of_primary.Open(Slots(300, 301), kTo2);
   of_primary.Open(Slots(302, 302), {SlotMigration::kExporting, TestNode(1)});
   of_primary.SetPlan(SlotMovePlan{TestNode(2), Slots(300, 399)});
-  CHECK(Only(f.marks.Adopt(of_primary, TestNode(1))).cause == Cause::kPromoted);
+  CHECK(Only(f.marks.Adopt(of_primary, TestNode(1)).events).cause == Cause::kPromoted);
   CHECK(f.marks.open()->SlotsWith(kTo2) == Slots(300, 301));
   CHECK(f.marks.open()->Count() == 2);  // None with itself.
   CHECK(f.marks.open()->plan() == of_primary.plan());
@@ -278,7 +278,7 @@ TEST_CASE("a new role ends all marks") {
   Fixture f;
   f.marks.Open(Slots(100, 100), kTo2, Cause::kCommand);
   f.marks.OnUnbound(Slots(200, 209));
-  CHECK(Only(f.marks.OnNewRole(Cause::kDemoted)).cause == Cause::kDemoted);
+  CHECK(Only(f.marks.OnNewRole(Cause::kDemoted).events).cause == Cause::kDemoted);
   CHECK(f.marks.open()->HasNoMarks());
   CHECK_FALSE(f.marks.TakeUnbound(Slots(200, 209)));
 }

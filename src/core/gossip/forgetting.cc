@@ -1,16 +1,20 @@
-// Nodes that are to be forgotten: by command, and because a peer was told to.
-//
-// docs/rules.md ("Forgetting a node") says what keeps this from undoing itself.
-
-#include <utility>
+#include "core/gossip/forgetting.h"
 
 #include "absl/strings/str_cat.h"
-#include "core/impl.h"
+#include "core/connections.h"
+#include "core/heartbeats.h"
+#include "core/peers.h"
 
 namespace clusterkit {
 
-absl::Status NodeCore::Impl::Forget(const NodeId& node, Instant now) {
-  Begin(now);
+Forgetting::Forgetting(const Platform& platform)
+    : Part(platform),
+      membership_(platform.membership),
+      connections_(platform.connections),
+      heartbeats_(platform.heartbeats),
+      peers_(platform.peers) {}
+
+absl::Status Forgetting::Forget(const NodeId& node) {
   if (node == table_.self_id()) return absl::InvalidArgumentError("cannot forget myself");
   if (table_.Find(node) == nullptr) {
     if (!membership_.Banned(node, now_)) {
@@ -23,21 +27,10 @@ absl::Status NodeCore::Impl::Forget(const NodeId& node, Instant now) {
     return absl::FailedPreconditionError(absl::StrCat("node ", node.ToHex(), " is our primary"));
   }
   ForgetNode(node, membership_.NewBan(now_), std::nullopt);
-  Settle();
   return absl::OkStatus();
 }
 
-void NodeCore::Impl::ForgetNode(const NodeId& node, const Membership::Ban& ban,
-                                std::optional<NodeId> told_by) {
-  membership_.OnForgotten(node, ban);
-  // The last thing that it hears of us as a member.
-  if (Link* link = links_.Any(node); link != nullptr && !serving_.HostStalled(now_)) {
-    SendHeartbeat(*link, Heartbeat::Kind::kPong, 0, Path::kPrompt);
-  }
-  RemoveNode(node, told_by);
-}
-
-void NodeCore::Impl::ApplyForgotten(const NodeId& from, const std::vector<ForgottenNode>& told) {
+void Forgetting::OnBansHeard(const NodeId& from, const std::vector<ForgottenNode>& told) {
   const ForgottenNode* us = nullptr;
   for (const ForgottenNode& node : told) {
     if (node.id == table_.self_id()) {
@@ -49,10 +42,20 @@ void NodeCore::Impl::ApplyForgotten(const NodeId& from, const std::vector<Forgot
   if (membership_.OnForgottenBy(from, us != nullptr)) Emit(ForgottenByPeer{from, us->remaining});
 }
 
-void NodeCore::Impl::ForgetLeaving() {
+void Forgetting::ForgetLeaving() {
   for (const NodeId& id : membership_.TakeLeft(table_)) {
     ForgetNode(id, membership_.NewBan(now_), id);
   }
+}
+
+void Forgetting::ForgetNode(const NodeId& node, const Membership::Ban& ban,
+                            std::optional<NodeId> told_by) {
+  membership_.OnForgotten(node, ban);
+  // The last thing that it hears of us as a member.
+  if (Link* link = connections_.Any(node); link != nullptr && !HostIsStalled()) {
+    heartbeats_.Send(*link, Heartbeat::Kind::kPong, 0, Outbox::Path::kPrompt);
+  }
+  peers_.Remove(node, told_by);
 }
 
 }  // namespace clusterkit

@@ -1,0 +1,65 @@
+// The links of a node: dialling, closing, and what the end of a link proves.
+
+#ifndef CLUSTERKIT_CORE_CONNECTIONS_H_
+#define CLUSTERKIT_CORE_CONNECTIONS_H_
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "clusterkit/fault_injection.h"
+#include "clusterkit/ready.h"
+#include "core/links.h"
+#include "core/part.h"
+
+namespace clusterkit {
+
+// The only owner of the links. Handshake decides who is at the other end of a link.
+class Connections : private Part {
+ public:
+  explicit Connections(const Platform& platform);
+
+  Link* Find(LinkId id) { return links_.Find(id); }
+  Link* Outbound(const NodeId& peer) { return links_.Outbound(peer); }
+  Link* Any(const NodeId& peer) { return links_.Any(peer); }
+  std::vector<LinkId> AllOf(const NodeId& peer) const { return links_.AllOf(peer); }
+  const Links& links() const { return links_; }
+  LinkId Accept(const std::string& peer_host);
+  // `target` is the node that has to answer, and `whom` the node that is merely expected.
+  Link& Dial(const Endpoint& bus, std::optional<NodeId> target, std::optional<NodeId> whom);
+  void WantDial(const NodeId& peer, bool at_once) { links_.WantDial(peer, now_, at_once); }
+  void StopDialing(const NodeId& peer) { links_.StopDialing(peer); }
+  void DialDue();
+  // The link is ready, and replaces the former link of its direction.
+  void Bind(Link& link, const NodeId& peer);
+  // Sends a hello or a goodbye, which promise nothing and so never wait for the disk.
+  void Say(LinkId id, Frame frame) { ready_.prompt.push_back({id, std::move(frame)}); }
+  // A link that this node closes is never evidence against the peer.
+  void Close(LinkId id);
+  void CloseAll();
+  void CloseOutbound(const NodeId& peer);
+  absl::Status Kill(const NodeId& peer, LinksWith which);
+  // Says why, and closes the link.
+  void Refuse(LinkId id, Goodbye goodbye);
+  // The transport reports the end of a link. Returns the peer if its health is in question.
+  std::optional<NodeId> OnDown(const Link& link, LinkDownCause cause);
+  void Expire();
+  void ResetDeaf();
+
+ private:
+  std::optional<NodeId> NoteEnd(const Link& link, LinkDownCause cause);
+
+  Process& process_;
+  Ready& ready_;
+  FailureDetector& detector_;
+  GossipEngine& gossip_;
+  Membership& membership_;
+  Links links_;
+  Instant stranger_told_ = Instant::InfinitePast();  // When the host last heard of a stranger.
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_CONNECTIONS_H_

@@ -1,0 +1,113 @@
+#include "core/gossip/acceptor.h"
+
+#include <optional>
+#include <utility>
+
+#include "clusterkit/failure_detector.h"
+#include "core/gossip/claims.h"
+#include "core/gossip/lease_grants.h"
+#include "core/gossip/voters.h"
+#include "core/outbox.h"
+#include "core/own_shard.h"
+
+namespace clusterkit {
+
+Acceptor::Acceptor(const Platform& platform, Voters& voters, LeaseGrants& grants, Claims& claims)
+    : Part(platform),
+      shard_(platform.shard),
+      detector_(platform.detector),
+      outbox_(platform.outbox),
+      voters_(voters),
+      grants_(grants),
+      claims_(claims) {}
+
+void Acceptor::OnVoteRequest(Link& link, const Header& header, const FailoverAuthRequest& request) {
+  const Epoch last_voted = voters_.ledger().LastEpoch(header.shard);
+  VoteDecision decision{VoteRefusal::kPrimaryNotFailed, {}, {}};
+  if (voters_.quorum().MadeAnotherSuccessor(View(), header.sender)) {
+    decision = {VoteRefusal::kRoundOpen, options_.RankUnit(), {}};
+  } else if (request.primary != table_.self_id() || !request.agreed ||
+             shard_.handover.MayGiveWayTo(header, shard_.copy.status())) {
+    decision = voters_.coordinator().ConsiderVote(
+        View(), header, request,
+        grants_.ShardMayBeServedFor(header.shard, request.primary,
+                                    [&request] { return request.slots; }),
+        now_);
+  }
+  if (journal_.tracing()) {
+    TraceVote(header.sender, header.shard, header.progress, request, last_voted, decision);
+  }
+  Emit(VoteCast{header.sender, header.shard, request.epoch, decision.refusal});
+  if (decision.refusal == VoteRefusal::kNone) {
+    if (IsPrimary() && header.shard == self().shard) {
+      // The candidate is the successor of this node, and may serve as soon as it has this vote.
+      shard_.serving.Revoke();
+      const auto open = voters_.ledger().BlockedFor(self().shard, table_.self_id(), now_);
+      voters_.quorum().OnVotedForSuccessor(header.sender,
+                                           now_ + open.value_or(absl::ZeroDuration()));
+    }
+    grants_.Support(header.sender);
+    epoch_.Adopt(request.epoch);
+    outbox_.SaveFirst();
+    outbox_.Refresh();
+    // Below the save in Ready: the vote leaves only when the ledger on disk knows of it.
+    FailoverAuthAck ack{header.shard, request.epoch};
+    ack.copies = voters_.coordinator().CopiesToTell(header.shard);
+    // The first release does not compare sets of voters, but their number.
+    if (header.voters_digest == 0) ack.voters = static_cast<uint32_t>(View().voters().size());
+    outbox_.Send(link, std::move(ack), Outbox::Path::kDurable);
+    return;
+  }
+  if (decision.newer_owner) claims_.SendUpdate(header.sender, *decision.newer_owner);
+  outbox_.Send(link,
+               FailoverAuthRefusal{header.shard, request.epoch, decision.refusal,
+                                   absl::Ceil(decision.retry_after, absl::Milliseconds(1))},
+               Outbox::Path::kPrompt);
+}
+
+void Acceptor::OnWithdraw(const Header& header, const FailoverAuthWithdraw& withdraw) {
+  voters_.coordinator().OnWithdraw(header.sender, withdraw);
+  const bool last =
+      withdraw.shard == self().shard && withdraw.epoch >= voters_.ledger().LastEpoch(self().shard);
+  if (last) voters_.quorum().OnSuccessorSpoke(header, Instant::InfiniteFuture());
+}
+
+void Acceptor::OnProposal(Link& link, const Header& header, const CopiesProposal& proposal) {
+  const CopySet& set = proposal.set;
+  const VoteLedger::Acceptance acceptance =
+      voters_.coordinator().ConsiderCopies(View(), header.shard, header.sender, set);
+  if (acceptance.changed) outbox_.SaveFirst();
+  outbox_.Refresh();
+  const bool accepted = acceptance.refusal == CopiesRefusal::kNone;
+  outbox_.Send(link, CopiesAnswer{header.shard, set.term, set.version, acceptance.refusal},
+               accepted ? Outbox::Path::kDurable : Outbox::Path::kPrompt);
+}
+
+// The only voter of a cluster may have elected its successor before it restarted. Nobody else could
+// tell it.
+void Acceptor::RecallSuccessor() {
+  const ShardId& shard = self().shard;
+  const std::optional<NodeId> voted = voters_.ledger().VotedFor(shard);
+  if (!IsPrimary() || !voted || *voted == table_.self_id() || View().voters().size() > 1) return;
+  if (voters_.ledger().Undecided(shard) <= self().term || self().term.value == 0) return;
+  voters_.quorum().OnVotedForSuccessor(*voted, now_ + SurelyOver(kLongestRound));
+}
+
+void Acceptor::TraceVote(const NodeId& candidate, const ShardId& shard, const Progress& progress,
+                         const FailoverAuthRequest& request, Epoch last_voted,
+                         const VoteDecision& decision) {
+  VoteJudged judged;
+  judged.candidate = candidate;
+  judged.shard = shard;
+  judged.request = request;
+  judged.progress = progress;
+  if (const NodeView* primary = View().Find(request.primary)) judged.primary = primary->health;
+  judged.primary_answers = detector_.MayServeFor(request.primary, now_) > absl::ZeroDuration();
+  judged.confirmed = View().IsVoter(table_.self_id()) && !voters_.coordinator().MustHearVoters();
+  judged.last_voted = last_voted;
+  judged.result = decision.refusal;
+  judged.retry_after = decision.retry_after;
+  journal_.Trace(std::move(judged));
+}
+
+}  // namespace clusterkit

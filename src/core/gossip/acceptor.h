@@ -1,0 +1,40 @@
+// What this node answers as a voter: to a candidate, and to a primary that proposes an in-sync set.
+
+#ifndef CLUSTERKIT_CORE_GOSSIP_ACCEPTOR_H_
+#define CLUSTERKIT_CORE_GOSSIP_ACCEPTOR_H_
+
+#include "clusterkit/failover_coordinator.h"
+#include "core/links.h"
+#include "core/part.h"
+
+namespace clusterkit {
+
+class Voters;
+class LeaseGrants;
+class Claims;
+
+class Acceptor : private Part {
+ public:
+  Acceptor(const Platform& platform, Voters& voters, LeaseGrants& grants, Claims& claims);
+
+  void OnVoteRequest(Link& link, const Header& header, const FailoverAuthRequest& request);
+  void OnWithdraw(const Header& header, const FailoverAuthWithdraw& withdraw);
+  void OnProposal(Link& link, const Header& header, const CopiesProposal& proposal);
+  void RecallSuccessor();
+
+ private:
+  void TraceVote(const NodeId& candidate, const ShardId& shard, const Progress& progress,
+                 const FailoverAuthRequest& request, Epoch last_voted,
+                 const VoteDecision& decision);
+
+  OwnShard& shard_;
+  FailureDetector& detector_;
+  Outbox& outbox_;
+  Voters& voters_;
+  LeaseGrants& grants_;
+  Claims& claims_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_GOSSIP_ACCEPTOR_H_

@@ -1,0 +1,213 @@
+#include "core/gossip/candidate.h"
+
+#include <memory>
+#include <utility>
+#include <variant>
+
+#include "core/effect_runner.h"
+#include "core/gossip/claims.h"
+#include "core/gossip/lease_grants.h"
+#include "core/heartbeats.h"
+#include "core/outbox.h"
+#include "core/own_role.h"
+#include "core/own_shard.h"
+
+namespace clusterkit {
+namespace {
+
+struct NameOfStep {
+  const char* operator()(const ScheduleElection&) const { return "schedule"; }
+  const char* operator()(const StartElection&) const { return "stand"; }
+  const char* operator()(const WithdrawElection&) const { return "withdraw"; }
+  const char* operator()(const Promote&) const { return "promote"; }
+  const char* operator()(const KeepPlace&) const { return "keep place"; }
+  const char* operator()(const ReportIneligible&) const { return "not eligible"; }
+};
+
+}  // namespace
+
+Candidate::Candidate(const Platform& platform, Voters& voters, LeaseGrants& grants, Claims& claims)
+    : Part(platform),
+      process_(platform.process),
+      shard_(platform.shard),
+      outbox_(platform.outbox),
+      heartbeats_(platform.heartbeats),
+      effects_(platform.effects),
+      role_(platform.role),
+      voters_(voters),
+      grants_(grants),
+      claims_(claims) {}
+
+void Candidate::Advance() {
+  if (process_.gone || HostIsStalled()) return;  // Nobody would serve what we win.
+  // View() may change under the steps; the coordinator decides on the one it was given.
+  std::shared_ptr<const ClusterView> view = SharedView();
+  ShardServed served;  // Matters to a replica that votes for itself.
+  if (self().primary && view->IsVoter(table_.self_id())) {
+    served = grants_.ShardMayBeServedFor(self().shard, *self().primary,
+                                         [this] { return table_.Heritage(*self().primary); });
+  }
+  const std::vector<ElectionStep> steps =
+      voters_.coordinator().Advance(*view, epoch_.value(), now_, process_.rng, served);
+  if (journal_.tracing()) TraceElection(*view, steps);
+  Carry(steps);
+}
+
+// To go on as what this node is, a primary, with an epoch above all that its voters voted in.
+void Candidate::StandForOwnPlace() {
+  if (process_.gone || shard_.handover.GivesWay() || HostIsStalled()) return;
+  if (claims_.replaced() || voters_.quorum().MadeAnotherSuccessor(View(), table_.self_id())) return;
+  const std::shared_ptr<const ClusterView> view = SharedView();
+  const std::vector<ElectionStep> steps = voters_.coordinator().StandForOwnPlace(
+      *view, shard_.data_guard.overruled(), epoch_.value(),
+      grants_.ShardMayBeServedFor(self().shard, table_.self_id(),
+                                  [this] { return table_.OwnSlots(); }),
+      now_);
+  Carry(steps);
+}
+
+// To the voter that is a request that was slow on its way. Without it a candidate that has just
+// restarted would lose a round.
+void Candidate::AskLateVoter(const NodeId& voter) {
+  if (unasked_.voters.erase(voter) == 0) return;
+  if (!unasked_.round || unasked_.round != voters_.coordinator().RoundStartedAt()) return;
+  outbox_.SendTo(voter, unasked_.request, Outbox::Path::kDurable);
+}
+
+void Candidate::OnVote(const Header& header, const FailoverAuthAck& ack) {
+  if (ack.shard != self().shard) return;
+  if (!voters_.coordinator().OnAck(header.sender, header.voters_digest, ack, now_)) return;
+  if (!voters_.sets().Knows(header.voters_digest))
+    heartbeats_.Ping(header.sender);  // The answer names them.
+}
+
+void Candidate::OnRefusal(const Header& header, const FailoverAuthRefusal& refusal) {
+  if (refusal.shard != self().shard) return;
+  if (!voters_.coordinator().OnRefusal(header.sender, refusal, now_)) return;
+  Emit(VoteDenied{header.sender, refusal.epoch, refusal.reason});
+  if (refusal.reason == VoteRefusal::kPrimaryNotFailed) {
+    OnHandover(shard_.handover.OnPrimaryRefused(header.sender));
+  }
+}
+
+absl::Status Candidate::Failover(FailoverMode mode, const NodeId& primary) {
+  shard_.handover.Abandon();
+  voters_.coordinator().ForgetCommand();
+  if (mode == FailoverMode::kTakeover) {
+    Apply(Promote{{topology_.GreatestEpoch().value + 1}, primary, 0, 0});
+  } else {
+    const bool anyway = mode == FailoverMode::kElectAnyway;
+    OnHandover(
+        shard_.handover.Begin(primary, anyway || mode == FailoverMode::kForce, anyway, now_));
+  }
+  return absl::OkStatus();
+}
+
+void Candidate::OnHandover(Handover::Next next) {
+  effects_.Carry(std::move(next.effects));
+  if (next.gave_up) voters_.coordinator().ForgetCommand();
+  if (next.stand) {
+    voters_.coordinator().OnCommand(next.stand->primary, next.stand->agreed, next.stand->anyway,
+                                    next.stand->until);
+  }
+}
+
+void Candidate::Carry(const std::vector<ElectionStep>& steps) {
+  for (const ElectionStep& step : steps) {
+    std::visit([this](const auto& decided) { Apply(decided); }, step);
+  }
+}
+
+void Candidate::Apply(const ScheduleElection& step) {
+  Emit(ElectionScheduled{step.delay, step.rank, shard_.copy.progress()});
+}
+
+void Candidate::Apply(const ReportIneligible& step) { Emit(ElectionNotEligible{step.reason}); }
+
+void Candidate::Apply(const StartElection& step) {
+  epoch_.Adopt(step.request.epoch);
+  outbox_.SaveFirst();
+  outbox_.Refresh();
+  Emit(ElectionStarted{step.request.epoch, step.needed, step.cause});
+  if (step.own_vote) {
+    // The ledger is saved with the epoch, before the request leaves.
+    Emit(VoteCast{table_.self_id(), self().shard, step.request.epoch, *step.own_vote});
+  }
+  // What the primary has given away others may own, under epochs below its own.
+  FailoverAuthRequest request = step.request;
+  request.slots = table_.Heritage(request.primary);
+  unasked_ = {request, voters_.coordinator().RoundStartedAt(), {}};
+  for (const NodeId& voter : View().voters()) {
+    if (!outbox_.SendTo(voter, request, Outbox::Path::kDurable)) unasked_.voters.insert(voter);
+  }
+}
+
+void Candidate::Apply(const WithdrawElection& step) {
+  voters_.coordinator().OnWithdraw(table_.self_id(), {self().shard, step.epoch});
+  for (const NodeId& voter : View().voters()) {
+    outbox_.SendTo(voter, FailoverAuthWithdraw{self().shard, step.epoch}, Outbox::Path::kDurable);
+  }
+  Emit(ElectionEnded{step.how, step.epoch, step.votes, step.needed});
+  // Another copy has the safe writes, so what this primary won before is worth nothing any more.
+  const CopyId own{table_.self_id(), shard_.copy.status().copy};
+  if (IsPrimary() && !voters_.ledger().CopiesOf(self().shard).Admits(own))
+    shard_.copy_sets.OnNewRole();
+}
+
+void Candidate::Apply(const Promote& step) {
+  Emit(ElectionEnded{ElectionEnded::How::kWon, step.epoch, step.votes, step.needed,
+                     step.before.in_sync, step.before.unclean});
+  const Epoch from = self().config_epoch;
+  const PeerFacts& said = table_.facts(step.primary);
+  const bool was_admitted = said.heard && said.claims_slots && !said.abstaining;
+  const SlotSet moved = table_.Heritage(step.primary);
+  table_.EditSlots().Bind(moved, table_.self_id());
+  // Once a shard has had a term, each of its leaders needs a later one.
+  const bool has_terms = options_.safe_writes || self().term.value != 0;
+  role_.BecomePrimary(step.epoch, has_terms ? step.epoch : Epoch{});
+  if (step.asked) shard_.copy_sets.OnElected(step.epoch, step.before);
+  effects_.Carry(shard_.slot_marks.Adopt(table_.facts(step.primary).open_slots, table_.self_id()));
+  if (moved.Empty() && !View().slot_owners().empty()) {
+    // Nobody needs this shard any more. Before a restart this node may have known that.
+    shard_.empty_shard.OnLastSlotTaken(View().slot_owners().front()->id);
+  }
+  voters_.coordinator().OnPromoted(
+      {step.primary, /*elected=*/step.asked.has_value(), was_admitted});
+  if (step.asked) shard_.serving.OnElected(*step.asked);
+  heartbeats_.AnnounceToVoters();
+  Emit(ConfigEpochChanged{ConfigEpochChanged::Cause::kElection, from, step.epoch, std::nullopt});
+  SlotsRebound rebound;
+  moved.ForEach([&](SlotId slot) {
+    rebound.changes.push_back({slot, step.primary, table_.self_id()});
+  });
+  Emit(RoleChanged{RoleChanged::Cause::kElected, table_.self_id(), Role::kPrimary, std::nullopt,
+                   false, step.epoch});
+  Emit(std::move(rebound));
+}
+
+void Candidate::Apply(const KeepPlace& step) {
+  Emit(ElectionEnded{ElectionEnded::How::kWon, step.epoch, step.votes, step.needed,
+                     step.before.in_sync, step.before.unclean});
+  role_.SetTerm(options_.safe_writes || self().term.value != 0 ? step.epoch : Epoch{});
+  heartbeats_.Announce();  // Replicas confirm what they have under this term.
+  // The config epoch may have been raised meanwhile.
+  if (step.epoch > self().config_epoch) {
+    role_.SetConfigEpoch(step.epoch, ConfigEpochChanged::Cause::kElection, std::nullopt);
+  }
+  shard_.copy_sets.OnElected(step.epoch, step.before);
+}
+
+void Candidate::TraceElection(const ClusterView& view, const std::vector<ElectionStep>& steps) {
+  const NodeView* primary = self().primary ? view.Find(*self().primary) : nullptr;
+  if (primary == nullptr || (primary->health == Health::kOnline && steps.empty())) return;
+  ElectionJudged judged;
+  judged.primary = primary->id;
+  judged.health = primary->health;
+  judged.progress = shard_.copy.progress();
+  judged.link_up = shard_.copy.Replicates(self().primary);
+  judged.current_epoch = epoch_.value();
+  for (const ElectionStep& step : steps) judged.steps.push_back(std::visit(NameOfStep(), step));
+  journal_.Trace(std::move(judged));
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,66 @@
+// Elections in which this node stands: what FailoverCoordinator decides, made durable and sent.
+
+#ifndef CLUSTERKIT_CORE_GOSSIP_CANDIDATE_H_
+#define CLUSTERKIT_CORE_GOSSIP_CANDIDATE_H_
+
+#include <optional>
+#include <vector>
+
+#include "absl/container/btree_set.h"
+#include "absl/status/status.h"
+#include "clusterkit/failover_coordinator.h"
+#include "clusterkit/node_core.h"
+#include "core/gossip/voters.h"
+#include "core/part.h"
+#include "engine/handover.h"
+
+namespace clusterkit {
+
+class Voters;
+class LeaseGrants;
+class Claims;
+
+class Candidate : private Part {
+ public:
+  Candidate(const Platform& platform, Voters& voters, LeaseGrants& grants, Claims& claims);
+
+  void Advance();
+  void StandForOwnPlace();
+  void AskLateVoter(const NodeId& voter);
+  void OnVote(const Header& header, const FailoverAuthAck& ack);
+  void OnRefusal(const Header& header, const FailoverAuthRefusal& refusal);
+  absl::Status Failover(FailoverMode mode, const NodeId& primary);
+  void OnHandover(Handover::Next next);
+  // Ends a round that is under way.
+  void Resign() { Carry(voters_.coordinator().Resign(View())); }
+
+ private:
+  void Carry(const std::vector<ElectionStep>& steps);
+  void Apply(const ScheduleElection& step);
+  void Apply(const ReportIneligible& step);
+  void Apply(const StartElection& step);
+  void Apply(const WithdrawElection& step);
+  void Apply(const Promote& step);
+  void Apply(const KeepPlace& step);
+  void TraceElection(const ClusterView& view, const std::vector<ElectionStep>& steps);
+
+  Process& process_;
+  OwnShard& shard_;
+  Outbox& outbox_;
+  Heartbeats& heartbeats_;
+  EffectRunner& effects_;
+  OwnRole& role_;
+  Voters& voters_;
+  LeaseGrants& grants_;
+  Claims& claims_;
+  // The voters with which there was no link when the last election began.
+  struct {
+    FailoverAuthRequest request;
+    std::optional<Instant> round;  // When the election began.
+    absl::btree_set<NodeId> voters;
+  } unasked_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_GOSSIP_CANDIDATE_H_

@@ -1,0 +1,50 @@
+// Claims of peers to slots: the greater config epoch wins. Spec: "Hash slots configuration
+// propagation".
+
+#ifndef CLUSTERKIT_CORE_GOSSIP_CLAIMS_H_
+#define CLUSTERKIT_CORE_GOSSIP_CLAIMS_H_
+
+#include <cstdint>
+#include <optional>
+
+#include "absl/container/btree_set.h"
+#include "core/part.h"
+
+namespace clusterkit {
+
+class Claims : private Part {
+ public:
+  explicit Claims(const Platform& platform);
+
+  void OnHeartbeat(const Header& header);
+  void OnUpdate(const SlotUpdate& update);
+  void SendUpdate(const NodeId& to, const NodeId& owner);
+  void TellStaleReplica(const Header& header);
+  void ResolveCollision(const Header& header);
+  uint64_t DurableClaimOf(const NodeId& peer);
+  // A claimant waits to hear that a majority of the voters knows its claim for good.
+  void OnSaved();
+  bool MayChangeShard() const;
+  void LeaveEmptyShard();
+  void LeaveLostShard();
+  // This node knows of a later leader of its shard, and may still have slots of its own.
+  bool replaced() const { return replaced_at_.has_value(); }
+
+ private:
+  void ReplaceClaim(const NodeId& peer, SlotSet claim);
+  void ApplyClaim(const SlotClaim& claim);
+  bool MovesOn(const Header& other) const;
+
+  OwnShard& shard_;
+  Connections& connections_;
+  Outbox& outbox_;
+  Heartbeats& heartbeats_;
+  OwnRole& role_;
+  SlotTransfers& moves_;
+  absl::btree_set<NodeId> claims_to_confirm_;  // When what they changed is durable.
+  std::optional<Instant> replaced_at_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_GOSSIP_CLAIMS_H_

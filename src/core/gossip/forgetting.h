@@ -1,0 +1,35 @@
+// Nodes that are to be forgotten: by command, and because a peer was told to.
+
+#ifndef CLUSTERKIT_CORE_GOSSIP_FORGETTING_H_
+#define CLUSTERKIT_CORE_GOSSIP_FORGETTING_H_
+
+#include <optional>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "core/part.h"
+#include "engine/membership.h"
+
+namespace clusterkit {
+
+// docs/rules.md ("Forgetting a node") says what keeps this from undoing itself.
+class Forgetting : private Part {
+ public:
+  explicit Forgetting(const Platform& platform);
+
+  absl::Status Forget(const NodeId& node);
+  void OnBansHeard(const NodeId& from, const std::vector<ForgottenNode>& told);
+  void ForgetLeaving();
+
+ private:
+  void ForgetNode(const NodeId& node, const Membership::Ban& ban, std::optional<NodeId> told_by);
+
+  Membership& membership_;
+  Connections& connections_;
+  Heartbeats& heartbeats_;
+  Peers& peers_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_GOSSIP_FORGETTING_H_

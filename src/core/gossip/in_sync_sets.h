@@ -1,0 +1,38 @@
+// Safe writes at a primary: its in-sync set goes to all voters, and its data is guarded.
+
+#ifndef CLUSTERKIT_CORE_GOSSIP_IN_SYNC_SETS_H_
+#define CLUSTERKIT_CORE_GOSSIP_IN_SYNC_SETS_H_
+
+#include "core/part.h"
+#include "engine/data_guard.h"
+
+namespace clusterkit {
+
+class Voters;
+class Candidate;
+
+class InSyncSets : private Part {
+ public:
+  InSyncSets(const Platform& platform, Voters& voters, Candidate& candidate);
+
+  void Advance();
+  void OnAnswer(const Header& header, const CopiesAnswer& answer);
+  void Guard();
+
+ private:
+  DataGuard::SafeWrites SafeWritesHere();
+  void BeginHistory();
+
+  Process& process_;
+  OwnShard& shard_;
+  Outbox& outbox_;
+  Heartbeats& heartbeats_;
+  EffectRunner& effects_;
+  OwnRole& role_;
+  Voters& voters_;
+  Candidate& candidate_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_GOSSIP_IN_SYNC_SETS_H_

@@ -1,0 +1,33 @@
+// The voter's half of the lease, which keeps two primaries of a shard from serving at once.
+
+#ifndef CLUSTERKIT_CORE_GOSSIP_LEASE_GRANTS_H_
+#define CLUSTERKIT_CORE_GOSSIP_LEASE_GRANTS_H_
+
+#include "absl/functional/function_ref.h"
+#include "clusterkit/failover_coordinator.h"
+#include "core/part.h"
+
+namespace clusterkit {
+
+// The only writer of PeerFacts::supported.
+class LeaseGrants : private Part {
+ public:
+  explicit LeaseGrants(const Platform& platform);
+
+  // This node may have supported the lease of that node just now, by a pong or by a vote.
+  void Support(const NodeId& node) { table_.facts(node).supported = now_; }
+  void SupportAll();
+  bool Withholds(const KnownNode& node, const FailoverCoordinator& own);
+  ShardServed ShardMayBeServedFor(const ShardId& shard, const NodeId& primary,
+                                  absl::FunctionRef<SlotSet()> slots);
+
+ private:
+  bool PredecessorMayServe(const KnownNode& node);
+  absl::Duration SupportLastsFor(const NodeId& primary);
+
+  FailureDetector& detector_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_GOSSIP_LEASE_GRANTS_H_

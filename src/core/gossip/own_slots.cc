@@ -1,0 +1,161 @@
+#include "core/gossip/own_slots.h"
+
+#include <optional>
+#include <utility>
+
+#include "base/status_macros.h"
+#include "core/effect_runner.h"
+#include "core/gossip/claims.h"
+#include "core/gossip/voters.h"
+#include "core/heartbeats.h"
+#include "core/outbox.h"
+#include "core/own_role.h"
+#include "core/own_shard.h"
+#include "core/slot_transfers.h"
+
+namespace clusterkit {
+
+OwnSlots::OwnSlots(const Platform& platform, Voters& voters, Claims& claims)
+    : Part(platform),
+      shard_(platform.shard),
+      outbox_(platform.outbox),
+      heartbeats_(platform.heartbeats),
+      effects_(platform.effects),
+      role_(platform.role),
+      moves_(platform.moves),
+      voters_(voters),
+      claims_(claims) {}
+
+absl::Status OwnSlots::Add(const SlotSet& slots) {
+  if (absl::Status status = role_.CheckMayOwnSlots(); !status.ok()) return status;
+  SlotMap map = table_.slots();
+  if (absl::Status status = map.Assign(slots, table_.self_id()); !status.ok()) return status;
+  if (shard_.slot_marks.TakeUnbound(slots)) {
+    Take(slots);
+    return absl::OkStatus();
+  }
+  table_.EditSlots() = std::move(map);
+  SlotsRebound rebound;
+  slots.ForEach([&](SlotId slot) {
+    rebound.changes.push_back({slot, std::nullopt, table_.self_id()});
+  });
+  Emit(std::move(rebound));
+  outbox_.SaveFirst();  // An operator says it once.
+  heartbeats_.Announce();
+  return absl::OkStatus();
+}
+
+absl::Status OwnSlots::Remove(const SlotSet& slots) {
+  SlotMap map = table_.slots();
+  if (absl::Status status = map.Unassign(slots); !status.ok()) return status;
+  SlotSet of_others = slots;
+  of_others.Remove(table_.OwnSlots());
+  shard_.slot_marks.OnUnbound(of_others);
+  if (slots.Intersects(table_.OwnSlots())) {
+    shard_.serving.Revoke();
+    heartbeats_.Announce();
+  }
+  table_.EditSlots() = std::move(map);
+  outbox_.SaveFirst();  // An operator says it once.
+  return absl::OkStatus();
+}
+
+absl::Status OwnSlots::CompleteImport(const SlotSet& slots) {
+  if (absl::Status status = role_.CheckMayOwnSlots(); !status.ok()) return status;
+  Take(slots);  // The operator knows that the content is here.
+  return absl::OkStatus();
+}
+
+absl::Status OwnSlots::Bind(const SlotSet& slots, const NodeId& owner) {
+  CLUSTERKIT_RETURN_IF_ERROR(moves_.CheckNewOwner(owner));
+  if (owner == table_.self_id()) {
+    // The former owner reminds this node of slots that it forgets in a power cut.
+    Take(slots, Save::kSoon);
+  } else {
+    Give(slots, owner);
+  }
+  return absl::OkStatus();
+}
+
+void OwnSlots::TakeDue() {
+  SlotMarks::Decision decision = shard_.slot_marks.Advance(table_, View(), now_);
+  effects_.Carry(decision);
+  if (decision.due.Empty() || !MayTake()) return;
+  Take(decision.due);
+  shard_.slot_marks.OnTaken(decision.due);
+}
+
+void OwnSlots::OnMoveStep(Link& link, const Header& header, const SlotMoveStep& step) {
+  SlotMarks::Reply reply = shard_.slot_marks.OnStep(header.sender, step, table_);
+  effects_.Carry(reply);
+  if (!reply.due.Empty() && MayTake()) Take(reply.due);
+  outbox_.Refresh();
+  outbox_.Send(link, std::move(reply.answer), Outbox::Path::kDurable);
+}
+
+// Who ends with a slot that travels must own it under an epoch above that of the source. No
+// election is needed for that: the source has given it away.
+void OwnSlots::Take(const SlotSet& slots, Save save) {
+  SlotsRebound rebound;
+  slots.ForEach([&](SlotId slot) {
+    const NodeId* owner = table_.slots().OwnerOf(slot);
+    if (owner != nullptr && *owner == table_.self_id()) return;
+    rebound.changes.push_back(
+        {slot, owner == nullptr ? std::nullopt : std::optional<NodeId>(*owner), table_.self_id()});
+  });
+  table_.EditSlots().Bind(slots, table_.self_id());
+  if (!rebound.changes.empty()) Emit(std::move(rebound));
+  heartbeats_.AnnounceToVoters();  // Their answers show that they have heard it.
+  if (save == Save::kSoon) {
+    outbox_.SaveSoon();
+  } else {
+    outbox_.SaveFirst();
+  }
+  if (topology_.OwnEpochIsUniqueMaximum()) return;
+  role_.SetConfigEpoch({topology_.GreatestEpoch().value + 1}, ConfigEpochChanged::Cause::kImport,
+                       std::nullopt);
+}
+
+// Of our own slots we decide. For those of others this is a hint, and not one that contradicts what
+// their owner says.
+void OwnSlots::Give(const SlotSet& slots, const NodeId& to) {
+  const SlotMap& map = table_.slots();
+  SlotSet given;
+  SlotsRebound rebound;
+  slots.ForEach([&](SlotId slot) {
+    const NodeId* from = map.OwnerOf(slot);
+    const bool ours = from != nullptr && *from == table_.self_id();
+    if (from != nullptr && *from == to) return;
+    if (from != nullptr && !ours && !map.unclaimed().Contains(slot) &&
+        table_.ConfigEpochOf(*from) >= table_.ConfigEpochOf(to)) {
+      return;
+    }
+    given.Add(slot);
+    rebound.changes.push_back(
+        {slot, from == nullptr ? std::nullopt : std::optional<NodeId>(*from), to});
+  });
+  if (given.Empty()) return;
+  SlotSet others = given, own = given;
+  others.Remove(table_.OwnSlots());
+  own.Remove(others);
+  table_.EditSlots().Bind(given, to);
+  Emit(std::move(rebound));
+  outbox_.SaveLater();
+  if (own.Empty()) return;
+  moves_.OnLost(own);
+  heartbeats_.Announce();
+  TakeDue();
+  if (!table_.OwnSlots().Empty()) return;
+  if (!claims_.MayChangeShard()) return shard_.empty_shard.OnLastSlotTaken(to);
+  role_.BecomeReplica(to, RoleChanged::Cause::kReplaced);
+}
+
+// Taking slots raises the epoch of all that we own. Who may have been replaced, or is about to be,
+// would outbid its successor.
+bool OwnSlots::MayTake() {
+  if (shard_.handover.busy() || voters_.coordinator().RoundOpen(self().shard, now_)) return false;
+  if (table_.OwnSlots().Empty()) return shard_.serving.reason() != DownReason::kMinority;
+  return voters_.quorum().Confirmed(View(), now_);
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,200 @@
+#include "core/gossip/peer_roles.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "core/effect_runner.h"
+#include "core/gossip/claims.h"
+#include "core/gossip/voters.h"
+#include "core/outbox.h"
+#include "core/own_role.h"
+#include "core/own_shard.h"
+#include "core/slot_transfers.h"
+#include "model/shard_leader.h"
+
+namespace clusterkit {
+
+PeerRoles::PeerRoles(const Platform& platform, Voters& voters, Claims& claims)
+    : Part(platform),
+      shard_(platform.shard),
+      outbox_(platform.outbox),
+      effects_(platform.effects),
+      role_(platform.role),
+      moves_(platform.moves),
+      voters_(voters),
+      claims_(claims) {}
+
+// A primary with safe writes that shows an older config epoch than it had has come back with an old
+// state file. The voters would never elect it again, and if that file makes it a replica, its slots
+// would lose their owner. So the node is not heard until a replica has taken over from it.
+bool PeerRoles::AwaitsReplacement(const Header& header) {
+  const KnownNode& known = *table_.Find(header.sender);
+  const bool went_back = header.config_epoch < known.config_epoch && header.term <= known.term;
+  if (!went_back || known.term.value == 0 || !SameShard(known.shard, header.shard)) return false;
+  if (known.role != Role::kPrimary || table_.slots().CountOf(known.id) == 0) return false;
+  const ClusterView& view = View();
+  const auto may_succeed = [&](const auto& node) {
+    return node->primary == known.id && node->health == Health::kOnline && !node->no_failover;
+  };
+  const bool replaceable = static_cast<int>(view.voters().size()) > view.Quorum() &&
+                           std::any_of(view.nodes().begin(), view.nodes().end(), may_succeed);
+  if (!replaceable) return false;
+  // An old message of a process that was heard before is merely late.
+  PeerFacts& facts = table_.facts(known.id);
+  if (facts.facts_version == 0 &&
+      std::exchange(facts.ignored, facts.incarnation) != facts.incarnation) {
+    Emit(PeerRefused{known.bus.host, Goodbye::Reason::kProtocol,
+                     "its state file went back in time, so it is ignored until a replica has "
+                     "replaced it; if none can, force an election at a replica"});
+  }
+  return true;
+}
+
+void PeerRoles::ApplyHeader(Link& link, const Header& header) {
+  if (IsAhead(link, std::max(header.config_epoch, header.term))) return;
+  ApplyTerm(header);
+  ApplyRole(header);
+  if (self().primary == header.sender) {
+    shard_.copy_exit.OnPrimarySaid(header.left_out);
+    if (header.open_slots) table_.facts(header.sender).open_slots = *header.open_slots;
+    if (header.writes_paused) {
+      effects_.Carry(shard_.handover.OnPrimaryPaused(header.sender, header.progress));
+    }
+    FollowPrimary(header);
+  }
+  if (header.role == Role::kPrimary) {
+    claims_.OnHeartbeat(header);
+    claims_.ResolveCollision(header);
+    FollowSuccessor(header);
+    // By this very word it may have become our primary. Safe writes wait for the term.
+    if (self().primary == header.sender) FollowPrimary(header);
+  } else {
+    claims_.TellStaleReplica(header);
+  }
+}
+
+// A primary may take slots and die before its replica hears of that. The replica is elected, but
+// claims only the slots that it knows of. As the owner of the others the dead primary would remain
+// a voter, and its successor would wait in vain to become one. So the others count as the
+// successor's, like those of a primary that says itself that it was replaced. A leader that votes
+// already waits for nobody, and the dead primary may come back to its slots.
+void PeerRoles::PassOnFromDead() {
+  const ClusterView& view = View();
+  if (table_.all_well()) return;
+  std::vector<std::pair<NodeId, NodeId>> replaced;
+  for (const NodeView* owner : view.slot_owners()) {
+    if (owner->health != Health::kFail || owner->shard.IsZero()) continue;
+    const NodeView* leader = view.PrimaryOf(owner->shard);
+    // What this node owns it knows.
+    if (leader == owner || leader->id == table_.self_id()) continue;
+    if (table_.facts(leader->id).abstaining) replaced.emplace_back(owner->id, leader->id);
+  }
+  for (const auto& [owner, heir] : replaced) PassOn(owner, heir);
+}
+
+void PeerRoles::ApplyTerm(const Header& header) {
+  const KnownNode& known = *table_.Find(header.sender);
+  const bool same = known.term == header.term && known.voter_turn == header.voter_turn;
+  if (same && known.safe_writes == header.safe_writes) return;
+  KnownNode& node = table_.Edit(header.sender, /*config=*/true);
+  node.term = header.term;
+  node.voter_turn = header.voter_turn;
+  node.safe_writes = header.safe_writes;
+  if (!same) outbox_.SaveLater();
+}
+
+void PeerRoles::ApplyRole(const Header& header) {
+  const KnownNode& known = *table_.Find(header.sender);
+  const bool shard_known = known.shard == header.shard;
+  if (header.role == Role::kPrimary) {
+    const bool promoted = known.role == Role::kReplica;
+    // Epoch and claim are one fact: under a new epoch the old claim would be a lie.
+    const bool claim_known =
+        header.claim || header.claim_digest == table_.facts(header.sender).claim_digest;
+    const bool newer = claim_known && header.config_epoch > known.config_epoch;
+    if (shard_known && !promoted && !newer) return;
+    KnownNode& node = table_.Edit(header.sender, /*config=*/true);
+    node.shard = header.shard;
+    node.role = Role::kPrimary;
+    node.primary.reset();
+    if (newer) node.config_epoch = header.config_epoch;
+    outbox_.Save(/*sync=*/newer);
+    if (promoted) {
+      Emit(RoleChanged{RoleChanged::Cause::kElected, node.id, Role::kPrimary, std::nullopt, false,
+                       node.config_epoch});
+    }
+    return;
+  }
+  if (shard_known && known.role == Role::kReplica && known.primary == header.primary) return;
+  const bool was_primary = known.role == Role::kPrimary;
+  const bool shard_changed = !shard_known && !known.shard.IsZero();
+  if (was_primary) PrimaryBecameReplica(header);
+  const ShardId left = known.shard;
+  KnownNode& node = table_.Edit(header.sender, /*config=*/true);
+  node.shard = header.shard;
+  node.role = Role::kReplica;
+  node.primary = header.primary;
+  node.config_epoch = Epoch{};
+  outbox_.SaveLater();
+  Emit(RoleChanged{RoleChanged::Cause::kReplaced, node.id, Role::kReplica, node.primary,
+                   shard_changed, header.config_epoch});
+  if (shard_changed) moves_.OnLeftShard(header.sender, left);
+}
+
+// What our primary says of itself is true of us, too.
+void PeerRoles::FollowPrimary(const Header& header) {
+  if (!header.data_missing) voters_.coordinator().ForgetStandRequest();
+  if (header.role == Role::kPrimary) {
+    // From then on this node follows no leader of an earlier term.
+    if (header.term > self().term) role_.SetTerm(header.term);
+    if (!header.shard.IsZero() && header.shard != self().shard) role_.RenameShard(header.shard);
+    return;
+  }
+  // Never replicate a replica: follow our primary to its own.
+  if (!header.primary || *header.primary == table_.self_id()) return;
+  const KnownNode* next = table_.Find(*header.primary);
+  if (next != nullptr && next->role == Role::kPrimary) {
+    role_.BecomeReplica(next->id, RoleChanged::Cause::kPrimaryReplaced);
+  }
+}
+
+// The sender says that it has a primary now. Whatever it still owns here probably went there, if
+// that is its shard's next primary; otherwise nobody owns it until somebody claims it. It is the
+// heir who says what it took: until then we neither defend these slots against anybody's claim nor
+// tell others of them, for they may have gone elsewhere before.
+void PeerRoles::PrimaryBecameReplica(const Header& header) {
+  if (table_.slots().CountOf(header.sender) == 0) return;
+  const KnownNode* heir = header.primary ? table_.Find(*header.primary) : nullptr;
+  const bool same_shard = heir != nullptr && SameShard(heir->shard, header.shard);
+  const bool mine = heir != nullptr && heir->id == table_.self_id();  // We know what we own.
+  if (same_shard && !mine && header.config_epoch >= table_.ConfigEpochOf(header.sender)) {
+    KnownNode& node = table_.Edit(heir->id, /*config=*/true);
+    node.role = Role::kPrimary;
+    node.primary.reset();
+    node.config_epoch = std::max(node.config_epoch, header.config_epoch);
+    node.term = std::max(node.term, header.term);
+    PassOn(header.sender, heir->id);
+  } else {
+    table_.EditSlots().Release(header.sender);
+    outbox_.SaveLater();
+  }
+}
+
+void PeerRoles::PassOn(const NodeId& owner, const NodeId& heir) {
+  SlotMap& slots = table_.EditSlots();
+  slots.Disclaim(slots.MoveAll(owner, heir));
+  outbox_.SaveFirst();
+  if (self().primary == owner) role_.BecomeReplica(heir, RoleChanged::Cause::kPrimaryReplaced);
+}
+
+// A primary with slots hears that it was replaced when it loses them. One without slots can have
+// been replaced, too, while the first ones were on their way to it.
+void PeerRoles::FollowSuccessor(const Header& header) {
+  if (!IsPrimary() || !table_.OwnSlots().Empty() || options_.voting == Voting::kWitness) return;
+  if (SameShard(header.shard, self().shard) && header.term > self().term) {
+    role_.BecomeReplica(header.sender, RoleChanged::Cause::kReplaced);
+  }
+}
+
+}  // namespace clusterkit

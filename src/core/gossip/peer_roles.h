@@ -1,0 +1,44 @@
+// How what a peer says of its role and term becomes the configuration.
+
+#ifndef CLUSTERKIT_CORE_GOSSIP_PEER_ROLES_H_
+#define CLUSTERKIT_CORE_GOSSIP_PEER_ROLES_H_
+
+#include "core/links.h"
+#include "core/part.h"
+
+namespace clusterkit {
+
+class Voters;
+class Claims;
+
+// A header is applied as one fact, and in the order in which its sender produced it. So the role,
+// the epoch and the slots of a message never mix with those of an older one.
+class PeerRoles : private Part {
+ public:
+  PeerRoles(const Platform& platform, Voters& voters, Claims& claims);
+
+  bool AwaitsReplacement(const Header& header);
+  void ApplyHeader(Link& link, const Header& header);
+  void PassOnFromDead();
+
+ private:
+  void ApplyTerm(const Header& header);
+  void ApplyRole(const Header& header);
+  void FollowPrimary(const Header& header);
+  void PrimaryBecameReplica(const Header& header);
+  // All that `owner` owns goes to the heir, and is unclaimed until the heir claims it.
+  void PassOn(const NodeId& owner, const NodeId& heir);
+  void FollowSuccessor(const Header& header);
+
+  OwnShard& shard_;
+  Outbox& outbox_;
+  EffectRunner& effects_;
+  OwnRole& role_;
+  SlotTransfers& moves_;
+  Voters& voters_;
+  Claims& claims_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_GOSSIP_PEER_ROLES_H_

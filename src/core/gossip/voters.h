@@ -1,0 +1,53 @@
+// Who votes, when that follows from slots and gossip.
+
+#ifndef CLUSTERKIT_CORE_GOSSIP_VOTERS_H_
+#define CLUSTERKIT_CORE_GOSSIP_VOTERS_H_
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "clusterkit/failover_coordinator.h"
+#include "clusterkit/node_core.h"
+#include "core/part.h"
+#include "engine/lease_quorum.h"
+
+namespace clusterkit {
+
+class LeaseGrants;
+
+// Owns the engines that count voters. docs/upgrading.md has their rules for safe writes.
+class Voters : private Part {
+ public:
+  Voters(const Platform& platform, LeaseGrants& grants, std::optional<VoteLedgerState> ledger);
+
+  void Follow();
+  void Count();
+  // Whether Count() has seen the present view.
+  bool current() { return View().version() == counted_.first; }
+  void OnAdmitted();
+  // This node is a new voter in whichever cluster it meets next.
+  void Reset(ResetMode mode);
+  bool votes() const { return votes_; }
+  VoterSets& sets() { return sets_; }
+  FailoverCoordinator& coordinator() { return coordinator_; }
+  const FailoverCoordinator& coordinator() const { return coordinator_; }
+  const VoteLedger& ledger() const { return coordinator_.ledger(); }
+  LeaseQuorum& quorum() { return quorum_; }
+
+ private:
+  OwnShard& shard_;
+  FailureDetector& detector_;
+  Outbox& outbox_;
+  Heartbeats& heartbeats_;
+  LeaseGrants& grants_;
+  VoterSets sets_;
+  FailoverCoordinator coordinator_;
+  LeaseQuorum quorum_;
+  bool votes_ = false;                     // This node is a voter.
+  std::pair<uint64_t, uint64_t> counted_;  // The versions of the view and of the ledger in `sets_`.
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_GOSSIP_VOTERS_H_

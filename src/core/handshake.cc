@@ -1,0 +1,234 @@
+#include "core/handshake.h"
+
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "clusterkit/failure_detector.h"
+#include "core/addresses.h"
+#include "core/connections.h"
+#include "core/decider.h"
+#include "core/heartbeats.h"
+#include "core/own_shard.h"
+#include "core/peers.h"
+#include "engine/membership.h"
+
+namespace clusterkit {
+namespace {
+
+// Begins the text of the goodbye. It is no Goodbye::Reason, so that all versions can show it.
+constexpr std::string_view kTwinText = "two processes have one node id";
+// Of one peer, at a time.
+constexpr size_t kMostNewcomers = 8;
+
+}  // namespace
+
+Handshake::Handshake(const Platform& platform)
+    : Part(platform),
+      process_(platform.process),
+      shard_(platform.shard),
+      detector_(platform.detector),
+      membership_(platform.membership),
+      connections_(platform.connections),
+      heartbeats_(platform.heartbeats),
+      addresses_(platform.addresses),
+      peers_(platform.peers),
+      decider_(platform.decider) {}
+
+void Handshake::OnLinkUp(Link& link) {
+  CLUSTERKIT_CHECK(link.phase == Link::Phase::kDialing);
+  link.phase = Link::Phase::kGreeting;
+  link.since = now_;
+  SendHello(link);
+}
+
+void Handshake::OnHello(Link& link, const Hello& hello) {
+  if (hello.sender == table_.self_id() && hello.incarnation == process_.incarnation) {
+    connections_.Close(link.id);  // Our own dial: we live where somebody else used to.
+    return;
+  }
+  if (link.lead_to && (link.lead_to != hello.sender || table_.Find(hello.sender) == nullptr)) {
+    return connections_.Close(link.id);
+  }
+  if (std::optional<Goodbye> objection = ObjectionTo(link, hello)) {
+    connections_.Refuse(link.id, *std::move(objection));
+    return;
+  }
+  if (link.target && *link.target != hello.sender) {
+    OnAnswerOfAnother(link, hello.sender);
+    connections_.DialDue();
+    return;
+  }
+  if (TurnAwayNewcomer(link, hello)) return;
+  if (link.lead_to) {
+    link.target = link.lead_to;
+    addresses_.OnFoundAt(hello.sender, {link.remote_host, link.remote_port});
+  }
+  if (!link.outbound) SendHello(link);
+  link.incarnation = hello.incarnation;
+  link.features = hello.features & kSupportedFeatures;
+  link.own_host = hello.receiver_host;
+  connections_.Bind(link, hello.sender);
+  if (link.own_host != self().bus.host || self().client.host.empty()) addresses_.LearnOwnHost();
+  if (const KnownNode* known = table_.Find(hello.sender)) {
+    if (known->shard.IsZero()) table_.Edit(hello.sender, /*config=*/true).shard = hello.shard;
+    PeerFacts& facts = table_.facts(hello.sender);
+    if (facts.incarnation != hello.incarnation) {
+      // A new process: what the old one said of itself orders nothing any more.
+      facts.incarnation = hello.incarnation;
+      facts.facts_version = 0;
+      facts.heard = false;
+      facts.newcomers.clear();
+    }
+  }
+  if (link.outbound) {
+    OnOutboundReady(link);
+  } else if (table_.Find(hello.sender) != nullptr) {
+    // It reaches us, so we may reach it: do not wait out an earlier failure.
+    connections_.WantDial(hello.sender, /*at_once=*/true);
+    connections_.DialDue();
+  }
+  decider_->OnLinked(hello.sender);
+}
+
+void Handshake::OnGoodbye(Link& link, const Goodbye& goodbye) {
+  if (goodbye.reason == Goodbye::Reason::kLeaving && link.peer &&
+      table_.Find(*link.peer) != nullptr) {
+    membership_.OnLeaving(*link.peer);
+  }
+  Emit(PeerRefused{NameOf(link), goodbye.reason, absl::StrCat("refused by peer: ", goodbye.text)});
+  const LinkId id = link.id;
+  EndIfTwin(link, goodbye);
+  connections_.Close(id);
+}
+
+void Handshake::SendHello(const Link& link) {
+  Hello hello;
+  hello.cluster_name = options_.cluster_name;
+  hello.sender = table_.self_id();
+  hello.shard = self().shard;
+  hello.incarnation = process_.incarnation;
+  hello.receiver_host = link.remote_host;
+  connections_.Say(link.id, std::move(hello));
+}
+
+std::optional<Goodbye> Handshake::ObjectionTo(const Link& link, const Hello& hello) const {
+  if (hello.cluster_name != options_.cluster_name) {
+    return Goodbye{Goodbye::Reason::kClusterName,
+                   absl::StrCat("cluster name is '", options_.cluster_name, "', not '",
+                                hello.cluster_name, "'")};
+  }
+  if (hello.max_version < kProtocolVersion || hello.min_version > kProtocolVersion) {
+    return Goodbye{Goodbye::Reason::kVersion,
+                   absl::StrCat("speaks version ", kProtocolVersion, ", not ", hello.min_version,
+                                " to ", hello.max_version)};
+  }
+  if (options_.voting != Voting::kWithSlots && (hello.features & kFeatureVoting) == 0) {
+    return Goodbye{Goodbye::Reason::kVersion, "does not count voters without slots"};
+  }
+  if (hello.sender == table_.self_id()) {
+    return Goodbye{Goodbye::Reason::kProtocol, "I am this node, and somebody else says to be"};
+  }
+  if (link.phase == Link::Phase::kReady) {
+    return Goodbye{Goodbye::Reason::kProtocol, "second hello on a link"};
+  }
+  if (!link.outbound && table_.Find(hello.sender) == nullptr &&
+      connections_.links().CountInbound([this](const NodeId& id) {
+        return table_.Find(id) == nullptr;
+      }) >= options_.max_anonymous_links) {
+    return Goodbye{Goodbye::Reason::kLimit, "too many links of unknown nodes"};
+  }
+  return std::nullopt;
+}
+
+// Whoever answers at an address lives there. So nodes that come back at each other's addresses find
+// each other again; in Redis somebody must introduce them.
+void Handshake::OnAnswerOfAnother(Link& link, const NodeId& found) {
+  const NodeId sought = *link.target;
+  const Endpoint bus{link.remote_host, link.remote_port};
+  if (table_.Find(sought) == nullptr) return connections_.Close(link.id);
+  PeerFacts& facts = table_.facts(sought);
+  if (facts.stranger != found) {  // Tell it once.
+    facts.stranger = found;
+    Emit(PeerRefused{
+        NameOf(link), Goodbye::Reason::kProtocol,
+        absl::StrCat("dialled node ", sought.ToHex(), " but node ", found.ToHex(), " answered")});
+  }
+  connections_.Close(link.id);
+  const KnownNode* node = table_.Find(found);
+  if (node == nullptr || connections_.Outbound(found) != nullptr) return;
+  if (node->bus != bus) {
+    addresses_.OnFoundAt(found, bus);
+    connections_.CloseOutbound(found);
+  }
+  detector_.OnLinkUp(found);  // Refusals at the old address say nothing about this one.
+  connections_.WantDial(found, /*at_once=*/true);
+}
+
+void Handshake::OnOutboundReady(Link& link) {
+  const NodeId peer = *link.peer;
+  const std::optional<Instant> met = membership_.InvitedAt(link.id);
+  if (!membership_.MayJoin(peer, met)) return connections_.Close(link.id);
+  if (table_.Find(peer) == nullptr) {
+    if (table_.size() >= options_.max_nodes) {
+      connections_.Refuse(link.id, {Goodbye::Reason::kLimit, "too many nodes"});
+      return;
+    }
+    KnownNode node;
+    node.id = peer;
+    node.bus = {link.remote_host, link.remote_port};
+    membership_.Introduce(peer);
+    peers_.Add(std::move(node), NodeAdded::By::kMeet);
+  } else if (!link.target) {
+    membership_.Introduce(peer);
+    Emit(NodeAdded{NodeAdded::By::kMeet, peer, table_.Find(peer)->bus});
+  }
+  if (met) {
+    membership_.OnInvitationDone(link.id);
+    table_.facts(peer).met = met;
+  }
+  table_.facts(peer).stranger.reset();
+  connections_.StopDialing(peer);
+  detector_.OnLinkUp(peer);
+  table_.Edit(peer).linked = true;
+  if (!HostIsStalled()) heartbeats_.Ping(peer);
+}
+
+bool Handshake::TurnAwayNewcomer(const Link& link, const Hello& hello) {
+  const Link* former = connections_.Outbound(hello.sender);
+  if (former == nullptr || table_.Find(hello.sender) == nullptr) return false;
+  PeerFacts& facts = table_.facts(hello.sender);
+  if (hello.incarnation == facts.incarnation || former->incarnation != facts.incarnation) {
+    return false;
+  }
+  if (facts.newcomers.size() >= kMostNewcomers) facts.newcomers.clear();
+  const Instant first_heard = facts.newcomers.try_emplace(hello.incarnation, now_).first->second;
+  // The former process ran after the newcomer had begun, and the newcomer runs still.
+  if (facts.answered_ping_of > first_heard) {
+    const std::string text = absl::StrCat(std::string(kTwinText), ": ", hello.sender.ToHex(),
+                                          " runs at ", former->remote_host, " already");
+    connections_.Refuse(link.id, {Goodbye::Reason::kProtocol, text});
+    return true;
+  }
+  const std::optional<Instant> asked = detector_.PingOutstandingSince(hello.sender);
+  if (HostIsStalled() || (asked && now_ - *asked >= options_.RoundLength())) {
+    return false;
+  }
+  heartbeats_.Ping(hello.sender);
+  membership_.OnDialFailed(link.id);  // A MEET is repeated.
+  connections_.Close(link.id);
+  return true;
+}
+
+void Handshake::EndIfTwin(const Link& link, const Goodbye& goodbye) {
+  const std::optional<NodeId>& peer = link.peer ? link.peer : link.target;
+  if (!peer || table_.Find(*peer) == nullptr || !goodbye.text.starts_with(kTwinText)) return;
+  shard_.serving.Revoke();
+  process_.gone = true;
+  connections_.CloseAll();
+  Emit(Halted{absl::AlreadyExistsError(
+      absl::StrCat(goodbye.text, ". End one of them, or remove the copied state file"))});
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,125 @@
+#include "core/health_monitor.h"
+
+#include <optional>
+#include <utility>
+
+#include "clusterkit/failure_detector.h"
+#include "core/decider.h"
+#include "core/outbox.h"
+#include "core/own_role.h"
+#include "core/own_shard.h"
+
+namespace clusterkit {
+
+HealthMonitor::HealthMonitor(const Platform& platform)
+    : Part(platform),
+      shard_(platform.shard),
+      detector_(platform.detector),
+      outbox_(platform.outbox),
+      role_(platform.role),
+      decider_(platform.decider) {}
+
+void HealthMonitor::Untrack(const NodeId& node) {
+  touched_.erase(node);
+  reports_.erase(node);
+}
+
+void HealthMonitor::OnSuspicion(const Header& header, const SuspicionReport& report) {
+  if (!View().IsVoter(header.sender)) return;
+  for (const SuspicionReport::Item& item : report.items) {
+    if (table_.Find(item.subject) == nullptr || item.subject == table_.self_id()) continue;
+    detector_.OnReport(header.sender, item.subject, item.suspected, now_);
+    Emit(SuspicionHeard{header.sender, item.subject, item.suspected});
+    Touch(item.subject);
+  }
+}
+
+// Differs from Redis, which believes any node's FAIL: here the notice carries its proof.
+void HealthMonitor::OnFailNotice(const FailNotice& notice) {
+  const KnownNode* node = table_.Find(notice.subject);
+  if (node == nullptr || notice.subject == table_.self_id()) return;
+  if (node->health == Health::kFail || !detector_.Proves(View(), notice)) return;
+  detector_.OnFailedByNotice(notice.subject, now_);
+  HealthChanged change;
+  change.cause = HealthChanged::Cause::kNotice;
+  change.id = notice.subject;
+  change.from = node->health;
+  change.to = Health::kFail;
+  change.reporters = notice.reporters;
+  change.needed = View().Quorum();
+  ApplyHealth(change);
+  Touch(notice.subject);
+}
+
+void HealthMonitor::EvaluateTouched() {
+  while (!touched_.empty()) {
+    const NodeId subject = *touched_.begin();
+    touched_.erase(touched_.begin());
+    const KnownNode* node = table_.Find(subject);
+    if (node == nullptr || subject == table_.self_id()) continue;
+    // While our vote for its replica may still count, its return must not look like "nothing
+    // happened": the election has to end first.
+    const bool hold_fail = decider_->ElectionIsOpen(node->shard);
+    std::optional<HealthChanged> change = detector_.Evaluate(View(), subject, hold_fail, now_);
+    if (journal_.tracing()) TraceHealth(*node, change ? change->to : node->health, hold_fail);
+    if (!change) continue;
+    ApplyHealth(*change);
+    Touch(subject);  // PFAIL may be FAIL at once, if the others suspected it before.
+  }
+}
+
+void HealthMonitor::FlushReports() {
+  auto reports = std::exchange(reports_, {});
+  for (auto& [target, items] : reports) {
+    outbox_.SendTo(target, SuspicionReport{std::move(items)}, Outbox::Path::kPrompt);
+  }
+}
+
+void HealthMonitor::ApplyHealth(const HealthChanged& change) {
+  table_.Edit(change.id).health = change.to;
+  table_.facts(change.id).failed = change.to == Health::kFail;
+  Emit(change);
+  if (change.to == Health::kPfail) {
+    QueueReports(change.id, true);
+    return;
+  }
+  outbox_.SaveLater();
+  if (change.to == Health::kOnline) {
+    QueueReports(change.id, false);
+    return;
+  }
+  if (change.cause == HealthChanged::Cause::kReports) {
+    for (const NodeId& peer : table_.Peers()) {
+      if (peer != change.id)
+        outbox_.SendTo(peer, FailNotice{change.id, change.reporters}, Outbox::Path::kPrompt);
+    }
+  }
+  if (self().primary == change.id)
+    role_.SendProgress(/*final=*/!shard_.copy.Replicates(self().primary));
+}
+
+// A voter's word counts; it goes straight to those who wait for it, the suspect's replicas.
+void HealthMonitor::QueueReports(const NodeId& subject, bool suspected) {
+  if (!View().IsVoter(table_.self_id())) return;
+  for (const auto& node : View().nodes()) {
+    if (node->primary == subject && node->id != table_.self_id()) {
+      reports_[node->id].push_back({subject, suspected});
+    }
+  }
+}
+
+void HealthMonitor::TraceHealth(const KnownNode& node, Health to, bool vote_open) {
+  HealthJudged judged;
+  judged.subject = node.id;
+  judged.from = node.health;
+  judged.to = to;
+  judged.silence = now_ - detector_.LastHeard(node.id).value_or(now_);
+  if (const auto since = detector_.PingOutstandingSince(node.id)) judged.ping_age = now_ - *since;
+  judged.process_gone = detector_.ProcessGone(node.id);
+  judged.reporters = detector_.Reporters(View(), node.id, now_);
+  judged.needed = View().Quorum();
+  judged.vote_open = vote_open;
+  journal_.Trace(std::move(judged));
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,44 @@
+// Suspicion, agreement and recovery: what the failure detector concludes, and who is told.
+
+#ifndef CLUSTERKIT_CORE_HEALTH_MONITOR_H_
+#define CLUSTERKIT_CORE_HEALTH_MONITOR_H_
+
+#include <memory>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "core/part.h"
+
+namespace clusterkit {
+
+class HealthMonitor : private Part {
+ public:
+  explicit HealthMonitor(const Platform& platform);
+
+  // The health of this node is evaluated at the end of the input.
+  void Touch(const NodeId& node) { touched_.insert(node); }
+  void Untrack(const NodeId& node);
+  void OnSuspicion(const Header& header, const SuspicionReport& report);
+  void OnFailNotice(const FailNotice& notice);
+  void EvaluateTouched();
+  void FlushReports();
+  bool idle() const { return touched_.empty() && reports_.empty(); }
+
+ private:
+  void ApplyHealth(const HealthChanged& change);
+  void QueueReports(const NodeId& subject, bool suspected);
+  void TraceHealth(const KnownNode& node, Health to, bool vote_open);
+
+  OwnShard& shard_;
+  FailureDetector& detector_;
+  Outbox& outbox_;
+  OwnRole& role_;
+  const std::unique_ptr<Decider>& decider_;
+  absl::btree_set<NodeId> touched_;
+  absl::btree_map<NodeId, std::vector<SuspicionReport::Item>> reports_;  // By receiver.
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_HEALTH_MONITOR_H_

@@ -1,0 +1,241 @@
+#include "core/inbox.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "clusterkit/failure_detector.h"
+#include "clusterkit/gossip_engine.h"
+#include "core/addresses.h"
+#include "core/connections.h"
+#include "core/decider.h"
+#include "core/health_monitor.h"
+#include "core/heartbeats.h"
+#include "core/outbox.h"
+#include "core/peers.h"
+#include "engine/membership.h"
+
+namespace clusterkit {
+namespace {
+
+Epoch GreatestEpochOf(const std::vector<VoteRecord>& records) {
+  Epoch greatest;
+  for (const VoteRecord& record : records) {
+    greatest = std::max({greatest, record.epoch, record.copies.term});
+  }
+  return greatest;
+}
+
+// The greatest epoch that a message shows.
+Epoch GreatestEpochIn(const Message& message) {
+  const Header& header = message.header;
+  const Epoch shown = std::max({header.current_epoch, header.config_epoch, header.term});
+  if (const auto* request = std::get_if<FailoverAuthRequest>(&message.body)) {
+    return std::max(shown, request->epoch);
+  }
+  if (const auto* update = std::get_if<SlotUpdate>(&message.body)) {
+    return std::max(shown, update->config_epoch);
+  }
+  if (const auto* proposal = std::get_if<CopiesProposal>(&message.body)) {
+    return std::max(shown, proposal->set.term);
+  }
+  if (const auto* heartbeat = std::get_if<Heartbeat>(&message.body)) {
+    return std::max(shown, GreatestEpochOf(heartbeat->copies));
+  }
+  return shown;
+}
+
+Instant InstantOf(uint64_t stamp) {
+  return {absl::Nanoseconds(static_cast<int64_t>(std::min<uint64_t>(stamp, INT64_MAX)))};
+}
+
+}  // namespace
+
+Inbox::Inbox(const Platform& platform)
+    : Part(platform),
+      detector_(platform.detector),
+      gossip_(platform.gossip),
+      membership_(platform.membership),
+      connections_(platform.connections),
+      outbox_(platform.outbox),
+      heartbeats_(platform.heartbeats),
+      addresses_(platform.addresses),
+      health_(platform.health),
+      peers_(platform.peers),
+      decider_(platform.decider) {}
+
+void Inbox::OnMessage(Link& link, const Message& message) {
+  if (LoseByInjection(link, message)) return;
+  if (!AdmitSender(link, message)) return;
+  const Header& header = message.header;
+  // Another process has taken the sender's place: what this one says is history.
+  if (link.incarnation != table_.facts(header.sender).incarnation) {
+    journal_.Ignore(link, FrameRefusal::kWrongSender);
+    return connections_.Close(link.id);
+  }
+  if (!decider_->Hears(header)) return journal_.Ignore(link, FrameRefusal::kImplausibleEpoch);
+  detector_.OnHeard(header.sender, now_);
+  if (!link.outbound) membership_.OnSpokenTo(header.sender);
+  epoch_.Follow(GreatestEpochIn(message), options_.HandshakeTimeout(), now_);
+  decider_->OnHeader(link, message, NoteFacts(link, header));
+  if (const auto* heartbeat = std::get_if<Heartbeat>(&message.body)) {
+    OnHeartbeat(link, header, *heartbeat);
+    decider_->OnBody(link, message);
+    peers_.MergeGossip(header.sender, heartbeat->gossip);
+  } else if (const auto* report = std::get_if<SuspicionReport>(&message.body)) {
+    health_.OnSuspicion(header, *report);
+  } else if (const auto* notice = std::get_if<FailNotice>(&message.body)) {
+    health_.OnFailNotice(*notice);
+  } else {
+    decider_->OnBody(link, message);
+  }
+}
+
+bool Inbox::LoseByInjection(const Link& link, const Message& message) {
+  if (!faults_.drop.test(static_cast<size_t>(KindOf(message)))) return false;
+  journal_.Ignore(link, FrameRefusal::kInjected);
+  if (faults_.close_link_on_drop) connections_.Close(link.id);
+  return true;
+}
+
+// Whether the sender may be heard at all, and is known after this.
+bool Inbox::AdmitSender(Link& link, const Message& message) {
+  const Header& header = message.header;
+  if (link.phase != Link::Phase::kReady) {
+    RefuseFrame(link, FrameRefusal::kNoHello, {Goodbye::Reason::kProtocol, "message before hello"});
+    return false;
+  }
+  if (header.sender != *link.peer) {
+    RefuseFrame(link, FrameRefusal::kWrongSender,
+                {Goodbye::Reason::kProtocol, "sender changed within a link"});
+    return false;
+  }
+  if (header.primary == header.sender) {
+    RefuseFrame(link, FrameRefusal::kWrongSender,
+                {Goodbye::Reason::kProtocol, "a node is its own primary"});
+    return false;
+  }
+  if (table_.Find(header.sender) != nullptr) return true;
+  const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
+  if (heartbeat == nullptr || heartbeat->kind == Heartbeat::Kind::kPong) {
+    journal_.Ignore(link, FrameRefusal::kStranger);
+    return false;
+  }
+  if (heartbeat->kind == Heartbeat::Kind::kPing || membership_.Banned(header.sender, now_)) {
+    // Not one of us, as far as we know. It may be as far as it knows, so it gets an answer. If it
+    // was forgotten, that says so, and asking to be introduced does not change it.
+    if (!HostIsStalled()) {
+      heartbeats_.Send(link, Heartbeat::Kind::kPong, heartbeat->stamp, Outbox::Path::kPrompt);
+    }
+    journal_.Ignore(link, FrameRefusal::kStranger);
+    return false;
+  }
+  if (table_.size() >= options_.max_nodes) {
+    RefuseFrame(link, FrameRefusal::kTooManyNodes, {Goodbye::Reason::kLimit, "too many nodes"});
+    return false;
+  }
+  KnownNode node;
+  node.id = header.sender;
+  node.shard = header.shard;
+  node.bus = header.bus;
+  node.client = header.client;
+  if (node.bus.host.empty()) node.bus.host = link.remote_host;
+  if (node.client.host.empty()) node.client.host = node.bus.host;
+  peers_.Add(std::move(node), NodeAdded::By::kMeet);
+  connections_.DialDue();
+  return true;
+}
+
+void Inbox::RefuseFrame(const Link& link, FrameRefusal reason, Goodbye goodbye) {
+  journal_.Ignore(link, reason);
+  connections_.Refuse(link.id, std::move(goodbye));
+}
+
+bool Inbox::NoteFacts(const Link& link, const Header& header) {
+  PeerFacts& facts = table_.facts(header.sender);
+  facts.progress = header.progress;
+  facts.progress_unknown = header.progress_unknown;
+  // A peer has two links with us: older statements are history.
+  if (header.facts_version < facts.facts_version) return false;
+  facts.facts_version = header.facts_version;
+  facts.heard = true;
+  facts.data_missing = header.data_missing;
+  facts.abstaining = header.abstaining;
+  facts.voters_digest = header.voters_digest;
+  facts.role = header.role;
+  facts.leaves_shard = header.leaves_shard;
+  facts.claims_slots = header.role == Role::kPrimary && header.claim_digest != 0;
+  ApplyVoting(header);
+  addresses_.OnHeader(link, header);
+  ApplyDetails(header);
+  return true;
+}
+
+void Inbox::ApplyVoting(const Header& header) {
+  const KnownNode& known = *table_.Find(header.sender);
+  if (known.voting == header.voting) return;
+  const Voting from = known.voting;
+  table_.Edit(header.sender).voting = header.voting;
+  // A node that forgot about a voter would go by too small a majority.
+  outbox_.SaveFirst();
+  Emit(VotingChanged{header.sender, from, header.voting});
+}
+
+void Inbox::ApplyDetails(const Header& header) {
+  if (table_.Find(header.sender)->details_digest == header.details_digest) return;
+  if (!header.details && header.details_digest != 0) return;  // What we echo will bring it.
+  if (header.details && !header.details->Validate().ok()) return;
+  KnownNode& node = table_.Edit(header.sender);
+  const NodeDetails before = node.details;
+  node.SetDetails(header.details.value_or(NodeDetails()));
+  if (node.details == before) return;
+  outbox_.SaveLater();
+  Emit(NodeDetailsChanged{NodeDetailsChanged::Cause::kSaidSo, node.id, node.details});
+}
+
+void Inbox::OnHeartbeat(Link& link, const Header& header, const Heartbeat& heartbeat) {
+  if (table_.Find(header.sender) != nullptr) {
+    table_.facts(header.sender).known_claim_digest = heartbeat.known_claim_digest;
+    if (journal_.meter().AwaitsNodes() && heartbeat.known_claim_digest == table_.OwnDigest()) {
+      journal_.meter().OnClaimHeld(header.sender, View(), now_);
+    }
+  }
+  // The peer does not hold what we claim, or what we are called: say it in full on the next
+  // occasion.
+  const Header& said = outbox_.facts(Outbox::Path::kPrompt).header;
+  const bool claim_missing = heartbeat.known_claim_digest != said.claim_digest;
+  const bool details_missing = heartbeat.known_details_digest != said.details_digest;
+  if (claim_missing || details_missing) {
+    for (LinkId id : connections_.AllOf(header.sender)) {
+      if (claim_missing) connections_.Find(id)->claim_sent.reset();
+      if (details_missing) connections_.Find(id)->details_sent.reset();
+    }
+  }
+  if (heartbeat.kind == Heartbeat::Kind::kPong) {
+    OnPong(link, header, heartbeat);
+  } else if (!HostIsStalled()) {
+    // Who has just taken slots of ours sees in the answer that we know.
+    if (table_.OwnDigest() != outbox_.facts(Outbox::Path::kDurable).header.claim_digest)
+      outbox_.Refresh();
+    heartbeats_.Send(link, Heartbeat::Kind::kPong, heartbeat.stamp, Outbox::Path::kPrompt,
+                     &heartbeat);
+    if (gossip_.PingsBack(View(), header.sender, now_)) heartbeats_.Ping(header.sender);
+  }
+}
+
+void Inbox::OnPong(Link& link, const Header& header, const Heartbeat& heartbeat) {
+  if (!link.outbound || heartbeat.stamp == 0) return;
+  const Instant sent = InstantOf(heartbeat.stamp);
+  if (sent > now_ || sent < link.since) return;  // Not a stamp that we sent on this link.
+  if (IsAhead(link, GreatestEpochOf(heartbeat.copies))) return;
+  detector_.OnPong(*link.peer, now_);
+  table_.facts(*link.peer).answered_ping_of = sent;
+  gossip_.OnPong(*link.peer, now_);
+  journal_.meter().OnPingAnswered(sent, now_);
+  decider_->OnPong(header, heartbeat, sent);
+  health_.Touch(*link.peer);
+}
+
+}  // namespace clusterkit

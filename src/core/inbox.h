@@ -1,0 +1,48 @@
+// The way of a message: its sender is admitted, its header is applied, its body is handed on.
+
+#ifndef CLUSTERKIT_CORE_INBOX_H_
+#define CLUSTERKIT_CORE_INBOX_H_
+
+#include <memory>
+
+#include "clusterkit/fault_injection.h"
+#include "core/links.h"
+#include "core/part.h"
+
+namespace clusterkit {
+
+class Inbox : private Part {
+ public:
+  explicit Inbox(const Platform& platform);
+
+  void OnMessage(Link& link, const Message& message);
+  void InjectFaults(const FaultInjection& faults) { faults_ = faults; }
+  const FaultInjection& injected_faults() const { return faults_; }
+
+ private:
+  bool LoseByInjection(const Link& link, const Message& message);
+  bool AdmitSender(Link& link, const Message& message);
+  void RefuseFrame(const Link& link, FrameRefusal reason, Goodbye goodbye);
+  // False: the sender has said something later on its other link.
+  bool NoteFacts(const Link& link, const Header& header);
+  void ApplyVoting(const Header& header);
+  void ApplyDetails(const Header& header);
+  void OnHeartbeat(Link& link, const Header& header, const Heartbeat& heartbeat);
+  void OnPong(Link& link, const Header& header, const Heartbeat& heartbeat);
+
+  FailureDetector& detector_;
+  GossipEngine& gossip_;
+  Membership& membership_;
+  Connections& connections_;
+  Outbox& outbox_;
+  Heartbeats& heartbeats_;
+  Addresses& addresses_;
+  HealthMonitor& health_;
+  Peers& peers_;
+  const std::unique_ptr<Decider>& decider_;
+  FaultInjection faults_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_INBOX_H_

@@ -1,0 +1,21 @@
+#include "core/journal.h"
+
+#include <optional>
+#include <utility>
+
+namespace clusterkit {
+
+// Goes by the view as it was, so that an event does not explain itself.
+void Journal::Emit(Event event) {
+  const ClusterView& view =
+      topology_.last_view() != nullptr ? *topology_.last_view() : *topology_.View();
+  meter_.OnEvent(event, view, now_);
+  ready_.events.push_back(causes_.Stamp(std::move(event), view, now_));
+}
+
+void Journal::Ignore(LinkId link, const std::optional<NodeId>& peer, FrameRefusal reason) {
+  ++meter_.counts().frames_refused[reason];
+  if (tracing_) Trace(FrameRefused{link, peer, reason});
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,132 @@
+#include "core/outbox.h"
+
+#include <utility>
+#include <variant>
+
+#include "core/connections.h"
+#include "core/decider.h"
+#include "core/own_shard.h"
+
+namespace clusterkit {
+
+Outbox::Outbox(const Platform& platform)
+    : Part(platform),
+      shard_(platform.shard),
+      ready_(platform.ready),
+      connections_(platform.connections),
+      decider_(platform.decider) {}
+
+void Outbox::OnSaved(uint64_t number) {
+  saves_.OnSaved(number);
+  if (!saves_.SyncPending()) durable_facts_ = facts_;
+}
+
+void Outbox::Discard() {
+  ready_ = Ready{};
+  saves_.WantNone();
+}
+
+Ready Outbox::Take(absl::FunctionRef<PersistentState()> state) {
+  journal_.meter().counts().links_dialled += ready_.dials.size();
+  journal_.meter().counts().links_closed += ready_.hangups.size();
+  if (const auto next = saves_.Take(now_)) {
+    ready_.save = SaveRequest{next->number, state(), next->sync};
+  }
+  ready_.view = topology_.Publish();
+  return std::exchange(ready_, Ready{});
+}
+
+void Outbox::Refresh() {
+  Header header = MakeHeader();
+  // A node that counted a replaced voter again after a restart would make old majorities possible.
+  const uint64_t before = facts_->header.voters_digest;
+  if (before != 0 && before != header.voters_digest) SaveFirst();
+  if (header == facts_->header && shard_.slot_marks.version() == facts_->open_slots_version) return;
+  ++header.facts_version;
+  facts_ = std::make_shared<Facts>(Facts{std::move(header), table_.OwnSlots(), self().details,
+                                         decider_->CountedVoters(), shard_.slot_marks.open(),
+                                         shard_.slot_marks.version()});
+  if (!saves_.SyncPending()) durable_facts_ = facts_;
+}
+
+bool Outbox::Send(Link& link, MessageBody body, Path path) {
+  if (link.phase != Link::Phase::kReady) {
+    ++journal_.meter().counts().frames_dropped[FrameDrop::kNoLink];
+    return false;
+  }
+  const Facts& facts = this->facts(path);
+  if (facts.header.sender != table_.self_id()) return false;  // Our identity is not durable yet.
+  auto& queue = path == Path::kPrompt ? ready_.prompt : ready_.sends;
+  // Built in its place: a message is a large value.
+  queue.push_back({link.id, Frame(std::in_place_type<Message>)});
+  Message& message = std::get<Message>(queue.back().frame);
+  message.header = facts.header;
+  message.body = std::move(body);
+  message.header.current_epoch = epoch_.value();
+  message.header.progress = shard_.copy.progress();
+  // Also while a save hangs: without this word the successors would give up their election.
+  if (shard_.data_guard.steps_down()) message.header.data_missing = true;
+  message.header.writes_paused = shard_.handover.Paused(shard_.copy.status());
+  const bool leaves =
+      link.peer && table_.Find(*link.peer) != nullptr && table_.facts(*link.peer).leaves_shard;
+  message.header.left_out = leaves && shard_.copy_sets.LeftOut(*link.peer);
+  message.header.vote_open = decider_->HasOpenVote();
+  message.header.taking_over =
+      IsPrimary() && (facts.header.role == Role::kReplica || facts.header.term < self().term);
+  if (std::holds_alternative<Heartbeat>(message.body)) {
+    const bool digest_will_do = (link.features & kFeatureDigestHeartbeat) != 0 &&
+                                link.claim_sent.value_or(0) == facts.header.claim_digest;
+    if (!digest_will_do) {
+      message.header.claim = facts.claim;
+      link.claim_sent = facts.header.claim_digest;
+    }
+    if ((link.features & kFeatureNodeDetails) != 0 &&
+        link.details_sent.value_or(0) != facts.header.details_digest) {
+      message.header.details = facts.details;
+      link.details_sent = facts.header.details_digest;
+    }
+    const KnownNode* peer = table_.Find(*link.peer);
+    const bool replica_of_ours = peer != nullptr && peer->primary == table_.self_id();
+    // Each time: there are few, and what is lost on the way is not missed by anybody.
+    if (replica_of_ours) message.header.open_slots = *facts.open_slots;
+  }
+  if (journal_.tracing())
+    journal_.Trace(FrameSaid{link.id, link.peer, KindOf(message), path == Path::kDurable});
+  return true;
+}
+
+bool Outbox::SendTo(const NodeId& to, MessageBody body, Path path) {
+  Link* link = connections_.Any(to);
+  if (link != nullptr) return Send(*link, std::move(body), path);
+  ++journal_.meter().counts().frames_dropped[FrameDrop::kNoLink];
+  return false;
+}
+
+Header Outbox::MakeHeader() const {
+  Header header;
+  header.sender = table_.self_id();
+  header.shard = self().shard;
+  header.role = self().role;
+  header.voting = self().voting;
+  header.primary = self().primary;
+  header.config_epoch = topology_.ShownConfigEpoch();
+  header.term = self().term;
+  header.voter_turn = self().voter_turn;
+  header.claim_digest = table_.OwnDigest();
+  header.details_digest = self().details_digest;
+  // Not the hosts that were learned: they may be out of date, or hold for some peers only.
+  header.bus = options_.bus;
+  header.client = options_.client;
+  header.no_failover = options_.no_failover;
+  header.safe_writes = options_.safe_writes;
+  header.replica_priority = options_.replica_priority;
+  header.leaves_shard = shard_.copy_exit.Asks(now_);
+  header.progress_unknown = !shard_.copy.reported();
+  header.data_missing = shard_.data_guard.active();
+  decider_->Describe(header);
+  header.state = shard_.serving.state();
+  header.facts_version = facts_->header.facts_version;
+  return header;
+}
+
+}  // namespace clusterkit

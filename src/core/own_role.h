@@ -1,0 +1,57 @@
+// What this node is. No other class changes its role, shard, term or config epoch.
+
+#ifndef CLUSTERKIT_CORE_OWN_ROLE_H_
+#define CLUSTERKIT_CORE_OWN_ROLE_H_
+
+#include <memory>
+#include <optional>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "clusterkit/node_core.h"
+#include "core/part.h"
+#include "engine/handover.h"
+
+namespace clusterkit {
+
+class OwnRole : private Part {
+ public:
+  explicit OwnRole(const Platform& platform);
+
+  void BecomeReplica(const NodeId& primary, RoleChanged::Cause cause);
+  // The caller binds the slots first. `term` is zero in a shard without safe writes.
+  void BecomePrimary(Epoch config_epoch, Epoch term);
+  // The term is durable before the host confirms anything under it.
+  void SetTerm(Epoch term);
+  void SetConfigEpoch(Epoch epoch, ConfigEpochChanged::Cause cause, std::optional<NodeId> other);
+  // A replica learns the name of its primary's shard.
+  void RenameShard(const ShardId& shard);
+  // A primary keeps its slots and its data, but no longer shares the past of its shard.
+  void FoundShard();
+  // Forgets all peers and slots, and becomes an empty primary. `between` runs when the table is
+  // new, before anything follows from the new role.
+  void Reset(ResetMode mode, absl::FunctionRef<void()> between);
+  // Carries out a step of a planned stop or leave.
+  void OnDeparture(Handover::End end);
+  Handover::Situation HandoverSituation();
+  void AdvanceDeparture();
+  absl::Status CheckMayOwnSlots() const;
+  bool HasSafeCopy() const;
+  bool MayDropCopy();
+  void SendProgress(bool final);
+
+ private:
+  void Begin(bool data_kept, SlotMigrationChanged::Cause cause);
+
+  Process& process_;
+  OwnShard& shard_;
+  Connections& connections_;
+  Outbox& outbox_;
+  Heartbeats& heartbeats_;
+  EffectRunner& effects_;
+  const std::unique_ptr<Decider>& decider_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_OWN_ROLE_H_

@@ -1,0 +1,102 @@
+#include "core/peers.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "clusterkit/failure_detector.h"
+#include "clusterkit/gossip_engine.h"
+#include "core/addresses.h"
+#include "core/connections.h"
+#include "core/decider.h"
+#include "core/health_monitor.h"
+#include "core/outbox.h"
+#include "engine/membership.h"
+
+namespace clusterkit {
+
+Peers::Peers(const Platform& platform)
+    : Part(platform),
+      detector_(platform.detector),
+      gossip_(platform.gossip),
+      membership_(platform.membership),
+      connections_(platform.connections),
+      outbox_(platform.outbox),
+      addresses_(platform.addresses),
+      health_(platform.health),
+      decider_(platform.decider) {}
+
+absl::Status Peers::Meet(const Endpoint& bus) {
+  if (bus.host.empty() || bus.host.size() > 255 || bus.port == 0) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("cannot meet '", bus.host, "' port ", bus.port, ": no usable address"));
+  }
+  if (membership_.Invites(bus)) return absl::OkStatus();
+  CLUSTERKIT_RETURN_IF_ERROR(membership_.CheckRoomFor(bus, table_.size()));
+  membership_.Invite(bus, connections_.Dial(bus, std::nullopt, std::nullopt).id, now_);
+  return absl::OkStatus();
+}
+
+void Peers::Add(KnownNode node, NodeAdded::By by) {
+  const NodeId id = node.id;
+  const Endpoint bus = node.bus;
+  table_.Add(std::move(node));
+  decider_->OnNodeAdded(id);
+  detector_.Track(id, now_);
+  gossip_.Track(id, now_);
+  membership_.OnAdded(id);
+  // It may have greeted us before we knew it.
+  if (const Link* link = connections_.Any(id)) table_.facts(id).incarnation = link->incarnation;
+  connections_.WantDial(id, /*at_once=*/true);
+  // What gossip told us it will tell again; an operator introduces a node once.
+  outbox_.Save(/*sync=*/by == NodeAdded::By::kMeet);
+  Emit(NodeAdded{by, id, bus});
+}
+
+void Peers::Remove(const NodeId& id, std::optional<NodeId> told_by) {
+  for (LinkId link : connections_.AllOf(id)) connections_.Close(link);
+  connections_.StopDialing(id);
+  addresses_.Untrack(id);
+  detector_.Untrack(id);
+  gossip_.Untrack(id);
+  decider_->OnNodeRemoved(id);
+  membership_.Untrack(id);
+  health_.Untrack(id);
+  table_.Remove(id);
+  outbox_.SaveLater();
+  Emit(NodeRemoved{id, told_by});
+}
+
+void Peers::MergeGossip(const NodeId& from, const std::vector<GossipEntry>& entries) {
+  GossipMerge merge = gossip_.Merge(View(), from, entries, now_);
+  for (const SuspicionReport::Item& item : merge.reports) {
+    detector_.OnReport(from, item.subject, item.suspected, now_);
+    if (item.suspected) health_.Touch(item.subject);
+  }
+  for (const GossipEntry& entry : merge.moved) addresses_.OnMoved(from, entry);
+  for (const GossipEntry& entry : merge.unknown) {
+    if (membership_.Banned(entry.id, now_) || table_.size() >= options_.max_nodes) continue;
+    if (table_.Find(entry.id) != nullptr) continue;  // Twice in one message.
+    KnownNode node;
+    node.id = entry.id;
+    node.bus = entry.bus;
+    node.client = entry.client;
+    node.role = entry.role;
+    node.voting = entry.voting;
+    Add(std::move(node), NodeAdded::By::kGossip);
+    addresses_.OnIntroduced(from, entry);
+  }
+  connections_.DialDue();
+}
+
+void Peers::Disconnect() {
+  for (const auto& invitation : membership_.TakeAll()) Emit(MeetFailed{invitation.bus});
+  connections_.CloseAll();
+}
+
+void Peers::RemoveAll() {
+  for (const NodeId& peer : table_.Peers()) Remove(peer, std::nullopt);
+  membership_.LiftBans();
+}
+
+}  // namespace clusterkit

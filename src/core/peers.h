@@ -1,0 +1,40 @@
+// Nodes come and go: every part that remembers a node hears of that here.
+
+#ifndef CLUSTERKIT_CORE_PEERS_H_
+#define CLUSTERKIT_CORE_PEERS_H_
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "core/part.h"
+
+namespace clusterkit {
+
+class Peers : private Part {
+ public:
+  explicit Peers(const Platform& platform);
+
+  absl::Status Meet(const Endpoint& bus);
+  void Add(KnownNode node, NodeAdded::By by);
+  void Remove(const NodeId& id, std::optional<NodeId> told_by);
+  void MergeGossip(const NodeId& from, const std::vector<GossipEntry>& entries);
+  // Ends all invitations and links.
+  void Disconnect();
+  void RemoveAll();
+
+ private:
+  FailureDetector& detector_;
+  GossipEngine& gossip_;
+  Membership& membership_;
+  Connections& connections_;
+  Outbox& outbox_;
+  Addresses& addresses_;
+  HealthMonitor& health_;
+  const std::unique_ptr<Decider>& decider_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_PEERS_H_

@@ -1,0 +1,67 @@
+// What lies before the seam, for the constructors of the parts of a node.
+
+#ifndef CLUSTERKIT_CORE_PLATFORM_H_
+#define CLUSTERKIT_CORE_PLATFORM_H_
+
+#include <cstdint>
+#include <memory>
+
+#include "clusterkit/options.h"
+#include "clusterkit/random.h"
+#include "clusterkit/time.h"
+
+namespace clusterkit {
+
+class Addresses;
+class Connections;
+class Decider;
+class EffectRunner;
+class FailureDetector;
+class GossipEngine;
+class HealthMonitor;
+class Heartbeats;
+class Journal;
+class Membership;
+class Outbox;
+class OwnRole;
+class Peers;
+class SlotTransfers;
+class Topology;
+struct OwnShard;
+struct Ready;
+
+// What begins and ends with one run of a node.
+struct Process {
+  Options options;
+  Rng rng;
+  uint64_t incarnation;  // Never zero, which means "not heard yet".
+  Instant now;           // Of the present input.
+  bool gone = false;     // The node has stopped, has left, or has ended as a twin.
+};
+
+// A part keeps only the references that it uses, so its header shows what the part can change.
+// NodeCore::Impl owns them all.
+struct Platform {
+  Process& process;
+  OwnShard& shard;
+  Ready& ready;
+  Topology& topology;
+  Journal& journal;
+  FailureDetector& detector;
+  GossipEngine& gossip;
+  Membership& membership;
+  Connections& connections;
+  Outbox& outbox;
+  Heartbeats& heartbeats;
+  EffectRunner& effects;
+  Addresses& addresses;
+  HealthMonitor& health;
+  Peers& peers;
+  OwnRole& role;
+  SlotTransfers& moves;
+  const std::unique_ptr<Decider>& decider;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_PLATFORM_H_

@@ -1,0 +1,54 @@
+// The nodes, slots and epochs that this node knows, and the views made from them.
+
+#ifndef CLUSTERKIT_CORE_TOPOLOGY_H_
+#define CLUSTERKIT_CORE_TOPOLOGY_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "clusterkit/cluster_view.h"
+#include "core/current_epoch.h"
+#include "core/own_shard.h"
+#include "model/node_table.h"
+
+namespace clusterkit {
+
+class Topology {
+ public:
+  // `options` and `shard` outlive this.
+  Topology(KnownNode self, const Options& options, const OwnShard& shard)
+      : options_(options), shard_(shard), table_(std::move(self)) {}
+
+  NodeTable& table() { return table_; }
+  const NodeTable& table() const { return table_; }
+  CurrentEpoch& epoch() { return epoch_; }
+  const CurrentEpoch& epoch() const { return epoch_; }
+
+  // The current view, for decisions. It is built anew if anything that it shows has changed.
+  const std::shared_ptr<const ClusterView>& View();
+  // The view as it was built last, or null.
+  const std::shared_ptr<const ClusterView>& last_view() const { return view_; }
+  // The view for the next batch. Null: the host has it already.
+  std::shared_ptr<const ClusterView> Publish();
+  const ClusterView& published() const { return *published_; }
+
+  std::optional<NodeId> ShardHead() const;  // This node as a primary, else its primary.
+  Epoch ShownConfigEpoch() const;           // A replica shows that of its primary.
+  Epoch GreatestEpoch() const;
+  bool OwnEpochIsUniqueMaximum() const;
+
+ private:
+  const Options& options_;
+  const OwnShard& shard_;
+  NodeTable table_;
+  CurrentEpoch epoch_;
+  uint64_t version_ = 0;
+  const ServeLease* lease_ = nullptr;  // Of `view_`.
+  std::shared_ptr<const ClusterView> view_, published_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CORE_TOPOLOGY_H_

@@ -1,0 +1,93 @@
+#include "engine/lease_quorum.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+
+namespace clusterkit {
+
+void LeaseQuorum::OnVoterAnswered(const NodeId& voter, uint64_t counts, Instant sent) {
+  if (sent < role_began_) return;
+  auto [it, added] = answered_.try_emplace(voter, Answer{counts, sent});
+  if (!added && sent >= it->second.sent) it->second = {counts, sent};
+  majority_version_ = 0;
+}
+
+void LeaseQuorum::Untrack(const NodeId& node) { answered_.erase(node); }
+
+bool LeaseQuorum::RemembersOnly(absl::FunctionRef<bool(const NodeId&)> known) const {
+  return std::all_of(answered_.begin(), answered_.end(),
+                     [known](const auto& answer) { return known(answer.first); });
+}
+
+void LeaseQuorum::CountOwnAnswer(bool counts) {
+  if (own_answer_ != counts) majority_version_ = 0;
+  own_answer_ = counts;
+}
+
+std::optional<Instant> LeaseQuorum::AnsweredByMajority(const ClusterView& view, Instant now) {
+  // The set of voters follows the view, but a moment later.
+  if (majority_version_ != view.version() || majority_of_ != sets_->own()) {
+    majority_version_ = view.version();
+    majority_of_ = sets_->own();
+    std::vector<VoterSets::Answer> answers;
+    for (const auto& [voter, answer] : answered_) {
+      if (view.IsVoter(voter)) answers.push_back({voter, answer.counts, answer.sent});
+    }
+    if (own_answer_ && view.IsVoter(view.self().id)) {
+      // There at once, whenever it is.
+      answers.push_back({view.self().id, sets_->own(), Instant::InfiniteFuture()});
+    }
+    majority_answered_ = sets_->MajoritySince(answers);
+  }
+  if (!majority_answered_) return std::nullopt;
+  return std::min(*majority_answered_, now);
+}
+
+std::optional<Instant> LeaseQuorum::LeaseEnd(const ClusterView& view, Instant now) {
+  if (gave_way_ && MayBeReplaced(view)) return std::nullopt;
+  gave_way_.reset();
+  const std::optional<Instant> sent = AnsweredByMajority(view, now);
+  if (!sent) return std::nullopt;
+  return *sent + options_->ServeLease();
+}
+
+bool LeaseQuorum::Confirmed(const ClusterView& view, Instant now) {
+  std::optional<Instant> sent = AnsweredByMajority(view, now);
+  return sent && now - *sent < options_->ServeLease();
+}
+
+void LeaseQuorum::BeginAnew(Instant now) {
+  answered_.clear();
+  majority_version_ = 0;
+  role_began_ = now;
+}
+
+void LeaseQuorum::OnVotedForSuccessor(const NodeId& successor, Instant until) {
+  gave_way_ = GaveWay{successor, until};
+}
+
+// A successor that has failed may have taken safe writes before, and still have them. With other
+// voters they know what to wait for. A lone voter waits until the successor is back or forgotten.
+bool LeaseQuorum::MayBeReplaced(const ClusterView& view) const {
+  const NodeView* successor = view.Find(gave_way_->to);
+  if (successor == nullptr) return false;
+  const bool lone = view.voters().size() == 1;
+  return successor->health != Health::kFail || (lone && options_->safe_writes);
+}
+
+bool LeaseQuorum::MadeAnotherSuccessor(const ClusterView& view, const NodeId& candidate) const {
+  if (!gave_way_ || gave_way_->to == candidate || view.voters().size() > 1) return false;
+  return MayBeReplaced(view);
+}
+
+void LeaseQuorum::OnSuccessorSpoke(const Header& header, Instant asked) {
+  if (!gave_way_ || gave_way_->to != header.sender) return;
+  const bool lost = header.role == Role::kReplica && !header.taking_over;
+  if (lost && asked > gave_way_->until) gave_way_.reset();
+}
+
+}  // namespace clusterkit
