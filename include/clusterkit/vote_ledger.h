@@ -66,6 +66,8 @@ class VoteLedger {
   void EndDoubt(const ShardId& shard, const NodeId& leader, Epoch term);
   // Changes whenever Counts() may have changed by itself.
   uint64_t doubts_version() const { return doubts_version_; }
+  // Counts the calls of Grant(), and those of Accept() that changed something.
+  uint64_t promises() const { return promises_; }
   void RaiseFloor(Epoch floor);
 
   // --- Sets of copies ------------------------------------------------------------------------
@@ -116,7 +118,7 @@ class VoteLedger {
   Epoch floor_;
   bool settled_ = false;
   size_t held_sets_ = 0;  // Entries with a set.
-  uint64_t doubts_version_ = 0;
+  uint64_t doubts_version_ = 0, promises_ = 0;
   Instant last_round_end_ = Instant::InfinitePast();
   absl::btree_map<ShardId, Entry> entries_;
 };

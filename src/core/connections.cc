@@ -98,7 +98,7 @@ void Connections::Refuse(LinkId id, Goodbye goodbye) {
     ++journal_.meter().counts().links_refused[goodbye.reason];
   } else {
     if (stranger) stranger_told_ = now_;
-    Emit(PeerRefused{NameOf(link), goodbye.reason, goodbye.text});
+    Emit(PeerRefused{PeerName(link), goodbye.reason, goodbye.text});
   }
   Say(id, std::move(goodbye));
   Close(id);

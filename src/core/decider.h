@@ -57,6 +57,8 @@ class Decider {
   // Adds to the header of all messages.
   virtual void Describe(Header& header) = 0;
   virtual std::vector<Voter> CountedVoters() = 0;
+  // Changes with each vote and each accepted in-sync set, which Outbox then makes durable.
+  virtual uint64_t Promises() const = 0;
   virtual bool HasOpenVote() const = 0;
   // Adds to a heartbeat for `peer`. `asked`: the ping that it answers. `durable`: it waits for the
   // save.

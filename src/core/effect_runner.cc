@@ -13,8 +13,7 @@ EffectRunner::EffectRunner(const Platform& platform)
 void EffectRunner::Carry(Effects effects) {
   if (effects.save_first) outbox_.SaveFirst();
   for (Event& event : effects.events) Emit(std::move(event));
-  for (auto& [to, body] : effects.messages)
-    outbox_.SendTo(to, std::move(body), Outbox::Path::kPrompt);
+  for (auto& [to, body] : effects.messages) outbox_.SendTo(to, std::move(body));
   for (const NodeId& peer : effects.pings) heartbeats_.Ping(peer);
 }
 

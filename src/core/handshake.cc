@@ -97,7 +97,8 @@ void Handshake::OnGoodbye(Link& link, const Goodbye& goodbye) {
       table_.Find(*link.peer) != nullptr) {
     membership_.OnLeaving(*link.peer);
   }
-  Emit(PeerRefused{NameOf(link), goodbye.reason, absl::StrCat("refused by peer: ", goodbye.text)});
+  Emit(
+      PeerRefused{PeerName(link), goodbye.reason, absl::StrCat("refused by peer: ", goodbye.text)});
   const LinkId id = link.id;
   EndIfTwin(link, goodbye);
   connections_.Close(id);
@@ -152,7 +153,7 @@ void Handshake::OnAnswerOfAnother(Link& link, const NodeId& found) {
   if (facts.stranger != found) {  // Tell it once.
     facts.stranger = found;
     Emit(PeerRefused{
-        NameOf(link), Goodbye::Reason::kProtocol,
+        PeerName(link), Goodbye::Reason::kProtocol,
         absl::StrCat("dialled node ", sought.ToHex(), " but node ", found.ToHex(), " answered")});
   }
   connections_.Close(link.id);

@@ -71,7 +71,7 @@ void HealthMonitor::EvaluateTouched() {
 void HealthMonitor::FlushReports() {
   auto reports = std::exchange(reports_, {});
   for (auto& [target, items] : reports) {
-    outbox_.SendTo(target, SuspicionReport{std::move(items)}, Outbox::Path::kPrompt);
+    outbox_.SendTo(target, SuspicionReport{std::move(items)});
   }
 }
 
@@ -90,8 +90,7 @@ void HealthMonitor::ApplyHealth(const HealthChanged& change) {
   }
   if (change.cause == HealthChanged::Cause::kReports) {
     for (const NodeId& peer : table_.Peers()) {
-      if (peer != change.id)
-        outbox_.SendTo(peer, FailNotice{change.id, change.reporters}, Outbox::Path::kPrompt);
+      if (peer != change.id) outbox_.SendTo(peer, FailNotice{change.id, change.reporters});
     }
   }
   if (self().primary == change.id)

@@ -32,27 +32,38 @@ Heartbeats::Heartbeats(const Platform& platform)
       outbox_(platform.outbox),
       decider_(platform.decider) {}
 
-bool Heartbeats::Send(Link& link, Heartbeat::Kind kind, uint64_t stamp, Outbox::Path path,
-                      const Heartbeat* asked) {
+Heartbeat Heartbeats::Make(const NodeId& peer, Heartbeat::Kind kind, uint64_t stamp,
+                           const Heartbeat* asked, bool news) {
   Heartbeat heartbeat;
   heartbeat.kind = kind;
   heartbeat.stamp = stamp;
-  if (const KnownNode* node = table_.Find(*link.peer)) {
+  if (const KnownNode* node = table_.Find(peer)) {
     heartbeat.known_details_digest = node->details_digest;
   }
-  decider_->Complete(heartbeat, *link.peer, asked, path == Outbox::Path::kDurable);
-  // The peer relies on these sets.
-  if (!heartbeat.copies.empty()) path = Outbox::Path::kDurable;
-  if (asked != nullptr && asked->asks_voters) heartbeat.voters = outbox_.facts(path).voters;
-  heartbeat.gossip = gossip_.BuildGossip(View(), *link.peer, now_, process_.rng);
-  return outbox_.Send(link, std::move(heartbeat), path);
+  decider_->Complete(heartbeat, peer, asked, news);
+  if (asked != nullptr && asked->asks_voters) {
+    // In-sync sets make the heartbeat wait for the save.
+    if (!heartbeat.copies.empty()) outbox_.Refresh();
+    heartbeat.voters =
+        (heartbeat.copies.empty() ? outbox_.durable_facts() : outbox_.facts()).voters;
+  }
+  heartbeat.gossip = gossip_.BuildGossip(View(), peer, now_, process_.rng);
+  return heartbeat;
+}
+
+bool Heartbeats::Send(Link& link, Heartbeat::Kind kind, uint64_t stamp, const Heartbeat* asked) {
+  return outbox_.Send(link, Make(*link.peer, kind, stamp, asked, /*news=*/false));
+}
+
+void Heartbeats::SendNews(Link& link, Heartbeat::Kind kind, uint64_t stamp) {
+  outbox_.SendNews(link, Make(*link.peer, kind, stamp, nullptr, /*news=*/true));
 }
 
 void Heartbeats::Ping(const NodeId& peer) {
   Link* link = connections_.Outbound(peer);
   if (link == nullptr) return;
   const auto kind = membership_.Introduces(peer) ? Heartbeat::Kind::kMeet : Heartbeat::Kind::kPing;
-  if (!Send(*link, kind, StampOf(now_), Outbox::Path::kPrompt)) return;
+  if (!Send(*link, kind, StampOf(now_))) return;
   detector_.OnPingSent(peer, now_);
   gossip_.OnPingSent(peer, now_);
 }
@@ -87,11 +98,11 @@ void Heartbeats::Flush() {
     if (link == nullptr) continue;
     if (ask_voters_ && View().IsVoter(peer)) {
       // A new primary needs their answers to the same news, for its lease and for its vote.
-      Send(*link, Heartbeat::Kind::kPing, StampOf(now_), Outbox::Path::kDurable);
+      SendNews(*link, Heartbeat::Kind::kPing, StampOf(now_));
       detector_.OnPingSent(peer, now_);
       gossip_.OnPingSent(peer, now_);
     } else {
-      Send(*link, Heartbeat::Kind::kPong, 0, Outbox::Path::kDurable);
+      SendNews(*link, Heartbeat::Kind::kPong, 0);
     }
   }
   ask_voters_ = false;
@@ -103,7 +114,7 @@ void Heartbeats::TellReplicas() {
   for (const NodeId& peer : table_.Peers()) {
     if (table_.Find(peer)->primary != table_.self_id()) continue;
     if (Link* link = connections_.Outbound(peer)) {
-      Send(*link, Heartbeat::Kind::kPong, 0, Outbox::Path::kDurable);
+      SendNews(*link, Heartbeat::Kind::kPong, 0);
     }
   }
 }

@@ -16,8 +16,7 @@ class Heartbeats : private Part {
   explicit Heartbeats(const Platform& platform);
 
   // `asked` is the ping that this heartbeat answers.
-  bool Send(Link& link, Heartbeat::Kind kind, uint64_t stamp, Outbox::Path path,
-            const Heartbeat* asked = nullptr);
+  bool Send(Link& link, Heartbeat::Kind kind, uint64_t stamp, const Heartbeat* asked = nullptr);
   void Ping(const NodeId& peer);
   void SendPings();
   void AskVoters();
@@ -30,6 +29,11 @@ class Heartbeats : private Part {
   void TellReplicas();
 
  private:
+  // `news`: the heartbeat waits for the save.
+  Heartbeat Make(const NodeId& peer, Heartbeat::Kind kind, uint64_t stamp, const Heartbeat* asked,
+                 bool news);
+  void SendNews(Link& link, Heartbeat::Kind kind, uint64_t stamp);
+
   Process& process_;
   OwnShard& shard_;
   FailureDetector& detector_;

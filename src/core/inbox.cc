@@ -127,7 +127,7 @@ bool Inbox::AdmitSender(Link& link, const Message& message) {
     // Not one of us, as far as we know. It may be as far as it knows, so it gets an answer. If it
     // was forgotten, that says so, and asking to be introduced does not change it.
     if (!HostIsStalled()) {
-      heartbeats_.Send(link, Heartbeat::Kind::kPong, heartbeat->stamp, Outbox::Path::kPrompt);
+      heartbeats_.Send(link, Heartbeat::Kind::kPong, heartbeat->stamp);
     }
     journal_.Ignore(link, FrameRefusal::kStranger);
     return false;
@@ -204,7 +204,7 @@ void Inbox::OnHeartbeat(Link& link, const Header& header, const Heartbeat& heart
   }
   // The peer does not hold what we claim, or what we are called: say it in full on the next
   // occasion.
-  const Header& said = outbox_.facts(Outbox::Path::kPrompt).header;
+  const Header& said = outbox_.durable_facts().header;
   const bool claim_missing = heartbeat.known_claim_digest != said.claim_digest;
   const bool details_missing = heartbeat.known_details_digest != said.details_digest;
   if (claim_missing || details_missing) {
@@ -216,11 +216,9 @@ void Inbox::OnHeartbeat(Link& link, const Header& header, const Heartbeat& heart
   if (heartbeat.kind == Heartbeat::Kind::kPong) {
     OnPong(link, header, heartbeat);
   } else if (!HostIsStalled()) {
-    // Who has just taken slots of ours sees in the answer that we know.
-    if (table_.OwnDigest() != outbox_.facts(Outbox::Path::kDurable).header.claim_digest)
-      outbox_.Refresh();
-    heartbeats_.Send(link, Heartbeat::Kind::kPong, heartbeat.stamp, Outbox::Path::kPrompt,
-                     &heartbeat);
+    // A peer that has just taken slots of this node sees in the answer that this node knows.
+    outbox_.RefreshClaim();
+    heartbeats_.Send(link, Heartbeat::Kind::kPong, heartbeat.stamp, &heartbeat);
     if (gossip_.PingsBack(View(), header.sender, now_)) heartbeats_.Ping(header.sender);
   }
 }

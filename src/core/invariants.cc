@@ -29,7 +29,7 @@ void NodeCore::Impl::CheckInvariants() {
   CLUSTERKIT_CHECK(me.health == Health::kOnline);
   CLUSTERKIT_CHECK(me.config_epoch <= topology_.epoch().value());
 
-  CLUSTERKIT_CHECK(health_.idle() && !heartbeats_.announcing());
+  CLUSTERKIT_CHECK(health_.idle() && !role_.must_follow() && !heartbeats_.announcing());
   CLUSTERKIT_CHECK(table().size() <= process_.options.max_nodes);
   CLUSTERKIT_CHECK(detector_.tracked() + 1 == table().size());
   CLUSTERKIT_CHECK(gossip_.tracked() + 1 == table().size());

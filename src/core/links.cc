@@ -12,7 +12,7 @@ constexpr int kQuickRedials = 2;
 
 }  // namespace
 
-std::string NameOf(const Link& link) {
+std::string PeerName(const Link& link) {
   const std::optional<NodeId>& peer = link.peer ? link.peer : link.target;
   if (!peer) return link.remote_host;
   return absl::StrCat(link.remote_host, " ", peer->ToHex());

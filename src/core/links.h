@@ -42,7 +42,7 @@ struct Link {
 };
 
 // For an operator: the address, and the id as far as it is known.
-std::string NameOf(const Link& link);
+std::string PeerName(const Link& link);
 
 // A node has at most one link of each direction with each peer. Thread-compatible.
 class Links {

@@ -1,13 +1,32 @@
 #include "core/outbox.h"
 
+#include <tuple>
 #include <utility>
 #include <variant>
 
+#include "base/overloaded.h"
 #include "core/connections.h"
 #include "core/decider.h"
 #include "core/own_shard.h"
 
 namespace clusterkit {
+namespace {
+
+// Whether peers and the host rely on a change in what a node says of itself, so that a power cut
+// must not take the change back.
+bool Binds(const Header& before, const Header& after) {
+  if (before.facts_version == 0) return false;  // The node has just started.
+  const auto role = [](const Header& header) {
+    return std::tie(header.sender, header.shard, header.role, header.primary, header.term,
+                    header.voter_turn);
+  };
+  if (role(before) != role(after)) return true;
+  if (after.role == Role::kPrimary && before.config_epoch != after.config_epoch) return true;
+  // A node that counted a replaced voter again after a restart would make old majorities possible.
+  return before.voters_digest != 0 && before.voters_digest != after.voters_digest;
+}
+
+}  // namespace
 
 Outbox::Outbox(const Platform& platform)
     : Part(platform),
@@ -38,9 +57,8 @@ Ready Outbox::Take(absl::FunctionRef<PersistentState()> state) {
 
 void Outbox::Refresh() {
   Header header = MakeHeader();
-  // A node that counted a replaced voter again after a restart would make old majorities possible.
-  const uint64_t before = facts_->header.voters_digest;
-  if (before != 0 && before != header.voters_digest) SaveFirst();
+  const uint64_t promises = decider_->Promises();
+  if (std::exchange(promises_, promises) != promises || Binds(facts_->header, header)) SaveFirst();
   if (header == facts_->header && shard_.slot_marks.version() == facts_->open_slots_version) return;
   ++header.facts_version;
   facts_ = std::make_shared<Facts>(Facts{std::move(header), table_.OwnSlots(), self().details,
@@ -49,14 +67,41 @@ void Outbox::Refresh() {
   if (!saves_.SyncPending()) durable_facts_ = facts_;
 }
 
-bool Outbox::Send(Link& link, MessageBody body, Path path) {
+bool Outbox::WaitsForSave(const MessageBody& body) const {
+  const Overloaded waits{
+      [](const Heartbeat& heartbeat) { return !heartbeat.copies.empty(); },
+      [](const CopiesAnswer& answer) { return answer.refusal == CopiesRefusal::kNone; },
+      // News of other owners goes ahead of any pong, so that a stale primary knows better before
+      // it can count the pong towards its lease.
+      [this](const SlotUpdate& update) { return update.owner == table_.self_id(); },
+      // A primary may step down because its disk hangs.
+      [this](const StandRequest& stand) {
+        return !stand.catch_up && !shard_.data_guard.steps_down();
+      },
+      [](const SuspicionReport&) { return false; }, [](const FailNotice&) { return false; },
+      [](const ProgressReport&) { return false; }, [](const PauseRequest&) { return false; },
+      [](const FailoverAuthRefusal&) { return false; }, [](const auto&) { return true; }};
+  return std::visit(waits, body);
+}
+
+bool Outbox::Send(Link& link, MessageBody body) {
+  const bool durable = WaitsForSave(body);
+  if (durable) Refresh();
+  return Enqueue(link, std::move(body), durable);
+}
+
+bool Outbox::SendNews(Link& link, Heartbeat heartbeat) {
+  return Enqueue(link, std::move(heartbeat), /*durable=*/true);
+}
+
+bool Outbox::Enqueue(Link& link, MessageBody body, bool durable) {
   if (link.phase != Link::Phase::kReady) {
     ++journal_.meter().counts().frames_dropped[FrameDrop::kNoLink];
     return false;
   }
-  const Facts& facts = this->facts(path);
+  const Facts& facts = durable ? *facts_ : *durable_facts_;
   if (facts.header.sender != table_.self_id()) return false;  // Our identity is not durable yet.
-  auto& queue = path == Path::kPrompt ? ready_.prompt : ready_.sends;
+  auto& queue = durable ? ready_.sends : ready_.prompt;
   // Built in its place: a message is a large value.
   queue.push_back({link.id, Frame(std::in_place_type<Message>)});
   Message& message = std::get<Message>(queue.back().frame);
@@ -90,14 +135,13 @@ bool Outbox::Send(Link& link, MessageBody body, Path path) {
     // Each time: there are few, and what is lost on the way is not missed by anybody.
     if (replica_of_ours) message.header.open_slots = *facts.open_slots;
   }
-  if (journal_.tracing())
-    journal_.Trace(FrameSaid{link.id, link.peer, KindOf(message), path == Path::kDurable});
+  if (journal_.tracing()) journal_.Trace(FrameSaid{link.id, link.peer, KindOf(message), durable});
   return true;
 }
 
-bool Outbox::SendTo(const NodeId& to, MessageBody body, Path path) {
+bool Outbox::SendTo(const NodeId& to, MessageBody body) {
   Link* link = connections_.Any(to);
-  if (link != nullptr) return Send(*link, std::move(body), path);
+  if (link != nullptr) return Send(*link, std::move(body));
   ++journal_.meter().counts().frames_dropped[FrameDrop::kNoLink];
   return false;
 }

@@ -27,14 +27,14 @@ struct Facts {
   uint64_t open_slots_version = 0;
 };
 
-// Builds each message, and puts it above or below the save in Ready.
+// A message leaves at once if it only describes the node as it was when last durable, so that a
+// slow disk does not make the node look dead. Any other message waits for the save in its batch.
+// The outbox tells the two apart by the body, and asks for the save by itself whenever the role, an
+// epoch or a vote of this node has changed. Callers ask only for what they learn of other nodes.
 class Outbox : private Part {
  public:
   explicit Outbox(const Platform& platform);
 
-  // A prompt message describes the node as it was when last durable, and leaves at once. A durable
-  // message describes the node as it is, and waits for the save.
-  enum class Path : uint8_t { kPrompt, kDurable };
   // What is decided from now on waits until the present state is durable.
   void SaveFirst() { saves_.Want(/*sync=*/true); }
   // Nothing waits, but the state is synced within a quarter of a second.
@@ -49,13 +49,23 @@ class Outbox : private Part {
   void Discard();
   // Moves the batch out. `state` is called if a save is due.
   Ready Take(absl::FunctionRef<PersistentState()> state);
-  const Facts& facts(Path path) const { return path == Path::kPrompt ? *durable_facts_ : *facts_; }
+  const Facts& facts() const { return *facts_; }
+  const Facts& durable_facts() const { return *durable_facts_; }
+  // Notes what the node says of itself now. Every input ends with it.
   void Refresh();
+  void RefreshClaim() {
+    if (table_.OwnDigest() != facts_->header.claim_digest) Refresh();
+  }
+
   // False: nothing was sent.
-  bool Send(Link& link, MessageBody body, Path path);
-  bool SendTo(const NodeId& to, MessageBody body, Path path);
+  bool Send(Link& link, MessageBody body);
+  bool SendTo(const NodeId& to, MessageBody body);
+  // Sends a heartbeat that describes the node as it is now, and so waits for the save.
+  bool SendNews(Link& link, Heartbeat heartbeat);
 
  private:
+  bool WaitsForSave(const MessageBody& body) const;
+  bool Enqueue(Link& link, MessageBody body, bool durable);
   Header MakeHeader() const;
 
   OwnShard& shard_;
@@ -63,6 +73,7 @@ class Outbox : private Part {
   Connections& connections_;
   const std::unique_ptr<Decider>& decider_;
   Saves saves_;
+  uint64_t promises_ = 0;  // See Decider::Promises().
   std::shared_ptr<const Facts> facts_ = std::make_shared<Facts>();
   std::shared_ptr<const Facts> durable_facts_ = facts_;
 };

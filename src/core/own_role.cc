@@ -36,6 +36,12 @@ void OwnRole::BecomeReplica(const NodeId& primary, RoleChanged::Cause cause) {
                    table_.ConfigEpochOf(primary)});
 }
 
+void OwnRole::FollowIfDue() {
+  const auto due = std::exchange(due_, std::nullopt);
+  // The same message may have told this node to forget that primary.
+  if (due && table_.Find(due->first) != nullptr) BecomeReplica(due->first, due->second);
+}
+
 void OwnRole::BecomePrimary(Epoch config_epoch, Epoch term) {
   KnownNode& me = table_.Edit(table_.self_id(), /*config=*/true);
   me.role = Role::kPrimary;
@@ -47,17 +53,13 @@ void OwnRole::BecomePrimary(Epoch config_epoch, Epoch term) {
   shard_.copy.BeginHistory(config_epoch);
 }
 
-void OwnRole::SetTerm(Epoch term) {
-  table_.Edit(table_.self_id(), /*config=*/true).term = term;
-  outbox_.SaveFirst();
-}
+void OwnRole::SetTerm(Epoch term) { table_.Edit(table_.self_id(), /*config=*/true).term = term; }
 
 void OwnRole::SetConfigEpoch(Epoch epoch, ConfigEpochChanged::Cause cause,
                              std::optional<NodeId> other) {
   const Epoch from = self().config_epoch;
   epoch_.Adopt(epoch);
   table_.Edit(table_.self_id(), /*config=*/true).config_epoch = epoch;
-  outbox_.SaveFirst();
   heartbeats_.Announce();
   Emit(ConfigEpochChanged{cause, from, epoch, other});
 }
@@ -73,7 +75,6 @@ void OwnRole::FoundShard() {
   me.shard = ShardId::Random(process_.rng);
   me.term = Epoch{};
   shard_.copy_sets.OnNewRole();
-  outbox_.SaveFirst();
   heartbeats_.Announce();
 }
 
@@ -98,6 +99,7 @@ void OwnRole::Reset(ResetMode mode, absl::FunctionRef<void()> between) {
   }
   table_ = NodeTable(me);
   between();
+  outbox_.SaveFirst();  // All peers are forgotten, even if the role is the same.
   Begin(/*data_kept=*/false, SlotMigrationChanged::Cause::kCommand);
   Emit(RoleChanged{RoleChanged::Cause::kCommand, me.id, Role::kPrimary, std::nullopt, was_replica,
                    me.config_epoch});
@@ -163,7 +165,7 @@ void OwnRole::SendProgress(bool final) {
   for (const auto& node : view.nodes()) {
     if (node->id == table_.self_id() || node->id == *self().primary) continue;
     const bool sibling = node->role == Role::kReplica && node->shard == self().shard;
-    if (sibling || view.IsVoter(node->id)) outbox_.SendTo(node->id, report, Outbox::Path::kPrompt);
+    if (sibling || view.IsVoter(node->id)) outbox_.SendTo(node->id, report);
   }
 }
 
@@ -179,7 +181,6 @@ void OwnRole::Begin(bool data_kept, SlotMigrationChanged::Cause cause) {
   effects_.Carry(shard_.slot_marks.OnNewRole(cause));
   shard_.copy.OnNewRole(data_kept);
   decider_->OnNewRole();
-  outbox_.SaveFirst();
   heartbeats_.Announce();
 }
 

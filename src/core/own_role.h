@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
@@ -19,6 +20,13 @@ class OwnRole : private Part {
   explicit OwnRole(const Platform& platform);
 
   void BecomeReplica(const NodeId& primary, RoleChanged::Cause cause);
+  // A message shows that this node has to follow `primary`. The node does so in FollowIfDue(), when
+  // the message has been handled.
+  void FollowSoon(const NodeId& primary, RoleChanged::Cause cause) {
+    if (!due_) due_ = {primary, cause};
+  }
+  bool must_follow() const { return due_.has_value(); }
+  void FollowIfDue();
   // The caller binds the slots first. `term` is zero in a shard without safe writes.
   void BecomePrimary(Epoch config_epoch, Epoch term);
   // The term is durable before the host confirms anything under it.
@@ -50,6 +58,7 @@ class OwnRole : private Part {
   Heartbeats& heartbeats_;
   EffectRunner& effects_;
   const std::unique_ptr<Decider>& decider_;
+  std::optional<std::pair<NodeId, RoleChanged::Cause>> due_;
 };
 
 }  // namespace clusterkit

@@ -114,7 +114,7 @@ void SlotTransfers::Advance(bool confirmed) {
   const std::optional<SlotMovePlan>& plan = shard_.slot_marks.open()->plan();
   if (!plan || now_ < shard_.slot_mover.next_request() || !confirmed) return;
   for (SlotMoveStep& request : shard_.slot_mover.TakeRequests(now_)) {
-    outbox_.SendTo(plan->target, std::move(request), Outbox::Path::kDurable);
+    outbox_.SendTo(plan->target, std::move(request));
   }
 }
 
@@ -163,8 +163,7 @@ void SlotTransfers::CarryOut(SlotMover::Decision decision) {
     // If the message is lost, the marks of the target stay until somebody else owns the slots, or
     // until an operator ends them.
     outbox_.SendTo(decision.plan->target,
-                   SlotMoveStep{SlotMoveStep::Step::kDrop, std::move(decision.dropped)},
-                   Outbox::Path::kDurable);
+                   SlotMoveStep{SlotMoveStep::Step::kDrop, std::move(decision.dropped)});
   }
   if (!decision.agreed.Empty()) {
     effects_.Carry(shard_.slot_marks.Open(

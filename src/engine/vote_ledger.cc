@@ -93,6 +93,7 @@ Epoch VoteLedger::LastVoteEpoch() const {
 void VoteLedger::Grant(const ShardId& shard, Epoch epoch, const NodeId& candidate,
                        Instant round_end) {
   CLUSTERKIT_CHECK(epoch > LastEpoch(shard));
+  ++promises_;
   Entry& entry = entries_[shard];
   entry.doubt.before = std::exchange(entry.doubt.undecided, epoch);
   entry.epoch = epoch;
@@ -146,6 +147,7 @@ VoteLedger::Acceptance VoteLedger::Accept(const ShardId& shard, const NodeId& of
     entry.round_end = Instant::InfinitePast();
   }
   Hold(entry, set);
+  ++promises_;
   return {CopiesRefusal::kNone, /*changed=*/true};
 }
 

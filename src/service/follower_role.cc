@@ -81,7 +81,6 @@ void FollowerRole::Work(const Turn& turn) {
   last_io_ = host_.Now();
   if (Disagrees()) return links_.HangUp(upstream_->link);  // The next link begins with a copy.
   confirm_due_ = true;
-  // The node may answer with an event that ends this link.
   if (copy_.whole() && std::exchange(trust_.lost, false)) host_.node().ReportDataPresent(true);
 }
 

@@ -17,7 +17,7 @@ class FollowerRole {
  public:
   // All outlive this.
   FollowerRole(ServiceHost& host, PeerLinks& links, ShardCopy& copy, CopyTrust& trust)
-      : host_(host), links_(links), copy_(copy), trust_(trust) {}
+      : host_(host), links_(links), copy_(copy), trust_(trust), last_io_(host.Now()) {}
 
   // Dials the leader, or gives up a link that is of no use.
   void Advance(const ClusterView& view);

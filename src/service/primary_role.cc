@@ -87,11 +87,8 @@ void PrimaryRole::StopLeading() {
 
 void PrimaryRole::End() {
   StopLeading();
-  for (const auto& [link, follow] : std::exchange(followers_, {})) links_.Close(link);
-  election_.reset();
-  check_ = RestartCheck();
-  watch_.Forget();
-  if (std::exchange(successors_, std::nullopt)) host_.node().CancelStepDown();
+  for (const auto& [link, follow] : followers_) links_.Close(link);
+  if (successors_) host_.node().CancelStepDown();
 }
 
 void PrimaryRole::OnFollow(LinkId link, const FollowMessage& follow) {
@@ -166,7 +163,6 @@ bool PrimaryRole::FitToLead(const ClusterView& view) {
   return decision.kind != Kind::kWait;
 }
 
-// The node may answer with events, which come back in here. So the state changes first.
 bool PrimaryRole::StepDown(std::vector<NodeId> successors) {
   StopLeading();
   if (successors_ == successors) return false;

@@ -28,7 +28,7 @@ class PrimaryRole {
   void Advance(const ClusterView& view, bool paused);
   void WatchCommits();
   void StopLeading();
-  // The node is no primary of this shard any more.
+  // The node is no primary of this shard any more. This is the last call.
   void End();
 
   void OnFollow(LinkId link, const FollowMessage& follow);

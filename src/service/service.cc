@@ -107,9 +107,7 @@ void Service::Impl::OnEvent(const Event& event) {
   }
   left_ = left_ || std::holds_alternative<Halted>(event);
   shard_.OnEvent(event);
-  if (!host_.started()) return;
-  Advance();
-  Flush();
+  if (host_.started()) ScheduleBatch();
 }
 
 void Service::Impl::Submit(Request request) {

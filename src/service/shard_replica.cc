@@ -22,7 +22,6 @@ absl::Status ShardReplica::CheckData(const ClusterView& view) const {
 }
 
 void ShardReplica::Start() {
-  follower_.OnNewPrimary();
   const NodeView self = host_.View()->self();
   if (!copy_.bookmark_status().ok()) {
     copy_.Ascribe(self.shard);
@@ -38,19 +37,47 @@ void ShardReplica::Start() {
 }
 
 void ShardReplica::OnEvent(const Event& event) {
-  if (const auto* ended = std::get_if<ElectionEnded>(&event)) {
-    // Without any votes an operator has decided, and perhaps another one elsewhere.
-    if (ended->how == ElectionEnded::How::kWon && ended->needed > 0) primary_.OnElected(*ended);
-  } else if (const auto* pause = std::get_if<WritePauseChanged>(&event)) {
+  if (const auto* pause = std::get_if<WritePauseChanged>(&event)) {
     pause_ = pause->number;
-  } else if (const auto* failover = std::get_if<FailoverProgress>(&event)) {
+    return;
+  }
+  const auto* role = std::get_if<RoleChanged>(&event);
+  const auto* ended = std::get_if<ElectionEnded>(&event);
+  // Without any votes an operator has decided, and perhaps another one elsewhere.
+  const bool elected =
+      ended != nullptr && ended->how == ElectionEnded::How::kWon && ended->needed > 0;
+  const bool own_role = role != nullptr && host_.started() && role->id == host_.View()->self().id;
+  if (elected && !host_.started()) events_.clear();
+  if (elected || own_role) events_.push_back(event);
+  if (own_role) awaited_ = false;
+  if (const auto* failover = std::get_if<FailoverProgress>(&event)) {
     awaited_ = failover->step != FailoverProgress::Step::kTimedOut;
-  } else if (const auto* role = std::get_if<RoleChanged>(&event)) {
-    if (host_.started() && role->id == host_.View()->self().id) {
-      awaited_ = false;
-      follower_.OnNewPrimary();
-      if (role->to == Role::kReplica) primary_.End();
-    }
+  }
+}
+
+void ShardReplica::Apply(const Event& event) {
+  if (const auto* election = std::get_if<ElectionEnded>(&event)) {
+    if (primary() == nullptr) TakeRole(Role::kPrimary);
+    primary()->OnElected(*election);
+  } else if (follower() != nullptr) {
+    follower()->OnNewPrimary();
+  } else if (std::get<RoleChanged>(event).to == Role::kReplica) {
+    EndRole();
+  }
+}
+
+void ShardReplica::EndRole() {
+  if (primary() != nullptr) primary()->End();
+  if (follower() != nullptr) follower()->HangUp();
+  role_.emplace<std::monostate>();
+}
+
+void ShardReplica::TakeRole(Role role) {
+  EndRole();
+  if (role == Role::kPrimary) {
+    role_.emplace<PrimaryRole>(host_, links_, replies_, copy_, trust_);
+  } else {
+    role_.emplace<FollowerRole>(host_, links_, copy_, trust_);
   }
 }
 
@@ -68,15 +95,17 @@ void ShardReplica::Tick() {
 }
 
 std::shared_ptr<const ClusterView> ShardReplica::Advance() {
+  while (!events_.empty()) {
+    for (const Event& event : std::exchange(events_, {})) Apply(event);
+  }
   std::shared_ptr<const ClusterView> shared = host_.View();
   const ClusterView& view = *shared;
   if (!copy_.IsOf(view.self().shard)) {
-    primary_.StopLeading();
     // What this copy has told its leader of itself is true no more.
-    follower_.Abandon();
+    if (follower() != nullptr) follower()->Abandon();
+    EndRole();
     copy_.Clear(view.self().shard, host_.Draw(), host_.NewTurn());
     trust_.diverged = false;
-    primary_.End();
     return Advance();  // The node may have answered with another view.
   }
   if (!copy_.health().ok()) {
@@ -87,11 +116,11 @@ std::shared_ptr<const ClusterView> ShardReplica::Advance() {
                                   copy_.health().message())));
   }
   if (view.self().role == Role::kPrimary) {
-    follower_.HangUp();
-    primary_.Advance(view, paused());
+    if (primary() == nullptr) TakeRole(Role::kPrimary);
+    primary()->Advance(view, paused());
   } else {
-    primary_.StopLeading();
-    follower_.Advance(view);
+    if (follower() == nullptr) TakeRole(Role::kReplica);
+    follower()->Advance(view);
   }
   return shared;
 }
@@ -105,7 +134,9 @@ void ShardReplica::Work() {
 }
 
 bool ShardReplica::HasWork() const {
-  return (copy_.clearing() && copy_.health().ok()) || follower_.HasWork() ||
+  const auto* follower = std::get_if<FollowerRole>(&role_);
+  return (copy_.clearing() && copy_.health().ok()) ||
+         (follower != nullptr && follower->HasWork()) ||
          (leader() != nullptr && leader()->feed().HasWork());
 }
 
@@ -153,7 +184,7 @@ ReplicationStatus ShardReplica::Replication(const ClusterView& view) const {
   status.progress = OwnProgress();
   status.copy = copy_.number();
   if (view.self().role == Role::kReplica) {
-    follower_.Describe(status);
+    if (const auto* follower = std::get_if<FollowerRole>(&role_)) follower->Describe(status);
     return status;
   }
   status.obeys_pause = pause_;
@@ -195,7 +226,8 @@ bool ShardReplica::IsReady() const {
   if (view->state() != ClusterState::kOk || view->data_missing()) return false;
   const NodeView* owner = view->PrimaryOf(view->self().shard);
   if (owner == nullptr) return true;  // The shard has no slots, and so no data.
-  return copy_.whole() && (owner->id != view->self().id || !primary_.ChecksRestart());
+  return copy_.whole() &&
+         (owner->id != view->self().id || (primary() != nullptr && !primary()->ChecksRestart()));
 }
 
 void ShardReplica::Describe(Service::Status& status) const {

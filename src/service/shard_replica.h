@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <variant>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "service/copy_trust.h"
@@ -22,13 +24,12 @@ class ShardReplica {
       : host_(host),
         links_(links),
         replies_(replies),
-        copy_(machine, host.Draw(), host.options().max_log_bytes),
-        primary_(host, links, replies, copy_, trust_),
-        follower_(host, links, copy_, trust_) {}
+        copy_(machine, host.Draw(), host.options().max_log_bytes) {}
 
   // Whether the data may be used with this node.
   absl::Status CheckData(const ClusterView& view) const;
   void Start();
+  // The node may report an event within any call to it, so Advance() draws the consequences.
   void OnEvent(const Event& event);
   void Tick();
   // Takes the role that the view names, and goes on in it. Returns that view.
@@ -47,17 +48,21 @@ class ShardReplica {
   bool HasNews(const ClusterView& view) const;
 
   ShardCopy& copy() { return copy_; }
-  PrimaryRole* primary() { return &primary_; }
-  FollowerRole* follower() { return &follower_; }
-  Leader* leader() { return primary_.leader(); }
-  const Leader* leader() const { return primary_.leader(); }
+  FollowerRole* follower() { return std::get_if<FollowerRole>(&role_); }
+  Leader* leader() { return primary() != nullptr ? primary()->leader() : nullptr; }
+  const Leader* leader() const { return primary() != nullptr ? primary()->leader() : nullptr; }
   bool paused() const { return pause_ != 0; }
-  bool HasSteppedDown() const { return primary_.HasSteppedDown(); }
+  bool HasSteppedDown() const { return primary() != nullptr && primary()->HasSteppedDown(); }
   // Whether this node is healthy and has the data of its shard.
   bool IsReady() const;
   void Describe(Service::Status& status) const;
 
  private:
+  PrimaryRole* primary() { return std::get_if<PrimaryRole>(&role_); }
+  const PrimaryRole* primary() const { return std::get_if<PrimaryRole>(&role_); }
+  void Apply(const Event& event);
+  void EndRole();
+  void TakeRole(Role role);
   Progress OwnProgress() const;
   ReplicationStatus Replication(const ClusterView& view) const;
 
@@ -66,10 +71,10 @@ class ShardReplica {
   Replies& replies_;
   ShardCopy copy_;
   CopyTrust trust_;
-  PrimaryRole primary_;
-  FollowerRole follower_;
-  uint64_t pause_ = 0;    // Not 0: the node wants no writes.
-  bool awaited_ = false;  // This node is to take over as soon as it has everything.
+  std::variant<std::monostate, PrimaryRole, FollowerRole> role_;
+  std::vector<Event> events_;  // For the next Advance().
+  uint64_t pause_ = 0;         // Not 0: the node wants no writes.
+  bool awaited_ = false;       // This node is to take over as soon as it has everything.
   ReplicationStatus reported_;
 };
 

@@ -118,6 +118,28 @@ TEST_CASE(
   CHECK(f.machine.texts[1] == "data");
 }
 
+TEST_CASE("An event may come within any call to the node, so the service does not act within it") {
+  StartedNode f;
+  std::vector<std::function<void()>> posted;
+  f.service.emplace(ServiceOptions(), &f.machine,
+                    Service::Ports{&f.copies, [&] { return f.loop.now; },
+                                   [&](auto then) { posted.push_back(then); }, 1});
+  REQUIRE(f.Start().ok());
+  const auto run_posted = [&] {
+    while (!posted.empty()) {
+      for (const auto& then : std::exchange(posted, {})) then();
+    }
+  };
+  run_posted();
+  REQUIRE(f.node->AddSlots(SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}})).ok());
+  while (!f.store.pending.empty()) f.store.Complete();
+  REQUIRE(f.node->view()->self().slot_count == kSlotCount);
+  f.service->OnEvent(SlotsRebound{}, f.loop.now);
+  CHECK_FALSE(f.service->status().progress.synced);
+  run_posted();
+  CHECK(f.service->status().progress.synced);
+}
+
 TEST_CASE("Data is open to those machines to which the bus is") {
   StartedNode f;
   f.copies.proves_peers = false;

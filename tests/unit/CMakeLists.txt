@@ -35,6 +35,7 @@ clusterkit_test(unit_test LABEL unit
     replica_migration_test.cc
     rest_test.cc
     routing_test.cc
+    order_of_effects_test.cc
     saves_test.cc
     serving_test.cc
     shard_leader_test.cc

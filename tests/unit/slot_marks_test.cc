@@ -54,7 +54,7 @@ struct Fixture {
   const OpenSlots::Mark* MarkOf(uint16_t slot) const { return marks.open()->Find(SlotId{slot}); }
 };
 
-SlotMigrationChanged Only(const SlotMarks::Events& events) {
+SlotMigrationChanged Only(const std::vector<Event>& events) {
   REQUIRE(events.size() == 1);
   return std::get<SlotMigrationChanged>(events[0]);
 }

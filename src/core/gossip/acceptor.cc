@@ -48,21 +48,16 @@ void Acceptor::OnVoteRequest(Link& link, const Header& header, const FailoverAut
     }
     grants_.Support(header.sender);
     epoch_.Adopt(request.epoch);
-    outbox_.SaveFirst();
-    outbox_.Refresh();
-    // Below the save in Ready: the vote leaves only when the ledger on disk knows of it.
     FailoverAuthAck ack{header.shard, request.epoch};
     ack.copies = voters_.coordinator().CopiesToTell(header.shard);
     // The first release does not compare sets of voters, but their number.
     if (header.voters_digest == 0) ack.voters = static_cast<uint32_t>(View().voters().size());
-    outbox_.Send(link, std::move(ack), Outbox::Path::kDurable);
+    outbox_.Send(link, std::move(ack));
     return;
   }
   if (decision.newer_owner) claims_.SendUpdate(header.sender, *decision.newer_owner);
-  outbox_.Send(link,
-               FailoverAuthRefusal{header.shard, request.epoch, decision.refusal,
-                                   absl::Ceil(decision.retry_after, absl::Milliseconds(1))},
-               Outbox::Path::kPrompt);
+  outbox_.Send(link, FailoverAuthRefusal{header.shard, request.epoch, decision.refusal,
+                                         absl::Ceil(decision.retry_after, absl::Milliseconds(1))});
 }
 
 void Acceptor::OnWithdraw(const Header& header, const FailoverAuthWithdraw& withdraw) {
@@ -76,11 +71,7 @@ void Acceptor::OnProposal(Link& link, const Header& header, const CopiesProposal
   const CopySet& set = proposal.set;
   const VoteLedger::Acceptance acceptance =
       voters_.coordinator().ConsiderCopies(View(), header.shard, header.sender, set);
-  if (acceptance.changed) outbox_.SaveFirst();
-  outbox_.Refresh();
-  const bool accepted = acceptance.refusal == CopiesRefusal::kNone;
-  outbox_.Send(link, CopiesAnswer{header.shard, set.term, set.version, acceptance.refusal},
-               accepted ? Outbox::Path::kDurable : Outbox::Path::kPrompt);
+  outbox_.Send(link, CopiesAnswer{header.shard, set.term, set.version, acceptance.refusal});
 }
 
 // The only voter of a cluster may have elected its successor before it restarted. Nobody else could

@@ -39,6 +39,8 @@ Candidate::Candidate(const Platform& platform, Voters& voters, LeaseGrants& gran
       claims_(claims) {}
 
 void Candidate::Advance() {
+  const bool leads = IsPrimary() && !table_.OwnSlots().Empty() && !shard_.data_guard.active();
+  if (std::exchange(doubted_, false) && leads) StandForOwnPlace();
   if (process_.gone || HostIsStalled()) return;  // Nobody would serve what we win.
   // View() may change under the steps; the coordinator decides on the one it was given.
   std::shared_ptr<const ClusterView> view = SharedView();
@@ -71,7 +73,7 @@ void Candidate::StandForOwnPlace() {
 void Candidate::AskLateVoter(const NodeId& voter) {
   if (unasked_.voters.erase(voter) == 0) return;
   if (!unasked_.round || unasked_.round != voters_.coordinator().RoundStartedAt()) return;
-  outbox_.SendTo(voter, unasked_.request, Outbox::Path::kDurable);
+  outbox_.SendTo(voter, unasked_.request);
 }
 
 void Candidate::OnVote(const Header& header, const FailoverAuthAck& ack) {
@@ -126,8 +128,7 @@ void Candidate::Apply(const ReportIneligible& step) { Emit(ElectionNotEligible{s
 
 void Candidate::Apply(const StartElection& step) {
   epoch_.Adopt(step.request.epoch);
-  outbox_.SaveFirst();
-  outbox_.Refresh();
+  ++rounds_;
   Emit(ElectionStarted{step.request.epoch, step.needed, step.cause});
   if (step.own_vote) {
     // The ledger is saved with the epoch, before the request leaves.
@@ -138,14 +139,14 @@ void Candidate::Apply(const StartElection& step) {
   request.slots = table_.Heritage(request.primary);
   unasked_ = {request, voters_.coordinator().RoundStartedAt(), {}};
   for (const NodeId& voter : View().voters()) {
-    if (!outbox_.SendTo(voter, request, Outbox::Path::kDurable)) unasked_.voters.insert(voter);
+    if (!outbox_.SendTo(voter, request)) unasked_.voters.insert(voter);
   }
 }
 
 void Candidate::Apply(const WithdrawElection& step) {
   voters_.coordinator().OnWithdraw(table_.self_id(), {self().shard, step.epoch});
   for (const NodeId& voter : View().voters()) {
-    outbox_.SendTo(voter, FailoverAuthWithdraw{self().shard, step.epoch}, Outbox::Path::kDurable);
+    outbox_.SendTo(voter, FailoverAuthWithdraw{self().shard, step.epoch});
   }
   Emit(ElectionEnded{step.how, step.epoch, step.votes, step.needed});
   // Another copy has the safe writes, so what this primary won before is worth nothing any more.

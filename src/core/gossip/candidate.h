@@ -26,6 +26,9 @@ class Candidate : private Part {
 
   void Advance();
   void StandForOwnPlace();
+  // A voter does not count this primary. Advance() has it stand for its own place.
+  void OnDoubted() { doubted_ = true; }
+  uint64_t rounds() const { return rounds_; }  // Each has an epoch that must not be used again.
   void AskLateVoter(const NodeId& voter);
   void OnVote(const Header& header, const FailoverAuthAck& ack);
   void OnRefusal(const Header& header, const FailoverAuthRefusal& refusal);
@@ -53,6 +56,8 @@ class Candidate : private Part {
   Voters& voters_;
   LeaseGrants& grants_;
   Claims& claims_;
+  bool doubted_ = false;
+  uint64_t rounds_ = 0;
   // The voters with which there was no link when the last election began.
   struct {
     FailoverAuthRequest request;

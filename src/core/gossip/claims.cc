@@ -99,10 +99,7 @@ void Claims::SendUpdate(const NodeId& to, const NodeId& owner) {
   update.term = node->term;
   update.slots = table_.slots().SlotsOf(owner);
   update.slots.Remove(table_.slots().unclaimed());
-  // About ourselves it must be durable first. About others it goes ahead of any answer, so that
-  // a stale primary knows better before it can count the answer towards its lease.
-  outbox_.SendTo(to, std::move(update),
-                 owner == table_.self_id() ? Outbox::Path::kDurable : Outbox::Path::kPrompt);
+  outbox_.SendTo(to, std::move(update));
 }
 
 // A replica that follows a primary which was replaced would never hear of it from that primary.
@@ -163,7 +160,7 @@ void Claims::OnSaved() {
                          outbox_.saves().IsDurable(facts.claim_to_disk.saved_by);
     if (!latest && !earlier) return false;
     if (Link* link = connections_.Any(claimant)) {
-      heartbeats_.Send(*link, Heartbeat::Kind::kPong, 0, Outbox::Path::kPrompt);
+      heartbeats_.Send(*link, Heartbeat::Kind::kPong, 0);
     }
     return latest;
   });
@@ -271,7 +268,7 @@ void Claims::ApplyClaim(const SlotClaim& claim) {
   const NodeId next = own_head != nullptr ? own_head->id : claim.owner;
   const bool same_shard = SameShard(table_.Find(next)->shard, self().shard);
   if (!same_shard && !MayChangeShard()) return shard_.empty_shard.OnLastSlotTaken(next);
-  role_.BecomeReplica(
+  role_.FollowSoon(
       next, IsPrimary() ? RoleChanged::Cause::kReplaced : RoleChanged::Cause::kPrimaryReplaced);
 }
 

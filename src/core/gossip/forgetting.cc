@@ -53,7 +53,7 @@ void Forgetting::ForgetNode(const NodeId& node, const Membership::Ban& ban,
   membership_.OnForgotten(node, ban);
   // The last thing that it hears of us as a member.
   if (Link* link = connections_.Any(node); link != nullptr && !HostIsStalled()) {
-    heartbeats_.Send(*link, Heartbeat::Kind::kPong, 0, Outbox::Path::kPrompt);
+    heartbeats_.Send(*link, Heartbeat::Kind::kPong, 0);
   }
   peers_.Remove(node, told_by);
 }

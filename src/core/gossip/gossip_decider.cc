@@ -41,6 +41,7 @@ GossipDecider::GossipDecider(const Platform& platform, std::optional<VoteLedgerS
       forgetting_(platform) {}
 
 void GossipDecider::Decide() {
+  roles_.FollowIfDue();
   voters_.Follow();
   candidate_.OnHandover(shard_.handover.AdvanceReplica(role_.HandoverSituation()));
   candidate_.Advance();
@@ -79,9 +80,7 @@ void GossipDecider::OnPong(const Header& header, const Heartbeat& pong, Instant 
   voters_.quorum().OnSuccessorSpoke(header, sent);
   if (!pong.voters.empty()) voters_.sets().Learn(pong.voters);
   coordinator.OnCounts(header.sender, header.voters_digest);
-  const bool leads = IsPrimary() && !table_.OwnSlots().Empty() && !shard_.data_guard.active();
-  if (leads && voters_.sets().Doubts(header.voters_digest, table_.self_id()))
-    candidate_.StandForOwnPlace();
+  if (voters_.sets().Doubts(header.voters_digest, table_.self_id())) candidate_.OnDoubted();
   if (!pong.withholds_lease)
     voters_.quorum().OnVoterAnswered(header.sender, header.voters_digest, sent);
   if (coordinator.OnVoterAnswered(View(), header, pong, sent, epoch_.value())) voters_.OnAdmitted();
@@ -218,8 +217,7 @@ void GossipDecider::OnCron() {
   FollowNextPrimary();
   if (!IsPrimary()) return;
   for (auto& [owner, slots] : shard_.slot_marks.ForgottenByOwners(table_)) {
-    outbox_.SendTo(owner, SlotMoveStep{SlotMoveStep::Step::kOpen, std::move(slots)},
-                   Outbox::Path::kPrompt);
+    outbox_.SendTo(owner, SlotMoveStep{SlotMoveStep::Step::kOpen, std::move(slots)});
   }
 }
 
@@ -234,6 +232,10 @@ void GossipDecider::Describe(Header& header) {
 }
 
 std::vector<Voter> GossipDecider::CountedVoters() { return voters_.sets().own_voters(); }
+
+uint64_t GossipDecider::Promises() const {
+  return voters_.ledger().promises() + candidate_.rounds();
+}
 
 bool GossipDecider::HasOpenVote() const { return !voters_.ledger().OpenRounds(now_).empty(); }
 

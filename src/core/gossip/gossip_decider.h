@@ -44,6 +44,7 @@ class GossipDecider final : public Decider, private Part {
   std::optional<Instant> LeaseEnd() override;
   void Describe(Header& header) override;
   std::vector<Voter> CountedVoters() override;
+  uint64_t Promises() const override;
   bool HasOpenVote() const override;
   void Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
                 bool durable) override;

@@ -51,17 +51,13 @@ void InSyncSets::Advance() {
   if (decision.propose) {
     const VoteLedger::Acceptance own =
         voters_.coordinator().ConsiderCopies(*view, shard, table_.self_id(), *decision.propose);
-    // The request leaves when this is durable, and so does each view that rests on it.
-    if (own.changed) outbox_.SaveFirst();
     if (view->IsVoter(table_.self_id())) {
       shard_.copy_sets.OnAnswer(
           table_.self_id(), voters_.sets().own(),
           {shard, decision.propose->term, decision.propose->version, own.refusal});
     }
-    outbox_.Refresh();
     for (const NodeId& voter : view->voters()) {
-      if (voter != table_.self_id())
-        outbox_.SendTo(voter, CopiesProposal{*decision.propose}, Outbox::Path::kDurable);
+      if (voter != table_.self_id()) outbox_.SendTo(voter, CopiesProposal{*decision.propose});
     }
   }
   if (decision.stand) candidate_.StandForOwnPlace();
@@ -88,11 +84,7 @@ void InSyncSets::Guard() {
                           shard_.data_guard.steps_down()});
   }
   if (decision.ask.empty()) return;
-  outbox_.Refresh();
-  // A node may step down because its disk hangs.
-  const Outbox::Path path =
-      shard_.data_guard.steps_down() ? Outbox::Path::kPrompt : Outbox::Path::kDurable;
-  for (const NodeId& replica : decision.ask) outbox_.SendTo(replica, StandRequest{}, path);
+  for (const NodeId& replica : decision.ask) outbox_.SendTo(replica, StandRequest{});
 }
 
 // Whether the copy here has all safe writes, as far as this node knows.

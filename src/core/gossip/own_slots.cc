@@ -89,8 +89,7 @@ void OwnSlots::OnMoveStep(Link& link, const Header& header, const SlotMoveStep& 
   SlotMarks::Reply reply = shard_.slot_marks.OnStep(header.sender, step, table_);
   effects_.Carry(reply);
   if (!reply.due.Empty() && MayTake()) Take(reply.due);
-  outbox_.Refresh();
-  outbox_.Send(link, std::move(reply.answer), Outbox::Path::kDurable);
+  outbox_.Send(link, std::move(reply.answer));
 }
 
 // Who ends with a slot that travels must own it under an epoch above that of the source. No

@@ -67,11 +67,18 @@ void PeerRoles::ApplyHeader(Link& link, const Header& header) {
     claims_.OnHeartbeat(header);
     claims_.ResolveCollision(header);
     FollowSuccessor(header);
-    // By this very word it may have become our primary. Safe writes wait for the term.
-    if (self().primary == header.sender) FollowPrimary(header);
+    if (role_.must_follow()) next_primary_ = header;
   } else {
     claims_.TellStaleReplica(header);
   }
+}
+
+void PeerRoles::FollowIfDue() {
+  role_.FollowIfDue();
+  if (!next_primary_) return;
+  // Safe writes wait until this node has the term of its new primary.
+  if (self().primary == next_primary_->sender) FollowPrimary(*next_primary_);
+  next_primary_.reset();
 }
 
 // A primary may take slots and die before its replica hears of that. The replica is elected, but
@@ -91,6 +98,7 @@ void PeerRoles::PassOnFromDead() {
     if (table_.facts(leader->id).abstaining) replaced.emplace_back(owner->id, leader->id);
   }
   for (const auto& [owner, heir] : replaced) PassOn(owner, heir);
+  role_.FollowIfDue();
 }
 
 void PeerRoles::ApplyTerm(const Header& header) {
@@ -155,7 +163,7 @@ void PeerRoles::FollowPrimary(const Header& header) {
   if (!header.primary || *header.primary == table_.self_id()) return;
   const KnownNode* next = table_.Find(*header.primary);
   if (next != nullptr && next->role == Role::kPrimary) {
-    role_.BecomeReplica(next->id, RoleChanged::Cause::kPrimaryReplaced);
+    role_.FollowSoon(next->id, RoleChanged::Cause::kPrimaryReplaced);
   }
 }
 
@@ -185,7 +193,7 @@ void PeerRoles::PassOn(const NodeId& owner, const NodeId& heir) {
   SlotMap& slots = table_.EditSlots();
   slots.Disclaim(slots.MoveAll(owner, heir));
   outbox_.SaveFirst();
-  if (self().primary == owner) role_.BecomeReplica(heir, RoleChanged::Cause::kPrimaryReplaced);
+  if (self().primary == owner) role_.FollowSoon(heir, RoleChanged::Cause::kPrimaryReplaced);
 }
 
 // A primary with slots hears that it was replaced when it loses them. One without slots can have
@@ -193,7 +201,7 @@ void PeerRoles::PassOn(const NodeId& owner, const NodeId& heir) {
 void PeerRoles::FollowSuccessor(const Header& header) {
   if (!IsPrimary() || !table_.OwnSlots().Empty() || options_.voting == Voting::kWitness) return;
   if (SameShard(header.shard, self().shard) && header.term > self().term) {
-    role_.BecomeReplica(header.sender, RoleChanged::Cause::kReplaced);
+    role_.FollowSoon(header.sender, RoleChanged::Cause::kReplaced);
   }
 }
 

@@ -3,6 +3,8 @@
 #ifndef CLUSTERKIT_CORE_GOSSIP_PEER_ROLES_H_
 #define CLUSTERKIT_CORE_GOSSIP_PEER_ROLES_H_
 
+#include <optional>
+
 #include "core/links.h"
 #include "core/part.h"
 
@@ -19,6 +21,8 @@ class PeerRoles : private Part {
 
   bool AwaitsReplacement(const Header& header);
   void ApplyHeader(Link& link, const Header& header);
+  // Takes the role that the last message has given this node.
+  void FollowIfDue();
   void PassOnFromDead();
 
  private:
@@ -37,6 +41,7 @@ class PeerRoles : private Part {
   SlotTransfers& moves_;
   Voters& voters_;
   Claims& claims_;
+  std::optional<Header> next_primary_;  // The header by which a peer may become the primary.
 };
 
 }  // namespace clusterkit

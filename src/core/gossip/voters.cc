@@ -25,7 +25,6 @@ void Voters::Follow() {
   if (std::exchange(votes_, votes) && !votes) {
     // What it answered until now is not to be counted with what it answers as a voter again.
     ++table_.Edit(table_.self_id()).voter_turn;
-    outbox_.SaveFirst();
     heartbeats_.Announce();
   }
   Count();

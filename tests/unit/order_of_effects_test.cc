@@ -1,0 +1,45 @@
+// What the outbox saves by itself, and that consequences follow the input that causes them.
+
+#include <variant>
+
+#include "support/catch.h"
+#include "support/core_with_peers.h"
+
+namespace clusterkit {
+namespace {
+
+TEST_CASE("a replica that learns another name of its shard syncs before it says so") {
+  ViewBuilder nodes(3);
+  nodes.Replica(9, 1);
+  CoreWithPeers replica(nodes, 9);
+  Header primary = replica.HeaderOf(1);
+  primary.shard.bytes.back() ^= 0xff;
+  const int before = replica.synced_saves();
+  replica.Hear(primary);
+  CHECK(replica.core().view().self().shard == primary.shard);
+  CHECK(replica.synced_saves() == before + 1);
+}
+
+TEST_CASE("a heartbeat is handled to its end before it changes the role of its receiver") {
+  ViewBuilder nodes(3);
+  nodes.Replica(9, 1);
+  CoreWithPeers primary(nodes, 1);
+  const SlotSet slots = primary.core().view().slots().SlotsOf(TestNode(1));
+  Heartbeat ping;
+  ping.gossip.push_back(
+      {.id = TestNode(7), .bus = {"10.0.0.7", 17000}, .client = {}, .pong_age = {}});
+  primary.core().OnFrame(primary.LinkTo(9).value(),
+                         Message{primary.ClaimOf(9, slots, Epoch{10}), ping}, primary.now());
+  const Ready ready = primary.core().TakeReady();
+  uint64_t added = 0, demoted = 0;
+  for (const StampedEvent& stamped : ready.events) {
+    if (std::holds_alternative<NodeAdded>(stamped.event)) added = stamped.number;
+    const auto* role = std::get_if<RoleChanged>(&stamped.event);
+    if (role != nullptr && role->id == TestNode(1)) demoted = stamped.number;
+  }
+  REQUIRE(added != 0);
+  CHECK(demoted > added);
+}
+
+}  // namespace
+}  // namespace clusterkit
