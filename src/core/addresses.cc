@@ -46,7 +46,7 @@ void Addresses::Set(const NodeId& id, const Endpoint& bus, const Endpoint& clien
                     AddressChanged::Cause cause) {
   const KnownNode& known = *table_.Find(id);
   if (known.bus == bus && known.client == client) return;
-  // The first full address of a peer is no change.
+  // Learning the first full address of a peer does not count as a change.
   const bool tell =
       id == table_.self_id() || (!known.client.host.empty() && known.client.port != 0);
   KnownNode& node = table_.Edit(id);
@@ -91,11 +91,11 @@ void Addresses::FollowLeads() {
   }
 }
 
-// Goes by the links that are up, so that a host from before a move or a restart does not last.
+// Only links that are up count, so that a host from before a move or a restart is dropped.
 void Addresses::LearnOwnHost() {
   if (!options_.bus.host.empty() && !options_.client.host.empty()) return;
   const std::string& shown = self().bus.host;
-  // A host that a peer has dialled is proven; one that a peer sees may be that of a gateway.
+  // A host that a peer has dialled is proven, but a host that a peer sees may be a gateway's.
   const auto merit = [&shown](const Link& link) {
     return std::make_tuple(ScopeOf(link.own_host), !link.outbound, link.own_host == shown);
   };
@@ -125,7 +125,7 @@ void Addresses::LookForBetterHost(const Link& link, const std::string& known_hos
     if (leads_.Add(peer, link.remote_host, now_) && !HostIsStalled()) heartbeats_.Ping(peer);
     return;
   }
-  // A peer on this machine is to be known as other machines can reach it: redirects go there.
+  // Redirects name the peer's host, so a peer on this machine needs a host that others can reach.
   const std::string& own_host = self().bus.host;
   if (!own_host.empty() && ScopeOf(known_host) < ScopeOf(own_host)) {
     leads_.Add(peer, own_host, now_);

@@ -1,4 +1,4 @@
-// Where nodes are.
+// Addresses tracks the addresses of this node and its peers.
 
 #ifndef CLUSTERKIT_CORE_ADDRESSES_H_
 #define CLUSTERKIT_CORE_ADDRESSES_H_
@@ -11,8 +11,8 @@
 
 namespace clusterkit {
 
-// A node announces only hosts that were configured. The address of any other node is the one at
-// which it answers, and that node shows the host under which its peers know it.
+// A node announces only configured hosts. Otherwise a peer's address is where the peer answers, and
+// a node shows as its own host the host under which its peers know it.
 class Addresses : private Part {
  public:
   explicit Addresses(const Platform& platform);

@@ -1,4 +1,4 @@
-// What the host can ask for. Each command checks everything first, so an error changes nothing.
+// These are the host's commands. Each command checks everything first, so an error changes nothing.
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"

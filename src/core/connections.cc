@@ -8,7 +8,7 @@
 namespace clusterkit {
 namespace {
 
-// However many strangers knock, the host hears of one in this time.
+// At most one refusal of an untrusted peer is reported to the host in this interval.
 constexpr absl::Duration kBetweenStrangers = absl::Seconds(1);
 
 }  // namespace
@@ -26,7 +26,7 @@ LinkId Connections::Accept(const std::string& peer_host) {
   ++journal_.meter().counts().links_accepted;
   const LinkId id = links_.OpenInbound(peer_host, now_).id;
   if (links_.anonymous() > options_.max_anonymous_links) {
-    // Whoever says nothing must not keep others out.
+    // Silent connections must not keep other peers out.
     Refuse(*links_.OldestAnonymous(), {Goodbye::Reason::kLimit, "others waited for your hello"});
   }
   return id;
@@ -123,7 +123,7 @@ void Connections::Expire() {
   }
 }
 
-// A link on which nothing comes any more may be dead without knowing it; a fresh one tells.
+// A silent link may be dead although the transport reports nothing, so the peer is dialled anew.
 void Connections::ResetDeaf() {
   const absl::Duration half = options_.node_timeout / 2;
   for (const NodeId& peer : detector_.Doubtful()) {
@@ -137,7 +137,7 @@ void Connections::ResetDeaf() {
   }
 }
 
-// What the end of a link tells about the peer, and when to dial again. The link still exists.
+// Records what the end of a link proves about the peer, and schedules the next dial.
 std::optional<NodeId> Connections::NoteEnd(const Link& link, LinkDownCause cause) {
   if (!link.outbound) return std::nullopt;
   if (link.phase == Link::Phase::kDialing) membership_.OnDialFailed(link.id);
@@ -145,7 +145,7 @@ std::optional<NodeId> Connections::NoteEnd(const Link& link, LinkDownCause cause
   if (!peer || table_.Find(*peer) == nullptr) return std::nullopt;
   if (link.phase == Link::Phase::kReady) {
     gossip_.OnLinkDown(*peer);
-    detector_.OnPingSent(*peer, now_);  // The clock runs while we cannot even ask.
+    detector_.OnPingSent(*peer, now_);  // The timeout runs although no ping can be sent.
     if (cause == LinkDownCause::kReset) detector_.OnBrokenByPeer(*peer, now_);
     table_.Edit(*peer).linked = false;
     links_.Erase(link.id);

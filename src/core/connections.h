@@ -16,7 +16,7 @@
 
 namespace clusterkit {
 
-// The only owner of the links. Handshake decides who is at the other end of a link.
+// Connections alone owns the links. Handshake identifies the peer at the other end of a link.
 class Connections : private Part {
  public:
   explicit Connections(const Platform& platform);
@@ -32,7 +32,7 @@ class Connections : private Part {
   void WantDial(const NodeId& peer, bool at_once) { links_.WantDial(peer, now_, at_once); }
   void StopDialing(const NodeId& peer) { links_.StopDialing(peer); }
   void DialDue();
-  // The link is ready, and replaces the former link of its direction.
+  // Marks the link as ready, and closes the peer's former link of the same direction.
   void Bind(Link& link, const NodeId& peer);
   // Sends a hello or a goodbye, which promise nothing and so never wait for the disk.
   void Say(LinkId id, Frame frame) { ready_.prompt.push_back({id, std::move(frame)}); }
@@ -41,7 +41,7 @@ class Connections : private Part {
   void CloseAll();
   void CloseOutbound(const NodeId& peer);
   absl::Status Kill(const NodeId& peer, LinksWith which);
-  // Says why, and closes the link.
+  // Sends the goodbye, and closes the link.
   void Refuse(LinkId id, Goodbye goodbye);
   // The transport reports the end of a link. Returns the peer if its health is in question.
   std::optional<NodeId> OnDown(const Link& link, LinkDownCause cause);

@@ -1,7 +1,7 @@
-// The seam for "who decides".
+// Decider is the interface to the protocol that decides the cluster's configuration.
 //
-// Elections, leases, in-sync sets, slot claims and forgetting lie behind it. Links, gossip, failure
-// detection, views and saving lie before it.
+// A decider handles elections, leases, in-sync sets, slot claims and the forgetting of nodes.
+// Links, gossip, failure detection, views and saving do not depend on the protocol.
 
 #ifndef CLUSTERKIT_CORE_DECIDER_H_
 #define CLUSTERKIT_CORE_DECIDER_H_
@@ -29,13 +29,14 @@ class Decider {
   virtual ~Decider() = default;
 
   // --- What peers say --------------------------------------------------------------------------
-  // False: the message is dropped, and does not count as a sign of life.
+  // Returns false if the message must be dropped and must not count as a sign of life.
   virtual bool Hears(const Header& header) = 0;
-  // Comes before the body. `current`: the sender has said nothing later on its other link.
+  // Handles the header, before the body. `current` is false if the sender has sent a later header
+  // on its other link.
   virtual void OnHeader(Link& link, const Message& message, bool current) = 0;
   // A peer has answered the ping that was sent at `sent`.
   virtual void OnPong(const Header& header, const Heartbeat& pong, Instant sent) = 0;
-  // Any body but failure reports. A ping has been answered by then.
+  // Handles any body but failure reports. The caller has already handled a ping.
   virtual void OnBody(Link& link, const Message& message) = 0;
 
   // --- What happens here -----------------------------------------------------------------------
@@ -50,35 +51,35 @@ class Decider {
   virtual void OnCron() = 0;
   // Draws the consequences of an input, after the health of the nodes was evaluated.
   virtual void Decide() = 0;
-  // Until when the voters let this primary serve. Empty: they do not.
+  // Returns the end of the lease that the voters grant this primary, if they grant one.
   virtual std::optional<Instant> LeaseEnd() = 0;
 
   // --- What this node says ---------------------------------------------------------------------
-  // Adds to the header of all messages.
+  // Fills in the decider's fields of the header that all messages carry.
   virtual void Describe(Header& header) = 0;
   virtual std::vector<Voter> CountedVoters() = 0;
-  // Changes with each vote and each accepted in-sync set, which Outbox then makes durable.
+  // The result changes with each vote and each accepted in-sync set, and Outbox then saves.
   virtual uint64_t Promises() const = 0;
   virtual bool HasOpenVote() const = 0;
-  // Adds to a heartbeat for `peer`. `asked`: the ping that it answers. `durable`: it waits for the
-  // save.
+  // Fills in the decider's fields of a heartbeat for `peer`. `asked` is the ping being answered, if
+  // any. `durable` says that the heartbeat waits for the save.
   virtual void Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
                         bool durable) = 0;
   virtual Questions WhomToHear() const = 0;
 
   // --- Questions -------------------------------------------------------------------------------
-  // A node of this shard that has failed stays so while an election may still replace it.
+  // Returns whether an election may still replace a failed node of `shard`, which then stays FAIL.
   virtual bool ElectionIsOpen(const ShardId& shard) const = 0;
   // A majority of the voters has lately confirmed this node, and this node may use its own vote.
   virtual bool Confirmed() = 0;
-  // The in-sync set of this node's shard that some voters may go by.
+  // Returns the in-sync set of this node's shard that some voters may have accepted.
   virtual const CopySet& AcceptedSet() const = 0;
-  // The passing of time brings nothing forward.
+  // Returns whether the decider has nothing under way that time alone advances.
   virtual bool AtRest() const = 0;
   virtual Instant NextDeadline() const = 0;
   virtual void Save(PersistentState& state) const = 0;
   virtual void Measure(Metrics::Gauges& gauges) const = 0;
-  // Ends the process if what is remembered contradicts the table.
+  // Ends the process if the decider's state contradicts the node table.
   virtual void CheckThoroughly(absl::FunctionRef<bool(const NodeId&)> known) = 0;
 };
 

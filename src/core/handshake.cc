@@ -17,9 +17,9 @@
 namespace clusterkit {
 namespace {
 
-// Begins the text of the goodbye. It is no Goodbye::Reason, so that all versions can show it.
+// This text begins the goodbye to a twin. It is no Goodbye::Reason, so all versions can show it.
 constexpr std::string_view kTwinText = "two processes have one node id";
-// Of one peer, at a time.
+// At most this many new processes of one peer are remembered at a time.
 constexpr size_t kMostNewcomers = 8;
 
 }  // namespace
@@ -45,7 +45,7 @@ void Handshake::OnLinkUp(Link& link) {
 
 void Handshake::OnHello(Link& link, const Hello& hello) {
   if (hello.sender == table_.self_id() && hello.incarnation == process_.incarnation) {
-    connections_.Close(link.id);  // Our own dial: we live where somebody else used to.
+    connections_.Close(link.id);  // This node has dialled itself, at a peer's former address.
     return;
   }
   if (link.lead_to && (link.lead_to != hello.sender || table_.Find(hello.sender) == nullptr)) {
@@ -75,7 +75,7 @@ void Handshake::OnHello(Link& link, const Hello& hello) {
     if (known->shard.IsZero()) table_.Edit(hello.sender, /*config=*/true).shard = hello.shard;
     PeerFacts& facts = table_.facts(hello.sender);
     if (facts.incarnation != hello.incarnation) {
-      // A new process: what the old one said of itself orders nothing any more.
+      // The peer has restarted, so the old process's versions no longer order its headers.
       facts.incarnation = hello.incarnation;
       facts.facts_version = 0;
       facts.heard = false;
@@ -85,7 +85,7 @@ void Handshake::OnHello(Link& link, const Hello& hello) {
   if (link.outbound) {
     OnOutboundReady(link);
   } else if (table_.Find(hello.sender) != nullptr) {
-    // It reaches us, so we may reach it: do not wait out an earlier failure.
+    // The peer reaches this node, so a dial may succeed now and need not wait out the backoff.
     connections_.WantDial(hello.sender, /*at_once=*/true);
     connections_.DialDue();
   }
@@ -143,14 +143,14 @@ std::optional<Goodbye> Handshake::ObjectionTo(const Link& link, const Hello& hel
   return std::nullopt;
 }
 
-// Whoever answers at an address lives there. So nodes that come back at each other's addresses find
-// each other again; in Redis somebody must introduce them.
+// The node that answers at an address is recorded there. So nodes that restart at each other's
+// addresses find each other again, whereas Redis needs a new MEET.
 void Handshake::OnAnswerOfAnother(Link& link, const NodeId& found) {
   const NodeId sought = *link.target;
   const Endpoint bus{link.remote_host, link.remote_port};
   if (table_.Find(sought) == nullptr) return connections_.Close(link.id);
   PeerFacts& facts = table_.facts(sought);
-  if (facts.stranger != found) {  // Tell it once.
+  if (facts.stranger != found) {  // The mismatch is reported once.
     facts.stranger = found;
     Emit(PeerRefused{
         PeerName(link), Goodbye::Reason::kProtocol,

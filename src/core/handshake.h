@@ -1,4 +1,4 @@
-// Hello and goodbye: who is at the other end of a link.
+// Handshake exchanges hello and goodbye, and identifies the peer at the other end of a link.
 
 #ifndef CLUSTERKIT_CORE_HANDSHAKE_H_
 #define CLUSTERKIT_CORE_HANDSHAKE_H_
@@ -28,7 +28,7 @@ class Handshake : private Part {
   std::optional<Goodbye> ObjectionTo(const Link& link, const Hello& hello) const;
   void OnAnswerOfAnother(Link& link, const NodeId& found);
   void OnOutboundReady(Link& link);
-  // True: the link is closed.
+  // Returns true if the link was closed.
   bool TurnAwayNewcomer(const Link& link, const Hello& hello);
   // May close all links.
   void EndIfTwin(const Link& link, const Goodbye& goodbye);

@@ -57,14 +57,14 @@ void HealthMonitor::EvaluateTouched() {
     touched_.erase(touched_.begin());
     const KnownNode* node = table_.Find(subject);
     if (node == nullptr || subject == table_.self_id()) continue;
-    // While our vote for its replica may still count, its return must not look like "nothing
-    // happened": the election has to end first.
+    // While this node's vote for a replica may still count, the failed primary stays FAIL even if
+    // it answers again: the election has to end first.
     const bool hold_fail = decider_->ElectionIsOpen(node->shard);
     std::optional<HealthChanged> change = detector_.Evaluate(View(), subject, hold_fail, now_);
     if (journal_.tracing()) TraceHealth(*node, change ? change->to : node->health, hold_fail);
     if (!change) continue;
     ApplyHealth(*change);
-    Touch(subject);  // PFAIL may be FAIL at once, if the others suspected it before.
+    Touch(subject);  // PFAIL becomes FAIL at once if enough voters already suspect the node.
   }
 }
 
@@ -97,7 +97,7 @@ void HealthMonitor::ApplyHealth(const HealthChanged& change) {
     role_.SendProgress(/*final=*/!shard_.copy.Replicates(self().primary));
 }
 
-// A voter's word counts; it goes straight to those who wait for it, the suspect's replicas.
+// Only a voter's report counts. The report goes straight to the suspect's replicas, which need it.
 void HealthMonitor::QueueReports(const NodeId& subject, bool suspected) {
   if (!View().IsVoter(table_.self_id())) return;
   for (const auto& node : View().nodes()) {

@@ -1,4 +1,4 @@
-// Suspicion, agreement and recovery: what the failure detector concludes, and who is told.
+// HealthMonitor applies the failure detector's conclusions, and reports them to peers.
 
 #ifndef CLUSTERKIT_CORE_HEALTH_MONITOR_H_
 #define CLUSTERKIT_CORE_HEALTH_MONITOR_H_
@@ -16,7 +16,7 @@ class HealthMonitor : private Part {
  public:
   explicit HealthMonitor(const Platform& platform);
 
-  // The health of this node is evaluated at the end of the input.
+  // Has the health of `node` evaluated at the end of the input.
   void Touch(const NodeId& node) { touched_.insert(node); }
   void Untrack(const NodeId& node);
   void OnSuspicion(const Header& header, const SuspicionReport& report);

@@ -72,12 +72,12 @@ void Heartbeats::SendPings() {
   for (const NodeId& peer : gossip_.PickPingTargets(View(), now_, process_.rng)) Ping(peer);
 }
 
-// Sooner than the next ping is due.
+// Pings voters ahead of schedule when the lease or the decider needs their answers.
 void Heartbeats::AskVoters() {
   const auto [must_hear_all, former_voters] = decider_->WhomToHear();
   if (!must_hear_all && !shard_.serving.NeedsAnswers(View(), now_)) return;
   if (now_ < next_question_) return;
-  // Those that were asked last did not answer, or their answers are not enough.
+  // If the lease has not grown, the voters that were asked last gave too few answers.
   const Instant lease = shard_.serving.lease()->until();
   const bool again = std::exchange(lease_when_asked_, lease) == lease;
   next_question_ = now_ + options_.RankUnit();
@@ -97,7 +97,7 @@ void Heartbeats::Flush() {
     Link* link = connections_.Outbound(peer);
     if (link == nullptr) continue;
     if (ask_voters_ && View().IsVoter(peer)) {
-      // A new primary needs their answers to the same news, for its lease and for its vote.
+      // A new primary needs the voters' answers to this announcement, for its lease and its vote.
       SendNews(*link, Heartbeat::Kind::kPing, StampOf(now_));
       detector_.OnPingSent(peer, now_);
       gossip_.OnPingSent(peer, now_);
@@ -108,7 +108,7 @@ void Heartbeats::Flush() {
   ask_voters_ = false;
 }
 
-// What only replicas of ours need to know does not wait for the next ping.
+// Sends this primary's replicas a heartbeat now, for news that only replicas need.
 void Heartbeats::TellReplicas() {
   if (!IsPrimary()) return;
   for (const NodeId& peer : table_.Peers()) {

@@ -1,4 +1,4 @@
-// The pings and pongs that a node sends. Inbox receives those of its peers.
+// Heartbeats sends this node's pings and pongs. Inbox receives those of the peers.
 
 #ifndef CLUSTERKIT_CORE_HEARTBEATS_H_
 #define CLUSTERKIT_CORE_HEARTBEATS_H_
@@ -20,16 +20,16 @@ class Heartbeats : private Part {
   void Ping(const NodeId& peer);
   void SendPings();
   void AskVoters();
-  // All peers are to hear at the end of this input what the node says of itself.
+  // Has this node's state announced to all peers at the end of the input.
   void Announce() { announce_ = true; }
-  // The voters are to answer that announcement, too.
+  // Announces likewise, and asks the voters to answer.
   void AnnounceToVoters() { announce_ = ask_voters_ = true; }
   bool announcing() const { return announce_; }
   void Flush();
   void TellReplicas();
 
  private:
-  // `news`: the heartbeat waits for the save.
+  // `news` says that the heartbeat waits for the save.
   Heartbeat Make(const NodeId& peer, Heartbeat::Kind kind, uint64_t stamp, const Heartbeat* asked,
                  bool news);
   void SendNews(Link& link, Heartbeat::Kind kind, uint64_t stamp);

@@ -1,7 +1,7 @@
 // NodeCore's interface, and the parts behind it.
 //
-// Each input goes to the part that it is for, and ends in Settle(), which draws the consequences in
-// one fixed order: health, decisions, serving, announcements.
+// Each input goes to the part that handles it. An input with consequences ends in Settle(), which
+// draws them in one fixed order: health, decisions, serving, announcements.
 
 #ifndef CLUSTERKIT_CORE_IMPL_H_
 #define CLUSTERKIT_CORE_IMPL_H_
@@ -94,12 +94,12 @@ class NodeCore::Impl final : public NodeCore {
   PersistentState MakeState() const;
 
   // node_core.cc
-  void Begin(Instant now);  // Every input starts with it.
+  void Begin(Instant now);  // Every timed input calls Begin() first.
   void Settle();
   void Cron();
   bool AtRest() const;
 
-  // commands.cc: one input, with its consequences if `change` returns OK.
+  // commands.cc. Run() handles one input, and calls Settle() if `change` returns OK.
   absl::Status Run(Instant now, absl::FunctionRef<absl::Status()> change);
   absl::Status Execute(const Command& command, Instant now);
 
@@ -123,7 +123,7 @@ class NodeCore::Impl final : public NodeCore {
   FailureDetector detector_{process_.options};
   GossipEngine gossip_{process_.options};
   Membership membership_{process_.options};
-  // It names parts before they are made; no constructor of a part calls another part.
+  // The platform refers to parts not yet constructed, so no part's constructor calls another part.
   const Platform platform_{process_,   shard_,      ready_,       topology_, journal_,    detector_,
                            gossip_,    membership_, connections_, outbox_,   heartbeats_, effects_,
                            addresses_, health_,     peers_,       role_,     moves_,      decider_};

@@ -70,7 +70,7 @@ void Inbox::OnMessage(Link& link, const Message& message) {
   if (LoseByInjection(link, message)) return;
   if (!AdmitSender(link, message)) return;
   const Header& header = message.header;
-  // Another process has taken the sender's place: what this one says is history.
+  // Another process has taken over the sender's id, so this message is stale.
   if (link.incarnation != table_.facts(header.sender).incarnation) {
     journal_.Ignore(link, FrameRefusal::kWrongSender);
     return connections_.Close(link.id);
@@ -100,7 +100,7 @@ bool Inbox::LoseByInjection(const Link& link, const Message& message) {
   return true;
 }
 
-// Whether the sender may be heard at all, and is known after this.
+// Returns whether the message may be handled. If so, the sender is in the table afterwards.
 bool Inbox::AdmitSender(Link& link, const Message& message) {
   const Header& header = message.header;
   if (link.phase != Link::Phase::kReady) {
@@ -124,8 +124,8 @@ bool Inbox::AdmitSender(Link& link, const Message& message) {
     return false;
   }
   if (heartbeat->kind == Heartbeat::Kind::kPing || membership_.Banned(header.sender, now_)) {
-    // Not one of us, as far as we know. It may be as far as it knows, so it gets an answer. If it
-    // was forgotten, that says so, and asking to be introduced does not change it.
+    // The sender is no member here, but may count this node as one, so it gets a pong. The pong
+    // tells a forgotten sender of its ban, which a MEET does not lift.
     if (!HostIsStalled()) {
       heartbeats_.Send(link, Heartbeat::Kind::kPong, heartbeat->stamp);
     }
@@ -157,7 +157,7 @@ bool Inbox::NoteFacts(const Link& link, const Header& header) {
   PeerFacts& facts = table_.facts(header.sender);
   facts.progress = header.progress;
   facts.progress_unknown = header.progress_unknown;
-  // A peer has two links with us: older statements are history.
+  // A peer has two links to this node, so an older header can arrive after a newer one.
   if (header.facts_version < facts.facts_version) return false;
   facts.facts_version = header.facts_version;
   facts.heard = true;
@@ -185,7 +185,7 @@ void Inbox::ApplyVoting(const Header& header) {
 
 void Inbox::ApplyDetails(const Header& header) {
   if (table_.Find(header.sender)->details_digest == header.details_digest) return;
-  if (!header.details && header.details_digest != 0) return;  // What we echo will bring it.
+  if (!header.details && header.details_digest != 0) return;  // The echoed digest will fetch them.
   if (header.details && !header.details->Validate().ok()) return;
   KnownNode& node = table_.Edit(header.sender);
   const NodeDetails before = node.details;
@@ -202,8 +202,7 @@ void Inbox::OnHeartbeat(Link& link, const Header& header, const Heartbeat& heart
       journal_.meter().OnClaimHeld(header.sender, View(), now_);
     }
   }
-  // The peer does not hold what we claim, or what we are called: say it in full on the next
-  // occasion.
+  // If the peer lacks this node's claim or details, the next heartbeat carries them in full.
   const Header& said = outbox_.durable_facts().header;
   const bool claim_missing = heartbeat.known_claim_digest != said.claim_digest;
   const bool details_missing = heartbeat.known_details_digest != said.details_digest;
@@ -226,7 +225,7 @@ void Inbox::OnHeartbeat(Link& link, const Header& header, const Heartbeat& heart
 void Inbox::OnPong(Link& link, const Header& header, const Heartbeat& heartbeat) {
   if (!link.outbound || heartbeat.stamp == 0) return;
   const Instant sent = InstantOf(heartbeat.stamp);
-  if (sent > now_ || sent < link.since) return;  // Not a stamp that we sent on this link.
+  if (sent > now_ || sent < link.since) return;  // This node sent no such stamp on this link.
   if (IsAhead(link, GreatestEpochOf(heartbeat.copies))) return;
   detector_.OnPong(*link.peer, now_);
   table_.facts(*link.peer).answered_ping_of = sent;

@@ -1,4 +1,4 @@
-// The way of a message: its sender is admitted, its header is applied, its body is handed on.
+// Inbox admits the sender of a message, applies the header, and hands on the body.
 
 #ifndef CLUSTERKIT_CORE_INBOX_H_
 #define CLUSTERKIT_CORE_INBOX_H_
@@ -23,7 +23,7 @@ class Inbox : private Part {
   bool LoseByInjection(const Link& link, const Message& message);
   bool AdmitSender(Link& link, const Message& message);
   void RefuseFrame(const Link& link, FrameRefusal reason, Goodbye goodbye);
-  // False: the sender has said something later on its other link.
+  // Returns false if the sender has sent a later header on its other link.
   bool NoteFacts(const Link& link, const Header& header);
   void ApplyVoting(const Header& header);
   void ApplyDetails(const Header& header);

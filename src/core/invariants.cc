@@ -1,5 +1,5 @@
-// What is always true of a node between two inputs. A broken invariant is a mistake of ours: going
-// on would spread it to peers and to the disk. No peer, disk or host can break one.
+// These invariants hold between any two inputs. No peer, disk or host can break one, so a broken
+// invariant is a bug, and going on would spread the damage to peers and to the disk.
 
 #include <algorithm>
 
@@ -8,7 +8,7 @@
 
 namespace clusterkit {
 
-// Cheap, and after each input.
+// These checks are cheap, and run at the end of each Settle().
 void NodeCore::Impl::CheckInvariants() {
   const KnownNode& me = self();
   const bool owns_slots = !table().OwnSlots().Empty();
@@ -36,9 +36,9 @@ void NodeCore::Impl::CheckInvariants() {
   if (ThoroughCheckDue()) CheckThoroughly();
 }
 
-// After each change of nodes, roles, epochs and slots. Nothing else breaks these invariants, but
-// for a record that outlives its node or never had one, and such a record stays. So it is enough to
-// look for those once in a while, which costs each input the same, however many nodes there are.
+// The thorough check is due after each change of nodes, roles, epochs or slots. Otherwise only a
+// record without a node can break its invariants, and such a record persists. So one check in as
+// many inputs as there are nodes is enough, which keeps the cost per input constant.
 bool NodeCore::Impl::ThoroughCheckDue() {
   if (!checks_.thorough) return false;
   const bool changed = checks_.generation != table().generation();
@@ -48,7 +48,7 @@ bool NodeCore::Impl::ThoroughCheckDue() {
   return true;
 }
 
-// What takes as long as there are nodes.
+// These checks take time in proportion to the number of nodes.
 void NodeCore::Impl::CheckThoroughly() {
   const auto known = [this](const NodeId& id) { return table().Find(id) != nullptr; };
   CLUSTERKIT_CHECK(!self().primary || known(*self().primary));

@@ -5,7 +5,7 @@
 
 namespace clusterkit {
 
-// Goes by the view as it was, so that an event does not explain itself.
+// Uses the last built view, so that an event is not taken for its own cause.
 void Journal::Emit(Event event) {
   const ClusterView& view =
       topology_.last_view() != nullptr ? *topology_.last_view() : *topology_.View();

@@ -17,13 +17,13 @@ namespace clusterkit {
 
 class Journal {
  public:
-  // All outlive this.
+  // All arguments must outlive this object.
   Journal(Topology& topology, Ready& ready, const Instant& now)
       : topology_(topology), ready_(ready), now_(now) {}
 
   void BeginInput() { causes_.BeginInput(); }
   void Emit(Event event);
-  // The frame that has just come on this link is not heeded.
+  // Records that the frame just received on `link` is ignored.
   void Ignore(const Link& link, FrameRefusal reason) { Ignore(link.id, link.peer, reason); }
   void Ignore(LinkId link, const std::optional<NodeId>& peer, FrameRefusal reason);
   void Forget(const NodeId& node) { causes_.Forget(node); }

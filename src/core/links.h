@@ -29,19 +29,19 @@ struct Link {
   Phase phase = Phase::kDialing;
   std::string remote_host;       // Dialled, or as the transport saw it.
   uint16_t remote_port = 0;      // Outbound only.
-  std::optional<NodeId> target;  // Outbound: whom we dialled; empty for a MEET.
+  std::optional<NodeId> target;  // Outbound: the node that was dialled; empty for a MEET.
   std::optional<NodeId> peer;    // Once ready.
   uint64_t incarnation = 0;      // Of the peer.
   uint64_t features = 0;         // Common to both.
   Instant since;                 // Opened or connected.
   std::string own_host;          // Under which the peer dialled or sees this node.
-  // Outbound, without a target: whom we hope to find at this address. See AddressLeads.
+  // An outbound link without a target hopes to find this node. See AddressLeads.
   std::optional<NodeId> lead_to;
   // Digests of the last full claim and of the last details sent on it.
   std::optional<uint64_t> claim_sent, details_sent;
 };
 
-// For an operator: the address, and the id as far as it is known.
+// Returns the peer's host and, if known, its id, for messages to an operator.
 std::string PeerName(const Link& link);
 
 // A node has at most one link of each direction with each peer. Thread-compatible.
@@ -52,30 +52,30 @@ class Links {
   Link& OpenOutbound(std::optional<NodeId> target, const Endpoint& to, Instant now);
   Link& OpenInbound(const std::string& host, Instant now);
   Link* Find(LinkId id);
-  // A ready link; returns the link of the same direction that it replaces, if any.
+  // Marks the link as ready. Returns the replaced link of the same direction, if any.
   std::optional<LinkId> Bind(Link& link, const NodeId& peer);
   void Erase(LinkId id);
 
-  // Ready links only, except HasOutbound, which also sees one under way.
+  // These return only ready links. HasOutbound() also sees a link that is not ready yet.
   Link* Outbound(const NodeId& peer);
   Link* Inbound(const NodeId& peer);
-  // Whatever a message can be sent on, outbound first.
+  // Returns a ready link to the peer, preferring the outbound link.
   Link* Any(const NodeId& peer);
   bool HasOutbound(const NodeId& peer) const { return outbound_.contains(peer); }
   std::vector<LinkId> All() const;
-  // Ready ones, ascending by peer, outbound before inbound.
+  // Visits the ready links, ascending by peer, outbound before inbound.
   void ForEachReady(absl::FunctionRef<void(const Link&)> fn) const;
   std::vector<LinkId> AllOf(const NodeId& peer) const;
   size_t anonymous() const { return anonymous_; }  // Inbound, without a hello yet.
   std::optional<LinkId> OldestAnonymous() const;
-  // Ready inbound links of peers that fit.
+  // Counts the ready inbound links whose peer satisfies `fits`.
   size_t CountInbound(absl::FunctionRef<bool(const NodeId&)> fits) const;
 
   // --- When to dial --------------------------------------------------------------------------
   // Dial soon; `at_once` forgets earlier failures.
   void WantDial(const NodeId& peer, Instant now, bool at_once);
-  // After a failed dial. Two quick tries (crash evidence needs them), then backing off to
-  // clamp(node_timeout / 4, 250 ms, 2 s): many dead nodes must not cost much.
+  // Schedules the next dial: two quick tries, which crash detection needs, then a backoff up to
+  // clamp(node_timeout / 4, 250 ms, 2 s), so that many dead nodes cost little.
   void DialFailed(const NodeId& peer, Instant now);
   void StopDialing(const NodeId& peer) { redials_.erase(peer); }
   // Peers to dial now; each is returned once until it is wanted again.
@@ -85,7 +85,7 @@ class Links {
   // Links that have been dialling or greeting for too long.
   std::vector<LinkId> Overdue(Instant now) const;
 
-  // Nobody is to be dialled but known nodes.
+  // Returns whether only known nodes are scheduled to be dialled.
   bool RemembersOnly(absl::FunctionRef<bool(const NodeId&)> known) const;
 
  private:

@@ -1,4 +1,4 @@
-// Figures of the node as it is now, and traces of what it decided.
+// These functions report the node's current metrics and status, and trace its serving decisions.
 
 #include <cstdint>
 #include <utility>
@@ -9,7 +9,7 @@
 namespace clusterkit {
 namespace {
 
-// Before the first answers of a majority, and once it was revoked, it ends before all time.
+// The lease ends in the infinite past until a majority first answers, and after a revocation.
 bool HasLease(const ClusterView& view) {
   return view.serve_until() > Instant{absl::Nanoseconds(INT64_MIN)};
 }

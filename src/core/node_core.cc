@@ -1,4 +1,4 @@
-// Inputs, the consequences of each, and the batch that comes out.
+// These functions take NodeCore's inputs, draw their consequences, and hand out the batch.
 
 #include "clusterkit/node_core.h"
 
@@ -16,13 +16,13 @@
 namespace clusterkit {
 namespace {
 
-// How often silence, links and pings are looked at. Fine enough against node_timeout.
+// Returns how often silence, links and pings are checked: a small fraction of node_timeout.
 absl::Duration CronInterval(const Options& options) {
   return std::clamp(options.node_timeout / 20, absl::Milliseconds(5), absl::Milliseconds(100));
 }
 
-// The same while everybody is well, so that an idle node rarely wakes. Peers are still pinged early
-// enough for the lease. With a short node_timeout there is little to gain.
+// Returns the interval while all nodes are healthy, so that an idle node rarely wakes. Peers are
+// still pinged early enough for the lease. A short node_timeout leaves little to gain.
 absl::Duration RestInterval(const Options& options) {
   const absl::Duration rest = std::min(options.node_timeout / 15, absl::Seconds(1));
   return rest >= 2 * CronInterval(options) ? rest : CronInterval(options);
@@ -97,7 +97,7 @@ void NodeCore::Impl::Cron() {
     }
   }
   decider_->OnCron();
-  // Of those who are online, time alone changes the health of no others.
+  // Among online peers, time alone can change the health only of the doubtful ones.
   for (const NodeId& peer : detector_.Doubtful()) health_.Touch(peer);
   membership_.ExpireBans(process_.now);
 }
@@ -176,7 +176,7 @@ void NodeCore::Impl::ReportHostAlive(Instant now) {
   Begin(now);
   const bool was_stalled = shard_.serving.HostStalled(process_.now);
   shard_.serving.OnHostAlive(process_.now);
-  if (!was_stalled) return;  // The usual case, several times a second: no consequences.
+  if (!was_stalled) return;  // This usual case has no consequences.
   if (shard_.serving.HostStalled(process_.now))
     return;  // The node is silent because it steps down.
   host_was_stalled_ = false;
@@ -195,7 +195,7 @@ void NodeCore::Impl::ReportStepDown(const std::optional<std::vector<NodeId>>& su
   Begin(now);
   if (successors && (!IsPrimary() || table().OwnSlots().Empty() || process_.options.redis_peers))
     return;
-  // A successor may be elected without this node's knowledge, so its term is over.
+  // A successor may be elected without this node's knowledge, so this node's term is over.
   if (shard_.data_guard.OnStepDown(successors)) shard_.copy_sets.OnNewRole();
   Settle();
 }
@@ -220,13 +220,13 @@ Instant NodeCore::Impl::NextDeadline() const {
   return std::max(next, process_.now + absl::Milliseconds(1));
 }
 
-// Nothing is under way that the mere passing of time brings forward, but for the next pings.
+// Returns whether time alone advances nothing but the next pings.
 bool NodeCore::Impl::AtRest() const {
   const ClusterView* view = topology_.last_view().get();
   if (view == nullptr || table().view_outdated() || !table().all_well()) return false;
   const bool slots_move = !view->open_slots().marks().empty() || view->open_slots().plan();
 
-  // Whoever keeps it waiting is to be left out in time.
+  // A replica that holds up a safe write must be dropped from the in-sync set in time.
   const bool write_waits = shard_.copy.status().safe_write_waits.has_value();
   return !detector_.HasDoubts() && view->state() == ClusterState::kOk && !view->data_missing() &&
          !slots_move && !write_waits && decider_->AtRest() &&

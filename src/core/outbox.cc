@@ -100,16 +100,16 @@ bool Outbox::Enqueue(Link& link, MessageBody body, bool durable) {
     return false;
   }
   const Facts& facts = durable ? *facts_ : *durable_facts_;
-  if (facts.header.sender != table_.self_id()) return false;  // Our identity is not durable yet.
+  if (facts.header.sender != table_.self_id()) return false;  // The new id is not durable yet.
   auto& queue = durable ? ready_.sends : ready_.prompt;
-  // Built in its place: a message is a large value.
+  // The message is built in place because it is large.
   queue.push_back({link.id, Frame(std::in_place_type<Message>)});
   Message& message = std::get<Message>(queue.back().frame);
   message.header = facts.header;
   message.body = std::move(body);
   message.header.current_epoch = epoch_.value();
   message.header.progress = shard_.copy.progress();
-  // Also while a save hangs: without this word the successors would give up their election.
+  // The flag is set even while a save hangs, or the successors would give up their election.
   if (shard_.data_guard.steps_down()) message.header.data_missing = true;
   message.header.writes_paused = shard_.handover.Paused(shard_.copy.status());
   const bool leaves =
@@ -132,7 +132,7 @@ bool Outbox::Enqueue(Link& link, MessageBody body, bool durable) {
     }
     const KnownNode* peer = table_.Find(*link.peer);
     const bool replica_of_ours = peer != nullptr && peer->primary == table_.self_id();
-    // Each time: there are few, and what is lost on the way is not missed by anybody.
+    // Every heartbeat carries the open slots: they are few, and a lost message then does no harm.
     if (replica_of_ours) message.header.open_slots = *facts.open_slots;
   }
   if (journal_.tracing()) journal_.Trace(FrameSaid{link.id, link.peer, KindOf(message), durable});
@@ -158,7 +158,7 @@ Header Outbox::MakeHeader() const {
   header.voter_turn = self().voter_turn;
   header.claim_digest = table_.OwnDigest();
   header.details_digest = self().details_digest;
-  // Not the hosts that were learned: they may be out of date, or hold for some peers only.
+  // Learned hosts are not announced: they may be out of date, or valid for some peers only.
   header.bus = options_.bus;
   header.client = options_.client;
   header.no_failover = options_.no_failover;

@@ -15,9 +15,9 @@
 
 namespace clusterkit {
 
-// What a node says of itself. Its current epoch and its progress promise nothing, so each message
-// has them as they are. The claim and the details stand beside the header because they rarely
-// travel.
+// Facts is the state that a node announces. The current epoch and the progress promise nothing, so
+// each message carries their latest values. The claim and the details are kept beside the header
+// because they are rarely sent.
 struct Facts {
   Header header;
   SlotSet claim;
@@ -35,7 +35,7 @@ class Outbox : private Part {
  public:
   explicit Outbox(const Platform& platform);
 
-  // What is decided from now on waits until the present state is durable.
+  // Holds back messages that depend on the present state until that state is durable.
   void SaveFirst() { saves_.Want(/*sync=*/true); }
   // Nothing waits, but the state is synced within a quarter of a second.
   void SaveSoon() { saves_.WantSoon(now_); }
@@ -45,19 +45,19 @@ class Outbox : private Part {
   const Saves& saves() const { return saves_; }
   void OnTime() { saves_.OnTime(now_); }
   void OnSaved(uint64_t number);
-  // What was loaded is no news, and needs no save.
+  // Drops the batch and the pending save, because loading the state is no change.
   void Discard();
   // Moves the batch out. `state` is called if a save is due.
   Ready Take(absl::FunctionRef<PersistentState()> state);
   const Facts& facts() const { return *facts_; }
   const Facts& durable_facts() const { return *durable_facts_; }
-  // Notes what the node says of itself now. Every input ends with it.
+  // Updates facts() from the node's present state. Settle() calls Refresh().
   void Refresh();
   void RefreshClaim() {
     if (table_.OwnDigest() != facts_->header.claim_digest) Refresh();
   }
 
-  // False: nothing was sent.
+  // Both return false if nothing was sent.
   bool Send(Link& link, MessageBody body);
   bool SendTo(const NodeId& to, MessageBody body);
   // Sends a heartbeat that describes the node as it is now, and so waits for the save.

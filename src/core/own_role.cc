@@ -24,7 +24,7 @@ OwnRole::OwnRole(const Platform& platform)
 void OwnRole::BecomeReplica(const NodeId& primary, RoleChanged::Cause cause) {
   const KnownNode& leader = *table_.Find(primary);
   const ShardId shard = leader.shard.IsZero() ? self().shard : leader.shard;
-  // Of a leader whose shard we do not know yet nothing says that our data is of its kind.
+  // If the leader's shard is not known yet, this node's data may not belong to that shard.
   const bool shard_changed = leader.shard.IsZero() || shard != self().shard;
   KnownNode& me = table_.Edit(table_.self_id(), /*config=*/true);
   me.role = Role::kReplica;
@@ -149,7 +149,7 @@ bool OwnRole::HasSafeCopy() const {
          shard_.copy.progress().synced;
 }
 
-// Whether this node may drop its copy now. If not, it has asked its primary.
+// Returns whether this node may drop its data now. If not, the node asks to leave the in-sync set.
 bool OwnRole::MayDropCopy() {
   const bool led = self().primary && table_.Find(*self().primary) != nullptr;
   if (!HasSafeCopy() || !led) return true;
@@ -157,7 +157,7 @@ bool OwnRole::MayDropCopy() {
   return shard_.copy_exit.MayGo(now_);
 }
 
-// To siblings and voters: elections compare it.
+// Sends this replica's progress to its siblings and the voters, which compare it in elections.
 void OwnRole::SendProgress(bool final) {
   if (IsPrimary() || !self().primary || !shard_.copy.OnTelling(final)) return;
   const ProgressReport report{*self().primary, final};
@@ -169,12 +169,12 @@ void OwnRole::SendProgress(bool final) {
   }
 }
 
-// The table says already what we are; what follows from what we were ends here. `data_kept`: the
-// data of this node is of the shard that it belongs to now.
+// Ends whatever depended on the old role; the table already shows the new role. `data_kept` says
+// that this node's data belongs to the node's present shard.
 void OwnRole::Begin(bool data_kept, SlotMigrationChanged::Cause cause) {
-  // Nobody serves from a view that shows the old role.
+  // No request may be served from a view that shows the old role.
   shard_.serving.Revoke();
-  // The host spoke of the slots that we owned.
+  // The host's last report about its data concerned the slots of the old role.
   shard_.data_guard.OnNewRole();
   shard_.copy_sets.OnNewRole();
   shard_.copy_exit.OnNewRole();

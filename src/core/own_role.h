@@ -1,4 +1,4 @@
-// What this node is. No other class changes its role, shard, term or config epoch.
+// OwnRole alone changes this node's role, shard, term and config epoch.
 
 #ifndef CLUSTERKIT_CORE_OWN_ROLE_H_
 #define CLUSTERKIT_CORE_OWN_ROLE_H_
@@ -34,7 +34,7 @@ class OwnRole : private Part {
   void SetConfigEpoch(Epoch epoch, ConfigEpochChanged::Cause cause, std::optional<NodeId> other);
   // A replica learns the name of its primary's shard.
   void RenameShard(const ShardId& shard);
-  // A primary keeps its slots and its data, but no longer shares the past of its shard.
+  // Moves this primary, with its slots and its data, into a new shard that has no term yet.
   void FoundShard();
   // Forgets all peers and slots, and becomes an empty primary. `between` runs when the table is
   // new, before anything follows from the new role.

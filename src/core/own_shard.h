@@ -1,4 +1,4 @@
-// The engines that know this node's part in its shard, whoever decides.
+// OwnShard holds the engines that track this node's part in its shard, under any Decider.
 
 #ifndef CLUSTERKIT_CORE_OWN_SHARD_H_
 #define CLUSTERKIT_CORE_OWN_SHARD_H_
@@ -16,9 +16,9 @@
 
 namespace clusterkit {
 
-// OwnRole tells each of them when the role changes.
+// OwnRole tells the engines that depend on the role when the role changes.
 struct OwnShard {
-  // `options` outlives this. `restarted`: see Serving.
+  // `options` must outlive this object. Serving explains `restarted`.
   OwnShard(const Options& options, bool restarted, Instant now)
       : serving(options, restarted, now),
         data_guard(options),

@@ -32,12 +32,12 @@ class Part {
   const KnownNode& self() const { return table_.self(); }
   bool IsPrimary() const { return self().role == Role::kPrimary; }
   bool HostIsStalled() const { return serving_.HostStalled(now_); }
-  // The reference lasts until the next call. SharedView() is for longer.
+  // The reference is valid until the view is rebuilt. SharedView() keeps a view for longer.
   const ClusterView& View() { return *topology_.View(); }
   std::shared_ptr<const ClusterView> SharedView() { return topology_.View(); }
   void Emit(Event event) { journal_.Emit(std::move(event)); }
-  // Whether a peer speaks under an epoch that this node has not reached. Such words have no effect,
-  // and the peer repeats them.
+  // Returns whether a peer's `epoch` is above this node's current epoch. Such a message is ignored,
+  // and the peer repeats it.
   bool IsAhead(const Link& link, Epoch epoch) {
     if (epoch <= epoch_.value()) return false;
     journal_.Ignore(link, FrameRefusal::kImplausibleEpoch);

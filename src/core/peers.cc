@@ -45,10 +45,10 @@ void Peers::Add(KnownNode node, NodeAdded::By by) {
   detector_.Track(id, now_);
   gossip_.Track(id, now_);
   membership_.OnAdded(id);
-  // It may have greeted us before we knew it.
+  // The node may have sent its hello before it was added.
   if (const Link* link = connections_.Any(id)) table_.facts(id).incarnation = link->incarnation;
   connections_.WantDial(id, /*at_once=*/true);
-  // What gossip told us it will tell again; an operator introduces a node once.
+  // Gossip repeats its news, but an operator introduces a node only once.
   outbox_.Save(/*sync=*/by == NodeAdded::By::kMeet);
   Emit(NodeAdded{by, id, bus});
 }
@@ -76,7 +76,7 @@ void Peers::MergeGossip(const NodeId& from, const std::vector<GossipEntry>& entr
   for (const GossipEntry& entry : merge.moved) addresses_.OnMoved(from, entry);
   for (const GossipEntry& entry : merge.unknown) {
     if (membership_.Banned(entry.id, now_) || table_.size() >= options_.max_nodes) continue;
-    if (table_.Find(entry.id) != nullptr) continue;  // Twice in one message.
+    if (table_.Find(entry.id) != nullptr) continue;  // The message names the node twice.
     KnownNode node;
     node.id = entry.id;
     node.bus = entry.bus;

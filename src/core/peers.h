@@ -1,4 +1,4 @@
-// Nodes come and go: every part that remembers a node hears of that here.
+// Peers adds and removes nodes, and tells every part that keeps state about a node.
 
 #ifndef CLUSTERKIT_CORE_PEERS_H_
 #define CLUSTERKIT_CORE_PEERS_H_

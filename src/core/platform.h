@@ -1,4 +1,4 @@
-// What lies before the seam, for the constructors of the parts of a node.
+// Platform gives the constructor of each part of a node access to the other parts.
 
 #ifndef CLUSTERKIT_CORE_PLATFORM_H_
 #define CLUSTERKIT_CORE_PLATFORM_H_
@@ -30,7 +30,7 @@ class Topology;
 struct OwnShard;
 struct Ready;
 
-// What begins and ends with one run of a node.
+// Process holds the state that lasts for one run of a node.
 struct Process {
   Options options;
   Rng rng;

@@ -15,7 +15,7 @@ namespace {
 
 using Cause = SlotMigrationChanged::Cause;
 
-// NotFound, InvalidArgument (this node itself) or FailedPrecondition (a replica).
+// Returns NotFound, InvalidArgument (this node) or FailedPrecondition (a replica or a witness).
 absl::Status CheckPeer(const NodeTable& table, const NodeId& peer) {
   if (peer == table.self_id()) {
     return absl::InvalidArgumentError("this node cannot be both ends of a migration");
@@ -35,7 +35,7 @@ absl::Status CheckPeer(const NodeTable& table, const NodeId& peer) {
 
 absl::Status NotAPrimary() { return absl::FailedPreconditionError("this node is a replica"); }
 
-// The lowest slot that is owned by this node although it should not be, or the other way round.
+// Returns an error that names the lowest slot whose ownership by this node differs from `owned`.
 absl::Status CheckOwned(const NodeTable& table, const SlotSet& slots, bool owned) {
   absl::Status status;
   slots.ForEach([&](SlotId slot) {
@@ -123,14 +123,15 @@ void SlotTransfers::OnAnswer(const Header& header, const SlotMoveAnswer& answer)
   CarryOut(shard_.slot_mover.OnAnswer(header, answer, *shard_.slot_marks.open()->plan(), now_));
 }
 
-// A node that goes over to another shard takes its own part in the move along, but not the slots:
-// those were to go to the shard that the node was of.
+// A target that leaves for another shard does not take the slots along: the move continues to the
+// primary of the target's former shard, if there is one.
 void SlotTransfers::OnLeftShard(const NodeId& peer, const ShardId& shard) {
   const SlotSet exporting = shard_.slot_marks.open()->SlotsWith({SlotMigration::kExporting, peer});
   std::optional<SlotMovePlan> plan = shard_.slot_marks.open()->plan();
   if (plan && plan->target != peer) plan.reset();
   if (exporting.Empty() && !plan) return;
-  if (table_.OwnSlots().Empty()) return;  // All given away; AdvanceMove tells where they are.
+  // All slots are given away; Advance() tells where they are.
+  if (table_.OwnSlots().Empty()) return;
   const NodeView* head = View().PrimaryOf(shard);
   if (head == nullptr || head->id == peer || head->id == table_.self_id()) {
     effects_.Carry(shard_.slot_marks.Close(exporting, Cause::kPeerGone));
@@ -143,8 +144,8 @@ void SlotTransfers::OnLeftShard(const NodeId& peer, const ShardId& shard) {
   if (plan) CarryOut(shard_.slot_mover.Retarget(*std::move(plan), heir, now_));
 }
 
-// Views that show slots as ours which are no more must not be served from. Of slots that we
-// exported there is nothing left to serve, and the others are not to wait until a new view is out.
+// This node must not serve from views that show lost slots as its own. Exported slots have no keys
+// left to serve, so losing only those keeps the lease, and the remaining slots do not wait.
 void SlotTransfers::OnLost(const SlotSet& lost) {
   bool exported = true;
   lost.ForEach([&](SlotId slot) {
@@ -153,15 +154,15 @@ void SlotTransfers::OnLost(const SlotSet& lost) {
   });
   if (!exported) {
     shard_.serving.Revoke();
-    heartbeats_.Announce();  // Of the others the new owner tells everybody.
+    heartbeats_.Announce();  // The new owner announces exported slots itself.
   }
   shard_.slot_marks.OnLost(lost);
 }
 
 void SlotTransfers::CarryOut(SlotMover::Decision decision) {
   if (!decision.dropped.Empty() && table_.Find(decision.plan->target) != nullptr) {
-    // If the message is lost, the marks of the target stay until somebody else owns the slots, or
-    // until an operator ends them.
+    // If the message is lost, the target's marks stay until another node owns the slots, or until
+    // an operator ends the migration.
     outbox_.SendTo(decision.plan->target,
                    SlotMoveStep{SlotMoveStep::Step::kDrop, std::move(decision.dropped)});
   }

@@ -1,4 +1,4 @@
-// Slots on their way between two shards: their marks, and moves that carry themselves out.
+// SlotTransfers keeps the migration state of slots, and drives automatic moves between shards.
 
 #ifndef CLUSTERKIT_CORE_SLOT_TRANSFERS_H_
 #define CLUSTERKIT_CORE_SLOT_TRANSFERS_H_
@@ -9,7 +9,7 @@
 
 namespace clusterkit {
 
-// The owner of a slot changes behind the seam; see Decider. Spec: "Cluster live reconfiguration".
+// The Decider changes the owner of a slot. Spec: "Cluster live reconfiguration".
 class SlotTransfers : private Part {
  public:
   explicit SlotTransfers(const Platform& platform);

@@ -10,7 +10,7 @@
 namespace clusterkit {
 namespace {
 
-// Elections do not get this far, nor do lies, which are followed in steps (FollowEpoch).
+// No election gets this far, nor does a false epoch, which CurrentEpoch::Follow() takes in steps.
 constexpr Epoch kGreatestEpoch{uint64_t{1} << 62};
 
 Epoch GreatestEpochIn(const PersistentState& state) {
@@ -70,7 +70,7 @@ KnownNode FromRecord(const NodeRecord& record) {
   node.role = record.role;
   node.voting = record.voting;
   node.primary = record.primary;
-  // A suspicion of the process before is none of this one.
+  // A suspicion (PFAIL) does not survive a restart.
   node.health = record.health == Health::kFail ? Health::kFail : Health::kOnline;
   node.config_epoch = record.config_epoch;
   node.term = record.term;
@@ -80,8 +80,8 @@ KnownNode FromRecord(const NodeRecord& record) {
   return node;
 }
 
-// A file from Redis 7.0 knows no shards. Every node that imports one names each shard alike, after
-// the node that led it.
+// A file from Redis 7.0 has no shard ids. Every node that imports such a file names each shard
+// after the shard's primary, so all nodes agree.
 void NameShard(KnownNode& node) {
   if (!node.shard.IsZero()) return;
   node.shard.bytes = (node.primary ? *node.primary : node.id).bytes;
@@ -163,7 +163,7 @@ void NodeCore::Impl::Load(const PersistentState& state) {
   slots = state.slots;
   if (IsPrimary()) shard_.slot_marks.Load(state.open_slots);
   for (const NodeId& id : table().Ids()) {
-    // A replica owns nothing; slots it is said to own wait for whoever claims them.
+    // A replica owns no slots, so slots recorded for a replica stay free until a node claims them.
     if (table().Find(id)->role == Role::kReplica) slots.Release(id);
   }
   outbox_.Discard();

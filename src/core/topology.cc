@@ -46,7 +46,7 @@ Epoch Topology::GreatestEpoch() const {
   return greatest;
 }
 
-// Differs from Redis: equal to the maximum is not enough, another node may be so too.
+// Unlike in Redis, having the greatest epoch is not enough, because another primary may share it.
 bool Topology::OwnEpochIsUniqueMaximum() const {
   const Epoch mine = table_.self().config_epoch;
   if (mine.value == 0 || mine != GreatestEpoch()) return false;

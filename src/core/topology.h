@@ -17,7 +17,7 @@ namespace clusterkit {
 
 class Topology {
  public:
-  // `options` and `shard` outlive this.
+  // `options` and `shard` must outlive this object.
   Topology(KnownNode self, const Options& options, const OwnShard& shard)
       : options_(options), shard_(shard), table_(std::move(self)) {}
 
@@ -30,7 +30,7 @@ class Topology {
   const std::shared_ptr<const ClusterView>& View();
   // The view as it was built last, or null.
   const std::shared_ptr<const ClusterView>& last_view() const { return view_; }
-  // The view for the next batch. Null: the host has it already.
+  // Returns the view for the next batch, or null if the host already has that view.
   std::shared_ptr<const ClusterView> Publish();
   const ClusterView& published() const { return *published_; }
 

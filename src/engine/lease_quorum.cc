@@ -29,7 +29,7 @@ void LeaseQuorum::CountOwnAnswer(bool counts) {
 }
 
 std::optional<Instant> LeaseQuorum::AnsweredByMajority(const ClusterView& view, Instant now) {
-  // The set of voters follows the view, but a moment later.
+  // The set of voters lags the view by a moment, so the cache checks both.
   if (majority_version_ != view.version() || majority_of_ != sets_->own()) {
     majority_version_ = view.version();
     majority_of_ = sets_->own();
@@ -38,7 +38,7 @@ std::optional<Instant> LeaseQuorum::AnsweredByMajority(const ClusterView& view, 
       if (view.IsVoter(voter)) answers.push_back({voter, answer.counts, answer.sent});
     }
     if (own_answer_ && view.IsVoter(view.self().id)) {
-      // There at once, whenever it is.
+      // This node's own answer is always current.
       answers.push_back({view.self().id, sets_->own(), Instant::InfiniteFuture()});
     }
     majority_answered_ = sets_->MajoritySince(answers);
@@ -70,8 +70,8 @@ void LeaseQuorum::OnVotedForSuccessor(const NodeId& successor, Instant until) {
   gave_way_ = GaveWay{successor, until};
 }
 
-// A successor that has failed may have taken safe writes before, and still have them. With other
-// voters they know what to wait for. A lone voter waits until the successor is back or forgotten.
+// A failed successor may have accepted safe writes and still hold them. Other voters, if any, know
+// what to wait for. A lone voter waits until the successor is back or forgotten.
 bool LeaseQuorum::MayBeReplaced(const ClusterView& view) const {
   const NodeView* successor = view.Find(gave_way_->to);
   if (successor == nullptr) return false;

@@ -1,4 +1,4 @@
-// The primary's half of the lease: which voters have answered, when voters follow from gossip.
+// LeaseQuorum is the primary's half of the lease: it tracks which voters have answered.
 
 #ifndef CLUSTERKIT_ENGINE_LEASE_QUORUM_H_
 #define CLUSTERKIT_ENGINE_LEASE_QUORUM_H_
@@ -20,19 +20,18 @@ namespace clusterkit {
 // Thread-compatible.
 class LeaseQuorum {
  public:
-  // `options` and `sets` outlive this.
+  // `options` and `sets` must outlive this object.
   LeaseQuorum(const Options& options, const VoterSets& sets) : options_(&options), sets_(&sets) {}
 
-  // A voter answered something that we sent at `sent`. `counts`: its set of voters.
+  // Notes that `voter` answered a ping sent at `sent`. `counts` is the digest of its voter set.
   void OnVoterAnswered(const NodeId& voter, uint64_t counts, Instant sent);
   // Whether this node's own answer counts, if it is a voter; see VoterAdmission::SupportsOwnLease.
   void CountOwnAnswer(bool counts);
   void Untrack(const NodeId& node);
-  // A majority answered what we sent less than ServeLease() ago.
+  // Returns whether a majority has answered pings sent less than ServeLease() ago.
   bool Confirmed(const ClusterView& view, Instant now);
-  // The end of the lease: ServeLease() after the sending of what a majority has answered. A voter
-  // begins to count the silence of this node no earlier than that sending. Empty: there is no
-  // lease.
+  // Returns the end of the lease, if there is one: ServeLease() after the sending of the pings that
+  // a majority has answered. A voter counts this node's silence from no earlier than that sending.
   std::optional<Instant> LeaseEnd(const ClusterView& view, Instant now);
   // Forgets all answers, because they confirmed another role, or other data.
   void BeginAnew(Instant now);
@@ -42,23 +41,24 @@ class LeaseQuorum {
   }
 
   // --- Giving way ----------------------------------------------------------------------------
-  // This node voted for its own successor. With that vote the successor may serve without the
-  // knowledge of this node. So this node gets no lease until it knows that the successor lost: it
-  // withdraws, or answers as a replica a ping from after the end of the vote, `until`. Others
-  // confirm this node as soon as their votes are void, and a lone voter needs nobody to confirm it.
+  // Notes that this node voted for its own successor, which may then serve without this node's
+  // knowledge. So this node gets no lease until it knows that the successor lost: the successor
+  // withdraws, or answers as a replica a ping sent after the vote expires at `until`. The voters'
+  // answers are not enough: other voters confirm this node as soon as their votes expire, and a
+  // lone voter needs no confirmation.
   void OnVotedForSuccessor(const NodeId& successor, Instant until);
-  // This node is the only voter, and another one than `candidate` may serve by its vote alone.
+  // Returns whether this node, as the only voter, may have elected a node other than `candidate`.
   bool MadeAnotherSuccessor(const ClusterView& view, const NodeId& candidate) const;
   // The sender of `header` withdraws (`asked`: InfiniteFuture), or answers a ping from `asked`.
   void OnSuccessorSpoke(const Header& header, Instant asked);
 
-  // No answers are remembered of other nodes than the known ones.
+  // Returns whether all remembered answers are from known nodes.
   bool RemembersOnly(absl::FunctionRef<bool(const NodeId&)> known) const;
 
  private:
-  // The node that this one voted for may lead the shard.
+  // Returns whether the successor that this node voted for may lead the shard.
   bool MayBeReplaced(const ClusterView& view) const;
-  // The latest sending that a majority of voters, this node included, has answered.
+  // Returns the latest send time for which a majority of voters, counting this node, has answered.
   std::optional<Instant> AnsweredByMajority(const ClusterView& view, Instant now);
 
   struct GaveWay {
@@ -72,12 +72,12 @@ class LeaseQuorum {
 
   const Options* options_;
   const VoterSets* sets_;
-  absl::btree_map<NodeId, Answer> answered_;  // By voters; when we had sent what they answered.
+  absl::btree_map<NodeId, Answer> answered_;  // Each voter's latest answer.
   std::optional<GaveWay> gave_way_;
   bool own_answer_ = true;
   Instant role_began_ = Instant::InfinitePast();
-  // Everything here is asked for at each input, but views and answers change less often. What
-  // follows from them is kept, with the version of the view it was found for; zero: outdated.
+  // Each input needs the majority's answer, but views and answers change less often. So the result
+  // is cached with the version of its view. Version zero marks the cache as outdated.
   std::optional<Instant> majority_answered_;
   uint64_t majority_version_ = 0;
   uint64_t majority_of_ = 0;  // The digest of the voters that were counted.

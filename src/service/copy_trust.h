@@ -1,4 +1,4 @@
-// What is known against this node's copy of the data, whatever the role.
+// CopyTrust records the known faults of this node's data, across changes of role.
 
 #ifndef CLUSTERKIT_SERVICE_COPY_TRUST_H_
 #define CLUSTERKIT_SERVICE_COPY_TRUST_H_

@@ -12,10 +12,10 @@
 namespace clusterkit {
 namespace {
 
-// Between two requests to a leader that lacks what this copy has. Each begins a snapshot in vain.
+// A diverged follower waits this long between requests, as each request begins a futile snapshot.
 constexpr absl::Duration kAfterDivergence = absl::Seconds(5);
 
-// Between two replacements of this copy because it differs from that of the leader.
+// A follower whose data differs from the leader's replaces the data at most once in this time.
 constexpr absl::Duration kBetweenReplacements = absl::Hours(1);
 
 }  // namespace
@@ -31,13 +31,13 @@ void FollowerRole::Advance(const ClusterView& view) {
     links_.HangUp(upstream_->link);
   }
   if (upstream_) {
-    // The leader waits for a word of its term.
+    // The leader waits for a confirmation under its term.
     const Epoch term = upstream_->intake.Confirmation().term;
     if (term != confirmed_term_ && term == view.copies().term) Confirm();
     return;
   }
   if (to.host.empty() || !copy_.health().ok() || copy_.clearing()) return;
-  // Whoever refused us a moment ago may not know yet that it leads.
+  // A leader that has just refused this follower may not know yet that it leads.
   if (id == tried_ &&
       host_.Now() - last_try_ < (trust_.diverged ? kAfterDivergence : Service::kTick))
     return;
@@ -55,7 +55,7 @@ void FollowerRole::OnLinkUp() {
 
 void FollowerRole::OnLinkDown() {
   CLUSTERKIT_CHECK(upstream_);
-  // The last words of a leader that died may be records that no other copy has.
+  // The last messages of a dead leader may hold records that no other replica has.
   if (upstream_->intake.begun()) (void)upstream_->intake.Work(host_.NewTurn());
   upstream_.reset();
 }
@@ -79,19 +79,19 @@ void FollowerRole::Work(const Turn& turn) {
   if (upstream_->intake.begun() && std::exchange(trust_.diverged, false))
     trust_.agreement = absl::OkStatus();
   last_io_ = host_.Now();
-  if (Disagrees()) return links_.HangUp(upstream_->link);  // The next link begins with a copy.
+  if (Disagrees()) return links_.HangUp(upstream_->link);  // The next link begins with a snapshot.
   confirm_due_ = true;
   if (copy_.whole() && std::exchange(trust_.lost, false)) host_.node().ReportDataPresent(true);
 }
 
-// To be copied anew mends what was damaged here. It does not mend a state machine that makes copies
-// differ again and again, and there is one copy less meanwhile.
+// A snapshot repairs local damage. A snapshot does not repair a state machine that makes replicas
+// differ again and again, and the shard has one replica fewer during the install.
 bool FollowerRole::Disagrees() {
   const auto difference = copy_.TakeDifference();
   if (!difference) return false;
   const std::shared_ptr<const ClusterView> view = host_.View();
   const bool again = host_.Now() - trust_.distrusted_at < kBetweenReplacements;
-  // Of two copies nobody can tell which one is right, and one would be the last.
+  // With only two replicas, either may be the right one, and a replacement would leave just one.
   const bool others = CountCopies(*view, view->self().shard) > 2;
   const bool first = trust_.agreement.ok();
   trust_.agreement = absl::DataLossError(absl::StrCat(
@@ -107,8 +107,8 @@ bool FollowerRole::Disagrees() {
   return true;
 }
 
-// The voters know the copies of a shard by the term in which they follow, so this node must have
-// heard of the term itself.
+// The voters know a shard's replicas by the term in which they follow, so a follower confirms a
+// term only after its own node has heard of that term.
 void FollowerRole::Confirm() {
   if (!upstream_) return;
   ConfirmMessage confirm = upstream_->intake.Confirmation();

@@ -1,4 +1,4 @@
-// A replica while its node follows a primary: the link to the leader, and confirmations.
+// FollowerRole keeps a follower's link to the leader, and confirms the records that arrive.
 
 #ifndef CLUSTERKIT_SERVICE_FOLLOWER_ROLE_H_
 #define CLUSTERKIT_SERVICE_FOLLOWER_ROLE_H_
@@ -15,7 +15,7 @@ namespace clusterkit {
 
 class FollowerRole {
  public:
-  // All outlive this.
+  // All arguments must outlive this object.
   FollowerRole(ServiceHost& host, PeerLinks& links, ShardCopy& copy, CopyTrust& trust)
       : host_(host), links_(links), copy_(copy), trust_(trust), last_io_(host.Now()) {}
 
@@ -24,7 +24,7 @@ class FollowerRole {
   // Carries out what the leader has sent, until the turn is over.
   void Work(const Turn& turn);
   bool HasWork() const { return upstream_ && upstream_->intake.HasWork(); }
-  // A follower whose disk keeps it from confirming is still there.
+  // A follower that is behind confirms at each tick, so that the leader knows that it is alive.
   void Tick() {
     if (upstream_ && (confirm_due_ || upstream_->intake.behind())) Confirm();
   }
@@ -57,7 +57,7 @@ class FollowerRole {
     CopyIntake intake;
   };
 
-  // True: this copy is to be replaced.
+  // Returns true if this follower's data must be replaced by a snapshot.
   bool Disagrees();
 
   ServiceHost& host_;

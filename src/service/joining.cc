@@ -10,9 +10,9 @@
 namespace clusterkit {
 namespace {
 
-// Nodes that start together know each other by then.
+// Nodes that start together know each other within this time.
 constexpr absl::Duration kAcquaintance = absl::Seconds(3);
-// Links to peers that have kept their addresses are up by then.
+// Links to peers that have kept their addresses are up within this time.
 constexpr absl::Duration kFirstDials = absl::Milliseconds(500);
 
 }  // namespace

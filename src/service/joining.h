@@ -1,4 +1,4 @@
-// How this node finds its place, and its peers after a move: what founding.h decides, carried out.
+// Joining carries out what founding.h decides: it places this node, and finds peers that moved.
 
 #ifndef CLUSTERKIT_SERVICE_JOINING_H_
 #define CLUSTERKIT_SERVICE_JOINING_H_
@@ -12,7 +12,7 @@ namespace clusterkit {
 
 class Joining {
  public:
-  // `host` outlives this.
+  // `host` must outlive this object.
   Joining(ServiceHost& host, Founding founding);
 
   // What the node refuses now is tried again at the next tick.

@@ -26,16 +26,16 @@ struct Request {
 
 class Leader {
  public:
-  // All outlive this. `copy` has written the first record of `term`.
+  // All references must outlive this object. `copy` has written the first record of `term`.
   Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy, Epoch term);
 
-  // False: the request has to wait.
+  // Returns false if the request has to wait.
   bool Takes(const Request& request) const;
   void Execute(Request& request);
   // Commits what all in-sync replicas have, and answers. True if the commit index has advanced.
   bool AdvanceCommitIndex(const ClusterView& view);
   uint64_t commit_index() const { return commit_index_; }
-  // Sends what has gathered.
+  // Sends the messages that the feed has queued for the followers.
   void SendRecords();
   // Closes the links, and fails the answers that wait.
   void Stop();

@@ -49,7 +49,7 @@ absl::Status MoveCommands::CancelMove() {
   SlotSet stay;
   for (const SlotId slot : copy_.ledger().leaving()) stay.Add(slot);
   copy_.Write(Record::Kind::kPlan, {}, EncodePlan(stay, ShardId()));
-  (void)host_.node().EndMigration(stay);  // Some may be marked.
+  (void)host_.node().EndMigration(stay);  // Some of the slots may be marked as migrating.
 
   return absl::OkStatus();
 }
@@ -57,7 +57,7 @@ absl::Status MoveCommands::CancelMove() {
 absl::StatusOr<SlotSet> MoveCommands::TakeBackSlots() {
   CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
   const std::shared_ptr<const ClusterView> view = host_.View();
-  // What a node that is cut off knows of the other shard may be old.
+  // A node that is cut off may have a stale view of the other shard.
   if (!MayAcknowledge(*view, host_.Now())) {
     return absl::FailedPreconditionError("this node does not reach a majority of the voters");
   }
@@ -89,7 +89,7 @@ bool MoveCommands::OnMessage(LinkId link, const CopyMessage& message) {
     OnOffer(link, *offer);
   } else if (const auto* parts = std::get_if<PartsMessage>(&message)) {
     if (!moves() || shard_.paused())
-      return false;  // On a new link the source asks again what is here.
+      return false;  // On a new link the source asks again which parts are here.
     moves()->arrivals.OnParts(link, *parts, *host_.View(), host_.Now());
   } else if (const auto* confirm = std::get_if<ConfirmMessage>(&message)) {
     if (moves()) moves()->departures.OnConfirm(link, *confirm, host_.Now());
@@ -107,7 +107,7 @@ bool MoveCommands::OnMessage(LinkId link, const CopyMessage& message) {
 // A shard without slots has no log, so it takes an empty slot first.
 void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
   links_.KeepForNow(link);
-  if (shard_.paused()) return;  // It is offered again.
+  if (shard_.paused()) return;  // The source repeats the offer.
   const std::shared_ptr<const ClusterView> view = host_.View();
   if (moves()) {
     return moves()->arrivals.OnOffer(link, offer, *view, MayAcknowledge(*view, host_.Now()),
@@ -123,7 +123,7 @@ void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
   if (offer.stage != OfferMessage::Stage::kEmpty || number >= offer.number) return;
   SlotSet first;
   first.Add(offer.slot);
-  (void)host_.node().CompleteImport(first);  // It is offered again.
+  (void)host_.node().CompleteImport(first);  // The source repeats the offer.
 }
 
 void MoveCommands::CarryOut() {
@@ -132,11 +132,11 @@ void MoveCommands::CarryOut() {
   for (const LinkId link : effects.hang_up) links_.Close(link);
   for (const MoveEffects::Dial& dial : effects.dial) links_.Dial(dial.link, dial.to);
   for (const auto& [link, message] : effects.send) links_.Send(link, message);
-  // Refused only if this node is no primary any more, or does not own the slots.
+  // The node refuses these calls if, say, it is no longer a primary or does not own the slots.
   for (const auto& [slots, to] : effects.mark) (void)host_.node().BeginExport(slots, to);
   for (const SlotId slot : effects.unmark)
     (void)host_.node().EndMigration(SlotSet::Of({slot, slot}));
-  // Not on the disk at once: the log knows whose they are, and they are claimed again.
+  // The claim is not synced at once: the log records the owner, and a lost claim is made again.
   if (effects.claim) (void)host_.node().BindSlots(*effects.claim, host_.View()->self().id);
 }
 

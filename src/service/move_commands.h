@@ -1,4 +1,4 @@
-// Moves of slots as the program and other shards see them: commands, messages, and effects.
+// MoveCommands handles the commands, messages and effects of slot moves.
 
 #ifndef CLUSTERKIT_SERVICE_MOVE_COMMANDS_H_
 #define CLUSTERKIT_SERVICE_MOVE_COMMANDS_H_
@@ -13,7 +13,7 @@ namespace clusterkit {
 // SlotMoves, a part of the leader, decides. This class connects it with the links and the node.
 class MoveCommands {
  public:
-  // All outlive this.
+  // All arguments must outlive this object.
   MoveCommands(ServiceHost& host, PeerLinks& links, ShardReplica& shard)
       : host_(host), links_(links), shard_(shard), copy_(shard.copy()) {}
 
@@ -23,7 +23,7 @@ class MoveCommands {
   absl::StatusOr<SlotSet> TakeBackSlots();
   int CountSlotsToMove() const;
 
-  // False: this node has no use for the message, and the link is to end.
+  // Returns false if this node has no use for the message. The caller then closes the link.
   bool OnMessage(LinkId link, const CopyMessage& message);
   void CarryOut();
 

@@ -13,10 +13,11 @@
 namespace clusterkit {
 namespace {
 
-// Links on which nobody has asked for a copy yet.
+// At most this many accepted links may be open without a follower's request.
 constexpr size_t kMostStrangers = 1000;
 
-// Of all pieces. What StateMachine::Copy() gives for a slot that moves is in a single message.
+// A frame's first byte says whether more frames follow. The size limit is for a whole message,
+// which must hold all that StateMachine::Copy() gives for a moving slot.
 constexpr char kMoreFollows = 1, kLastPiece = 0;
 constexpr size_t kMostMessageBytes = size_t{32} << 20;
 

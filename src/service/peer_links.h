@@ -1,4 +1,4 @@
-// The links between the services of different nodes: who may speak, and whole messages from frames.
+// PeerLinks connects the services of different nodes: it admits peers and reassembles messages.
 
 #ifndef CLUSTERKIT_SERVICE_PEER_LINKS_H_
 #define CLUSTERKIT_SERVICE_PEER_LINKS_H_
@@ -26,7 +26,7 @@ class PeerLinks final : public Transport::Handler {
     virtual void OnMessage(LinkId link, CopyMessage message, size_t bytes) = 0;
   };
 
-  // Both outlive this.
+  // Both arguments must outlive this object.
   PeerLinks(ServiceHost& host, Receiver& receiver)
       : host_(host), transport_(*host.ports().transport), receiver_(receiver) {}
 
@@ -40,7 +40,7 @@ class PeerLinks final : public Transport::Handler {
   // Tells the program that a peer needs a later release, and hangs up.
   void RefuseNewer(LinkId link);
 
-  // An accepted link is closed after some silence, until it is kept for good.
+  // An accepted link is closed after some silence, unless Keep() was called for the link.
   void Keep(LinkId link) { strangers_.erase(link); }
   void KeepForNow(LinkId link);
   void EndStrangers();

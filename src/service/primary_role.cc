@@ -54,8 +54,7 @@ void PrimaryRole::Advance(const ClusterView& view, bool paused) {
     return StopLeading();
   }
   if (!copy_.whole()) {
-    // That this node may serve means that nobody else has the data, or that an operator has
-    // decided.
+    // This node gets a lease only if no other node has the data, or if an operator has decided.
     if (host_.Now() >= view.serve_until()) return;
     copy_.Adopt();
     if (std::exchange(trust_.lost, false)) host_.node().ReportDataPresent(true);
@@ -183,7 +182,7 @@ void PrimaryRole::WatchCommits() {
   const Instant now = host_.Now();
   const CopySet& agreed = view->copies().agreed;
   const CopySet& in_sync = agreed.open() ? election_->in_sync : agreed;
-  // Before it may lead, a restarted copy needs a majority of the in-sync set as its witnesses.
+  // Before a restarted primary may lead, a majority of the in-sync set must vouch for its data.
   const int witnesses = leader_ ? 0 : static_cast<int>(in_sync.members.size() / 2);
   CommitWatch::Situation situation{options.node_timeout,
                                    {},

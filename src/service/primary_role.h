@@ -1,4 +1,4 @@
-// A replica while its node is a primary: whether it is fit to lead, and what it hears.
+// PrimaryRole decides whether a primary is fit to lead, and accepts its followers.
 
 #ifndef CLUSTERKIT_SERVICE_PRIMARY_ROLE_H_
 #define CLUSTERKIT_SERVICE_PRIMARY_ROLE_H_
@@ -18,13 +18,13 @@ namespace clusterkit {
 // failed state machine has it step down.
 class PrimaryRole {
  public:
-  // All outlive this.
+  // All arguments must outlive this object.
   PrimaryRole(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy,
               CopyTrust& trust)
       : host_(host), links_(links), replies_(replies), copy_(copy), trust_(trust) {}
 
   void OnElected(const ElectionEnded& election);
-  // Begins or ceases to lead, as is due, and commits.
+  // Starts or stops leading as needed, and advances the commit index.
   void Advance(const ClusterView& view, bool paused);
   void WatchCommits();
   void StopLeading();
@@ -44,7 +44,7 @@ class PrimaryRole {
 
  private:
   bool FitToLead(const ClusterView& view);
-  // Returns false.
+  // Always returns false, for FitToLead() to pass on.
   bool StepDown(std::vector<NodeId> successors);
 
   ServiceHost& host_;

@@ -21,8 +21,8 @@ void Replies::Add(Pending pending, Safety safety, uint64_t commit_index) {
   }
 }
 
-// A round trip lies between the request and now, or the process was stopped. A committed write
-// needs no lease, because any successor has the write, too.
+// The lease is checked again, because a round trip or a pause of the process may have outlasted it.
+// A committed write needs no lease, because any successor has the write, too.
 void Replies::Finish(Pending& pending, bool committed) {
   if (!(committed && pending.write) && !MayAcknowledge(*host_.View(), host_.Now())) {
     return Fail(pending, "another node may have taken over");
@@ -57,7 +57,7 @@ void Replies::FailLate() {
 }
 
 void Replies::Deliver() {
-  // What a callback asks for is answered after the callback, and not within.
+  // A request that a callback makes is answered after the callback returns.
   if (std::exchange(delivering_, true)) return;
   while (!due_.empty()) {
     for (auto& [done, outcome] : std::exchange(due_, {})) {

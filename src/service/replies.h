@@ -25,17 +25,17 @@ class Replies {
     Instant until;
   };
 
-  explicit Replies(const ServiceHost& host) : host_(host) {}  // Outlives this.
+  explicit Replies(const ServiceHost& host) : host_(host) {}  // `host` must outlive this object.
 
   void Add(Service::Done& done, Outcome outcome);
   void Add(Pending pending, Safety safety, uint64_t commit_index);
-  // A write may or may not count, and a read is refused.
+  // Reports the outcome of a write as unknown, and a read as refused.
   void Fail(Pending& pending, const char* why);
 
   void OnCommit(uint64_t commit_index);
   void FailAll(const char* why);
   void FailLate();
-  // Calls back. A callback may make further requests.
+  // Runs the callbacks of the due answers. A callback may make further requests.
   void Deliver();
 
   size_t waiting() const { return waiting_.size(); }

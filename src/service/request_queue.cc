@@ -45,7 +45,7 @@ bool RequestQueue::Try(Request& request) {
   Leader* leader = shard_.leader();
   if (!std::holds_alternative<Serve>(decision) || leader == nullptr) return false;
   if (!leader->Takes(request) || (request.write && shard_.paused())) return false;
-  // An answer may be much longer than its question.
+  // An answer may be much longer than its request.
   if (replies_.bytes() >= host_.options().max_waiting_bytes) return false;
   if (request.safety == Safety::kSafe && view->copies().state == ShardCopies::State::kTooFew) {
     Refuse(request, "too few copies of the data are there");

@@ -15,7 +15,7 @@ namespace clusterkit {
 
 class RequestQueue {
  public:
-  // All outlive this.
+  // All arguments must outlive this object.
   RequestQueue(const ServiceHost& host, ShardReplica& shard, Replies& replies)
       : host_(host), shard_(shard), replies_(replies) {}
 
@@ -25,7 +25,7 @@ class RequestQueue {
   size_t held() const { return held_.size(); }
 
  private:
-  // False: the request has to wait.
+  // Returns false if the request has to wait.
   bool Try(Request& request);
   // A client may send a request before the last one was answered. So no request overtakes another
   // one for the same slot.

@@ -21,8 +21,8 @@
 
 namespace clusterkit {
 
-// The way of a write: RequestQueue, Leader::Execute, CopyFeed, PeerLinks; and on its confirmation
-// Leader::AdvanceCommitIndex and Replies. This class wires the parts, and tells when each runs.
+// A write passes RequestQueue, Leader::Execute, CopyFeed and PeerLinks, and its confirmation passes
+// Leader::AdvanceCommitIndex and Replies. This class wires the parts and schedules them.
 class Service::Impl final : public PeerLinks::Receiver {
  public:
   Impl(const ServiceOptions& options, StateMachine* machine, Ports ports)
@@ -50,12 +50,12 @@ class Service::Impl final : public PeerLinks::Receiver {
   void OnMessage(LinkId link, CopyMessage message, size_t bytes) override;
 
  private:
-  // Does what the view says now.
+  // Brings the replica and the held requests up to date with the view.
   void Advance();
-  // Sends what has gathered, and calls back.
+  // Sends the queued messages, and runs the callbacks of the due answers.
   void Flush();
-  // Has RunBatch() run when the loop has read what is there. So what comes together goes on
-  // together, in one message to each follower and with one sync.
+  // Schedules RunBatch() for when the loop has read all pending input. So requests that arrive
+  // together share one message to each follower and one sync.
   void ScheduleBatch();
   void RunBatch();
   void Sync();
@@ -124,7 +124,7 @@ void Service::Impl::OnMessage(LinkId link, CopyMessage message, size_t bytes) {
 
 void Service::Impl::Advance() {
   const std::shared_ptr<const ClusterView> view = shard_.Advance();
-  // A request that waits for this node to serve, or for another one, need not wait for a tick.
+  // A held request is retried as soon as the view or the leader's state changes, not at a tick.
   const bool writable =
       shard_.leader() != nullptr && !shard_.paused() && !shard_.copy().backlogged();
   const auto situation = std::make_pair(view->version(), writable);
@@ -157,7 +157,7 @@ void Service::Impl::RunBatch() {
   scheduled_ = false;
   Flush();  // The followers work while this copy syncs.
   Sync();
-  // The end of a sync confirms more, but a snapshot should not wait for each one.
+  // A follower confirms after the sync, but a snapshot should not wait for each sync.
   const bool synced = copy.kept() == copy.log().end().offset;
   if (shard_.follower() != nullptr && (synced || !copy.whole())) shard_.follower()->ConfirmIfDue();
   if (shard_.HasWork()) ScheduleBatch();
@@ -166,7 +166,7 @@ void Service::Impl::RunBatch() {
   Flush();
 }
 
-// Other nodes and clients are heard meanwhile.
+// With Ports::run_aside, the loop goes on serving peers and clients during the sync.
 void Service::Impl::Sync() {
   StateMachine::Wait wait = shard_.copy().BeginSync();
   if (!wait) return;
@@ -177,7 +177,7 @@ void Service::Impl::Sync() {
                             if (alive.expired()) return;
                             shard_.copy().EndSync(*result);
                             if (shard_.follower() != nullptr) shard_.follower()->Confirm();
-                            ScheduleBatch();  // What came meanwhile is next.
+                            ScheduleBatch();  // The next batch syncs newer records.
                           });
 }
 

@@ -36,7 +36,7 @@ class ServiceHost {
 
   const ServiceOptions& options() const { return options_; }
   const Service::Ports& ports() const { return ports_; }
-  // A link on which nothing comes for so long is given up.
+  // A link that is silent for this long is closed.
   absl::Duration silence() const { return silence_; }
   Instant Now() const { return ports_.now(); }
   Turn NewTurn() const { return Turn(&ports_.now); }

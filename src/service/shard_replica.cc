@@ -30,7 +30,7 @@ void ShardReplica::Start() {
         "has: it counts as lost, and stays until a snapshot of another copy replaces it"));
   }
   if (!copy_.IsOf(self.shard)) copy_.Clear(self.shard, host_.Draw(), host_.NewTurn());
-  // If another copy has the data, that copy is to take over.
+  // If another replica has the data, that replica must take over.
   trust_.lost = self.slot_count > 0 && !copy_.whole();
   if (trust_.lost) host_.node().ReportDataPresent(false);
   Report();
@@ -43,7 +43,7 @@ void ShardReplica::OnEvent(const Event& event) {
   }
   const auto* role = std::get_if<RoleChanged>(&event);
   const auto* ended = std::get_if<ElectionEnded>(&event);
-  // Without any votes an operator has decided, and perhaps another one elsewhere.
+  // A win without votes is an operator's takeover, and another takeover may exist elsewhere.
   const bool elected =
       ended != nullptr && ended->how == ElectionEnded::How::kWon && ended->needed > 0;
   const bool own_role = role != nullptr && host_.started() && role->id == host_.View()->self().id;
@@ -101,7 +101,7 @@ std::shared_ptr<const ClusterView> ShardReplica::Advance() {
   std::shared_ptr<const ClusterView> shared = host_.View();
   const ClusterView& view = *shared;
   if (!copy_.IsOf(view.self().shard)) {
-    // What this copy has told its leader of itself is true no more.
+    // The position that this follower has reported to its leader is no longer valid.
     if (follower() != nullptr) follower()->Abandon();
     EndRole();
     copy_.Clear(view.self().shard, host_.Draw(), host_.NewTurn());
@@ -151,7 +151,7 @@ void ShardReplica::OnLinkDown(LinkId link) {
   if (primary() != nullptr) primary()->OnLinkDown(link);
   if (follower() == nullptr || !follower()->Owns(link)) return;
   follower()->OnLinkDown();
-  Report();  // Elections wait for this.
+  Report();  // Elections wait for this report.
 }
 
 bool ShardReplica::Take(LinkId link, CopyMessage& message, size_t bytes) {
@@ -192,7 +192,7 @@ ReplicationStatus ShardReplica::Replication(const ClusterView& view) const {
   if (leader() == nullptr) return status;
   status.confirmed = leader()->feed().Confirmed();
   status.safe_write_waits = replies_.awaited();
-  // A copy that hangs is left out for a move, too.
+  // A replica that holds up a slot move is dropped from the in-sync set, too.
   const uint64_t move = leader()->moves().awaited();
   if (!status.safe_write_waits && move > 0) status.safe_write_waits = move;
   return status;

@@ -16,10 +16,10 @@
 
 namespace clusterkit {
 
-// Does what the view says, and reports to the node.
+// ShardReplica takes the role that the view names, and reports its progress to the node.
 class ShardReplica {
  public:
-  // All outlive this.
+  // All references and `machine` must outlive this object.
   ShardReplica(ServiceHost& host, PeerLinks& links, Replies& replies, StateMachine* machine)
       : host_(host),
         links_(links),
@@ -29,7 +29,7 @@ class ShardReplica {
   // Whether the data may be used with this node.
   absl::Status CheckData(const ClusterView& view) const;
   void Start();
-  // The node may report an event within any call to it, so Advance() draws the consequences.
+  // Only records the event, which may arrive within any call to the node. Advance() acts on it.
   void OnEvent(const Event& event);
   void Tick();
   // Takes the role that the view names, and goes on in it. Returns that view.
@@ -40,7 +40,7 @@ class ShardReplica {
 
   void OnLinkUp(LinkId link);
   void OnLinkDown(LinkId link);
-  // True: the message was for this replica alone, and has been moved from.
+  // Returns true if the message was for this replica alone. `message` has then been moved from.
   bool Take(LinkId link, CopyMessage& message, size_t bytes);
 
   void Report();

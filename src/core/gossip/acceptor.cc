@@ -40,7 +40,7 @@ void Acceptor::OnVoteRequest(Link& link, const Header& header, const FailoverAut
   Emit(VoteCast{header.sender, header.shard, request.epoch, decision.refusal});
   if (decision.refusal == VoteRefusal::kNone) {
     if (IsPrimary() && header.shard == self().shard) {
-      // The candidate is the successor of this node, and may serve as soon as it has this vote.
+      // The candidate would succeed this node, and may serve as soon as it has this vote.
       shard_.serving.Revoke();
       const auto open = voters_.ledger().BlockedFor(self().shard, table_.self_id(), now_);
       voters_.quorum().OnVotedForSuccessor(header.sender,
@@ -50,7 +50,7 @@ void Acceptor::OnVoteRequest(Link& link, const Header& header, const FailoverAut
     epoch_.Adopt(request.epoch);
     FailoverAuthAck ack{header.shard, request.epoch};
     ack.copies = voters_.coordinator().CopiesToTell(header.shard);
-    // The first release does not compare sets of voters, but their number.
+    // The first release compares only the number of voters, not the sets.
     if (header.voters_digest == 0) ack.voters = static_cast<uint32_t>(View().voters().size());
     outbox_.Send(link, std::move(ack));
     return;
@@ -74,8 +74,8 @@ void Acceptor::OnProposal(Link& link, const Header& header, const CopiesProposal
   outbox_.Send(link, CopiesAnswer{header.shard, set.term, set.version, acceptance.refusal});
 }
 
-// The only voter of a cluster may have elected its successor before it restarted. Nobody else could
-// tell it.
+// A cluster's only voter may have elected its successor before a restart. Only the vote ledger
+// records that vote.
 void Acceptor::RecallSuccessor() {
   const ShardId& shard = self().shard;
   const std::optional<NodeId> voted = voters_.ledger().VotedFor(shard);

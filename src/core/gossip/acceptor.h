@@ -1,4 +1,4 @@
-// What this node answers as a voter: to a candidate, and to a primary that proposes an in-sync set.
+// Acceptor gives this node's answers as a voter: to vote requests and to proposed in-sync sets.
 
 #ifndef CLUSTERKIT_CORE_GOSSIP_ACCEPTOR_H_
 #define CLUSTERKIT_CORE_GOSSIP_ACCEPTOR_H_

@@ -41,10 +41,10 @@ Candidate::Candidate(const Platform& platform, Voters& voters, LeaseGrants& gran
 void Candidate::Advance() {
   const bool leads = IsPrimary() && !table_.OwnSlots().Empty() && !shard_.data_guard.active();
   if (std::exchange(doubted_, false) && leads) StandForOwnPlace();
-  if (process_.gone || HostIsStalled()) return;  // Nobody would serve what we win.
-  // View() may change under the steps; the coordinator decides on the one it was given.
+  if (process_.gone || HostIsStalled()) return;  // This node could not serve after a win.
+  // The steps may rebuild View(), so this function holds on to the coordinator's view.
   std::shared_ptr<const ClusterView> view = SharedView();
-  ShardServed served;  // Matters to a replica that votes for itself.
+  ShardServed served;  // Only a replica that votes for itself needs this.
   if (self().primary && view->IsVoter(table_.self_id())) {
     served = grants_.ShardMayBeServedFor(self().shard, *self().primary,
                                          [this] { return table_.Heritage(*self().primary); });
@@ -55,7 +55,7 @@ void Candidate::Advance() {
   Carry(steps);
 }
 
-// To go on as what this node is, a primary, with an epoch above all that its voters voted in.
+// Seeks re-election of this primary, under an epoch above any in which its voters have voted.
 void Candidate::StandForOwnPlace() {
   if (process_.gone || shard_.handover.GivesWay() || HostIsStalled()) return;
   if (claims_.replaced() || voters_.quorum().MadeAnotherSuccessor(View(), table_.self_id())) return;
@@ -68,8 +68,8 @@ void Candidate::StandForOwnPlace() {
   Carry(steps);
 }
 
-// To the voter that is a request that was slow on its way. Without it a candidate that has just
-// restarted would lose a round.
+// Sends the vote request to a voter whose link came up late. The voter sees only a slow request,
+// and a candidate that has just restarted does not lose a round.
 void Candidate::AskLateVoter(const NodeId& voter) {
   if (unasked_.voters.erase(voter) == 0) return;
   if (!unasked_.round || unasked_.round != voters_.coordinator().RoundStartedAt()) return;
@@ -80,7 +80,7 @@ void Candidate::OnVote(const Header& header, const FailoverAuthAck& ack) {
   if (ack.shard != self().shard) return;
   if (!voters_.coordinator().OnAck(header.sender, header.voters_digest, ack, now_)) return;
   if (!voters_.sets().Knows(header.voters_digest))
-    heartbeats_.Ping(header.sender);  // The answer names them.
+    heartbeats_.Ping(header.sender);  // The pong lists the sender's voters.
 }
 
 void Candidate::OnRefusal(const Header& header, const FailoverAuthRefusal& refusal) {
@@ -134,7 +134,7 @@ void Candidate::Apply(const StartElection& step) {
     // The ledger is saved with the epoch, before the request leaves.
     Emit(VoteCast{table_.self_id(), self().shard, step.request.epoch, *step.own_vote});
   }
-  // What the primary has given away others may own, under epochs below its own.
+  // The request omits slots that the primary gave away: their owners may have lower epochs.
   FailoverAuthRequest request = step.request;
   request.slots = table_.Heritage(request.primary);
   unasked_ = {request, voters_.coordinator().RoundStartedAt(), {}};
@@ -149,7 +149,7 @@ void Candidate::Apply(const WithdrawElection& step) {
     outbox_.SendTo(voter, FailoverAuthWithdraw{self().shard, step.epoch});
   }
   Emit(ElectionEnded{step.how, step.epoch, step.votes, step.needed});
-  // Another copy has the safe writes, so what this primary won before is worth nothing any more.
+  // If the in-sync set excludes this primary, the primary's earlier election is void.
   const CopyId own{table_.self_id(), shard_.copy.status().copy};
   if (IsPrimary() && !voters_.ledger().CopiesOf(self().shard).Admits(own))
     shard_.copy_sets.OnNewRole();
@@ -169,7 +169,7 @@ void Candidate::Apply(const Promote& step) {
   if (step.asked) shard_.copy_sets.OnElected(step.epoch, step.before);
   effects_.Carry(shard_.slot_marks.Adopt(table_.facts(step.primary).open_slots, table_.self_id()));
   if (moved.Empty() && !View().slot_owners().empty()) {
-    // Nobody needs this shard any more. Before a restart this node may have known that.
+    // The shard has no slots left, which this node may have forgotten in a restart.
     shard_.empty_shard.OnLastSlotTaken(View().slot_owners().front()->id);
   }
   voters_.coordinator().OnPromoted(
@@ -190,7 +190,7 @@ void Candidate::Apply(const KeepPlace& step) {
   Emit(ElectionEnded{ElectionEnded::How::kWon, step.epoch, step.votes, step.needed,
                      step.before.in_sync, step.before.unclean});
   role_.SetTerm(options_.safe_writes || self().term.value != 0 ? step.epoch : Epoch{});
-  heartbeats_.Announce();  // Replicas confirm what they have under this term.
+  heartbeats_.Announce();  // Replicas confirm their offsets under the new term.
   // The config epoch may have been raised meanwhile.
   if (step.epoch > self().config_epoch) {
     role_.SetConfigEpoch(step.epoch, ConfigEpochChanged::Cause::kElection, std::nullopt);

@@ -1,4 +1,4 @@
-// Elections in which this node stands: what FailoverCoordinator decides, made durable and sent.
+// Candidate runs this node's elections: it carries out what FailoverCoordinator decides.
 
 #ifndef CLUSTERKIT_CORE_GOSSIP_CANDIDATE_H_
 #define CLUSTERKIT_CORE_GOSSIP_CANDIDATE_H_
@@ -26,9 +26,9 @@ class Candidate : private Part {
 
   void Advance();
   void StandForOwnPlace();
-  // A voter does not count this primary. Advance() has it stand for its own place.
+  // Notes that a voter does not count this primary. Advance() then seeks re-election.
   void OnDoubted() { doubted_ = true; }
-  uint64_t rounds() const { return rounds_; }  // Each has an epoch that must not be used again.
+  uint64_t rounds() const { return rounds_; }  // Each round uses up an epoch.
   void AskLateVoter(const NodeId& voter);
   void OnVote(const Header& header, const FailoverAuthAck& ack);
   void OnRefusal(const Header& header, const FailoverAuthRefusal& refusal);
@@ -58,7 +58,7 @@ class Candidate : private Part {
   Claims& claims_;
   bool doubted_ = false;
   uint64_t rounds_ = 0;
-  // The voters with which there was no link when the last election began.
+  // These voters had no link to this node when the last election began.
   struct {
     FailoverAuthRequest request;
     std::optional<Instant> round;  // When the election began.

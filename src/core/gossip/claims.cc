@@ -17,7 +17,7 @@
 namespace clusterkit {
 namespace {
 
-// Keys that have arrived for a slot on its way are nowhere else.
+// Keys that have arrived for an importing slot exist on no other node.
 bool ExpectsSlots(const OpenSlots& open) {
   const auto& marks = open.marks();
   return std::any_of(marks.begin(), marks.end(), [](const auto& mark) {
@@ -41,12 +41,13 @@ void Claims::OnHeartbeat(const Header& header) {
   if (header.claim) {
     ReplaceClaim(header.sender, *header.claim);
   } else if (header.claim_digest != facts.claim_digest) {
-    if (header.claim_digest != 0) return;  // Our next heartbeat shows what we hold; it will tell.
+    // The peer will send its full claim when the next heartbeat shows it a stale digest.
+    if (header.claim_digest != 0) return;
     ReplaceClaim(header.sender, SlotSet{});
   }
   facts.claim_heard = now_;
-  // A digest that matches is the claim repeated. Only if nothing has changed since it was last
-  // applied is there nothing to do but to repeat the answer.
+  // A matching digest repeats the claim. The claim is applied again unless the table and the
+  // sender's epoch are unchanged since the last time.
   const bool settled =
       facts.settled_generation == table_.generation() && facts.settled_epoch == header.config_epoch;
   if (!settled) {
@@ -77,9 +78,8 @@ void Claims::OnUpdate(const SlotUpdate& update) {
     if (!update.shard.IsZero()) node.shard = update.shard;
     outbox_.SaveFirst();
   }
-  // Under the same epoch a third node may know less than this one, so its word only adds slots.
-  // Under a new epoch it is not known which of its other slots the owner still has: it will say so
-  // itself.
+  // Under the same epoch the sender may know less than this node, so the update only adds slots.
+  // Under a new epoch the owner's other slots are unknown until the owner claims them.
   SlotClaim claim{update.owner, update.config_epoch, update.slots};
   if (!newer) {
     SlotSet held = table_.slots().SlotsOf(update.owner);
@@ -102,7 +102,7 @@ void Claims::SendUpdate(const NodeId& to, const NodeId& owner) {
   outbox_.SendTo(to, std::move(update));
 }
 
-// A replica that follows a primary which was replaced would never hear of it from that primary.
+// A replica of a replaced primary would never learn of the replacement from that primary.
 void Claims::TellStaleReplica(const Header& header) {
   if (!header.primary || header.shard.IsZero()) return;
   const NodeView* head = View().PrimaryOf(header.shard);
@@ -115,8 +115,8 @@ void Claims::TellStaleReplica(const Header& header) {
 // Spec: "Resolving config epoch conflicts".
 void Claims::ResolveCollision(const Header& header) {
   if (!IsPrimary() || header.config_epoch < self().config_epoch) return;
-  // Cut off from the voters, the primary that this node replaced has raised its config epoch once
-  // more. What it wrote to others with that epoch as a token would keep this node out.
+  // The primary that this node replaced may have raised its config epoch while cut off from the
+  // voters. Used as a fencing token, that epoch would lock this node out.
   const bool replaced = SameShard(header.shard, self().shard) && header.term < self().term;
   if (header.config_epoch != self().config_epoch && !replaced) return;
   const bool we_move_on = MovesOn(header);
@@ -125,7 +125,7 @@ void Claims::ResolveCollision(const Header& header) {
                                    SameShard(header.shard, self().shard), we_move_on});
   }
   if (!we_move_on) return;
-  // Several nodes may collide on one epoch at once: each takes one of its own.
+  // Several nodes may collide on one epoch at once, so each node picks a different new epoch.
   uint64_t spread = 0;
   for (const NodeId& id : table_.Peers()) {
     const KnownNode& node = *table_.Find(id);
@@ -138,8 +138,7 @@ void Claims::ResolveCollision(const Header& header) {
                        header.sender);
 }
 
-// The digest of the latest claim of a peer that is on the disk, or is that no more because of a
-// later one.
+// Returns the digest of the peer's latest claim that this node has made durable.
 uint64_t Claims::DurableClaimOf(const NodeId& peer) {
   PeerFacts& facts = table_.facts(peer);
   if (outbox_.saves().IsDurable(facts.claim_saved_by)) return facts.claim_digest;
@@ -166,16 +165,16 @@ void Claims::OnSaved() {
   });
 }
 
-// Whether this node may follow another shard because its own one has no slots left, as it seems.
+// Returns whether this node may join another shard when its own shard seems to have no slots left.
 bool Claims::MayChangeShard() const {
   if (!options_.allow_replica_migration) return false;
   if (IsPrimary()) return !ExpectsSlots(*shard_.slot_marks.open());
-  // A replica may hear of the slots that its primary gave away before those that it took. So it
-  // waits for the word of its primary.
+  // A replica may hear of the slots that its primary gave away before it hears of those that the
+  // primary took. So a replica that may hold safe writes waits for its primary's word.
   return !role_.HasSafeCopy();
 }
 
-// Its shard has lost the last slot earlier, when this node could not go.
+// Leaves a shard that lost its last slot at a time when this node could not leave.
 void Claims::LeaveEmptyShard() {
   if (!shard_.empty_shard.left_behind() || !options_.allow_replica_migration) return;
   const OpenSlots& open = IsPrimary() || !self().primary || table_.Find(*self().primary) == nullptr
@@ -189,9 +188,9 @@ void Claims::LeaveEmptyShard() {
       *next, IsPrimary() ? RoleChanged::Cause::kReplaced : RoleChanged::Cause::kPrimaryReplaced);
 }
 
-// A primary that was cut off and replaced may have got slots meanwhile that its successor does not
-// take. Two primaries cannot share what the voters remember of one shard, so this one begins
-// another.
+// A primary that was cut off and replaced may have gained slots that its successor does not take.
+// Two primaries cannot share the voters' record of one shard, so the replaced primary founds a new
+// shard.
 void Claims::LeaveLostShard() {
   if (!IsPrimary() || self().term.value == 0 || table_.OwnSlots().Empty()) {
     replaced_at_.reset();
@@ -203,14 +202,14 @@ void Claims::LeaveLostShard() {
     return;
   }
   if (!replaced_at_) replaced_at_ = now_;
-  // Most often the slots are owned by others, who have not said so yet.
+  // Usually the slots have other owners, whose claims have not arrived yet.
   if (!HeardFromAllOwners(*replaced_at_, View(), table_)) return;
   replaced_at_.reset();
   role_.FoundShard();
 }
 
-// A peer that takes slots one after the other changes its claim faster than any disk can follow.
-// What has reached the disk of it is not forgotten for that.
+// A peer that takes slots one by one changes its claim faster than a disk can follow. So this node
+// remembers which earlier claim is durable, and which is being saved.
 void Claims::ReplaceClaim(const NodeId& peer, SlotSet claim) {
   PeerFacts& facts = table_.facts(peer);
   facts.claim_on_disk = DurableClaimOf(peer);
@@ -230,7 +229,7 @@ void Claims::ApplyClaim(const SlotClaim& claim) {
   const auto epoch_of = [&](const NodeId& id) { return table_.EpochAgainst(id, claim.owner); };
   const int held_before = table_.slots().CountOf(claim.owner);
   std::vector<SlotRebind> changes;
-  // To change the map mostly takes a copy of it.
+  // EditSlots() usually copies the map, so it is called only for a real change.
   if (table_.slots().WouldChange(claim, epoch_of)) {
     changes = table_.EditSlots().ApplyClaim(claim, epoch_of);
   }
@@ -241,15 +240,15 @@ void Claims::ApplyClaim(const SlotClaim& claim) {
   if (changes.empty()) return;
   SlotSet lost_own;
   bool head_lost = false;
-  bool moved = true;  // All of them, from other shards.
+  bool moved = true;  // All changed slots came from other shards.
   for (const SlotRebind& change : changes) {
     if (change.from == table_.self_id()) lost_own.Add(change.slot);
     moved = moved && change.from &&
             !SameShard(table_.Find(*change.from)->shard, table_.Find(claim.owner)->shard);
     head_lost = head_lost || (head && change.from == head);
   }
-  // What this node knows of the claim it tells the claimant, and votes by. Each vote is saved with
-  // all that is known then, so slots that moved can wait until the claimant is told.
+  // This node echoes the claim to the claimant and votes by the claim. Each vote saves the whole
+  // state, so slots that moved between shards need to be durable only before the echo.
   table_.facts(claim.owner).claim_saved_by = outbox_.saves().next();
   if (moved) {
     outbox_.SaveSoon();
@@ -260,10 +259,9 @@ void Claims::ApplyClaim(const SlotClaim& claim) {
   if (!lost_own.Empty()) moves_.OnLost(lost_own);
   Emit(SlotsRebound{std::move(changes)});
   if (!head_lost || table_.slots().CountOf(*head) > 0) return;
-  // The node that took the last slot of our shard leads it now. Spec: "Hash slots configuration
-  // propagation", and "Replica migration" for another shard's.
-  // Differs from Redis: whoever leads our own shard goes before a stranger, in whatever order we
-  // hear of them.
+  // This node follows the node that took its shard's last slot. Spec: "Hash slots configuration
+  // propagation", and "Replica migration" if the new owner is in another shard. Unlike in Redis, a
+  // primary of this node's own shard is preferred, in whatever order the claims arrive.
   const NodeView* own_head = View().PrimaryOf(self().shard);
   const NodeId next = own_head != nullptr ? own_head->id : claim.owner;
   const bool same_shard = SameShard(table_.Find(next)->shard, self().shard);
@@ -272,12 +270,12 @@ void Claims::ApplyClaim(const SlotClaim& claim) {
       next, IsPrimary() ? RoleChanged::Cause::kReplaced : RoleChanged::Cause::kPrimaryReplaced);
 }
 
-// Of two primaries of one epoch.
+// Returns whether this primary, rather than `other`, takes a new config epoch after a collision.
 bool Claims::MovesOn(const Header& other) const {
   if (!SameShard(other.shard, self().shard)) return table_.self_id() < other.sender;
   if (self().term != other.term) return self().term > other.term;
-  // Old and new primary of one shard: the id must not decide whose data survives. The one that
-  // began the later history moves on; the slots follow it.
+  // Between the old and the new primary of one shard, the id must not decide whose data survives.
+  // The primary with the later leader epoch takes the new config epoch, and so wins the slots.
   const auto order = shard_.copy.progress().history <=> other.progress.history;
   return order > 0 || (order == 0 && table_.self_id() < other.sender);
 }

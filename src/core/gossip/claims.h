@@ -22,7 +22,7 @@ class Claims : private Part {
   void TellStaleReplica(const Header& header);
   void ResolveCollision(const Header& header);
   uint64_t DurableClaimOf(const NodeId& peer);
-  // A claimant waits to hear that a majority of the voters knows its claim for good.
+  // Tells claimants that their claims are durable here. A claimant waits for a majority of voters.
   void OnSaved();
   bool MayChangeShard() const;
   void LeaveEmptyShard();
@@ -41,7 +41,7 @@ class Claims : private Part {
   Heartbeats& heartbeats_;
   OwnRole& role_;
   SlotTransfers& moves_;
-  absl::btree_set<NodeId> claims_to_confirm_;  // When what they changed is durable.
+  absl::btree_set<NodeId> claims_to_confirm_;  // Each is told when its claim is durable.
   std::optional<Instant> replaced_at_;
 };
 

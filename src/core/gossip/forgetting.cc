@@ -51,7 +51,7 @@ void Forgetting::ForgetLeaving() {
 void Forgetting::ForgetNode(const NodeId& node, const Membership::Ban& ban,
                             std::optional<NodeId> told_by) {
   membership_.OnForgotten(node, ban);
-  // The last thing that it hears of us as a member.
+  // This last pong tells the node that it is forgotten.
   if (Link* link = connections_.Any(node); link != nullptr && !HostIsStalled()) {
     heartbeats_.Send(*link, Heartbeat::Kind::kPong, 0);
   }

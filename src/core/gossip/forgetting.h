@@ -1,4 +1,4 @@
-// Nodes that are to be forgotten: by command, and because a peer was told to.
+// Forgetting removes nodes from the cluster: by command, on a peer's word, or when they leave.
 
 #ifndef CLUSTERKIT_CORE_GOSSIP_FORGETTING_H_
 #define CLUSTERKIT_CORE_GOSSIP_FORGETTING_H_
@@ -12,7 +12,7 @@
 
 namespace clusterkit {
 
-// docs/rules.md ("Forgetting a node") says what keeps this from undoing itself.
+// docs/rules.md ("Forgetting a node") says what keeps a forgotten node from coming back.
 class Forgetting : private Part {
  public:
   explicit Forgetting(const Platform& platform);

@@ -84,7 +84,8 @@ void GossipDecider::OnPong(const Header& header, const Heartbeat& pong, Instant 
   if (!pong.withholds_lease)
     voters_.quorum().OnVoterAnswered(header.sender, header.voters_digest, sent);
   if (coordinator.OnVoterAnswered(View(), header, pong, sent, epoch_.value())) voters_.OnAdmitted();
-  if (coordinator.HeardUpTo(header.sender)) heartbeats_.Ping(header.sender);  // There is more.
+  // The voter has more in-sync sets to send.
+  if (coordinator.HeardUpTo(header.sender)) heartbeats_.Ping(header.sender);
 }
 
 void GossipDecider::OnBody(Link& link, const Message& message) {
@@ -160,8 +161,8 @@ absl::Status GossipDecider::Execute(const Command& command) {
   return std::visit(execute, command);
 }
 
-// All nodes are forgotten, so what was agreed with them ends. A move of slots ends in Decide(), as
-// whenever its target is forgotten.
+// A reset forgets all nodes, and so ends all agreements with them. Decide() ends a slot move, as it
+// does whenever the move's target is forgotten.
 absl::Status GossipDecider::Reset(ResetMode mode) {
   candidate_.OnHandover(shard_.handover.GiveUp());
   peers_.Disconnect();
@@ -191,7 +192,7 @@ void GossipDecider::FollowNextPrimary() {
 
 void GossipDecider::OnLinked(const NodeId& peer) { candidate_.AskLateVoter(peer); }
 
-// The process before this one may have supported the lease of the node.
+// This node may have supported the added node's lease before a restart.
 void GossipDecider::OnNodeAdded(const NodeId& node) { grants_.Support(node); }
 
 void GossipDecider::OnNodeRemoved(const NodeId& node) {
@@ -245,7 +246,7 @@ void GossipDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
   const Heartbeat::Kind kind = heartbeat.kind;
   if (const KnownNode* node = table_.Find(peer)) {
     const PeerFacts& facts = table_.facts(peer);
-    // The peer relies on what is known here, so that must outlast a power cut.
+    // The peer relies on the echoed digest, so the claim must outlast a power cut.
     const bool awaited = durable && outbox_.saves().IsAwaited(facts.claim_saved_by);
     heartbeat.known_claim_digest = awaited ? facts.claim_digest : claims_.DurableClaimOf(peer);
     heartbeat.withholds_lease =
@@ -256,7 +257,7 @@ void GossipDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
     heartbeat.asks_copies = kind != Heartbeat::Kind::kPong && coordinator.MustHearVoters();
     if (heartbeat.asks_copies) heartbeat.copies_after = coordinator.HeardUpTo(peer);
   } else {
-    heartbeat.withholds_lease = true;  // This node is no voter of a stranger.
+    heartbeat.withholds_lease = true;  // An unknown peer gets no lease.
   }
   if (asked != nullptr && asked->asks_copies) {
     heartbeat.copies = voters_.ledger().CopiesAfter(asked->copies_after, kMaxCopySets);

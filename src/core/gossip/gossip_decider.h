@@ -1,4 +1,4 @@
-// Redis's way to decide: each node claims its own slots, and the owners of slots vote.
+// GossipDecider decides as Redis does: each node claims its own slots, and the slot owners vote.
 
 #ifndef CLUSTERKIT_CORE_GOSSIP_GOSSIP_DECIDER_H_
 #define CLUSTERKIT_CORE_GOSSIP_GOSSIP_DECIDER_H_
@@ -25,7 +25,7 @@ namespace clusterkit {
 class GossipDecider final : public Decider, private Part {
  public:
   GossipDecider(const Platform& platform, std::optional<VoteLedgerState> ledger);
-  // After the table was loaded.
+  // Must be called after the node table has been loaded.
   void OnRestart() { acceptor_.RecallSuccessor(); }
 
   bool Hears(const Header& header) override;

@@ -27,7 +27,7 @@ InSyncSets::InSyncSets(const Platform& platform, Voters& voters, Candidate& cand
 void InSyncSets::Advance() {
   const std::shared_ptr<const ClusterView> view = SharedView();
   const ShardId shard = self().shard;
-  // Before the first slot arrives, its keys do.
+  // An importing primary has keys before it owns its first slot.
   const bool has_data = !table_.OwnSlots().Empty() || !shard_.slot_marks.open()->HasNoMarks();
   const bool leads = IsPrimary() && has_data && !shard_.data_guard.active();
   const auto leaving = [this](const NodeId& id) {
@@ -37,7 +37,7 @@ void InSyncSets::Advance() {
       {*view, voters_.sets(), shard_.copy.status(), voters_.ledger().VotedIn(shard),
        voters_.ledger().CopiesOf(shard), leaving, leads, now_});
   effects_.Carry(decision);
-  // The voters know this copy now. An operator's word was for the one before.
+  // The voters now know this node's data. The operator's override applied to the earlier data.
   const CopySet& agreed = shard_.copy_sets.copies()->agreed;
   if (decision.changed && !agreed.open() && shard_.data_guard.overruled()) {
     shard_.data_guard.OnCopyAccepted();
@@ -45,7 +45,7 @@ void InSyncSets::Advance() {
   if (decision.changed) {
     for (const NodeId& peer : table_.Peers()) {
       if (leaving(peer) && shard_.copy_sets.LeftOut(peer))
-        heartbeats_.Ping(peer);  // It waits for this.
+        heartbeats_.Ping(peer);  // The leaving replica waits to hear that it is out of the set.
     }
   }
   if (decision.propose) {
@@ -67,7 +67,7 @@ void InSyncSets::OnAnswer(const Header& header, const CopiesAnswer& answer) {
   if (answer.shard != self().shard) return;
   shard_.copy_sets.OnAnswer(header.sender, header.voters_digest, answer);
   if (!voters_.sets().Knows(header.voters_digest))
-    heartbeats_.Ping(header.sender);  // The answer names them.
+    heartbeats_.Ping(header.sender);  // The pong lists the sender's voters.
 }
 
 void InSyncSets::Guard() {
@@ -87,26 +87,26 @@ void InSyncSets::Guard() {
   for (const NodeId& replica : decision.ask) outbox_.SendTo(replica, StandRequest{});
 }
 
-// Whether the copy here has all safe writes, as far as this node knows.
+// Returns whether this node's data has all safe writes, as far as this node knows.
 DataGuard::SafeWrites InSyncSets::SafeWritesHere() {
   using SafeWrites = DataGuard::SafeWrites;
   const uint64_t copy = shard_.copy.status().copy;
-  // A host that names no copy tells by itself whether its data is there. Who was elected knows it
-  // from more voters than this one.
+  // A host that names no copy reports by itself whether its data is there. An elected primary has
+  // had its data checked by a majority of the voters.
   if (!IsPrimary() || copy == 0 || !shard_.copy.reported() || shard_.copy_sets.elected()) {
     return SafeWrites::kThere;
   }
-  // An operator had this node take over. Nobody has told it yet which copies there are.
+  // After an operator's takeover, no voter has told this node the in-sync set yet.
   if (voters_.votes() && voters_.coordinator().InheritsVote() && options_.safe_writes)
     return SafeWrites::kUnknown;
   const bool there = voters_.ledger().CopiesOf(self().shard).Admits({table_.self_id(), copy});
   return there ? SafeWrites::kThere : SafeWrites::kMissing;
 }
 
-// What this primary takes from now on continues an old copy, or none. Other copies may have come
-// further than that one, and must not look fresher than what is to come.
+// Begins a new leader epoch, because this primary continues from old data or none. Replicas may
+// have higher offsets, and must not look fresher than the writes to come.
 void InSyncSets::BeginHistory() {
-  // Others may do the same at the same moment, each with an epoch of its own.
+  // Other primaries may do the same at the same moment, so the epochs are spread at random.
   const uint64_t spread = process_.rng.Below(View().slot_owners().size());
   role_.SetConfigEpoch({topology_.GreatestEpoch().value + 1 + spread},
                        ConfigEpochChanged::Cause::kDataLost, std::nullopt);

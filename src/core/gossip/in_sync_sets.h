@@ -1,4 +1,4 @@
-// Safe writes at a primary: its in-sync set goes to all voters, and its data is guarded.
+// InSyncSets proposes a primary's in-sync set to all voters, and runs the data guard.
 
 #ifndef CLUSTERKIT_CORE_GOSSIP_IN_SYNC_SETS_H_
 #define CLUSTERKIT_CORE_GOSSIP_IN_SYNC_SETS_H_

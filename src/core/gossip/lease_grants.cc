@@ -18,8 +18,8 @@ bool LeaseGrants::Withholds(const KnownNode& node, const FailoverCoordinator& ow
          PredecessorMayServe(node);
 }
 
-// For how long others may serve these slots. The leases of all primaries of the shard count: one of
-// them may have won without the knowledge of the candidate, or of the primary before it.
+// Returns how long other nodes may still serve `slots`. The leases of all the shard's primaries
+// count, because a primary may have been elected unknown to the candidate or to `primary`.
 ShardServed LeaseGrants::ShardMayBeServedFor(const ShardId& shard, const NodeId& primary,
                                              absl::FunctionRef<SlotSet()> slots) {
   ShardServed served;
@@ -39,10 +39,10 @@ ShardServed LeaseGrants::ShardMayBeServedFor(const ShardId& shard, const NodeId&
   return served;
 }
 
-// We supported the lease of the primary that this one replaced, and that primary has not said since
-// that it knows. Of two leases in one shard the first has to be over.
+// Returns whether the primary that `node` replaced may still serve under a lease that this node
+// supported. A shard's old lease must end before a new lease begins.
 bool LeaseGrants::PredecessorMayServe(const KnownNode& node) {
-  // A majority has told a new voter that it counts it, and that this is over.
+  // A new voter stops abstaining only when a majority has confirmed that the old lease is over.
   const PeerFacts& said = table_.facts(node.id);
   if (node.voting == Voting::kWithSlots && said.claims_slots && !said.abstaining) return false;
   for (const NodeView* other : View().primaries_without_slots()) {
@@ -52,10 +52,10 @@ bool LeaseGrants::PredecessorMayServe(const KnownNode& node) {
   return false;
 }
 
-// How long a primary that may have been replaced can go on to serve because we supported its lease.
+// Returns how long this node's support lets a possibly replaced primary go on serving.
 absl::Duration LeaseGrants::SupportLastsFor(const NodeId& primary) {
   const PeerFacts& facts = table_.facts(primary);
-  // Of a replica that others say has won, its own last word tells nothing.
+  // A node that last spoke as a replica may have been elected since, so its word proves nothing.
   const bool knows = facts.heard && facts.role == Role::kPrimary && !facts.claims_slots;
   if (knows || detector_.ProcessGone(primary)) return absl::ZeroDuration();
   return std::max(facts.supported + SurelyOver(options_.ServeLease()) - now_, absl::ZeroDuration());

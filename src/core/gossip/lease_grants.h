@@ -1,4 +1,4 @@
-// The voter's half of the lease, which keeps two primaries of a shard from serving at once.
+// LeaseGrants is the voter's half of the lease, which keeps two primaries from serving one shard.
 
 #ifndef CLUSTERKIT_CORE_GOSSIP_LEASE_GRANTS_H_
 #define CLUSTERKIT_CORE_GOSSIP_LEASE_GRANTS_H_
@@ -9,12 +9,12 @@
 
 namespace clusterkit {
 
-// The only writer of PeerFacts::supported.
+// Only this class writes PeerFacts::supported.
 class LeaseGrants : private Part {
  public:
   explicit LeaseGrants(const Platform& platform);
 
-  // This node may have supported the lease of that node just now, by a pong or by a vote.
+  // Notes that this node may have supported the lease of `node` just now, by a pong or by a vote.
   void Support(const NodeId& node) { table_.facts(node).supported = now_; }
   void SupportAll();
   bool Withholds(const KnownNode& node, const FailoverCoordinator& own);

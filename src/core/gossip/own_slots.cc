@@ -40,7 +40,7 @@ absl::Status OwnSlots::Add(const SlotSet& slots) {
     rebound.changes.push_back({slot, std::nullopt, table_.self_id()});
   });
   Emit(std::move(rebound));
-  outbox_.SaveFirst();  // An operator says it once.
+  outbox_.SaveFirst();  // The operator will not repeat the command.
   heartbeats_.Announce();
   return absl::OkStatus();
 }
@@ -56,7 +56,7 @@ absl::Status OwnSlots::Remove(const SlotSet& slots) {
     heartbeats_.Announce();
   }
   table_.EditSlots() = std::move(map);
-  outbox_.SaveFirst();  // An operator says it once.
+  outbox_.SaveFirst();  // The operator will not repeat the command.
   return absl::OkStatus();
 }
 
@@ -69,7 +69,7 @@ absl::Status OwnSlots::CompleteImport(const SlotSet& slots) {
 absl::Status OwnSlots::Bind(const SlotSet& slots, const NodeId& owner) {
   CLUSTERKIT_RETURN_IF_ERROR(moves_.CheckNewOwner(owner));
   if (owner == table_.self_id()) {
-    // The former owner reminds this node of slots that it forgets in a power cut.
+    // If a power cut makes this node forget the slots, the former owner reminds it.
     Take(slots, Save::kSoon);
   } else {
     Give(slots, owner);
@@ -92,8 +92,8 @@ void OwnSlots::OnMoveStep(Link& link, const Header& header, const SlotMoveStep& 
   outbox_.Send(link, std::move(reply.answer));
 }
 
-// Who ends with a slot that travels must own it under an epoch above that of the source. No
-// election is needed for that: the source has given it away.
+// The target of a migration must own the slots under an epoch above the source's. No election is
+// needed, because the source has given the slots away.
 void OwnSlots::Take(const SlotSet& slots, Save save) {
   SlotsRebound rebound;
   slots.ForEach([&](SlotId slot) {
@@ -104,7 +104,7 @@ void OwnSlots::Take(const SlotSet& slots, Save save) {
   });
   table_.EditSlots().Bind(slots, table_.self_id());
   if (!rebound.changes.empty()) Emit(std::move(rebound));
-  heartbeats_.AnnounceToVoters();  // Their answers show that they have heard it.
+  heartbeats_.AnnounceToVoters();  // The voters' pongs show that they know the claim.
   if (save == Save::kSoon) {
     outbox_.SaveSoon();
   } else {
@@ -115,8 +115,8 @@ void OwnSlots::Take(const SlotSet& slots, Save save) {
                        std::nullopt);
 }
 
-// Of our own slots we decide. For those of others this is a hint, and not one that contradicts what
-// their owner says.
+// This node decides about its own slots. For the slots of other nodes the command is only a hint,
+// which never overrides the owner's claim.
 void OwnSlots::Give(const SlotSet& slots, const NodeId& to) {
   const SlotMap& map = table_.slots();
   SlotSet given;
@@ -149,8 +149,8 @@ void OwnSlots::Give(const SlotSet& slots, const NodeId& to) {
   role_.BecomeReplica(to, RoleChanged::Cause::kReplaced);
 }
 
-// Taking slots raises the epoch of all that we own. Who may have been replaced, or is about to be,
-// would outbid its successor.
+// Taking slots raises the config epoch for all slots of this node. A primary that may have been
+// replaced, or is about to be, would outbid its successor.
 bool OwnSlots::MayTake() {
   if (shard_.handover.busy() || voters_.coordinator().RoundOpen(self().shard, now_)) return false;
   if (table_.OwnSlots().Empty()) return shard_.serving.reason() != DownReason::kMinority;

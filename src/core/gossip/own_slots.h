@@ -1,4 +1,4 @@
-// Slots that this node takes or gives away without agreement.
+// OwnSlots takes and gives away slots without an election.
 
 #ifndef CLUSTERKIT_CORE_GOSSIP_OWN_SLOTS_H_
 #define CLUSTERKIT_CORE_GOSSIP_OWN_SLOTS_H_

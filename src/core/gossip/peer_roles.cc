@@ -40,7 +40,7 @@ bool PeerRoles::AwaitsReplacement(const Header& header) {
   const bool replaceable = static_cast<int>(view.voters().size()) > view.Quorum() &&
                            std::any_of(view.nodes().begin(), view.nodes().end(), may_succeed);
   if (!replaceable) return false;
-  // An old message of a process that was heard before is merely late.
+  // If this node has heard the same process before, the old message is merely late.
   PeerFacts& facts = table_.facts(known.id);
   if (facts.facts_version == 0 &&
       std::exchange(facts.ignored, facts.incarnation) != facts.incarnation) {
@@ -81,11 +81,11 @@ void PeerRoles::FollowIfDue() {
   next_primary_.reset();
 }
 
-// A primary may take slots and die before its replica hears of that. The replica is elected, but
-// claims only the slots that it knows of. As the owner of the others the dead primary would remain
-// a voter, and its successor would wait in vain to become one. So the others count as the
-// successor's, like those of a primary that says itself that it was replaced. A leader that votes
-// already waits for nobody, and the dead primary may come back to its slots.
+// A primary may take slots and die before its replica hears of them. The elected replica claims
+// only the slots that it knows. The dead primary would keep the other slots and remain a voter, and
+// the successor would wait in vain to become one. So those slots pass to the successor, as if the
+// primary had announced its replacement. If the successor votes already, the slots stay with the
+// dead primary, which may come back.
 void PeerRoles::PassOnFromDead() {
   const ClusterView& view = View();
   if (table_.all_well()) return;
@@ -93,7 +93,7 @@ void PeerRoles::PassOnFromDead() {
   for (const NodeView* owner : view.slot_owners()) {
     if (owner->health != Health::kFail || owner->shard.IsZero()) continue;
     const NodeView* leader = view.PrimaryOf(owner->shard);
-    // What this node owns it knows.
+    // This node knows which slots it owns, and inherits none by inference.
     if (leader == owner || leader->id == table_.self_id()) continue;
     if (table_.facts(leader->id).abstaining) replaced.emplace_back(owner->id, leader->id);
   }
@@ -117,7 +117,7 @@ void PeerRoles::ApplyRole(const Header& header) {
   const bool shard_known = known.shard == header.shard;
   if (header.role == Role::kPrimary) {
     const bool promoted = known.role == Role::kReplica;
-    // Epoch and claim are one fact: under a new epoch the old claim would be a lie.
+    // The epoch and the claim change together: the old claim is not valid under a new epoch.
     const bool claim_known =
         header.claim || header.claim_digest == table_.facts(header.sender).claim_digest;
     const bool newer = claim_known && header.config_epoch > known.config_epoch;
@@ -150,7 +150,7 @@ void PeerRoles::ApplyRole(const Header& header) {
   if (shard_changed) moves_.OnLeftShard(header.sender, left);
 }
 
-// What our primary says of itself is true of us, too.
+// A replica adopts the term and the shard that its primary announces.
 void PeerRoles::FollowPrimary(const Header& header) {
   if (!header.data_missing) voters_.coordinator().ForgetStandRequest();
   if (header.role == Role::kPrimary) {
@@ -159,7 +159,7 @@ void PeerRoles::FollowPrimary(const Header& header) {
     if (!header.shard.IsZero() && header.shard != self().shard) role_.RenameShard(header.shard);
     return;
   }
-  // Never replicate a replica: follow our primary to its own.
+  // A replica never replicates a replica, so this node follows its primary's new primary.
   if (!header.primary || *header.primary == table_.self_id()) return;
   const KnownNode* next = table_.Find(*header.primary);
   if (next != nullptr && next->role == Role::kPrimary) {
@@ -167,15 +167,15 @@ void PeerRoles::FollowPrimary(const Header& header) {
   }
 }
 
-// The sender says that it has a primary now. Whatever it still owns here probably went there, if
-// that is its shard's next primary; otherwise nobody owns it until somebody claims it. It is the
-// heir who says what it took: until then we neither defend these slots against anybody's claim nor
-// tell others of them, for they may have gone elsewhere before.
+// The sender, a former primary, now follows another node. If that node is in the same shard, the
+// sender's slots probably went to it; otherwise the slots have no owner until a node claims them.
+// Until the successor claims the slots, this node neither defends them against other claims nor
+// tells peers of them, because they may have moved elsewhere earlier.
 void PeerRoles::PrimaryBecameReplica(const Header& header) {
   if (table_.slots().CountOf(header.sender) == 0) return;
   const KnownNode* heir = header.primary ? table_.Find(*header.primary) : nullptr;
   const bool same_shard = heir != nullptr && SameShard(heir->shard, header.shard);
-  const bool mine = heir != nullptr && heir->id == table_.self_id();  // We know what we own.
+  const bool mine = heir != nullptr && heir->id == table_.self_id();  // This node knows its slots.
   if (same_shard && !mine && header.config_epoch >= table_.ConfigEpochOf(header.sender)) {
     KnownNode& node = table_.Edit(heir->id, /*config=*/true);
     node.role = Role::kPrimary;
@@ -196,8 +196,8 @@ void PeerRoles::PassOn(const NodeId& owner, const NodeId& heir) {
   if (self().primary == owner) role_.FollowSoon(heir, RoleChanged::Cause::kPrimaryReplaced);
 }
 
-// A primary with slots hears that it was replaced when it loses them. One without slots can have
-// been replaced, too, while the first ones were on their way to it.
+// A primary with slots learns of its replacement by losing them. A primary without slots can be
+// replaced, too, while it imports its first slots.
 void PeerRoles::FollowSuccessor(const Header& header) {
   if (!IsPrimary() || !table_.OwnSlots().Empty() || options_.voting == Voting::kWitness) return;
   if (SameShard(header.shard, self().shard) && header.term > self().term) {

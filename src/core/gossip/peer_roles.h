@@ -1,4 +1,4 @@
-// How what a peer says of its role and term becomes the configuration.
+// PeerRoles applies the roles and terms that peers announce to the configuration.
 
 #ifndef CLUSTERKIT_CORE_GOSSIP_PEER_ROLES_H_
 #define CLUSTERKIT_CORE_GOSSIP_PEER_ROLES_H_
@@ -30,7 +30,7 @@ class PeerRoles : private Part {
   void ApplyRole(const Header& header);
   void FollowPrimary(const Header& header);
   void PrimaryBecameReplica(const Header& header);
-  // All that `owner` owns goes to the heir, and is unclaimed until the heir claims it.
+  // Passes all slots of `owner` to its successor `heir`. They stay unclaimed until `heir` claims.
   void PassOn(const NodeId& owner, const NodeId& heir);
   void FollowSuccessor(const Header& header);
 

@@ -23,14 +23,14 @@ Voters::Voters(const Platform& platform, LeaseGrants& grants, std::optional<Vote
 void Voters::Follow() {
   const bool votes = View().IsVoter(table_.self_id());
   if (std::exchange(votes_, votes) && !votes) {
-    // What it answered until now is not to be counted with what it answers as a voter again.
+    // This node's answers so far must not be counted with those of its next turn as a voter.
     ++table_.Edit(table_.self_id()).voter_turn;
     heartbeats_.Announce();
   }
   Count();
   const bool provisional = coordinator_.VotesProvisionally();
   if (coordinator_.OnView(View(), epoch_.value(), now_)) OnAdmitted();
-  // The cluster that this node has joined knows neither its term nor its set of copies.
+  // The cluster that this node has joined knows neither this node's term nor its in-sync set.
   if (provisional && coordinator_.Abstaining()) shard_.copy_sets.OnNewRole();
   quorum_.CountOwnAnswer(coordinator_.SupportsOwnLease());
 }
@@ -45,7 +45,7 @@ void Voters::Count() {
   const std::vector<Voter> before = sets_.own_voters();
   if (!sets_.Follow(view, counts)) return;
   coordinator_.OnVoters(view, before);
-  sets_.Follow(view, counts);  // Some of them may be in doubt now.
+  sets_.Follow(view, counts);  // OnVoters() may have put some voters in doubt.
   detector_.OnVoters(view.voters());
 }
 
@@ -53,7 +53,7 @@ void Voters::OnAdmitted() {
   epoch_.Adopt(ledger().floor());
   detector_.OnVoteTakenOver(now_);
   grants_.SupportAll();
-  // After a restart as a new voter it may wait for voters that are gone by then.
+  // Without this save, a restart could leave this node waiting for voters that are gone by then.
   outbox_.SaveFirst();
 }
 

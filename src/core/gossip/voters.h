@@ -1,4 +1,4 @@
-// Who votes, when that follows from slots and gossip.
+// Voters derives the set of voters from slot ownership and gossip.
 
 #ifndef CLUSTERKIT_CORE_GOSSIP_VOTERS_H_
 #define CLUSTERKIT_CORE_GOSSIP_VOTERS_H_
@@ -16,7 +16,7 @@ namespace clusterkit {
 
 class LeaseGrants;
 
-// Owns the engines that count voters. docs/upgrading.md has their rules for safe writes.
+// Voters owns the engines that count voters. docs/rules.md ("Safe writes") has their rules.
 class Voters : private Part {
  public:
   Voters(const Platform& platform, LeaseGrants& grants, std::optional<VoteLedgerState> ledger);
@@ -26,7 +26,7 @@ class Voters : private Part {
   // Whether Count() has seen the present view.
   bool current() { return View().version() == counted_.first; }
   void OnAdmitted();
-  // This node is a new voter in whichever cluster it meets next.
+  // Makes this node a new voter in whichever cluster it meets next.
   void Reset(ResetMode mode);
   bool votes() const { return votes_; }
   VoterSets& sets() { return sets_; }
