@@ -60,6 +60,7 @@ void OwnRole::SetConfigEpoch(Epoch epoch, ConfigEpochChanged::Cause cause,
   const Epoch from = self().config_epoch;
   epoch_.Adopt(epoch);
   table_.Edit(table_.self_id(), /*config=*/true).config_epoch = epoch;
+  if (!IsPrimary()) outbox_.SaveFirst();  // Outbox sees only the epoch of a primary.
   heartbeats_.Announce();
   Emit(ConfigEpochChanged{cause, from, epoch, other});
 }

@@ -73,6 +73,20 @@ void RequestQueue::RetryHeld() {
   }
 }
 
+void RequestQueue::RefuseAll() {
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  held_slots_.clear();
+  held_bytes_ = 0;
+  for (Request& request : std::exchange(held_, {})) {
+    const NodeView* owner = view->OwnerOf(request.slot);
+    if (owner == nullptr || owner == &view->self()) {
+      Refuse(request, "this node has stopped");
+    } else {
+      replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", owner->client});
+    }
+  }
+}
+
 void RequestQueue::RefuseLate() {
   const Instant now = host_.Now();
   std::erase_if(held_, [&](Request& request) {

@@ -22,6 +22,8 @@ class RequestQueue {
   void Submit(Request request);
   void RetryHeld();
   void RefuseLate();
+  // Redirects the held requests that another node serves, and refuses the others.
+  void RefuseAll();
   size_t held() const { return held_.size(); }
 
  private:

@@ -71,6 +71,7 @@ class Service::Impl final : public PeerLinks::Receiver {
   // The version of the view, and whether writes were executed, when held requests were last tried.
   std::pair<uint64_t, bool> tried_ = {0, false};
   bool scheduled_ = false;
+  bool news_ = false;  // An event has come since Advance() last began.
   bool left_ = false;  // This node has stopped, or has left the cluster.
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
@@ -107,7 +108,15 @@ void Service::Impl::OnEvent(const Event& event) {
   }
   left_ = left_ || std::holds_alternative<Halted>(event);
   shard_.OnEvent(event);
-  if (host_.started()) ScheduleBatch();
+  if (!host_.started()) return;
+  news_ = true;
+  // The host may end its loop now, so the answers cannot wait for the next batch.
+  if (left_ && std::holds_alternative<Departed>(event)) {
+    replies_.FailAll("this node has stopped");
+    requests_.RefuseAll();
+    replies_.Deliver();
+  }
+  ScheduleBatch();
 }
 
 void Service::Impl::Submit(Request request) {
@@ -123,6 +132,7 @@ void Service::Impl::OnMessage(LinkId link, CopyMessage message, size_t bytes) {
 }
 
 void Service::Impl::Advance() {
+  news_ = false;
   const std::shared_ptr<const ClusterView> view = shard_.Advance();
   // A held request is retried as soon as the view or the leader's state changes, not at a tick.
   const bool writable =
@@ -150,6 +160,7 @@ void Service::Impl::ScheduleBatch() {
 void Service::Impl::RunBatch() {
   const ShardCopy& copy = shard_.copy();
   scheduled_ = false;
+  if (news_) Advance();  // A role that has ended does no more work.
   shard_.Work();
   const uint64_t kept = copy.kept();
   scheduled_ = true;  // The sync that Advance() asks for begins right below.
@@ -160,7 +171,7 @@ void Service::Impl::RunBatch() {
   // A follower confirms after the sync, but a snapshot should not wait for each sync.
   const bool synced = copy.kept() == copy.log().end().offset;
   if (shard_.follower() != nullptr && (synced || !copy.whole())) shard_.follower()->ConfirmIfDue();
-  if (shard_.HasWork()) ScheduleBatch();
+  if (news_ || shard_.HasWork()) ScheduleBatch();
   if (copy.kept() == kept && copy.health().ok()) return;
   Advance();
   Flush();

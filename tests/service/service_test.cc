@@ -140,6 +140,17 @@ TEST_CASE("An event may come within any call to the node, so the service does no
   CHECK(f.service->status().progress.synced);
 }
 
+TEST_CASE("Requests are answered within the event that tells of the node's stop") {
+  StartedNode f;
+  REQUIRE(f.Start().ok());
+  std::optional<Outcome> outcome;
+  f.service->Write(SlotId{1}, "x", Safety::kSafe, [&](Outcome answer) { outcome = answer; });
+  REQUIRE_FALSE(outcome);
+  f.service->OnEvent(Departed{Departure::kStop, absl::OkStatus()}, f.loop.now);
+  REQUIRE(outcome);
+  CHECK(outcome->kind == Outcome::Kind::kRefused);
+}
+
 TEST_CASE("Data is open to those machines to which the bus is") {
   StartedNode f;
   f.copies.proves_peers = false;

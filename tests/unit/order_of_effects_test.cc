@@ -41,5 +41,36 @@ TEST_CASE("a heartbeat is handled to its end before it changes the role of its r
   CHECK(demoted > added);
 }
 
+TEST_CASE("a replica syncs a config epoch that it was told to raise") {
+  ViewBuilder nodes(3);
+  nodes.Replica(9, 1);
+  CoreWithPeers replica(nodes, 9);
+  const int before = replica.synced_saves();
+  REQUIRE(replica.Do([](NodeCore& core, Instant now) {
+    return core.BumpEpoch(now) ? absl::OkStatus() : absl::UnknownError("not raised");
+  }).ok());
+  CHECK(replica.synced_saves() == before + 1);
+}
+
+TEST_CASE("a message that makes a primary a replica gives it no slots") {
+  ViewBuilder nodes(3);
+  nodes.Replica(9, 1);
+  CoreWithPeers target(nodes, 9);
+  REQUIRE(target.Do([](NodeCore& core, Instant now) {
+    return core.Failover(FailoverMode::kTakeover, now);
+  }).ok());
+  const SlotSet own = target.core().view().slots().SlotsOf(TestNode(9));
+  const SlotSet moving = target.core().view().slots().SlotsOf(TestNode(2));
+  REQUIRE(target.Do([&](NodeCore& core, Instant now) { return core.RemoveSlots(own, now); }).ok());
+  target.Hear(2, SlotMoveStep{SlotMoveStep::Step::kOpen, moving});
+  REQUIRE_FALSE(target.core().view().open_slots().HasNoMarks());
+  Header successor = target.HeaderOf(2);
+  successor.shard = target.core().view().self().shard;
+  successor.term = Epoch{50};
+  target.Hear(successor, SlotMoveStep{SlotMoveStep::Step::kTake, moving});
+  CHECK(target.core().view().self().role == Role::kReplica);
+  CHECK(target.core().view().self().slot_count == 0);
+}
+
 }  // namespace
 }  // namespace clusterkit

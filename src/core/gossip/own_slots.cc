@@ -86,6 +86,8 @@ void OwnSlots::TakeDue() {
 }
 
 void OwnSlots::OnMoveStep(Link& link, const Header& header, const SlotMoveStep& step) {
+  // The header of this message has made this node a replica. The source asks again.
+  if (role_.must_follow()) return;
   SlotMarks::Reply reply = shard_.slot_marks.OnStep(header.sender, step, table_);
   effects_.Carry(reply);
   if (!reply.due.Empty() && MayTake()) Take(reply.due);

@@ -28,6 +28,7 @@ void Voters::Follow() {
     heartbeats_.Announce();
   }
   Count();
+  followed_ = View().version();
   const bool provisional = coordinator_.VotesProvisionally();
   if (coordinator_.OnView(View(), epoch_.value(), now_)) OnAdmitted();
   // The cluster that this node has joined knows neither this node's term nor its in-sync set.

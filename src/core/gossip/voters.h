@@ -23,8 +23,8 @@ class Voters : private Part {
 
   void Follow();
   void Count();
-  // Whether Count() has seen the present view.
-  bool current() { return View().version() == counted_.first; }
+  // Whether Follow() has seen the present view.
+  bool current() { return View().version() == followed_; }
   void OnAdmitted();
   // Makes this node a new voter in whichever cluster it meets next.
   void Reset(ResetMode mode);
@@ -44,6 +44,7 @@ class Voters : private Part {
   VoterSets sets_;
   FailoverCoordinator coordinator_;
   LeaseQuorum quorum_;
+  uint64_t followed_ = 0;  // The version of a view.
   bool votes_ = false;                     // This node is a voter.
   std::pair<uint64_t, uint64_t> counted_;  // The versions of the view and of the ledger in `sets_`.
 };
