@@ -31,6 +31,7 @@ clusterkit_library(core
     model/open_slots.cc
     model/voter_sets.cc
     engine/candidate.cc
+    engine/consensus.cc
     engine/copy_sets.cc
     engine/data_guard.cc
     engine/empty_shard.cc
@@ -48,6 +49,7 @@ clusterkit_library(core
     engine/slot_mover.cc
     engine/vote_ledger.cc
     engine/voter_admission.cc
+    engine/voter_choice.cc
     engine/voter_hearing.cc
     core/addresses.cc
     core/causes.cc

@@ -5,6 +5,7 @@ clusterkit_test(unit_test LABEL unit
     causes_test.cc
     cluster_view_test.cc
     configuration_test.cc
+    consensus_campaign_test.cc
     copies_test.cc
     copy_age_test.cc
     copy_sets_test.cc
@@ -52,6 +53,7 @@ clusterkit_test(unit_test LABEL unit
     utf8_test.cc
     vote_ledger_test.cc
     voter_admission_test.cc
+    voter_choice_test.cc
     voter_hearing_test.cc
     voter_sets_test.cc
     voting_test.cc

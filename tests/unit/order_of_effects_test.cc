@@ -46,9 +46,11 @@ TEST_CASE("a replica syncs a config epoch that it was told to raise") {
   nodes.Replica(9, 1);
   CoreWithPeers replica(nodes, 9);
   const int before = replica.synced_saves();
-  REQUIRE(replica.Do([](NodeCore& core, Instant now) {
-    return core.BumpEpoch(now) ? absl::OkStatus() : absl::UnknownError("not raised");
-  }).ok());
+  REQUIRE(replica
+              .Do([](NodeCore& core, Instant now) {
+                return core.BumpEpoch(now) ? absl::OkStatus() : absl::UnknownError("not raised");
+              })
+              .ok());
   CHECK(replica.synced_saves() == before + 1);
 }
 
@@ -56,9 +58,11 @@ TEST_CASE("a message that makes a primary a replica gives it no slots") {
   ViewBuilder nodes(3);
   nodes.Replica(9, 1);
   CoreWithPeers target(nodes, 9);
-  REQUIRE(target.Do([](NodeCore& core, Instant now) {
-    return core.Failover(FailoverMode::kTakeover, now);
-  }).ok());
+  REQUIRE(target
+              .Do([](NodeCore& core, Instant now) {
+                return core.Failover(FailoverMode::kTakeover, now);
+              })
+              .ok());
   const SlotSet own = target.core().view().slots().SlotsOf(TestNode(9));
   const SlotSet moving = target.core().view().slots().SlotsOf(TestNode(2));
   REQUIRE(target.Do([&](NodeCore& core, Instant now) { return core.RemoveSlots(own, now); }).ok());

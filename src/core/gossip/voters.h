@@ -44,7 +44,7 @@ class Voters : private Part {
   VoterSets sets_;
   FailoverCoordinator coordinator_;
   LeaseQuorum quorum_;
-  uint64_t followed_ = 0;  // The version of a view.
+  uint64_t followed_ = 0;                  // The version of a view.
   bool votes_ = false;                     // This node is a voter.
   std::pair<uint64_t, uint64_t> counted_;  // The versions of the view and of the ledger in `sets_`.
 };

@@ -1,0 +1,134 @@
+// Agreement on the record: who is the controller, and which versions are committed.
+
+#ifndef CLUSTERKIT_ENGINE_CONSENSUS_H_
+#define CLUSTERKIT_ENGINE_CONSENSUS_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "clusterkit/options.h"
+#include "clusterkit/random.h"
+#include "clusterkit/time.h"
+#include "model/record_version.h"
+
+namespace clusterkit::record {
+
+// Raft with pre-votes and single changes of voters, in which the log is its newest entry.
+//
+// Nodes exchange one kind of message, a note that describes its sender. Notes may be lost, repeated
+// and reordered. A note tells only of terms, votes and accepted versions that are durable, so no
+// note waits for a disk.
+//
+// Thread-compatible. Model: verification/consensus.pml.
+class Consensus {
+ public:
+  enum class Role : uint8_t { kFollower, kPreCandidate, kCandidate, kController };
+
+  // What has to outlast a restart.
+  struct State {
+    Seat self;
+    uint64_t term = 0;
+    std::optional<Seat> vote;        // In that term.
+    VersionPtr accepted, committed;  // Never null. `accepted` is not the older one.
+  };
+  // The state of a node that founds a cluster with this version, or joins one that has committed
+  // it.
+  static State Join(const Seat& self, const VersionPtr& committed) {
+    return {self, committed->stamp.term, std::nullopt, committed, committed};
+  }
+
+  struct Note {
+    uint64_t cluster = 0;
+    Seat from;
+    uint64_t term = 0;
+    Role role = Role::kFollower;
+    std::optional<Seat> vote;
+    bool pre_vote = false;  // The sender would vote for the receiver in the next term.
+    Stamp accepted, committed;
+    // Whole versions, if the receiver seems to lack them. Only a controller sends a proposal.
+    VersionPtr proposal, commit;
+  };
+
+  // `options` outlives this. `state` is durable.
+  Consensus(const Options& options, State state, Instant now);
+
+  // FailedPrecondition: the sender belongs to another cluster, and the note has had no effect.
+  absl::Status OnNote(const Note& note, Instant now);
+  // A state that Advance() has named is durable. Saves end in the order in which they were named.
+  void OnSaved(State state);
+
+  struct Situation {
+    // The members of the cluster that the failure detector takes for alive, without this node. At
+    // most Options::max_nodes. What is known of other nodes is dropped.
+    const std::vector<NodeId>& online;
+    Instant now;
+  };
+  struct Decision {
+    std::optional<State> save;  // To be synced.
+    std::vector<std::pair<NodeId, Note>> notes;
+  };
+  // Call it after each of the other calls, and at least once in each Options::RankUnit().
+  Decision Advance(const Situation& situation, Rng& rng);
+
+  // --- The controller --------------------------------------------------------------------------
+  // This node is the controller, and has committed all its versions, also the first of its term.
+  bool MayPropose() const {
+    return role_ == Role::kController && state_.accepted == state_.committed;
+  }
+  // Begins to replicate the next version. REQUIRES: MayPropose(); `voters` is ascending, has this
+  // node, and differs from the present list by at most one seat.
+  void Propose(std::vector<Seat> voters, std::string content);
+  // Lets another voter take over, as before this node is removed from the list.
+  void Resign(Instant now);
+  // The seat of an online peer whose notes show that it holds the newest committed version.
+  std::optional<Seat> UpToDate(const NodeId& peer) const;
+
+  Role role() const { return role_; }
+  const State& state() const { return state_; }
+
+ private:
+  // The latest that a peer has said. Terms and stamps never fall within one life.
+  struct Peer {
+    Seat seat;
+    Stamp accepted, committed;
+    bool asks_pre_vote = false;
+    bool due = true;  // This node has news for the peer.
+    Instant told = Instant::InfinitePast();
+  };
+
+  void AdoptTerm(uint64_t term);
+  void TakeVersions(const Note& note);
+  void Accept(VersionPtr version);
+  void ConsiderVote(const Note& note, Instant now);
+  void Campaign(const Situation& situation, Rng& rng);
+  void Control(const Situation& situation);
+  void Publish(std::vector<Seat> voters, std::string content);
+  void Become(Role role);
+  bool IsMajority(absl::FunctionRef<bool(const Seat&)> counts) const;
+  bool Lags(const Peer& peer) const;
+  Note NoteFor(const Peer& peer) const;
+  void TellAll();
+
+  const Options* options_;
+  State state_, durable_;
+  bool unsaved_ = false;
+  Role role_ = Role::kFollower;
+  std::optional<NodeId> controller_;  // Another node, while it seems to control this term.
+  Instant controller_heard_;
+  absl::btree_set<Seat> supporters_;  // Their pre-votes or votes, as the role says.
+  Instant rests_until_;               // This node does not stand before.
+  Instant round_ends_;
+  int lost_rounds_ = 0;
+  absl::btree_map<NodeId, Peer> peers_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_ENGINE_CONSENSUS_H_
