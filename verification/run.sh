@@ -21,6 +21,7 @@ trap 'rm -rf "$work"' EXIT
 # L1 no two leases for one shard at a time.  D1 no two majorities without a common voter.
 # C1 whoever is elected has all safe writes.  C2 no copy that has them is refused for ever.
 # C3 lost elections do not keep a living primary from going on.  O1 one shard serves a slot.
+# R1 committed versions form one chain.  R2 a controller can be elected.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
 election    | -                   | pass    |
@@ -119,6 +120,29 @@ recall      | -                   | pass    |
 recall      | ASKS_NOBODY         | O1      | -DASKS_NOBODY
 recall      | FORGETS             | O1      | -DFORGETS
 recall      | IGNORES_DEATHS      | O1      | -DIGNORES_DEATHS
+consensus | LIVE             | pass | -DLIVE
+consensus | FOUR_VERSIONS    | pass | -DVERSIONS=4 -DTERMS=2
+consensus | RESTORE          | pass | -DRESTORE -DCHANGING=8
+consensus | RESTORE_FOLLOWER | pass | -DRESTORE -DCHANGING=8 -DTERMS=2 -DVICTIM=1
+consensus | RESTORE_OF_FIVE  | pass | -DRESTORE -DNODES=5 -DLIST=31 -DVERSIONS=1 -DTERMS=2
+consensus | VOTES_FOR_OLDER  | R1   | -DVOTES_FOR_OLDER
+consensus | ACCEPTS_OLD_TERM | R1   | -DACCEPTS_OLD_TERM
+consensus | TWO_AT_ONCE      | S1   | -DTWO_AT_ONCE -DTERMS=2
+consensus | REMOVED_ACCEPTS  | R2   | -DREMOVED_ACCEPTS -DLIVE
+consensus | NO_RECOVERY      | S1   | -DRESTORE -DCHANGING=8 -DTERMS=2 -DNO_RECOVERY
+consensus | HEARS_VOTERS     | S1   | -DRESTORE -DCHANGING=8 -DTERMS=2 -DHEARS_VOTERS
+consensus | HEARS_DURABLE    | R1   | -DRESTORE -DCHANGING=8 -DTERMS=2 -DVICTIM=1 -DHEARS_DURABLE
+consensus | KEEPS_STANDING   | S1   | -DRESTORE -DCHANGING=8 -DKEEPS_STANDING
+consensus |HEARS_MAJORITY|S1| -DRESTORE -DNODES=5 -DLIST=31 -DVERSIONS=1 -DTERMS=2 -DHEARS_MAJORITY
+rows      | -                | pass |
+rows      | ELECTS_ANY       | C1   | -DELECTS_ANY
+rows      | SAME_NUMBER      | C1   | -DSAME_NUMBER
+rows      | PROCESS_ONLY     | C1   | -DPROCESS_ONLY
+rows      | UNELECTED_GIVES  | C1   | -DUNELECTED_GIVES
+rows      | ANY_SET_VERSION  | C1   | -DANY_SET_VERSION
+rows      | ADDS_UNCHECKED   | C1   | -DADDS_UNCHECKED
+rows      | NEWEST_SET_ONLY  | C1   | -DNEWEST_SET_ONLY
+rows      | RESUMES          | C1   | -DRESUMES
 '
 
 long_runs='
@@ -163,6 +187,8 @@ verdict() {
   elif ! grep -q 'errors: 1' "$log"; then echo broken
   elif grep -q 'pan:1: invalid end state' "$log"; then echo deadlock
   elif [ "$1" = reached ]; then echo reached
+  elif grep -qE 'assertion violated [A-Z][0-9] ' "$log"; then
+    sed -nE 's/.*assertion violated ([A-Z][0-9]) .*/\1/p' "$log"
   elif grep -qE 'assertion violated .*members' "$log"; then echo C2
   elif grep -qE 'assertion violated 0 ' "$log"; then echo C3
   elif grep -qE 'assertion violated .*(has&|confirmed|!\((set[23]|[rp]_won)\))' "$log"; then echo C1
