@@ -30,6 +30,8 @@ clusterkit_library(sim
     checkers/checker.cc
     checkers/checkers.cc
     checkers/durability.cc
+    checkers/restored_file.cc
+    checkers/safe_writes_kept.cc
     checkers/serving.cc
     checkers/views.cc
     checkers/voting.cc

@@ -11,6 +11,8 @@
 #include "clusterkit/node.h"
 #include "clusterkit/observer.h"
 #include "clusterkit/transport.h"
+#include "sim/checkers/restored_file.h"
+#include "sim/checkers/safe_writes_kept.h"
 #include "sim/checkers/writes_kept.h"
 #include "sim/lineage.h"
 #include "sim/safe_writer.h"
@@ -41,6 +43,22 @@ struct Data : Copy {
   std::optional<ReplicationStatus> override_status;
 };
 
+// Of a slot that it gives away, a primary takes no new keys.
+SlotSet SlotsServed(const ClusterView& view) {
+  SlotSet slots = view.slots().SlotsOf(view.self().id);
+  for (const OpenSlots::Group& group : view.open_slots().Groups()) {
+    if (group.mark.direction == SlotMigration::kExporting) slots.Remove(group.slots);
+  }
+  return slots;
+}
+
+SafeWritesKept::Primary AsPrimary(const ClusterView& view, const SlotSet& slots, Lineage data) {
+  CopySet set = view.copies().agreed;
+  // A primary that has just been elected has no set of its own yet.
+  if (set.open()) set.term = view.self().term;
+  return {view.self().id, view.self().shard, slots, std::move(set), std::move(data)};
+}
+
 }  // namespace
 
 class DataPlane::Impl {
@@ -61,6 +79,11 @@ class DataPlane::Impl {
     return heard ? cluster.LocalNow(name) - found->second.heard_at : absl::InfiniteDuration();
   }
 
+  // A replaced primary that keeps other slots founds a shard without a change of its role.
+  ShardId ShardOf(const Name& name) {
+    return cluster.Running(name) ? cluster.node(name).view()->self().shard : data[name].shard;
+  }
+
   Cluster& cluster;
   const DataPlaneOptions options;
   std::map<Name, Data> data;
@@ -69,6 +92,7 @@ class DataPlane::Impl {
   Writes writes;
   WritesKept kept;
   SafeWritesKept safe;
+  std::map<NodeId, PersistentState> saved;  // What each node has made durable last.
 };
 
 // The host of one process.
@@ -100,6 +124,12 @@ class DataPlane::Impl::Host final : public Observer, public Transport::Handler {
       Report();
     } else if (const auto* due = std::get_if<SlotTransferDue>(&event)) {
       Transfer(*due);
+    } else if (const auto* moving = std::get_if<SlotMigrationChanged>(&event)) {
+      // Whoever opens slots by hand sends their keys, too.
+      const bool exports = moving->mark && moving->mark->direction == SlotMigration::kExporting;
+      if (exports && moving->cause == SlotMigrationChanged::Cause::kCommand) {
+        SendKeys(moving->slots, moving->mark->peer);
+      }
     }
   }
 
@@ -242,7 +272,9 @@ class DataPlane::Impl::Host final : public Observer, public Transport::Handler {
     const std::shared_ptr<const ClusterView> view = View();
     if (view->self().role != Role::kPrimary) return;
     const std::optional<uint64_t> safe = safe_.Acknowledge(*view, data_.progress.offset);
-    if (safe) plane_->safe.OnAcknowledged(*view, UpTo(data_.lineage, *safe));
+    if (!safe) return;
+    if (std::exchange(served_in_, view) != view) served_ = SlotsServed(*view);
+    plane_->safe.OnAcknowledged(AsPrimary(*view, served_, UpTo(data_.lineage, *safe)));
   }
 
   // What this copy has. Its primary counts that if both speak of the same term.
@@ -380,8 +412,15 @@ class DataPlane::Impl::Host final : public Observer, public Transport::Handler {
   void Transfer(const SlotTransferDue& due) {
     plane_->cluster.After(name_, plane_->options.full_sync, [this, due] {
       if (!data_.host_alive) return Transfer(due);
+      SendKeys(due.slots, due.target);
       node().ReportSlotsTransferred(due.number, due.slots);
     });
+  }
+
+  void SendKeys(const SlotSet& slots, const NodeId& to) {
+    const Name target = plane_->cluster.NameOf(to);
+    if (!plane_->data.contains(target)) return;
+    plane_->safe.OnMigrated(AsPrimary(*View(), slots, data_.lineage), plane_->ShardOf(target));
   }
 
   const std::shared_ptr<Impl> plane_;
@@ -395,6 +434,8 @@ class DataPlane::Impl::Host final : public Observer, public Transport::Handler {
   std::set<LinkId> replicas_;
   std::map<LinkId, Instant> confirmed_at_;  // Of replicas that confirm safe writes.
   SafeWriter safe_;
+  SlotSet served_;  // By this view:
+  std::shared_ptr<const ClusterView> served_in_;
   std::optional<LinkId> upstream_;
   Endpoint upstream_address_;
   bool new_segment_ = true;
@@ -420,6 +461,9 @@ DataPlane::DataPlane(Cluster& cluster, const DataPlaneOptions& options)
   cluster.SetHostFactory([impl = impl_](const Name& name, Cluster&) {
     return std::make_unique<Impl::Host>(impl, name);
   });
+  cluster.AddSaveSink([impl = impl_](Instant, const Name&, const PersistentState& state) {
+    impl->saved.insert_or_assign(state.self, state);
+  });
 }
 
 DataPlane::~DataPlane() = default;
@@ -441,7 +485,8 @@ void DataPlane::AtRest() {
     if (!impl_->cluster.Running(name)) continue;
     const NodeView self = impl_->cluster.node(name).view()->self();
     if (self.role != Role::kPrimary || self.slot_count == 0) continue;
-    impl_->safe.AtRest(*impl_->cluster.node(name).view(), data.lineage);
+    const std::shared_ptr<const ClusterView> view = impl_->cluster.node(name).view();
+    impl_->safe.AtRest(AsPrimary(*view, SlotsServed(*view), data.lineage));
     for (const Segment& s : data.lineage) {
       surviving[s.id] = std::max(surviving[s.id], s.end - s.start);
     }
@@ -508,8 +553,21 @@ bool DataPlane::RollBack(const Name& name) {
   return data.rolled_back = true;
 }
 
-void DataPlane::OnStateRestored(const Name&) { impl_->safe.ExcuseAll(); }
+void DataPlane::OnStateRestored(const Name& name) {
+  const std::optional<PersistentState> restored = impl_->cluster.DiskOf(name);
+  const auto last = restored ? impl_->saved.find(restored->self) : impl_->saved.end();
+  if (last == impl_->saved.end()) return;
+  for (const LostPromise& promise : PromisesLost(last->second, *restored)) {
+    impl_->safe.OnRestored(promise);
+  }
+}
 
-void DataPlane::OnOverruled(const Name& name) { impl_->safe.OnGivenUp(impl_->data[name].shard); }
+void DataPlane::OnOverruled(const Name& name) { impl_->safe.OnOverruled(impl_->ShardOf(name)); }
+
+void DataPlane::OnSlotsReassigned(const SlotSet& slots, const std::string& excuse) {
+  impl_->safe.OnReassigned(slots, excuse);
+}
+
+Excuses DataPlane::excuses() const { return impl_->safe.excuses(); }
 
 }  // namespace clusterkit::sim

@@ -6,7 +6,7 @@ clusterkit_warnings(sim_support)
 
 clusterkit_test(sim_unit_test LABEL unit
   SOURCES scheduler_test.cc network_test.cc disk_test.cc checkers_test.cc copies_checkers_test.cc
-          history_test.cc machine_on_disk_test.cc script_test.cc
+          history_test.cc machine_on_disk_test.cc safe_writes_kept_test.cc script_test.cc
   LINK sim_support clusterkit::sim)
 
 clusterkit_test(sim_contract_test LABEL contract
@@ -15,7 +15,7 @@ clusterkit_test(sim_contract_test LABEL contract
 
 clusterkit_test(sim_test LABEL sim
   SOURCES cluster_test.cc handover_test.cc campaign_test.cc mass_failure_test.cc
-          observability_test.cc
+          excuses_test.cc observability_test.cc
   LINK sim_support clusterkit::sim)
 
 clusterkit_long_tests(sim_test)

@@ -48,6 +48,9 @@ struct RunResult {
   // Of every frame sent: when, from whom, to whom, how long. Equal runs have equal digests.
   uint64_t digest = 0;
   std::string trace;  // One line for each step and each event, or decision.
+  // The run is excused if this is not empty: without these excuses it would have broken a rule.
+  Excuses excuses = {};
+  bool repaired = false;  // The cluster did not heal by itself, and the simulated operator acted.
 };
 
 // The same script gives the same result, byte for byte.
@@ -70,9 +73,12 @@ class CampaignReport {
 
   uint64_t runs() const { return runs_; }
   uint64_t failed() const { return failed_; }
+  // Runs with RunResult::excuses, and with RunResult::repaired.
+  uint64_t excused() const { return excused_; }
+  uint64_t repaired() const { return repaired_; }
   const Coverage& coverage() const { return coverage_; }
-  // What was exercised: runs, virtual node-hours, and for each kind of fault, from the runs that
-  // had no other, writes lost and time with two servers.
+  // What was exercised: runs, virtual node-hours, the shares of excused and of repaired runs, and
+  // for each kind of fault, from the runs that had no other, writes lost and time with two servers.
   std::string Table() const;
 
  private:
@@ -87,6 +93,8 @@ class CampaignReport {
   absl::Duration time_, node_time_;
   Coverage coverage_;
   std::map<std::string, Row> rows_;
+  uint64_t excused_ = 0, repaired_ = 0;
+  std::map<std::string, uint64_t> runs_by_excuse_;
 };
 
 }  // namespace clusterkit::sim

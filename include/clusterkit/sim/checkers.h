@@ -40,6 +40,8 @@ struct Violation {
   std::string text;
 };
 using Violations = std::vector<Violation>;
+// The names of excuses that have suppressed a violation: see "What is excused" in docs/testing.md.
+using Excuses = std::set<std::string>;
 
 class Checker {
  public:
@@ -50,6 +52,7 @@ class Checker {
   const Violations& violations() const { return violations_; }
   // How often there was something to check. A checker that saw nothing proves nothing.
   uint64_t seen() const { return seen_; }
+  const Excuses& excuses() const { return excuses_; }
 
   // For texts: what to call a node, and what to say of when. Without them: its id, and nothing.
   using NameOf = std::function<std::string(const NodeId&)>;
@@ -62,6 +65,7 @@ class Checker {
   void Saw() { ++seen_; }
   std::string Who(const NodeId& id) const;
   void Report(std::string text);
+  void Suppressed(const std::string& excuse) { excuses_.insert(excuse); }
 
  private:
   static constexpr size_t kMostKept = 20;
@@ -71,6 +75,7 @@ class Checker {
   bool excused_ = false;
   uint64_t seen_ = 0;
   Violations violations_;
+  Excuses excuses_;
 };
 
 // A voter acknowledges at most one candidate of a shard in an epoch, also across restarts.
@@ -82,7 +87,7 @@ class OneVotePerEpoch : public Checker {
   std::vector<std::pair<ShardId, Epoch>> OnRestored(const NodeId& voter);
 
  private:
-  std::map<std::tuple<NodeId, ShardId, Epoch>, NodeId> granted_;
+  std::map<std::tuple<NodeId, ShardId, Epoch>, NodeId> granted_, forgotten_;
 };
 
 // A shard has at most one winner in an epoch.
@@ -91,13 +96,13 @@ class OneWinner : public Checker {
   OneWinner() : Checker("one-winner") {}
   void OnWin(const NodeId& winner, const ShardId& shard, Epoch epoch);
   // A voter has forgotten this election, because an operator gave it an old state file.
-  void OnVoteForgotten(const ShardId& shard, Epoch epoch) { winners_.erase({shard, epoch}); }
+  void OnVoteForgotten(const ShardId& shard, Epoch epoch);
   // A primary that forgets everybody may be elected by itself alone, in the shard that goes on
   // without it.
   void OnReset(const NodeId& node) { reset_.insert(node); }
 
  private:
-  std::map<std::pair<ShardId, Epoch>, NodeId> winners_;
+  std::map<std::pair<ShardId, Epoch>, NodeId> winners_, excused_winners_;
   std::set<NodeId> reset_;
 };
 
@@ -299,14 +304,23 @@ class OneServer : public Checker {
   // All that may serve at this moment.
   void OnServers(Instant now, const std::vector<Server>& servers);
   // These were given to somebody behind the back of who served them.
-  void ExcuseSlots(const SlotSet& slots) { excused_.Add(slots); }
+  void ExcuseSlots(const SlotSet& slots) { ExcuseSlotsAs("slots given away", slots); }
+  // The same, under a name for excuses().
+  void ExcuseSlotsAs(const std::string& excuse, const SlotSet& slots) {
+    excused_[excuse].Add(slots);
+  }
+  // The views do not tell who serves these slots. The host does, and has to check that itself.
+  void LeaveToHost(const SlotSet& slots) { left_to_host_.Add(slots); }
   // A clock has leapt, so a voter may take a lease for over that lasts until `end`.
   void ExcuseUntil(Instant end) { excused_until_ = end; }
   // How long any slot had two servers, as sampled.
   absl::Duration doubled() const { return doubled_; }
 
  private:
-  SlotSet excused_;
+  bool Excused(Instant now, const Server& one, const Server& other);
+
+  std::map<std::string, SlotSet> excused_;
+  SlotSet left_to_host_;
   Instant excused_until_ = Instant::InfinitePast();
   std::set<std::pair<NodeId, NodeId>> reported_;  // As long as it lasts.
   std::optional<Instant> doubled_since_;
@@ -361,6 +375,8 @@ class Checkers {
   // docs/testing.md.
   void BeforeAction(const Command& action);
   void AfterAction(const Command& action);
+  // From now on `forget` excuses nothing.
+  void ReportKnownDefects() { excuses_known_defects_ = false; }
   // From now on two nodes may serve a slot.
   [[deprecated("use BeforeAction")]] void ExcuseDoubleServing() { one_server.Excuse(); }
   // The node was given an old state file. Who wins and who serves is not checked any more.
@@ -389,6 +405,7 @@ class Checkers {
   void OnEvent(const Cluster::TracedEvent& traced);
   void OnElectionStarted(const Name& candidate, const ElectionStarted& started);
   void OnRestored(const PersistentState& state);
+  void BeforeForget(const Name& observer, const Name& subject);
   void OnVoteCast(const Name& voter, const VoteCast& vote);
   void Watch(const Name& name);
 
@@ -429,6 +446,9 @@ class Checkers {
     Instant at;
   };
   std::map<std::pair<NodeId, NodeId>, Asked> requests_;
+  std::map<NodeId, PersistentState> saved_;  // What each node has made durable last.
+  std::set<NodeId> forgotten_voters_;
+  bool excuses_known_defects_ = true;
 };
 
 }  // namespace clusterkit::sim

@@ -9,13 +9,14 @@
 // may be elected have it.
 //
 // Its own promises: writes-kept, no failover loses a write that Redis would keep; and
-// safe-writes-kept, no safe write is ever lost.
+// safe-writes-kept, the owner of a slot has every safe write that was acknowledged for the slot.
 
 #ifndef CLUSTERKIT_SIM_DATA_PLANE_H_
 #define CLUSTERKIT_SIM_DATA_PLANE_H_
 
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "absl/time/time.h"
 #include "clusterkit/node_core.h"
@@ -58,6 +59,7 @@ class DataPlane : public Workload {
   bool RollBack(const Name& name) override;
   void OnStateRestored(const Name& name) override;
   void OnOverruled(const Name& name) override;
+  void OnSlotsReassigned(const SlotSet& slots, const std::string& excuse) override;
 
   // --- Writes ---------------------------------------------------------------------------------
   // Each is acknowledged before it is replicated, and survives if a primary that owns slots has
@@ -65,6 +67,7 @@ class DataPlane : public Workload {
   void AtRest() override;
   Writes CountWrites() const override;
   Violations violations() const override;
+  Excuses excuses() const override;
 
  private:
   class Impl;

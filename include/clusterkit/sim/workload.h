@@ -12,6 +12,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
@@ -70,6 +71,13 @@ class Workload {
     uint64_t acknowledged = 0, lost = 0;
   };
   virtual Writes CountWrites() const;
+
+  // --- Excuses --------------------------------------------------------------------------------
+  // These slots may get an owner that lacks their data, and the run accepts that. `excuse` is the
+  // name for excuses().
+  virtual void OnSlotsReassigned(const SlotSet& slots, const std::string& excuse);
+  // The excuses without which violations() would hold more.
+  virtual Excuses excuses() const;
 };
 
 using WorkloadFactory = std::function<std::unique_ptr<Workload>(Cluster&)>;

@@ -167,7 +167,7 @@ absl::Status CheckWhole(Cluster& cluster) {
   return absl::OkStatus();
 }
 
-void Repair(Cluster& cluster, Workload& workload) {
+SlotSet Repair(Cluster& cluster, Workload& workload) {
   const std::vector<Name> awake = Awake(cluster);
   std::set<NodeId> alive;
   for (const Name& name : awake) alive.insert(cluster.IdOf(name));
@@ -203,14 +203,15 @@ void Repair(Cluster& cluster, Workload& workload) {
     nobodys.Remove(view->slots().SlotsOf(view->self().id));
     if (!taker) taker = name;
   }
-  if (nobodys.Empty() || awake.empty()) return;
+  if (nobodys.Empty() || awake.empty()) return {};
   for (const Name& name : awake) {
     if (taker || cluster.node(name).view()->self().voting == Voting::kWitness) continue;
     taker = name;
     (void)cluster.node(name).Reset(ResetMode::kSoft);
   }
-  if (!taker) return;
+  if (!taker) return {};
   (void)cluster.node(*taker).CompleteImport(nobodys);
+  return nobodys;
 }
 
 absl::Status CheckHealedInSpite(Cluster& cluster, const Workload& workload,

@@ -19,8 +19,8 @@ absl::Status CheckWhole(Cluster& cluster);
 // What an operator does about a cluster that does not heal by itself: introduces nodes that do not
 // know each other, forgets nodes that are no more, gives slots that nobody claims to somebody,
 // overrules the guard of data that is nowhere and the wait for voters that are gone, bumps the
-// epoch of who came back with an old file.
-void Repair(Cluster& cluster, Workload& workload);
+// epoch of who came back with an old file. Returns the slots that it gave away.
+SlotSet Repair(Cluster& cluster, Workload& workload);
 
 // While faults are in force: each shard that has lost its primary, but not a replica that may
 // stand and that can reach a majority of voters which can reach each other, has a new primary

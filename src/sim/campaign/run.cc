@@ -83,6 +83,7 @@ class Run {
       return CandidateIsYoung::Copy{workload_->ProgressOf(name).value_or(complete),
                                     workload_->AgeOf(name).value_or(absl::ZeroDuration())};
     });
+    if (!ExcusesKnownDefects(setup_)) checkers_.ReportKnownDefects();
     checkers_.SetTime([this] {
       return absl::StrFormat("%+.6f", absl::ToDoubleSeconds(cluster_.now() - formed_));
     });
@@ -114,7 +115,7 @@ class Run {
       if (left || departed->kind == Departure::kStop) halted_.insert(traced.node);
     }
     if (const auto* moving = std::get_if<SlotMigrationChanged>(&traced.event)) {
-      if (workload_->GuardsMovingSlots()) checkers_.one_server.ExcuseSlots(moving->slots);
+      if (workload_->GuardsMovingSlots()) checkers_.one_server.LeaveToHost(moving->slots);
     }
     const auto* ended = std::get_if<ElectionEnded>(&traced.event);
     if (ended != nullptr && ended->how == ElectionEnded::How::kNotInSync) {
@@ -237,12 +238,21 @@ class Run {
     if (name == "restore") workload_->OnStateRestored(command.words()[0]);
     // To take over in a cluster whose members were made to forget each other splits it.
     const bool splits = command.HasWord("takeover") && needs_repair_;
-    if (name == "overrule" || splits) workload_->OnOverruled(command.words()[0]);
+    const bool gives_up = name == "overrule" || splits || command.HasWord("anyway");
+    if (gives_up) workload_->OnOverruled(command.words()[0]);
+    if (name == "import" || name == "addslots" || name == "bind") {
+      const absl::StatusOr<SlotSet> slots = ParseSlots(command.words()[1]);
+      if (slots.ok()) ExcuseReassigned(*slots, "slots taken by command");
+    }
     // With safe writes nobody goes on without the latest data but by an operator's word. Who takes
     // over without votes may wait for one, too.
     const bool may_wait = name == "data" || command.HasWord("takeover");
     needs_repair_ = needs_repair_ || (setup_.options.safe_writes && may_wait);
     checkers_.AfterAction(command);
+  }
+
+  void ExcuseReassigned(const SlotSet& slots, const std::string& defect) {
+    if (ExcusesKnownDefects(setup_)) workload_->OnSlotsReassigned(slots, "known defect: " + defect);
   }
 
   void Arm(const std::string& line) {
@@ -295,7 +305,8 @@ class Run {
     for (int i = 0; i < kMostRepairs && !whole && needs_repair_; ++i) {
       Trace("", absl::StrCat("# repair: ", std::string(CheckWhole(cluster_).message())));
       result_.coverage.Count("action: repair");
-      Repair(cluster_, *workload_);
+      result_.repaired = true;
+      ExcuseReassigned(Repair(cluster_, *workload_), "slots given by repair");
       AdvanceTo(cluster_.now() + setup_.options.node_timeout);
       whole = AdvanceUntilWhole(result_.healing_bound);
     }
@@ -385,7 +396,9 @@ class Run {
     };
     for (const Checker* checker : checkers_.all()) {
       result_.coverage.Count("checked: " + checker->rule(), checker->seen());
+      result_.excuses.insert(checker->excuses().begin(), checker->excuses().end());
     }
+    result_.excuses.merge(workload_->excuses());
     add(checkers_.violations());
     add(workload_->violations());
     result_.writes = workload_->CountWrites();

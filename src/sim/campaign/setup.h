@@ -19,9 +19,15 @@ struct Setup {
   Options options;
   LinkFaults usual;
   int64_t drift = 0;
+  bool accepts_known_defects = false;  // See ExcusesKnownDefects.
 };
 
 absl::StatusOr<Setup> ReadSetup(const Command& line);
+
+// Whether the run excuses what is known to go wrong where voters and slots follow from gossip: a
+// slot gets an owner without its data, and FORGET leaves two majorities. Every excuse that is named
+// "known defect: ..." depends on this.
+bool ExcusesKnownDefects(const Setup& setup);
 
 }  // namespace clusterkit::sim
 

@@ -31,7 +31,7 @@ constexpr char kOptionKeys[] =
     " forget-ban=TIME";
 constexpr char kClusterKeys[] =
     "seed=NUMBER primaries=COUNT replicas=COUNT witnesses=COUNT uneven=SWITCH preloaded=SWITCH"
-    " latency=TIME jitter=TIME drift=COUNT faults=TEXT";
+    " latency=TIME jitter=TIME drift=COUNT faults=TEXT excuse-known-defects=SWITCH";
 
 // What follows the name of each action. A word in capitals is a kind of value, a|b is a choice,
 // and ... repeats a word. What stands in brackets, and every key=VALUE, may be left out.

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
+#include "sim/checkers/restored_file.h"
 
 namespace clusterkit::sim {
 
@@ -37,6 +38,7 @@ void Checkers::Attach(Cluster& cluster, Truth truth) {
   cluster.AddSaveSink([this](Instant, const Name&, const PersistentState& state) {
     epochs.OnDurable(state);
     durable.OnDurable(state);
+    saved_.insert_or_assign(state.self, state);
   });
   cluster.AddStartSink([this](const Name& name) {
     const NodeId& id = cluster_->IdOf(name);
@@ -94,8 +96,9 @@ void Checkers::Sample() {
 
 void Checkers::BeforeAction(const Command& action) {
   const std::string& name = action.name();
-  // Of several voters forgotten at once there can be two majorities.
-  if (name == "forget") one_server.Excuse();
+  if (name == "forget" && action.words().size() > 1) {
+    BeforeForget(action.words()[0], action.words()[1]);
+  }
   if (name == "import" || name == "addslots" || name == "bind") {
     const absl::StatusOr<std::string> text = action.Word(1, "slots");
     const absl::StatusOr<SlotSet> slots = text.ok() ? ParseSlots(*text) : text.status();
@@ -112,8 +115,24 @@ void Checkers::BeforeAction(const Command& action) {
     if (!cluster_->Running(replica)) return;
     const auto view = cluster_->node(replica).view();
     if (view->self().primary) {
-      one_server.ExcuseSlots(view->slots().SlotsOf(*view->self().primary));
+      one_server.ExcuseSlotsAs("forced failover", view->slots().SlotsOf(*view->self().primary));
     }
+  }
+}
+
+void Checkers::BeforeForget(const Name& observer, const Name& subject) {
+  static constexpr char kExcuse[] = "known defect: forget";
+  const std::vector<Name> names = cluster_->names();
+  if (!excuses_known_defects_ || !cluster_->Running(observer) || observer == subject) return;
+  if (std::ranges::find(names, subject) == names.end()) return;
+  const auto view = cluster_->node(observer).view();
+  const NodeId id = cluster_->IdOf(subject);
+  // With the node, the observer forgets the lease that it has confirmed to it.
+  one_server.ExcuseSlotsAs(kExcuse, view->slots().SlotsOf(id));
+  // A majority of all voters but one still meets each majority of all. Without two it may not.
+  if (view->IsVoter(id)) forgotten_voters_.insert(id);
+  if (forgotten_voters_.size() > 1) {
+    one_server.ExcuseSlotsAs(kExcuse, SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}}));
   }
 }
 
@@ -142,17 +161,19 @@ void Checkers::OnRestored(const Name& name) {
 }
 
 void Checkers::OnRestored(const PersistentState& state) {
+  const auto last = saved_.find(state.self);
+  if (last == saved_.end() || last->second == state) return;
+  // The voter may vote again, or support the primary that its vote has replaced.
+  for (const LostPromise& promise : PromisesLost(last->second, state)) {
+    one_server.ExcuseSlotsAs("restore", promise.slots);
+  }
   epochs.OnRestored(state.self);
   one_winner.OnReset(state.self);  // It may have forgotten who else votes.
   const VoteLedgerState ledger = state.ledger.value_or(VoteLedgerState());
   for (const auto& [shard, epoch] : one_vote.OnRestored(state.self)) {
     const auto kept = std::ranges::find(ledger.votes, shard, &VoteRecord::shard);
     if (kept != ledger.votes.end() && kept->epoch >= epoch) continue;
-    // The voter may vote again, or support the primary that its vote has replaced.
     one_winner.OnVoteForgotten(shard, epoch);
-    for (const NodeRecord& node : state.nodes) {
-      if (node.shard == shard) one_server.ExcuseSlots(state.slots.SlotsOf(node.id));
-    }
   }
 }
 

@@ -70,6 +70,28 @@ void LeaseNeedsMajority::OnLease(const NodeId& primary, Instant until,
                       backed < now ? std::string("nothing") : absl::FormatDuration(backed - now)));
 }
 
+bool OneServer::Excused(Instant now, const Server& one, const Server& other) {
+  SlotSet promised = one.slots;
+  promised.Remove(left_to_host_);
+  if (!promised.Intersects(other.slots)) return true;
+  if (now < excused_until_) {
+    Suppressed("clock leap");
+    return true;
+  }
+  if (one.given_up.contains(other.node) || other.given_up.contains(one.node)) {
+    Suppressed("single voter");
+    return true;
+  }
+  SlotSet alone = promised;
+  alone.Remove(other.slots);
+  promised.Remove(alone);
+  for (const auto& [excuse, slots] : excused_) {
+    if (promised.Intersects(slots)) Suppressed(excuse);
+    promised.Remove(slots);
+  }
+  return promised.Empty();
+}
+
 void OneServer::OnServers(Instant now, const std::vector<Server>& servers) {
   Saw();
   bool doubled = false;
@@ -79,11 +101,7 @@ void OneServer::OnServers(Instant now, const std::vector<Server>& servers) {
       const Server &one = servers[i], &other = servers[j];
       if (!one.slots.Intersects(other.slots)) continue;
       doubled = true;
-      if (now < excused_until_) continue;
-      SlotSet promised = one.slots;
-      promised.Remove(excused_);
-      if (!promised.Intersects(other.slots)) continue;
-      if (one.given_up.contains(other.node) || other.given_up.contains(one.node)) continue;
+      if (Excused(now, one, other)) continue;
       found.insert({one.node, other.node});
       if (reported_.contains({one.node, other.node})) continue;
       Report(absl::StrCat(Who(one.node), " and ", Who(other.node), " serve the same slots"));

@@ -14,6 +14,8 @@ std::string ShortShard(const ShardId& shard) { return shard.ToHex().substr(0, 8)
 void OneVotePerEpoch::OnAck(const NodeId& voter, const ShardId& shard, Epoch epoch,
                             const NodeId& candidate) {
   Saw();
+  const auto earlier = forgotten_.find({voter, shard, epoch});
+  if (earlier != forgotten_.end() && earlier->second != candidate) Suppressed("restore");
   const auto [found, first] = granted_.try_emplace({voter, shard, epoch}, candidate);
   if (first || found->second == candidate) return;
   Report(absl::StrCat("two votes of ", Who(voter), " in shard ", ShortShard(shard), " epoch ",
@@ -26,17 +28,33 @@ std::vector<std::pair<ShardId, Epoch>> OneVotePerEpoch::OnRestored(const NodeId&
     const auto& [by, shard, epoch] = vote;
     if (by == voter) elections.emplace_back(shard, epoch);
   }
-  for (const auto& [shard, epoch] : elections) granted_.erase({voter, shard, epoch});
+  for (const auto& [shard, epoch] : elections) {
+    forgotten_.insert(granted_.extract({voter, shard, epoch}));
+  }
   return elections;
 }
 
 void OneWinner::OnWin(const NodeId& winner, const ShardId& shard, Epoch epoch) {
-  if (reset_.contains(winner)) return;
+  const auto another_in = [&](const auto& winners) {
+    const auto found = winners.find({shard, epoch});
+    return found != winners.end() && found->second != winner;
+  };
+  if (another_in(excused_winners_) || (reset_.contains(winner) && another_in(winners_))) {
+    Suppressed("reset or restore");
+  }
+  if (reset_.contains(winner)) {
+    excused_winners_.try_emplace({shard, epoch}, winner);
+    return;
+  }
   Saw();
   const auto [found, first] = winners_.try_emplace({shard, epoch}, winner);
   if (first || found->second == winner) return;
   Report(absl::StrCat("two winners of shard ", ShortShard(shard), " epoch ", epoch.value, ": ",
                       Who(found->second), " and ", Who(winner)));
+}
+
+void OneWinner::OnVoteForgotten(const ShardId& shard, Epoch epoch) {
+  excused_winners_.insert(winners_.extract({shard, epoch}));
 }
 
 void CandidateIsSynced::OnRequest(const NodeId& candidate, Epoch epoch, const Progress& truth,

@@ -50,34 +50,4 @@ void WritesKept::OnPromoted(const Promotion& promotion, const Lineage& winners,
                       Who(promotion.replaced), ", ", why));
 }
 
-void SafeWritesKept::Compare(const ClusterView& primary, const Lineage& data) {
-  const auto kept = kept_.find(primary.self().shard);
-  if (kept == kept_.end() || given_up_.contains(kept->first)) return;
-  const uint64_t lost = CountMissing(kept->second.writes, data);
-  const bool given_up =
-      primary.copies().agreed.tainted && primary.self().term > kept->second.term;
-  if (lost == 0 || given_up || excused_) return;
-  Report(absl::StrCat(Who(primary.self().id), " leads its shard in term ",
-                      primary.self().term.value, " without ", lost,
-                      " writes that were called safe in term ", kept->second.term.value));
-}
-
-void SafeWritesKept::OnAcknowledged(const ClusterView& primary, const Lineage& data) {
-  Saw();
-  ++acknowledged_;
-  const Epoch term = primary.copies().agreed.term;
-  Kept& kept = kept_[primary.self().shard];
-  if (term < kept.term) {
-    // It was replaced, and does not know that yet. Its successor must have what it calls safe.
-    const uint64_t lost = CountMissing(data, kept.writes);
-    if (lost > 0 && !excused_ && !given_up_.contains(primary.self().shard)) {
-      Report(absl::StrCat(Who(primary.self().id), " calls ", lost, " writes safe in term ",
-                          term.value, " that its successor in term ", kept.term.value, " lacks"));
-    }
-    return;
-  }
-  Compare(primary, data);
-  kept = {term, data};
-}
-
 }  // namespace clusterkit::sim

@@ -4,7 +4,6 @@
 #define CLUSTERKIT_SRC_SIM_CHECKERS_WRITES_KEPT_H_
 
 #include <map>
-#include <set>
 
 #include "absl/time/time.h"
 #include "clusterkit/cluster_view.h"
@@ -51,38 +50,6 @@ class WritesKept : public Checker {
     Lineage writes;
   };
   std::map<ShardId, Kept> kept_;
-};
-
-// No safe write is lost, unless an operator had a copy elected that may lack some.
-class SafeWritesKept : public Checker {
- public:
-  SafeWritesKept() : Checker("safe-writes-kept") {}
-
-  // A primary has acknowledged safe writes. `data`: all that it had when it had executed the last
-  // of them.
-  void OnAcknowledged(const ClusterView& primary, const Lineage& data);
-  // The faults are over. `data`: what that primary has. One that was replaced may still own slots
-  // that an operator gave it; the safe writes of its shard are at its successor.
-  void AtRest(const ClusterView& primary, const Lineage& data) {
-    if (primary.PrimaryOf(primary.self().shard) == &primary.self()) Compare(primary, data);
-  }
-  // An operator had this shard go on with what its primary has, or with another primary.
-  void OnGivenUp(const ShardId& shard) { given_up_.insert(shard); }
-  // A voter has come back with an old state file: it may have forgotten a set of copies.
-  void ExcuseAll() { excused_ = true; }
-  uint64_t acknowledged() const { return acknowledged_; }
-
- private:
-  void Compare(const ClusterView& primary, const Lineage& data);
-
-  struct Kept {
-    Epoch term;
-    Lineage writes;
-  };
-  std::map<ShardId, Kept> kept_;
-  std::set<ShardId> given_up_;
-  bool excused_ = false;
-  uint64_t acknowledged_ = 0;
 };
 
 }  // namespace clusterkit::sim

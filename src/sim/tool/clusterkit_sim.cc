@@ -282,6 +282,8 @@ int Replay(const Arguments& arguments) {
     std::cerr << arguments.replay << ": " << violation.text << "\n";
     return 2;
   }
+  for (const std::string& excuse : result.excuses) std::cout << "  excused: " << excuse << "\n";
+  if (result.repaired) std::cout << "  repaired by the operator\n";
   std::cout << (result.violations.empty() ? "no rule is broken; whole again " : "last seen ")
             << result.healed_after << " after the last fault; digest "
             << absl::StrFormat("%016x", result.digest) << "\n";

@@ -1,0 +1,30 @@
+// What a node forgets when an old state file replaces the one that it saved last.
+
+#ifndef CLUSTERKIT_SRC_SIM_CHECKERS_RESTORED_FILE_H_
+#define CLUSTERKIT_SRC_SIM_CHECKERS_RESTORED_FILE_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "clusterkit/persistent_state.h"
+#include "clusterkit/slot.h"
+#include "clusterkit/types.h"
+
+namespace clusterkit::sim {
+
+// A promise about one shard that a restored node no longer knows of.
+struct LostPromise {
+  ShardId shard;
+  SlotSet slots;  // Of that shard, by either file.
+  // The promise protected the writes under in-sync sets up to this term and version. A later set
+  // needs a new majority, so it does not rest on the promise.
+  Epoch term;
+  uint64_t version = 0;
+};
+
+// Both files are of the same node. Empty if `restored` holds every promise of `last`.
+std::vector<LostPromise> PromisesLost(const PersistentState& last, const PersistentState& restored);
+
+}  // namespace clusterkit::sim
+
+#endif  // CLUSTERKIT_SRC_SIM_CHECKERS_RESTORED_FILE_H_

@@ -1,0 +1,63 @@
+// What a run excuses, and that it tells so.
+
+#include <algorithm>
+#include <string>
+
+#include "clusterkit/sim/campaign.h"
+#include "support/catch.h"
+
+namespace clusterkit::sim {
+namespace {
+
+bool Reports(const RunResult& result, const std::string& rule) {
+  return std::ranges::find(result.violations, rule, &Violation::rule) != result.violations.end();
+}
+
+TEST_CASE("a known defect is reported in a written script, and counted in a drawn one") {
+  FaultScript script{"cluster primaries=2 replicas=2 node-timeout=500ms safe-writes=on",
+                     {{absl::Seconds(2), "import p2 0-99"}}};
+  CHECK(Reports(RunScript(script), "safe-writes-kept"));
+
+  script.cluster += " faults=import";
+  const RunResult drawn = RunScript(script);
+  CHECK(drawn.violations.empty());
+  CHECK(drawn.excuses.contains("known defect: slots taken by command"));
+  CHECK_FALSE(drawn.repaired);
+
+  CampaignReport report, sum;
+  report.Add(script, drawn);
+  RunResult repaired;
+  repaired.repaired = true;
+  report.Add(script, repaired);
+  sum.Merge(report);
+  CHECK(sum.excused() == 1);
+  CHECK(sum.repaired() == 1);
+  CHECK(sum.Table().find("50.0%") != std::string::npos);
+}
+
+TEST_CASE("a move of slots needs no excuse") {
+  const RunResult result =
+      RunScript({"cluster primaries=2 replicas=2 node-timeout=500ms safe-writes=on",
+                 {{absl::Seconds(2), "move p1 0-99 p2"}}});
+  CHECK(result.violations.empty());
+  CHECK(result.excuses.empty());
+}
+
+TEST_CASE("a node that gets its own current file back excuses nothing") {
+  const RunResult result =
+      RunScript({"cluster primaries=1 replicas=3 voting=always node-timeout=500ms safe-writes=on",
+                 {{absl::Seconds(1), "crash r3"},
+                  {absl::Seconds(1), "backup r3"},
+                  {absl::Seconds(1), "restore r3"},
+                  {absl::Seconds(1), "restart r3"},
+                  {absl::Seconds(4), "partition {p1 r1 | r2 r3}"},
+                  {absl::Seconds(5), "forget p1 r3"},
+                  {absl::Seconds(5), "forget r2 r1"},
+                  {absl::Seconds(10), "heal"}}});
+  CHECK(Reports(result, "safe-writes-kept"));
+  CHECK(Reports(result, "one-server"));
+  CHECK(result.repaired);
+}
+
+}  // namespace
+}  // namespace clusterkit::sim
