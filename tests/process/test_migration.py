@@ -493,6 +493,9 @@ class Interrupted(harness.ProcessTest):
 
     def test_marks_survive_a_restart(self):
         for server in (self.source, self.target):
+            # The answer to SETSLOT does not wait for the save of a mark.
+            state = server.directory / "nodes.conf"
+            wait_until(lambda: f"[{self.slot}-" in state.read_text(), 20, "the mark is saved")
             self.heirs[server.port].kill()  # Nobody takes over.
             server.kill()
             self.assertIn(f"[{self.slot}-", (server.directory / "nodes.conf").read_text())

@@ -181,11 +181,12 @@ class Changes(harness.ProcessTest):
         publisher = cluster.primaries()[0]
         victim = cluster.replicas_of(cluster.primaries()[1])[0]
         other = cluster.replicas_of(publisher)[0]
+        bystander = Subscriber(other, "SUBSCRIBE", "c")
+        self.addCleanup(bystander.close)
         with Subscriber(victim, "SUBSCRIBE", "c") as before:
             publish(publisher, "c", ["before"])
             self.assertEqual(before.messages(1), ["before"])
-        bystander = Subscriber(other, "SUBSCRIBE", "c")
-        self.addCleanup(bystander.close)
+        self.assertEqual(bystander.messages(1), ["before"])
         victim.kill()
         publish(publisher, "c", [f"meanwhile {n}" for n in range(100)])
         self.assertEqual(bystander.messages(100), [f"meanwhile {n}" for n in range(100)])
