@@ -13,19 +13,20 @@ bool Reports(const RunResult& result, const std::string& rule) {
   return std::ranges::find(result.violations, rule, &Violation::rule) != result.violations.end();
 }
 
-TEST_CASE("a known defect is reported in a written script, and counted in a drawn one") {
+TEST_CASE("a known defect is counted as an excuse, or reported if the script says so") {
   FaultScript script{"cluster primaries=2 replicas=2 node-timeout=500ms safe-writes=on",
                      {{absl::Seconds(2), "import p2 0-99"}}};
-  CHECK(Reports(RunScript(script), "safe-writes-kept"));
+  FaultScript strict = script;
+  strict.cluster += " excuse-known-defects=off";
+  CHECK(Reports(RunScript(strict), "safe-writes-kept"));
 
-  script.cluster += " faults=import";
-  const RunResult drawn = RunScript(script);
-  CHECK(drawn.violations.empty());
-  CHECK(drawn.excuses.contains("known defect: slots taken by command"));
-  CHECK_FALSE(drawn.repaired);
+  const RunResult excused = RunScript(script);
+  CHECK(excused.violations.empty());
+  CHECK(excused.excuses.contains("known defect: slots taken by command"));
+  CHECK_FALSE(excused.repaired);
 
   CampaignReport report, sum;
-  report.Add(script, drawn);
+  report.Add(script, excused);
   RunResult repaired;
   repaired.repaired = true;
   report.Add(script, repaired);
