@@ -143,6 +143,14 @@ rows      | ANY_SET_VERSION  | C1   | -DANY_SET_VERSION
 rows      | ADDS_UNCHECKED   | C1   | -DADDS_UNCHECKED
 rows      | NEWEST_SET_ONLY  | C1   | -DNEWEST_SET_ONLY
 rows      | RESUMES          | C1   | -DRESUMES
+moves | -                   | pass |
+moves | TWO_SHARDS          | pass | -DSHARDS=2 -DVERSIONS=6
+moves | TAKE_WITHOUT_ID     | O1   | -DTAKE_WITHOUT_ID
+moves | FORCE_KEEPS_MOVE    | O1   | -DFORCE_KEEPS_MOVE
+moves | TAKES_LATE_DATA     | C1   | -DTAKES_LATE_DATA
+moves | DROPS_EARLY         | C1   | -DDROPS_EARLY
+moves | TARGET_SERVES_EARLY | O1   | -DTARGET_SERVES_EARLY
+moves | ENDS_UNCOMMITTED    | O1   | -DENDS_UNCOMMITTED
 '
 
 long_runs='
