@@ -151,6 +151,22 @@ moves | TAKES_LATE_DATA     | C1   | -DTAKES_LATE_DATA
 moves | DROPS_EARLY         | C1   | -DDROPS_EARLY
 moves | TARGET_SERVES_EARLY | O1   | -DTARGET_SERVES_EARLY
 moves | ENDS_UNCOMMITTED    | O1   | -DENDS_UNCOMMITTED
+record_leases | SLOTS+RESTART       | pass | -DSLOTS -DRESTART
+record_leases | SLOTS+BRANCH        | pass | -DSLOTS -DBRANCH
+record_leases | RESTART+BRANCH      | pass | -DRESTART -DBRANCH -DVERSIONS=4
+record_leases | LISTS               | pass | -DLISTS
+record_leases | BACKS_BOTH          | L1   | -DBACKS_BOTH
+record_leases | NO_ANSWER_FLOOR     | L1   | -DSLOTS -DNO_ANSWER_FLOOR
+record_leases | FLOOR_BY_NUMBER     | L1   | -DSLOTS -DBRANCH -DFLOOR_BY_NUMBER
+record_leases | TAKE_DROPS_FENCE    | L1   | -DSLOTS -DTAKE_DROPS_FENCE
+record_leases | BACKS_BY_PENDING    | L1   | -DRESTART -DBACKS_BY_PENDING
+record_leases | BACKS_BY_DURABLE    | L1   | -DRESTART -DBACKS_BY_DURABLE
+record_leases | SAVES_NO_PROMISES   | L1   | -DRESTART -DSAVES_NO_PROMISES
+record_leases | RELEASE_BY_TOLD     | L1   | -DRESTART -DRELEASE_BY_TOLD
+record_leases | ASSUMES_ACCEPTED    | L1   | -DRESTART -DBRANCH -DSLOTS -DASSUMES_ACCEPTED
+record_leases | NO_LIST_WAIT        | L1   | -DLISTS -DNO_LIST_WAIT
+record_leases | SKIPS_REMOVED       | L1   | -DLISTS -DSKIPS_REMOVED
+record_leases | OWN_LIST            | L1   | -DLISTS -DOWN_LIST
 '
 
 long_runs='
