@@ -22,6 +22,7 @@ trap 'rm -rf "$work"' EXIT
 # C1 whoever is elected has all safe writes.  C2 no copy that has them is refused for ever.
 # C3 lost elections do not keep a living primary from going on.  O1 one shard serves a slot.
 # R1 committed versions form one chain.  R2 a controller can be elected.
+# W1 one ballot of the switch comes into force.  W2 no node stays sealed.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
 election    | -                   | pass    |
@@ -167,6 +168,20 @@ record_leases | ASSUMES_ACCEPTED    | L1   | -DRESTART -DBRANCH -DSLOTS -DASSUME
 record_leases | NO_LIST_WAIT        | L1   | -DLISTS -DNO_LIST_WAIT
 record_leases | SKIPS_REMOVED       | L1   | -DLISTS -DSKIPS_REMOVED
 record_leases | OWN_LIST            | L1   | -DLISTS -DOWN_LIST
+switch | LIVE                | pass | -DLIVE
+switch | SETS                | pass | -DSETS -DBALLOTS=1
+switch | COUNTS_REPLICAS     | W1   | -DCOUNTS_REPLICAS
+switch | TRUSTS_ADDRESSES    | W1   | -DTRUSTS_ADDRESSES
+switch | FOUNDS_WHILE_SEALED | W1   | -DFOUNDS_WHILE_SEALED
+switch | LEAVES_SEAL         | W1   | -DLEAVES_SEAL
+switch | SEAL_TIMES_OUT      | W1   | -DSEAL_TIMES_OUT
+switch | FOUNDER_ALONE       | W2   | -DLIVE -DFOUNDER_ALONE
+switch | KEEPS_SEAL          | W2   | -DLIVE -DKEEPS_SEAL
+switch | UNSEALS_SILENTLY    | W2   | -DLIVE -DUNSEALS_SILENTLY
+switch | VOTES_WHILE_SEALED  | C1   | -DSETS -DBALLOTS=1 -DVOTES_WHILE_SEALED
+switch | COUNTS_UNADMITTED   | C1   | -DSETS -DBALLOTS=1 -DCOUNTS_UNADMITTED
+switch | VOUCHES_BY_LAST_SET | C1   | -DSETS -DBALLOTS=1 -DVOUCHES_BY_LAST_SET
+switch | IGNORES_VIEWS       | C1   | -DSETS -DBALLOTS=1 -DIGNORES_VIEWS
 '
 
 long_runs='
