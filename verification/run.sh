@@ -23,6 +23,7 @@ trap 'rm -rf "$work"' EXIT
 # C3 lost elections do not keep a living primary from going on.  O1 one shard serves a slot.
 # R1 committed versions form one chain.  R2 a controller can be elected.
 # W1 one ballot of the switch comes into force.  W2 no node stays sealed.
+# G1, G2 a forced generation costs no later write, no newer version.  G3 a side ends in one.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
 election    | -                   | pass    |
@@ -182,6 +183,14 @@ switch | VOTES_WHILE_SEALED  | C1   | -DSETS -DBALLOTS=1 -DVOTES_WHILE_SEALED
 switch | COUNTS_UNADMITTED   | C1   | -DSETS -DBALLOTS=1 -DCOUNTS_UNADMITTED
 switch | VOUCHES_BY_LAST_SET | C1   | -DSETS -DBALLOTS=1 -DVOUCHES_BY_LAST_SET
 switch | IGNORES_VIEWS       | C1   | -DSETS -DBALLOTS=1 -DIGNORES_VIEWS
+generation | -                   | pass |
+generation | ONE_CUT             | pass | -DCUTS=1
+generation | ADOPTS_BY_STAMP     | G1   | -DADOPTS_BY_STAMP
+generation | OWN_RECORD          | G2   | -DOWN_RECORD
+generation | PLEDGED_GOES_ON     | G2   | -DPLEDGED_GOES_ON
+generation | PLEDGE_TIMES_OUT    | G2   | -DPLEDGE_TIMES_OUT
+generation | ASKS_NO_PLEDGES     | G3   | -DCUTS=1 -DASKS_NO_PLEDGES
+generation | MAKERS_PLEDGE       | G3   | -DCUTS=1 -DMAKERS_PLEDGE
 '
 
 long_runs='
