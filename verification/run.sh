@@ -24,6 +24,7 @@ trap 'rm -rf "$work"' EXIT
 # R1 committed versions form one chain.  R2 a controller can be elected.
 # W1 one ballot of the switch comes into force.  W2 no node stays sealed.
 # G1, G2 a forced generation costs no later write, no newer version.  G3 a side ends in one.
+# F1 founders make one cluster.  F2 all founders end in it.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
 election    | -                   | pass    |
@@ -191,6 +192,12 @@ generation | PLEDGED_GOES_ON     | G2   | -DPLEDGED_GOES_ON
 generation | PLEDGE_TIMES_OUT    | G2   | -DPLEDGE_TIMES_OUT
 generation | ASKS_NO_PLEDGES     | G3   | -DCUTS=1 -DASKS_NO_PLEDGES
 generation | MAKERS_PLEDGE       | G3   | -DCUTS=1 -DMAKERS_PLEDGE
+founding | -                   | pass |
+founding | ONE_LOSS            | pass | -DCUT_OFF -DLOSSES=1
+founding | NO_FOUNDER_COUNT    | F1   | -DLOSSES=1 -DNO_FOUNDER_COUNT
+founding | NO_PLEDGES          | F1   | -DCUT_OFF -DLOSSES=1 -DNO_PLEDGES
+founding | CUT_OFF             | F1   | -DCUT_OFF
+founding | PLEDGES_ONCE        | F2   | -DLOSSES=1 -DPLEDGES_ONCE
 '
 
 long_runs='
