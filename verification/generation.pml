@@ -52,9 +52,9 @@ bool G1 = true, G2 = true, G3 = true;
 #endif
 
 #ifdef OWN_RECORD
-#define TOLD false
+#define TOLD(c) (maker[c] == _pid && IN(accepted, _pid))
 #else
-#define TOLD IN(accepted, _pid)
+#define TOLD(c) IN(accepted, _pid)
 #endif
 
 #ifdef ASKS_NO_PLEDGES
@@ -79,7 +79,7 @@ inline pledge(c) {
   printf("node %d pledges itself to child %d\n", _pid, c);
   pledged[c] = pledged[c] | ME;
   if
-  :: phase[c] == ASKING -> members[c] = members[c] | ME; base[c] = base[c] | TOLD
+  :: phase[c] == ASKING -> members[c] = members[c] | ME; base[c] = base[c] | TOLD(c)
   :: else
   fi
 }
