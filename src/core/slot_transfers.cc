@@ -164,7 +164,7 @@ void SlotTransfers::CarryOut(SlotMover::Decision decision) {
     // If the message is lost, the target's marks stay until another node owns the slots, or until
     // an operator ends the migration.
     outbox_.SendTo(decision.plan->target,
-                   SlotMoveStep{SlotMoveStep::Step::kDrop, std::move(decision.dropped)});
+                   SlotMoveStep{SlotMoveStep::Step::kDrop, decision.dropped});
   }
   if (!decision.agreed.Empty()) {
     effects_.Carry(shard_.slot_marks.Open(

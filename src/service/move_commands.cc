@@ -20,7 +20,7 @@ absl::Status MoveCommands::CheckMayMove() const {
 }
 
 absl::Status MoveCommands::MoveSlots(const SlotSet& slots, const NodeId& to) {
-  if (const absl::Status status = CheckMayMove(); !status.ok()) return status;
+  CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
   const std::shared_ptr<const ClusterView> view = host_.View();
   const NodeView* target = view->Find(to);
   if (target == nullptr) return absl::NotFoundError("unknown node");
@@ -45,7 +45,7 @@ absl::Status MoveCommands::MoveSlots(const SlotSet& slots, const NodeId& to) {
 }
 
 absl::Status MoveCommands::CancelMove() {
-  if (const absl::Status status = CheckMayMove(); !status.ok()) return status;
+  CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
   SlotSet stay;
   for (const SlotId slot : copy_.ledger().leaving()) stay.Add(slot);
   copy_.Write(Record::Kind::kPlan, {}, EncodePlan(stay, ShardId()));

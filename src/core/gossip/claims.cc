@@ -210,14 +210,14 @@ void Claims::LeaveLostShard() {
 
 // A peer that takes slots one by one changes its claim faster than a disk can follow. So this node
 // remembers which earlier claim is durable, and which is being saved.
-void Claims::ReplaceClaim(const NodeId& peer, SlotSet claim) {
+void Claims::ReplaceClaim(const NodeId& peer, const SlotSet& claim) {
   PeerFacts& facts = table_.facts(peer);
   facts.claim_on_disk = DurableClaimOf(peer);
   if (facts.claim_to_disk.saved_by == 0 && outbox_.saves().IsAwaited(facts.claim_saved_by)) {
     facts.claim_to_disk = {facts.claim_digest, facts.claim_saved_by};
   }
   facts.claim_digest = claim.Digest();
-  facts.claim = std::move(claim);
+  facts.claim = claim;
   facts.settled_generation = 0;
 }
 

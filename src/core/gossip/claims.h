@@ -31,7 +31,7 @@ class Claims : private Part {
   bool replaced() const { return replaced_at_.has_value(); }
 
  private:
-  void ReplaceClaim(const NodeId& peer, SlotSet claim);
+  void ReplaceClaim(const NodeId& peer, const SlotSet& claim);
   void ApplyClaim(const SlotClaim& claim);
   bool MovesOn(const Header& other) const;
 

@@ -218,7 +218,7 @@ void GossipDecider::OnCron() {
   FollowNextPrimary();
   if (!IsPrimary()) return;
   for (auto& [owner, slots] : shard_.slot_marks.ForgottenByOwners(table_)) {
-    outbox_.SendTo(owner, SlotMoveStep{SlotMoveStep::Step::kOpen, std::move(slots)});
+    outbox_.SendTo(owner, SlotMoveStep{SlotMoveStep::Step::kOpen, slots});
   }
 }
 
