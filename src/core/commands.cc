@@ -93,7 +93,7 @@ absl::Status NodeCore::Impl::Replicate(const NodeId& primary, Instant now) {
     shard_.copy_exit.Follow(std::nullopt);
     return absl::OkStatus();
   }
-  if (!table().OwnSlots().Empty()) {
+  if (table().OwnsSlots()) {
     return absl::FailedPreconditionError(
         absl::StrCat("this node owns ", table().OwnSlots().Count(), " slots"));
   }
@@ -157,7 +157,7 @@ absl::Status NodeCore::Impl::Reconfigure(const Options& options, Instant now) {
         "start");
   }
   if (options.voting == Voting::kWitness &&
-      (!IsPrimary() || !table().OwnSlots().Empty() || !shard_.slot_marks.open()->HasNoMarks())) {
+      (!IsPrimary() || table().OwnsSlots() || !shard_.slot_marks.open()->HasNoMarks())) {
     return absl::FailedPreconditionError("voting: a witness owns no slots and follows nobody");
   }
   // A host that is no longer announced is learned anew.

@@ -11,7 +11,7 @@ namespace clusterkit {
 // These checks are cheap, and run at the end of each Settle().
 void NodeCore::Impl::CheckInvariants() {
   const KnownNode& me = self();
-  const bool owns_slots = !table().OwnSlots().Empty();
+  const bool owns_slots = table().OwnsSlots();
   if (IsPrimary()) {
     CLUSTERKIT_CHECK(!me.primary.has_value());
   } else {

@@ -193,8 +193,7 @@ void NodeCore::Impl::ReportDataPresent(bool present, Instant now) {
 void NodeCore::Impl::ReportStepDown(const std::optional<std::vector<NodeId>>& successors,
                                     Instant now) {
   Begin(now);
-  if (successors && (!IsPrimary() || table().OwnSlots().Empty() || process_.options.redis_peers))
-    return;
+  if (successors && (!IsPrimary() || !table().OwnsSlots() || process_.options.redis_peers)) return;
   // A successor may be elected without this node's knowledge, so this node's term is over.
   if (shard_.data_guard.OnStepDown(successors)) shard_.copy_sets.OnNewRole();
   Settle();

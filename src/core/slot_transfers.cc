@@ -131,7 +131,7 @@ void SlotTransfers::OnLeftShard(const NodeId& peer, const ShardId& shard) {
   if (plan && plan->target != peer) plan.reset();
   if (exporting.Empty() && !plan) return;
   // All slots are given away; Advance() tells where they are.
-  if (table_.OwnSlots().Empty()) return;
+  if (!table_.OwnsSlots()) return;
   const NodeView* head = View().PrimaryOf(shard);
   if (head == nullptr || head->id == peer || head->id == table_.self_id()) {
     effects_.Carry(shard_.slot_marks.Close(exporting, Cause::kPeerGone));

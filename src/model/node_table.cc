@@ -95,10 +95,16 @@ bool NodeTable::IsBetterSuccessor(const NodeId& node, const NodeId& than) const 
 const SlotSet& NodeTable::OwnSlots() const {
   if (own_slots_generation_ != generation_) {
     own_slots_ = slots_->SlotsOf(self_);
+    owns_slots_ = !own_slots_.Empty();
     own_digest_ = own_slots_.Digest();
     own_slots_generation_ = generation_;
   }
   return own_slots_;
+}
+
+bool NodeTable::OwnsSlots() const {
+  OwnSlots();
+  return owns_slots_;
 }
 
 uint64_t NodeTable::OwnDigest() const {

@@ -121,6 +121,7 @@ class NodeTable {
   const SlotMap& slots() const { return *slots_; }
   SlotMap& EditSlots();
   const SlotSet& OwnSlots() const;  // Of this node.
+  bool OwnsSlots() const;           // Cheaper than a look at the set.
   uint64_t OwnDigest() const;       // Of those slots.
   Epoch ConfigEpochOf(const NodeId& id) const;
   // The config epoch of an owner of slots, for a comparison with that of a claimant. Of two
@@ -158,6 +159,7 @@ class NodeTable {
   bool all_well_ = false;
   uint64_t generation_ = 1;
   mutable SlotSet own_slots_;
+  mutable bool owns_slots_ = false;
   mutable uint64_t own_digest_ = 0;
   mutable uint64_t own_slots_generation_ = 0;
 };

@@ -39,7 +39,7 @@ Candidate::Candidate(const Platform& platform, Voters& voters, LeaseGrants& gran
       claims_(claims) {}
 
 void Candidate::Advance() {
-  const bool leads = IsPrimary() && !table_.OwnSlots().Empty() && !shard_.data_guard.active();
+  const bool leads = IsPrimary() && table_.OwnsSlots() && !shard_.data_guard.active();
   if (std::exchange(doubted_, false) && leads) StandForOwnPlace();
   if (process_.gone || HostIsStalled()) return;  // This node could not serve after a win.
   // The steps may rebuild View(), so this function holds on to the coordinator's view.

@@ -192,7 +192,7 @@ void Claims::LeaveEmptyShard() {
 // Two primaries cannot share the voters' record of one shard, so the replaced primary founds a new
 // shard.
 void Claims::LeaveLostShard() {
-  if (!IsPrimary() || self().term.value == 0 || table_.OwnSlots().Empty()) {
+  if (!IsPrimary() || self().term.value == 0 || !table_.OwnsSlots()) {
     replaced_at_.reset();
     return;
   }

@@ -28,7 +28,7 @@ void InSyncSets::Advance() {
   const std::shared_ptr<const ClusterView> view = SharedView();
   const ShardId shard = self().shard;
   // An importing primary has keys before it owns its first slot.
-  const bool has_data = !table_.OwnSlots().Empty() || !shard_.slot_marks.open()->HasNoMarks();
+  const bool has_data = table_.OwnsSlots() || !shard_.slot_marks.open()->HasNoMarks();
   const bool leads = IsPrimary() && has_data && !shard_.data_guard.active();
   const auto leaving = [this](const NodeId& id) {
     return table_.Find(id) != nullptr && table_.facts(id).leaves_shard;

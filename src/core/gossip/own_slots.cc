@@ -146,7 +146,7 @@ void OwnSlots::Give(const SlotSet& slots, const NodeId& to) {
   moves_.OnLost(own);
   heartbeats_.Announce();
   TakeDue();
-  if (!table_.OwnSlots().Empty()) return;
+  if (table_.OwnsSlots()) return;
   if (!claims_.MayChangeShard()) return shard_.empty_shard.OnLastSlotTaken(to);
   role_.BecomeReplica(to, RoleChanged::Cause::kReplaced);
 }
@@ -155,7 +155,7 @@ void OwnSlots::Give(const SlotSet& slots, const NodeId& to) {
 // replaced, or is about to be, would outbid its successor.
 bool OwnSlots::MayTake() {
   if (shard_.handover.busy() || voters_.coordinator().RoundOpen(self().shard, now_)) return false;
-  if (table_.OwnSlots().Empty()) return shard_.serving.reason() != DownReason::kMinority;
+  if (!table_.OwnsSlots()) return shard_.serving.reason() != DownReason::kMinority;
   return voters_.quorum().Confirmed(View(), now_);
 }
 

@@ -199,7 +199,7 @@ void PeerRoles::PassOn(const NodeId& owner, const NodeId& heir) {
 // A primary with slots learns of its replacement by losing them. A primary without slots can be
 // replaced, too, while it imports its first slots.
 void PeerRoles::FollowSuccessor(const Header& header) {
-  if (!IsPrimary() || !table_.OwnSlots().Empty() || options_.voting == Voting::kWitness) return;
+  if (!IsPrimary() || table_.OwnsSlots() || options_.voting == Voting::kWitness) return;
   if (SameShard(header.shard, self().shard) && header.term > self().term) {
     role_.FollowSoon(header.sender, RoleChanged::Cause::kReplaced);
   }
