@@ -289,7 +289,7 @@ def commands_of(kind: str) -> Iterator[Tuple[List[str], str]]:
         program = str(OUT / name)
         if kind == "campaign":
             for script in sorted((ROOT / "tests/sim/found").glob("*.txt")):
-                yield [program, "--replay", str(script)], r"^  ([a-z-]+: .*?)$"
+                yield [program, "--replay", str(script)], r"^  (?!excused)([a-z-]+: .*?)$"
             yield ([program, "--seeds", SEEDS, "--jobs", "1", "--no-coverage"],
                    r"^seed \d+:\n  (.*?)$")
         elif kind == "scenario":
