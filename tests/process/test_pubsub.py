@@ -190,6 +190,8 @@ class Changes(harness.ProcessTest):
         victim.kill()
         publish(publisher, "c", [f"meanwhile {n}" for n in range(100)])
         self.assertEqual(bystander.messages(100), [f"meanwhile {n}" for n in range(100)])
+        # A FAIL that came only after the restart would drop messages.
+        wait_until(lambda: "fail" in publisher.sees(victim.port).flags, 30, "the node has failed")
         victim.start()
         with Subscriber(victim, "SUBSCRIBE", "c") as after:
             reach(publisher, after, "c", "again")
