@@ -46,7 +46,8 @@ TEST_CASE("a move of slots needs no excuse") {
 
 TEST_CASE("a node that gets its own current file back excuses nothing") {
   const RunResult result =
-      RunScript({"cluster primaries=1 replicas=3 voting=always node-timeout=500ms safe-writes=on",
+      RunScript({"cluster primaries=1 replicas=3 voting=always node-timeout=500ms safe-writes=on "
+                 "excuse-known-defects=off",
                  {{absl::Seconds(1), "crash r3"},
                   {absl::Seconds(1), "backup r3"},
                   {absl::Seconds(1), "restore r3"},
