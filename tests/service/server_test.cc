@@ -26,15 +26,18 @@ namespace {
 // A cluster of one node, on the thread of the test.
 struct TestServer {
   explicit TestServer(ServerOptions options = ServerOptions()) {
-    RawSocket probe;
-    // The bus has a port 10000 above.
-    options.port = static_cast<uint16_t>(10000 + probe.Listen(1) % 40000);
     options.node = Options::Loopback();
     options.directory = dir.path();
-    options.founders = {{options.host, options.port}};
     options.copies = 1;
-    port = options.port;
-    auto started = Server::Start(options, &machine);
+    absl::StatusOr<std::unique_ptr<Server>> started = absl::UnavailableError("not tried");
+    // Another test may be using one of the server's ports.
+    for (int tries = 0; tries < 20 && absl::IsUnavailable(started.status()); ++tries) {
+      RawSocket probe;
+      // The bus has a port 10000 above.
+      port = options.port = static_cast<uint16_t>(10000 + probe.Listen(1) % 40000);
+      options.founders = {{options.host, options.port}};
+      started = Server::Start(options, &machine);
+    }
     INFO(started.status());
     REQUIRE(started.ok());
     server = *std::move(started);
