@@ -50,6 +50,7 @@ PUBLIC: Dict[str, str] = {
     "options.h": "model",
     "persistent_state.h": "model",
     "ready.h": "model",
+    "record.h": "model",
     "replication_status.h": "model",
     "routing.h": "model",
     "slot.h": "model",

@@ -24,6 +24,8 @@ clusterkit_library(core
     model/node_table.cc
     model/options.cc
     model/owners_heard.cc
+    model/record.cc
+    model/record_content.cc
     model/routing.cc
     model/shard_leader.cc
     model/slot.cc
@@ -43,6 +45,11 @@ clusterkit_library(core
     engine/lease_quorum.cc
     engine/membership.cc
     engine/own_copy.cc
+    engine/record_draft.cc
+    engine/record_leases.cc
+    engine/record_note.cc
+    engine/record_recovery.cc
+    engine/record_switch.cc
     engine/replica_migration.cc
     engine/serving.cc
     engine/slot_marks.cc
@@ -83,6 +90,20 @@ clusterkit_library(core
     core/gossip/own_slots.cc
     core/gossip/peer_roles.cc
     core/gossip/voters.cc
+    core/record/absences.cc
+    core/record/agreement.cc
+    core/record/candidacy.cc
+    core/record/controller.cc
+    core/record/exports.cc
+    core/record/in_sync.cc
+    core/record/keeper.cc
+    core/record/leases.cc
+    core/record/orders.cc
+    core/record/projection.cc
+    core/record/record_commands.cc
+    core/record/record_decider.cc
+    core/record/status.cc
+    core/record/switching_decider.cc
   PUBLIC absl::status absl::statusor absl::strings absl::time absl::span
          absl::function_ref absl::any_invocable absl::btree)
 

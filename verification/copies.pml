@@ -14,7 +14,7 @@
  * given now by voters that heard nothing in between; votes of lost elections are the
  * same as voters that do not hear of sets.  (election.pml looks at votes closely.)
  *
- * docs/rules.md has the rules of safe writes; the -D switches plant defects.
+ * docs/versioning.md has the rules of safe writes; the -D switches plant defects.
  */
 
 #ifndef MOST1

@@ -13,6 +13,7 @@
 #include "clusterkit/copy_set.h"
 #include "clusterkit/node_details.h"
 #include "clusterkit/open_slots.h"
+#include "clusterkit/record.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/slot_map.h"
 #include "clusterkit/time.h"
@@ -74,6 +75,7 @@ struct OwnSituation {
   std::shared_ptr<const ServeLease> lease;              // Never null.
   std::shared_ptr<const OpenSlots> open_slots;          // Null: none.
   std::shared_ptr<const ShardCopies> copies = nullptr;  // Null: no safe writes.
+  std::shared_ptr<const RecordStatus> record = nullptr;  // Its voters are among the nodes.
 };
 
 // Immutable but for the lease. Safe to read from any thread, for as long as one holds it.
@@ -101,13 +103,16 @@ class ClusterView {
   const OpenSlots& open_slots() const { return *own_.open_slots; }
   // Whether safe writes are possible, and which copies must have them.
   const ShardCopies& copies() const { return *own_.copies; }
+  // Null unless the cluster keeps a record.
+  const RecordStatus* record() const { return own_.record.get(); }
 
   // From this moment on the host must not execute or acknowledge any request for this node's slots.
   // The node puts the moment off all the time, also while the view stays the same. So read it anew
   // for each request.
   Instant serve_until() const { return own_.lease->until(); }
 
-  // A voter is a primary that owns at least one slot, or a node with Voting::kAlways or kWitness.
+  // The record names the voters. Without a record, a voter is a primary that owns at least one
+  // slot, or a node with Voting::kAlways or kWitness.
   // Failed nodes are voters, too. Quorum, failure reports and votes all count these nodes.
   bool IsVoter(const NodeId& id) const;
   const std::vector<NodeId>& voters() const { return voters_; }  // Ascending.

@@ -48,6 +48,9 @@ class Dialect {
   // the node closes the link; frames that were added before the error are heard all the same.
   virtual absl::Status Hear(LinkId link, std::string_view bytes, Instant now,
                             std::vector<Frame>& in) = 0;
+
+  // Whether Heartbeat::record arrives as it was sent. If not, the node keeps no record.
+  virtual bool CarriesRecord() const { return false; }
 };
 
 }  // namespace clusterkit

@@ -119,6 +119,8 @@ struct Heartbeat {
   std::vector<GossipEntry> gossip;
   // Who knows such a node forgets it, too. The receiver may be among them.
   std::vector<ForgottenNode> forgotten;
+  // What the sender says of the record, in the core's own encoding. See Dialect::CarriesRecord.
+  std::string record = {};
   friend bool operator==(const Heartbeat&, const Heartbeat&) = default;
 };
 

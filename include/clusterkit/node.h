@@ -103,6 +103,10 @@ class Node {
   // A command that does not return OK has changed nothing. Each of them returns Unavailable if the
   // node has halted because a save failed (see Halted). Effects follow the call: see AfterEffects.
   //
+  // In a cluster with a record, commands that change slots, roles or members are requests to the
+  // voters. OK then says that the request is on its way, and a RecordEvent tells of a refusal.
+  // ResourceExhausted: 1024 requests are waiting.
+  //
   // Introduces this node to the node at `bus`. Gossip then introduces both to all others. Ends in
   // the event NodeAdded or MeetFailed. While nobody listens at the address, this node dials it
   // again for Options::HandshakeTimeout(). InvalidArgument: no usable address. ResourceExhausted:
@@ -111,12 +115,18 @@ class Node {
   // Makes this node the owner of slots that have none. AlreadyExists: a slot has an owner.
   // FailedPrecondition: this node is a replica or a witness.
   absl::Status AddSlots(const SlotSet& slots);
-  // Takes slots from their owners, in the view of this node only. NotFound: a slot has no owner.
+  // Takes slots from their owners, in the view of this node only. With a record, this node's own
+  // slots lose their owner everywhere, and others stay until AddSlots takes them. NotFound: a slot
+  // has no owner.
   absl::Status RemoveSlots(const SlotSet& slots);
   // Makes this node the owner of slots, whoever owned them before. Their data is here already. This
   // node gets a config epoch above all known ones, so that everybody believes it.
+  // With a record, slots that their owner does not export to this shard taint this shard.
   // FailedPrecondition: this node is a replica or a witness.
   absl::Status CompleteImport(const SlotSet& slots);
+  // As CompleteImport, but with a record only for slots that their owner still exports to this
+  // shard (BeginExport), or that have no owner. Other slots stay where they are, without an event.
+  absl::Status FinishImport(const SlotSet& slots);
   // Makes this node a replica of `primary`. The host checks first that it holds no data of its own.
   // OK without effect if this node follows that primary already.
   //
@@ -139,7 +149,7 @@ class Node {
   // one, and peers would take long to follow.
   absl::Status SetConfigEpoch(Epoch epoch);
   // Raises the config epoch of this node above all others, without asking anybody. False, and
-  // nothing happens, if it is above all others already.
+  // nothing happens, if it is above all others already, or if the cluster keeps a record.
   bool BumpEpoch();
 
   // --- Slots between two shards. Spec: "Cluster live reconfiguration" -----------------------
@@ -198,8 +208,17 @@ class Node {
 
   // Lets this node serve although its data is missing; see ReportDataPresent. Also lets it vote
   // without what lost voters knew. Both can lose safe writes, and CopySet::tainted says so.
-  // FailedPrecondition: this node is not held back.
+  // With a record and no majority, after a takeover or a Forget that still waits: as Recover, but
+  // shards without any copy keep their slots. FailedPrecondition: this node is not held back.
   absl::Status OverruleDataGuard();
+  // Says what Recover would give up, by what this node reaches now. Changes nothing.
+  // FailedPrecondition: this node is no member of a cluster with a record.
+  absl::StatusOr<RecoveryPlan> PlanRecovery();
+  // Gets the cluster going again when a majority of the voters, or all in-sync copies of a shard,
+  // are gone for good. Call it at one node. What `plan` names may be lost, and CopySet::tainted
+  // says so. FailedPrecondition: as above, or the plan is empty, or PlanRecovery would return
+  // another plan by now.
+  absl::Status Recover(const RecoveryPlan& plan);
   // Changes options at run time: all but the cluster's name, the seed, redis_peers, and the
   // limits of nodes, frames and queues. Peers hear of another address in the next messages, and
   // dial that address. The bus goes on listening where it did. InvalidArgument: see
@@ -209,7 +228,8 @@ class Node {
 
   // Calls `then` from the event loop when everything that was asked of this node so far has taken
   // effect: it is saved, view() shows it, and events have told of it. Answer your own operator
-  // then. `then` is not called if the node halts or is destroyed before.
+  // then. A request to the voters is awaited while a majority of them is within reach. `then` is
+  // not called if the node halts or is destroyed before.
   void AfterEffects(absl::AnyInvocable<void()> then);
   // Saves the state durably although it has not changed: for a state file that was deleted. Calls
   // `done` from the event loop with the store's answer; never if the node halts or is destroyed

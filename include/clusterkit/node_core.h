@@ -23,6 +23,7 @@
 #include "clusterkit/options.h"
 #include "clusterkit/persistent_state.h"
 #include "clusterkit/ready.h"
+#include "clusterkit/record.h"
 #include "clusterkit/replication_status.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
@@ -45,7 +46,8 @@ enum class FailoverMode : uint8_t {
   // gone for good. CopySet::tainted tells of it from then on.
   kElectAnyway,
   // Takes the slots without asking anybody. For when no majority is left; two sides of a partition
-  // that both do it both serve.
+  // that both do it both serve. With a record it acts as kElectAnyway, and without a majority
+  // Node::OverruleDataGuard must follow.
   kTakeover,
 };
 
@@ -90,6 +92,12 @@ class NodeCore {
   static absl::StatusOr<std::unique_ptr<NodeCore>> Create(const Options& options,
                                                           std::optional<PersistentState> state,
                                                           uint64_t seed, Instant now);
+  // The same for a host that carries Heartbeat::record, PersistentState::record and
+  // Ready::record_events. Only such a node founds or joins a record. `store`: see
+  // StateStore::Identity.
+  static absl::StatusOr<std::unique_ptr<NodeCore>> CreateWithRecord(
+      const Options& options, std::optional<PersistentState> state, uint64_t store, uint64_t seed,
+      Instant now);
   virtual ~NodeCore() = default;
 
   // --- Inputs --------------------------------------------------------------------------------
@@ -123,6 +131,8 @@ class NodeCore {
   virtual absl::Status AddSlots(const SlotSet& slots, Instant now) = 0;
   virtual absl::Status RemoveSlots(const SlotSet& slots, Instant now) = 0;
   virtual absl::Status CompleteImport(const SlotSet& slots, Instant now) = 0;
+  virtual absl::Status FinishImport(const SlotSet& slots, Instant now) = 0;
+  virtual absl::Status Recover(const RecoveryPlan& plan, Instant now) = 0;
   virtual absl::Status Replicate(const NodeId& primary, Instant now) = 0;
   virtual absl::Status Forget(const NodeId& node, Instant now) = 0;
   virtual absl::Status Reset(ResetMode mode, Instant now) = 0;
@@ -162,6 +172,9 @@ class NodeCore {
   // each input, and ends the process if it finds one. Takes time; tests do it.
   virtual void SetThorough(bool on) = 0;
   virtual const Options& options() const = 0;
+  virtual absl::StatusOr<RecoveryPlan> PlanRecovery() = 0;
+  // Whether a command waits for a commit that is likely to come.
+  virtual bool AwaitsCommit() const = 0;
 
  private:
   class Impl;  // The only one that derives.

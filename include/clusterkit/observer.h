@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "clusterkit/event.h"
+#include "clusterkit/record.h"
 #include "clusterkit/time.h"
 
 namespace clusterkit {
@@ -26,6 +27,11 @@ class Observer {
   // A line for the operator's log about trouble that the node goes on with, or about its end: a
   // state file that was edited, a save that failed. Loop thread. The rules of OnEvent apply.
   virtual void OnWarning(std::string_view /*text*/) {}
+  // News of the record. The rules of OnEvent apply. Unless this is overridden, warnings go to
+  // OnWarning.
+  virtual void OnRecordEvent(const RecordEvent& event, Instant /*now*/) {
+    if (event.IsWarning()) OnWarning(event.text);
+  }
 };
 
 }  // namespace clusterkit

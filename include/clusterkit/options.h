@@ -113,7 +113,8 @@ struct Options {
   // means RoundLength(). At least 1 ms.
   std::optional<absl::Duration> copy_timeout = std::nullopt;
 
-  // Whether this node votes while it owns no slots. With one primary and one replica that vote
+  // With a record only kWitness matters, because the cluster chooses its voters. Without one:
+  // whether this node votes while it owns no slots. With one primary and one replica that vote
   // always, and one witness, a cluster survives the loss of any of them. Set it alike on all nodes
   // that own slots or replicate, and change it at run time on one node at a time.
   Voting voting = Voting::kWithSlots;
@@ -146,6 +147,19 @@ struct Options {
 
   // Tests and simulations set it; otherwise Node::Start draws one from the operating system.
   std::optional<uint64_t> seed;
+
+  // --- The record: docs/safe_writes.md ---------------------------------------------------------
+
+  // A cluster with safe writes switches to a record, for good, when all its nodes allow that. While
+  // one node does not, the cluster keeps the rules of release 0.1, and can go back to that release.
+  // Read once, at the start, and without effect on a node that has once begun to switch.
+  bool allow_record = true;
+  // The cluster chooses the greatest odd number of voters up to this. 1 to 15. The record holds the
+  // value in force, which changes when all members that are online have another, equal value.
+  int max_voters = 5;
+  // A member that is gone for so long is retired, unless it votes or holds an in-sync copy. It
+  // joins again by itself if it returns. Unset means 20 x node_timeout. At least 1 ms.
+  std::optional<absl::Duration> retire_after = std::nullopt;
 
   // The defaults above: one data centre.
   static Options Lan();
@@ -185,6 +199,7 @@ struct Options {
   absl::Duration HandshakeTimeout() const;  // max(node_timeout, 1 s)
   absl::Duration CopyTimeout() const;       // copy_timeout or its default
   absl::Duration HostStallTimeout() const;  // host_stall_timeout or its default
+  absl::Duration RetireAfter() const;       // retire_after or its default
 };
 
 // No round is longer than this, whatever a candidate's node_timeout.

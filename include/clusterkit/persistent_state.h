@@ -6,6 +6,7 @@
 #include <concepts>
 #include <initializer_list>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -139,6 +140,9 @@ struct PersistentState {
   std::vector<NodeRecord> nodes;  // Ascending by id, self included, one entry a node.
   SlotMap slots;                  // Every owner is among `nodes`.
   OpenSlots open_slots;           // Of this node.
+  // The record and this node's promises, in the core's own encoding; about 100 bytes more a node.
+  // Only with a `ledger`. See StateStore::CarriesRecord.
+  std::string record = {};
   friend bool operator==(const PersistentState&, const PersistentState&) = default;
 };
 

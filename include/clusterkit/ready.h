@@ -12,6 +12,7 @@
 #include "clusterkit/event.h"
 #include "clusterkit/message.h"
 #include "clusterkit/persistent_state.h"
+#include "clusterkit/record.h"
 #include "clusterkit/trace.h"
 #include "clusterkit/types.h"
 
@@ -53,10 +54,11 @@ struct Ready {
   std::vector<Outbound> sends;              // Best effort, as above.
   std::shared_ptr<const ClusterView> view;  // Null if unchanged.
   std::vector<StampedEvent> events;         // After the view they speak of.
+  std::vector<RecordEvent> record_events = {};  // After `events`.
 
   bool empty() const {
     return trace.empty() && dials.empty() && prompt.empty() && hangups.empty() && !save &&
-           sends.empty() && !view && events.empty();
+           sends.empty() && !view && events.empty() && record_events.empty();
   }
 };
 

@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_STATE_STORE_H_
 #define CLUSTERKIT_STATE_STORE_H_
 
+#include <cstdint>
 #include <string>
 
 #include "absl/functional/any_invocable.h"
@@ -30,6 +31,12 @@ class StateStore {
   // mix. With `sync`, `done(OK)` means durable. `done` is called once, on the loop thread,
   // possibly before Save returns. At most one Save is under way: the caller waits for `done`.
   virtual void Save(const PersistentState& state, bool sync, Done done) = 0;
+
+  // Whether Load returns PersistentState::record as it was saved. If not, the node keeps no record.
+  virtual bool CarriesRecord() const { return false; }
+  // Names the place where the state is kept: the same after a restart, and another for a copy of
+  // the state. A node whose state is a copy does not vote until it is readmitted.
+  virtual uint64_t Identity() const { return 0; }
 };
 
 }  // namespace clusterkit

@@ -22,6 +22,9 @@ struct RemoveSlots {
 struct CompleteImport {
   SlotSet slots;
 };
+struct FinishImport {
+  SlotSet slots;
+};
 struct BindSlots {
   SlotSet slots;
   NodeId owner;
@@ -44,13 +47,17 @@ struct SetConfigEpoch {
 };
 struct BumpEpoch {};  // AlreadyExists: there was nothing to do.
 struct OverruleDataGuard {};
+struct Recover {
+  RecoveryPlan plan;
+};
 
 }  // namespace command
 
-using Command = std::variant<command::AddSlots, command::RemoveSlots, command::CompleteImport,
-                             command::BindSlots, command::Replicate, command::Forget,
-                             command::Reset, command::Failover, command::SetConfigEpoch,
-                             command::BumpEpoch, command::OverruleDataGuard>;
+using Command =
+    std::variant<command::AddSlots, command::RemoveSlots, command::CompleteImport,
+                 command::BindSlots, command::Replicate, command::Forget, command::Reset,
+                 command::Failover, command::SetConfigEpoch, command::BumpEpoch,
+                 command::OverruleDataGuard, command::FinishImport, command::Recover>;
 
 }  // namespace clusterkit
 

@@ -59,6 +59,14 @@ absl::Status NodeCore::Impl::CompleteImport(const SlotSet& slots, Instant now) {
   return Execute(command::CompleteImport{slots}, now);
 }
 
+absl::Status NodeCore::Impl::FinishImport(const SlotSet& slots, Instant now) {
+  return Execute(command::FinishImport{slots}, now);
+}
+
+absl::Status NodeCore::Impl::Recover(const RecoveryPlan& plan, Instant now) {
+  return Execute(command::Recover{plan}, now);
+}
+
 absl::Status NodeCore::Impl::BindSlots(const SlotSet& slots, const NodeId& owner, Instant now) {
   return Execute(command::BindSlots{slots, owner}, now);
 }

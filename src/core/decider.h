@@ -6,11 +6,13 @@
 #ifndef CLUSTERKIT_CORE_DECIDER_H_
 #define CLUSTERKIT_CORE_DECIDER_H_
 
+#include <memory>
 #include <optional>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "clusterkit/message.h"
 #include "clusterkit/metrics.h"
 #include "clusterkit/persistent_state.h"
@@ -30,7 +32,7 @@ class Decider {
 
   // --- What peers say --------------------------------------------------------------------------
   // Returns false if the message must be dropped and must not count as a sign of life.
-  virtual bool Hears(const Header& header) = 0;
+  virtual bool Hears(Link& link, const Message& message) = 0;
   // Handles the header, before the body. `current` is false if the sender has sent a later header
   // on its other link.
   virtual void OnHeader(Link& link, const Message& message, bool current) = 0;
@@ -47,10 +49,15 @@ class Decider {
   virtual void OnNodeRemoved(const NodeId& node) = 0;
   virtual void OnNewRole() = 0;
   virtual void OnReplicationReported() = 0;
-  virtual void OnSaved() = 0;
+  // Returns whether the save may have consequences to draw.
+  virtual bool OnSaved() = 0;
+  // A peer has found another process with this node's id, and this one ends.
+  virtual void OnTwin() {}
   virtual void OnCron() = 0;
   // Draws the consequences of an input, after the health of the nodes was evaluated.
   virtual void Decide() = 0;
+  // Returns the decider that replaces this one from now on, if any.
+  virtual std::unique_ptr<Decider> TakeSuccessor() { return nullptr; }
   // Returns the end of the lease that the voters grant this primary, if they grant one.
   virtual std::optional<Instant> LeaseEnd() = 0;
 
@@ -76,6 +83,10 @@ class Decider {
   virtual const CopySet& AcceptedSet() const = 0;
   // Returns whether the decider has nothing under way that time alone advances.
   virtual bool AtRest() const = 0;
+  virtual bool AwaitsCommit() const { return false; }  // See NodeCore, as the next.
+  virtual absl::StatusOr<RecoveryPlan> PlanRecovery() {
+    return absl::FailedPreconditionError("this cluster keeps no record");
+  }
   virtual Instant NextDeadline() const = 0;
   virtual void Save(PersistentState& state) const = 0;
   virtual void Measure(Metrics::Gauges& gauges) const = 0;

@@ -227,6 +227,7 @@ void Handshake::EndIfTwin(const Link& link, const Goodbye& goodbye) {
   if (!peer || table_.Find(*peer) == nullptr || !goodbye.text.starts_with(kTwinText)) return;
   shard_.serving.Revoke();
   process_.gone = true;
+  decider_->OnTwin();
   connections_.CloseAll();
   Emit(Halted{absl::AlreadyExistsError(
       absl::StrCat(goodbye.text, ". End one of them, or remove the copied state file"))});

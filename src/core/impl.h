@@ -35,9 +35,13 @@ namespace clusterkit {
 
 class NodeCore::Impl final : public NodeCore {
  public:
+  // `store`: see Process.
+  static absl::StatusOr<std::unique_ptr<NodeCore>> Make(const Options& options,
+                                                        std::optional<PersistentState> state,
+                                                        std::optional<uint64_t> store,
+                                                        uint64_t seed, Instant now);
   // `loaded` is null on a first start.
-  Impl(const Options& options, KnownNode self, uint64_t seed, const PersistentState* loaded,
-       Instant now);
+  Impl(Process process, KnownNode self, const PersistentState* loaded);
 
   void OnSaved(uint64_t number, Instant now) override;
   void OnTick(Instant now) override;
@@ -68,6 +72,10 @@ class NodeCore::Impl final : public NodeCore {
   absl::Status AddSlots(const SlotSet& slots, Instant now) override;
   absl::Status RemoveSlots(const SlotSet& slots, Instant now) override;
   absl::Status CompleteImport(const SlotSet& slots, Instant now) override;
+  absl::Status FinishImport(const SlotSet& slots, Instant now) override;
+  absl::Status Recover(const RecoveryPlan& plan, Instant now) override;
+  absl::StatusOr<RecoveryPlan> PlanRecovery() override { return decider_->PlanRecovery(); }
+  bool AwaitsCommit() const override { return decider_->AwaitsCommit(); }
   absl::Status Replicate(const NodeId& primary, Instant now) override;
   absl::Status Forget(const NodeId& node, Instant now) override;
   absl::Status SetConfigEpoch(Epoch epoch, Instant now) override;

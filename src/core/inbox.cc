@@ -75,7 +75,8 @@ void Inbox::OnMessage(Link& link, const Message& message) {
     journal_.Ignore(link, FrameRefusal::kWrongSender);
     return connections_.Close(link.id);
   }
-  if (!decider_->Hears(header)) return journal_.Ignore(link, FrameRefusal::kImplausibleEpoch);
+  if (!decider_->Hears(link, message))
+    return journal_.Ignore(link, FrameRefusal::kImplausibleEpoch);
   detector_.OnHeard(header.sender, now_);
   if (!link.outbound) membership_.OnSpokenTo(header.sender);
   epoch_.Follow(GreatestEpochIn(message), options_.HandshakeTimeout(), now_);
@@ -127,7 +128,9 @@ bool Inbox::AdmitSender(Link& link, const Message& message) {
     // The sender is no member here, but may count this node as one, so it gets a pong. The pong
     // tells a forgotten sender of its ban, which a MEET does not lift.
     if (!HostIsStalled()) {
-      heartbeats_.Send(link, Heartbeat::Kind::kPong, heartbeat->stamp);
+      Heartbeat asked;  // A stranger's other questions get no answer.
+      asked.record = heartbeat->record;
+      heartbeats_.Send(link, Heartbeat::Kind::kPong, heartbeat->stamp, &asked);
     }
     journal_.Ignore(link, FrameRefusal::kStranger);
     return false;

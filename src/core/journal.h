@@ -23,6 +23,7 @@ class Journal {
 
   void BeginInput() { causes_.BeginInput(); }
   void Emit(Event event);
+  void Tell(RecordEvent event) { ready_.record_events.push_back(std::move(event)); }
   // Records that the frame just received on `link` is ignored.
   void Ignore(const Link& link, FrameRefusal reason) { Ignore(link.id, link.peer, reason); }
   void Ignore(LinkId link, const std::optional<NodeId>& peer, FrameRefusal reason);

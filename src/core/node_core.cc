@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -44,6 +45,10 @@ void NodeCore::Impl::Begin(Instant now) {
 void NodeCore::Impl::Settle() {
   health_.EvaluateTouched();
   decider_->Decide();
+  while (std::unique_ptr<Decider> next = decider_->TakeSuccessor()) {
+    decider_ = std::move(next);
+    decider_->Decide();
+  }
   const bool marks_changed = shard_.slot_marks.TakeChanged();
   if (marks_changed) outbox_.SaveLater();
   Serving& serving = shard_.serving;
@@ -160,7 +165,7 @@ void NodeCore::Impl::OnStranger(const std::string& peer_host, const absl::Status
 void NodeCore::Impl::OnSaved(uint64_t number, Instant now) {
   Begin(now);
   outbox_.OnSaved(number);
-  decider_->OnSaved();
+  if (decider_->OnSaved() && !process_.gone) Settle();
 }
 
 void NodeCore::Impl::ReportReplication(const ReplicationStatus& status, Instant now) {

@@ -132,10 +132,11 @@ Handover::Situation OwnRole::HandoverSituation() {
           now_};
 }
 
-void OwnRole::AdvanceDeparture() {
-  const bool copy_needed = shard_.handover.leaving() && !IsPrimary() && !MayDropCopy();
-  const bool news = heartbeats_.announcing() || outbox_.saves().SyncPending();
-  OnDeparture(shard_.handover.AdvancePrimary(HandoverSituation(), news, copy_needed));
+void OwnRole::AdvanceDeparture(const Ties& ties) {
+  const bool copy_needed =
+      shard_.handover.leaving() && !IsPrimary() && !ties.copy_released && !MayDropCopy();
+  const bool news = ties.held || heartbeats_.announcing() || outbox_.saves().SyncPending();
+  OnDeparture(shard_.handover.AdvancePrimary(HandoverSituation(), news, copy_needed, ties.votes));
 }
 
 absl::Status OwnRole::CheckMayOwnSlots() const {

@@ -42,7 +42,13 @@ class OwnRole : private Part {
   // Carries out a step of a planned stop or leave.
   void OnDeparture(Handover::End end);
   Handover::Situation HandoverSituation();
-  void AdvanceDeparture();
+  // What a record has to say to a departure.
+  struct Ties {
+    bool held;           // The node is not to go before its time is up.
+    bool copy_released;  // No in-sync set needs its copy.
+    bool votes;          // The node must not leave.
+  };
+  void AdvanceDeparture(const Ties& ties = {});
   absl::Status CheckMayOwnSlots() const;
   bool HasSafeCopy() const;
   bool MayDropCopy();

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "clusterkit/options.h"
 #include "clusterkit/random.h"
@@ -34,9 +35,11 @@ struct Ready;
 struct Process {
   Options options;
   Rng rng;
-  uint64_t incarnation;  // Never zero, which means "not heard yet".
-  Instant now;           // Of the present input.
-  bool gone = false;     // The node has stopped, has left, or has ended as a twin.
+  uint64_t incarnation;                // Never zero, which means "not heard yet".
+  Instant now;                         // Of the present input.
+  bool gone = false;                   // The node has stopped, has left, or has ended as a twin.
+  std::optional<uint64_t> store = {};  // StateStore::Identity(). Empty: the node keeps no record.
+  uint64_t notes = 0;                  // How many notes about the record this process has made.
 };
 
 // A part keeps only the references that it uses, so its header shows what the part can change.

@@ -6,6 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "core/gossip/gossip_decider.h"
 #include "core/impl.h"
+#include "core/record/record_decider.h"
+#include "core/record/switching_decider.h"
 
 namespace clusterkit {
 namespace {
@@ -61,6 +63,25 @@ absl::Status CheckState(const PersistentState& state, const Options& options) {
   return absl::OkStatus();
 }
 
+absl::Status CheckRecord(const PersistentState& state, bool carried) {
+  if (state.record.empty()) return absl::OkStatus();
+  const std::optional<record::Saved> saved = record::DecodeSaved(state.record);
+  if (!saved || (saved->consensus && saved->consensus->self.node != state.self)) {
+    return absl::DataLossError(
+        "state: the record is damaged, of another node, or of a later release. Remove the state, "
+        "and the node joins its cluster as a new member");
+  }
+  if (saved->twin) {
+    return absl::AlreadyExistsError(
+        "state: this is a copy of the state of a node that runs, and its peers have refused it. "
+        "Remove the copied state and data, and the node joins as a new member");
+  }
+  if (carried) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "state: the cluster keeps a record, and this node cannot: see Dialect::CarriesRecord, "
+      "StateStore::CarriesRecord and NodeCore::CreateWithRecord, and leave redis_peers off");
+}
+
 KnownNode FromRecord(const NodeRecord& record) {
   KnownNode node;
   node.id = record.id;
@@ -106,6 +127,22 @@ void SetOwnAddress(KnownNode& self, const Options& options) {
 absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::Create(const Options& options,
                                                            std::optional<PersistentState> state,
                                                            uint64_t seed, Instant now) {
+  return Impl::Make(options, std::move(state), std::nullopt, seed, now);
+}
+
+absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::CreateWithRecord(
+    const Options& options, std::optional<PersistentState> state, uint64_t store, uint64_t seed,
+    Instant now) {
+  const bool keeps =
+      (options.allow_record && !options.redis_peers) || (state && !state->record.empty());
+  return Impl::Make(options, std::move(state), keeps ? std::optional(store) : std::nullopt, seed,
+                    now);
+}
+
+absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::Impl::Make(const Options& options,
+                                                               std::optional<PersistentState> state,
+                                                               std::optional<uint64_t> store,
+                                                               uint64_t seed, Instant now) {
   if (absl::Status status = options.Validate(); !status.ok()) return status;
   if (!state) {
     Rng identity(seed);
@@ -113,9 +150,12 @@ absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::Create(const Options& option
     self.id = NodeId::Random(identity);
     self.shard = ShardId::Random(identity);
     SetOwnAddress(self, options);
-    return std::make_unique<Impl>(options, std::move(self), identity.Next(), nullptr, now);
+    return std::make_unique<Impl>(Process{options, Rng(identity.Next()), 0, now, false, store},
+                                  std::move(self), nullptr);
   }
   if (absl::Status status = CheckState(*state, options); !status.ok()) return status;
+  if (absl::Status status = CheckRecord(*state, store && !options.redis_peers); !status.ok())
+    return status;
   Rng draw(seed);
   KnownNode self;
   for (const NodeRecord& record : state->nodes) {
@@ -131,22 +171,33 @@ absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::Create(const Options& option
     return absl::InvalidArgumentError(
         "voting: a witness owns no slots and follows nobody; reset this node first");
   }
-  return std::make_unique<Impl>(options, std::move(self), draw.Next(), &*state, now);
+  return std::make_unique<Impl>(Process{options, Rng(draw.Next()), 0, now, false, store},
+                                std::move(self), &*state);
 }
 
-NodeCore::Impl::Impl(const Options& options, KnownNode self, uint64_t seed,
-                     const PersistentState* loaded, Instant now)
-    : process_{options, Rng(seed), 0, now},
-      shard_(process_.options, loaded != nullptr && loaded->slots.CountOf(self.id) > 0, now),
+NodeCore::Impl::Impl(Process process, KnownNode self, const PersistentState* loaded)
+    : process_(std::move(process)),
+      shard_(process_.options, loaded != nullptr && loaded->slots.CountOf(self.id) > 0,
+             process_.now),
       topology_(std::move(self), process_.options, shard_) {
   process_.incarnation = process_.rng.Next() | 1;
-  auto decider = std::make_unique<GossipDecider>(platform_, loaded ? loaded->ledger : std::nullopt);
-  GossipDecider& gossip = *decider;
-  decider_ = std::move(decider);
-  if (loaded != nullptr) {
-    Load(*loaded);
-    gossip.OnRestart();
+  const std::optional<VoteLedgerState> ledger = loaded != nullptr ? loaded->ledger : std::nullopt;
+  record::Saved saved =
+      record::DecodeSaved(loaded != nullptr ? loaded->record : "").value_or(record::Saved());
+  GossipDecider* gossip = nullptr;
+  if (saved.consensus && saved.consensus->committed->content->decides()) {
+    decider_ = std::make_unique<record::RecordDecider>(
+        platform_, record::Entrance{record::Entrance::From::kDisk, std::move(saved), ledger});
+  } else {
+    std::unique_ptr<GossipDecider> decider =
+        process_.store
+            ? std::make_unique<record::SwitchingDecider>(platform_, ledger, std::move(saved))
+            : std::make_unique<GossipDecider>(platform_, ledger);
+    gossip = decider.get();
+    decider_ = std::move(decider);
   }
+  if (loaded != nullptr) Load(*loaded);
+  if (loaded != nullptr && gossip != nullptr) gossip->OnRestart();
   outbox_.Save(/*sync=*/loaded == nullptr);
   Settle();
 }

@@ -14,13 +14,13 @@ const std::shared_ptr<const ClusterView>& Topology::View() {
       view_->down_reason() == serving.reason() &&
       view_->data_missing() == shard_.data_guard.active() && lease_ == serving.lease().get() &&
       &view_->open_slots() == shard_.slot_marks.open().get() &&
-      &view_->copies() == shard_.copy_sets.copies().get();
+      &view_->copies() == shard_.copy_sets.copies().get() && view_->record() == record_.get();
   if (current) return view_;
   lease_ = serving.lease().get();
   view_ =
       table_.BuildView(++version_, {serving.state(), serving.reason(), shard_.data_guard.active(),
                                     options_.allow_reads_when_down, serving.lease(),
-                                    shard_.slot_marks.open(), shard_.copy_sets.copies()});
+                                    shard_.slot_marks.open(), shard_.copy_sets.copies(), record_});
   return view_;
 }
 

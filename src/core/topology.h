@@ -25,6 +25,9 @@ class Topology {
   const NodeTable& table() const { return table_; }
   CurrentEpoch& epoch() { return epoch_; }
   const CurrentEpoch& epoch() const { return epoch_; }
+  // Null: no record. REQUIRES: the table has the voters.
+  void ShowRecord(std::shared_ptr<const RecordStatus> record) { record_ = std::move(record); }
+  const std::shared_ptr<const RecordStatus>& record() const { return record_; }
 
   // The current view, for decisions. It is built anew if anything that it shows has changed.
   const std::shared_ptr<const ClusterView>& View();
@@ -44,6 +47,7 @@ class Topology {
   const OwnShard& shard_;
   NodeTable table_;
   CurrentEpoch epoch_;
+  std::shared_ptr<const RecordStatus> record_;
   uint64_t version_ = 0;
   const ServeLease* lease_ = nullptr;  // Of `view_`.
   std::shared_ptr<const ClusterView> view_, published_;

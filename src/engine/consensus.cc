@@ -5,7 +5,7 @@
 #include <iterator>
 #include <memory>
 #include <optional>
-#include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -14,10 +14,29 @@
 #include "base/check.h"
 
 namespace clusterkit::record {
+namespace {
+
+int64_t RankOf(const Consensus::State& state) {
+  const std::vector<Seat>& voters = state.accepted->voters;
+  return std::ranges::lower_bound(voters, state.self) - voters.begin();
+}
+
+// The voters take the terms in turn. A voter whose state went back in time can vote twice in a
+// term, and two controllers of one term would give one stamp to versions that never become one
+// again.
+uint64_t NextOwnTerm(const Consensus::State& state) {
+  const uint64_t voters = state.accepted->voters.size();
+  const uint64_t next = state.term + 1;
+  return next + (static_cast<uint64_t>(RankOf(state)) + voters - (next - 1) % voters) % voters;
+}
+
+}  // namespace
 
 Consensus::Consensus(const Options& options, State state, Instant now)
     : options_(&options), state_(std::move(state)), durable_(state_), rests_until_(now) {
   CLUSTERKIT_CHECK(state_.accepted != nullptr && state_.committed != nullptr);
+  // Voters that start together stand one after the other.
+  rests_until_ = now + options.RankUnit() * RankOf(state_);
 }
 
 // --- What peers say ------------------------------------------------------------------------------
@@ -37,7 +56,9 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
   peer.asks_pre_vote = note.role == Role::kPreCandidate;
   TakeVersions(note);
   // A peer that leads or stands repeats its note until it has an answer.
-  if (note.role != Role::kFollower && role_ == Role::kFollower) peer.due = true;
+  const bool waits =
+      note.role == Role::kController ? note.proposal || note.commit : note.role != Role::kFollower;
+  if (waits && role_ == Role::kFollower) peer.due = true;
   if (note.term != state_.term) return absl::OkStatus();
 
   if (note.role == Role::kController) {
@@ -49,6 +70,10 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
     controller_.reset();
   } else if (note.role == Role::kCandidate) {
     ConsiderVote(note, now);
+    // Of two candidates that split the votes, the better one tries again without a long rest.
+    const bool better =
+        std::tie(note.accepted, state_.self) < std::tie(state_.accepted->stamp, note.from);
+    if (role_ == Role::kCandidate && better) split_ = true;
   }
   const bool supports = role_ == Role::kPreCandidate ? note.pre_vote : note.vote == state_.self;
   if (supports) supporters_.insert(note.from);
@@ -110,7 +135,7 @@ void Consensus::OnSaved(State state) {
 
 Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
   const auto online = [&](const NodeId& id) {
-    return std::ranges::find(situation.online, id) != situation.online.end();
+    return std::ranges::binary_search(situation.online, id);
   };
   absl::erase_if(peers_, [&](const auto& peer) { return !online(peer.first); });
   for (const NodeId& id : situation.online) peers_.try_emplace(id, Peer{{id}, {}, {}});
@@ -126,13 +151,15 @@ Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
     for (auto& [id, peer] : peers_) peer.due = peer.due || peer.asks_pre_vote;
   }
   if (role_ != Role::kController) Campaign(situation, rng);
-  if (role_ == Role::kController) Control(situation);
+  if (role_ == Role::kController) Control();
 
   Decision decision;
   if (std::exchange(unsaved_, false)) decision.save = state_;
   for (auto& [id, peer] : peers_) {
     const absl::Duration pause = Lags(peer) ? options_->RankUnit() : options_->PingInterval() / 2;
-    if (!std::exchange(peer.due, false) && situation.now - peer.told < pause) continue;
+    const bool repeats = role_ != Role::kFollower || !situation.piggybacks;
+    if (!std::exchange(peer.due, false) && (!repeats || situation.now - peer.told < pause))
+      continue;
     peer.told = situation.now;
     decision.notes.emplace_back(id, NoteFor(peer));
   }
@@ -148,6 +175,7 @@ void Consensus::Campaign(const Situation& situation, Rng& rng) {
   };
   // Slow disks make slow votes, so each lost round is followed by a longer one.
   const absl::Duration round = options_->RoundLength() * (1 << lost_rounds_);
+  if (role_ == Role::kCandidate && split_ && !IsMajority(supports)) Become(Role::kFollower);
   if (role_ == Role::kCandidate && now >= round_ends_) {
     lost_rounds_ = std::min(lost_rounds_ + 1, 3);
     rests_until_ = now + rng.Between(absl::ZeroDuration(), round);
@@ -155,7 +183,7 @@ void Consensus::Campaign(const Situation& situation, Rng& rng) {
   }
   if (role_ == Role::kFollower && now >= rests_until_) Become(Role::kPreCandidate);
   if (role_ == Role::kPreCandidate && IsMajority(supports)) {
-    AdoptTerm(state_.term + 1);
+    AdoptTerm(NextOwnTerm(state_));
     state_.vote = state_.self;
     round_ends_ = now + round;
     Become(Role::kCandidate);
@@ -168,7 +196,7 @@ void Consensus::Campaign(const Situation& situation, Rng& rng) {
   Publish(state_.accepted->voters, state_.accepted->content);
 }
 
-void Consensus::Control(const Situation& situation) {
+void Consensus::Control() {
   const auto has_accepted = [this](const Seat& seat) {
     if (seat == state_.self) return durable_.accepted->stamp == state_.accepted->stamp;
     const auto peer = peers_.find(seat.node);
@@ -184,10 +212,10 @@ void Consensus::Control(const Situation& situation) {
   const auto online = [this](const Seat& seat) {
     return seat == state_.self || peers_.contains(seat.node);
   };
-  if (!IsMajority(online)) Resign(situation.now);
+  if (!IsMajority(online)) Become(Role::kFollower);
 }
 
-void Consensus::Propose(std::vector<Seat> voters, std::string content) {
+void Consensus::Propose(std::vector<Seat> voters, std::shared_ptr<const Content> content) {
   CLUSTERKIT_CHECK(MayPropose() && std::ranges::is_sorted(voters));
   CLUSTERKIT_CHECK(std::ranges::binary_search(voters, state_.self));
   std::vector<Seat> changed;
@@ -199,7 +227,7 @@ void Consensus::Propose(std::vector<Seat> voters, std::string content) {
 
 // The version leaves before it is durable here. A controller that restarts never controls the same
 // term again, so it cannot make another version with this stamp.
-void Consensus::Publish(std::vector<Seat> voters, std::string content) {
+void Consensus::Publish(std::vector<Seat> voters, std::shared_ptr<const Content> content) {
   const Version& last = *state_.accepted;
   state_.accepted = std::make_shared<const Version>(Version{
       last.cluster, {state_.term, last.stamp.number + 1}, std::move(voters), std::move(content)});
@@ -216,6 +244,7 @@ void Consensus::Resign(Instant now) {
 void Consensus::Become(Role role) {
   if (std::exchange(role_, role) == role) return;
   supporters_.clear();
+  split_ = false;
   TellAll();
 }
 
@@ -225,6 +254,11 @@ bool Consensus::IsMajority(absl::FunctionRef<bool(const Seat&)> counts) const {
 }
 
 // --- What this node says -------------------------------------------------------------------------
+
+Stamp Consensus::AcceptedBy(const Seat& peer) const {
+  const auto found = peers_.find(peer.node);
+  return found != peers_.end() && found->second.seat == peer ? found->second.accepted : Stamp();
+}
 
 std::optional<Seat> Consensus::UpToDate(const NodeId& peer) const {
   const auto found = peers_.find(peer);
@@ -239,6 +273,11 @@ bool Consensus::Lags(const Peer& peer) const {
   if (role_ != Role::kController) return role_ != Role::kFollower && votes;
   return peer.committed < state_.committed->stamp ||
          (votes && peer.accepted < state_.accepted->stamp);
+}
+
+Consensus::Note Consensus::NoteTo(const NodeId& peer) const {
+  const auto found = peers_.find(peer);
+  return NoteFor(found != peers_.end() ? found->second : Peer{{peer}, {}, {}});
 }
 
 Consensus::Note Consensus::NoteFor(const Peer& peer) const {

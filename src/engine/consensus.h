@@ -4,8 +4,8 @@
 #define CLUSTERKIT_ENGINE_CONSENSUS_H_
 
 #include <cstdint>
+#include <memory>
 #include <optional>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -59,16 +59,24 @@ class Consensus {
   // `options` outlives this. `state` is durable.
   Consensus(const Options& options, State state, Instant now);
 
+  // Makes the node that made the first version the controller of that version's term. REQUIRES: the
+  // node has not run with this cluster id before.
+  void Found() { Become(Role::kController); }
+
   // FailedPrecondition: the sender belongs to another cluster, and the note has had no effect.
   absl::Status OnNote(const Note& note, Instant now);
+  // The peer has given up the record.
+  void Untrack(const NodeId& peer) { peers_.erase(peer); }
   // A state that Advance() has named is durable. Saves end in the order in which they were named.
   void OnSaved(State state);
 
   struct Situation {
     // The members of the cluster that the failure detector takes for alive, without this node. At
-    // most Options::max_nodes. What is known of other nodes is dropped.
+    // most Options::max_nodes, ascending. What is known of other nodes is dropped.
     const std::vector<NodeId>& online;
     Instant now;
+    // The caller sends NoteTo() with each ping, so a follower need not repeat its notes.
+    bool piggybacks = false;
   };
   struct Decision {
     std::optional<State> save;  // To be synced.
@@ -77,6 +85,8 @@ class Consensus {
   // Call it after each of the other calls, and at least once in each Options::RankUnit().
   Decision Advance(const Situation& situation, Rng& rng);
 
+  Note NoteTo(const NodeId& peer) const;
+
   // --- The controller --------------------------------------------------------------------------
   // This node is the controller, and has committed all its versions, also the first of its term.
   bool MayPropose() const {
@@ -84,14 +94,20 @@ class Consensus {
   }
   // Begins to replicate the next version. REQUIRES: MayPropose(); `voters` is ascending, has this
   // node, and differs from the present list by at most one seat.
-  void Propose(std::vector<Seat> voters, std::string content);
+  void Propose(std::vector<Seat> voters, std::shared_ptr<const Content> content);
   // Lets another voter take over, as before this node is removed from the list.
   void Resign(Instant now);
+  // The newest version that an online peer has told to have accepted with this seat.
+  Stamp AcceptedBy(const Seat& peer) const;
   // The seat of an online peer whose notes show that it holds the newest committed version.
   std::optional<Seat> UpToDate(const NodeId& peer) const;
 
   Role role() const { return role_; }
   const State& state() const { return state_; }
+  const State& durable() const { return durable_; }
+  std::optional<NodeId> controller() const {
+    return role_ == Role::kController ? std::optional(state_.self.node) : controller_;
+  }
 
  private:
   // The latest that a peer has said. Terms and stamps never fall within one life.
@@ -108,8 +124,8 @@ class Consensus {
   void Accept(VersionPtr version);
   void ConsiderVote(const Note& note, Instant now);
   void Campaign(const Situation& situation, Rng& rng);
-  void Control(const Situation& situation);
-  void Publish(std::vector<Seat> voters, std::string content);
+  void Control();
+  void Publish(std::vector<Seat> voters, std::shared_ptr<const Content> content);
   void Become(Role role);
   bool IsMajority(absl::FunctionRef<bool(const Seat&)> counts) const;
   bool Lags(const Peer& peer) const;
@@ -125,6 +141,7 @@ class Consensus {
   absl::btree_set<Seat> supporters_;  // Their pre-votes or votes, as the role says.
   Instant rests_until_;               // This node does not stand before.
   Instant round_ends_;
+  bool split_ = false;  // A worse candidate stands in this term, too.
   int lost_rounds_ = 0;
   absl::btree_map<NodeId, Peer> peers_;
 };

@@ -32,6 +32,10 @@ void CopySets::OnAnswer(const NodeId& voter, uint64_t counts, const CopiesAnswer
   outvoted_ = outvoted_ || answer.refusal == CopiesRefusal::kVotedLater;
 }
 
+void CopySets::OnCommitted(const CopySet& set) {
+  committed_ = proposed_ && CopySet::Compare(set, *proposed_) == 0;
+}
+
 // The copy is still where it was, and its node still copies from this one.
 bool CopySets::Exists(const Situation& situation, const CopyId& id) const {
   const NodeView* node = situation.view.Find(id.node);
@@ -164,6 +168,7 @@ void CopySets::Propose(std::vector<CopyId> members, Cause cause, Instant now) {
     }
   }
   accepted_by_.clear();
+  committed_ = false;
   next_request_ = now;
 }
 
@@ -172,7 +177,7 @@ bool CopySets::Commit(const Situation& situation) {
   for (const auto& [voter, counts] : accepted_by_) {
     if (situation.view.IsVoter(voter)) answers.push_back({voter, counts, situation.now});
   }
-  if (!situation.voters.MajoritySince(answers)) return false;
+  if (!committed_ && !situation.voters.MajoritySince(answers)) return false;
   agreed_ = std::exchange(proposed_, std::nullopt);
   if (agreed_->open()) before_ = {};
   absl::erase_if(copies_by_id_, [this](const auto& entry) {

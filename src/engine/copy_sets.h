@@ -48,6 +48,10 @@ class CopySets {
   bool elected() const { return term_.has_value(); }
   // A voter has answered. `counts`: the digest of whom it counts among the voters.
   void OnAnswer(const NodeId& voter, uint64_t counts, const CopiesAnswer& answer);
+  // With a record no voter answers: the record has this set now.
+  void OnCommitted(const CopySet& set);
+  // The set that waits for the voters, if any.
+  const std::optional<CopySet>& proposed() const { return proposed_; }
 
   struct Situation {
     const ClusterView& view;
@@ -114,6 +118,7 @@ class CopySets {
   std::optional<CopySet> agreed_, proposed_;    // The second: while no majority has accepted it.
   Cause proposed_for_ = Cause::kElected;
   absl::btree_map<NodeId, uint64_t> accepted_by_;  // Voters, with whom they count.
+  bool committed_ = false;                         // The record has `proposed_`.
   bool outvoted_ = false;                          // A voter has voted in a later election.
   std::optional<Instant> begins_at_;               // Since then clients wait for the first set.
   Instant next_request_ = Instant::InfinitePast();

@@ -255,7 +255,8 @@ bool Handover::NewVotersMayAsk(const Situation& situation) const {
   return std::ranges::count_if(view.slot_owners(), is_new) >= view.Quorum();
 }
 
-Handover::End Handover::AdvancePrimary(const Situation& situation, bool news, bool copy_needed) {
+Handover::End Handover::AdvancePrimary(const Situation& situation, bool news, bool copy_needed,
+                                       bool votes) {
   const NodeTable& table = situation.table;
   const Instant now = situation.now;
   const bool primary = table.self().role == Role::kPrimary;
@@ -284,6 +285,11 @@ Handover::End Handover::AdvancePrimary(const Situation& situation, bool news, bo
     if (copy_needed) {
       if (late)
         finish(absl::FailedPreconditionError("too few copies of safe writes would be left"));
+    } else if (votes && leaving()) {
+      if (late)
+        finish(
+            absl::FailedPreconditionError("this node still votes: check that a majority of the "
+                                          "other voters runs, and leave again"));
     } else if (late && leaving() && NewVotersMayAsk(situation)) {
       finish(absl::FailedPreconditionError(
           "the new voters have yet to learn from this node which copies have the safe writes: "

@@ -81,6 +81,8 @@ class Handover {
   bool GivesWay() const { return pause_ && pause_->electable; }
   // This node is about to leave the cluster for good.
   bool leaving() const { return departing_ && departing_->kind == Departure::kLeave; }
+  // This node is about to stop or to leave.
+  bool goes() const { return departing_ && departing_->kind != Departure::kHandOver; }
   // Writes pause, or this node is about to go: it must not take slots.
   bool busy() const { return pause_ || departing_; }
   // Writes pause, the host has said that it executes none, and the successor could be elected.
@@ -102,8 +104,9 @@ class Handover {
   // Ends the pause and the departure that are under way, if there are any.
   End EndDeparture(absl::Status status);
   // `news`: something has changed that peers have not been told yet. `copy_needed`: this node is a
-  // replica, and safe writes depend on its copy.
-  End AdvancePrimary(const Situation& situation, bool news, bool copy_needed = false);
+  // replica, and safe writes depend on its copy. `votes`: a record names this node as a voter.
+  End AdvancePrimary(const Situation& situation, bool news, bool copy_needed = false,
+                     bool votes = false);
 
   // The host has reported. The replica waits to hear that the writes have paused.
   Effects OnReplicationReported(const ReplicationStatus& replication) const;

@@ -12,7 +12,7 @@
 namespace clusterkit::record {
 namespace {
 
-using Standing = Member::Standing;
+using Standing = Contender::Standing;
 
 std::vector<Seat> With(std::vector<Seat> voters, const Seat& seat) {
   voters.insert(std::ranges::lower_bound(voters, seat), seat);
@@ -27,12 +27,12 @@ std::vector<Seat> Without(std::vector<Seat> voters, const Seat& seat) {
 }  // namespace
 
 std::optional<std::vector<Seat>> NextVoters(const std::vector<Seat>& voters,
-                                            const std::vector<Member>& members,
+                                            const std::vector<Contender>& members,
                                             const Seat& controller, size_t max_voters) {
   CLUSTERKIT_CHECK(max_voters >= 1 && std::ranges::binary_search(voters, controller));
-  std::vector<const Member*> sitting, spares;
+  std::vector<const Contender*> sitting, spares;
   std::map<std::string_view, size_t> on_host;
-  for (const Member& member : members) {
+  for (const Contender& member : members) {
     if (std::ranges::binary_search(voters, member.seat)) {
       sitting.push_back(&member);
       ++on_host[member.host];
@@ -41,14 +41,14 @@ std::optional<std::vector<Seat>> NextVoters(const std::vector<Seat>& voters,
     }
   }
   for (const Seat& seat : voters) {
-    const auto has_seat = [&](const Member* member) { return member->seat == seat; };
+    const auto has_seat = [&](const Contender* member) { return member->seat == seat; };
     if (seat != controller && std::ranges::none_of(sitting, has_seat)) return Without(voters, seat);
   }
-  std::erase_if(sitting, [&](const Member* member) { return member->seat == controller; });
-  const auto best_spare = std::ranges::min_element(spares, {}, [&](const Member* member) {
+  std::erase_if(sitting, [&](const Contender* member) { return member->seat == controller; });
+  const auto best_spare = std::ranges::min_element(spares, {}, [&](const Contender* member) {
     return std::make_tuple(on_host[member->host], member->seat);
   });
-  const auto worst_voter = std::ranges::max_element(sitting, {}, [&](const Member* member) {
+  const auto worst_voter = std::ranges::max_element(sitting, {}, [&](const Contender* member) {
     return std::make_tuple(member->standing, on_host[member->host], member->seat);
   });
 
@@ -56,13 +56,13 @@ std::optional<std::vector<Seat>> NextVoters(const std::vector<Seat>& voters,
   const size_t wanted = most % 2 == 1 ? most : most - 1;
   if (voters.size() > wanted && !sitting.empty()) return Without(voters, (*worst_voter)->seat);
   if (spares.empty()) return std::nullopt;
-  const Member& spare = **best_spare;
+  const Contender& spare = **best_spare;
   // An even list survives no more failures than the odd one below it, and needs one vote more.
   if (voters.size() < wanted && (voters.size() % 2 == 0 || spares.size() >= 2))
     return With(voters, spare.seat);
   if (sitting.empty()) return std::nullopt;
 
-  const Member& worst = **worst_voter;
+  const Contender& worst = **worst_voter;
   const size_t beside_spare = on_host[spare.host];
   if (worst.standing == Standing::kFailed) {
     const bool gains_majority = spare.host != worst.host && beside_spare == voters.size() / 2;

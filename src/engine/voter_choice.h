@@ -12,7 +12,7 @@
 
 namespace clusterkit::record {
 
-struct Member {
+struct Contender {
   Seat seat;
   std::string host;  // Members with the same host fail together.
   enum class Standing : uint8_t {
@@ -31,7 +31,7 @@ struct Member {
 //
 // `voters` and the result are ascending. REQUIRES: max_voters >= 1; `controller` is a voter.
 std::optional<std::vector<Seat>> NextVoters(const std::vector<Seat>& voters,
-                                            const std::vector<Member>& members,
+                                            const std::vector<Contender>& members,
                                             const Seat& controller, size_t max_voters);
 
 }  // namespace clusterkit::record

@@ -29,6 +29,7 @@ class FileStateStore::Impl {
   static void Save(const std::shared_ptr<Impl>& self, const PersistentState& state, bool sync,
                    Done done);
   const std::string& warning() const { return warning_; }
+  uint64_t Identity() const { return file::IdentityOf(lock_); }
   void Abandon() { abandoned_ = true; }
 
  private:
@@ -125,6 +126,7 @@ void FileStateStore::Impl::RecallVotes(PersistentState& state) {
   if (recalled) {
     state.ledger = std::move(synced->ledger);
     state.ledger->SetVoter({});
+    state.record = std::move(synced->record);
   }
   warning_ = absl::StrCat(path_, " has no record of votes, as after an edit or from Redis: this ",
                           "node waits as a new voter",
@@ -187,6 +189,8 @@ FileStateStore::FileStateStore(std::shared_ptr<Impl> impl) : impl_(std::move(imp
 FileStateStore::~FileStateStore() { impl_->Abandon(); }
 
 absl::StatusOr<PersistentState> FileStateStore::Load() { return impl_->Load(); }
+
+uint64_t FileStateStore::Identity() const { return impl_->Identity(); }
 
 std::string FileStateStore::LoadWarning() const { return impl_->warning(); }
 

@@ -149,6 +149,14 @@ absl::StatusOr<Descriptor> LockIfThere(const std::string& path) {
                    "process, or give this node a state file of its own"));
 }
 
+uint64_t IdentityOf(const Descriptor& file) {
+  struct statx about {};
+  if (statx(file.get(), "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &about) != 0) return 0;
+  if ((about.stx_mask & STATX_BTIME) == 0) return about.stx_ino;
+  const auto seconds = static_cast<uint64_t>(about.stx_btime.tv_sec);
+  return about.stx_ino * 0x9e3779b97f4a7c15 + seconds * 1'000'000'000 + about.stx_btime.tv_nsec;
+}
+
 std::string FollowLinks(const std::string& path) {
   constexpr int kMostLinks = 40;  // As the kernel, which refuses a longer chain later.
   std::filesystem::path at = path;

@@ -40,6 +40,10 @@ absl::StatusOr<Descriptor> LockFile(const std::string& path);
 // descriptor if the file cannot be opened or its file system has no locks.
 absl::StatusOr<Descriptor> LockIfThere(const std::string& path);
 
+// A number that differs for a copy of the file: of its inode, and of its birth time where the file
+// system keeps one. Zero if the file cannot be examined.
+uint64_t IdentityOf(const Descriptor& file);
+
 // Where a symbolic link leads in the end, whether or not a file is there. Other paths stay.
 std::string FollowLinks(const std::string& path);
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/strings.h"
@@ -154,7 +155,7 @@ void AppendLostVoters(const LostVoters& lost, std::string& out) {
   AppendPair(kLedgerUnheard, absl::StrJoin(lost.unheard, ";", hex), out);
 }
 
-void AppendLedger(const VoteLedgerState& ledger, std::string& out) {
+void AppendLedger(const VoteLedgerState& ledger, const std::string& record, std::string& out) {
   std::vector<std::string> votes;
   for (const VoteRecord& vote : ledger.votes) {
     votes.push_back(absl::StrCat(vote.shard.ToHex(), ":", FormatEpoch(vote), ":",
@@ -163,10 +164,13 @@ void AppendLedger(const VoteLedgerState& ledger, std::string& out) {
   }
   const size_t begin = out.size() + 1;
   AppendPair(kLedgerFloor, absl::StrCat(ledger.floor.value), out);
-  AppendPair(kLedgerSettled, std::string(LedgerSettled(ledger.GetVoter())), out);
+  // Earlier releases refuse the 7, and so never vote by a ledger that a record has replaced.
+  AppendPair(kLedgerSettled,
+             (record.empty() ? "" : "7") + std::string(LedgerSettled(ledger.GetVoter())), out);
   if (ledger.voter.former) AppendPair(kLedgerFormer, ledger.voter.former->ToHex(), out);
   AppendLostVoters(ledger.voter.lost, out);
   AppendPair(kLedger, votes.empty() ? "-" : absl::StrJoin(votes, ";"), out);
+  if (!record.empty()) AppendPair(kLedgerRecord, absl::Base64Escape(record), out);
   // Operators edit the rest of the file, so the votes have a checksum of their own.
   AppendPair(kLedgerChecksum, ChecksumText(std::string_view(out).substr(begin)), out);
 }
@@ -193,7 +197,7 @@ std::string Format(const PersistentState& state) {
       kTerms, state, 0, [](const NodeRecord& node) { return node.term.value; }, out);
   AppendNumbers(
       kVoterTurns, state, 1, [](const NodeRecord& node) { return node.voter_turn; }, out);
-  if (state.ledger) AppendLedger(*state.ledger, out);
+  if (state.ledger) AppendLedger(*state.ledger, state.record, out);
   AppendPair(kFormat, absl::StrCat(kFormatVersion), out);
   absl::StrAppend(&out, " ", Av(kChecksum), " ");
   absl::StrAppend(&out, ChecksumText(out), "\n");

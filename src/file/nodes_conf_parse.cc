@@ -295,6 +295,7 @@ absl::Status Parser::Assemble() {
   // Redis does the same: an epoch that was seen is never too great.
   state_.current_epoch = std::max(vars_->current_epoch, greatest_epoch_);
   state_.ledger = std::move(vars_->ledger);
+  state_.record = std::move(vars_->record);
   state_.open_slots.SetPlan(std::move(vars_->move));
   return absl::OkStatus();
 }

@@ -30,6 +30,7 @@ std::string ParseRange(std::string_view field, SlotRange& range);
 struct Vars {
   Epoch current_epoch;
   std::optional<VoteLedgerState> ledger;
+  std::string record;
   std::optional<SlotMovePlan> move;
   absl::btree_map<NodeId, std::pair<std::string, std::string>> hosts;  // Bus, client.
   absl::btree_map<NodeId, Voting> voting;

@@ -36,6 +36,7 @@ inline constexpr std::string_view kLedgerToHear = "ledger-to-hear";
 inline constexpr std::string_view kLedgerFloor = "ledger-floor";
 inline constexpr std::string_view kLedgerSettled = "ledger-settled";
 inline constexpr std::string_view kLedger = "ledger";
+inline constexpr std::string_view kLedgerRecord = "ledger-record";
 inline constexpr std::string_view kLedgerChecksum = "ledger-checksum";
 inline constexpr std::string_view kFormat = "format";
 inline constexpr std::string_view kChecksum = "checksum";

@@ -3,6 +3,7 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "base/strings.h"
@@ -192,7 +193,7 @@ absl::Status CompareLedgerChecksum(std::string_view key, std::string_view value,
 struct Seen {
   bool current_epoch = false, last_vote_epoch = false, hosts = false, move = false, voting = false,
        terms = false, voter_turns = false, floor = false, settled = false, to_hear = false,
-       unheard = false, former = false, ledger = false, checksum = false;
+       unheard = false, former = false, ledger = false, record = false, checksum = false;
 };
 
 absl::Status ParsePair(std::string_view key, std::string_view value, std::string_view text,
@@ -257,6 +258,7 @@ absl::Status ParsePair(std::string_view key, std::string_view value, std::string
   }
   if (key == kLedgerSettled) {
     CLUSTERKIT_RETURN_IF_ERROR(once(seen.settled));
+    if (value.size() == 2 && value[0] == '7') value.remove_prefix(1);
     if (value.size() != 1 || value[0] < '0' || value[0] > '6') {
       return Reason(absl::StrCat("bad ledger-settled ", Quote(value)));
     }
@@ -270,6 +272,11 @@ absl::Status ParsePair(std::string_view key, std::string_view value, std::string
   if (key == kLedger) {
     CLUSTERKIT_RETURN_IF_ERROR(once(seen.ledger));
     return ParseVotes(value, ledger.votes);
+  }
+  if (key == kLedgerRecord) {
+    CLUSTERKIT_RETURN_IF_ERROR(once(seen.record));
+    return absl::Base64Unescape(Av(value), &vars.record) ? absl::OkStatus()
+                                                         : Reason("ledger-record is no base64");
   }
   if (key == kChecksum) {
     CLUSTERKIT_RETURN_IF_ERROR(once(seen.checksum));
@@ -309,6 +316,7 @@ absl::StatusOr<Vars> ParseVars(const Fields& fields, std::string_view text, Orig
   if (seen.floor != seen.ledger || seen.settled != seen.ledger) {
     return Reason("ledger, ledger-floor and ledger-settled belong together");
   }
+  if (seen.record && !seen.ledger) return Reason("ledger-record without a ledger");
   // Redis drops the ledger when it saves; only damage or an editor leaves it without a checksum.
   if (seen.ledger && !seen.checksum && origin == Origin::kWritten) {
     return Reason("a ledger without a checksum");

@@ -64,6 +64,7 @@ ClusterView::ClusterView(uint64_t version, NodeId self, Nodes nodes,
     if (!owns && node->role == Role::kPrimary) without_slots_.push_back(node.get());
     if (owns || node->voting != Voting::kWithSlots) voters_.push_back(node->id);
   }
+  if (own_.record != nullptr) voters_ = own_.record->voters;
 }
 
 const NodeView* ClusterView::Find(const NodeId& id) const {

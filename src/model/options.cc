@@ -132,6 +132,12 @@ absl::Status Options::Validate() const {
   if (copy_timeout) {
     CLUSTERKIT_RETURN_IF_ERROR(CheckDuration("copy_timeout", *copy_timeout, absl::Milliseconds(1)));
   }
+  if (max_voters < 1 || max_voters > 15) {
+    return Bad("max_voters", absl::StrCat(max_voters), "1 to 15");
+  }
+  if (retire_after) {
+    CLUSTERKIT_RETURN_IF_ERROR(CheckDuration("retire_after", *retire_after, absl::Milliseconds(1)));
+  }
   CLUSTERKIT_RETURN_IF_ERROR(CheckSize("max_nodes", max_nodes, kMinNodes, kMaxNodes));
   CLUSTERKIT_RETURN_IF_ERROR(
       CheckSize("max_frame_bytes", max_frame_bytes, kMinFrameBytes, kLongestFrame));
@@ -193,6 +199,8 @@ absl::Duration Options::HandshakeTimeout() const {
 }
 
 absl::Duration Options::CopyTimeout() const { return copy_timeout.value_or(RoundLength()); }
+
+absl::Duration Options::RetireAfter() const { return retire_after.value_or(node_timeout * 20); }
 
 absl::Duration Options::HostStallTimeout() const {
   return host_stall_timeout.value_or(node_timeout * 3);

@@ -7,7 +7,6 @@
 #include <compare>
 #include <cstdint>
 #include <memory>
-#include <string>
 #include <vector>
 
 #include "clusterkit/types.h"
@@ -29,12 +28,14 @@ struct Seat {
   friend auto operator<=>(const Seat&, const Seat&) = default;
 };
 
+struct Content;
+
 // There is no log: each version is the whole record. Immutable once it is shared.
 struct Version {
   uint64_t cluster = 0;  // Drawn at the founding.
   Stamp stamp;
   std::vector<Seat> voters;  // Ascending.
-  std::string content;
+  std::shared_ptr<const Content> content;
 
   bool HasVoter(const Seat& seat) const { return std::ranges::binary_search(voters, seat); }
 };

@@ -27,6 +27,9 @@ constexpr size_t kForgetEvery = 1024;
 constexpr char kClosedBus[] =
     "this bus takes links from its own machine only: use TLS on all nodes, or open the bus "
     "(Options::open_bus) where no stranger reaches it";
+constexpr char kNotCarried[] =
+    "the Dialect or the StateStore of this node does not carry a record, so its cluster keeps the "
+    "rules of release 0.1, under which a lost disk needs an operator: see Dialect::CarriesRecord";
 
 absl::Status CheckDeps(const Node::Deps& deps) {
   if (deps.loop == nullptr || deps.transport == nullptr || deps.dialect == nullptr ||
@@ -128,6 +131,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     return metrics;
   }
   const Options& options() const { return core_->options(); }
+  absl::StatusOr<RecoveryPlan> PlanRecovery() { return core_->PlanRecovery(); }
   const FaultInjection& injected_faults() const { return core_->injected_faults(); }
 
   // --- Transport::Handler --------------------------------------------------------------------
@@ -189,6 +193,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   void OnSaved(uint64_t number, Instant now) override { core_->OnSaved(number, now); }
   void OnTick(Instant now) override { core_->OnTick(now); }
   Instant NextDeadline() const override { return core_->NextDeadline(); }
+  bool AwaitsCommit() const override { return core_->AwaitsCommit(); }
   void OnStopped() override { core_->EndAuthority(); }
 
  private:
@@ -241,8 +246,13 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Options& options, const 
   const bool closed = !options.open_bus && !deps.transport->ProvesPeers();
   const std::string shut_out = closed && state ? PeerOnAnotherMachine(*state) : "";
   const uint64_t seed = options.seed ? *options.seed : SeedFromSystem();
-  CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<NodeCore> core,
-                              NodeCore::Create(options, std::move(state), seed, deps.loop->Now()));
+  const bool carried = deps.dialect->CarriesRecord() && deps.store->CarriesRecord();
+  const Instant now = deps.loop->Now();
+  CLUSTERKIT_ASSIGN_OR_RETURN(
+      std::unique_ptr<NodeCore> core,
+      carried
+          ? NodeCore::CreateWithRecord(options, std::move(state), deps.store->Identity(), seed, now)
+          : NodeCore::Create(options, std::move(state), seed, now));
   core->SetTracing(deps.trace != nullptr);
   core->SetThorough(deps.thorough);
   // The bus of the first release was open. Its operators hear of the change before any peer dials.
@@ -251,6 +261,9 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Options& options, const 
   }
   Ready first = core->TakeReady();
   CLUSTERKIT_CHECK(first.view != nullptr);
+  if (!carried && options.safe_writes && options.allow_record) {
+    first.record_events.push_back({RecordEvent::Kind::kNotCarried, kNotCarried});
+  }
   auto impl = std::make_unique<Impl>(deps, std::move(core), first.view);
   CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(first)));
   return std::unique_ptr<Node>(new Node(std::move(impl)));
@@ -300,6 +313,16 @@ absl::Status Node::CompleteImport(const SlotSet& slots) {
   return impl_->Command(
       [&](NodeCore& core, Instant now) { return core.CompleteImport(slots, now); });
 }
+absl::Status Node::FinishImport(const SlotSet& slots) {
+  return impl_->Command([&](NodeCore& core, Instant now) { return core.FinishImport(slots, now); });
+}
+
+absl::StatusOr<RecoveryPlan> Node::PlanRecovery() { return impl_->PlanRecovery(); }
+
+absl::Status Node::Recover(const RecoveryPlan& plan) {
+  return impl_->Command([&](NodeCore& core, Instant now) { return core.Recover(plan, now); });
+}
+
 absl::Status Node::Replicate(const NodeId& primary) {
   return impl_->Command([&](NodeCore& core, Instant now) { return core.Replicate(primary, now); });
 }

@@ -29,7 +29,7 @@ auto PlaceOf(const NodeRecord* node) {
 
 bool KeepsPromises(const PersistentState& saved, const PersistentState& now) {
   return saved.self == now.self && saved.current_epoch == now.current_epoch &&
-         saved.ledger == now.ledger && saved.slots == now.slots &&
+         saved.ledger == now.ledger && saved.record == now.record && saved.slots == now.slots &&
          saved.open_slots == now.open_slots &&
          std::ranges::equal(NodesThatCount(saved), NodesThatCount(now), {}, PlaceOf, PlaceOf);
 }

@@ -62,6 +62,7 @@ void Pump::AfterEffects(absl::AnyInvocable<void()> then) {
       if (std::shared_ptr<Pump> self = weak.lock()) self->AfterEffects(std::move(then));
     });
   }
+  if (source_->AwaitsCommit()) return after_commit_.push_back(std::move(then));
   // Somebody waits for the last save after all.
   urgent_ = next_save_.has_value();
   gate_ = last_save_;
@@ -95,12 +96,18 @@ bool Pump::Step() {
     Held batch = std::move(held_.front());
     held_.pop_front();
     held_frames_ -= batch.sends.size();
-    held_events_ -= batch.events.size();
+    held_events_ -= batch.events.size() + batch.record_events.size();
     Release(std::move(batch));
     return true;
   }
   Ready batch = source_->TakeReady();
-  if (batch.empty()) return false;
+  if (batch.empty()) {
+    if (after_commit_.empty() || source_->AwaitsCommit()) return false;
+    urgent_ = next_save_.has_value();
+    gate_ = last_save_;
+    Hold({gate_, {}, {}, {}, std::exchange(after_commit_, {})});
+    return true;
+  }
   Accept(std::move(batch));
   return true;
 }
@@ -125,13 +132,19 @@ void Pump::Accept(Ready batch) {
     last_save_ = next_save_->number;
   }
   if (!batch.events.empty()) last_event_ = batch.events.back().number;
-  if (batch.sends.empty() && batch.view == nullptr && batch.events.empty()) return;
-  Hold({gate_, std::move(batch.sends), std::move(batch.view), std::move(batch.events), {}});
+  const bool silent = batch.events.empty() && batch.record_events.empty();
+  if (batch.sends.empty() && batch.view == nullptr && silent) return;
+  Hold({gate_,
+        std::move(batch.sends),
+        std::move(batch.view),
+        std::move(batch.events),
+        {},
+        std::move(batch.record_events)});
 }
 
 void Pump::Hold(Held batch) {
   held_frames_ += batch.sends.size();
-  held_events_ += batch.events.size();
+  held_events_ += batch.events.size() + batch.record_events.size();
   const bool merge = !held_.empty() && (held_.size() >= kMaxHeldBatches ||
                                         held_frames_ - batch.sends.size() >= kMaxHeldFrames);
   if (!merge) {
@@ -145,6 +158,8 @@ void Pump::Hold(Held batch) {
     if (batch.view != nullptr) last.view = std::move(batch.view);
     last.events.insert(last.events.end(), std::make_move_iterator(batch.events.begin()),
                        std::make_move_iterator(batch.events.end()));
+    std::ranges::move(batch.record_events, std::back_inserter(last.record_events));
+    std::ranges::move(batch.then, std::back_inserter(last.then));
   }
   if (held_events_ > kMaxHeldEvents && failure_.ok() && held_.front().gate > durable_) {
     failure_ = absl::ResourceExhaustedError(
@@ -161,6 +176,10 @@ void Pump::Release(Held batch) {
   for (const StampedEvent& event : batch.events) {
     if (Stopped() || ports_.observer == nullptr) break;
     ports_.observer->OnStampedEvent(event, now);
+  }
+  for (const RecordEvent& event : batch.record_events) {
+    if (Stopped() || ports_.observer == nullptr) break;
+    ports_.observer->OnRecordEvent(event, now);
   }
   for (absl::AnyInvocable<void()>& then : batch.then) {
     if (Stopped()) return;
@@ -268,6 +287,7 @@ void Pump::Close() {
   source_->OnStopped();
   source_ = nullptr;
   held_.clear();
+  after_commit_.clear();
   next_save_.reset();
   if (!halted_.ok()) return;
   ports_.loop->WakeAt(Instant::InfiniteFuture(), nullptr);

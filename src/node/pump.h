@@ -49,6 +49,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
     virtual void OnSaved(uint64_t number, Instant now) = 0;
     virtual void OnTick(Instant now) = 0;
     virtual Instant NextDeadline() const = 0;
+    virtual bool AwaitsCommit() const { return false; }
     // Nothing is carried out any more: halted, or closed.
     virtual void OnStopped() = 0;
   };
@@ -101,6 +102,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
     std::shared_ptr<const ClusterView> view;
     std::vector<StampedEvent> events;
     std::vector<absl::AnyInvocable<void()>> then;  // Who waits for all of this.
+    std::vector<RecordEvent> record_events = {};
   };
 
   bool Stopped() const { return source_ == nullptr || !halted_.ok(); }
@@ -141,6 +143,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
   std::deque<std::string> warnings_;
 
   std::deque<Held> held_;  // In the order taken; gates never decrease.
+  std::vector<absl::AnyInvocable<void()>> after_commit_;  // Calls of AfterEffects.
   size_t held_frames_ = 0;
   size_t held_events_ = 0;
 

@@ -21,6 +21,7 @@ constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION].
   --copies-port=PORT   where other nodes copy data from this one (any free port)
   --directory=PATH     for the files of this node (.)
   --listen=HOST        where to listen, if not at the HOST of the first address
+  --no-record          keep the rules of release 0.1, so that the cluster can go back to it
   --node-timeout=TIME  a node that is silent for so long is replaced (15s; at 127.0.0.1 1s)
   --open-bus           trust every machine that reaches this one
   --help               print this)";
@@ -109,6 +110,8 @@ absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const cha
       }
     } else if (word == "--open-bus") {
       options.node.open_bus = true;
+    } else if (word == "--no-record") {
+      options.node.allow_record = false;
     } else if (absl::StartsWith(word, "-")) {
       return refuse("bad argument: ", word, ": there is no such option");
     } else if (!TakeFounders(word, options)) {

@@ -110,6 +110,11 @@ class Server::Impl : public Observer {
     if (halted_ || gone) uv_stop(&uv_);
   }
 
+  void OnRecordEvent(const RecordEvent& event, Instant now) override {
+    if (options_.on_record_event) options_.on_record_event(event);
+    Observer::OnRecordEvent(event, now);
+  }
+
   void OnWarning(std::string_view text) override {
     options_.service.on_notice(absl::UnavailableError(std::string(text)));
   }

@@ -27,5 +27,6 @@ clusterkit_library(service
     slot_arrivals.cc
     slot_departures.cc
     slot_ledger.cc
+    slot_recalls.cc
     term_history.cc
   PUBLIC clusterkit_node)

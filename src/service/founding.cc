@@ -38,7 +38,9 @@ bool SomebodyOwns(const ClusterView& view, const SlotSet& slots) {
 const NodeView* Neediest(const ClusterView& view) {
   std::map<NodeId, int> replicas;
   for (const auto& node : view.nodes()) {
-    if (node->primary) ++replicas[*node->primary];
+    // A node that has lost its disk is still known by its former id.
+    if (node->primary && node->health == Health::kOnline && node->linked)
+      ++replicas[*node->primary];
   }
   const std::vector<const NodeView*>& owners = view.slot_owners();
   return *std::min_element(owners.begin(), owners.end(), [&](auto* a, auto* b) {
@@ -146,6 +148,19 @@ std::vector<Endpoint> FoundersToMeetAgain(const Founding& founding, const Cluste
   return buses;
 }
 
+void NoteMissingFounders(const Founding& founding, const ClusterView& view,
+                         std::set<Endpoint>& missing) {
+  for (const Endpoint& bus : founding.founders) {
+    const auto answers = [&](const auto& node) { return node->bus == bus && node->linked; };
+    const NodeView* known = FindByBus(view, bus);
+    if (std::ranges::any_of(view.nodes(), answers)) {
+      missing.erase(bus);
+    } else if (known != nullptr) {
+      missing.insert(bus);
+    }
+  }
+}
+
 FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
                               const ClusterView& view) {
   if (view.self().role == Role::kReplica || view.self().slot_count > 0) {
@@ -175,7 +190,9 @@ FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
                                          founders.begin());
   if (index < shards) {
     const SlotSet share = ShareOf(index, shards);
-    if (!SomebodyOwns(view, share)) return TakeSlots{share};
+    if (!SomebodyOwns(view, share)) {
+      return founding.listens ? FoundingStep(WaitForOthers()) : TakeSlots{share};
+    }
   } else if (const NodeView* primary = founders[(index + index / shards) % shards];
              primary->slot_count > 0) {
     // Founders that all looked for the fewest copies at once would all find the same shard.

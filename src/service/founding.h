@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SRC_SERVICE_FOUNDING_H_
 
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
@@ -26,6 +27,8 @@ struct Founding {
   int copies = 2;                  // Of each shard's data.
   // The slots got their owners a moment ago, so founders that are unknown here may still turn up.
   bool patient = false;
+  // The only founder has just started. If it has lost its state, its cluster is about to dial it.
+  bool listens = false;
 };
 
 struct WaitForOthers {
@@ -50,6 +53,12 @@ std::optional<std::string> FounderTag(const Founding& founding, const Endpoint& 
 // The founders' addresses at which a member has to look for its peers, because it reaches no
 // majority of the voters. All of them may have moved.
 std::vector<Endpoint> FoundersToMeetAgain(const Founding& founding, const ClusterView& view);
+
+// Keeps in `missing` the addresses at which a member has lost its link, and nobody has answered
+// since. Members go on dialling these, or a founder that has lost its state would found another
+// cluster.
+void NoteMissingFounders(const Founding& founding, const ClusterView& view,
+                         std::set<Endpoint>& missing);
 
 // What the node with this bus has to do next.
 FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,

@@ -1,5 +1,6 @@
 #include "service/joining.h"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,6 +15,8 @@ namespace {
 constexpr absl::Duration kAcquaintance = absl::Seconds(3);
 // Links to peers that have kept their addresses are up within this time.
 constexpr absl::Duration kFirstDials = absl::Milliseconds(500);
+// Members dial the address of a missing founder ten times a second, or more.
+constexpr absl::Duration kLongestListening = absl::Seconds(2);
 
 }  // namespace
 
@@ -41,12 +44,19 @@ void Joining::Tick() {
   };
   if (view->nodes().size() > 1 && now - began_ > kFirstDials) {
     meet(FoundersToMeetAgain(founding_, *view));
+    if (view->record() != nullptr && view->record()->member)
+      NoteMissingFounders(founding_, *view, missing_);
+    meet({missing_.begin(), missing_.end()});
   }
   if (placed_) return;
   if (!slots_owned_since_ && view->slots().AssignedCount() == kSlotCount) {
     slots_owned_since_ = now;
   }
   founding_.patient = now - slots_owned_since_.value_or(now) < kAcquaintance;
+  founding_.listens =
+      founding_.founders.size() == 1 &&
+      now - began_ < std::min(host_.node().options().node_timeout, kLongestListening);
+  if (now < asked_until_ && view->self().role == Role::kPrimary) return;
   const FoundingStep step = NextFoundingStep(founding_, host_.node().options().bus, *view);
   if (const auto* nodes = std::get_if<MeetNodes>(&step)) {
     meet(nodes->buses);
@@ -57,6 +67,7 @@ void Joining::Tick() {
     (void)host_.node().AddSlots(take->slots);
   } else if (const auto* follow = std::get_if<FollowPrimary>(&step)) {
     (void)host_.node().Replicate(follow->primary);
+    if (view->record() != nullptr) asked_until_ = now + host_.node().options().RoundLength();
   } else {
     placed_ = true;
   }

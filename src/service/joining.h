@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SERVICE_JOINING_H_
 
 #include <optional>
+#include <set>
 
 #include "service/founding.h"
 #include "service/service_host.h"
@@ -25,6 +26,8 @@ class Joining {
   Instant began_;
   bool placed_ = false;
   Instant met_at_ = Instant::InfinitePast();
+  Instant asked_until_ = Instant::InfinitePast();  // The voters are still to answer a request.
+  std::set<Endpoint> missing_;
   std::optional<Instant> slots_owned_since_;
 };
 

@@ -123,7 +123,7 @@ void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
   if (offer.stage != OfferMessage::Stage::kEmpty || number >= offer.number) return;
   SlotSet first;
   first.Add(offer.slot);
-  (void)host_.node().CompleteImport(first);  // The source repeats the offer.
+  (void)host_.node().FinishImport(first);  // The source repeats the offer.
 }
 
 void MoveCommands::CarryOut() {
@@ -137,7 +137,9 @@ void MoveCommands::CarryOut() {
   for (const SlotId slot : effects.unmark)
     (void)host_.node().EndMigration(SlotSet::Of({slot, slot}));
   // The claim is not synced at once: the log records the owner, and a lost claim is made again.
-  if (effects.claim) (void)host_.node().BindSlots(*effects.claim, host_.View()->self().id);
+  if (effects.claim) (void)host_.node().FinishImport(*effects.claim);
+  for (const SlotId slot : effects.seize)
+    (void)host_.node().CompleteImport(SlotSet::Of({slot, slot}));
 }
 
 }  // namespace clusterkit

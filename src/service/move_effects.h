@@ -26,6 +26,7 @@ struct MoveEffects {
   std::vector<std::pair<SlotSet, NodeId>> mark;
   std::vector<SlotId> unmark;    // They stay.
   std::optional<SlotSet> claim;  // This shard's log owns them, and the cluster does not know it.
+  std::vector<SlotId> seize;     // They come back from a lost shard that has taken them.
 };
 
 }  // namespace clusterkit

@@ -86,7 +86,8 @@ ShardCopy::Call ShardCopy::ApplyToLedger(const Record& record) {
     if (ledger_.Take(record.slot, number) && empty && !began) return {Call::Kind::kReplace};
   } else if (number == 0) {
     if (ledger_.Forget(record.slot)) return {Call::Kind::kReplace};
-  } else if (ledger_.Drop(record.slot, number)) {
+  } else if (in.rest().empty() ? ledger_.Drop(record.slot, number)
+                               : ledger_.Fence(record.slot, number)) {
     return {Call::Kind::kReplace};
   }
   return {};
@@ -336,6 +337,8 @@ std::string EncodeMove(uint64_t number) {
   out.Number(number);
   return out.Take();
 }
+
+std::string EncodeFence(uint64_t number) { return EncodeMove(number) + EncodeMove(1); }
 
 std::string EncodeTake(uint64_t number, bool empty) {
   BytesWriter out;

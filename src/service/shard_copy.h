@@ -242,6 +242,7 @@ std::string EncodePlan(const SlotSet& slots, const ShardId& to);
 // way to this shard will not come.
 std::string EncodeMove(uint64_t number);
 // Of kTake. `empty`: the slot has no data, so that none was copied.
+std::string EncodeFence(uint64_t number);  // Of a kDrop; see SlotLedger::Fence.
 std::string EncodeTake(uint64_t number, bool empty);
 // Of kCopy: what is here after it, and the piece or change. Without data: that was the last piece.
 std::string EncodeCopy(const SlotLedger::Arrival& arrival, std::string_view data);

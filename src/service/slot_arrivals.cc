@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "model/slot_sets.h"
+
 namespace clusterkit {
 namespace {
 
@@ -24,7 +26,11 @@ void SlotArrivals::Advance(const ClusterView& view, bool leased, Instant now) {
   // A copy of this shard that hangs is left out even if the source does not wait for that.
   if (!copy_->ledger().arriving().empty()) (void)records_->IsSafe(copied_);
   Forget(view, now);
-  if (leased) Claim(view, now);
+  for (const auto& [slot, asked] : std::exchange(fenced_, {}))
+    OnOffer(asked.first, asked.second, view, leased, now);
+  if (!leased) return;
+  Claim(view, now);
+  if (view.record() != nullptr && view.copies().agreed.tainted) Inherit(view);
 }
 
 void SlotArrivals::HangUp(LinkId link) {
@@ -34,6 +40,7 @@ void SlotArrivals::HangUp(LinkId link) {
 
 void SlotArrivals::OnLinkDown(LinkId link) {
   sources_.erase(link);
+  std::erase_if(fenced_, [&](const auto& asked) { return asked.second.first == link; });
   std::erase_if(questions_, [&](const Question& question) { return question.link == link; });
 }
 
@@ -88,10 +95,31 @@ void SlotArrivals::Confirm() {
   }
 }
 
+// An earlier move of the slot may have been called off, although this log has taken the slot, or is
+// about to. The source exports the slot anew only after an answer, and by then no earlier move can
+// bring the slot here. So this shard never claims old data.
+bool SlotArrivals::FenceEarlierMoves(const OfferMessage& offer, const ClusterView& view) {
+  const SlotLedger& ledger = copy_->ledger();
+  if (ledger.handed_off().contains(offer.slot)) return false;
+  if (ledger.Find(offer.slot).value_or(SlotLedger::Entry()).number + 1 < offer.number) {
+    const NodeView* owner = view.OwnerOf(offer.slot);
+    if (owner == nullptr || owner->shard == view.self().shard) return false;
+    records_->Write(Record::Kind::kDrop, offer.slot, EncodeFence(offer.number - 1));
+  }
+  return records_->IsSafe(offer.slot);
+}
+
 void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const ClusterView& view,
                            bool leased, Instant now) {
   const SlotLedger& ledger = copy_->ledger();
   const SlotId slot = offer.slot;
+  if (view.record() != nullptr && offer.stage == Stage::kPlanned &&
+      !FenceEarlierMoves(offer, view)) {
+    // The answer follows as soon as the fence is safe.
+    if (!records_->IsSafe(slot) && fenced_.size() < kMostQuestions)
+      fenced_.emplace(slot, std::pair(link, offer));
+    return;
+  }
   const auto entry = ledger.Find(slot);
   const uint64_t number = entry ? entry->number : 0;
   const auto arriving = ledger.arriving().find(slot);
@@ -132,6 +160,7 @@ void SlotArrivals::Claim(const ClusterView& view, Instant now) {
   if (copy_->ledger().taken().Empty() && questions_.empty()) return;
   if (std::exchange(seen_, view.version()) != view.version()) {
     owned_ = view.slots().SlotsOf(view.self().id);
+    if (view.record() != nullptr) claimed_ = {};  // The record may allow the claim by now.
   }
   SlotSet unclaimed = copy_->ledger().taken(), missing;
   unclaimed.Remove(owned_);
@@ -147,6 +176,20 @@ void SlotArrivals::Claim(const ClusterView& view, Instant now) {
     if (!records_->IsSafe(question.slot) || missing.Contains(question.slot)) return false;
     effects_->send.emplace_back(question.link, TakenMessage{question.slot, question.number});
     return true;
+  });
+}
+
+// A recovery may give this shard slots that it once gave away. They begin without data.
+void SlotArrivals::Inherit(const ClusterView& view) {
+  // The first slot of a shard comes with an offer.
+  if (std::exchange(inherited_, view.version()) == view.version() || view.self().slot_count < 2)
+    return;
+  SlotSet back = Common(view.slots().SlotsOf(view.self().id), copy_->ledger().away());
+  back.Remove(view.record()->exporting);
+  back.ForEach([this](SlotId slot) {
+    const SlotLedger::Entry entry = *copy_->ledger().Find(slot);
+    if (entry.state != State::kGone) return;
+    records_->Write(Record::Kind::kTake, slot, EncodeTake(entry.number + 1, /*empty=*/true));
   });
 }
 

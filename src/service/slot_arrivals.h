@@ -54,6 +54,9 @@ class SlotArrivals {
     return ledger.HasOneOf(view.slots().SlotsOf(view.self().id));
   }
   bool Fits(const PartsMessage::Part& part, const ClusterView& view) const;
+  // Returns whether the offer may be answered.
+  bool FenceEarlierMoves(const OfferMessage& offer, const ClusterView& view);
+  void Inherit(const ClusterView& view);
   void Confirm();
   void Claim(const ClusterView& view, Instant now);
   void Forget(const ClusterView& view, Instant now);
@@ -68,6 +71,8 @@ class SlotArrivals {
   std::vector<Question> questions_;  // "Was it taken?"
   uint64_t seen_ = 0;                // Version of the view, and the slots of this node there.
   SlotSet owned_;
+  std::map<SlotId, std::pair<LinkId, OfferMessage>> fenced_;  // Offers that wait for their fences.
+  uint64_t inherited_ = 0;                                    // Version of the view.
   Instant claimed_at_ = Instant::InfinitePast();
   SlotSet claimed_;
 };

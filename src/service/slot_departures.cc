@@ -10,8 +10,6 @@ namespace {
 
 using Stage = OfferMessage::Stage;
 
-// An offer that had no effect is repeated.
-constexpr absl::Duration kRepeat = absl::Milliseconds(200);
 // Slots that are copied at a time, and, for each shard that they go to, those that nobody serves
 // because they were handed off.
 constexpr size_t kMostCopied = 64;
@@ -158,6 +156,8 @@ size_t SlotDepartures::bytes_waiting() const {
 }
 
 void SlotDepartures::Advance(const ClusterView& view, bool leased, Instant now) {
+  recorded_ = view.record() != nullptr;
+  if (recorded_) DropTaken(view);
   NoteChanges();
   BoundChanges(now);
   GiveUpSilent(now);
@@ -179,7 +179,9 @@ void SlotDepartures::Advance(const ClusterView& view, bool leased, Instant now) 
   for (auto& [shard, peer] : peers_) Flush(peer);
   for (auto& [slot, departure] : departures_) Offer(slot, departure, view, now);
   HandOff(view, now);
-  if (leased) Ask(view, now);
+  if (!leased) return;
+  if (recorded_) CallOff(view);
+  Ask(view, now);
 }
 
 // --- What is copied ------------------------------------------------------------------------------
@@ -415,7 +417,12 @@ void SlotDepartures::Offer(SlotId slot, Departure& departure, const ClusterView&
   // Only an owner can mark a slot. If the target has claimed it already, its answer was lost.
   const NodeView* owner = view.OwnerOf(slot);
   const bool ours = owner != nullptr && owner->id == view.self().id;
-  if (peer == nullptr || (ours && !IsMarked(view, slot, peer->node, now))) return;
+  if (peer == nullptr || (recorded_ && !Judge(view, departure.to).lives)) return;
+  // The offer makes the target give up the move before, so a failover must not bring that back.
+  if (recorded_ && stage == Stage::kPlanned && departure.number > 1 && !records_->IsSafe(slot))
+    return;
+  const bool needs_mark = ours && (!recorded_ || copy_->ledger().handed_off().contains(slot));
+  if (needs_mark && !IsMarked(view, slot, peer->node, now)) return;
   departure.again = now + kRepeat;
   departure.complete = complete;
   peer->asked = true;
@@ -433,6 +440,8 @@ void SlotDepartures::OnHas(LinkId link, const HasMessage& has) {
   if (found == departures_.end() || found->second.to != shard) return;
   Departure& departure = found->second;
   if (departure.step != Departure::Step::kAsks) return;
+  const bool fenced = has.number + 1 >= departure.number;
+  if (recorded_ && !fenced && copy_->ledger().leaving().contains(has.slot)) return;
   if (has.number >= departure.number && copy_->ledger().leaving().contains(has.slot)) {
     departure.number = has.number + 1;
   } else if (Resume(has.slot, departure, has.at)) {
@@ -473,12 +482,14 @@ void SlotDepartures::ServeAgain() {
   for (const SlotId slot : copy_->ledger().handed_off()) {
     if (records_->IsUndecided(slot)) undecided.push_back(slot);
   }
-  for (const SlotId slot : undecided) {
-    const SlotLedger::Entry entry = *copy_->ledger().Find(slot);
-    records_->Write(Record::Kind::kKeep, slot, EncodeMove(entry.number + 1));
-    copy_->Write(Record::Kind::kPlan, slot, EncodePlan(SlotSet::Of({slot, slot}), entry.peer));
-    departures_.erase(slot);
-  }
+  for (const SlotId slot : undecided) BeginAnew(slot);
+}
+
+void SlotDepartures::BeginAnew(SlotId slot) {
+  const SlotLedger::Entry entry = *copy_->ledger().Find(slot);
+  records_->Write(Record::Kind::kKeep, slot, EncodeMove(entry.number + 1));
+  copy_->Write(Record::Kind::kPlan, slot, EncodePlan(SlotSet::Of({slot, slot}), entry.peer));
+  departures_.erase(slot);
 }
 
 void SlotDepartures::HandOff(const ClusterView& view, Instant now) {
@@ -490,6 +501,8 @@ void SlotDepartures::HandOff(const ClusterView& view, Instant now) {
     if (!ledger.leaving().contains(slot)) continue;
     const auto found = peers_.find(departure.to);
     if (found == peers_.end() || found->second.state != Peer::State::kUp) continue;
+    // With a record, the mark lets the target take the slot; see SlotArrivals::FenceEarlierMoves.
+    if (recorded_ && departure.step == Departure::Step::kAsks) continue;
     const Peer& peer = found->second;
     const bool marked = IsMarked(view, slot, peer.node, now);
     const uint64_t confirmed = peer.sent - peer.under_way.size();
@@ -513,80 +526,16 @@ void SlotDepartures::OnTaken(LinkId link, const TakenMessage& taken) {
   if (!known || known->number != taken.number || known->state != SlotLedger::State::kHandedOff) {
     return;
   }
-  records_->Write(Record::Kind::kDrop, taken.slot, EncodeMove(taken.number));
-  departures_.erase(taken.slot);
-}
-
-// --- Slots that were handed off to a shard that is lost ------------------------------------------
-
-SlotSet SlotDepartures::TakeBack(const ClusterView& view) {
-  SlotSet back;
-  for (const SlotId slot : copy_->ledger().handed_off()) {
-    const SlotLedger::Entry entry = *copy_->ledger().Find(slot);
-    if (IsAlive(view, entry.peer)) continue;
-    recalls_.try_emplace(slot, Recall{entry.number});
-    back.Add(slot);
-  }
-  return back;
-}
-
-void SlotDepartures::AskAnew(Recall& recall) {
-  recall.asked.clear();
-  recall.round = ++rounds_;
-  recall.again = Instant::InfinitePast();
-}
-
-void SlotDepartures::OnAnswer(const ShardId& shard, const HasMessage& has) {
-  const auto recall = recalls_.find(has.slot);
-  if (recall == recalls_.end() || recall->second.round != has.at.term.value) return;
-  if (has.number <= recall->second.number) {
-    recall->second.asked.insert(shard);
+  if (recorded_) {
+    taken_[taken.slot] = taken.number;
     return;
   }
-  // Somebody had it later, and may have passed it on to a shard that was asked before.
-  recall->second.number = has.number;
-  AskAnew(recall->second);
+  Drop(taken.slot, taken.number);
 }
 
-// The lost shard may have passed a slot on, and the next one, too.
-void SlotDepartures::Ask(const ClusterView& view, Instant now) {
-  if (recalls_.empty()) return;
-  std::set<ShardId> others;
-  for (const auto& node : view.nodes()) {
-    const bool has_data = node->voting != Voting::kWitness && node->shard != view.self().shard;
-    if (has_data && node->health != Health::kFail) others.insert(node->shard);
-  }
-  for (auto next = recalls_.begin(); next != recalls_.end();) {
-    const auto recall = next++;
-    if (IsDecided(recall->first, recall->second, others, view, now)) recalls_.erase(recall);
-  }
-}
-
-bool SlotDepartures::IsDecided(SlotId slot, Recall& recall, const std::set<ShardId>& others,
-                               const ClusterView& view, Instant now) {
-  const auto entry = copy_->ledger().Find(slot);
-  if (!entry || entry->state != SlotLedger::State::kHandedOff || others.contains(entry->peer)) {
-    return true;
-  }
-  // Who has died since may have passed it on to a shard that was asked before.
-  if (std::exchange(recall.living, others) != others) AskAnew(recall);
-  const bool again = now >= recall.again;
-  if (again) recall.again = now + kRepeat;
-  bool all = true;
-  for (const ShardId& shard : others) {
-    if (recall.asked.contains(shard)) continue;
-    all = false;
-    Peer* peer = again ? Reach(view, shard, now) : nullptr;
-    if (peer == nullptr) continue;
-    peer->asked = true;
-    const Position question{Epoch{recall.round}, 0};
-    effects_->send.emplace_back(peer->link,
-                                OfferMessage{slot, entry->number, Stage::kLost, question});
-  }
-  if (!all) return false;
-  records_->Write(Record::Kind::kKeep, slot, EncodeMove(recall.number + 1));
-  effects_->unmark.push_back(slot);
-  return true;
+void SlotDepartures::Drop(SlotId slot, uint64_t number) {
+  records_->Write(Record::Kind::kDrop, slot, EncodeMove(number));
+  departures_.erase(slot);
 }
 
 }  // namespace clusterkit

@@ -59,6 +59,9 @@ class SlotDepartures {
   size_t bytes_waiting() const;
 
  private:
+  // An offer that had no effect is repeated.
+  static constexpr absl::Duration kRepeat = absl::Milliseconds(200);
+
   struct Peer {
     LinkId link;
     NodeId node;
@@ -135,6 +138,11 @@ class SlotDepartures {
   void HandOff(const ClusterView& view, Instant now);
   bool MayLeave(const ClusterView& view, SlotId slot) const;
   void ServeAgain();
+  // Serves a slot again that was handed off, and plans its move anew.
+  void BeginAnew(SlotId slot);
+  void Drop(SlotId slot, uint64_t number);
+  void DropTaken(const ClusterView& view);
+  void CallOff(const ClusterView& view);
   void Stay(SlotId slot);
   // From the last record of the slot that the target has.
   bool Resume(SlotId slot, Departure& departure, const Position& at);
@@ -165,6 +173,9 @@ class SlotDepartures {
   std::map<SlotId, Departure> departures_;
   std::map<SlotId, Recall> recalls_;
   uint64_t rounds_ = 0;  // Of all recalls.
+  bool recorded_ = false;  // The cluster keeps a record.
+  std::map<SlotId, uint64_t>
+      taken_;  // By the word of their targets, in the moves of these numbers.
 };
 
 // Nodes of the shard that are there.

@@ -75,6 +75,13 @@ bool SlotLedger::Drop(SlotId slot, uint64_t number) {
   return true;
 }
 
+bool SlotLedger::Fence(SlotId slot, uint64_t number) {
+  if (number <= Find(slot).value_or(Entry()).number) return false;
+  Set(slot, {number, State::kGone, ShardId()});
+  Forget(slot);
+  return true;
+}
+
 void SlotLedger::Keep(SlotId slot, uint64_t number) {
   if (!handed_off_.contains(slot)) return;
   Set(slot, {std::max(entries_[slot].number + 1, number), State::kOwned, ShardId()});

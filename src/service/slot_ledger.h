@@ -56,6 +56,7 @@ class SlotLedger {
   const absl::btree_set<SlotId>& handed_off() const { return handed_off_; }
   // Slots that came from other shards, and are still here.
   const SlotSet& taken() const { return taken_; }
+  const SlotSet& away() const { return away_; }  // Handed off, or gone.
   // Whether one of these slots, all of which the cluster ascribes to this shard, is still here.
   bool HasOneOf(const SlotSet& slots) const;
   const absl::btree_map<SlotId, Arrival>& arriving() const { return arriving_; }
@@ -72,6 +73,9 @@ class SlotLedger {
   bool Take(SlotId slot, uint64_t number);
   // False, and nothing changes, unless the slot was handed off in the move of this number.
   bool Drop(SlotId slot, uint64_t number);
+  // Another shard owns the slot, and no move up to this number brings it here any more. False, and
+  // nothing changes, unless the number is new.
+  bool Fence(SlotId slot, uint64_t number);
 
   // No effect unless the slot was handed off. Counts as a move, of this number or the next one, so
   // that no word of the other shard changes anything any more.

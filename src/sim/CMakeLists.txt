@@ -20,6 +20,7 @@ clusterkit_library(sim
     campaign/drill.cc
     campaign/fault_script.cc
     campaign/healing.cc
+    campaign/record_care.cc
     campaign/minimise.cc
     campaign/report.cc
     campaign/run.cc

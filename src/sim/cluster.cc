@@ -118,6 +118,9 @@ class Cluster::Impl final : public Machine::World, public FrameTap {
                              stamped.number,  stamped.cause,  stamped.at};
     for (const EventSink& sink : event_sinks_) sink(traced);
   }
+  void OnRecordEvent(Machine& machine, const RecordEvent& event) override {
+    for (const RecordSink& sink : record_sinks_) sink(machine.name(), event);
+  }
   void OnTrace(Machine& machine, const TraceRecord& record) override {
     for (const auto& sink : trace_sinks_) sink(scheduler.now(), machine.name(), record);
   }
@@ -160,6 +163,7 @@ class Cluster::Impl final : public Machine::World, public FrameTap {
   DialectFactory dialect_factory_;
   std::function<ClockSetting(const Name&)> new_clocks_;
   std::vector<EventSink> event_sinks_;
+  std::vector<RecordSink> record_sinks_;
   std::vector<TraceRecordSink> trace_sinks_;
   std::vector<FrameSink> frame_sinks_;
   std::vector<DeliverySink> delivery_sinks_;
@@ -300,6 +304,8 @@ void Cluster::DamageDisk(const Name& name) {
   impl_->Find(name).disk().Damage();
 }
 
+void Cluster::AllowRecord(const Name& name) { impl_->Find(name).AllowRecord(); }
+
 void Cluster::Readdress(const Name& name) {
   CLUSTERKIT_CHECK(!Running(name));
   impl_->Readdress(impl_->Find(name));
@@ -344,6 +350,7 @@ bool Cluster::AdvanceUntil(const std::function<bool()>& done, absl::Duration lim
   }
 }
 
+void Cluster::AddRecordSink(RecordSink sink) { impl_->record_sinks_.push_back(std::move(sink)); }
 void Cluster::AddTraceSink(TraceRecordSink sink) { impl_->trace_sinks_.push_back(std::move(sink)); }
 void Cluster::AddEventSink(EventSink sink) { impl_->event_sinks_.push_back(std::move(sink)); }
 void Cluster::AddFrameSink(FrameSink sink) { impl_->frame_sinks_.push_back(std::move(sink)); }

@@ -98,7 +98,8 @@ void Disk::Crash(bool lose_unsynced) {
 }
 
 void Disk::Format(std::optional<PersistentState> content) {
-  ++writes_;
+  // Half of all contents come as a copied file, and half as a snapshot of the whole device.
+  identity_ += ++writes_ % 2;
   damaged_ = false;
   written_.reset();
   durable_ = std::move(content);

@@ -26,11 +26,13 @@ class Disk final : public StateStore, public Scheduler::Target {
   using Durable = std::function<void(const PersistentState&)>;
 
   Disk(Scheduler* scheduler, uint64_t seed, Durable durable)
-      : scheduler_(scheduler), rng_(seed), durable_sink_(std::move(durable)) {}
+      : scheduler_(scheduler), rng_(seed), durable_sink_(std::move(durable)), identity_(seed) {}
 
   // --- For the process ---------------------------------------------------------------------
   absl::StatusOr<PersistentState> Load() override;
   void Save(const PersistentState& state, bool sync, Done done) override;
+  bool CarriesRecord() const override { return true; }
+  uint64_t Identity() const override { return identity_; }
 
   // --- For the machine ---------------------------------------------------------------------
   // What a crash that loses everything unsynced would leave.
@@ -61,6 +63,7 @@ class Disk final : public StateStore, public Scheduler::Target {
   Scheduler* scheduler_;
   Rng rng_;
   Durable durable_sink_;
+  uint64_t identity_;
   DiskFaults faults_;
   std::optional<PersistentState> durable_;
   std::optional<PersistentState> written_;  // Newer than durable_, not synced.

@@ -18,6 +18,12 @@ void Machine::Process::OnStampedEvent(const StampedEvent& stamped, Instant now) 
   machine->world_->OnEvent(*machine, stamped);
 }
 
+void Machine::Process::OnRecordEvent(const RecordEvent& event, Instant now) {
+  if (dead) return;
+  if (host != nullptr) host->OnRecordEvent(event, now);
+  machine->world_->OnRecordEvent(*machine, event);
+}
+
 void Machine::Process::OnTrace(const TraceRecord& record) {
   if (!dead) machine->world_->OnTrace(*machine, record);
 }

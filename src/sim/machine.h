@@ -33,6 +33,7 @@ class Machine final : public Scheduler::Target {
     // Null: nodes speak by `codec`.
     virtual std::unique_ptr<Dialect> MakeDialect(Transport& transport) = 0;
     virtual void OnEvent(Machine& machine, const StampedEvent& stamped) = 0;
+    virtual void OnRecordEvent(Machine& machine, const RecordEvent& event) = 0;
     virtual void OnTrace(Machine& machine, const TraceRecord& record) = 0;
     virtual bool Traces() const = 0;  // Somebody wants traces.
     virtual void OnDurable(Machine& machine, const PersistentState& state) = 0;
@@ -67,6 +68,7 @@ class Machine final : public Scheduler::Target {
   void Suspend();
   void Resume();
   void SetAddress(const Endpoint& bus, const Endpoint& client);
+  void AllowRecord() { options_.allow_record = true; }
   void SetClock(absl::Duration ahead, int64_t drift_ppm);
 
   void After(absl::Duration delay, std::function<void()> fn);
@@ -82,6 +84,7 @@ class Machine final : public Scheduler::Target {
   struct Process final : Observer, TraceSink {
     Process(Machine* machine, uint64_t number);
     void OnStampedEvent(const StampedEvent& stamped, Instant now) override;
+    void OnRecordEvent(const RecordEvent& event, Instant now) override;
     void OnTrace(const TraceRecord& record) override;
 
     Machine* machine;

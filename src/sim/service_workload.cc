@@ -316,6 +316,9 @@ class ServiceWorkload : public Workload {
       faults.sync_fails = true;
     } else if (what == "cut-port") {
       faults.port_cut = true;
+    } else if (what == "wipe") {
+      if (cluster_.Running(name)) return absl::FailedPreconditionError(name + " runs");
+      wiped_.insert(name);
     } else if (what == "mend") {
       faults = {.call_cost = faults.call_cost};
     } else {
@@ -328,9 +331,10 @@ class ServiceWorkload : public Workload {
   StateMachine* StartMachine(const Name& name) {
     std::unique_ptr<StateMachine>& machine = machines_[name];
     const auto make = [this] { return std::make_unique<WithBallast>(service_.machine()); };
+    const bool wiped = wiped_.erase(name) > 0;
     if (!service_.on_disk) {
       machine = make();
-    } else if (machine == nullptr) {
+    } else if (machine == nullptr || wiped) {
       machine = std::make_unique<MachineOnDisk>(make, /*keeps_log=*/cluster_.seed() % 4 >= 2);
     } else {
       static_cast<MachineOnDisk&>(*machine).Restart(rng_);
@@ -403,6 +407,7 @@ class ServiceWorkload : public Workload {
   const ServiceUnderTest service_;
   Rng rng_;
   std::map<Name, std::unique_ptr<StateMachine>> machines_;
+  std::set<Name> wiped_;                // Their next processes find no data.
   std::map<Name, Process*> processes_;  // Of a node that runs.
   std::map<SlotId, History> histories_;
   std::set<SlotId>* answered_ = nullptr;

@@ -27,6 +27,7 @@ class WatchedCodec final : public Codec {
     if (peeked_ && bytes == peeked_bytes_) return *std::exchange(peeked_, std::nullopt);
     return codec_->Decode(bytes);
   }
+  bool CarriesRecord() const override { return codec_->CarriesRecord(); }
 
   // What a transport is asked to send was encoded in the same breath.
   const Frame& last_encoded() const { return *encoded_; }

@@ -275,6 +275,7 @@ absl::Status Decode(const FieldPath& parent, const v1::Heartbeat& in, Heartbeat&
     }
   }
   out.more_copies = in.more_copies();
+  out.record = in.record();
   out.known_details_digest = in.known_details_digest();
   out.gossip.resize(in.gossip_size());
   for (int i = 0; i < in.gossip_size(); ++i) {

@@ -151,6 +151,7 @@ void Encode(const Heartbeat& body, v1::Message& message) {
   if (body.copies_after) out.set_copies_after(Bytes(*body.copies_after));
   for (const VoteRecord& record : body.copies) Encode(record, *out.add_copies());
   out.set_more_copies(body.more_copies);
+  if (!body.record.empty()) out.set_record(body.record);
   out.set_known_details_digest(body.known_details_digest);
   out.mutable_gossip()->Reserve(static_cast<int>(body.gossip.size()));
   for (const GossipEntry& entry : body.gossip) {

@@ -86,6 +86,7 @@ class Kvserver(Upgrade):
     def form(self, *arguments: str) -> None:
         self.cluster = kvtools.Cluster(str(OLD / "kvserver"), self.work, 6, 3000, arguments)
         self.addCleanup(self.cluster.stop)
+        self.safe = "--safe-writes" in arguments
         self.cluster.start()
         self.cluster.form()
         self.servers = self.cluster.servers
@@ -147,6 +148,10 @@ class Kvserver(Upgrade):
             else:
                 self.promote(new)
             self.restart(old, NEW)
+        if self.safe:
+            kvtools.wait_until(lambda: all(b"cluster_id:" in server.call("CLUSTER", "INFO")
+                                           for server in self.servers), PATIENCE, "a record")
+            self.writer.wait_for_more()
         confirmed = self.writer.end()
         self.check_values()
         owners = [owner_of(self.servers, tag.encode()) for tag in TAGS]
@@ -176,6 +181,9 @@ class ShardedRocksdb(Upgrade):
     def upgrade(self) -> None:
         writer = Writer(lambda number: ask_stores(self.stores, f"SET {number} {number}") == "OK")
         self.addCleanup(writer.end)
+        writer.wait_for_more()
+        for store in self.stores:  # The release survives no stop until each of its voters votes.
+            self.wait_until_voting(store)
         for store in self.stores:
             writer.wait_for_more()
             store.stop()
@@ -184,6 +192,9 @@ class ShardedRocksdb(Upgrade):
             store.start()
             # A safe write needs two copies. So the next step succeeds only if this node has them.
             self.wait_in_sync(store)
+        for store in self.stores:
+            state = store.directory / f"nodes-{store.port}.conf"
+            kvtools.wait_until(lambda: "ledger-record" in state.read_text(), PATIENCE, "a record")
         writer.wait_for_more()
         confirmed = writer.end()
         lost = [number for number in confirmed
@@ -191,11 +202,20 @@ class ShardedRocksdb(Upgrade):
         self.assertEqual(lost, [])
         print(f"{len(confirmed)} confirmed writes, none lost")
 
+    def wait_until_voting(self, store: Store) -> None:
+        def votes() -> bool:
+            words = (store.directory / f"nodes-{store.port}.conf").read_text().split()
+            return ("ledger-settled" in words and "ledger-to-hear" not in words
+                    and words[words.index("ledger-settled") + 1] not in ("0", "2"))
+        kvtools.wait_until(votes, PATIENCE, "the node votes")
+
     def wait_in_sync(self, store: Store) -> None:
         """By the latest set of copies that the node has accepted as a voter."""
         def complete() -> bool:
             words = (store.directory / f"nodes-{store.port}.conf").read_text().split()
             votes = [vote.split(":") for vote in words[words.index("ledger") + 1].split(";")]
+            if "ledger-record" in words:  # The last node has come, and the ledger is not kept up.
+                return True
             return "format" in words and all(len(vote) == 5 and vote[4].count(",") == 2
                                              for vote in votes)
         kvtools.wait_until(complete, PATIENCE, "each shard has three copies in sync")

@@ -59,8 +59,9 @@ struct Shards {
   Service* source = nullptr;
 };
 
-TEST_CASE("A slot on its way to a lost shard is served again when an operator takes it back") {
+TEST_CASE("A slot on its way to a lost shard is served again") {
   Options options;
+  options.allow_record = GENERATE(false, true);
   options.node_timeout = absl::Seconds(1);
   options.safe_writes = true;
   options.min_copies = 1;
@@ -89,11 +90,12 @@ TEST_CASE("A slot on its way to a lost shard is served again when an operator ta
   cluster.Crash("p2");
 
   const auto taken_back = [&] { return source.TakeBackSlots().ok(); };
-  REQUIRE(cluster.AdvanceUntil(taken_back, absl::Seconds(30)));
+  // With a record, the source calls the move off by itself.
+  if (!options.allow_record) REQUIRE(cluster.AdvanceUntil(taken_back, absl::Seconds(30)));
   answer.clear();
   source.Write(kSlot, "!", Safety::kSafe, keep);
   CHECK(cluster.AdvanceUntil([&] { return answer == "data!"; }, absl::Seconds(2)));
-  CHECK(source.status().slots_to_move == 0);
+  CHECK(source.status().slots_to_move == (options.allow_record ? 1 : 0));
 }
 
 TEST_CASE("A shard that has given all its slots away has none left to move") {

@@ -15,7 +15,7 @@ clusterkit_test(sim_contract_test LABEL contract
 
 clusterkit_test(sim_test LABEL sim
   SOURCES cluster_test.cc handover_test.cc campaign_test.cc mass_failure_test.cc
-          excuses_test.cc observability_test.cc
+          excuses_test.cc observability_test.cc record_test.cc
   LINK sim_support clusterkit::sim)
 
 clusterkit_long_tests(sim_test)
@@ -26,7 +26,7 @@ target_link_libraries(mass_failure PRIVATE sim_support)
 clusterkit_warnings(mass_failure)
 
 # Scripts that once broke a rule of the campaign.
-file(GLOB found CONFIGURE_DEPENDS found/*.txt)
+file(GLOB found CONFIGURE_DEPENDS found/*.txt record/*.txt)
 foreach(script ${found})
   cmake_path(GET script STEM name)
   add_test(NAME found_${name} COMMAND clusterkit-sim --replay ${script} --jobs 1)

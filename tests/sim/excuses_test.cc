@@ -14,7 +14,7 @@ bool Reports(const RunResult& result, const std::string& rule) {
 }
 
 TEST_CASE("a known defect is counted as an excuse, or reported if the script says so") {
-  FaultScript script{"cluster primaries=2 replicas=2 node-timeout=500ms safe-writes=on",
+  FaultScript script{"cluster primaries=2 replicas=2 node-timeout=500ms safe-writes=on record=off",
                      {{absl::Seconds(2), "import p2 0-99"}}};
   FaultScript strict = script;
   strict.cluster += " excuse-known-defects=off";
@@ -36,6 +36,15 @@ TEST_CASE("a known defect is counted as an excuse, or reported if the script say
   CHECK(sum.Table().find("50.0%") != std::string::npos);
 }
 
+TEST_CASE("with a record, only the taint excuses slots that are taken by command") {
+  const RunResult result =
+      RunScript({"cluster primaries=2 replicas=2 node-timeout=500ms safe-writes=on",
+                 {{absl::Seconds(2), "import p2 0-99"}}});
+  CHECK(result.violations.empty());
+  CHECK(result.excuses.size() == 1);
+  CHECK(result.excuses.contains("taint"));
+}
+
 TEST_CASE("a move of slots needs no excuse") {
   const RunResult result =
       RunScript({"cluster primaries=2 replicas=2 node-timeout=500ms safe-writes=on",
@@ -47,6 +56,7 @@ TEST_CASE("a move of slots needs no excuse") {
 TEST_CASE("a node that gets its own current file back excuses nothing") {
   const RunResult result =
       RunScript({"cluster primaries=1 replicas=3 voting=always node-timeout=500ms safe-writes=on "
+                 "record=off "
                  "excuse-known-defects=off",
                  {{absl::Seconds(1), "crash r3"},
                   {absl::Seconds(1), "backup r3"},

@@ -54,6 +54,10 @@ clusterkit_test(unit_test LABEL unit
     vote_ledger_test.cc
     voter_admission_test.cc
     voter_choice_test.cc
+    record_draft_test.cc
+    record_leases_test.cc
+    record_note_test.cc
+    record_switch_test.cc
     voter_hearing_test.cc
     voter_sets_test.cc
     voting_test.cc

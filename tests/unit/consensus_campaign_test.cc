@@ -17,6 +17,7 @@
 #include "absl/strings/str_split.h"
 #include "engine/consensus.h"
 #include "engine/voter_choice.h"
+#include "model/record_content.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 
@@ -32,8 +33,8 @@ class Voting {
       : rng_(seed), machines_(3 + rng_.Below(5)), max_voters_(3 + 2 * rng_.Below(2)) {
     std::vector<Seat> seats;
     for (size_t n = 0; n < machines_.size(); ++n) seats.push_back({IdOf(n), rng_.Next()});
-    chain_.push_back(
-        std::make_shared<const Version>(Version{1, {}, {seats.begin(), seats.begin() + 3}, ""}));
+    chain_.push_back(std::make_shared<const Version>(
+        Version{1, {}, {seats.begin(), seats.begin() + 3}, nullptr}));
     for (size_t n = 0; n < machines_.size(); ++n) {
       machines_[n].disk = Consensus::Join(seats[n], chain_.front());
       Start(n);
@@ -152,6 +153,7 @@ class Voting {
       const Machine& peer = machines_[other];
       if (other != n && peer.process && peer.side == machine.side) online.push_back(IdOf(other));
     }
+    std::ranges::sort(online);
     if (machine.process->MayPropose() && rng_.Chance(300)) Propose(n, online);
     const Consensus::Decision decision = machine.process->Advance({online, now_}, rng_);
     Check(*machine.process);
@@ -184,24 +186,24 @@ class Voting {
   void Propose(size_t n, const std::vector<NodeId>& online) {
     Consensus& controller = *machines_[n].process;
     const Consensus::State& state = controller.state();
-    std::vector<Member> members = {{state.self, std::to_string(n)}};
+    std::vector<Contender> members = {{state.self, std::to_string(n)}};
     for (size_t other = 0; other < machines_.size(); ++other) {
       if (other == n) continue;
       const NodeId id = IdOf(other);
-      Member member{{id}, std::to_string(other), Member::Standing::kAway};
+      Contender member{{id}, std::to_string(other), Contender::Standing::kAway};
       for (const Seat& seat : state.committed->voters) {
         if (seat.node == id) member.seat = seat;
       }
       if (machines_[n].heard.contains(id)) member.seat = machines_[n].heard[id];
-      if (controller.UpToDate(id) == member.seat) member.standing = Member::Standing::kReady;
+      if (controller.UpToDate(id) == member.seat) member.standing = Contender::Standing::kReady;
       if (std::ranges::find(online, id) == online.end())
-        member.standing = Member::Standing::kFailed;
+        member.standing = Contender::Standing::kFailed;
       members.push_back(member);
     }
     const std::vector<Seat>& voters = state.committed->voters;
     const auto next = NextVoters(voters, members, state.self, max_voters_);
     if (next || rng_.Chance(100))
-      controller.Propose(next.value_or(voters), absl::StrCat(rng_.Next()));
+      controller.Propose(next.value_or(voters), std::make_shared<Content>());
   }
 
   void Check(const Consensus& process) {
@@ -282,7 +284,7 @@ TEST_CASE("committed versions form one chain, and lost disks are replaced withou
 }
 
 TEST_CASE("the death of the controller costs no timeout") {
-  Voting cluster(GENERATE(range(0, 20)));
+  Voting cluster(GENERATE(range(0, 60)));
   cluster.Calm();
   const size_t terms = cluster.terms();
   cluster.Kill(cluster.controller());
@@ -295,7 +297,7 @@ struct OneVoter {
   static Seat SeatOf(uint8_t n) { return {TestNode(n), n}; }
   static VersionPtr VersionAt(Stamp stamp) {
     return std::make_shared<const Version>(
-        Version{1, stamp, {SeatOf(1), SeatOf(2), SeatOf(3)}, ""});
+        Version{1, stamp, {SeatOf(1), SeatOf(2), SeatOf(3)}, nullptr});
   }
   OneVoter() {
     note.cluster = 1;

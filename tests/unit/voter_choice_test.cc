@@ -10,14 +10,14 @@
 namespace clusterkit::record {
 namespace {
 
-// Member n lives on the host that letter n names, and has failed if that letter is a capital.
-// Member 1 is the controller. Returns the lists that follow `voters`, which has a digit for each
+// Contender n lives on the host that letter n names, and has failed if that letter is a capital.
+// Contender 1 is the controller. Returns the lists that follow `voters`, which has a digit for each
 // voter.
 std::string Changes(std::string_view hosts, std::string_view voters, size_t max_voters = 5) {
   const auto seat = [](size_t n) { return Seat{TestNode(static_cast<uint8_t>(n)), n}; };
-  std::vector<Member> members;
+  std::vector<Contender> members;
   for (const char host : hosts) {
-    const auto standing = host < 'a' ? Member::Standing::kFailed : Member::Standing::kReady;
+    const auto standing = host < 'a' ? Contender::Standing::kFailed : Contender::Standing::kReady;
     members.push_back(
         {seat(members.size() + 1), std::string(1, static_cast<char>(host | 0x20)), standing});
   }

@@ -307,6 +307,10 @@ void ClusterHost::OnStampedEvent(const clusterkit::StampedEvent& stamped, Instan
   Act(stamped.event);
 }
 
+void ClusterHost::OnRecordEvent(const clusterkit::RecordEvent& event, clusterkit::Instant) {
+  Log(event.IsWarning() ? LogLevel::kWarning : LogLevel::kNotice, event.text);
+}
+
 void ClusterHost::OnWarning(std::string_view text) { Log(LogLevel::kWarning, text); }
 
 void ClusterHost::Act(const clusterkit::Event& event) {
@@ -381,7 +385,10 @@ void ClusterHost::ReportPause() {
 // Before the process ends a replica takes over, if there is one and time.
 void ClusterHost::Leave(std::function<void()> done) {
   const NodeView& self = view().self();
-  if (self.role == Role::kReplica || self.slot_count == 0) return done();
+  // One of only two voters of a record, or the only one, passes its vote on.
+  const bool vote_needed =
+      view().record() != nullptr && view().IsVoter(self.id) && view().voters().size() <= 2;
+  if ((self.role == Role::kReplica || self.slot_count == 0) && !vote_needed) return done();
   if (server_.config().cluster_bus == ClusterBus::kRedis) {
     // A redis-server cannot be asked to take over. But it shall have all that was acknowledged.
     const uint64_t offset = replication_.AskReplicas();

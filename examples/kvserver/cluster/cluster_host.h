@@ -103,6 +103,7 @@ class ClusterHost final : public CommandGate,
   bool OwnSnapshot() const;
   void OnStampedEvent(const clusterkit::StampedEvent& stamped, clusterkit::Instant now) override;
   void OnWarning(std::string_view text) override;
+  void OnRecordEvent(const clusterkit::RecordEvent& event, clusterkit::Instant now) override;
   void Act(const clusterkit::Event& event);
   void Post(absl::AnyInvocable<void(clusterkit::Node&) &&> work);  // From any thread.
   void PostAnswer(ClientId id, Answer answer);

@@ -93,6 +93,13 @@ std::string ClusterInfoText(const ClusterReport& report) {
   Field(text, "cluster_stats_votes_refused", metrics.votes_refused.Total());
   const clusterkit::CopySet& in_sync = report.view->copies().agreed;
   if (!in_sync.open()) Field(text, "cluster_in_sync_nodes", MembersText(in_sync));
+  if (const clusterkit::RecordStatus* record = report.view->record()) {
+    Field(text, "cluster_id", absl::Hex(record->cluster_id, absl::kZeroPad16));
+    Field(text, "cluster_record_version", record->version);
+    Field(text, "cluster_voters", record->voters.size());
+    Field(text, "cluster_failures_survived", record->failures_survived);
+    Field(text, "cluster_is_controller", record->controller == report.view->self().id ? 1 : 0);
+  }
   return text;
 }
 

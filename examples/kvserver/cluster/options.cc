@@ -54,6 +54,8 @@ clusterkit::Options OptionsFor(const Config& config) {
   options.voting = config.cluster_voting;
   options.safe_writes = config.safe_writes != SafeWritesMode::kNo;
   options.min_copies = static_cast<int>(config.safe_writes_min_copies);
+  options.allow_record = config.safe_writes_record;
+  options.max_voters = static_cast<int>(config.safe_writes_max_voters);
   if (config.safe_writes_copy_timeout > 0) {
     options.copy_timeout = absl::Milliseconds(config.safe_writes_copy_timeout);
   }

@@ -40,6 +40,9 @@ class FileStateStore : public StateStore {
   absl::StatusOr<PersistentState> Load() override;
   std::string LoadWarning() const override;
   void Save(const PersistentState& state, bool sync, Done done) override;
+  bool CarriesRecord() const override { return true; }
+  // Made of the inode and the birth time of <path>.lock.
+  uint64_t Identity() const override;
 
  private:
   class Impl;

@@ -13,6 +13,7 @@ class MemoryStateStore : public StateStore {
  public:
   absl::StatusOr<PersistentState> Load() override;
   void Save(const PersistentState& state, bool sync, Done done) override;
+  bool CarriesRecord() const override { return true; }
 
  private:
   std::optional<PersistentState> state_;

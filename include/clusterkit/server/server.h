@@ -78,6 +78,9 @@ struct ServerOptions {
   // For a log: hears what happens in the cluster, on the server's thread. Must not block. May be
   // null.
   std::function<void(const Event&)> on_event;
+  // Called for each RecordEvent of the node, on the loop's thread. May be null. Warnings also go to
+  // ServiceOptions::on_notice.
+  std::function<void(const RecordEvent&)> on_record_event = nullptr;
 };
 
 // Everything lives on one thread: that which calls Start() and Run().

@@ -140,6 +140,8 @@ class Service : public Observer {
   // slot on: such a slot stays where it is. Status::slots_to_move falls when that is done; repeat
   // the call if another node leads meanwhile.
   //
+  // With a record, a slot that the lost shard had not taken yet comes back without this call.
+  //
   // What clients have written at the lost shard since is lost. None of its nodes may come back with
   // its data, or two shards own the slots: delete the data first, and Forget() the nodes.
   //

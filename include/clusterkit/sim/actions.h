@@ -99,6 +99,7 @@ class Actions {
   Output Crash(const Command& c);
   Output Restart(const Command& c);
   Output Wipe(const Command& c);
+  Output Upgrade(const Command& c);
   Output Damage(const Command& c);
   Output Backup(const Command& c);
   Output Restore(const Command& c);
@@ -122,6 +123,7 @@ class Actions {
   Output SetConfigEpoch(const Command& c);
   Output Bump(const Command& c);
   Output Overrule(const Command& c);
+  Output Recover(const Command& c);
   Output Reconfigure(const Command& c);
   Output Move(const Command& c);
   Output CancelMove(const Command& c);

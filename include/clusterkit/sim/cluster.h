@@ -130,6 +130,8 @@ class Cluster {
   void DamageDisk(const Name& name);
   // Gives the machine another address, one that nobody had. REQUIRES: not running.
   void Readdress(const Name& name);
+  // The later processes of the node have Options::allow_record.
+  void AllowRecord(const Name& name);
   // Gives each the address of the next, and the last that of the first. REQUIRES: none runs, none
   // is named twice.
   void RotateAddresses(const std::vector<Name>& names);
@@ -170,6 +172,8 @@ class Cluster {
   // Called for each event of each node, after the node's own host.
   using EventSink = std::function<void(const TracedEvent&)>;
   void AddEventSink(EventSink sink);
+  using RecordSink = std::function<void(const Name&, const RecordEvent&)>;
+  void AddRecordSink(RecordSink sink);
   // Called for each decision of the nodes that are started from now on; `at` is on the simulation's
   // clock, that of the record on the node's.
   using TraceRecordSink = std::function<void(Instant at, const Name&, const TraceRecord&)>;

@@ -57,8 +57,12 @@ struct DrawOptions {
   absl::Duration length = absl::Seconds(12);  // From the first fault to the last.
   // Empty: drawn too, sometimes all of them, sometimes a few, often a single one.
   std::vector<std::string> kinds = {};
-  // Every cluster has safe writes, and a replica at least. Otherwise four in ten have safe writes.
+  // Every cluster has safe writes, and a replica at least. Otherwise four in ten have safe writes,
+  // and half of these keep the rules of release 0.1.
   bool safe_writes = false;
+  // As above, but by the rules of release 0.1 at first. The nodes restart one by one amid the
+  // faults, and then allow a record.
+  bool upgrade = false;
 };
 FaultScript DrawScript(uint64_t seed, const DrawOptions& options = {});
 

@@ -15,6 +15,7 @@
 //   service hang-sync p1      the syncs of its data do not end; fail-sync: they end with an error
 //   service cut-port p1       nothing passes on the links that others dial to its port for copies
 //   service mend p1           ends these three
+//   service wipe p1           its next process finds no data; only while it does not run
 //   service fill all-slots    ballast is written beside your data; large-slot: 4 MiB into slot 0
 //   service load              ballast is written all the time
 //   service costs call=20us   each call to a state machine takes so long

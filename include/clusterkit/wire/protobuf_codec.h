@@ -15,6 +15,7 @@ class ProtobufCodec : public Codec {
  public:
   std::string Encode(const Frame& frame) const override;
   absl::StatusOr<Frame> Decode(std::string_view bytes) const override;
+  bool CarriesRecord() const override { return true; }
 };
 
 }  // namespace clusterkit

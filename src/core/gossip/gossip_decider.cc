@@ -65,7 +65,9 @@ std::optional<Instant> GossipDecider::LeaseEnd() {
 
 // --- What peers say ------------------------------------------------------------------------------
 
-bool GossipDecider::Hears(const Header& header) { return !roles_.AwaitsReplacement(header); }
+bool GossipDecider::Hears(Link& /*link*/, const Message& message) {
+  return !roles_.AwaitsReplacement(message.header);
+}
 
 void GossipDecider::OnHeader(Link& link, const Message& message, bool current) {
   const Header& header = message.header;
@@ -157,7 +159,11 @@ absl::Status GossipDecider::Execute(const Command& command) {
           return absl::AlreadyExistsError("no epoch is as great");
         return set_epoch({topology_.GreatestEpoch().value + 1});
       },
-      [&](const command::OverruleDataGuard&) { return Overrule(); }};
+      [&](const command::OverruleDataGuard&) { return Overrule(); },
+      [&](const command::FinishImport& import) {
+        return slots_.Bind(import.slots, table_.self_id());
+      },
+      [&](const command::Recover&) { return PlanRecovery().status(); }};
   return std::visit(execute, command);
 }
 
@@ -210,7 +216,10 @@ void GossipDecider::OnReplicationReported() {
   voters_.coordinator().OnOwnCopy(shard_.copy.status().copy);
 }
 
-void GossipDecider::OnSaved() { claims_.OnSaved(); }
+bool GossipDecider::OnSaved() {
+  claims_.OnSaved();
+  return false;
+}
 
 void GossipDecider::OnCron() {
   const std::optional<NodeId> orphan = shard_.migration.Evaluate(View(), now_);

@@ -22,13 +22,13 @@
 namespace clusterkit {
 
 // Hands each input to the part that it is for, and draws the consequences in one fixed order.
-class GossipDecider final : public Decider, private Part {
+class GossipDecider : public Decider, protected Part {
  public:
   GossipDecider(const Platform& platform, std::optional<VoteLedgerState> ledger);
   // Must be called after the node table has been loaded.
   void OnRestart() { acceptor_.RecallSuccessor(); }
 
-  bool Hears(const Header& header) override;
+  bool Hears(Link& link, const Message& message) override;
   void OnHeader(Link& link, const Message& message, bool current) override;
   void OnPong(const Header& header, const Heartbeat& pong, Instant sent) override;
   void OnBody(Link& link, const Message& message) override;
@@ -38,7 +38,7 @@ class GossipDecider final : public Decider, private Part {
   void OnNodeRemoved(const NodeId& node) override;
   void OnNewRole() override;
   void OnReplicationReported() override;
-  void OnSaved() override;
+  bool OnSaved() override;
   void OnCron() override;
   void Decide() override;
   std::optional<Instant> LeaseEnd() override;
@@ -57,6 +57,9 @@ class GossipDecider final : public Decider, private Part {
   void Save(PersistentState& state) const override;
   void Measure(Metrics::Gauges& gauges) const override;
   void CheckThoroughly(absl::FunctionRef<bool(const NodeId&)> known) override;
+
+ protected:
+  const Voters& voters() const { return voters_; }
 
  private:
   absl::Status Reset(ResetMode mode);

@@ -13,6 +13,7 @@ void Actions::AddMachines() {
   table_["crash"] = &Actions::Crash;
   table_["restart"] = &Actions::Restart;
   table_["wipe"] = &Actions::Wipe;
+  table_["upgrade"] = &Actions::Upgrade;
   table_["damage"] = &Actions::Damage;
   table_["backup"] = &Actions::Backup;
   table_["restore"] = &Actions::Restore;
@@ -47,6 +48,12 @@ Actions::Output Actions::Restart(const Command& c) {
 Actions::Output Actions::Wipe(const Command& c) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Name name, DownNodeAt(c, 0));
   cluster_->SetDisk(name, std::nullopt);
+  return "ok\n";
+}
+
+Actions::Output Actions::Upgrade(const Command& c) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const Name name, NodeAt(c, 0));
+  cluster_->AllowRecord(name);
   return "ok\n";
 }
 

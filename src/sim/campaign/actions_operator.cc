@@ -6,6 +6,7 @@
 #include "base/status_macros.h"
 #include "clusterkit/sim/actions.h"
 #include "sim/campaign/answer.h"
+#include "sim/campaign/record_care.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -28,6 +29,7 @@ void Actions::AddOperator() {
   table_["set-config-epoch"] = &Actions::SetConfigEpoch;
   table_["bump"] = &Actions::Bump;
   table_["overrule"] = &Actions::Overrule;
+  table_["recover"] = &Actions::Recover;
   table_["reconfigure"] = &Actions::Reconfigure;
 }
 
@@ -90,6 +92,15 @@ Actions::Output Actions::Bump(const Command& c) {
 Actions::Output Actions::Overrule(const Command& c) {
   CLUSTERKIT_ASSIGN_OR_RETURN(Node* const node, AwakeNodeAt(c, 0));
   return Answer(node->OverruleDataGuard());
+}
+
+Actions::Output Actions::Recover(const Command& c) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(Node* const node, AwakeNodeAt(c, 0));
+  const absl::StatusOr<RecoveryPlan> plan = node->PlanRecovery();
+  if (!plan.ok()) return Answer(plan.status());
+  if (workload_ != nullptr) GiveUp(*plan, *cluster_, *workload_);
+  const absl::Status status = node->Recover(*plan);
+  return status.ok() ? Describe(*plan) + "\n" : Answer(status);
 }
 
 Actions::Output Actions::Reconfigure(const Command& c) {

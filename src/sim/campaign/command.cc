@@ -145,6 +145,11 @@ absl::Status ApplyOptions(const Command& command, Options& options) {
   CLUSTERKIT_RETURN_IF_ERROR(read(options.min_copies, c.Number("min-copies", options.min_copies)));
   CLUSTERKIT_RETURN_IF_ERROR(read(options.require_full_coverage,
                                   c.Switch("full-coverage", options.require_full_coverage)));
+  CLUSTERKIT_RETURN_IF_ERROR(read(options.allow_record, c.Switch("record", options.allow_record)));
+  CLUSTERKIT_RETURN_IF_ERROR(read(options.max_voters, c.Number("max-voters", options.max_voters)));
+  if (!c.Named("retire-after", "").empty()) {
+    CLUSTERKIT_RETURN_IF_ERROR(read(options.retire_after, c.Time("retire-after", {})));
+  }
   options.details.hostname = c.Named("hostname", options.details.hostname);
   options.details.name = c.Named("name", options.details.name);
   if (const std::string tag = c.Named("tag", ""); !tag.empty()) {

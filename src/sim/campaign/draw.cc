@@ -96,6 +96,11 @@ std::string DrawClusterLine(Draft& d, uint64_t seed, const DrawOptions& options,
   }
   if (rng.Chance(400) || options.safe_writes) {
     absl::StrAppend(&line, " safe-writes=on min-copies=", 1 + rng.Below(2));
+    // Each commit travels whole between all nodes, so a really large run with a record takes
+    // minutes.
+    const bool without_record = seed % 2 == 0 || d.primaries > 16;
+    if (options.upgrade || (!options.safe_writes && without_record))
+      absl::StrAppend(&line, " record=off");
   }
   absl::StrAppend(&line, on("crash-evidence", 700), on("full-coverage", 500), on("migration", 700),
                   " barrier=", rng.Below(3), " faults=", absl::StrJoin(names, ","));
@@ -109,8 +114,14 @@ void DrawSteps(Draft& d, const DrawOptions& options, const std::vector<const Dra
        d.at += d.rng.Between(absl::Milliseconds(1), gap)) {
     kinds[d.rng.Below(kinds.size())]->strike(d);
   }
+  for (const std::string& name : options.upgrade ? d.Everybody() : std::vector<std::string>()) {
+    d.at = d.rng.Between(absl::ZeroDuration(), options.length * 3 / 4);
+    d.Now("upgrade " + name);
+    d.Now("crash " + name);
+    d.After(d.Length() / 16, "restart " + name);
+  }
   auto& steps = d.script.steps;
-  if (d.rng.Chance(250)) {
+  if (d.rng.Chance(250) && !options.upgrade) {
     const absl::Duration quiet = d.rng.Between(absl::ZeroDuration(), options.length);
     std::erase_if(steps, [&](const auto& step) { return step.at >= quiet; });
     steps.push_back({quiet, "settle"});
@@ -130,7 +141,9 @@ const std::vector<FaultKind>& FaultKinds() {
   return *kinds;
 }
 
-FaultScript DrawScript(uint64_t seed, const DrawOptions& options) {
+FaultScript DrawScript(uint64_t seed, const DrawOptions& given) {
+  DrawOptions options = given;
+  options.safe_writes = options.safe_writes || options.upgrade;
   Draft draft(seed);
   DrawShape(draft, options);
   const std::vector<const DrawnFault*> kinds = DrawKinds(draft, options);

@@ -105,6 +105,24 @@ void AllMove(Draft& d) {
   RestartAll(d);
 }
 
+// The replacement finds its place by itself, and is in sync before the next fault.
+void Replace(Draft& d, bool machine) {
+  const std::string name = Victim(d);
+  d.Now(absl::StrCat("crash ", name, " lose", machine ? " host-gone" : ""));
+  d.Now("wipe " + name);
+  d.Now("service wipe " + name);
+  if (machine) d.Now("readdress " + name);
+  d.at += d.Length() / 4;
+  d.Now("restart " + name);
+  ExpectService(d, AfterRestart(d));
+  // Its snapshot is of a node that is no more.
+  d.Now(absl::StrCat("data ", name, " saved"));
+  d.Now("backup " + name);
+}
+
+void LostDisk(Draft& d) { Replace(d, /*machine=*/false); }
+void ReplacedMachine(Draft& d) { Replace(d, /*machine=*/true); }
+
 const std::vector<DrawnFault>& BadDays() {
   static const auto* const days = new std::vector<DrawnFault>{
       {{"data-goes-back", "one node's data goes back in time"}, DataGoesBack},
@@ -114,6 +132,9 @@ const std::vector<DrawnFault>& BadDays() {
       {{"data-port-cut", "nothing reaches the port for copies of one node"}, DataPortCut},
       {{"all-restart", "all nodes end at once under load, and start again"}, AllRestart},
       {{"all-move", "all nodes come back at new addresses"}, AllMove},
+      {{"lost-disk", "one node starts again with an empty disk"}, LostDisk},
+      {{"replaced-machine", "one machine is gone, and another starts at a new address"},
+       ReplacedMachine},
   };
   return *days;
 }

@@ -47,6 +47,18 @@ void EmptyDisk(Draft& d) {
   d.After(d.Length(), "restart " + name);
 }
 
+// The replacement has another address, and is introduced while other faults go on.
+void LostMachine(Draft& d) {
+  const auto [name, other] = d.Pair();
+  d.Now(absl::StrCat("crash ", name, " lose host-gone"));
+  d.Now("wipe " + name);
+  d.Now("readdress " + name);
+  const absl::Duration length = d.Length();
+  d.After(length, "restart " + name);
+  d.After(length, absl::StrCat("meet ", name, " ", other));
+  d.After(length + d.Length() / 4, absl::StrCat("replicate ", name, " ", d.AnyPrimary()));
+}
+
 void DamagedFile(Draft& d) {
   const std::string name = d.Any();
   d.Now("backup " + name);
@@ -113,6 +125,7 @@ std::vector<DrawnFault> FaultsOfMachines() {
       {{"crash", "a process dies"}, Crash},
       {{"power-cut", "a machine dies; what was not synced is lost"}, PowerCut},
       {{"empty-disk", "a machine comes back as a new node"}, EmptyDisk},
+      {{"lost-machine", "a machine is gone for good, and a new one is introduced"}, LostMachine},
       {{"damaged-file", "a state file cannot be read, then an old one or none"}, DamagedFile},
       {{"old-file", "an old state file comes back"}, OldFile},
       {{"slow-disk", "syncing takes long"}, SlowDisk},

@@ -8,6 +8,7 @@
 #include "base/status_macros.h"
 #include "base/strings.h"
 #include "clusterkit/describe.h"
+#include "engine/record_note.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -79,6 +80,19 @@ bool FollowsReplica(const ClusterView& view) {
   return primary != nullptr && primary->role == Role::kReplica;
 }
 
+// A lost replica stays in the record, and in its in-sync set, until its shard has enough copies
+// without it.
+bool MustStay(const NodeView& node, const ClusterView& view, const Cluster& cluster,
+              int min_copies) {
+  if (view.record() == nullptr || node.health != Health::kFail || !node.primary) return false;
+  const std::vector<Name> names = cluster.names();
+  const auto runs_it = [&](const Name& name) { return cluster.IdOf(name) == node.id; };
+  const auto living = std::ranges::count_if(view.nodes(), [&](const auto& other) {
+    return other->shard == node.shard && other->health == Health::kOnline;
+  });
+  return std::ranges::none_of(names, runs_it) && !view.IsVoter(node.id) && living < min_copies;
+}
+
 absl::Status Wrong(const Name& observer, const std::string& what) {
   return absl::FailedPreconditionError(absl::StrCat(observer, ": ", what));
 }
@@ -91,6 +105,13 @@ bool HasMajority(const Cluster& cluster, const std::set<Name>& clique, const Nam
     return std::any_of(clique.begin(), clique.end(),
                        [&](const Name& name) { return cluster.IdOf(name) == id; });
   };
+  // A list of voters counts from when it is accepted.
+  const auto saved = record::DecodeSaved(cluster.DiskOf(member).value_or(PersistentState()).record);
+  if (saved && saved->consensus) {
+    const std::vector<record::Seat>& seats = saved->consensus->accepted->voters;
+    const auto here = std::ranges::count_if(seats, is_here, &record::Seat::node);
+    if (2 * static_cast<size_t>(here) <= seats.size()) return false;
+  }
   int voting = 0;
   auto all = static_cast<int>(view->voters().size());
   for (const Name& name : clique) {
@@ -142,6 +163,7 @@ absl::Status CheckWhole(Cluster& cluster) {
   for (const Name& name : cluster.names()) {
     const auto view = cluster.node(name).view();
     for (const auto& node : view->nodes()) {
+      if (MustStay(*node, *view, cluster, cluster.node(name).options().min_copies)) continue;
       if (node->health != Health::kOnline) {
         return Wrong(name,
                      absl::StrCat(cluster.NameOf(node->id), " is ", Av(Describe(node->health))));

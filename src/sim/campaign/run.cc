@@ -16,6 +16,7 @@
 #include "clusterkit/sim/data_plane.h"
 #include "sim/campaign/drill.h"
 #include "sim/campaign/healing.h"
+#include "sim/campaign/record_care.h"
 #include "sim/campaign/setup.h"
 #include "sim/campaign/strikes.h"
 
@@ -88,6 +89,8 @@ class Run {
       return absl::StrFormat("%+.6f", absl::ToDoubleSeconds(cluster_.now() - formed_));
     });
     cluster_.AddEventSink([this](const Cluster::TracedEvent& traced) { OnEvent(traced); });
+    cluster_.AddRecordSink(
+        [this](const Name& name, const RecordEvent& event) { Trace(name, event.text); });
     if (options_.trace && options_.decisions) {
       cluster_.AddTraceSink([this](Instant, const Name& node, const TraceRecord& record) {
         const auto name = [this](const NodeId& id) { return cluster_.NameOf(id); };
@@ -173,8 +176,13 @@ class Run {
 
   bool AdvanceUntilWhole(absl::Duration limit) {
     const Instant end = cluster_.now() + limit;
+    Instant hosts_look = cluster_.now() + setup_.options.node_timeout;
     while (!CheckWhole(cluster_).ok()) {
       if (cluster_.now() >= end) return false;
+      if (cluster_.now() >= hosts_look && !workload_->Unattended()) {
+        hosts_look = cluster_.now() + 2 * setup_.options.node_timeout;
+        IntroduceAndPlace(cluster_);
+      }
       AdvanceTo(std::min(end, cluster_.now() + 5 * kSampleEvery));
     }
     return true;
@@ -233,6 +241,13 @@ class Run {
     // To a process, a clock that leaps ahead is a long sleep.
     if (name == "resume" || name == "clock") woken_[command.words()[0]] = cluster_.now();
     needs_repair_ = needs_repair_ || repaired->contains(name);
+    static const auto* const harms = new std::set<std::string>{
+        "wipe", "damage", "restore", "reset", "forget", "leave", "data", "delslots", "service"};
+    harmed_ = harmed_ || harms->contains(name) || command.HasWord("takeover");
+    if (name == "forget" || name == "leave") {
+      requests_end_ =
+          cluster_.now() + 2 * setup_.options.node_timeout + setup_.options.manual_failover_timeout;
+    }
     if (name == "damage") damaged_.insert(command.words()[0]);
     if (name == "wipe" || name == "restore") damaged_.erase(command.words()[0]);
     if (name == "restore") workload_->OnStateRestored(command.words()[0]);
@@ -242,7 +257,11 @@ class Run {
     if (gives_up) workload_->OnOverruled(command.words()[0]);
     if (name == "import" || name == "addslots" || name == "bind") {
       const absl::StatusOr<SlotSet> slots = ParseSlots(command.words()[1]);
-      if (slots.ok()) ExcuseReassigned(*slots, "slots taken by command");
+      if (!slots.ok()) return;
+      ExcuseReassigned(*slots, "slots taken by command");
+      // A node that is given slots before it meets the cluster is a cluster of its own.
+      const bool outside = cluster_.node(command.words()[0]).view()->record() == nullptr;
+      if (KeepsRecord(setup_) && outside) workload_->OnSlotsReassigned(*slots, "two clusters");
     }
     // With safe writes nobody goes on without the latest data but by an operator's word. Who takes
     // over without votes may wait for one, too.
@@ -252,6 +271,7 @@ class Run {
   }
 
   void ExcuseReassigned(const SlotSet& slots, const std::string& defect) {
+    if (KeepsRecord(setup_)) workload_->OnSlotsReassigned(slots, kTaint);
     if (ExcusesKnownDefects(setup_)) workload_->OnSlotsReassigned(slots, "known defect: " + defect);
   }
 
@@ -302,15 +322,50 @@ class Run {
       whole = AdvanceUntilWhole(result_.healing_bound);
     }
     needs_repair_ = (needs_repair_ || OnlyOldCopiesAreLeft()) && !workload_->Unattended();
-    for (int i = 0; i < kMostRepairs && !whole && needs_repair_; ++i) {
+    for (int i = 0; i < kMostRepairs && !whole; ++i) {
+      if (LeadingMember(cluster_)) whole = CareForRecord();
+      if (LeadingMember(cluster_) || !needs_repair_) break;
       Trace("", absl::StrCat("# repair: ", std::string(CheckWhole(cluster_).message())));
       result_.coverage.Count("action: repair");
       result_.repaired = true;
-      ExcuseReassigned(Repair(cluster_, *workload_), "slots given by repair");
+      const SlotSet given = Repair(cluster_, *workload_);
+      if (KeepsRecord(setup_)) workload_->OnSlotsReassigned(given, "all members lost");
+      ExcuseReassigned(given, "slots given by repair");
       AdvanceTo(cluster_.now() + setup_.options.node_timeout);
       whole = AdvanceUntilWhole(result_.healing_bound);
     }
     return whole;
+  }
+
+  // An operator recovers only what the script has destroyed: a majority of the voters, or all
+  // in-sync copies of a shard.
+  bool CareForRecord() {
+    for (int i = 0; i < kMostRepairs; ++i) {
+      Trace("", absl::StrCat("# not whole: ", std::string(CheckWhole(cluster_).message())));
+      if (!harmed_ || workload_->Unattended() || !Recover() || !LeadingMember(cluster_))
+        return false;
+      AdvanceTo(cluster_.now() + setup_.options.node_timeout);
+      if (AdvanceUntilWhole(result_.healing_bound)) return true;
+    }
+    return false;
+  }
+
+  bool Recover() {
+    const std::optional<Name> leading = LeadingMember(cluster_);
+    if (!leading) return false;
+    const std::vector<Name> reset = ResetOtherClusters(cluster_);
+    if (!reset.empty()) {
+      result_.coverage.Count("action: reset another cluster");
+      workload_->OnSlotsReassigned(SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}}),
+                                   "two clusters");
+      return result_.repaired = true;
+    }
+    const absl::StatusOr<RecoveryPlan> plan = cluster_.node(*leading).PlanRecovery();
+    if (!plan.ok() || plan->empty()) return false;
+    result_.coverage.Count(plan->lost_voters.empty() ? "action: recover a shard"
+                                                     : "action: recover the voters");
+    Do("recover " + *leading);
+    return result_.repaired = true;
   }
 
   void CalmDown() {
@@ -319,10 +374,12 @@ class Run {
     actions_->EndFaults();
     BringBack();
     if (workload_->Unattended()) needs_repair_ = false;
+    if (!workload_->Unattended()) IntroduceAndPlace(cluster_);
     if (!needs_repair_) AwaitMoves();
     const Instant calm = cluster_.now();
     // The consequences of the last step have not shown yet.
     AdvanceTo(calm + setup_.options.node_timeout);
+    if (LeadingMember(cluster_)) AdvanceTo(requests_end_);
     bool whole = BecomeWhole();
     result_.healed_after = cluster_.now() - calm;
     if (!whole) {
@@ -371,7 +428,7 @@ class Run {
     Rng rng(setup_.seed ^ 0x6472696c6c);
     const std::optional<PlannedChange> change = DrawPlannedChange(cluster_, *workload_, rng);
     if (!change) return;
-    if (needs_repair_ && setup_.options.safe_writes) {
+    if (needs_repair_ && setup_.options.safe_writes && !LeadingMember(cluster_)) {
       // With the disks of voters it may be lost for good which copies have all safe writes.
       for (const Name& name : cluster_.names()) Do("overrule " + name);
     }
@@ -417,6 +474,8 @@ class Run {
   std::optional<Actions> actions_;
   Instant formed_;
   bool needs_repair_ = false;  // An operator has left what only an operator mends.
+  bool harmed_ = false;        // The script has destroyed a state or a copy, or given one up.
+  Instant requests_end_;       // Until then the voters may still remove a member by command.
   Strikes strikes_;
   Rng clocks_;
   std::set<Name> campaigning_, halted_, too_old_, damaged_;

@@ -10,6 +10,8 @@ absl::StatusOr<Setup> ReadSetup(const Command& line) {
   Setup setup;
   setup.options.node_timeout = absl::Seconds(1);
   CLUSTERKIT_RETURN_IF_ERROR(ApplyOptions(line, setup.options));
+  // Soon enough for members to be retired, and to return, in the time of a run.
+  if (!setup.options.retire_after) setup.options.retire_after = 4 * setup.options.node_timeout;
   CLUSTERKIT_ASSIGN_OR_RETURN(const int64_t seed, line.Number("seed", 1));
   setup.seed = static_cast<uint64_t>(seed);
   CLUSTERKIT_ASSIGN_OR_RETURN(const int64_t primaries, line.Number("primaries", 3));
@@ -36,6 +38,12 @@ absl::StatusOr<Setup> ReadSetup(const Command& line) {
   return setup;
 }
 
-bool ExcusesKnownDefects(const Setup& setup) { return setup.accepts_known_defects; }
+bool ExcusesKnownDefects(const Setup& setup) {
+  return setup.accepts_known_defects && !KeepsRecord(setup);
+}
+
+bool KeepsRecord(const Setup& setup) {
+  return setup.options.safe_writes && setup.options.allow_record;
+}
 
 }  // namespace clusterkit::sim

@@ -28,6 +28,7 @@ absl::StatusOr<Setup> ReadSetup(const Command& line);
 // slot gets an owner without its data, and FORGET leaves two majorities. Every excuse that is named
 // "known defect: ..." depends on this.
 bool ExcusesKnownDefects(const Setup& setup);
+bool KeepsRecord(const Setup& setup);
 
 }  // namespace clusterkit::sim
 

@@ -28,7 +28,7 @@ constexpr char kOptionKeys[] =
     " host-stall=TIME validity-factor=COUNT validity-base=TIME no-failover=SWITCH"
     " ping-interval=TIME priority=COUNT voting=TEXT migration=SWITCH barrier=COUNT guard=SWITCH"
     " safe-writes=SWITCH min-copies=COUNT full-coverage=SWITCH hostname=TEXT name=TEXT tag=TEXT"
-    " forget-ban=TIME";
+    " forget-ban=TIME record=SWITCH max-voters=COUNT retire-after=TIME";
 constexpr char kClusterKeys[] =
     "seed=NUMBER primaries=COUNT replicas=COUNT witnesses=COUNT uneven=SWITCH preloaded=SWITCH"
     " latency=TIME jitter=TIME drift=COUNT faults=TEXT excuse-known-defects=SWITCH";
@@ -71,6 +71,7 @@ const std::map<std::string, std::string>& ActionForms() {
       {"receive", "NODE SLOTS NODE"},
       {"reconfigure",
        absl::StrCat("NODE client-host=TEXT client-port=COUNT bus-host=TEXT", kOptionKeys)},
+      {"recover", "NODE"},
       {"replicate", "NODE NODE"},
       {"reset", "NODE [hard] [soft]"},
       {"reset-links", "NODE NODE"},
@@ -84,6 +85,7 @@ const std::map<std::string, std::string>& ActionForms() {
       {"stop", "NODE within=TIME"},
       {"suspend", "NODE..."},
       {"tell-epoch", "NODE NODE ahead=COUNT times=COUNT"},
+      {"upgrade", "NODE"},
       {"wipe", "NODE"},
   };
   return *forms;

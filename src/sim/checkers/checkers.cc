@@ -96,6 +96,12 @@ void Checkers::Sample() {
 
 void Checkers::BeforeAction(const Command& action) {
   const std::string& name = action.name();
+  // The record orders commands, so that no command makes two nodes serve a slot.
+  const std::vector<Name> names = cluster_->names();
+  const bool at_node = !action.words().empty() &&
+                       std::ranges::count(names, action.words()[0]) > 0 &&
+                       cluster_->Running(action.words()[0]);
+  if (at_node && cluster_->node(action.words()[0]).view()->record() != nullptr) return;
   if (name == "forget" && action.words().size() > 1) {
     BeforeForget(action.words()[0], action.words()[1]);
   }
@@ -148,6 +154,8 @@ void Checkers::AfterAction(const Command& action) {
     one_winner.OnReset(cluster_->IdOf(action.words()[0]));
   } else if (action.name() == "forget") {
     const Name& observer = action.words()[0];
+    // With a record the command is a request, and a later invitation anywhere undoes it.
+    if (cluster_->node(observer).view()->record() != nullptr) return;
     forgotten.OnForgotten(cluster_->IdOf(observer), cluster_->IdOf(action.words()[1]),
                           cluster_->node(observer).options().forget_ban,
                           cluster_->LocalNow(observer));
@@ -166,6 +174,9 @@ void Checkers::OnRestored(const PersistentState& state) {
   // The voter may vote again, or support the primary that its vote has replaced.
   for (const LostPromise& promise : PromisesLost(last->second, state)) {
     one_server.ExcuseSlotsAs("restore", promise.slots);
+  }
+  for (const auto& [shard, term] : ElectionsLost(last->second, state)) {
+    one_winner.OnVoteForgotten(shard, term);
   }
   epochs.OnRestored(state.self);
   one_winner.OnReset(state.self);  // It may have forgotten who else votes.

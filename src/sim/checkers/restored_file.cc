@@ -1,6 +1,10 @@
 #include "sim/checkers/restored_file.h"
 
 #include <algorithm>
+#include <memory>
+#include <optional>
+
+#include "engine/record_note.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -26,11 +30,29 @@ NodeRecord SelfIn(const PersistentState& state) {
   return self == state.nodes.end() ? NodeRecord() : *self;
 }
 
+std::shared_ptr<const record::Content> AcceptedIn(const PersistentState& state) {
+  const std::optional<record::Saved> saved = record::DecodeSaved(state.record);
+  return saved && saved->consensus ? saved->consensus->accepted->content : nullptr;
+}
+
 }  // namespace
+
+std::vector<std::pair<ShardId, Epoch>> ElectionsLost(const PersistentState& last,
+                                                     const PersistentState& restored) {
+  std::vector<std::pair<ShardId, Epoch>> lost;
+  const auto held = AcceptedIn(last), kept = AcceptedIn(restored);
+  if (held == nullptr || kept == nullptr) return lost;
+  for (const record::Row& row : held->rows) {
+    const record::Row* before = kept->Find(row.shard);
+    if (before != nullptr && before->term < row.term) lost.emplace_back(row.shard, row.term);
+  }
+  return lost;
+}
 
 std::vector<LostPromise> PromisesLost(const PersistentState& last,
                                       const PersistentState& restored) {
   std::vector<LostPromise> lost;
+  if (!last.record.empty()) return lost;  // A node with a record is readmitted first.
   const auto add = [&](const ShardId& shard, Epoch term, uint64_t version) {
     SlotSet slots = SlotsOfShard(last, shard);
     slots.Add(SlotsOfShard(restored, shard));

@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SRC_SIM_CHECKERS_RESTORED_FILE_H_
 
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "clusterkit/persistent_state.h"
@@ -24,6 +25,10 @@ struct LostPromise {
 
 // Both files are of the same node. Empty if `restored` holds every promise of `last`.
 std::vector<LostPromise> PromisesLost(const PersistentState& last, const PersistentState& restored);
+
+// The elections, by shard and term, that the record in `last` holds and `restored` lacks.
+std::vector<std::pair<ShardId, Epoch>> ElectionsLost(const PersistentState& last,
+                                                     const PersistentState& restored);
 
 }  // namespace clusterkit::sim
 

@@ -77,11 +77,13 @@ SlotSet SafeWritesKept::Unexcused(const Batch& batch, const Primary& primary, Sl
   };
   const bool same_shard = primary.shard == batch.shard;
   const bool successor = same_shard && primary.set.term > batch.term;
-  if (same_shard && batch.overruled) excuse("overrule", batch.slots);
+  if (batch.overruled && (same_shard || primary.set.tainted)) excuse("overrule", batch.slots);
   if (successor && batch.before_taint && primary.set.tainted) excuse("taint", batch.slots);
   excuse("restore", batch.restored);
   if (!same_shard || primary.set.term < batch.term) {
-    for (const auto& [name, slots] : reassigned_) excuse(name, slots);
+    for (const auto& [name, slots] : reassigned_) {
+      if (name != "taint" || primary.set.tainted) excuse(name, slots);
+    }
   }
   return lacking;
 }

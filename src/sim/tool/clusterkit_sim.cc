@@ -46,6 +46,7 @@ constexpr char kUsage[] =
   --nodes N          usual greatest number of nodes (12)
   --no-large         not one seed in twenty with up to 50 shards
   --safe-writes      every cluster has safe writes (otherwise four in ten), and a replica
+  --upgrade          the same, and each cluster is upgraded to a record amid its faults
   --seconds S        virtual time with faults in each run (12)
   --chaos            all kinds of faults, alone and together; this is the default
   --faults A,B       only these kinds, together
@@ -146,6 +147,9 @@ std::optional<Wrong> Parse(int argc, char** argv, Arguments& arguments) {
       arguments.draw.large = false;
     } else if (flag == "--safe-writes") {
       arguments.draw.safe_writes = true;
+    } else if (flag == "--upgrade") {
+      arguments.draw.upgrade = true;
+      arguments.coverage = false;
       arguments.coverage = false;  // Some branches are for clusters without.
     } else if (flag == "--trace") {
       arguments.trace = true;

@@ -1,0 +1,81 @@
+// What a host sees of the record: the configuration that the voters of a cluster agree on.
+//
+// A cluster with safe writes keeps its members, voters, slots, primaries and in-sync sets in one
+// replicated record. docs/safe_writes.md explains it. All types here are plain values.
+
+#ifndef CLUSTERKIT_RECORD_H_
+#define CLUSTERKIT_RECORD_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "clusterkit/slot.h"
+#include "clusterkit/types.h"
+
+namespace clusterkit {
+
+// The newest committed version of the record that this node has applied.
+struct RecordStatus {
+  uint64_t cluster_id = 0;  // Random. Drawn at the founding, and anew with each generation.
+  uint64_t generation = 0;  // How often an operator has recovered the record without a majority.
+  uint64_t version = 0;     // Grows by one with each commit.
+  std::vector<NodeId> voters = {};        // Ascending.
+  std::optional<NodeId> controller = {};  // The voter that makes changes, if this node hears one.
+  // How many more voters may fail before no majority is left, as this node sees their health.
+  // Negative: no majority is within reach, so nothing changes and leases run out.
+  int failures_survived = 0;
+  bool member = false;  // False while this node waits to be admitted, or after it was forgotten.
+  // The slots that this node's shard lets another shard take, or has asked the voters to.
+  SlotSet exporting = {};
+  friend bool operator==(const RecordStatus&, const RecordStatus&) = default;
+};
+
+// See Observer::OnRecordEvent.
+struct RecordEvent {
+  enum class Kind : uint8_t {
+    kAdopted,        // This node goes by the record from now on, or by a new generation of it.
+    kVotersChanged,  // See RecordStatus::voters.
+    kSturdier,       // RecordStatus::failures_survived has risen.
+    kRetired,        // A member was gone for long, or another node has its address.
+    // The kinds from here on are warnings.
+    kWeaker,       // RecordStatus::failures_survived has fallen.
+    kRefused,      // The voters have refused a command of this node, or have not answered in time.
+    kShardWaits,   // No copy of this node's shard is known to have all safe writes.
+    kReadmitting,  // The state of this node is a copy, or went back in time, and it does not vote.
+    kNotCarried,   // This node cannot carry a record, or the cluster cannot switch to one.
+  } kind = Kind::kAdopted;
+  std::string text;  // One line for an operator.
+
+  bool IsWarning() const { return kind >= Kind::kWeaker; }
+  friend bool operator==(const RecordEvent&, const RecordEvent&) = default;
+};
+
+// What Node::Recover would give up.
+struct RecoveryPlan {
+  struct Shard {
+    ShardId id;
+    SlotSet slots;
+    // False: a copy outside of the in-sync set goes on, and may lack the latest safe writes.
+    // True: no copy is within reach, and another shard serves the slots without their data.
+    bool all_data = false;
+    friend bool operator==(const Shard&, const Shard&) = default;
+  };
+
+  uint64_t cluster_id = 0;
+  // The voters that are out of reach, if they are so many that no majority is left. Their last
+  // decisions are lost, so each shard is tainted. None of these nodes may be running.
+  std::vector<NodeId> lost_voters = {};
+  std::vector<Shard> shards = {};  // Those without an in-sync copy within reach. Ascending.
+
+  bool empty() const { return lost_voters.empty() && shards.empty(); }
+  friend bool operator==(const RecoveryPlan&, const RecoveryPlan&) = default;
+};
+
+// One line for an operator.
+std::string Describe(const RecoveryPlan& plan);
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_RECORD_H_

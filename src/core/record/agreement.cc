@@ -1,0 +1,107 @@
+#include "core/record/agreement.h"
+
+#include <optional>
+#include <utility>
+
+#include "core/connections.h"
+#include "core/heartbeats.h"
+#include "core/outbox.h"
+
+namespace clusterkit::record {
+namespace {
+
+// While a disk hangs, further states replace the last one that waits.
+constexpr size_t kMostSaving = 16;
+
+// Peers wait for a vote, and for a voter to accept a version. A commit is no promise: a node that
+// forgets one learns it again, and Outbox syncs a change of the node's own role by itself.
+bool IsAwaited(const Consensus::State& before, const Consensus::State& after) {
+  if (before.term != after.term || before.vote != after.vote) return true;
+  const bool votes = before.accepted->HasVoter(after.self) || after.accepted->HasVoter(after.self);
+  return votes && before.accepted->stamp != after.accepted->stamp;
+}
+
+}  // namespace
+
+Agreement::Agreement(const Platform& platform, Consensus::State state, bool loaded)
+    : Part(platform),
+      process_(platform.process),
+      connections_(platform.connections),
+      outbox_(platform.outbox),
+      heartbeats_(platform.heartbeats),
+      consensus_(options_, std::move(state), now_) {
+  if (loaded) return;
+  outbox_.SaveFirst();
+  first_save_ = outbox_.saves().next();
+}
+
+void Agreement::OnNote(const Consensus::Note& note) {
+  uint64_t term = std::max({note.term, note.accepted.term, note.committed.term});
+  if (note.proposal != nullptr) term = std::max(term, note.proposal->stamp.term);
+  if (!IsPlausible(term)) return;
+  consensus_.OnNote(note, now_).IgnoreError();
+  Wake();
+}
+
+void Agreement::OnSaved() {
+  const Saves& saves = outbox_.saves();
+  if (first_save_ && saves.IsDurable(*first_save_)) first_save_.reset();
+  for (; !saving_.empty() && saves.IsDurable(saving_.front().first); saving_.pop_front()) {
+    consensus_.OnSaved(std::move(saving_.front().second));
+  }
+  Wake();
+}
+
+void Agreement::Advance() {
+  const ClusterView& view = View();
+  if (std::exchange(view_version_, view.version()) != view.version()) {
+    online_.clear();
+    for (const auto& node : view.nodes()) {
+      if (node->health == Health::kOnline && node.get() != &view.self())
+        online_.push_back(node->id);
+    }
+    Wake();
+  }
+  if (!durable() || process_.gone || !std::exchange(awake_, false)) return;
+  // A node whose host hangs is silent, and must not stay the controller.
+  if (HostIsStalled()) consensus_.Resign(now_);
+  Consensus::Decision decision =
+      consensus_.Advance({online_, now_, /*piggybacks=*/true}, process_.rng);
+  if (decision.save) {
+    const Consensus::State& before = saving_.empty() ? consensus_.durable() : saving_.back().second;
+    if (IsAwaited(before, *decision.save)) {
+      outbox_.SaveFirst();
+    } else {
+      outbox_.SaveSoon();
+    }
+    if (saving_.size() == kMostSaving) saving_.pop_back();
+    saving_.emplace_back(outbox_.saves().next(), *std::move(decision.save));
+  }
+  for (const auto& [peer, note] : decision.notes) Tell(peer);
+}
+
+Consensus::Note Agreement::NoteTo(const NodeId& peer) const {
+  if (durable()) return consensus_.NoteTo(peer);
+  Consensus::Note blank;
+  blank.cluster = state().committed->cluster;
+  blank.from = state().self;
+  return blank;
+}
+
+void Agreement::TellVoters() {
+  for (const Seat& voter : state().committed->voters) Tell(voter.node);
+  if (const std::optional<NodeId> controller = consensus_.controller()) Tell(*controller);
+}
+
+void Agreement::Flush() {
+  for (const NodeId& peer : std::exchange(due_, {})) {
+    Link* link = HostIsStalled() ? nullptr : connections_.Any(peer);
+    if (link != nullptr) heartbeats_.Send(*link, Heartbeat::Kind::kPong, 0);
+  }
+}
+
+bool Agreement::AtRest() const {
+  return consensus_.controller() && state().accepted->stamp == state().committed->stamp;
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,189 @@
+#include "core/record/candidacy.h"
+
+#include <algorithm>
+#include <optional>
+#include <tuple>
+#include <utility>
+
+#include "core/effect_runner.h"
+#include "core/own_shard.h"
+
+namespace clusterkit::record {
+namespace {
+
+using Cause = ElectWish::Cause;
+
+ElectionStarted::Cause CauseForHost(Cause cause) {
+  if (cause == Cause::kPrimaryFailed) return ElectionStarted::Cause::kPrimaryFailed;
+  if (cause == Cause::kPrimaryAsked) return ElectionStarted::Cause::kDataLost;
+  return cause == Cause::kOwnPlace ? ElectionStarted::Cause::kOwnPlace
+                                   : ElectionStarted::Cause::kCommand;
+}
+
+}  // namespace
+
+Candidacy::Candidacy(const Platform& platform, Keeper& keeper)
+    : Part(platform),
+      process_(platform.process),
+      shard_(platform.shard),
+      effects_(platform.effects),
+      keeper_(keeper) {}
+
+void Candidacy::OnNewRole() {
+  takeover_ = false;
+  command_.reset();
+  asked_until_ = Instant::InfinitePast();
+  wanted_since_.reset();
+  gave_way_.reset();
+  history_after_.reset();
+}
+
+std::optional<ElectWish> Candidacy::Advance(bool own_place) {
+  const Row* row = keeper_.admitted() ? keeper_.own_row() : nullptr;
+  std::optional<ElectWish> wish;
+  if (row != nullptr) wish = IsPrimary() ? AsPrimary(*row, own_place) : AsReplica(*row);
+  if (process_.gone || HostIsStalled()) wish.reset();  // This node could not serve after a win.
+  Announce(wish);
+  return wish;
+}
+
+void Candidacy::Announce(const std::optional<ElectWish>& wish) {
+  const bool stands =
+      wish && wish->candidate == table_.self_id() && wish->cause != Cause::kNewHistory;
+  const int needed = View().Quorum();
+  const Epoch next{keeper_.content().epoch.value + 1};
+  if (standing_ && (!stands || wish->rests_on != *standing_)) {
+    const bool same_term = self().term == *standing_;
+    Emit(
+        ElectionEnded{same_term ? ElectionEnded::How::kPrimaryBack : ElectionEnded::How::kOvertaken,
+                      next, 0, needed});
+    standing_.reset();
+  }
+  if (!stands || standing_) return;
+  standing_ = wish->rests_on;
+  Emit(ElectionStarted{next, needed, CauseForHost(wish->cause)});
+}
+
+ElectWish Candidacy::Own(Cause cause, Epoch rests_on, bool anyway) const {
+  return {cause, table_.self_id(), process_.incarnation, shard_.copy.status().copy, rests_on,
+          anyway};
+}
+
+// --- At a replica --------------------------------------------------------------------------------
+
+void Candidacy::Failover(FailoverMode mode, const NodeId& primary) {
+  shard_.handover.Abandon();
+  command_.reset();
+  takeover_ = mode == FailoverMode::kTakeover;
+  const bool anyway = takeover_ || mode == FailoverMode::kElectAnyway;
+  OnHandover(shard_.handover.Begin(primary, mode != FailoverMode::kCatchUp, anyway, now_));
+}
+
+void Candidacy::OnHandover(Handover::Next next) {
+  effects_.Carry(std::move(next.effects));
+  if (next.gave_up) command_.reset();
+  if (next.stand) command_ = next.stand;
+}
+
+void Candidacy::OnPrimaryHeader(const Header& header) {
+  if (!header.data_missing) asked_until_ = Instant::InfinitePast();
+  if (header.writes_paused) {
+    effects_.Carry(shard_.handover.OnPrimaryPaused(header.sender, header.progress));
+  } else if (command_ && command_->agreed && header.role == Role::kPrimary &&
+             !header.data_missing) {
+    OnHandover(shard_.handover.OnPrimaryRefused(header.sender));
+  }
+}
+
+std::optional<ElectWish> Candidacy::AsReplica(const Row& row) {
+  const KnownNode* primary = table_.Find(row.primary);
+  const bool failed = primary != nullptr && primary->health == Health::kFail;
+  // A primary that fails during a handover will not give its consent.
+  const bool commanded = command_ && now_ < command_->until && !(command_->agreed && failed);
+  if (!commanded && !failed && now_ >= asked_until_) {
+    wanted_since_.reset();
+    told_ineligible_ = Ineligible::kNone;
+    told_out_of_sync_.reset();
+    return std::nullopt;
+  }
+  Cause cause = failed ? Cause::kPrimaryFailed : Cause::kPrimaryAsked;
+  if (commanded) cause = command_->agreed ? Cause::kHandOver : Cause::kForced;
+  const bool anyway = commanded && command_->anyway;
+  if (!MayStand(row, cause, anyway)) return std::nullopt;
+  if (commanded) return Own(cause, row.term, anyway);
+  const int rank = Rank(row);
+  const absl::Duration delay = options_.StandApart() * rank;
+  if (!wanted_since_) {
+    wanted_since_ = now_;
+    Emit(ElectionScheduled{delay, rank, shard_.copy.progress()});
+  }
+  if (now_ < *wanted_since_ + delay && !standing_) return std::nullopt;
+  return Own(cause, row.term, /*anyway=*/false);
+}
+
+bool Candidacy::MayStand(const Row& row, Cause cause, bool anyway) {
+  const bool commanded = cause == Cause::kHandOver || cause == Cause::kForced;
+  // The in-sync set says which copies have everything, however old they are.
+  const bool too_old = row.in_sync.open() && cause == Cause::kPrimaryFailed &&
+                       now_ - shard_.copy.current_at() > options_.ReplicaValidity();
+  Ineligible reason = too_old ? Ineligible::kDataTooOld : Ineligible::kNone;
+  if (!shard_.copy.progress().synced && !(commanded && takeover_))
+    reason = Ineligible::kNeverSynced;
+  if (row.slots.Empty() && row.term.value == 0 && !commanded)
+    reason = Ineligible::kPrimaryHasNoSlots;
+  if (options_.no_failover && !commanded) reason = Ineligible::kNoFailover;
+  if (std::exchange(told_ineligible_, reason) != reason && reason != Ineligible::kNone) {
+    Emit(ElectionNotEligible{reason});
+  }
+  if (reason != Ineligible::kNone) return false;
+  if (anyway || row.in_sync.Admits({table_.self_id(), shard_.copy.status().copy})) return true;
+  if (std::exchange(told_out_of_sync_, row.term) != row.term) {
+    Emit(ElectionEnded{ElectionEnded::How::kNotInSync, row.term, 0, View().Quorum(), row.in_sync});
+  }
+  return false;
+}
+
+// How many siblings go first: by their data, then by the operator's wish, then by their ids.
+int Candidacy::Rank(const Row& row) const {
+  const auto precedes = [&](const Member& member) {
+    const KnownNode* node = member.shard == row.shard ? table_.Find(member.seat.node) : nullptr;
+    if (node == nullptr || node == &self() || node->id == row.primary) return false;
+    const Progress& theirs = table_.facts(node->id).progress;
+    if (node->health != Health::kOnline || node->no_failover || !theirs.synced) return false;
+    if (!row.in_sync.AdmitsCopyAt(node->id)) return false;
+    const auto order = Progress::Compare(theirs, shard_.copy.progress());
+    if (order != 0) return order > 0;
+    return std::tie(node->replica_priority, node->id) <
+           std::tie(self().replica_priority, self().id);
+  };
+  return static_cast<int>(std::ranges::count_if(keeper_.content().members, precedes));
+}
+
+// --- At a primary --------------------------------------------------------------------------------
+
+void Candidacy::OnSuccessorWish(const Header& header, const ElectWish& wish) {
+  const bool asks = wish.cause == Cause::kHandOver && wish.candidate == header.sender;
+  if (!asks || !IsPrimary() || wish.rests_on != self().term) return;
+  if (shard_.handover.MayGiveWayTo(header, shard_.copy.status())) gave_way_ = wish;
+}
+
+void Candidacy::BeginHistory() {
+  history_after_ = self().config_epoch;
+  shard_.serving.Revoke();
+}
+
+std::optional<ElectWish> Candidacy::AsPrimary(const Row& row, bool own_place) {
+  if (history_after_ && row.config_epoch > *history_after_) history_after_.reset();
+  if (gave_way_ && gave_way_->rests_on != row.term) gave_way_.reset();
+  if (gave_way_ && shard_.handover.Paused(shard_.copy.status())) return gave_way_;
+  // The consent may still be on its way, and only another election makes it void.
+  if (gave_way_ && shard_.serving.lease()->until() > now_) shard_.serving.Revoke();
+  if (history_after_) return Own(Cause::kNewHistory, row.config_epoch, /*anyway=*/false);
+  const bool wanted = own_place && shard_.copy.progress().synced && !shard_.handover.GivesWay();
+  const bool anyway = shard_.data_guard.overruled();
+  const bool in_sync = row.in_sync.Admits({table_.self_id(), shard_.copy.status().copy});
+  if ((!wanted && !gave_way_) || (!in_sync && !anyway)) return std::nullopt;
+  return Own(Cause::kOwnPlace, row.term, anyway);
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,252 @@
+#include "core/record/controller.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "clusterkit/failure_detector.h"
+#include "core/own_shard.h"
+
+namespace clusterkit::record {
+
+Controller::Controller(const Platform& platform, Keeper& keeper, const Absences& absences)
+    : Part(platform),
+      detector_(platform.detector),
+      shard_(platform.shard),
+      keeper_(keeper),
+      absences_(absences) {}
+
+void Controller::OnApplied() {
+  const Content& content = keeper_.content();
+  if (voters_changed_.first != content.voters_at) voters_changed_ = {content.voters_at, now_};
+  if (removed_.first != content.removed_at) removed_ = {content.removed_at, now_};
+  applied_at_ = now_;
+  Wake();
+}
+
+void Controller::Advance(const Report& own) {
+  Consensus& consensus = keeper_.agreement().consensus();
+  if (!consensus.MayPropose() || !keeper_.agreement().durable() || !keeper_.admitted()) return;
+  if (consensus.state().committed->stamp != keeper_.applied().stamp) return;
+  own_ = &own;
+  const std::vector<const Report*> wishing = Wishing();
+  if (!std::exchange(awake_, false) && wishing.empty()) return;
+  Draft draft(keeper_.applied());
+  if (keeper_.content().phase == Content::Phase::kProvisional) {
+    if (LeasesAreOver(voters_changed_.second)) draft.Edit().phase = Content::Phase::kInForce;
+  } else {
+    must_go_ = own.departs;
+    Grant(wishing, draft);
+    if (MayChangeVoters(draft) && !PassVoteOn(draft)) ChooseVoters(draft);
+    Tidy(draft);
+  }
+  keeper_.agreement().Wake();
+  if (!draft.changed() || !consensus.MayPropose()) return;
+  for (Member& member : draft.Edit().members) {
+    const KnownNode* node = table_.Find(member.seat.node);
+    if (node == nullptr) continue;
+    member.bus = node->bus;
+    member.client = node->client;
+    member.witness = node->voting == Voting::kWitness;
+  }
+  const Version next{keeper_.applied().cluster, keeper_.applied().stamp, draft.voters(),
+                     draft.Take()};
+  // Only a false peer can have brought an epoch so far that no node would read this version.
+  if (IsSound(next)) consensus.Propose(next.voters, next.content);
+}
+
+const Report* Controller::Heard(const Member& member) const {
+  if (!keeper_.Reaches(member.seat)) return nullptr;
+  return member.seat.node == table_.self_id() ? own_ : keeper_.ReportOf(member.seat.node);
+}
+
+// --- Requests ------------------------------------------------------------------------------------
+
+std::vector<const Report*> Controller::Wishing() const {
+  std::vector<const Report*> wishing;
+  if (own_->wishes.any()) wishing.push_back(own_);
+  keeper_.ForEachReport([&](const Report& report) {
+    if (report.wishes.any() && keeper_.Reaches(report.seat)) wishing.push_back(&report);
+  });
+  return wishing;
+}
+
+void Controller::Grant(const std::vector<const Report*>& wishing, Draft& draft) {
+  const auto admitted = [&](const Report* report) {
+    const Member* member = draft.content().Find(report->seat.node);
+    return member != nullptr && member->seat == report->seat;
+  };
+  // Exports and sets come first, because orders and elections are judged by them.
+  for (const Report* report : wishing) {
+    const Wishes& wishes = report->wishes;
+    if (wishes.join) {
+      const KnownNode& node = *table_.Find(report->seat.node);
+      draft.Join({report->seat, {}, node.bus, node.client, node.voting == Voting::kWitness},
+                 *wishes.join, options_.max_nodes);
+    }
+    if (!admitted(report)) continue;
+    if (wishes.in_sync) draft.SetInSync(*report, *wishes.in_sync);
+    if (wishes.exports) draft.SetExports(report->seat.node, *wishes.exports);
+  }
+  for (const Report* report : wishing) {
+    const Wishes& wishes = report->wishes;
+    if (!admitted(report)) continue;
+    if (wishes.elect && MayElect(*report, *wishes.elect, draft.content()))
+      draft.Elect(*wishes.elect);
+    if (!wishes.order || !draft.IsDue(report->seat.node, *wishes.order)) continue;
+    if (wishes.order->kind == Order::Kind::kForget && !Unseat(wishes.order->node, draft)) continue;
+    draft.Execute(report->seat.node, *wishes.order);
+  }
+}
+
+bool Controller::MayElect(const Report& sender, const ElectWish& wish, const Content& content) {
+  const Row& row = *content.RowOf(sender.seat.node);
+  if (wish.cause == ElectWish::Cause::kHandOver) {
+    return sender.seat.node == row.primary && content.RowOf(wish.candidate) == &row;
+  }
+  if (wish.candidate != sender.seat.node) return false;
+  const KnownNode* primary = table_.Find(row.primary);
+  if (wish.cause > ElectWish::Cause::kPrimaryAsked || primary == nullptr) return true;
+  if (primary == &self()) return shard_.data_guard.active();
+  // A primary that only this node still hears gets no lease.
+  const auto reporters = static_cast<int>(detector_.Reporters(View(), row.primary, now_).size());
+  return primary->health == Health::kFail || reporters >= View().Quorum() ||
+         table_.facts(row.primary).data_missing;
+}
+
+// --- Voters --------------------------------------------------------------------------------------
+
+bool Controller::LeasesAreOver(Instant since) const {
+  absl::Duration longest = options_.ServeLease();
+  keeper_.ForEachReport([&](const Report& report) { longest = std::max(longest, report.lease); });
+  return now_ >= since + SurelyOver(longest);
+}
+
+// Two changes apart, lists may have majorities without a common voter. So a list changes only when
+// no lease rests on the list before it.
+bool Controller::MayChangeVoters(const Draft& draft) const {
+  if (draft.changes_voters()) return false;
+  if (LeasesAreOver(voters_changed_.second)) return true;
+  const auto covered = [this](const Member& member) {
+    const Report* report = Heard(member);
+    if (report != nullptr) return report->covered >= voters_changed_.first;
+    return detector_.ProcessGone(member.seat.node);
+  };
+  return LeasesAreOver(removed_.second) && std::ranges::all_of(keeper_.content().members, covered);
+}
+
+bool Controller::Unseat(const NodeId& node, Draft& draft) {
+  if (!draft.Votes(node)) return true;
+  must_go_ = must_go_ || node == table_.self_id();
+  if (node == table_.self_id() || !MayChangeVoters(draft)) return false;
+  std::vector<Seat> rest = draft.voters();
+  std::erase_if(rest, [&](const Seat& voter) { return voter.node == node; });
+  return ChangeVoters(std::move(rest), draft);
+}
+
+// A list without a living majority would commit nothing, not even its own repair. A voter may have
+// died unnoticed, so a majority of the new list first has to accept a version that changes nothing.
+bool Controller::ChangeVoters(std::vector<Seat> voters, Draft& draft) {
+  const auto majority = [&](auto counts) {
+    return 2 * static_cast<size_t>(std::ranges::count_if(voters, counts)) > voters.size();
+  };
+  if (!majority([this](const Seat& voter) { return keeper_.Reaches(voter); })) return false;
+  if (!probe_ || now_ - probe_->second > options_.node_timeout) {
+    probe_ = {keeper_.applied().stamp.number + 1, now_};
+    draft.Edit();
+  }
+  const auto answered = [this](const Seat& voter) {
+    return voter == keeper_.seat() ||
+           keeper_.agreement().consensus().AcceptedBy(voter).number >= probe_->first;
+  };
+  if (keeper_.applied().stamp.number < probe_->first || !majority(answered)) return false;
+  probe_.reset();
+  draft.SetVoters(std::move(voters));
+  return true;
+}
+
+bool Controller::IsReady(const Member& member) const {
+  if (member.seat == keeper_.seat()) return true;
+  const Report* report = Heard(member);
+  return report != nullptr &&
+         keeper_.agreement().consensus().UpToDate(member.seat.node) == member.seat;
+}
+
+bool Controller::IsGone(const Member& member) const {
+  const KnownNode* node = table_.Find(member.seat.node);
+  return node != nullptr && node->health == Health::kFail && absences_.Gone(node->id);
+}
+
+// The controller cannot remove itself, so it resigns. If it is the only voter, it first adds its
+// successor. Of two nodes the primary votes, so that the cluster survives the loss of the replica.
+// Returns whether the list is left alone for that.
+bool Controller::PassVoteOn(Draft& draft) {
+  const Content& content = draft.content();
+  const auto serves = [&](const NodeId& id) {
+    const Row* row = content.RowOf(id);
+    return row != nullptr && row->primary == id && !row->slots.Empty();
+  };
+  const bool lone = content.members.size() < 3 || content.max_voters < 3;
+  if (!must_go_ && (!lone || serves(table_.self_id()))) return false;
+  const Member* heir = nullptr;
+  for (const Member& member : content.members) {
+    const Report* report = Heard(member);
+    if (report == nullptr || report == own_ || report->departs) continue;
+    if (!must_go_ && !serves(member.seat.node)) continue;
+    if (heir == nullptr || std::ranges::binary_search(draft.voters(), member.seat)) heir = &member;
+  }
+  if (heir == nullptr) return false;
+  std::vector<Seat> voters = draft.voters();
+  if (std::ranges::binary_search(voters, heir->seat)) {
+    // Requests that were granted above are committed first.
+    if (!draft.changed()) keeper_.agreement().consensus().Resign(now_);
+  } else if (voters.size() > 1) {
+    return false;
+  } else if (IsReady(*heir)) {
+    voters.insert(std::ranges::lower_bound(voters, heir->seat), heir->seat);
+    ChangeVoters(std::move(voters), draft);
+  }
+  return true;
+}
+
+void Controller::ChooseVoters(Draft& draft) {
+  const std::vector<Seat>& voters = draft.voters();
+  std::vector<Contender> contenders;
+  for (const Member& member : draft.content().members) {
+    const bool votes = draft.Votes(member.seat.node);
+    // One of only three voters stays until its successor has come.
+    if (IsGone(member) && (!votes || voters.size() > 3)) continue;
+    const KnownNode* node = table_.Find(member.seat.node);
+    const Report* report = Heard(member);
+    using Standing = Contender::Standing;
+    // A voter that is merely slow must not go, or it would come back and go again without end.
+    Standing standing =
+        (votes ? report != nullptr : IsReady(member)) ? Standing::kReady : Standing::kAway;
+    if (report != nullptr && report->departs && !votes) standing = Standing::kAway;
+    if (absences_.Failed(member.seat.node)) standing = Standing::kFailed;
+    contenders.push_back({member.seat, node == nullptr ? "" : node->bus.host, standing});
+  }
+  const auto next = NextVoters(voters, contenders, keeper_.seat(), draft.content().max_voters);
+  if (next) ChangeVoters(*next, draft);
+}
+
+// --- Members and settings ------------------------------------------------------------------------
+
+void Controller::Tidy(Draft& draft) {
+  std::vector<NodeId> gone;
+  bool agreed = true;
+  for (const Member& member : draft.content().members) {
+    if (IsGone(member)) gone.push_back(member.seat.node);
+    const Report* report = Heard(member);
+    if (report != nullptr && report->copy != 0) draft.OpenIdleSet({member.seat.node, report->copy});
+    agreed = agreed && (report == nullptr || report->max_voters == own_->max_voters);
+  }
+  for (const NodeId& node : gone) {
+    if (!draft.Votes(node) && !draft.HoldsData(node)) draft.Remove(node, /*retired=*/true);
+  }
+  if (agreed && draft.content().max_voters != own_->max_voters) {
+    draft.Edit().max_voters = own_->max_voters;
+  }
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,65 @@
+// Controller makes the next version of the record, while this node is the controller.
+
+#ifndef CLUSTERKIT_CORE_RECORD_CONTROLLER_H_
+#define CLUSTERKIT_CORE_RECORD_CONTROLLER_H_
+
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "core/part.h"
+#include "core/record/absences.h"
+#include "core/record/keeper.h"
+#include "engine/record_draft.h"
+#include "engine/voter_choice.h"
+
+namespace clusterkit::record {
+
+// Draft has the rules of each change. This class adds those that depend on health and on time.
+class Controller : private Part {
+ public:
+  Controller(const Platform& platform, Keeper& keeper, const Absences& absences);
+
+  // Call it at each node, with each new version.
+  void OnApplied();
+  // Makes the next Advance() look at voters and members, even if nobody has a wish.
+  void Wake() { awake_ = true; }
+  // The last commit is so recent that the notes of peers may allow the next change of voters.
+  bool settling() const { return now_ - applied_at_ < options_.RoundLength(); }
+  // `own`: what this node says of itself.
+  void Advance(const Report& own);
+
+ private:
+  // Null: the member has not spoken with its life in the record, or is not online.
+  const Report* Heard(const Member& member) const;
+  std::vector<const Report*> Wishing() const;
+  void Grant(const std::vector<const Report*>& wishing, Draft& draft);
+  bool MayElect(const Report& sender, const ElectWish& wish, const Content& content);
+  // Returns whether the node that is to be forgotten does not vote any more.
+  bool Unseat(const NodeId& node, Draft& draft);
+  // Returns false if the change has to wait.
+  bool ChangeVoters(std::vector<Seat> voters, Draft& draft);
+  bool LeasesAreOver(Instant since) const;
+  bool MayChangeVoters(const Draft& draft) const;
+  bool IsReady(const Member& member) const;
+  bool IsGone(const Member& member) const;
+  bool PassVoteOn(Draft& draft);
+  void ChooseVoters(Draft& draft);
+  void Tidy(Draft& draft);
+
+  FailureDetector& detector_;
+  OwnShard& shard_;
+  Keeper& keeper_;
+  const Absences& absences_;
+  const Report* own_ = nullptr;  // During Advance().
+  bool awake_ = false;
+  bool must_go_ = false;  // An order waits for this node to give up its vote.
+  // The numbers of the last changes, and when this node has applied them.
+  std::pair<uint64_t, Instant> voters_changed_{0, now_}, removed_{0, Instant::InfinitePast()};
+  std::optional<std::pair<uint64_t, Instant>> probe_;  // See ChangeVoters().
+  Instant applied_at_ = now_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_CORE_RECORD_CONTROLLER_H_

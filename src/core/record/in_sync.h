@@ -1,0 +1,45 @@
+// InSync runs a primary's data guard and its in-sync sets against the record.
+
+#ifndef CLUSTERKIT_CORE_RECORD_IN_SYNC_H_
+#define CLUSTERKIT_CORE_RECORD_IN_SYNC_H_
+
+#include <optional>
+
+#include "clusterkit/voter_sets.h"
+#include "core/part.h"
+#include "core/record/absences.h"
+#include "core/record/candidacy.h"
+#include "core/record/keeper.h"
+
+namespace clusterkit::record {
+
+class InSync : private Part {
+ public:
+  InSync(const Platform& platform, Keeper& keeper, Candidacy& candidacy, const Absences& absences);
+
+  // The set of this node's shard in the applied record.
+  const CopySet& recorded() const;
+  // `confirmed`: a majority of the voters backs this primary.
+  void Guard(bool confirmed);
+  // Returns whether this primary needs an election before it may make sets.
+  bool Advance();
+
+ private:
+  bool LacksSafeWrites() const;
+
+  OwnShard& shard_;
+  Outbox& outbox_;
+  Heartbeats& heartbeats_;
+  EffectRunner& effects_;
+  Keeper& keeper_;
+  Candidacy& candidacy_;
+  const Absences& absences_;
+  const VoterSets no_voters_;  // No voter answers by itself.
+  const CopySet no_set_{};
+  std::optional<Instant> waits_since_;
+  bool told_wait_ = false;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_CORE_RECORD_IN_SYNC_H_

@@ -1,0 +1,205 @@
+#include "core/record/orders.h"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "base/strings.h"
+#include "core/own_role.h"
+#include "core/own_shard.h"
+#include "core/slot_transfers.h"
+#include "model/slot_sets.h"
+
+namespace clusterkit::record {
+namespace {
+
+using Kind = Order::Kind;
+
+std::string_view NameOf(Kind kind) {
+  constexpr std::array<std::string_view, 10> kNames = {
+      "add slots", "remove slots",  "take slots",      "finish an import",     "give slots away",
+      "replicate", "forget a node", "recover a shard", "set the config epoch", "recover slots"};
+  return kNames[static_cast<size_t>(kind)];
+}
+
+bool Imports(const OpenSlots& open) {
+  return std::ranges::any_of(open.marks(), [](const auto& mark) {
+    return mark.second.direction == SlotMigration::kImporting;
+  });
+}
+
+}  // namespace
+
+Orders::Orders(const Platform& platform, Keeper& keeper)
+    : Part(platform),
+      process_(platform.process),
+      shard_(platform.shard),
+      role_(platform.role),
+      moves_(platform.moves),
+      keeper_(keeper) {}
+
+absl::Status Orders::Add(Order order, From from) {
+  if (order.node.IsZero()) order.node = table_.self_id();
+  const Order* last = waiting_.empty() ? nullptr : &waiting_.back().order;
+  const bool alike = last != nullptr && last->kind == order.kind && last->node == order.node &&
+                     last->number == order.number;
+  if (alike && last->slots == order.slots) return absl::OkStatus();
+  if (alike && waiting_.size() > 1) {
+    waiting_.back().order.slots.Add(order.slots);  // Only the first order has been sent.
+    return absl::OkStatus();
+  }
+  if (waiting_.size() == kMostWaiting) {
+    return absl::ResourceExhaustedError(absl::StrCat(
+        kMostWaiting, " commands wait for the voters: check that a majority of them is running"));
+  }
+  order.id = process_.rng.Next() | 1;
+  // To forget a voter, the controller may have to wait until the leases have run out.
+  const absl::Duration patience = 2 * options_.node_timeout + options_.manual_failover_timeout;
+  waiting_.push_back({std::move(order), from, now_ + patience});
+  return absl::OkStatus();
+}
+
+// --- Commands ------------------------------------------------------------------------------------
+
+absl::Status Orders::AddSlots(const SlotSet& slots) {
+  CLUSTERKIT_RETURN_IF_ERROR(role_.CheckMayOwnSlots());
+  SlotSet others = slots;
+  others.Remove(unbound_);
+  CLUSTERKIT_RETURN_IF_ERROR(SlotMap(table_.slots()).Assign(others, table_.self_id()));
+  CLUSTERKIT_RETURN_IF_ERROR(Add({others == slots ? Kind::kAddSlots : Kind::kTakeSlots, slots}));
+  unbound_.Remove(slots);
+  return absl::OkStatus();
+}
+
+absl::Status Orders::RemoveSlots(const SlotSet& slots) {
+  CLUSTERKIT_RETURN_IF_ERROR(SlotMap(table_.slots()).Unassign(slots));
+  const SlotSet own = Common(slots, table_.OwnSlots());
+  if (!own.Empty()) CLUSTERKIT_RETURN_IF_ERROR(Add({Kind::kRemoveSlots, own}));
+  if (own != slots) {
+    SlotSet others = slots;
+    others.Remove(own);
+    table_.EditSlots().Unassign(others).IgnoreError();
+    hidden_until_ = now_ + options_.PingInterval();
+  }
+  unbound_.Add(slots);
+  return absl::OkStatus();
+}
+
+absl::Status Orders::CompleteImport(const SlotSet& slots) {
+  CLUSTERKIT_RETURN_IF_ERROR(role_.CheckMayOwnSlots());
+  return Add({Kind::kTakeSlots, slots});
+}
+
+absl::Status Orders::FinishImport(const SlotSet& slots) {
+  CLUSTERKIT_RETURN_IF_ERROR(role_.CheckMayOwnSlots());
+  SlotSet open = keeper_.content().orphaned;
+  for (const Row& source : keeper_.content().rows) {
+    for (const Export& entry : source.exports) {
+      if (entry.to == self().shard) open.Add(entry.slots);
+    }
+  }
+  open = Common(open, slots);
+  for (const Waiting& waiting : waiting_) {
+    if (waiting.order.kind == Kind::kFinishImport) open.Remove(waiting.order.slots);
+  }
+  if (open.Empty()) return absl::OkStatus();
+  return Add({Kind::kFinishImport, open, {}, keeper_.applied().stamp.number}, From::kNode);
+}
+
+absl::Status Orders::BindSlots(const SlotSet& slots, const NodeId& owner) {
+  CLUSTERKIT_RETURN_IF_ERROR(moves_.CheckNewOwner(owner));
+  if (owner == table_.self_id()) return CompleteImport(slots);
+  const SlotSet own = Common(slots, table_.OwnSlots());
+  return own.Empty() ? absl::OkStatus() : Add({Kind::kGiveSlots, own, owner});
+}
+
+void Orders::Replicate(const NodeId& primary, RoleChanged::Cause cause) {
+  const From from = cause == RoleChanged::Cause::kCommand ? From::kOperator : From::kNode;
+  const KnownNode* node = table_.Find(primary);
+  const bool possible = node != nullptr && node->shard != self().shard;
+  if (possible && !IsPrimary() && !role_.MayDropCopy()) {
+    if (from == From::kOperator) shard_.copy_exit.Follow(primary);
+    return;
+  }
+  shard_.copy_exit.Follow(std::nullopt);
+  if (!possible) return;
+  move_cause_ = cause;
+  Add({Kind::kReplicate, {}, primary, shard_.copy.status().copy}, from).IgnoreError();
+}
+
+// --- What follows by itself ----------------------------------------------------------------------
+
+void Orders::OnCron() {
+  if (const std::optional<NodeId> next = shard_.copy_exit.next_primary()) {
+    return Replicate(*next, RoleChanged::Cause::kCommand);
+  }
+  const std::optional<NodeId> orphan = shard_.migration.Evaluate(View(), now_);
+  if (orphan && !Has(Kind::kReplicate)) Replicate(*orphan, RoleChanged::Cause::kOrphan);
+}
+
+// A shard that has lost its last slot follows the shard that took the slot, as in Redis.
+void Orders::FollowHeir() {
+  const Row* row = keeper_.own_row();
+  const KnownNode* heir = table_.Find(*heir_);
+  if (row == nullptr || !row->slots.Empty() || heir == nullptr || heir->shard == row->shard ||
+      !options_.allow_replica_migration) {
+    return heir_.reset();
+  }
+  if (IsPrimary() && waiting_.empty() && !Imports(*shard_.slot_marks.open())) {
+    Replicate(*std::exchange(heir_, std::nullopt), RoleChanged::Cause::kReplaced);
+  }
+}
+
+void Orders::EndFinished() {
+  const Member* member = keeper_.content().Find(table_.self_id());
+  while (!waiting_.empty()) {
+    const Waiting& first = waiting_.front();
+    const bool done = member != nullptr && member->last_order == first.order.id;
+    if (!done && now_ < first.until) return;
+    const std::string why =
+        done ? member->refusal : "no answer came in time, and the command may still take effect";
+    if (!why.empty() && first.from == From::kOperator) {
+      journal_.Tell({RecordEvent::Kind::kRefused,
+                     absl::StrCat("the voters did not let this node ", Av(NameOf(first.order.kind)),
+                                  ": ", absl::CHexEscape(why))});
+    }
+    if (first.order.kind == Kind::kReplicate) move_cause_ = RoleChanged::Cause::kPrimaryReplaced;
+    waiting_.pop_front();
+  }
+}
+
+std::optional<Order> Orders::Advance() {
+  EndFinished();
+  if (heir_) FollowHeir();
+  if (waiting_.empty() || !keeper_.admitted()) return std::nullopt;
+  Order first = waiting_.front().order;
+  // A node that was just introduced is about to become a member.
+  if (table_.Find(first.node) != nullptr && keeper_.content().Find(first.node) == nullptr)
+    return std::nullopt;
+  first.after = keeper_.content().Find(table_.self_id())->last_order;
+  return first;
+}
+
+void Orders::Withdraw(Kind kind) {
+  std::erase_if(waiting_, [&](const Waiting& one) {
+    return one.order.kind == kind && one.from == From::kNode;
+  });
+}
+
+bool Orders::Awaited() const {
+  const auto awaited = [](const Waiting& waiting) { return waiting.from == From::kOperator; };
+  return std::ranges::any_of(waiting_, awaited);
+}
+
+bool Orders::Has(Kind kind) const {
+  return std::ranges::any_of(waiting_, [&](const Waiting& one) { return one.order.kind == kind; });
+}
+
+}  // namespace clusterkit::record

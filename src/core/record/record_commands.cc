@@ -1,0 +1,157 @@
+// These functions carry out a host's commands in a cluster with a record.
+
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "base/overloaded.h"
+#include "base/status_macros.h"
+#include "core/own_role.h"
+#include "core/peers.h"
+#include "core/record/record_decider.h"
+
+namespace clusterkit::record {
+
+absl::Status RecordDecider::Execute(const Command& command) {
+  const Overloaded execute{
+      [&](const command::AddSlots& add) { return orders_.AddSlots(add.slots); },
+      [&](const command::RemoveSlots& remove) { return orders_.RemoveSlots(remove.slots); },
+      [&](const command::CompleteImport& import) { return orders_.CompleteImport(import.slots); },
+      [&](const command::FinishImport& import) { return orders_.FinishImport(import.slots); },
+      [&](const command::BindSlots& bind) { return orders_.BindSlots(bind.slots, bind.owner); },
+      [&](const command::Replicate& replicate) {
+        orders_.Replicate(replicate.primary, RoleChanged::Cause::kCommand);
+        return absl::OkStatus();
+      },
+      [&](const command::Forget& forget) { return Forget(forget.node); },
+      [&](const command::Reset& reset) { return Reset(reset.mode); },
+      [&](const command::Failover& failover) {
+        candidacy_.Failover(failover.mode, failover.primary);
+        if (candidacy_.takes_over() && !keeper_.ReachesMajority()) {
+          journal_.Tell({RecordEvent::Kind::kRefused,
+                         "a takeover needs a majority of the voters: if the others are gone for "
+                         "good, overrule the data guard at this node"});
+        }
+        return absl::OkStatus();
+      },
+      [&](const command::SetConfigEpoch& set) {
+        return orders_.Add({Order::Kind::kRaiseEpoch, {}, {}, set.epoch.value});
+      },
+      [&](const command::BumpEpoch&) {
+        return absl::AlreadyExistsError("the record gives out the epochs");
+      },
+      [&](const command::OverruleDataGuard&) { return Overrule(); },
+      [&](const command::Recover& recover) { return Recover(recover.plan); }};
+  return std::visit(execute, command);
+}
+
+absl::Status RecordDecider::Forget(const NodeId& node) {
+  if (node == table_.self_id()) return absl::InvalidArgumentError("cannot forget myself");
+  if (self().primary == node) {
+    return absl::FailedPreconditionError(absl::StrCat("node ", node.ToHex(), " is our primary"));
+  }
+  if (keeper_.content().Find(node) != nullptr) {
+    forgets_lost_ = !keeper_.ReachesMajority();
+    return orders_.Add({Order::Kind::kForget, {}, node});
+  }
+  if (table_.Find(node) != nullptr) {
+    projection_.Drop(node, std::nullopt);
+  } else if (keeper_.content().FindDeparted(node) == nullptr) {
+    return absl::NotFoundError(absl::StrCat("unknown node ", node.ToHex()));
+  }
+  return absl::OkStatus();
+}
+
+// The members find that this node has given up the record, and replace and retire it.
+absl::Status RecordDecider::Reset(ResetMode mode) {
+  candidacy_.OnHandover(shard_.handover.GiveUp());
+  topology_.ShowRecord(nullptr);
+  platform_.peers.Disconnect();
+  platform_.peers.RemoveAll();
+  const ShardId before = self().shard;
+  platform_.role.Reset(mode, [] {});
+  if (self().shard == before) platform_.role.FoundShard();
+  ledger_->SetVoter({});
+  if (mode == ResetMode::kHard) ledger_.reset();
+  reset_ = true;
+  return absl::OkStatus();
+}
+
+// --- Recovery ------------------------------------------------------------------------------------
+
+// Release 0.1 had operators take over, or forget the lost voters, and then overrule.
+absl::Status RecordDecider::Overrule() {
+  const bool prepared = candidacy_.takes_over() || forgets_lost_;
+  // The takeover, or an overrule at another node, may have done everything already.
+  if (!prepared && !shard_.data_guard.active() && in_sync_.recorded().tainted)
+    return absl::OkStatus();
+  if (!prepared || keeper_.own_row() == nullptr) return shard_.data_guard.Overrule();
+  Recovery recovery = AssessLosses();
+  if (recovery.plan.lost_voters.empty()) {
+    return candidacy_.takes_over() ? absl::OkStatus() : shard_.data_guard.Overrule();
+  }
+  std::erase_if(recovery.orders,
+                [](const Order& order) { return order.kind != Order::Kind::kWaive; });
+  if (candidacy_.takes_over())
+    recovery.orders.push_back({Order::Kind::kWaive, {}, table_.self_id()});
+  MakeGeneration(recovery.orders);
+  return absl::OkStatus();
+}
+
+Recovery RecordDecider::AssessLosses() const {
+  Survivors survivors;
+  for (const Member& member : keeper_.newest().content->members) {
+    const KnownNode* node = table_.Find(member.seat.node);
+    if (node == nullptr || node->health != Health::kOnline) continue;
+    // A member that has not spoken yet may have everything.
+    Survivor survivor{member.seat, 0, {{}, 0, /*synced=*/true}};
+    if (node == &self()) {
+      survivor = {keeper_.seat(), shard_.copy.status().copy, shard_.copy.progress()};
+    } else if (const Report* report = keeper_.ReportOf(node->id)) {
+      survivor = {report->seat, report->copy, table_.facts(node->id).progress};
+    }
+    survivors.emplace(node->id, survivor);
+  }
+  return record::PlanRecovery(keeper_.newest(), survivors);
+}
+
+absl::StatusOr<RecoveryPlan> RecordDecider::PlanRecovery() {
+  if (keeper_.own_row() == nullptr) {
+    return absl::FailedPreconditionError("this node is no member: ask a member of the cluster");
+  }
+  return AssessLosses().plan;
+}
+
+absl::Status RecordDecider::Recover(const RecoveryPlan& plan) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const RecoveryPlan present, PlanRecovery());
+  if (present.empty() || present != plan) {
+    return absl::FailedPreconditionError(absl::StrCat("by now ", clusterkit::Describe(present)));
+  }
+  const std::vector<Order> orders = AssessLosses().orders;
+  if (!plan.lost_voters.empty()) {
+    MakeGeneration(orders);
+    return absl::OkStatus();
+  }
+  for (const Order& order : orders) CLUSTERKIT_RETURN_IF_ERROR(orders_.Add(order));
+  return absl::OkStatus();
+}
+
+void RecordDecider::MakeGeneration(const std::vector<Order>& orders) {
+  EnterGeneration(
+      NextGeneration(keeper_.newest(), keeper_.seat(), platform_.process.rng.Next() | 1, orders),
+      Entrance::From::kMaker);
+}
+
+void RecordDecider::EnterGeneration(const VersionPtr& first, Entrance::From from) {
+  Saved saved = keeper_.ToSave();
+  leases_.Save(saved);
+  saved.consensus = Consensus::Join(keeper_.seat(), first);
+  if (from == Entrance::From::kMaker) saved.consensus->vote = keeper_.seat();
+  shard_.serving.Revoke();
+  next_generation_ = Entrance{from, std::move(saved), ledger_};
+}
+
+}  // namespace clusterkit::record

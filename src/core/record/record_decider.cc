@@ -1,0 +1,360 @@
+#include "core/record/record_decider.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "base/overloaded.h"
+#include "clusterkit/failure_detector.h"
+#include "core/effect_runner.h"
+#include "core/heartbeats.h"
+#include "core/outbox.h"
+#include "core/own_role.h"
+#include "core/record/switching_decider.h"
+#include "core/slot_transfers.h"
+#include "engine/membership.h"
+
+namespace clusterkit::record {
+RecordDecider::RecordDecider(const Platform& platform, Entrance entrance)
+    : Part(platform),
+      platform_(platform),
+      shard_(platform.shard),
+      ledger_(std::move(entrance.ledger)),
+      keeper_(platform, entrance.saved, std::move(entrance.agreement),
+              entrance.from == Entrance::From::kDisk),
+      leases_(platform, keeper_, entrance.saved),
+      status_(platform, keeper_, entrance.from != Entrance::From::kDisk),
+      deferred_(std::move(entrance.deferred)) {
+  if (!ledger_) ledger_.emplace();
+  if (entrance.from == Entrance::From::kMaker) keeper_.agreement().consensus().Found();
+}
+
+// --- What peers say ------------------------------------------------------------------------------
+
+bool RecordDecider::Hears(Link& link, const Message& message) {
+  note_.reset();
+  const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
+  if (heartbeat == nullptr) return true;
+  if (heartbeat->record.empty()) {
+    // A node that can keep a record answers each note with one of its own.
+    if (heartbeat->kind != Heartbeat::Kind::kPong || heartbeat->stamp == 0) return true;
+    return refusals_.Add(link, Goodbye::Reason::kVersion,
+                         "this cluster keeps a record, and its new nodes must, too: upgrade the "
+                         "node, and check Options::allow_record and Dialect::CarriesRecord");
+  }
+  note_ = DecodeNote(heartbeat->record);
+  const NodeId& sender = message.header.sender;
+  if (!note_ || (note_->report && (note_->report->seat.node != sender ||
+                                   note_->consensus->from != note_->report->seat))) {
+    return refusals_.Add(link, Goodbye::Reason::kProtocol, "a malformed note about the record");
+  }
+  // A member that was reset still answers pings, and has to be replaced all the same.
+  if (!note_->report) {
+    if (!note_->consensus) keeper_.Untrack(sender);
+    return note_->knows_receiver;
+  }
+  return note_->consensus->cluster == keeper_.applied().cluster || HearsOtherCluster(link, *note_);
+}
+
+bool RecordDecider::HearsOtherCluster(Link& link, const Note& note) {
+  const Consensus::Note& said = *note.consensus;
+  const Version& own = keeper_.applied();
+  const Generation& generation = keeper_.content().generation;
+  const bool offered = said.commit != nullptr && said.commit->content->decides();
+  const bool provisional = keeper_.content().phase == Content::Phase::kProvisional;
+  if (offered && Outranks(*said.commit, own) && (provisional || !keeper_.ReachesMajority())) {
+    // A node that has just started may be about to reach its voters.
+    if (provisional || now_ - began_ >= options_.node_timeout)
+      EnterGeneration(said.commit, Entrance::From::kPeer);
+    return false;
+  }
+  // The peer will go over to this generation when it has heard this node.
+  const bool behind = (said.cluster == generation.parent && said.committed <= generation.base) ||
+                      (offered && Outranks(own, *said.commit));
+  const bool has_not_shown = said.committed == Stamp();  // Its version is not durable yet.
+  return !behind && !has_not_shown && refusals_.AddForeign(link);
+}
+
+void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool current) {
+  const Header& header = message.header;
+  const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
+  if (heartbeat != nullptr && heartbeat->kind == Heartbeat::Kind::kMeet &&
+      keeper_.content().Find(header.sender) != nullptr) {
+    keeper_.OnInvited();
+  }
+  if (note_ && note_->report) {
+    const Report* before = keeper_.ReportOf(header.sender);
+    const bool released = before != nullptr && note_->report->releases > before->releases;
+    keeper_.OnNote(header.sender, *note_);
+    if (released && leases_.NeedsAnswers() && !HostIsStalled())
+      platform_.heartbeats.Ping(header.sender);
+    const std::optional<ElectWish>& wish = note_->report->wishes.elect;
+    if (wish) candidacy_.OnSuccessorWish(header, *wish);
+    if (controller_.settling()) controller_.Wake();
+  }
+  if (!current) return;
+  table_.facts(header.sender).claim_digest = header.claim_digest;
+  if (table_.Find(header.sender)->safe_writes != header.safe_writes) {
+    table_.Edit(header.sender).safe_writes = header.safe_writes;
+  }
+  if (self().primary != header.sender) return;
+  shard_.copy_exit.OnPrimarySaid(header.left_out);
+  if (header.open_slots && header.role == Role::kPrimary) {
+    table_.facts(header.sender).open_slots = *header.open_slots;
+  }
+  candidacy_.OnPrimaryHeader(header);
+}
+
+void RecordDecider::OnPong(const Header& /*header*/, const Heartbeat& /*pong*/, Instant sent) {
+  if (note_) leases_.OnAnswer(*note_, sent);
+}
+
+void RecordDecider::OnBody(Link& link, const Message& message) {
+  const Header& header = message.header;
+  const Overloaded dispatch{
+      [&](const StandRequest& body) {
+        if (self().primary != header.sender) return;
+        if (!body.catch_up) return candidacy_.OnStandRequest();
+        candidacy_.OnHandover(
+            shard_.handover.Begin(header.sender, /*force=*/false, /*anyway=*/false, now_));
+      },
+      [&](const PauseRequest& body) {
+        platform_.effects.Carry(
+            shard_.handover.OnPauseRequest(header, body, platform_.role.HandoverSituation()));
+      },
+      [&](const SlotMoveStep& body) {
+        SlotMarks::Reply reply = shard_.slot_marks.OnStep(header.sender, body, table_);
+        platform_.effects.Carry(reply);
+        if (!reply.due.Empty()) orders_.FinishImport(reply.due).IgnoreError();
+        platform_.outbox.Send(link, std::move(reply.answer));
+      },
+      [&](const SlotMoveAnswer& body) { platform_.moves.OnAnswer(header, body); },
+      [](const auto& /*of_release_0_1*/) {}};
+  std::visit(dispatch, message.body);
+}
+
+// --- What happens here ---------------------------------------------------------------------------
+
+void RecordDecider::OnLinked(const NodeId& peer) {
+  // An operator has introduced this node to the peer.
+  if (table_.Find(peer) == nullptr) return;
+  if (std::exchange(table_.facts(peer).met, std::nullopt) >= began_) keeper_.OnInvited();
+}
+
+void RecordDecider::OnNodeRemoved(const NodeId& node) {
+  keeper_.Untrack(node);
+  leases_.Untrack(node);
+}
+
+bool RecordDecider::OnSaved() {
+  keeper_.agreement().OnSaved();
+  return true;
+}
+
+void RecordDecider::OnCron() {
+  absences_.Update();
+  keeper_.agreement().Wake();
+  controller_.Wake();
+  orders_.OnCron();
+  if (report_.wishes.any()) keeper_.agreement().TellVoters();
+  const bool strangers = table_.size() > keeper_.content().members.size() || !keeper_.admitted();
+  if (!strangers) return;
+  for (const NodeId& peer : table_.Peers()) {
+    if (keeper_.content().Find(peer) == nullptr) {
+      if (absences_.Failed(peer)) projection_.Drop(peer, std::nullopt);
+    } else if (report_.wishes.join && View().IsVoter(peer) && !HostIsStalled()) {
+      // The voters hear wishes only from nodes that they know.
+      platform_.membership.Introduce(peer);
+      if (!platform_.detector.PingOutstandingSince(peer)) platform_.heartbeats.Ping(peer);
+    }
+  }
+}
+
+void RecordDecider::Decide() {
+  if (reset_ || next_generation_) return;
+  for (const NodeId& peer : refusals_.Carry()) {
+    const bool stranger = table_.Find(peer) != nullptr && keeper_.content().Find(peer) == nullptr;
+    if (stranger) projection_.Drop(peer, std::nullopt);
+  }
+  if (keeper_.Advance() || orders_.EndHiding()) Apply();
+  leases_.Advance();
+  Wishes wishes;
+  DecideOwnPart(wishes);
+  UpdateReport(std::move(wishes));
+  controller_.Advance(report_);
+  keeper_.agreement().Advance();
+  status_.Publish(exports_.exporting());
+  keeper_.agreement().Flush();
+}
+
+void RecordDecider::Apply() {
+  const RecordStatus* before = topology_.record().get();
+  const bool was_member = before != nullptr && before->member;
+  // The view names only voters that the table has, also while the table changes.
+  if (before != nullptr) topology_.ShowRecord(nullptr);
+  forgets_lost_ = false;
+  leases_.OnApplied();
+  const Projection::Outcome outcome =
+      projection_.Apply({candidacy_.begins_history(), orders_.move_cause()});
+  if (outcome.elected) candidacy_.OnWon();
+  if (outcome.heir) orders_.OnLastSlotTaken(*outcome.heir);
+  controller_.OnApplied();
+  status_.Publish(exports_.exporting());
+  const Departed* departed = keeper_.content().FindDeparted(table_.self_id());
+  if (was_member && !keeper_.admitted()) orders_.Clear();
+  if (was_member && departed != nullptr && !departed->retired && !shard_.handover.leaving()) {
+    Emit(ForgottenByPeer{keeper_.applied().voters.front().node, options_.forget_ban});
+  }
+  for (const Command& command : std::exchange(deferred_, {})) {
+    const absl::Status status = Execute(command);
+    if (!status.ok()) journal_.Tell({RecordEvent::Kind::kRefused, std::string(status.message())});
+  }
+}
+
+void RecordDecider::DecideOwnPart(Wishes& wishes) {
+  candidacy_.OnHandover(shard_.handover.AdvanceReplica(platform_.role.HandoverSituation()));
+  AdvanceDeparture();
+  platform_.effects.Carry(shard_.slot_marks.Advance(table_, View(), now_));
+  in_sync_.Guard(Confirmed());
+  // A slot that moved without its data would lose safe writes, and nothing would say so.
+  if (!shard_.data_guard.active()) platform_.moves.Advance(Confirmed());
+  wishes.elect = candidacy_.Advance(/*own_place=*/in_sync_.Advance());
+  wishes.join = keeper_.Wish();
+  if (keeper_.admitted()) wishes.in_sync = shard_.copy_sets.proposed();
+  exports_.Advance();
+  wishes.exports = exports_.wish();
+  // A slot that an operator gives away right after its export must not count as seized.
+  const std::optional<Order> order = orders_.Advance();
+  if (!exports_.pending() || (order && order->kind != Order::Kind::kGiveSlots))
+    wishes.order = order;
+}
+
+void RecordDecider::AdvanceDeparture() {
+  const Content& content = keeper_.content();
+  const bool member = content.Find(table_.self_id()) != nullptr;
+  bool held = false;
+  if (shard_.handover.goes() && member && keeper_.ReachesMajority()) {
+    const bool another_stays = std::ranges::any_of(content.members, [this](const Member& other) {
+      const Report* report = keeper_.ReportOf(other.seat.node);
+      return report != nullptr && !report->departs && keeper_.Reaches(other.seat);
+    });
+    const bool leaves = shard_.handover.leaving() && !table_.OwnsSlots() &&
+                        (IsPrimary() || platform_.role.MayDropCopy());
+    if (leaves && another_stays)
+      orders_.Add({Order::Kind::kForget}, Orders::From::kNode).IgnoreError();
+    // One of two voters, or the only one, takes the majority with it.
+    const Version& newest = *keeper_.agreement().state().accepted;
+    const auto needs_vote = [this](const Version& version) {
+      return version.HasVoter(keeper_.seat()) && version.voters.size() <= 2;
+    };
+    held = another_stays && (leaves || needs_vote(newest) || needs_vote(keeper_.applied()));
+  }
+  // A voter that left all the same would count against the majority for good.
+  const bool votes =
+      member && content.members.size() > 1 && keeper_.newest().HasVoter(keeper_.seat());
+  const bool leaving = shard_.handover.leaving();
+  platform_.role.AdvanceDeparture({held, /*copy_released=*/!member, votes});
+  if (leaving && !shard_.handover.leaving()) orders_.Withdraw(Order::Kind::kForget);
+}
+
+void RecordDecider::UpdateReport(Wishes wishes) {
+  const auto urgent = [](const Report& report) {
+    return std::make_tuple(report.seat, report.floor, report.covered, report.departs);
+  };
+  const auto before = urgent(report_);
+  leases_.Describe(report_);
+  report_.seat = keeper_.seat();
+  report_.process = platform_.process.incarnation;
+  report_.copy = shard_.copy.status().copy;
+  report_.max_voters = static_cast<uint64_t>(options_.max_voters);
+  report_.departs = shard_.handover.goes();
+  report_.recovering = keeper_.recovering();
+  if (wishes == report_.wishes && urgent(report_) == before) return;
+  report_.wishes = std::move(wishes);
+  controller_.Wake();
+  keeper_.agreement().TellVoters();
+  if (report_.wishes.elect && self().primary) keeper_.agreement().Tell(*self().primary);
+}
+
+std::unique_ptr<Decider> RecordDecider::TakeSuccessor() {
+  if (reset_) return std::make_unique<SwitchingDecider>(platform_, ledger_, Saved());
+  if (!next_generation_) return nullptr;
+  return std::make_unique<RecordDecider>(platform_, *std::move(next_generation_));
+}
+
+std::optional<Instant> RecordDecider::LeaseEnd() {
+  if (candidacy_.WithholdsLease() || exports_.calls_off() || !Confirmed()) return std::nullopt;
+  return leases_.End();
+}
+
+// --- What this node says -------------------------------------------------------------------------
+
+void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
+                             bool /*durable*/) {
+  Note note;
+  note.serial = ++platform_.process.notes;
+  note.report = report_;
+  note.report->seat = keeper_.seat();
+  keeper_.Address(note, peer);
+  if (const KnownNode* node = table_.Find(peer)) {
+    note.knows_receiver = true;
+    heartbeat.known_claim_digest = table_.facts(node->id).claim_digest;
+    const Report* report = keeper_.ReportOf(peer);
+    if (asked != nullptr && report != nullptr) note.backs = leases_.Back(*report);
+  } else {
+    // Of the nodes that this one does not know, only former members get the record.
+    const std::optional<Note> theirs = asked == nullptr ? std::nullopt : DecodeNote(asked->record);
+    const Consensus::Note* said = theirs && theirs->consensus ? &*theirs->consensus : nullptr;
+    const bool lags = said != nullptr && said->committed < note.consensus->committed &&
+                      (said->cluster == note.consensus->cluster ||
+                       said->cluster == keeper_.content().generation.parent);
+    if (!lags) note.consensus->commit = nullptr;
+  }
+  heartbeat.withholds_lease = heartbeat.kind == Heartbeat::Kind::kPong && !note.backs;
+  heartbeat.record = Encode(note);
+}
+
+Decider::Questions RecordDecider::WhomToHear() const {
+  return {leases_.NeedsAnswers() && table_.OwnsSlots()};
+}
+
+// --- Questions -----------------------------------------------------------------------------------
+
+bool RecordDecider::AtRest() const {
+  return keeper_.agreement().AtRest() && keeper_.admitted() && !report_.wishes.any() &&
+         candidacy_.AtRest() && !controller_.settling() && !orders_.Awaited();
+}
+
+bool RecordDecider::AwaitsCommit() const {
+  const bool takes_over = candidacy_.takes_over() && report_.wishes.elect;
+  return (orders_.Awaited() || exports_.pending() || takes_over) && status_.HasMajority();
+}
+
+void RecordDecider::Save(PersistentState& state) const {
+  Saved saved = keeper_.ToSave();
+  leases_.Save(saved);
+  state.ledger = ledger_;
+  state.record = Encode(std::move(saved));
+}
+
+void RecordDecider::Measure(Metrics::Gauges& gauges) const {
+  gauges.campaigning = report_.wishes.elect.has_value();
+  gauges.abstaining = keeper_.recovering();
+}
+
+void RecordDecider::CheckThoroughly(absl::FunctionRef<bool(const NodeId&)> known) {
+  CLUSTERKIT_CHECK(IsSound(*keeper_.agreement().state().accepted));
+  keeper_.ForEachReport([&](const Report& report) { CLUSTERKIT_CHECK(known(report.seat.node)); });
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,126 @@
+// RecordDecider decides by the record: nodes ask, the controller grants, and all nodes apply.
+
+#ifndef CLUSTERKIT_CORE_RECORD_RECORD_DECIDER_H_
+#define CLUSTERKIT_CORE_RECORD_RECORD_DECIDER_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "core/decider.h"
+#include "core/record/absences.h"
+#include "core/record/candidacy.h"
+#include "core/record/controller.h"
+#include "core/record/exports.h"
+#include "core/record/in_sync.h"
+#include "core/record/keeper.h"
+#include "core/record/leases.h"
+#include "core/record/orders.h"
+#include "core/record/projection.h"
+#include "core/record/refusals.h"
+#include "core/record/status.h"
+#include "engine/record_recovery.h"
+
+namespace clusterkit::record {
+
+// What a node brings along when it begins to go by a record.
+struct Entrance {
+  enum class From : uint8_t {
+    kDisk,
+    kPeer,    // The node joins, or goes over to a new generation.
+    kSwitch,  // `agreement` has committed the switch.
+    kMaker,   // The node has made a new generation.
+  } from = From::kDisk;
+  Saved saved;
+  std::optional<VoteLedgerState> ledger;  // Of release 0.1. It is kept as it is.
+  std::unique_ptr<Agreement> agreement = nullptr;
+  std::vector<Command> deferred = {};  // Given during the switch.
+};
+
+// Hands each input to the part that it is for, and draws the consequences in one fixed order.
+class RecordDecider final : public Decider, private Part {
+ public:
+  RecordDecider(const Platform& platform, Entrance entrance);
+
+  bool Hears(Link& link, const Message& message) override;
+  void OnHeader(Link& link, const Message& message, bool current) override;
+  void OnPong(const Header& header, const Heartbeat& pong, Instant sent) override;
+  void OnBody(Link& link, const Message& message) override;
+  absl::Status Execute(const Command& command) override;
+  void OnLinked(const NodeId& peer) override;
+  void OnNodeAdded(const NodeId& /*node*/) override {}
+  void OnNodeRemoved(const NodeId& node) override;
+  void OnNewRole() override { candidacy_.OnNewRole(); }
+  void OnReplicationReported() override {}
+  bool OnSaved() override;
+  void OnTwin() override { keeper_.OnTwin(); }
+  void OnCron() override;
+  void Decide() override;
+  std::unique_ptr<Decider> TakeSuccessor() override;
+  std::optional<Instant> LeaseEnd() override;
+  void Describe(Header& /*header*/) override {}
+  std::vector<Voter> CountedVoters() override { return {}; }
+  uint64_t Promises() const override { return 0; }
+  bool HasOpenVote() const override { return false; }
+  void Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
+                bool durable) override;
+  Questions WhomToHear() const override;
+  bool ElectionIsOpen(const ShardId& /*shard*/) const override { return false; }
+  bool Confirmed() override { return leases_.End() > now_; }
+  const CopySet& AcceptedSet() const override { return in_sync_.recorded(); }
+  bool AtRest() const override;
+  bool AwaitsCommit() const override;
+  absl::StatusOr<RecoveryPlan> PlanRecovery() override;
+  Instant NextDeadline() const override { return Instant::InfiniteFuture(); }
+  void Save(PersistentState& state) const override;
+  void Measure(Metrics::Gauges& gauges) const override;
+  void CheckThoroughly(absl::FunctionRef<bool(const NodeId&)> known) override;
+
+ private:
+  // record_decider.cc
+  bool HearsOtherCluster(Link& link, const Note& note);
+  void Apply();
+  void DecideOwnPart(Wishes& wishes);
+  void AdvanceDeparture();
+  void UpdateReport(Wishes wishes);
+
+  // record_commands.cc
+  absl::Status Forget(const NodeId& node);
+  absl::Status Reset(ResetMode mode);
+  absl::Status Overrule();
+  Recovery AssessLosses() const;
+  absl::Status Recover(const RecoveryPlan& plan);
+  void MakeGeneration(const std::vector<Order>& orders);
+  void EnterGeneration(const VersionPtr& first, Entrance::From from);
+
+  const Platform& platform_;
+  OwnShard& shard_;
+  std::optional<VoteLedgerState> ledger_;
+  Absences absences_{platform_};
+  Refusals refusals_{platform_};
+  Keeper keeper_;
+  Leases leases_;
+  Projection projection_{platform_, keeper_};
+  Candidacy candidacy_{platform_, keeper_};
+  InSync in_sync_{platform_, keeper_, candidacy_, absences_};
+  Exports exports_{platform_, keeper_};
+  Orders orders_{platform_, keeper_};
+  Controller controller_{platform_, keeper_, absences_};
+  Status status_;
+
+  Report report_;             // What this node says of itself.
+  std::optional<Note> note_;  // Of the message that is being handled.
+  std::vector<Command> deferred_;
+  std::optional<Entrance> next_generation_;
+  const Instant began_ = now_;
+  bool reset_ = false;
+  bool forgets_lost_ = false;  // An operator has had a node forgotten, and no commit came since.
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_CORE_RECORD_RECORD_DECIDER_H_

@@ -1,0 +1,74 @@
+#include "core/record/status.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "clusterkit/failure_detector.h"
+
+namespace clusterkit::record {
+namespace {
+
+std::string NamesOf(const std::vector<NodeId>& nodes) {
+  return absl::StrJoin(nodes, ", ", [](std::string* out, const NodeId& id) { *out += id.ToHex(); });
+}
+
+std::string Tolerance(const RecordStatus& status) {
+  if (status.failures_survived < 0) {
+    return absl::StrCat("no majority of the ", status.voters.size(), " voters is within reach");
+  }
+  return absl::StrCat("the cluster survives the failure of ", status.failures_survived,
+                      " more of its ", status.voters.size(), " voters");
+}
+
+}  // namespace
+
+void Status::Publish(const SlotSet& exporting) {
+  const Version& version = keeper_.applied();
+  RecordStatus status{version.cluster, version.content->generation.count, version.stamp.number};
+  status.controller = keeper_.agreement().consensus().controller();
+  status.failures_survived = FailuresSurvived(version);
+  if (const int next = FailuresSurvived(keeper_.newest()); next < 0)
+    status.failures_survived = next;
+  status.member = keeper_.admitted();
+  status.exporting = exporting;
+  for (const Seat& voter : version.voters) {
+    if (table_.Find(voter.node) != nullptr) status.voters.push_back(voter.node);
+  }
+  if (topology_.record() != nullptr && status == *topology_.record()) return;
+  const std::shared_ptr<const RecordStatus> before =
+      std::exchange(status_, std::make_shared<const RecordStatus>(std::move(status)));
+  topology_.ShowRecord(status_);
+  using Kind = RecordEvent::Kind;
+  if (std::exchange(announce_adoption_, false)) {
+    journal_.Tell({Kind::kAdopted, absl::StrCat("this node goes by the record of cluster ",
+                                                absl::Hex(version.cluster, absl::kZeroPad16),
+                                                ", generation ", status_->generation)});
+  }
+  if (before == nullptr || before->voters != status_->voters) {
+    detector_.OnVoters(status_->voters);
+    journal_.Tell({Kind::kVotersChanged, "the voters are " + NamesOf(status_->voters)});
+  }
+  if (before != nullptr && before->failures_survived != status_->failures_survived) {
+    const bool fell = status_->failures_survived < before->failures_survived;
+    journal_.Tell({fell ? Kind::kWeaker : Kind::kSturdier, Tolerance(*status_)});
+  }
+}
+
+int Status::FailuresSurvived(const Version& version) const {
+  const auto counts = [this](const Seat& seat) {
+    if (seat.node == table_.self_id() || keeper_.ReportOf(seat.node) != nullptr)
+      return keeper_.Reaches(seat);
+    // Until a member has spoken, it is taken to have the life that the record names.
+    const KnownNode* node = table_.Find(seat.node);
+    return node != nullptr && node->health == Health::kOnline;
+  };
+  const auto quorum = static_cast<int>(version.voters.size() / 2 + 1);
+  return static_cast<int>(std::ranges::count_if(version.voters, counts)) - quorum;
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,35 @@
+// Status shows the applied record in views, and tells the host what has changed.
+
+#ifndef CLUSTERKIT_CORE_RECORD_STATUS_H_
+#define CLUSTERKIT_CORE_RECORD_STATUS_H_
+
+#include <memory>
+
+#include "clusterkit/record.h"
+#include "core/part.h"
+#include "core/record/keeper.h"
+
+namespace clusterkit::record {
+
+class Status : private Part {
+ public:
+  // `adopts`: the node has not gone by this record before.
+  Status(const Platform& platform, const Keeper& keeper, bool adopts)
+      : Part(platform), detector_(platform.detector), keeper_(keeper), announce_adoption_(adopts) {}
+
+  // REQUIRES: the table follows the applied version.
+  void Publish(const SlotSet& exporting);
+  bool HasMajority() const { return status_ != nullptr && status_->failures_survived >= 0; }
+
+ private:
+  int FailuresSurvived(const Version& version) const;
+
+  FailureDetector& detector_;
+  const Keeper& keeper_;
+  std::shared_ptr<const RecordStatus> status_;
+  bool announce_adoption_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_CORE_RECORD_STATUS_H_

@@ -1,0 +1,423 @@
+#include "core/record/switching_decider.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "absl/container/btree_map.h"
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "core/heartbeats.h"
+#include "core/outbox.h"
+#include "core/own_role.h"
+#include "core/peers.h"
+#include "engine/record_switch.h"
+
+namespace clusterkit::record {
+namespace {
+
+Ballot BallotOf(const Version& version) { return {version.content->round, version.cluster}; }
+
+bool TakesPart(const Version& first, const NodeId& node) {
+  const Member* member = first.content->Find(node);
+  return member != nullptr && member->seat.life == kFoundingLife;
+}
+
+}  // namespace
+
+SwitchingDecider::SwitchingDecider(const Platform& platform, std::optional<VoteLedgerState> ledger,
+                                   Saved saved)
+    : GossipDecider(platform, std::move(ledger)),
+      platform_(platform),
+      ballot_(saved.ballot),
+      durable_ballot_(saved.ballot),
+      store_(saved.consensus ? saved.store : *platform.process.store) {
+  if (saved.consensus) sealed_ = std::make_unique<Agreement>(platform, *saved.consensus, true);
+}
+
+// --- What peers say ------------------------------------------------------------------------------
+
+bool SwitchingDecider::Hears(Link& link, const Message& message) {
+  const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
+  const NodeId& sender = message.header.sender;
+  if (heartbeat != nullptr && heartbeat->record.empty()) {
+    heard_.erase(sender);
+    unwilling_.insert(sender);
+  } else if (const auto note =
+                 heartbeat != nullptr ? DecodeNote(heartbeat->record) : std::nullopt) {
+    const bool ours = sealed_ && note->consensus && note->consensus->from.node == sender &&
+                      note->consensus->cluster == sealed_->state().committed->cluster;
+    if (ours) sealed_->OnNote(*note->consensus);
+    // The claims of a node with a record are not for the old rules.
+    if (note->report) return ours || OnRecordShown(link, *note);
+    OnSwitchNote(sender, *note);
+  }
+  return sealed_ || GossipDecider::Hears(link, message);
+}
+
+bool SwitchingDecider::OnRecordShown(Link& link, const Note& note) {
+  const VersionPtr& version = note.consensus->commit;
+  if (version == nullptr || !version->content->decides() || !note.knows_receiver) return false;
+  const Content& content = *version->content;
+  const NodeView* head = View().PrimaryOf(self().shard);
+  const bool has_safe_writes = head != nullptr && head->term.value != 0;
+  if (has_safe_writes && content.Find(self().shard) == nullptr &&
+      content.Find(table_.self_id()) == nullptr &&
+      table_.slots().SlotsOf(head->id).Intersects(content.Owned())) {
+    return refusals_.AddForeign(link);
+  }
+  shown_ = version;
+  return false;
+}
+
+void SwitchingDecider::OnSwitchNote(const NodeId& from, const Note& note) {
+  unwilling_.erase(from);
+  Heard& heard = heard_[from];
+  const uint64_t incarnation = table_.facts(from).incarnation;
+  if (heard.incarnation == incarnation && note.serial < heard.serial) return;
+  heard = {incarnation,
+           note.serial,
+           note.knows_receiver && !note.seal ? note.ready : 0,
+           note.ballot,
+           {}};
+  if (!note.knows_receiver) return;
+  if (sealed_) {
+    const Version& own = *sealed_->state().committed;
+    if (note.ballot == BallotOf(own)) heard.seal = note.seal;
+    if (own.content->decides() || note.ballot <= BallotOf(own) || !TakesPart(own, from)) return;
+    Decline(BallotOf(own));
+  }
+  const VersionPtr first = note.consensus ? note.consensus->commit : nullptr;
+  if (first == nullptr || first->content->phase != Content::Phase::kSealing) return;
+  if (BallotOf(*first) <= ballot_ || !TakesPart(*first, table_.self_id())) return;
+  const uint64_t digest = Readiness();
+  if (digest == 0 || digest != note.ready || !AgreesWithSelf(*first->content, View())) {
+    return Decline(BallotOf(*first));
+  }
+  BeginSeal(first);
+  if (note.consensus->from.node == from) sealed_->OnNote(*note.consensus);
+}
+
+void SwitchingDecider::OnHeader(Link& link, const Message& message, bool current) {
+  if (!sealed_) GossipDecider::OnHeader(link, message, current);
+}
+
+void SwitchingDecider::OnPong(const Header& header, const Heartbeat& pong, Instant sent) {
+  if (!sealed_) GossipDecider::OnPong(header, pong, sent);
+}
+
+void SwitchingDecider::OnBody(Link& link, const Message& message) {
+  if (!sealed_) GossipDecider::OnBody(link, message);
+}
+
+// --- The attempt ---------------------------------------------------------------------------------
+
+uint64_t SwitchingDecider::Digest() {
+  if (digest_.second != table_.generation()) {
+    const uint64_t digest = DigestOfConfiguration(View());
+    if (digest != digest_.first) changed_at_ = now_;
+    digest_ = {digest, table_.generation()};
+  }
+  return digest_.first;
+}
+
+uint64_t SwitchingDecider::Readiness() {
+  if (!options_.safe_writes) return 0;
+  const uint64_t digest = Digest();
+  const ClusterView& view = View();
+  const absl::Duration quiet = now_ - changed_at_;
+  // Nodes that have only a part of the slots may be about to meet those that have the rest.
+  const int covered = view.slots().AssignedCount();
+  const bool whole = covered == kSlotCount || (!options_.require_full_coverage && covered > 0 &&
+                                               table_.size() > 1 && quiet >= options_.node_timeout);
+  const FailoverCoordinator& coordinator = voters().coordinator();
+  const bool busy = coordinator.RoundStartedAt() || platform_.shard.handover.busy();
+  // A voter that is still learning the in-sync sets would prove none.
+  const bool has_sets = std::ranges::any_of(
+      view.slot_owners(), [](const NodeView* owner) { return owner->term.value != 0; });
+  const bool learns = has_sets && coordinator.MustHearVoters() &&
+                      quiet < 2 * (options_.node_timeout + kLongestRound);
+  return whole && !busy && !learns && !platform_.process.gone ? digest : 0;
+}
+
+// A node that cannot keep a record could never return, so only the loss of its disk leaves it out.
+bool SwitchingDecider::TakesPartNow(const NodeId& node) const {
+  return !absences_.Gone(node) || (unwilling_.contains(node) && !table_.facts(node).stranger);
+}
+
+void SwitchingDecider::Explain(const std::string& why) {
+  if (now_ - changed_at_ < options_.RetireAfter() || std::exchange(explained_, true)) return;
+  journal_.Tell(
+      {RecordEvent::Kind::kNotCarried,
+       "the cluster keeps the rules of release 0.1, under which a lost disk needs an operator: " +
+           why});
+}
+
+void SwitchingDecider::Found() {
+  const std::shared_ptr<const ClusterView> view = SharedView();
+  const auto takes_part = [this](const NodeId& id) { return TakesPartNow(id); };
+  const auto founder = std::ranges::find_if(view->voters(), takes_part);
+  if (founder == view->voters().end()) return;
+  if (*founder != table_.self_id()) {
+    // The founder hears at once that this node is ready.
+    Link* link =
+        now_ - changed_at_ < options_.node_timeout ? platform_.connections.Any(*founder) : nullptr;
+    if (link != nullptr) platform_.heartbeats.Send(*link, Heartbeat::Kind::kPong, 0);
+    return;
+  }
+  uint64_t round = ballot_.round;
+  for (const NodeId& peer : table_.Peers()) {
+    if (!takes_part(peer)) continue;
+    const auto heard = heard_.find(peer);
+    if (heard == heard_.end() || heard->second.ready != ready_ ||
+        table_.Find(peer)->health != Health::kOnline) {
+      return Explain(absl::StrCat(
+          "node ", peer.ToHex(),
+          " is not ready for a record. Upgrade it, switch its safe writes on, or forget it"));
+    }
+    round = std::max(round, heard->second.ballot.round);
+  }
+  if (now_ < next_attempt_) return;
+  next_attempt_ = now_ + options_.RoundLength();
+  const VersionPtr first =
+      FirstVersion(*view, {round + 1, platform_.process.rng.Next() | 1}, takes_part);
+  if (first == nullptr || !AgreesWithSelf(*first->content, *view)) {
+    return Explain(
+        "half of the voters or more are gone, or a shard has no clear primary. Forget the nodes "
+        "that are lost");
+  }
+  BeginSeal(first);
+  sealed_->consensus().Found();
+}
+
+void SwitchingDecider::BeginSeal(const VersionPtr& first) {
+  ChangeBallot(BallotOf(*first));
+  Consensus::State state = Consensus::Join({table_.self_id(), kFoundingLife}, first);
+  state.vote = state.self;  // The founder controls the first term without an election.
+  sealed_ = std::make_unique<Agreement>(platform_, std::move(state), /*loaded=*/false);
+  sealed_at_ = now_;
+  ready_ = digest_.first;
+  for (auto& [id, heard] : heard_) heard.seal.reset();
+}
+
+void SwitchingDecider::Decline(const Ballot& over) {
+  ChangeBallot({over.round + 1, 0});
+  if (sealed_)
+    next_attempt_ =
+        now_ + platform_.process.rng.Between(options_.RoundLength(),
+                                             options_.node_timeout + options_.RoundLength());
+  sealed_.reset();
+  platform_.heartbeats.AnnounceToVoters();
+}
+
+void SwitchingDecider::ChangeBallot(const Ballot& ballot) {
+  ballot_ = ballot;
+  platform_.outbox.SaveFirst();
+  ballot_save_ = platform_.outbox.saves().next();
+}
+
+Seal SwitchingDecider::OwnSeal() {
+  const FailoverCoordinator& coordinator = voters().coordinator();
+  Seal seal;
+  seal.epoch = epoch_.value();
+  seal.config_epoch = self().config_epoch;
+  seal.admitted = View().IsVoter(table_.self_id()) && !coordinator.MustHearVoters() &&
+                  !coordinator.InheritsVote();
+  for (const VoteRecord& vote : coordinator.ledger().CopiesAfter(std::nullopt, kMaxMembers)) {
+    seal.sets.push_back({vote.shard, vote.copies});
+  }
+  const OwnShard& shard = platform_.shard;
+  if (IsPrimary() && shard.copy_sets.elected()) {
+    seal.process = platform_.process.incarnation;
+    seal.copy = shard.copy.status().copy;
+    seal.must_have = shard.copy_sets.copies()->must_have;
+    seal.agreed = shard.copy_sets.copies()->agreed;
+  }
+  return seal;
+}
+
+void SwitchingDecider::Control() {
+  Consensus& consensus = sealed_->consensus();
+  const Version& first = *consensus.state().committed;
+  if (!sealed_->durable() || !consensus.MayPropose()) return;
+  absl::btree_map<NodeId, Seal> seals{{table_.self_id(), OwnSeal()}};
+  bool all = true;
+  for (const Member& member : first.content->members) {
+    const NodeId& id = member.seat.node;
+    if (id == table_.self_id() || !TakesPart(first, id)) continue;
+    const auto heard = heard_.find(id);
+    all = all && heard != heard_.end() && heard->second.seal;
+    if (all) seals.emplace(id, *heard->second.seal);
+  }
+  // No lease is renewed meanwhile. Each attempt waits longer, for the sake of slow disks.
+  const absl::Duration patience =
+      options_.RoundLength() * std::clamp<int64_t>(static_cast<int64_t>(ballot_.round / 2), 1, 8);
+  if (!all && now_ - sealed_at_ < patience) return;
+  Content next = all ? InForce(*first.content, seals, View().voters().size()) : *first.content;
+  next.max_voters = static_cast<uint64_t>(options_.max_voters);
+  if (!all || !IsSound(Version{first.cluster, {}, first.voters, std::make_shared<Content>(next)})) {
+    next = *first.content;
+    next.phase = Content::Phase::kAbandoned;
+  }
+  consensus.Propose(first.voters, std::make_shared<Content>(std::move(next)));
+  sealed_->Wake();
+}
+
+// --- What happens here ---------------------------------------------------------------------------
+
+absl::Status SwitchingDecider::Execute(const Command& command) {
+  const bool resets = std::holds_alternative<command::Reset>(command);
+  // Without a majority no controller will end the seal.
+  const bool overrules =
+      std::holds_alternative<command::OverruleDataGuard>(command) && InMinority();
+  if (sealed_ && (resets || overrules)) {
+    // The ballot stays, because a greater one would tell the others that the attempt has failed.
+    sealed_.reset();
+    ChangeBallot(ballot_);
+  }
+  if (!sealed_) {
+    ExecuteDeferred();
+    return GossipDecider::Execute(command);
+  }
+  if (std::holds_alternative<command::BumpEpoch>(command)) {
+    return absl::AlreadyExistsError("the record gives out the epochs");
+  }
+  if (deferred_.size() == Orders::kMostWaiting) {
+    return absl::ResourceExhaustedError("too many commands wait for the switch to the record");
+  }
+  deferred_.push_back(command);
+  return absl::OkStatus();
+}
+
+void SwitchingDecider::OnNodeRemoved(const NodeId& node) {
+  GossipDecider::OnNodeRemoved(node);
+  heard_.erase(node);
+  unwilling_.erase(node);
+}
+
+bool SwitchingDecider::OnSaved() {
+  if (platform_.outbox.saves().IsDurable(ballot_save_)) durable_ballot_ = ballot_;
+  if (!sealed_) return GossipDecider::OnSaved();
+  sealed_->OnSaved();
+  return true;
+}
+
+void SwitchingDecider::OnCron() {
+  if (sealed_) return sealed_->Wake();
+  GossipDecider::OnCron();
+  if (!options_.safe_writes) return;
+  absences_.Update();
+  // The configuration has to hold from one cron to the next.
+  const uint64_t before = std::exchange(ready_, Readiness());
+  if (ready_ != 0 && ready_ == before && !HostIsStalled()) Found();
+}
+
+void SwitchingDecider::Decide() {
+  for (const NodeId& peer : refusals_.Carry()) {
+    const bool needed = table_.Find(peer) == nullptr || self().primary == peer;
+    if (!needed && table_.slots().CountOf(peer) == 0) platform_.peers.Remove(peer, std::nullopt);
+  }
+  if (shown_ != nullptr) return;
+  if (sealed_) {
+    sealed_->Advance();
+    const Content::Phase phase = sealed_->state().committed->content->phase;
+    if (phase == Content::Phase::kAbandoned) Decline(ballot_);
+    if (phase == Content::Phase::kInForce) return;
+  }
+  if (sealed_) {
+    Control();
+    sealed_->Advance();
+    sealed_->Flush();
+    return platform_.role.AdvanceDeparture();
+  }
+  ExecuteDeferred();
+  GossipDecider::Decide();
+}
+
+void SwitchingDecider::ExecuteDeferred() {
+  for (const Command& command : std::exchange(deferred_, {})) {
+    const absl::Status status = GossipDecider::Execute(command);
+    if (!status.ok()) journal_.Tell({RecordEvent::Kind::kRefused, std::string(status.message())});
+  }
+}
+
+std::optional<VoteLedgerState> SwitchingDecider::Ledger() const {
+  PersistentState state;
+  GossipDecider::Save(state);
+  return std::move(state.ledger);
+}
+
+std::unique_ptr<Decider> SwitchingDecider::TakeSuccessor() {
+  const bool switched = sealed_ && sealed_->state().committed->content->decides();
+  if (!switched && shown_ == nullptr) return nullptr;
+  Entrance entrance{switched ? Entrance::From::kSwitch : Entrance::From::kPeer, {}, Ledger()};
+  Saved& saved = entrance.saved;
+  saved.store = switched ? store_ : *platform_.process.store;
+  saved.admitted = switched;
+  entrance.deferred = std::move(deferred_);
+  if (switched) {
+    entrance.agreement = std::move(sealed_);
+  } else {
+    const Member* member = shown_->content->Find(table_.self_id());
+    saved.consensus = Consensus::Join({table_.self_id(), DrawLife(platform_.process.rng)}, shown_);
+    saved.invited = true;
+    saved.anew = member != nullptr && member->shard != self().shard;
+    if (member == nullptr || saved.anew) saved.slots = table_.OwnSlots();
+    // The node took part in the switch, so its state is a copy from before the switch.
+    if (!saved.anew && TakesPart(*shown_, table_.self_id())) saved.former_life = kFoundingLife;
+  }
+  return std::make_unique<RecordDecider>(platform_, std::move(entrance));
+}
+
+std::optional<Instant> SwitchingDecider::LeaseEnd() {
+  return sealed_ ? std::nullopt : GossipDecider::LeaseEnd();
+}
+
+// --- What this node says -------------------------------------------------------------------------
+
+void SwitchingDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
+                                bool durable) {
+  if (sealed_) {
+    heartbeat.withholds_lease = heartbeat.kind == Heartbeat::Kind::kPong;
+  } else {
+    GossipDecider::Complete(heartbeat, peer, asked, durable);
+  }
+  const bool was_asked = asked != nullptr && !asked->record.empty();
+  if (!options_.safe_writes && !was_asked && ballot_ == Ballot()) return;
+  Note note;
+  note.serial = ++platform_.process.notes;
+  note.knows_receiver = table_.Find(peer) != nullptr;
+  note.ballot = durable && !sealed_ ? ballot_ : durable_ballot_;
+  note.ready = ready_;
+  if (sealed_ && sealed_->durable()) {
+    note.ready = Digest();
+    note.consensus = sealed_->NoteTo(peer);
+    note.seal = OwnSeal();
+  }
+  heartbeat.record = Encode(note);
+}
+
+bool SwitchingDecider::AtRest() const {
+  const bool may_switch = options_.safe_writes && now_ - changed_at_ < options_.node_timeout;
+  return !sealed_ && !may_switch && GossipDecider::AtRest();
+}
+
+Instant SwitchingDecider::NextDeadline() const {
+  return sealed_ ? Instant::InfiniteFuture() : GossipDecider::NextDeadline();
+}
+
+void SwitchingDecider::Save(PersistentState& state) const {
+  GossipDecider::Save(state);
+  if (ballot_ == Ballot()) return;
+  Saved saved;
+  saved.ballot = ballot_;
+  saved.store = store_;
+  if (sealed_) saved.consensus = sealed_->state();
+  state.record = Encode(std::move(saved));
+}
+
+}  // namespace clusterkit::record

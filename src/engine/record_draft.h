@@ -1,0 +1,80 @@
+// The next version of the record, and the rules by which requests change it.
+
+#ifndef CLUSTERKIT_ENGINE_RECORD_DRAFT_H_
+#define CLUSTERKIT_ENGINE_RECORD_DRAFT_H_
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "engine/record_note.h"
+
+namespace clusterkit::record {
+
+// Each request names the state that it rests on, and has no effect if that state has changed. So a
+// request may arrive late, or twice. The controller adds what only it knows: who is alive.
+//
+// Thread-compatible. Models: rows.pml and moves.pml in verification/.
+class Draft {
+ public:
+  explicit Draft(const Version& last)
+      : number_(last.stamp.number + 1), voters_(last.voters), content_(*last.content) {}
+
+  bool changed() const { return changed_; }
+  const std::vector<Seat>& voters() const { return voters_; }
+  const Content& content() const { return content_; }
+  // For changes that need no rule.
+  Content& Edit() {
+    changed_ = true;
+    return content_;
+  }
+  std::shared_ptr<const Content> Take() { return std::make_shared<Content>(std::move(content_)); }
+
+  // `member` has its seat, addresses and kind. No effect beyond `max_members`.
+  void Join(Member member, const JoinWish& wish, size_t max_members);
+  void Elect(const ElectWish& wish);
+  void SetInSync(const Report& sender, const CopySet& set);
+  // A shard without data need not wait for the copies that its in-sync set names.
+  void OpenIdleSet(const CopyId& primary);
+  void SetExports(const NodeId& sender, const ExportWish& wish);
+  // Whether the order is the next one of that member.
+  bool IsDue(const NodeId& sender, const Order& order) const;
+  // Carries out or refuses an order that is due, and notes the result for the sender.
+  void Execute(const NodeId& sender, const Order& order);
+
+  void SetVoters(std::vector<Seat> voters);
+  bool changes_voters() const { return content_.voters_at == number_; }
+  bool Votes(const NodeId& node) const;
+  // Whether the slots of a shard depend on the member's copy.
+  bool HoldsData(const NodeId& node) const;
+  // REQUIRES: a member that does not vote.
+  void Remove(const NodeId& node, bool retired);
+  // Makes a member the primary of its shard, and gives up the shard's in-sync set.
+  void Waive(const NodeId& node);
+  // Gives `slots` to the shard of a member. Slots that were not exported to that shard taint it,
+  // and so do all slots `without_data`, and those of a tainted shard.
+  void Transfer(const SlotSet& slots, const NodeId& to, bool without_data = false);
+
+ private:
+  absl::Status Carry(const NodeId& sender, const Order& order);
+  absl::Status ChangeSlots(const NodeId& sender, const Order& order);
+  absl::Status Replicate(const NodeId& sender, const Order& order);
+  SlotSet Importable(const Row& target, uint64_t told) const;
+  void Release(Row& row, const SlotSet& slots);
+  void Enter(Member& member, const ShardId& shard);
+  void LeaveRow(const NodeId& node);
+  void Appoint(Row& row, const NodeId& primary);
+  Row& RowOf(const NodeId& member) { return *content_.Find(content_.Find(member)->shard); }
+  Epoch NextEpoch() { return {++content_.epoch.value}; }
+
+  uint64_t number_;
+  std::vector<Seat> voters_;
+  Content content_;
+  bool changed_ = false;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_ENGINE_RECORD_DRAFT_H_

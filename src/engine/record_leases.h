@@ -1,0 +1,67 @@
+// Leases under the record: what a voter promises, and what a primary makes of the answers.
+
+#ifndef CLUSTERKIT_ENGINE_RECORD_LEASES_H_
+#define CLUSTERKIT_ENGINE_RECORD_LEASES_H_
+
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/functional/function_ref.h"
+#include "absl/time/time.h"
+#include "clusterkit/time.h"
+#include "engine/record_note.h"
+
+namespace clusterkit::record {
+
+// A voter's half. The voter backs a primary only when no rival can have a lease that the voter has
+// backed. Thread-compatible. Model: verification/record_leases.pml.
+class Promises {
+ public:
+  // A voter that starts does not know whom it has backed: it assumes that it has just backed each
+  // primary of its record, and each node in `saved`.
+  Promises(const Consensus::State& state, const std::vector<Promise>& saved, Instant until);
+
+  // Promises `primary` to back no rival before `until`, if both versions allow that.
+  bool Back(const Report& primary, const Version& durable, const Version& accepted, Instant until,
+            Instant now);
+  // Drops promises that have run out, or of which `void_now` says that no lease rests on them.
+  // Returns whether one of them may have kept a successor waiting.
+  bool Drop(const Version& accepted, Instant now, absl::FunctionRef<bool(const Promise&)> void_now);
+  // The promises that must be saved with `accepted`.
+  std::vector<Promise> Stale(const Version& accepted) const;
+
+ private:
+  struct Held {
+    Promise promise;
+    Instant until;
+  };
+  bool Allows(const Report& primary, const Version& version, Instant now) const;
+
+  absl::btree_map<Seat, Held> held_;
+};
+
+// A primary's half. Thread-compatible.
+class Backing {
+ public:
+  // Answers by versions before `floor` were about another role, or other slots.
+  void RaiseFloor(Stamp floor) {
+    floor_ = floor;
+    until_.clear();
+  }
+  Stamp floor() const { return floor_; }
+  // `voter` backs this node until then, by its version `stamp`.
+  void OnAnswer(const Seat& voter, Stamp stamp, Instant until);
+  void Untrack(const NodeId& node) { until_.erase(node); }
+  // Until when a majority of `voters` backs this node. InfinitePast: never.
+  Instant End(const std::vector<Seat>& voters) const;
+
+ private:
+  Stamp floor_;
+  absl::btree_map<NodeId, std::pair<uint64_t, Instant>> until_;  // With the voter's life.
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_ENGINE_RECORD_LEASES_H_

@@ -1,0 +1,114 @@
+// What the record says of members and shards.
+
+#ifndef CLUSTERKIT_MODEL_RECORD_CONTENT_H_
+#define CLUSTERKIT_MODEL_RECORD_CONTENT_H_
+
+#include <compare>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "clusterkit/copy_set.h"
+#include "clusterkit/slot.h"
+#include "clusterkit/types.h"
+#include "model/record_version.h"
+
+namespace clusterkit::record {
+
+// Two versions of this size fit into a frame of the usual limit.
+inline constexpr size_t kMaxMembers = 2048;
+inline constexpr size_t kMaxDeparted = 256;  // The oldest entries go first.
+inline constexpr size_t kMaxExports = 64;    // Targets of one shard.
+// The life of each node that has taken part in the switch to the record.
+inline constexpr uint64_t kFoundingLife = 1;
+
+struct Member {
+  Seat seat;  // Life zero: the node was away at the switch.
+  ShardId shard;
+  Endpoint bus, client;  // For nodes that have not heard the member itself.
+  bool witness = false;
+  uint64_t last_order = 0;   // The id of the member's last order that was carried out or refused.
+  std::string refusal = {};  // Of that order.
+};
+
+// Slots that another shard may take without a taint, because their data goes ahead.
+struct Export {
+  ShardId to;
+  SlotSet slots;
+  friend bool operator==(const Export&, const Export&) = default;
+};
+
+// A shard. Fields that end in `_at` are numbers of versions.
+struct Row {
+  ShardId shard;
+  NodeId primary;  // A member of this shard. All its other members are replicas.
+  Epoch term = {}, config_epoch = {};
+  SlotSet slots = {};
+  CopySet in_sync = {};
+  // The election of `term` holds for this process and this copy only. Zero: for none.
+  uint64_t elected_process = 0, elected_copy = 0;
+  bool unclean = false;              // That election may have lost safe writes.
+  uint64_t fenced_at = 0;            // The last change of the primary, or loss of slots by force.
+  uint64_t seized_at = 0;            // The last gain of slots that another node may still serve.
+  std::vector<Export> exports = {};  // Ascending by target.
+  uint64_t exports_at = 0, called_off_at = 0;
+};
+
+struct Departed {
+  NodeId id;
+  bool retired = false;  // Otherwise the node was forgotten, and needs an invitation to return.
+};
+
+// Orders the attempts to switch a cluster to a record.
+struct Ballot {
+  uint64_t round = 0, cluster = 0;
+  friend auto operator<=>(const Ballot&, const Ballot&) = default;
+};
+
+struct Generation {
+  uint64_t count = 0;
+  uint64_t parent = 0;  // The cluster id before.
+  Stamp base;           // The parent's version that this generation began from.
+};
+
+struct Content {
+  enum class Phase : uint8_t {
+    kSealing,      // The nodes are leaving the rules of release 0.1.
+    kAbandoned,    // They return to those rules.
+    kProvisional,  // A new generation waits until the leases of its parent are over.
+    kInForce,
+  } phase = Phase::kInForce;
+  uint64_t round = 0;  // Of the ballot.
+  Generation generation;
+  Epoch epoch;  // The greatest that was given out.
+  uint64_t max_voters = 5;
+  std::vector<Member> members;  // Ascending by id.
+  std::vector<Row> rows;        // Ascending by shard.
+  std::vector<Departed> departed;
+  SlotSet orphaned;         // Have lost their owner, and with it their data.
+  uint64_t voters_at = 0;   // The last change of voters.
+  uint64_t removed_at = 0;  // The last removal of a seat that may hold a lease.
+
+  bool decides() const { return phase >= Phase::kProvisional; }
+  const Member* Find(const NodeId& id) const;
+  Member* Find(const NodeId& id);
+  const Row* Find(const ShardId& shard) const;
+  Row* Find(const ShardId& shard);
+  const Row* RowOf(const NodeId& member) const;  // Null: no member.
+  const Departed* FindDeparted(const NodeId& id) const;
+  SlotSet Owned() const;
+  // The shard has slots, or slots are on their way to it.
+  bool HasData(const Row& row) const;
+};
+
+// The set of a shard of which nobody can prove which copies are in sync. It admits no copy.
+CopySet UnprovenSet(Epoch term);
+
+// Whether a version from a peer or a disk keeps all rules that the fields above state.
+bool IsSound(const Version& version);
+bool IsSound(const CopySet& set);
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_MODEL_RECORD_CONTENT_H_

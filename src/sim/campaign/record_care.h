@@ -1,0 +1,35 @@
+// What hosts and operators do for a cluster with a record, when its faults are over.
+
+#ifndef CLUSTERKIT_SIM_CAMPAIGN_RECORD_CARE_H_
+#define CLUSTERKIT_SIM_CAMPAIGN_RECORD_CARE_H_
+
+#include <optional>
+#include <vector>
+
+#include "clusterkit/record.h"
+#include "clusterkit/sim/cluster.h"
+#include "clusterkit/sim/workload.h"
+
+namespace clusterkit::sim {
+
+// The name of the excuse for writes that an operator gave up. It holds only in a tainted shard.
+inline constexpr char kTaint[] = "taint";
+
+// The part of the hosts, which is no repair: they introduce nodes that are no members or have all
+// moved, and give a shard that is short of copies a spare node.
+void IntroduceAndPlace(Cluster& cluster);
+
+// A member of the cluster that most nodes belong to, with the newest version. Empty: no node has a
+// record.
+std::optional<Name> LeadingMember(const Cluster& cluster);
+
+// Resets the nodes of all other clusters, which only commands can have made, or all nodes if no
+// member is left. Returns them.
+std::vector<Name> ResetOtherClusters(Cluster& cluster);
+
+// Tells the workload which writes the plan gives up.
+void GiveUp(const RecoveryPlan& plan, const Cluster& cluster, Workload& workload);
+
+}  // namespace clusterkit::sim
+
+#endif  // CLUSTERKIT_SIM_CAMPAIGN_RECORD_CARE_H_

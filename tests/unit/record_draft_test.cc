@@ -1,0 +1,140 @@
+// The rules by which requests change the record.
+
+#include "engine/record_draft.h"
+
+#include "support/catch.h"
+#include "unit/test_record.h"
+
+namespace clusterkit::record::test {
+namespace {
+
+using Kind = Order::Kind;
+
+Version Exported(const Version& last, const SlotSet& slots) {
+  const Row& row = RowOf(last, 1);
+  return After(last, [&](Draft& draft) {
+    draft.SetExports(Node(1), {row.term, row.exports_at, {{Shard(4), slots}}});
+  });
+}
+
+Version Ordered(const Version& last, uint8_t sender, const Order& order) {
+  Version next = After(last, [&](Draft& draft) { draft.Execute(Node(sender), order); });
+  CHECK(IsSound(next));
+  return next;
+}
+
+TEST_CASE("only an in-sync copy is elected, and only in the term that it knows") {
+  Draft draft(TwoShards());
+  ElectWish other_copy = Elect(2);
+  other_copy.copy = 9;
+  for (const ElectWish& wish : {Elect(3), Elect(2, 3), other_copy, Elect(1)}) draft.Elect(wish);
+  CHECK_FALSE(draft.changed());
+
+  const Version next = After(TwoShards(), [](Draft& d) { d.Elect(Elect(2)); });
+  const Row& row = RowOf(next, 1);
+  CHECK(row.primary == Node(2));
+  CHECK(row.term == Epoch{6});
+  CHECK(row.fenced_at == next.stamp.number);
+  CHECK_FALSE(row.unclean);
+
+  ElectWish anyway = Elect(3);
+  anyway.anyway = true;
+  CHECK(RowOf(After(TwoShards(), [&](Draft& d) { d.Elect(anyway); }), 1).in_sync.tainted);
+}
+
+TEST_CASE("only the elected process changes the in-sync set, and only to a later one") {
+  const CopySet later{{4}, 3, {CopyOf(1), CopyOf(3)}};
+  Report restarted = ReportOf(1);
+  restarted.process = 99;
+  Draft draft(TwoShards());
+  draft.SetInSync(ReportOf(2), later);
+  draft.SetInSync(restarted, later);
+  draft.SetInSync(ReportOf(1), {{4}, 1, {CopyOf(1)}});
+  draft.SetInSync(ReportOf(1), {{5}, 1, {CopyOf(1)}});
+  CHECK_FALSE(draft.changed());
+  draft.SetInSync(ReportOf(1), later);
+  CHECK(draft.content().Find(Shard(1))->in_sync == later);
+}
+
+TEST_CASE("exported slots move without a taint, and all others with one") {
+  const Version exported = Exported(TwoShards(), Slots(0, 9));
+  const Order finish{Kind::kFinishImport, Slots(0, 19), Node(4), exported.stamp.number};
+  const Version moved = Ordered(exported, 4, finish);
+  CHECK(RowOf(moved, 1).slots == Slots(10, 99));
+  CHECK(RowOf(moved, 1).exports.empty());
+  CHECK(RowOf(moved, 1).fenced_at == 0);
+  CHECK_FALSE(RowOf(moved, 4).in_sync.tainted);
+
+  const Version seized = Ordered(exported, 4, {Kind::kTakeSlots, Slots(0, 19), Node(4)});
+  CHECK(RowOf(seized, 4).in_sync.tainted);
+  CHECK(RowOf(seized, 1).fenced_at == seized.stamp.number);
+  CHECK(RowOf(seized, 4).seized_at == seized.stamp.number);
+
+  CHECK(
+      RowOf(Ordered(exported, 4, {Kind::kSalvageSlots, Slots(0, 9), Node(4)}), 4).in_sync.tainted);
+
+  const Version removed = Ordered(TwoShards(), 1, {Kind::kRemoveSlots, Slots(0, 0), Node(1)});
+  CHECK(RowOf(Ordered(removed, 4, {Kind::kAddSlots, Slots(0, 0), Node(4)}), 4).in_sync.tainted);
+  CHECK_FALSE(
+      RowOf(Ordered(removed, 4, {Kind::kAddSlots, Slots(500, 501), Node(4)}), 4).in_sync.tainted);
+}
+
+TEST_CASE("a move that was called off is not finished, not even when the slot moves again") {
+  const Version exported = Exported(TwoShards(), Slots(0, 0));
+  const Order late{Kind::kFinishImport, Slots(0, 0), Node(4), exported.stamp.number};
+  const Version called_off = Exported(exported, {});
+  CHECK(RowOf(Ordered(called_off, 4, late), 1).slots == Slots(0, 99));
+  CHECK(RowOf(Ordered(Exported(called_off, Slots(0, 0)), 4, late), 1).slots == Slots(0, 99));
+}
+
+TEST_CASE("an order is carried out once, and its sender reads the refusal") {
+  const Order order{Kind::kAddSlots, Slots(0, 0), Node(4), 0, /*id=*/5, /*after=*/0};
+  CHECK(Draft(TwoShards()).IsDue(Node(4), order));
+  const Version refused = Ordered(TwoShards(), 4, order);
+  CHECK(refused.content->Find(Node(4))->refusal == "a slot has an owner");
+  CHECK_FALSE(Draft(refused).IsDue(Node(4), order));
+}
+
+TEST_CASE("an in-sync replica does not change its shard") {
+  const auto shard_after = [](uint8_t node) {
+    const Version next = Ordered(TwoShards(), node, {Kind::kReplicate, {}, Node(4), node});
+    return next.content->Find(Node(node))->shard;
+  };
+  CHECK(shard_after(1) == Shard(1));
+  CHECK(shard_after(2) == Shard(1));
+  CHECK(shard_after(3) == Shard(4));
+}
+
+TEST_CASE("a removed primary leaves its shard to an in-sync replica, or its slots to nobody") {
+  const auto without = [](uint8_t node) {
+    return After(TwoShards(), [&](Draft& draft) {
+      draft.SetVoters({SeatOf(2)});
+      draft.Remove(Node(node), /*retired=*/false);
+    });
+  };
+  CHECK(RowOf(without(1), 1).primary == Node(2));
+  CHECK(RowOf(without(1), 1).elected_process == 0);
+  CHECK(without(4).content->orphaned == Slots(100, 199));
+  CHECK(IsSound(without(4)));
+  CHECK(Draft(TwoShards()).HoldsData(Node(2)));
+  CHECK_FALSE(Draft(TwoShards()).HoldsData(Node(3)));
+}
+
+TEST_CASE("members and former members have limits") {
+  Draft draft(TwoShards());
+  JoinWish wish;
+  wish.shard = Shard(1);
+  draft.Join({SeatOf(5), {}, {}, {}}, wish, /*max_members=*/4);
+  CHECK_FALSE(draft.changed());
+  for (size_t i = 0; i <= kMaxDeparted; ++i) {
+    NodeId id = Node(5);
+    id.bytes[0] = static_cast<uint8_t>(i);
+    id.bytes[1] = static_cast<uint8_t>(i >> 8);
+    draft.Join({{id, 1}, {}, {}, {}}, wish, /*max_members=*/5);
+    draft.Remove(id, /*retired=*/true);
+  }
+  CHECK(draft.content().departed.size() == kMaxDeparted);
+}
+
+}  // namespace
+}  // namespace clusterkit::record::test

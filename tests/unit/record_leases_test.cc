@@ -1,0 +1,80 @@
+// Whom a voter backs, and what a primary makes of the answers.
+
+#include "engine/record_leases.h"
+
+#include "support/catch.h"
+#include "unit/test_record.h"
+
+namespace clusterkit::record::test {
+namespace {
+
+Instant At(int seconds) { return Instant() + absl::Seconds(seconds); }
+
+Consensus::State StateOf(const Version& version) {
+  return Consensus::Join(SeatOf(4), std::make_shared<const Version>(version));
+}
+
+// A voter that has backed node 1 until second 10.
+struct Voter {
+  Voter() { CHECK(promises.Back(ReportOf(1, 10), before, before, At(10), At(2))); }
+  bool Backs(const Report& primary, const Version& version, int now) {
+    return promises.Back(primary, version, version, At(now + 10), At(now));
+  }
+
+  const Version before = TwoShards();
+  const Version elected = After(before, [](Draft& draft) { draft.Elect(Elect(2)); });
+  Promises promises{StateOf(before), {}, At(1)};
+};
+
+TEST_CASE("a successor is backed when the promise to its predecessor is over") {
+  Voter voter;
+  CHECK_FALSE(voter.Backs(ReportOf(1, 10), voter.elected, 3));
+  CHECK_FALSE(voter.Backs(ReportOf(2, 11), voter.elected, 9));
+  CHECK(voter.Backs(ReportOf(4, 10), voter.elected, 9));
+  CHECK_FALSE(voter.Backs(ReportOf(2, 10), voter.elected, 10));
+  CHECK(voter.Backs(ReportOf(2, 11), voter.elected, 10));
+}
+
+TEST_CASE("while a version is being saved, the voter backs neither primary") {
+  Voter voter;
+  CHECK_FALSE(voter.promises.Back(ReportOf(1, 10), voter.before, voter.elected, At(30), At(20)));
+  CHECK_FALSE(voter.promises.Back(ReportOf(2, 11), voter.before, voter.elected, At(30), At(20)));
+}
+
+TEST_CASE("a shard that has taken slots by force waits for their former owner") {
+  Voter voter;
+  const Version seized = After(voter.before, [](Draft& d) { d.Transfer(Slots(0, 0), Node(4)); });
+  CHECK_FALSE(voter.Backs(ReportOf(4, 11), seized, 3));
+  CHECK(voter.Backs(ReportOf(1, 11), seized, 3));
+  CHECK(voter.Backs(ReportOf(4, 11), seized, 3));
+}
+
+TEST_CASE("a promise outlasts a restart") {
+  Voter voter;
+  voter.promises = Promises(StateOf(voter.elected), voter.promises.Stale(voter.elected), At(15));
+  CHECK_FALSE(voter.Backs(ReportOf(2, 11), voter.elected, 14));
+  voter.promises = Promises(StateOf(voter.before), {}, At(15));
+  CHECK_FALSE(voter.Backs(ReportOf(2, 11), voter.elected, 14));
+}
+
+TEST_CASE("a primary that goes by a former list of voters is not backed") {
+  Voter voter;
+  const Version fewer = After(voter.before, [](Draft& d) { d.SetVoters({SeatOf(2), SeatOf(4)}); });
+  CHECK_FALSE(voter.Backs(ReportOf(1, 10), fewer, 3));
+  CHECK(voter.Backs(ReportOf(1, 11), fewer, 3));
+}
+
+TEST_CASE("a lease needs a majority of the seats, by versions from its floor on") {
+  const std::vector<Seat> voters = TwoShards().voters;
+  Backing backing;
+  backing.RaiseFloor({1, 10});
+  backing.OnAnswer(SeatOf(1), {1, 10}, At(9));
+  backing.OnAnswer(SeatOf(2), {1, 9}, At(9));
+  backing.OnAnswer({Node(4), 99}, {1, 10}, At(9));
+  CHECK(backing.End(voters) == Instant::InfinitePast());
+  backing.OnAnswer(SeatOf(2), {2, 9}, At(7));
+  CHECK(backing.End(voters) == At(7));
+}
+
+}  // namespace
+}  // namespace clusterkit::record::test

@@ -1,0 +1,82 @@
+// The record as bytes.
+
+#include "engine/record_note.h"
+
+#include <string>
+
+#include "absl/strings/escaping.h"
+#include "clusterkit/random.h"
+#include "support/catch.h"
+#include "unit/test_record.h"
+
+namespace clusterkit::record::test {
+namespace {
+
+Note FullNote() {
+  Note note;
+  note.serial = 300;
+  note.consensus = Consensus::Note();
+  note.consensus->cluster = 7;
+  note.consensus->committed = TwoShards().stamp;
+  note.consensus->commit = std::make_shared<const Version>(TwoShards());
+  note.report = ReportOf(2, 10);
+  note.report->lease = absl::Milliseconds(800);
+  note.report->wishes.elect = Elect(2);
+  note.report->wishes.order = Order{Order::Kind::kGiveSlots, Slots(16000, 16383), Node(4), 0, 5};
+  return note;
+}
+
+TEST_CASE("a note arrives as it was sent") {
+  const std::string bytes = Encode(FullNote());
+  const Note note = DecodeNote(bytes).value_or(Note());
+  CHECK(note.report.value_or(Report()).wishes == FullNote().report.value_or(Report()).wishes);
+  CHECK(Encode(note) == bytes);
+}
+
+TEST_CASE("a saved record keeps its format") {
+  Saved saved;
+  saved.consensus = Consensus::Join(SeatOf(2), std::make_shared<const Version>(TwoShards()));
+  saved.admitted = true;
+  saved.promises.push_back({SeatOf(3), Shard(1), 8, {1, 8}});
+  const std::string stored =
+      "AcMEAgAAAYUEFQAAAAAAAAAAAAAAAAAAAAAAAAACDAEAAAHpAwcCAQoDFQAAAAAAAAAAAAAAAAAAAAAAAAABCxUA"
+      "AAAAAAAAAAAAAAAAAAAAAAAAAgwVAAAAAAAAAAAAAAAAAAAAAAAAAAQOAZ8DAwAFAAACAAABBQUEMxUAAAAAAAAA"
+      "AAAAAAAAAAAAAAAAAQsAAAAAAAAAAAAAAAAAAAAAAAAAAQIAAAIAAAAAADMVAAAAAAAAAAAAAAAAAAAAAAAAAAIM"
+      "AAAAAAAAAAAAAAAAAAAAAAAAAAECAAACAAAAAAAzFQAAAAAAAAAAAAAAAAAAAAAAAAADDQAAAAAAAAAAAAAAAAAA"
+      "AAAAAAABAgAAAgAAAAAAMxUAAAAAAAAAAAAAAAAAAAAAAAAABA4AAAAAAAAAAAAAAAAAAAAAAAAABAIAAAIAAAAA"
+      "AAJpAAAAAAAAAAAAAAAAAAAAAAAAAAEAAAAAAAAAAAAAAAAAAAAAAAAAAQEEAQQBAGMxAQQCAhUAAAAAAAAAAAAA"
+      "AAAAAAAAAAAAAQEVAAAAAAAAAAAAAAAAAAAAAAAAAAICAAEBAAAAAAAAUwAAAAAAAAAAAAAAAAAAAAAAAAAEAAAA"
+      "AAAAAAAAAAAAAAAAAAAAAAQBBQEFAWRjGwEFAQEVAAAAAAAAAAAAAAAAAAAAAAAAAAQEAAQEAAAAAAAAAAAAAAAA"
+      "AQAAAAAAAS4VAAAAAAAAAAAAAAAAAAAAAAAAAAMNAAAAAAAAAAAAAAAAAAAAAAAAAAEIAgEI";
+  CHECK(absl::Base64Escape(Encode(saved)) == stored);
+  std::string bytes;
+  REQUIRE(absl::Base64Unescape(stored, &bytes));
+  CHECK(Encode(DecodeSaved(bytes).value_or(Saved())) == bytes);
+}
+
+TEST_CASE("damaged bytes are refused, or make a sound version") {
+  const std::string whole = Encode(FullNote());
+  for (size_t size = 0; size < whole.size(); ++size) CHECK_FALSE(DecodeNote(whole.substr(0, size)));
+  Rng rng(1);
+  int read = 0, unsound = 0;
+  for (int i = 0; i < 20000; ++i) {
+    std::string bytes = whole;
+    bytes[rng.Below(bytes.size())] = static_cast<char>(rng.Below(256));
+    const std::optional<Note> note = DecodeNote(bytes);
+    if (!note || !note->consensus || note->consensus->commit == nullptr) continue;
+    ++read;
+    unsound += IsSound(*note->consensus->commit) ? 0 : 1;
+  }
+  CHECK(read > 100);
+  CHECK(unsound == 0);
+}
+
+TEST_CASE("a version in which two shards own a slot, or a voter is no member, is not sound") {
+  CHECK(IsSound(TwoShards()));
+  CHECK_FALSE(IsSound(After(TwoShards(), [](Draft& d) { d.Edit().rows[1].slots.Add(SlotId{0}); })));
+  CHECK_FALSE(IsSound(After(TwoShards(), [](Draft& d) { d.SetVoters({SeatOf(9)}); })));
+  CHECK_FALSE(IsSound(After(TwoShards(), [](Draft& d) { d.Edit().rows[1].primary = Node(1); })));
+}
+
+}  // namespace
+}  // namespace clusterkit::record::test

@@ -1,0 +1,84 @@
+// Which in-sync sets a record begins with, at the switch and in a new generation.
+
+#include "engine/record_switch.h"
+
+#include "engine/record_recovery.h"
+#include "support/catch.h"
+#include "unit/test_record.h"
+
+namespace clusterkit::record::test {
+namespace {
+
+using Seals = absl::btree_map<NodeId, Seal>;
+
+CopySet SetOf(uint64_t version, uint8_t replica) {
+  return {{4}, version, {CopyOf(1), CopyOf(replica)}};
+}
+
+Seal Holding(const CopySet& set, bool admitted) {
+  Seal seal;
+  seal.admitted = admitted;
+  seal.sets.push_back({Shard(1), set});
+  return seal;
+}
+
+CopySet SetAfterSwitch(const Seals& seals, size_t old_voters) {
+  return InForce(*TwoShards().content, seals, old_voters).Find(Shard(1))->in_sync;
+}
+
+TEST_CASE("the greatest set of half of the old voters comes into force") {
+  const Seals seals{{Node(2), Holding(SetOf(1, 2), true)},
+                    {Node(3), Holding(SetOf(2, 3), true)},
+                    {Node(4), Holding(SetOf(1, 2), false)}};
+  CHECK(SetAfterSwitch(seals, 4) == SetOf(2, 3));
+  CHECK_FALSE(SetAfterSwitch(seals, 5).AdmitsCopyAt(Node(1)));
+}
+
+TEST_CASE("a serving primary proves its set if all copies that it waits for take part") {
+  Seals seals{{Node(1), Holding({}, false)}, {Node(2), Holding({}, false)}};
+  Seal& primary = seals[Node(1)];
+  primary.process = 1;
+  primary.agreed = SetOf(2, 2);
+  primary.must_have = primary.agreed.members;
+  CHECK(SetAfterSwitch(seals, 3) == SetOf(2, 2));
+  primary.must_have.push_back(CopyOf(3));
+  CHECK_FALSE(SetAfterSwitch(seals, 3).AdmitsCopyAt(Node(1)));
+}
+
+Survivors Only(const std::vector<uint8_t>& nodes) {
+  Survivors survivors;
+  for (const uint8_t n : nodes) survivors[Node(n)] = {SeatOf(n), n, {{4}, n, true}};
+  return survivors;
+}
+
+TEST_CASE("a recovery names what is lost, and nothing that heals by itself") {
+  CHECK(PlanRecovery(TwoShards(), Only({2, 4})).plan.empty());
+
+  const RecoveryPlan shard_lost = PlanRecovery(TwoShards(), Only({1, 2})).plan;
+  CHECK(shard_lost.lost_voters.empty());
+  CHECK(shard_lost.shards == std::vector<RecoveryPlan::Shard>{{Shard(4), Slots(100, 199), true}});
+
+  const Recovery recovery = PlanRecovery(TwoShards(), Only({3, 4}));
+  CHECK(recovery.plan.lost_voters == std::vector<NodeId>{Node(1), Node(2)});
+  CHECK(recovery.plan.shards == std::vector<RecoveryPlan::Shard>{{Shard(1), Slots(0, 99), false}});
+  const VersionPtr next = NextGeneration(TwoShards(), SeatOf(3), 8, recovery.orders);
+  CHECK(IsSound(*next));
+  CHECK(RowOf(*next, 1).primary == Node(3));
+  CHECK(RowOf(*next, 4).in_sync.tainted);
+}
+
+TEST_CASE("a generation outranks its parent only as long as the parent has not gone on") {
+  const VersionPtr child = NextGeneration(TwoShards(), SeatOf(3), 8, {});
+  const VersionPtr sibling = NextGeneration(TwoShards(), SeatOf(4), 9, {});
+  CHECK(Outranks(*child, TwoShards()));
+  CHECK_FALSE(Outranks(TwoShards(), *child));
+  CHECK_FALSE(Outranks(*child, After(TwoShards(), [](Draft&) {})));
+  CHECK(Outranks(*sibling, *child));
+  CHECK_FALSE(Outranks(*child, *sibling));
+  const Version in_force =
+      After(*child, [](Draft& d) { d.Edit().phase = Content::Phase::kInForce; });
+  CHECK_FALSE(Outranks(*sibling, in_force));
+}
+
+}  // namespace
+}  // namespace clusterkit::record::test
