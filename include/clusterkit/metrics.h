@@ -192,6 +192,10 @@ struct Metrics {
     // By Node.
     uint64_t queued_bytes = 0;                  // On all links, as far as the transport knows.
     uint64_t held_frames = 0, held_events = 0;  // They wait for the disk.
+    // As in RecordStatus. All are zero while the node has no record.
+    uint64_t record_version = 0, record_generation = 0;
+    int64_t failures_survived = 0;
+    bool controller = false;
     friend bool operator==(const Gauges&, const Gauges&) = default;
   };
   Gauges now;

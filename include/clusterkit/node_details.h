@@ -1,6 +1,6 @@
 // What people and clients call a node, and what an operator attaches to it.
 //
-// The protocol does not act on it. It reaches every node, which shows it in its view.
+// It reaches every node, which shows it in its view. The protocol acts only on the zone.
 
 #ifndef CLUSTERKIT_NODE_DETAILS_H_
 #define CLUSTERKIT_NODE_DETAILS_H_
@@ -21,6 +21,9 @@ struct NodeDetails {
   static constexpr size_t kMaxKeyBytes = 64;
   static constexpr size_t kMaxValueBytes = 512;
   static constexpr size_t kMaxMetadataBytes = 4096;  // Of all keys and values.
+  // A key of `metadata`. Nodes with the same value may fail together, as those of a rack or an
+  // availability zone do. A cluster with a record spreads its voters over the zones.
+  static constexpr char kZone[] = "zone";
 
   // What clients may be redirected to instead of the address. Letters, digits, '-' and '.'.
   std::string hostname;

@@ -29,6 +29,9 @@ struct RecordStatus {
   bool member = false;  // False while this node waits to be admitted, or after it was forgotten.
   // The slots that this node's shard lets another shard take, or has asked the voters to.
   SlotSet exporting = {};
+  // The copies that a safe write at this node needs: Options::min_copies, or fewer while
+  // Options::min_copies_rises says so.
+  int min_copies = 0;
   friend bool operator==(const RecordStatus&, const RecordStatus&) = default;
 };
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/min_copies.h"
+
 namespace clusterkit {
 
 void CopySets::OnNewRole() {
@@ -106,7 +108,7 @@ void CopySets::Follow(const Situation& situation) {
       });
   // Others will do.
   const auto may_go = [&](const CopyId& id) {
-    return stay + 1 >= options_->min_copies && situation.leaving(id.node);
+    return stay + 1 >= MinCopies(*options_, situation.view) && situation.leaving(id.node);
   };
   for (const ConfirmedCopy& told : replication.confirmed) {
     if (told.term != *term_ || told.copy.number == 0 || copies_by_id_.contains(told.copy)) continue;
@@ -148,7 +150,7 @@ std::vector<CopyId> CopySets::Wanted(const Situation& situation, Cause& cause) c
   const auto living = std::count_if(members.begin(), members.end(), [&](const CopyId& id) {
     return id.node == situation.view.self().id || IsOnline(situation, id);
   });
-  if (living < options_->min_copies) {
+  if (living < MinCopies(*options_, situation.view)) {
     members.insert(members.end(), leaving.begin(), leaving.end());
   } else if (!leaving.empty()) {
     cause = Cause::kGone;
@@ -195,8 +197,8 @@ CopySets::State CopySets::Beginning(const Situation& situation) {
   const auto there = std::count_if(nodes.begin(), nodes.end(), [&](const auto& node) {
     return node->shard == situation.view.self().shard && node->health == Health::kOnline;
   });
-  const bool hopeless =
-      there < options_->min_copies || situation.now - *begins_at_ >= options_->node_timeout;
+  const bool hopeless = there < MinCopies(*options_, situation.view) ||
+                        situation.now - *begins_at_ >= options_->node_timeout;
   return hopeless ? State::kTooFew : State::kBeginning;
 }
 
@@ -236,7 +238,7 @@ CopySets::Decision CopySets::Advance(const Situation& situation) {
   Cause cause = Cause::kCommand;
   std::vector<CopyId> members;
   if (!release) members = Wanted(situation, cause);
-  const size_t least = static_cast<size_t>(options_->min_copies);
+  const size_t least = static_cast<size_t>(MinCopies(*options_, situation.view));
   const bool enough = release || members.size() >= least;
   const CopySet* last = proposed_ ? &*proposed_ : agreed_ ? &*agreed_ : nullptr;
   // One that enters can wait for the set before; safe writes wait for one that is to leave.

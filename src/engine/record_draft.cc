@@ -171,6 +171,7 @@ void Draft::SetInSync(const Report& sender, const CopySet& set) {
   const bool tainted = !set.open() && (set.tainted || row.in_sync.tainted);
   row.in_sync = set;
   row.in_sync.tainted = tainted;
+  content_.most_copies = std::max<uint64_t>(content_.most_copies, set.members.size());
   changed_ = true;
 }
 

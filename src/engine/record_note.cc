@@ -47,7 +47,7 @@ auto FieldsOf(Is<Ballot> auto& x) { return std::tie(x.round, x.cluster); }
 auto FieldsOf(Is<Generation> auto& x) { return std::tie(x.count, x.parent, x.base); }
 auto FieldsOf(Is<Content> auto& x) {
   return std::tie(x.phase, x.round, x.generation, x.epoch, x.max_voters, x.members, x.rows,
-                  x.departed, x.orphaned, x.voters_at, x.removed_at);
+                  x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies);
 }
 auto FieldsOf(Is<Version> auto& x) { return std::tie(x.cluster, x.stamp, x.voters, x.content); }
 auto FieldsOf(Is<Consensus::State> auto& x) {

@@ -107,6 +107,8 @@ bool AgreesWithSelf(const Content& first, const ClusterView& view) {
 
 Content InForce(Content first, const absl::btree_map<NodeId, Seal>& seals, size_t old_voters) {
   first.phase = Content::Phase::kInForce;
+  first.most_copies =
+      static_cast<uint64_t>(std::ranges::count(first.members, false, &Member::witness));
   size_t admitted = 0;
   for (const auto& [id, seal] : seals) {
     admitted += seal.admitted ? 1 : 0;

@@ -20,14 +20,16 @@ struct Contender {
     kAway,    // Behind, or silent for a short while.
     kFailed,  // Silent for so long that its vote had better go to another member.
   } standing = Standing::kReady;
+  std::string zone = {};  // So do members with the same zone. Empty: the host is a zone of its own.
 };
 
 // The list of voters after the next single change, or nothing if the list is as good as it can be.
 //
 // The list is to have the greatest odd length that `max_voters` and the members allow, and to be
-// spread over hosts. A seat that no member has goes at once. A failed voter goes only when a
-// successor is ready, and not if the successor would give its host a majority. A living voter, and
-// any voter of only three, goes after its successor has come. The controller stays.
+// spread over zones, and within them over hosts. A seat that no member has goes at once. A failed
+// voter goes only when a successor is ready, and not if the successor would give its zone or host a
+// majority. A living voter, and any voter of only three, goes after its successor has come. The
+// controller stays.
 //
 // `voters` and the result are ascending. REQUIRES: max_voters >= 1; `controller` is a voter.
 std::optional<std::vector<Seat>> NextVoters(const std::vector<Seat>& voters,

@@ -207,6 +207,14 @@ void ListGauges(const Metrics::Gauges& now, Lister& list) {
   list.Gauge("queued_bytes", "Bytes that wait to be sent.", now.queued_bytes);
   list.Gauge("held_frames", "Frames that wait for the disk.", now.held_frames);
   list.Gauge("held_events", "Events that wait for the disk.", now.held_events);
+  list.Gauge("record_version", "Version of the applied record; 0 without a record.",
+             now.record_version);
+  list.Gauge("record_generation", "Recoveries of the record without a majority.",
+             now.record_generation);
+  list.Gauge("failures_survived",
+             "Further voters of the record that may fail; negative: no majority is within reach.",
+             now.failures_survived);
+  list.Gauge("controller", "1 for the controller of the record.", now.controller);
 }
 
 }  // namespace

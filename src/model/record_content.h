@@ -89,6 +89,8 @@ struct Content {
   SlotSet orphaned;         // Have lost their owner, and with it their data.
   uint64_t voters_at = 0;   // The last change of voters.
   uint64_t removed_at = 0;  // The last removal of a seat that may hold a lease.
+  // The founders that hold data, or the size of the largest in-sync set since, if that is more.
+  uint64_t most_copies = 0;
 
   bool decides() const { return phase >= Phase::kProvisional; }
   const Member* Find(const NodeId& id) const;

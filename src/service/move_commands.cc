@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/routing.h"
+#include "model/min_copies.h"
 
 namespace clusterkit {
 
@@ -27,7 +28,8 @@ absl::Status MoveCommands::MoveSlots(const SlotSet& slots, const NodeId& to) {
   if (target->role != Role::kPrimary || target->shard == view->self().shard) {
     return absl::InvalidArgumentError("the target must be the primary of another shard");
   }
-  const int copies = CountCopies(*view, target->shard), least = host_.node().options().min_copies;
+  const int copies = CountCopies(*view, target->shard),
+            least = MinCopies(host_.node().options(), *view);
   if (copies < least) {
     return absl::FailedPreconditionError(absl::StrCat("the target's shard has ", copies,
                                                       " nodes, and safe writes need ", least,

@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "clusterkit/routing.h"
+#include "model/min_copies.h"
 
 namespace clusterkit {
 namespace {
@@ -133,8 +134,8 @@ bool PrimaryRole::FitToLead(const ClusterView& view) {
   if (ChecksRestart()) {
     const Options& options = host_.node().options();
     const bool waited = host_.Now() - since_ >= options.ReportValidity();
-    decision =
-        check_.Judge({view, election_->in_sync, copy_.log().end(), options.min_copies, waited});
+    decision = check_.Judge(
+        {view, election_->in_sync, copy_.log().end(), MinCopies(options, view), waited});
     if (decision.kind == Kind::kWait && waited) {
       host_.Say(absl::UnavailableError(
           "this node has restarted, and serves when another in-sync replica has shown that the "
@@ -186,7 +187,7 @@ void PrimaryRole::WatchCommits() {
   const int witnesses = leader_ ? 0 : static_cast<int>(in_sync.members.size() / 2);
   CommitWatch::Situation situation{options.node_timeout,
                                    {},
-                                   std::max(options.min_copies - 1, witnesses),
+                                   std::max(MinCopies(options, *view) - 1, witnesses),
                                    copy_.kept(),
                                    copy_.throttled(),
                                    MayAcknowledge(*view, now),

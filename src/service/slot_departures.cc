@@ -280,7 +280,7 @@ void SlotDepartures::BeginShard(const ClusterView& view, Instant now) {
 
 bool SlotDepartures::MayBegin(const ClusterView& view, const ShardId& to, Instant now) {
   const Target& target = Judge(view, to);
-  if (!target.lives || target.has_slots || target.copies < min_copies_) return false;
+  if (!target.lives || target.has_slots || target.copies < LeastCopies(view)) return false;
   const bool begins = std::any_of(departures_.begin(), departures_.end(), [&](const auto& other) {
     return other.second.to == to && other.second.empty;
   });
@@ -514,7 +514,7 @@ void SlotDepartures::HandOff(const ClusterView& view, Instant now) {
     const bool begun = confirmed >= departure.begun_with;
     if (!marked || !(nearly || (begun && departure.change_bytes > kMostChangeBytes))) continue;
     if (handed_off[departure.to] >= kMostHandedOff) continue;
-    if (Judge(view, departure.to).copies < min_copies_ || !MayLeave(view, slot)) continue;
+    if (Judge(view, departure.to).copies < LeastCopies(view) || !MayLeave(view, slot)) continue;
     ++handed_off[departure.to];
     records_->Write(Record::Kind::kHandOff, slot, EncodeMove(departure.number));
   }

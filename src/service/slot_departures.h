@@ -137,6 +137,9 @@ class SlotDepartures {
   void Offer(SlotId slot, Departure& departure, const ClusterView& view, Instant now);
   void HandOff(const ClusterView& view, Instant now);
   bool MayLeave(const ClusterView& view, SlotId slot) const;
+  int LeastCopies(const ClusterView& view) const {
+    return view.record() != nullptr ? view.record()->min_copies : min_copies_;
+  }
   void ServeAgain();
   // Serves a slot again that was handed off, and plans its move anew.
   void BeginAnew(SlotId slot);
@@ -158,7 +161,7 @@ class SlotDepartures {
   MoveRecords* records_;
   MoveEffects* effects_;
   std::function<LinkId()> new_link_;
-  const int min_copies_;
+  const int min_copies_;  // Without a record.
   const absl::Duration patience_;  // For a target that answers nothing.
   uint64_t noted_;                 // The last record that was looked at for changes.
   std::map<SlotId, Instant> marked_at_;

@@ -224,7 +224,11 @@ void Controller::ChooseVoters(Draft& draft) {
         (votes ? report != nullptr : IsReady(member)) ? Standing::kReady : Standing::kAway;
     if (report != nullptr && report->departs && !votes) standing = Standing::kAway;
     if (absences_.Failed(member.seat.node)) standing = Standing::kFailed;
-    contenders.push_back({member.seat, node == nullptr ? "" : node->bus.host, standing});
+    Contender& contender = contenders.emplace_back(Contender{member.seat, {}, standing});
+    if (node == nullptr) continue;
+    contender.host = node->bus.host;
+    const auto zone = node->details.metadata.find(NodeDetails::kZone);
+    if (zone != node->details.metadata.end()) contender.zone = zone->second;
   }
   const auto next = NextVoters(voters, contenders, keeper_.seat(), draft.content().max_voters);
   if (next) ChangeVoters(*next, draft);

@@ -350,6 +350,12 @@ void RecordDecider::Save(PersistentState& state) const {
 void RecordDecider::Measure(Metrics::Gauges& gauges) const {
   gauges.campaigning = report_.wishes.elect.has_value();
   gauges.abstaining = keeper_.recovering();
+  const RecordStatus* status = topology_.record().get();
+  if (status == nullptr) return;
+  gauges.record_version = status->version;
+  gauges.record_generation = status->generation;
+  gauges.failures_survived = status->failures_survived;
+  gauges.controller = status->controller == table_.self_id();
 }
 
 void RecordDecider::CheckThoroughly(absl::FunctionRef<bool(const NodeId&)> known) {

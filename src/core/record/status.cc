@@ -36,6 +36,10 @@ void Status::Publish(const SlotSet& exporting) {
     status.failures_survived = next;
   status.member = keeper_.admitted();
   status.exporting = exporting;
+  status.min_copies = options_.min_copies;
+  // A record that names no number lowers nothing.
+  if (const uint64_t most = version.content->most_copies; options_.min_copies_rises && most > 0)
+    status.min_copies = static_cast<int>(std::min<uint64_t>(options_.min_copies, most));
   for (const Seat& voter : version.voters) {
     if (table_.Find(voter.node) != nullptr) status.voters.push_back(voter.node);
   }
