@@ -75,6 +75,7 @@ clusterkit_warnings(fuzzed_kvserver)
 
 clusterkit_fuzzer(decode_fuzz SOURCES decode_fuzz.cc LINK clusterkit::wire)
 clusterkit_fuzzer(framing_fuzz SOURCES framing_fuzz.cc LINK clusterkit::core)
+clusterkit_fuzzer(record_fuzz SOURCES record_fuzz.cc LINK clusterkit::core)
 clusterkit_fuzzer(redis_bus_fuzz SOURCES redis_bus_fuzz.cc LINK clusterkit::redis)
 clusterkit_fuzzer(service_fuzz SOURCES service_fuzz.cc LINK clusterkit::service)
 clusterkit_fuzzer(tls_fuzz SOURCES tls_fuzz.cc LINK clusterkit::tls OpenSSL::SSL)

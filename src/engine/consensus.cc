@@ -5,7 +5,6 @@
 #include <iterator>
 #include <memory>
 #include <optional>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -70,10 +69,6 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
     controller_.reset();
   } else if (note.role == Role::kCandidate) {
     ConsiderVote(note, now);
-    // Of two candidates that split the votes, the better one tries again without a long rest.
-    const bool better =
-        std::tie(note.accepted, state_.self) < std::tie(state_.accepted->stamp, note.from);
-    if (role_ == Role::kCandidate && better) split_ = true;
   }
   const bool supports = role_ == Role::kPreCandidate ? note.pre_vote : note.vote == state_.self;
   if (supports) supporters_.insert(note.from);
@@ -175,7 +170,6 @@ void Consensus::Campaign(const Situation& situation, Rng& rng) {
   };
   // Slow disks make slow votes, so each lost round is followed by a longer one.
   const absl::Duration round = options_->RoundLength() * (1 << lost_rounds_);
-  if (role_ == Role::kCandidate && split_ && !IsMajority(supports)) Become(Role::kFollower);
   if (role_ == Role::kCandidate && now >= round_ends_) {
     lost_rounds_ = std::min(lost_rounds_ + 1, 3);
     rests_until_ = now + rng.Between(absl::ZeroDuration(), round);
@@ -244,7 +238,6 @@ void Consensus::Resign(Instant now) {
 void Consensus::Become(Role role) {
   if (std::exchange(role_, role) == role) return;
   supporters_.clear();
-  split_ = false;
   TellAll();
 }
 

@@ -141,7 +141,6 @@ class Consensus {
   absl::btree_set<Seat> supporters_;  // Their pre-votes or votes, as the role says.
   Instant rests_until_;               // This node does not stand before.
   Instant round_ends_;
-  bool split_ = false;  // A worse candidate stands in this term, too.
   int lost_rounds_ = 0;
   absl::btree_map<NodeId, Peer> peers_;
 };

@@ -10,9 +10,6 @@
 namespace clusterkit::record {
 namespace {
 
-// Puts the epochs of a generation above those that its parent may have given out unseen.
-constexpr uint64_t kEpochGap = uint64_t{1} << 20;
-
 bool MayLead(const Row& row, const Survivor& survivor) {
   const NodeId& id = survivor.seat.node;
   const bool in_sync =

@@ -55,6 +55,23 @@ void ProveSet(Row& row, const absl::btree_map<NodeId, Seal>& seals, bool ledgers
   row.elected_process = row.elected_copy = 0;
 }
 
+// A node that is left out may have won an election, or taken slots, that no other node has heard
+// of. What the record says outranks that, so terms and config epochs never go back at that node.
+void OutrankAbsent(Content& content) {
+  const auto absent = [](const Member& member) { return member.seat.life == 0; };
+  if (std::ranges::none_of(content.members, absent)) return;
+  content.epoch.value += kEpochGap;
+  for (Row& row : content.rows) {
+    row.config_epoch = {++content.epoch.value};
+    const auto misses = [&](const Member& member) {
+      return absent(member) && member.shard == row.shard;
+    };
+    if (std::ranges::none_of(content.members, misses)) continue;
+    row.term = row.config_epoch;
+    row.elected_process = row.elected_copy = 0;
+  }
+}
+
 }  // namespace
 
 uint64_t DigestOfConfiguration(const ClusterView& view) {
@@ -130,6 +147,7 @@ Content InForce(Content first, const absl::btree_map<NodeId, Seal>& seals, size_
   for (Row& row : first.rows) {
     if (!used.insert(row.config_epoch).second) row.config_epoch = {++first.epoch.value};
   }
+  OutrankAbsent(first);
   return first;
 }
 

@@ -22,6 +22,8 @@ inline constexpr size_t kMaxDeparted = 256;  // The oldest entries go first.
 inline constexpr size_t kMaxExports = 64;    // Targets of one shard.
 // The life of each node that has taken part in the switch to the record.
 inline constexpr uint64_t kFoundingLife = 1;
+// Puts new epochs above those that nodes out of reach may have given out unseen.
+inline constexpr uint64_t kEpochGap = uint64_t{1} << 20;
 
 struct Member {
   Seat seat;  // Life zero: the node was away at the switch.

@@ -21,6 +21,7 @@ clusterkit_library(sim
     campaign/fault_script.cc
     campaign/healing.cc
     campaign/record_care.cc
+    campaign/losses.cc
     campaign/minimise.cc
     campaign/report.cc
     campaign/run.cc

@@ -230,6 +230,10 @@ std::optional<PersistentState> Cluster::DiskOf(const Name& name) const {
   return impl_->Find(name).disk().durable();
 }
 
+uint64_t Cluster::DiskIdentityOf(const Name& name) const {
+  return impl_->Find(name).disk().Identity();
+}
+
 // --- For hosts -------------------------------------------------------------------------------
 
 void Cluster::After(const Name& name, absl::Duration delay, std::function<void()> fn) {

@@ -474,6 +474,10 @@ std::optional<Progress> DataPlane::ProgressOf(const Name& name) const {
   return impl_->data[name].progress;
 }
 
+std::optional<uint64_t> DataPlane::CopyOf(const Name& name) const {
+  return impl_->data[name].number;
+}
+
 std::optional<absl::Duration> DataPlane::AgeOf(const Name& name) const {
   return impl_->SilenceOf(name);
 }

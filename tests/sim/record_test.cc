@@ -11,6 +11,8 @@
 #include "clusterkit/random.h"
 #include "clusterkit/sim/cluster.h"
 #include "clusterkit/sim/data_plane.h"
+#include "engine/record_note.h"
+#include "sim/campaign/losses.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {
@@ -58,6 +60,22 @@ struct Fixture {
     REQUIRE(cluster.node(name).Meet(cluster.BusOf(primary)).ok());
     REQUIRE(Soon([&] { return cluster.node(name).Replicate(cluster.IdOf(primary)).ok(); }));
   }
+  void Upgrade(const Name& name) {
+    cluster.Crash(name);
+    cluster.AllowRecord(name);
+    REQUIRE(cluster.Restart(name).ok());
+  }
+  // As a copied file, or as a snapshot of the whole device.
+  void Restore(const Name& name, std::optional<PersistentState> state, bool copied) {
+    // The disk changes its identity at every other call, and keeps it at the last call below.
+    const uint64_t before = cluster.DiskIdentityOf(name);
+    while (cluster.DiskIdentityOf(name) == before) cluster.SetDisk(name, state);
+    std::optional<record::Saved> saved = state ? record::DecodeSaved(state->record) : std::nullopt;
+    if (copied || !state || !saved) return;
+    saved->store = cluster.DiskIdentityOf(name);
+    state->record = record::Encode(*saved);
+    cluster.SetDisk(name, state);
+  }
 
   Cluster cluster;
   DataPlane plane;
@@ -77,6 +95,8 @@ TEST_CASE("the view tells the cluster id, the voters, and how many failures are 
   f.cluster.Crash("p1");
   CHECK(f.Soon([&] { return f.told["p2"].contains(Kind::kWeaker); }));
   CHECK(f.Status("p2").failures_survived == 1);
+  CHECK(f.cluster.node("p2").Measure().now.failures_survived == 1);
+  CHECK(f.cluster.node("p2").Measure().now.record_version == f.Status("p2").version);
   CHECK(f.Soon([&] { return f.Status("p2").failures_survived == 2; }));
   CHECK_FALSE(f.View("p2")->IsVoter(f.cluster.IdOf("p1")));
 }
@@ -116,9 +136,7 @@ TEST_CASE("a cluster of release 0.1 switches when its last node allows it, and d
   for (const Name& name : f.cluster.names()) {
     f.cluster.Advance(absl::Seconds(5));
     CHECK(f.View("r1")->record() == nullptr);
-    f.cluster.Crash(name);
-    f.cluster.AllowRecord(name);
-    REQUIRE(f.cluster.Restart(name).ok());
+    f.Upgrade(name);
   }
   CHECK(f.Soon([&] { return f.Status("r1").member && f.View("r1")->Find(lost) == nullptr; }));
   CHECK(f.Soon([&] { return f.Serves("p1") || f.Serves("r1") || f.Serves("r2"); }));
@@ -148,16 +166,74 @@ TEST_CASE("a node whose state went back in time is readmitted") {
   const std::optional<PersistentState> backup = f.cluster.DiskOf("r2");
   REQUIRE(f.cluster.node("r1").Failover(FailoverMode::kCatchUp).ok());
   REQUIRE(f.Soon([&] { return f.Serves("r1"); }));
-  // Once as a copied file, and once as a snapshot of the device.
-  for (int i = 0; i < 2; ++i) {
-    f.cluster.Advance(absl::Seconds(1));
-    f.cluster.Crash("r2");
-    f.told.clear();
-    for (int times = 0; times <= i; ++times) f.cluster.SetDisk("r2", backup);
-    REQUIRE(f.cluster.Restart("r2").ok());
-    CHECK(f.Soon([&] { return f.told["r2"].contains(Kind::kReadmitting); }));
-    CHECK(f.Soon([&] { return f.Status("r2").member && f.Status("r1").failures_survived == 1; }));
+  f.cluster.Advance(absl::Seconds(1));
+  f.cluster.Crash("r2");
+  f.Restore("r2", backup, /*copied=*/GENERATE(true, false));
+  REQUIRE(f.cluster.Restart("r2").ok());
+  CHECK(f.Soon([&] { return f.told["r2"].contains(Kind::kReadmitting); }));
+  CHECK(f.Soon([&] { return f.Status("r2").member && f.Status("r1").failures_survived == 1; }));
+}
+
+TEST_CASE("the only voter resumes its seat with a state from before the switch") {
+  Options options = SafeOptions();
+  options.allow_record = false;
+  Fixture f({1, 1}, options);
+  const std::optional<PersistentState> backup = f.cluster.DiskOf("p1");
+  for (const Name name : {"r1", "p1"}) f.Upgrade(name);
+  REQUIRE(f.Soon([&] { return f.Status("r1").member && f.Serves("p1"); }));
+  f.cluster.Crash("p1");
+  f.Restore("p1", backup, /*copied=*/true);
+  REQUIRE(f.cluster.Restart("p1").ok());
+  CHECK(f.Soon([&] { return f.Status("p1").member && (f.Serves("p1") || f.Serves("r1")); }));
+}
+
+TEST_CASE("the copies that a safe write needs rise with the cluster, and no failure lowers them") {
+  Options options = SafeOptions();
+  options.min_copies_rises = true;
+  Fixture f({1, 0}, options);
+  CHECK(f.Soon([&] { return f.Serves("p1"); }));
+  CHECK(f.Status("p1").min_copies == 1);
+  REQUIRE(f.cluster.AddNode("r1").ok());
+  f.ReplaceDisk("r1", "p1");
+  CHECK(f.Soon([&] { return f.Status("p1").min_copies == 2; }));
+  f.cluster.Crash("r1");
+  f.cluster.Advance(options.RetireAfter() + absl::Seconds(2));
+  CHECK(f.View("p1")->copies().state == ShardCopies::State::kTooFew);
+}
+
+TEST_CASE("voters are chosen from all zones") {
+  Options options = SafeOptions();
+  options.max_voters = 3;
+  Fixture f({3, 1}, options);
+  std::set<NodeId> apart;
+  for (const Name& name : f.cluster.names()) {
+    const NodeId id = f.cluster.IdOf(name);
+    const bool alone = apart.size() < 2 && !f.View("p1")->IsVoter(id);
+    if (alone) apart.insert(id);
+    options = f.cluster.node(name).options();
+    options.details.metadata[NodeDetails::kZone] = alone ? name : "crowded";
+    REQUIRE(f.cluster.node(name).Reconfigure(options).ok());
   }
+  CHECK(f.Soon([&] {
+    const std::vector<NodeId> voters = f.Status("p1").voters;
+    return voters.size() == 3 && std::ranges::includes(voters, apart);
+  }));
+}
+
+TEST_CASE("the campaign's operator goes by the disks, and not by what a node asks for") {
+  Fixture f({1, 2});
+  const auto losses = [&] { return CountLosses(f.Status("r2").cluster_id, f.cluster, f.plane); };
+  for (const Name name : {"p1", "r1"}) f.cluster.Crash(name);
+  f.cluster.Advance(absl::Seconds(3));
+  const RecoveryPlan plan = f.cluster.node("r2").PlanRecovery().value_or(RecoveryPlan());
+  REQUIRE_FALSE(plan.empty());
+  f.cluster.SetDisk("p1", std::nullopt);
+  CHECK_FALSE(losses().Justify(plan));
+  f.plane.SetDataPresent("r2", false);
+  CHECK(losses().slots.Empty());
+  f.cluster.SetDisk("r1", std::nullopt);
+  CHECK(losses().Justify(plan));
+  CHECK(losses().slots.Count() == kSlotCount);
 }
 
 TEST_CASE("a cluster whose states are all copies goes on when all members are there") {

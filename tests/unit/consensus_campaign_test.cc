@@ -351,5 +351,28 @@ TEST_CASE("the vote of a node that has lost its disk does not count for its form
   CHECK((f.voter.role() == Consensus::Role::kCandidate) == (life == 2));
 }
 
+TEST_CASE("two voters never stand in the same term") {
+  const Options options = Options::Loopback();
+  const std::vector<NodeId> online = {TestNode(1), TestNode(2), TestNode(3)};
+  Rng rng(1);
+  std::set<uint64_t> terms;
+  for (uint8_t n = 1; n <= 3; ++n) {
+    Consensus voter(options, Consensus::Join(OneVoter::SeatOf(n), OneVoter::VersionAt({2, 4})),
+                    Instant());
+    const Instant later = Instant() + options.node_timeout;
+    voter.Advance({online, later}, rng);
+    Consensus::Note note;
+    note.cluster = 1;
+    note.from = OneVoter::SeatOf(n == 1 ? 2 : 1);
+    note.term = 2;
+    note.pre_vote = true;
+    REQUIRE(voter.OnNote(note, later).ok());
+    voter.Advance({online, later}, rng);
+    REQUIRE(voter.role() == Consensus::Role::kCandidate);
+    terms.insert(voter.state().term);
+  }
+  CHECK(terms == std::set<uint64_t>{3, 4, 5});
+}
+
 }  // namespace
 }  // namespace clusterkit::record

@@ -45,6 +45,16 @@ TEST_CASE("a serving primary proves its set if all copies that it waits for take
   CHECK_FALSE(SetAfterSwitch(seals, 3).AdmitsCopyAt(Node(1)));
 }
 
+TEST_CASE("the record outranks what a node that was left out of the switch may have won") {
+  Content first = *TwoShards().content;
+  CHECK(InForce(first, {}, 3).Find(Shard(1))->term == Epoch{4});
+  first.Find(Node(3))->seat.life = 0;
+  const Content next = InForce(first, {}, 3);
+  CHECK(next.Find(Shard(1))->term.value > kEpochGap);
+  CHECK(next.Find(Shard(4))->config_epoch.value > kEpochGap);
+  CHECK(next.Find(Shard(4))->term == Epoch{5});
+}
+
 Survivors Only(const std::vector<uint8_t>& nodes) {
   Survivors survivors;
   for (const uint8_t n : nodes) survivors[Node(n)] = {SeatOf(n), n, {{4}, n, true}};

@@ -118,6 +118,12 @@ void WriteCluster(const ClusterReport& report, JsonWriter& json) {
   json.Key("last_vote_epoch").Unsigned(now.last_vote_epoch);
   json.Key("voters").Unsigned(now.voters);
   json.Key("quorum").Unsigned(now.quorum);
+  json.Key("failures_survived");
+  if (view.record() != nullptr) {
+    json.Number(view.record()->failures_survived);
+  } else {
+    json.Null();
+  }
   json.Key("nodes_known").Unsigned(now.nodes_known);
   json.Key("nodes_pfail").Unsigned(now.nodes_pfail);
   json.Key("nodes_fail").Unsigned(now.nodes_fail);

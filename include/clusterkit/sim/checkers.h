@@ -361,7 +361,7 @@ class Checkers {
   void OnDelivered(const Cluster::TracedFrame& traced);
   void OnEvent(const Cluster::TracedEvent& traced);
   void OnElectionStarted(const Name& candidate, const ElectionStarted& started);
-  void OnRestored(const PersistentState& state);
+  void OnRestored(const PersistentState& state, uint64_t disk_identity);
   void BeforeForget(const Name& observer, const Name& subject);
   void OnVoteCast(const Name& voter, const VoteCast& vote);
   void Watch(const Name& name);

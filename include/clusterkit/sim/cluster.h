@@ -97,6 +97,8 @@ class Cluster {
   Endpoint BusOf(const Name& name) const;
   // What would be found after losing everything unsynced. Empty: nothing was ever synced.
   std::optional<PersistentState> DiskOf(const Name& name) const;
+  // StateStore::Identity() of that disk. Every other SetDisk() changes it, as a copied file does.
+  uint64_t DiskIdentityOf(const Name& name) const;
 
   // --- For hosts ----------------------------------------------------------------------------
   // Calls `fn` on the node's process after this time on its clock. Waits while it is paused,

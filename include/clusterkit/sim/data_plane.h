@@ -44,6 +44,7 @@ class DataPlane : public Workload {
   // What the data of a node is at, whether it runs or not. Never empty.
   std::optional<Progress> ProgressOf(const Name& name) const override;
   std::optional<absl::Duration> AgeOf(const Name& name) const override;
+  std::optional<uint64_t> CopyOf(const Name& name) const override;
   // Writes so far that a primary has taken while it was allowed to serve.
   uint64_t WritesTaken(const Name& name) const;
 

@@ -58,6 +58,8 @@ class Workload {
   // How long ago, by its clock, a replica last heard of the primary that it follows. Infinite: not
   // since it follows it, or since its process began. Empty if the service does not tell.
   virtual std::optional<absl::Duration> AgeOf(const Name& name) const;
+  // The number of a node's copy (see CopyId); empty if the service does not tell.
+  virtual std::optional<uint64_t> CopyOf(const Name& /*name*/) const { return std::nullopt; }
   // Whether the host keeps its own record of who serves a slot that moves. A view may then show a
   // slot that the host has given away, and `one-server` is not checked for slots that have moved.
   virtual bool GuardsMovingSlots() const { return false; }

@@ -36,6 +36,7 @@ RecordDecider::RecordDecider(const Platform& platform, Entrance entrance)
       status_(platform, keeper_, entrance.from != Entrance::From::kDisk),
       deferred_(std::move(entrance.deferred)) {
   if (!ledger_) ledger_.emplace();
+  platform.membership.LiftBans();  // From now on the record says who is a member.
   if (entrance.from == Entrance::From::kMaker) keeper_.agreement().consensus().Found();
 }
 

@@ -11,10 +11,12 @@
 #include "absl/container/btree_map.h"
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "clusterkit/failure_detector.h"
 #include "core/heartbeats.h"
 #include "core/outbox.h"
 #include "core/own_role.h"
 #include "core/peers.h"
+#include "engine/membership.h"
 #include "engine/record_switch.h"
 
 namespace clusterkit::record {
@@ -60,6 +62,9 @@ bool SwitchingDecider::Hears(Link& link, const Message& message) {
 }
 
 bool SwitchingDecider::OnRecordShown(Link& link, const Note& note) {
+  // The peer's later messages are not heard, so nothing would withdraw its suspicions.
+  for (const NodeId& subject : table_.Peers())
+    platform_.detector.OnReport(*link.peer, subject, /*suspected=*/false, now_);
   const VersionPtr& version = note.consensus->commit;
   if (version == nullptr || !version->content->decides() || !note.knows_receiver) return false;
   const Content& content = *version->content;
@@ -95,7 +100,7 @@ void SwitchingDecider::OnSwitchNote(const NodeId& from, const Note& note) {
   if (first == nullptr || first->content->phase != Content::Phase::kSealing) return;
   if (BallotOf(*first) <= ballot_ || !TakesPart(*first, table_.self_id())) return;
   const uint64_t digest = Readiness();
-  if (digest == 0 || digest != note.ready || !AgreesWithSelf(*first->content, View())) {
+  if (digest == 0 || digest != note.ready || !MayAgreeTo(*first)) {
     return Decline(BallotOf(*first));
   }
   BeginSeal(first);
@@ -141,7 +146,22 @@ uint64_t SwitchingDecider::Readiness() {
       view.slot_owners(), [](const NodeView* owner) { return owner->term.value != 0; });
   const bool learns = has_sets && coordinator.MustHearVoters() &&
                       quiet < 2 * (options_.node_timeout + kLongestRound);
-  return whole && !busy && !learns && !platform_.process.gone ? digest : 0;
+  // The silent voters may still count this node's predecessor, and have a majority with it.
+  const bool unconfirmed =
+      coordinator.InheritsVote() &&
+      std::ranges::any_of(view.voters(), [this](const NodeId& id) { return absences_.Failed(id); });
+  return whole && !busy && !learns && !unconfirmed && !platform_.process.gone ? digest : 0;
+}
+
+// A node that is left out must hold no lease by this node's word, and a forgotten one stays so.
+bool SwitchingDecider::MayAgreeTo(const Version& first) {
+  const auto fits = [&](const Member& member) {
+    const NodeId& id = member.seat.node;
+    if (table_.Find(id) == nullptr) return !platform_.membership.Banned(id, now_);
+    return TakesPart(first, id) || absences_.Failed(id);
+  };
+  return AgreesWithSelf(*first.content, View()) &&
+         std::ranges::all_of(first.content->members, fits);
 }
 
 // A node that cannot keep a record could never return, so only the loss of its disk leaves it out.
@@ -307,7 +327,14 @@ bool SwitchingDecider::OnSaved() {
 }
 
 void SwitchingDecider::OnCron() {
-  if (sealed_) return sealed_->Wake();
+  if (sealed_) {
+    if (now_ - sealed_at_ >= options_.RetireAfter() && !std::exchange(explained_seal_, true)) {
+      journal_.Tell({RecordEvent::Kind::kNotCarried,
+                     "the switch to the record waits for a majority of the voters: start them, or, "
+                     "if they are gone for good, forget them and overrule the data guard"});
+    }
+    return sealed_->Wake();
+  }
   GossipDecider::OnCron();
   if (!options_.safe_writes) return;
   absences_.Update();

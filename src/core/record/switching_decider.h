@@ -69,6 +69,7 @@ class SwitchingDecider final : public GossipDecider {
   void Control();
   void ExecuteDeferred();
   bool InMinority() const { return platform_.shard.serving.reason() == DownReason::kMinority; }
+  bool MayAgreeTo(const Version& first);
   bool TakesPartNow(const NodeId& node) const;
   void Explain(const std::string& why);
   Seal OwnSeal();
@@ -86,7 +87,7 @@ class SwitchingDecider final : public GossipDecider {
   VersionPtr shown_;  // A peer's record, which this node is about to join.
   absl::btree_map<NodeId, Heard> heard_;
   absl::btree_set<NodeId> unwilling_;  // Peers that were last heard without a note.
-  bool explained_ = false;
+  bool explained_ = false, explained_seal_ = false;
   uint64_t ready_ = 0;
   std::pair<uint64_t, uint64_t> digest_;  // With the generation of the table that it is of.
   Instant changed_at_ = now_;             // Of the digest.

@@ -93,6 +93,12 @@ bool MustStay(const NodeView& node, const ClusterView& view, const Cluster& clus
   return std::ranges::none_of(names, runs_it) && !view.IsVoter(node.id) && living < min_copies;
 }
 
+// The node waits for the outcome of a switch to the record, which lost voters will not tell.
+bool IsSealed(const Cluster& cluster, const Name& name) {
+  const auto saved = record::DecodeSaved(cluster.DiskOf(name).value_or(PersistentState()).record);
+  return saved && saved->consensus && cluster.node(name).view()->record() == nullptr;
+}
+
 absl::Status Wrong(const Name& observer, const std::string& what) {
   return absl::FailedPreconditionError(absl::StrCat(observer, ": ", what));
 }
@@ -196,7 +202,8 @@ SlotSet Repair(Cluster& cluster, Workload& workload) {
   for (const Name& name : awake) {
     Node& node = cluster.node(name);
     const auto view = node.view();
-    const bool held_back = view->data_missing() || node.Measure().now.lost_voters;
+    const bool held_back =
+        view->data_missing() || node.Measure().now.lost_voters || IsSealed(cluster, name);
     if (held_back && node.OverruleDataGuard().ok()) workload.OnOverruled(name);
     if (OthersKnowGreaterEpoch(cluster, awake, view->self())) (void)node.BumpEpoch();
     if (FollowsReplica(*view)) (void)node.Failover(FailoverMode::kTakeover);

@@ -16,6 +16,7 @@
 #include "clusterkit/sim/data_plane.h"
 #include "sim/campaign/drill.h"
 #include "sim/campaign/healing.h"
+#include "sim/campaign/losses.h"
 #include "sim/campaign/record_care.h"
 #include "sim/campaign/setup.h"
 #include "sim/campaign/strikes.h"
@@ -362,6 +363,10 @@ class Run {
     }
     const absl::StatusOr<RecoveryPlan> plan = cluster_.node(*leading).PlanRecovery();
     if (!plan.ok() || plan->empty()) return false;
+    if (!CountLosses(plan->cluster_id, cluster_, *workload_).Justify(*plan)) {
+      Trace("", absl::StrCat("# no recovery, as the disks hold more than this: ", Describe(*plan)));
+      return false;
+    }
     result_.coverage.Count(plan->lost_voters.empty() ? "action: recover a shard"
                                                      : "action: recover the voters");
     Do("recover " + *leading);

@@ -149,7 +149,7 @@ void Checkers::AfterAction(const Command& action) {
   } else if (action.name() == "restore") {
     // Of whoever was restored, not of who ran there last.
     const std::optional<PersistentState> disk = cluster_->DiskOf(action.words()[0]);
-    if (disk) OnRestored(*disk);
+    if (disk) OnRestored(*disk, cluster_->DiskIdentityOf(action.words()[0]));
   } else if (action.name() == "reset") {
     one_winner.OnReset(cluster_->IdOf(action.words()[0]));
   } else if (action.name() == "forget") {
@@ -163,19 +163,20 @@ void Checkers::AfterAction(const Command& action) {
 }
 
 void Checkers::OnRestored(const Name& name) {
-  if (const std::optional<PersistentState> disk = cluster_->DiskOf(name)) OnRestored(*disk);
+  if (const std::optional<PersistentState> disk = cluster_->DiskOf(name))
+    OnRestored(*disk, cluster_->DiskIdentityOf(name));
   one_winner.Excuse();
   one_server.Excuse();
 }
 
-void Checkers::OnRestored(const PersistentState& state) {
+void Checkers::OnRestored(const PersistentState& state, uint64_t disk_identity) {
   const auto last = saved_.find(state.self);
   if (last == saved_.end() || last->second == state) return;
   // The voter may vote again, or support the primary that its vote has replaced.
   for (const LostPromise& promise : PromisesLost(last->second, state)) {
     one_server.ExcuseSlotsAs("restore", promise.slots);
   }
-  for (const auto& [shard, term] : ElectionsLost(last->second, state)) {
+  for (const auto& [shard, term] : ElectionsLost(last->second, state, disk_identity)) {
     one_winner.OnVoteForgotten(shard, term);
   }
   epochs.OnRestored(state.self);

@@ -38,8 +38,11 @@ std::shared_ptr<const record::Content> AcceptedIn(const PersistentState& state) 
 }  // namespace
 
 std::vector<std::pair<ShardId, Epoch>> ElectionsLost(const PersistentState& last,
-                                                     const PersistentState& restored) {
+                                                     const PersistentState& restored,
+                                                     uint64_t disk_identity) {
   std::vector<std::pair<ShardId, Epoch>> lost;
+  const std::optional<record::Saved> saved = record::DecodeSaved(restored.record);
+  if (!saved || saved->store != disk_identity) return lost;
   const auto held = AcceptedIn(last), kept = AcceptedIn(restored);
   if (held == nullptr || kept == nullptr) return lost;
   for (const record::Row& row : held->rows) {

@@ -1,0 +1,55 @@
+// A note about the record, or a saved record, of any content is read or refused. What was read is
+// written the same, and no wish in a note makes a sound version unsound.
+
+#include <cstdint>
+#include <cstdlib>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "engine/record_draft.h"
+#include "engine/record_note.h"
+
+namespace clusterkit::record {
+namespace {
+
+template <typename Value>
+void CheckRoundTrip(const Value& value, std::optional<Value> (*decode)(std::string_view)) {
+  const std::string written = Encode(value);
+  const std::optional<Value> again = decode(written);
+  if (!again || Encode(*again) != written) std::abort();
+}
+
+// As a controller does that holds `version`.
+void Grant(const Version& version, const Report& report) {
+  // The controller drops a version with an epoch this high.
+  if (version.content->epoch.value > uint64_t{1} << 61) return;
+  Draft draft(version);
+  const Wishes& wishes = report.wishes;
+  const NodeId& sender = report.seat.node;
+  if (wishes.join) draft.Join({report.seat, {}, {}, {}}, *wishes.join, kMaxMembers);
+  if (draft.content().Find(sender) != nullptr) {
+    if (wishes.in_sync) draft.SetInSync(report, *wishes.in_sync);
+    if (wishes.exports) draft.SetExports(sender, *wishes.exports);
+    if (wishes.elect) draft.Elect(*wishes.elect);
+    if (wishes.order) draft.Execute(sender, *wishes.order);
+  }
+  if (!IsSound(Version{version.cluster, version.stamp, draft.voters(), draft.Take()})) std::abort();
+}
+
+void Check(std::string_view bytes) {
+  if (const std::optional<Saved> saved = DecodeSaved(bytes)) CheckRoundTrip(*saved, DecodeSaved);
+  const std::optional<Note> note = DecodeNote(bytes);
+  if (!note) return;
+  CheckRoundTrip(*note, DecodeNote);
+  if (note->report && note->consensus && note->consensus->commit != nullptr)
+    Grant(*note->consensus->commit, *note->report);
+}
+
+}  // namespace
+}  // namespace clusterkit::record
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  clusterkit::record::Check({reinterpret_cast<const char*>(data), size});
+  return 0;
+}

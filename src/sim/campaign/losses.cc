@@ -1,0 +1,96 @@
+#include "sim/campaign/losses.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "engine/record_note.h"
+
+namespace clusterkit::sim {
+namespace {
+
+struct Remains {
+  Name machine;
+  record::Saved saved;
+};
+using RemainsById = std::map<NodeId, Remains>;
+
+RemainsById ReadDisks(uint64_t cluster_id, const Cluster& cluster) {
+  RemainsById disks;
+  for (const Name& name : cluster.names()) {
+    const PersistentState state = cluster.DiskOf(name).value_or(PersistentState());
+    std::optional<record::Saved> saved = record::DecodeSaved(state.record);
+    if (saved && saved->consensus && saved->consensus->committed->cluster == cluster_id)
+      disks.emplace(state.self, Remains{name, *std::move(saved)});
+  }
+  return disks;
+}
+
+bool LacksMajority(const record::Version& version, const RemainsById& disks) {
+  // A node whose file is a copy resumes its seat only when all members are there.
+  const bool all_there = std::ranges::all_of(version.content->members, [&](const auto& member) {
+    return disks.contains(member.seat.node);
+  });
+  const auto is_there = [&](const record::Seat& voter) {
+    const auto disk = disks.find(voter.node);
+    if (disk == disks.end()) return false;
+    const record::Saved& saved = disk->second.saved;
+    return saved.consensus->self == voter || (all_there && saved.former_life == voter.life);
+  };
+  const auto there = static_cast<size_t>(std::ranges::count_if(version.voters, is_there));
+  return 2 * there <= version.voters.size();
+}
+
+bool HasInSyncCopy(const record::Row& row, const record::Content& content, const RemainsById& disks,
+                   const Workload& workload) {
+  return std::ranges::any_of(content.members, [&](const record::Member& member) {
+    const auto disk = disks.find(member.seat.node);
+    if (member.shard != row.shard || disk == disks.end()) return false;
+    const Name& machine = disk->second.machine;
+    const std::optional<uint64_t> copy = workload.CopyOf(machine);
+    const bool named = copy ? row.in_sync.Admits({member.seat.node, *copy})
+                            : row.in_sync.AdmitsCopyAt(member.seat.node);
+    const std::optional<Progress> progress = workload.ProgressOf(machine);
+    return named && (!progress || progress->synced || row.primary == member.seat.node);
+  });
+}
+
+}  // namespace
+
+bool Losses::Justify(const RecoveryPlan& plan) const {
+  if (majority) return !plan.empty();
+  const auto is_lost = [this](const RecoveryPlan::Shard& shard) {
+    SlotSet kept = shard.slots;
+    kept.Remove(slots);
+    return kept.Empty();
+  };
+  return !plan.empty() && plan.lost_voters.empty() && std::ranges::all_of(plan.shards, is_lost);
+}
+
+Losses CountLosses(uint64_t cluster_id, const Cluster& cluster, const Workload& workload) {
+  const RemainsById disks = ReadDisks(cluster_id, cluster);
+  // A list of voters counts from when it is accepted.
+  record::VersionPtr newest;
+  for (const auto& [id, disk] : disks) {
+    const record::VersionPtr& accepted = disk.saved.consensus->accepted;
+    if (newest == nullptr || accepted->stamp > newest->stamp) newest = accepted;
+  }
+  if (newest == nullptr) return {};
+  const record::Content& content = *newest->content;
+  Losses losses{LacksMajority(*newest, disks), content.orphaned};
+  for (const record::Row& row : content.rows) {
+    if (HasInSyncCopy(row, content, disks, workload)) continue;
+    losses.slots.Add(row.slots);
+    // The keys of these slots may have gone ahead.
+    for (const record::Row& source : content.rows) {
+      const auto entry = std::ranges::find(source.exports, row.shard, &record::Export::to);
+      if (entry != source.exports.end()) losses.slots.Add(entry->slots);
+    }
+  }
+  return losses;
+}
+
+}  // namespace clusterkit::sim
