@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
@@ -11,13 +12,18 @@
 #include "absl/strings/strip.h"
 #include "base/loopback.h"
 #include "clusterkit/server/server.h"
+#include "server/seeds.h"
 
 namespace clusterkit {
 namespace {
 
 constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION]...
   an address is HOST:PORT, or a PORT of 127.0.0.1; founders may be joined by commas
-  --copies=N           of each shard's data (2)
+  --seeds=ADDRESS,...  instead of founders: join the cluster of these nodes, or found one with them
+  --expect=N           a founding by seeds waits for so many nodes (the number of seeds)
+  --zone=NAME          nodes of one zone may fail together
+  --cluster-name=NAME  nodes of different names refuse each other
+  --copies=N           of each shard's data (2; with seeds 3)
   --copies-port=PORT   where other nodes copy data from this one (any free port)
   --directory=PATH     for the files of this node (.)
   --listen=HOST        where to listen, if not at the HOST of the first address
@@ -44,16 +50,40 @@ std::optional<Endpoint> ParseAddress(absl::string_view text) {
   return Endpoint{std::string(host), port};
 }
 
+bool TakeAddresses(absl::string_view list, std::vector<Endpoint>& addresses) {
+  for (absl::string_view text : absl::StrSplit(list, ',', absl::SkipWhitespace())) {
+    const std::optional<Endpoint> address = ParseAddress(absl::StripAsciiWhitespace(text));
+    if (!address) return false;
+    addresses.push_back(*address);
+  }
+  return !list.empty();
+}
+
 bool TakesValue(absl::string_view name) {
   return name == "--copies" || name == "--copies-port" || name == "--directory" ||
-         name == "--listen" || name == "--node-timeout";
+         name == "--listen" || name == "--node-timeout" || name == "--seeds" ||
+         name == "--expect" || name == "--zone" || name == "--cluster-name";
 }
 
 // Returns what the option needs instead of this value, or null if the value is good.
 const char* TakeOption(absl::string_view name, absl::string_view value, ServerOptions& options) {
   if (name == "--copies") {
     const bool good = absl::SimpleAtoi(value, &options.copies) && options.copies > 0;
+    options.copies_with_seeds = options.copies;
     return good ? nullptr : "a number of copies, 1 or more";
+  }
+  if (name == "--seeds") {
+    const size_t before = options.seeds.size();
+    const bool good = TakeAddresses(value, options.seeds) && options.seeds.size() > before;
+    return good ? nullptr : "addresses that are joined by commas, each HOST:PORT or PORT";
+  }
+  if (name == "--expect") {
+    const bool good = absl::SimpleAtoi(value, &options.expect) && options.expect > 0;
+    return good ? nullptr : "a number of nodes, 1 or more";
+  }
+  if (name == "--zone" || name == "--cluster-name") {
+    (name == "--zone" ? options.zone : options.cluster_name) = std::string(value);
+    return value.empty() ? "a name" : nullptr;
   }
   if (name == "--copies-port") {
     return ParsePort(value, options.copies_port) ? nullptr : "a port from 0 to 65535";
@@ -68,15 +98,6 @@ const char* TakeOption(absl::string_view name, absl::string_view value, ServerOp
   }
   options.listen_host = std::string(value);
   return value.empty() ? "a host" : nullptr;
-}
-
-bool TakeFounders(absl::string_view list, ServerOptions& options) {
-  for (absl::string_view text : absl::StrSplit(list, ',', absl::SkipWhitespace())) {
-    const std::optional<Endpoint> founder = ParseAddress(absl::StripAsciiWhitespace(text));
-    if (!founder) return false;
-    options.founders.push_back(*founder);
-  }
-  return !list.empty();
 }
 
 }  // namespace
@@ -114,9 +135,15 @@ absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const cha
       options.node.allow_record = false;
     } else if (absl::StartsWith(word, "-")) {
       return refuse("bad argument: ", word, ": there is no such option");
-    } else if (!TakeFounders(word, options)) {
+    } else if (!TakeAddresses(word, options.founders)) {
       return refuse("bad argument: ", word, ": an address is HOST:PORT or PORT, up to port 65535");
     }
+  }
+  if (const absl::Status fit = CheckSeedOptions(options); !fit.ok()) return refuse(fit.message());
+  if (options.seeds.empty()) {
+    options.copies_with_seeds.reset();
+  } else {
+    options.copies = options.copies_with_seeds.value_or(Service::Seeds().copies);
   }
   return options;
 }

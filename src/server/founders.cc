@@ -19,12 +19,6 @@ namespace {
 
 constexpr uint16_t kBusAbove = 10000;
 
-absl::Status CheckPort(uint16_t port) {
-  if (port > 0 && port <= UINT16_MAX - kBusAbove) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("port ", port, ": 1 to ", UINT16_MAX - kBusAbove, " are allowed"));
-}
-
 // Empty if the name has no address yet.
 std::set<std::string> AddressesOf(const std::string& host) {
   addrinfo hints{};
@@ -56,6 +50,12 @@ bool IsOnThisMachine(const std::string& host) {
 }
 
 }  // namespace
+
+absl::Status CheckPort(uint16_t port) {
+  if (port > 0 && port <= UINT16_MAX - kBusAbove) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("port ", port, ": 1 to ", UINT16_MAX - kBusAbove, " are allowed"));
+}
 
 Endpoint BusOf(const Endpoint& client) {
   return {client.host, static_cast<uint16_t>(client.port + kBusAbove)};

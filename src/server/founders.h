@@ -11,6 +11,9 @@
 
 namespace clusterkit {
 
+// InvalidArgument: a node with this port for clients can have no bus.
+absl::Status CheckPort(uint16_t port);
+
 // The bus of the node that clients reach at `client`.
 Endpoint BusOf(const Endpoint& client);
 

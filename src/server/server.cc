@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdio>
+#include <optional>
 #include <random>
 #include <utility>
 #include <variant>
@@ -16,6 +17,7 @@
 #include "clusterkit/wire/protobuf_codec.h"
 #include "server/founders.h"
 #include "server/line_clients.h"
+#include "server/seeds.h"
 
 namespace clusterkit {
 namespace {
@@ -60,7 +62,7 @@ class Server::Impl : public Observer {
                     loop_.RunBlocking(std::move(work), std::move(then));
                   }}) {}
 
-  absl::Status Start(std::vector<Endpoint> founders) {
+  absl::Status Start(std::vector<Endpoint> founders, std::optional<Service::Seeds> seeds) {
     const std::string listen_host = options_.listen_host.value_or(options_.host);
     const std::string path = absl::StrCat(options_.directory, "/nodes-", options_.port, ".conf");
     CLUSTERKIT_ASSIGN_OR_RETURN(store_, FileStateStore::Open(path, [this](auto work, auto then) {
@@ -71,15 +73,25 @@ class Server::Impl : public Observer {
     node.bus = BusOf(node.client);
     node.bus_listen = {listen_host, node.bus.port};
     node.details.metadata[Service::kCopiesPort] = absl::StrCat(0);  // Not known yet.
+    if (!options_.zone.empty()) node.details.metadata[NodeDetails::kZone] = options_.zone;
+    if (!options_.cluster_name.empty()) node.cluster_name = options_.cluster_name;
     node.safe_writes = true;
     // With a single copy there is none to wait for.
-    node.min_copies = std::min(node.min_copies, std::max(1, options_.copies));
+    const int copies = seeds ? seeds->copies : options_.copies;
+    node.min_copies = std::min(node.min_copies, std::max(1, copies));
+    if (seeds) node.min_copies_rises = true;
     if (node.voting == Voting::kWithSlots) node.voting = Voting::kAlways;
     CLUSTERKIT_ASSIGN_OR_RETURN(node_,
                                 Node::Start(node, {&loop_, &bus_, &codec_, store_.get(), this}));
     CLUSTERKIT_RETURN_IF_ERROR(service_.Start(node_.get(), {listen_host, options_.copies_port}));
     // Other founders take a node with a port for one that has told whether it is a founder.
     if (!founders.empty()) service_.Join(std::move(founders), options_.copies);
+    if (seeds) {
+      seeds->look_up = [this](const Endpoint& seed, Service::Seeds::Found found) {
+        lookups_.LookUp(seed, std::move(found));
+      };
+      CLUSTERKIT_RETURN_IF_ERROR(service_.Join(*std::move(seeds)));
+    }
     node = node_->options();
     node.details.metadata[Service::kCopiesPort] = absl::StrCat(copies_.port());
     CLUSTERKIT_RETURN_IF_ERROR(node_->Reconfigure(node));
@@ -221,6 +233,7 @@ class Server::Impl : public Observer {
   ProtobufCodec codec_;
   std::unique_ptr<FileStateStore> store_;
   Later later_;
+  SeedLookups lookups_{&uv_, options_};
   Service service_;
   std::unique_ptr<Node> node_;
   std::unique_ptr<uv::Ticker> tick_;
@@ -234,9 +247,14 @@ Server::~Server() = default;
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
                                                       StateMachine* machine) {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckSeedOptions(options));
   CLUSTERKIT_ASSIGN_OR_RETURN(std::vector<Endpoint> founders, FounderBuses(options));
+  std::optional<Service::Seeds> seeds;
+  if (!options.seeds.empty()) {
+    CLUSTERKIT_ASSIGN_OR_RETURN(seeds, SeedBuses(options));
+  }
   auto impl = std::make_unique<Impl>(options, machine);
-  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(founders)));
+  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(founders), std::move(seeds)));
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }
 

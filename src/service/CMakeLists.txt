@@ -17,6 +17,9 @@ clusterkit_library(service
     replies.cc
     request_queue.cc
     restart_check.cc
+    seed_dialer.cc
+    seed_joining.cc
+    seeding.cc
     service.cc
     service_host.cc
     shard_copy.cc

@@ -16,6 +16,7 @@
 #include "service/peer_links.h"
 #include "service/replies.h"
 #include "service/request_queue.h"
+#include "service/seed_joining.h"
 #include "service/service_host.h"
 #include "service/shard_replica.h"
 
@@ -29,7 +30,10 @@ class Service::Impl final : public PeerLinks::Receiver {
       : host_(options, std::move(ports)), shard_(host_, links_, replies_, machine) {}
 
   absl::Status Start(Node* node, const Endpoint& listen);
-  void Join(Founding founding) { joining_.emplace(host_, std::move(founding)); }
+  void Join(Founding founding) {
+    if (!seeded_) joining_.emplace(host_, std::move(founding));
+  }
+  absl::Status Join(Seeds seeds);
   void Tick();
   void OnEvent(const Event& event);
   void Submit(Request request);
@@ -46,12 +50,17 @@ class Service::Impl final : public PeerLinks::Receiver {
   Service::Status status() const;
 
   void OnLinkUp(LinkId link) override { shard_.OnLinkUp(link); }
-  void OnLinkDown(LinkId link) override { shard_.OnLinkDown(link); }
+  void OnLinkDown(LinkId link) override {
+    shard_.OnLinkDown(link);
+    ReportStandIn();  // A follower has just reported for itself.
+  }
   void OnMessage(LinkId link, CopyMessage message, size_t bytes) override;
 
  private:
   // Brings the replica and the held requests up to date with the view.
   void Advance();
+  // Tells the node what SeedJoining says of this copy. False: it says nothing.
+  bool ReportStandIn();
   // Sends the queued messages, and runs the callbacks of the due answers.
   void Flush();
   // Schedules RunBatch() for when the loop has read all pending input. So requests that arrive
@@ -67,6 +76,7 @@ class Service::Impl final : public PeerLinks::Receiver {
   RequestQueue requests_{host_, shard_, replies_};
   MoveCommands moves_{host_, links_, shard_};
   std::optional<Joining> joining_;
+  std::optional<SeedJoining> seeded_;
 
   // The version of the view, and whether writes were executed, when held requests were last tried.
   std::pair<uint64_t, bool> tried_ = {0, false};
@@ -88,16 +98,34 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
   return absl::OkStatus();
 }
 
+absl::Status Service::Impl::Join(Seeds seeds) {
+  if (!host_.started() || joining_ || seeded_) {
+    return absl::FailedPreconditionError("call Join() once, after Start()");
+  }
+  CLUSTERKIT_ASSIGN_OR_RETURN(seeds, CheckedSeeds(std::move(seeds)));
+  absl::Status started = seeded_.emplace(host_, seeds).Start();
+  if (!started.ok()) seeded_.reset();
+  ReportStandIn();
+  return started;
+}
+
+bool Service::Impl::ReportStandIn() {
+  const std::optional<ReplicationStatus> status = seeded_ ? seeded_->StandIn() : std::nullopt;
+  if (status) host_.node().ReportReplication(*status);
+  return status.has_value();
+}
+
 void Service::Impl::Tick() {
   if (!host_.started()) return;
   if (joining_ && !left_) joining_->Tick();
+  if (seeded_ && !left_) seeded_->Tick(shard_.copy().whole());
   shard_.Tick();
   links_.EndStrangers();
   Advance();
   requests_.RetryHeld();
   replies_.FailLate();
   requests_.RefuseLate();
-  shard_.Report();
+  if (!ReportStandIn()) shard_.Report();
   Flush();
 }
 
@@ -108,6 +136,7 @@ void Service::Impl::OnEvent(const Event& event) {
   }
   left_ = left_ || std::holds_alternative<Halted>(event);
   shard_.OnEvent(event);
+  if (seeded_) seeded_->OnEvent(event);
   if (!host_.started()) return;
   news_ = true;
   // The host may end its loop now, so the answers cannot wait for the next batch.
@@ -141,7 +170,7 @@ void Service::Impl::Advance() {
   if (std::exchange(tried_, situation) != situation) requests_.RetryHeld();
   if (Leader* leader = shard_.leader()) leader->feed().Feed(Turn::Spent());
   if (shard_.copy().MustSync() || shard_.HasWork()) ScheduleBatch();
-  if (shard_.HasNews(*view)) shard_.Report();
+  if (shard_.HasNews(*view) && !ReportStandIn()) shard_.Report();
 }
 
 void Service::Impl::Flush() {
@@ -195,7 +224,8 @@ void Service::Impl::Sync() {
 Service::Status Service::Impl::status() const {
   Service::Status status;
   shard_.Describe(status);
-  status.ready = host_.started() && !left_ && (!joining_ || joining_->placed()) && shard_.IsReady();
+  const bool placed = (!joining_ || joining_->placed()) && (!seeded_ || seeded_->placed());
+  status.ready = host_.started() && !left_ && placed && shard_.IsReady();
   status.slots_to_move = moves_.CountSlotsToMove();
   status.waiting = requests_.held() + replies_.waiting();
   return status;
@@ -209,8 +239,9 @@ absl::Status Service::Start(Node* node, const Endpoint& listen) {
   return impl_->Start(node, listen);
 }
 void Service::Join(std::vector<Endpoint> founders, int copies) {
-  impl_->Join({std::move(founders), copies});
+  impl_->Join(Founding{std::move(founders), copies});
 }
+absl::Status Service::Join(Seeds seeds) { return impl_->Join(std::move(seeds)); }
 absl::Status Service::MoveSlots(const SlotSet& slots, const NodeId& to) {
   return impl_->Move([&](MoveCommands& moves) { return moves.MoveSlots(slots, to); });
 }

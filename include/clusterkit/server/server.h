@@ -4,7 +4,7 @@
 //   options.host = "10.0.0.1";
 //   options.port = 7001;
 //   options.security = tls.get();
-//   options.founders = {{"10.0.0.1", 7001}, {"10.0.0.2", 7001}, {"10.0.0.3", 7001}};
+//   options.seeds = {{"10.0.0.1", 7001}, {"10.0.0.2", 7001}, {"10.0.0.3", 7001}};
 //   auto server = clusterkit::Server::Start(options, &my_state_machine);
 //   return (*server)->Run();
 //
@@ -37,7 +37,8 @@ namespace clusterkit {
 struct ServerOptions {
   // For a program without a configuration of its own. Takes the arguments of main():
   //   ADDRESS [ADDRESS OF EACH FOUNDER]... [--copies=N] [--copies-port=PORT] [--directory=PATH]
-  //           [--listen=HOST] [--node-timeout=TIME] [--open-bus]
+  //           [--listen=HOST] [--node-timeout=TIME] [--open-bus] [--no-record]
+  //           [--seeds=ADDRESS,...] [--expect=N] [--zone=NAME] [--cluster-name=NAME]
   // An address is HOST:PORT, or a PORT of 127.0.0.1; there `node` is Options::Loopback(). Founders
   // may be joined by commas, and a value may follow its option as the next argument.
   // InvalidArgument: the message names the bad argument, and tells the usage. Cancelled: --help was
@@ -54,7 +55,7 @@ struct ServerOptions {
   std::optional<std::string> listen_host;
   // The first nodes of the cluster, as clients reach them, in any order and spelling. If all
   // founders list them in the same order, the first ones become the primaries.
-  // Empty: an operator gives this node its place, by the functions of node().
+  // Without these or `seeds` an operator gives this node its place, by the functions of node().
   std::vector<Endpoint> founders;
   int copies = 2;  // Of each shard's data, if the founders share it out.
   // Connections of clients at a time. More are told REFUSED, and closed. Half of the files that the
@@ -81,13 +82,30 @@ struct ServerOptions {
   // Called for each RecordEvent of the node, on the loop's thread. May be null. Warnings also go to
   // ServiceOptions::on_notice.
   std::function<void(const RecordEvent&)> on_record_event = nullptr;
+  // Instead of `founders`: some nodes, present or future, as clients reach them, in any order and
+  // spelling. This node joins their cluster, or founds one with them if none has any: see
+  // Service::Join, and Service::Seeds for the limits. A name may have several addresses, or none
+  // yet. It is looked up again and again, on another thread. Needs Options::allow_record.
+  std::vector<Endpoint> seeds = {};
+  // A founding by seeds waits for so many distinct nodes. Make it more than half of the nodes that
+  // start. 0: as many as there are seeds, not counting repetitions.
+  int expect = 0;
+  // Of each shard's data, in a founding by seeds. 1 or more. Unset means 3, or `copies` if that is
+  // not 2.
+  std::optional<int> copies_with_seeds = std::nullopt;
+  // Nodes of one zone may fail together, so voters are spread over the zones, and with seeds the
+  // copies of a shard are. It becomes NodeDetails::kZone: at most 512 bytes of UTF-8 without
+  // control characters. Empty: what `node` says.
+  std::string zone = {};
+  // Nodes of different names refuse each other. At most 64 bytes. Empty: what `node` says.
+  std::string cluster_name = {};
 };
 
 // Everything lives on one thread: that which calls Start() and Run().
 class Server {
  public:
   // `machine` outlives the server. The error of the options, the state file or a socket.
-  // FailedPrecondition: a founder is on another machine, which the bus is closed to.
+  // FailedPrecondition: a founder or seed is on another machine, which the bus is closed to.
   static absl::StatusOr<std::unique_ptr<Server>> Start(const ServerOptions& options,
                                                        StateMachine* machine);
   ~Server();

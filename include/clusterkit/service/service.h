@@ -77,6 +77,8 @@ class Service : public Observer {
   static constexpr char kCopiesPort[] = "copies-port";
   // In the metadata of a founder: its place in the list that Join() was given, as "index/count".
   static constexpr char kFounder[] = "founder";
+  // In the metadata of a node with seeds, until it has its place: what it tells other such nodes.
+  static constexpr char kSeeking[] = "seeking";
 
   struct Ports {
     // Between the copies of a shard, so not that of the node. Not owned, and outlives this.
@@ -89,6 +91,28 @@ class Service : public Observer {
     // Null: this thread waits for the disk.
     std::function<void(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then)>
         run_aside = {};
+  };
+
+  // Where a node looks for its cluster, and with whom it founds one if there is none.
+  struct Seeds {
+    static constexpr size_t kMaxSeeds = 64;
+    // Of one seed. Of more, those are used that come first as text.
+    static constexpr size_t kMaxAddresses = 64;
+    static constexpr int kMaxExpect = 1024;
+
+    // The buses of some nodes, present or future, in any order and spelling. This node may be among
+    // them. 1 to kMaxSeeds, not counting repetitions.
+    std::vector<Endpoint> buses = {};
+    // A founding waits for so many distinct nodes, this one included. Make it more than half of the
+    // nodes that start. Up to kMaxExpect. 0: as many as there are seeds, not counting repetitions.
+    int expect = 0;
+    int copies = 3;  // N founders make max(1, N / copies) shards. 1 or more, and alike at all.
+    // Finds the buses that a seed stands for now, and spells this node's own as Options::bus does.
+    // It is called on the loop's thread, once a second at most for each seed, and must not block.
+    // It calls `found` once on that thread, at once or later, and with nothing if the lookup fails.
+    // `found` may outlive the service. Null: each seed is one bus, which the transport finds.
+    using Found = std::function<void(std::vector<Endpoint>)>;
+    std::function<void(const Endpoint& seed, Found found)> look_up = {};
   };
 
   // `machine` outlives this.
@@ -110,6 +134,22 @@ class Service : public Observer {
   // a restart keeps it, and meets the founders again while it reaches no majority of the voters, so
   // that all nodes may return at new addresses. After Start().
   void Join(std::vector<Endpoint> founders, int copies);
+  // Has this node join the cluster that a seed belongs to, where it replicates the shard with the
+  // fewest living copies, or else one that lacks its zone (NodeDetails::kZone). If no cluster has
+  // answered or dialled this node within Options::HandshakeTimeout(), it founds one with the new
+  // nodes that it knows, once there are `expect`. ServiceOptions::on_notice hears what it waits
+  // for. A node that has its place from before a restart keeps it. Members go on dialling seeds
+  // that do not answer. docs/service.md tells what can still found two clusters.
+  //
+  // Sets Options::min_copies_rises, lowers min_copies to `copies`, and has the node vote. Until
+  // there is a cluster it also overrides retire_after, forget_ban and allow_replica_migration. So
+  // base each Node::Reconfigure on Node::options(). The node's Dialect and StateStore must carry a
+  // record, or the founding never ends.
+  //
+  // An error changes nothing. InvalidArgument: `seeds` is out of range, or the node's metadata has
+  // no room for kSeeking. FailedPrecondition: before Start(), after another Join(), or without
+  // Options::allow_record.
+  absl::Status Join(Seeds seeds);
   void Tick();
   void OnEvent(const Event& event, Instant now) override;
 

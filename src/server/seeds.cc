@@ -1,0 +1,131 @@
+#include "server/seeds.h"
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "base/loopback.h"
+#include "base/status_macros.h"
+#include "clusterkit/describe.h"
+#include "server/founders.h"
+#include "service/seed_joining.h"
+#include "uv/address.h"
+
+namespace clusterkit {
+namespace {
+
+Service::Seeds UncheckedSeeds(const ServerOptions& options) {
+  Service::Seeds seeds;
+  for (const Endpoint& seed : options.seeds) seeds.buses.push_back(BusOf(seed));
+  seeds.expect = options.expect;
+  if (options.copies != ServerOptions().copies) seeds.copies = options.copies;
+  seeds.copies = options.copies_with_seeds.value_or(seeds.copies);
+  return seeds;
+}
+
+bool IsClosedTo(const std::string& address, const ServerOptions& options) {
+  return options.security == nullptr && !options.node.open_bus && !IsLoopback(address);
+}
+
+absl::Status ClosedBus(const std::string& address) {
+  return absl::FailedPreconditionError(absl::StrCat(
+      "a seed is at ", address, ", and this node takes links from loopback addresses only: use ",
+      "TLS (ServerOptions::security), or trust the network (--open-bus)"));
+}
+
+absl::Status CheckNames(const ServerOptions& options) {
+  const auto& metadata = options.node.details.metadata;
+  const auto zone = metadata.find(NodeDetails::kZone);
+  if (!options.zone.empty() && zone != metadata.end() && zone->second != options.zone) {
+    return absl::InvalidArgumentError("zone and node.details name two zones: set only one of them");
+  }
+  const std::string& name = options.node.cluster_name;
+  if (!options.cluster_name.empty() && !name.empty() && name != options.cluster_name) {
+    return absl::InvalidArgumentError("cluster_name and node.cluster_name differ: set only one");
+  }
+  Options named;
+  named.bus.port = named.client.port = 1;
+  named.cluster_name = options.cluster_name;
+  CLUSTERKIT_RETURN_IF_ERROR(named.Validate());
+  named.details.metadata[NodeDetails::kZone] = options.zone;
+  if (named.details.Validate().ok()) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("a zone is named by at most ",
+                                                 NodeDetails::kMaxValueBytes,
+                                                 " bytes of UTF-8 without control characters"));
+}
+
+}  // namespace
+
+absl::Status CheckSeedOptions(const ServerOptions& options) {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckNames(options));
+  if (options.seeds.empty()) {
+    if (options.expect == 0) return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        "--expect counts the nodes that seeds lead to: name some with --seeds, or leave it out");
+  }
+  if (!options.founders.empty()) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "there are seeds, and the founder ", Describe(options.founders.front()),
+        " too: join all addresses by commas in --seeds, or leave --seeds out"));
+  }
+  if (!options.node.allow_record) {
+    return absl::InvalidArgumentError(
+        "a cluster with seeds keeps a record: leave out --no-record, or name founders instead");
+  }
+  for (const Endpoint& seed : options.seeds) CLUSTERKIT_RETURN_IF_ERROR(CheckPort(seed.port));
+  return CheckedSeeds(UncheckedSeeds(options)).status();
+}
+
+absl::StatusOr<Service::Seeds> SeedBuses(const ServerOptions& options) {
+  for (const Endpoint& seed : options.seeds) {
+    const auto address = uv::Address::FromLiteral(seed.host, seed.port);
+    const bool own = seed == Endpoint{options.host, options.port};
+    if (address && !own && IsClosedTo(address->Host(), options)) return ClosedBus(seed.host);
+  }
+  return UncheckedSeeds(options);
+}
+
+void SeedLookups::LookUp(const Endpoint& seed, Service::Seeds::Found found) {
+  const Endpoint own = BusOf({options_.host, options_.port});
+  Resolve(seed, seed.host, [this, seed, own, found = std::move(found)](const Hosts& hosts) {
+    if (seed.port != own.port) return found(BusesAt(seed, hosts, {}));
+    // A node finds itself also by a name that has no address yet.
+    if (hosts.empty() && absl::EqualsIgnoreCase(seed.host, own.host)) return found({own});
+    Resolve(seed, own.host,
+            [this, seed, hosts, found](const Hosts& ours) { found(BusesAt(seed, hosts, ours)); });
+  });
+}
+
+void SeedLookups::Resolve(const Endpoint& seed, const std::string& host,
+                          std::function<void(Hosts)> then) {
+  if (const auto address = uv::Address::FromLiteral(host, seed.port)) return then({address->Host()});
+  auto done = [then = std::move(then)](const uv::Lookup::Answer& answer) mutable {
+    Hosts hosts;
+    if (answer.ok()) {
+      for (const sockaddr_storage& address : *answer) hosts.insert(uv::Address(address).Host());
+    }
+    // The next lookup replaces this one, and destroys this function with it.
+    std::exchange(then, nullptr)(std::move(hosts));
+  };
+  lookups_[seed] = std::make_unique<uv::Lookup>(loop_, host, seed.port, std::move(done));
+}
+
+std::vector<Endpoint> SeedLookups::BusesAt(const Endpoint& seed, const Hosts& hosts,
+                                           const Hosts& own) {
+  std::vector<Endpoint> buses;
+  for (const std::string& host : hosts) {
+    // The rest of the addresses could let this node found a cluster beside the one that is there.
+    if (!own.contains(host) && IsClosedTo(host, options_)) {
+      if (closed_to_.insert(seed).second) options_.service.on_notice(ClosedBus(host));
+      return {};
+    }
+    buses.push_back({own.contains(host) ? options_.host : host, seed.port});
+  }
+  return buses;
+}
+
+}  // namespace clusterkit

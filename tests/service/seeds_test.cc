@@ -1,0 +1,312 @@
+// Nodes with seeds make one cluster, and find it again, with no operator.
+
+#include <algorithm>
+#include <cstdint>
+#include <cstdlib>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "service/seeded_nodes.h"
+#include "support/catch.h"
+
+namespace clusterkit::sim {
+namespace {
+
+using absl::Milliseconds;
+using absl::Seconds;
+
+const std::vector<Name> kThree = {"a", "b", "c"};
+
+void AddThree(SeededNodes& nodes) {
+  for (const Name& name : kThree) nodes.Add(name, kThree);
+}
+
+// Empty if no node owns slots by its own view.
+Name FirstOwner(SeededNodes& nodes) {
+  for (const Name& name : nodes.cluster.names()) {
+    if (nodes.cluster.Running(name) && nodes.View(name)->self().slot_count > 0) return name;
+  }
+  return "";
+}
+
+void AdvanceFinelyUntil(SeededNodes& nodes, const std::function<bool()>& done) {
+  for (int i = 0; i < 10000 && !done(); ++i) nodes.cluster.Advance(Milliseconds(1));
+}
+
+TEST_CASE("A founding waits for distinct nodes, and says so") {
+  SeededNodes nodes;
+  nodes.Add("a", {"c", "a", "b", "a"});
+  nodes.Add("b", {"all"}, 3);
+  nodes.cluster.Advance(Seconds(5));
+  CHECK(FirstOwner(nodes).empty());
+  CHECK(absl::StrContains(nodes.machines["a"].notices, "2 of the 3 distinct nodes"));
+  CHECK(absl::StrContains(nodes.machines["a"].notices, "no address for c"));
+  nodes.Add("c", {"b"});
+  REQUIRE(nodes.BecomesWhole());
+  CHECK(nodes.View("a")->slot_owners().size() == 1);
+  CHECK(nodes.View("a")->record()->min_copies == 2);
+  CHECK_FALSE(nodes.Write().empty());
+  const Options& options = nodes.cluster.node("a").options();
+  CHECK((!options.retire_after && options.allow_replica_migration && options.details.Empty()));
+}
+
+TEST_CASE("A name that at first leads only to the asker is looked up again") {
+  SeededNodes nodes;
+  nodes.unlisted = {"a", "b", "c"};
+  for (const Name& name : kThree) nodes.Add(name, {"all"}, 3);
+  nodes.cluster.Advance(Seconds(4));
+  CHECK(FirstOwner(nodes).empty());
+  nodes.unlisted.clear();
+  CHECK(nodes.BecomesWhole());
+}
+
+TEST_CASE("A later node waits for its seed, and founds nothing") {
+  SeededNodes nodes;
+  nodes.Add("b", {"a"});
+  nodes.cluster.Advance(Seconds(5));
+  CHECK(FirstOwner(nodes).empty());
+  CHECK(absl::StrContains(nodes.machines["b"].notices, "none of its seeds"));
+}
+
+TEST_CASE("One node takes safe writes, and the copies needed rise with a second and stay") {
+  SeededNodes nodes;
+  nodes.Add("a", {"a"});
+  REQUIRE(nodes.Write().starts_with("<1>"));
+  nodes.Add("b", {"a"});
+  REQUIRE(nodes.cluster.AdvanceUntil([&] { return nodes.View("a")->record()->min_copies == 2; },
+                                     Seconds(10)));
+  nodes.cluster.Crash("b");
+  CHECK(nodes.Write(SlotId{0}, 15).empty());
+  nodes.Add("c", {"a"});
+  CHECK(nodes.Write().starts_with("<1>"));
+}
+
+TEST_CASE("Copies of a shard are in different zones, also those of nodes that come together") {
+  SeededNodes nodes;
+  const auto check_zones = [&](size_t copies) {
+    REQUIRE(nodes.BecomesWhole());
+    std::map<ShardId, std::multiset<std::string>> zones;
+    for (const auto view = nodes.View("x0"); const auto& node : view->nodes()) {
+      zones[node->shard].insert(node->details.metadata.at(NodeDetails::kZone));
+    }
+    REQUIRE(zones.size() == 2);
+    for (const auto& [shard, own] : zones) {
+      CHECK(own.size() == copies);
+      CHECK(std::set(own.begin(), own.end()).size() == copies);
+    }
+  };
+  for (const char* name : {"x0", "y0", "z0", "z1", "x1", "y1"}) {
+    nodes.Add(name, {"all"}, 6, std::string(name, 1));
+  }
+  check_zones(3);
+  for (const char* name : {"v0", "v1", "w0", "w1"}) nodes.Add(name, {"y1"}, 0, std::string(name, 1));
+  check_zones(5);
+}
+
+TEST_CASE("A sole seed that has lost its disk is dialled, and rejoins") {
+  SeededNodes nodes;
+  nodes.Add("a", {"a"});
+  REQUIRE(nodes.BecomesWhole());
+  // Only b has a for a seed.
+  const bool retired = GENERATE(false, true);
+  nodes.Add("b", {"a"});
+  for (const char* name : {"c", "d"}) nodes.Add(name, {"b"});
+  REQUIRE(nodes.BecomesWhole());
+  nodes.cluster.Advance(Seconds(4));
+  const std::string written = nodes.Write();
+  if (!retired) nodes.cluster.Crash("b");
+  nodes.cluster.Advance(Seconds(4));
+  nodes.Wipe("a");
+  if (retired) {
+    REQUIRE(nodes.cluster.AdvanceUntil([&] { return nodes.View("b")->nodes().size() == 3; },
+                                       Seconds(40)));
+    nodes.cluster.Crash("b");
+    nodes.Restart("b");
+  }
+  nodes.cluster.Advance(Seconds(3));
+  nodes.Restart("a");
+  REQUIRE(nodes.BecomesWhole());
+  CHECK(nodes.Write().starts_with(written));
+  CHECK(nodes.clusters.size() == 1);
+}
+
+TEST_CASE("All nodes return at new addresses") {
+  SeededNodes nodes;
+  for (const Name& name : kThree) nodes.Add(name, {"all"}, 3);
+  const std::string written = nodes.Write();
+  REQUIRE_FALSE(written.empty());
+  for (const Name& name : kThree) {
+    nodes.cluster.Crash(name);
+    nodes.cluster.Readdress(name);
+  }
+  for (const Name& name : kThree) nodes.Restart(name);
+  CHECK(nodes.Write().starts_with(written));
+  CHECK(nodes.clusters.size() == 1);
+}
+
+TEST_CASE("A founder that is lost with the slots is replaced, before the record and after it") {
+  SeededNodes nodes;
+  AddThree(nodes);
+  const bool after = GENERATE(false, true);
+  AdvanceFinelyUntil(
+      nodes, [&] { return after ? nodes.clusters.size() == 1 : !FirstOwner(nodes).empty(); });
+  nodes.cluster.Advance(Milliseconds(2));
+  const Name owner = FirstOwner(nodes);
+  nodes.Wipe(owner);
+  nodes.cluster.Readdress(owner);
+  nodes.Restart(owner);
+  REQUIRE(nodes.BecomesWhole(Seconds(10)));
+  CHECK_FALSE(nodes.Write().empty());
+  CHECK_FALSE(nodes.View(FirstOwner(nodes))->copies().agreed.tainted);
+  CHECK(nodes.clusters.size() == 1);
+}
+
+TEST_CASE("A new node does not replace the lost copies of a shard that has had safe writes") {
+  SeededNodes nodes;
+  for (const char* name : {"a", "b", "c", "d", "e", "f"}) nodes.Add(name, {"all"}, 6);
+  REQUIRE(nodes.BecomesWhole());
+  const std::string written = nodes.Write();
+  for (const char* name : {"g", "h", "i", "j"}) nodes.Add(name, {"all"}, 6);
+  REQUIRE(nodes.BecomesWhole());
+  const ShardId shard = nodes.View("a")->OwnerOf(SlotId{0})->shard;
+  std::vector<Name> lost;
+  for (const Name& name : nodes.cluster.names()) {
+    if (nodes.View(name)->self().shard == shard) lost.push_back(name);
+  }
+  // One after the other, so that the voters are replaced.
+  for (const Name& name : lost) {
+    nodes.cluster.Crash(name);
+    nodes.cluster.Advance(Seconds(3));
+  }
+  nodes.Add("k", {"all"}, 6);
+  nodes.cluster.Advance(Seconds(8));
+  CHECK(nodes.View("k")->self().shard == shard);
+  CHECK(nodes.View("k")->self().role == Role::kReplica);
+  for (const Name& name : lost) nodes.Restart(name);
+  CHECK(nodes.Write().starts_with(written));
+}
+
+TEST_CASE("Founders do not go on without one that is cut off, and may found with others") {
+  SeededNodes nodes;
+  for (const Name& name : kThree) nodes.Add(name, {"all"}, 3);
+  AdvanceFinelyUntil(nodes, [&] { return !FirstOwner(nodes).empty(); });
+  nodes.cluster.Advance(Milliseconds(2));
+  nodes.cluster.Partition({{"a", "b"}});
+  for (const char* name : {"d", "e"}) nodes.Add(name, {"all"}, 3);
+  nodes.cluster.Advance(Seconds(25));
+  CHECK(nodes.View("a")->record() == nullptr);
+  CHECK(nodes.View("c")->record() != nullptr);
+  nodes.cluster.Heal();
+  CHECK(nodes.BecomesWhole());
+  CHECK(nodes.clusters.size() == 1);
+}
+
+// Starts nodes within a second, and strikes them around the moment of the founding. The faults stay
+// within what the manual promises: `expect` is more than half of the nodes, where each lost disk
+// makes one more, and a majority of the founders keeps its disks.
+class RandomFounding {
+ public:
+  explicit RandomFounding(uint64_t seed) : nodes_(seed) {
+    const auto count = static_cast<int>(3 + rng_.Below(5));
+    expect_ = std::max(3, count - static_cast<int>(rng_.Below((count + 1) / 2)));
+    wipes_ = std::min(1, 2 * expect_ - 1 - count);
+    LinkFaults slow;
+    slow.latency = rng_.Between({}, Milliseconds(rng_.Chance(300) ? 60 : 3));
+    slow.jitter = slow.latency;
+    cluster_.SetDefaultFaults(slow);
+    std::vector<Name> names;
+    for (int i = 0; i < count; ++i) names.push_back(absl::StrCat("n", i));
+    const bool one_name = rng_.Chance(500);
+    const std::vector<Name> some(names.begin(), names.begin() + expect_);
+    for (const Name& name : names) {
+      nodes_.Add(name, one_name ? std::vector<Name>{"all"} : some, expect_);
+      cluster_.SetDiskFaults(name, {rng_.Between({}, Milliseconds(rng_.Chance(200) ? 80 : 5))});
+      if (rng_.Chance(150)) Partition();
+      cluster_.Advance(rng_.Between({}, Milliseconds(rng_.Chance(200) ? 1200 : 100)));
+    }
+  }
+
+  void Run() {
+    for (int round = 0; round < 3; ++round) {
+      const uint64_t moment = rng_.Below(3);
+      const auto has_come = [&] {
+        return moment == 0 || (moment == 1 ? !FirstOwner(nodes_).empty() : !nodes_.clusters.empty());
+      };
+      cluster_.AdvanceUntil(has_come, Seconds(4));
+      cluster_.Advance(rng_.Between({}, Milliseconds(rng_.Chance(500) ? 30 : 400)));
+      for (uint64_t i = rng_.Below(3); i < 3; ++i) Strike();
+      nodes_.WriteEverywhere(SlotId{0}, absl::StrCat("(", round, ")"));
+      cluster_.Advance(rng_.Between({}, Seconds(rng_.Chance(100) ? 30 : 4)));
+      if (rng_.Chance(700)) Mend();
+    }
+    Mend();
+    const bool whole = nodes_.BecomesWhole(Seconds(60));
+    std::string notices;
+    for (const auto& [name, machine] : nodes_.machines) notices += name + ":\n" + machine.notices;
+    INFO(notices);
+    CHECK(nodes_.clusters.size() == 1);
+    CHECK(whole);
+    const std::string content = nodes_.Write();
+    CHECK_FALSE(content.empty());
+    for (const auto& [record, answer] : nodes_.acknowledged) CHECK(content.starts_with(answer));
+    CHECK_FALSE(nodes_.Write(SlotId{kSlotCount - 1}).empty());
+  }
+
+ private:
+  void Partition() {
+    std::vector<Name> side = cluster_.names();
+    std::erase_if(side, [this](const Name&) { return rng_.Chance(500); });
+    cluster_.Partition({side});
+  }
+  void Strike() {
+    const std::vector<Name> names = cluster_.names();
+    Name victim = rng_.Chance(500) ? FirstOwner(nodes_) : "";
+    if (victim.empty()) victim = names[rng_.Below(names.size())];
+    const uint64_t kind = rng_.Below(4);
+    if (kind == 0) return Partition();
+    if (!cluster_.Running(victim)) return;
+    if (kind == 1) return cluster_.Pause(victim);
+    cluster_.Crash(victim, /*lose_unsynced=*/true, /*host_gone=*/rng_.Chance(300));
+    if (kind == 2 && wipes_-- > 0) nodes_.Wipe(victim);
+    if (rng_.Chance(300)) cluster_.Readdress(victim);
+    if (rng_.Chance(500)) nodes_.Restart(victim);
+  }
+  void Mend() {
+    const LinkFaults slow = cluster_.default_faults();
+    cluster_.Heal();
+    cluster_.SetDefaultFaults(slow);
+    for (const Name& name : cluster_.names()) {
+      if (!cluster_.Running(name)) nodes_.Restart(name);
+      if (cluster_.Paused(name)) cluster_.Resume(name);
+    }
+  }
+
+  SeededNodes nodes_;
+  Cluster& cluster_ = nodes_.cluster;
+  Rng& rng_ = nodes_.rng;
+  int expect_, wipes_;
+};
+
+uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
+  const char* text = std::getenv(name);
+  uint64_t number = 0;
+  return text != nullptr && absl::SimpleAtoi(text, &number) ? number : otherwise;
+}
+
+TEST_CASE("Nodes with seeds make one cluster under delays, crashes, lost disks and partitions") {
+  const uint64_t first = NumberFromEnvironment("CLUSTERKIT_FIRST_SEED", 1);
+  const uint64_t runs = NumberFromEnvironment("CLUSTERKIT_RUNS", 12);
+  for (uint64_t seed = first; seed < first + runs; ++seed) {
+    INFO("repeat with CLUSTERKIT_FIRST_SEED=" << seed << " CLUSTERKIT_RUNS=1 CLUSTERKIT_TRACE=1");
+    RandomFounding(seed).Run();
+  }
+}
+
+}  // namespace
+}  // namespace clusterkit::sim
