@@ -192,9 +192,11 @@ void SeedJoining::WatchPrimary(const ClusterView& view, bool has_data) {
   }
   Node& node = host_.node();
   const Instant now = host_.Now();
-  // Replicas that have data go first.
   if (!rescue_ || rescue_->term != primary->term) {
-    rescue_ = Rescue{primary->term, host_.Draw(), now + node.options().node_timeout};
+    // Replicas that have data go first. Those that have never heard the primary go last, because
+    // they would begin with safe writes only when it is retired.
+    const int turn = primary->safe_writes ? 1 : 2;
+    rescue_ = Rescue{primary->term, host_.Draw(), now + turn * node.options().node_timeout};
   }
   if (now < rescue_->next_try || rescue_->refused || node.options().no_failover) return;
   rescue_->stands = true;

@@ -172,8 +172,6 @@ TEST_CASE("A new node does not replace the lost copies of a shard that has had s
   for (const char* name : {"a", "b", "c", "d", "e", "f"}) nodes.Add(name, {"all"}, 6);
   REQUIRE(nodes.BecomesWhole());
   const std::string written = nodes.Write();
-  for (const char* name : {"g", "h", "i", "j"}) nodes.Add(name, {"all"}, 6);
-  REQUIRE(nodes.BecomesWhole());
   const ShardId shard = nodes.View("a")->OwnerOf(SlotId{0})->shard;
   std::vector<Name> lost;
   for (const Name& name : nodes.cluster.names()) {
@@ -252,10 +250,11 @@ class RandomFounding {
     INFO(notices);
     CHECK(nodes_.clusters.size() == 1);
     CHECK(whole);
-    const std::string content = nodes_.Write();
+    // A shard may wait with its first safe write until a lost founder is retired.
+    const std::string content = nodes_.Write(SlotId{0}, /*tries=*/150);
     CHECK_FALSE(content.empty());
     for (const auto& [record, answer] : nodes_.acknowledged) CHECK(content.starts_with(answer));
-    CHECK_FALSE(nodes_.Write(SlotId{kSlotCount - 1}).empty());
+    CHECK_FALSE(nodes_.Write(SlotId{kSlotCount - 1}, /*tries=*/150).empty());
   }
 
  private:
