@@ -1,99 +1,130 @@
 /*
- * Three founders make a new cluster, and may lose their state files.  Founder n has the number n
- * at first, and the number 3 + n after the loss.  A set of numbers is given by bits.  Numbers and
- * pledges may be heard long after they were told.  A founder's list of voters is its set.
+ * Nodes with seeds make a new cluster, and may lose their state files.  Machine n has the number n
+ * at first, and the number NODES + n after the loss.  A set of numbers is given by bits.
  *
- * A cluster that has committed may have further members.  They dial the founders for ever, and a
- * founder that listens hears them unless it is cut off (CUT_OFF).
+ * Pledges, forgetting and the sharing out of slots only choose the founders, so here a node may
+ * seal any set that is large enough and has a seed, also one with lost numbers.  The seal is that
+ * of switch.pml, whose voters decide as one here.  A seal is heard long after its file was lost.
  *
- * F1  At most one cluster commits a version.
- * F2  If at most one file is lost, all founders end in one cluster that has committed.
+ * Members dial the seeds for ever, and a node that listens hears them unless it is cut off
+ * (CUT_OFF).
+ *
+ * F1  No cluster begins while a node of another one lives.
+ * F2  If a majority of any founders keeps its files, nothing gets stuck before all are in a cluster.
  */
 
+#ifndef NODES
+#define NODES 4
+#endif
+#ifndef EXPECT
+#define EXPECT 3
+#endif
 #ifndef LOSSES
-#define LOSSES 2
+#define LOSSES 1
+#endif
+#ifndef SEEDS                           /* machines, by bits */
+#define SEEDS 31
 #endif
 
 #define IN(set, n) ((set) >> (n) & 1)
-#define SIZE(s)    (IN(s, 0) + IN(s, 1) + IN(s, 2) + IN(s, 3) + IN(s, 4) + IN(s, 5))
-#define NUMBER(n)  ((n) + 3 * IN(lost, n))
-#define MINE       (1 << NUMBER(_pid))
+#define FOUR(s, n) (IN(s, n) + IN(s, n + 1) + IN(s, n + 2) + IN(s, n + 3))
+#define SIZE(s)    (FOUR(s, 0) + FOUR(s, 4))
+#define NUMBER(n)  ((n) + NODES * IN(lost, n))
+#define ME         NUMBER(_pid)
+#define LIVING     (((1 << NODES) - 1 & ~lost) | lost << NODES)
+#define EVER       ((1 << NODES) - 1 | lost << NODES)
 
-byte lost, listened;                    /* founders, by bits */
-byte known[3] = {1, 2, 4};              /* the number last heard from each address */
-byte pledge[3];                         /* saved */
-byte pledged[64];                       /* by set: the numbers that have ever pledged to it */
-byte cluster[3];                        /* the set that founded it */
-byte committed;
+byte lost, listened;                    /* machines, by bits */
+byte seal[8];                           /* by number: a set; saved */
+byte cluster[8];                        /* by number: the set that founded it */
+byte choice;                            /* 0 between steps */
 
 bool F1 = true, F2 = true;
 
-#define HOLDS(n)  (cluster[n] == cluster[_pid] && IN(cluster[n], NUMBER(n)))
-#define IS_FREE   (cluster[_pid] == 0)
-#define SMALLEST  ((pledge[_pid] & (MINE - 1)) == 0)
+#define HAVE(a, s) ((a[0] == s) | (a[1] == s) << 1 | (a[2] == s) << 2 | (a[3] == s) << 3 | \
+                    (a[4] == s) << 4 | (a[5] == s) << 5 | (a[6] == s) << 6 | (a[7] == s) << 7)
+#define MEMBERS     (LIVING & ~HAVE(cluster, 0))
+#define SEALED      HAVE(seal, seal[ME])
+#define MOST(s)     (2 * SIZE((s) & seal[ME]) > SIZE(seal[ME]))
+#define IS_FREE     (cluster[ME] == 0 && seal[ME] == 0)
 
 #ifdef NO_FOUNDER_COUNT                 /* those that the name has resolved to so far */
-#define COMPLETE true
+#define ENOUGH true
 #else
-#define COMPLETE (SIZE(known[_pid]) == 3)
+#define ENOUGH (SIZE(choice) >= EXPECT)
 #endif
 
-#ifdef NO_PLEDGES
-#define AGREED true
+#ifdef NEEDS_NO_SEED
+#define HAS_SEED true
 #else
-#define AGREED (pledged[pledge[_pid]] == pledge[_pid])
+#define HAS_SEED ((choice | choice >> NODES) & SEEDS & (1 << NODES) - 1)
 #endif
 
-#ifdef PLEDGES_ONCE
-#define MAY_PLEDGE (pledge[_pid] == 0)
+#ifdef LEAVES_OUT                       /* as the switch of a running cluster does */
+#define AGREED MOST(SEALED)
 #else
-#define MAY_PLEDGE (pledge[_pid] != known[_pid])
+#define AGREED (SEALED == seal[ME])
+#endif
+
+#ifdef NEVER_ABANDONS
+#define MAY_ABANDON false
+#else
+#define MAY_ABANDON MOST(LIVING)
 #endif
 
 #ifdef CUT_OFF
 #define IS_DIALLED false
 #else
-#define IS_DIALLED (committed != 0)
+#define IS_DIALLED (MEMBERS != 0)
 #endif
 
-inline join(set) {
-  printf("founder %d saves the record of the cluster %d\n", _pid, set);
-  cluster[_pid] = set; pledge[_pid] = 0; known[_pid] = 0;
-  if
-  :: 2 * (HOLDS(0) + HOLDS(1) + HOLDS(2)) > SIZE(cluster[_pid]) ->
-       printf("the cluster %d COMMITS\n", cluster[_pid]);
-       F1 = committed == 0 || committed == cluster[_pid]; assert(F1); committed = cluster[_pid]
-  :: else
-  fi
+/* The founders learn of the decision later, and do nothing until then. */
+inline decide(outcome) {
+  choice = SEALED;
+  for (i : 0 .. 7) {
+    if
+    :: IN(choice, i) -> cluster[i] = outcome; seal[i] = 0
+    :: else
+    fi
+  }
+  choice = 0; i = 0; set = 0
 }
 
-/* A founder knows that a number from after the loss has replaced the one from before. */
-#define WITH_FOUNDER(n) \
-  :: d_step { IS_FREE && (known[_pid] & 9 << n) == 0 -> \
-       printf("founder %d hears the number %d\n", _pid, n); known[_pid] = known[_pid] | 1 << n } \
-  :: d_step { IS_FREE && IN(lost, n) && !IN(known[_pid], 3 + n) -> \
-       printf("founder %d hears the number %d\n", _pid, 3 + n); \
-       known[_pid] = known[_pid] & ~(1 << n) | 8 << n } \
-  :: d_step { IS_FREE && cluster[n] != 0 && (cluster[n] & MINE) != 0 -> join(cluster[n]) }
+#define ADD(n) if :: IN(EVER, n) -> choice = choice | 1 << n :: true fi;
 
-active [3] proctype Founder() {
+active [NODES] proctype Node() {
+  byte i, set;
 end:
   do
-  WITH_FOUNDER(0) WITH_FOUNDER(1) WITH_FOUNDER(2)
-  :: d_step { IS_FREE && committed != 0 -> join(committed) }
   :: d_step { IS_FREE && !IN(listened, _pid) && !IS_DIALLED ->
-       printf("founder %d listens, and nobody dials it\n", _pid); listened = listened | 1 << _pid }
-  :: d_step { IS_FREE && IN(listened, _pid) && COMPLETE && MAY_PLEDGE ->
-       printf("founder %d pledges itself to the set %d\n", _pid, known[_pid]);
-       pledge[_pid] = known[_pid]; pledged[known[_pid]] = pledged[known[_pid]] | MINE }
-  :: d_step { IS_FREE && pledge[_pid] != 0 && SMALLEST && AGREED -> join(pledge[_pid]) }
+       printf("node %d listens, and nobody dials it\n", ME); listened = listened | 1 << _pid }
+  :: atomic { IS_FREE && IN(listened, _pid) ->
+       choice = 1 << ME; ADD(0) ADD(1) ADD(2) ADD(3) ADD(4) ADD(5) ADD(6) ADD(7)
+       if
+       :: ENOUGH && HAS_SEED -> printf("node %d seals the set %d\n", ME, choice); seal[ME] = choice
+       :: else
+       fi;
+       choice = 0 }
+  :: d_step { seal[ME] != 0 && AGREED && MOST(SEALED & LIVING) ->
+       printf("the cluster %d BEGINS\n", seal[ME]);
+       F1 = MEMBERS == 0; assert(F1); set = seal[ME]; decide(set) }
+  :: d_step { seal[ME] != 0 && MAY_ABANDON ->
+       printf("the founding %d is abandoned\n", seal[ME]); decide(0) }
+#ifdef FORGETS_SEAL                     /* the others have heard of the seal, and count it */
+  :: d_step { cluster[ME] != 0 && IN(cluster[ME], ME) ->
+       printf("node %d has not heard of the outcome, and goes on without its seal\n", ME);
+       cluster[ME] = 0 }
+#endif
+  :: d_step { cluster[ME] == 0 && MEMBERS != 0 ->
+       do
+       :: IN(MEMBERS, i) -> break
+       :: else -> i++
+       od;
+       printf("node %d joins the cluster %d\n", ME, cluster[i]);
+       cluster[ME] = cluster[i]; seal[ME] = 0; i = 0 }
   :: d_step { !IN(lost, _pid) && SIZE(lost) < LOSSES ->
-       printf("founder %d loses its file\n", _pid);
-       lost = lost | 1 << _pid; listened = listened & ~(1 << _pid);
-       known[_pid] = MINE; pledge[_pid] = 0; cluster[_pid] = 0 }
-  :: _pid == 0 && timeout ->
-       F2 = SIZE(lost) > 1 || committed != 0 && cluster[0] == committed &&
-            cluster[1] == committed && cluster[2] == committed;
-       assert(F2); break
+       printf("node %d loses its file\n", _pid);
+       cluster[_pid] = 0; lost = lost | 1 << _pid; listened = listened & ~(1 << _pid) }
+  :: _pid == 0 && timeout -> F2 = 2 * LOSSES >= EXPECT || MEMBERS == LIVING; assert(F2); break
   od
 }

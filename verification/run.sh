@@ -192,12 +192,15 @@ generation | PLEDGED_GOES_ON     | G2   | -DPLEDGED_GOES_ON
 generation | PLEDGE_TIMES_OUT    | G2   | -DPLEDGE_TIMES_OUT
 generation | ASKS_NO_PLEDGES     | G3   | -DCUTS=1 -DASKS_NO_PLEDGES
 generation | MAKERS_PLEDGE       | G3   | -DCUTS=1 -DMAKERS_PLEDGE
-founding | -                   | pass |
-founding | ONE_LOSS            | pass | -DCUT_OFF -DLOSSES=1
-founding | NO_FOUNDER_COUNT    | F1   | -DLOSSES=1 -DNO_FOUNDER_COUNT
-founding | NO_PLEDGES          | F1   | -DCUT_OFF -DLOSSES=1 -DNO_PLEDGES
-founding | CUT_OFF             | F1   | -DCUT_OFF
-founding | PLEDGES_ONCE        | F2   | -DLOSSES=1 -DPLEDGES_ONCE
+founding | -                   | pass | -DCUT_OFF
+founding | SOLE_SEED           | pass | -DNODES=2 -DEXPECT=1 -DSEEDS=1
+founding | CUT_OFF             | F1   | -DNODES=2 -DEXPECT=1 -DSEEDS=1 -DCUT_OFF
+founding | NEEDS_NO_SEED       | F1   | -DNODES=2 -DEXPECT=1 -DSEEDS=1 -DNEEDS_NO_SEED
+founding | EXPECTS_HALF        | F1   | -DEXPECT=2 -DLOSSES=0
+founding | NO_FOUNDER_COUNT    | F1   | -DNODES=3 -DLOSSES=0 -DNO_FOUNDER_COUNT
+founding | LEAVES_OUT          | F1   | -DLOSSES=0 -DLEAVES_OUT
+founding | FORGETS_SEAL        | F1   | -DLOSSES=0 -DFORGETS_SEAL
+founding | NEVER_ABANDONS      | F2   | -DNODES=3 -DNEVER_ABANDONS
 '
 
 long_runs='

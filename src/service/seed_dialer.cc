@@ -18,8 +18,7 @@ namespace {
 
 // Between two lookups of a name, and two meetings at an address, at least.
 constexpr absl::Duration kBetweenTries = absl::Seconds(1);
-// A restarted node has its links to peers that have kept their addresses within this time.
-constexpr absl::Duration kOwnDials = absl::Milliseconds(500);
+constexpr absl::Duration kLongestOwnDial = absl::Seconds(2);
 // A voter dials so many lost members. The others need to find the cluster by their seeds.
 constexpr size_t kMostLost = 64;
 
@@ -55,17 +54,13 @@ void SeedDialer::Tick(const ClusterView& view) {
   for (size_t i = 0; i < seeds_.size(); ++i) LookUp(i, interval);
   const std::vector<Endpoint> lost = LostMembers(view);
   Review(lost, view);
-  if (view.nodes().size() > 1 && host_.Now() - began_ < kOwnDials) return;
   for (const Seed& seed : seeds_) {
     if (!seed.addresses) continue;
     // A name may have addresses at which nobody ever listens, such as those of IPv6.
     const bool again = searches || !Answers(seed);
     for (const Endpoint& bus : *seed.addresses) Meet(bus, again);
   }
-  for (const Endpoint& bus : lost) {
-    // The node dials a member by itself, and a link is seldom down for a whole tick.
-    if (host_.Now() > addresses_.at(bus).since) Meet(bus, /*again=*/true);
-  }
+  for (const Endpoint& bus : lost) Meet(bus, /*again=*/true);
 }
 
 void SeedDialer::LookUp(size_t index, absl::Duration interval) {
@@ -99,9 +94,16 @@ void SeedDialer::Review(const std::vector<Endpoint>& lost, const ClusterView& vi
     if (seed.addresses) wanted.insert(seed.addresses->begin(), seed.addresses->end());
   }
   std::erase_if(addresses_, [&](const auto& entry) { return !wanted.contains(entry.first); });
-  for (const Endpoint& bus : wanted) addresses_.try_emplace(bus, Address{.since = now});
+  // The node dials known peers by itself, and a Meet at the same time could break both links. A
+  // node that has taken a peer's address listens for twice as long.
+  const absl::Duration timeout = host_.node().options().HandshakeTimeout();
+  const Instant own_dial_ends = now + std::min(timeout / 2, kLongestOwnDial);
+  for (const Endpoint& bus : wanted) {
+    const bool may_be_known = view.nodes().size() > 1;
+    addresses_.try_emplace(bus, Address{State::kNew, now, may_be_known ? own_dial_ends : now});
+  }
   // No event names the address of a Meet that has succeeded, but one names that of each failure.
-  const absl::Duration verdict = host_.node().options().HandshakeTimeout() + kBetweenTries;
+  const absl::Duration verdict = timeout + kBetweenTries;
   for (auto& [bus, address] : addresses_) {
     if (address.state == State::kNamed) address.state = State::kSilent;
     if (address.state == State::kAsked && now - address.met_at > verdict) {
@@ -110,7 +112,9 @@ void SeedDialer::Review(const std::vector<Endpoint>& lost, const ClusterView& vi
   }
   for (const auto& node : view.nodes()) {
     const auto address = addresses_.find(node->bus);
-    if (address != addresses_.end() && IsReached(*node)) address->second.state = State::kNamed;
+    if (address == addresses_.end() || !IsReached(*node)) continue;
+    address->second.state = State::kNamed;
+    address->second.not_before = own_dial_ends;
   }
 }
 
@@ -126,8 +130,9 @@ void SeedDialer::Meet(const Endpoint& bus, bool again) {
   Address& address = addresses_.at(bus);
   const bool due =
       address.state == Address::State::kNew || (again && address.state == Address::State::kSilent);
-  if (!due || host_.Now() - address.met_at < kBetweenTries) return;
+  if (!due || host_.Now() < address.not_before) return;
   address.met_at = host_.Now();
+  address.not_before = address.met_at + kBetweenTries;
   address.state = Address::State::kAsked;
   if (!host_.node().Meet(bus).ok()) address.state = Address::State::kSilent;
 }

@@ -39,6 +39,7 @@ class SeedDialer {
     // kNamed: a living node names itself so. kAnswered: a node did that has another name.
     enum class State : uint8_t { kNew, kAsked, kSilent, kNamed, kAnswered } state = State::kNew;
     Instant since;
+    Instant not_before = Instant::InfinitePast();  // For the next Meet.
     Instant met_at = Instant::InfinitePast();
   };
   struct Seed {

@@ -69,10 +69,13 @@ absl::Status SeedJoining::Start() {
     return absl::FailedPreconditionError(
         "a cluster with seeds keeps a record: set Options::allow_record, or name founders instead");
   }
+  if (options.voting == Voting::kWithSlots) {
+    return absl::FailedPreconditionError(
+        "each founder must vote, or the new cluster would not survive the loss of a primary: start "
+        "the node with Voting::kAlways or kWitness");
+  }
   options.min_copies = std::min(options.min_copies, told_.copies);
   options.min_copies_rises = true;
-  // Each founder is a voter of the first record, which then survives the loss of a primary.
-  if (options.voting == Voting::kWithSlots) options.voting = Voting::kAlways;
   const std::shared_ptr<const ClusterView> view = host_.View();
   founding_ = !KnowsCluster(*view);
   told_.host = view->self().bus.host;

@@ -120,7 +120,7 @@ SeedDecision FoundCluster(const Seeding& seeding, const ClusterView& view) {
     const std::optional<SeedTag> tag = node.get() == &view.self() ? tell : SeedTag::Of(*node);
     if (node->health != Health::kOnline) {
       failed.push_back(node->id);
-    } else if (tag && node->linked) {
+    } else if (tag) {
       founders.push_back({node.get(), *tag});
     } else {
       return {WaitForOthers{absl::StrCat(

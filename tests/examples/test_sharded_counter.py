@@ -58,6 +58,24 @@ class ShardedCounter(ExampleTest):
         self.programs[other].kill()
         wait_until(lambda: self.count("INCR", "apples") > before + 1, 30, "the copy is needed")
 
+    def test_seeds_found_one_cluster_that_later_and_wiped_nodes_join(self) -> None:
+        a, b, c, later = self.ports = free_ports(4)
+        seeds = {a: f"{c},{b},{a},{b}", b: f"localhost:{a},localhost:{b},localhost:{c}",
+                 c: f"{a},{b},127.0.0.1:{c}", later: f"localhost:{c}"}
+
+        def start(port: int) -> Program:
+            return self.start("sharded_counter", port, f"--seeds={seeds[port]}",
+                              f"--zone=z{port}", "--cluster-name=shop")
+
+        programs = {port: start(port) for port in (a, b, c)}
+        wait_until(lambda: self.count("INCR", "apples"), 60, "the founders count")
+        before = self.count("GET", "apples")
+        start(later).wait_for(f"zone z{a}")
+        programs[a].kill()
+        (self.directory / f"nodes-{a}.conf").unlink()
+        start(a).wait_for(r"is replica of .*\(command")
+        wait_until(lambda: self.count("INCR", "apples") > before, 30, "the count goes on")
+
     def test_a_node_that_is_told_to_end_hands_over_first(self) -> None:
         self.form(3)
         before = self.count("GET", "apples")

@@ -178,6 +178,7 @@ class SeededNodes {
   static Options BaseOptions() {
     Options options = Options::Loopback();
     options.safe_writes = true;
+    options.voting = Voting::kAlways;
     return options;
   }
 

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "absl/strings/match.h"
@@ -36,7 +37,7 @@ Name FirstOwner(SeededNodes& nodes) {
 }
 
 void AdvanceFinelyUntil(SeededNodes& nodes, const std::function<bool()>& done) {
-  for (int i = 0; i < 10000 && !done(); ++i) nodes.cluster.Advance(Milliseconds(1));
+  for (int i = 0; i < 100000 && !done(); ++i) nodes.cluster.Advance(absl::Microseconds(50));
 }
 
 TEST_CASE("A founding waits for distinct nodes, and says so") {
@@ -203,6 +204,71 @@ TEST_CASE("Founders do not go on without one that is cut off, and may found with
   nodes.cluster.Heal();
   CHECK(nodes.BecomesWhole());
   CHECK(nodes.clusters.size() == 1);
+}
+
+TEST_CASE("A founder that has sealed a founding goes to no other one") {
+  SeededNodes nodes;
+  for (const Name& name : kThree) nodes.Add(name, {"all"}, 3);
+  AdvanceFinelyUntil(nodes, [&] { return !nodes.clusters.empty(); });
+  const auto has_not_heard = [&](const Name& name) { return !nodes.View(name)->record(); };
+  const auto sealed = std::ranges::find_if(kThree.rbegin(), kThree.rend(), has_not_heard);
+  REQUIRE(sealed != kThree.rend());
+  nodes.cluster.Crash(*sealed);
+  nodes.Restart(*sealed);
+  for (const char* name : {"d", "e"}) nodes.Add(name, {"all"}, 3);
+  nodes.cluster.Partition({{*sealed, "d", "e"}});
+  nodes.cluster.Advance(Seconds(8));
+  CHECK(absl::StrContains(nodes.machines[*sealed].notices, "has sealed a founding"));
+  nodes.cluster.Heal();
+  CHECK(nodes.BecomesWhole());
+  nodes.cluster.Advance(Seconds(3));
+  CHECK(nodes.View(*sealed)->nodes().size() == 5);
+  CHECK(nodes.clusters.size() == 1);
+}
+
+TEST_CASE("Founders say so if they differ in their copies") {
+  SeededNodes nodes;
+  nodes.machines["b"].seeds.copies = 2;
+  AddThree(nodes);
+  nodes.cluster.Advance(Seconds(4));
+  CHECK(absl::StrContains(nodes.machines["a"].notices, "start all founders with the same number"));
+}
+
+TEST_CASE("Join refuses what cannot work, and uses a bounded number of addresses") {
+  SeededNodes nodes;
+  nodes.Add("a", {});
+  nodes.cluster.Advance(Milliseconds(1));
+  Service& service = *nodes.machines["a"].service;
+  Node& node = nodes.cluster.node("a");
+  Service::Seeds seeds{{{"many", 1}}};
+  const size_t addresses = Service::Seeds::kMaxAddresses + GENERATE(0, 1);
+  seeds.look_up = [&](const Endpoint&, const Service::Seeds::Found& found) {
+    std::vector<Endpoint> buses;
+    for (size_t i = 0; i < addresses; ++i) buses.push_back({absl::StrCat("10.9.0.", i + 1), 1});
+    found(buses);
+  };
+  CHECK(absl::IsInvalidArgument(service.Join({})));
+  CHECK(absl::IsInvalidArgument(service.Join({seeds.buses, /*expect=*/-1})));
+  CHECK(absl::IsInvalidArgument(service.Join({seeds.buses, 1, /*copies=*/0})));
+  const Options usual = node.options();
+  Options full = usual, voteless = usual;
+  for (size_t i = 0; i < NodeDetails::kMaxPairs; ++i) full.details.metadata[absl::StrCat(i)] = "";
+  voteless.voting = Voting::kWithSlots;
+  for (const Options& options : {full, voteless}) {
+    REQUIRE(node.Reconfigure(options).ok());
+    CHECK_FALSE(service.Join(seeds).ok());
+    CHECK_FALSE(node.options().min_copies_rises);
+  }
+  REQUIRE(node.Reconfigure(usual).ok());
+  REQUIRE(service.Join(seeds).ok());
+  CHECK(absl::IsFailedPrecondition(service.Join(seeds)));
+  service.Join({}, 2);
+  std::set<Endpoint> dialled;
+  nodes.cluster.AddEventSink([&](const Cluster::TracedEvent& traced) {
+    if (const auto* failed = std::get_if<MeetFailed>(&traced.event)) dialled.insert(failed->bus);
+  });
+  nodes.cluster.Advance(Seconds(2));
+  CHECK(dialled.size() == Service::Seeds::kMaxAddresses);
 }
 
 // Starts nodes within a second, and strikes them around the moment of the founding. The faults stay

@@ -14,9 +14,13 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
 #include "contract/raw_socket.h"
 #include "contract/temp_dir.h"
 #include "server/founders.h"
+#include "server/seeds.h"
+#include "service/seed_joining.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 
@@ -120,6 +124,77 @@ TEST_CASE("A founder finds itself in the list under another name") {
   ServerOptions options = *FromWords({"7001", "localhost:7002", "localhost:7001"});
   CHECK(FounderBuses(options).value() ==
         std::vector<Endpoint>{{"localhost", 17002}, {"127.0.0.1", 17001}});
+}
+
+TEST_CASE("A command line names seeds, with three copies unless it says otherwise") {
+  const auto options = FromWords({"7001", "--seeds=7002,db:7001", "--seeds", "DB:7001", "--zone=b",
+                                  "--cluster-name", "shop"});
+  REQUIRE(options.ok());
+  CHECK(options->seeds == std::vector<Endpoint>{{"127.0.0.1", 7002}, {"db", 7001}, {"DB", 7001}});
+  CHECK((options->zone == "b" && options->cluster_name == "shop" && options->copies == 3));
+  CHECK(CheckedSeeds(*SeedBuses(*options))->expect == 2);
+  const auto two = SeedBuses(*FromWords({"7001", "--copies=2", "--seeds=7001", "--expect=5"}));
+  CHECK((two->copies == 2 && two->expect == 5));
+  CHECK(FromWords({"7001", "7001"})->copies == 2);
+  ServerOptions fields;
+  fields.seeds = {{"127.0.0.1", 7001}};
+  CHECK(SeedBuses(fields)->copies == 3);
+  fields.copies = 5;
+  CHECK(SeedBuses(fields)->copies == 5);
+}
+
+TEST_CASE("Seeds that cannot work are refused with the way out") {
+  const auto refusal = [](const std::string& word) {
+    const auto options = FromWords({"7001", "--seeds=7001", word.c_str()});
+    const std::string text(options.status().message());
+    return text.substr(0, text.find('\n'));
+  };
+  std::string most = "--seeds=7001";
+  for (int port = 7002; port <= 7064; ++port) absl::StrAppend(&most, ",", port);
+  const std::vector<std::pair<std::string, std::string>> cases = {
+      {"7002", "leave --seeds out"},
+      {"--no-record", "leave out --no-record"},
+      {"--seeds=", "HOST:PORT"},
+      {"--seeds=,", "HOST:PORT"},
+      {"--seeds=db", "HOST:PORT"},
+      {"--seeds=a b:1", "without spaces"},
+      {"--seeds=0", "1 to 55535"},
+      {"--seeds=55536", "1 to 55535"},
+      {most + ",7065", "1 to 64"},
+      {"--expect=0", "1 or more"},
+      {"--expect=1025", "1 to 1024"},
+      {"--zone=", "a name"},
+      {"--zone=a\tb", "control characters"},
+      {"--zone=" + std::string(513, 'z'), "at most 512"},
+      {"--cluster-name=" + std::string(65, 'n'), "at most 64"}};
+  for (const auto& [word, way_out] : cases) CHECK_THAT(refusal(word), Catch::Contains(way_out));
+  for (const std::string& word : {most, std::string("--expect=1024"),
+                                  "--zone=" + std::string(512, 'z'),
+                                  "--cluster-name=" + std::string(64, 'n')}) {
+    CHECK(refusal(word).empty());
+  }
+  CHECK(absl::StrContains(FromWords({"7001", "--expect=3"}).status().message(), "name some with"));
+  CHECK(absl::IsFailedPrecondition(SeedBuses(*FromWords({"7001", "--seeds=10.0.0.2:1"})).status()));
+  ServerOptions twice = *FromWords({"7001", "--zone=a"});
+  twice.node.details.metadata[NodeDetails::kZone] = "b";
+  TextMachine machine;
+  CHECK(absl::IsInvalidArgument(Server::Start(twice, &machine).status()));
+}
+
+TEST_CASE("A lookup does not hold the loop, and spells this node as it spells itself") {
+  uv_loop_t loop;
+  uv_loop_init(&loop);
+  const ServerOptions options = *FromWords({"localhost:7001"});
+  for (const char* host : {"127.0.0.1", "localhost"}) {
+    std::vector<Endpoint> buses;
+    SeedLookups lookups(&loop, options);
+    lookups.LookUp({host, 17001}, [&](std::vector<Endpoint> found) { buses = std::move(found); });
+    CHECK(buses.empty());
+    while (buses.empty() && uv_run(&loop, UV_RUN_ONCE) != 0) continue;
+    CHECK(std::ranges::count(buses, Endpoint{"localhost", 17001}) > 0);
+  }
+  uv_run(&loop, UV_RUN_DEFAULT);
+  CHECK(uv_loop_close(&loop) == 0);
 }
 
 TEST_CASE("A client that sends much at once and ends its side gets all its answers") {

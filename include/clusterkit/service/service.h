@@ -141,14 +141,14 @@ class Service : public Observer {
   // for. A node that has its place from before a restart keeps it. Members go on dialling seeds
   // that do not answer. docs/service.md tells what can still found two clusters.
   //
-  // Sets Options::min_copies_rises, lowers min_copies to `copies`, and has the node vote. Until
-  // there is a cluster it also overrides retire_after, forget_ban and allow_replica_migration. So
-  // base each Node::Reconfigure on Node::options(). The node's Dialect and StateStore must carry a
-  // record, or the founding never ends.
+  // Sets Options::min_copies_rises, and lowers min_copies to `copies`. Until there is a cluster it
+  // also overrides retire_after, forget_ban and allow_replica_migration. So base each
+  // Node::Reconfigure on Node::options(). The node's Dialect and StateStore must carry a record, or
+  // the founding never ends.
   //
   // An error changes nothing. InvalidArgument: `seeds` is out of range, or the node's metadata has
-  // no room for kSeeking. FailedPrecondition: before Start(), after another Join(), or without
-  // Options::allow_record.
+  // no room for kSeeking. FailedPrecondition: before Start(), after another Join(), without
+  // Options::allow_record, or with Voting::kWithSlots.
   absl::Status Join(Seeds seeds);
   void Tick();
   void OnEvent(const Event& event, Instant now) override;
