@@ -99,14 +99,14 @@ std::string WhyNoPledge(const Seeding& seeding, const std::vector<Seeker>& found
     }
     expect = std::max(expect, tag.expect);
   }
-  if (founders.size() == 1 && !seeding.is_seed) {
-    return "this node is none of its seeds, and waits for one of them: start a seed, or list this "
-           "node's own address if it is to found a cluster";
-  }
   if (std::cmp_less(founders.size(), expect)) {
     return absl::StrCat("this node has found no cluster, and ", founders.size(), " of the ", expect,
                         " distinct nodes that a founding needs: start more nodes, correct the "
                         "seeds, or expect fewer (--expect)");
+  }
+  if (founders.size() == 1 && !seeding.is_seed) {
+    return "this node is none of its seeds, and waits for one of them: start a seed, or list this "
+           "node's own address if it is to found a cluster";
   }
   return seeding.listens ? "this node listens for a cluster before it founds one" : "";
 }

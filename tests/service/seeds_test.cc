@@ -209,10 +209,18 @@ TEST_CASE("Founders do not go on without one that is cut off, and may found with
 TEST_CASE("A founder that has sealed a founding goes to no other one") {
   SeededNodes nodes;
   for (const Name& name : kThree) nodes.Add(name, {"all"}, 3);
-  AdvanceFinelyUntil(nodes, [&] { return !nodes.clusters.empty(); });
-  const auto has_not_heard = [&](const Name& name) { return !nodes.View(name)->record(); };
-  const auto sealed = std::ranges::find_if(kThree.rbegin(), kThree.rend(), has_not_heard);
-  REQUIRE(sealed != kThree.rend());
+  // The smallest id controls the founding.
+  const auto sealed =
+      std::ranges::max_element(kThree, {}, [&](const Name& name) { return nodes.cluster.IdOf(name); });
+  AdvanceFinelyUntil(nodes, [&] {
+    const auto disk = nodes.cluster.DiskOf(*sealed);
+    return disk && !disk->record.empty();
+  });
+  for (const Name& name : kThree) {
+    if (name != *sealed) nodes.cluster.SetFaults(name, *sealed, {.cut = true});
+  }
+  nodes.cluster.Advance(Milliseconds(100));
+  REQUIRE(nodes.clusters.size() == 1);
   nodes.cluster.Crash(*sealed);
   nodes.Restart(*sealed);
   for (const char* name : {"d", "e"}) nodes.Add(name, {"all"}, 3);
