@@ -68,9 +68,9 @@ absl::Status CheckSeedOptions(const ServerOptions& options) {
         "--expect counts the nodes that seeds lead to: name some with --seeds, or leave it out");
   }
   if (!options.founders.empty()) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "there are seeds, and the founder ", Describe(options.founders.front()),
-        " too: join all addresses by commas in --seeds, or leave --seeds out"));
+    return absl::InvalidArgumentError(
+        absl::StrCat("there are seeds, and the founder ", Describe(options.founders.front()),
+                     " too: join all addresses by commas in --seeds, or leave --seeds out"));
   }
   if (!options.node.allow_record) {
     return absl::InvalidArgumentError(
@@ -102,7 +102,8 @@ void SeedLookups::LookUp(const Endpoint& seed, Service::Seeds::Found found) {
 
 void SeedLookups::Resolve(const Endpoint& seed, const std::string& host,
                           std::function<void(Hosts)> then) {
-  if (const auto address = uv::Address::FromLiteral(host, seed.port)) return then({address->Host()});
+  if (const auto address = uv::Address::FromLiteral(host, seed.port))
+    return then({address->Host()});
   auto done = [then = std::move(then)](const uv::Lookup::Answer& answer) mutable {
     Hosts hosts;
     if (answer.ok()) {

@@ -140,24 +140,24 @@ void SeedJoining::Carry(const SeedStep& step, const ClusterView& view) {
   Node& node = host_.node();
   const Instant now = host_.Now();
   if (!std::holds_alternative<MeetNodes>(step)) disagreed_since_.reset();
-  const Overloaded carry{
-      [&](const WaitForOthers& wait) { Explain(wait.why); },
-      [&](const MeetNodes& meet) {
-        Explain(meet.why);
-        if (!disagreed_since_) disagreed_since_ = now;
-        // The others may only be listening still.
-        if (now - *disagreed_since_ < 2 * node.options().HandshakeTimeout()) return;
-        disagreed_since_ = now;
-        for (const Endpoint& bus : meet.buses) node.Meet(bus).IgnoreError();
-      },
-      [&](const ForgetNodes& forget) { Forget(forget, view); },
-      [&](const TakeSlots& take) { node.AddSlots(take.slots).IgnoreError(); },
-      [&](const FollowPrimary& follow) {
-        if (now < next_command_) return;
-        next_command_ = now + node.options().RoundLength();
-        node.Replicate(follow.primary).IgnoreError();
-      },
-      [](const HasItsPlace&) {}};
+  const Overloaded carry{[&](const WaitForOthers& wait) { Explain(wait.why); },
+                         [&](const MeetNodes& meet) {
+                           Explain(meet.why);
+                           if (!disagreed_since_) disagreed_since_ = now;
+                           // The others may only be listening still.
+                           if (now - *disagreed_since_ < 2 * node.options().HandshakeTimeout())
+                             return;
+                           disagreed_since_ = now;
+                           for (const Endpoint& bus : meet.buses) node.Meet(bus).IgnoreError();
+                         },
+                         [&](const ForgetNodes& forget) { Forget(forget, view); },
+                         [&](const TakeSlots& take) { node.AddSlots(take.slots).IgnoreError(); },
+                         [&](const FollowPrimary& follow) {
+                           if (now < next_command_) return;
+                           next_command_ = now + node.options().RoundLength();
+                           node.Replicate(follow.primary).IgnoreError();
+                         },
+                         [](const HasItsPlace&) {}};
   std::visit(carry, step);
 }
 

@@ -54,7 +54,8 @@ std::vector<Nodes> DealShards(std::vector<Seeker> founders, int copies) {
     return std::make_tuple(ZoneOf(*one.node), one.tag.host, one.node->bus.port, one.node->id);
   });
   std::vector<Nodes> shards(std::max<size_t>(1, founders.size() / static_cast<size_t>(copies)));
-  for (size_t i = 0; i < founders.size(); ++i) shards[i % shards.size()].push_back(founders[i].node);
+  for (size_t i = 0; i < founders.size(); ++i)
+    shards[i % shards.size()].push_back(founders[i].node);
   // The first nodes of all shards are in one zone, which must not have all primaries.
   for (size_t i = 0; i < shards.size(); ++i) {
     std::swap(shards[i].front(), shards[i][i % shards[i].size()]);
@@ -75,8 +76,8 @@ SeedStep ShareOutSlots(const std::vector<Nodes>& shards, const ClusterView& view
     return WaitForOthers{"the founders have shared out the slots, and wait for their record"};
   }
   if (taker != &view.self()) {
-    return WaitForOthers{
-        absl::StrCat("this node waits until the founder ", Describe(taker->client), " takes slots")};
+    return WaitForOthers{absl::StrCat("this node waits until the founder ", Describe(taker->client),
+                                      " takes slots")};
   }
   SlotSet share;
   size_t wanted = std::max<size_t>(1, unowned / std::max<size_t>(1, lacking));

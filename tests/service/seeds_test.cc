@@ -106,7 +106,8 @@ TEST_CASE("Copies of a shard are in different zones, also those of nodes that co
     nodes.Add(name, {"all"}, 6, std::string(name, 1));
   }
   check_zones(3);
-  for (const char* name : {"v0", "v1", "w0", "w1"}) nodes.Add(name, {"y1"}, 0, std::string(name, 1));
+  for (const char* name : {"v0", "v1", "w0", "w1"})
+    nodes.Add(name, {"y1"}, 0, std::string(name, 1));
   check_zones(5);
 }
 
@@ -114,8 +115,8 @@ TEST_CASE("A sole seed that has lost its disk is dialled, and rejoins") {
   SeededNodes nodes;
   nodes.Add("a", {"a"});
   REQUIRE(nodes.BecomesWhole());
-  // Only b has a for a seed.
   const bool retired = GENERATE(false, true);
+  // The others dial a only while it is a member.
   nodes.Add("b", {"a"});
   for (const char* name : {"c", "d"}) nodes.Add(name, {"b"});
   REQUIRE(nodes.BecomesWhole());
@@ -129,8 +130,8 @@ TEST_CASE("A sole seed that has lost its disk is dialled, and rejoins") {
                                        Seconds(40)));
     nodes.cluster.Crash("b");
     nodes.Restart("b");
+    nodes.cluster.Advance(Seconds(3));
   }
-  nodes.cluster.Advance(Seconds(3));
   nodes.Restart("a");
   REQUIRE(nodes.BecomesWhole());
   CHECK(nodes.Write().starts_with(written));
@@ -210,8 +211,8 @@ TEST_CASE("A founder that has sealed a founding goes to no other one") {
   SeededNodes nodes;
   for (const Name& name : kThree) nodes.Add(name, {"all"}, 3);
   // The smallest id controls the founding.
-  const auto sealed =
-      std::ranges::max_element(kThree, {}, [&](const Name& name) { return nodes.cluster.IdOf(name); });
+  const auto sealed = std::ranges::max_element(
+      kThree, {}, [&](const Name& name) { return nodes.cluster.IdOf(name); });
   AdvanceFinelyUntil(nodes, [&] {
     const auto disk = nodes.cluster.DiskOf(*sealed);
     return disk && !disk->record.empty();
@@ -308,7 +309,8 @@ class RandomFounding {
     for (int round = 0; round < 3; ++round) {
       const uint64_t moment = rng_.Below(3);
       const auto has_come = [&] {
-        return moment == 0 || (moment == 1 ? !FirstOwner(nodes_).empty() : !nodes_.clusters.empty());
+        return moment == 0 ||
+               (moment == 1 ? !FirstOwner(nodes_).empty() : !nodes_.clusters.empty());
       };
       cluster_.AdvanceUntil(has_come, Seconds(4));
       cluster_.Advance(rng_.Between({}, Milliseconds(rng_.Chance(500) ? 30 : 400)));
