@@ -10,7 +10,7 @@
  * (CUT_OFF).
  *
  * F1  No cluster begins while a node of another one lives.
- * F2  If a majority of any founders keeps its files, nothing gets stuck before all are in a cluster.
+ * F2  If a majority of any founders keeps its files, nothing is stuck until all are in a cluster.
  */
 
 #ifndef NODES

@@ -3,8 +3,6 @@
 #ifndef CLUSTERKIT_SRC_SERVER_SEEDS_H_
 #define CLUSTERKIT_SRC_SERVER_SEEDS_H_
 
-#include <uv.h>
-
 #include <functional>
 #include <map>
 #include <memory>
@@ -45,7 +43,7 @@ class SeedLookups {
   uv_loop_t* const loop_;
   const ServerOptions& options_;
   std::map<Endpoint, std::unique_ptr<uv::Lookup>> lookups_;  // By seed.
-  std::set<Endpoint> closed_to_;  // Seeds of which the operator was told that.
+  std::set<Endpoint> closed_to_;  // Seeds at which the bus is closed, once that was said.
 };
 
 }  // namespace clusterkit

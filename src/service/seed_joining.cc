@@ -43,7 +43,8 @@ absl::StatusOr<Service::Seeds> CheckedSeeds(Service::Seeds seeds) {
     return std::pair(absl::AsciiStrToLower(bus.host), bus.port);
   };
   std::ranges::sort(buses, {}, key);
-  buses.erase(std::ranges::unique(buses, {}, key).begin(), buses.end());
+  const auto same = [&](const Endpoint& a, const Endpoint& b) { return key(a) == key(b); };
+  buses.erase(std::unique(buses.begin(), buses.end(), same), buses.end());
   if (buses.empty() || buses.size() > Seeds::kMaxSeeds) {
     return refuse(buses.size(), " seeds: name 1 to ", Seeds::kMaxSeeds,
                   " of the nodes, which tell of all others");

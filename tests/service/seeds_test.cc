@@ -252,8 +252,8 @@ TEST_CASE("Join refuses what cannot work, and uses a bounded number of addresses
   Service::Seeds seeds{{{"many", 1}}};
   const size_t addresses = Service::Seeds::kMaxAddresses + GENERATE(0, 1);
   seeds.look_up = [&](const Endpoint&, const Service::Seeds::Found& found) {
-    std::vector<Endpoint> buses;
-    for (size_t i = 0; i < addresses; ++i) buses.push_back({absl::StrCat("10.9.0.", i + 1), 1});
+    std::vector<Endpoint> buses(addresses);
+    for (size_t i = 0; i < addresses; ++i) buses[i] = {absl::StrCat("10.9.0.", i + 1), 1};
     found(buses);
   };
   CHECK(absl::IsInvalidArgument(service.Join({})));
@@ -293,8 +293,8 @@ class RandomFounding {
     slow.latency = rng_.Between({}, Milliseconds(rng_.Chance(300) ? 60 : 3));
     slow.jitter = slow.latency;
     cluster_.SetDefaultFaults(slow);
-    std::vector<Name> names;
-    for (int i = 0; i < count; ++i) names.push_back(absl::StrCat("n", i));
+    std::vector<Name> names(count);
+    for (int i = 0; i < count; ++i) names[i] = absl::StrCat("n", i);
     const bool one_name = rng_.Chance(500);
     const std::vector<Name> some(names.begin(), names.begin() + expect_);
     for (const Name& name : names) {
