@@ -80,6 +80,8 @@ class ShardedCounter(ExampleTest):
         self.form(3)
         before = self.count("GET", "apples")
         ended = self.owner("apples")
+        # Writes begin with two copies, and the successor needs the third.
+        self.programs[ended].wait_for(r"safe writes are on( [0-9a-f]{8}){3}")
         self.programs[ended].process.send_signal(signal.SIGTERM)
         self.assertEqual(self.programs[ended].process.wait(timeout=30), 0)
         self.assertEqual(self.count("INCR", "apples"), before + 1)
