@@ -61,6 +61,7 @@ PUBLIC: Dict[str, str] = {
     "failover_coordinator.h": "engine",
     "failure_detector.h": "engine",
     "gossip_engine.h": "engine",
+    "placement.h": "engine",
     "vote_ledger.h": "engine",
     "voter_admission.h": "engine",
     "voter_hearing.h": "engine",

@@ -45,6 +45,14 @@ clusterkit_library(core
     engine/lease_quorum.cc
     engine/membership.cc
     engine/own_copy.cc
+    engine/placement.cc
+    engine/placement_balance.cc
+    engine/placement_board.cc
+    engine/placement_forecast.cc
+    engine/placement_input.cc
+    engine/placement_repair.cc
+    engine/placement_split.cc
+    engine/placement_text.cc
     engine/record_draft.cc
     engine/record_leases.cc
     engine/record_note.cc

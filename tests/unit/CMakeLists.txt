@@ -31,6 +31,9 @@ clusterkit_test(unit_test LABEL unit
     options_test.cc
     own_role_test.cc
     peers_test.cc
+    placement_campaign_test.cc
+    placement_input_test.cc
+    placement_test.cc
     random_test.cc
     redis_peers_test.cc
     replica_migration_test.cc
