@@ -15,6 +15,10 @@ if(benchmark_FOUND)
   clusterkit_warnings(hot_paths)
 endif()
 
+add_executable(placement placement.cc)
+target_link_libraries(placement PRIVATE clusterkit::core)
+clusterkit_warnings(placement)
+
 add_executable(safe_writes safe_writes.cc)
 target_link_libraries(safe_writes PRIVATE Threads::Threads)
 clusterkit_warnings(safe_writes)
