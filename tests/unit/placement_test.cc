@@ -127,6 +127,31 @@ TEST_CASE("placement goes from three to six to four nodes with little more than 
   CHECK(cluster.moved <= 32 * bytes);
 }
 
+TEST_CASE("placement moves no more when the steps take uneven times") {
+  const uint64_t seed = GENERATE(range(0U, 20U));
+  INFO("seed " << seed);
+  Rng rng(seed);
+  PaperCluster cluster = Founded("......");
+  cluster.policy.max_moves_per_node = 1 + static_cast<int>(seed % 2);
+  for (int round = 0; round < 100; ++round) {
+    for (const Step& step : cluster.Ask().steps) cluster.Begin(step);
+    cluster.End(cluster.shards[rng.Below(12)]);
+  }
+  cluster.Settle();
+  CHECK(Copies(cluster) == Numbers(6, 6));
+  CHECK(cluster.moved <= 19 * cluster.shards[0].bytes);
+}
+
+TEST_CASE("placement waits for the best move instead of making a lesser one") {
+  PaperCluster cluster;
+  cluster.policy = {.copies = 1, .min_copies = 1, .max_moves_per_node = 1};
+  cluster.Join("....");
+  for (size_t i = 0; i < 16; ++i) cluster.Found({i < 12 ? 0U : 1U}, kMiB);
+  cluster.Settle();
+  CHECK(Copies(cluster) == Numbers(4, 4));
+  CHECK(cluster.moved == 8 * kMiB);
+}
+
 TEST_CASE("placement shares out copies and primaries by weight") {
   PaperCluster cluster = Founded(".....");
   cluster.nodes[4].weight = 200;
