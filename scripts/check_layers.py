@@ -24,7 +24,7 @@ ALLOWED: Dict[str, Set[str]] = {
     "file": {"base", "model", "port"},
     "uv": {"base", "model", "port"},
     "tls": {"base", "port"},
-    "service": {"base", "model", "port", "node"},
+    "service": {"base", "model", "engine", "port", "node"},
     "server": {"base", "model", "port", "wire", "node", "file", "uv", "service"},
     "rocksdb": {"base", "model", "service"},
     "redis": {"base", "model", "port", "node", "file", "uv"},

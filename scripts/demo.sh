@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds kvserver and shows a failover: six servers, one cluster, one SIGKILL.
+# Shows a failover among six kvservers, and then a service that grows and heals by itself.
 #
 #   scripts/demo.sh [--node-timeout MS] [--keys N] [--tls] [--keep]
 #
@@ -11,5 +11,6 @@ cd "$(dirname "$0")/.."
 
 printf 'Dependencies and build\n'
 scripts/install_deps.sh --demo
-scripts/build.sh release kvserver
-exec python3 -B scripts/demo.py --server build/release/bin/kvserver "$@"
+scripts/build.sh release kvserver sharded_counter
+python3 -B scripts/demo.py --server build/release/bin/kvserver "$@"
+exec python3 -B scripts/demo_growth.py build/release/bin/sharded_counter

@@ -54,6 +54,9 @@ clusterkit_library(core
     engine/placement_split.cc
     engine/placement_text.cc
     engine/record_draft.cc
+    engine/record_draft_hosted.cc
+    engine/hosted_replica.cc
+    engine/hosted_shards.cc
     engine/record_leases.cc
     engine/record_note.cc
     engine/record_recovery.cc
@@ -103,10 +106,12 @@ clusterkit_library(core
     core/record/candidacy.cc
     core/record/controller.cc
     core/record/exports.cc
+    core/record/hosted_leases.cc
     core/record/in_sync.cc
     core/record/keeper.cc
     core/record/leases.cc
     core/record/orders.cc
+    core/record/placer.cc
     core/record/projection.cc
     core/record/record_commands.cc
     core/record/record_decider.cc

@@ -16,8 +16,9 @@ int main(int argc, char** argv) {
   options->on_event = [](const clusterkit::Event& event) {
     std::cout << clusterkit::Describe(event) << std::endl;
   };
-  Counters counters;
-  auto server = clusterkit::Server::Start(*options, &counters);
+  options->on_record_event = [](const auto& event) { std::cout << event.text << std::endl; };
+  clusterkit::InMemory<Counters> counters;
+  auto server = clusterkit::Server::Start(*options, counters);
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;
 
   clusterkit::Service& service = (*server)->service();
@@ -29,6 +30,8 @@ int main(int argc, char** argv) {
       service.Write(slot, key, clusterkit::Safety::kSafe, std::move(reply));
     } else if (one_key && line.starts_with("GET ")) {
       service.Read(slot, key, clusterkit::Safety::kSafe, std::move(reply));
+    } else if (line == "SHARDS") {
+      reply({clusterkit::Outcome::Kind::kDone, service.DescribeShards(), {}});
     } else {
       reply({clusterkit::Outcome::Kind::kRefused, "say INCR key or GET key", {}});
     }

@@ -33,17 +33,17 @@ int main(int argc, char** argv) {
   }
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
   options->on_event = [](const ck::Event& event) { std::cout << ck::Describe(event) << std::endl; };
+  options->on_record_event = [](const auto& event) { std::cout << event.text << std::endl; };
   absl::StatusOr<std::unique_ptr<ck::tls::Channels>> tls = nullptr;
   if (const char* pem = std::getenv("CLUSTER_PEM")) tls = ck::tls::Channels::Load({pem, pem, pem});
   if (!tls.ok()) return std::cerr << tls.status() << "\n", 1;
   options->security = tls->get();
-  auto store = ck::RocksStore::Open(
+  const auto stores = ck::RocksStore::ForEachShard(
       {.path = options->directory + "/store-" + std::to_string(options->port),
        .sync = std::getenv("NO_SYNC") == nullptr,
        .on_notice = [](const absl::Status& notice) { std::cerr << notice << "\n"; }},
       ApplyRecord, AnswerQuery);
-  if (!store.ok()) return std::cerr << store.status() << "\n", 1;
-  auto server = ck::Server::Start(*options, store->get());
+  auto server = ck::Server::Start(*options, *stores);
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;
 
   ck::Service& service = (*server)->service();
@@ -58,6 +58,11 @@ int main(int argc, char** argv) {
       service.Read(slot, std::string(key), ck::Safety::kSafe, std::move(reply));
     } else if (line.starts_with("MOVE ")) {
       const absl::Status begun = Move(**server, std::istringstream(std::string(rest)));
+      reply({begun.ok() ? Kind::kDone : Kind::kRefused, begun.ToString(), {}});
+    } else if (line == "SHARDS") {
+      reply({Kind::kDone, service.DescribeShards(), {}});
+    } else if (line == "LEAVE") {
+      const absl::Status begun = (*server)->node().Leave(absl::Hours(1));
       reply({begun.ok() ? Kind::kDone : Kind::kRefused, begun.ToString(), {}});
     } else {
       reply({Kind::kRefused, "say SET key value, GET key, DEL key, MOVE first last host:port", {}});

@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_NODE_H_
 #define CLUSTERKIT_NODE_H_
 
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -98,6 +99,11 @@ class Node {
   // here after the target acknowledged them. `number`: that of the SlotTransferDue which named the
   // slots; a part of them will do. No effect if that transfer is void by now.
   void ReportSlotsTransferred(uint64_t number, const SlotSet& slots);
+  // A Service with many shards tells of its replicas. Other hosts do not call this.
+  void ReportHosting(std::shared_ptr<const record::HostReport> report);
+  // Calls `watcher` whenever view() has changed, before the events of that change, under the rules
+  // of Observer::OnEvent. Replaces the watcher before. A Service with many shards sets one.
+  void WatchViews(std::function<void()> watcher);
 
   // --- Commands ----------------------------------------------------------------------------
   // A command that does not return OK has changed nothing. Each of them returns Unavailable if the

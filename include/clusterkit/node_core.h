@@ -124,6 +124,7 @@ class NodeCore {
   // Node::StepDown; without a value, Node::CancelStepDown.
   virtual void ReportStepDown(const std::optional<std::vector<NodeId>>& /*successors*/,
                               Instant /*now*/) {}
+  virtual void ReportHosting(std::shared_ptr<const record::HostReport> report, Instant now) = 0;
   virtual void ReportSlotsTransferred(uint64_t number, const SlotSet& slots, Instant now) = 0;
 
   // --- Commands: not OK means that nothing changed. See Node for each. -----------------------

@@ -7,6 +7,7 @@
 #define CLUSTERKIT_RECORD_H_
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -15,6 +16,12 @@
 #include "clusterkit/types.h"
 
 namespace clusterkit {
+
+// What passes between a node and a Service with many shards. Other hosts have no use for these.
+namespace record {
+struct Hosting;
+struct HostReport;
+}  // namespace record
 
 // The newest committed version of the record that this node has applied.
 struct RecordStatus {
@@ -32,6 +39,7 @@ struct RecordStatus {
   // The copies that a safe write at this node needs: Options::min_copies, or fewer while
   // Options::min_copies_rises says so.
   int min_copies = 0;
+  std::shared_ptr<const record::Hosting> hosting = nullptr;
   friend bool operator==(const RecordStatus&, const RecordStatus&) = default;
 };
 
@@ -42,12 +50,14 @@ struct RecordEvent {
     kVotersChanged,  // See RecordStatus::voters.
     kSturdier,       // RecordStatus::failures_survived has risen.
     kRetired,        // A member was gone for long, or another node has its address.
+    kPlaced,         // This node, the controller, has begun a step of placement.
     // The kinds from here on are warnings.
     kWeaker,       // RecordStatus::failures_survived has fallen.
     kRefused,      // The voters have refused a command of this node, or have not answered in time.
     kShardWaits,   // No copy of this node's shard is known to have all safe writes.
     kReadmitting,  // The state of this node is a copy, or went back in time, and it does not vote.
     kNotCarried,   // This node cannot carry a record, or the cluster cannot switch to one.
+    kMisplaced,    // This node, the controller, cannot place the shards as it should.
   } kind = Kind::kAdopted;
   std::string text;  // One line for an operator.
 

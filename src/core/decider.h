@@ -53,6 +53,8 @@ class Decider {
   virtual bool OnSaved() = 0;
   // A peer has found another process with this node's id, and this one ends.
   virtual void OnTwin() {}
+  // Ends the leases that the decider itself has given out.
+  virtual void EndAuthority() {}
   virtual void OnCron() = 0;
   // Draws the consequences of an input, after the health of the nodes was evaluated.
   virtual void Decide() = 0;

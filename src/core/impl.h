@@ -50,7 +50,11 @@ class NodeCore::Impl final : public NodeCore {
   void ReportHostAlive(Instant now) override;
   void ReportDataPresent(bool present, Instant now) override;
   void ReportStepDown(const std::optional<std::vector<NodeId>>& successors, Instant now) override;
-  void EndAuthority() override { shard_.serving.Revoke(); }
+  void ReportHosting(std::shared_ptr<const record::HostReport> report, Instant now) override;
+  void EndAuthority() override {
+    shard_.serving.Revoke();
+    decider_->EndAuthority();
+  }
   void RequestSave() override { outbox_.SaveFirst(); }
   Ready TakeReady() override;
   Instant NextDeadline() const override;

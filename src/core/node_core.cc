@@ -209,6 +209,12 @@ void NodeCore::Impl::ReportSlotsTransferred(uint64_t number, const SlotSet& slot
   if (shard_.slot_mover.OnTransferred(number, slots, process_.now)) Settle();
 }
 
+void NodeCore::Impl::ReportHosting(std::shared_ptr<const record::HostReport> report, Instant now) {
+  Begin(now);
+  process_.host = std::move(report);
+  if (!process_.gone) Settle();
+}
+
 Ready NodeCore::Impl::TakeReady() {
   return outbox_.Take([this] { return MakeState(); });
 }

@@ -133,8 +133,8 @@ Handover::Situation OwnRole::HandoverSituation() {
 }
 
 void OwnRole::AdvanceDeparture(const Ties& ties) {
-  const bool copy_needed =
-      shard_.handover.leaving() && !IsPrimary() && !ties.copy_released && !MayDropCopy();
+  const bool copy_needed = ties.hosts || (shard_.handover.leaving() && !IsPrimary() &&
+                                          !ties.copy_released && !MayDropCopy());
   const bool news = ties.held || heartbeats_.announcing() || outbox_.saves().SyncPending();
   OnDeparture(shard_.handover.AdvancePrimary(HandoverSituation(), news, copy_needed, ties.votes));
 }

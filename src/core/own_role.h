@@ -47,6 +47,7 @@ class OwnRole : private Part {
     bool held;           // The node is not to go before its time is up.
     bool copy_released;  // No in-sync set needs its copy.
     bool votes;          // The node must not leave.
+    bool hosts;          // Replicas in this process are still needed.
   };
   void AdvanceDeparture(const Ties& ties = {});
   absl::Status CheckMayOwnSlots() const;

@@ -9,6 +9,7 @@
 
 #include "clusterkit/options.h"
 #include "clusterkit/random.h"
+#include "clusterkit/record.h"
 #include "clusterkit/time.h"
 
 namespace clusterkit {
@@ -40,6 +41,7 @@ struct Process {
   bool gone = false;                   // The node has stopped, has left, or has ended as a twin.
   std::optional<uint64_t> store = {};  // StateStore::Identity(). Empty: the node keeps no record.
   uint64_t notes = 0;                  // How many notes about the record this process has made.
+  std::shared_ptr<const record::HostReport> host = nullptr;  // See Node::ReportHosting.
 };
 
 // A part keeps only the references that it uses, so its header shows what the part can change.

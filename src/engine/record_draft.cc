@@ -41,6 +41,8 @@ bool Names(const CopySet& set, const NodeId& node) { return !set.open() && set.A
 
 void Draft::Join(Member member, const JoinWish& wish, size_t max_members) {
   const NodeId id = member.seat.node;
+  const Row* wanted = content_.Find(wish.shard);
+  if (content_.IsHosted(id) || (wanted != nullptr && content_.IsHosted(wanted->primary))) return;
   Member* known = content_.Find(id);
   if (known != nullptr) {
     if (known->seat.life != wish.replaces || known->seat == member.seat) return;
@@ -56,12 +58,13 @@ void Draft::Join(Member member, const JoinWish& wish, size_t max_members) {
     const auto at = std::ranges::lower_bound(content_.members, member.seat, {}, &Member::seat);
     known = &*content_.members.insert(at, std::move(member));
   } else {
-    known->seat = member.seat;
+    Reseat(member.seat);
     content_.removed_at = number_;  // The former life may hold a lease, and answers no more.
     if (!wish.anew || wish.shard.IsZero()) {
       if (RowOf(id).primary == id) Appoint(RowOf(id), id);
       return;
     }
+    EvictAll(id);
     LeaveRow(id);
   }
   Enter(*known, wish.shard);
@@ -84,7 +87,7 @@ void Draft::LeaveRow(const NodeId& node) {
   Row& row = RowOf(node);
   if (row.primary != node) return;
   const Member* heir = nullptr;
-  for (const Member& other : content_.members) {
+  for (const Member& other : content_.IsHosted(node) ? content_.hosted : content_.members) {
     if (other.shard != row.shard || other.seat.node == node) continue;
     if (heir == nullptr || Names(row.in_sync, other.seat.node)) heir = &other;
   }
@@ -95,6 +98,8 @@ void Draft::LeaveRow(const NodeId& node) {
 
 void Draft::Appoint(Row& row, const NodeId& primary) {
   row.primary = primary;
+  row.successor = {};
+  content_.Find(primary)->leaving = false;
   row.term = row.config_epoch = NextEpoch();
   row.elected_process = row.elected_copy = 0;
   row.unclean = false;
@@ -103,6 +108,7 @@ void Draft::Appoint(Row& row, const NodeId& primary) {
 
 void Draft::Remove(const NodeId& node, bool retired) {
   changed_ = true;
+  EvictAll(node);
   LeaveRow(node);
   std::erase_if(content_.members, [&](const Member& member) { return member.seat.node == node; });
   if (content_.departed.size() == kMaxDeparted) content_.departed.erase(content_.departed.begin());
@@ -120,7 +126,7 @@ bool Draft::Votes(const NodeId& node) const {
 
 bool Draft::HoldsData(const NodeId& node) const {
   const Row& row = *content_.RowOf(node);
-  return (row.primary == node && !row.slots.Empty()) ||
+  return (row.primary == node && !row.slots.Empty()) || !content_.HostedBy(node).empty() ||
          (Names(row.in_sync, node) && content_.HasData(row));
 }
 
@@ -172,6 +178,10 @@ void Draft::SetInSync(const Report& sender, const CopySet& set) {
   row.in_sync = set;
   row.in_sync.tainted = tainted;
   content_.most_copies = std::max<uint64_t>(content_.most_copies, set.members.size());
+  row.most_copies = std::max<uint64_t>(row.most_copies, set.members.size());
+  for (const CopyId& copy : set.members) {
+    if (Member* member = content_.Find(copy.node)) member->filling = false;
+  }
   changed_ = true;
 }
 
@@ -215,6 +225,8 @@ void Draft::Transfer(const SlotSet& slots, const NodeId& to, bool without_data) 
     target.seized_at = number_;
     target.in_sync.tainted = true;
   }
+  // A hosted primary has no wishes for exports, by which it would call off those to a lost shard.
+  if (without_data && content_.IsHosted(to)) Strike(target, slots);
   content_.orphaned.Remove(slots);
   target.slots.Add(slots);
   target.config_epoch = NextEpoch();
@@ -254,6 +266,10 @@ void Draft::Execute(const NodeId& sender, const Order& order) {
 
 absl::Status Draft::Carry(const NodeId& sender, const Order& order) {
   const bool names_member = content_.Find(order.node) != nullptr;
+  const bool recovers = order.kind == Kind::kWaive || order.kind == Kind::kSalvageSlots;
+  if (content_.IsHosted(order.node) && !recovers) return absl::NotFoundError("it names no node");
+  if (!content_.hosted.empty() && !recovers && !order.slots.Empty())
+    return absl::FailedPreconditionError("this cluster places its slots by itself");
   if (order.kind == Kind::kForget) {
     if (Votes(order.node)) return absl::FailedPreconditionError("the node votes");
     if (!names_member) return absl::OkStatus();

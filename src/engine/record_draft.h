@@ -57,7 +57,27 @@ class Draft {
   // and so do all slots `without_data`, and those of a tainted shard.
   void Transfer(const SlotSet& slots, const NodeId& to, bool without_data = false);
 
+  // --- Hosted replicas: record_draft_hosted.cc ---------------------------------------------------
+  struct HostedShard {
+    ShardId id;
+    SlotSet slots;
+    std::vector<NodeId> hosts;  // Members. The first has the primary.
+  };
+  // Makes new shards of slots that have no data.
+  void Deal(const std::vector<HostedShard>& shards);
+  // Makes a shard without slots, to which `parent` exports those of `child`. No export of a split
+  // is ever called off, so a claim holds however late it comes.
+  void Split(const ShardId& parent, const HostedShard& child);
+  // The shard's log has taken these slots. Those that its parent exports to it become its own.
+  void Claim(const ShardId& shard, const SlotSet& slots);
+  // Adds a replica at a member, or keeps the one that was leaving.
+  void Host(const NodeId& host, const ShardId& shard, bool filling);
+  void Evict(const NodeId& replica);
+  // A member goes on with another life, and so do its replicas.
+  void Reseat(const Seat& host);
+
  private:
+  void EvictAll(const NodeId& host);
   absl::Status Carry(const NodeId& sender, const Order& order);
   absl::Status ChangeSlots(const NodeId& sender, const Order& order);
   absl::Status Replicate(const NodeId& sender, const Order& order);

@@ -42,6 +42,14 @@ class Promises {
   absl::btree_map<Seat, Held> held_;
 };
 
+// What a lease is given for.
+struct Office {
+  Seat seat;
+  ShardId shard;
+  uint64_t fenced_at = 0, seized_at = 0;
+  friend bool operator==(const Office&, const Office&) = default;
+};
+
 // A primary's half. Thread-compatible.
 class Backing {
  public:

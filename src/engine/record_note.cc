@@ -14,6 +14,8 @@
 #include <utility>
 #include <vector>
 
+#include "clusterkit/placement.h"
+
 namespace clusterkit::record {
 namespace {
 
@@ -34,20 +36,22 @@ auto FieldsOf(Is<CopySet> auto& x) { return std::tie(x.term, x.version, x.member
 auto FieldsOf(Is<Stamp> auto& x) { return std::tie(x.term, x.number); }
 auto FieldsOf(Is<Seat> auto& x) { return std::tie(x.node, x.life); }
 auto FieldsOf(Is<Member> auto& x) {
-  return std::tie(x.seat, x.shard, x.bus, x.client, x.witness, x.last_order, x.refusal);
+  return std::tie(x.seat, x.shard, x.bus, x.client, x.witness, x.last_order, x.refusal, x.leaving,
+                  x.filling);
 }
 auto FieldsOf(Is<Export> auto& x) { return std::tie(x.to, x.slots); }
 auto FieldsOf(Is<Row> auto& x) {
   return std::tie(x.shard, x.primary, x.term, x.config_epoch, x.slots, x.in_sync, x.elected_process,
                   x.elected_copy, x.unclean, x.fenced_at, x.seized_at, x.exports, x.exports_at,
-                  x.called_off_at);
+                  x.called_off_at, x.successor, x.outgoing, x.most_copies, x.parent);
 }
 auto FieldsOf(Is<Departed> auto& x) { return std::tie(x.id, x.retired); }
 auto FieldsOf(Is<Ballot> auto& x) { return std::tie(x.round, x.cluster); }
 auto FieldsOf(Is<Generation> auto& x) { return std::tie(x.count, x.parent, x.base); }
 auto FieldsOf(Is<Content> auto& x) {
   return std::tie(x.phase, x.round, x.generation, x.epoch, x.max_voters, x.members, x.rows,
-                  x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies);
+                  x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies, x.hosted,
+                  x.copies);
 }
 auto FieldsOf(Is<Version> auto& x) { return std::tie(x.cluster, x.stamp, x.voters, x.content); }
 auto FieldsOf(Is<Consensus::State> auto& x) {
@@ -70,9 +74,18 @@ auto FieldsOf(Is<Order> auto& x) {
 auto FieldsOf(Is<Wishes> auto& x) {
   return std::tie(x.join, x.elect, x.in_sync, x.exports, x.order);
 }
+auto FieldsOf(Is<ReplicaReport> auto& x) {
+  return std::tie(x.shard, x.copy, x.synced, x.linked, x.history, x.offset, x.bytes, x.gives_up,
+                  x.successors, x.elect, x.in_sync, x.taken);
+}
+auto FieldsOf(Is<HostReport> auto& x) {
+  return std::tie(x.shards, x.copies, x.weight, x.replace_after, x.paused, x.replicas);
+}
+auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
 auto FieldsOf(Is<Report> auto& x) {
   return std::tie(x.seat, x.process, x.told, x.floor, x.covered, x.lease, x.copy, x.max_voters,
-                  x.departs, x.recovering, x.wishes, x.releases);
+                  x.departs, x.recovering, x.wishes, x.releases, x.host, x.leads, x.applied,
+                  x.leaves);
 }
 auto FieldsOf(Is<HeldSet> auto& x) { return std::tie(x.shard, x.set); }
 auto FieldsOf(Is<Seal> auto& x) {
@@ -81,7 +94,8 @@ auto FieldsOf(Is<Seal> auto& x) {
 }
 auto FieldsOf(Is<Note> auto& x) {
   return std::tie(x.serial, x.knows_receiver, x.consensus, x.ballot, x.ready, x.seal, x.report,
-                  x.backs, x.seen_life, x.seen_term, x.seen_accepted, x.newest_term, x.newest);
+                  x.backs, x.seen_life, x.seen_term, x.seen_accepted, x.newest_term, x.newest,
+                  x.backed, x.backed_by);
 }
 auto FieldsOf(Is<Promise> auto& x) { return std::tie(x.to, x.shard, x.told, x.stamp); }
 auto FieldsOf(Is<Saved> auto& x) {
@@ -273,8 +287,22 @@ bool IsSound(const Seal& seal) {
          record::IsSound(seal.agreed) && std::ranges::all_of(seal.sets, sound);
 }
 
-bool IsSound(const Wishes& wishes) {
-  return (!wishes.exports || wishes.exports->exports.size() <= kMaxExports) &&
+bool IsSound(const HostReport& host) {
+  const auto sound = [](const ReplicaReport& replica) {
+    return replica.successors.size() <= placement::kMaxListedCopies &&
+           (!replica.in_sync || record::IsSound(*replica.in_sync));
+  };
+  return host.copies >= 1 && host.copies <= kMaxCopies && host.weight >= 1 &&
+         host.weight <= placement::kMaxWeight && host.replicas.size() <= kMaxHosted &&
+         std::ranges::is_sorted(host.replicas, {}, &ReplicaReport::shard) &&
+         std::ranges::all_of(host.replicas, sound);
+}
+
+bool IsSound(const Report& report) {
+  const Wishes& wishes = report.wishes;
+  return (report.host == nullptr || IsSound(*report.host)) && report.leads.size() <= kMaxHosted &&
+         std::ranges::is_sorted(report.leads, {}, &Lead::shard) &&
+         (!wishes.exports || wishes.exports->exports.size() <= kMaxExports) &&
          (!wishes.in_sync || record::IsSound(*wishes.in_sync));
 }
 
@@ -296,7 +324,7 @@ std::optional<Note> DecodeNote(std::string_view bytes) {
   const Consensus::Note said = note->consensus.value_or(Consensus::Note());
   const bool sound = Fits(said.proposal, said.cluster) && Fits(said.commit, said.cluster) &&
                      Fits(note->newest, said.cluster) && (!note->seal || IsSound(*note->seal)) &&
-                     (!note->report || (note->consensus && IsSound(note->report->wishes))) &&
+                     (!note->report || (note->consensus && IsSound(*note->report))) &&
                      (said.commit == nullptr || said.commit->stamp == said.committed);
   if (!sound) note.reset();
   return note;

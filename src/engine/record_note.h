@@ -4,6 +4,7 @@
 #define CLUSTERKIT_ENGINE_RECORD_NOTE_H_
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -83,6 +84,45 @@ struct Wishes {
   friend bool operator==(const Wishes&, const Wishes&) = default;
 };
 
+// What a hosted replica says of itself. The controller fills in ElectWish::process.
+struct ReplicaReport {
+  ShardId shard;
+  uint64_t copy = 0;
+  bool synced = false;
+  bool linked = false;  // Otherwise `history` and `offset` are its progress.
+  Epoch history;
+  uint64_t offset = 0;
+  uint64_t bytes = 0;
+  // The term in which this primary lacks its data or steps down, and in favour of whom, if it
+  // cares.
+  std::optional<Epoch> gives_up;
+  std::vector<NodeId> successors;
+  std::optional<ElectWish> elect;
+  std::optional<CopySet> in_sync;
+  // Slots of the parent that are safe in this shard's log. Null: none.
+  std::shared_ptr<const SlotSet> taken;
+  friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
+};
+
+// So many replicas are filled at a time in a cluster.
+inline constexpr int kMostMoves = 4;
+
+// What a process that hosts replicas says. See PlacementOptions for the settings.
+struct HostReport {
+  uint64_t shards = 1, copies = 1, weight = 1;
+  absl::Duration replace_after;
+  bool paused = false;
+  std::vector<ReplicaReport> replicas;  // Ascending by shard.
+  friend bool operator==(const HostReport&, const HostReport&) = default;
+};
+
+// A shard whose primary a node hosts, and Report::floor for that primary.
+struct Lead {
+  ShardId shard;
+  Stamp floor;
+  friend bool operator==(const Lead&, const Lead&) = default;
+};
+
 // What a node with a record says of itself, to all peers alike.
 struct Report {
   Seat seat;
@@ -97,6 +137,10 @@ struct Report {
   bool recovering = false;  // The node may have forgotten promises.
   Wishes wishes;
   uint64_t releases = 0;  // Grows when the node, a voter, may back a primary that it has refused.
+  std::shared_ptr<const HostReport> host;  // Null: the node hosts no replicas, and wants none.
+  std::vector<Lead> leads;                 // Ascending by shard.
+  Stamp applied;                           // The floor of all shards that `leads` lacks.
+  bool leaves = false;                     // The node departs for good.
 };
 
 struct HeldSet {
@@ -135,6 +179,9 @@ struct Note {
   // For a receiver that is recovering: what the sender holds, durable or not.
   uint64_t newest_term = 0;
   VersionPtr newest;
+  // As `backs`, for these shards of the receiver's Report::leads.
+  std::vector<ShardId> backed;
+  Stamp backed_by;
 };
 
 // A voter has backed a primary, and backs no rival for one lease length.

@@ -85,7 +85,7 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
     if (heals) continue;
     if (freshest == nullptr) {
       give_up(row.shard, row.slots);
-      if (row.slots.Empty()) GiveUpArrivals(row, content, recovery);
+      if (row.slots.Empty() || content.IsSplitting(row)) GiveUpArrivals(row, content, recovery);
       continue;
     }
     plan.shards.push_back({row.shard, row.slots, !freshest->progress.synced});
@@ -101,7 +101,7 @@ VersionPtr NextGeneration(const Version& base, const Seat& maker, uint64_t clust
   content.phase = Content::Phase::kProvisional;
   content.generation = {content.generation.count + 1, base.cluster, base.stamp};
   content.epoch.value += kEpochGap;
-  content.Find(maker.node)->seat = maker;
+  draft.Reseat(maker);
   content.removed_at = base.stamp.number + 1;
   for (Row& row : content.rows) {
     row.in_sync.tainted = true;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <vector>
 
 namespace clusterkit::record {
 namespace {
@@ -25,15 +26,56 @@ const NodeId& IdOf(const Member& member) { return member.seat.node; }
 
 bool IsSound(const Row& row, const Content& content) {
   const Member* primary = content.Find(row.primary);
-  return primary != nullptr && primary->shard == row.shard && record::IsSound(row.in_sync) &&
+  const Member* successor = content.Find(row.successor);
+  const bool has_successor = successor != nullptr && successor->shard == row.shard;
+  return primary != nullptr && primary->shard == row.shard && !primary->leaving &&
+         (row.successor.IsZero() || has_successor) && record::IsSound(row.in_sync) &&
          std::max({row.term, row.config_epoch, row.in_sync.term}) <= content.epoch &&
          row.exports.size() <= kMaxExports;
 }
 
+bool HostedAreSound(const Content& content) {
+  if (content.hosted.size() > kMaxHosted || !Ascends(content.hosted, IdOf)) return false;
+  const auto in_own_kind = [&](const Member& member, bool hosted) {
+    const Row* row = content.Find(member.shard);
+    return row != nullptr && content.IsHosted(row->primary) == hosted &&
+           content.Find(member.seat.node) == &member;
+  };
+  const auto has_host = [&](const Member& replica) {
+    const Member* host = FindIn(content.members, HostOf(replica), IdOf);
+    return host != nullptr && host->seat.life == replica.seat.life && in_own_kind(replica, true);
+  };
+  return content.copies <= kMaxCopies && std::ranges::all_of(content.hosted, has_host) &&
+         std::ranges::all_of(content.members,
+                             [&](const Member& member) { return in_own_kind(member, false); });
+}
+
 }  // namespace
 
-const Member* Content::Find(const NodeId& id) const { return FindIn(members, id, IdOf); }
-Member* Content::Find(const NodeId& id) { return FindIn(members, id, IdOf); }
+NodeId ReplicaAt(const NodeId& host, const ShardId& shard) {
+  NodeId id;
+  std::ranges::transform(host.bytes, shard.bytes, id.bytes.begin(), std::bit_xor<uint8_t>());
+  return id;
+}
+
+bool Content::IsHosted(const NodeId& id) const { return FindIn(hosted, id, IdOf) != nullptr; }
+
+std::vector<NodeId> Content::HostedBy(const NodeId& host) const {
+  std::vector<NodeId> replicas;
+  for (const Member& replica : hosted) {
+    if (HostOf(replica) == host) replicas.push_back(replica.seat.node);
+  }
+  return replicas;
+}
+
+const Member* Content::Find(const NodeId& id) const {
+  const Member* member = FindIn(members, id, IdOf);
+  return member != nullptr ? member : FindIn(hosted, id, IdOf);
+}
+Member* Content::Find(const NodeId& id) {
+  Member* member = FindIn(members, id, IdOf);
+  return member != nullptr ? member : FindIn(hosted, id, IdOf);
+}
 const Row* Content::Find(const ShardId& shard) const { return FindIn(rows, shard, &Row::shard); }
 Row* Content::Find(const ShardId& shard) { return FindIn(rows, shard, &Row::shard); }
 
@@ -60,6 +102,11 @@ bool Content::HasData(const Row& row) const {
   return !row.slots.Empty() || std::ranges::any_of(rows, exports_to_it);
 }
 
+bool Content::IsSplitting(const Row& row) const {
+  const Row* parent = Find(row.parent);
+  return parent != nullptr && !parent->exports.empty() && parent->exports.front().to == row.shard;
+}
+
 CopySet UnprovenSet(Epoch term) { return {term, 0, {CopyId()}}; }
 
 bool IsSound(const CopySet& set) {
@@ -80,10 +127,10 @@ bool IsSound(const Version& version) {
     if (!IsSound(row, content) || owned.Intersects(row.slots)) return false;
     owned.Add(row.slots);
   }
-  const auto has_row = [&](const Member& member) { return content.Find(member.shard) != nullptr; };
-  const auto is_member = [&](const Seat& voter) { return content.Find(voter.node) != nullptr; };
-  return std::ranges::all_of(content.members, has_row) &&
-         std::ranges::all_of(version.voters, is_member);
+  const auto is_member = [&](const Seat& voter) {
+    return FindIn(content.members, voter.node, IdOf) != nullptr;
+  };
+  return HostedAreSound(content) && std::ranges::all_of(version.voters, is_member);
 }
 
 }  // namespace clusterkit::record

@@ -18,6 +18,7 @@ namespace clusterkit::record {
 
 // Two versions of this size fit into a frame of the usual limit.
 inline constexpr size_t kMaxMembers = 2048;
+inline constexpr size_t kMaxHosted = 2048;   // Replicas, in all processes together.
 inline constexpr size_t kMaxDeparted = 256;  // The oldest entries go first.
 inline constexpr size_t kMaxExports = 64;    // Targets of one shard.
 // The life of each node that has taken part in the switch to the record.
@@ -32,7 +33,13 @@ struct Member {
   bool witness = false;
   uint64_t last_order = 0;   // The id of the member's last order that was carried out or refused.
   std::string refusal = {};  // Of that order.
+  // Of a hosted replica: it is to go, and no in-sync set has named it yet.
+  bool leaving = false, filling = false;
 };
+
+// The id of the replica of a shard that a node hosts, and the way back. See engine/hosting.h.
+NodeId ReplicaAt(const NodeId& host, const ShardId& shard);
+inline NodeId HostOf(const Member& replica) { return ReplicaAt(replica.seat.node, replica.shard); }
 
 // Slots that another shard may take without a taint, because their data goes ahead.
 struct Export {
@@ -55,6 +62,11 @@ struct Row {
   uint64_t seized_at = 0;            // The last gain of slots that another node may still serve.
   std::vector<Export> exports = {};  // Ascending by target.
   uint64_t exports_at = 0, called_off_at = 0;
+  // Of a shard with hosted replicas. Zero ids mean none.
+  NodeId successor = {};     // The replica to which the primary is to hand over.
+  NodeId outgoing = {};      // The host whose replica the latest new one replaces.
+  uint64_t most_copies = 0;  // As in Content.
+  ShardId parent = {};       // The shard that this one was split from.
 };
 
 struct Departed {
@@ -93,9 +105,14 @@ struct Content {
   uint64_t removed_at = 0;  // The last removal of a seat that may hold a lease.
   // The founders that hold data, or the size of the largest in-sync set since, if that is more.
   uint64_t most_copies = 0;
+  // Ascending by id. Each has the life of its host, and shares its row only with others of these.
+  std::vector<Member> hosted;
+  uint64_t copies = 0;  // That each hosted shard is to have.
 
   bool decides() const { return phase >= Phase::kProvisional; }
-  const Member* Find(const NodeId& id) const;
+  bool IsHosted(const NodeId& id) const;
+  std::vector<NodeId> HostedBy(const NodeId& host) const;
+  const Member* Find(const NodeId& id) const;  // Among `members` and `hosted`.
   Member* Find(const NodeId& id);
   const Row* Find(const ShardId& shard) const;
   Row* Find(const ShardId& shard);
@@ -104,6 +121,8 @@ struct Content {
   SlotSet Owned() const;
   // The shard has slots, or slots are on their way to it.
   bool HasData(const Row& row) const;
+  // The parent of the row still exports slots to it.
+  bool IsSplitting(const Row& row) const;
 };
 
 // The set of a shard of which nobody can prove which copies are in sync. It admits no copy.

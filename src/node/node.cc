@@ -103,6 +103,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   }
 
   const ViewPublisher& views() const { return views_; }
+  void WatchViews(std::function<void()> watcher) { pump_->WatchViews(std::move(watcher)); }
   void AfterEffects(absl::AnyInvocable<void()> then) { pump_->AfterEffects(std::move(then)); }
   void SaveState(absl::AnyInvocable<void(absl::Status)> done) {
     if (!pump_->halted().ok()) return;
@@ -299,6 +300,11 @@ void Node::ReportSlotsTransferred(uint64_t number, const SlotSet& slots) {
   impl_->Report(
       [&](NodeCore& core, Instant now) { core.ReportSlotsTransferred(number, slots, now); });
 }
+
+void Node::ReportHosting(std::shared_ptr<const record::HostReport> report) {
+  impl_->Report([&](NodeCore& core, Instant now) { core.ReportHosting(std::move(report), now); });
+}
+void Node::WatchViews(std::function<void()> watcher) { impl_->WatchViews(std::move(watcher)); }
 
 absl::Status Node::Meet(const Endpoint& bus) {
   return impl_->Command([&](NodeCore& core, Instant now) { return core.Meet(bus, now); });

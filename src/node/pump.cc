@@ -171,8 +171,11 @@ void Pump::Hold(Held batch) {
 void Pump::Release(Held batch) {
   if (batch.view != nullptr) ports_.dialect->OnView(batch.view);
   Send(batch.sends);
-  if (batch.view != nullptr) ports_.views->Publish(std::move(batch.view));
   const Instant now = ports_.loop->Now();
+  if (batch.view != nullptr) {
+    ports_.views->Publish(std::move(batch.view));
+    if (const std::function<void()> watcher = view_watcher_) watcher();
+  }
   for (const StampedEvent& event : batch.events) {
     if (Stopped() || ports_.observer == nullptr) break;
     ports_.observer->OnStampedEvent(event, now);

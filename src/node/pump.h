@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -80,6 +81,8 @@ class Pump : public std::enable_shared_from_this<Pump> {
   // sent and told. Never, if the pump halts or is closed before.
   void AfterEffects(absl::AnyInvocable<void()> then);
 
+  // See Node::WatchViews.
+  void WatchViews(std::function<void()> watcher) { view_watcher_ = std::move(watcher); }
   // Tells the observer at the next run.
   void Warn(std::string text) { warnings_.push_back(std::move(text)); }
   // How the latest save ended.
@@ -121,6 +124,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
 
   Source* source_;  // Null once closed.
   Ports ports_;
+  std::function<void()> view_watcher_;
   std::vector<std::string> said_;  // By the dialect, for one frame.
   bool running_ = false;
   bool run_posted_ = false;

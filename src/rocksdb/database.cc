@@ -210,6 +210,13 @@ absl::Status Database::Load() {
   return Judge(logs->at->status());
 }
 
+uint64_t Database::Bytes() const {
+  uint64_t tables = 0, memtables = 0;
+  db_->GetIntProperty(::rocksdb::DB::Properties::kLiveSstFilesSize, &tables);
+  db_->GetIntProperty(::rocksdb::DB::Properties::kCurSizeAllMemTables, &memtables);
+  return tables + memtables;
+}
+
 std::string Database::Key(uint32_t slot, std::string_view key) {
   std::string whole{static_cast<char>(slot >> 8), static_cast<char>(slot & 0xff)};
   return whole += key;

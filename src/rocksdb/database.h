@@ -55,6 +55,8 @@ class Database {
   absl::Status Write(const Changes& changes);
   // RocksDB holds writes back, and its flushes or compactions make progress.
   bool Throttled() const;
+  // Of the tables, and of what waits in memory to become one.
+  uint64_t Bytes() const;
   // Damage is also noted in the folder, so that the next start sets the database aside.
   absl::Status Judge(const ::rocksdb::Status& status) const;
 

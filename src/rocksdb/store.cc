@@ -111,6 +111,7 @@ class Store final : public RocksStore, private LogStore {
 
   bool Throttled() override { return database_->Throttled(); }
   LogStore* log_store() override { return this; }
+  uint64_t Bytes() override { return database_->Bytes(); }
 
  private:
   class Data final : public SlotData {

@@ -21,6 +21,9 @@ constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION].
   an address is HOST:PORT, or a PORT of 127.0.0.1; founders may be joined by commas
   --seeds=ADDRESS,...  instead of founders: join the cluster of these nodes, or found one with them
   --expect=N           a founding by seeds waits for so many nodes (the number of seeds)
+  --shards=N           a founding by seeds divides the slots into so many shards (12)
+  --replace-after=TIME with seeds: the copies of a node that is away for so long are made anew (5m)
+  --weight=N           with seeds: this node's share of the data, beside that of others (100)
   --zone=NAME          nodes of one zone may fail together
   --cluster-name=NAME  nodes of different names refuse each other
   --copies=N           of each shard's data (2; with seeds 3)
@@ -59,14 +62,36 @@ bool TakeAddresses(absl::string_view list, std::vector<Endpoint>& addresses) {
   return !list.empty();
 }
 
+bool IsForPlacement(absl::string_view name) {
+  return name == "--shards" || name == "--replace-after" || name == "--weight";
+}
+
+const char* TakePlacement(absl::string_view name, absl::string_view value,
+                          PlacementOptions& options) {
+  const auto take = [&](int& number, int most) {
+    return absl::SimpleAtoi(value, &number) && number >= 1 && number <= most;
+  };
+  static_assert(PlacementOptions::kMaxShards == 512 && placement::kMaxWeight == 10000);
+  if (name == "--shards") {
+    return take(options.shards, PlacementOptions::kMaxShards) ? nullptr : "a number from 1 to 512";
+  }
+  if (name == "--weight") {
+    return take(options.weight, placement::kMaxWeight) ? nullptr : "a number from 1 to 10000";
+  }
+  const bool good = absl::ParseDuration(value, &options.replace_after) &&
+                    options.replace_after > absl::ZeroDuration();
+  return good ? nullptr : "a time above zero with its unit, such as 30s or 5m";
+}
+
 bool TakesValue(absl::string_view name) {
   return name == "--copies" || name == "--copies-port" || name == "--directory" ||
          name == "--listen" || name == "--node-timeout" || name == "--seeds" ||
-         name == "--expect" || name == "--zone" || name == "--cluster-name";
+         name == "--expect" || name == "--zone" || name == "--cluster-name" || IsForPlacement(name);
 }
 
 // Returns what the option needs instead of this value, or null if the value is good.
 const char* TakeOption(absl::string_view name, absl::string_view value, ServerOptions& options) {
+  if (IsForPlacement(name)) return TakePlacement(name, value, options.service.placement);
   if (name == "--copies") {
     const bool good = absl::SimpleAtoi(value, &options.copies) && options.copies > 0;
     options.copies_with_seeds = options.copies;
@@ -119,12 +144,14 @@ absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const cha
   options.host = own->host;
   options.port = own->port;
   if (IsLoopback(own->host) || own->host == "localhost") options.node = Options::Loopback();
+  std::string needs_seeds;
   for (int i = 2; i < argc; ++i) {
     std::string word = argv[i];
     if (TakesValue(word) && i + 1 < argc && !absl::StartsWith(argv[i + 1], "--")) {
       absl::StrAppend(&word, "=", argv[++i]);
     }
     const std::pair<std::string, std::string> parts = absl::StrSplit(word, absl::MaxSplits('=', 1));
+    if (IsForPlacement(parts.first)) needs_seeds = parts.first;
     if (TakesValue(parts.first)) {
       if (const char* needed = TakeOption(parts.first, parts.second, options)) {
         return refuse("bad argument: ", word, ": ", parts.first, " needs ", needed);
@@ -141,6 +168,7 @@ absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const cha
   }
   if (const absl::Status fit = CheckSeedOptions(options); !fit.ok()) return refuse(fit.message());
   if (options.seeds.empty()) {
+    if (!needs_seeds.empty()) return refuse(needs_seeds, " has no effect without --seeds");
     options.copies_with_seeds.reset();
   } else {
     options.copies = options.copies_with_seeds.value_or(Service::Seeds().copies);

@@ -43,26 +43,46 @@ ServerOptions WithNotices(ServerOptions options) {
   return options;
 }
 
+struct Peers {
+  std::vector<Endpoint> founders;
+  std::optional<Service::Seeds> seeds = std::nullopt;
+};
+
+absl::StatusOr<Peers> PeersOf(const ServerOptions& options) {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckSeedOptions(options));
+  Peers peers;
+  CLUSTERKIT_ASSIGN_OR_RETURN(peers.founders, FounderBuses(options));
+  if (!options.seeds.empty()) {
+    CLUSTERKIT_ASSIGN_OR_RETURN(peers.seeds, SeedBuses(options));
+  }
+  return peers;
+}
+
 }  // namespace
 
 // Members are destroyed from the last to the first.
 class Server::Impl : public Observer {
  public:
-  Impl(const ServerOptions& options, StateMachine* machine)
-      : options_(WithNotices(options)),
+  // `machine` is a StateMachine*, or StateMachines. `owned` is null, or that state machine.
+  template <typename Machine>
+  Impl(const ServerOptions& options, Machine&& machine,
+       std::unique_ptr<StateMachine> owned = nullptr)
+      : owned_(std::move(owned)),
+        options_(WithNotices(options)),
         loop_(&uv_),
         bus_(&uv_, options.node, options.security),
         copies_(&uv_, options.node, options.security),
         clients_(&uv_, options_, [this](auto then) { later_.Add(std::move(then)); }),
         later_(&uv_),
-        service_(options_.service, machine,
+        service_(options_.service, std::forward<Machine>(machine),
                  {&copies_, [this] { return loop_.Now(); },
                   [this](std::function<void()> then) { later_.Add(std::move(then)); }, RandomSeed(),
                   [this](auto work, auto then) {
                     loop_.RunBlocking(std::move(work), std::move(then));
                   }}) {}
 
-  absl::Status Start(std::vector<Endpoint> founders, std::optional<Service::Seeds> seeds) {
+  absl::Status Start(Peers peers) {
+    auto& [founders, seeds] = peers;
     const std::string listen_host = options_.listen_host.value_or(options_.host);
     const std::string path = absl::StrCat(options_.directory, "/nodes-", options_.port, ".conf");
     CLUSTERKIT_ASSIGN_OR_RETURN(store_, FileStateStore::Open(path, [this](auto work, auto then) {
@@ -225,6 +245,7 @@ class Server::Impl : public Observer {
     if (std::exchange(stopping_, true) || !node_->Stop(kFarewell).ok()) uv_stop(&uv_);
   }
 
+  const std::unique_ptr<StateMachine> owned_;
   ServerOptions options_;
   UvLoop uv_;
   uv::Loop loop_;
@@ -247,14 +268,31 @@ Server::~Server() = default;
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
                                                       StateMachine* machine) {
-  CLUSTERKIT_RETURN_IF_ERROR(CheckSeedOptions(options));
-  CLUSTERKIT_ASSIGN_OR_RETURN(std::vector<Endpoint> founders, FounderBuses(options));
-  std::optional<Service::Seeds> seeds;
-  if (!options.seeds.empty()) {
-    CLUSTERKIT_ASSIGN_OR_RETURN(seeds, SeedBuses(options));
-  }
+  CLUSTERKIT_ASSIGN_OR_RETURN(Peers peers, PeersOf(options));
   auto impl = std::make_unique<Impl>(options, machine);
-  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(founders), std::move(seeds)));
+  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
+  return std::unique_ptr<Server>(new Server(std::move(impl)));
+}
+
+absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
+                                                      StateMachines& machines) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(Peers peers, PeersOf(options));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored, machines.Stored());
+  const bool had_many = !std::ranges::all_of(stored, &ShardId::IsZero);
+  if (had_many && !peers.seeds) {
+    return absl::FailedPreconditionError(
+        "this node has data of a cluster with many shards in a process: start it with --seeds");
+  }
+  std::unique_ptr<Impl> impl;
+  if (peers.seeds && (had_many || stored.empty())) {
+    impl = std::make_unique<Impl>(options, machines);
+  } else {
+    CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<StateMachine> owned, machines.Open(ShardId()));
+    StateMachine* machine = owned.get();
+    if (machine == nullptr) return absl::InternalError("StateMachines::Open has returned null");
+    impl = std::make_unique<Impl>(options, machine, std::move(owned));
+  }
+  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }
 

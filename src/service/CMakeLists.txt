@@ -8,6 +8,8 @@ clusterkit_library(service
     copy_intake.cc
     follower_role.cc
     founding.cc
+    hosted_shard.cc
+    hosted_shards.cc
     joining.cc
     leader.cc
     message.cc
@@ -27,6 +29,9 @@ clusterkit_library(service
     shard_copy_snapshot.cc
     shard_log.cc
     shard_replica.cc
+    shard_service.cc
+    shard_stores.cc
+    shared_links.cc
     slot_arrivals.cc
     slot_departures.cc
     slot_ledger.cc

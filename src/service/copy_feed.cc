@@ -37,6 +37,7 @@ bool CopyFeed::HasRoom(const Replica& replica) {
 // A slot that begins would have changes in it that are still to be sent.
 bool CopyFeed::MaySendSlots(const Replica& replica) const {
   return replica.copied < kSlotCount && replica.slots_under_way < kCopyWindow &&
+         (rate_ == 0 || replica.debt <= 0) &&
          (replica.pieces || replica.next > copy_->log().end().offset) && copy_->health().ok();
 }
 
@@ -205,6 +206,7 @@ void CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
     if (last) replica.piece = std::string();  // It may have been long.
   }
   message.complete = replica.copied;
+  replica.debt += static_cast<double>(bytes);
   Send(link, replica, std::move(message), bytes);
 }
 
@@ -243,6 +245,11 @@ SlotDigests CopyFeed::NextDigests() {
 }
 
 void CopyFeed::Tick(Instant now) {
+  const absl::Duration passed = std::min(now - std::exchange(ticked_at_, now), absl::Seconds(1));
+  // What a tick allows is not saved up for later ones.
+  for (auto& [link, replica] : replicas_) {
+    replica.debt = std::max(replica.debt, 0.0) - rate_ * absl::ToDoubleSeconds(passed);
+  }
   Feed(Turn::Spent());
   const SlotDigests digests = NextDigests();
   std::vector<LinkId> silent;

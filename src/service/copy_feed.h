@@ -48,6 +48,8 @@ class CopyFeed {
   void OnSafe(uint64_t offset) { safe_ = offset; }
   // The copies that the voters would elect. Without a call all copies count as such.
   void OnInSync(const std::vector<CopyId>& members) { in_sync_ = members; }
+  // No replica gets more bytes of a snapshot in a second. Zero: no limit.
+  void LimitSnapshots(uint64_t rate) { rate_ = static_cast<double>(rate); }
 
   // A replica of this shard has asked for a copy. Its former link is given up.
   void OnFollow(LinkId link, const FollowMessage& follow, Instant now);
@@ -95,6 +97,7 @@ class CopyFeed {
     uint64_t sent = 0;           // Messages.
     std::deque<Sent> under_way;  // Those that are not confirmed.
     size_t bytes_under_way = 0, slots_under_way = 0;
+    double debt = 0;  // Bytes of its snapshot that were sent ahead of the limit.
     ConfirmMessage confirmed;
     Instant heard;
     Instant advanced;  // When the link began, or its snapshot last came further.
@@ -121,6 +124,8 @@ class CopyFeed {
   Epoch term_;
   absl::Duration patience_;
   size_t most_deferred_bytes_;
+  double rate_ = 0;
+  Instant ticked_at_ = Instant::InfinitePast();
   uint64_t safe_ = 0;
   std::optional<std::vector<CopyId>> in_sync_;
   bool compare_written_ = true;

@@ -81,7 +81,7 @@ void FollowerRole::Work(const Turn& turn) {
   last_io_ = host_.Now();
   if (Disagrees()) return links_.HangUp(upstream_->link);  // The next link begins with a snapshot.
   confirm_due_ = true;
-  if (copy_.whole() && std::exchange(trust_.lost, false)) host_.node().ReportDataPresent(true);
+  if (copy_.whole() && std::exchange(trust_.lost, false)) host_.control().ReportDataPresent(true);
 }
 
 // A snapshot repairs local damage. A snapshot does not repair a state machine that makes replicas

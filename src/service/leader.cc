@@ -18,6 +18,7 @@ Leader::Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy&
           &copy, [&links] { return links.NewId(); }, host.node().options().min_copies,
           host.node().options().CopyTimeout()) {
   feed_.OnInSync({});
+  feed_.LimitSnapshots(host.snapshot_rate());
 }
 
 bool Leader::Takes(const Request& request) const {

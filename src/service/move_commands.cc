@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <variant>
 
 #include "absl/status/status.h"
@@ -10,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/routing.h"
+#include "engine/hosting.h"
 #include "model/min_copies.h"
 
 namespace clusterkit {
@@ -46,12 +48,24 @@ absl::Status MoveCommands::MoveSlots(const SlotSet& slots, const NodeId& to) {
   return absl::OkStatus();
 }
 
+absl::Status MoveCommands::MoveRest(SlotSet slots, const NodeId& to) {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const NodeView* target = view->Find(to);
+  slots.Remove(copy_.ledger().away());
+  for (const SlotId slot : copy_.ledger().leaving()) {
+    const std::optional<SlotLedger::Entry> entry = copy_.ledger().Find(slot);
+    if (target != nullptr && entry && entry->peer == target->shard) slots.Remove(slot);
+  }
+  return slots.Empty() ? absl::OkStatus() : MoveSlots(slots, to);
+}
+
 absl::Status MoveCommands::CancelMove() {
   CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
   SlotSet stay;
   for (const SlotId slot : copy_.ledger().leaving()) stay.Add(slot);
   copy_.Write(Record::Kind::kPlan, {}, EncodePlan(stay, ShardId()));
-  (void)host_.node().EndMigration(stay);  // Some of the slots may be marked as migrating.
+  host_.control().EndMigration(stay);  // Some of the slots may be marked as migrating.
 
   return absl::OkStatus();
 }
@@ -116,7 +130,7 @@ void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
                                      host_.Now());
   }
   const NodeView self = view->self();
-  if (self.role != Role::kPrimary || self.slot_count > 0) return;
+  if (self.role != Role::kPrimary || self.slot_count > 0 || record::IsHosted(*view)) return;
   const auto known = copy_.ledger().Find(offer.slot);
   const uint64_t number = known ? known->number : 0;
   if (offer.stage == OfferMessage::Stage::kLost) {
@@ -125,7 +139,7 @@ void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
   if (offer.stage != OfferMessage::Stage::kEmpty || number >= offer.number) return;
   SlotSet first;
   first.Add(offer.slot);
-  (void)host_.node().FinishImport(first);  // The source repeats the offer.
+  host_.control().FinishImport(first);  // The source repeats the offer.
 }
 
 void MoveCommands::CarryOut() {
@@ -135,13 +149,11 @@ void MoveCommands::CarryOut() {
   for (const MoveEffects::Dial& dial : effects.dial) links_.Dial(dial.link, dial.to);
   for (const auto& [link, message] : effects.send) links_.Send(link, message);
   // The node refuses these calls if, say, it is no longer a primary or does not own the slots.
-  for (const auto& [slots, to] : effects.mark) (void)host_.node().BeginExport(slots, to);
-  for (const SlotId slot : effects.unmark)
-    (void)host_.node().EndMigration(SlotSet::Of({slot, slot}));
+  for (const auto& [slots, to] : effects.mark) host_.control().BeginExport(slots, to);
+  for (const SlotId slot : effects.unmark) host_.control().EndMigration(SlotSet::Of({slot, slot}));
   // The claim is not synced at once: the log records the owner, and a lost claim is made again.
-  if (effects.claim) (void)host_.node().FinishImport(*effects.claim);
-  for (const SlotId slot : effects.seize)
-    (void)host_.node().CompleteImport(SlotSet::Of({slot, slot}));
+  if (effects.claim) host_.control().FinishImport(*effects.claim);
+  for (const SlotId slot : effects.seize) host_.control().CompleteImport(SlotSet::Of({slot, slot}));
 }
 
 }  // namespace clusterkit

@@ -21,6 +21,8 @@ class MoveCommands {
   absl::Status MoveSlots(const SlotSet& slots, const NodeId& to);
   absl::Status CancelMove();
   absl::StatusOr<SlotSet> TakeBackSlots();
+  // As MoveSlots, for those of the slots that are not on their way yet.
+  absl::Status MoveRest(SlotSet slots, const NodeId& to);
   int CountSlotsToMove() const;
 
   // Returns false if this node has no use for the message. The caller then closes the link.

@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "clusterkit/routing.h"
+#include "engine/hosting.h"
 #include "model/min_copies.h"
 
 namespace clusterkit {
@@ -51,14 +52,15 @@ void PrimaryRole::OnElected(const ElectionEnded& election) {
 
 void PrimaryRole::Advance(const ClusterView& view, bool paused) {
   const NodeView& self = view.self();
-  if (self.slot_count == 0 || !FitToLead(view) || view.data_missing() || copy_.clearing()) {
+  const bool has_log = self.slot_count > 0 || record::IsHosted(view);
+  if (!has_log || !FitToLead(view) || view.data_missing() || copy_.clearing()) {
     return StopLeading();
   }
   if (!copy_.whole()) {
     // This node gets a lease only if no other node has the data, or if an operator has decided.
     if (host_.Now() >= view.serve_until()) return;
     copy_.Adopt();
-    if (std::exchange(trust_.lost, false)) host_.node().ReportDataPresent(true);
+    if (std::exchange(trust_.lost, false)) host_.control().ReportDataPresent(true);
   }
   if (won_ && election_ && self.term == *won_ && (!leader_ || leader_->feed().term() != *won_)) {
     if (!copy_.Lead(*won_, election_->unclean)) return StopLeading();
@@ -88,7 +90,7 @@ void PrimaryRole::StopLeading() {
 void PrimaryRole::End() {
   StopLeading();
   for (const auto& [link, follow] : followers_) links_.Close(link);
-  if (successors_) host_.node().CancelStepDown();
+  if (successors_) host_.control().StepDown(std::nullopt);
 }
 
 void PrimaryRole::OnFollow(LinkId link, const FollowMessage& follow) {
@@ -159,7 +161,7 @@ bool PrimaryRole::FitToLead(const ClusterView& view) {
   if (decision.kind == Kind::kDamaged || decision.kind == Kind::kBehind) {
     return StepDown(decision.successors);
   }
-  if (std::exchange(successors_, std::nullopt)) host_.node().CancelStepDown();
+  if (std::exchange(successors_, std::nullopt)) host_.control().StepDown(std::nullopt);
   return decision.kind != Kind::kWait;
 }
 
@@ -171,7 +173,7 @@ bool PrimaryRole::StepDown(std::vector<NodeId> successors) {
     won_.reset();
   }
   successors_ = std::move(successors);
-  host_.node().StepDown(std::vector(*successors_));
+  host_.control().StepDown(std::vector(*successors_));
   return false;
 }
 
@@ -207,7 +209,7 @@ void PrimaryRole::WatchCommits() {
     }
     const bool matters = replica.may_succeed && node->health != Health::kFail;
     if (matters && watch_.Misses(node->id, options.node_timeout, now)) {
-      if (!bus) bus = host_.node().Status();
+      if (!bus) bus = host_.control().Status();
       for (const NodeStatus& status : bus->nodes) {
         if (status.view.id != node->id) continue;
         replica.may_succeed = status.progress.synced;

@@ -58,8 +58,8 @@ absl::StatusOr<Service::Seeds> CheckedSeeds(Service::Seeds seeds) {
   return seeds;
 }
 
-SeedJoining::SeedJoining(ServiceHost& host, const Service::Seeds& seeds)
-    : host_(host), dialer_(host, seeds), began_(host.Now()) {
+SeedJoining::SeedJoining(ServiceHost& host, const Service::Seeds& seeds, bool hosts_shards)
+    : host_(host), dialer_(host, seeds), hosts_shards_(hosts_shards), began_(host.Now()) {
   told_.expect = seeds.expect;
   told_.copies = seeds.copies;
 }
@@ -123,8 +123,9 @@ void SeedJoining::Tick(bool has_data) {
   if (admitted && !admitted_at_) admitted_at_ = now;
   told_.host = view->self().bus.host;
   const bool patient = now - admitted_at_.value_or(now) < kIntroductions;
-  const SeedDecision decision =
+  SeedDecision decision =
       NextSeedStep({told_, dialer_.Listens(), dialer_.is_seed(), patient}, *view);
+  if (hosts_shards_ && admitted) decision.step = HasItsPlace();
   told_ = decision.tell;
   placed_ = std::holds_alternative<HasItsPlace>(decision.step);
   const Options& options = host_.node().options();

@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "clusterkit/random.h"
 #include "clusterkit/service/service.h"
+#include "service/shard_control.h"
 #include "service/turn.h"
 
 namespace clusterkit {
@@ -23,8 +24,10 @@ class ServiceHost {
   ServiceHost(ServiceOptions options, Service::Ports ports)
       : options_(std::move(options)), ports_(std::move(ports)), rng_(ports_.seed) {}
 
-  void Start(Node* node) {
+  // Both outlive this object.
+  void Start(Node* node, ShardControl* control) {
     node_ = node;
+    control_ = control;
     silence_ = std::clamp(node->options().node_timeout, absl::Seconds(1), absl::Seconds(5));
   }
   bool started() const { return node_ != nullptr; }
@@ -32,7 +35,14 @@ class ServiceHost {
     CLUSTERKIT_CHECK(started());
     return *node_;
   }
-  std::shared_ptr<const ClusterView> View() const { return node().view(); }
+  ShardControl& control() const {
+    CLUSTERKIT_CHECK(started());
+    return *control_;
+  }
+  std::shared_ptr<const ClusterView> View() const { return control().view(); }
+  // Of each snapshot that a leader sends, in bytes a second. Zero: no limit.
+  void LimitSnapshots(uint64_t rate) { snapshot_rate_ = rate; }
+  uint64_t snapshot_rate() const { return snapshot_rate_; }
 
   const ServiceOptions& options() const { return options_; }
   const Service::Ports& ports() const { return ports_; }
@@ -50,6 +60,8 @@ class ServiceHost {
   const Service::Ports ports_;
   Rng rng_;
   Node* node_ = nullptr;
+  ShardControl* control_ = nullptr;
+  uint64_t snapshot_rate_ = 0;
   absl::Duration silence_;
   std::map<std::string, Instant> said_;  // Notices, and when each was last due.
 };

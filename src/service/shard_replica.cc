@@ -32,7 +32,7 @@ void ShardReplica::Start() {
   if (!copy_.IsOf(self.shard)) copy_.Clear(self.shard, host_.Draw(), host_.NewTurn());
   // If another replica has the data, that replica must take over.
   trust_.lost = self.slot_count > 0 && !copy_.whole();
-  if (trust_.lost) host_.node().ReportDataPresent(false);
+  if (trust_.lost) host_.control().ReportDataPresent(false);
   Report();
 }
 
@@ -84,7 +84,7 @@ void ShardReplica::TakeRole(Role role) {
 void ShardReplica::Tick() {
   copy_.CheckInvariants();
   // A node whose data is of no use falls silent, and is replaced.
-  if (copy_.health().ok()) host_.node().ReportHostAlive();
+  if (copy_.health().ok()) host_.control().ReportHostAlive();
   if (leader() != nullptr) {
     leader()->feed().Tick(host_.Now());
   } else {
@@ -207,6 +207,7 @@ bool ShardReplica::HasNews(const ClusterView& view) const {
     return true;
   }
   if (awaited_ && status.progress != told.progress) return true;
+  if (paused() && status != told) return true;
   const ShardCopies& copies = view.copies();
   const bool settled = copies.state == ShardCopies::State::kReady &&
                        copies.agreed.members == copies.must_have &&
@@ -216,7 +217,7 @@ bool ShardReplica::HasNews(const ClusterView& view) const {
 
 void ShardReplica::Report() {
   reported_ = Replication(*host_.View());
-  host_.node().ReportReplication(reported_);
+  host_.control().ReportReplication(reported_);
 }
 
 bool ShardReplica::IsReady() const {

@@ -13,6 +13,7 @@
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "engine/hosting.h"
 #include "service/message.h"
 #include "service/move_effects.h"
 #include "service/move_records.h"
@@ -51,7 +52,7 @@ class SlotArrivals {
   bool MayCome(SlotId slot, uint64_t number, const ClusterView& view) const;
   // A shard that has given away its last slot is about to have no log.
   static bool Stays(const SlotLedger& ledger, const ClusterView& view) {
-    return ledger.HasOneOf(view.slots().SlotsOf(view.self().id));
+    return record::IsHosted(view) || ledger.HasOneOf(view.slots().SlotsOf(view.self().id));
   }
   bool Fits(const PartsMessage::Part& part, const ClusterView& view) const;
   // Returns whether the offer may be answered.

@@ -4,6 +4,8 @@
 
 #include "absl/strings/numbers.h"
 #include "clusterkit/service/service.h"
+#include "engine/hosting.h"
+#include "service/shared_links.h"
 
 namespace clusterkit {
 namespace {
@@ -93,7 +95,7 @@ SlotDepartures::Peer* SlotDepartures::Reach(const ClusterView& view, const Shard
   peer.node = leader->id;
   peer.address = to;
   peer.since = now;
-  effects_->dial.push_back({peer.link, to});
+  effects_->dial.push_back({peer.link, record::IsHosted(view) ? ReplicaAddress(shard, to) : to});
   return nullptr;
 }
 
@@ -263,7 +265,8 @@ const SlotDepartures::Target& SlotDepartures::Judge(const ClusterView& view, con
   const auto [found, first] = targets_.try_emplace(shard);
   if (first) {
     const bool lives = IsAlive(view, shard);
-    found->second = {lives, lives && view.PrimaryOf(shard) != nullptr, CountCopies(view, shard)};
+    const bool has_log = view.PrimaryOf(shard) != nullptr || record::IsHosted(view);
+    found->second = {lives, lives && has_log, CountCopies(view, shard)};
   }
   return found->second;
 }

@@ -19,3 +19,7 @@ if(TARGET clusterkit::rocksdb)
     SOURCES rocks_store_test.cc
     LINK clusterkit::rocksdb)
 endif()
+
+clusterkit_test(many_shards_test LABEL sim
+  SOURCES hosting_nodes.cc many_shards_campaign_test.cc many_shards_test.cc
+  LINK clusterkit::sim)

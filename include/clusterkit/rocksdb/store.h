@@ -77,6 +77,12 @@ class RocksStore : public StateMachine {
   // there already. Unavailable: RocksDB's error, for example that another process has the folder.
   static absl::StatusOr<std::unique_ptr<RocksStore>> Open(const RocksOptions& options,
                                                           ApplyRecord apply, AnswerQuery answer);
+  // For a process with many shards. Opens a database for each shard in PATH.shards/<shard id>, and
+  // that of a Server without seeds in PATH. The errors of Open() come when a shard is opened, and
+  // RocksOptions::configure and on_notice are called on the thread that opens it. Each database has
+  // memtables and a block cache of its own, unless `configure` shares them.
+  static std::unique_ptr<StateMachines> ForEachShard(RocksOptions options, ApplyRecord apply,
+                                                     AnswerQuery answer);
 };
 
 }  // namespace clusterkit

@@ -108,6 +108,12 @@ class Server {
   // FailedPrecondition: a founder or seed is on another machine, which the bus is closed to.
   static absl::StatusOr<std::unique_ptr<Server>> Start(const ServerOptions& options,
                                                        StateMachine* machine);
+  // With seeds the process has many shards, which the cluster places by itself: see Service.
+  // Without seeds, or with the data of a node that had none, it has one shard as above. `machines`
+  // outlives the server. Also the errors of `machines`. FailedPrecondition: there is data of many
+  // shards, and no seed.
+  static absl::StatusOr<std::unique_ptr<Server>> Start(const ServerOptions& options,
+                                                       StateMachines& machines);
   ~Server();
 
   // Answers each line of text that comes from a client. `reply` is called once, perhaps later. The

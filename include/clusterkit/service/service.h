@@ -21,6 +21,7 @@
 #include "absl/time/time.h"
 #include "clusterkit/node.h"
 #include "clusterkit/observer.h"
+#include "clusterkit/placement.h"
 #include "clusterkit/service/state_machine.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
@@ -50,6 +51,24 @@ struct Outcome {
   friend bool operator==(const Outcome&, const Outcome&) = default;
 };
 
+// For a service with many shards. See docs/placement.md.
+struct PlacementOptions {
+  static constexpr int kMaxShards = 512;
+
+  // Into how many shards the founders divide the slots. 1 to kMaxShards; fewer are made if they
+  // would have more than 2,048 copies. Shards are split while there are fewer than two for each
+  // node.
+  int shards = 12;
+  // This node's share of data and primaries, beside that of others. 1 to 10,000.
+  int weight = 100;
+  // The copies of a node that is away for so long are made anew elsewhere. Longer than zero, and in
+  // effect at least Options::node_timeout. The controller goes by its own value.
+  absl::Duration replace_after = absl::Minutes(5);
+  // At most four copies are filled at a time, and each snapshot that this node sends gets a quarter
+  // of this. 0: no limit.
+  uint64_t bytes_per_second = uint64_t{256} << 20;
+};
+
 struct ServiceOptions {
   // How long a request waits for a leader, or for the other copies.
   absl::Duration patience = absl::Seconds(5);
@@ -65,6 +84,9 @@ struct ServiceOptions {
   // For a log: hears once of each trouble of this node, with its cause and the way out. It is
   // called on the loop's thread, and must neither block nor call the service. May be null.
   std::function<void(const absl::Status&)> on_notice = {};
+  // With many shards. The limits for waiting requests then hold for each shard, and the shards
+  // share `max_log_bytes`, down to 4 MiB each.
+  PlacementOptions placement = {};
 };
 
 // Lives on the thread of the node's loop, as the state machine does.
@@ -117,6 +139,14 @@ class Service : public Observer {
 
   // `machine` outlives this.
   Service(const ServiceOptions& options, StateMachine* machine, Ports ports);
+  // A service with many shards: this process leads some, and follows others. The cluster places,
+  // moves and replaces their copies by itself. Call Join() with seeds; all nodes of the cluster use
+  // this constructor. `machines` outlives this, and the work that Ports::run_aside has begun.
+  //
+  // The node's view then shows the members and no slots: see shards(). Node::Stop hands over all
+  // primaries, Node::Leave waits until all copies have moved, and Node::Recover covers all shards.
+  // Start() switches Options::require_full_coverage off.
+  Service(const ServiceOptions& options, StateMachines& machines, Ports ports);
   // Requests that wait are dropped without an answer.
   ~Service() override;
 
@@ -189,6 +219,21 @@ class Service : public Observer {
   // nodes have all failed or were forgotten.
   absl::StatusOr<SlotSet> TakeBackSlots();
 
+  // With many shards the three functions above return FailedPrecondition, and these two apply.
+  //
+  // While any node that is online has paused it, the cluster begins no move and no repair.
+  // Failovers go on. The pause ends with this process.
+  void PausePlacement(bool paused);
+  // Where the shards are, ascending by id. Shard::bytes is known for the shards with a copy here.
+  // Empty until the cluster is founded, and in a service with one shard.
+  std::vector<placement::Shard> shards() const;
+  // The same in one line for an operator. Shards are parted by "; ". Each has the first digits of
+  // its id, its slots, and the client address of each copy with its role: primary, in-sync, behind
+  // or filling, and then ",away" if that node is not online.
+  std::string DescribeShards() const;
+
+  // With many shards `health`, `agreement`, `ready`, `leads` and `waiting` speak of all copies
+  // here, and the other fields are empty.
   struct Status {
     // Not OK: the state machine has failed, and this node has given up its part in the cluster.
     absl::Status health;

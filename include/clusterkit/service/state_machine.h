@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SERVICE_STATE_MACHINE_H_
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "clusterkit/slot.h"
+#include "clusterkit/types.h"
 
 namespace clusterkit {
 
@@ -90,6 +92,38 @@ class StateMachine {
   virtual bool Throttled() { return false; }
   // Null: no log is kept on disk. The result lives as long as the state machine.
   virtual LogStore* log_store() { return nullptr; }
+
+  // --- For a process with many shards ----------------------------------------------------------
+  // Roughly how much data there is, so that shards are spread by their size. Called once a second.
+  // Shards that say less than 16 MiB are spread by their number.
+  virtual uint64_t Bytes() { return 0; }
+};
+
+// The state machines of a process with many shards: one for each shard that has a copy there.
+//
+// Calls come one at a time. Open() and Erase() may take long, and come on another thread if the
+// service has one (Service::Ports::run_aside, as in a Server). A state machine is used on the
+// thread of the service, and destroyed before its shard is opened again, or erased.
+class StateMachines {
+ public:
+  virtual ~StateMachines() = default;
+
+  // The state machine with what is stored of this shard, or an empty one. After an error the node
+  // gives up its part in the cluster. A Server without seeds has one shard, and asks for a zero id.
+  virtual absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& shard) = 0;
+  // The shards of which earlier processes have left data. An error keeps the service from starting.
+  virtual absl::StatusOr<std::vector<ShardId>> Stored() { return std::vector<ShardId>(); }
+  // Deletes the data of a shard that has moved to other nodes. After an error it is called again.
+  virtual absl::Status Erase(const ShardId& /*shard*/) { return absl::OkStatus(); }
+};
+
+// For a state machine whose data ends with the process.
+template <typename Machine>
+class InMemory final : public StateMachines {
+ public:
+  absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& /*shard*/) override {
+    return std::unique_ptr<StateMachine>(std::make_unique<Machine>());
+  }
 };
 
 }  // namespace clusterkit

@@ -1,5 +1,7 @@
 #include "core/record/absences.h"
 
+#include <utility>
+
 namespace clusterkit::record {
 
 void Absences::Update() {
@@ -8,10 +10,23 @@ void Absences::Update() {
     return node == nullptr || node->health == Health::kOnline;
   });
   const ClusterView& view = View();
-  if (table_.all_well()) return;
+  if (table_.all_well() && std::exchange(view_version_, view.version()) == view.version()) return;
+  absl::erase_if(present_since_, [&](const auto& entry) {
+    const NodeView* node = view.Find(entry.first);
+    return node == nullptr || node->health != Health::kOnline || !node->linked;
+  });
   for (const auto& node : view.nodes()) {
-    if (node->health != Health::kOnline) since_.try_emplace(node->id, now_);
+    if (node->health != Health::kOnline) {
+      since_.try_emplace(node->id, now_);
+    } else if (node->linked) {
+      present_since_.try_emplace(node->id, now_);
+    }
   }
+}
+
+absl::Duration Absences::PresentFor(const NodeId& node) const {
+  const auto found = present_since_.find(node);
+  return found == present_since_.end() ? absl::ZeroDuration() : now_ - found->second;
 }
 
 absl::Duration Absences::AwayFor(const NodeId& peer) const {
@@ -23,9 +38,12 @@ absl::Duration Absences::AwayFor(const NodeId& peer) const {
 
 bool Absences::Failed(const NodeId& peer) const { return AwayFor(peer) >= options_.node_timeout; }
 
+bool Absences::Replaced(const NodeId& peer) const {
+  return Failed(peer) && table_.facts(peer).stranger.has_value();
+}
+
 bool Absences::Gone(const NodeId& peer) const {
-  return AwayFor(peer) >= options_.RetireAfter() ||
-         (Failed(peer) && table_.facts(peer).stranger.has_value());
+  return AwayFor(peer) >= options_.RetireAfter() || Replaced(peer);
 }
 
 }  // namespace clusterkit::record

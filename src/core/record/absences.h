@@ -19,11 +19,14 @@ class Absences : private Part {
   // The peer has been away for Options::RetireAfter(), or has failed and another node answers at
   // its address.
   bool Gone(const NodeId& peer) const;
+  bool Replaced(const NodeId& peer) const;           // The second of these.
+  absl::Duration AwayFor(const NodeId& peer) const;  // Zero while it is online.
+  // For how long a node has been online, as far as this process has seen.
+  absl::Duration PresentFor(const NodeId& node) const;
 
  private:
-  absl::Duration AwayFor(const NodeId& peer) const;
-
-  absl::btree_map<NodeId, Instant> since_;
+  absl::btree_map<NodeId, Instant> since_, present_since_;
+  uint64_t view_version_ = 0;
 };
 
 }  // namespace clusterkit::record

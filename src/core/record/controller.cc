@@ -14,7 +14,8 @@ Controller::Controller(const Platform& platform, Keeper& keeper, const Absences&
       detector_(platform.detector),
       shard_(platform.shard),
       keeper_(keeper),
-      absences_(absences) {}
+      absences_(absences),
+      placer_(platform, absences) {}
 
 void Controller::OnApplied() {
   const Content& content = keeper_.content();
@@ -30,6 +31,10 @@ void Controller::Advance(const Report& own) {
   if (consensus.state().committed->stamp != keeper_.applied().stamp) return;
   own_ = &own;
   const std::vector<const Report*> wishing = Wishing();
+  // No wish tells that the host of a primary has failed.
+  if (!keeper_.content().hosted.empty() &&
+      std::exchange(view_version_, View().version()) != View().version())
+    Wake();
   if (!std::exchange(awake_, false) && wishing.empty()) return;
   Draft draft(keeper_.applied());
   if (keeper_.content().phase == Content::Phase::kProvisional) {
@@ -37,6 +42,8 @@ void Controller::Advance(const Report& own) {
   } else {
     must_go_ = own.departs;
     Grant(wishing, draft);
+    const auto heard = [&](const NodeId& host) { return Heard(*draft.content().Find(host)); };
+    placer_.Advance(own.host.get(), heard, draft);
     if (MayChangeVoters(draft) && !PassVoteOn(draft)) ChooseVoters(draft);
     Tidy(draft);
   }

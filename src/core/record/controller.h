@@ -10,6 +10,7 @@
 #include "core/part.h"
 #include "core/record/absences.h"
 #include "core/record/keeper.h"
+#include "core/record/placer.h"
 #include "engine/record_draft.h"
 #include "engine/voter_choice.h"
 
@@ -51,6 +52,8 @@ class Controller : private Part {
   OwnShard& shard_;
   Keeper& keeper_;
   const Absences& absences_;
+  Placer placer_;
+  uint64_t view_version_ = 0;    // At the last Advance().
   const Report* own_ = nullptr;  // During Advance().
   bool awake_ = false;
   bool must_go_ = false;  // An order waits for this node to give up its vote.

@@ -30,6 +30,7 @@ class Keeper : private Part {
   const Seat& seat() const { return agreement_->state().self; }
   // The newest committed version that the node acts on.
   const Version& applied() const { return *applied_; }
+  const VersionPtr& shared_applied() const { return applied_; }
   const Content& content() const { return *applied_->content; }
   // The newest version that names this node, committed or not. A recovery begins from it.
   const Version& newest() const {

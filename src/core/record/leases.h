@@ -8,6 +8,7 @@
 
 #include "clusterkit/message.h"
 #include "core/part.h"
+#include "core/record/hosted_leases.h"
 #include "core/record/keeper.h"
 #include "engine/record_leases.h"
 
@@ -21,27 +22,33 @@ class Leases : private Part {
   void OnApplied();
   // Returns the stamp by which this node backs `peer`, if it does.
   std::optional<Stamp> Back(const Report& peer);
+  // The same for the primaries that `peer` hosts.
+  void BackHosted(const Report& peer, Note& answer);
   void OnAnswer(const Note& note, Instant sent);
-  void Untrack(const NodeId& peer) { backing_.Untrack(peer); }
+  void Untrack(const NodeId& peer) {
+    backing_.Untrack(peer);
+    hosted_.Untrack(peer);
+  }
+  // Call it on each cron, and after each save.
+  void Wake() { own_answer_due_ = true; }
   void Advance();
   // Until when a majority backs this node. InfinitePast: never.
   Instant End() const { return end_; }
   // This primary has no lease, or one that a former list of voters has given.
   bool NeedsAnswers() const;
+  // The same of a hosted primary, or its lease ends soon.
+  bool HostedNeedAnswers() const;
+  HostedLeases& hosted() { return hosted_; }
 
   void Describe(Report& report) const;
   void Save(Saved& saved) const;
 
  private:
-  // What a lease is given for.
-  struct Office {
-    Seat seat;
-    ShardId shard;
-    uint64_t fenced_at = 0, seized_at = 0;
-    friend bool operator==(const Office&, const Office&) = default;
-  };
   std::optional<Office> OfficeNow() const;
   void DropPromises();
+  bool IsVoid(const Promise& promise) const;
+  bool MayBack() const;
+  bool PromiseTo(const Report& primary);
 
   OwnShard& shard_;
   FailureDetector& detector_;
@@ -50,7 +57,10 @@ class Leases : private Part {
   Keeper& keeper_;
   Promises promises_;
   Backing backing_;
-  absl::Duration longest_;  // Of the promises of this process.
+  HostedLeases hosted_;
+  Stamp applied_;                // The version that `hosted_` goes by.
+  bool own_answer_due_ = false;  // As a voter, to the primaries that are hosted here.
+  absl::Duration longest_;       // Of the promises of this process.
   // At the switch a primary keeps its lease.
   std::optional<Office> office_;
   uint64_t releases_ = 0;  // See Report.

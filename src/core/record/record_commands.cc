@@ -115,6 +115,19 @@ Recovery RecordDecider::AssessLosses() const {
     }
     survivors.emplace(node->id, survivor);
   }
+  for (const Member& member : keeper_.newest().content->hosted) {
+    const auto host = survivors.find(HostOf(member));
+    if (host == survivors.end()) continue;
+    Survivor survivor{{member.seat.node, host->second.seat.life}, 0, {{}, 0, /*synced=*/true}};
+    const auto heard = [this](const NodeId& id) {
+      return id == table_.self_id() ? &report_ : keeper_.ReportOf(id);
+    };
+    if (const ReplicaReport* report = ReportOf(member, heard)) {
+      survivor.copy = report->copy;
+      survivor.progress = {report->history, report->offset, report->synced};
+    }
+    survivors.emplace(member.seat.node, survivor);
+  }
   return record::PlanRecovery(keeper_.newest(), survivors);
 }
 

@@ -96,8 +96,11 @@ void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool curren
   if (note_ && note_->report) {
     const Report* before = keeper_.ReportOf(header.sender);
     const bool released = before != nullptr && note_->report->releases > before->releases;
+    const HostReport* host = note_->report->host.get();
+    if (host != nullptr && (before == nullptr || before->host == nullptr || *before->host != *host))
+      controller_.Wake();
     keeper_.OnNote(header.sender, *note_);
-    if (released && leases_.NeedsAnswers() && !HostIsStalled())
+    if (released && (leases_.NeedsAnswers() || leases_.HostedNeedAnswers()) && !HostIsStalled())
       platform_.heartbeats.Ping(header.sender);
     const std::optional<ElectWish>& wish = note_->report->wishes.elect;
     if (wish) candidacy_.OnSuccessorWish(header, *wish);
@@ -159,6 +162,7 @@ void RecordDecider::OnNodeRemoved(const NodeId& node) {
 
 bool RecordDecider::OnSaved() {
   keeper_.agreement().OnSaved();
+  leases_.Wake();
   return true;
 }
 
@@ -166,8 +170,9 @@ void RecordDecider::OnCron() {
   absences_.Update();
   keeper_.agreement().Wake();
   controller_.Wake();
+  leases_.Wake();
   orders_.OnCron();
-  if (report_.wishes.any()) keeper_.agreement().TellVoters();
+  if (report_.wishes.any() || HostedWish()) keeper_.agreement().TellVoters();
   const bool strangers = table_.size() > keeper_.content().members.size() || !keeper_.admitted();
   if (!strangers) return;
   for (const NodeId& peer : table_.Peers()) {
@@ -194,7 +199,7 @@ void RecordDecider::Decide() {
   UpdateReport(std::move(wishes));
   controller_.Advance(report_);
   keeper_.agreement().Advance();
-  status_.Publish(exports_.exporting());
+  status_.Publish(exports_.exporting(), leases_.hosted().hosting());
   keeper_.agreement().Flush();
 }
 
@@ -210,7 +215,7 @@ void RecordDecider::Apply() {
   if (outcome.elected) candidacy_.OnWon();
   if (outcome.heir) orders_.OnLastSlotTaken(*outcome.heir);
   controller_.OnApplied();
-  status_.Publish(exports_.exporting());
+  status_.Publish(exports_.exporting(), leases_.hosted().hosting());
   const Departed* departed = keeper_.content().FindDeparted(table_.self_id());
   if (was_member && !keeper_.admitted()) orders_.Clear();
   if (was_member && departed != nullptr && !departed->retired && !shard_.handover.leaving()) {
@@ -240,16 +245,35 @@ void RecordDecider::DecideOwnPart(Wishes& wishes) {
     wishes.order = order;
 }
 
+bool RecordDecider::HostedWish() const {
+  const auto wishes = [](const ReplicaReport& replica) {
+    return replica.elect || replica.in_sync || replica.taken != nullptr;
+  };
+  return report_.host != nullptr && std::ranges::any_of(report_.host->replicas, wishes);
+}
+
+bool RecordDecider::HostedMayHandOver() const {
+  const Content& content = keeper_.content();
+  return std::ranges::any_of(content.hosted, [&](const Member& other) {
+    const Row& row = *content.Find(other.shard);
+    const Report* host = keeper_.ReportOf(HostOf(other));
+    return row.primary == ReplicaAt(table_.self_id(), row.shard) && host != nullptr &&
+           !host->departs && keeper_.Reaches(host->seat) && !row.in_sync.open() &&
+           row.in_sync.AdmitsCopyAt(other.seat.node);
+  });
+}
+
 void RecordDecider::AdvanceDeparture() {
   const Content& content = keeper_.content();
   const bool member = content.Find(table_.self_id()) != nullptr;
+  const bool hosts = shard_.handover.leaving() && !content.HostedBy(table_.self_id()).empty();
   bool held = false;
   if (shard_.handover.goes() && member && keeper_.ReachesMajority()) {
     const bool another_stays = std::ranges::any_of(content.members, [this](const Member& other) {
       const Report* report = keeper_.ReportOf(other.seat.node);
       return report != nullptr && !report->departs && keeper_.Reaches(other.seat);
     });
-    const bool leaves = shard_.handover.leaving() && !table_.OwnsSlots() &&
+    const bool leaves = shard_.handover.leaving() && !table_.OwnsSlots() && !hosts &&
                         (IsPrimary() || platform_.role.MayDropCopy());
     if (leaves && another_stays)
       orders_.Add({Order::Kind::kForget}, Orders::From::kNode).IgnoreError();
@@ -259,18 +283,20 @@ void RecordDecider::AdvanceDeparture() {
       return version.HasVoter(keeper_.seat()) && version.voters.size() <= 2;
     };
     held = another_stays && (leaves || needs_vote(newest) || needs_vote(keeper_.applied()));
+    held = held || HostedMayHandOver();
   }
   // A voter that left all the same would count against the majority for good.
   const bool votes =
       member && content.members.size() > 1 && keeper_.newest().HasVoter(keeper_.seat());
   const bool leaving = shard_.handover.leaving();
-  platform_.role.AdvanceDeparture({held, /*copy_released=*/!member, votes});
+  platform_.role.AdvanceDeparture({held, /*copy_released=*/!member, votes, hosts});
   if (leaving && !shard_.handover.leaving()) orders_.Withdraw(Order::Kind::kForget);
 }
 
 void RecordDecider::UpdateReport(Wishes wishes) {
   const auto urgent = [](const Report& report) {
-    return std::make_tuple(report.seat, report.floor, report.covered, report.departs);
+    return std::make_tuple(report.seat, report.floor, report.covered, report.departs, report.leaves,
+                           report.leads, report.host);
   };
   const auto before = urgent(report_);
   leases_.Describe(report_);
@@ -279,6 +305,8 @@ void RecordDecider::UpdateReport(Wishes wishes) {
   report_.copy = shard_.copy.status().copy;
   report_.max_voters = static_cast<uint64_t>(options_.max_voters);
   report_.departs = shard_.handover.goes();
+  report_.leaves = shard_.handover.leaving();
+  report_.host = platform_.process.host;
   report_.recovering = keeper_.recovering();
   if (wishes == report_.wishes && urgent(report_) == before) return;
   report_.wishes = std::move(wishes);
@@ -311,7 +339,10 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
     note.knows_receiver = true;
     heartbeat.known_claim_digest = table_.facts(node->id).claim_digest;
     const Report* report = keeper_.ReportOf(peer);
-    if (asked != nullptr && report != nullptr) note.backs = leases_.Back(*report);
+    if (asked != nullptr && report != nullptr) {
+      note.backs = leases_.Back(*report);
+      leases_.BackHosted(*report, note);
+    }
   } else {
     // Of the nodes that this one does not know, only former members get the record.
     const std::optional<Note> theirs = asked == nullptr ? std::nullopt : DecodeNote(asked->record);
@@ -326,14 +357,15 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
 }
 
 Decider::Questions RecordDecider::WhomToHear() const {
-  return {leases_.NeedsAnswers() && table_.OwnsSlots()};
+  return {(leases_.NeedsAnswers() && table_.OwnsSlots()) || leases_.HostedNeedAnswers()};
 }
 
 // --- Questions -----------------------------------------------------------------------------------
 
 bool RecordDecider::AtRest() const {
   return keeper_.agreement().AtRest() && keeper_.admitted() && !report_.wishes.any() &&
-         candidacy_.AtRest() && !controller_.settling() && !orders_.Awaited();
+         candidacy_.AtRest() && !controller_.settling() && !orders_.Awaited() && !HostedWish() &&
+         !leases_.HostedNeedAnswers();
 }
 
 bool RecordDecider::AwaitsCommit() const {

@@ -58,6 +58,7 @@ class RecordDecider final : public Decider, private Part {
   void OnReplicationReported() override {}
   bool OnSaved() override;
   void OnTwin() override { keeper_.OnTwin(); }
+  void EndAuthority() override { leases_.hosted().RevokeAll(); }
   void OnCron() override;
   void Decide() override;
   std::unique_ptr<Decider> TakeSuccessor() override;
@@ -85,6 +86,9 @@ class RecordDecider final : public Decider, private Part {
   bool HearsOtherCluster(Link& link, const Note& note);
   void Apply();
   void DecideOwnPart(Wishes& wishes);
+  bool HostedWish() const;
+  // A primary that is hosted here has a replica that could take over.
+  bool HostedMayHandOver() const;
   void AdvanceDeparture();
   void UpdateReport(Wishes wishes);
 

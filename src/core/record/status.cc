@@ -27,7 +27,7 @@ std::string Tolerance(const RecordStatus& status) {
 
 }  // namespace
 
-void Status::Publish(const SlotSet& exporting) {
+void Status::Publish(const SlotSet& exporting, std::shared_ptr<const Hosting> hosting) {
   const Version& version = keeper_.applied();
   RecordStatus status{version.cluster, version.content->generation.count, version.stamp.number};
   status.controller = keeper_.agreement().consensus().controller();
@@ -36,6 +36,7 @@ void Status::Publish(const SlotSet& exporting) {
     status.failures_survived = next;
   status.member = keeper_.admitted();
   status.exporting = exporting;
+  status.hosting = std::move(hosting);
   status.min_copies = options_.min_copies;
   // A record that names no number lowers nothing.
   if (const uint64_t most = version.content->most_copies; options_.min_copies_rises && most > 0)

@@ -18,7 +18,7 @@ class Status : private Part {
       : Part(platform), detector_(platform.detector), keeper_(keeper), announce_adoption_(adopts) {}
 
   // REQUIRES: the table follows the applied version.
-  void Publish(const SlotSet& exporting);
+  void Publish(const SlotSet& exporting, std::shared_ptr<const Hosting> hosting);
   bool HasMajority() const { return status_ != nullptr && status_->failures_survived >= 0; }
 
  private:

@@ -1,0 +1,91 @@
+#include "core/record/hosted_leases.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "core/outbox.h"
+
+namespace clusterkit::record {
+
+bool HostedLeases::OnApplied() {
+  const Content& content = keeper_.content();
+  absl::btree_map<ShardId, Term> before = std::exchange(terms_, {});
+  absl::btree_map<ShardId, Epoch> followed;
+  bool changed = false;
+  leads_.clear();
+  for (const NodeId& id : content.HostedBy(table_.self_id())) {
+    const Row& row = *content.RowOf(id);
+    followed[row.shard] = row.term;
+    if (row.primary != id || !keeper_.admitted()) continue;
+    const Office office{content.Find(id)->seat, row.shard, row.fenced_at, row.seized_at};
+    const auto former = before.find(row.shard);
+    if (former != before.end() && former->second.office == office) {
+      terms_.insert(before.extract(former));
+    } else {
+      terms_.emplace(row.shard, Term{office})
+          .first->second.backing.RaiseFloor(keeper_.applied().stamp);
+      changed = true;
+    }
+  }
+  for (auto& [shard, term] : before) term.lease->Revoke();
+  for (const auto& [shard, term] : terms_) leads_.push_back({shard, term.backing.floor()});
+  // A replica that has confirmed records in one term must not go back to an earlier one.
+  if (std::exchange(followed_, followed) != followed) outbox_.SaveFirst();
+  answered_ = true;  // The list of voters may be another.
+  Publish();
+  return changed || !before.empty();
+}
+
+void HostedLeases::OnAnswer(const Seat& voter, Stamp stamp, const std::vector<ShardId>& shards,
+                            Instant until) {
+  for (const ShardId& shard : shards) {
+    const auto term = terms_.find(shard);
+    if (term != terms_.end()) term->second.backing.OnAnswer(voter, stamp, until);
+    answered_ = true;
+  }
+}
+
+void HostedLeases::Untrack(const NodeId& voter) {
+  for (auto& [shard, term] : terms_) term.backing.Untrack(voter);
+}
+
+void HostedLeases::Advance() {
+  if (!std::exchange(answered_, false)) return;
+  const bool may_serve = keeper_.MayUseLeases() && !HostIsStalled() && !process_.gone;
+  bool news = false;
+  for (auto& [shard, term] : terms_) {
+    term.end = term.backing.End(keeper_.applied().voters);
+    if (!may_serve || term.end <= now_) continue;
+    term.lease->Extend(term.end);
+    news = !std::exchange(term.began, true) || news;
+  }
+  if (news) Publish();
+}
+
+void HostedLeases::RevokeAll() {
+  for (auto& [shard, term] : terms_) term.lease->Revoke();
+}
+
+bool HostedLeases::RestOnPresentVoters() const {
+  return std::ranges::all_of(terms_, [this](const auto& entry) {
+    return entry.second.lease->until() <= std::max(now_, entry.second.end);
+  });
+}
+
+// Half of a lease bears a network that stands still for a moment.
+bool HostedLeases::NeedAnswers() const {
+  return std::ranges::any_of(terms_, [this](const auto& entry) {
+    return entry.second.end < now_ + options_.ServeLease() / 2;
+  });
+}
+
+void HostedLeases::Publish() {
+  auto next = std::make_shared<Hosting>(
+      Hosting{keeper_.shared_applied(), process_.incarnation, keeper_.admitted(), {}});
+  for (const auto& [shard, term] : terms_) next->leases[shard] = {term.lease, term.began};
+  hosting_ = std::move(next);
+}
+
+}  // namespace clusterkit::record

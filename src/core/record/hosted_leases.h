@@ -1,0 +1,62 @@
+// HostedLeases keeps the lease of each primary that this node hosts.
+
+#ifndef CLUSTERKIT_CORE_RECORD_HOSTED_LEASES_H_
+#define CLUSTERKIT_CORE_RECORD_HOSTED_LEASES_H_
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "core/part.h"
+#include "core/record/keeper.h"
+#include "engine/hosting.h"
+#include "engine/record_leases.h"
+
+namespace clusterkit::record {
+
+// One answer to a ping renews many leases, but each lease has its own floor. So the loss of one
+// shard ends that shard's lease at once, and no other.
+class HostedLeases : private Part {
+ public:
+  HostedLeases(const Platform& platform, const Keeper& keeper)
+      : Part(platform), process_(platform.process), outbox_(platform.outbox), keeper_(keeper) {}
+  ~HostedLeases() { RevokeAll(); }
+
+  // Returns whether a lease has begun or ended.
+  bool OnApplied();
+  void OnAnswer(const Seat& voter, Stamp stamp, const std::vector<ShardId>& shards, Instant until);
+  void Untrack(const NodeId& voter);
+  void Advance();
+  void RevokeAll();
+
+  const std::vector<Lead>& leads() const { return leads_; }
+  // No lease outlasts what the present list of voters has given.
+  bool RestOnPresentVoters() const;
+  bool NeedAnswers() const;
+  // Null until the first version is applied.
+  const std::shared_ptr<const Hosting>& hosting() const { return hosting_; }
+
+ private:
+  struct Term {
+    Office office;
+    Backing backing = {};
+    std::shared_ptr<ServeLease> lease = std::make_shared<ServeLease>();
+    Instant end = Instant::InfinitePast();
+    bool began = false;
+  };
+  void Publish();
+
+  const Process& process_;
+  Outbox& outbox_;
+  const Keeper& keeper_;
+  absl::btree_map<ShardId, Term> terms_;
+  std::vector<Lead> leads_;
+  absl::btree_map<ShardId, Epoch> followed_;  // The term of each hosted replica.
+  bool answered_ = false;                     // Since the last Advance().
+  std::shared_ptr<const Hosting> hosting_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_CORE_RECORD_HOSTED_LEASES_H_

@@ -1,0 +1,238 @@
+#include "core/record/placer.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "clusterkit/failure_detector.h"
+
+namespace clusterkit::record {
+namespace {
+
+// A plan costs more than a failover's decision, and nobody waits for it.
+constexpr absl::Duration kBetweenPlans = absl::Milliseconds(100);
+constexpr int kShardsPerNode = 2;
+
+std::vector<ShardId> HostedShardsOf(const Content& content) {
+  std::vector<ShardId> shards;
+  for (const Row& row : content.rows) {
+    if (content.IsHosted(row.primary)) shards.push_back(row.shard);
+  }
+  return shards;
+}
+
+}  // namespace
+
+void Placer::Advance(const HostReport* own, HostHeard heard, Draft& draft) {
+  for (const ShardId& shard : HostedShardsOf(draft.content())) {
+    Grant(shard, heard, draft);
+    FailOver(shard, heard, draft);
+    WatchHandOver(shard, heard, draft);
+  }
+  EvictLeavers(heard, draft);
+  if (own == nullptr || now_ - placed_at_ < kBetweenPlans) return;
+  placed_at_ = now_;
+  AgreeOnCopies(*own, heard, draft);
+  Found(*own, heard, draft);
+  if (!draft.content().hosted.empty()) Place(*own, heard, draft);
+}
+
+// --- Primaries and in-sync sets ------------------------------------------------------------------
+
+void Placer::Grant(const ShardId& shard, HostHeard heard, Draft& draft) {
+  const Content& content = draft.content();
+  const Member& primary = *content.Find(content.Find(shard)->primary);
+  const ReplicaReport* replica = ReportOf(primary, heard);
+  if (replica == nullptr) return;
+  Report sender;
+  sender.seat = primary.seat;
+  sender.process = heard(HostOf(primary))->process;
+  if (replica->in_sync) draft.SetInSync(sender, *replica->in_sync);
+  if (replica->taken != nullptr) draft.Claim(shard, *replica->taken);
+  if (!replica->elect) return;
+  // Either the primary's own place, or its consent to a successor.
+  ElectWish wish = *replica->elect;
+  const Member* candidate = content.Find(wish.candidate);
+  if (!content.IsHosted(wish.candidate) || candidate->shard != shard) return;
+  const Report* host = heard(HostOf(*candidate));
+  if (host == nullptr) return;
+  wish.process = host->process;
+  wish.anyway = false;
+  draft.Elect(wish);
+}
+
+bool Placer::HasFailed(const NodeId& host) {
+  const KnownNode* node = table_.Find(host);
+  if (node == nullptr || node == &self()) return false;
+  // A host that only this node still hears gets no lease.
+  return node->health == Health::kFail ||
+         static_cast<int>(detector_.Reporters(View(), host, now_).size()) >= View().Quorum();
+}
+
+void Placer::FailOver(const ShardId& shard, HostHeard heard, Draft& draft) {
+  const Row& row = *draft.content().Find(shard);
+  const Member& primary = *draft.content().Find(row.primary);
+  const ReplicaReport* said = ReportOf(primary, heard);
+  const bool gives_up = said != nullptr && said->gives_up == row.term;
+  if (!gives_up && !HasFailed(HostOf(primary))) {
+    vacant_.erase(shard);
+    return;
+  }
+  auto& [term, since] = vacant_.try_emplace(shard, row.term, now_).first->second;
+  if (std::exchange(term, row.term) != row.term) since = now_;
+  const Succession succession = ChooseSuccessor(
+      draft.content(), row, gives_up ? said->successors : std::vector<NodeId>(), heard);
+  // Any candidate has all safe writes. The freshest also has the most fast ones.
+  if (succession.best && (succession.final || now_ - since >= options_.RankUnit()))
+    draft.Elect(*succession.best);
+}
+
+void Placer::WatchHandOver(const ShardId& shard, HostHeard heard, Draft& draft) {
+  const Content& content = draft.content();
+  const Row& row = *content.Find(shard);
+  const auto stays = [&](const NodeId& replica) {
+    const Report* host = heard(HostOf(*content.Find(replica)));
+    return host != nullptr && !(host->departs && !host->leaves);
+  };
+  if (!row.successor.IsZero()) {
+    if (!stays(row.successor) || !row.in_sync.AdmitsCopyAt(row.successor))
+      draft.Edit().Find(shard)->successor = {};
+    return;
+  }
+  const Report* host = heard(HostOf(*content.Find(row.primary)));
+  if (host == nullptr || stays(row.primary) || row.in_sync.open()) return;
+  const std::optional<ElectWish> best = ChooseSuccessor(content, row, {}, heard).best;
+  if (best && stays(best->candidate)) draft.Edit().Find(shard)->successor = best->candidate;
+}
+
+// --- Replicas ------------------------------------------------------------------------------------
+
+// A replica goes when no in-sync set needs it. A shard loses its slots only by a recovery.
+void Placer::EvictLeavers(HostHeard heard, Draft& draft) {
+  std::vector<NodeId> leavers;
+  for (const Member& member : draft.content().hosted) {
+    const Row& row = *draft.content().Find(member.shard);
+    const bool needed = !row.in_sync.open() && row.in_sync.AdmitsCopyAt(member.seat.node);
+    const bool led =
+        member.leaving && ReportOf(*draft.content().Find(row.primary), heard) != nullptr;
+    if (!draft.content().HasData(row) || (led && !needed)) leavers.push_back(member.seat.node);
+  }
+  for (const NodeId& replica : leavers) draft.Evict(replica);
+}
+
+void Placer::AgreeOnCopies(const HostReport& own, HostHeard heard, Draft& draft) {
+  const auto agrees = [&](const Member& member) {
+    const Report* report = heard(member.seat.node);
+    return report == nullptr || report->host == nullptr || report->host->copies == own.copies;
+  };
+  const Content& content = draft.content();
+  if (content.copies == own.copies) return;
+  if (content.copies == 0 || std::ranges::all_of(content.members, agrees))
+    draft.Edit().copies = own.copies;
+}
+
+// The founders take the slots as any nodes do. No data is served before an election, for which a
+// host of replicas never stands, so slots whose row has no term can be dealt out anew.
+void Placer::Found(const HostReport& own, HostHeard heard, Draft& draft) {
+  const Content& content = draft.content();
+  SlotSet slots;
+  for (const Row& row : content.rows) {
+    if (row.slots.Empty() || content.IsHosted(row.primary)) continue;
+    if (row.term.value != 0 && content.hosted.empty()) return;
+    slots.Add(row.slots);
+  }
+  const auto is_ready = [&](const Member& member) {
+    const Report* report = heard(member.seat.node);
+    return member.witness ||
+           (report != nullptr ? report->host != nullptr : absences_.Failed(member.seat.node));
+  };
+  if (slots.Empty() || !std::ranges::all_of(content.members, is_ready)) return;
+  const size_t room = (kMaxHosted - content.hosted.size()) / content.copies;
+  if (room == 0) return;
+  const auto shards = FirstShards(slots, std::min<size_t>(own.shards, room), Nodes(content, heard),
+                                  PolicyOf(own, content), rng_);
+  if (!shards.ok()) return Warn({absl::StrCat("no shards: ", shards.status().message())});
+  if (shards->empty()) return;
+  draft.Deal(*shards);
+  journal_.Tell({RecordEvent::Kind::kPlaced,
+                 absl::StrCat("the slots are divided into ", shards->size(), " shards")});
+}
+
+std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard heard) {
+  std::vector<placement::Member> nodes;
+  for (const Member& member : content.members) {
+    const NodeId& id = member.seat.node;
+    placement::Member& node = nodes.emplace_back(placement::Member{id});
+    node.host = member.bus.host;
+    node.capacity = static_cast<int>(kMaxHosted);
+    node.witness = member.witness;
+    if (const KnownNode* known = table_.Find(id)) {
+      const auto zone = known->details.metadata.find(NodeDetails::kZone);
+      if (zone != known->details.metadata.end()) node.zone = zone->second;
+    }
+    const Report* report = heard(id);
+    node.online = report != nullptr && report->host != nullptr;
+    if (!node.online) {
+      // A node at whose address another one answers will hardly come back.
+      node.since = absences_.Replaced(id) ? absl::InfiniteDuration() : absences_.AwayFor(id);
+      continue;
+    }
+    node.weight = static_cast<int>(report->host->weight);
+    node.leaving = report->leaves;
+    node.since = report->departs ? absl::ZeroDuration() : absences_.PresentFor(id);
+  }
+  return nodes;
+}
+
+placement::Policy Placer::PolicyOf(const HostReport& own, const Content& content) const {
+  placement::Policy policy;
+  policy.copies = static_cast<int>(content.copies);
+  policy.min_copies = std::min(options_.min_copies, policy.copies);
+  if (options_.min_copies_rises)
+    policy.min_copies =
+        static_cast<int>(std::clamp<uint64_t>(content.most_copies, 1, policy.min_copies));
+  policy.node_timeout = options_.node_timeout;
+  policy.replace_after = std::max(own.replace_after, options_.node_timeout);
+  policy.shards_per_node = 0;
+  policy.max_moves = kMostMoves;
+  return policy;
+}
+
+void Placer::Place(const HostReport& own, HostHeard heard, Draft& draft) {
+  const Content& content = draft.content();
+  placement::Policy policy = PolicyOf(own, content);
+  // The record has room for so many replicas, also for those that moves add for a while.
+  if (content.hosted.size() <= kMaxHosted * 3 / 4) policy.shards_per_node = kShardsPerNode;
+  policy.paused = std::ranges::any_of(content.members, [&](const Member& member) {
+    const Report* report = heard(member.seat.node);
+    return report != nullptr && report->host != nullptr && report->host->paused;
+  });
+  const absl::StatusOr<placement::Plan> plan =
+      placement::NextSteps({Nodes(content, heard), ShardsToPlace(content, heard)}, policy);
+  if (!plan.ok()) return Warn({absl::StrCat("no placement: ", plan.status().message())});
+  for (const placement::Step& step : plan->steps) {
+    Begin(step, draft, rng_);
+    journal_.Tell({RecordEvent::Kind::kPlaced, placement::Describe(step)});
+  }
+  // While replicas move, most findings pass by themselves.
+  if (!plan->steps.empty() || plan->moves > 0) return;
+  absl::btree_set<std::string> lines;
+  for (const placement::Finding& finding : plan->findings) {
+    if (finding.kind != placement::Finding::Kind::kNodesAway)
+      lines.insert(placement::Describe(finding));
+  }
+  Warn(std::move(lines));
+}
+
+void Placer::Warn(absl::btree_set<std::string> lines) {
+  for (const std::string& line : lines) {
+    if (!warnings_.contains(line)) journal_.Tell({RecordEvent::Kind::kMisplaced, line});
+  }
+  warnings_ = std::move(lines);
+}
+
+}  // namespace clusterkit::record

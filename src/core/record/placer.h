@@ -1,0 +1,56 @@
+// Placer is the controller's part for shards whose replicas are hosted.
+
+#ifndef CLUSTERKIT_CORE_RECORD_PLACER_H_
+#define CLUSTERKIT_CORE_RECORD_PLACER_H_
+
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "core/part.h"
+#include "core/record/absences.h"
+#include "engine/hosted_shards.h"
+
+namespace clusterkit::record {
+
+// Hosted replicas do not stand for election. Their hosts report them, and the controller chooses.
+class Placer : private Part {
+ public:
+  Placer(const Platform& platform, const Absences& absences)
+      : Part(platform),
+        rng_(platform.process.rng),
+        detector_(platform.detector),
+        absences_(absences) {}
+
+  // `own`: the settings of this node's host, or null if it hosts no replicas.
+  void Advance(const HostReport* own, HostHeard heard, Draft& draft);
+
+ private:
+  void Grant(const ShardId& shard, HostHeard heard, Draft& draft);
+  void FailOver(const ShardId& shard, HostHeard heard, Draft& draft);
+  void WatchHandOver(const ShardId& shard, HostHeard heard, Draft& draft);
+  bool HasFailed(const NodeId& host);
+  void EvictLeavers(HostHeard heard, Draft& draft);
+  void AgreeOnCopies(const HostReport& own, HostHeard heard, Draft& draft);
+  void Found(const HostReport& own, HostHeard heard, Draft& draft);
+  void Place(const HostReport& own, HostHeard heard, Draft& draft);
+  std::vector<placement::Member> Nodes(const Content& content, HostHeard heard);
+  placement::Policy PolicyOf(const HostReport& own, const Content& content) const;
+  // Tells each line that was not among those of the last call.
+  void Warn(absl::btree_set<std::string> lines);
+
+  Rng& rng_;
+  FailureDetector& detector_;
+  const Absences& absences_;
+  // The term of each shard that needs a successor, and since when.
+  absl::btree_map<ShardId, std::pair<Epoch, Instant>> vacant_;
+  Instant placed_at_ = Instant::InfinitePast();
+  absl::btree_set<std::string> warnings_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_CORE_RECORD_PLACER_H_

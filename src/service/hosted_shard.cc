@@ -1,0 +1,110 @@
+#include "service/hosted_shard.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+
+namespace clusterkit {
+namespace {
+
+// The replicas of a process share its memory for logs, and its notices name their shard.
+ServiceOptions OptionsFor(ServiceHost& process, const ShardId& shard, const ClusterView& view) {
+  constexpr size_t kLeastLogBytes = size_t{4} << 20;
+  ServiceOptions options = process.options();
+  const size_t replicas = view.record()->hosting->version->content->HostedBy(view.self().id).size();
+  options.max_log_bytes =
+      std::max(options.max_log_bytes / replicas, std::min(options.max_log_bytes, kLeastLogBytes));
+  options.on_notice = [&process, name = shard.ToHex().substr(0, 8)](const absl::Status& notice) {
+    process.Say(absl::Status(notice.code(), absl::StrCat("shard ", name, ": ", notice.message())));
+  };
+  return options;
+}
+
+}  // namespace
+
+HostedShard::HostedShard(ServiceHost& process, SharedLinks& links, const ShardId& shard,
+                         std::shared_ptr<StateMachine> machine,
+                         std::shared_ptr<const ClusterView> view, std::function<void()> on_report)
+    : node_(process.node()),
+      on_report_(std::move(on_report)),
+      machine_(std::move(machine)),
+      port_(links, shard),
+      replica_(node_.options(), shard, view),
+      host_(OptionsFor(process, shard, *view), PortsFor(process)) {
+  host_.LimitSnapshots(process.options().placement.bytes_per_second / record::kMostMoves);
+}
+
+Service::Ports HostedShard::PortsFor(ServiceHost& process) {
+  Service::Ports ports = process.ports();
+  ports.transport = &port_;
+  ports.seed = process.Draw();
+  if (!ports.run_aside) return ports;
+  // The replica may be closed while its state machine syncs.
+  ports.run_aside = [this, aside = ports.run_aside](auto work, auto then) {
+    aside(
+        [machine = machine_, work = std::move(work)]() mutable { std::exchange(work, nullptr)(); },
+        [machine = machine_, then = std::move(then)]() mutable { then(); });
+  };
+  return ports;
+}
+
+absl::Status HostedShard::Start() { return service_.Start(&node_, this, {}); }
+
+void HostedShard::OnView(std::shared_ptr<const ClusterView> view) {
+  replica_.OnView(std::move(view));
+  Advance();
+}
+
+void HostedShard::Measure() {
+  replica_.OnSize(machine_->Bytes());
+  PlanSplit();
+}
+
+void HostedShard::PlanSplit() {
+  const std::shared_ptr<const ClusterView> shown = view();
+  for (const OpenSlots::Group& group : shown->open_slots().Groups()) {
+    // What is refused now is tried again.
+    service_.Move([&](MoveCommands& moves) { return moves.MoveRest(group.slots, group.mark.peer); })
+        .IgnoreError();
+  }
+}
+
+void HostedShard::FinishImport(const SlotSet& slots) {
+  replica_.OnTaken(slots);
+  Advance();
+}
+
+void HostedShard::Advance() {
+  const uint64_t version = replica_.view()->version();
+  for (const Event& event : replica_.Advance(host_.Now())) service_.OnEvent(event);
+  if (replica_.view()->version() != version) service_.Wake();
+  if (replica_.report() == told_) return;
+  told_ = replica_.report();
+  on_report_();
+}
+
+void HostedShard::ReportReplication(const ReplicationStatus& status) {
+  replica_.OnReplication(status);
+  Advance();
+}
+
+void HostedShard::StepDown(const std::optional<std::vector<NodeId>>& successors) {
+  replica_.OnStepDown(successors);
+  Advance();
+}
+
+CoreStatus HostedShard::Status() const {
+  CoreStatus status = node_.Status();
+  for (NodeStatus& node : status.nodes) {
+    node.view.id = record::ReplicaAt(node.view.id, report().shard);
+    node.progress.synced = true;  // The controller knows whether that replica may lead.
+  }
+  return status;
+}
+
+}  // namespace clusterkit

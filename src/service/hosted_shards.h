@@ -1,0 +1,83 @@
+// The data plane of a process with many shards.
+
+#ifndef CLUSTERKIT_SERVICE_HOSTED_SHARDS_H_
+#define CLUSTERKIT_SERVICE_HOSTED_SHARDS_H_
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "service/hosted_shard.h"
+#include "service/shard_stores.h"
+
+namespace clusterkit {
+
+// Runs the replicas that the record places at this node, reports them to the node, and hands each
+// request to the replica of its slot. See engine/hosting.h.
+class HostedShards {
+ public:
+  // Both arguments must outlive this object.
+  HostedShards(ServiceHost& host, StateMachines& machines)
+      : host_(host), stores_(host, machines, [this] { UpdateSoon(); }) {}
+  ~HostedShards() { links_.StopSending(); }
+
+  static absl::Status CheckCopies(int copies);
+  // Starts the host, too. The errors of Service::Start.
+  absl::Status Start(Node* node, ShardControl* control, const Endpoint& listen);
+  // Tells the cluster that this node takes replicas, of shards with so many copies.
+  void Offer(int copies);
+  void Pause(bool paused);
+  void Tick();
+  void Submit(Request request);
+  void FailRequests(const char* why);
+
+  Service::Status status() const;
+  std::vector<placement::Shard> shards() const;
+  std::string Describe() const;
+
+ private:
+  struct Route {
+    HostedShard* replica = nullptr;
+    std::optional<Endpoint> primary = {};  // At another node that has not failed.
+    bool served() const { return replica != nullptr || primary.has_value(); }
+  };
+  static constexpr uint16_t kNoRoute = UINT16_MAX;
+
+  const record::Content* content() const;  // Of `view_`. Null: there is no record.
+  void UpdateSoon();
+  void Update();
+  void OpenReplicas();
+  void FindRoutes();
+  void Report();
+  const Route* RouteOf(SlotId slot) const;  // Null: requests have to wait.
+  void Forward(Request request, const Route& route);
+  void Hold(Request request);
+  void RetryHeld();
+
+  ServiceHost& host_;
+  SharedLinks links_{host_};
+  ShardStores stores_;
+  Replies replies_{host_};
+  std::shared_ptr<const ClusterView> view_;  // That the replicas go by.
+  std::map<ShardId, std::unique_ptr<HostedShard>> replicas_;
+  std::vector<Route> routes_;
+  std::vector<uint16_t> route_of_ = std::vector<uint16_t>(kSlotCount, kNoRoute);  // By slot.
+  std::deque<Request> held_;
+  std::set<SlotId> held_slots_;
+  size_t held_bytes_ = 0;
+  std::optional<record::HostReport> report_;  // As the node has it. Empty: before Offer().
+  bool paused_ = false, update_posted_ = false;
+  Instant measured_at_ = Instant::InfinitePast();
+  absl::Status health_;  // Of a replica that could not start.
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_HOSTED_SHARDS_H_

@@ -1,0 +1,34 @@
+// Who tells a replica its role: the node itself, or HostedShards in a process with many shards.
+
+#ifndef CLUSTERKIT_SERVICE_SHARD_CONTROL_H_
+#define CLUSTERKIT_SERVICE_SHARD_CONTROL_H_
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "clusterkit/node.h"
+
+namespace clusterkit {
+
+// See Node for each function.
+class ShardControl {
+ public:
+  virtual ~ShardControl() = default;
+
+  virtual std::shared_ptr<const ClusterView> view() const = 0;
+  virtual void ReportReplication(const ReplicationStatus& status) = 0;
+  virtual void ReportHostAlive() = 0;
+  virtual void ReportDataPresent(bool present) = 0;
+  // Without a value: Node::CancelStepDown.
+  virtual void StepDown(const std::optional<std::vector<NodeId>>& successors) = 0;
+  virtual CoreStatus Status() const = 0;
+  virtual void BeginExport(const SlotSet& slots, const NodeId& to) = 0;
+  virtual void EndMigration(const SlotSet& slots) = 0;
+  virtual void FinishImport(const SlotSet& slots) = 0;
+  virtual void CompleteImport(const SlotSet& slots) = 0;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_SHARD_CONTROL_H_

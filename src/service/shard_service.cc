@@ -1,0 +1,130 @@
+#include "service/shard_service.h"
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "base/status_macros.h"
+
+namespace clusterkit {
+
+absl::Status ShardService::Start(Node* node, ShardControl* control, const Endpoint& listen) {
+  CLUSTERKIT_RETURN_IF_ERROR(shard_.CheckData(*control->view()));
+  CLUSTERKIT_RETURN_IF_ERROR(host_.ports().transport->Listen(listen, &links_));
+  host_.Start(node, control);
+  shard_.Start();
+  return absl::OkStatus();
+}
+
+void ShardService::Tick() {
+  shard_.Tick();
+  links_.EndStrangers();
+  Advance();
+  requests_.RetryHeld();
+  replies_.FailLate();
+  requests_.RefuseLate();
+  shard_.Report();
+  Flush();
+}
+
+void ShardService::OnEvent(const Event& event) {
+  shard_.OnEvent(event);
+  Wake();
+}
+
+void ShardService::Wake() {
+  if (!host_.started()) return;
+  news_ = true;
+  ScheduleBatch();
+}
+
+void ShardService::FailRequests(const char* why) {
+  replies_.FailAll(why);
+  requests_.RefuseAll();
+  replies_.Deliver();
+}
+
+void ShardService::Submit(Request request) {
+  requests_.Submit(std::move(request));
+  if (shard_.leader() != nullptr) ScheduleBatch();
+  Flush();
+}
+
+void ShardService::OnMessage(LinkId link, CopyMessage message, size_t bytes) {
+  if (!shard_.Take(link, message, bytes) && !moves_.OnMessage(link, message))
+    return links_.HangUp(link);
+  ScheduleBatch();
+}
+
+void ShardService::Advance() {
+  news_ = false;
+  const std::shared_ptr<const ClusterView> view = shard_.Advance();
+  // A held request is retried as soon as the view or the leader's state changes, not at a tick.
+  const bool writable =
+      shard_.leader() != nullptr && !shard_.paused() && !shard_.copy().backlogged();
+  const auto situation = std::make_pair(view->version(), writable);
+  if (std::exchange(tried_, situation) != situation) requests_.RetryHeld();
+  if (Leader* leader = shard_.leader()) leader->feed().Feed(Turn::Spent());
+  if (shard_.copy().MustSync() || shard_.HasWork()) ScheduleBatch();
+  if (shard_.HasNews(*view)) shard_.Report();
+}
+
+void ShardService::Flush() {
+  moves_.CarryOut();
+  if (Leader* leader = shard_.leader()) leader->SendRecords();
+  replies_.Deliver();
+}
+
+void ShardService::ScheduleBatch() {
+  if (std::exchange(scheduled_, true)) return;
+  host_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
+    if (!alive.expired()) RunBatch();
+  });
+}
+
+void ShardService::RunBatch() {
+  const ShardCopy& copy = shard_.copy();
+  scheduled_ = false;
+  if (news_) Advance();  // A role that has ended does no more work.
+  shard_.Work();
+  const uint64_t kept = copy.kept();
+  scheduled_ = true;  // The sync that Advance() asks for begins right below.
+  Advance();
+  scheduled_ = false;
+  Flush();  // The followers work while this copy syncs.
+  Sync();
+  // A follower confirms after the sync, but a snapshot should not wait for each sync.
+  const bool synced = copy.kept() == copy.log().end().offset;
+  if (shard_.follower() != nullptr && (synced || !copy.whole())) shard_.follower()->ConfirmIfDue();
+  if (news_ || shard_.HasWork()) ScheduleBatch();
+  if (copy.kept() == kept && copy.health().ok()) return;
+  Advance();
+  Flush();
+}
+
+// With Ports::run_aside, the loop goes on serving peers and clients during the sync.
+void ShardService::Sync() {
+  StateMachine::Wait wait = shard_.copy().BeginSync();
+  if (!wait) return;
+  if (!host_.ports().run_aside) return shard_.copy().EndSync(wait());
+  auto result = std::make_shared<absl::Status>();
+  host_.ports().run_aside([wait = std::move(wait), result]() mutable { *result = wait(); },
+                          [this, alive = std::weak_ptr<bool>(alive_), result] {
+                            if (alive.expired()) return;
+                            shard_.copy().EndSync(*result);
+                            if (shard_.follower() != nullptr) shard_.follower()->Confirm();
+                            ScheduleBatch();  // The next batch syncs newer records.
+                          });
+}
+
+Service::Status ShardService::status() const {
+  Service::Status status;
+  shard_.Describe(status);
+  status.ready = host_.started() && shard_.IsReady();
+  status.slots_to_move = moves_.CountSlotsToMove();
+  status.waiting = requests_.held() + replies_.waiting();
+  return status;
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,201 @@
+// Processes with many shards: a cluster that grows, shrinks and heals by itself.
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "service/hosting_nodes.h"
+#include "support/catch.h"
+
+namespace clusterkit::hosting_test {
+namespace {
+
+using absl::Milliseconds;
+using absl::Seconds;
+
+size_t CountLed(Fleet& fleet, const Name& at, const Name& name) {
+  return static_cast<size_t>(std::ranges::count(
+      fleet.service(at).shards(), fleet.cluster.IdOf(name), &placement::Shard::primary));
+}
+
+std::vector<std::set<NodeId>> Holders(Fleet& fleet, const Name& at) {
+  std::vector<std::set<NodeId>> holders;
+  for (const placement::Shard& shard : fleet.service(at).shards()) {
+    holders.emplace_back();
+    for (const placement::Copy& copy : shard.copies) holders.back().insert(copy.node);
+  }
+  return holders;
+}
+
+TEST_CASE("three nodes share the primaries, and with three more the shards are split and spread") {
+  Fleet fleet({});
+  REQUIRE(fleet.Settle().empty());
+  CHECK(fleet.service("n0").shards().size() == 6);
+  CHECK(CountLed(fleet, "n0", "n1") == 2);
+  for (int i = 0; i < 3; ++i) fleet.Add();
+  CHECK(fleet.Settle() == "");
+  CHECK(fleet.service("n0").shards().size() == 12);
+  CHECK(fleet.volume("n0").shards.size() == 6);
+  CHECK(CountLed(fleet, "n0", "n5") == 2);
+  CHECK(fleet.unknown == 0);
+  CHECK(fleet.CheckHistories() == absl::OkStatus());
+}
+
+TEST_CASE("one node takes safe writes, and needs a second copy once it has had one") {
+  Fleet fleet({.founders = 1});
+  CHECK(fleet.Settle() == "");
+  const Name second = fleet.Add();
+  CHECK(fleet.Settle() == "");
+  fleet.cluster.Crash(second);
+  fleet.cluster.Advance(Seconds(8));
+  CHECK_FALSE(fleet.Serves(Seconds(2)));
+  CHECK(fleet.warnings.find("copies") != std::string::npos);
+  fleet.Add();
+  CHECK(fleet.Serves(Seconds(10)));
+  CHECK(fleet.CheckHistories() == absl::OkStatus());
+}
+
+TEST_CASE("a rolling restart moves only primaries, and no write has an unknown outcome") {
+  Fleet fleet({.founders = 4, .zones = 4});
+  REQUIRE(fleet.Settle() == "");
+  const auto before = Holders(fleet, "n0");
+  for (const Name& name : fleet.cluster.names()) {
+    REQUIRE(fleet.cluster.node(name).Stop(Seconds(5)).ok());
+    fleet.cluster.Advance(Milliseconds(500));
+    CHECK(CountLed(fleet, name, name) == 0);
+    fleet.cluster.Crash(name);
+    fleet.cluster.Advance(Seconds(1));
+    REQUIRE(fleet.cluster.Restart(name).ok());
+    REQUIRE(fleet.Settle() == "");
+  }
+  CHECK(Holders(fleet, "n0") == before);
+  CHECK(fleet.unknown == 0);
+  CHECK(fleet.CheckHistories() == absl::OkStatus());
+}
+
+TEST_CASE("three machines are lost one after the other, with no operator") {
+  Fleet fleet({.founders = 6});
+  for (const Name name : {"n0", "n1", "n2"}) {
+    REQUIRE(fleet.Settle() == "");
+    fleet.cluster.Crash(name, /*lose_unsynced=*/true, /*host_gone=*/true);
+    CHECK(fleet.Serves());
+  }
+  CHECK(fleet.Settle() == "");
+  CHECK(fleet.CheckHistories() == absl::OkStatus());
+}
+
+TEST_CASE("a node that leaves is emptied first, and stays if too few copies would be left") {
+  Fleet fleet({});
+  REQUIRE(fleet.Settle() == "");
+  std::vector<absl::Status> ends;
+  fleet.cluster.AddEventSink([&](const sim::Cluster::TracedEvent& traced) {
+    if (const auto* departed = std::get_if<Departed>(&traced.event))
+      ends.push_back(departed->status);
+  });
+  REQUIRE(fleet.cluster.node("n2").Leave(Seconds(10)).ok());
+  REQUIRE(fleet.Within(Seconds(11), [&] { return ends.size() == 1; }));
+  CHECK(ends[0] == absl::OkStatus());
+  fleet.cluster.Crash("n2");
+  REQUIRE(fleet.cluster.node("n1").Leave(Seconds(3)).ok());
+  REQUIRE(fleet.Within(Seconds(4), [&] { return ends.size() == 2; }));
+  CHECK(absl::IsFailedPrecondition(ends[1]));
+  CHECK(fleet.Settle() == "");
+  CHECK(fleet.unknown == 0);
+}
+
+TEST_CASE("a pause of placement holds new nodes empty, and lets failovers go on") {
+  Fleet fleet({});
+  REQUIRE(fleet.Settle() == "");
+  fleet.service("n1").PausePlacement(true);
+  const Name fresh = fleet.Add();
+  fleet.cluster.Advance(Seconds(4));
+  fleet.cluster.Crash("n0");
+  CHECK(fleet.Serves());
+  CHECK(fleet.volume(fresh).shards.empty());
+  fleet.service("n1").PausePlacement(false);
+  CHECK(fleet.Settle() == "");
+}
+
+TEST_CASE("a node whose syncs hang gives up its primaries") {
+  Fleet fleet({});
+  REQUIRE(fleet.Settle() == "");
+  fleet.volume("n0").syncs_hang = true;
+  fleet.cluster.Advance(Seconds(3));
+  CHECK(fleet.Serves());
+  fleet.volume("n0").syncs_hang = false;
+  CHECK(fleet.Settle() == "");
+  CHECK(fleet.CheckHistories() == absl::OkStatus());
+}
+
+TEST_CASE("a snapshot keeps to the limit of bytes a second") {
+  Fleet fleet(
+      {.placement = {.shards = 1, .replace_after = Seconds(1), .bytes_per_second = 400000}});
+  REQUIRE(fleet.Settle() == "");
+  for (const Name& name : fleet.cluster.names())
+    fleet.service(name).Write(SlotId{0}, std::string(500000, 'x'), Safety::kSafe,
+                              [](const Outcome&) {});
+  fleet.cluster.Advance(Seconds(1));
+  // A restart shortens the logs, so the new copy needs a snapshot.
+  for (const Name& name : fleet.cluster.names()) fleet.cluster.Crash(name);
+  for (const Name name : {"n0", "n1"}) REQUIRE(fleet.cluster.Restart(name).ok());
+  fleet.Add();
+  CHECK_FALSE(fleet.Within(Seconds(5), [&] { return fleet.Unrest().empty(); }));
+  CHECK(fleet.Settle() == "");
+}
+
+TEST_CASE("a node that cannot open a shard says so, and its copies go to others") {
+  Fleet fleet({});
+  REQUIRE(fleet.Settle() == "");
+  fleet.volume("n3").full = true;
+  fleet.Add();
+  CHECK(fleet.Within(Seconds(10), [&] { return !fleet.service("n3").status().health.ok(); }));
+  CHECK(fleet.warnings.find("the disk is full") != std::string::npos);
+  fleet.cluster.Crash("n3");
+  CHECK(fleet.Settle() == "");
+}
+
+TEST_CASE("data that may be the last of its shard is kept after the loss of the state file") {
+  Fleet fleet({.founders = 5, .zones = 5, .placement = {.shards = 1}});
+  REQUIRE(fleet.Settle() == "");
+  std::vector<Name> holders;
+  const std::set<NodeId> ids = Holders(fleet, "n0").front();
+  for (const NodeId& id : ids) holders.push_back(fleet.cluster.NameOf(id));
+  fleet.cluster.Crash(holders[0]);
+  fleet.cluster.SetDisk(holders[0], std::nullopt);
+  fleet.service(holders[1]).PausePlacement(true);
+  fleet.cluster.Crash(holders[2]);
+  REQUIRE(fleet.cluster.Restart(holders[0]).ok());
+  fleet.cluster.Advance(Seconds(8));
+  CHECK(fleet.cluster.node(holders[0]).view()->record()->member);
+  CHECK(fleet.volume(holders[0]).shards.size() == 1);
+}
+
+TEST_CASE("one call recovers all shards after the loss of most machines") {
+  Fleet fleet({.founders = 5, .zones = 5});
+  REQUIRE(fleet.Settle() == "");
+  for (const Name name : {"n0", "n1", "n2"}) fleet.cluster.Crash(name);
+  fleet.cluster.Advance(Seconds(3));
+  const RecoveryPlan plan = fleet.cluster.node("n3").PlanRecovery().value_or(RecoveryPlan());
+  CHECK(plan.lost_voters.size() == 3);
+  REQUIRE(fleet.cluster.node("n3").Recover(plan).ok());
+  CHECK(fleet.Serves(Seconds(20)));
+}
+
+TEST_CASE("a service with many shards moves no single slots, and checks its options") {
+  Fleet fleet({.founders = 1});
+  REQUIRE(fleet.Settle() == "");
+  CHECK(absl::IsFailedPrecondition(fleet.service("n0").MoveSlots({}, fleet.cluster.IdOf("n0"))));
+  REQUIRE(fleet.cluster.node("n0").AddSlots(SlotSet::Of({SlotId{0}, SlotId{0}})).ok());
+  fleet.cluster.Advance(Seconds(1));
+  CHECK(fleet.warnings.find("places its slots by itself") != std::string::npos);
+
+  const int shards = GENERATE(0, PlacementOptions::kMaxShards + 1);
+  const std::unique_ptr<Transport> transport = fleet.cluster.NewTransport("n0");
+  Service other({.placement = {.shards = shards}}, fleet.volume("other"),
+                {transport.get(), {}, {}});
+  CHECK(absl::IsInvalidArgument(other.Start(&fleet.cluster.node("n0"), {})));
+}
+
+}  // namespace
+}  // namespace clusterkit::hosting_test
