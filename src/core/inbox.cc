@@ -180,7 +180,7 @@ void Inbox::ApplyVoting(const Header& header) {
   const KnownNode& known = *table_.Find(header.sender);
   if (known.voting == header.voting) return;
   const Voting from = known.voting;
-  table_.Edit(header.sender).voting = header.voting;
+  table_.Edit(header.sender, /*config=*/true).voting = header.voting;
   // A node that forgot about a voter would go by too small a majority.
   outbox_.SaveFirst();
   Emit(VotingChanged{header.sender, from, header.voting});

@@ -61,6 +61,7 @@ void NodeCore::Impl::Settle() {
   if (!process_.gone && serving.MayServe(*topology_.View(), process_.now)) {
     if (const std::optional<Instant> end = decider_->LeaseEnd()) serving.Extend(*end);
   }
+  if (process_.gone) decider_->EndAuthority();
   health_.FlushReports();
   outbox_.Refresh();
   heartbeats_.Flush();

@@ -88,7 +88,9 @@ bool CopySets::SwitchedOn(const Situation& situation) {
   if (std::exchange(judged_version_, view.version()) != view.version()) {
     all_agree_ = std::all_of(view.nodes().begin(), view.nodes().end(), [&](const auto& node) {
       const bool asked = node->shard == view.self().shard || view.IsVoter(node->id);
-      return node->safe_writes || !asked;
+      // With a record, a node that has failed before it spoke here is known to have them.
+      const bool known = view.record() != nullptr && node->health == Health::kFail;
+      return node->safe_writes || !asked || known;
     });
   }
   return all_agree_;

@@ -33,7 +33,7 @@ const ReplicaReport* ReportOf(const Member& replica, HostHeard heard) {
 Succession ChooseSuccessor(const Content& content, const Row& row, const std::vector<NodeId>& among,
                            HostHeard heard) {
   Succession succession;
-  std::tuple<bool, Epoch, uint64_t, bool, int64_t> greatest;
+  std::tuple<bool, bool, Epoch, uint64_t, bool, int64_t> greatest;
   for (const Member& member : content.hosted) {
     const NodeId& id = member.seat.node;
     if (member.shard != row.shard || id == row.primary) continue;
@@ -45,7 +45,7 @@ Succession ChooseSuccessor(const Content& content, const Row& row, const std::ve
       continue;
     const Report& host = *heard(HostOf(member));
     succession.final = succession.final && !replica->linked;
-    const std::tuple merit(replica->synced, replica->history, replica->offset,
+    const std::tuple merit(replica->synced, replica->linked, replica->history, replica->offset,
                            !member.leaving && !host.departs, -CountLedBy(host.seat.node, content));
     if (succession.best && merit <= greatest) continue;
     greatest = merit;

@@ -26,8 +26,9 @@ struct Succession {
   std::optional<ElectWish> best;  // Empty: no replica may lead.
   bool final = true;              // No candidate still receives records.
 };
-// Of the replicas that may be elected: the freshest, then one that stays, then one whose host leads
-// the fewest shards. `among`: if it is not empty, only these replicas count.
+// Of the replicas that may be elected: the freshest, which one that still receives records is, then
+// one that stays, then one whose host leads the fewest shards. `among`: if it is not empty, only
+// these replicas count.
 Succession ChooseSuccessor(const Content& content, const Row& row, const std::vector<NodeId>& among,
                            HostHeard heard);
 

@@ -30,11 +30,16 @@ struct Hosting {
   absl::btree_map<ShardId, Lease> leases;  // Of the shards whose primary is hosted here.
 };
 
+inline bool HasHostedShards(const ClusterView& view) {
+  const Hosting* hosting = view.record() != nullptr ? view.record()->hosting.get() : nullptr;
+  return hosting != nullptr && !hosting->version->content->hosted.empty();
+}
+
 // Whether this is the view of a hosted replica. Its shard has a primary, a log and an in-sync set
 // even before its first slot.
 inline bool IsHosted(const ClusterView& view) {
-  const Hosting* hosting = view.record() != nullptr ? view.record()->hosting.get() : nullptr;
-  return hosting != nullptr && hosting->version->content->IsHosted(view.self().id);
+  return HasHostedShards(view) &&
+         view.record()->hosting->version->content->IsHosted(view.self().id);
 }
 
 }  // namespace clusterkit::record

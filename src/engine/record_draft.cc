@@ -151,6 +151,7 @@ void Draft::Elect(const ElectWish& wish) {
   if (own_place) row.fenced_at = fenced_before;  // The primary keeps its lease.
   row.elected_process = wish.process;
   row.elected_copy = wish.copy;
+  row.most_copies = std::max<uint64_t>(row.most_copies, 1);
   row.in_sync.tainted = row.in_sync.tainted || !in_sync;
   row.unclean = !in_sync || (row.in_sync.open() && row.in_sync.tainted);
 }
@@ -174,6 +175,9 @@ void Draft::SetInSync(const Report& sender, const CopySet& set) {
   Row& row = RowOf(sender.seat.node);
   if (row.primary != sender.seat.node || row.elected_process != sender.process) return;
   if (set.term != row.term || CopySet::Compare(set, row.in_sync) <= 0 || !IsSound(set)) return;
+  // A replica that was evicted meanwhile is about to erase its copy.
+  const auto is_hosted = [this](const CopyId& copy) { return content_.IsHosted(copy.node); };
+  if (content_.IsHosted(row.primary) && !std::ranges::all_of(set.members, is_hosted)) return;
   const bool tainted = !set.open() && (set.tainted || row.in_sync.tainted);
   row.in_sync = set;
   row.in_sync.tainted = tainted;

@@ -134,6 +134,7 @@ Content InForce(Content first, const absl::btree_map<NodeId, Seal>& seals, size_
   // Half of the voters meet each majority.
   for (Row& row : first.rows) {
     ProveSet(row, seals, /*ledgers_suffice=*/2 * admitted >= old_voters);
+    row.most_copies = row.term.value != 0 ? 1 : 0;
     first.epoch = std::max(first.epoch, row.in_sync.term);
   }
   // A primary may have raised its config epoch unknown to the founder, or share it with another.

@@ -102,6 +102,11 @@ bool Content::HasData(const Row& row) const {
   return !row.slots.Empty() || std::ranges::any_of(rows, exports_to_it);
 }
 
+bool Content::HasOneShardEach() const {
+  const auto was_led = [](const Row& row) { return row.most_copies > 0 || !row.in_sync.open(); };
+  return hosted.empty() && std::ranges::any_of(rows, was_led);
+}
+
 bool Content::IsSplitting(const Row& row) const {
   const Row* parent = Find(row.parent);
   return parent != nullptr && !parent->exports.empty() && parent->exports.front().to == row.shard;

@@ -62,11 +62,11 @@ struct Row {
   uint64_t seized_at = 0;            // The last gain of slots that another node may still serve.
   std::vector<Export> exports = {};  // Ascending by target.
   uint64_t exports_at = 0, called_off_at = 0;
+  uint64_t most_copies = 0;  // As in Content. Zero: no primary was ever elected.
   // Of a shard with hosted replicas. Zero ids mean none.
-  NodeId successor = {};     // The replica to which the primary is to hand over.
-  NodeId outgoing = {};      // The host whose replica the latest new one replaces.
-  uint64_t most_copies = 0;  // As in Content.
-  ShardId parent = {};       // The shard that this one was split from.
+  NodeId successor = {};  // The replica to which the primary is to hand over.
+  NodeId outgoing = {};   // The host whose replica the latest new one replaces.
+  ShardId parent = {};    // The shard that this one was split from.
 };
 
 struct Departed {
@@ -121,6 +121,8 @@ struct Content {
   SlotSet Owned() const;
   // The shard has slots, or slots are on their way to it.
   bool HasData(const Row& row) const;
+  // A member has served slots itself, so the cluster has one shard in each process.
+  bool HasOneShardEach() const;
   // The parent of the row still exports slots to it.
   bool IsSplitting(const Row& row) const;
 };

@@ -1,6 +1,8 @@
 // One database for each shard of a process.
 
 #include <fcntl.h>
+#include <rocksdb/options.h>
+#include <rocksdb/write_buffer_manager.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -44,6 +46,10 @@ class Stores final : public StateMachines {
     RocksOptions options = options_;
     if (!shard.IsZero()) {
       options.path = shards_ / shard.ToHex();
+      options.configure = [this](::rocksdb::Options& rocks) {
+        rocks.write_buffer_manager = memtables_;
+        if (options_.configure) options_.configure(rocks);
+      };
       std::error_code error;
       std::filesystem::create_directory(shards_, error);
       CLUSTERKIT_RETURN_IF_ERROR(FolderError(shards_, error));
@@ -92,6 +98,8 @@ class Stores final : public StateMachines {
   const RocksStore::ApplyRecord apply_;
   const RocksStore::AnswerQuery answer_;
   std::filesystem::path shards_;
+  const std::shared_ptr<::rocksdb::WriteBufferManager> memtables_ =
+      std::make_shared<::rocksdb::WriteBufferManager>(size_t{256} << 20);
 };
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <optional>
 #include <random>
+#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "clusterkit/file/file_state_store.h"
 #include "clusterkit/uv/uv.h"
 #include "clusterkit/wire/protobuf_codec.h"
+#include "server/disk_threads.h"
 #include "server/founders.h"
 #include "server/line_clients.h"
 #include "server/seeds.h"
@@ -78,7 +80,10 @@ class Server::Impl : public Observer {
                  {&copies_, [this] { return loop_.Now(); },
                   [this](std::function<void()> then) { later_.Add(std::move(then)); }, RandomSeed(),
                   [this](auto work, auto then) {
-                    loop_.RunBlocking(std::move(work), std::move(then));
+                    if (std::is_pointer_v<std::remove_reference_t<Machine>>) {
+                      return loop_.RunBlocking(std::move(work), std::move(then));
+                    }
+                    disk_threads_.Run(std::move(work), std::move(then));
                   }}) {}
 
   absl::Status Start(Peers peers) {
@@ -256,6 +261,7 @@ class Server::Impl : public Observer {
   Later later_;
   SeedLookups lookups_{&uv_, options_};
   Service service_;
+  DiskThreads disk_threads_{loop_};
   std::unique_ptr<Node> node_;
   std::unique_ptr<uv::Ticker> tick_;
   std::vector<std::unique_ptr<Signal>> signals_;

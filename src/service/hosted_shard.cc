@@ -53,7 +53,7 @@ Service::Ports HostedShard::PortsFor(ServiceHost& process) {
   return ports;
 }
 
-absl::Status HostedShard::Start() { return service_.Start(&node_, this, {}); }
+absl::Status HostedShard::Start() { return service_.Start(&node_, this, Endpoint()); }
 
 void HostedShard::OnView(std::shared_ptr<const ClusterView> view) {
   replica_.OnView(std::move(view));

@@ -42,7 +42,7 @@ absl::Status HostedShards::Start(Node* node, ShardControl* control, const Endpoi
   CLUSTERKIT_RETURN_IF_ERROR(stores_.Start());
   // The node itself owns no slots.
   Options own = node->options();
-  own.require_full_coverage = false;
+  wanted_coverage_ = std::exchange(own.require_full_coverage, false);
   CLUSTERKIT_RETURN_IF_ERROR(host_.ports().transport->Listen(listen, &links_));
   CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(own));
   host_.Start(node, control);
@@ -81,15 +81,27 @@ void HostedShards::Tick() {
   RetryHeld();
   // A process whose data is of no use falls silent, and is replaced.
   if (status().health.ok()) host_.node().ReportHostAlive();
-  const record::Content* record = content();
-  if (record == nullptr) return;
-  stores_.Sweep(*view_, *record);
-  const auto is_elected = [](const record::Row& row) { return row.term.value != 0; };
-  if (record->hosted.empty() && std::ranges::any_of(record->rows, is_elected)) {
-    host_.Say(absl::FailedPreconditionError(
-        "this node can host many shards, and its cluster has one shard in each process: start the "
-        "node as the other nodes were started"));
+  if (content() != nullptr) stores_.Sweep(*view_, *content());
+}
+
+bool HostedShards::IsOutOfPlace() const {
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  if (view->record() != nullptr) {
+    const record::Hosting* hosting = view->record()->hosting.get();
+    return hosting != nullptr && hosting->version->content->HasOneShardEach();
   }
+  return std::ranges::any_of(view->nodes(), [](const auto& node) { return node->term.value != 0; });
+}
+
+void HostedShards::GiveWay(Transport::Handler* handler) {
+  links_.Bypass(handler);
+  report_.reset();
+  host_.node().WatchViews(nullptr);
+  host_.node().ReportHosting(nullptr);
+  Options options = host_.node().options();
+  options.require_full_coverage = wanted_coverage_;
+  host_.node().Reconfigure(options).IgnoreError();
+  FailRequests("this node has just found its cluster: ask again");
 }
 
 // --- Replicas ------------------------------------------------------------------------------------
@@ -123,10 +135,11 @@ void HostedShards::Update() {
     }
   }
   OpenReplicas();
+  const bool changed = news || replicas_.size() != before;
+  if (changed) FindRoutes();
+  // Reports and answers come last, because an observer or a callback may call the service.
   Report();
-  if (!news && replicas_.size() == before) return;
-  // Answers come last, because their callbacks may make further requests.
-  FindRoutes();
+  if (!changed) return;
   for (const auto& replica : closed) replica->service().FailRequests("the shard has moved");
   RetryHeld();
 }

@@ -34,6 +34,10 @@ class HostedShards {
   void Offer(int copies);
   void Pause(bool paused);
   void Tick();
+  // The cluster has one shard in each process. GiveWay() then ends this object's part, and hands
+  // the links to that shard.
+  bool IsOutOfPlace() const;
+  void GiveWay(Transport::Handler* handler);
   void Submit(Request request);
   void FailRequests(const char* why);
 
@@ -73,6 +77,7 @@ class HostedShards {
   size_t held_bytes_ = 0;
   std::optional<record::HostReport> report_;  // As the node has it. Empty: before Offer().
   bool paused_ = false, update_posted_ = false;
+  bool wanted_coverage_ = true;  // Options::require_full_coverage before Start().
   Instant measured_at_ = Instant::InfinitePast();
   absl::Status health_;  // Of a replica that could not start.
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/overloaded.h"
 #include "clusterkit/describe.h"
+#include "engine/hosting.h"
 
 namespace clusterkit {
 namespace {
@@ -58,8 +59,8 @@ absl::StatusOr<Service::Seeds> CheckedSeeds(Service::Seeds seeds) {
   return seeds;
 }
 
-SeedJoining::SeedJoining(ServiceHost& host, const Service::Seeds& seeds, bool hosts_shards)
-    : host_(host), dialer_(host, seeds), hosts_shards_(hosts_shards), began_(host.Now()) {
+SeedJoining::SeedJoining(ServiceHost& host, const Service::Seeds& seeds)
+    : host_(host), dialer_(host, seeds), began_(host.Now()) {
   told_.expect = seeds.expect;
   told_.copies = seeds.copies;
 }
@@ -125,7 +126,8 @@ void SeedJoining::Tick(bool has_data) {
   const bool patient = now - admitted_at_.value_or(now) < kIntroductions;
   SeedDecision decision =
       NextSeedStep({told_, dialer_.Listens(), dialer_.is_seed(), patient}, *view);
-  if (hosts_shards_ && admitted) decision.step = HasItsPlace();
+  // A cluster with many shards in a process places its members itself.
+  if (admitted && record::HasHostedShards(*view)) decision.step = HasItsPlace();
   told_ = decision.tell;
   placed_ = std::holds_alternative<HasItsPlace>(decision.step);
   const Options& options = host_.node().options();
@@ -197,11 +199,9 @@ void SeedJoining::WatchPrimary(const ClusterView& view, bool has_data) {
   }
   Node& node = host_.node();
   const Instant now = host_.Now();
+  // Replicas that have data go first.
   if (!rescue_ || rescue_->term != primary->term) {
-    // Replicas that have data go first. Those that have never heard the primary go last, because
-    // they would begin with safe writes only when it is retired.
-    const int turn = primary->safe_writes ? 1 : 2;
-    rescue_ = Rescue{primary->term, host_.Draw(), now + turn * node.options().node_timeout};
+    rescue_ = Rescue{primary->term, host_.Draw(), now + node.options().node_timeout};
   }
   if (now < rescue_->next_try || rescue_->refused || node.options().no_failover) return;
   rescue_->stands = true;

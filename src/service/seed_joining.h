@@ -22,8 +22,7 @@ absl::StatusOr<Service::Seeds> CheckedSeeds(Service::Seeds seeds);
 class SeedJoining {
  public:
   // `host` has started, and must outlive this object. `seeds` come from CheckedSeeds().
-  // `hosts_shards`: the node has its place as soon as it is a member.
-  SeedJoining(ServiceHost& host, const Service::Seeds& seeds, bool hosts_shards);
+  SeedJoining(ServiceHost& host, const Service::Seeds& seeds);
 
   // Gives the node the options of a cluster with seeds. The errors of Service::Join.
   absl::Status Start();
@@ -59,7 +58,6 @@ class SeedJoining {
   ServiceHost& host_;
   SeedDialer dialer_;
   SeedTag told_;
-  const bool hosts_shards_;
   const Instant began_;
   std::optional<Instant> admitted_at_;  // Since when this node belongs to a cluster.
   bool founding_ = true, placed_ = false;

@@ -28,7 +28,7 @@ class Service::Impl final : private ShardControl {
     one_.emplace(host_, machine);
   }
   Impl(const ServiceOptions& options, StateMachines& machines, Ports ports)
-      : host_(options, std::move(ports)) {
+      : host_(options, std::move(ports)), machines_(&machines) {
     many_.emplace(host_, machines);
   }
 
@@ -47,9 +47,11 @@ class Service::Impl final : private ShardControl {
         "a service with many shards moves whole shards, by itself");
   }
   Service::Status status() const;
-  HostedShards* many() { return many_ ? &*many_ : nullptr; }
+  HostedShards* many() { return one_ ? nullptr : &*many_; }
 
  private:
+  void TakeOneShard();
+
   // The node is the control of its one shard.
   std::shared_ptr<const ClusterView> view() const override { return node_->view(); }
   void ReportReplication(const ReplicationStatus& status) override {
@@ -70,6 +72,9 @@ class Service::Impl final : private ShardControl {
 
   Node* node_ = nullptr;
   ServiceHost host_;
+  StateMachines* machines_ = nullptr;
+  std::unique_ptr<StateMachine> machine_;  // From `machines_`, for `one_`.
+  absl::Status opened_;
   std::optional<ShardService> one_;
   std::optional<HostedShards> many_;
   std::optional<Joining> joining_;
@@ -89,7 +94,7 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
 }
 
 void Service::Impl::Join(Founding founding) {
-  if (many_) {
+  if (!one_) {
     return host_.Say(absl::InvalidArgumentError(
         "a service with many shards finds its cluster by seeds, and not by founders"));
   }
@@ -101,8 +106,8 @@ absl::Status Service::Impl::Join(Seeds seeds) {
     return absl::FailedPreconditionError("call Join() once, after Start()");
   }
   CLUSTERKIT_ASSIGN_OR_RETURN(seeds, CheckedSeeds(std::move(seeds)));
-  if (many_) CLUSTERKIT_RETURN_IF_ERROR(HostedShards::CheckCopies(seeds.copies));
-  absl::Status started = seeded_.emplace(host_, seeds, /*hosts_shards=*/many_.has_value()).Start();
+  if (!one_) CLUSTERKIT_RETURN_IF_ERROR(HostedShards::CheckCopies(seeds.copies));
+  absl::Status started = seeded_.emplace(host_, seeds).Start();
   if (!started.ok()) {
     seeded_.reset();
     return started;
@@ -111,8 +116,23 @@ absl::Status Service::Impl::Join(Seeds seeds) {
   return absl::OkStatus();
 }
 
+void Service::Impl::TakeOneShard() {
+  absl::StatusOr<std::unique_ptr<StateMachine>> machine = machines_->Open(ShardId());
+  opened_ = machine.ok() && *machine == nullptr ? absl::InternalError("there is no state machine")
+                                                : machine.status();
+  if (opened_.ok()) {
+    machine_ = *std::move(machine);
+    opened_ = one_.emplace(host_, machine_.get()).Start(node_, this, std::nullopt);
+  }
+  if (opened_.ok()) return many_->GiveWay(one_->links());
+  one_.reset();
+  host_.Say(opened_);
+}
+
 void Service::Impl::Tick() {
   if (!host_.started()) return;
+  if (!one_ && opened_.ok() && many_->IsOutOfPlace()) TakeOneShard();
+  if (!opened_.ok()) return;
   if (joining_ && !left_) joining_->Tick();
   if (seeded_ && !left_) seeded_->Tick(!one_ || one_->has_data());
   one_ ? one_->Tick() : many_->Tick();
@@ -136,7 +156,8 @@ void Service::Impl::OnEvent(const Event& event) {
 Service::Status Service::Impl::status() const {
   Service::Status status = one_ ? one_->status() : many_->status();
   const bool placed = (!joining_ || joining_->placed()) && (!seeded_ || seeded_->placed());
-  status.ready = status.ready && !left_ && placed;
+  status.health.Update(opened_);
+  status.ready = status.ready && !left_ && placed && opened_.ok();
   return status;
 }
 

@@ -9,9 +9,10 @@
 
 namespace clusterkit {
 
-absl::Status ShardService::Start(Node* node, ShardControl* control, const Endpoint& listen) {
+absl::Status ShardService::Start(Node* node, ShardControl* control,
+                                 const std::optional<Endpoint>& listen) {
   CLUSTERKIT_RETURN_IF_ERROR(shard_.CheckData(*control->view()));
-  CLUSTERKIT_RETURN_IF_ERROR(host_.ports().transport->Listen(listen, &links_));
+  if (listen) CLUSTERKIT_RETURN_IF_ERROR(host_.ports().transport->Listen(*listen, &links_));
   host_.Start(node, control);
   shard_.Start();
   return absl::OkStatus();

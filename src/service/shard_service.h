@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -25,8 +26,10 @@ class ShardService final : public PeerLinks::Receiver {
   ShardService(ServiceHost& host, StateMachine* machine)
       : host_(host), shard_(host_, links_, replies_, machine) {}
 
-  // Starts the host, too. The errors of Service::Start.
-  absl::Status Start(Node* node, ShardControl* control, const Endpoint& listen);
+  // Starts the host, too. The errors of Service::Start. Without `listen` the caller passes on to
+  // links() what the transport says.
+  absl::Status Start(Node* node, ShardControl* control, const std::optional<Endpoint>& listen);
+  Transport::Handler* links() { return &links_; }
   void Tick();
   void OnEvent(const Event& event);
   // The view has changed without an event.

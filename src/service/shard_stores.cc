@@ -65,7 +65,8 @@ bool ShardStores::MayErase(const ShardId& shard, const ClusterView& view,
   }
   const auto lives = [&](const CopyId& copy) {
     const NodeView* host = view.Find(record::ReplicaAt(copy.node, shard));
-    return host != nullptr && host->health == Health::kOnline && host->linked;
+    return content.IsHosted(copy.node) && host != nullptr && host->health == Health::kOnline &&
+           host->linked;
   };
   return std::ranges::count_if(row->in_sync.members, lives) >=
          std::max(view.record()->min_copies, 1);

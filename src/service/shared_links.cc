@@ -43,12 +43,12 @@ void SharedLinks::Port::Dial(LinkId link, const Endpoint& replica) {
   auto& all = links_.connections_;
   auto found = std::ranges::find_if(all, [&](const auto& one) { return one.second.dialled == to; });
   if (found == all.end()) {
-    const LinkId id{links_.next_number_++};
+    const LinkId id{links_.next_link_++};
     found = all.emplace(id, Connection{to, {}, true, false, links_.host_.Now()}).first;
     links_.transport_.Dial(id, to);
   }
   Connection& connection = found->second;
-  const uint64_t number = links_.next_number_++;
+  const uint64_t number = links_.next_channel_++;
   connection.channels[number] = {this, link};
   connection.opening.push_back(number);
   channels_[link] = {found->first, number};
@@ -135,16 +135,27 @@ void SharedLinks::Tick() {
 
 // --- Receiving -----------------------------------------------------------------------------------
 
+void SharedLinks::Bypass(Transport::Handler* handler) {
+  while (!connections_.empty()) HangUp(connections_.begin()->first);
+  bypass_ = handler;
+}
+
+void SharedLinks::OnBadFrame(LinkId link, const absl::Status& error) {
+  bypass_ != nullptr ? bypass_->OnBadFrame(link, error) : HangUp(link);
+}
+
 LinkId SharedLinks::OnAccept(const std::string& peer_host) {
+  if (bypass_ != nullptr) return bypass_->OnAccept(peer_host);
   const bool trusted =
       transport_.ProvesPeers() || host_.node().options().open_bus || IsLoopback(peer_host);
   const bool welcome = trusted && connections_.size() < kMaxConnections;
-  const LinkId id{next_number_++};
+  const LinkId id{next_link_++};
   connections_.emplace(id, Connection{std::nullopt, peer_host, welcome, false, host_.Now()});
   return id;
 }
 
 void SharedLinks::OnLinkUp(LinkId link) {
+  if (bypass_ != nullptr) return bypass_->OnLinkUp(link);
   const auto found = connections_.find(link);
   if (found == connections_.end() || !found->second.dialled) return;
   found->second.up = true;
@@ -153,6 +164,7 @@ void SharedLinks::OnLinkUp(LinkId link) {
 }
 
 void SharedLinks::OnLinkDown(LinkId link, LinkDownCause cause, const absl::Status& detail) {
+  if (bypass_ != nullptr) return bypass_->OnLinkDown(link, cause, detail);
   auto ended = connections_.extract(link);
   if (ended.empty()) return;
   // No handler may find a channel of this connection any more.
@@ -168,6 +180,7 @@ void SharedLinks::HangUp(LinkId link) {
 }
 
 void SharedLinks::OnFrame(LinkId link, std::string_view frame) {
+  if (bypass_ != nullptr) return bypass_->OnFrame(link, frame);
   const auto found = connections_.find(link);
   if (found == connections_.end()) return;
   Connection& connection = found->second;

@@ -57,6 +57,8 @@ class SharedLinks final : public Transport::Handler {
 
   // Call it before the ports are destroyed with their process: the loop may take no more work.
   void StopSending() { flush_posted_ = true; }
+  // Closes all connections, and passes all that the transport says from now on to `handler`.
+  void Bypass(Transport::Handler* handler);
   // Closes silent connections, and sends what had to wait.
   void Tick();
 
@@ -64,7 +66,7 @@ class SharedLinks final : public Transport::Handler {
   void OnLinkUp(LinkId link) override;
   void OnLinkDown(LinkId link, LinkDownCause cause, const absl::Status& detail) override;
   void OnFrame(LinkId link, std::string_view frame) override;
-  void OnBadFrame(LinkId link, const absl::Status& /*error*/) override { HangUp(link); }
+  void OnBadFrame(LinkId link, const absl::Status& error) override;
 
  private:
   enum Kind : uint8_t { kOpen = 0, kData = 1, kClose = 2 };
@@ -95,7 +97,9 @@ class SharedLinks final : public Transport::Handler {
   Transport& transport_;
   std::map<ShardId, Port*> ports_;
   std::map<LinkId, Connection> connections_;
-  uint64_t next_number_ = 1;  // Of connections and channels.
+  Transport::Handler* bypass_ = nullptr;
+  uint64_t next_link_ = uint64_t{1} << 40;  // Far from those that `bypass_` gives out.
+  uint64_t next_channel_ = 1;
   bool flush_posted_ = false;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -46,8 +46,9 @@ void Fleet::Process::RunAside(
 
 void Fleet::Process::Start() {
   Node& node = fleet_.cluster.node(name_);
-  // A node whose disk has failed refuses, and is restarted.
-  if (!service.Start(&node, node.options().client).ok()) return;
+  Endpoint listen = node.options().client;
+  if (fleet_.volume(name_).unreachable) ++listen.port;
+  if (!service.Start(&node, listen).ok()) return;
   Service::Seeds seeds;
   seeds.expect = fleet_.setup_.founders;
   for (const Name& name : fleet_.cluster.names()) seeds.buses.push_back(fleet_.cluster.BusOf(name));

@@ -105,6 +105,7 @@ class Volume final : public StateMachines {
 
   std::map<ShardId, std::shared_ptr<sim::MachineOnDisk>> shards;
   bool full = false, syncs_hang = false;
+  bool unreachable = false;  // The next process listens for replicas where nobody dials.
 
  private:
   const bool on_disk_;

@@ -57,7 +57,7 @@ TEST_CASE("one node takes safe writes, and needs a second copy once it has had o
 }
 
 TEST_CASE("a rolling restart moves only primaries, and no write has an unknown outcome") {
-  Fleet fleet({.founders = 4, .zones = 4});
+  Fleet fleet({.founders = 4, .zones = 4, .placement = {.shards = 8}});
   REQUIRE(fleet.Settle() == "");
   const auto before = Holders(fleet, "n0");
   for (const Name& name : fleet.cluster.names()) {
@@ -75,7 +75,7 @@ TEST_CASE("a rolling restart moves only primaries, and no write has an unknown o
 }
 
 TEST_CASE("three machines are lost one after the other, with no operator") {
-  Fleet fleet({.founders = 6});
+  Fleet fleet({.founders = 6, .placement = {.replace_after = Seconds(5)}});
   for (const Name name : {"n0", "n1", "n2"}) {
     REQUIRE(fleet.Settle() == "");
     fleet.cluster.Crash(name, /*lose_unsynced=*/true, /*host_gone=*/true);
@@ -128,9 +128,45 @@ TEST_CASE("a node whose syncs hang gives up its primaries") {
   CHECK(fleet.CheckHistories() == absl::OkStatus());
 }
 
+TEST_CASE("a node that nobody can copy from does not get primaries back again and again") {
+  Fleet fleet({});
+  REQUIRE(fleet.Settle() == "");
+  fleet.cluster.Crash("n0");
+  fleet.volume("n0").unreachable = true;
+  REQUIRE(fleet.cluster.Restart("n0").ok());
+  const int before = fleet.steps;
+  fleet.cluster.Advance(Seconds(30));
+  CHECK(fleet.steps - before > 0);
+  CHECK(fleet.steps - before <= 10);
+  CHECK(fleet.CheckHistories() == absl::OkStatus());
+}
+
+TEST_CASE("a node that runs and opens nothing loses its primaries") {
+  Fleet fleet({});
+  REQUIRE(fleet.Settle() == "");
+  fleet.cluster.Crash("n0", /*lose_unsynced=*/false, /*host_gone=*/true);
+  fleet.volume("n0").syncs_hang = true;
+  REQUIRE(fleet.cluster.Restart("n0").ok());
+  CHECK(fleet.Serves(Seconds(3)));
+  CHECK(CountLed(fleet, "n1", "n0") == 0);
+}
+
+TEST_CASE("a node that has stopped answers no read, even for a shard that it could not hand over") {
+  Fleet fleet({.founders = 1});
+  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.cluster.node("n0").Stop(Milliseconds(1)).ok());
+  fleet.cluster.Advance(Milliseconds(60));
+  bool done = false;
+  fleet.service("n0").Read(SlotId{0}, "", Safety::kFast, [&](const Outcome& outcome) {
+    done = outcome.kind == Outcome::Kind::kDone;
+  });
+  CHECK_FALSE(done);
+  fleet.cluster.Crash("n0");
+}
+
 TEST_CASE("a snapshot keeps to the limit of bytes a second") {
   Fleet fleet(
-      {.placement = {.shards = 1, .replace_after = Seconds(1), .bytes_per_second = 400000}});
+      {.placement = {.shards = 6, .replace_after = Seconds(1), .bytes_per_second = 400000}});
   REQUIRE(fleet.Settle() == "");
   for (const Name& name : fleet.cluster.names())
     fleet.service(name).Write(SlotId{0}, std::string(500000, 'x'), Safety::kSafe,
@@ -156,7 +192,7 @@ TEST_CASE("a node that cannot open a shard says so, and its copies go to others"
 }
 
 TEST_CASE("data that may be the last of its shard is kept after the loss of the state file") {
-  Fleet fleet({.founders = 5, .zones = 5, .placement = {.shards = 1}});
+  Fleet fleet({.founders = 5, .zones = 5, .placement = {.shards = 10}});
   REQUIRE(fleet.Settle() == "");
   std::vector<Name> holders;
   const std::set<NodeId> ids = Holders(fleet, "n0").front();
@@ -168,11 +204,11 @@ TEST_CASE("data that may be the last of its shard is kept after the loss of the 
   REQUIRE(fleet.cluster.Restart(holders[0]).ok());
   fleet.cluster.Advance(Seconds(8));
   CHECK(fleet.cluster.node(holders[0]).view()->record()->member);
-  CHECK(fleet.volume(holders[0]).shards.size() == 1);
+  CHECK(fleet.volume(holders[0]).shards.contains(fleet.service(holders[1]).shards().front().id));
 }
 
 TEST_CASE("one call recovers all shards after the loss of most machines") {
-  Fleet fleet({.founders = 5, .zones = 5});
+  Fleet fleet({.founders = 5, .zones = 5, .placement = {}});
   REQUIRE(fleet.Settle() == "");
   for (const Name name : {"n0", "n1", "n2"}) fleet.cluster.Crash(name);
   fleet.cluster.Advance(Seconds(3));

@@ -79,8 +79,8 @@ class RocksStore : public StateMachine {
                                                           ApplyRecord apply, AnswerQuery answer);
   // For a process with many shards. Opens a database for each shard in PATH.shards/<shard id>, and
   // that of a Server without seeds in PATH. The errors of Open() come when a shard is opened, and
-  // RocksOptions::configure and on_notice are called on the thread that opens it. Each database has
-  // memtables and a block cache of its own, unless `configure` shares them.
+  // RocksOptions::configure and on_notice are called on the thread that opens it. The databases
+  // share 256 MiB for memtables. Each has a block cache of its own, unless `configure` shares one.
   static std::unique_ptr<StateMachines> ForEachShard(RocksOptions options, ApplyRecord apply,
                                                      AnswerQuery answer);
 };

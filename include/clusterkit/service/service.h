@@ -140,8 +140,9 @@ class Service : public Observer {
   // `machine` outlives this.
   Service(const ServiceOptions& options, StateMachine* machine, Ports ports);
   // A service with many shards: this process leads some, and follows others. The cluster places,
-  // moves and replaces their copies by itself. Call Join() with seeds; all nodes of the cluster use
-  // this constructor. `machines` outlives this, and the work that Ports::run_aside has begun.
+  // moves and replaces their copies by itself. Call Join() with seeds; in a cluster that has one
+  // shard in each process, this node takes one, too. `machines` outlives this, and the work that
+  // Ports::run_aside has begun.
   //
   // The node's view then shows the members and no slots: see shards(). Node::Stop hands over all
   // primaries, Node::Leave waits until all copies have moved, and Node::Recover covers all shards.

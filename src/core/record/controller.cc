@@ -43,7 +43,7 @@ void Controller::Advance(const Report& own) {
     must_go_ = own.departs;
     Grant(wishing, draft);
     const auto heard = [&](const NodeId& host) { return Heard(*draft.content().Find(host)); };
-    placer_.Advance(own.host.get(), heard, draft);
+    placer_.Advance(heard, draft);
     if (MayChangeVoters(draft) && !PassVoteOn(draft)) ChooseVoters(draft);
     Tidy(draft);
   }

@@ -27,14 +27,28 @@ std::vector<ShardId> HostedShardsOf(const Content& content) {
 
 }  // namespace
 
-void Placer::Advance(const HostReport* own, HostHeard heard, Draft& draft) {
+void Placer::Advance(HostHeard reached, Draft& draft) {
+  const HostReport* own = nullptr;  // The settings of this node, or else of any host.
+  for (const Member& member : draft.content().members) {
+    const Report* report = reached(member.seat.node);
+    if (report == nullptr || report->host == nullptr) continue;
+    if (own == nullptr || member.seat.node == table_.self_id()) own = report->host.get();
+  }
+  if (own == nullptr) return;
+  failed_.clear();
+  for (const Member& member : draft.content().members) {
+    if (HasFailed(member.seat.node)) failed_.insert(member.seat.node);
+  }
+  const auto heard = [&](const NodeId& host) {
+    return failed_.contains(host) ? nullptr : reached(host);
+  };
   for (const ShardId& shard : HostedShardsOf(draft.content())) {
     Grant(shard, heard, draft);
     FailOver(shard, heard, draft);
     WatchHandOver(shard, heard, draft);
   }
   EvictLeavers(heard, draft);
-  if (own == nullptr || now_ - placed_at_ < kBetweenPlans) return;
+  if (now_ - placed_at_ < kBetweenPlans) return;
   placed_at_ = now_;
   AgreeOnCopies(*own, heard, draft);
   Found(*own, heard, draft);
@@ -62,7 +76,19 @@ void Placer::Grant(const ShardId& shard, HostHeard heard, Draft& draft) {
   if (host == nullptr) return;
   wish.process = host->process;
   wish.anyway = false;
+  const Row& row = *content.Find(shard);
+  if (wish.candidate == row.primary && wish.rests_on == row.term && !row.successor.IsZero())
+    Shun(ReplicaAt(row.successor, shard));
   draft.Elect(wish);
+}
+
+// Otherwise placement would give the host its share of primaries back at once, again and again.
+void Placer::Shun(const NodeId& host) {
+  Doubt& doubt = doubts_[host];
+  if (now_ < doubt.shunned_until) return;
+  const bool again = now_ - doubt.shunned_until < 16 * options_.node_timeout;
+  doubt.shunned = again ? std::min(doubt.shunned + 1, 4) : 1;
+  doubt.shunned_until = now_ + options_.node_timeout * (1 << doubt.shunned);
 }
 
 bool Placer::HasFailed(const NodeId& host) {
@@ -78,12 +104,16 @@ void Placer::FailOver(const ShardId& shard, HostHeard heard, Draft& draft) {
   const Member& primary = *draft.content().Find(row.primary);
   const ReplicaReport* said = ReportOf(primary, heard);
   const bool gives_up = said != nullptr && said->gives_up == row.term;
-  if (!gives_up && !HasFailed(HostOf(primary))) {
+  const bool unopened = said == nullptr && heard(HostOf(primary)) != nullptr;
+  if (!gives_up && !unopened && !failed_.contains(HostOf(primary))) {
     vacant_.erase(shard);
     return;
   }
   auto& [term, since] = vacant_.try_emplace(shard, row.term, now_).first->second;
   if (std::exchange(term, row.term) != row.term) since = now_;
+  // No client waits for a new shard as much as for one whose host has restarted.
+  if (unopened && row.in_sync.open() && now_ - since < options_.node_timeout) return;
+  if (gives_up && !said->successors.empty()) Shun(HostOf(primary));
   const Succession succession = ChooseSuccessor(
       draft.content(), row, gives_up ? said->successors : std::vector<NodeId>(), heard);
   // Any candidate has all safe writes. The freshest also has the most fast ones.
@@ -136,14 +166,13 @@ void Placer::AgreeOnCopies(const HostReport& own, HostHeard heard, Draft& draft)
 }
 
 // The founders take the slots as any nodes do. No data is served before an election, for which a
-// host of replicas never stands, so slots whose row has no term can be dealt out anew.
+// host of replicas never stands, so these slots can be dealt out anew.
 void Placer::Found(const HostReport& own, HostHeard heard, Draft& draft) {
   const Content& content = draft.content();
+  if (content.HasOneShardEach()) return;
   SlotSet slots;
   for (const Row& row : content.rows) {
-    if (row.slots.Empty() || content.IsHosted(row.primary)) continue;
-    if (row.term.value != 0 && content.hosted.empty()) return;
-    slots.Add(row.slots);
+    if (!content.IsHosted(row.primary)) slots.Add(row.slots);
   }
   const auto is_ready = [&](const Member& member) {
     const Report* report = heard(member.seat.node);
@@ -163,6 +192,7 @@ void Placer::Found(const HostReport& own, HostHeard heard, Draft& draft) {
 }
 
 std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard heard) {
+  absl::erase_if(doubts_, [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
   std::vector<placement::Member> nodes;
   for (const Member& member : content.members) {
     const NodeId& id = member.seat.node;
@@ -176,14 +206,21 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard h
     }
     const Report* report = heard(id);
     node.online = report != nullptr && report->host != nullptr;
+    Doubt& doubt = doubts_[id];
+    if (now_ - doubt.away_at >= options_.node_timeout) doubt.away_since.reset();
     if (!node.online) {
+      doubt.away_at = now_;
+      if (!doubt.away_since) doubt.away_since = now_;
       // A node at whose address another one answers will hardly come back.
-      node.since = absences_.Replaced(id) ? absl::InfiniteDuration() : absences_.AwayFor(id);
+      node.since = absences_.Replaced(id)
+                       ? absl::InfiniteDuration()
+                       : std::max(absences_.AwayFor(id), now_ - *doubt.away_since);
       continue;
     }
     node.weight = static_cast<int>(report->host->weight);
     node.leaving = report->leaves;
-    node.since = report->departs ? absl::ZeroDuration() : absences_.PresentFor(id);
+    const bool settled = !report->departs && !doubt.away_since && now_ >= doubt.shunned_until;
+    node.since = settled ? absences_.PresentFor(id) : absl::ZeroDuration();
   }
   return nodes;
 }
@@ -204,6 +241,7 @@ placement::Policy Placer::PolicyOf(const HostReport& own, const Content& content
 
 void Placer::Place(const HostReport& own, HostHeard heard, Draft& draft) {
   const Content& content = draft.content();
+  absl::erase_if(vacant_, [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
   placement::Policy policy = PolicyOf(own, content);
   // The record has room for so many replicas, also for those that moves add for a while.
   if (content.hosted.size() <= kMaxHosted * 3 / 4) policy.shards_per_node = kShardsPerNode;

@@ -4,6 +4,7 @@
 #define CLUSTERKIT_CORE_RECORD_PLACER_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,10 +26,19 @@ class Placer : private Part {
         detector_(platform.detector),
         absences_(absences) {}
 
-  // `own`: the settings of this node's host, or null if it hosts no replicas.
-  void Advance(const HostReport* own, HostHeard heard, Draft& draft);
+  void Advance(HostHeard reached, Draft& draft);
 
  private:
+  // What keeps placement from trusting a host that is online.
+  struct Doubt {
+    std::optional<Instant> away_since;  // Short returns do not end an absence.
+    Instant away_at = Instant::InfinitePast();
+    // Its primaries have stepped down, or it has not taken one over.
+    Instant shunned_until = Instant::InfinitePast();
+    int shunned = 0;
+  };
+
+  void Shun(const NodeId& host);
   void Grant(const ShardId& shard, HostHeard heard, Draft& draft);
   void FailOver(const ShardId& shard, HostHeard heard, Draft& draft);
   void WatchHandOver(const ShardId& shard, HostHeard heard, Draft& draft);
@@ -47,6 +57,8 @@ class Placer : private Part {
   const Absences& absences_;
   // The term of each shard that needs a successor, and since when.
   absl::btree_map<ShardId, std::pair<Epoch, Instant>> vacant_;
+  absl::btree_set<NodeId> failed_;  // During Advance().
+  absl::btree_map<NodeId, Doubt> doubts_;
   Instant placed_at_ = Instant::InfinitePast();
   absl::btree_set<std::string> warnings_;
 };

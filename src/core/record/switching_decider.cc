@@ -146,10 +146,13 @@ uint64_t SwitchingDecider::Readiness() {
       view.slot_owners(), [](const NodeView* owner) { return owner->term.value != 0; });
   const bool learns = has_sets && coordinator.MustHearVoters() &&
                       quiet < 2 * (options_.node_timeout + kLongestRound);
-  // The silent voters may still count this node's predecessor, and have a majority with it.
-  const bool unconfirmed =
-      coordinator.InheritsVote() &&
-      std::ranges::any_of(view.voters(), [this](const NodeId& id) { return absences_.Failed(id); });
+  // Silent voters may have a majority by a list that lacks this node, or names its predecessor.
+  const auto may_differ = [&](const NodeId& id) {
+    return absences_.Failed(id) && (coordinator.InheritsVote() || !absences_.Replaced(id));
+  };
+  const bool unconfirmed = view.IsVoter(table_.self_id()) &&
+                           (coordinator.InheritsVote() || coordinator.Abstaining()) &&
+                           std::ranges::any_of(view.voters(), may_differ);
   return whole && !busy && !learns && !unconfirmed && !platform_.process.gone ? digest : 0;
 }
 

@@ -1,0 +1,48 @@
+// Threads that wait for the disks of a process with many shards.
+
+#ifndef CLUSTERKIT_SERVER_DISK_THREADS_H_
+#define CLUSTERKIT_SERVER_DISK_THREADS_H_
+
+#include <condition_variable>
+#include <cstddef>
+#include <deque>
+#include <mutex>
+#include <thread>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "clusterkit/event_loop.h"
+
+namespace clusterkit {
+
+// libuv's pool has four threads, and saves the state file. Shards that sync at the same time share
+// the work of the file system, and a data disk that hangs must not hold up the node's vote.
+class DiskThreads {
+ public:
+  static constexpr size_t kMaxThreads = 32;
+
+  explicit DiskThreads(EventLoop& loop) : loop_(loop) {}  // `loop` outlives this.
+  // Waits for the work that has begun, and drops the rest.
+  ~DiskThreads();
+
+  // On the loop's thread. See Service::Ports::run_aside.
+  void Run(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then);
+
+ private:
+  struct Job {
+    absl::AnyInvocable<void()> work, then;
+  };
+  void Work();
+
+  EventLoop& loop_;
+  std::vector<std::thread> threads_;
+  std::mutex mutex_;
+  std::condition_variable wake_;
+  std::deque<Job> jobs_;
+  size_t idle_ = 0;
+  bool ending_ = false;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVER_DISK_THREADS_H_
