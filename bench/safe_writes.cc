@@ -1,12 +1,14 @@
 // Writes that are on several nodes when they are acknowledged: how many a second, and how long each
 // takes. Each client waits for its answer before it goes on.
 //
-//   safe_writes KIND PORT CLIENTS SECONDS
+//   safe_writes KIND PORT CLIENTS SECONDS [tagged]
 //
 //   counter   INCR of examples/sharded_counter
 //   store     SET of examples/sharded_rocksdb
 //   redis     SET, then WAIT 1, in one round trip
 //   etcd      put, by HTTP
+//
+// With `tagged` the keys of each client have one slot, and the client goes where that slot is.
 //
 // bench/safe_writes.py starts the servers and prints a table.
 
@@ -31,7 +33,11 @@ using Clock = std::chrono::steady_clock;
 
 class Client {
  public:
-  Client(const std::string& kind, uint16_t port, int number) : kind_(kind), number_(number) {
+  Client(const std::string& kind, uint16_t port, int number, bool tagged)
+      : kind_(kind), tag_(tagged ? "{" + std::to_string(number) + "}" : ""), number_(number) {
+    Connect(port);
+  }
+  void Connect(uint16_t port) {
     socket_ = socket(AF_INET, SOCK_STREAM, 0);
     sockaddr_in to{};
     to.sin_family = AF_INET;
@@ -45,7 +51,7 @@ class Client {
 
   // One write, acknowledged.
   void Write() {
-    const std::string key = "key" + std::to_string(number_ * 1000 + turn_++ % 1000);
+    const std::string key = tag_ + "key" + std::to_string(number_ * 1000 + turn_++ % 1000);
     if (kind_ == "counter") {
       Ask("INCR " + key + "\n", "\n", "");
     } else if (kind_ == "store") {
@@ -79,6 +85,11 @@ class Client {
       if (size <= 0) Fail("the connection is gone");
       answer.append(buffer, static_cast<size_t>(size));
     }
+    if (!tag_.empty() && answer.starts_with("MOVED ")) {
+      close(socket_);
+      Connect(static_cast<uint16_t>(std::stoi(answer.substr(answer.rfind(' ')))));
+      return Ask(request, end, begin);
+    }
     const bool number = kind_ != "counter" || std::isdigit(answer[0]) != 0;
     if (!answer.starts_with(begin) || !number) Fail(answer);
   }
@@ -87,7 +98,7 @@ class Client {
     std::exit(1);
   }
 
-  const std::string kind_;
+  const std::string kind_, tag_;
   const int number_;
   int turn_ = 0;
   int socket_;
@@ -96,10 +107,11 @@ class Client {
 }  // namespace
 
 int main(int argc, char** argv) {
-  constexpr char kUsage[] = "usage: safe_writes KIND PORT CLIENTS SECONDS\n";
+  constexpr char kUsage[] = "usage: safe_writes KIND PORT CLIENTS SECONDS [tagged]\n";
   const std::string first_word = argc > 1 ? argv[1] : "";
   if (first_word == "--help" || first_word == "-h") return std::cout << kUsage, 0;
-  if (argc != 5) return std::cerr << kUsage, 2;
+  const bool tagged = argc == 6 && std::string(argv[5]) == "tagged";
+  if (argc != 5 && !tagged) return std::cerr << kUsage, 2;
   const std::string kind = argv[1];
   const auto port = static_cast<uint16_t>(std::atoi(argv[2]));
   const int clients = std::atoi(argv[3]);
@@ -108,7 +120,7 @@ int main(int argc, char** argv) {
   std::vector<std::thread> threads;
   for (int i = 0; i < clients; ++i) {
     threads.emplace_back([&, i] {
-      Client client(kind, port, i);
+      Client client(kind, port, i, tagged);
       for (Clock::time_point now = Clock::now(); now < end;) {
         client.Write();
         const Clock::time_point then = std::exchange(now, Clock::now());

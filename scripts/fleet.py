@@ -42,13 +42,14 @@ class Fleet:
     def zone(self, port: int) -> str:
         return "abc"[self.ports.index(port) % 3]
 
-    def start(self, *ports: int) -> None:
-        seeds = ",".join(map(str, self.ports[:3]))
+    def start(self, *ports: int, seeds: bool = True) -> None:
+        """Without `seeds` the first three are founders, which make one shard."""
+        peers = ("--seeds=" if seeds else "") + ",".join(map(str, self.ports[:3]))
         for port in ports:
             zone = [f"--zone={self.zone(port)}"] if self.zones else []
             with open(self.directory / f"{port}.log", "ab") as log:
                 self.running[port] = subprocess.Popen(
-                    [str(self.program), str(port), f"--seeds={seeds}", *zone, *self.options],
+                    [str(self.program), str(port), peers, *zone, *self.options],
                     cwd=self.directory, stdout=log, stderr=log, preexec_fn=kvtools.die_with_parent)
 
     def kill(self, *ports: int) -> None:

@@ -73,8 +73,24 @@ class ShardedCounter(ExampleTest):
         start(later).wait_for(f"zone z{a}")
         programs[a].kill()
         (self.directory / f"nodes-{a}.conf").unlink()
-        start(a).wait_for(r"is replica of .*\(command")
+        start(a)
         wait_until(lambda: self.count("INCR", "apples") > before, 30, "the count goes on")
+
+        def leads_again() -> bool:
+            with contextlib.suppress(OSError), contextlib.closing(Client(a)) as client:
+                return f":{a}=primary " in client.ask("SHARDS").replace(";", " ") + " "
+            return False
+        wait_until(leads_again, 30, "the wiped node leads a shard")
+
+    def test_a_node_with_seeds_takes_one_shard_in_a_cluster_of_founders(self) -> None:
+        first = self.form(2)[0]
+        before = self.count("GET", "apples")
+        later = free_ports(1)[0]
+        self.start("sharded_counter", later, f"--seeds={first}")
+        owner = self.owner("apples")
+        self.programs[owner].wait_for(r"safe writes are on( [0-9a-f]{8}){3}")
+        self.programs[next(port for port in self.ports if port != owner)].kill()
+        wait_until(lambda: self.count("INCR", "apples") > before, 30, "the new copy counts")
 
     def test_a_node_that_is_told_to_end_hands_over_first(self) -> None:
         self.form(3)
