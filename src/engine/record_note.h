@@ -90,17 +90,16 @@ struct ReplicaReport {
   uint64_t copy = 0;
   bool synced = false;
   bool linked = false;  // Otherwise `history` and `offset` are its progress.
-  Epoch history;
+  Epoch history = {};
   uint64_t offset = 0;
   uint64_t bytes = 0;
-  // The term in which this primary lacks its data or steps down, and in favour of whom, if it
-  // cares.
-  std::optional<Epoch> gives_up;
-  std::vector<NodeId> successors;
-  std::optional<ElectWish> elect;
-  std::optional<CopySet> in_sync;
+  // The term in which this primary lacks its data or steps down, and whom it wants to succeed it.
+  std::optional<Epoch> gives_up = {};
+  std::vector<NodeId> successors = {};
+  std::optional<ElectWish> elect = {};
+  std::optional<CopySet> in_sync = {};
   // Slots of the parent that are safe in this shard's log. Null: none.
-  std::shared_ptr<const SlotSet> taken;
+  std::shared_ptr<const SlotSet> taken = nullptr;
   friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
 };
 

@@ -21,5 +21,5 @@ if(TARGET clusterkit::rocksdb)
 endif()
 
 clusterkit_test(many_shards_test LABEL sim
-  SOURCES hosting_nodes.cc many_shards_campaign_test.cc many_shards_test.cc
+  SOURCES hosting_nodes.cc many_shards_campaign_test.cc many_shards_test.cc shared_links_test.cc
   LINK clusterkit::sim)

@@ -227,5 +227,26 @@ TEST_CASE("A store refuses a folder that is not its own, and leaves it alone") {
   CHECK(f.notices.empty());
 }
 
+TEST_CASE("Each shard has a database of its own, which is found again until it is erased") {
+  const TempDir dir;
+  const std::unique_ptr<StateMachines> stores =
+      RocksStore::ForEachShard({.path = dir.path() + "/store/"}, SetOrDelete, ListFrom);
+  const auto stored = [&] { return stores->Stored().value_or(std::vector<ShardId>(9)); };
+  CHECK(stored().empty());
+  ShardId shard;
+  shard.bytes.front() = 1;
+  REQUIRE(stores->Open(shard).ok());
+  const fs::path half_erased = dir.path() + "/store.shards/" + std::string(40, 'a') + ".erased";
+  fs::create_directory(half_erased);
+  CHECK(stored() == std::vector<ShardId>{shard});
+  CHECK_FALSE(fs::exists(half_erased));
+  CHECK(stores->Erase(shard).ok());
+  CHECK(fs::is_empty(dir.path() + "/store.shards"));
+
+  REQUIRE(stores->Open(ShardId()).ok());
+  CHECK(fs::exists(dir.path() + "/store/CURRENT"));
+  CHECK(stored() == std::vector<ShardId>{ShardId()});
+}
+
 }  // namespace
 }  // namespace clusterkit

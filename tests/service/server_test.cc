@@ -402,5 +402,34 @@ TEST_CASE("Requests wait while the answers of others take all the room") {
   CHECK(room == 7);
 }
 
+TEST_CASE("The options of placement are checked, and need seeds") {
+  const auto parse = [](std::vector<const char*> words) {
+    words.insert(words.begin(), {"program", "7000"});
+    return ServerOptions::FromCommandLine(static_cast<int>(words.size()), words.data());
+  };
+  const auto options = parse({"--seeds=7000", "--shards=512", "--replace-after", "30s"});
+  REQUIRE(options.ok());
+  CHECK(options->service.placement.shards == 512);
+  CHECK(options->service.placement.replace_after == absl::Seconds(30));
+  for (const char* bad :
+       {"--shards=513", "--weight=0", "--replace-after=5", "--replace-after=0s"}) {
+    CHECK(absl::StrContains(parse({"--seeds=7000", bad}).status().message(), bad));
+  }
+  CHECK(absl::StrContains(parse({"--weight=5"}).status().message(), "without --seeds"));
+}
+
+TEST_CASE("A node with data of many shards does not start without seeds") {
+  struct Machines final : StateMachines {
+    absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& /*shard*/) override {
+      return absl::InternalError("must not be opened");
+    }
+    absl::StatusOr<std::vector<ShardId>> Stored() override {
+      Rng rng(1);
+      return std::vector<ShardId>{ShardId::Random(rng)};
+    }
+  } machines;
+  CHECK(absl::IsFailedPrecondition(Server::Start(ServerOptions(), machines).status()));
+}
+
 }  // namespace
 }  // namespace clusterkit

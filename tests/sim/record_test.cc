@@ -418,5 +418,22 @@ TEST_CASE("damaged notes end no process") {
   CHECK(injected > 1000);
 }
 
+TEST_CASE("voters that were never admitted found no record beside that of the others") {
+  Options options = SafeOptions();
+  options.allow_record = false;
+  options.voting = Voting::kAlways;
+  options.retire_after = absl::Seconds(2);
+  Fixture f({1, 2}, options);
+  f.cluster.Partition({{"p1", "r1"}});
+  for (const Name name : {"new1", "new2"}) {
+    REQUIRE(f.cluster.AddNode(name).ok());
+    REQUIRE(f.cluster.node(name).Meet(f.cluster.BusOf("r2")).ok());
+  }
+  f.cluster.Advance(absl::Seconds(2));
+  for (const Name& name : f.cluster.names()) f.Upgrade(name);
+  CHECK(f.Soon([&] { return f.Status("p1").member; }));
+  CHECK_FALSE(f.Soon([&] { return f.View("r2")->record() != nullptr; }));
+}
+
 }  // namespace
 }  // namespace clusterkit::sim

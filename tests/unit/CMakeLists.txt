@@ -21,6 +21,7 @@ clusterkit_test(unit_test LABEL unit
     handover_test.cc
     health_test.cc
     host_stall_test.cc
+    hosted_shards_test.cc
     lease_test.cc
     links_test.cc
     membership_test.cc

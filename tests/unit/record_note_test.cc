@@ -48,10 +48,10 @@ TEST_CASE("a saved record keeps its format") {
       "AAAAAAAAAAAAAQEVAAAAAAAAAAAAAAAAAAAAAAAAAAICAAEBAAAAAAAAUwAAAAAAAAAAAAAAAAAAAAAAAAAEAAAA"
       "AAAAAAAAAAAAAAAAAAAAAAQBBQEFAWRjGwEFAQEVAAAAAAAAAAAAAAAAAAAAAAAAAAQEAAQEAAAAAAAAAAAAAAAA"
       "AQAAAAAAAS4VAAAAAAAAAAAAAAAAAAAAAAAAAAMNAAAAAAAAAAAAAAAAAAAAAAAAAAEIAgEI";
-  CHECK(absl::Base64Escape(Encode(saved)) == stored);
   std::string bytes;
   REQUIRE(absl::Base64Unescape(stored, &bytes));
-  CHECK(Encode(DecodeSaved(bytes).value_or(Saved())) == bytes);
+  // These bytes lack the fields for hosted replicas, which then have their defaults.
+  CHECK(Encode(DecodeSaved(bytes).value_or(Saved())) == Encode(saved));
 }
 
 TEST_CASE("damaged bytes are refused, or make a sound version") {

@@ -1,0 +1,87 @@
+// What a peer can make the shared links of a process hold.
+
+#include "service/shared_links.h"
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "service/bytes.h"
+#include "service/hosting_nodes.h"
+#include "support/catch.h"
+
+namespace clusterkit::hosting_test {
+namespace {
+
+// Dials the only node of a cluster, as another process with many shards would.
+struct Caller final : Transport::Handler {
+  explicit Caller(const std::string& greeting = "clusterkit shards 1") {
+    REQUIRE(fleet.Settle().empty());
+    const Endpoint node = fleet.cluster.node("n0").options().client;
+    transport = fleet.cluster.NewTransport("n0");
+    REQUIRE(transport->Listen({node.host, 1}, this).ok());
+    transport->Dial(LinkId{1}, node);
+    Send("");
+    Send(greeting);
+  }
+  void Send(const std::string& frame) {
+    if (!frame.empty()) transport->Send(LinkId{1}, frame);
+    fleet.cluster.Advance(absl::Milliseconds(2));
+  }
+  static std::string Part(uint64_t kind, uint64_t channel, std::string_view bytes) {
+    BytesWriter out;
+    out.Number(kind);
+    out.Number(channel);
+    out.Bytes(bytes);
+    return out.Take();
+  }
+  std::string Open(uint64_t channel) const {
+    const std::string id(shard.bytes.begin(), shard.bytes.end());
+    return Part(0, channel, id);
+  }
+
+  LinkId OnAccept(const std::string& /*peer_host*/) override { return LinkId{2}; }
+  void OnLinkUp(LinkId /*link*/) override {}
+  void OnLinkDown(LinkId /*link*/, LinkDownCause /*cause*/, const absl::Status& /*why*/) override {
+    hung_up = true;
+  }
+  void OnFrame(LinkId /*link*/, std::string_view frame) override { heard += frame; }
+  void OnBadFrame(LinkId /*link*/, const absl::Status& /*error*/) override {}
+
+  Fleet fleet{{.founders = 1}};
+  std::unique_ptr<Transport> transport;
+  ShardId shard;
+  std::string heard;
+  bool hung_up = false;
+};
+
+TEST_CASE("shared links hang up on a peer that breaks their format, or says nothing") {
+  CHECK(Caller("hello").hung_up);
+  Caller caller;
+  CHECK_FALSE(caller.hung_up);
+  SECTION("an unknown kind") { caller.Send(Caller::Part(3, 1, "x")); }
+  SECTION("a part longer than a frame") {
+    const std::string part = Caller::Part(1, 1, std::string(size_t{3} << 20, 'x'));
+    caller.Send(part.substr(0, size_t{1} << 20));
+    CHECK_FALSE(caller.hung_up);
+    caller.Send(part.substr(size_t{1} << 20, 100));
+  }
+  SECTION("silence") { caller.fleet.cluster.Advance(absl::Seconds(2)); }
+  CHECK(caller.hung_up);
+  CHECK(caller.fleet.Serves());
+}
+
+TEST_CASE("shared links close a channel to an unknown shard, and one beyond the limit") {
+  Caller caller;
+  caller.Send(caller.Open(9999));
+  CHECK(std::exchange(caller.heard, "") == Caller::Part(2, 9999, ""));
+  caller.shard = caller.fleet.service("n0").shards().front().id;
+  std::string opens;
+  for (uint64_t n = 0; n <= SharedLinks::kMaxChannels; ++n) opens += caller.Open(n);
+  caller.Send(opens);
+  CHECK(caller.heard.starts_with(Caller::Part(2, SharedLinks::kMaxChannels, "")));
+  CHECK_FALSE(caller.hung_up);
+}
+
+}  // namespace
+}  // namespace clusterkit::hosting_test

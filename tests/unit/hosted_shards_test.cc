@@ -1,0 +1,126 @@
+// Hosted replicas in the record.
+
+#include "engine/hosted_shards.h"
+
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "support/catch.h"
+#include "unit/test_record.h"
+
+namespace clusterkit::record::test {
+namespace {
+
+// Nodes 1 to 3 host shard 16, whose primary is at node 1, and whose set lacks the copy at node 3.
+struct Fixture {
+  Fixture() {
+    version = After(TwoShards(), [](Draft& draft) {
+      draft.Deal({{Shard(16), Slots(0, 199), {Node(1), Node(2), Node(3)}}});
+      draft.Elect({ElectWish::Cause::kOwnPlace, Replica(1), 1, 1, {}});
+      draft.SetInSync(Primary(), {draft.content().Find(Shard(16))->term, 1, Copies({1, 2})});
+    });
+    for (uint8_t n = 1; n <= 3; ++n) Say(n, {.shard = Shard(16), .copy = n, .synced = true});
+  }
+  static NodeId Replica(uint8_t node) { return ReplicaAt(Node(node), Shard(16)); }
+  static Report Primary() {
+    Report report = test::ReportOf(1);
+    report.seat.node = Replica(1);
+    return report;
+  }
+  static std::vector<CopyId> Copies(const std::vector<uint8_t>& nodes) {
+    std::vector<CopyId> copies;
+    copies.reserve(nodes.size());
+    for (const uint8_t n : nodes) copies.push_back({Replica(n), n});
+    return copies;
+  }
+  void Say(uint8_t node, const ReplicaReport& replica) {
+    auto host = std::make_shared<HostReport>();
+    host->replicas = {replica};
+    reports[Node(node)] = test::ReportOf(node);
+    reports[Node(node)].host = host;
+  }
+  NodeId Successor() const {
+    const auto heard = [this](const NodeId& host) { return &reports.at(host); };
+    return ChooseSuccessor(*version.content, RowOf(version, 16), {}, heard)
+        .best.value_or(ElectWish())
+        .candidate;
+  }
+  void Change(const auto& change) {
+    version = After(version, change);
+    REQUIRE(IsSound(version));
+  }
+
+  Version version;
+  std::map<NodeId, Report> reports;
+};
+
+TEST_CASE("only a hosted copy of the in-sync set succeeds its primary, and the freshest first") {
+  Fixture f;
+  f.Say(3, {.shard = Shard(16), .copy = 3, .synced = true, .offset = 9});
+  CHECK(f.Successor() == Fixture::Replica(2));
+  f.Change([&](Draft& draft) {
+    draft.SetInSync(Fixture::Primary(), {RowOf(f.version, 16).term, 2, Fixture::Copies({1, 2, 3})});
+  });
+  CHECK(f.Successor() == Fixture::Replica(3));
+  f.Say(2, {.shard = Shard(16), .copy = 2, .synced = true, .linked = true});
+  CHECK(f.Successor() == Fixture::Replica(2));
+  f.Say(2, {.shard = Shard(16), .copy = 7, .synced = true, .linked = true});
+  CHECK(f.Successor() == Fixture::Replica(3));
+}
+
+TEST_CASE("no in-sync set names a replica that was evicted") {
+  Fixture f;
+  f.Change([&](Draft& draft) {
+    draft.Evict(Fixture::Replica(3));
+    draft.SetInSync(Fixture::Primary(), {RowOf(f.version, 16).term, 2, Fixture::Copies({1, 3})});
+  });
+  CHECK(RowOf(f.version, 16).in_sync.members == Fixture::Copies({1, 2}));
+}
+
+TEST_CASE("replicas follow their host into a new life, and out of the cluster") {
+  Fixture f;
+  const Epoch term = RowOf(f.version, 16).term;
+  f.Change([](Draft& draft) { draft.Reseat({Node(1), 99}); });
+  CHECK(f.version.content->Find(Fixture::Replica(1))->seat.life == 99);
+  CHECK(RowOf(f.version, 16).term > term);
+  f.Change([](Draft& draft) {
+    CHECK(draft.HoldsData(Node(3)));
+    draft.Remove(Node(3), /*retired=*/false);
+  });
+  CHECK(f.version.content->hosted.size() == 2);
+}
+
+TEST_CASE("a new shard takes only the slots that its parent exports, without a taint") {
+  Fixture f;
+  f.Change([](Draft& draft) {
+    draft.Split(Shard(16), {Shard(32), Slots(100, 199), {Node(2)}});
+    draft.Claim(Shard(32), Slots(50, 149));
+  });
+  CHECK(RowOf(f.version, 32).slots == Slots(100, 149));
+  CHECK(f.version.content->IsSplitting(RowOf(f.version, 32)));
+  f.Change([](Draft& draft) { draft.Claim(Shard(32), Slots(150, 199)); });
+  CHECK_FALSE(f.version.content->IsSplitting(RowOf(f.version, 32)));
+  CHECK_FALSE(RowOf(f.version, 32).in_sync.tainted);
+}
+
+TEST_CASE("a record holds at most 2048 hosted replicas") {
+  Fixture f;
+  Draft draft(f.version);
+  Rng rng(1);
+  const auto is_sound = [&] {
+    return IsSound(Version{7, {}, draft.voters(), std::make_shared<Content>(draft.content())});
+  };
+  while (draft.content().hosted.size() < kMaxHosted) {
+    const ShardId shard = ShardId::Random(rng);
+    for (uint8_t n = 1; n <= 4 && draft.content().hosted.size() < kMaxHosted; ++n)
+      draft.Host(Node(n), shard, /*filling=*/false);
+  }
+  Begin({Shard(16), placement::AddCopy{Node(4)}}, draft, rng);
+  CHECK(is_sound());
+  draft.Host(Node(4), Shard(16), /*filling=*/true);
+  CHECK_FALSE(is_sound());
+}
+
+}  // namespace
+}  // namespace clusterkit::record::test
