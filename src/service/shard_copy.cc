@@ -112,7 +112,6 @@ absl::StatusOr<std::string> ShardCopy::ApplyNext() {
     call = ApplyCopy(*record);
   } else {
     call = ApplyToLedger(*record);
-    if (on_disk_) moved_text_ = ledger_.EncodeMoved();
   }
   absl::StatusOr<std::string> answer = std::string();
   if (call.kind != Call::Kind::kNone) {

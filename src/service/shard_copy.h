@@ -204,7 +204,6 @@ class ShardCopy {
   uint64_t shard_ = 0;
   ShardLog log_;
   SlotLedger ledger_;
-  std::string moved_text_;  // Of the ledger, if the data is on disk.
   Position applied_, committed_;
   TermHistory history_;
   ChangedSlots changes_;

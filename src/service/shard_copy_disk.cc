@@ -29,7 +29,6 @@ absl::Status ShardCopy::Load(std::string_view text) {
   if (!recent || !ledger_.Decode(fields.arriving)) {
     return absl::DataLossError("the bookmark is malformed");
   }
-  moved_text_ = ledger_.EncodeMoved();
   shard_ = fields.shard;
   history_ = std::move(bookmark.history);
   applied_ = changed_ = history_.end();
@@ -67,7 +66,7 @@ void ShardCopy::LoadLog() {
 std::string ShardCopy::Bookmark(uint32_t complete) const {
   if (!on_disk_) return {};
   return EncodeBookmark({shard_, number_, complete, committed_, changes_.recent_from(),
-                         changes_.recent(), ledger_.EncodeArriving(), moved_text_},
+                         changes_.recent(), ledger_.EncodeArriving(), ledger_.EncodeMoved()},
                         history_);
 }
 

@@ -32,7 +32,6 @@ void ShardCopy::BeginReplacement(uint64_t number, TermHistory history, SlotLedge
   distrusted_ = false;
   StopComparing();
   ledger_ = std::move(ledger);
-  moved_text_ = ledger_.EncodeMoved();
   RestartAt(std::move(history));
   SetMissing(slots);
   whole_ = replaced_ == kSlotCount;

@@ -1,22 +1,33 @@
 #include "service/slot_ledger.h"
 
 #include <algorithm>
+#include <iterator>
+#include <utility>
 
 #include "service/bytes.h"
 
 namespace clusterkit {
+namespace {
+
+std::string EncodeArrival(SlotId slot, const SlotLedger::Arrival& arrival) {
+  BytesWriter out;
+  out.Number(slot.value);
+  out.Number(arrival.number);
+  out.Number(arrival.pieces);
+  out.At(arrival.at);
+  return out.Take();
+}
+
+}  // namespace
 
 std::optional<SlotLedger::Entry> SlotLedger::Find(SlotId slot) const {
-  const auto found = entries_.find(slot);
-  if (found == entries_.end()) return std::nullopt;
-  return found->second;
+  const auto found = runs_.upper_bound(slot.value);
+  if (found == runs_.end() || found->second.first > slot.value) return std::nullopt;
+  return found->second.entry;
 }
 
 bool SlotLedger::Serves(SlotId slot) const {
-  if (arriving_.contains(slot)) return false;
-  const auto found = entries_.find(slot);
-  return found == entries_.end() || found->second.state == State::kOwned ||
-         found->second.state == State::kLeaving;
+  return !away_.Contains(slot) && !arriving_.contains(slot);
 }
 
 bool SlotLedger::HasOneOf(const SlotSet& slots) const {
@@ -36,11 +47,53 @@ void SlotLedger::Set(SlotId slot, const Entry& entry) {
     taken_.Add(slot);
   }
   if (entry.state == State::kHandedOff || entry.state == State::kGone) away_.Add(slot);
-  if (entry == Entry()) {
-    entries_.erase(slot);
-  } else {
-    entries_[slot] = entry;
+  SetInRuns(slot.value, entry);
+  moved_text_.reset();
+}
+
+void SlotLedger::SetInRuns(uint32_t slot, const Entry& entry) {
+  if (const auto around = runs_.upper_bound(slot);
+      around != runs_.end() && around->second.first <= slot) {
+    const Run whole = around->second;
+    around->second.first = slot + 1;
+    if (around->first == slot + 1) runs_.erase(around);
+    if (whole.first < slot) runs_.emplace(slot, whole);
   }
+  if (entry == Entry()) return;
+  uint32_t first = slot;
+  if (const auto before = runs_.find(slot);
+      before != runs_.end() && before->second.entry == entry) {
+    first = before->second.first;
+    runs_.erase(before);
+  }
+  const auto behind = runs_.upper_bound(slot);
+  if (behind != runs_.end() && behind->second == Run(slot + 1, entry)) {
+    behind->second.first = first;
+  } else {
+    runs_.emplace(slot + 1, Run(first, entry));
+  }
+}
+
+void SlotLedger::Arrive(SlotId slot, const Arrival& arrival) {
+  arriving_[slot] = arrival;
+  if (arriving_ends_.empty()) return;
+  // Hundreds of slots may be arriving, so only this one is encoded.
+  auto own = std::ranges::lower_bound(arriving_ends_, std::pair(slot, size_t{0}));
+  const size_t begin = own == arriving_ends_.begin() ? 0 : std::prev(own)->second;
+  if (own == arriving_ends_.end() || own->first != slot) {
+    own = arriving_ends_.emplace(own, slot, begin);
+  }
+  const size_t before = own->second - begin;
+  const std::string text = EncodeArrival(slot, arrival);
+  arriving_text_.replace(begin, before, text);
+  if (text.size() == before) return;
+  for (; own != arriving_ends_.end(); ++own) own->second = own->second + text.size() - before;
+}
+
+bool SlotLedger::Forget(SlotId slot) {
+  if (arriving_.erase(slot) == 0) return false;
+  arriving_ends_.clear();
+  return true;
 }
 
 void SlotLedger::Plan(const SlotSet& slots, const ShardId& to) {
@@ -55,7 +108,7 @@ void SlotLedger::Plan(const SlotSet& slots, const ShardId& to) {
 
 void SlotLedger::HandOff(SlotId slot, uint64_t number) {
   if (!leaving_.contains(slot)) return;
-  Entry entry = entries_[slot];
+  Entry entry = *Find(slot);
   entry.number = std::max(entry.number + 1, number);
   entry.state = State::kHandedOff;
   Set(slot, entry);
@@ -84,41 +137,36 @@ bool SlotLedger::Fence(SlotId slot, uint64_t number) {
 
 void SlotLedger::Keep(SlotId slot, uint64_t number) {
   if (!handed_off_.contains(slot)) return;
-  Set(slot, {std::max(entries_[slot].number + 1, number), State::kOwned, ShardId()});
+  Set(slot, {std::max(Find(slot)->number + 1, number), State::kOwned, ShardId()});
 }
 
 std::string SlotLedger::EncodeArriving() const {
+  if (arriving_ends_.empty()) {
+    arriving_text_.clear();
+    for (const auto& [slot, arrival] : arriving_) {
+      arriving_text_ += EncodeArrival(slot, arrival);
+      arriving_ends_.emplace_back(slot, arriving_text_.size());
+    }
+  }
   BytesWriter out;
   out.Number(arriving_.size());
-  for (const auto& [slot, arrival] : arriving_) {
-    out.Number(slot.value);
-    out.Number(arrival.number);
-    out.Number(arrival.pieces);
-    out.At(arrival.at);
-  }
-  return out.Take();
+  return out.Take().append(arriving_text_);
 }
 
 // Runs of neighbours with equal entries: how many slots lie between, how many there are, the entry.
-std::string SlotLedger::EncodeMoved() const {
+const std::string& SlotLedger::EncodeMoved() const {
+  if (moved_text_) return *moved_text_;
   BytesWriter out;
   uint32_t behind = 0;
-  for (auto first = entries_.begin(); first != entries_.end();) {
-    auto next = first;
-    uint32_t end = first->first.value;
-    while (next != entries_.end() && next->first.value == end && next->second == first->second) {
-      ++next;
-      ++end;
-    }
-    out.Number(first->first.value - behind);
-    out.Number(end - first->first.value);
-    out.Number(first->second.number);
-    out.Number(static_cast<uint64_t>(first->second.state));
-    out.Id(first->second.peer);
+  for (const auto& [end, run] : runs_) {
+    out.Number(run.first - behind);
+    out.Number(end - run.first);
+    out.Number(run.entry.number);
+    out.Number(static_cast<uint64_t>(run.entry.state));
+    out.Id(run.entry.peer);
     behind = end;
-    first = next;
   }
-  return out.Take();
+  return moved_text_.emplace(out.Take());
 }
 
 bool SlotLedger::Decode(std::string_view text) {

@@ -8,6 +8,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
@@ -66,9 +68,9 @@ class SlotLedger {
   void Plan(const SlotSet& slots, const ShardId& to);
   // No effect unless the slot is leaving. The move gets this number, or the next one.
   void HandOff(SlotId slot, uint64_t number);
-  void Arrive(SlotId slot, const Arrival& arrival) { arriving_[slot] = arrival; }
+  void Arrive(SlotId slot, const Arrival& arrival);
   // It will not come. False: nothing of it was here.
-  bool Forget(SlotId slot) { return arriving_.erase(slot) > 0; }
+  bool Forget(SlotId slot);
   // False, and nothing changes, unless the number is new.
   bool Take(SlotId slot, uint64_t number);
   // False, and nothing changes, unless the slot was handed off in the move of this number.
@@ -83,22 +85,36 @@ class SlotLedger {
 
   std::string Encode() const { return EncodeArriving() + EncodeMoved(); }
   // The parts of that. Other records than kCopy change the second one, which may be long: it is
-  // short if neighbours have moved together.
+  // short if neighbours have moved together. Each bookmark holds both, so they are remembered until
+  // they change. Hence not even these calls may be concurrent.
   std::string EncodeArriving() const;
-  std::string EncodeMoved() const;
+  const std::string& EncodeMoved() const;
   // False: malformed, and the ledger is empty.
   bool Decode(std::string_view text);
   friend bool operator==(const SlotLedger& a, const SlotLedger& b) {
-    return a.entries_ == b.entries_ && a.arriving_ == b.arriving_;
+    return a.runs_ == b.runs_ && a.arriving_ == b.arriving_;
   }
 
  private:
-  void Set(SlotId slot, const Entry& entry);
+  // Neighbours with equal entries. No run could be longer.
+  struct Run {
+    Run(uint32_t from, const Entry& all) : first(from), entry(all) {}
+    uint32_t first;
+    Entry entry;
+    friend bool operator==(const Run&, const Run&) = default;
+  };
 
-  absl::btree_map<SlotId, Entry> entries_;
+  void Set(SlotId slot, const Entry& entry);
+  void SetInRuns(uint32_t slot, const Entry& entry);
+
+  absl::btree_map<uint32_t, Run> runs_;  // By the slot behind the last one.
   absl::btree_set<SlotId> leaving_, handed_off_;
   SlotSet taken_, away_;  // `away_`: handed off or gone.
   absl::btree_map<SlotId, Arrival> arriving_;
+  mutable std::optional<std::string> moved_text_;
+  // The encoded arrivals, and where each of them ends in there. Empty: they are to be encoded anew.
+  mutable std::string arriving_text_;
+  mutable std::vector<std::pair<SlotId, size_t>> arriving_ends_;
 };
 
 }  // namespace clusterkit
