@@ -161,14 +161,18 @@ ClusterView::Nodes HostedReplica::Nodes(const std::vector<const Row*>& rows) con
   return nodes;
 }
 
-std::shared_ptr<const OpenSlots> HostedReplica::Marks() const {
-  auto marks = std::make_shared<OpenSlots>();
+// A split marks thousands of slots, so views share their marks for as long as they can.
+std::shared_ptr<const OpenSlots> HostedReplica::Marks() {
+  std::vector<std::pair<NodeId, SlotSet>> marked;
   for (const Export& entry : row().exports) {
     const Row* target = content().Find(entry.to);
-    if (target != nullptr && leads())
-      marks->Open(entry.slots, {SlotMigration::kExporting, target->primary});
+    if (target != nullptr && leads()) marked.emplace_back(target->primary, entry.slots);
   }
-  return marks;
+  if (marks_ != nullptr && marked == marked_) return marks_;
+  auto marks = std::make_shared<OpenSlots>();
+  for (const auto& [to, slots] : marked) marks->Open(slots, {SlotMigration::kExporting, to});
+  marked_ = std::move(marked);
+  return marks_ = std::move(marks);
 }
 
 void HostedReplica::UpdateView() {

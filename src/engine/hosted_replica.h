@@ -64,7 +64,7 @@ class HostedReplica {
   void UpdateReport(bool stands);
   void UpdateView();
   ClusterView::Nodes Nodes(const std::vector<const Row*>& rows) const;
-  std::shared_ptr<const OpenSlots> Marks() const;
+  std::shared_ptr<const OpenSlots> Marks();
 
   const Options& options_;
   const ShardId shard_;
@@ -81,6 +81,8 @@ class HostedReplica {
   uint64_t pauses_ = 0;
   ReplicaReport report_;
   std::shared_ptr<const SlotMap> slots_;
+  std::vector<std::pair<NodeId, SlotSet>> marked_;  // What `marks_` was made of.
+  std::shared_ptr<const OpenSlots> marks_;
   std::shared_ptr<const ClusterView> view_;
 };
 

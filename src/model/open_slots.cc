@@ -33,7 +33,8 @@ SlotSet OpenSlots::SlotsWith(const Mark& mark) const {
 }
 
 void OpenSlots::Open(const SlotSet& slots, const Mark& mark) {
-  slots.ForEach([&](SlotId slot) { marks_[slot] = mark; });
+  // The hint saves the search if the slot comes behind all others, as most do.
+  slots.ForEach([&](SlotId slot) { marks_.insert_or_assign(marks_.end(), slot, mark); });
 }
 
 void OpenSlots::Close(const SlotSet& slots) {
