@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "model/slot_sets.h"
+#include "service/move_window.h"
 
 namespace clusterkit {
 namespace {
@@ -14,6 +15,8 @@ using Stage = OfferMessage::Stage;
 
 // A claim that had no effect is repeated.
 constexpr absl::Duration kClaimAgain = absl::Milliseconds(200);
+// A claim costs a commit of the record, so it waits this long for the other slots of its batch.
+constexpr absl::Duration kGatherClaim = absl::Milliseconds(20);
 // Of slots of which nothing is heard any more.
 constexpr absl::Duration kForget = absl::Minutes(1);
 constexpr size_t kMostQuestions = 1000;
@@ -159,15 +162,22 @@ void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const Cluster
 void SlotArrivals::Claim(const ClusterView& view, Instant now) {
   if (copy_->ledger().taken().Empty() && questions_.empty()) return;
   if (std::exchange(seen_, view.version()) != view.version()) {
-    owned_ = view.slots().SlotsOf(view.self().id);
     if (view.record() != nullptr) claimed_ = {};  // The record may allow the claim by now.
   }
   SlotSet unclaimed = copy_->ledger().taken(), missing;
-  unclaimed.Remove(owned_);
+  unclaimed.Remove(owned_.In(view));
   unclaimed.ForEach([&](SlotId slot) {
     if (records_->IsSafe(slot)) missing.Add(slot);
   });
-  if (!missing.Empty() && (missing != claimed_ || now - claimed_at_ >= kClaimAgain)) {
+  // A few slots may be busy ones, whose clients should not wait.
+  if (missing.Empty() || missing == unclaimed ||
+      std::cmp_less_equal(unclaimed.Count(), MoveWindow::kMostHeavy)) {
+    gathers_since_.reset();
+  } else if (!gathers_since_) {
+    gathers_since_ = now;
+  }
+  const bool gathers = gathers_since_ && now - *gathers_since_ < kGatherClaim;
+  if (!gathers && !missing.Empty() && (missing != claimed_ || now - claimed_at_ >= kClaimAgain)) {
     claimed_ = missing;
     claimed_at_ = now;
     effects_->claim = missing;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -17,6 +18,7 @@
 #include "service/message.h"
 #include "service/move_effects.h"
 #include "service/move_records.h"
+#include "service/owned_slots.h"
 #include "service/shard_copy.h"
 
 namespace clusterkit {
@@ -51,8 +53,8 @@ class SlotArrivals {
 
   bool MayCome(SlotId slot, uint64_t number, const ClusterView& view) const;
   // A shard that has given away its last slot is about to have no log.
-  static bool Stays(const SlotLedger& ledger, const ClusterView& view) {
-    return record::IsHosted(view) || ledger.HasOneOf(view.slots().SlotsOf(view.self().id));
+  bool Stays(const SlotLedger& ledger, const ClusterView& view) const {
+    return record::IsHosted(view) || ledger.HasOneOf(owned_.In(view));
   }
   bool Fits(const PartsMessage::Part& part, const ClusterView& view) const;
   // Returns whether the offer may be answered.
@@ -70,12 +72,13 @@ class SlotArrivals {
   std::map<SlotId, Instant> heard_;  // Of slots that arrive.
   uint64_t copied_ = 0;              // The last record with a part.
   std::vector<Question> questions_;  // "Was it taken?"
-  uint64_t seen_ = 0;                // Version of the view, and the slots of this node there.
-  SlotSet owned_;
+  uint64_t seen_ = 0;                // Version of the view.
+  mutable OwnedSlots owned_;
   std::map<SlotId, std::pair<LinkId, OfferMessage>> fenced_;  // Offers that wait for their fences.
   uint64_t inherited_ = 0;                                    // Version of the view.
   Instant claimed_at_ = Instant::InfinitePast();
   SlotSet claimed_;
+  std::optional<Instant> gathers_since_;  // Some of the unclaimed slots are safe, and some are not.
 };
 
 }  // namespace clusterkit

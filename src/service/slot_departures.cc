@@ -12,10 +12,6 @@ namespace {
 
 using Stage = OfferMessage::Stage;
 
-// Slots that are copied at a time, and, for each shard that they go to, those that nobody serves
-// because they were handed off.
-constexpr size_t kMostCopied = 64;
-constexpr size_t kMostHandedOff = 16;
 // Of a message, but for the last part in it.
 constexpr size_t kMessageBytes = size_t{64} << 10;
 // Messages that the target has not confirmed. Few, because changes wait behind pieces.
@@ -105,6 +101,7 @@ void SlotDepartures::Lose(const ShardId& shard, Peer& peer, Instant since) {
   for (auto& [slot, departure] : departures_) {
     if (departure.to == shard) Restart(departure);
   }
+  lost_link_ = true;
 }
 
 SlotDepartures::Peer* SlotDepartures::Find(LinkId link, ShardId* shard) {
@@ -209,6 +206,7 @@ void SlotDepartures::NoteChanges() {
     if (record->kind != Record::Kind::kChange) continue;
     const auto found = departures_.find(record->slot);
     if (found == departures_.end() || found->second.at == Position()) continue;
+    ++found->second.changed;
     found->second.changes.push_back(record);
     found->second.change_bytes += record->Bytes();
   }
@@ -235,6 +233,7 @@ void SlotDepartures::Choose(const ClusterView& view, Instant now) {
     return !entry || entry->peer != departure.second.to ||
            (entry->state == SlotLedger::State::kLeaving && !Judge(view, entry->peer).has_slots);
   });
+  if (std::exchange(lost_link_, false)) PutOffExcess();
   for (const SlotId slot : ledger.handed_off()) {
     const auto [found, added] = departures_.try_emplace(slot);
     if (!added) continue;
@@ -247,17 +246,34 @@ void SlotDepartures::Choose(const ClusterView& view, Instant now) {
   const auto before = std::make_pair(departures_.size(), ledger.leaving().size());
   if (before == chose_ && now - chose_at_ < Service::kTick) return;
   chose_at_ = now;
+  const auto awaited = std::ranges::count_if(
+      ledger.handed_off(), [&](SlotId slot) { return Judge(view, ledger.Find(slot)->peer).lives; });
+  size_t room =
+      window_.Room(departures_.size() - ledger.handed_off().size(), static_cast<size_t>(awaited));
   for (const SlotId slot : ledger.leaving()) {
-    if (departures_.size() >= kMostCopied + ledger.handed_off().size()) break;
+    if (room == 0) break;
     const SlotLedger::Entry entry = *ledger.Find(slot);
     if (!Judge(view, entry.peer).has_slots) continue;
     const auto [found, added] = departures_.try_emplace(slot);
     if (!added) continue;
     found->second.to = entry.peer;
     found->second.number = entry.number + 1;
+    window_.OnBegun(now);
+    --room;
   }
   chose_ = {departures_.size(), ledger.leaving().size()};
   BeginShard(view, now);
+}
+
+// A target with too many arrivals hangs up. It has the first slots already, so those get through
+// if no others are sent with them.
+void SlotDepartures::PutOffExcess() {
+  window_.Narrow();
+  size_t leaving = 0;
+  std::erase_if(departures_, [&](const auto& departure) {
+    return copy_->ledger().leaving().contains(departure.first) && ++leaving > MoveWindow::kNarrow &&
+           departure.second.step == Departure::Step::kAsks;
+  });
 }
 
 const SlotDepartures::Target& SlotDepartures::Judge(const ClusterView& view, const ShardId& shard) {
@@ -353,6 +369,8 @@ void SlotDepartures::SendPieces(SlotId slot, Departure& departure, Peer& peer) {
     if (!piece.ok()) return;
     if (piece->empty()) {
       departure.pieces = nullptr;
+      departure.measured = true;
+      window_.OnCopied(departure.bytes);
     } else if (piece->size() > kMostPieceBytes && copy_->ledger().leaving().contains(slot)) {
       return Stay(slot);
     } else {
@@ -472,7 +490,7 @@ bool SlotDepartures::MayLeave(const ClusterView& view, SlotId slot) const {
   if (view.copies().state == ShardCopies::State::kTooFew) return false;
   const SlotLedger& ledger = copy_->ledger();
   // Without a slot this shard has no log for those that are on their way here.
-  SlotSet others = view.slots().SlotsOf(view.self().id), unclaimed = ledger.taken();
+  SlotSet others = owned_.In(view), unclaimed = ledger.taken();
   unclaimed.Remove(others);
   others.Remove(slot);
   return (ledger.arriving().empty() && unclaimed.Empty()) || ledger.HasOneOf(others);
@@ -495,13 +513,39 @@ void SlotDepartures::BeginAnew(SlotId slot) {
   departures_.erase(slot);
 }
 
+bool SlotDepartures::HasWhole(const Peer& peer, const Departure& departure) {
+  const uint64_t confirmed = peer.sent - peer.under_way.size();
+  return departure.step == Departure::Step::kFollows && confirmed >= departure.whole_with;
+}
+
+size_t SlotDepartures::WeightOf(const Departure& departure) {
+  if (!departure.measured) return MoveWindow::kHeavy;
+  return MoveWindow::Weight(departure.bytes + departure.change_bytes, departure.changed);
+}
+
+std::map<ShardId, SlotDepartures::Batch> SlotDepartures::Batches(Instant now) const {
+  std::map<ShardId, Batch> batches;
+  const bool gathers = window_.Gathers(now);
+  for (const auto& [slot, departure] : departures_) {
+    Batch& batch = batches[departure.to];
+    if (copy_->ledger().handed_off().contains(slot)) {
+      batch.weight += WeightOf(departure);
+    } else if (gathers && !batch.asks) {
+      const auto peer = peers_.find(departure.to);
+      batch.asks = departure.step == Departure::Step::kAsks;
+      batch.copies = batch.copies || peer == peers_.end() || !HasWhole(peer->second, departure);
+    }
+  }
+  return batches;
+}
+
 void SlotDepartures::HandOff(const ClusterView& view, Instant now) {
   if (view.copies().state == ShardCopies::State::kTooFew) return ServeAgain();
   const SlotLedger& ledger = copy_->ledger();
-  std::map<ShardId, size_t> handed_off;
-  for (const SlotId slot : ledger.handed_off()) ++handed_off[ledger.Find(slot)->peer];
+  std::map<ShardId, Batch> batches = Batches(now);
   for (auto& [slot, departure] : departures_) {
-    if (!ledger.leaving().contains(slot)) continue;
+    Batch& batch = batches[departure.to];
+    if (batch.asks || !ledger.leaving().contains(slot)) continue;
     const auto found = peers_.find(departure.to);
     if (found == peers_.end() || found->second.state != Peer::State::kUp) continue;
     // With a record, the mark lets the target take the slot; see SlotArrivals::FenceEarlierMoves.
@@ -509,16 +553,15 @@ void SlotDepartures::HandOff(const ClusterView& view, Instant now) {
     const Peer& peer = found->second;
     const bool marked = IsMarked(view, slot, peer.node, now);
     const uint64_t confirmed = peer.sent - peer.under_way.size();
-    const bool whole =
-        departure.step == Departure::Step::kFollows && confirmed >= departure.whole_with;
+    const bool whole = HasWhole(peer, departure);
     const bool nearly = whole && departure.changes.size() <= kFewChanges &&
                         departure.change_bytes <= kFewChangeBytes;
     // From then on the target keeps a slot, and with that its log.
     const bool begun = confirmed >= departure.begun_with;
     if (!marked || !(nearly || (begun && departure.change_bytes > kMostChangeBytes))) continue;
-    if (handed_off[departure.to] >= kMostHandedOff) continue;
+    if (batch.copies || batch.weight + WeightOf(departure) > MoveWindow::kMostWeight) continue;
     if (Judge(view, departure.to).copies < LeastCopies(view) || !MayLeave(view, slot)) continue;
-    ++handed_off[departure.to];
+    batch.weight += WeightOf(departure);
     records_->Write(Record::Kind::kHandOff, slot, EncodeMove(departure.number));
   }
 }

@@ -20,6 +20,8 @@
 #include "service/message.h"
 #include "service/move_effects.h"
 #include "service/move_records.h"
+#include "service/move_window.h"
+#include "service/owned_slots.h"
 #include "service/shard_copy.h"
 
 namespace clusterkit {
@@ -90,6 +92,8 @@ class SlotDepartures {
     StateMachine::Pieces pieces;
     uint64_t sent = 0;  // Pieces.
     uint64_t bytes = 0;
+    bool measured = false;  // All pieces are in `bytes`.
+    uint64_t changed = 0;   // So often since the copy began.
     // The messages after which the target has a part of the slot, and all of it.
     uint64_t begun_with = 0, whole_with = 0;
     std::deque<RecordPtr> changes;
@@ -124,6 +128,7 @@ class SlotDepartures {
   void NoteChanges();
   void BoundChanges(Instant now);
   void Choose(const ClusterView& view, Instant now);
+  void PutOffExcess();
   void BeginShard(const ClusterView& view, Instant now);
   bool MayBegin(const ClusterView& view, const ShardId& to, Instant now);
   // Of the slots that are to go to shards without slots, one without data.
@@ -136,6 +141,14 @@ class SlotDepartures {
   static bool HasRoom(const Peer& peer);
   void Offer(SlotId slot, Departure& departure, const ClusterView& view, Instant now);
   void HandOff(const ClusterView& view, Instant now);
+  static bool HasWhole(const Peer& peer, const Departure& departure);
+  static size_t WeightOf(const Departure& departure);
+  // What keeps the slots for one shard from being marked or handed off.
+  struct Batch {
+    bool asks = false, copies = false;  // Some slot does, and the others wait for it.
+    size_t weight = 0;                  // Of those that were handed off.
+  };
+  std::map<ShardId, Batch> Batches(Instant now) const;
   bool MayLeave(const ClusterView& view, SlotId slot) const;
   int LeastCopies(const ClusterView& view) const {
     return view.record() != nullptr ? view.record()->min_copies : min_copies_;
@@ -174,6 +187,9 @@ class SlotDepartures {
   Instant looked_at_ = Instant::InfinitePast();
   std::map<ShardId, Peer> peers_;
   std::map<SlotId, Departure> departures_;
+  mutable OwnedSlots owned_;
+  MoveWindow window_;
+  bool lost_link_ = false;  // Since slots were chosen last.
   std::map<SlotId, Recall> recalls_;
   uint64_t rounds_ = 0;  // Of all recalls.
   bool recorded_ = false;  // The cluster keeps a record.

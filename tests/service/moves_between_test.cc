@@ -1,5 +1,6 @@
 // Slots that go to shards which are lost, new, or about to be without slots.
 
+#include <string>
 #include <utility>
 #include <variant>
 
@@ -211,7 +212,11 @@ TEST_CASE("Nothing is copied to a shard that has handed off its last slot") {
 
 TEST_CASE("Slots that wait for a lost shard do not keep others from going elsewhere") {
   Fixture f;
-  for (uint16_t slot = 110; slot < 130; ++slot) f.Plan(SlotId{slot});
+  f.source.machine.piece_bytes = 60000;
+  for (uint16_t slot = 110; slot < 130; ++slot) {
+    f.source.machine.texts[slot] = std::string(size_t{64} << 10, 'x');
+    f.Plan(SlotId{slot});
+  }
   f.lost = [](const CopyMessage& message) {
     const auto* offer = std::get_if<OfferMessage>(&message);
     return offer != nullptr && offer->stage != OfferMessage::Stage::kPlanned;
