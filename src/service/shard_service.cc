@@ -90,9 +90,10 @@ void ShardService::RunBatch() {
   if (news_) Advance();  // A role that has ended does no more work.
   shard_.Work();
   const uint64_t kept = copy.kept();
-  scheduled_ = true;  // The sync that Advance() asks for begins right below.
+  // The sync that Advance() asks for begins right below, and needs no batch of its own.
+  const bool posted = std::exchange(scheduled_, true);
   Advance();
-  scheduled_ = false;
+  scheduled_ = posted;
   Flush();  // The followers work while this copy syncs.
   Sync();
   // A follower confirms after the sync, but a snapshot should not wait for each sync.

@@ -138,7 +138,7 @@ void Machine::SetClock(absl::Duration ahead, int64_t drift_ppm) {
 }
 
 void Machine::After(absl::Duration delay, std::function<void()> fn) {
-  CLUSTERKIT_CHECK(process_ != nullptr);
+  if (process_ == nullptr) return;  // A host goes on to the end of the call in which it crashed.
   process_->timers.emplace(++timers_, std::move(fn));
   world_->scheduler.At(clock_.TrueNs(clock_.Now() + delay), this, kTimer, timers_);
 }

@@ -175,9 +175,9 @@ class ServiceWorkload : public Workload {
                       Finish(std::make_shared<Job>(Job{std::move(work), std::move(then)}), slow);
                     }}) {
       cluster_.After(name, absl::ZeroDuration(), [this] {
-        Node& node = cluster_.node(name_);
+        node_ = &cluster_.node(name_);
         // If the port is taken nobody reaches us; there is nobody to tell.
-        (void)service_.Start(&node, node.options().client);
+        (void)service_.Start(node_, node_->options().client);
         if (restarted_ && workload_.unattended_) JoinAgain();
         Tick();
         Ask();
@@ -216,7 +216,7 @@ class ServiceWorkload : public Workload {
     // Writes that nobody waits for, so that many records are uncommitted at each fault.
     void AddBallast() {
       if (!service_.status().leads) return;
-      const auto view = cluster_.node(name_).view();
+      const auto view = node_->view();
       const auto ours = [&](SlotId slot) { return view->OwnerOf(slot) == &view->self(); };
       std::deque<std::pair<SlotId, uint64_t>>& fills = workload_.fills_;
       for (int i = 0; i < kFillsAtOnce && !fills.empty() && ours(fills.front().first); ++i) {
@@ -247,7 +247,7 @@ class ServiceWorkload : public Workload {
       if (!workload_.stopped_ && (workload_.load_ || !workload_.fills_.empty())) AddBallast();
       if (workload_.stopped_ || pending_ >= kMostPending) return;
       const ServiceUnderTest::Request request = workload_.service_.request(workload_.rng_);
-      const auto view = cluster_.node(name_).view();
+      const auto view = node_->view();
       const NodeView* owner = view->OwnerOf(request.slot);
       // Another client is closer to the owner.
       if (owner == nullptr || owner->id != view->self().id) return;
@@ -266,7 +266,7 @@ class ServiceWorkload : public Workload {
     }
 
     void Move(SlotId slot) {
-      const auto view = cluster_.node(name_).view();
+      const auto view = node_->view();
       const std::vector<const NodeView*>& owners = view->slot_owners();
       const NodeView* to = owners[workload_.rng_.Below(owners.size())];
       SlotSet slots;
@@ -281,6 +281,7 @@ class ServiceWorkload : public Workload {
     ServiceWorkload& workload_;
     Cluster& cluster_;
     const Name name_;
+    Node* node_ = nullptr;  // Outlasts a call in which the node crashes, unlike Cluster::node().
     const bool restarted_;
     const ServiceFaults& faults_;
     CuttablePort transport_;

@@ -125,6 +125,14 @@ TEST_CASE("A primary that nobody replaces after it has stepped down leads again"
       "+6s service expect\n+8s service check\n");
 }
 
+TEST_CASE("News that reach a node while it clears its data start no second chain of turns") {
+  const Day day = Live(
+      "+2s service costs call=20us\n+2.5s crash p1\n+2.5s wipe p1\n+2.5s service wipe p1\n"
+      "+16s service check\n",
+      "primaries=2 replicas=4 latency=3ms jitter=20ms");
+  CHECK(day.result.violations.empty());
+}
+
 TEST_CASE("A service heals from each kind of bad day by itself") {
   const char* kind = GENERATE("data-goes-back", "node-goes-back", "hung-sync", "failed-sync",
                               "data-port-cut", "all-restart", "all-move");

@@ -70,6 +70,7 @@ TEST_CASE("a timer waits for a paused process and dies with it") {
   CHECK(ran == std::vector<int>{1});
   cluster.After("a", absl::Milliseconds(10), [&] { ran.push_back(2); });
   cluster.Crash("a");
+  cluster.After("a", absl::Milliseconds(10), [&] { ran.push_back(3); });
   REQUIRE(cluster.Restart("a").ok());
   cluster.Advance(absl::Milliseconds(20));
   CHECK(ran == std::vector<int>{1});

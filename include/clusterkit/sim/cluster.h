@@ -102,7 +102,7 @@ class Cluster {
 
   // --- For hosts ----------------------------------------------------------------------------
   // Calls `fn` on the node's process after this time on its clock. Waits while it is paused,
-  // never runs if it dies. REQUIRES: the node runs or is being started.
+  // never runs if it dies or is dead.
   void After(const Name& name, absl::Duration delay, std::function<void()> fn);
   // Links of the host's own, for example between its data planes, with the same faults as the
   // node's. Ends with the process. REQUIRES: as above.
