@@ -35,6 +35,13 @@ function(clusterkit_test name)
   cmake_parse_arguments(ARG "" "LABEL" "SOURCES;LINK;ARGS" ${ARGN})
   add_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE catch_main ${ARG_LINK})
+  # The linker keeps the first copy of an inline function. That should be the optimised one of a
+  # library, since simulations spend their time there.
+  if(clusterkit::sim IN_LIST ARG_LINK AND NOT BUILD_SHARED_LIBS)
+    target_link_options(${name} PRIVATE "SHELL:-Wl,--whole-archive \
+      $<TARGET_FILE:clusterkit_core> $<TARGET_FILE:clusterkit_service> \
+      $<TARGET_FILE:clusterkit_sim> -Wl,--no-whole-archive")
+  endif()
   clusterkit_fixtures(${name})
   clusterkit_warnings(${name})
   add_test(NAME ${name} COMMAND ${name} ${ARG_ARGS})
