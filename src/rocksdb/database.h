@@ -1,4 +1,4 @@
-// The RocksDB of a store: its layout, how it is opened and written, and what becomes of damage.
+// The column family of a store: its layout, and how it is read and written.
 
 #ifndef CLUSTERKIT_SRC_ROCKSDB_DATABASE_H_
 #define CLUSTERKIT_SRC_ROCKSDB_DATABASE_H_
@@ -17,12 +17,9 @@
 #include "clusterkit/rocksdb/store.h"
 #include "clusterkit/slot.h"
 #include "rocksdb/changes.h"
+#include "rocksdb/folder.h"
 
 namespace clusterkit::rocks {
-
-// DB::Open, which differs between the versions of RocksDB.
-::rocksdb::Status OpenDb(const ::rocksdb::Options& options, const std::string& path,
-                         std::unique_ptr<::rocksdb::DB>& db);
 
 // The keys of the database:
 //
@@ -32,7 +29,7 @@ namespace clusterkit::rocks {
 //   ff ff                                        the bookmark
 //
 // Thread-safe, but for one Write() at a time.
-class Database {
+class Database : public std::enable_shared_from_this<Database> {
  public:
   // The keys from `first` up to `end`, as they were when the range was made.
   struct Range {
@@ -41,7 +38,10 @@ class Database {
     std::unique_ptr<::rocksdb::Iterator> at;
   };
 
-  // See RocksStore::Open.
+  // In the column family `name`, which is created if need be.
+  static absl::StatusOr<std::shared_ptr<Database>> Open(std::shared_ptr<Folder> folder,
+                                                        const std::string& name);
+  // In a folder of its own. See RocksStore::Open.
   static absl::StatusOr<std::shared_ptr<Database>> Open(const RocksOptions& options);
   static std::string Key(uint32_t slot, std::string_view key = "");
 
@@ -51,28 +51,21 @@ class Database {
 
   absl::StatusOr<std::optional<std::string>> Get(const std::string& key) const;
   std::unique_ptr<Range> Seek(const std::string& first, std::string end) const;
-  // Waits for the disk, and for a stall to end.
-  absl::Status Write(const Changes& changes);
-  // RocksDB holds writes back, and its flushes or compactions make progress.
-  bool Throttled() const;
-  // Of the tables, and of what waits in memory to become one.
+  // See Folder::Queue.
+  StateMachine::Wait Write(std::shared_ptr<const Changes> changes);
+  bool Throttled() const { return folder_->Throttled(); }
+  // Of the files, and of what waits in memory to become one.
   uint64_t Bytes() const;
-  // Damage is also noted in the folder, so that the next start sets the database aside.
-  absl::Status Judge(const ::rocksdb::Status& status) const;
+  absl::Status Judge(const ::rocksdb::Status& status) const { return folder_->Judge(status); }
 
  private:
-  class StallWatch;
-
-  Database(const RocksOptions& options, std::shared_ptr<StallWatch> stalls,
-           std::unique_ptr<::rocksdb::DB> db);
-  static absl::StatusOr<std::shared_ptr<Database>> OpenOnce(const RocksOptions& options);
+  Database(std::shared_ptr<Folder> folder, Folder::FamilyPtr family);
   absl::Status Load();
+  absl::Status Fill(const Changes& changes, ::rocksdb::WriteBatch& batch);
   absl::Status DeleteSlots(uint32_t first, uint32_t end, ::rocksdb::WriteBatch& batch) const;
 
-  const std::string path_;
-  const bool sync_;
-  const std::shared_ptr<StallWatch> stalls_;
-  const std::unique_ptr<::rocksdb::DB> db_;
+  const std::shared_ptr<Folder> folder_;
+  const Folder::FamilyPtr family_;
   std::string bookmark_;
   std::map<uint64_t, std::string> logs_;
   bool has_version_ = false;

@@ -1,7 +1,7 @@
 // Changes gather in memory, and each sync writes them to the database on its own thread. Reads look
 // at the newest changes first, then at those of the last sync, and then at the database.
 
-#include "clusterkit/rocksdb/store.h"
+#include "rocksdb/store.h"
 
 #include <algorithm>
 #include <cstdint>
@@ -103,9 +103,9 @@ class Store final : public RocksStore, private LogStore {
     next_.bookmark = bookmark;
     last_index_ = 0;
     // The sync before has ended, so the database has its changes. They are freed off the loop.
-    return [database = database_, changes, earlier = std::exchange(last_, changes)]() mutable {
+    return [write = database_->Write(changes), earlier = std::exchange(last_, changes)]() mutable {
       earlier.reset();
-      return database->Write(*changes);
+      return write();
     };
   }
 
@@ -207,6 +207,13 @@ class Store final : public RocksStore, private LogStore {
 };
 
 }  // namespace
+
+std::unique_ptr<RocksStore> NewStore(std::shared_ptr<Database> database,
+                                     RocksStore::ApplyRecord apply,
+                                     RocksStore::AnswerQuery answer) {
+  return std::make_unique<Store>(std::move(database), std::move(apply), std::move(answer));
+}
+
 }  // namespace clusterkit::rocks
 
 namespace clusterkit {
@@ -219,7 +226,7 @@ absl::StatusOr<std::unique_ptr<RocksStore>> RocksStore::Open(const RocksOptions&
   }
   CLUSTERKIT_ASSIGN_OR_RETURN(std::shared_ptr<rocks::Database> database,
                               rocks::Database::Open(options));
-  return std::make_unique<rocks::Store>(std::move(database), std::move(apply), std::move(answer));
+  return rocks::NewStore(std::move(database), std::move(apply), std::move(answer));
 }
 
 }  // namespace clusterkit

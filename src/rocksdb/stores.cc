@@ -1,8 +1,6 @@
-// One database for each shard of a process.
+// The stores of a process with many shards: one column family for each shard.
 
 #include <fcntl.h>
-#include <rocksdb/options.h>
-#include <rocksdb/write_buffer_manager.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -15,23 +13,26 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/rocksdb/store.h"
+#include "rocksdb/database.h"
+#include "rocksdb/folder.h"
+#include "rocksdb/store.h"
 
 namespace clusterkit {
 namespace {
 
-constexpr char kErased[] = ".erased";
-
-absl::Status FolderError(const std::filesystem::path& path, const std::error_code& error) {
-  if (!error) return absl::OkStatus();
-  return absl::UnavailableError(absl::StrCat(path.string(), ": ", error.message()));
-}
-
 // RocksDB syncs what is in its folder, but not the name of that folder.
-absl::Status SyncFolder(const std::filesystem::path& path) {
+absl::Status SyncFolder(const std::string& path) {
   const int folder = open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   const int error = folder < 0 || fsync(folder) != 0 ? errno : 0;
   if (folder >= 0) close(folder);
-  return FolderError(path, {error, std::generic_category()});
+  if (error == 0) return absl::OkStatus();
+  return absl::UnavailableError(absl::StrCat(path, ": ", std::generic_category().message(error)));
+}
+
+absl::Status LoadEachFamily(const std::shared_ptr<rocks::Folder>& folder) {
+  for (const std::string& name : folder->Families())
+    CLUSTERKIT_RETURN_IF_ERROR(rocks::Database::Open(folder, name).status());
+  return absl::OkStatus();
 }
 
 class Stores final : public StateMachines {
@@ -39,67 +40,60 @@ class Stores final : public StateMachines {
   Stores(RocksOptions options, RocksStore::ApplyRecord apply, RocksStore::AnswerQuery answer)
       : options_(std::move(options)), apply_(std::move(apply)), answer_(std::move(answer)) {
     while (options_.path.size() > 1 && options_.path.back() == '/') options_.path.pop_back();
-    shards_ = options_.path + ".shards";
   }
 
   absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& shard) override {
-    RocksOptions options = options_;
-    if (!shard.IsZero()) {
-      options.path = shards_ / shard.ToHex();
-      options.configure = [this](::rocksdb::Options& rocks) {
-        rocks.write_buffer_manager = memtables_;
-        if (options_.configure) options_.configure(rocks);
-      };
-      std::error_code error;
-      std::filesystem::create_directory(shards_, error);
-      CLUSTERKIT_RETURN_IF_ERROR(FolderError(shards_, error));
-    }
-    CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<StateMachine> store,
-                                RocksStore::Open(options, apply_, answer_));
-    if (!shard.IsZero() && options.sync) {
-      CLUSTERKIT_RETURN_IF_ERROR(SyncFolder(shards_));
-      CLUSTERKIT_RETURN_IF_ERROR(SyncFolder(shards_ / ".."));
-    }
-    return store;
+    // That call also words what is wrong with the arguments.
+    if (shard.IsZero() || options_.path.empty() || !apply_ || !answer_)
+      return RocksStore::Open(options_, apply_, answer_);
+    CLUSTERKIT_RETURN_IF_ERROR(OpenFolder());
+    CLUSTERKIT_ASSIGN_OR_RETURN(std::shared_ptr<rocks::Database> database,
+                                rocks::Database::Open(folder_, shard.ToHex()));
+    return rocks::NewStore(std::move(database), apply_, answer_);
   }
 
   absl::StatusOr<std::vector<ShardId>> Stored() override {
     std::vector<ShardId> stored;
     std::error_code error;
     if (std::filesystem::exists(options_.path + "/CURRENT", error)) stored.emplace_back();
-    std::vector<std::filesystem::path> half_erased;
-    std::filesystem::directory_iterator entry(shards_, error);
-    if (error == std::errc::no_such_file_or_directory) return stored;
-    for (; !error && entry != std::filesystem::directory_iterator(); entry.increment(error)) {
-      const absl::StatusOr<ShardId> shard = ShardId::FromHex(entry->path().stem().string());
-      if (shard.ok() && !entry->path().has_extension()) stored.push_back(*shard);
-      if (shard.ok() && entry->path().extension() == kErased) half_erased.push_back(entry->path());
+    if (!std::filesystem::exists(SharedPath(), error) && !error) return stored;
+    CLUSTERKIT_RETURN_IF_ERROR(OpenFolder());
+    for (const std::string& name : folder_->Families()) {
+      if (const auto shard = ShardId::FromHex(name); shard.ok()) stored.push_back(*shard);
     }
-    CLUSTERKIT_RETURN_IF_ERROR(FolderError(shards_, error));
-    for (const std::filesystem::path& path : half_erased) std::filesystem::remove_all(path, error);
     return stored;
   }
 
-  // A crash must not leave a part of a database under the shard's name.
   absl::Status Erase(const ShardId& shard) override {
-    const std::filesystem::path path = shards_ / shard.ToHex(), erased = path.string() + kErased;
-    std::error_code error;
-    std::filesystem::remove_all(erased, error);
-    if (!error) std::filesystem::rename(path, erased, error);
-    if (error == std::errc::no_such_file_or_directory) return absl::OkStatus();
-    CLUSTERKIT_RETURN_IF_ERROR(FolderError(path, error));
-    CLUSTERKIT_RETURN_IF_ERROR(SyncFolder(shards_));
-    std::filesystem::remove_all(erased, error);
-    return FolderError(erased, error);
+    CLUSTERKIT_RETURN_IF_ERROR(OpenFolder());
+    return folder_->Drop(shard.ToHex());
   }
 
+  // One thread writes for all shards. More would only wait for that one.
+  int SyncThreads() const override { return 1; }
+
  private:
+  std::string SharedPath() const { return options_.path + ".shards"; }
+
+  absl::Status OpenFolder() {
+    if (folder_ != nullptr) return absl::OkStatus();
+    RocksOptions options = options_;
+    options.path = SharedPath();
+    options.configure = [this](::rocksdb::Options& rocks) {
+      rocks.db_write_buffer_size = rocks.max_total_wal_size = size_t{256} << 20;
+      if (options_.configure) options_.configure(rocks);
+    };
+    CLUSTERKIT_ASSIGN_OR_RETURN(std::shared_ptr<rocks::Folder> folder,
+                                rocks::Folder::Open(options, LoadEachFamily));
+    if (options.sync) CLUSTERKIT_RETURN_IF_ERROR(SyncFolder(options.path + "/.."));
+    folder_ = std::move(folder);
+    return absl::OkStatus();
+  }
+
   RocksOptions options_;
   const RocksStore::ApplyRecord apply_;
   const RocksStore::AnswerQuery answer_;
-  std::filesystem::path shards_;
-  const std::shared_ptr<::rocksdb::WriteBufferManager> memtables_ =
-      std::make_shared<::rocksdb::WriteBufferManager>(size_t{256} << 20);
+  std::shared_ptr<rocks::Folder> folder_;
 };
 
 }  // namespace

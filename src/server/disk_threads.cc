@@ -17,7 +17,7 @@ DiskThreads::~DiskThreads() {
 void DiskThreads::Run(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then) {
   std::unique_lock lock(mutex_);
   jobs_.push_back({std::move(work), std::move(then)});
-  const bool short_of_threads = jobs_.size() > idle_ && threads_.size() < kMaxThreads;
+  const bool short_of_threads = jobs_.size() > idle_ && threads_.size() < most_;
   lock.unlock();
   if (short_of_threads) threads_.emplace_back([this] { Work(); });
   wake_.notify_one();

@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SERVER_DISK_THREADS_H_
 #define CLUSTERKIT_SERVER_DISK_THREADS_H_
 
+#include <algorithm>
 #include <condition_variable>
 #include <cstddef>
 #include <deque>
@@ -19,9 +20,8 @@ namespace clusterkit {
 // the work of the file system, and a data disk that hangs must not hold up the node's vote.
 class DiskThreads {
  public:
-  static constexpr size_t kMaxThreads = 32;
-
-  explicit DiskThreads(EventLoop& loop) : loop_(loop) {}  // `loop` outlives this.
+  // `loop` outlives this. `most` is clamped to between 1 and 256.
+  DiskThreads(EventLoop& loop, int most) : loop_(loop), most_(std::clamp(most, 1, 256)) {}
   // Waits for the work that has begun, and drops the rest.
   ~DiskThreads();
 
@@ -35,6 +35,7 @@ class DiskThreads {
   void Work();
 
   EventLoop& loop_;
+  const size_t most_;
   std::vector<std::thread> threads_;
   std::mutex mutex_;
   std::condition_variable wake_;

@@ -60,6 +60,9 @@ absl::StatusOr<Peers> PeersOf(const ServerOptions& options) {
   return peers;
 }
 
+int SyncThreadsOf(const StateMachine* /*one*/) { return 1; }
+int SyncThreadsOf(const StateMachines& machines) { return machines.SyncThreads(); }
+
 }  // namespace
 
 // Members are destroyed from the last to the first.
@@ -70,6 +73,7 @@ class Server::Impl : public Observer {
   Impl(const ServerOptions& options, Machine&& machine,
        std::unique_ptr<StateMachine> owned = nullptr)
       : owned_(std::move(owned)),
+        sync_threads_(SyncThreadsOf(machine)),
         options_(WithNotices(options)),
         loop_(&uv_),
         bus_(&uv_, options.node, options.security),
@@ -251,6 +255,7 @@ class Server::Impl : public Observer {
   }
 
   const std::unique_ptr<StateMachine> owned_;
+  const int sync_threads_;
   ServerOptions options_;
   UvLoop uv_;
   uv::Loop loop_;
@@ -261,7 +266,7 @@ class Server::Impl : public Observer {
   Later later_;
   SeedLookups lookups_{&uv_, options_};
   Service service_;
-  DiskThreads disk_threads_{loop_};
+  DiskThreads disk_threads_{loop_, sync_threads_};
   std::unique_ptr<Node> node_;
   std::unique_ptr<uv::Ticker> tick_;
   std::vector<std::unique_ptr<Signal>> signals_;

@@ -9,9 +9,10 @@
 #include <string>
 #include <vector>
 
+#include "clusterkit/random.h"
 #include "clusterkit/rocksdb/store.h"
 #include "contract/temp_dir.h"
-#include "rocksdb/database.h"
+#include "rocksdb/folder.h"
 #include "support/catch.h"
 
 namespace clusterkit {
@@ -79,9 +80,9 @@ struct Fixture {
   // Works on the closed database, as another program would.
   void Put(const std::string& key, const std::string& value) {
     store.reset();
-    std::unique_ptr<::rocksdb::DB> db;
-    REQUIRE(rocks::OpenDb(::rocksdb::Options(), options.path, db).ok());
-    REQUIRE(db->Put({}, key, value).ok());
+    const auto folder = rocks::Folder::Open(options, [](const auto&) { return absl::OkStatus(); });
+    REQUIRE(folder.ok());
+    REQUIRE((*folder)->db().Put({}, key, value).ok());
   }
 };
 
@@ -227,25 +228,98 @@ TEST_CASE("A store refuses a folder that is not its own, and leaves it alone") {
   CHECK(f.notices.empty());
 }
 
-TEST_CASE("Each shard has a database of its own, which is found again until it is erased") {
-  const TempDir dir;
-  const std::unique_ptr<StateMachines> stores =
-      RocksStore::ForEachShard({.path = dir.path() + "/store/"}, SetOrDelete, ListFrom);
-  const auto stored = [&] { return stores->Stored().value_or(std::vector<ShardId>(9)); };
-  CHECK(stored().empty());
-  ShardId shard;
-  shard.bytes.front() = 1;
-  REQUIRE(stores->Open(shard).ok());
-  const fs::path half_erased = dir.path() + "/store.shards/" + std::string(40, 'a') + ".erased";
-  fs::create_directory(half_erased);
-  CHECK(stored() == std::vector<ShardId>{shard});
-  CHECK_FALSE(fs::exists(half_erased));
-  CHECK(stores->Erase(shard).ok());
-  CHECK(fs::is_empty(dir.path() + "/store.shards"));
+struct Shards {
+  TempDir dir;
+  std::vector<std::string> notices;
+  std::unique_ptr<StateMachines> stores;
+  const ShardId one = ShardId::FromHex(std::string(40, '1')).value();
+  const ShardId two = ShardId::FromHex(std::string(40, '2')).value();
 
-  REQUIRE(stores->Open(ShardId()).ok());
-  CHECK(fs::exists(dir.path() + "/store/CURRENT"));
-  CHECK(stored() == std::vector<ShardId>{ShardId()});
+  std::vector<ShardId> Restart() {
+    stores.reset();
+    const auto note = [this](const absl::Status& notice) { notices.push_back(notice.ToString()); };
+    stores = RocksStore::ForEachShard({dir.path() + "/store/", true, nullptr, note}, SetOrDelete,
+                                      ListFrom);
+    return stores->Stored().value();
+  }
+  // Returns the size of the shard.
+  uint64_t Write(const ShardId& shard, const std::string& record) const {
+    const std::unique_ptr<StateMachine> store = stores->Open(shard).value();
+    REQUIRE(store->Apply({SlotId{7}, record, "applied"}).ok());
+    REQUIRE(store->Sync("after " + record.substr(0, 3))().ok());
+    return store->Bytes();
+  }
+  std::string Read(const ShardId& shard) const {
+    const std::unique_ptr<StateMachine> store = stores->Open(shard).value();
+    return store->Read(SlotId{7}, "").value() + store->Bookmark();
+  }
+};
+
+TEST_CASE("Shards share a database but no data, and each is found again until it is erased") {
+  Shards f;
+  CHECK(f.Restart().empty());
+  f.Write(f.one, "a=1");
+  f.Write(f.two, "b=2");
+  CHECK(f.Restart() == std::vector<ShardId>{f.one, f.two});
+  CHECK(f.Read(f.one) == "a=1 after a=1");
+  f.Write(f.one, "c=3");
+  CHECK(f.stores->Erase(f.one).ok());
+  CHECK(f.stores->Erase(f.one).ok());
+  CHECK(f.Restart() == std::vector<ShardId>{f.two});
+  CHECK(f.Read(f.one).empty());
+  CHECK(f.Read(f.two) == "b=2 after b=2");
+
+  f.Write(ShardId(), "d=4");
+  CHECK(fs::exists(f.dir.path() + "/store/CURRENT"));
+  CHECK(f.Restart() == std::vector<ShardId>{ShardId(), f.one, f.two});
+}
+
+TEST_CASE("The first wait writes for all shards, and a sync that was dropped is not written") {
+  Shards f;
+  f.Restart();
+  const ShardId three = ShardId::FromHex(std::string(40, '3')).value();
+  std::vector<StateMachine::Wait> waits;
+  for (const ShardId& shard : {f.one, f.two, three}) {
+    const std::unique_ptr<StateMachine> store = f.stores->Open(shard).value();
+    REQUIRE(store->Apply({SlotId{7}, "a=1", "applied"}).ok());
+    waits.push_back(store->Sync("synced"));
+  }
+  waits.pop_back();
+  REQUIRE(waits[0]().ok());
+  waits.clear();
+  f.Restart();
+  CHECK(f.Read(f.one) == "a=1 synced");
+  CHECK(f.Read(f.two) == "a=1 synced");
+  CHECK(f.Read(three).empty());
+}
+
+TEST_CASE("The size of a shard is its own, and includes large values") {
+  Shards f;
+  f.Restart();
+  Rng rng(1);
+  std::string record = "a=";
+  while (record.size() < 1000000) record.push_back(static_cast<char>(rng.Next()));
+  f.Write(f.one, record);
+  f.Restart();
+  CHECK(f.Write(f.one, "b=1") > 1000000);
+  CHECK(f.Write(f.two, "b=1") < 100000);
+}
+
+TEST_CASE("A damaged database of shards is set aside, and a second process is refused") {
+  Shards f;
+  f.Restart();
+  f.Write(f.one, "a=1");
+  const auto second =
+      RocksStore::ForEachShard({.path = f.dir.path() + "/store"}, SetOrDelete, ListFrom);
+  CHECK(absl::IsUnavailable(second->Stored().status()));
+  f.Write(f.two, "b=2");
+  f.stores.reset();
+  for (const auto& file : fs::directory_iterator(f.dir.path() + "/store.shards")) {
+    if (file.path().extension() == ".log" && file.file_size() > 20) FlipBit(file.path(), 20);
+  }
+  CHECK(f.Restart().empty());
+  REQUIRE(f.notices.size() == 1);
+  CHECK(f.notices[0].find("store.shards.damaged-1") != std::string::npos);
 }
 
 }  // namespace

@@ -77,10 +77,10 @@ class RocksStore : public StateMachine {
   // there already. Unavailable: RocksDB's error, for example that another process has the folder.
   static absl::StatusOr<std::unique_ptr<RocksStore>> Open(const RocksOptions& options,
                                                           ApplyRecord apply, AnswerQuery answer);
-  // For a process with many shards. Opens a database for each shard in PATH.shards/<shard id>, and
-  // that of a Server without seeds in PATH. The errors of Open() come when a shard is opened, and
-  // RocksOptions::configure and on_notice are called on the thread that opens it. The databases
-  // share 256 MiB for memtables. Each has a block cache of its own, unless `configure` shares one.
+  // For a process with many shards. Each shard is a column family of one database in PATH.shards,
+  // so the shards share disk syncs, the block cache and 256 MiB for memtables. Damage sets all of
+  // them aside. The one shard of a Server without seeds is in PATH. The errors of Open() come from
+  // StateMachines::Stored() and Open(), on whose threads `configure` and `on_notice` are called.
   static std::unique_ptr<StateMachines> ForEachShard(RocksOptions options, ApplyRecord apply,
                                                      AnswerQuery answer);
 };

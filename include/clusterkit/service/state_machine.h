@@ -115,6 +115,10 @@ class StateMachines {
   virtual absl::StatusOr<std::vector<ShardId>> Stored() { return std::vector<ShardId>(); }
   // Deletes the data of a shard that has moved to other nodes. After an error it is called again.
   virtual absl::Status Erase(const ShardId& /*shard*/) { return absl::OkStatus(); }
+  // On how many threads a Server runs Open(), Erase() and the waits of Sync(), in the order in
+  // which they came. From 1 to 256, and else clamped. State machines that share a log do best with
+  // 1, if the first wait syncs for all of them.
+  virtual int SyncThreads() const { return 32; }
 };
 
 // For a state machine whose data ends with the process.

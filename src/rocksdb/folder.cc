@@ -1,0 +1,244 @@
+#include "rocksdb/folder.h"
+
+#include <rocksdb/comparator.h>
+#include <rocksdb/listener.h>
+#include <rocksdb/utilities/table_properties_collectors.h>
+#include <rocksdb/version.h>
+#include <rocksdb/write_batch.h>
+
+#include <atomic>
+#include <chrono>
+#include <filesystem>
+#include <fstream>
+#include <system_error>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+
+namespace clusterkit::rocks {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr char kDamageNote[] = "/DAMAGED";
+constexpr int kMostDamagedFolders = 3;
+
+::rocksdb::Options UsualOptions() {
+  ::rocksdb::Options options;
+  options.create_if_missing = true;
+  // The default stops at damage in the middle of the log, and opens without the later writes.
+  options.wal_recovery_mode = ::rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
+  options.track_and_verify_wals_in_manifest = true;
+  // A restart replays the memtables, so small ones keep it short.
+  options.write_buffer_size = size_t{16} << 20;
+  options.max_write_buffer_number = 4;
+  options.keep_log_file_num = 10;
+  // A seek for each slot near a large value would decompress that value again.
+  options.enable_blob_files = true;
+  options.min_blob_size = 16 << 10;
+  options.blob_compression_type = options.compression;
+  options.enable_blob_garbage_collection = true;
+  constexpr size_t kWindow = 4096, kDeletions = 2048;
+  options.table_properties_collector_factories.push_back(
+      ::rocksdb::NewCompactOnDeletionCollectorFactory(kWindow, kDeletions));
+  return options;
+}
+
+absl::Status ToStatus(const ::rocksdb::Status& status, const std::string& path) {
+  if (status.ok()) return absl::OkStatus();
+  const std::string text = absl::StrCat("RocksDB in ", path, ": ", status.ToString());
+  if (status.IsCorruption()) return absl::DataLossError(text);
+  if (status.IsNoSpace()) return absl::ResourceExhaustedError(text);
+  if (status.IsInvalidArgument()) return absl::InvalidArgumentError(text);
+  return absl::UnavailableError(text);
+}
+
+// Returns the folder that holds the damaged database now. A folder that cannot be renamed, such as
+// the root of a volume, gets that folder inside of it.
+absl::StatusOr<std::string> SetAside(std::string path) {
+  while (path.size() > 1 && path.back() == '/') path.pop_back();
+  std::error_code error;
+  for (int number = 1; number <= kMostDamagedFolders; ++number) {
+    const std::string beside = absl::StrCat(path, ".damaged-", number);
+    const std::string inside = absl::StrCat(path, "/damaged-", number);
+    if (fs::exists(beside, error) || fs::exists(inside, error)) continue;
+    if (!fs::is_symlink(path, error)) {
+      fs::rename(path, beside, error);
+      if (!error) return beside;
+    }
+    std::vector<fs::path> files;
+    for (fs::directory_iterator file(path, error), end; !error && file != end;
+         file.increment(error)) {
+      if (file->is_regular_file(error)) files.push_back(file->path());
+    }
+    if (!error) fs::create_directory(inside, error);
+    for (const fs::path& file : files) {
+      if (!error) fs::rename(file, fs::path(inside) / file.filename(), error);
+    }
+    if (!error) return inside;
+    return absl::DataLossError(absl::StrCat("it cannot be set aside: ", error.message()));
+  }
+  return absl::DataLossError(absl::StrCat(kMostDamagedFolders, " damaged databases are in ", path,
+                                          ".damaged-* already: check the disk, and delete them"));
+}
+
+}  // namespace
+
+// Called on the threads of RocksDB.
+class Folder::StallWatch : public ::rocksdb::EventListener {
+ public:
+  bool Throttled() const {
+    constexpr std::chrono::seconds kLately(1);
+    return stalled_ > 0 && Clock::now() - Clock::time_point(Clock::duration(written_at_)) < kLately;
+  }
+
+  void OnStallConditionsChanged(const ::rocksdb::WriteStallInfo& info) override {
+    constexpr auto kNormal = ::rocksdb::WriteStallCondition::kNormal;
+    stalled_ += int{info.condition.cur != kNormal} - int{info.condition.prev != kNormal};
+  }
+  bool ShouldBeNotifiedOnFileIO() override { return true; }
+  void OnFileWriteFinish(const ::rocksdb::FileOperationInfo& info) override {
+    const bool background = absl::EndsWith(info.path, ".sst") || absl::EndsWith(info.path, ".blob");
+    if (background) written_at_ = Clock::now().time_since_epoch().count();
+  }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  std::atomic<int> stalled_ = 0;  // Column families.
+  std::atomic<Clock::rep> written_at_ = 0;
+};
+
+Folder::Folder(const RocksOptions& options)
+    : path_(options.path),
+      sync_(options.sync),
+      stalls_(std::make_shared<StallWatch>()),
+      options_(UsualOptions()) {}
+
+absl::StatusOr<std::shared_ptr<Folder>> Folder::Open(const RocksOptions& options, Check check) {
+  absl::StatusOr<std::shared_ptr<Folder>> opened = OpenOnce(options, check);
+  if (!absl::IsDataLoss(opened.status())) return opened;
+  const absl::string_view damage = opened.status().message();
+  const absl::StatusOr<std::string> aside = SetAside(options.path);
+  if (!aside.ok()) return absl::DataLossError(absl::StrCat(damage, "; ", aside.status().message()));
+  if (options.on_notice) {
+    options.on_notice(absl::DataLossError(absl::StrCat(
+        damage, "; the damaged database is in ", *aside, " now, and this node gets its data from ",
+        "the other copies. Delete that folder when the node has caught up")));
+  }
+  return OpenOnce(options, check);
+}
+
+absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& options, Check check) {
+  std::shared_ptr<Folder> folder(new Folder(options));
+  ::rocksdb::Options& rocks = folder->options_;
+  if (options.configure) options.configure(rocks);
+  if (rocks.comparator != ::rocksdb::BytewiseComparator() || rocks.prefix_extractor != nullptr) {
+    return absl::InvalidArgumentError(
+        "RocksOptions::configure must keep the bytewise comparator, and set no prefix extractor");
+  }
+  rocks.listeners.push_back(folder->stalls_);
+  const ::rocksdb::Status opened = folder->OpenAllFamilies();
+  // RocksDB takes its lock first, so a folder that another process uses is never found damaged.
+  // Otherwise a file that it misses, or does not expect, is damage too.
+  const std::string text = opened.ToString();
+  std::error_code ignored;
+  const bool file_lost = opened.IsPathNotFound() && fs::exists(options.path + "/CURRENT", ignored);
+  const bool current_lost = absl::StrContains(text, "contains existing log file");
+  if (file_lost || current_lost) return ToStatus(::rocksdb::Status::Corruption(text), options.path);
+  CLUSTERKIT_RETURN_IF_ERROR(ToStatus(opened, options.path));
+  if (std::ifstream note(options.path + kDamageNote); note) {
+    std::string cause;
+    std::getline(note, cause);
+    return absl::DataLossError(absl::StrCat("an earlier process has found damage: ", cause));
+  }
+  CLUSTERKIT_RETURN_IF_ERROR(check(folder));
+  return folder;
+}
+
+::rocksdb::Status Folder::OpenAllFamilies() {
+  std::vector<std::string> names;
+  // If the list cannot be read, there is no database yet, or DB::Open fails and tells why.
+  if (!::rocksdb::DB::ListColumnFamilies(options_, path_, &names).ok() || names.empty())
+    names = {::rocksdb::kDefaultColumnFamilyName};
+  std::vector<::rocksdb::ColumnFamilyDescriptor> families;
+  families.reserve(names.size());
+  for (const std::string& name : names) families.emplace_back(name, options_);
+  std::vector<::rocksdb::ColumnFamilyHandle*> handles;
+#if ROCKSDB_MAJOR >= 10
+  ::rocksdb::Status status = ::rocksdb::DB::Open(options_, path_, families, &handles, &db_);
+#else
+  ::rocksdb::DB* opened = nullptr;
+  ::rocksdb::Status status = ::rocksdb::DB::Open(options_, path_, families, &handles, &opened);
+  db_.reset(opened);
+#endif
+  for (::rocksdb::ColumnFamilyHandle* handle : handles) families_[handle->GetName()].reset(handle);
+  return status;
+}
+
+std::vector<std::string> Folder::Families() const {
+  std::vector<std::string> names;
+  names.reserve(families_.size());
+  for (const auto& [name, family] : families_) names.push_back(name);
+  return names;
+}
+
+absl::StatusOr<Folder::FamilyPtr> Folder::Family(const std::string& name) {
+  if (const auto found = families_.find(name); found != families_.end()) return found->second;
+  ::rocksdb::ColumnFamilyHandle* made = nullptr;
+  const ::rocksdb::Status status = db_->CreateColumnFamily(options_, name, &made);
+  // A failure to write the file of options leaves the family made.
+  if (made != nullptr) families_[name].reset(made);
+  if (!status.ok()) return Judge(status);
+  return families_[name];
+}
+
+absl::Status Folder::Drop(const std::string& name) {
+  const auto found = families_.find(name);
+  if (found == families_.end()) return absl::OkStatus();
+  CLUSTERKIT_RETURN_IF_ERROR(Judge(db_->DropColumnFamily(found->second.get())));
+  families_.erase(found);
+  return absl::OkStatus();
+}
+
+StateMachine::Wait Folder::Queue(Fill fill) {
+  auto write = std::make_shared<Write>(Write{std::move(fill), std::nullopt});
+  const std::lock_guard queueing(queueing_);
+  queued_.push_back(write);
+  return [this, write] {
+    const std::lock_guard writing(writing_);
+    if (!write->result) WriteQueued();
+    return *write->result;
+  };
+}
+
+void Folder::WriteQueued() {
+  std::unique_lock queueing(queueing_);
+  const std::vector<std::weak_ptr<Write>> queued = std::exchange(queued_, {});
+  queueing.unlock();
+  ::rocksdb::WriteBatch batch;
+  std::vector<std::shared_ptr<Write>> writes;
+  absl::Status status;
+  for (const std::weak_ptr<Write>& wanted : queued) {
+    if (std::shared_ptr<Write> write = wanted.lock()) {
+      if (status.ok()) status = write->fill(batch);
+      writes.push_back(std::move(write));
+    }
+  }
+  ::rocksdb::WriteOptions options;
+  options.sync = sync_;
+  if (status.ok()) status = Judge(db_->Write(options, &batch));
+  for (const std::shared_ptr<Write>& write : writes) write->result = status;
+}
+
+absl::Status Folder::Judge(const ::rocksdb::Status& status) const {
+  // RocksDB misses a blob file only when it reads one of its values.
+  if (!status.IsCorruption() && !status.IsPathNotFound()) return ToStatus(status, path_);
+  std::ofstream(path_ + kDamageNote) << status.ToString() << "\n";
+  return absl::DataLossError(ToStatus(status, path_).message());
+}
+
+bool Folder::Throttled() const { return stalls_->Throttled(); }
+
+}  // namespace clusterkit::rocks

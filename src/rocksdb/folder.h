@@ -1,0 +1,78 @@
+// One RocksDB: how it is opened, its column families, and what becomes of damage.
+
+#ifndef CLUSTERKIT_SRC_ROCKSDB_FOLDER_H_
+#define CLUSTERKIT_SRC_ROCKSDB_FOLDER_H_
+
+#include <rocksdb/db.h>
+
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "clusterkit/rocksdb/store.h"
+
+namespace clusterkit::rocks {
+
+// Column families have one write-ahead log, so their writes can share a sync.
+//
+// Families(), Family() and Drop() are for one thread at a time. The rest is thread-safe.
+class Folder {
+ public:
+  using FamilyPtr = std::shared_ptr<::rocksdb::ColumnFamilyHandle>;  // Must not outlive the folder.
+  using Fill = absl::AnyInvocable<absl::Status(::rocksdb::WriteBatch&)>;
+  using Check = absl::FunctionRef<absl::Status(const std::shared_ptr<Folder>&)>;
+
+  // See RocksStore::Open. Damage that `check` finds counts as any other. If `check` fails, it must
+  // have kept no reference to the folder.
+  static absl::StatusOr<std::shared_ptr<Folder>> Open(const RocksOptions& options, Check check);
+
+  const std::string& path() const { return path_; }
+  ::rocksdb::DB& db() const { return *db_; }
+
+  std::vector<std::string> Families() const;
+  // Creates the family if there is none of that name.
+  absl::StatusOr<FamilyPtr> Family(const std::string& name);
+  // Atomic and durable. The files go with the last FamilyPtr.
+  absl::Status Drop(const std::string& name);
+
+  // Queues a write. The first Wait that is called makes one batch of all that is queued, and waits
+  // for the disk and for a stall to end. `fill` keeps the folder alive, and is called at most once.
+  StateMachine::Wait Queue(Fill fill);
+  // RocksDB holds writes back, and its flushes or compactions make progress.
+  bool Throttled() const;
+  // Damage is also noted in the folder, so that the next start sets the database aside.
+  absl::Status Judge(const ::rocksdb::Status& status) const;
+
+ private:
+  class StallWatch;
+  struct Write {
+    Fill fill;
+    std::optional<absl::Status> result;  // Guarded by `writing_`.
+  };
+
+  explicit Folder(const RocksOptions& options);
+  static absl::StatusOr<std::shared_ptr<Folder>> OpenOnce(const RocksOptions& options, Check check);
+  ::rocksdb::Status OpenAllFamilies();
+  void WriteQueued();
+
+  const std::string path_;
+  const bool sync_;
+  const std::shared_ptr<StallWatch> stalls_;
+  ::rocksdb::Options options_;
+  std::unique_ptr<::rocksdb::DB> db_;
+  std::map<std::string, FamilyPtr> families_;  // Destroyed before the database.
+  std::mutex writing_;
+  std::mutex queueing_;  // Is never held for long.
+  std::vector<std::weak_ptr<Write>> queued_;
+};
+
+}  // namespace clusterkit::rocks
+
+#endif  // CLUSTERKIT_SRC_ROCKSDB_FOLDER_H_
