@@ -35,7 +35,7 @@ absl::StatusOr<std::shared_ptr<Database>> Database::Open(const RocksOptions& opt
     CLUSTERKIT_ASSIGN_OR_RETURN(database, Open(folder, ::rocksdb::kDefaultColumnFamilyName));
     return absl::OkStatus();
   };
-  CLUSTERKIT_RETURN_IF_ERROR(Folder::Open(options, load).status());
+  CLUSTERKIT_RETURN_IF_ERROR(Folder::Open(options, Folder::Use::kOneStore, load).status());
   return database;
 }
 

@@ -10,6 +10,7 @@
 #include <chrono>
 #include <filesystem>
 #include <fstream>
+#include <set>
 #include <system_error>
 #include <utility>
 
@@ -44,6 +45,13 @@ constexpr int kMostDamagedFolders = 3;
   options.table_properties_collector_factories.push_back(
       ::rocksdb::NewCompactOnDeletionCollectorFactory(kWindow, kDeletions));
   return options;
+}
+
+// If the list cannot be read, there is no database yet, or DB::Open fails and tells why.
+std::vector<std::string> ListFamilies(const ::rocksdb::Options& options, const std::string& path) {
+  std::vector<std::string> names;
+  if (::rocksdb::DB::ListColumnFamilies(options, path, &names).ok() && !names.empty()) return names;
+  return {::rocksdb::kDefaultColumnFamilyName};
 }
 
 absl::Status ToStatus(const ::rocksdb::Status& status, const std::string& path) {
@@ -91,12 +99,21 @@ class Folder::StallWatch : public ::rocksdb::EventListener {
  public:
   bool Throttled() const {
     constexpr std::chrono::seconds kLately(1);
-    return stalled_ > 0 && Clock::now() - Clock::time_point(Clock::duration(written_at_)) < kLately;
+    const std::lock_guard lock(mutex_);
+    return !stalled_.empty() &&
+           Clock::now() - Clock::time_point(Clock::duration(written_at_)) < kLately;
   }
 
   void OnStallConditionsChanged(const ::rocksdb::WriteStallInfo& info) override {
-    constexpr auto kNormal = ::rocksdb::WriteStallCondition::kNormal;
-    stalled_ += int{info.condition.cur != kNormal} - int{info.condition.prev != kNormal};
+    Note(info.cf_name, info.condition.cur != ::rocksdb::WriteStallCondition::kNormal);
+  }
+  void Note(const std::string& family, bool stalled) {
+    const std::lock_guard lock(mutex_);
+    if (stalled) {
+      stalled_.insert(family);
+    } else {
+      stalled_.erase(family);
+    }
   }
   bool ShouldBeNotifiedOnFileIO() override { return true; }
   void OnFileWriteFinish(const ::rocksdb::FileOperationInfo& info) override {
@@ -106,7 +123,8 @@ class Folder::StallWatch : public ::rocksdb::EventListener {
 
  private:
   using Clock = std::chrono::steady_clock;
-  std::atomic<int> stalled_ = 0;  // Column families.
+  mutable std::mutex mutex_;
+  std::set<std::string> stalled_;  // Column families.
   std::atomic<Clock::rep> written_at_ = 0;
 };
 
@@ -116,8 +134,9 @@ Folder::Folder(const RocksOptions& options)
       stalls_(std::make_shared<StallWatch>()),
       options_(UsualOptions()) {}
 
-absl::StatusOr<std::shared_ptr<Folder>> Folder::Open(const RocksOptions& options, Check check) {
-  absl::StatusOr<std::shared_ptr<Folder>> opened = OpenOnce(options, check);
+absl::StatusOr<std::shared_ptr<Folder>> Folder::Open(const RocksOptions& options, Use use,
+                                                     Check check) {
+  absl::StatusOr<std::shared_ptr<Folder>> opened = OpenOnce(options, use, check);
   if (!absl::IsDataLoss(opened.status())) return opened;
   const absl::string_view damage = opened.status().message();
   const absl::StatusOr<std::string> aside = SetAside(options.path);
@@ -127,10 +146,11 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::Open(const RocksOptions& options
         damage, "; the damaged database is in ", *aside, " now, and this node gets its data from ",
         "the other copies. Delete that folder when the node has caught up")));
   }
-  return OpenOnce(options, check);
+  return OpenOnce(options, use, check);
 }
 
-absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& options, Check check) {
+absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& options, Use use,
+                                                         Check check) {
   std::shared_ptr<Folder> folder(new Folder(options));
   ::rocksdb::Options& rocks = folder->options_;
   if (options.configure) options.configure(rocks);
@@ -139,7 +159,14 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
         "RocksOptions::configure must keep the bytewise comparator, and set no prefix extractor");
   }
   rocks.listeners.push_back(folder->stalls_);
-  const ::rocksdb::Status opened = folder->OpenAllFamilies();
+  // Otherwise a family could be made or dropped although the call fails.
+  rocks.fail_if_options_file_error = false;
+  const std::vector<std::string> families = ListFamilies(rocks, options.path);
+  if (use == Use::kOneStore && families.size() > 1) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        options.path, " holds column families of others: give the store a folder of its own"));
+  }
+  const ::rocksdb::Status opened = folder->OpenFamilies(families);
   // RocksDB takes its lock first, so a folder that another process uses is never found damaged.
   // Otherwise a file that it misses, or does not expect, is damage too.
   const std::string text = opened.ToString();
@@ -157,11 +184,7 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
   return folder;
 }
 
-::rocksdb::Status Folder::OpenAllFamilies() {
-  std::vector<std::string> names;
-  // If the list cannot be read, there is no database yet, or DB::Open fails and tells why.
-  if (!::rocksdb::DB::ListColumnFamilies(options_, path_, &names).ok() || names.empty())
-    names = {::rocksdb::kDefaultColumnFamilyName};
+::rocksdb::Status Folder::OpenFamilies(const std::vector<std::string>& names) {
   std::vector<::rocksdb::ColumnFamilyDescriptor> families;
   families.reserve(names.size());
   for (const std::string& name : names) families.emplace_back(name, options_);
@@ -187,10 +210,8 @@ std::vector<std::string> Folder::Families() const {
 absl::StatusOr<Folder::FamilyPtr> Folder::Family(const std::string& name) {
   if (const auto found = families_.find(name); found != families_.end()) return found->second;
   ::rocksdb::ColumnFamilyHandle* made = nullptr;
-  const ::rocksdb::Status status = db_->CreateColumnFamily(options_, name, &made);
-  // A failure to write the file of options leaves the family made.
-  if (made != nullptr) families_[name].reset(made);
-  if (!status.ok()) return Judge(status);
+  CLUSTERKIT_RETURN_IF_ERROR(Judge(db_->CreateColumnFamily(options_, name, &made)));
+  families_[name].reset(made);
   return families_[name];
 }
 
@@ -199,6 +220,7 @@ absl::Status Folder::Drop(const std::string& name) {
   if (found == families_.end()) return absl::OkStatus();
   CLUSTERKIT_RETURN_IF_ERROR(Judge(db_->DropColumnFamily(found->second.get())));
   families_.erase(found);
+  stalls_->Note(name, false);
   return absl::OkStatus();
 }
 

@@ -25,13 +25,15 @@ namespace clusterkit::rocks {
 // Families(), Family() and Drop() are for one thread at a time. The rest is thread-safe.
 class Folder {
  public:
+  enum class Use { kOneStore, kManyStores };
   using FamilyPtr = std::shared_ptr<::rocksdb::ColumnFamilyHandle>;  // Must not outlive the folder.
   using Fill = absl::AnyInvocable<absl::Status(::rocksdb::WriteBatch&)>;
   using Check = absl::FunctionRef<absl::Status(const std::shared_ptr<Folder>&)>;
 
   // See RocksStore::Open. Damage that `check` finds counts as any other. If `check` fails, it must
   // have kept no reference to the folder.
-  static absl::StatusOr<std::shared_ptr<Folder>> Open(const RocksOptions& options, Check check);
+  static absl::StatusOr<std::shared_ptr<Folder>> Open(const RocksOptions& options, Use use,
+                                                      Check check);
 
   const std::string& path() const { return path_; }
   ::rocksdb::DB& db() const { return *db_; }
@@ -58,8 +60,9 @@ class Folder {
   };
 
   explicit Folder(const RocksOptions& options);
-  static absl::StatusOr<std::shared_ptr<Folder>> OpenOnce(const RocksOptions& options, Check check);
-  ::rocksdb::Status OpenAllFamilies();
+  static absl::StatusOr<std::shared_ptr<Folder>> OpenOnce(const RocksOptions& options, Use use,
+                                                          Check check);
+  ::rocksdb::Status OpenFamilies(const std::vector<std::string>& names);
   void WriteQueued();
 
   const std::string path_;

@@ -81,10 +81,13 @@ class Stores final : public StateMachines {
     options.path = SharedPath();
     options.configure = [this](::rocksdb::Options& rocks) {
       rocks.db_write_buffer_size = rocks.max_total_wal_size = size_t{256} << 20;
+      // The files of an erased shard are deleted in the background, so that the others sync on.
+      rocks.avoid_unnecessary_blocking_io = true;
       if (options_.configure) options_.configure(rocks);
     };
-    CLUSTERKIT_ASSIGN_OR_RETURN(std::shared_ptr<rocks::Folder> folder,
-                                rocks::Folder::Open(options, LoadEachFamily));
+    CLUSTERKIT_ASSIGN_OR_RETURN(
+        std::shared_ptr<rocks::Folder> folder,
+        rocks::Folder::Open(options, rocks::Folder::Use::kManyStores, LoadEachFamily));
     if (options.sync) CLUSTERKIT_RETURN_IF_ERROR(SyncFolder(options.path + "/.."));
     folder_ = std::move(folder);
     return absl::OkStatus();

@@ -29,7 +29,8 @@ ServiceOptions OptionsFor(ServiceHost& process, const ShardId& shard, const Clus
 
 HostedShard::HostedShard(ServiceHost& process, SharedLinks& links, const ShardId& shard,
                          std::shared_ptr<StateMachine> machine,
-                         std::shared_ptr<const ClusterView> view, std::function<void()> on_report)
+                         const std::shared_ptr<const ClusterView>& view,
+                         std::function<void()> on_report)
     : node_(process.node()),
       on_report_(std::move(on_report)),
       machine_(std::move(machine)),

@@ -19,7 +19,7 @@ class HostedShard final : private ShardControl {
   // `process` and `links` outlive this. `on_report` hears that report() has changed, perhaps within
   // any call. REQUIRES: the record in `view` has a replica of `shard` at this node.
   HostedShard(ServiceHost& process, SharedLinks& links, const ShardId& shard,
-              std::shared_ptr<StateMachine> machine, std::shared_ptr<const ClusterView> view,
+              std::shared_ptr<StateMachine> machine, const std::shared_ptr<const ClusterView>& view,
               std::function<void()> on_report);
 
   absl::Status Start();

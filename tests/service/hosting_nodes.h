@@ -27,6 +27,9 @@ namespace clusterkit::hosting_test {
 
 using sim::Name;
 
+// Checks return what is wrong, in words. A test that compares them with this prints those words.
+inline const std::string kFine;
+
 // Each record adds its length to the number of its slot, and a copy has that many bytes.
 class Sums : public StateMachine {
  public:

@@ -179,7 +179,7 @@ TEST_CASE("many shards stay linearizable under faults, and come to rest well pla
   }
   for (uint64_t seed = first; seed <= last; ++seed) {
     INFO("repeat with CLUSTERKIT_TRACE=1 CLUSTERKIT_SEEDS=" << seed << "-" << seed);
-    CHECK(Storm(seed).Run() == "");
+    CHECK(Storm(seed).Run() == kFine);
   }
 }
 

@@ -34,7 +34,7 @@ TEST_CASE("three nodes share the primaries, and with three more the shards are s
   CHECK(fleet.service("n0").shards().size() == 6);
   CHECK(CountLed(fleet, "n0", "n1") == 2);
   for (int i = 0; i < 3; ++i) fleet.Add();
-  CHECK(fleet.Settle() == "");
+  CHECK(fleet.Settle() == kFine);
   CHECK(fleet.service("n0").shards().size() == 12);
   CHECK(fleet.volume("n0").shards.size() == 6);
   CHECK(CountLed(fleet, "n0", "n5") == 2);
@@ -44,9 +44,9 @@ TEST_CASE("three nodes share the primaries, and with three more the shards are s
 
 TEST_CASE("one node takes safe writes, and needs a second copy once it has had one") {
   Fleet fleet({.founders = 1});
-  CHECK(fleet.Settle() == "");
+  CHECK(fleet.Settle() == kFine);
   const Name second = fleet.Add();
-  CHECK(fleet.Settle() == "");
+  CHECK(fleet.Settle() == kFine);
   fleet.cluster.Crash(second);
   fleet.cluster.Advance(Seconds(8));
   CHECK_FALSE(fleet.Serves(Seconds(2)));
@@ -58,7 +58,7 @@ TEST_CASE("one node takes safe writes, and needs a second copy once it has had o
 
 TEST_CASE("a rolling restart moves only primaries, and no write has an unknown outcome") {
   Fleet fleet({.founders = 4, .zones = 4, .placement = {.shards = 8}});
-  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.Settle() == kFine);
   const auto before = Holders(fleet, "n0");
   for (const Name& name : fleet.cluster.names()) {
     REQUIRE(fleet.cluster.node(name).Stop(Seconds(5)).ok());
@@ -67,7 +67,7 @@ TEST_CASE("a rolling restart moves only primaries, and no write has an unknown o
     fleet.cluster.Crash(name);
     fleet.cluster.Advance(Seconds(1));
     REQUIRE(fleet.cluster.Restart(name).ok());
-    REQUIRE(fleet.Settle() == "");
+    REQUIRE(fleet.Settle() == kFine);
   }
   CHECK(Holders(fleet, "n0") == before);
   CHECK(fleet.unknown == 0);
@@ -77,17 +77,17 @@ TEST_CASE("a rolling restart moves only primaries, and no write has an unknown o
 TEST_CASE("three machines are lost one after the other, with no operator") {
   Fleet fleet({.founders = 6, .placement = {.replace_after = Seconds(5)}});
   for (const Name name : {"n0", "n1", "n2"}) {
-    REQUIRE(fleet.Settle() == "");
+    REQUIRE(fleet.Settle() == kFine);
     fleet.cluster.Crash(name, /*lose_unsynced=*/true, /*host_gone=*/true);
     CHECK(fleet.Serves());
   }
-  CHECK(fleet.Settle() == "");
+  CHECK(fleet.Settle() == kFine);
   CHECK(fleet.CheckHistories() == absl::OkStatus());
 }
 
 TEST_CASE("a node that leaves is emptied first, and stays if too few copies would be left") {
   Fleet fleet({});
-  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.Settle() == kFine);
   std::vector<absl::Status> ends;
   fleet.cluster.AddEventSink([&](const sim::Cluster::TracedEvent& traced) {
     if (const auto* departed = std::get_if<Departed>(&traced.event))
@@ -100,13 +100,13 @@ TEST_CASE("a node that leaves is emptied first, and stays if too few copies woul
   REQUIRE(fleet.cluster.node("n1").Leave(Seconds(3)).ok());
   REQUIRE(fleet.Within(Seconds(4), [&] { return ends.size() == 2; }));
   CHECK(absl::IsFailedPrecondition(ends[1]));
-  CHECK(fleet.Settle() == "");
+  CHECK(fleet.Settle() == kFine);
   CHECK(fleet.unknown == 0);
 }
 
 TEST_CASE("a pause of placement holds new nodes empty, and lets failovers go on") {
   Fleet fleet({});
-  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.Settle() == kFine);
   fleet.service("n1").PausePlacement(true);
   const Name fresh = fleet.Add();
   fleet.cluster.Advance(Seconds(4));
@@ -114,23 +114,23 @@ TEST_CASE("a pause of placement holds new nodes empty, and lets failovers go on"
   CHECK(fleet.Serves());
   CHECK(fleet.volume(fresh).shards.empty());
   fleet.service("n1").PausePlacement(false);
-  CHECK(fleet.Settle() == "");
+  CHECK(fleet.Settle() == kFine);
 }
 
 TEST_CASE("a node whose syncs hang gives up its primaries") {
   Fleet fleet({});
-  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.Settle() == kFine);
   fleet.volume("n0").syncs_hang = true;
   fleet.cluster.Advance(Seconds(3));
   CHECK(fleet.Serves());
   fleet.volume("n0").syncs_hang = false;
-  CHECK(fleet.Settle() == "");
+  CHECK(fleet.Settle() == kFine);
   CHECK(fleet.CheckHistories() == absl::OkStatus());
 }
 
 TEST_CASE("a node that nobody can copy from does not get primaries back again and again") {
   Fleet fleet({});
-  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.Settle() == kFine);
   fleet.cluster.Crash("n0");
   fleet.volume("n0").unreachable = true;
   REQUIRE(fleet.cluster.Restart("n0").ok());
@@ -143,7 +143,7 @@ TEST_CASE("a node that nobody can copy from does not get primaries back again an
 
 TEST_CASE("a node that runs and opens nothing loses its primaries") {
   Fleet fleet({});
-  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.Settle() == kFine);
   fleet.cluster.Crash("n0", /*lose_unsynced=*/false, /*host_gone=*/true);
   fleet.volume("n0").syncs_hang = true;
   REQUIRE(fleet.cluster.Restart("n0").ok());
@@ -153,7 +153,7 @@ TEST_CASE("a node that runs and opens nothing loses its primaries") {
 
 TEST_CASE("a node that has stopped answers no read, even for a shard that it could not hand over") {
   Fleet fleet({.founders = 1});
-  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.Settle() == kFine);
   REQUIRE(fleet.cluster.node("n0").Stop(Milliseconds(1)).ok());
   fleet.cluster.Advance(Milliseconds(60));
   bool done = false;
@@ -167,7 +167,7 @@ TEST_CASE("a node that has stopped answers no read, even for a shard that it cou
 TEST_CASE("a snapshot keeps to the limit of bytes a second") {
   Fleet fleet(
       {.placement = {.shards = 6, .replace_after = Seconds(1), .bytes_per_second = 400000}});
-  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.Settle() == kFine);
   for (const Name& name : fleet.cluster.names())
     fleet.service(name).Write(SlotId{0}, std::string(500000, 'x'), Safety::kSafe,
                               [](const Outcome&) {});
@@ -177,25 +177,26 @@ TEST_CASE("a snapshot keeps to the limit of bytes a second") {
   for (const Name name : {"n0", "n1"}) REQUIRE(fleet.cluster.Restart(name).ok());
   fleet.Add();
   CHECK_FALSE(fleet.Within(Seconds(5), [&] { return fleet.Unrest().empty(); }));
-  CHECK(fleet.Settle() == "");
+  CHECK(fleet.Settle() == kFine);
 }
 
 TEST_CASE("a node that cannot open a shard says so, and its copies go to others") {
   Fleet fleet({});
-  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.Settle() == kFine);
   fleet.volume("n3").full = true;
   fleet.Add();
   CHECK(fleet.Within(Seconds(10), [&] { return !fleet.service("n3").status().health.ok(); }));
   CHECK(fleet.warnings.find("the disk is full") != std::string::npos);
   fleet.cluster.Crash("n3");
-  CHECK(fleet.Settle() == "");
+  CHECK(fleet.Settle() == kFine);
 }
 
 TEST_CASE("data that may be the last of its shard is kept after the loss of the state file") {
   Fleet fleet({.founders = 5, .zones = 5, .placement = {.shards = 10}});
-  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.Settle() == kFine);
   std::vector<Name> holders;
   const std::set<NodeId> ids = Holders(fleet, "n0").front();
+  holders.reserve(ids.size());
   for (const NodeId& id : ids) holders.push_back(fleet.cluster.NameOf(id));
   fleet.cluster.Crash(holders[0]);
   fleet.cluster.SetDisk(holders[0], std::nullopt);
@@ -209,7 +210,7 @@ TEST_CASE("data that may be the last of its shard is kept after the loss of the 
 
 TEST_CASE("one call recovers all shards after the loss of most machines") {
   Fleet fleet({.founders = 5, .zones = 5, .placement = {}});
-  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.Settle() == kFine);
   for (const Name name : {"n0", "n1", "n2"}) fleet.cluster.Crash(name);
   fleet.cluster.Advance(Seconds(3));
   const RecoveryPlan plan = fleet.cluster.node("n3").PlanRecovery().value_or(RecoveryPlan());
@@ -220,7 +221,7 @@ TEST_CASE("one call recovers all shards after the loss of most machines") {
 
 TEST_CASE("a service with many shards moves no single slots, and checks its options") {
   Fleet fleet({.founders = 1});
-  REQUIRE(fleet.Settle() == "");
+  REQUIRE(fleet.Settle() == kFine);
   CHECK(absl::IsFailedPrecondition(fleet.service("n0").MoveSlots({}, fleet.cluster.IdOf("n0"))));
   REQUIRE(fleet.cluster.node("n0").AddSlots(SlotSet::Of({SlotId{0}, SlotId{0}})).ok());
   fleet.cluster.Advance(Seconds(1));

@@ -80,7 +80,8 @@ struct Fixture {
   // Works on the closed database, as another program would.
   void Put(const std::string& key, const std::string& value) {
     store.reset();
-    const auto folder = rocks::Folder::Open(options, [](const auto&) { return absl::OkStatus(); });
+    const auto folder = rocks::Folder::Open(options, rocks::Folder::Use::kOneStore,
+                                            [](const auto&) { return absl::OkStatus(); });
     REQUIRE(folder.ok());
     REQUIRE((*folder)->db().Put({}, key, value).ok());
   }
@@ -291,6 +292,17 @@ TEST_CASE("The first wait writes for all shards, and a sync that was dropped is 
   CHECK(f.Read(f.one) == "a=1 synced");
   CHECK(f.Read(f.two) == "a=1 synced");
   CHECK(f.Read(three).empty());
+}
+
+TEST_CASE("A single store refuses a database that has other column families") {
+  Shards f;
+  f.Restart();
+  f.Write(f.one, "a=1");
+  f.stores.reset();
+  const auto opened =
+      RocksStore::Open({.path = f.dir.path() + "/store.shards"}, SetOrDelete, ListFrom);
+  CHECK(absl::IsFailedPrecondition(opened.status()));
+  CHECK(f.Restart() == std::vector<ShardId>{f.one});
 }
 
 TEST_CASE("The size of a shard is its own, and includes large values") {

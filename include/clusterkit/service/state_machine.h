@@ -74,8 +74,9 @@ class StateMachine {
   // Save the bookmark of each change together with the change, so that a crash leaves both or
   // neither, and return the last one here. After a restart the node then copies only what it
   // missed, and its copy still counts as one that has all safe writes. A bookmark has some 50 to
-  // 200 bytes, two for each slot with an uncommitted change (2,048 at most), and 30 for each run of
-  // slots that have moved together. Empty: there is no data yet, or it ends with the process.
+  // 200 bytes, two for each slot with an uncommitted change (2,048 at most), some 10 for each slot
+  // that is arriving (1,000 at most), and 30 for each run of slots that have moved together.
+  // Empty: there is no data yet, or it ends with the process.
   virtual std::string Bookmark() { return {}; }
   // Saves this bookmark, too, and returns what waits for the disk. Another thread calls that, while
   // other calls go on here; when it has returned, the bookmark and all changes before it survive
