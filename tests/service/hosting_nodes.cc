@@ -50,8 +50,10 @@ void Fleet::Process::Start() {
   if (fleet_.volume(name_).unreachable) ++listen.port;
   if (!service.Start(&node, listen).ok()) return;
   Service::Seeds seeds;
-  seeds.expect = fleet_.setup_.founders;
   for (const Name& name : fleet_.cluster.names()) seeds.buses.push_back(fleet_.cluster.BusOf(name));
+  // With fewer than the default, new nodes that are cut off from all members found a second
+  // cluster.
+  seeds.expect = std::max(fleet_.setup_.founders, static_cast<int>(seeds.buses.size()));
   service.Join(std::move(seeds)).IgnoreError();
   Tick();
 }

@@ -115,7 +115,7 @@ class Volume final : public StateMachines {
   Rng& rng_;
 };
 
-// Node n is in zone n modulo `zones`. The first `founders` nodes are the seeds of all.
+// Node n is in zone n modulo `zones`. Each process has all nodes so far as its seeds.
 // CLUSTERKIT_TRACE=1 prints what happens.
 class Fleet {
  public:
