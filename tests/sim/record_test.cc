@@ -161,6 +161,28 @@ TEST_CASE("a retired node joins again by itself, and a forgotten one when it is 
   CHECK(f.Soon([&] { return f.Status("r3").member; }));
 }
 
+TEST_CASE("one introduction brings back a node that was forgotten while it was down") {
+  Fixture f({1, 3});
+  const NodeId id = f.cluster.IdOf("r3");
+  f.cluster.Crash("r3");
+  if (GENERATE(false, true)) f.cluster.SetDisk("r3", f.cluster.DiskOf("r3"));  // As a backup.
+  REQUIRE(f.cluster.node("r1").Forget(id).ok());
+  f.cluster.Advance(absl::Seconds(10));
+  REQUIRE(f.View("p1")->Find(id) == nullptr);
+  REQUIRE(f.cluster.Restart("r3").ok());
+  f.cluster.Advance(absl::Seconds(2));
+  REQUIRE(f.cluster.node("r2").Meet(f.cluster.BusOf("r3")).ok());
+  f.cluster.Advance(absl::Seconds(5));
+  CHECK(f.Status("r3").member);
+
+  // An introduction from before a removal does not undo that removal.
+  REQUIRE(f.cluster.node("r2").Meet(f.cluster.BusOf("r3")).ok());
+  f.cluster.Advance(absl::Milliseconds(50));
+  REQUIRE(f.cluster.node("r1").Forget(id).ok());
+  f.cluster.Advance(absl::Seconds(10));
+  CHECK(f.View("p1")->Find(id) == nullptr);
+}
+
 TEST_CASE("a node whose state went back in time is readmitted") {
   Fixture f({1, 2});
   const std::optional<PersistentState> backup = f.cluster.DiskOf("r2");

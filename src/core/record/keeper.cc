@@ -58,6 +58,10 @@ void Keeper::OnNote(const NodeId& from, const Note& note) {
   if (note.seen_life == own.self.life && went_back) {
     Recover("the state of this node went back in time, by damage or a restored backup");
   }
+  if (inviter_ == from) {
+    inviter_.reset();
+    invited_as_of_ = note.consensus->committed;
+  }
   Peer& peer = peers_[from];
   const Report& report = *note.report;
   if (peer.report.seat != report.seat) {
@@ -79,7 +83,8 @@ void Keeper::OnNote(const NodeId& from, const Note& note) {
   agreement_->OnNote(*note.consensus);
 }
 
-void Keeper::OnInvited() {
+void Keeper::OnInvited(const NodeId& by) {
+  inviter_ = by;
   if (!admitted() && !std::exchange(saved_.invited, true)) platform_.outbox.SaveLater();
 }
 
@@ -158,7 +163,9 @@ void Keeper::JudgeStanding() {
   }
   if (!saved_.admitted && (member != nullptr || !recovering())) return;
   const Departed* departed = content().FindDeparted(table_.self_id());
-  saved_.invited = member != nullptr || (departed != nullptr && departed->retired);
+  // A node that was away hears of its removal only after the invitation that was to undo it.
+  saved_.invited = member != nullptr || (departed != nullptr && departed->retired) ||
+                   applied_->stamp <= invited_as_of_;
   saved_.former_life = 0;
   BeginLife(agreement_->state(), DrawLife(platform_.process.rng));
 }

@@ -56,7 +56,7 @@ class Keeper : private Part {
 
   // REQUIRES: the note has a report, and is of this cluster.
   void OnNote(const NodeId& from, const Note& note);
-  void OnInvited();
+  void OnInvited(const NodeId& by);
   void OnTwin();
   void Untrack(const NodeId& peer) {
     peers_.erase(peer);
@@ -90,6 +90,8 @@ class Keeper : private Part {
   VersionPtr applied_;
   bool renewed_ = true;  // The node has begun a life since the last Advance().
   absl::btree_map<NodeId, Peer> peers_;
+  std::optional<NodeId> inviter_;  // Its next note tells `invited_as_of_`.
+  Stamp invited_as_of_;            // The version that the last inviter had.
   // While recovering: since when, and the newest that members hold.
   Instant recovering_since_ = now_;
   bool told_wait_ = false;

@@ -91,7 +91,7 @@ void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool curren
   const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
   if (heartbeat != nullptr && heartbeat->kind == Heartbeat::Kind::kMeet &&
       keeper_.content().Find(header.sender) != nullptr) {
-    keeper_.OnInvited();
+    keeper_.OnInvited(header.sender);
   }
   if (note_ && note_->report) {
     const Report* before = keeper_.ReportOf(header.sender);
@@ -152,7 +152,7 @@ void RecordDecider::OnBody(Link& link, const Message& message) {
 void RecordDecider::OnLinked(const NodeId& peer) {
   // An operator has introduced this node to the peer.
   if (table_.Find(peer) == nullptr) return;
-  if (std::exchange(table_.facts(peer).met, std::nullopt) >= began_) keeper_.OnInvited();
+  if (std::exchange(table_.facts(peer).met, std::nullopt) >= began_) keeper_.OnInvited(peer);
 }
 
 void RecordDecider::OnNodeRemoved(const NodeId& node) {
