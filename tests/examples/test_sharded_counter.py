@@ -89,6 +89,8 @@ class ShardedCounter(ExampleTest):
         self.start("sharded_counter", later, f"--seeds={first}")
         owner = self.owner("apples")
         self.programs[owner].wait_for(r"safe writes are on( [0-9a-f]{8}){3}")
+        # Until the new node votes, the loss of a founder is that of a majority.
+        self.programs[owner].wait_for(r"the voters are \w+, \w+, \w+")
         self.programs[next(port for port in self.ports if port != owner)].kill()
         wait_until(lambda: self.count("INCR", "apples") > before, 30, "the new copy counts")
 
