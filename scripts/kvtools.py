@@ -256,7 +256,7 @@ _claims: Optional[BinaryIO] = None
 _claimed: Set[int] = set()
 
 
-def _claim_port(port: int) -> bool:
+def claim_port(port: int) -> bool:
     """Several programs look for ports at a time, and use them only later: each locks what it took
     in a file that all share, until it ends."""
     global _claims
@@ -289,7 +289,7 @@ def free_ports(count: int) -> List[int]:
                     probe.bind(("0.0.0.0", number))
             except OSError:
                 continue
-            if _claim_port(port) and _claim_port(port + 10000):
+            if claim_port(port) and claim_port(port + 10000):
                 found.append(port)
     return found
 

@@ -13,11 +13,16 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 from typing import Dict, List, NamedTuple, Optional
 
 from pages import Block
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
+
+import kvtools  # noqa: E402
 
 COMMAND_LIMIT = 120.0
 SOON = 60.0
@@ -168,7 +173,8 @@ def _free_ports() -> int:
                 with socket.socket() as probe:
                     probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                     probe.bind(("127.0.0.1", port))
-            return base
+            if kvtools.claim_port(base):  # Other pages are tested meanwhile.
+                return base
         except OSError:
             continue
 

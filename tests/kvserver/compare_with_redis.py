@@ -21,7 +21,7 @@ from typing import Dict, List, NamedTuple
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
 
-from kvtools import Connection  # noqa: E402
+from kvtools import Connection, free_ports  # noqa: E402
 
 # Of Redis 7.2 and Valkey 9, and kvserver's own.
 UNKNOWN_TO_REDIS = {"client|safe-writes", "client|setinfo", "cluster|cancelslotmigrations",
@@ -118,11 +118,7 @@ def many_elements() -> List[Request]:
 class Server:
     def __init__(self, program: str, arguments: List[str]) -> None:
         self.directory = tempfile.mkdtemp(prefix="kvserver-compare-")
-        with socket.socket() as probe, socket.socket() as other:
-            probe.bind(("127.0.0.1", 0))
-            other.bind(("127.0.0.1", 0))
-            self.port = probe.getsockname()[1]
-            cluster_port = other.getsockname()[1]
+        self.port, cluster_port = free_ports(2)
         self.process = subprocess.Popen(
             [program, "--port", str(self.port), "--bind", "127.0.0.1", "--save", "",
              "--dir", self.directory, "--cluster-port", str(cluster_port), *arguments],

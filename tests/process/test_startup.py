@@ -149,6 +149,8 @@ class Refusals(harness.ProcessTest):
     def occupied(self, port: int) -> socket.socket:
         listener = socket.socket()
         self.addCleanup(listener.close)
+        # A free port may still have connections of an earlier test in TIME_WAIT.
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         listener.bind(("127.0.0.1", port))
         listener.listen()
         return listener
