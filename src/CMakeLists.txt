@@ -122,9 +122,9 @@ clusterkit_library(core
 
 # Framing needs no protobuf. It belongs to the core library, so that a transport can cut its stream
 # into frames whatever the codec.
-target_sources(clusterkit_core PRIVATE wire/framing.cc)
+target_sources(clusterkit_core PRIVATE wire/framed_stream.cc wire/framing.cc)
 
-foreach(component wire node file uv tls service server redis sim rocksdb)
+foreach(component wire node file uv tls service client server redis sim rocksdb)
   if(component IN_LIST CLUSTERKIT_COMPONENTS)
     add_subdirectory(${component})
   endif()

@@ -66,7 +66,7 @@ function(clusterkit_long_tests)
   endforeach()
 endfunction()
 
-foreach(dir unit wire contract scenarios sim service redis repo consumer released)
+foreach(dir unit wire contract scenarios sim service client redis repo consumer released)
   add_subdirectory(${dir})
 endforeach()
 if(CLUSTERKIT_BUILD_EXAMPLES)

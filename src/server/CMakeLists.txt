@@ -1,5 +1,6 @@
 # A replicated service as a process: loop, sockets, files.
 clusterkit_library(server
   SOURCES command_line.cc disk_threads.cc founders.cc line_clients.cc seeds.cc server.cc
+          framed_connections.cc
   PUBLIC clusterkit_service PkgConfig::LIBUV
   PRIVATE clusterkit_file clusterkit_uv clusterkit_wire)

@@ -35,15 +35,20 @@ std::string ToLine(Outcome outcome) {
 }  // namespace
 
 LineClients::LineClients(uv_loop_t* loop, const ServerOptions& options,
-                         std::function<void(std::function<void()>)> later)
+                         std::function<void(std::function<void()>)> later,
+                         std::function<bool()> bus_is_open)
     : options_(&options),
       later_(std::move(later)),
-      transport_(loop, options.node, nullptr, uv::Framing::kNone) {
+      transport_(loop, options.node, nullptr, uv::Framing::kNone),
+      framed_(options,
+              {&transport_, [loop] { return Instant{absl::Milliseconds(uv_now(loop))}; }, later_,
+               std::move(bus_is_open), [this](size_t bytes) { CountUnread(bytes); }}) {
   transport_.KeepHalfClosed([this](LinkId link) {
     Client* client = Find(link);
-    if (client == nullptr) return transport_.Close(link);
+    if (client == nullptr) return HangUp(link);
     client->ended = true;
     ended_.insert(link);
+    if (!client->decided && !client->input.rest().empty()) return BeginLines(link, *client);
     Serve(link);
   });
 }
@@ -53,14 +58,14 @@ LineClients::Client* LineClients::Find(LinkId link) {
   return found == clients_.end() ? nullptr : &found->second;
 }
 
-LinkId LineClients::OnAccept(const std::string&) {
+LinkId LineClients::OnAccept(const std::string& peer_host) {
   const LinkId link{next_link_++};
-  if (clients_.size() < std::min(options_->max_clients, MostOpenFiles() / 2)) {
-    clients_.emplace(link, Client(options_->node.max_frame_bytes));
+  if (clients_.size() + framed_.size() < std::min(options_->max_clients, MostOpenFiles() / 2)) {
+    clients_.emplace(link, Client(peer_host, options_->node.max_frame_bytes));
     return link;
   }
   later_([this, link] {  // Nothing can be sent before this returns.
-    transport_.Send(link, "REFUSED too many clients are connected\n");
+    transport_.Send(link, absl::StrCat(FramedStream::kTooManyClients, "\n"));
     transport_.Close(link);
   });
   return link;
@@ -68,9 +73,24 @@ LinkId LineClients::OnAccept(const std::string&) {
 
 void LineClients::OnFrame(LinkId link, std::string_view bytes) {
   Client* client = Find(link);
-  if (client == nullptr) return;  // It is refused.
-  if (!handler_) return HangUp(link);
+  if (client == nullptr) return framed_.OnBytes(link, bytes);
   client->input.Append(bytes);
+  if (client->decided) return Serve(link);
+  const FramedStream::Preface preface = FramedStream::ReadPreface(client->input.rest());
+  if (preface.kind == FramedStream::Preface::Kind::kIncomplete) return;
+  if (preface.kind == FramedStream::Preface::Kind::kAbsent) return BeginLines(link, *client);
+  const Client passed = std::move(*client);
+  clients_.erase(link);
+  framed_.Adopt(link, passed.peer_host, preface, passed.input.rest());
+}
+
+void LineClients::BeginLines(LinkId link, Client& client) {
+  client.decided = true;
+  if (options_->client_security != nullptr) {
+    Forget(link);
+    return framed_.Dismiss(link, "REFUSED this server takes framed clients with TLS only\n");
+  }
+  if (!handler_) return HangUp(link);
   Serve(link);
 }
 
@@ -133,6 +153,11 @@ void LineClients::Reply(LinkId link, uint64_t number, std::string line) {
   if (unread_ > options_->max_unread_bytes) BoundUnread();
 }
 
+void LineClients::CountUnread(size_t bytes) {
+  unread_ += bytes;
+  if (unread_ > options_->max_unread_bytes) BoundUnread();
+}
+
 // Clients read without a word, so what is left is counted when it may be too much. If it is, room
 // is made for some more answers, so that this is seldom.
 void LineClients::BoundUnread() {
@@ -143,6 +168,10 @@ void LineClients::BoundUnread() {
     by_size.emplace(bytes, link);
     unread_ += bytes;
   }
+  for (const LinkId link : framed_.links()) {
+    by_size.emplace(transport_.QueuedBytes(link), link);
+    unread_ += transport_.QueuedBytes(link);
+  }
   if (unread_ <= options_->max_unread_bytes) return;
   for (auto most = by_size.rbegin();
        most != by_size.rend() && unread_ > options_->max_unread_bytes / 4 * 3; ++most) {
@@ -152,6 +181,7 @@ void LineClients::BoundUnread() {
 }
 
 void LineClients::Tick() {
+  framed_.Tick();
   for (const LinkId link : std::vector<LinkId>(ended_.begin(), ended_.end())) CloseIfDone(link);
 }
 
@@ -169,6 +199,7 @@ void LineClients::HangUp(LinkId link) {
 void LineClients::Forget(LinkId link) {
   clients_.erase(link);
   ended_.erase(link);
+  framed_.Drop(link);
 }
 
 }  // namespace clusterkit

@@ -1,4 +1,5 @@
-// The clients of a Server: a line for each request, and a line for each answer.
+// The clients of a Server: a line for each request, and a line for each answer. A connection that
+// begins with a preface is passed on to FramedConnections, and stays under the same limits.
 
 #ifndef CLUSTERKIT_SRC_SERVER_LINE_CLIENTS_H_
 #define CLUSTERKIT_SRC_SERVER_LINE_CLIENTS_H_
@@ -17,6 +18,7 @@
 #include "absl/status/status.h"
 #include "clusterkit/server/server.h"
 #include "clusterkit/uv/uv.h"
+#include "server/framed_connections.h"
 #include "uv/line_reader.h"
 
 namespace clusterkit {
@@ -28,11 +30,14 @@ namespace clusterkit {
 class LineClients : public Transport::Handler {
  public:
   // `options` outlives this. `later` runs a function when the present call has returned.
+  // `bus_is_open` tells Options::open_bus as it is now.
   LineClients(uv_loop_t* loop, const ServerOptions& options,
-              std::function<void(std::function<void()>)> later);
+              std::function<void(std::function<void()>)> later, std::function<bool()> bus_is_open);
 
   absl::Status Listen(const Endpoint& at) { return transport_.Listen(at, this); }
   void set_handler(Server::Handler handler) { handler_ = std::move(handler); }
+  FramedConnections& framed() { return framed_; }
+  uint16_t port() const { return transport_.port(); }
   // Closes the connections of clients that have ended and got all answers. Call it regularly.
   void Tick();
 
@@ -44,8 +49,11 @@ class LineClients : public Transport::Handler {
 
  private:
   struct Client {
-    explicit Client(size_t max_line_bytes) : input(max_line_bytes) {}
+    Client(std::string host, size_t max_line_bytes)
+        : peer_host(std::move(host)), input(max_line_bytes) {}
+    std::string peer_host;
     uv::LineReader input;
+    bool decided = false;   // What has arrived is no preface.
     bool skipping = false;  // The rest of a line that was too long is still to come.
     bool paused = false;    // Too many requests wait for their answers.
     bool ended = false;     // The client sends nothing more.
@@ -55,11 +63,14 @@ class LineClients : public Transport::Handler {
   };
 
   Client* Find(LinkId link);
+  // Goes on with lines, if this server takes any.
+  void BeginLines(LinkId link, Client& client);
   // Hands the lines that have arrived to the handler, as far as the client has room for answers.
   void Serve(LinkId link);
   // Keeps the place of the next answer, and returns its number.
   static uint64_t Expect(Client& client);
   void Reply(LinkId link, uint64_t number, std::string line);
+  void CountUnread(size_t bytes);
   void BoundUnread();
   void CloseIfDone(LinkId link);
   void HangUp(LinkId link);
@@ -68,6 +79,7 @@ class LineClients : public Transport::Handler {
   const ServerOptions* options_;
   std::function<void(std::function<void()>)> later_;
   uv::Transport transport_;
+  FramedConnections framed_;
   Server::Handler handler_;
   uint64_t next_link_ = 1;
   std::map<LinkId, Client> clients_;

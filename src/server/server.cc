@@ -78,7 +78,9 @@ class Server::Impl : public Observer {
         loop_(&uv_),
         bus_(&uv_, options.node, options.security),
         copies_(&uv_, options.node, options.security),
-        clients_(&uv_, options_, [this](auto then) { later_.Add(std::move(then)); }),
+        clients_(
+            &uv_, options_, [this](auto then) { later_.Add(std::move(then)); },
+            [this] { return node_->options().open_bus; }),
         later_(&uv_),
         service_(options_.service, std::forward<Machine>(machine),
                  {&copies_, [this] { return loop_.Now(); },

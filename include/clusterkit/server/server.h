@@ -99,6 +99,12 @@ struct ServerOptions {
   std::string zone = {};
   // Nodes of different names refuse each other. At most 64 bytes. Empty: what `node` says.
   std::string cluster_name = {};
+  // Whether clusterkit::Client may call this server. Its records and queries reach the state
+  // machine as they are, and pass no Server::Handler. So the state machine must check them.
+  bool serve_clients = false;
+  // TLS for those clients; lines of text are then refused. It admits no operator, for whom
+  // `security` decides: see docs/security.md. Outlives the server; null: no TLS.
+  SecureChannels* client_security = nullptr;
 };
 
 // Everything lives on one thread: that which calls Start() and Run().
