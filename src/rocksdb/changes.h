@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SRC_ROCKSDB_CHANGES_H_
 #define CLUSTERKIT_SRC_ROCKSDB_CHANGES_H_
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -21,14 +22,21 @@ struct SlotChanges {
   std::map<std::string, std::optional<std::string>, std::less<>> keys;
 };
 
+struct LogChanges {
+  std::string entries;            // Each behind its length.
+  uint64_t number = 0;            // Of the batch that they make.
+  std::vector<uint64_t> trimmed;  // The numbers of earlier batches that are deleted.
+};
+
+// The two LogStores of a state machine.
+enum LogKind : uint8_t { kRecordLog, kRequestLog, kLogKinds };
+
 // What one sync writes, as a whole or not at all.
 struct Changes {
   // Cursors share them, so they are copied before they change while a cursor is open.
   std::map<SlotId, std::shared_ptr<SlotChanges>> slots;
   std::string bookmark;
-  std::string log;  // Entries of the LogStore, each behind its length.
-  uint64_t log_number = 0;
-  std::vector<uint64_t> trimmed_logs;  // The numbers of earlier `log`s that are deleted.
+  std::array<LogChanges, kLogKinds> logs;
 };
 
 }  // namespace clusterkit::rocks

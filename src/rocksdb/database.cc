@@ -13,13 +13,14 @@ namespace clusterkit::rocks {
 namespace {
 
 constexpr int kLayoutVersion = 1;
-constexpr char kVersionKey[] = "\xff\xfd", kLogKeys[] = "\xff\xfe", kBookmarkKey[] = "\xff\xff";
+constexpr char kVersionKey[] = "\xff\xfd", kBookmarkKey[] = "\xff\xff";
+constexpr std::array<const char*, kLogKinds> kLogKeys = {"\xff\xfe", "\xff\xfc"};
 // Slots with more keys get a range tombstone. Each of these makes all later reads dearer, until it
 // is compacted.
 constexpr size_t kMostPointDeletes = 10000;
 
-std::string LogKey(uint64_t number) {
-  std::string key = kLogKeys;
+std::string LogKey(LogKind kind, uint64_t number) {
+  std::string key = kLogKeys[kind];
   for (int shift = 56; shift >= 0; shift -= 8) key.push_back(static_cast<char>(number >> shift));
   return key;
 }
@@ -66,13 +67,18 @@ absl::Status Database::Load() {
         folder_->path(),
         " holds keys that clusterkit has not written: give the store a folder of its own"));
   }
-  const std::unique_ptr<Range> logs = Seek(kLogKeys, kBookmarkKey);
+  CLUSTERKIT_RETURN_IF_ERROR(LoadLogs(kRecordLog));
+  return LoadLogs(kRequestLog);
+}
+
+absl::Status Database::LoadLogs(LogKind kind) {
+  const std::unique_ptr<Range> logs = Seek(LogKey(kind, 0), LogKey(kind, UINT64_MAX));
   for (; logs->at->Valid(); logs->at->Next()) {
     uint64_t log = 0;
     for (const char byte : logs->at->key().ToString().substr(2)) {
       log = log << 8 | static_cast<uint8_t>(byte);
     }
-    logs_[log] = logs->at->value().ToString();
+    logs_[kind][log] = logs->at->value().ToString();
   }
   return Judge(logs->at->status());
 }
@@ -151,12 +157,13 @@ absl::Status Database::Fill(const Changes& changes, ::rocksdb::WriteBatch& batch
     }
   }
   // Each log is written once, so a flush drops it together with its tombstone.
-  for (const uint64_t log : changes.trimmed_logs) {
-    CLUSTERKIT_RETURN_IF_ERROR(Judge(batch.SingleDelete(family_.get(), LogKey(log))));
-  }
-  if (!changes.log.empty()) {
+  for (const LogKind kind : {kRecordLog, kRequestLog}) {
+    const LogChanges& log = changes.logs[kind];
+    for (const uint64_t number : log.trimmed)
+      CLUSTERKIT_RETURN_IF_ERROR(Judge(batch.SingleDelete(family_.get(), LogKey(kind, number))));
+    if (log.entries.empty()) continue;
     CLUSTERKIT_RETURN_IF_ERROR(
-        Judge(batch.Put(family_.get(), LogKey(changes.log_number), changes.log)));
+        Judge(batch.Put(family_.get(), LogKey(kind, log.number), log.entries)));
   }
   if (!std::exchange(has_version_, true)) {
     CLUSTERKIT_RETURN_IF_ERROR(

@@ -5,6 +5,7 @@
 
 #include <rocksdb/db.h>
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -24,6 +25,7 @@ namespace clusterkit::rocks {
 // The keys of the database:
 //
 //   slot (two bytes, the high one first), key    the data
+//   ff fc, number (eight bytes, high first)      entries of the request store
 //   ff fd                                        the version of this layout; absent in release 0.1
 //   ff fe, number (eight bytes, high first)      log entries
 //   ff ff                                        the bookmark
@@ -47,7 +49,7 @@ class Database : public std::enable_shared_from_this<Database> {
 
   // As they were found at the start. The logs by their numbers.
   const std::string& bookmark() const { return bookmark_; }
-  std::map<uint64_t, std::string> TakeLogs() { return std::move(logs_); }
+  std::map<uint64_t, std::string> TakeLogs(LogKind kind) { return std::move(logs_[kind]); }
 
   absl::StatusOr<std::optional<std::string>> Get(const std::string& key) const;
   std::unique_ptr<Range> Seek(const std::string& first, std::string end) const;
@@ -61,13 +63,14 @@ class Database : public std::enable_shared_from_this<Database> {
  private:
   Database(std::shared_ptr<Folder> folder, Folder::FamilyPtr family);
   absl::Status Load();
+  absl::Status LoadLogs(LogKind kind);
   absl::Status Fill(const Changes& changes, ::rocksdb::WriteBatch& batch);
   absl::Status DeleteSlots(uint32_t first, uint32_t end, ::rocksdb::WriteBatch& batch) const;
 
   const std::shared_ptr<Folder> folder_;
   const Folder::FamilyPtr family_;
   std::string bookmark_;
-  std::map<uint64_t, std::string> logs_;
+  std::array<std::map<uint64_t, std::string>, kLogKinds> logs_;
   bool has_version_ = false;
 };
 

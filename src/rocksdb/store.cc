@@ -5,53 +5,34 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <map>
 #include <utility>
 #include <vector>
 
 #include "base/status_macros.h"
+#include "rocksdb/batched_log.h"
 #include "rocksdb/changes.h"
 #include "rocksdb/database.h"
 #include "rocksdb/slot_cursor.h"
+#include "rocksdb/texts.h"
 
 namespace clusterkit::rocks {
 namespace {
 
 constexpr size_t kPieceBytes = 60000;
 
-// Four bytes of length, the low one first, and the text. A piece is keys and values in turn.
-void AppendText(std::string& out, std::string_view text) {
-  for (int shift = 0; shift < 32; shift += 8)
-    out.push_back(static_cast<char>(text.size() >> shift));
-  out.append(text);
-}
-
-std::optional<std::string_view> TakeText(std::string_view& in) {
-  if (in.size() < 4) return std::nullopt;
-  size_t size = 0;
-  for (int byte = 3; byte >= 0; --byte) size = size << 8 | static_cast<uint8_t>(in[byte]);
-  if (in.size() - 4 < size) return std::nullopt;
-  const std::string_view text = in.substr(4, size);
-  in.remove_prefix(4 + size);
-  return text;
-}
-
-class Store final : public RocksStore, private LogStore {
+class Store final : public RocksStore {
  public:
-  Store(std::shared_ptr<Database> database, ApplyRecord apply, AnswerQuery answer)
-      : database_(std::move(database)), apply_(std::move(apply)), answer_(std::move(answer)) {
+  Store(std::shared_ptr<Database> database, Program program)
+      : database_(std::move(database)),
+        program_(std::move(program)),
+        records_(database_->TakeLogs(kRecordLog)),
+        requests_(database_->TakeLogs(kRequestLog)) {
     next_.bookmark = database_->bookmark();
-    for (const auto& [number, log] : database_->TakeLogs()) {
-      std::string_view rest = log;
-      while (const auto entry = TakeText(rest)) found_entries_.emplace_back(*entry);
-      found_logs_.push_back(number);
-      next_log_ = number + 1;
-    }
   }
 
   absl::StatusOr<std::string> Apply(const Change& record) override {
-    Data data(this, record.slot);
-    std::string answer = apply_(data, record.data);
+    Data data(this, record.slot, record.time);
+    std::string answer = program_.apply(data, record.data);
     CLUSTERKIT_RETURN_IF_ERROR(failure_);
     next_.bookmark = record.bookmark;
     return answer;
@@ -59,9 +40,23 @@ class Store final : public RocksStore, private LogStore {
 
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
     const Data data(this, slot);
-    std::string answer = answer_(data, query);
+    std::string answer = program_.answer(data, query);
     CLUSTERKIT_RETURN_IF_ERROR(failure_);
     return answer;
+  }
+
+  absl::Time NextWake(SlotId slot) override {
+    if (!program_.next_wake) return absl::InfiniteFuture();
+    const absl::Time time = program_.next_wake(Data(this, slot));
+    return failure_.ok() ? time : absl::InfinitePast();  // Wake() reports the failure.
+  }
+
+  absl::Status Wake(const Change& record) override {
+    Data data(this, record.slot, record.time);
+    if (program_.wake) program_.wake(data);
+    CLUSTERKIT_RETURN_IF_ERROR(failure_);
+    next_.bookmark = record.bookmark;
+    return absl::OkStatus();
   }
 
   Pieces Copy(SlotId slot) override {
@@ -98,10 +93,9 @@ class Store final : public RocksStore, private LogStore {
   Wait Sync(std::string_view bookmark) override {
     if (!failure_.ok()) return [failure = failure_] { return failure; };
     next_.bookmark = bookmark;
-    if (!next_.log.empty()) logs_[next_.log_number = next_log_++] = last_index_;
+    next_.logs = {records_.TakeChanges(), requests_.TakeChanges()};
     auto changes = std::make_shared<const Changes>(std::exchange(next_, Changes()));
     next_.bookmark = bookmark;
-    last_index_ = 0;
     // The sync before has ended, so the database has its changes. They are freed off the loop.
     return [write = database_->Write(changes), earlier = std::exchange(last_, changes)]() mutable {
       earlier.reset();
@@ -110,15 +104,18 @@ class Store final : public RocksStore, private LogStore {
   }
 
   bool Throttled() override { return database_->Throttled(); }
-  LogStore* log_store() override { return this; }
+  LogStore* log_store() override { return &records_; }
+  LogStore* request_store() override { return &requests_; }
   uint64_t Bytes() override { return database_->Bytes(); }
 
  private:
   class Data final : public SlotData {
    public:
-    Data(Store* store, SlotId slot) : store_(store), slot_(slot) {}
+    Data(Store* store, SlotId slot, absl::Time time = absl::UnixEpoch())
+        : store_(store), slot_(slot), time_(time) {}
 
     SlotId slot() const override { return slot_; }
+    absl::Time time() const override { return time_; }
     std::optional<std::string> Get(std::string_view key) const override {
       return store_->Get(slot_, key);
     }
@@ -138,28 +135,8 @@ class Store final : public RocksStore, private LogStore {
    private:
     Store* store_;
     SlotId slot_;
+    absl::Time time_;
   };
-
-  void AppendEntry(uint64_t index, std::string_view entry) override {
-    AppendText(next_.log, entry);
-    last_index_ = std::max(last_index_, index);
-  }
-
-  void TrimEntries(uint64_t index) override {
-    if (last_index_ <= index) next_.log.clear();
-    // The indexes of what an earlier process wrote are not known, but those of later logs are
-    // greater.
-    bool trims_found = index == UINT64_MAX;
-    std::erase_if(logs_, [&](const auto& log) {
-      if (log.second > index) return false;
-      next_.trimmed_logs.push_back(log.first);
-      return trims_found = true;
-    });
-    if (!trims_found) return;
-    for (const uint64_t log : std::exchange(found_logs_, {})) next_.trimmed_logs.push_back(log);
-  }
-
-  std::vector<std::string> LoadEntries() override { return std::exchange(found_entries_, {}); }
 
   SlotChanges& Edit(SlotId slot) {
     std::shared_ptr<SlotChanges>& changes = next_.slots[slot];
@@ -194,24 +171,28 @@ class Store final : public RocksStore, private LogStore {
   }
 
   const std::shared_ptr<Database> database_;  // Syncs and cursors may outlive the store.
-  const ApplyRecord apply_;
-  const AnswerQuery answer_;
+  const Program program_;
   Changes next_;
   std::shared_ptr<const Changes> last_ = std::make_shared<Changes>();  // Of the last sync.
   absl::Status failure_;  // Not OK: `next_` may hold half a record, and is never written.
-  uint64_t next_log_ = 0;
-  uint64_t last_index_ = 0;            // The greatest one in `next_.log`.
-  std::map<uint64_t, uint64_t> logs_;  // The greatest index in each log that this process wrote.
-  std::vector<uint64_t> found_logs_;
-  std::vector<std::string> found_entries_;
+  BatchedLog records_, requests_;
 };
 
 }  // namespace
 
-std::unique_ptr<RocksStore> NewStore(std::shared_ptr<Database> database,
-                                     RocksStore::ApplyRecord apply,
-                                     RocksStore::AnswerQuery answer) {
-  return std::make_unique<Store>(std::move(database), std::move(apply), std::move(answer));
+std::unique_ptr<RocksStore> NewStore(std::shared_ptr<Database> database, Program program) {
+  return std::make_unique<Store>(std::move(database), std::move(program));
+}
+
+absl::StatusOr<Program> ProgramOf(const RocksOptions& options, RocksStore::ApplyRecord apply,
+                                  RocksStore::AnswerQuery answer) {
+  if (options.path.empty() || !apply || !answer) {
+    return absl::InvalidArgumentError("a RocksStore needs a path, and both of its functions");
+  }
+  if (!options.next_wake != !options.wake) {
+    return absl::InvalidArgumentError("set both RocksOptions::next_wake and wake, or neither");
+  }
+  return Program{std::move(apply), std::move(answer), options.next_wake, options.wake};
 }
 
 }  // namespace clusterkit::rocks
@@ -221,12 +202,11 @@ namespace clusterkit {
 absl::StatusOr<std::unique_ptr<RocksStore>> RocksStore::Open(const RocksOptions& options,
                                                              ApplyRecord apply,
                                                              AnswerQuery answer) {
-  if (options.path.empty() || !apply || !answer) {
-    return absl::InvalidArgumentError("a RocksStore needs a path, and both of its functions");
-  }
+  CLUSTERKIT_ASSIGN_OR_RETURN(rocks::Program program,
+                              rocks::ProgramOf(options, std::move(apply), std::move(answer)));
   CLUSTERKIT_ASSIGN_OR_RETURN(std::shared_ptr<rocks::Database> database,
                               rocks::Database::Open(options));
-  return rocks::NewStore(std::move(database), std::move(apply), std::move(answer));
+  return rocks::NewStore(std::move(database), std::move(program));
 }
 
 }  // namespace clusterkit

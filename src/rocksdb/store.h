@@ -10,8 +10,18 @@
 
 namespace clusterkit::rocks {
 
-std::unique_ptr<RocksStore> NewStore(std::shared_ptr<Database> database,
-                                     RocksStore::ApplyRecord apply, RocksStore::AnswerQuery answer);
+// The functions that the user has given.
+struct Program {
+  RocksStore::ApplyRecord apply;
+  RocksStore::AnswerQuery answer;
+  decltype(RocksOptions::next_wake) next_wake;
+  decltype(RocksOptions::wake) wake;
+};
+// InvalidArgument: see RocksStore::Open.
+absl::StatusOr<Program> ProgramOf(const RocksOptions& options, RocksStore::ApplyRecord apply,
+                                  RocksStore::AnswerQuery answer);
+
+std::unique_ptr<RocksStore> NewStore(std::shared_ptr<Database> database, Program program);
 
 }  // namespace clusterkit::rocks
 

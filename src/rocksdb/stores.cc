@@ -43,13 +43,13 @@ class Stores final : public StateMachines {
   }
 
   absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& shard) override {
-    // That call also words what is wrong with the arguments.
-    if (shard.IsZero() || options_.path.empty() || !apply_ || !answer_)
-      return RocksStore::Open(options_, apply_, answer_);
+    if (shard.IsZero()) return RocksStore::Open(options_, apply_, answer_);
+    CLUSTERKIT_ASSIGN_OR_RETURN(rocks::Program program,
+                                rocks::ProgramOf(options_, apply_, answer_));
     CLUSTERKIT_RETURN_IF_ERROR(OpenFolder());
     CLUSTERKIT_ASSIGN_OR_RETURN(std::shared_ptr<rocks::Database> database,
                                 rocks::Database::Open(folder_, shard.ToHex()));
-    return rocks::NewStore(std::move(database), apply_, answer_);
+    return rocks::NewStore(std::move(database), std::move(program));
   }
 
   absl::StatusOr<std::vector<ShardId>> Stored() override {

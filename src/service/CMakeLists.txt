@@ -10,6 +10,7 @@ clusterkit_library(service
     founding.cc
     hosted_shard.cc
     hosted_shards.cc
+    initial_load.cc
     joining.cc
     leader.cc
     message.cc
@@ -17,7 +18,9 @@ clusterkit_library(service
     peer_links.cc
     primary_role.cc
     replies.cc
+    request_journal.cc
     request_queue.cc
+    request_table.cc
     restart_check.cc
     seed_dialer.cc
     seed_joining.cc
@@ -25,6 +28,7 @@ clusterkit_library(service
     service.cc
     service_host.cc
     shard_copy.cc
+    shard_copy_calls.cc
     shard_copy_disk.cc
     shard_copy_snapshot.cc
     shard_log.cc
@@ -34,6 +38,7 @@ clusterkit_library(service
     shared_links.cc
     slot_arrivals.cc
     slot_departures.cc
+    slot_departures_parts.cc
     slot_ledger.cc
     slot_recalls.cc
     term_history.cc

@@ -3,7 +3,10 @@
 //   without a version   shard, copy, term, offset, complete, slot ledger
 //   version 1           shard, 0, 1, 0, 0, copy, complete, committed term and offset, term history,
 //                       recent_from, recent, slot ledger
+//   version 2           as version 1, and before the slot ledger: time, horizon, newest, the two
+//                       indexes of the journal, the backup that is loaded, and its next slot
 //
+// Version 1 is written as long as the fields of version 2 are all zero.
 // No copy has the number zero, so that zero marks the forms with a version. The two zeros after the
 // version make release 0.1 take the data for an unfinished snapshot, and not for another shard's.
 
@@ -22,7 +25,8 @@ std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& hist
               fields.moved.size());
   out.Number(fields.shard);
   out.Number(0);
-  out.Number(kBookmarkVersion);
+  const bool second = fields.requests != RequestsBookmark() || fields.loading != Loading();
+  out.Number(second ? 2 : 1);
   out.Number(0);
   out.Number(0);
   out.Number(fields.copy);
@@ -31,6 +35,14 @@ std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& hist
   history.Write(out);
   out.Number(fields.recent_from);
   out.Bytes(fields.recent);
+  if (second) {
+    out.Marks(fields.requests.marks);
+    out.Number(fields.requests.newest);
+    out.Number(fields.requests.to);
+    out.Number(fields.requests.to - fields.requests.after);
+    out.Number(fields.loading.backup);
+    out.Number(fields.loading.next.value);
+  }
   std::string text = out.Take();
   text.append(fields.arriving).append(fields.moved);
   return text;
@@ -60,6 +72,14 @@ absl::StatusOr<DecodedBookmark> DecodeBookmark(std::string_view text) {
     bookmark.history = TermHistory::Read(in);
     fields.recent_from = in.Number();
     fields.recent = in.Bytes();
+    if (version >= 2) {
+      fields.requests.marks = in.Marks();
+      fields.requests.newest = in.Number(kLatestTime);
+      fields.requests.to = in.Number(kMostOffset);
+      fields.requests.after = fields.requests.to - in.Number(fields.requests.to);
+      fields.loading.backup = in.Number();
+      fields.loading.next = in.Slot();
+    }
   }
   fields.arriving = in.rest();
   const uint64_t applied = bookmark.history.end().offset;
@@ -69,7 +89,7 @@ absl::StatusOr<DecodedBookmark> DecodeBookmark(std::string_view text) {
 }
 
 std::string EncodeLogEntry(Epoch previous_term, const Record& record) {
-  constexpr size_t kRoomForNumbers = 32;
+  constexpr size_t kRoomForNumbers = 72;
   BytesWriter out;
   out.Reserve(kRoomForNumbers + record.data.size());
   out.Number(previous_term.value);

@@ -14,7 +14,15 @@
 
 namespace clusterkit {
 
-inline constexpr uint64_t kBookmarkVersion = 1;
+inline constexpr uint64_t kBookmarkVersion = 2;
+
+// What a bookmark says of RequestTable and RequestJournal.
+struct RequestsBookmark {
+  Watermarks marks;
+  uint64_t newest = 0;         // The greatest RequestKey::since that was executed.
+  uint64_t after = 0, to = 0;  // The journal's entries between these indexes make the table.
+  friend bool operator==(const RequestsBookmark&, const RequestsBookmark&) = default;
+};
 
 // A bookmark is made for each change, so this struct only refers to what is long.
 struct BookmarkFields {
@@ -26,6 +34,8 @@ struct BookmarkFields {
   uint64_t recent_from = 0;  // See ChangedSlots.
   std::string_view recent;
   std::string_view arriving, moved;  // The two parts of SlotLedger::Encode().
+  RequestsBookmark requests = {};
+  Loading loading = {};
 };
 
 // `history` ends at the applied index.

@@ -16,6 +16,11 @@
 
 namespace clusterkit {
 
+// Added to the kind of a record whose header follows.
+inline constexpr uint64_t kWithHeader = 64;
+// Of times, which leaves room to add to them. It is in the year 38,000.
+inline constexpr uint64_t kLatestTime = uint64_t{1} << 60;
+
 class BytesWriter {
  public:
   void Number(uint64_t value) {  // Seven bits a byte, the lowest first.
@@ -34,12 +39,31 @@ class BytesWriter {
     Number(position.term.value);
     Number(position.offset);
   }
+  void Key(const RequestKey& key) {
+    Number(key.client);
+    if (key.client == 0) return;
+    Number(key.number);
+    Number(key.number - key.answered_below);
+    Number(key.since);
+  }
+  void Header(const RecordHeader& header) {
+    Number(static_cast<uint64_t>(header.form));
+    Number(header.time);
+    Key(header.request);
+  }
+  void Marks(const Watermarks& marks) {
+    Number(marks.time);
+    Number(marks.horizon);
+  }
   void WholeRecord(const Record& record) {
     At(record.at);
-    Number(static_cast<uint64_t>(record.kind));
+    const bool plain = record.header.form == RecordHeader::Form::kPlain;
+    Number(static_cast<uint64_t>(record.kind) + (plain ? 0 : kWithHeader));
+    if (!plain) Header(record.header);
     Number(record.slot.value);
     Bytes(record.data);
   }
+  size_t size() const { return out_.size(); }
   void Reserve(size_t bytes) { out_.reserve(bytes); }
   std::string Take() { return std::move(out_); }
 
@@ -81,10 +105,36 @@ class BytesReader {
     return position;
   }
   SlotId Slot() { return SlotId{static_cast<uint16_t>(Number(kSlotCount - 1))}; }
+  RequestKey Key() {
+    RequestKey key;
+    key.client = Number();
+    if (key.client == 0) return key;
+    key.number = Number();
+    key.answered_below = key.number - Number(key.number);
+    key.since = Number(kLatestTime);
+    return key;
+  }
+  RecordHeader Header() {
+    RecordHeader header;
+    header.form = static_cast<RecordHeader::Form>(
+        Number(static_cast<uint64_t>(RecordHeader::Form::kRequests)));
+    header.time = Number(kLatestTime);
+    header.request = Key();
+    return header;
+  }
+  Watermarks Marks() {
+    Watermarks marks;
+    marks.time = Number(kLatestTime);
+    marks.horizon = Number(kLatestTime);
+    return marks;
+  }
   Record WholeRecord() {
     Record record;
     record.at = At();
-    record.kind = static_cast<Record::Kind>(Number(static_cast<uint64_t>(Record::Kind::kKeep)));
+    const uint64_t kind = Number();
+    if ((kind & ~kWithHeader) > static_cast<uint64_t>(Record::Kind::kLoadEnds)) Fail();
+    if (ok_) record.kind = static_cast<Record::Kind>(kind & ~kWithHeader);
+    if ((kind & kWithHeader) != 0) record.header = Header();
     record.slot = Slot();
     record.data = Bytes();
     return record;

@@ -111,7 +111,7 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
     replica.copied = NextSlotOf(slots, 0);
     Send(link, replica,
          ReplaceMessage{term_, end, copy_->ledger().Encode(), replica.version, copy_->history(),
-                        slots});
+                        slots, copy_->loading()});
   }
 }
 
@@ -182,14 +182,14 @@ void CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
       if (replica.next <= copy_->log().end().offset) break;
       replica.pieces = copy_->Copy(slot);
     }
-    if (replica.piece.empty()) {
-      absl::StatusOr<std::string> piece = copy_->NextOf(replica.pieces);
+    if (replica.piece.data.empty()) {
+      absl::StatusOr<SlotPiece> piece = copy_->NextOf(*replica.pieces);
       if (!piece.ok()) return;
       replica.piece = *std::move(piece);
       replica.piece_sent = 0;
     }
-    if (replica.piece.empty()) {  // There are no more.
-      replica.pieces = nullptr;
+    if (replica.piece.data.empty()) {  // There are no more.
+      replica.pieces.reset();
       // The replica takes no new records meanwhile, and must not fall behind the log again.
       if (std::exchange(replica.deferred_bytes, 0) > most_deferred_bytes_ / 8) {
         replica.draining = {slot, replica.sent + 1};
@@ -198,12 +198,12 @@ void CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
       replica.copied = NextSlotOf(replica.missing, replica.copied);
       continue;
     }
-    std::string part = replica.piece.substr(replica.piece_sent, kFeedBytes - bytes);
+    std::string part = replica.piece.data.substr(replica.piece_sent, kFeedBytes - bytes);
     bytes += part.size();
     replica.piece_sent += part.size();
-    const bool last = replica.piece_sent == replica.piece.size();
-    message.parts.push_back({slot, std::move(part), last});
-    if (last) replica.piece = std::string();  // It may have been long.
+    const bool last = replica.piece_sent == replica.piece.data.size();
+    message.parts.push_back({slot, std::move(part), last, replica.piece.of_requests});
+    if (last) replica.piece = SlotPiece();  // It may have been long.
   }
   message.complete = replica.copied;
   replica.debt += static_cast<double>(bytes);

@@ -88,8 +88,8 @@ class CopyFeed {
     uint64_t next = 1;             // The offset that is sent next.
     SlotSet missing;               // The slots of its snapshot that are not sent yet.
     uint32_t copied = kSlotCount;  // The first of them.
-    StateMachine::Pieces pieces;   // The rest of that slot. Null: between two slots.
-    std::string piece;             // The next one, of which a part was sent.
+    std::optional<SlotPieces> pieces;  // The rest of that slot. Empty: between two slots.
+    SlotPiece piece;                   // The next one, of which a part was sent.
     size_t piece_sent = 0;
     size_t deferred_bytes = 0;   // Of the records of that slot since its first piece.
     // The slot whose many deferred records the replica applies, until it takes this message.

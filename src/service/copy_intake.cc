@@ -122,7 +122,8 @@ absl::StatusOr<bool> CopyIntake::On(const ReplaceMessage& replace) {
         "node was away. This copy is kept, and does not follow. Save what you need of it, then "
         "delete this node's data and start the node again"));
   }
-  copy_->BeginReplacement(draw_(), std::move(history), std::move(ledger), replace.slots);
+  copy_->BeginReplacement(draw_(), std::move(history), std::move(ledger), replace.slots,
+                          replace.loading);
   return begun_ = true;
 }
 
@@ -148,7 +149,7 @@ absl::StatusOr<bool> CopyIntake::On(SlotsMessage& slots) {
   }
   copy_->BeginSlot();
   part_ += part.data;
-  if (part.last) copy_->ReplaceNext(std::exchange(part_, {}));
+  if (part.last) copy_->ReplaceNext({std::exchange(part_, {}), part.of_requests});
   ++done_;
   return false;
 }

@@ -4,13 +4,18 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
+#include "clusterkit/routing.h"
+#include "model/slot_sets.h"
+#include "service/wall_time.h"
 
 namespace clusterkit {
 
 Leader::Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy, Epoch term)
-    : links_(links),
+    : host_(host),
+      links_(links),
       replies_(replies),
       copy_(copy),
       feed_(&copy, term, host.silence()),
@@ -19,23 +24,108 @@ Leader::Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy&
           host.node().options().CopyTimeout()) {
   feed_.OnInSync({});
   feed_.LimitSnapshots(host.snapshot_rate());
+  moves_.departures.LimitRate(host.snapshot_rate());
 }
 
-bool Leader::Takes(const Request& request) const {
-  if (request.write && (copy_.backlogged() || feed_.Holds(request.slot))) return false;
+uint64_t Leader::Time(const ClusterView& view) const {
+  if (view.record() == nullptr) return 0;
+  return std::max(MicrosOf(host_.WallTime()), copy_.requests().marks().time);
+}
+
+bool Leader::Execute(Request& request, const ClusterView& view, bool paused) {
+  const SlotId slot = request.slot;
   // A slot that was handed off waits for its new owner.
-  return copy_.ledger().Serves(request.slot);
+  if (!copy_.ledger().Serves(slot)) return false;
+  const uint64_t time = Time(view);
+  const bool due = IsDue(slot, time);
+  if ((request.write || due) && (paused || !TakesWrites(slot))) return false;
+  if (due) Wake(slot, time);
+  if (request.pieces != nullptr) {
+    *request.pieces = copy_.Lend(slot);
+    Answer(request, std::string());
+  } else if (!request.write) {
+    Answer(request, copy_.Read(slot, request.data));
+  } else if (request.id.client == 0 || !AnswersRepeat(request, time)) {
+    const bool timed = time > 0 || request.id.client != 0;
+    const RecordHeader header{timed ? RecordHeader::Form::kTimed : RecordHeader::Form::kPlain, time,
+                              request.id};
+    Answer(request, copy_.Execute(slot, std::move(request.data), header));
+  }
+  return true;
 }
 
-void Leader::Execute(Request& request) {
-  absl::StatusOr<std::string> answer = request.write
-                                           ? copy_.Execute(request.slot, std::move(request.data))
-                                           : copy_.Read(request.slot, request.data);
+bool Leader::AnswersRepeat(Request& request, uint64_t time) {
+  using Kind = RequestTable::Verdict::Kind;
+  const RequestTable::Verdict verdict = copy_.requests().Judge(request.slot, request.id);
+  if (verdict.kind == Kind::kRepeat) {
+    // The first attempt may not be committed yet, so its answer waits as a new one would.
+    Answer(request, std::string(verdict.answer));
+    return true;
+  }
+  if (verdict.kind == Kind::kAnswered) {
+    replies_.Add(request.done, {Outcome::Kind::kUnknown, "the client has given this write up", {}});
+    return true;
+  }
+  // A write from the far future would take the horizon there when it is forgotten.
+  const uint64_t fresh = std::max(time, copy_.requests().marks().horizon + 1);
+  const bool early = request.id.since > std::max(fresh, time + kMostLeadMicros);
+  if (verdict.kind == Kind::kNew && !early) return false;
+  *request.use_since = TimeOf(fresh);
+  replies_.Add(request.done, {Outcome::Kind::kRefused,
+                              early ? "the write's time is more than a minute ahead of the shard's"
+                                    : "the write is too old to tell whether it was executed",
+                              {}});
+  return true;
+}
+
+void Leader::Answer(Request& request, absl::StatusOr<std::string> answer) {
   Replies::Pending pending{copy_.applied().offset, request.write, "", std::move(request.done),
                            request.until};
   if (!answer.ok()) return replies_.Fail(pending, "the data of this node is damaged");
   pending.answer = *std::move(answer);
   replies_.Add(std::move(pending), request.safety, commit_index_);
+}
+
+bool Leader::IsDue(SlotId slot, uint64_t time) {
+  if (time == 0 || !copy_.health().ok()) return false;
+  if (copy_.unasked().Contains(slot)) wakes_.Set(slot, copy_.NextWake(slot));
+  return wakes_.IsDue(slot, TimeOf(time));
+}
+
+void Leader::Wake(SlotId slot, uint64_t time) {
+  copy_.Write(Record::Kind::kChange, slot, "", {RecordHeader::Form::kWake, time});
+}
+
+void Leader::Tick(const ClusterView& view) {
+  const uint64_t time = Time(view);
+  if (time == 0 || !to_wake_.empty() || copy_.loading().backup != 0) return;
+  Common(copy_.unasked(), owned_.In(view)).ForEach([this](SlotId slot) {
+    to_wake_.push_back(slot);
+  });
+  const std::vector<SlotId> due = wakes_.Due(TimeOf(time));
+  to_wake_.insert(to_wake_.end(), due.rbegin(), due.rend());
+}
+
+void Leader::Work(const ClusterView& view, const Turn& turn) {
+  if (load_.HasWork()) load_.Work(owned_.In(view), turn);
+  // Records that cannot be committed would only pile up.
+  const bool commits =
+      view.copies().state == ShardCopies::State::kReady && MayAcknowledge(view, host_.Now());
+  if (!commits) to_wake_.clear();
+  const uint64_t time = Time(view);
+  constexpr int kSlotsBetweenClocks = 16;
+  for (int done = 1; !to_wake_.empty(); ++done) {
+    const SlotId slot = to_wake_.back();
+    to_wake_.pop_back();
+    // A slot that has left is asked, too, and has no more time once its data is dropped.
+    const bool serves = owned_.In(view).Contains(slot) && copy_.ledger().Serves(slot);
+    if (IsDue(slot, time) && serves && TakesWrites(slot)) Wake(slot, time);
+    if (done % kSlotsBetweenClocks == 0 && turn.Over()) return;
+  }
+}
+
+std::optional<uint64_t> Leader::awaited() const {
+  return moves_.awaited() > 0 ? moves_.awaited() : load_.awaited();
 }
 
 void Leader::SendRecords() {
@@ -59,6 +149,7 @@ bool Leader::AdvanceCommitIndex(const ClusterView& view) {
     feed_.OnInSync(copies.agreed.members);
   }
   replies_.OnCommit(commit_index_);
+  load_.OnCommit(commit_index_);
   if (copies.state == ShardCopies::State::kTooFew)
     replies_.FailAll("too few copies of the data are there");
   return commit_index_ > before;

@@ -5,13 +5,18 @@
 #define CLUSTERKIT_SERVICE_LEADER_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "service/copy_feed.h"
+#include "service/initial_load.h"
+#include "service/owned_slots.h"
 #include "service/peer_links.h"
 #include "service/replies.h"
 #include "service/shard_copy.h"
 #include "service/slot_moves.h"
+#include "service/wake_schedule.h"
 
 namespace clusterkit {
 
@@ -22,6 +27,11 @@ struct Request {
   Safety safety = Safety::kSafe;
   Service::Done done;
   Instant until;
+  // Of Service::WriteOnce, and where Receipt::use_since goes. `done` owns that place.
+  RequestKey id = {};
+  std::optional<absl::Time>* use_since = nullptr;
+  // Of Service::Snapshot: where the pieces go. `done` owns that place.
+  StateMachine::Pieces* pieces = nullptr;
 };
 
 class Leader {
@@ -29,9 +39,15 @@ class Leader {
   // All references must outlive this object. `copy` has written the first record of `term`.
   Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy, Epoch term);
 
-  // Returns false if the request has to wait.
-  bool Takes(const Request& request) const;
-  void Execute(Request& request);
+  // Returns false if the request has to wait. `paused`: no record may be written.
+  bool Execute(Request& request, const ClusterView& view, bool paused);
+  // Finds the slots that are to be woken. Call it regularly.
+  void Tick(const ClusterView& view);
+  // Goes on for one turn with the records that no client asks for: wake-ups and initial data.
+  void Work(const ClusterView& view, const Turn& turn);
+  bool HasWork() const { return !to_wake_.empty() || load_.HasWork(); }
+  // The record that must be committed before a move or the initial load goes on.
+  std::optional<uint64_t> awaited() const;
   // Commits what all in-sync replicas have, and answers. True if the commit index has advanced.
   bool AdvanceCommitIndex(const ClusterView& view);
   uint64_t commit_index() const { return commit_index_; }
@@ -46,11 +62,25 @@ class Leader {
   const SlotMoves& moves() const { return moves_; }
 
  private:
+  bool TakesWrites(SlotId slot) const { return !copy_.backlogged() && !feed_.Holds(slot); }
+  // The time of the next record. Zero: records have none.
+  uint64_t Time(const ClusterView& view) const;
+  bool IsDue(SlotId slot, uint64_t time);
+  void Wake(SlotId slot, uint64_t time);
+  // Answers the request, and returns true, unless it is a write that is to be executed.
+  bool AnswersRepeat(Request& request, uint64_t time);
+  void Answer(Request& request, absl::StatusOr<std::string> answer);
+
+  ServiceHost& host_;
   PeerLinks& links_;
   Replies& replies_;
   ShardCopy& copy_;
   CopyFeed feed_;
   SlotMoves moves_;
+  InitialLoad load_{host_, copy_};
+  OwnedSlots owned_;
+  WakeSchedule wakes_;
+  std::vector<SlotId> to_wake_;  // Perhaps; the last one first.
   uint64_t commit_index_ = 0;
 };
 

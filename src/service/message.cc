@@ -1,5 +1,6 @@
 #include "service/message.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -10,6 +11,8 @@
 
 namespace clusterkit {
 namespace {
+
+constexpr uint64_t kLastPart = 1, kPartOfRequests = 2;
 
 struct WriteBody {
   BytesWriter& out;
@@ -47,13 +50,16 @@ struct WriteBody {
     out.Number(message.version);
     message.history.Write(out);
     out.Bytes(EncodeSlots(message.slots));
+    if (message.loading.backup == 0) return;
+    out.Number(message.loading.backup);
+    out.Number(message.loading.next.value);
   }
   void operator()(const SlotsMessage& message) const {
     out.Number(message.complete);
     out.Number(message.parts.size());
     for (const SlotsMessage::Part& part : message.parts) {
       out.Number(part.slot.value);
-      out.Number(part.last ? 1 : 0);
+      out.Number((part.last ? kLastPart : 0) | (part.of_requests ? kPartOfRequests : 0));
       out.Bytes(part.data);
     }
   }
@@ -73,6 +79,7 @@ struct WriteBody {
     out.Number(message.number);
     out.Number(static_cast<uint64_t>(message.stage));
     out.At(message.at);
+    if (message.marks != Watermarks()) out.Marks(message.marks);
   }
   void operator()(const HasMessage& message) const {
     out.Number(message.slot.value);
@@ -93,6 +100,9 @@ struct WriteBody {
       out.At(part.at);
       out.Bytes(part.data);
     }
+    const auto is_plain = [](const auto& part) { return part.header == RecordHeader(); };
+    if (std::ranges::all_of(message.parts, is_plain)) return;
+    for (const PartsMessage::Part& part : message.parts) out.Header(part.header);
   }
 };
 
@@ -141,13 +151,18 @@ void Read(BytesReader& in, ReplaceMessage& message) {
   if (message.version == 0) return;
   message.history = TermHistory::Read(in);
   message.slots = ReadSlots(in);
+  if (in.rest().empty()) return;
+  message.loading.backup = in.Number();
+  message.loading.next = in.Slot();
 }
 void Read(BytesReader& in, SlotsMessage& message) {
   message.complete = static_cast<uint32_t>(in.Number(kSlotCount));
   for (uint64_t left = in.Count(); left > 0 && in.ok(); --left) {
     SlotsMessage::Part part;
     part.slot = in.Slot();
-    part.last = in.Number() != 0;
+    const uint64_t flags = in.Number();
+    part.last = (flags & kLastPart) != 0;
+    part.of_requests = (flags & kPartOfRequests) != 0;
     part.data = in.Bytes();
     message.parts.push_back(std::move(part));
   }
@@ -174,6 +189,7 @@ void Read(BytesReader& in, OfferMessage& message) {
   message.stage = static_cast<OfferMessage::Stage>(
       in.Number(static_cast<uint64_t>(OfferMessage::Stage::kLost)));
   message.at = in.At();
+  if (!in.rest().empty()) message.marks = in.Marks();
 }
 void Read(BytesReader& in, HasMessage& message) {
   message.slot = in.Slot();
@@ -195,6 +211,8 @@ void Read(BytesReader& in, PartsMessage& message) {
     part.data = in.Bytes();
     message.parts.push_back(std::move(part));
   }
+  if (in.rest().empty()) return;
+  for (PartsMessage::Part& part : message.parts) part.header = in.Header();
 }
 
 // The kind of a message is its place in the variant.

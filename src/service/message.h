@@ -73,6 +73,7 @@ struct ReplaceMessage {
   // From version 1 on:
   TermHistory history = {};  // Of the leader. It ends at `at`.
   SlotSet slots = SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}});
+  Loading loading = {};  // At `at`.
   friend bool operator==(const ReplaceMessage&, const ReplaceMessage&) = default;
 };
 // Each slot as it was at the last record that was sent before the slot's first part.
@@ -81,6 +82,7 @@ struct SlotsMessage {
     SlotId slot;
     std::string data;
     bool last = true;  // Of this piece; see StateMachine::Copy().
+    bool of_requests = false;  // See SlotPiece.
     friend bool operator==(const Part&, const Part&) = default;
   };
   std::vector<Part> parts;  // Ascending.
@@ -108,6 +110,7 @@ struct OfferMessage {
   } stage = Stage::kPlanned;
   // kLost: names the question, in its term, and has no offset.
   Position at = {};
+  Watermarks marks = {};  // Of kEmpty, since no piece brings them.
   friend bool operator==(const OfferMessage&, const OfferMessage&) = default;
 };
 struct HasMessage {
@@ -134,6 +137,7 @@ struct PartsMessage {
     Position after = {};
     Position at = {};
     std::string data;
+    RecordHeader header = {};
     friend bool operator==(const Part&, const Part&) = default;
   };
   std::vector<Part> parts;

@@ -63,7 +63,9 @@ void PrimaryRole::Advance(const ClusterView& view, bool paused) {
     if (std::exchange(trust_.lost, false)) host_.control().ReportDataPresent(true);
   }
   if (won_ && election_ && self.term == *won_ && (!leader_ || leader_->feed().term() != *won_)) {
-    if (!copy_.Lead(*won_, election_->unclean)) return StopLeading();
+    const absl::StatusOr<uint64_t> backup = BackupToLoad(view);
+    if (!backup.ok()) return host_.Say(backup.status());
+    if (!copy_.Lead(*won_, election_->unclean, *backup)) return StopLeading();
     trust_.diverged = false;
     if (leader_) {
       leader_->feed().OnTerm(*won_);
@@ -77,9 +79,19 @@ void PrimaryRole::Advance(const ClusterView& view, bool paused) {
   if (!leader_) return;
   if (leader_->AdvanceCommitIndex(view)) watch_.OnCommit();
   // A successor that is about to be elected must have all records, and outbid all claims.
-  if (paused) return;
+  if (paused || copy_.loading().backup != 0) return;
   leader_->moves().Advance(view, leader_->commit_index(), MayAcknowledge(view, host_.Now()),
                            host_.Now());
+}
+
+// Only the first record of a founding's shard can begin a load, so no data is ever overwritten. A
+// shard that is added later begins with one slot or none, and one that has lost its data is
+// tainted.
+absl::StatusOr<uint64_t> PrimaryRole::BackupToLoad(const ClusterView& view) const {
+  const CopySet& before = election_->in_sync;
+  const bool founds = copy_.log().end() == Position() && before.open() && !before.tainted &&
+                      !election_->unclean && view.self().slot_count > 1;
+  return founds ? InitialLoad::BackupOfFounding(host_) : 0;
 }
 
 void PrimaryRole::StopLeading() {

@@ -44,6 +44,7 @@ class PrimaryRole {
 
  private:
   bool FitToLead(const ClusterView& view);
+  absl::StatusOr<uint64_t> BackupToLoad(const ClusterView& view) const;
   // Always returns false, for FitToLead() to pass on.
   bool StepDown(std::vector<NodeId> successors);
 

@@ -22,6 +22,41 @@ struct Position {
   friend auto operator<=>(const Position&, const Position&) = default;
 };
 
+// A RequestId. All times in the data plane are microseconds since the Unix epoch.
+struct RequestKey {
+  uint64_t client = 0;  // Zero: the write has no id.
+  uint64_t number = 0, answered_below = 0, since = 0;
+  friend bool operator==(const RequestKey&, const RequestKey&) = default;
+};
+
+// What release 0.1 cannot read. So only clusters with a record, or with initial data, have other
+// forms than kPlain.
+struct RecordHeader {
+  enum class Form : uint8_t {
+    kPlain = 0,
+    kTimed = 1,     // A change with its time, and perhaps with its id.
+    kWake = 2,      // A change for StateMachine::Wake().
+    kRequests = 3,  // A piece of RequestTable, and not of the state machine.
+  } form = Form::kPlain;
+  uint64_t time = 0;  // Of kTimed and kWake.
+  RequestKey request = {};
+  friend bool operator==(const RecordHeader&, const RecordHeader&) = default;
+};
+
+// Times that a slot takes along to another copy or shard. Neither of them ever falls.
+struct Watermarks {
+  uint64_t time = 0;     // No record of the slot is later.
+  uint64_t horizon = 0;  // Writes with this RequestKey::since or an earlier one may be forgotten.
+  friend bool operator==(const Watermarks&, const Watermarks&) = default;
+};
+
+// How far a shard has come with ServiceOptions::initial_data.
+struct Loading {
+  uint64_t backup = 0;  // InitialData::id. Zero: nothing is to be loaded.
+  SlotId next;          // The slots below are complete.
+  friend bool operator==(const Loading&, const Loading&) = default;
+};
+
 struct Record {
   enum class Kind : uint8_t {
     kTerm = 0,     // The first of a term. It has data only after an unclean election.
@@ -32,11 +67,17 @@ struct Record {
     kTake = 5,     // `slot` came from another shard.
     kDrop = 6,     // The data of `slot` is elsewhere.
     kKeep = 7,     // `slot` was handed off to a shard that is lost, and stays.
+    // The first record of a shard that has initial data, instead of kTerm. It names the backup.
+    kLoadBegins = 8,
+    kLoadSlot = 9,   // The first piece of `slot`.
+    kLoadMore = 10,  // A further one.
+    kLoadEnds = 11,
   };
   Position at;
   Kind kind = Kind::kTerm;
   SlotId slot;
   std::string data;
+  RecordHeader header = {};
   friend bool operator==(const Record&, const Record&) = default;
 
   // What it costs to keep it.

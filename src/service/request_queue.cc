@@ -44,15 +44,23 @@ bool RequestQueue::Try(Request& request) {
   }
   Leader* leader = shard_.leader();
   if (!std::holds_alternative<Serve>(decision) || leader == nullptr) return false;
-  if (!leader->Takes(request) || (request.write && shard_.paused())) return false;
+  if (shard_.copy().loading().backup != 0) {
+    Refuse(request, "the shard is being restored from a backup");
+    return true;
+  }
+  if (request.id.client != 0 && view->record() == nullptr) {
+    Refuse(request,
+           "a write counts once only in a cluster with a record: upgrade all nodes, and start them "
+           "without --no-record");
+    return true;
+  }
   // An answer may be much longer than its request.
   if (replies_.bytes() >= host_.options().max_waiting_bytes) return false;
   if (request.safety == Safety::kSafe && view->copies().state == ShardCopies::State::kTooFew) {
     Refuse(request, "too few copies of the data are there");
     return true;
   }
-  leader->Execute(request);
-  return true;
+  return leader->Execute(request, *view, shard_.paused());
 }
 
 void RequestQueue::Refuse(Request& request, std::string why) {

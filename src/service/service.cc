@@ -11,12 +11,14 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "service/hosted_shards.h"
 #include "service/joining.h"
 #include "service/seed_joining.h"
 #include "service/service_host.h"
 #include "service/shard_service.h"
+#include "service/wall_time.h"
 
 namespace clusterkit {
 
@@ -47,6 +49,7 @@ class Service::Impl final : private ShardControl {
         "a service with many shards moves whole shards, by itself");
   }
   Service::Status status() const;
+  absl::Time time() const { return host_.WallTime(); }
   HostedShards* many() { return one_ ? nullptr : &*many_; }
 
  private:
@@ -85,6 +88,11 @@ class Service::Impl final : private ShardControl {
 absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
   if (!node->options().safe_writes) {
     return absl::InvalidArgumentError("a Service needs Options::safe_writes");
+  }
+  if (const uint64_t backup = host_.options().initial_data.id; backup != 0) {
+    Options options = node->options();
+    options.details.metadata[kInitialData] = absl::StrCat(backup);
+    CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(options));
   }
   node_ = node;
   CLUSTERKIT_RETURN_IF_ERROR(one_ ? one_->Start(node, this, listen)
@@ -202,6 +210,35 @@ void Service::Write(SlotId slot, std::string record, Safety safety, Done done) {
 void Service::Read(SlotId slot, std::string query, Safety safety, Done done) {
   impl_->Submit({false, slot, std::move(query), safety, std::move(done), {}});
 }
+void Service::WriteOnce(SlotId slot, std::string record, Safety safety, const RequestId& id,
+                        absl::AnyInvocable<void(Receipt)> done) {
+  if (id.client == 0 || id.answered_below > id.number) {
+    return done({{Outcome::Kind::kRefused,
+                  "a write's id needs a client that is not zero, and a number that is not below "
+                  "answered_below",
+                  {}}});
+  }
+  Request request{true, slot, std::move(record), safety, nullptr, {}};
+  request.id = {id.client, id.number, id.answered_below, MicrosOf(id.since)};
+  auto use_since = std::make_unique<std::optional<absl::Time>>();
+  request.use_since = use_since.get();
+  request.done = [done = std::move(done),
+                  use_since = std::move(use_since)](Outcome outcome) mutable {
+    done({std::move(outcome), *use_since});
+  };
+  impl_->Submit(std::move(request));
+}
+void Service::Snapshot(SlotId slot, absl::AnyInvocable<void(Outcome, StateMachine::Pieces)> done) {
+  Request request{false, slot, "", Safety::kSafe, nullptr, {}};
+  auto pieces = std::make_unique<StateMachine::Pieces>();
+  request.pieces = pieces.get();
+  request.done = [done = std::move(done), pieces = std::move(pieces)](Outcome outcome) mutable {
+    if (outcome.kind != Outcome::Kind::kDone) *pieces = nullptr;
+    done(std::move(outcome), std::move(*pieces));
+  };
+  impl_->Submit(std::move(request));
+}
+absl::Time Service::time() const { return impl_->time(); }
 Service::Status Service::status() const { return impl_->status(); }
 
 }  // namespace clusterkit

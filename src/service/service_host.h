@@ -49,6 +49,9 @@ class ServiceHost {
   // A link that is silent for this long is closed.
   absl::Duration silence() const { return silence_; }
   Instant Now() const { return ports_.now(); }
+  absl::Time WallTime() const {
+    return ports_.wall_clock ? ports_.wall_clock() : absl::UnixEpoch();
+  }
   Turn NewTurn() const { return Turn(&ports_.now); }
   uint64_t Draw() { return rng_.Next() | 1; }
 

@@ -55,9 +55,19 @@ ShardCopy::Call ShardCopy::ApplyCopy(const Record& record) {
   const bool first = arrival.pieces == 1, change = arrival.pieces == 0;
   if (data.empty() && !change) arrival.pieces = 0;
   ledger_.Arrive(record.slot, arrival);
-  if (change) return {Call::Kind::kApply, data};
-  if (first) return {Call::Kind::kReplace, data};
-  return {data.empty() ? Call::Kind::kNone : Call::Kind::kAdd, data};
+  if (change) return {Call::Kind::kApply, data, record.header};
+  if (first) return {Call::Kind::kReplace, data, record.header};
+  return {data.empty() ? Call::Kind::kNone : Call::Kind::kAdd, data, record.header};
+}
+
+ShardCopy::Call ShardCopy::ApplyLoad(const Record& record) {
+  if (record.kind == Record::Kind::kLoadEnds) {
+    loading_ = {};
+    return {};
+  }
+  loading_.next = record.slot;
+  const bool first = record.kind == Record::Kind::kLoadSlot;
+  return {first ? Call::Kind::kReplace : Call::Kind::kAdd, record.data, record.header};
 }
 
 ShardCopy::Call ShardCopy::ApplyToLedger(const Record& record) {
@@ -80,6 +90,7 @@ ShardCopy::Call ShardCopy::ApplyToLedger(const Record& record) {
     ledger_.Keep(record.slot, number);
   } else if (record.kind == Record::Kind::kTake) {
     const bool empty = in.Number() != 0;
+    if (!in.rest().empty()) requests_.Raise(in.Marks());
     // A new shard begins with an empty slot, and serves it before there is a log to take it in.
     // What clients wrote since then stays.
     const bool began = !ledger_.Find(record.slot) && !ledger_.arriving().contains(record.slot);
@@ -106,8 +117,13 @@ absl::StatusOr<std::string> ShardCopy::ApplyNext() {
     applied_ = record->at;
     return "";
   }
+  requests_.Raise({record->header.time, 0});
   if (record->kind == Record::Kind::kChange) {
-    call = {Call::Kind::kApply, record->data};
+    call = {Call::Kind::kApply, record->data, record->header};
+  } else if (record->kind == Record::Kind::kLoadBegins) {
+    loading_ = {BytesReader(record->data).Number(), SlotId()};
+  } else if (record->kind >= Record::Kind::kLoadSlot) {
+    call = ApplyLoad(*record);
   } else if (record->kind == Record::Kind::kCopy) {
     call = ApplyCopy(*record);
   } else {
@@ -128,21 +144,6 @@ absl::StatusOr<std::string> ShardCopy::ApplyNext() {
   return answer;
 }
 
-absl::StatusOr<std::string> ShardCopy::Carry(SlotId slot, const Call& call, uint32_t complete) {
-  constexpr size_t kBytesOfCall = 32;
-  unsynced_ += call.data.size() + kBytesOfCall;
-  const std::string bookmark = Bookmark(complete);
-  const StateMachine::Change change = {slot, call.data, bookmark};
-  if (call.kind == Call::Kind::kApply) {
-    absl::StatusOr<std::string> answer = machine_->Apply(change);
-    Remember(answer.status());
-    return answer;
-  }
-  Remember(machine_->Restore(change, /*first=*/call.kind == Call::Kind::kReplace));
-  if (!health_.ok()) return health_;
-  return std::string();
-}
-
 // --- As the leader -------------------------------------------------------------------------------
 
 void ShardCopy::Adopt() {
@@ -152,31 +153,36 @@ void ShardCopy::Adopt() {
   whole_ = true;
 }
 
-bool ShardCopy::Lead(Epoch term, bool unclean) {
+bool ShardCopy::Lead(Epoch term, bool unclean, uint64_t backup) {
   if (!Follow(term) || term < log_.end().term) return false;
   StopComparing();
   distrusted_ = false;  // What is here is what counts now.
   ApplyUpTo(log_.end().offset);
   const Position at{term, log_.end().offset + 1};
-  const Record first{at, Record::Kind::kTerm, {}, unclean ? "unclean" : ""};
+  const Record first = backup != 0 ? Record{at, Record::Kind::kLoadBegins, {}, EncodeMove(backup)}
+                                   : Record{at, Record::Kind::kTerm, {}, unclean ? "unclean" : ""};
+  unasked_ = SlotsFrom(0);
   if (!Append(std::make_shared<Record>(first))) return false;
   ApplyUpTo(at.offset);
   Verify(term);
   return health_.ok();
 }
 
-absl::StatusOr<std::string> ShardCopy::Execute(SlotId slot, std::string data) {
+absl::StatusOr<std::string> ShardCopy::Execute(SlotId slot, std::string data,
+                                               const RecordHeader& header) {
   if (!health_.ok()) return health_;
   const Position at{log_.end().term, log_.end().offset + 1};
-  log_.Append(std::make_shared<Record>(Record{at, Record::Kind::kChange, slot, std::move(data)}));
+  log_.Append(
+      std::make_shared<Record>(Record{at, Record::Kind::kChange, slot, std::move(data), header}));
   absl::StatusOr<std::string> answer = ApplyNext();
   while (health_.ok() && log_.bytes() > max_log_bytes_) log_.DropFirst();
   return answer;
 }
 
-uint64_t ShardCopy::Write(Record::Kind kind, SlotId slot, std::string data) {
+uint64_t ShardCopy::Write(Record::Kind kind, SlotId slot, std::string data,
+                          const RecordHeader& header) {
   const Position at{log_.end().term, log_.end().offset + 1};
-  if (Append(std::make_shared<Record>(Record{at, kind, slot, std::move(data)}))) {
+  if (Append(std::make_shared<Record>(Record{at, kind, slot, std::move(data), header}))) {
     ApplyUpTo(at.offset);
   }
   return at.offset;
@@ -189,9 +195,9 @@ absl::StatusOr<std::string> ShardCopy::Read(SlotId slot, std::string_view query)
   return answer;
 }
 
-absl::StatusOr<std::string> ShardCopy::NextOf(StateMachine::Pieces& pieces) {
+absl::StatusOr<SlotPiece> ShardCopy::NextOf(SlotPieces& pieces) {
   if (!health_.ok()) return health_;
-  absl::StatusOr<std::string> piece = pieces();
+  absl::StatusOr<SlotPiece> piece = pieces.Next();
   Remember(piece.status());
   return piece;
 }
@@ -202,7 +208,7 @@ SlotDigests ShardCopy::Digests(SlotId first) {
   size_t left = kMostBytesCompared;
   for (SlotId slot = first;
        slot.value < kSlotCount && all.digests.size() < kMostDigests && left > 0; ++slot.value) {
-    SlotDigester digester(Copy(slot));
+    SlotDigester digester(machine_->Copy(slot));
     const absl::StatusOr<bool> done = digester.Work(left);
     Remember(done.status());
     if (!health_.ok()) return {};
@@ -304,7 +310,7 @@ void ShardCopy::CompareNow() {
   const SlotDigests theirs = std::exchange(theirs_, {});
   SlotId slot = theirs.first;
   for (const uint64_t digest : theirs.digests) {
-    SlotDigester digester(Copy(slot));
+    SlotDigester digester(machine_->Copy(slot));
     size_t left = 2 * kMostBytesCompared;  // More than the leader's.
     const absl::StatusOr<bool> done = digester.Work(left);
     Remember(done.status());
@@ -312,7 +318,8 @@ void ShardCopy::CompareNow() {
     if (!*done || digester.digest() != digest) difference_ = {slot, compare_at_};
     if (++slot.value == kSlotCount) return;
   }
-  if (theirs.more) long_ = {slot, compare_at_, SlotDigester(Copy(slot)), false, std::nullopt};
+  if (theirs.more)
+    long_ = {slot, compare_at_, SlotDigester(machine_->Copy(slot)), false, std::nullopt};
 }
 
 void ShardCopy::CompareLong() {
@@ -339,10 +346,11 @@ std::string EncodeMove(uint64_t number) {
 
 std::string EncodeFence(uint64_t number) { return EncodeMove(number) + EncodeMove(1); }
 
-std::string EncodeTake(uint64_t number, bool empty) {
+std::string EncodeTake(uint64_t number, bool empty, const Watermarks& marks) {
   BytesWriter out;
   out.Number(number);
   out.Number(empty ? 1 : 0);
+  if (marks != Watermarks()) out.Marks(marks);
   return out.Take();
 }
 

@@ -6,6 +6,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <list>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -18,9 +20,12 @@
 #include "clusterkit/slot.h"
 #include "service/changed_slots.h"
 #include "service/record.h"
+#include "service/request_journal.h"
+#include "service/request_table.h"
 #include "service/shard_log.h"
 #include "service/slot_digests.h"
 #include "service/slot_ledger.h"
+#include "service/slot_pieces.h"
 #include "service/term_history.h"
 #include "service/turn.h"
 
@@ -35,8 +40,9 @@ class ShardCopy {
  public:
   // `machine` outlives this. `number` names the data, unless it has a name; see CopyId. The log
   // forgets executed records beyond `max_log_bytes`. If there are not enough of these, the follower
-  // executes more.
-  ShardCopy(StateMachine* machine, uint64_t number, size_t max_log_bytes);
+  // executes more. `max_request_bytes` is for requests().
+  ShardCopy(StateMachine* machine, uint64_t number, size_t max_log_bytes,
+            size_t max_request_bytes = size_t{64} << 20);
 
   // Not OK: the bookmark could not be read; see DecodeBookmark(). The data is of no use then.
   const absl::Status& bookmark_status() const { return bookmark_status_; }
@@ -69,6 +75,11 @@ class ShardCopy {
   void Verify(Epoch term) { verified_in_ = term; }
   // What the executed records say of slots that have moved.
   const SlotLedger& ledger() const { return ledger_; }
+  // The writes with an id among the executed records, and the time of the last record.
+  const RequestTable& requests() const { return requests_; }
+  void ExpireRequests(uint64_t before) { requests_.Expire(before); }
+  void Raise(const Watermarks& marks) { requests_.Raise(marks); }
+  const Loading& loading() const { return loading_; }
   // All data of the shard is here, up to the end of the log.
   bool whole() const { return whole_; }
   // The data outlives the process.
@@ -93,15 +104,24 @@ class ShardCopy {
   void Adopt();
   // Writes the first record of the term. False: there are records of a later term here, or the
   // state machine has failed. `unclean`: an operator has given up what this copy lacks.
-  // REQUIRES: whole().
-  bool Lead(Epoch term, bool unclean = false);
+  // `backup`: if it is not zero, the shard is to load that. REQUIRES: whole().
+  bool Lead(Epoch term, bool unclean = false, uint64_t backup = 0);
   // REQUIRES: since Lead() nothing was called of the section below.
-  absl::StatusOr<std::string> Execute(SlotId slot, std::string data);
+  absl::StatusOr<std::string> Execute(SlotId slot, std::string data,
+                                      const RecordHeader& header = {});
   // Writes a record of another kind, and returns its offset.
-  uint64_t Write(Record::Kind kind, SlotId slot, std::string data);
+  uint64_t Write(Record::Kind kind, SlotId slot, std::string data, const RecordHeader& header = {});
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query);
-  StateMachine::Pieces Copy(SlotId slot) { return machine_->Copy(slot); }
-  absl::StatusOr<std::string> NextOf(StateMachine::Pieces& pieces);
+  SlotPieces Copy(SlotId slot) { return {machine_->Copy(slot), requests_.Copy(slot)}; }
+  absl::StatusOr<SlotPiece> NextOf(SlotPieces& pieces);
+  // See Service::Snapshot. The result may outlive this object.
+  StateMachine::Pieces Lend(SlotId slot);
+  absl::Time NextWake(SlotId slot) {
+    unasked_.Remove(slot);
+    return machine_->NextWake(slot);
+  }
+  // The slots that have changed since NextWake(), or since Lead().
+  const SlotSet& unasked() const { return unasked_; }
   // Of a few slots from `first` on: fewer if they are large.
   SlotDigests Digests(SlotId first);
 
@@ -139,14 +159,14 @@ class ShardCopy {
   // leader's `history`. Meanwhile records change the slots that are not missing.
   // REQUIRES: `slots` has all of missing().
   void BeginReplacement(uint64_t number, TermHistory history, SlotLedger ledger,
-                        const SlotSet& slots);
+                        const SlotSet& slots, const Loading& loading = {});
   // The slots that are still to come, and the first of them. kSlotCount: there is none.
   const SlotSet& missing() const { return missing_; }
   uint32_t replaced() const { return replaced_; }
   // These three REQUIRE: replaced() < kSlotCount.
   // The first bytes of that slot have arrived. Its records are deferred from now on.
   void BeginSlot() { in_transfer_ = true; }
-  void ReplaceNext(std::string_view piece);
+  void ReplaceNext(const SlotPiece& piece);
   // The slot has no more pieces. Applies one deferred record, or else goes on to the next slot.
   void EndSlot();
   size_t deferred_bytes() const { return deferred_bytes_; }
@@ -161,6 +181,7 @@ class ShardCopy {
   struct Call {
     enum class Kind : uint8_t { kNone, kApply, kReplace, kAdd } kind = Kind::kNone;
     std::string_view data = {};
+    RecordHeader header = {};
   };
   struct Deferred {
     RecordPtr record;  // Holds the data of the call.
@@ -187,15 +208,19 @@ class ShardCopy {
   void CompareLong();
   Call ApplyToLedger(const Record& record);
   Call ApplyCopy(const Record& record);
-  // Calls the state machine. `complete`: see BookmarkFields.
+  Call ApplyLoad(const Record& record);
+  // shard_copy_calls.cc: these call the state machine. `complete`: see BookmarkFields.
   absl::StatusOr<std::string> Carry(SlotId slot, const Call& call, uint32_t complete);
+  absl::StatusOr<std::string> CarryChange(SlotId slot, const Call& call, uint32_t complete);
+  absl::Status CarryPiece(SlotId slot, const Call& call, uint32_t complete);
   // The data is as `history` says from now on, and nothing is known of earlier records.
   void RestartAt(TermHistory history);
   void SetMissing(const SlotSet& slots);
   // shard_copy_disk.cc
   absl::Status Load(std::string_view text);
   void LoadLog();
-  std::string Bookmark(uint32_t complete) const;
+  // `ahead`: see RequestJournal::Bookmark.
+  std::string Bookmark(uint32_t complete, uint64_t ahead = 0) const;
   void Remember(const absl::Status& status) { health_.Update(status); }
 
   StateMachine* machine_;
@@ -204,6 +229,12 @@ class ShardCopy {
   uint64_t shard_ = 0;
   ShardLog log_;
   SlotLedger ledger_;
+  RequestTable requests_;
+  RequestJournal journal_;
+  Loading loading_;
+  SlotSet unasked_;
+  // What Lend() has handed out. It ends with this object, since the state machine may end then.
+  std::shared_ptr<std::list<SlotPieces>> lent_ = std::make_shared<std::list<SlotPieces>>();
   Position applied_, committed_;
   TermHistory history_;
   ChangedSlots changes_;
@@ -242,7 +273,7 @@ std::string EncodePlan(const SlotSet& slots, const ShardId& to);
 std::string EncodeMove(uint64_t number);
 // Of kTake. `empty`: the slot has no data, so that none was copied.
 std::string EncodeFence(uint64_t number);  // Of a kDrop; see SlotLedger::Fence.
-std::string EncodeTake(uint64_t number, bool empty);
+std::string EncodeTake(uint64_t number, bool empty, const Watermarks& marks = {});
 // Of kCopy: what is here after it, and the piece or change. Without data: that was the last piece.
 std::string EncodeCopy(const SlotLedger::Arrival& arrival, std::string_view data);
 

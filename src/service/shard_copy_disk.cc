@@ -11,14 +11,20 @@
 
 namespace clusterkit {
 
-ShardCopy::ShardCopy(StateMachine* machine, uint64_t number, size_t max_log_bytes)
-    : machine_(machine), max_log_bytes_(max_log_bytes), number_(number) {
+ShardCopy::ShardCopy(StateMachine* machine, uint64_t number, size_t max_log_bytes,
+                     size_t max_request_bytes)
+    : machine_(machine),
+      max_log_bytes_(max_log_bytes),
+      number_(number),
+      requests_(max_request_bytes) {
   const std::string bookmark = machine_->Bookmark();
   if (bookmark.empty()) return;
   on_disk_ = true;
   log_store_ = machine_->log_store();
   bookmark_status_ = Load(bookmark);
-  if (!bookmark_status_.ok()) SetMissing(SlotsFrom(0));
+  if (bookmark_status_.ok()) return;
+  SetMissing(SlotsFrom(0));
+  journal_.Open(machine_->request_store(), {}, requests_);
 }
 
 // Nothing counts as synced: what outlived the last process may not outlive a power cut.
@@ -41,6 +47,8 @@ absl::Status ShardCopy::Load(std::string_view text) {
   clearing_ = applied_ == Position() && replaced_ < kSlotCount;
   whole_ = restarted_ = applied_ != Position() && replaced_ == kSlotCount;
   if (whole_) number_ = fields.copy;
+  loading_ = fields.loading;
+  journal_.Open(machine_->request_store(), fields.requests, requests_);
   LoadLog();
   return absl::OkStatus();
 }
@@ -63,10 +71,11 @@ void ShardCopy::LoadLog() {
   }
 }
 
-std::string ShardCopy::Bookmark(uint32_t complete) const {
+std::string ShardCopy::Bookmark(uint32_t complete, uint64_t ahead) const {
   if (!on_disk_) return {};
   return EncodeBookmark({shard_, number_, complete, committed_, changes_.recent_from(),
-                         changes_.recent(), ledger_.EncodeArriving(), ledger_.EncodeMoved()},
+                         changes_.recent(), ledger_.EncodeArriving(), ledger_.EncodeMoved(),
+                         journal_.Bookmark(requests_, ahead), loading_},
                         history_);
 }
 
@@ -79,6 +88,7 @@ StateMachine::Wait ShardCopy::BeginSync() {
   if (log_store_ != nullptr) {
     log_store_->TrimEntries(std::max(committed_.offset, log_.before().offset));
   }
+  journal_.BeginSync();
   StateMachine::Wait wait = machine_->Sync(Bookmark(replaced_));
   if (!wait) EndSync(absl::OkStatus());
   return wait;
@@ -88,6 +98,7 @@ void ShardCopy::EndSync(const absl::Status& status) {
   syncing_ = false;
   syncing_bytes_ = 0;
   Remember(status);
+  if (health_.ok()) journal_.EndSync();
   if (health_.ok() && synced_soon_) synced_ = *synced_soon_;
 }
 

@@ -27,8 +27,9 @@ void ShardCopy::SetMissing(const SlotSet& slots) {
 }
 
 void ShardCopy::BeginReplacement(uint64_t number, TermHistory history, SlotLedger ledger,
-                                 const SlotSet& slots) {
+                                 const SlotSet& slots, const Loading& loading) {
   number_ = number;
+  loading_ = loading;
   distrusted_ = false;
   StopComparing();
   ledger_ = std::move(ledger);
@@ -37,11 +38,12 @@ void ShardCopy::BeginReplacement(uint64_t number, TermHistory history, SlotLedge
   whole_ = replaced_ == kSlotCount;
 }
 
-void ShardCopy::ReplaceNext(std::string_view piece) {
+void ShardCopy::ReplaceNext(const SlotPiece& piece) {
   CLUSTERKIT_CHECK(replaced_ < kSlotCount);
   if (!health_.ok()) return;
   const Call::Kind kind = std::exchange(replaces_, true) ? Call::Kind::kAdd : Call::Kind::kReplace;
-  (void)Carry(SlotId{static_cast<uint16_t>(replaced_)}, {kind, piece}, replaced_);
+  (void)Carry(SlotId{static_cast<uint16_t>(replaced_)}, {kind, piece.data, piece.header()},
+              replaced_);
 }
 
 void ShardCopy::EndSlot() {
@@ -75,6 +77,7 @@ void ShardCopy::Clear(const ShardId& shard, uint64_t number, const Turn& turn) {
   EndSlot();
   on_disk_ = !machine_->Bookmark().empty();
   log_store_ = on_disk_ ? machine_->log_store() : nullptr;
+  if (on_disk_ && !journal_.keeps()) journal_.Open(machine_->request_store(), {}, requests_);
   GoOnClearing(turn);
 }
 

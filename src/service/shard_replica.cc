@@ -1,5 +1,6 @@
 #include "service/shard_replica.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <utility>
@@ -7,6 +8,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "service/wall_time.h"
 
 namespace clusterkit {
 
@@ -85,7 +87,10 @@ void ShardReplica::Tick() {
   copy_.CheckInvariants();
   // A node whose data is of no use falls silent, and is replaced.
   if (copy_.health().ok()) host_.control().ReportHostAlive();
+  const absl::Time time = std::max(host_.WallTime(), TimeOf(copy_.requests().marks().time));
+  copy_.ExpireRequests(MicrosOf(time - host_.options().remember_writes));
   if (leader() != nullptr) {
+    leader()->Tick(*host_.View());
     leader()->feed().Tick(host_.Now());
   } else {
     (void)copy_.GoOnComparing();
@@ -130,14 +135,17 @@ void ShardReplica::Work() {
   const Turn turn = host_.NewTurn();
   copy_.GoOnClearing(turn);
   if (follower() != nullptr) follower()->Work(turn);
-  if (leader() != nullptr) leader()->feed().Feed(turn);
+  if (leader() == nullptr) return;
+  leader()->feed().Feed(turn);
+  if (!paused() && leader()->HasWork()) leader()->Work(*host_.View(), turn);
 }
 
 bool ShardReplica::HasWork() const {
   const auto* follower = std::get_if<FollowerRole>(&role_);
   return (copy_.clearing() && copy_.health().ok()) ||
          (follower != nullptr && follower->HasWork()) ||
-         (leader() != nullptr && leader()->feed().HasWork());
+         (leader() != nullptr &&
+          (leader()->feed().HasWork() || (!paused() && leader()->HasWork())));
 }
 
 // --- Other nodes ---------------------------------------------------------------------------------
@@ -192,9 +200,8 @@ ReplicationStatus ShardReplica::Replication(const ClusterView& view) const {
   if (leader() == nullptr) return status;
   status.confirmed = leader()->feed().Confirmed();
   status.safe_write_waits = replies_.awaited();
-  // A replica that holds up a slot move is dropped from the in-sync set, too.
-  const uint64_t move = leader()->moves().awaited();
-  if (!status.safe_write_waits && move > 0) status.safe_write_waits = move;
+  // A replica that holds up a slot move or a restore is dropped from the in-sync set, too.
+  if (!status.safe_write_waits) status.safe_write_waits = leader()->awaited();
   return status;
 }
 
@@ -221,7 +228,7 @@ void ShardReplica::Report() {
 }
 
 bool ShardReplica::IsReady() const {
-  if (trust_.diverged || !copy_.health().ok()) return false;
+  if (trust_.diverged || !copy_.health().ok() || copy_.loading().backup != 0) return false;
 
   const std::shared_ptr<const ClusterView> view = host_.View();
   if (view->state() != ClusterState::kOk || view->data_missing()) return false;

@@ -24,7 +24,8 @@ class ShardReplica {
       : host_(host),
         links_(links),
         replies_(replies),
-        copy_(machine, host.Draw(), host.options().max_log_bytes) {}
+        copy_(machine, host.Draw(), host.options().max_log_bytes,
+              host.options().max_remembered_bytes) {}
 
   // Whether the data may be used with this node.
   absl::Status CheckData(const ClusterView& view) const;
@@ -34,7 +35,7 @@ class ShardReplica {
   void Tick();
   // Takes the role that the view names, and goes on in it. Returns that view.
   std::shared_ptr<const ClusterView> Advance();
-  // Goes on for one turn with what takes long: clearing, catching up, snapshots.
+  // Goes on for one turn with what takes long: clearing, catching up, snapshots, wake-ups.
   void Work();
   bool HasWork() const;
 

@@ -78,7 +78,7 @@ void SlotArrivals::OnParts(LinkId link, const PartsMessage& parts, const Cluster
     if (!Fits(part, view)) return HangUp(link);  // The source begins anew.
     heard_[part.slot] = now;
     copied_ = copy_->Write(Record::Kind::kCopy, part.slot,
-                           EncodeCopy({part.number, part.piece, part.at}, part.data));
+                           EncodeCopy({part.number, part.piece, part.at}, part.data), part.header);
   }
   Source& source = sources_[link];
   ++source.messages;
@@ -143,7 +143,7 @@ void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const Cluster
   } else if (!taken && (offer.stage == Stage::kEmpty ||
                         (offer.stage == Stage::kComplete && at != Position() && at == offer.at))) {
     records_->Write(Record::Kind::kTake, slot,
-                    EncodeTake(offer.number, offer.stage == Stage::kEmpty));
+                    EncodeTake(offer.number, offer.stage == Stage::kEmpty, offer.marks));
     taken = true;
   } else if (!taken && offer.stage == Stage::kComplete) {
     return HangUp(link);  // The source begins anew.

@@ -12,13 +12,6 @@ namespace {
 
 using Stage = OfferMessage::Stage;
 
-// Of a message, but for the last part in it.
-constexpr size_t kMessageBytes = size_t{64} << 10;
-// Messages that the target has not confirmed. Few, because changes wait behind pieces.
-constexpr size_t kWindow = 8;
-constexpr size_t kWindowBytes = size_t{256} << 10;
-// Of a slot that is served. It is a single record for the target.
-constexpr size_t kMostPieceBytes = size_t{8} << 20;
 // With fewer changes left a slot is handed off, as clients wait for the rest.
 constexpr size_t kFewChanges = 256;
 constexpr size_t kFewChangeBytes = size_t{64} << 10;
@@ -160,6 +153,7 @@ void SlotDepartures::Advance(const ClusterView& view, bool leased, Instant now) 
   NoteChanges();
   BoundChanges(now);
   GiveUpSilent(now);
+  PayDebt(now);
   Choose(view, now);
   // Changes come first, as their slots are about to leave.
   for (const bool changes : {true, false}) {
@@ -240,7 +234,9 @@ void SlotDepartures::Choose(const ClusterView& view, Instant now) {
     const SlotLedger::Entry entry = *ledger.Find(slot);
     found->second.to = entry.peer;
     found->second.number = entry.number;
-    found->second.empty = IsEmpty(slot);
+    // A target without a log takes no pieces, so the slot's requests stay behind.
+    found->second.empty =
+        IsEmpty(slot) && (!copy_->requests().Has(slot) || !Judge(view, entry.peer).has_slots);
   }
   // Those that wait for a lost shard may be many, so they are not looked at each time.
   const auto before = std::make_pair(departures_.size(), ledger.leaving().size());
@@ -307,9 +303,9 @@ bool SlotDepartures::MayBegin(const ClusterView& view, const ShardId& to, Instan
 }
 
 bool SlotDepartures::IsEmpty(SlotId slot) {
-  StateMachine::Pieces pieces = copy_->Copy(slot);
-  const absl::StatusOr<std::string> first = copy_->NextOf(pieces);
-  return first.ok() && first->empty();
+  SlotPieces pieces = copy_->Copy(slot);
+  const absl::StatusOr<SlotPiece> first = copy_->NextOf(pieces);
+  return first.ok() && (first->data.empty() || first->of_requests);
 }
 
 // Only a copy shows whether a slot is empty, so this looks into a few, and goes on later.
@@ -325,65 +321,6 @@ std::optional<SlotId> SlotDepartures::NextEmpty(const ClusterView& view, Instant
     ++look_from_.value;
   }
   return std::nullopt;
-}
-
-bool SlotDepartures::HasRoom(const Peer& peer) {
-  return peer.under_way.size() < kWindow && peer.bytes_under_way + peer.next_bytes < kWindowBytes;
-}
-
-void SlotDepartures::Add(Peer& peer, PartsMessage::Part part) {
-  peer.next_bytes += part.data.size() + sizeof(part);
-  peer.next.parts.push_back(std::move(part));
-  if (peer.next_bytes >= kMessageBytes) Flush(peer);
-}
-
-void SlotDepartures::Flush(Peer& peer) {
-  if (peer.next.parts.empty()) return;
-  ++peer.sent;
-  peer.under_way.push_back(peer.next_bytes);
-  peer.bytes_under_way += std::exchange(peer.next_bytes, 0);
-  effects_->send.emplace_back(peer.link, std::exchange(peer.next, {}));
-}
-
-void SlotDepartures::SendChanges(SlotId slot, Departure& departure, Peer& peer) {
-  while (!departure.changes.empty() && HasRoom(peer)) {
-    const RecordPtr& change = departure.changes.front();
-    if (!records_->IsSafe(change->at.offset)) return;
-    Add(peer, {slot, departure.number, 0, departure.at, change->at, change->data});
-    departure.at = change->at;
-    departure.bytes += change->data.size();
-    departure.change_bytes -= change->Bytes();
-    departure.changes.pop_front();
-  }
-}
-
-void SlotDepartures::SendPieces(SlotId slot, Departure& departure, Peer& peer) {
-  if (departure.at == Position()) {
-    if (!HasRoom(peer)) return;
-    departure.at = copy_->log().end();
-    departure.begun_with = peer.sent + 1;
-    departure.pieces = copy_->Copy(slot);
-  }
-  while (departure.pieces && HasRoom(peer)) {
-    absl::StatusOr<std::string> piece = copy_->NextOf(departure.pieces);
-    if (!piece.ok()) return;
-    if (piece->empty()) {
-      departure.pieces = nullptr;
-      departure.measured = true;
-      window_.OnCopied(departure.bytes);
-    } else if (piece->size() > kMostPieceBytes && copy_->ledger().leaving().contains(slot)) {
-      return Stay(slot);
-    } else {
-      departure.bytes += piece->size();
-      Add(peer, {slot, departure.number, ++departure.sent, {}, departure.at, *std::move(piece)});
-    }
-  }
-  if (departure.pieces || !HasRoom(peer)) return;
-  // The copy may have changes in it that a failover takes back.
-  if (!records_->IsSafe(departure.at.offset)) return;
-  departure.step = Departure::Step::kFollows;
-  departure.whole_with = peer.sent + 1;
-  Add(peer, {slot, departure.number, departure.sent + 1, {}, departure.at, ""});
 }
 
 void SlotDepartures::Stay(SlotId slot) {
@@ -448,7 +385,9 @@ void SlotDepartures::Offer(SlotId slot, Departure& departure, const ClusterView&
   departure.complete = complete;
   peer->asked = true;
   const Position at = stage == Stage::kComplete ? departure.at : Position();
-  effects_->send.emplace_back(peer->link, OfferMessage{slot, departure.number, stage, at});
+  const Watermarks marks =
+      stage == Stage::kEmpty ? copy_->requests().MarksCovering(slot) : Watermarks();
+  effects_->send.emplace_back(peer->link, OfferMessage{slot, departure.number, stage, at, marks});
 }
 
 void SlotDepartures::OnHas(LinkId link, const HasMessage& has) {

@@ -44,6 +44,8 @@ class SlotDepartures {
         patience_(absl::Seconds(2) + 3 * copy_timeout),
         noted_(copy->log().end().offset) {}
 
+  // In bytes a second, for the pieces of slots that are still served. Zero: no limit.
+  void LimitRate(uint64_t rate) { rate_ = rate; }
   void Advance(const ClusterView& view, bool leased, Instant now);
   void OnLinkUp(LinkId link);
   void OnLinkDown(LinkId link);
@@ -89,7 +91,7 @@ class SlotDepartures {
       kFollows,  // That was sent. The changes since come after it.
     } step = Step::kAsks;
     Position at;  // The target gets everything up to here. Zero: nothing yet.
-    StateMachine::Pieces pieces;
+    std::optional<SlotPieces> pieces;
     uint64_t sent = 0;  // Pieces.
     uint64_t bytes = 0;
     bool measured = false;  // All pieces are in `bytes`.
@@ -133,7 +135,11 @@ class SlotDepartures {
   bool MayBegin(const ClusterView& view, const ShardId& to, Instant now);
   // Of the slots that are to go to shards without slots, one without data.
   std::optional<SlotId> NextEmpty(const ClusterView& view, Instant now);
+  // Whether the state machine has nothing in the slot.
   bool IsEmpty(SlotId slot);
+  // slot_departures_parts.cc
+  void PayDebt(Instant now);
+  bool MaySendPiece(SlotId slot, const Peer& peer) const;
   void SendChanges(SlotId slot, Departure& departure, Peer& peer);
   void SendPieces(SlotId slot, Departure& departure, Peer& peer);
   void Add(Peer& peer, PartsMessage::Part part);
@@ -189,6 +195,9 @@ class SlotDepartures {
   std::map<SlotId, Departure> departures_;
   mutable OwnedSlots owned_;
   MoveWindow window_;
+  uint64_t rate_ = 0;
+  double debt_ = 0;  // Bytes that were sent ahead of the rate.
+  Instant paid_at_ = Instant::InfinitePast();
   bool lost_link_ = false;  // Since slots were chosen last.
   std::map<SlotId, Recall> recalls_;
   uint64_t rounds_ = 0;  // Of all recalls.

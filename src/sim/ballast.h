@@ -29,6 +29,8 @@ class WithBallast : public StateMachine {
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
     return machine_->Read(slot, query);
   }
+  absl::Time NextWake(SlotId slot) override { return machine_->NextWake(slot); }
+  absl::Status Wake(const Change& record) override { return machine_->Wake(record); }
   Pieces Copy(SlotId slot) override;
   absl::Status Restore(const Change& piece, bool first) override;
 

@@ -19,32 +19,35 @@ bool MachineOnDisk::RollBack() {
   if (!snapshot_) return false;
   journal_ = *snapshot_;
   durable_ = journal_.size();
-  log_.clear();
+  log_ = Log();
+  requests_ = requests_of_snapshot_;
   Replay();
   return true;
 }
 
-void MachineOnDisk::AppendEntry(uint64_t index, std::string_view entry) {
-  log_.emplace_back(index, entry);
+void MachineOnDisk::Log::AppendEntry(uint64_t index, std::string_view entry) {
+  entries_.emplace_back(index, entry);
 }
 
-void MachineOnDisk::TrimEntries(uint64_t index) {
-  while (!log_.empty() && log_.front().first <= index) log_.pop_front();
+void MachineOnDisk::Log::TrimEntries(uint64_t index) {
+  while (!entries_.empty() && entries_.front().first <= index) entries_.pop_front();
 }
 
-std::vector<std::string> MachineOnDisk::LoadEntries() {
+std::vector<std::string> MachineOnDisk::Log::LoadEntries() {
   std::vector<std::string> entries;
-  for (const auto& [index, entry] : log_) entries.push_back(entry);
+  for (const auto& [index, entry] : entries_) entries.push_back(entry);
   return entries;
 }
 
 void MachineOnDisk::Replay() {
   machine_ = make_();
   for (const Entry& entry : journal_) {
-    const Change change = {entry.slot, entry.data, entry.bookmark};
+    const Change change = {entry.slot, entry.data, entry.bookmark, entry.time};
     // The service has heard the results already.
     if (entry.kind == Entry::Kind::kRecord) {
       (void)machine_->Apply(change);
+    } else if (entry.kind == Entry::Kind::kWake) {
+      (void)machine_->Wake(change);
     } else if (entry.kind == Entry::Kind::kFirstPiece || entry.kind == Entry::Kind::kPiece) {
       (void)machine_->Restore(change, entry.kind == Entry::Kind::kFirstPiece);
     }
@@ -52,13 +55,20 @@ void MachineOnDisk::Replay() {
 }
 
 void MachineOnDisk::Note(Entry::Kind kind, const Change& change) {
-  journal_.push_back({kind, change.slot, std::string(change.data), std::string(change.bookmark)});
+  journal_.push_back(
+      {kind, change.slot, std::string(change.data), std::string(change.bookmark), change.time});
 }
 
 absl::StatusOr<std::string> MachineOnDisk::Apply(const Change& record) {
   used_.Add(record.slot);
   Note(Entry::Kind::kRecord, record);
   return machine_->Apply(record);
+}
+
+absl::Status MachineOnDisk::Wake(const Change& record) {
+  used_.Add(record.slot);
+  Note(Entry::Kind::kWake, record);
+  return machine_->Wake(record);
 }
 
 absl::StatusOr<std::string> MachineOnDisk::Read(SlotId slot, std::string_view query) {

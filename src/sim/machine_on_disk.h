@@ -23,7 +23,7 @@ namespace clusterkit::sim {
 // Keeps a journal of the changes to a state machine in memory, each with its bookmark. The disk
 // promises no more than StateMachine::Sync() asks for: a restart may lose the end of the journal,
 // back to the last sync that was completed.
-class MachineOnDisk : public StateMachine, private LogStore {
+class MachineOnDisk : public StateMachine {
  public:
   // `make` returns a state machine without data. `keeps_log`: the disk has a LogStore.
   explicit MachineOnDisk(std::function<std::unique_ptr<StateMachine>()> make,
@@ -34,7 +34,10 @@ class MachineOnDisk : public StateMachine, private LogStore {
   void Restart(Rng& rng);
   // Keeps an image of the disk; and brings the image back, while no process runs. False: there is
   // none.
-  void TakeSnapshot() { snapshot_ = journal_; }
+  void TakeSnapshot() {
+    snapshot_ = journal_;
+    requests_of_snapshot_ = requests_;
+  }
   bool RollBack();
 
   absl::StatusOr<std::string> Apply(const Change& record) override;
@@ -43,27 +46,37 @@ class MachineOnDisk : public StateMachine, private LogStore {
   absl::Status Restore(const Change& piece, bool first) override;
   std::string Bookmark() override;
   Wait Sync(std::string_view bookmark) override;
-  LogStore* log_store() override { return keeps_log_ ? this : nullptr; }
+  LogStore* log_store() override { return keeps_log_ ? &log_ : nullptr; }
+  LogStore* request_store() override { return &requests_; }
+  absl::Time NextWake(SlotId slot) override { return machine_->NextWake(slot); }
+  absl::Status Wake(const Change& record) override;
 
  private:
+  // A restart takes no entry back, so the service meets entries that are ahead of its data.
+  class Log final : public LogStore {
+   public:
+    void AppendEntry(uint64_t index, std::string_view entry) override;
+    void TrimEntries(uint64_t index) override;
+    std::vector<std::string> LoadEntries() override;
+
+   private:
+    std::deque<std::pair<uint64_t, std::string>> entries_;
+  };
   struct Entry {
-    enum class Kind : uint8_t { kRecord, kFirstPiece, kPiece, kEmptySlots, kSync } kind;
+    enum class Kind : uint8_t { kRecord, kWake, kFirstPiece, kPiece, kEmptySlots, kSync } kind;
     SlotId slot;
     std::string data, bookmark;
+    absl::Time time;
   };
   void Note(Entry::Kind kind, const Change& change);
   void Replay();
-  void AppendEntry(uint64_t index, std::string_view entry) override;
-  void TrimEntries(uint64_t index) override;
-  std::vector<std::string> LoadEntries() override;
 
   const std::function<std::unique_ptr<StateMachine>()> make_;
   std::unique_ptr<StateMachine> machine_;
   std::vector<Entry> journal_;
   std::optional<std::vector<Entry>> snapshot_;
   const bool keeps_log_;
-  // A restart takes none of these back, so the service meets entries that it has not applied.
-  std::deque<std::pair<uint64_t, std::string>> log_;
+  Log log_, requests_, requests_of_snapshot_;
   size_t durable_ = 0;  // So many entries survive a restart.
   SlotSet used_;        // The other slots have never had data.
 };

@@ -44,6 +44,9 @@ class FaultyMachine : public StateMachine {
   std::string Bookmark() override { return machine_->Bookmark(); }
   Wait Sync(std::string_view bookmark) override;
   LogStore* log_store() override { return machine_->log_store(); }
+  LogStore* request_store() override { return machine_->request_store(); }
+  absl::Time NextWake(SlotId slot) override { return machine_->NextWake(slot); }
+  absl::Status Wake(const Change& record) override { return machine_->Wake(record); }
 
  private:
   void Spend();

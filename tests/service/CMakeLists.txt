@@ -2,11 +2,15 @@
 clusterkit_test(service_unit_test LABEL unit
   SOURCES catching_up_test.cc commit_watch_test.cc copies_on_disk_test.cc copies_test.cc
           formats_test.cc founding_test.cc going_back_test.cc moves_between_test.cc moves_test.cc
-          moves_of_many_test.cc service_test.cc
+          moves_of_many_test.cc repeats_test.cc service_test.cc
   LINK clusterkit::service)
 
 clusterkit_test(service_sim_test LABEL sim
   SOURCES bad_days_test.cc difference_test.cc lost_shard_test.cc seeds_test.cc
+  LINK clusterkit::sim)
+
+clusterkit_test(time_and_restore_test LABEL sim
+  SOURCES time_and_restore_test.cc
   LINK clusterkit::sim)
 
 # With sockets, on ports that are free.

@@ -108,10 +108,10 @@ TEST_CASE("Writes to a slot wait when a replica has deferred too many of them") 
   for (int i = 0; i < 30; ++i) leader.Write(5, std::string(50000, 'x'));
   Connect(replica, leader);
   TalkOnce(leader, replica);
-  leader.Write(5, std::string(900, 'y'));
+  leader.Write(5, std::string(950 - sizeof(Record), 'y'));
   TalkOnce(leader, replica);
   CHECK_FALSE(leader.feed->Holds(SlotId{5}));
-  leader.Write(5, std::string(900, 'y'));
+  leader.Write(5, std::string(950 - sizeof(Record), 'y'));
   TalkOnce(leader, replica);
   CHECK(leader.feed->Holds(SlotId{5}));
   CHECK_FALSE(leader.feed->Holds(SlotId{6}));

@@ -51,9 +51,9 @@ TEST_CASE("A later bookmark is refused by its version, and a damaged one is name
     CHECK_FALSE(copy.copy.clearing());
     return copy.copy.bookmark_status();
   };
-  const absl::Status later = open("\x00\x00\x02\x00\x00 anything"s);
+  const absl::Status later = open("\x00\x00\x03\x00\x00 anything"s);
   CHECK(absl::IsFailedPrecondition(later));
-  CHECK(later.ToString().find("version 2") != std::string::npos);
+  CHECK(later.ToString().find("version 3") != std::string::npos);
   CHECK(absl::IsDataLoss(open(good + "x")));
   for (size_t size = 1; size < good.size(); ++size) {
     CHECK(absl::IsDataLoss(open(good.substr(0, size))));

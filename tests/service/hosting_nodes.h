@@ -75,6 +75,7 @@ class Opened final : public StateMachine {
   std::string Bookmark() override { return disk_->Bookmark(); }
   Wait Sync(std::string_view bookmark) override { return disk_->Sync(bookmark); }
   LogStore* log_store() override { return disk_->log_store(); }
+  LogStore* request_store() override { return disk_->request_store(); }
 
  private:
   const std::shared_ptr<StateMachine> disk_;

@@ -13,12 +13,30 @@
 
 namespace clusterkit {
 
+struct TextLog final : LogStore {
+  std::vector<std::pair<uint64_t, std::string>> entries;
+
+  void AppendEntry(uint64_t index, std::string_view entry) override {
+    entries.emplace_back(index, entry);
+  }
+  void TrimEntries(uint64_t index) override {
+    std::erase_if(entries, [index](const auto& entry) { return entry.first <= index; });
+  }
+  std::vector<std::string> LoadEntries() override {
+    std::vector<std::string> all;
+    for (const auto& [index, entry] : entries) all.push_back(entry);
+    return all;
+  }
+};
+
 struct TextMachine : StateMachine, LogStore {
   std::map<uint16_t, std::string> texts;
   bool on_disk = false;
   std::string bookmark;
   bool keeps_log = false;
   std::vector<std::pair<uint64_t, std::string>> log;
+  bool keeps_requests = true;
+  TextLog requests;
   int applied = 0, copied = 0, restored = 0;
   size_t given = 0;  // Bytes, by copies.
   bool broken = false;
@@ -62,6 +80,7 @@ struct TextMachine : StateMachine, LogStore {
     };
   }
   LogStore* log_store() override { return keeps_log ? this : nullptr; }
+  LogStore* request_store() override { return keeps_requests ? &requests : nullptr; }
   void AppendEntry(uint64_t index, std::string_view entry) override {
     log.emplace_back(index, entry);
   }

@@ -19,6 +19,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "clusterkit/service/state_machine.h"
 #include "clusterkit/slot.h"
 
@@ -45,6 +46,8 @@ class SlotData {
       absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const = 0;
   virtual void Put(std::string_view key, std::string_view value) = 0;
   virtual void Delete(std::string_view key) = 0;
+  // Of the record that is executed; see StateMachine::Change::time. The Unix epoch in a query.
+  virtual absl::Time time() const { return absl::UnixEpoch(); }
 };
 
 struct RocksOptions {
@@ -58,6 +61,9 @@ struct RocksOptions {
   std::function<void(::rocksdb::Options&)> configure = {};
   // Hears that a damaged database was set aside. Called within Open(). May be null.
   std::function<void(const absl::Status&)> on_notice = {};
+  // For data that expires: see StateMachine::NextWake and Wake. Set both, or neither.
+  std::function<absl::Time(const SlotData& data)> next_wake = {};
+  std::function<void(SlotData& data)> wake = {};
 };
 
 // All calls come on the thread of the service. RocksDB is written on the thread that waits for a

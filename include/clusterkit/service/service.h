@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -51,6 +52,34 @@ struct Outcome {
   friend bool operator==(const Outcome&, const Outcome&) = default;
 };
 
+// Names a write, so that its repeats count once. clusterkit::Client fills this in by itself.
+struct RequestId {
+  uint64_t client = 0;  // Random, and not zero. A client that restarts draws another one.
+  uint64_t number = 0;  // Each write of the client has a greater one.
+  // The client repeats no write with a lower number. At most `number`; it may rise between repeats.
+  uint64_t answered_below = 0;
+  // About what Service::time() said when the write was first sent. The same in each repeat.
+  absl::Time since = absl::UnixEpoch();
+};
+
+// What became of one attempt of Service::WriteOnce.
+struct Receipt {
+  Outcome outcome;
+  // Set if the attempt was refused for its RequestId::since: the shard has forgotten writes of that
+  // age, or the time is more than a minute ahead. If no earlier attempt may have been executed,
+  // send the write again with this time. Otherwise nobody can tell any more whether it was
+  // executed.
+  std::optional<absl::Time> use_since = std::nullopt;
+};
+
+// The data with which a new cluster begins. See docs/backup.md.
+struct InitialData {
+  uint64_t id = 0;  // Of the backup. Zero: there is none.
+  // The pieces that Service::Snapshot gave for a slot. Called on the loop's thread. After an error
+  // the slot is asked for again.
+  std::function<StateMachine::Pieces(SlotId)> pieces = {};
+};
+
 // For a service with many shards. See docs/placement.md.
 struct PlacementOptions {
   static constexpr int kMaxShards = 512;
@@ -87,6 +116,13 @@ struct ServiceOptions {
   // With many shards. The limits for waiting requests then hold for each shard, and the shards
   // share `max_log_bytes`, down to 4 MiB each.
   PlacementOptions placement = {};
+  // Each shard remembers the answers of WriteOnce() for so long, and in about so much memory. A
+  // write takes some 250 bytes and its answer, until its client's next write to that slot.
+  absl::Duration remember_writes = absl::Minutes(10);
+  size_t max_remembered_bytes = size_t{64} << 20;
+  // The shards of a founding take this data before they serve. A cluster that was founded without
+  // it never does. All founders need the same, until their shards have it.
+  InitialData initial_data = {};
 };
 
 // Lives on the thread of the node's loop, as the state machine does.
@@ -101,6 +137,8 @@ class Service : public Observer {
   static constexpr char kFounder[] = "founder";
   // In the metadata of a node with seeds, until it has its place: what it tells other such nodes.
   static constexpr char kSeeking[] = "seeking";
+  // In the metadata of a node with ServiceOptions::initial_data: its id.
+  static constexpr char kInitialData[] = "initial-data";
 
   struct Ports {
     // Between the copies of a shard, so not that of the node. Not owned, and outlives this.
@@ -113,6 +151,8 @@ class Service : public Observer {
     // Null: this thread waits for the disk.
     std::function<void(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then)>
         run_aside = {};
+    // For StateMachine::Change::time. It may jump. Null: the time of records stands still.
+    std::function<absl::Time()> wall_clock = {};
   };
 
   // Where a node looks for its cluster, and with whom it founds one if there is none.
@@ -190,6 +230,18 @@ class Service : public Observer {
   void Write(SlotId slot, std::string record, Safety safety, Done done);
   // Asks the state machine. The answer shows all writes that were acknowledged before the request.
   void Read(SlotId slot, std::string query, Safety safety, Done done);
+  // As Write(), but a repeat with the same `id` is not executed, and gets the first answer: also at
+  // another node after a failover, a restart, a move of the slot or a restore. Refused in a cluster
+  // without a record, and for an `id` that breaks its rules.
+  void WriteOnce(SlotId slot, std::string record, Safety safety, const RequestId& id,
+                 absl::AnyInvocable<void(Receipt)> done);
+  // What Ports::wall_clock says, or else the Unix epoch.
+  absl::Time time() const;
+
+  // A safe read of a whole slot, for InitialData. With kDone, `pieces` gives the data as it was at
+  // one moment, and the answers that WriteOnce() remembers. Use it on this thread. It returns
+  // Aborted when the copy has left this node, and OutOfRange for a piece of more than 8 MiB.
+  void Snapshot(SlotId slot, absl::AnyInvocable<void(Outcome, StateMachine::Pieces pieces)> done);
 
   // Moves slots with their data to another shard, whose primary is `to`. Clients notice nothing but
   // a short wait: at any moment one of the two shards serves a slot, and the data goes ahead. The

@@ -12,6 +12,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
 
@@ -47,13 +48,18 @@ class StateMachine {
     std::string_view data;
     // For data on disk; see Bookmark().
     std::string_view bookmark;
+    // Of a record: the wall clock of the leader that wrote it, in whole microseconds. It is the
+    // same at each copy, and never goes back from one record of a slot to the next. The Unix epoch
+    // in a cluster without a record (Options::allow_record), and for pieces.
+    absl::Time time = absl::UnixEpoch();
   };
 
   virtual ~StateMachine() = default;
 
   // Executes a record, and answers who wrote it. Each copy of the data gets the same records in the
   // same order. So the result must follow from the data of this slot and from the record alone: not
-  // from a clock, a random number, the order of a hash table, or another slot.
+  // from a clock other than `record.time`, a random number, the order of a hash table, or another
+  // slot.
   virtual absl::StatusOr<std::string> Apply(const Change& record) = 0;
 
   // Answers a question without changing anything.
@@ -69,6 +75,16 @@ class StateMachine {
   // Adds a piece from Copy() of another node to a slot. `first`: nothing that the slot had before
   // stays. An empty first piece: the slot has no data.
   virtual absl::Status Restore(const Change& piece, bool first) = 0;
+
+  // --- For data that expires -------------------------------------------------------------------
+  // When the slot is to be woken next, as follows from its data. The leader asks after each change
+  // of a slot, and once for each slot when it begins to lead.
+  virtual absl::Time NextWake(SlotId /*slot*/) { return absl::InfiniteFuture(); }
+  // Does all that is due at `record.time`, which is NextWake() or later. This is a record without
+  // data, so each copy gets it, in order, and the rules of Apply() hold. It comes before any later
+  // request for the slot, and otherwise within about Service::kTick. Only a cluster with a record
+  // wakes slots.
+  virtual absl::Status Wake(const Change& /*record*/) { return absl::OkStatus(); }
 
   // --- For data on disk ------------------------------------------------------------------------
   // Save the bookmark of each change together with the change, so that a crash leaves both or
@@ -93,6 +109,9 @@ class StateMachine {
   virtual bool Throttled() { return false; }
   // Null: no log is kept on disk. The result lives as long as the state machine.
   virtual LogStore* log_store() { return nullptr; }
+  // A second LogStore, for the answers that Service::WriteOnce remembers. Without it a copy that
+  // has restarted cannot tell whether it has executed a write from before, and refuses its repeats.
+  virtual LogStore* request_store() { return nullptr; }
 
   // --- For a process with many shards ----------------------------------------------------------
   // Roughly how much data there is, so that shards are spread by their size. Called once a second.

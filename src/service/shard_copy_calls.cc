@@ -1,0 +1,106 @@
+// How a change or a piece reaches the state machine of a copy, and its table of requests.
+
+#include <algorithm>
+#include <list>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "service/shard_copy.h"
+#include "service/wall_time.h"
+
+namespace clusterkit {
+namespace {
+
+// A snapshot in the list of its copy.
+class Loan {
+ public:
+  Loan(const std::shared_ptr<std::list<SlotPieces>>& lent, SlotPieces pieces)
+      : lent_(lent), pieces_(lent->insert(lent->end(), std::move(pieces))) {}
+  Loan(const Loan&) = delete;
+  Loan& operator=(const Loan&) = delete;
+  ~Loan() {
+    if (const auto lent = lent_.lock()) lent->erase(pieces_);
+  }
+
+  absl::StatusOr<std::string> Next() {
+    if (lent_.expired()) return absl::AbortedError("the copy of this slot has left the node");
+    CLUSTERKIT_ASSIGN_OR_RETURN(SlotPiece piece, pieces_->Next());
+    if (piece.data.size() > kMostPieceBytes) {
+      return absl::OutOfRangeError(absl::StrCat(
+          "StateMachine::Copy has given a piece of ", piece.data.size(), " bytes, and ",
+          kMostPieceBytes, " can be restored at most: have it give smaller pieces"));
+    }
+    if (!piece.data.empty()) piece.data += piece.of_requests ? kEndsRequests : kEndsData;
+    return std::move(piece.data);
+  }
+
+ private:
+  const std::weak_ptr<std::list<SlotPieces>> lent_;
+  const std::list<SlotPieces>::iterator pieces_;
+};
+
+}  // namespace
+
+StateMachine::Pieces ShardCopy::Lend(SlotId slot) {
+  return [loan = std::make_unique<Loan>(lent_, Copy(slot))] { return loan->Next(); };
+}
+
+absl::StatusOr<std::string> ShardCopy::Carry(SlotId slot, const Call& call, uint32_t complete) {
+  constexpr size_t kBytesOfCall = 32;
+  unsynced_ += call.data.size() + kBytesOfCall;
+  unasked_.Add(slot);
+  if (call.kind == Call::Kind::kApply) {
+    absl::StatusOr<std::string> answer = CarryChange(slot, call, complete);
+    Remember(answer.status());
+    return answer;
+  }
+  Remember(CarryPiece(slot, call, complete));
+  if (!health_.ok()) return health_;
+  return std::string();
+}
+
+absl::StatusOr<std::string> ShardCopy::CarryChange(SlotId slot, const Call& call,
+                                                   uint32_t complete) {
+  const RequestKey& key = call.header.request;
+  const bool has_id = key.client != 0;
+  requests_.Expect(key);
+  const std::string bookmark = Bookmark(complete, has_id ? 1 : 0);
+  const StateMachine::Change change = {slot, call.data, bookmark, TimeOf(call.header.time)};
+  std::string answer;
+  if (call.header.form == RecordHeader::Form::kWake) {
+    CLUSTERKIT_RETURN_IF_ERROR(machine_->Wake(change));
+  } else {
+    CLUSTERKIT_ASSIGN_OR_RETURN(answer, machine_->Apply(change));
+  }
+  if (!has_id) return answer;
+  requests_.Add(slot, key, answer);
+  if (journal_.keeps()) journal_.Append(slot, RequestTable::PieceOf(key, answer));
+  journal_.Rewrite(requests_);
+  return answer;
+}
+
+absl::Status ShardCopy::CarryPiece(SlotId slot, const Call& call, uint32_t complete) {
+  const bool first = call.kind == Call::Kind::kReplace;
+  const bool of_requests = call.header.form == RecordHeader::Form::kRequests;
+  if (first) {
+    requests_.Clear(slot);
+    journal_.Clear(slot);
+  }
+  if (of_requests) {
+    // Whatever a malformed piece has held is as good as forgotten.
+    if (!requests_.Restore(slot, call.data)) {
+      requests_.Lose(std::min(requests_.marks().time + kMostLeadMicros, kLatestTime));
+    } else if (requests_.Has(slot)) {
+      journal_.Append(slot, call.data);
+      journal_.Rewrite(requests_);
+    }
+    if (!first) return absl::OkStatus();
+  }
+  const std::string bookmark = Bookmark(complete);
+  return machine_->Restore({slot, of_requests ? std::string_view() : call.data, bookmark}, first);
+}
+
+}  // namespace clusterkit
