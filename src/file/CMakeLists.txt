@@ -1,6 +1,9 @@
-# State stores: a file in Redis's nodes.conf format, and memory.
+# State stores: a file in Redis's nodes.conf format, and memory. Backups.
 clusterkit_library(file
   SOURCES
+    backup_format.cc
+    backup_reader.cc
+    backup_writer.cc
     checksum.cc
     file_state_store.cc
     files.cc

@@ -22,10 +22,27 @@ constexpr std::array<uint64_t, 256> MakeTable() {
 
 constexpr std::array<uint64_t, 256> kTable = MakeTable();
 
+// Table n tells what a byte adds when n more bytes follow, so that eight bytes take one step.
+constexpr auto kStrides = [] {
+  std::array<std::array<uint64_t, 256>, 8> tables{kTable};
+  for (size_t n = 1; n < tables.size(); ++n) {
+    for (size_t byte = 0; byte < 256; ++byte)
+      tables[n][byte] = kTable[tables[n - 1][byte] & 0xff] ^ (tables[n - 1][byte] >> 8);
+  }
+  return tables;
+}();
+
 }  // namespace
 
 uint64_t Checksum(std::string_view bytes) {
   uint64_t crc = ~uint64_t{0};
+  for (; bytes.size() >= 8; bytes.remove_prefix(8)) {
+    uint64_t next = 0;
+#pragma GCC unroll 8
+    for (size_t n = 0; n < 8; ++n)
+      next ^= kStrides[7 - n][((crc >> (8 * n)) ^ static_cast<uint8_t>(bytes[n])) & 0xff];
+    crc = next;
+  }
   for (char c : bytes) crc = kTable[(crc ^ static_cast<uint8_t>(c)) & 0xff] ^ (crc >> 8);
   return ~crc;
 }

@@ -33,6 +33,7 @@ constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION].
   --no-record          keep the rules of release 0.1, so that the cluster can go back to it
   --node-timeout=TIME  a node that is silent for so long is replaced (15s; at 127.0.0.1 1s)
   --open-bus           trust every machine that reaches this one
+  --restore=DIR        found a new cluster from this backup; a member of a cluster ignores it
   --help               print this)";
 
 bool ParsePort(absl::string_view text, uint16_t& port) {
@@ -85,8 +86,9 @@ const char* TakePlacement(absl::string_view name, absl::string_view value,
 
 bool TakesValue(absl::string_view name) {
   return name == "--copies" || name == "--copies-port" || name == "--directory" ||
-         name == "--listen" || name == "--node-timeout" || name == "--seeds" ||
-         name == "--expect" || name == "--zone" || name == "--cluster-name" || IsForPlacement(name);
+         name == "--listen" || name == "--restore" || name == "--node-timeout" ||
+         name == "--seeds" || name == "--expect" || name == "--zone" || name == "--cluster-name" ||
+         IsForPlacement(name);
 }
 
 // Returns what the option needs instead of this value, or null if the value is good.
@@ -117,8 +119,8 @@ const char* TakeOption(absl::string_view name, absl::string_view value, ServerOp
     const bool good = absl::ParseDuration(value, &options.node.node_timeout);
     return good ? nullptr : "a time with its unit, such as 2s or 2000ms";
   }
-  if (name == "--directory") {
-    options.directory = std::string(value);
+  if (name == "--directory" || name == "--restore") {
+    (name == "--restore" ? options.restore : options.directory) = std::string(value);
     return value.empty() ? "a path" : nullptr;
   }
   options.listen_host = std::string(value);

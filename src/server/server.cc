@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "clusterkit/event.h"
 #include "clusterkit/file/file_state_store.h"
@@ -19,6 +20,7 @@
 #include "server/disk_threads.h"
 #include "server/founders.h"
 #include "server/line_clients.h"
+#include "server/restore.h"
 #include "server/seeds.h"
 
 namespace clusterkit {
@@ -90,12 +92,13 @@ class Server::Impl : public Observer {
                       return loop_.RunBlocking(std::move(work), std::move(then));
                     }
                     disk_threads_.Run(std::move(work), std::move(then));
-                  }}) {}
+                  },
+                  [] { return absl::Now(); }}) {}
 
   absl::Status Start(Peers peers) {
     auto& [founders, seeds] = peers;
     const std::string listen_host = options_.listen_host.value_or(options_.host);
-    const std::string path = absl::StrCat(options_.directory, "/nodes-", options_.port, ".conf");
+    const std::string path = StatePathOf(options_);
     CLUSTERKIT_ASSIGN_OR_RETURN(store_, FileStateStore::Open(path, [this](auto work, auto then) {
                                   loop_.RunBlocking(std::move(work), std::move(then));
                                 }));
@@ -281,8 +284,11 @@ Server::~Server() = default;
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
                                                       StateMachine* machine) {
+  const bool has_data = !options.restore.empty() && !machine->Bookmark().empty();
+  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
+                              WithRestore(WithNotices(options), has_data));
   CLUSTERKIT_ASSIGN_OR_RETURN(Peers peers, PeersOf(options));
-  auto impl = std::make_unique<Impl>(options, machine);
+  auto impl = std::make_unique<Impl>(whole, machine);
   CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }
@@ -291,6 +297,8 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
                                                       StateMachines& machines) {
   CLUSTERKIT_ASSIGN_OR_RETURN(Peers peers, PeersOf(options));
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored, machines.Stored());
+  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
+                              WithRestore(WithNotices(options), !stored.empty()));
   const bool had_many = !std::ranges::all_of(stored, &ShardId::IsZero);
   if (had_many && !peers.seeds) {
     return absl::FailedPreconditionError(
@@ -298,12 +306,12 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
   }
   std::unique_ptr<Impl> impl;
   if (peers.seeds && (had_many || stored.empty())) {
-    impl = std::make_unique<Impl>(options, machines);
+    impl = std::make_unique<Impl>(whole, machines);
   } else {
     CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<StateMachine> owned, machines.Open(ShardId()));
     StateMachine* machine = owned.get();
     if (machine == nullptr) return absl::InternalError("StateMachines::Open has returned null");
-    impl = std::make_unique<Impl>(options, machine, std::move(owned));
+    impl = std::make_unique<Impl>(whole, machine, std::move(owned));
   }
   CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
   return std::unique_ptr<Server>(new Server(std::move(impl)));

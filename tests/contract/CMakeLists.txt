@@ -10,6 +10,7 @@ clusterkit_warnings(contract_suites)
 
 clusterkit_test(contract_test LABEL contract
   SOURCES
+    backup_test.cc
     file_state_store_test.cc
     nodes_conf_damage_test.cc
     nodes_conf_test.cc

@@ -39,6 +39,7 @@ struct ServerOptions {
   //   ADDRESS [ADDRESS OF EACH FOUNDER]... [--copies=N] [--copies-port=PORT] [--directory=PATH]
   //           [--listen=HOST] [--node-timeout=TIME] [--open-bus] [--no-record]
   //           [--seeds=ADDRESS,...] [--expect=N] [--zone=NAME] [--cluster-name=NAME]
+  //           [--restore=DIR]
   // An address is HOST:PORT, or a PORT of 127.0.0.1; there `node` is Options::Loopback(). Founders
   // may be joined by commas, and a value may follow its option as the next argument.
   // InvalidArgument: the message names the bad argument, and tells the usage. Cancelled: --help was
@@ -105,6 +106,10 @@ struct ServerOptions {
   // TLS for those clients; lines of text are then refused. It admits no operator, for whom
   // `security` decides: see docs/security.md. Outlives the server; null: no TLS.
   SecureChannels* client_security = nullptr;
+  // The folder of a backup, from which this node and the other founders make a new cluster. A new
+  // node reads all of it in Server::Start, which returns the errors of BackupReader. In a cluster
+  // that exists already it has no effect. See docs/backup.md.
+  std::string restore = {};
 };
 
 // Everything lives on one thread: that which calls Start() and Run().
