@@ -15,6 +15,8 @@
 namespace clusterkit::record {
 namespace {
 
+constexpr int kShardsPerNode = 2;
+
 int64_t CountLedBy(const NodeId& host, const Content& content) {
   return std::ranges::count_if(
       content.rows, [&](const Row& row) { return row.primary == ReplicaAt(host, row.shard); });
@@ -46,7 +48,8 @@ Succession ChooseSuccessor(const Content& content, const Row& row, const std::ve
     const Report& host = *heard(HostOf(member));
     succession.final = succession.final && !replica->linked;
     const std::tuple merit(replica->synced, replica->linked, replica->history, replica->offset,
-                           !member.leaving && !host.departs, -CountLedBy(host.seat.node, content));
+                           !member.leaving && WantsPrimaries(host),
+                           -CountLedBy(host.seat.node, content));
     if (succession.best && merit <= greatest) continue;
     greatest = merit;
     succession.best = {ElectWish::Cause::kPrimaryFailed, id, host.process, replica->copy, row.term};
@@ -82,6 +85,26 @@ std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard he
   list.reserve(shards.size());
   for (auto& [id, shard] : shards) list.push_back(std::move(shard));
   return list;
+}
+
+bool WantsPrimaries(const Report& host) {
+  return !host.departs && (host.host == nullptr || !host.host->yields);
+}
+
+placement::Policy PolicyOf(const Options& options, absl::Duration replace_after,
+                           const Content& content) {
+  placement::Policy policy;
+  policy.copies = static_cast<int>(content.copies);
+  policy.min_copies = std::min(options.min_copies, policy.copies);
+  if (options.min_copies_rises && policy.min_copies > 0)
+    policy.min_copies =
+        static_cast<int>(std::clamp<uint64_t>(content.most_copies, 1, policy.min_copies));
+  policy.node_timeout = options.node_timeout;
+  policy.replace_after = std::max(replace_after, options.node_timeout);
+  // The record has room for so many replicas, also for those that moves add for a while.
+  policy.shards_per_node = content.hosted.size() <= kMaxHosted * 3 / 4 ? kShardsPerNode : 0;
+  policy.max_moves = kMostMoves;
+  return policy;
 }
 
 absl::StatusOr<std::vector<Draft::HostedShard>> FirstShards(const SlotSet& slots, size_t count,

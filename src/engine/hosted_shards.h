@@ -10,6 +10,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "clusterkit/options.h"
 #include "clusterkit/placement.h"
 #include "clusterkit/random.h"
 #include "engine/record_draft.h"
@@ -34,6 +35,13 @@ Succession ChooseSuccessor(const Content& content, const Row& row, const std::ve
 
 // The hosted shards of the record, for placement. Replicas that are leaving are left out.
 std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard heard);
+
+// Whether the host would keep a primary that it is given.
+bool WantsPrimaries(const Report& host);
+
+// What placement goes by at a controller with these options and this `replace_after`.
+placement::Policy PolicyOf(const Options& options, absl::Duration replace_after,
+                           const Content& content);
 
 // Divides `slots` into at most `count` new shards, and places these on `nodes` as placement would
 // in the end. Empty: no node has room.

@@ -79,7 +79,7 @@ auto FieldsOf(Is<ReplicaReport> auto& x) {
                   x.successors, x.elect, x.in_sync, x.taken);
 }
 auto FieldsOf(Is<HostReport> auto& x) {
-  return std::tie(x.shards, x.copies, x.weight, x.replace_after, x.paused, x.replicas);
+  return std::tie(x.shards, x.copies, x.weight, x.replace_after, x.paused, x.replicas, x.yields);
 }
 auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
 auto FieldsOf(Is<Report> auto& x) {

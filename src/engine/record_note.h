@@ -112,6 +112,7 @@ struct HostReport {
   absl::Duration replace_after;
   bool paused = false;
   std::vector<ReplicaReport> replicas;  // Ascending by shard.
+  bool yields = false;                  // The host wants no primaries.
   friend bool operator==(const HostReport&, const HostReport&) = default;
 };
 

@@ -18,6 +18,7 @@ clusterkit_library(service
     peer_links.cc
     primary_role.cc
     replies.cc
+    reporting.cc
     request_journal.cc
     request_queue.cc
     request_table.cc

@@ -15,6 +15,7 @@
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
 #include "engine/hosted_shards.h"
+#include "service/reporting.h"
 
 namespace clusterkit {
 namespace {
@@ -59,13 +60,19 @@ void HostedShards::Offer(int copies) {
              static_cast<uint64_t>(options.weight),
              options.replace_after,
              paused_,
-             {}};
+             {},
+             yields_};
   host_.node().ReportHosting(std::make_shared<record::HostReport>(*report_));
   UpdateSoon();
 }
 
 void HostedShards::Pause(bool paused) {
   paused_ = paused;
+  if (host_.started()) UpdateSoon();
+}
+
+void HostedShards::Yield(bool yields) {
+  yields_ = yields;
   if (host_.started()) UpdateSoon();
 }
 
@@ -163,9 +170,11 @@ void HostedShards::Report() {
   std::vector<record::ReplicaReport> reports;
   reports.reserve(replicas_.size());
   for (const auto& [shard, replica] : replicas_) reports.push_back(replica->report());
-  if (reports == report_->replicas && paused_ == report_->paused) return;
+  if (reports == report_->replicas && paused_ == report_->paused && yields_ == report_->yields)
+    return;
   report_->replicas = std::move(reports);
   report_->paused = paused_;
+  report_->yields = yields_;
   host_.node().ReportHosting(std::make_shared<record::HostReport>(*report_));
 }
 
@@ -279,6 +288,28 @@ std::vector<placement::Shard> HostedShards::shards() const {
   if (report_) own.host = std::make_shared<record::HostReport>(*report_);
   return record::ShardsToPlace(
       *content(), [&](const NodeId& host) { return host == view_->self().id ? &own : nullptr; });
+}
+
+void HostedShards::AddTo(ServiceReport& report) const {
+  report.many_shards = true;
+  report.yields = yields_;
+  if (content() != nullptr) {
+    const PlacementOptions& options = host_.options().placement;
+    report.policy = record::PolicyOf(host_.node().options(), options.replace_after, *content());
+    report.policy.bytes_per_second = options.bytes_per_second;
+  }
+  report.policy.paused = paused_;
+  for (placement::Shard& placed : shards()) {
+    ServiceReport::Shard& shard = report.shards.emplace_back();
+    shard.tainted = content()->Find(placed.id)->in_sync.tainted;
+    shard.placed = std::move(placed);
+    const auto replica = replicas_.find(shard.placed.id);
+    if (replica == replicas_.end()) continue;
+    Service::Status status = replica->second->service().status();
+    for (Service::Status::Replica& follower : status.replicas)
+      follower.node = record::ReplicaAt(follower.node, shard.placed.id);
+    AddLead(status, shard);
+  }
 }
 
 std::string HostedShards::Describe() const {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "clusterkit/service/report.h"
 #include "service/hosted_shard.h"
 #include "service/shard_stores.h"
 
@@ -33,6 +34,7 @@ class HostedShards {
   // Tells the cluster that this node takes replicas, of shards with so many copies.
   void Offer(int copies);
   void Pause(bool paused);
+  void Yield(bool yields);
   void Tick();
   // The cluster has one shard in each process. GiveWay() then ends this object's part, and hands
   // the links to that shard.
@@ -44,6 +46,7 @@ class HostedShards {
   Service::Status status() const;
   std::vector<placement::Shard> shards() const;
   std::string Describe() const;
+  void AddTo(ServiceReport& report) const;
 
  private:
   struct Route {
@@ -76,7 +79,7 @@ class HostedShards {
   std::set<SlotId> held_slots_;
   size_t held_bytes_ = 0;
   std::optional<record::HostReport> report_;  // As the node has it. Empty: before Offer().
-  bool paused_ = false, update_posted_ = false;
+  bool paused_ = false, yields_ = false, update_posted_ = false;
   bool wanted_coverage_ = true;  // Options::require_full_coverage before Start().
   Instant measured_at_ = Instant::InfinitePast();
   absl::Status health_;  // Of a replica that could not start.

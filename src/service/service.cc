@@ -15,6 +15,7 @@
 #include "base/status_macros.h"
 #include "service/hosted_shards.h"
 #include "service/joining.h"
+#include "service/reporting.h"
 #include "service/seed_joining.h"
 #include "service/service_host.h"
 #include "service/shard_service.h"
@@ -40,6 +41,7 @@ class Service::Impl final : private ShardControl {
   void Tick();
   void OnEvent(const Event& event);
   void Submit(Request request) {
+    if (request.pieces == nullptr) meter_.Count(request.write, request.done);  // Not for backups.
     one_ ? one_->Submit(std::move(request)) : many_->Submit(std::move(request));
   }
   template <typename Call>
@@ -49,6 +51,7 @@ class Service::Impl final : private ShardControl {
         "a service with many shards moves whole shards, by itself");
   }
   Service::Status status() const;
+  ServiceReport Report() const;
   absl::Time time() const { return host_.WallTime(); }
   HostedShards* many() { return one_ ? nullptr : &*many_; }
 
@@ -75,6 +78,7 @@ class Service::Impl final : private ShardControl {
 
   Node* node_ = nullptr;
   ServiceHost host_;
+  RequestMeter meter_{host_};
   StateMachines* machines_ = nullptr;
   std::unique_ptr<StateMachine> machine_;  // From `machines_`, for `one_`.
   absl::Status opened_;
@@ -169,6 +173,13 @@ Service::Status Service::Impl::status() const {
   return status;
 }
 
+ServiceReport Service::Impl::Report() const {
+  ServiceReport report = meter_.Report();
+  if (host_.started())
+    one_ ? AddShardsOfNodes(*node_, one_->status(), report) : many_->AddTo(report);
+  return report;
+}
+
 Service::Service(const ServiceOptions& options, StateMachine* machine, Ports ports)
     : impl_(std::make_unique<Impl>(options, machine, std::move(ports))) {}
 Service::Service(const ServiceOptions& options, StateMachines& machines, Ports ports)
@@ -194,6 +205,10 @@ absl::StatusOr<SlotSet> Service::TakeBackSlots() {
 void Service::PausePlacement(bool paused) {
   if (HostedShards* many = impl_->many()) many->Pause(paused);
 }
+void Service::YieldPrimaries(bool yields) {
+  if (HostedShards* many = impl_->many()) many->Yield(yields);
+}
+ServiceReport Service::Report() const { return impl_->Report(); }
 std::vector<placement::Shard> Service::shards() const {
   const HostedShards* many = impl_->many();
   return many != nullptr ? many->shards() : std::vector<placement::Shard>();

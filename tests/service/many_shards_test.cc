@@ -117,6 +117,46 @@ TEST_CASE("a pause of placement holds new nodes empty, and lets failovers go on"
   CHECK(fleet.Settle() == kFine);
 }
 
+TEST_CASE("a node that yields leads nothing while another can, and gets its share back") {
+  Fleet fleet({});
+  REQUIRE(fleet.Settle() == kFine);
+  const auto before = Holders(fleet, "n0");
+  fleet.service("n0").YieldPrimaries(true);
+  CHECK(fleet.Within(Seconds(2), [&] { return CountLed(fleet, "n1", "n0") == 0; }));
+  fleet.cluster.Advance(Seconds(5));
+  const auto version = [&] { return fleet.cluster.node("n1").view()->record()->version; };
+  const auto stays_still = [&] {
+    const uint64_t at = version();
+    fleet.cluster.Advance(Seconds(5));
+    return version() == at;
+  };
+  CHECK(stays_still());
+  CHECK(CountLed(fleet, "n1", "n0") == 0);
+
+  for (const Name name : {"n1", "n2"}) fleet.service(name).YieldPrimaries(true);
+  fleet.cluster.Advance(Seconds(2));
+  CHECK(stays_still());
+  CHECK(fleet.Serves());
+
+  for (const Name& name : fleet.cluster.names()) fleet.service(name).YieldPrimaries(false);
+  CHECK(fleet.Settle() == kFine);
+  CHECK(CountLed(fleet, "n1", "n0") == 2);
+  CHECK(Holders(fleet, "n0") == before);
+  CHECK(fleet.unknown == 0);
+  CHECK(fleet.CheckHistories() == absl::OkStatus());
+}
+
+TEST_CASE("a node can leave while another yields") {
+  Fleet fleet({.founders = 4, .zones = 4, .placement = {.shards = 8}});
+  REQUIRE(fleet.Settle() == kFine);
+  fleet.service("n0").YieldPrimaries(true);
+  REQUIRE(fleet.cluster.node("n3").Leave(Seconds(60)).ok());
+  CHECK(fleet.Within(Seconds(30), [&] {
+    return fleet.cluster.node("n1").view()->nodes().size() == 3 && CountLed(fleet, "n1", "n0") == 0;
+  }));
+  CHECK(fleet.CheckHistories() == absl::OkStatus());
+}
+
 TEST_CASE("a node whose syncs hang gives up its primaries") {
   Fleet fleet({});
   REQUIRE(fleet.Settle() == kFine);

@@ -125,6 +125,8 @@ struct ServiceOptions {
   InitialData initial_data = {};
 };
 
+struct ServiceReport;  // See report.h.
+
 // Lives on the thread of the node's loop, as the state machine does.
 class Service : public Observer {
  public:
@@ -272,11 +274,15 @@ class Service : public Observer {
   // nodes have all failed or were forgotten.
   absl::StatusOr<SlotSet> TakeBackSlots();
 
-  // With many shards the three functions above return FailedPrecondition, and these two apply.
+  // With many shards the three functions above return FailedPrecondition, and these apply.
   //
   // While any node that is online has paused it, the cluster begins no move and no repair.
   // Failovers go on. The pause ends with this process.
   void PausePlacement(bool paused);
+  // While this is set, the node hands its primaries over to in-sync copies on nodes that take them,
+  // and gets nothing for the sake of balance. It keeps its copies, and still leads a shard that no
+  // other node can. The setting ends with this process.
+  void YieldPrimaries(bool yields);
   // Where the shards are, ascending by id. Shard::bytes is known for the shards with a copy here.
   // Empty until the cluster is founded, and in a service with one shard.
   std::vector<placement::Shard> shards() const;
@@ -314,6 +320,8 @@ class Service : public Observer {
     std::vector<Replica> replicas;  // That copy from this node.
   };
   Status status() const;
+  // All shards and the requests so far, for an operator. Its cost grows with the shards.
+  ServiceReport Report() const;
 
  private:
   class Impl;

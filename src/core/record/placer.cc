@@ -15,7 +15,6 @@ namespace {
 
 // A plan costs more than a failover's decision, and nobody waits for it.
 constexpr absl::Duration kBetweenPlans = absl::Milliseconds(100);
-constexpr int kShardsPerNode = 2;
 
 std::vector<ShardId> HostedShardsOf(const Content& content) {
   std::vector<ShardId> shards;
@@ -134,9 +133,15 @@ void Placer::WatchHandOver(const ShardId& shard, HostHeard heard, Draft& draft) 
     return;
   }
   const Report* host = heard(HostOf(*content.Find(row.primary)));
-  if (host == nullptr || stays(row.primary) || row.in_sync.open()) return;
+  if (host == nullptr || row.in_sync.open()) return;
+  const bool stops = !stays(row.primary);
+  if (!stops && (host->host == nullptr || !host->host->yields)) return;
   const std::optional<ElectWish> best = ChooseSuccessor(content, row, {}, heard).best;
-  if (best && stays(best->candidate)) draft.Edit().Find(shard)->successor = best->candidate;
+  if (!best) return;
+  // Two hosts that yield must not pass a primary back and forth.
+  const Member& heir = *content.Find(best->candidate);
+  if (stops ? stays(best->candidate) : !heir.leaving && WantsPrimaries(*heard(HostOf(heir))))
+    draft.Edit().Find(shard)->successor = best->candidate;
 }
 
 // --- Replicas ------------------------------------------------------------------------------------
@@ -182,8 +187,10 @@ void Placer::Found(const HostReport& own, HostHeard heard, Draft& draft) {
   if (slots.Empty() || !std::ranges::all_of(content.members, is_ready)) return;
   const size_t room = (kMaxHosted - content.hosted.size()) / content.copies;
   if (room == 0) return;
-  const auto shards = FirstShards(slots, std::min<size_t>(own.shards, room), Nodes(content, heard),
-                                  PolicyOf(own, content), rng_);
+  placement::Policy policy = PolicyOf(options_, own.replace_after, content);
+  policy.shards_per_node = 0;
+  const auto shards =
+      FirstShards(slots, std::min<size_t>(own.shards, room), Nodes(content, heard), policy, rng_);
   if (!shards.ok()) return Warn({absl::StrCat("no shards: ", shards.status().message())});
   if (shards->empty()) return;
   draft.Deal(*shards);
@@ -219,32 +226,17 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard h
     }
     node.weight = static_cast<int>(report->host->weight);
     node.leaving = report->leaves;
-    const bool settled = !report->departs && !doubt.away_since && now_ >= doubt.shunned_until;
+    const bool settled =
+        WantsPrimaries(*report) && !doubt.away_since && now_ >= doubt.shunned_until;
     node.since = settled ? absences_.PresentFor(id) : absl::ZeroDuration();
   }
   return nodes;
 }
 
-placement::Policy Placer::PolicyOf(const HostReport& own, const Content& content) const {
-  placement::Policy policy;
-  policy.copies = static_cast<int>(content.copies);
-  policy.min_copies = std::min(options_.min_copies, policy.copies);
-  if (options_.min_copies_rises)
-    policy.min_copies =
-        static_cast<int>(std::clamp<uint64_t>(content.most_copies, 1, policy.min_copies));
-  policy.node_timeout = options_.node_timeout;
-  policy.replace_after = std::max(own.replace_after, options_.node_timeout);
-  policy.shards_per_node = 0;
-  policy.max_moves = kMostMoves;
-  return policy;
-}
-
 void Placer::Place(const HostReport& own, HostHeard heard, Draft& draft) {
   const Content& content = draft.content();
   absl::erase_if(vacant_, [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
-  placement::Policy policy = PolicyOf(own, content);
-  // The record has room for so many replicas, also for those that moves add for a while.
-  if (content.hosted.size() <= kMaxHosted * 3 / 4) policy.shards_per_node = kShardsPerNode;
+  placement::Policy policy = PolicyOf(options_, own.replace_after, content);
   policy.paused = std::ranges::any_of(content.members, [&](const Member& member) {
     const Report* report = heard(member.seat.node);
     return report != nullptr && report->host != nullptr && report->host->paused;

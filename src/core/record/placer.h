@@ -48,7 +48,6 @@ class Placer : private Part {
   void Found(const HostReport& own, HostHeard heard, Draft& draft);
   void Place(const HostReport& own, HostHeard heard, Draft& draft);
   std::vector<placement::Member> Nodes(const Content& content, HostHeard heard);
-  placement::Policy PolicyOf(const HostReport& own, const Content& content) const;
   // Tells each line that was not among those of the last call.
   void Warn(absl::btree_set<std::string> lines);
 

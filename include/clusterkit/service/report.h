@@ -1,0 +1,43 @@
+// What a node of a service can tell an operator, as plain values. See Service::Report.
+
+#ifndef CLUSTERKIT_SERVICE_REPORT_H_
+#define CLUSTERKIT_SERVICE_REPORT_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "clusterkit/metrics.h"
+#include "clusterkit/placement.h"
+#include "clusterkit/service/service.h"
+
+namespace clusterkit {
+
+struct ServiceReport {
+  // Those that this node has answered since it started.
+  struct Requests {
+    CountBy<Outcome::Kind> outcomes;
+    Histogram latency;  // From the call to its answer, of those that were done.
+  };
+  struct Shard {
+    // With one shard in each process it has no bytes, and a copy that is not in sync is behind.
+    placement::Shard placed;
+    bool tainted = false;  // See CopySet::tainted.
+
+    // Only the node that leads the shard knows the rest.
+    bool led_here = false;
+    uint64_t records = 0;                            // Since the shard began.
+    std::vector<Service::Status::Replica> replicas;  // Those that are connected.
+    int slots_to_move = 0;                           // To other shards.
+  };
+
+  Requests reads, writes;
+  std::vector<Shard> shards;  // Of the whole cluster. Ascending by id.
+  bool many_shards = false;   // In each process. Otherwise the two fields below mean nothing.
+  // What placement would go by if this node were the controller. `paused` is this node's wish.
+  placement::Policy policy;
+  bool yields = false;  // See Service::YieldPrimaries.
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_REPORT_H_

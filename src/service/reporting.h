@@ -1,0 +1,32 @@
+// The parts of a ServiceReport.
+
+#ifndef CLUSTERKIT_SERVICE_REPORTING_H_
+#define CLUSTERKIT_SERVICE_REPORTING_H_
+
+#include "clusterkit/service/report.h"
+#include "service/service_host.h"
+
+namespace clusterkit {
+
+// Counts requests as they are answered.
+class RequestMeter {
+ public:
+  explicit RequestMeter(const ServiceHost& host) : host_(host) {}  // `host` must outlive this.
+
+  // Replaces `done` by a callback that counts first, and must not be called after this has gone.
+  void Count(bool write, Service::Done& done);
+  ServiceReport Report() const;  // With the requests, and nothing else.
+
+ private:
+  const ServiceHost& host_;
+  ServiceReport::Requests reads_, writes_;
+};
+
+// Adds what only a primary knows, if `own` is the status of one.
+void AddLead(const Service::Status& own, ServiceReport::Shard& shard);
+// Adds the shards of a cluster with one in each process. `own` is that of the copy at `node`.
+void AddShardsOfNodes(const Node& node, const Service::Status& own, ServiceReport& report);
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_REPORTING_H_
