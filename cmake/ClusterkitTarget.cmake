@@ -45,6 +45,14 @@ function(clusterkit_export_public_headers target)
   target_link_options(${target} PRIVATE -Wl,--version-script=${script} -Wl,--no-undefined)
 endfunction()
 
+# A program that is installed, as the component `tools`. The target `libraries` builds it.
+function(clusterkit_tool target)
+  set_property(GLOBAL APPEND PROPERTY CLUSTERKIT_TOOLS ${target})
+  if(TARGET libraries)
+    add_dependencies(libraries ${target})
+  endif()
+endfunction()
+
 function(clusterkit_warnings target)
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic)
   if(CLUSTERKIT_WERROR)

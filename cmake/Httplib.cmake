@@ -1,13 +1,27 @@
-# clusterkit_httplib: cpp-httplib for the examples. Debian's build has a file for pkg-config, and
-# the library's own installation has one for CMake. Sets HTTPLIB_FOUND.
-pkg_check_modules(HTTPLIB IMPORTED_TARGET GLOBAL cpp-httplib)
-add_library(clusterkit_httplib INTERFACE)
-if(HTTPLIB_FOUND)
-  target_link_libraries(clusterkit_httplib INTERFACE PkgConfig::HTTPLIB)
-else()
-  find_package(httplib QUIET)
-  if(TARGET httplib::httplib)
-    target_link_libraries(clusterkit_httplib INTERFACE httplib::httplib)
-    set(HTTPLIB_FOUND TRUE)
+# What the component http stands on. Debian's cpp-httplib has a file for pkg-config, and the
+# library's own installation has one for CMake. Sets CLUSTERKIT_HAS_HTTP and
+# CLUSTERKIT_HTTPLIB_TARGET.
+option(CLUSTERKIT_HTTP "The HTTP endpoint, if cpp-httplib and nlohmann-json are installed" ON)
+set(CLUSTERKIT_HAS_HTTP OFF)
+set(CLUSTERKIT_HTTPLIB_TARGET "")
+find_package(nlohmann_json QUIET)
+if(CLUSTERKIT_HTTP AND nlohmann_json_FOUND)
+  find_package(PkgConfig QUIET)
+  if(PKG_CONFIG_FOUND)
+    pkg_check_modules(HTTPLIB IMPORTED_TARGET cpp-httplib)
   endif()
+  if(HTTPLIB_FOUND)
+    set(CLUSTERKIT_HTTPLIB_TARGET PkgConfig::HTTPLIB)
+  else()
+    find_package(httplib QUIET)
+    if(TARGET httplib::httplib)
+      set(CLUSTERKIT_HTTPLIB_TARGET httplib::httplib)
+    endif()
+  endif()
+endif()
+if(CLUSTERKIT_HTTPLIB_TARGET)
+  set(CLUSTERKIT_HAS_HTTP ON)
+else()
+  message(STATUS "clusterkit is built without HTTP, which needs CLUSTERKIT_HTTP, "
+    "libcpp-httplib-dev and nlohmann-json3-dev")
 endif()

@@ -87,10 +87,15 @@ set(pc_node REQUIRES clusterkit-core)
 set(pc_file REQUIRES clusterkit-core)
 set(pc_uv REQUIRES clusterkit-core libuv LIBS_PRIVATE -pthread)
 set(pc_tls REQUIRES clusterkit-core PRIVATE libssl libcrypto)
+set(pc_http REQUIRES clusterkit-core LIBS_PRIVATE -pthread)
+if(CLUSTERKIT_HTTPLIB_TARGET STREQUAL "PkgConfig::HTTPLIB")
+  # Its own file would also set macros in the user's program.
+  list(APPEND pc_http ${HTTPLIB_LDFLAGS})
+endif()
 set(pc_service REQUIRES clusterkit-node)
 set(pc_client REQUIRES clusterkit-core PRIVATE clusterkit-wire clusterkit-uv)
 set(pc_server REQUIRES clusterkit-service libuv
-  PRIVATE clusterkit-wire clusterkit-file clusterkit-uv)
+  PRIVATE clusterkit-wire clusterkit-file clusterkit-uv clusterkit-http protobuf-lite)
 set(pc_redis REQUIRES clusterkit-core
   PRIVATE clusterkit-node clusterkit-wire clusterkit-file clusterkit-uv)
 set(pc_sim REQUIRES clusterkit-service PRIVATE clusterkit-wire absl_str_format)
@@ -101,6 +106,7 @@ set(about_node "clusterkit: a member of a cluster, for embedding")
 set(about_file "clusterkit: state stores")
 set(about_uv "clusterkit: adapters for libuv")
 set(about_tls "clusterkit: links that no stranger reads or joins")
+set(about_http "clusterkit: metrics and a status page over HTTP")
 set(about_service "clusterkit: a sharded, replicated service around a state machine")
 set(about_client "clusterkit: calls such a service from any thread of any machine")
 set(about_server "clusterkit: such a service as a process")
@@ -115,6 +121,17 @@ endforeach()
 list(TRANSFORM CLUSTERKIT_UMBRELLA PREPEND clusterkit- OUTPUT_VARIABLE requires_umbrella)
 clusterkit_pkgconfig(clusterkit umbrella "An embeddable cluster control plane" ""
   REQUIRES ${requires_umbrella})
+
+get_property(CLUSTERKIT_TOOLS GLOBAL PROPERTY CLUSTERKIT_TOOLS)
+if(CLUSTERKIT_TOOLS AND CLUSTERKIT_BUILD_TOOLS)
+  if(BUILD_SHARED_LIBS)
+    file(RELATIVE_PATH to_libraries ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_FULL_LIBDIR})
+    set_target_properties(${CLUSTERKIT_TOOLS} PROPERTIES INSTALL_RPATH "$ORIGIN/${to_libraries}")
+  endif()
+  # Optional, so that a build of the libraries' own targets alone can still be installed.
+  install(TARGETS ${CLUSTERKIT_TOOLS} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR}
+    COMPONENT tools OPTIONAL)
+endif()
 
 configure_package_config_file(${PROJECT_SOURCE_DIR}/cmake/clusterkit-config.cmake.in
   ${generated_dir}/clusterkit-config.cmake INSTALL_DESTINATION ${package_dir}

@@ -1,5 +1,6 @@
 # Debian packages, by cpack: libclusterkit-dev with all to build against, and, of shared libraries,
-# libclusterkit<soversion> with those alone. scripts/package.sh makes both.
+# libclusterkit<soversion> with those alone; and clusterkit-tools with the programs.
+# scripts/package.sh makes all three.
 
 if(NOT PROJECT_IS_TOP_LEVEL OR NOT CLUSTERKIT_INSTALL)
   return()
@@ -37,6 +38,9 @@ else()
   if("tls" IN_LIST CLUSTERKIT_COMPONENTS)
     list(APPEND depends libssl-dev)
   endif()
+  if(CLUSTERKIT_HAS_HTTP)
+    list(APPEND depends libcpp-httplib-dev)
+  endif()
 endif()
 list(JOIN depends ", " depends)
 
@@ -51,6 +55,23 @@ set(CPACK_DEBIAN_RUNTIME_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY >=)
 set(CPACK_COMPONENT_RUNTIME_DESCRIPTION "Shared libraries, for programs that were built with them.")
+
+if(CLUSTERKIT_TOOLS AND CLUSTERKIT_BUILD_TOOLS)
+  list(APPEND CPACK_COMPONENTS_ALL tools tools-doc)
+  install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/clusterkit-tools
+    RENAME copyright COMPONENT tools-doc EXCLUDE_FROM_ALL)
+endif()
+set(CPACK_DEBIAN_OPERATORS_PACKAGE_NAME clusterkit-tools)
+set(CPACK_DEBIAN_OPERATORS_PACKAGE_SECTION admin)
+set(CPACK_DEBIAN_OPERATORS_PACKAGE_SHLIBDEPS ON)
+if(BUILD_SHARED_LIBS)
+  set(CPACK_DEBIAN_OPERATORS_PACKAGE_DEPENDS "${runtime_package} (= ${PROJECT_VERSION})")
+  # dpkg-shlibdeps looks for our own libraries here, since they are not installed.
+  list(TRANSFORM CLUSTERKIT_COMPONENTS PREPEND ${PROJECT_BINARY_DIR}/src/
+    OUTPUT_VARIABLE CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS)
+  list(APPEND CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS ${PROJECT_BINARY_DIR}/src)
+endif()
+set(CPACK_COMPONENT_OPERATORS_DESCRIPTION "clusterkit-ctl and clusterkit-top, for operators.")
 
 # Each library's own component holds the shared library too, which here is the other package's.
 set(CPACK_PRE_BUILD_SCRIPTS ${PROJECT_SOURCE_DIR}/cmake/PackageSplit.cmake)
@@ -69,3 +90,6 @@ foreach(component IN LISTS development)
   cpack_add_component(${component} GROUP development)
 endforeach()
 cpack_add_component(runtime GROUP runtime)
+cpack_add_component_group(operators)
+cpack_add_component(tools GROUP operators)
+cpack_add_component(tools-doc GROUP operators)

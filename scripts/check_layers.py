@@ -26,7 +26,10 @@ ALLOWED: Dict[str, Set[str]] = {
     "tls": {"base", "port"},
     "service": {"base", "model", "engine", "port", "node"},
     "client": {"base", "model", "port", "wire", "uv"},
-    "server": {"base", "model", "port", "wire", "node", "file", "uv", "service"},
+    "server": {"base", "model", "port", "wire", "node", "file", "uv", "service", "http", "ops"},
+    "http": {"base", "model", "core"},
+    "ops": {"base", "model"},
+    "ctl": {"base", "model", "engine", "port", "tls", "client", "ops"},
     "rocksdb": {"base", "model", "service"},
     "redis": {"base", "model", "port", "node", "file", "uv"},
     "sim": {"base", "model", "engine", "core", "port", "wire", "node", "service"},
@@ -195,7 +198,8 @@ class Checker:
     def check_foreign(self, path: str, line: int, layer: str, public: bool, quoted: bool,
                       header: str) -> None:
         if PROTOBUF.search(header):
-            if layer != "wire" or public:
+            operators = layer == "ops" and header == "clusterkit/v1/operator.pb.h"
+            if (layer != "wire" and not operators) or public:
                 self.report(path, line, f"protobuf ({header}) is for src/wire only")
         elif UV.match(header):
             if layer != "uv":
@@ -303,6 +307,7 @@ PLANTED = [
     ("src/node/x.cc", "#include <google/protobuf/message_lite.h>\n", "for src/wire only"),
     ("include/clusterkit/wire/protobuf_codec.h", '#include "clusterkit/v1/bus.pb.h"\n',
      "for src/wire only"),
+    ("src/ops/x.cc", '#include "clusterkit/v1/bus.pb.h"\n', "for src/wire only"),
     ("src/node/x.cc", "#include <uv.h>\n", "layer uv only"),
     ("src/uv/x.cc", "#include <openssl/ssl.h>\n", "for src/tls only"),
     ("include/clusterkit/tls/tls.h", "#include <openssl/ssl.h>\n", "for src/tls only"),

@@ -124,7 +124,7 @@ clusterkit_library(core
 # into frames whatever the codec.
 target_sources(clusterkit_core PRIVATE wire/framed_stream.cc wire/framing.cc)
 
-foreach(component wire node file uv tls service client server redis sim rocksdb)
+foreach(component wire node file uv tls http service client server redis sim rocksdb)
   if(component IN_LIST CLUSTERKIT_COMPONENTS)
     add_subdirectory(${component})
   endif()

@@ -1,5 +1,5 @@
-# clusterkit-top: a terminal view of a cluster of kvserver. All but drawing, asking and main() is a
-# library, for the tests.
+# clusterkit-top: a terminal view of a service, or of a cluster of kvserver. All but drawing, asking
+# and main() is a library, for the tests.
 option(CLUSTERKIT_TOP "The terminal view clusterkit-top, if its libraries are installed" ON)
 if(NOT CLUSTERKIT_TOP)
   message(STATUS "clusterkit-top is not built: CLUSTERKIT_TOP is off")
@@ -11,7 +11,7 @@ endif()
 pkg_check_modules(TOP_NCURSES IMPORTED_TARGET ncursesw)
 find_package(nlohmann_json QUIET)
 set(missing)
-if(NOT HTTPLIB_FOUND)
+if(NOT CLUSTERKIT_HAS_HTTP)
   list(APPEND missing libcpp-httplib-dev)
 endif()
 if(NOT TOP_NCURSES_FOUND)
@@ -38,6 +38,7 @@ add_library(clusterkit_top_lib STATIC
   line.h
   panel_events.cc
   panel_nodes.cc
+  panel_service.cc
   panel_slots.cc
   panel_state.cc
   panels.h
@@ -65,8 +66,6 @@ target_link_libraries(clusterkit_top_lib PUBLIC
 )
 
 add_executable(clusterkit-top
-  http_client.cc
-  http_client.h
   main.cc
   poller.cc
   poller.h
@@ -75,9 +74,10 @@ add_executable(clusterkit-top
 )
 target_link_libraries(clusterkit-top PRIVATE
   clusterkit_top_lib
-  clusterkit_httplib
+  clusterkit::http
   PkgConfig::TOP_NCURSES
   Threads::Threads
 )
 clusterkit_warnings(clusterkit_top_lib)
 clusterkit_warnings(clusterkit-top)
+clusterkit_tool(clusterkit-top)

@@ -70,7 +70,8 @@ absl::StatusOr<Arguments> ParseArguments(const std::vector<std::string>& words) 
     }
   }
   if (arguments.addresses.empty() && !arguments.help) {
-    return absl::InvalidArgumentError("no address: give the metrics-port of a node");
+    return absl::InvalidArgumentError(
+        "no address: give the metrics-port of a node, or its --http-port");
   }
   if (arguments.addresses.size() > kMostAddresses) {
     return absl::InvalidArgumentError(absl::StrCat("more than ", kMostAddresses, " addresses"));

@@ -62,9 +62,14 @@ void AddPanels(const Scene& scene, size_t width, bool large, bool detail, const 
   }
   picture.Add(DifferencesPanel(scene, heights.differences));
   if (!view.status.has_value() || !view.status->cluster.has_value()) return;
-  picture.Add(SlotsPanel(scene, *view.status, width));
-  picture.Add(NodesPanel(scene, *view.status, std::min(heights.nodes, picture.left())));
-  if (detail) picture.Add(DetailPanel(scene, *view.status));
+  if (view.status->service.has_value()) {
+    picture.Add(ServiceNodesPanel(scene, *view.status, std::min(heights.nodes, picture.left())));
+    picture.Add(ShardsPanel(*view.status, picture.left() * 2 / 3));
+  } else {
+    picture.Add(SlotsPanel(scene, *view.status, width));
+    picture.Add(NodesPanel(scene, *view.status, std::min(heights.nodes, picture.left())));
+    if (detail) picture.Add(DetailPanel(scene, *view.status));
+  }
   if (scene.ui.bus) return picture.Add(TrafficPanel(view, picture.left()));
   // Messages below the events if there is room for both.
   const Lines traffic = TrafficPanel(view, heights.traffic);
@@ -78,7 +83,7 @@ void AddPanels(const Scene& scene, size_t width, bool large, bool detail, const 
 }  // namespace
 
 Lines HelpPanel() {
-  return {Line("clusterkit-top: a cluster of kvserver, as one of its nodes sees it", kBold),
+  return {Line("clusterkit-top: a cluster, as one of its nodes sees it", kBold),
           Line(),
           Line("q           quit", kText),
           Line("tab         the view of the next node that was named", kText),
@@ -92,7 +97,8 @@ Lines HelpPanel() {
           Line(),
           Line("epoch    version of a shard's claim to its slots; the greater one wins", kText),
           Line("pfail    this node's suspicion;  FAIL: a majority of voters agrees", kText),
-          Line("lag      bytes that a replica has yet to get, as last heard", kText),
+          Line("lag      bytes, in a service records, that a replica has yet to get, as last heard",
+               kText),
           Line("links    -> ours to the node is up, <- its link to us is up", kText),
           Line("#9 <- #8 event 9 follows from event 8", kText)};
 }

@@ -148,7 +148,14 @@ Lines StatePanel(const Scene& scene, const Status& status, bool large) {
   Lines lines;
   std::string_view word = "?";
   Style style = kWarn;
-  if (status.cluster.has_value()) {
+  if (status.service.has_value()) {
+    const View& view = scene.views[ShownView(scene.views, scene.ui)];
+    lines = ServiceStateLines(view, status);
+    if (view.Answers()) {
+      word = status.service->state == "down" ? "FAIL" : "OK";
+      style = lines.front().cells().front().style;
+    }
+  } else if (status.cluster.has_value()) {
     const Cluster& cluster = *status.cluster;
     lines = {StateLine(cluster), SlotsLine(cluster), NodesLine(cluster), SelfLine(scene, status),
              ServerLine(status)};
@@ -166,6 +173,7 @@ Lines StatePanel(const Scene& scene, const Status& status, bool large) {
 }
 
 Lines NowPanel(const Scene&, const Status& status) {
+  if (status.service.has_value()) return ServiceNowPanel(*status.service);
   Lines lines;
   if (!status.cluster.has_value()) return lines;
   for (const Node& node : status.nodes) {

@@ -28,6 +28,13 @@ Lines TrafficPanel(const View& view, size_t height);
 Lines EventsPanel(const Scene& scene, const View& view, size_t height);
 Lines HelpPanel();
 
+// For a service, in place of the state's words, what is under way, the nodes and the slots.
+// REQUIRES: status.service.
+Lines ServiceStateLines(const View& view, const Status& status);
+Lines ServiceNowPanel(const Service& service);
+Lines ServiceNodesPanel(const Scene& scene, const Status& status, size_t height);
+Lines ShardsPanel(const Status& status, size_t height);
+
 Line Heading(std::string_view text, std::string_view more = "");
 
 }  // namespace clusterkit_top

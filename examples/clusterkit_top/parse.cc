@@ -2,6 +2,8 @@
 
 #include "clusterkit_top/parse.h"
 
+#include <algorithm>
+
 #include "absl/status/status.h"
 #include "clusterkit_top/json_reader.h"
 
@@ -91,12 +93,13 @@ Node ReadNode(const JsonReader& reader) {
   return node;
 }
 
-Server ReadServer(const JsonReader& reader) {
+Server ReadServer(const JsonReader& reader, bool of_service) {
   Server server;
   server.run_id = reader.Text("run_id");
   server.port = reader.Small("port", kMostPort);
   server.time_ms = reader.Integer("time_ms");
   server.uptime_ms = reader.Integer("uptime_ms");
+  if (of_service) return server;
   server.clients = reader.Count("clients");
   server.keys = reader.Count("keys");
   server.commands_per_second = reader.Count("commands_per_second");
@@ -158,6 +161,52 @@ void ReadMetric(const JsonReader& reader, Status& status) {
   }
 }
 
+Service::Shard ReadShard(const JsonReader& reader) {
+  Service::Shard shard;
+  shard.id = reader.Text("id");
+  shard.primary = reader.Text("primary");
+  shard.slots = ReadSlots(reader);
+  shard.in_sync = reader.Count("in_sync");
+  reader.ForEachObject("copies", kMostNodes, [&](const JsonReader& copy) {
+    shard.copies.push_back({copy.Text("node"), copy.Text("state")});
+    shard.lag = std::max(shard.lag, copy.IntegerOrNull("lag"));
+  });
+  return shard;
+}
+
+Service ReadService(const JsonReader& reader) {
+  Service service;
+  service.state = reader.Text("state");
+  service.cluster_name = reader.TextOrNull("cluster_name").value_or("");
+  service.survives = reader.Integer("survives");
+  service.copies = reader.Count("copies");
+  service.min_copies = reader.Count("min_copies");
+  const std::string self = reader.Text("self");
+  reader.ForEachObject("nodes", kMostNodes, [&](const JsonReader& node) {
+    service.nodes.push_back({node.Text("id"), node.TextOrNull("zone").value_or(""),
+                             node.Text("health"), node.Bool("voter"), node.Count("primaries"),
+                             node.Count("copies")});
+    if (service.nodes.back().id != self) return;
+    service.requests = node.Count("reads") + node.Count("writes");
+    service.waiting = node.Count("waiting");
+  });
+  reader.ForEachObject("shards", kSlotCount, [&](const JsonReader& shard) {
+    service.shards.push_back(ReadShard(shard));
+  });
+  reader.ForEachObject("findings", kSlotCount, [&](const JsonReader& finding) {
+    std::string remedy = finding.TextOrNull("remedy").value_or("");
+    if (const auto command = finding.TextOrNull("command"))
+      absl::StrAppend(&remedy, ": ", *command);
+    service.findings.push_back({finding.Text("level"), finding.Text("text"), remedy});
+  });
+  reader.ForEachObject("moves", kSlotCount, [&](const JsonReader& move) {
+    const std::optional<int64_t> percent = move.IntegerOrNull("percent");
+    service.moves.push_back(move.Text("text") +
+                            (percent ? absl::StrCat(", ", *percent, " % done") : ""));
+  });
+  return service;
+}
+
 Event ReadEvent(const JsonReader& reader) {
   Event event;
   event.number = reader.Count("number");
@@ -181,7 +230,8 @@ absl::StatusOr<Status> ParseStatus(std::string_view json) {
   const JsonReader answer(&*value, &fault);
   if (const absl::Status known = CheckSchema(answer, &fault); !known.ok()) return known;
   Status status;
-  status.server = ReadServer(answer.Object("server"));
+  if (value->contains("service")) status.service = ReadService(answer.Object("service"));
+  status.server = ReadServer(answer.Object("server"), status.service.has_value());
   const JsonReader cluster = answer.Object("cluster");
   if (cluster.Bool("enabled")) status.cluster = ReadCluster(cluster);
   answer.ForEachObject("nodes", kMostNodes,

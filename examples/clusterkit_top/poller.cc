@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "clusterkit_top/http_client.h"
+#include "clusterkit/http/fetch.h"
 #include "clusterkit_top/parse.h"
 
 namespace clusterkit_top {
@@ -53,7 +53,8 @@ void Poller::WaitForAll() const {
 }
 
 absl::Status Poller::Ask(const Address& address, View& view) {
-  const absl::StatusOr<std::string> answer = Fetch(address, "/status.json", stopping_);
+  const absl::StatusOr<std::string> answer =
+      clusterkit::http::Fetch(address.host, address.port, "/status.json", stopping_);
   if (!answer.ok()) return answer.status();
   {
     const std::lock_guard lock(parsing_);
@@ -67,8 +68,8 @@ absl::Status Poller::Ask(const Address& address, View& view) {
 absl::Status Poller::AskForEvents(const Address& address, View& view) {
   for (int i = 0; i < kMostPages && view.WantsEvents(); ++i) {
     const uint64_t since = view.Since();
-    const absl::StatusOr<std::string> answer =
-        Fetch(address, absl::StrCat("/events?since=", since), stopping_);
+    const absl::StatusOr<std::string> answer = clusterkit::http::Fetch(
+        address.host, address.port, absl::StrCat("/events?since=", since), stopping_);
     if (!answer.ok()) return answer.status();
     const std::lock_guard lock(parsing_);
     const absl::StatusOr<EventPage> page = ParseEvents(*answer);

@@ -1,4 +1,4 @@
-// What a node says of itself over HTTP, as plain values: /status.json and /events of kvserver,
+// What a node says of itself over HTTP, as plain values: /status.json and /events,
 // whose schema is in docs/observability.md. Texts are printable ASCII, whatever the node sent.
 
 #ifndef CLUSTERKIT_EXAMPLES_CLUSTERKIT_TOP_STATUS_H_
@@ -69,6 +69,37 @@ struct Traffic {
   double frames_sent = 0, frames_received = 0, bytes_sent = 0, bytes_received = 0;
 };
 
+// What the node of a Server says of its service.
+struct Service {
+  struct Host {
+    std::string id, zone, health;
+    bool voter = false;
+    uint64_t primaries = 0, copies = 0;
+  };
+  struct Copy {
+    std::string node, state;
+  };
+  struct Shard {
+    std::string id, primary;
+    std::vector<clusterkit::SlotRange> slots;
+    std::vector<Copy> copies;
+    uint64_t in_sync = 0;
+    std::optional<int64_t> lag;  // The greatest. Only the primary knows it.
+  };
+  struct Finding {
+    std::string level, text, remedy;
+  };
+
+  std::string state, cluster_name;
+  int64_t survives = 0;
+  uint64_t copies = 0, min_copies = 0;
+  uint64_t requests = 0, waiting = 0;  // At this node.
+  std::vector<Host> nodes;
+  std::vector<Shard> shards;
+  std::vector<Finding> findings;
+  std::vector<std::string> moves;
+};
+
 struct Status {
   Server server;
   std::optional<Cluster>
@@ -79,6 +110,7 @@ struct Status {
   std::map<std::string, Traffic> traffic;  // By kind of message.
   std::map<std::string, double> totals;    // Other counters and gauges, over all their labels.
   uint64_t last_event = 0;
+  std::optional<Service> service;  // None: it is kvserver.
 };
 
 struct Event {

@@ -16,7 +16,7 @@ void View::Take(Status answer, int64_t now_ms) {
   const int64_t time_ms = answer.server.time_ms;
   // The node's clock may have been set back.
   if (!samples.empty() && time_ms <= samples.back().time_ms) samples.clear();
-  samples.push_back({time_ms, answer.traffic});
+  samples.push_back({time_ms, answer.traffic, answer.service ? answer.service->requests : 0});
   while (samples.size() > kMostSamples ||
          (samples.size() > 2 && samples.front().time_ms < time_ms - kWindowMs)) {
     samples.pop_front();
@@ -35,6 +35,13 @@ void View::Take(const EventPage& page) {
 void View::Take(const absl::Status& failed) {
   asked = true;
   fault = std::string(failed.message());
+}
+
+double View::RequestRate() const {
+  if (samples.size() < 2 || samples.back().requests < samples.front().requests) return 0;
+  return 1000 * static_cast<double>(samples.back().requests - samples.front().requests) /
+         (static_cast<double>(samples.back().time_ms) -
+          static_cast<double>(samples.front().time_ms));
 }
 
 std::map<std::string, Traffic> View::Rates() const {

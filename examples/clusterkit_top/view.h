@@ -25,6 +25,7 @@ struct View {
   struct Sample {
     int64_t time_ms = 0;
     std::map<std::string, Traffic> traffic;
+    uint64_t requests = 0;  // Of a service.
   };
 
   std::string address;           // As it was given.
@@ -48,6 +49,7 @@ struct View {
 
   // By kind of message, each second; empty until there are two samples.
   std::map<std::string, Traffic> Rates() const;
+  double RequestRate() const;  // Each second; zero until then.
 };
 
 }  // namespace clusterkit_top

@@ -12,8 +12,6 @@ add_library(kvserver_lib STATIC
   cluster/commands_slots.cc
   cluster/event_log.cc
   cluster/event_log.h
-  cluster/event_ring.cc
-  cluster/event_ring.h
   cluster/foreign_snapshot.cc
   cluster/foreign_snapshot.h
   cluster/gate.cc
@@ -128,14 +126,9 @@ add_library(kvserver_lib STATIC
   data/value_digest.h
   data/ziplist.cc
   data/ziplist.h
-  http/bounded_stream.h
-  http/endpoint.h
-  http/json_writer.cc
-  http/json_writer.h
   http/metrics_text.cc
   http/monitor.cc
   http/monitor.h
-  http/status_json.cc
   http/status_text.h
   replication/backlog.cc
   replication/backlog.h
@@ -231,6 +224,7 @@ target_compile_options(kvserver_lib PRIVATE
 target_link_libraries(kvserver_lib PUBLIC
   clusterkit::core
   clusterkit::file
+  clusterkit::http
   clusterkit::node
   clusterkit::redis
   clusterkit::tls
@@ -245,24 +239,6 @@ target_link_libraries(kvserver_lib PUBLIC
   absl::status
   absl::strings
 )
-
-# The page at / is a part of the program.
-set(http ${CMAKE_CURRENT_SOURCE_DIR}/http)
-set(status_page ${CMAKE_CURRENT_BINARY_DIR}/status_page.cc)
-add_custom_command(OUTPUT ${status_page}
-  COMMAND ${CMAKE_COMMAND} -DIN=${http}/status_page.html -DOUT=${status_page}
-          -P ${http}/embed_page.cmake
-  DEPENDS http/status_page.html http/embed_page.cmake)
-target_sources(kvserver_lib PRIVATE ${status_page})
-
-option(CLUSTERKIT_HTTP "kvserver's HTTP endpoint, if cpp-httplib is installed" ON)
-if(CLUSTERKIT_HTTP AND HTTPLIB_FOUND)
-  target_sources(kvserver_lib PRIVATE http/endpoint.cc)
-  target_link_libraries(kvserver_lib PRIVATE clusterkit_httplib)
-else()
-  message(STATUS "kvserver is built without its HTTP endpoint")
-  target_sources(kvserver_lib PRIVATE http/endpoint_none.cc)
-endif()
 
 add_executable(kvserver main.cc)
 target_link_libraries(kvserver PRIVATE kvserver_lib)

@@ -19,7 +19,7 @@ import tempfile
 from typing import List
 
 # After the components that they need.
-COMPONENTS = ["core", "node", "wire", "file", "uv", "service", "server", "redis",
+COMPONENTS = ["core", "node", "wire", "file", "uv", "http", "service", "server", "redis",
               "sim"]
 WARNINGS = ["-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wsign-conversion", "-Wshadow",
             "-Wnon-virtual-dtor", "-Werror"]

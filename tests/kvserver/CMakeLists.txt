@@ -24,7 +24,7 @@ add_executable(kvserver_test
   slot_jobs_test.cc
   sorted_set_test.cc
   stats_test.cc
-  status_text_test.cc
+  $<$<BOOL:${CLUSTERKIT_HAS_HTTP}>:status_text_test.cc>
   text_test.cc
   transaction_test.cc
   value_codec_test.cc

@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "kvserver/cluster/event_ring.h"
-#include "kvserver/http/json_writer.h"
+#include "clusterkit/http/metrics_page.h"
+#include "http/status_json.h"
 #include "kvserver/http/status_text.h"
 #include "node_ids.h"
 #include "support/catch.h"
@@ -15,6 +15,8 @@ namespace {
 
 using clusterkit::NodeId;
 using clusterkit::StampedEvent;
+using clusterkit::http::EventRing;
+using StatusReport = clusterkit::http::Report;
 
 bool Contains(const std::string& text, const std::string& part) {
   return text.find(part) != std::string::npos;
@@ -40,7 +42,7 @@ StatusReport Report() {
   report.server.run_id = "run";
   report.server.started_ms = 1000;
   report.time_ms = 3500;
-  ClusterReport& cluster = report.cluster.emplace();
+  StatusReport::Cluster& cluster = report.cluster.emplace();
   cluster.view = std::make_shared<clusterkit::ClusterView>(
       3, node.id, clusterkit::ClusterView::Nodes{view},
       std::make_shared<clusterkit::SlotMap>(slots),
@@ -63,33 +65,33 @@ StampedEvent Numbered(uint64_t number, uint64_t cause, clusterkit::Event event) 
   return stamped;
 }
 
-TEST_CASE("JSON separates and quotes by itself") {
-  JsonWriter json;
-  json.BeginObject().Key("a").BeginArray().Number(-1).Unsigned(2).Real(0.1).EndArray();
-  json.Key("b").BeginObject().EndObject().Key("c").Null().Key("d").Bool(true);
-  json.Key("e").String("line\n\"quoted\" \\ \x01").EndObject();
-  CHECK(json.Take() ==
-        R"({"a":[-1,2,0.1],"b":{},"c":null,"d":true,"e":"line\u000a\"quoted\" \\ \u0001"})");
+TEST_CASE("JSON quotes text, and has no bytes that are no UTF-8") {
+  const auto quotes = [](const char* text, const std::string& quoted) {
+    StatusReport report;
+    report.server.run_id = text;
+    return Contains(StatusJson(report, {}), "\"run_id\":\"" + quoted + "\",");
+  };
+  CHECK(quotes("line\n\"quoted\" \\ \x01", R"(line\n\"quoted\" \\ \u0001)"));
+  CHECK(quotes("gr\xc3\xbc\xc3\x9f", "gr\xc3\xbc\xc3\x9f"));
+  CHECK(quotes("\xff", "\ufffd"));
+  CHECK(quotes("a\xc3", "a\ufffd"));
+  CHECK(quotes("\xed\xa0\x80", "\ufffd\ufffd\ufffd"));
+  CHECK(quotes("\xf0\x9f\x98\x80", "\xf0\x9f\x98\x80"));
 }
 
-TEST_CASE("JSON has no bytes that are no UTF-8") {
-  const auto quoted = [](std::string_view text) { return JsonWriter().String(text).Take(); };
-  CHECK(quoted("gr\xc3\xbc\xc3\x9f") == "\"gr\xc3\xbc\xc3\x9f\"");
-  CHECK(quoted("\xff") == "\"\\ufffd\"");
-  CHECK(quoted("a\xc3") == "\"a\\ufffd\"");
-  CHECK(quoted("\xed\xa0\x80") == "\"\\ufffd\\ufffd\\ufffd\"");
-  CHECK(quoted("\xf0\x9f\x98\x80") == "\"\xf0\x9f\x98\x80\"");
-}
-
-TEST_CASE("numbers have the fewest digits that mean the same, and are never infinite") {
-  CHECK(NumberText(0.0001) == "0.0001");
-  CHECK(NumberText(0.00025) == "0.00025");
-  CHECK(NumberText(16384) == "16384");
-  CHECK(NumberText(1e300 * 1e300) == "0");
+TEST_CASE("numbers have the fewest digits that mean the same, and labels are escaped") {
+  clusterkit::http::MetricsPage page;
+  page.Name("n", "Help.", clusterkit::NamedMetric::Type::kGauge);
+  for (const double value : {0.0001, 0.00025, 16384.0, 1e300 * 1e300}) page.Sample({}, value);
+  page.Sample({{"a", "\"} 1\n\\"}, {"b", ""}}, 2);
+  CHECK(page.Take() ==
+        "# HELP n Help.\n# TYPE n gauge\nn 0.0001\nn 0.00025\nn 16384\nn 0\n"
+        R"(n{a="\"} 1\n\\",b=""} 2)"
+        "\n");
 }
 
 TEST_CASE("the status tells of server, cluster, nodes and moves") {
-  const std::string json = StatusJson(Report());
+  const std::string json = StatusJson(Report(), {});
   for (const char* part : {
            R"("schema":1)",
            R"("uptime_ms":2500)",
@@ -110,21 +112,22 @@ TEST_CASE("the status tells of server, cluster, nodes and moves") {
 
 TEST_CASE("a server without a cluster says so") {
   StatusReport report;
-  CHECK(Contains(StatusJson(report), R"("cluster":{"enabled":false},"nodes":[])"));
-  CHECK_FALSE(Contains(MetricsText(report), "clusterkit_"));
-  CHECK(Contains(MetricsText(report), "\nkvserver_keys 0\n"));
+  CHECK(Contains(StatusJson(report, {}), R"("cluster":{"enabled":false},"nodes":[])"));
+  CHECK_FALSE(Contains(MetricsText({}, 0, nullptr), "clusterkit_"));
+  CHECK(Contains(MetricsText({}, 0, nullptr), "\nkvserver_keys 0\n"));
 }
 
 TEST_CASE("monitors see when certificates expire") {
-  StatusReport report;
-  report.time_ms = 1'000'000;
-  CHECK_FALSE(Contains(MetricsText(report), "certificate"));
-  report.server.certificate_expires_ms = 61'000'000;
-  CHECK(Contains(MetricsText(report), "\nkvserver_tls_certificate_left_seconds 60000\n"));
+  ServerFigures server;
+  CHECK_FALSE(Contains(MetricsText(server, 1'000'000, nullptr), "certificate"));
+  server.certificate_expires_ms = 61'000'000;
+  CHECK(Contains(MetricsText(server, 1'000'000, nullptr),
+                 "\nkvserver_tls_certificate_left_seconds 60000\n"));
 }
 
 TEST_CASE("Prometheus gets cumulated buckets in seconds") {
-  const std::string text = MetricsText(Report());
+  const StatusReport report = Report();
+  const std::string text = MetricsText({}, 0, &report.cluster->metrics);
   const std::string name = "clusterkit_ping_round_trip_seconds";
   CHECK(Contains(text, "# TYPE " + name + " histogram\n"));
   INFO(text);

@@ -6,7 +6,7 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # tools is not tested a second time there.
 set(subjects startup blocking cluster redis replication resync snapshots stale_copies transactions
              failover found_files hostile pubsub safe_writes state_file tls)
-if(CLUSTERKIT_HTTP AND HTTPLIB_FOUND)
+if(CLUSTERKIT_HAS_HTTP)
   list(APPEND subjects http status_page)
 endif()
 if(TARGET clusterkit-top)

@@ -11,6 +11,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "clusterkit/http/event_ring.h"
 #include "clusterkit/node.h"
 #include "clusterkit/observer.h"
 #include "clusterkit/redis/bus_dialect.h"
@@ -18,7 +19,6 @@
 #include "clusterkit/uv/uv.h"
 #include "clusterkit/view_publisher.h"
 #include "clusterkit/wire/protobuf_codec.h"
-#include "kvserver/cluster/event_ring.h"
 #include "kvserver/cluster/message_links.h"
 #include "kvserver/cluster/report.h"
 #include "kvserver/cluster/slot_jobs.h"
@@ -89,7 +89,7 @@ class ClusterHost final : public CommandGate,
   // --- For monitors, on a thread of their own ------------------------------------------------
   // What the node knows; empty if it does not answer in time.
   std::optional<ClusterReport> TakeReport(std::chrono::milliseconds at_most);
-  const EventRing& events() const { return events_; }
+  const clusterkit::http::EventRing& events() const { return events_; }
 
   // --- CommandGate ---------------------------------------------------------------------------
   GateVerdict Admit(const GateQuery& query, std::string* refusal) override;
@@ -154,7 +154,7 @@ class ClusterHost final : public CommandGate,
   std::unique_ptr<clusterkit::Node> node_;
   SlotJobs slot_jobs_;
 
-  EventRing events_;
+  clusterkit::http::EventRing events_;
 
   // The data thread's part.
   uint64_t kept_copy_ = 0;  // the number of a copy that outlasted a planned restart; 0: none did

@@ -4,7 +4,6 @@
 
 #include <chrono>
 #include <mutex>
-#include <string_view>
 #include <utility>
 
 #include "absl/time/clock.h"
@@ -12,14 +11,9 @@
 #include "kvserver/server/server.h"
 
 namespace kv {
-
-// The source of the page at /, embedded by the build: status_page.html.
-extern const std::string_view kStatusPage;
-
 namespace {
 
 constexpr std::chrono::milliseconds kPatience{2000};
-constexpr size_t kMaxEvents = 500;  // In one answer.
 
 }  // namespace
 
@@ -65,40 +59,39 @@ absl::StatusOr<std::unique_ptr<Monitor>> Monitor::Start(Server& server, ClusterH
 }
 
 absl::Status Monitor::Listen(const Config& config) {
-  const auto text_of = [this](std::string (*write)(const StatusReport&)) {
-    return [this, write](uint64_t) -> std::optional<std::string> {
-      const std::optional<StatusReport> report = Report();
-      if (!report.has_value()) return std::nullopt;
-      return write(*report);
-    };
-  };
-  absl::StatusOr<std::unique_ptr<HttpEndpoint>> endpoint = HttpEndpoint::Start(
-      config.metrics_bind, static_cast<int>(config.metrics_port), config.cluster_announce_hostname,
-      {{"/", "text/html; charset=utf-8", [](uint64_t) { return std::string(kStatusPage); }},
-       {"/metrics", "text/plain; version=0.0.4; charset=utf-8", text_of(MetricsText)},
-       {"/status.json", "application/json", text_of(StatusJson)},
-       {"/events", "application/json", [this](uint64_t since) { return Events(since); }}});
+  clusterkit::http::Site site;
+  site.run_id = figures_->Get().run_id;
+  site.report = [this] { return Report(); };
+  site.metrics = [this] { return Metrics(); };
+  if (cluster_ != nullptr) site.events = &cluster_->events();
+  auto endpoint =
+      clusterkit::http::Endpoint::Start(config.metrics_bind, static_cast<int>(config.metrics_port),
+                                        config.cluster_announce_hostname, std::move(site));
+  if (absl::IsUnimplemented(endpoint.status())) {
+    return absl::UnimplementedError("metrics-port cannot be used: " +
+                                    std::string(endpoint.status().message()));
+  }
   if (!endpoint.ok()) return endpoint.status();
   endpoint_ = *std::move(endpoint);
   return absl::OkStatus();
 }
 
-std::optional<StatusReport> Monitor::Report() const {
-  StatusReport report;
+std::optional<clusterkit::http::Report> Monitor::Report() const {
+  clusterkit::http::Report report;
   report.server = figures_->Get();
   report.time_ms = absl::ToUnixMillis(absl::Now());
   if (cluster_ == nullptr) return report;
-  report.cluster = cluster_->TakeReport(kPatience);
-  if (!report.cluster.has_value()) return std::nullopt;
-  report.events = cluster_->events().range();
+  std::optional<ClusterReport> cluster = cluster_->TakeReport(kPatience);
+  if (!cluster.has_value()) return std::nullopt;
+  report.cluster = {std::move(cluster->status), cluster->metrics, std::move(cluster->view)};
   return report;
 }
 
-std::optional<std::string> Monitor::Events(uint64_t since) const {
-  const std::string run_id = figures_->Get().run_id;
-  if (cluster_ == nullptr) return EventsJson(run_id, {}, {});
-  const EventRing& ring = cluster_->events();
-  return EventsJson(run_id, ring.range(), ring.After(since, kMaxEvents));
+std::optional<std::string> Monitor::Metrics() const {
+  const std::optional<clusterkit::http::Report> report = Report();
+  if (!report.has_value()) return std::nullopt;
+  return MetricsText(figures_->Get(), report->time_ms,
+                     report->cluster.has_value() ? &report->cluster->metrics : nullptr);
 }
 
 }  // namespace kv

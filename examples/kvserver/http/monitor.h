@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "absl/status/statusor.h"
-#include "kvserver/http/endpoint.h"
+#include "clusterkit/http/endpoint.h"
 #include "kvserver/http/status_text.h"
 
 namespace kv {
@@ -23,13 +23,13 @@ class Monitor {
  private:
   class Figures;
   Monitor(Server& server, ClusterHost* cluster);
-  std::optional<StatusReport> Report() const;
-  std::optional<std::string> Events(uint64_t since) const;
+  std::optional<clusterkit::http::Report> Report() const;
+  std::optional<std::string> Metrics() const;
   absl::Status Listen(const Config& config);
 
   ClusterHost* const cluster_;
   const std::shared_ptr<Figures> figures_;
-  std::unique_ptr<HttpEndpoint> endpoint_;  // The last, for it uses the others.
+  std::unique_ptr<clusterkit::http::Endpoint> endpoint_;  // The last, for it uses the others.
 };
 
 }  // namespace kv

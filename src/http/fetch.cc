@@ -1,6 +1,4 @@
-// The only file that includes cpp-httplib, which is large.
-
-#include "clusterkit_top/http_client.h"
+#include "clusterkit/http/fetch.h"
 
 #include <chrono>
 #include <functional>
@@ -9,9 +7,9 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "kvserver/http/bounded_stream.h"
+#include "http/bounded_stream.h"
 
-namespace clusterkit_top {
+namespace clusterkit::http {
 namespace {
 
 // A status of a thousand nodes takes about one.
@@ -24,8 +22,8 @@ constexpr std::chrono::seconds kMaxTime{3};
 template <typename... Start>
 class BoundedClient final : public httplib::ClientImpl {
  public:
-  BoundedClient(const Address& address, const std::atomic<bool>* stopping)
-      : ClientImpl(address.host, address.port), stopping_(stopping) {
+  BoundedClient(const std::string& host, int port, const std::atomic<bool>* stopping)
+      : ClientImpl(host, port), stopping_(stopping) {
     set_connection_timeout(kMaxConnectTime);
     set_decompress(false);  // What is small on the wire is small here.
   }
@@ -33,7 +31,7 @@ class BoundedClient final : public httplib::ClientImpl {
  private:
   bool process_socket(const Socket& socket, Start...,
                       std::function<bool(httplib::Stream&)> callback) override {
-    kv::BoundedStream stream(socket.sock, {kMaxAnswerBytes, kMaxTime, kMaxTime}, stopping_);
+    BoundedStream stream(socket.sock, {kMaxAnswerBytes, kMaxTime, kMaxTime}, stopping_);
     return callback(stream);
   }
 
@@ -64,10 +62,10 @@ std::string Reason(httplib::Error error) {
 
 }  // namespace
 
-absl::StatusOr<std::string> Fetch(const Address& address, const std::string& path,
+absl::StatusOr<std::string> Fetch(const std::string& host, int port, const std::string& path,
                                   const std::atomic<bool>& stopping) {
   try {
-    Client client(address, &stopping);
+    Client client(host, port, &stopping);
     httplib::Result result = client.Get(path);
     if (!result) return absl::UnavailableError(Reason(result.error()));
     if (result->status != 200) {
@@ -80,4 +78,4 @@ absl::StatusOr<std::string> Fetch(const Address& address, const std::string& pat
   }
 }
 
-}  // namespace clusterkit_top
+}  // namespace clusterkit::http

@@ -1,6 +1,4 @@
-// The only file that includes cpp-httplib, which is large.
-
-#include "kvserver/http/endpoint.h"
+#include "clusterkit/http/endpoint.h"
 
 #include <arpa/inet.h>
 #include <httplib.h>
@@ -10,18 +8,27 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <csignal>
 #include <deque>
 #include <mutex>
 #include <thread>
 #include <utility>
 
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "kvserver/data/text.h"
-#include "kvserver/http/bounded_stream.h"
+#include "base/strings.h"
+#include "http/bounded_stream.h"
+#include "http/status_json.h"
 
-namespace kv {
+namespace clusterkit::http {
+
+// The source of the page at /, embedded by the build: status_page.html.
+extern const std::string_view kStatusPage;
+
 namespace {
 
+constexpr size_t kMaxEvents = 500;  // In one answer.
 constexpr size_t kThreads = 2;
 // Connections that wait for a thread. Beyond them the kernel keeps some more, and refuses others.
 constexpr size_t kMaxWaiting = 16;
@@ -125,7 +132,7 @@ class BoundedServer final : public httplib::Server {
 uint64_t SinceOf(const httplib::Request& request) {
   int64_t since = 0;
   const std::string text = request.get_param_value("since");
-  return ParseInt(text, &since) && since > 0 ? static_cast<uint64_t>(since) : 0;
+  return absl::SimpleAtoi(text, &since) && since > 0 ? static_cast<uint64_t>(since) : 0;
 }
 
 // Whether the header Host names this server. A page of somebody else may have its own name lead to
@@ -137,14 +144,14 @@ bool NamesUs(std::string_view host, std::string_view our_name) {
   host = v6 ? host.substr(1, host.find(']') - 1) : host.substr(0, host.rfind(':'));
   in6_addr address;
   return inet_pton(v6 ? AF_INET6 : AF_INET, std::string(host).c_str(), &address) == 1 ||
-         EqualsIgnoreCase(host, "localhost") ||
-         (!our_name.empty() && EqualsIgnoreCase(host, our_name));
+         absl::EqualsIgnoreCase(Av(host), "localhost") ||
+         (!our_name.empty() && absl::EqualsIgnoreCase(Av(host), Av(our_name)));
 }
 
-class Endpoint final : public HttpEndpoint {
+class Listening final : public Endpoint {
  public:
-  Endpoint(std::string our_name, std::vector<Page> pages)
-      : our_name_(std::move(our_name)), pages_(std::move(pages)) {
+  Listening(std::string our_name, Site site)
+      : our_name_(std::move(our_name)), site_(std::move(site)) {
     server_.set_payload_max_length(kMaxRequestBytes);
     // The library's own choice is SO_REUSEPORT, which lets two servers share a port, each answering
     // some requests, and does not let a port be used that somebody else closed a moment ago.
@@ -168,27 +175,18 @@ class Endpoint final : public HttpEndpoint {
           }
           response.status = 403;
           response.set_content(
-              "This server answers to its address, to localhost, and to the name that "
-              "cluster-announce-hostname had at its start.\n",
+              "This server answers to its address, to localhost, and to the host name that it "
+              "announced at its start.\n",
               "text/plain");
           return httplib::Server::HandlerResponse::Handled;
         });
-    for (const Page& page : pages_) {
-      server_.Get(page.path, [&page](const httplib::Request& request, httplib::Response& response) {
-        if (std::optional<std::string> content = page.content(SinceOf(request))) {
-          response.set_content(*std::move(content), page.content_type);
-        } else {
-          response.status = 503;
-          response.set_content("not available now\n", "text/plain");
-        }
-      });
-    }
+    RouteAll();
     server_.set_error_handler([](const httplib::Request&, httplib::Response& response) {
       if (!response.body.empty()) return;
       response.set_content(absl::StrCat("error ", response.status, "\n"), "text/plain");
     });
   }
-  ~Endpoint() override {
+  ~Listening() override {
     server_.Stop();
     if (thread_.joinable()) thread_.join();
   }
@@ -202,18 +200,62 @@ class Endpoint final : public HttpEndpoint {
   }
 
  private:
+  using Content = std::optional<std::string>;  // Empty: not available now.
+
+  void Route(const char* path, const char* type, std::function<Content(uint64_t since)> make) {
+    server_.Get(path, [type, make = std::move(make)](const httplib::Request& request,
+                                                     httplib::Response& response) {
+      if (Content content = make(SinceOf(request))) {
+        response.set_content(*std::move(content), type);
+      } else {
+        response.status = 503;
+        response.set_content("not available now\n", "text/plain");
+      }
+    });
+  }
+  void RouteProbe(const char* path, const std::function<absl::Status()>& probe) {
+    if (!probe) return;
+    server_.Get(path, [&probe](const httplib::Request&, httplib::Response& response) {
+      const absl::Status status = probe();
+      response.status = status.ok() ? 200 : 503;
+      response.set_content(absl::StrCat(status.ok() ? "ok" : status.message(), "\n"), "text/plain");
+    });
+  }
+  EventRing::Range KeptEvents() const {
+    return site_.events != nullptr ? site_.events->range() : EventRing::Range();
+  }
+  void RouteAll() {
+    Route("/", "text/html; charset=utf-8", [](uint64_t) { return std::string(kStatusPage); });
+    Route("/metrics", "text/plain; version=0.0.4; charset=utf-8",
+          [this](uint64_t) { return site_.metrics(); });
+    Route("/status.json", "application/json", [this](uint64_t) -> Content {
+      const std::optional<Report> report = site_.report();
+      return report ? Content(StatusJson(*report, KeptEvents())) : std::nullopt;
+    });
+    Route("/events", "application/json", [this](uint64_t since) {
+      if (site_.events == nullptr) return EventsJson(site_.run_id, {}, {});
+      return EventsJson(site_.run_id, KeptEvents(), site_.events->After(since, kMaxEvents));
+    });
+    RouteProbe("/healthz", site_.health);
+    RouteProbe("/readyz", site_.readiness);
+  }
+
   const std::string our_name_;
-  const std::vector<Page> pages_;
+  const Site site_;
   BoundedServer server_;
   std::thread thread_;
 };
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<HttpEndpoint>> HttpEndpoint::Start(const std::string& address,
-                                                                  int port, std::string our_name,
-                                                                  std::vector<Page> pages) {
-  auto endpoint = std::make_unique<Endpoint>(std::move(our_name), std::move(pages));
+absl::StatusOr<std::unique_ptr<Endpoint>> Endpoint::Start(const std::string& address, int port,
+                                                          std::string our_name, Site site) {
+  // cpp-httplib ignores SIGPIPE for the whole process. The host keeps its handler, because
+  // BoundedStream raises no signal.
+  struct sigaction before = {};
+  sigaction(SIGPIPE, nullptr, &before);
+  auto endpoint = std::make_unique<Listening>(std::move(our_name), std::move(site));
+  sigaction(SIGPIPE, &before, nullptr);
   if (!endpoint->Listen(address, port)) {
     return absl::UnavailableError(
         absl::StrCat("Could not listen for HTTP on ", address, ":", port));
@@ -221,4 +263,4 @@ absl::StatusOr<std::unique_ptr<HttpEndpoint>> HttpEndpoint::Start(const std::str
   return endpoint;
 }
 
-}  // namespace kv
+}  // namespace clusterkit::http

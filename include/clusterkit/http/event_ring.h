@@ -1,5 +1,5 @@
-#ifndef KVSERVER_CLUSTER_EVENT_RING_H_
-#define KVSERVER_CLUSTER_EVENT_RING_H_
+#ifndef CLUSTERKIT_HTTP_EVENT_RING_H_
+#define CLUSTERKIT_HTTP_EVENT_RING_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -11,7 +11,7 @@
 
 #include "clusterkit/event.h"
 
-namespace kv {
+namespace clusterkit::http {
 
 // The latest events of the cluster, for readers in any thread.
 class EventRing {
@@ -23,14 +23,14 @@ class EventRing {
     int64_t time_ms = 0;  // Wall clock.
     std::string_view kind;
     std::string text;
-    std::vector<clusterkit::NodeId> nodes;  // That it is about, the foremost first.
+    std::vector<NodeId> nodes;  // That it is about, the foremost first.
   };
   // Numbers of the oldest and the newest that are here; zeros: none.
   struct Range {
     uint64_t first = 0, last = 0;
   };
 
-  void Add(const clusterkit::StampedEvent& stamped, int64_t time_ms);
+  void Add(const StampedEvent& stamped, int64_t time_ms);
   Range range() const;
   // Those with numbers above, oldest first.
   std::vector<Entry> After(uint64_t number, size_t at_most) const;
@@ -40,6 +40,6 @@ class EventRing {
   std::deque<Entry> entries_;
 };
 
-}  // namespace kv
+}  // namespace clusterkit::http
 
-#endif  // KVSERVER_CLUSTER_EVENT_RING_H_
+#endif  // CLUSTERKIT_HTTP_EVENT_RING_H_

@@ -2,8 +2,8 @@
 // own, and so long it lasts.
 // Whoever includes this includes all of cpp-httplib, which is large.
 
-#ifndef KVSERVER_HTTP_BOUNDED_STREAM_H_
-#define KVSERVER_HTTP_BOUNDED_STREAM_H_
+#ifndef CLUSTERKIT_HTTP_BOUNDED_STREAM_H_
+#define CLUSTERKIT_HTTP_BOUNDED_STREAM_H_
 
 #include <httplib.h>
 #include <poll.h>
@@ -14,7 +14,7 @@
 #include <chrono>
 #include <string>
 
-namespace kv {
+namespace clusterkit::http {
 
 template <typename Stream>
 concept HasWaitReadable = requires(const Stream& stream) {
@@ -96,6 +96,6 @@ class BoundedStream final : public httplib::Stream {
   size_t left_;
 };
 
-}  // namespace kv
+}  // namespace clusterkit::http
 
-#endif  // KVSERVER_HTTP_BOUNDED_STREAM_H_
+#endif  // CLUSTERKIT_HTTP_BOUNDED_STREAM_H_

@@ -3,8 +3,8 @@ file(READ ${IN} page)
 file(WRITE ${OUT} "// Generated from status_page.html.
 #include <string_view>
 
-namespace kv {
+namespace clusterkit::http {
 extern const std::string_view kStatusPage;
 const std::string_view kStatusPage = R\"page(${page})page\";
-}  // namespace kv
+}  // namespace clusterkit::http
 ")

@@ -1,0 +1,22 @@
+# A node over HTTP. Without its libraries the component is still built, and refuses to listen.
+clusterkit_library(http
+  SOURCES event_ring.cc metrics_page.cc
+  PUBLIC clusterkit_core
+  PRIVATE Threads::Threads)
+if(NOT CLUSTERKIT_HAS_HTTP)
+  target_sources(clusterkit_http PRIVATE endpoint_none.cc)
+  return()
+endif()
+
+set(page ${CMAKE_CURRENT_BINARY_DIR}/status_page.cc)
+add_custom_command(OUTPUT ${page}
+  COMMAND ${CMAKE_COMMAND} -DIN=${CMAKE_CURRENT_SOURCE_DIR}/status_page.html -DOUT=${page}
+          -P ${CMAKE_CURRENT_SOURCE_DIR}/embed_page.cmake
+  DEPENDS status_page.html embed_page.cmake)
+target_sources(clusterkit_http PRIVATE endpoint.cc fetch.cc status_json.cc)
+target_sources(clusterkit_http PRIVATE ${page})
+set_source_files_properties(${page} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+target_link_libraries(clusterkit_http PRIVATE
+  ${CLUSTERKIT_HTTPLIB_TARGET} $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
+# cpp-httplib throws, also in a project that does not. Nothing of that leaves the component.
+target_compile_options(clusterkit_http PRIVATE -fexceptions)
