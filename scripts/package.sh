@@ -3,8 +3,8 @@
 #
 #   scripts/package.sh [build directory, build/shared] [cmake argument...]
 #
-# libclusterkit<version>_*.deb, which programs need, and libclusterkit-dev_*.deb, to build them, are
-# then in deb/ of the build directory.
+# libclusterkit<version>_*.deb, which programs need, libclusterkit-dev_*.deb, to build them, and
+# clusterkit-tools_*.deb are then in deb/ of the build directory.
 set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."

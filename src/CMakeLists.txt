@@ -124,6 +124,9 @@ clusterkit_library(core
 # into frames whatever the codec.
 target_sources(clusterkit_core PRIVATE wire/framed_stream.cc wire/framing.cc)
 
+if("server" IN_LIST CLUSTERKIT_COMPONENTS)
+  add_subdirectory(ops)
+endif()
 foreach(component wire node file uv tls http service client server redis sim rocksdb)
   if(component IN_LIST CLUSTERKIT_COMPONENTS)
     add_subdirectory(${component})
@@ -136,4 +139,8 @@ if(PROJECT_IS_TOP_LEVEL)
   foreach(component IN LISTS CLUSTERKIT_COMPONENTS)
     add_dependencies(libraries clusterkit_${component})
   endforeach()
+endif()
+
+if(CLUSTERKIT_BUILD_TOOLS AND "server" IN_LIST CLUSTERKIT_COMPONENTS)
+  add_subdirectory(ctl)
 endif()

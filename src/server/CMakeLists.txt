@@ -11,3 +11,13 @@ clusterkit_library(server
     server.cc
   PUBLIC clusterkit_service PkgConfig::LIBUV
   PRIVATE clusterkit_file clusterkit_uv clusterkit_wire)
+
+# For operators.
+target_sources(clusterkit_server PRIVATE operations.cc status.cc)
+target_link_libraries(clusterkit_server PRIVATE clusterkit_http)
+clusterkit_use_ops(clusterkit_server)
+if(CLUSTERKIT_HAS_HTTP)
+  target_sources(clusterkit_server PRIVATE status_metrics.cc watching.cc)
+else()
+  target_sources(clusterkit_server PRIVATE watching_none.cc)
+endif()

@@ -29,6 +29,7 @@ constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION].
   --copies=N           of each shard's data (2; with seeds 3)
   --copies-port=PORT   where other nodes copy data from this one (any free port)
   --directory=PATH     for the files of this node (.)
+  --http-port=PORT     for /metrics, /healthz, /readyz and the status page (none)
   --listen=HOST        where to listen, if not at the HOST of the first address
   --no-record          keep the rules of release 0.1, so that the cluster can go back to it
   --node-timeout=TIME  a node that is silent for so long is replaced (15s; at 127.0.0.1 1s)
@@ -85,6 +86,7 @@ const char* TakePlacement(absl::string_view name, absl::string_view value,
 }
 
 bool TakesValue(absl::string_view name) {
+  if (name == "--http-port") return true;
   return name == "--copies" || name == "--copies-port" || name == "--directory" ||
          name == "--listen" || name == "--restore" || name == "--node-timeout" ||
          name == "--seeds" || name == "--expect" || name == "--zone" || name == "--cluster-name" ||
@@ -114,6 +116,10 @@ const char* TakeOption(absl::string_view name, absl::string_view value, ServerOp
   }
   if (name == "--copies-port") {
     return ParsePort(value, options.copies_port) ? nullptr : "a port from 0 to 65535";
+  }
+  if (name == "--http-port") {
+    const bool good = ParsePort(value, options.http_port) && options.http_port != 0;
+    return good ? nullptr : "a port from 1 to 65535";
   }
   if (name == "--node-timeout") {
     const bool good = absl::ParseDuration(value, &options.node.node_timeout);

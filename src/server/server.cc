@@ -20,8 +20,10 @@
 #include "server/disk_threads.h"
 #include "server/founders.h"
 #include "server/line_clients.h"
+#include "server/operations.h"
 #include "server/restore.h"
 #include "server/seeds.h"
+#include "server/watching.h"
 
 namespace clusterkit {
 namespace {
@@ -130,6 +132,11 @@ class Server::Impl : public Observer {
     node.details.metadata[Service::kCopiesPort] = absl::StrCat(copies_.port());
     CLUSTERKIT_RETURN_IF_ERROR(node_->Reconfigure(node));
     CLUSTERKIT_RETURN_IF_ERROR(clients_.Listen({listen_host, options_.port}));
+    operations_.emplace(options_, *node_, service_, clients_.framed());
+    if (options_.http_port != 0) {
+      CLUSTERKIT_ASSIGN_OR_RETURN(
+          watching_, Watching::Start(options_, {loop_, *node_, service_, *operations_}));
+    }
     tick_ = std::make_unique<uv::Ticker>(&uv_, Service::kTick, [this] { Tick(); });
     for (const int number : {SIGTERM, SIGINT}) {
       auto signal = std::make_unique<Signal>(&uv_, number, [this] { Stop(); });
@@ -144,6 +151,12 @@ class Server::Impl : public Observer {
   }
 
   // --- Observer ------------------------------------------------------------------------------
+  void OnStampedEvent(const StampedEvent& stamped, Instant now) override {
+    if (watching_) watching_->OnEvent(stamped);
+    if (operations_) operations_->OnEvent(stamped.event);
+    OnEvent(stamped.event, now);
+  }
+
   void OnEvent(const Event& event, Instant now) override {
     if (options_.on_event) options_.on_event(event);
     service_.OnEvent(event, now);
@@ -273,6 +286,8 @@ class Server::Impl : public Observer {
   Service service_;
   DiskThreads disk_threads_{loop_, sync_threads_};
   std::unique_ptr<Node> node_;
+  std::optional<Operations> operations_;
+  std::unique_ptr<Watching> watching_;
   std::unique_ptr<uv::Ticker> tick_;
   std::vector<std::unique_ptr<Signal>> signals_;
   std::optional<Instant> failed_at_;  // When the state machine was found to have failed.

@@ -39,4 +39,12 @@ rm -r "$work/root"
 LD_LIBRARY_PATH=$(dirname "$(find "$work/alone" -name 'libclusterkit_core.so.*' | head -n 1)")
 export LD_LIBRARY_PATH
 "$work/build/app"
+
+tools=$(find "$build/deb" -maxdepth 1 -name 'clusterkit-tools_*.deb')
+[[ -f $tools ]] || fail "no package of the tools in $build/deb"
+says "$(dpkg-deb --field "$tools" Depends)" "$(dpkg-deb --field "$runtime" Package) \(= $version\)"
+step "unpack the tools" dpkg-deb --extract "$tools" "$work/alone"
+for tool in clusterkit-ctl clusterkit-top; do
+  step "run $tool" "$work/alone/usr/bin/$tool" --help
+done
 printf '%s: passed\n' "$name"

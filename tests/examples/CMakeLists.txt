@@ -17,6 +17,21 @@ foreach(subject hello_cluster sharded_counter sharded_rocksdb sim_failover topol
     ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:hello_cluster> SKIP_RETURN_CODE 77)
 endforeach()
 
+# What operators use: clusterkit-ctl, HTTP, and the files for deployment.
+if(TARGET clusterkit-ctl)
+  clusterkit_test(assessment_test LABEL unit SOURCES assessment_test.cc LINK clusterkit_ops)
+  set(for_operators ctl)
+  if(CLUSTERKIT_HAS_HTTP)
+    list(APPEND for_operators watching deploy)
+  endif()
+  foreach(subject IN LISTS for_operators)
+    add_test(NAME example_${subject}
+      COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py)
+    set_tests_properties(example_${subject} PROPERTIES LABELS examples TIMEOUT 600
+      ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:hello_cluster>)
+  endforeach()
+endif()
+
 add_test(NAME example_command_lines
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_command_lines.py)
 set_tests_properties(example_command_lines PROPERTIES LABELS examples TIMEOUT 300

@@ -39,6 +39,7 @@ struct ServerOptions {
   //   ADDRESS [ADDRESS OF EACH FOUNDER]... [--copies=N] [--copies-port=PORT] [--directory=PATH]
   //           [--listen=HOST] [--node-timeout=TIME] [--open-bus] [--no-record]
   //           [--seeds=ADDRESS,...] [--expect=N] [--zone=NAME] [--cluster-name=NAME]
+  //           [--http-port=PORT]
   //           [--restore=DIR]
   // An address is HOST:PORT, or a PORT of 127.0.0.1; there `node` is Options::Loopback(). Founders
   // may be joined by commas, and a value may follow its option as the next argument.
@@ -100,6 +101,10 @@ struct ServerOptions {
   std::string zone = {};
   // Nodes of different names refuse each other. At most 64 bytes. Empty: what `node` says.
   std::string cluster_name = {};
+  // Serves /metrics, /healthz, /readyz and a status page at this port of the listen host, to
+  // whoever reaches it: see docs/observability.md. 0: none. In a build without HTTP, Start()
+  // returns Unimplemented.
+  uint16_t http_port = 0;
   // Whether clusterkit::Client may call this server. Its records and queries reach the state
   // machine as they are, and pass no Server::Handler. So the state machine must check them.
   bool serve_clients = false;

@@ -1,0 +1,32 @@
+# The example store with the operator's tools. Build it in the root of the repository:
+#
+#   docker build -f examples/deploy/Dockerfile -t sharded-rocksdb .
+
+FROM debian:12 AS build
+RUN apt-get update && apt-get install -y --no-install-recommends \
+    g++ cmake ninja-build pkg-config libabsl-dev libprotobuf-dev protobuf-compiler libuv1-dev \
+    libssl-dev libcpp-httplib-dev libncurses-dev nlohmann-json3-dev librocksdb-dev
+WORKDIR /source
+COPY CMakeLists.txt LICENSE ./
+COPY cmake cmake
+COPY examples examples
+COPY include include
+COPY proto proto
+COPY src src
+RUN cmake -G Ninja -B build -DCMAKE_BUILD_TYPE=Release -DCLUSTERKIT_UNITY=ON \
+    -DCLUSTERKIT_BUILD_TESTS=OFF -DCLUSTERKIT_BUILD_BENCH=OFF \
+    && cmake --build build --target sharded_rocksdb clusterkit-ctl clusterkit-top
+
+FROM debian:12-slim
+RUN apt-get update && apt-get install -y --no-install-recommends \
+    libabsl20220623 libprotobuf-lite32 libuv1 libssl3 libcpp-httplib0.11 libncursesw6 \
+    librocksdb7.8 \
+    && rm -rf /var/lib/apt/lists/* && install -d -o 10001 -g 10001 /data
+COPY --from=build /source/build/bin/ /usr/local/bin/
+USER 10001:10001
+VOLUME /data
+WORKDIR /data
+# Clients and operators, the bus, copies, HTTP.
+EXPOSE 7000 17000 7001 7002
+ENTRYPOINT ["sharded_rocksdb"]
+CMD ["--help"]

@@ -1,0 +1,102 @@
+# Three nodes of the example store, from the image of the Dockerfile. They need their certificate:
+#
+#   kubectl create secret generic store-tls --from-file=cluster.pem
+#   kubectl apply -f statefulset.yaml
+#   kubectl exec store-0 -- sh -c 'clusterkit-ctl $POD_IP:7000 status'
+apiVersion: v1
+kind: Service
+metadata:
+  name: store
+spec:
+  clusterIP: None
+  # No pod is ready before the founding, for which they must find each other.
+  publishNotReadyAddresses: true
+  selector: {app: store}
+  ports:
+    - {name: client, port: 7000}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: store
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: store}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: store
+spec:
+  serviceName: store
+  replicas: 3
+  podManagementPolicy: Parallel
+  # Time for a restarted node to enter the in-sync sets before the next one stops.
+  minReadySeconds: 10
+  selector:
+    matchLabels: {app: store}
+  template:
+    metadata:
+      labels: {app: store}
+    spec:
+      terminationGracePeriodSeconds: 30
+      securityContext: {runAsNonRoot: true, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: store}
+      containers:
+        - name: store
+          image: sharded-rocksdb
+          imagePullPolicy: IfNotPresent
+          args:
+            - $(POD_IP):7000
+            - --seeds=store.$(NAMESPACE).svc.cluster.local:7000
+            # One name counts as one seed. Keep this above half of `replicas`.
+            - --expect=3
+            # Addresses pass from one cluster to another.
+            - --cluster-name=$(NAMESPACE)
+            - --directory=/data
+            - --copies-port=7001
+            - --http-port=7002
+            - --node-timeout=2s
+          env:
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: CLUSTER_PEM
+              value: /tls/cluster.pem
+          ports:
+            - {name: client, containerPort: 7000}
+            - {name: bus, containerPort: 17000}
+            - {name: copies, containerPort: 7001}
+            - {name: http, containerPort: 7002}
+          startupProbe:
+            httpGet: {path: /healthz, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 3
+            failureThreshold: 150
+          livenessProbe:
+            httpGet: {path: /healthz, port: http}
+            timeoutSeconds: 3
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 3
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tls, mountPath: /tls, readOnly: true}
+      volumes:
+        - name: tls
+          secret: {secretName: store-tls, defaultMode: 0440}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 10Gi}

@@ -1,0 +1,22 @@
+# clusterkit-ctl, the operator's tool.
+if(NOT nlohmann_json_FOUND)
+  message(STATUS "clusterkit-ctl is not built: missing nlohmann-json3-dev")
+  return()
+endif()
+
+add_executable(clusterkit-ctl
+  main.cc
+  rebalance.cc
+  recover.cc
+  remove.cc
+  session.cc
+  status.cc)
+target_link_libraries(clusterkit-ctl PRIVATE
+  clusterkit_client absl::flags absl::flags_reflection absl::str_format Threads::Threads)
+clusterkit_use_ops(clusterkit-ctl)
+if(TARGET clusterkit_tls)
+  target_link_libraries(clusterkit-ctl PRIVATE clusterkit_tls)
+  target_compile_definitions(clusterkit-ctl PRIVATE CLUSTERKIT_CTL_TLS)
+endif()
+clusterkit_warnings(clusterkit-ctl)
+clusterkit_tool(clusterkit-ctl)

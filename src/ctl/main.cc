@@ -1,0 +1,193 @@
+// clusterkit-ctl: the operator's tool for every Server. docs/operating_a_service.md is its manual.
+
+#include <algorithm>
+#include <cstdlib>
+#include <iostream>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/flags/commandlineflag.h"
+#include "absl/flags/flag.h"
+#include "absl/flags/reflection.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "base/status_macros.h"
+#include "ctl/commands.h"
+#ifdef CLUSTERKIT_CTL_TLS
+#include "clusterkit/tls/tls.h"
+#endif
+
+ABSL_FLAG(std::string, pem, "", "one PEM file for the next three; the default is $CLUSTER_PEM");
+ABSL_FLAG(std::string, ca, "", "the PEM file of the cluster's CA");
+ABSL_FLAG(std::string, certificate, "", "the PEM file of a node's certificate");
+ABSL_FLAG(std::string, key, "", "the PEM file of its key");
+ABSL_FLAG(std::string, peer_name, "", "a DNS name that the certificate of each node must bear");
+
+namespace clusterkit::ctl {
+namespace {
+
+struct Command {
+  std::string name, arguments;  // An argument in brackets may be left out.
+  std::vector<std::string> flags;
+  std::string help;
+  Exit (*run)(Session&, const Arguments&);
+};
+
+std::vector<Command> Commands() {
+  return {
+      {"status", "", {"json"}, "show nodes, shards, moves, and what is survived", ShowStatus},
+      {"remove", "NODE", {}, "empty a node and let it leave, or forget one that is gone", Remove},
+      {"rebalance", "", {"dry-run"}, "wait until copies and primaries are spread", Rebalance},
+      {"pause", "", {}, "let no move or repair begin", Pause},
+      {"resume", "", {}, "end the pause", Resume},
+      {"handover", "[NODE]", {}, "move the primaries of a node to others", HandOver},
+      {"recover", "", {}, "go on without nodes that are lost; may give up data", Recover},
+  };
+}
+
+std::vector<std::string> CommonFlags() {
+  return {"yes", "timeout", "pem", "ca", "certificate", "key", "peer-name"};
+}
+
+// Abseil's flags have underscores in their names.
+absl::CommandLineFlag* FindFlag(const std::string& name) {
+  return absl::FindCommandLineFlag(absl::StrReplaceAll(name, {{"-", "_"}}));
+}
+
+std::string Usage() {
+  std::string text =
+      "usage: clusterkit-ctl ADDRESS COMMAND [OPTION]...\n"
+      "  ADDRESS is the one that a node was started with: HOST:PORT, or a PORT of 127.0.0.1\n"
+      "  NODE is an address, or at least four digits of an id\n\n";
+  const auto line = [&](const std::string& what, const std::string& help) {
+    absl::StrAppendFormat(&text, "  %-22s%s\n", what, help);
+  };
+  const auto flag_line = [&](const char* indent, const std::string& name) {
+    const absl::CommandLineFlag& flag = *FindFlag(name);
+    line(absl::StrCat(indent, "--", name, flag.IsOfType<bool>() ? "" : "=VALUE"), flag.Help());
+  };
+  for (const Command& command : Commands()) {
+    line(absl::StrCat(command.name, " ", command.arguments), command.help);
+    for (const std::string& name : command.flags) flag_line("  ", name);
+  }
+  text += "\n";
+  for (const std::string& name : CommonFlags()) flag_line("", name);
+  return text +
+         "\nexit status: 0 done, or the cluster is ok; 1 refused, failed, or the cluster is "
+         "degraded;\n"
+         "  2 bad usage; 3 no answer; 4 the time is up; 5 the cluster is down\n";
+}
+
+struct CommandLine {
+  Arguments words;
+  std::vector<std::string> flags;
+  absl::Status fault;  // The first. The flags after it are set all the same, --json among them.
+};
+
+// absl::ParseCommandLine would end the process with a status of its own, and takes no dashes.
+CommandLine Parse(const Arguments& all) {
+  CommandLine parsed;
+  for (size_t i = 0; i < all.size(); ++i) {
+    if (!all[i].starts_with("-")) {
+      parsed.words.push_back(all[i]);
+      continue;
+    }
+    const size_t equals = all[i].find('=');
+    const std::string option = all[i].substr(0, equals);
+    const std::string name = option.starts_with("--") ? option.substr(2) : "";
+    absl::CommandLineFlag* flag = FindFlag(name);
+    if (flag == nullptr) {
+      parsed.fault.Update(absl::InvalidArgumentError("there is no option " + option));
+      continue;
+    }
+    std::string value = flag->IsOfType<bool>() ? "true" : "", error;
+    if (equals != std::string::npos) {
+      value = all[i].substr(equals + 1);
+    } else if (value.empty() && i + 1 < all.size() && !all[i + 1].starts_with("--")) {
+      value = all[++i];
+    }
+    const bool negative = flag->IsOfType<absl::Duration>() && value.starts_with("-");
+    if (value.empty() || negative || !flag->ParseFrom(value, &error)) {
+      parsed.fault.Update(absl::InvalidArgumentError(
+          absl::StrCat("bad value '", value, "' of ", option, ": ", flag->Help())));
+    }
+    parsed.flags.push_back(name);
+  }
+  return parsed;
+}
+
+absl::StatusOr<Command> FindCommand(const CommandLine& line) {
+  CLUSTERKIT_RETURN_IF_ERROR(line.fault);
+  if (line.words.size() < 2) return absl::InvalidArgumentError("say an address and a command");
+  const std::vector<Command> commands = Commands();
+  const auto command = std::ranges::find(commands, line.words[1], &Command::name);
+  if (command == commands.end())
+    return absl::InvalidArgumentError("there is no command " + line.words[1]);
+  const std::vector<std::string> wanted =
+      absl::StrSplit(command->arguments, ' ', absl::SkipEmpty());
+  const size_t given = line.words.size() - 2;
+  if (given > wanted.size() || (given < wanted.size() && !wanted[given].starts_with("["))) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        command->name, " takes ", wanted.empty() ? "no argument" : command->arguments));
+  }
+  // So that nothing is done for real that was meant as a dry run.
+  for (const std::string& flag : line.flags) {
+    if (std::ranges::count(command->flags, flag) + std::ranges::count(CommonFlags(), flag) == 0)
+      return absl::InvalidArgumentError(absl::StrCat(command->name, " has no option --", flag));
+  }
+  return *command;
+}
+
+// Null: no file is named, and connections are plain.
+absl::StatusOr<std::unique_ptr<SecureChannels>> LoadSecurity() {
+  std::string pem = absl::GetFlag(FLAGS_pem);
+  if (const char* usual = std::getenv("CLUSTER_PEM"); pem.empty() && usual != nullptr) pem = usual;
+  const auto file = [&](const absl::Flag<std::string>& flag) {
+    return absl::GetFlag(flag).empty() ? pem : absl::GetFlag(flag);
+  };
+  const std::string ca = file(FLAGS_ca), certificate = file(FLAGS_certificate),
+                    key = file(FLAGS_key);
+  const std::string peer_name = absl::GetFlag(FLAGS_peer_name);
+  if (ca.empty() && certificate.empty() && key.empty() && peer_name.empty()) return nullptr;
+  if (ca.empty() || certificate.empty() || key.empty()) {
+    return absl::InvalidArgumentError("TLS needs --pem, or all of --ca, --certificate and --key");
+  }
+#ifdef CLUSTERKIT_CTL_TLS
+  return tls::Channels::Load({ca, certificate, key, {}, {}, peer_name});
+#else
+  return absl::UnimplementedError(
+      "clusterkit was built without TLS: install OpenSSL 3, and build anew");
+#endif
+}
+
+Exit Misused(const absl::Status& why, const char* hint) {
+  ExplainInJson(why);
+  Fail(absl::InvalidArgumentError(absl::StrCat(why.message(), hint)));
+  return Exit::kUsage;
+}
+
+Exit Run(const Arguments& all) {
+  if (std::ranges::count(all, "--help") + std::ranges::count(all, "-h") > 0) {
+    std::cout << Usage();
+    return Exit::kDone;
+  }
+  const CommandLine line = Parse(all);
+  const absl::StatusOr<Command> command = FindCommand(line);
+  if (!command.ok()) return Misused(command.status(), "; see clusterkit-ctl --help for the usage");
+  const absl::StatusOr<Endpoint> address = ParseAddress(line.words[0]);
+  if (!address.ok()) return Misused(address.status(), "");
+  const absl::StatusOr<std::unique_ptr<SecureChannels>> security = LoadSecurity();
+  if (!security.ok()) return Misused(security.status(), "");
+  Session session(*address, security->get());
+  return command->run(session, {line.words.begin() + 2, line.words.end()});
+}
+
+}  // namespace
+}  // namespace clusterkit::ctl
+
+int main(int argc, char** argv) {
+  return static_cast<int>(clusterkit::ctl::Run({argv + std::min(argc, 1), argv + argc}));
+}

@@ -1,0 +1,109 @@
+// clusterkit-ctl recover.
+
+#include <algorithm>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "ctl/commands.h"
+
+namespace clusterkit::ctl {
+namespace {
+
+// A node with a later version of the record would refuse the new generation.
+const Overview::Node& NewestNode(const Overview& overview) {
+  const Overview::Node* newest = ops::Roster(overview).Find(overview.self());
+  for (const Overview::Node& node : overview.nodes()) {
+    if (node.own().record_version() > newest->own().record_version()) newest = &node;
+  }
+  return *newest;
+}
+
+// The plan goes by the cluster's verdicts. They must agree with what this machine finds.
+absl::Status CheckVerdicts(const Overview& overview) {
+  const ops::Roster roster(overview);
+  for (const Overview::Node& node : overview.nodes()) {
+    if (ops::IsOnline(node) || !node.has_own()) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("node ", roster.NameOf(node.id()),
+                     " counts as lost, but it runs, and a recovery could leave ",
+                     "two clusters: mend the network, or stop that node"));
+  }
+  return absl::OkStatus();
+}
+
+void SayLosses(const v1::Losses& losses, const Overview& overview) {
+  const ops::Roster roster(overview);
+  if (!losses.lost_voters().empty()) {
+    Say("No majority is left. These voters are given up, and must never run with their data "
+        "again:");
+    for (const std::string& voter : losses.lost_voters())
+      Say(absl::StrCat("  ", roster.NameOf(voter), " (", ops::ShortId(voter), ")"));
+    Say("Any shard may lose the last writes, if the others took some without the nodes that are "
+        "left.");
+  }
+  for (const v1::Losses::Shard& shard : losses.shards()) {
+    Say(absl::StrCat("Shard ", ops::ShortId(shard.id()), " with the slots ",
+                     ops::RangesText(shard.slots()),
+                     shard.all_data() ? " loses all its data."
+                                      : " goes on from a copy that may lack the last writes."));
+  }
+}
+
+absl::Status RecoverCluster(Session& session) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(Overview overview, session.Look());
+  // A node that has just died counts as online for a while, and the plan would rely on it.
+  const auto judged = [&](const Overview& now) -> absl::StatusOr<bool> {
+    overview = now;
+    return std::ranges::none_of(now.nodes(), [](const Overview::Node& node) {
+      return ops::IsOnline(node) && !node.has_own();
+    });
+  };
+  const absl::Status waited =
+      session.Await(absl::Milliseconds(overview.node_timeout_ms()) * 2, "", judged);
+  if (!absl::IsDeadlineExceeded(waited)) CLUSTERKIT_RETURN_IF_ERROR(waited);
+
+  const Overview::Node& node = NewestNode(overview);
+  v1::OperatorRequest request;
+  request.mutable_plan_recovery();
+  CLUSTERKIT_ASSIGN_OR_RETURN(const v1::OperatorResponse plan, session.Ask(node, request));
+  const v1::Losses& losses = plan.losses();
+  if (losses.lost_voters().empty() && losses.shards().empty()) {
+    Say("nothing is to be recovered: a majority of the voters and an in-sync copy of each shard "
+        "run");
+    return absl::OkStatus();
+  }
+  CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(overview));
+  SayLosses(losses, overview);
+  CLUSTERKIT_RETURN_IF_ERROR(Confirm("Give this up for good?"));
+  // A node that was started while the operator thought about it makes the plan void.
+  CLUSTERKIT_ASSIGN_OR_RETURN(const Overview latest, session.Look());
+  CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(latest));
+  *request.mutable_recover() = losses;
+  CLUSTERKIT_RETURN_IF_ERROR(session.Ask(node, request).status());
+
+  if (node.id() != overview.self()) session.set_address(ops::AddressOf(node));
+  const auto recovered = [&](const Overview& now) -> absl::StatusOr<bool> {
+    const ops::Roster roster(now);
+    const auto is_led = [&](const Overview::Shard& shard) {
+      return shard.slots().empty() || roster.IsOnline(shard.primary());
+    };
+    if (now.spare_voters() < 0 || now.record().needs_recovery() ||
+        !std::ranges::all_of(now.shards(), is_led))
+      return false;
+    Say("the cluster is recovered");
+    SayVerdict(ops::Assess(now));
+    return true;
+  };
+  const absl::Duration usual =
+      absl::Minutes(1) + absl::Milliseconds(overview.node_timeout_ms()) * 4;
+  return session.Await(TimeLimit(usual), "the recovery has begun, but has not ended", recovered);
+}
+
+}  // namespace
+
+Exit Recover(Session& session, const Arguments& /*arguments*/) {
+  return ExitOf(RecoverCluster(session));
+}
+
+}  // namespace clusterkit::ctl

@@ -1,0 +1,159 @@
+// clusterkit-ctl remove and handover: the commands about one node.
+
+#include <algorithm>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "ctl/commands.h"
+
+namespace clusterkit::ctl {
+namespace {
+
+uint64_t LimitInMs(absl::Duration limit) {
+  return static_cast<uint64_t>(absl::ToInt64Milliseconds(limit));
+}
+
+absl::Status RefuseIfPaused(const Overview& overview) {
+  if (!ops::Assess(overview).paused) return absl::OkStatus();
+  return absl::FailedPreconditionError("placement is paused, so no copy would move: run " +
+                                       ops::CommandLine(overview, "resume"));
+}
+
+// A node that has just died counts as online for a while, and as a primary for a little longer.
+absl::StatusOr<Overview> AwaitVerdict(const Session& session, const Overview& first,
+                                      const std::string& id) {
+  const absl::Duration limit = absl::Milliseconds(first.node_timeout_ms()) * 3 + absl::Seconds(5);
+  Overview latest = first;
+  const auto settled = [&](const Overview& overview) -> absl::StatusOr<bool> {
+    latest = overview;
+    const Overview::Node* node = ops::Roster(overview).Find(id);
+    if (node == nullptr) return true;
+    return ops::IsOnline(*node) == node->has_own() &&
+           !absl::IsUnavailable(ops::CheckRemoval(overview, id));
+  };
+  if (settled(first).value_or(false)) return latest;
+  const absl::Status waited = session.Await(limit, "", settled);
+  if (!absl::IsDeadlineExceeded(waited)) {
+    CLUSTERKIT_RETURN_IF_ERROR(waited);
+    return latest;
+  }
+  const Overview::Node* node = ops::Roster(latest).Find(id);
+  if (node == nullptr || ops::IsOnline(*node) == node->has_own()) {
+    return absl::FailedPreconditionError(ops::CheckRemoval(latest, id).message());
+  }
+  if (node->has_own()) {
+    return absl::FailedPreconditionError(
+        "the node runs, but the cluster does not reach it: mend the network, or stop the node");
+  }
+  return absl::UnavailableError("the node is online, but does not answer here: " +
+                                node->unanswered());
+}
+
+absl::Status Empty(Session& session, const Overview& overview, const Overview::Node& node) {
+  CLUSTERKIT_RETURN_IF_ERROR(RefuseIfPaused(overview));
+  // The node that leaves cannot tell that it has left.
+  if (node.id() == overview.self()) {
+    const auto other = std::ranges::find_if(overview.nodes(), [&](const Overview::Node& each) {
+      return each.id() != node.id() && ops::IsOnline(each) && each.has_own() &&
+             !each.own().leaving();
+    });
+    if (other == overview.nodes().end())
+      return absl::UnavailableError("no other node answers here");
+    session.set_address(ops::AddressOf(*other));
+  }
+  const absl::Duration limit = TimeLimit(absl::Hours(1));
+  v1::OperatorRequest request;
+  request.mutable_leave()->set_at_most_ms(LimitInMs(limit));
+  CLUSTERKIT_RETURN_IF_ERROR(session.Ask(node, request).status());
+  Progress progress;
+  const auto left = [&](const Overview& now) -> absl::StatusOr<bool> {
+    const ops::Roster roster(now);
+    const Overview::Node* leaver = roster.Find(node.id());
+    if (leaver == nullptr) return true;
+    const Overview::Own& own = leaver->own();
+    if (!own.departure_error().empty())
+      return absl::AbortedError("the node stays: " + own.departure_error());
+    if (leaver->has_own() && !own.leaving()) {
+      return absl::AbortedError("the node has restarted, and stays: run the command again");
+    }
+    progress.Show(absl::StrCat(ops::Counted(roster.LoadOf(node.id()).copies, "copy", "copies"),
+                               " left; ", MovesText(ops::MovesIn(now))));
+    return false;
+  };
+  return session.Await(limit, "the node is not empty, and stays", left);
+}
+
+absl::Status ForgetAbsent(const Session& session, const Overview& overview, const std::string& id) {
+  v1::OperatorRequest request;
+  request.mutable_forget()->set_node(id);
+  CLUSTERKIT_RETURN_IF_ERROR(
+      session.Ask(*ops::Roster(overview).Find(overview.self()), request).status());
+  return session.Await(TimeLimit(absl::Minutes(2)), "the voters have not removed the node yet",
+                       [&](const Overview& now) { return ops::Roster(now).Find(id) == nullptr; });
+}
+
+absl::Status RemoveNode(Session& session, const std::string& name) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const Overview first, session.Look());
+  CLUSTERKIT_ASSIGN_OR_RETURN(const Overview::Node named, FindNode(first, name));
+  const std::string who = absl::StrCat("node ", ops::Roster(first).NameOf(named.id()), " (",
+                                       ops::ShortId(named.id()), ")");
+  CLUSTERKIT_ASSIGN_OR_RETURN(const Overview overview, AwaitVerdict(session, first, named.id()));
+  // The cluster may have retired it meanwhile.
+  if (const Overview::Node* node = ops::Roster(overview).Find(named.id())) {
+    if (const absl::Status allowed = ops::CheckRemoval(overview, node->id()); !allowed.ok()) {
+      return absl::FailedPreconditionError(absl::StrCat(who, " stays: ", allowed.message()));
+    }
+    CLUSTERKIT_RETURN_IF_ERROR(ops::IsOnline(*node) ? Empty(session, overview, *node)
+                                                    : ForgetAbsent(session, overview, node->id()));
+  }
+  Say(who + " is removed");
+  return absl::OkStatus();
+}
+
+absl::Status HandOverNode(const Session& session, const Arguments& arguments) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const Overview overview, session.Look());
+  CLUSTERKIT_ASSIGN_OR_RETURN(
+      const Overview::Node node,
+      FindNode(overview, arguments.empty() ? overview.self() : arguments[0]));
+  const ops::Roster roster(overview);
+  if (!node.has_own())
+    return absl::UnavailableError("the node does not answer: " + node.unanswered());
+  CLUSTERKIT_RETURN_IF_ERROR(ops::CheckHandOver(overview, node.id()));
+  if (overview.has_placement() || roster.LoadOf(node.id()).primaries > 0) {
+    const absl::Duration limit = TimeLimit(absl::Minutes(1));
+    v1::OperatorRequest request;
+    request.mutable_hand_over()->set_at_most_ms(LimitInMs(limit));
+    CLUSTERKIT_RETURN_IF_ERROR(session.Ask(node, request).status());
+    const auto handed_over = [&](const Overview& now) -> absl::StatusOr<bool> {
+      const ops::Roster present(now);
+      const Overview::Node* giver = present.Find(node.id());
+      if (giver != nullptr && !giver->own().departure_error().empty())
+        return absl::AbortedError(giver->own().departure_error());
+      return std::ranges::none_of(now.shards(), [&](const Overview::Shard& shard) {
+        const Overview::Node* primary = present.Find(shard.primary());
+        const bool starts = primary != nullptr && primary->has_own() && !shard.led();
+        return shard.primary() == node.id() || shard.successor() == node.id() || starts;
+      });
+    };
+    CLUSTERKIT_RETURN_IF_ERROR(session.Await(limit, "the handover has not ended", handed_over));
+  }
+  Say(absl::StrCat("node ", roster.NameOf(node.id()), " leads no shard"));
+  if (overview.has_placement()) {
+    Say("it gets primaries again after its restart, or by " +
+        ops::CommandLine(overview, "rebalance"));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+Exit Remove(Session& session, const Arguments& arguments) {
+  return ExitOf(RemoveNode(session, arguments[0]));
+}
+
+Exit HandOver(Session& session, const Arguments& arguments) {
+  return ExitOf(HandOverNode(session, arguments));
+}
+
+}  // namespace clusterkit::ctl

@@ -1,0 +1,214 @@
+#include "ctl/session.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <iostream>
+#include <mutex>
+#include <thread>
+#include <utility>
+
+#include "absl/flags/flag.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
+#include "absl/time/clock.h"
+#include "base/status_macros.h"
+#include "clusterkit/describe.h"
+
+ABSL_FLAG(bool, yes, false, "do not ask before data is given up");
+ABSL_FLAG(absl::Duration, timeout, absl::ZeroDuration(),
+          "how long to wait for the end, as 90s or 2h");
+
+namespace clusterkit::ctl {
+namespace {
+
+constexpr absl::Duration kForAnAnswer = absl::Seconds(5);
+constexpr absl::Duration kForOtherNodes = absl::Seconds(2);
+constexpr absl::Duration kBetweenLooks = absl::Milliseconds(200);
+constexpr absl::Duration kLongestSilence = absl::Seconds(30);
+constexpr int kMostAskers = 64;
+
+v1::OperatorRequest StatusRequest(const std::string& node) {
+  v1::OperatorRequest request;
+  request.set_node(node);
+  request.mutable_status();
+  return request;
+}
+
+// An answer that did not come is Unavailable, whatever the cause, unless the node has refused us.
+absl::Status NoAnswer(const absl::Status& why) {
+  return absl::IsPermissionDenied(why) ? why : absl::UnavailableError(why.message());
+}
+
+}  // namespace
+
+absl::StatusOr<Endpoint> ParseAddress(const std::string& text) {
+  absl::string_view host = "127.0.0.1", port = text;
+  if (const size_t colon = port.rfind(':'); colon != absl::string_view::npos) {
+    host = absl::StripSuffix(absl::StripPrefix(port.substr(0, colon), "["), "]");
+    port.remove_prefix(colon + 1);
+  }
+  uint32_t number = 0;
+  if (host.empty() || !absl::SimpleAtoi(port, &number) || number == 0 || number > UINT16_MAX) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("'", text, "' is no address: say HOST:PORT or PORT, up to port 65535"));
+  }
+  return Endpoint{std::string(host), static_cast<uint16_t>(number)};
+}
+
+void Say(const std::string& line) { std::cout << ops::Printable(line) << std::endl; }
+
+Exit Fail(const absl::Status& error) {
+  std::cerr << "clusterkit-ctl: " << ops::Printable(std::string(error.message())) << "\n";
+  if (absl::IsUnavailable(error) || absl::IsPermissionDenied(error)) return Exit::kNoAnswer;
+  return absl::IsDeadlineExceeded(error) ? Exit::kTimeUp : Exit::kRefused;
+}
+
+absl::Status Confirm(const std::string& question) {
+  if (absl::GetFlag(FLAGS_yes)) return absl::OkStatus();
+  if (isatty(STDIN_FILENO) == 0) {
+    return absl::CancelledError(
+        "nothing was changed: there is no terminal to ask on, so say --yes");
+  }
+  std::cerr << question << " Type yes: " << std::flush;
+  std::string answer;
+  std::getline(std::cin, answer);
+  if (absl::StripAsciiWhitespace(answer) == "yes") return absl::OkStatus();
+  return absl::CancelledError("nothing was changed");
+}
+
+absl::Duration TimeLimit(absl::Duration usual) {
+  const absl::Duration given = absl::GetFlag(FLAGS_timeout);
+  return given > absl::ZeroDuration() ? given : usual;
+}
+
+std::string BytesText(uint64_t bytes) {
+  if (bytes < uint64_t{10} << 10) return absl::StrCat(bytes, " B");
+  if (bytes < uint64_t{10} << 20) return absl::StrCat(bytes >> 10, " KiB");
+  if (bytes < uint64_t{10} << 30) return absl::StrCat(bytes >> 20, " MiB");
+  return absl::StrCat(bytes >> 30, " GiB");
+}
+
+absl::StatusOr<std::unique_ptr<client::Connection>> Session::Connect(const Endpoint& node,
+                                                                     absl::Duration timeout) const {
+  auto connection = client::Connection::Open(node, StreamRole::kOperator, security_, timeout);
+  if (!connection.ok()) return NoAnswer(connection.status());
+  return connection;
+}
+
+absl::StatusOr<v1::OperatorResponse> Session::Exchange(client::Connection& connection,
+                                                       const v1::OperatorRequest& request,
+                                                       absl::Duration timeout) {
+  if (absl::Status sent = connection.Send(request.SerializeAsString()); !sent.ok())
+    return NoAnswer(sent);
+  const absl::StatusOr<std::string> frame = connection.Receive(timeout);
+  if (!frame.ok()) return NoAnswer(frame.status());
+  v1::OperatorResponse response;
+  if (!response.ParseFromString(*frame)) return absl::UnavailableError("the answer is malformed");
+  if (response.code() == 0) return response;
+  return absl::Status(static_cast<absl::StatusCode>(std::min(response.code(), 16U)),
+                      response.text());
+}
+
+absl::StatusOr<v1::OperatorResponse> Session::Ask(const Endpoint& node,
+                                                  const v1::OperatorRequest& request,
+                                                  absl::Duration timeout) const {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const auto connection, Connect(node, timeout));
+  return Exchange(*connection, request, timeout);
+}
+
+absl::StatusOr<v1::OperatorResponse> Session::Ask(const Overview::Node& node,
+                                                  v1::OperatorRequest request) const {
+  request.set_node(node.id());
+  return Ask(ops::AddressOf(node), request, kForAnAnswer);
+}
+
+absl::StatusOr<Overview> Session::Look() const {
+  absl::StatusOr<v1::OperatorResponse> first = Ask(address_, StatusRequest(""), kForAnAnswer);
+  if (!first.ok()) return first.status();
+  Overview overview = std::move(*first->mutable_overview());
+  if (ops::Roster(overview).Find(overview.self()) == nullptr) {
+    return absl::UnavailableError("the answer is no overview of a cluster");
+  }
+  const std::vector<Overview::Node> nodes(overview.nodes().begin(), overview.nodes().end());
+  const std::string self = overview.self();
+  std::mutex merging;
+  std::atomic<size_t> next = 0;
+  const auto ask_others = [&] {
+    for (size_t i = next++; i < nodes.size(); i = next++) {
+      if (nodes[i].id() == self) continue;
+      const auto answer =
+          Ask(ops::AddressOf(nodes[i]), StatusRequest(nodes[i].id()), kForOtherNodes);
+      const std::lock_guard lock(merging);
+      if (answer.ok()) {
+        ops::Merge(answer->overview(), overview);
+      } else {
+        overview.mutable_nodes(static_cast<int>(i))
+            ->set_unanswered(std::string(answer.status().message()));
+      }
+    }
+  };
+  std::vector<std::thread> askers;
+  for (int i = 1; i < std::min(overview.nodes_size(), kMostAskers); ++i)
+    askers.emplace_back(ask_others);
+  for (std::thread& asker : askers) asker.join();
+  return overview;
+}
+
+absl::Status Session::Await(
+    absl::Duration limit, const std::string& late,
+    const std::function<absl::StatusOr<bool>(const Overview&)>& done) const {
+  const absl::Time end = absl::Now() + limit;
+  for (absl::Time heard = absl::Now();; absl::SleepFor(kBetweenLooks)) {
+    const absl::StatusOr<Overview> overview = Look();
+    if (overview.ok()) {
+      heard = absl::Now();
+      CLUSTERKIT_ASSIGN_OR_RETURN(const bool over, done(*overview));
+      if (over) return absl::OkStatus();
+    } else if (absl::Now() - heard >= kLongestSilence) {
+      return overview.status();
+    }
+    if (absl::Now() >= end) {
+      return absl::DeadlineExceededError(
+          absl::StrCat("after ", absl::FormatDuration(limit), " ", late));
+    }
+  }
+}
+
+absl::StatusOr<Overview::Node> FindNode(const Overview& overview, const std::string& name) {
+  constexpr size_t kShortestPrefix = 4;
+  absl::StatusOr<Endpoint> address = ParseAddress(name);
+  const auto plain = [](Endpoint endpoint) {
+    if (endpoint.host == "localhost") endpoint.host = "127.0.0.1";
+    return endpoint;
+  };
+  std::vector<const Overview::Node*> found;
+  for (const Overview::Node& node : overview.nodes()) {
+    const bool by_id = name.size() >= kShortestPrefix && node.id().starts_with(name);
+    if (by_id || (address.ok() && plain(*address) == plain(ops::AddressOf(node))))
+      found.push_back(&node);
+  }
+  if (found.size() == 1) return *found.front();
+  if (found.empty()) {
+    return absl::NotFoundError(absl::StrCat("no node has the address or id '", name, "': see ",
+                                            ops::CommandLine(overview, "status")));
+  }
+  const auto describe = [](std::string* out, const Overview::Node* node) {
+    absl::StrAppend(out, ops::ShortId(node->id()), " (", ops::Word(node->health()), ")");
+  };
+  return absl::InvalidArgumentError(absl::StrCat(
+      "'", name, "' stands for several nodes: name one of ", absl::StrJoin(found, ", ", describe)));
+}
+
+void Progress::Show(const std::string& line) {
+  if (line == shown_ || absl::Now() - shown_at_ < absl::Seconds(1)) return;
+  shown_ = line;
+  shown_at_ = absl::Now();
+  Say(line);
+}
+
+}  // namespace clusterkit::ctl

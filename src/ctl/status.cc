@@ -1,0 +1,153 @@
+// clusterkit-ctl status.
+
+#include <algorithm>
+#include <iostream>
+#include <string>
+#include <vector>
+
+#include "absl/flags/flag.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "ctl/commands.h"
+#include "ops/overview_json.h"
+
+ABSL_FLAG(bool, json, false, "print JSON, whatever the exit status");
+
+namespace clusterkit::ctl {
+namespace {
+
+using Table = std::vector<std::vector<std::string>>;
+
+void SayTable(const Table& rows) {
+  const auto width = [](const std::string& text) {
+    return static_cast<size_t>(
+        std::ranges::count_if(text, [](char c) { return (c & 0xc0) != 0x80; }));
+  };
+  std::vector<size_t> widths(rows.front().size());
+  for (const auto& row : rows) {
+    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], width(row[i]));
+  }
+  Say("");
+  for (const auto& row : rows) {
+    std::string line;
+    for (size_t i = 0; i < row.size(); ++i)
+      absl::StrAppend(&line, row[i], std::string(widths[i] + 2 - width(row[i]), ' '));
+    absl::StripTrailingAsciiWhitespace(&line);
+    Say(line);
+  }
+}
+
+void SayCluster(const Overview& overview, const ops::Roster& roster) {
+  const std::string& name = overview.cluster_name();
+  Say(absl::StrCat("cluster ", name.empty() ? "" : name + " ", "as ",
+                   roster.NameOf(overview.self()),
+                   " sees it: ", ops::Counted(overview.nodes_size(), "node", "nodes"), ", ",
+                   ops::Counted(overview.shards_size(), "shard", "shards"), ", ",
+                   ops::Counted(overview.copies(), "copy", "copies"), " wanted, ",
+                   overview.min_copies(), " needed"));
+}
+
+void SayNodes(const Overview& overview, const ops::Roster& roster) {
+  Table rows = {{"NODE", "ID", "ZONE", "HEALTH", "PRIMARIES", "COPIES", "DATA", "VOTE"}};
+  for (const Overview::Node& node : overview.nodes()) {
+    const ops::Roster::Load load = roster.LoadOf(node.id());
+    const bool controls = node.id() == overview.record().controller();
+    rows.push_back({roster.NameOf(node.id()), ops::ShortId(node.id()),
+                    node.zone().empty() ? "-" : ops::Printable(node.zone()),
+                    ops::Word(node.health()), absl::StrCat(load.primaries),
+                    absl::StrCat(load.copies), load.bytes == 0 ? "-" : BytesText(load.bytes),
+                    controls       ? "controller"
+                    : node.voter() ? "voter"
+                                   : "-"});
+  }
+  SayTable(rows);
+}
+
+void SayShards(const Overview& overview, const ops::Roster& roster) {
+  if (overview.shards().empty()) return;
+  Table rows = {{"SHARD", "SLOTS", "DATA", "IN-SYNC", "LAG", "PRIMARY", "REPLICAS"}};
+  for (const Overview::Shard& shard : overview.shards()) {
+    uint64_t lag = 0;
+    std::string primary;
+    std::vector<std::string> replicas;
+    for (const Overview::Copy& copy : shard.copies()) {
+      lag = std::max(lag, copy.lag());
+      std::string& name = copy.node() == shard.primary() ? primary : replicas.emplace_back();
+      name = roster.NameOf(copy.node());
+      if (roster.Lives(copy)) continue;
+      absl::StrAppend(&name, "(", roster.IsOnline(copy.node()) ? ops::Word(copy.state()) : "away",
+                      ")");
+    }
+    std::ranges::sort(replicas);
+    const std::string slots = shard.slots_size() <= 4
+                                  ? ops::RangesText(shard.slots())
+                                  : absl::StrCat(ops::SlotsIn(shard.slots()).Count(), " scattered");
+    rows.push_back({ops::ShortId(shard.id()), slots,
+                    shard.bytes() == 0 ? "-" : BytesText(shard.bytes()),
+                    absl::StrCat(roster.CountLiving(shard)), shard.led() ? absl::StrCat(lag) : "?",
+                    primary, absl::StrJoin(replicas, " ")});
+  }
+  SayTable(rows);
+}
+
+}  // namespace
+
+void SayVerdict(const ops::Assessment& assessment) {
+  using State = ops::Assessment::State;
+  std::string survives = "some slots take no safe writes";
+  if (assessment.survives >= 0) {
+    survives = "survives " + ops::Counted(assessment.survives, "more failure", "more failures");
+    if (assessment.survives > 0 && assessment.survives_zone.has_value())
+      survives +=
+          *assessment.survives_zone ? ", or the loss of a zone" : ", but not the loss of a zone";
+  }
+  Say(absl::StrCat(ops::Word(assessment.state), ": ", survives));
+  for (const ops::Assessment::Finding& finding : assessment.findings) {
+    Say(absl::StrCat(finding.level == State::kOk ? "  note: " : "  problem: ", finding.text));
+    if (finding.remedy.empty()) continue;
+    Say(absl::StrCat("    ", finding.remedy, finding.command.empty() ? "" : ": ", finding.command));
+  }
+}
+
+std::string MovesText(const std::vector<ops::Assessment::Move>& moves) {
+  std::vector<std::string> parts;
+  parts.reserve(moves.size());
+  for (const ops::Assessment::Move& move : moves) {
+    parts.push_back(move.percent ? absl::StrCat(move.kind, " ", *move.percent, " %") : move.kind);
+  }
+  return parts.empty() ? "nothing moves" : "under way: " + absl::StrJoin(parts, ", ");
+}
+
+void ExplainInJson(const absl::Status& error) {
+  if (absl::GetFlag(FLAGS_json))
+    std::cout << ops::NoOverviewJson(std::string(error.message())) << "\n";
+}
+
+Exit ShowStatus(Session& session, const Arguments& /*arguments*/) {
+  using State = ops::Assessment::State;
+  const absl::StatusOr<Overview> overview = session.Look();
+  if (!overview.ok()) {
+    ExplainInJson(overview.status());
+    Fail(overview.status());
+    return Exit::kNoAnswer;
+  }
+  const ops::Assessment assessment = ops::Assess(*overview);
+  if (absl::GetFlag(FLAGS_json)) {
+    std::cout << ops::OverviewJson(*overview, assessment) << "\n";
+  } else {
+    const ops::Roster roster(*overview);
+    SayCluster(*overview, roster);
+    SayNodes(*overview, roster);
+    SayShards(*overview, roster);
+    if (!assessment.moves.empty()) Say("");
+    for (const ops::Assessment::Move& move : assessment.moves)
+      Say(move.percent ? absl::StrCat(move.text, ", ", *move.percent, " % done") : move.text);
+    Say("");
+    SayVerdict(assessment);
+  }
+  if (assessment.state == State::kOk) return Exit::kDone;
+  return assessment.state == State::kDown ? Exit::kDown : Exit::kRefused;
+}
+
+}  // namespace clusterkit::ctl

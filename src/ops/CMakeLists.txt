@@ -1,0 +1,35 @@
+# The operator's protocol, and what its answers mean. No header of it is public, so its objects go
+# into both the server and clusterkit-ctl: see clusterkit_use_ops().
+set(proto_root ${PROJECT_SOURCE_DIR}/proto)
+set(proto_file ${proto_root}/clusterkit/v1/operator.proto)
+set(generated_root ${CMAKE_CURRENT_BINARY_DIR}/generated)
+set(generated ${generated_root}/clusterkit/v1/operator.pb)
+
+file(MAKE_DIRECTORY ${generated_root})
+add_custom_command(
+  OUTPUT ${generated}.cc ${generated}.h
+  COMMAND protobuf::protoc --cpp_out=${generated_root} -I${proto_root} ${proto_file}
+  DEPENDS ${proto_file} protobuf::protoc
+  COMMENT "Generating operator.pb.cc"
+  VERBATIM)
+set_source_files_properties(${generated}.cc PROPERTIES COMPILE_OPTIONS -w)
+
+add_library(clusterkit_ops OBJECT assessment.cc overview.cc ${generated}.cc ${generated}.h)
+target_include_directories(clusterkit_ops PUBLIC ${PROJECT_SOURCE_DIR}/src)
+target_include_directories(clusterkit_ops SYSTEM PUBLIC ${generated_root})
+target_link_libraries(clusterkit_ops PUBLIC clusterkit_core protobuf::libprotobuf-lite)
+clusterkit_warnings(clusterkit_ops)
+if(BUILD_SHARED_LIBS)
+  set_target_properties(clusterkit_ops PROPERTIES
+    CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON)
+endif()
+if(nlohmann_json_FOUND)
+  target_sources(clusterkit_ops PRIVATE overview_json.cc)
+  target_link_libraries(clusterkit_ops PRIVATE nlohmann_json::nlohmann_json)
+  set_source_files_properties(overview_json.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+endif()
+
+function(clusterkit_use_ops target)
+  target_link_libraries(${target} PRIVATE $<BUILD_INTERFACE:clusterkit_ops>
+    protobuf::libprotobuf-lite)
+endfunction()

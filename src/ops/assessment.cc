@@ -1,0 +1,324 @@
+#include "ops/assessment.h"
+
+#include <algorithm>
+#include <functional>
+#include <set>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "clusterkit/copy_set.h"
+
+namespace clusterkit::ops {
+namespace {
+
+using State = Assessment::State;
+
+// "shard a", "shards a, b", "shards a, b, c and 9 more".
+std::string ShardsText(const std::vector<std::string>& ids) {
+  constexpr size_t kMost = 3;
+  std::string text = ids.size() == 1 ? "shard" : "shards";
+  for (size_t i = 0; i < std::min(ids.size(), kMost); ++i)
+    absl::StrAppend(&text, i == 0 ? " " : ", ", ShortId(ids[i]));
+  if (ids.size() > kMost) absl::StrAppend(&text, " and ", ids.size() - kMost, " more");
+  return text;
+}
+
+std::string SpanText(uint64_t ms) { return absl::FormatDuration(absl::Seconds(ms / 1000)); }
+
+class Assessor {
+ public:
+  explicit Assessor(const Overview& overview) : overview_(overview), roster_(overview) {}
+
+  Assessment Run() && {
+    result_.paused = std::ranges::any_of(overview_.nodes(), [](const Overview::Node& node) {
+      return IsOnline(node) && node.own().paused();
+    });
+    if (LookAtCluster()) LookAtShards();
+    for (const Overview::Node& node : overview_.nodes()) LookAt(node);
+    if (result_.paused) {
+      Add(State::kOk, "placement is paused: nothing is repaired or moved", "to go on", "resume");
+    }
+    std::ranges::stable_sort(result_.findings, std::greater(), &Assessment::Finding::level);
+    if (!result_.findings.empty()) result_.state = result_.findings.front().level;
+    if (result_.state != State::kDown) result_.survives = CountSurvived();
+    result_.survives_zone = SurvivesZone();
+    result_.moves = MovesIn(overview_);
+    return std::move(result_);
+  }
+
+ private:
+  void Add(State level, std::string text, std::string remedy = "", const std::string& words = "") {
+    result_.findings.push_back({level, std::move(text), std::move(remedy),
+                                words.empty() ? "" : CommandLine(overview_, words)});
+  }
+  int min_copies() const { return static_cast<int>(overview_.min_copies()); }
+
+  // Returns whether there is a cluster.
+  bool LookAtCluster() {
+    const bool outside = overview_.has_record() && !overview_.record().member();
+    if (overview_.shards().empty() || outside) {
+      Add(State::kDown, outside ? "this node is no member of its cluster" : "no shard exists yet",
+          "wait for the founding or the admission; the node's log says what it waits for");
+      return false;
+    }
+    constexpr char kWayOut[] =
+        "start the nodes that are away; if they or their data are gone for good";
+    if (overview_.spare_voters() < 0) {
+      Add(State::kDown, "no majority of the voters is within reach",
+          overview_.has_record() ? kWayOut : "start the nodes that are away",
+          overview_.has_record() ? "recover" : "");
+    } else if (overview_.record().needs_recovery()) {
+      Add(State::kDown, "some slots have no in-sync copy within reach", kWayOut, "recover");
+    }
+    return true;
+  }
+
+  void LookAtShards() {
+    const int holders = static_cast<int>(std::ranges::count_if(
+        overview_.nodes(), [](const Overview::Node& node) { return !node.witness(); }));
+    const int wanted = static_cast<int>(std::min<size_t>(overview_.copies(), kMaxCopies));
+    std::vector<std::string> lost, weak, unled, lacking, few, tainted;
+    SlotSet owned;
+    for (const Overview::Shard& shard : overview_.shards()) {
+      if (shard.slots().empty()) continue;  // No client depends on it yet.
+      owned.Add(SlotsIn(shard.slots()));
+      const int living = roster_.CountLiving(shard);
+      const Overview::Node* primary = roster_.Find(shard.primary());
+      // A copy that is handed over counts as led, since its clients only wait for a moment.
+      const bool idle = primary != nullptr && primary->has_own() && !shard.led();
+      const int possible = overview_.has_placement() ? holders : shard.copies_size();
+      if (living < min_copies()) {
+        (living == 0 ? lost : weak).push_back(shard.id());
+      } else if (!roster_.IsOnline(shard.primary()) || (idle && shard.successor().empty())) {
+        unled.push_back(shard.id());
+      } else if (living < std::min(wanted, possible)) {
+        lacking.push_back(shard.id());
+      } else if (living < wanted) {
+        few.push_back(shard.id());
+      }
+      if (shard.tainted()) tainted.push_back(shard.id());
+    }
+    if (owned.Count() < kSlotCount) {
+      Add(State::kDown, absl::StrCat(kSlotCount - owned.Count(), " slots have no shard"),
+          "wait for the founding; if their shard is gone for good", "recover");
+    }
+    if (!lost.empty()) {
+      Add(State::kDown, absl::StrCat("no copy of ", ShardsText(lost), " is online and in sync"),
+          "start a node that has one; if all are gone for good", "recover");
+    }
+    if (!weak.empty()) {
+      Add(State::kDown,
+          absl::StrCat("fewer than ", min_copies(), " copies of ", ShardsText(weak),
+                       " are online and in sync, so safe requests are refused"),
+          "start the nodes that are away, or a new node; copies then catch up by themselves");
+    }
+    if (!unled.empty()) {
+      Add(State::kDegraded, absl::StrCat("no primary serves ", ShardsText(unled), " just now"),
+          "wait for the failover");
+    }
+    if (!lacking.empty()) {
+      Add(State::kDegraded,
+          absl::StrCat("fewer than ", wanted, " copies of ", ShardsText(lacking),
+                       " are online and in sync"),
+          result_.paused ? "no copy is made while placement is paused" : "",
+          result_.paused ? "resume" : "");
+    }
+    if (!few.empty()) {
+      Add(State::kOk, absl::StrCat("too few nodes for ", wanted, " copies of ", ShardsText(few)),
+          "start another node");
+    }
+    if (!tainted.empty()) {
+      Add(State::kOk, absl::StrCat("a recovery may have given up writes of ", ShardsText(tainted)));
+    }
+  }
+
+  void LookAt(const Overview::Node& node) {
+    const std::string name = absl::StrCat("node ", roster_.NameOf(node.id()));
+    const Overview::Own& own = node.own();
+    if (!IsOnline(node)) return LookAtAbsent(node, name);
+    if (!node.unanswered().empty()) {
+      Add(State::kDegraded,
+          absl::StrCat(
+              name, " counts as online, but does not answer here: ", Printable(node.unanswered())),
+          "ask again in a moment, or check the way from this machine to its port");
+    }
+    if (!own.failure().empty()) {
+      Add(State::kDegraded, absl::StrCat(name, " has given up: ", Printable(own.failure())),
+          "mend the cause, and start the node again");
+    }
+    if (!own.disagreement().empty()) {
+      Add(State::kDegraded, absl::StrCat(name, ": ", Printable(own.disagreement())));
+    }
+    if (node.has_own() && !own.ready() && result_.findings.empty()) {
+      Add(State::kDegraded, name + " is not ready", "wait until it has caught up");
+    }
+    if (own.leaving()) Add(State::kOk, name + " is being emptied, and will leave");
+    if (own.yields()) {
+      Add(State::kOk, name + " takes no primaries", "restart it, or give it its share again",
+          "rebalance");
+    }
+  }
+
+  void LookAtAbsent(const Overview::Node& node, const std::string& name) {
+    std::string text = absl::StrCat(name, " (", ShortId(node.id()), ") is away");
+    if (node.away_ms() >= 1000) absl::StrAppend(&text, ", silent for ", SpanText(node.away_ms()));
+    if (node.has_own()) {
+      return Add(State::kDegraded, text + ", although it answers here",
+                 "check the network between the nodes");
+    }
+    const bool removable = CheckRemoval(overview_, node.id()).ok();
+    if (!removable) return Add(State::kDegraded, text, "start it again, or a new node");
+    Add(State::kDegraded, text, "start it again; if it is gone for good",
+        "remove " + ShortId(node.id()));
+  }
+
+  int CountSurvived() const {
+    int survived = overview_.spare_voters();
+    for (const Overview::Shard& shard : overview_.shards()) {
+      if (shard.slots().empty()) continue;
+      survived = std::min(survived, roster_.CountLiving(shard) - std::max(min_copies(), 1));
+    }
+    return survived;
+  }
+
+  std::optional<bool> SurvivesZone() const {
+    std::map<std::string, int> voters;
+    for (const Overview::Node& node : overview_.nodes()) {
+      if (node.zone().empty()) return std::nullopt;
+      voters[node.zone()] += node.voter() && IsOnline(node) ? 1 : 0;
+    }
+    const auto at_most = [](const std::map<std::string, int>& by_zone, int spare) {
+      return std::ranges::all_of(by_zone,
+                                 [spare](const auto& zone) { return zone.second <= spare; });
+    };
+    const auto survives = [&](const Overview::Shard& shard) {
+      std::map<std::string, int> copies;
+      for (const Overview::Copy& copy : shard.copies()) {
+        if (roster_.Lives(copy)) ++copies[roster_.Find(copy.node())->zone()];
+      }
+      return shard.slots().empty() || at_most(copies, roster_.CountLiving(shard) - min_copies());
+    };
+    return result_.survives > 0 && at_most(voters, overview_.spare_voters()) &&
+           std::ranges::all_of(overview_.shards(), survives);
+  }
+
+  const Overview& overview_;
+  const Roster roster_;
+  Assessment result_;
+};
+
+absl::Status Refusal(const auto&... why) {
+  return absl::FailedPreconditionError(absl::StrCat(why...));
+}
+
+}  // namespace
+
+Assessment Assess(const Overview& overview) { return Assessor(overview).Run(); }
+
+const char* Word(State state) {
+  if (state == State::kOk) return "ok";
+  return state == State::kDegraded ? "degraded" : "down";
+}
+
+std::vector<Assessment::Move> MovesIn(const Overview& overview) {
+  const Roster roster(overview);
+  std::set<std::string> parents;
+  for (const Overview::Shard& shard : overview.shards()) parents.insert(shard.split_from());
+  std::vector<Assessment::Move> moves;
+  for (const Overview::Shard& shard : overview.shards()) {
+    const auto add = [&](const char* kind, const auto&... text) -> Assessment::Move& {
+      return moves.emplace_back(Assessment::Move{
+          kind, Printable(shard.id()), absl::StrCat("shard ", ShortId(shard.id()), ": ", text...)});
+    };
+    const int64_t slots = SlotsIn(shard.slots()).Count();
+    for (const Overview::Copy& copy : shard.copies()) {
+      if (copy.state() != Overview::Copy::FILLING && copy.slots_to_copy() == 0) continue;
+      Assessment::Move& move = add("copy", "copy to ", roster.NameOf(copy.node()));
+      if (!copy.follows() || slots == 0) continue;
+      move.percent =
+          static_cast<int>(100 * std::max<int64_t>(slots - copy.slots_to_copy(), 0) / slots);
+    }
+    if (!shard.successor().empty())
+      add("handover", "handover to ", roster.NameOf(shard.successor()));
+    if (!shard.split_from().empty()) {
+      Assessment::Move& move = add("split", "split from shard ", ShortId(shard.split_from()));
+      const auto parent =
+          std::ranges::find(overview.shards(), shard.split_from(), &Overview::Shard::id);
+      if (parent != overview.shards().end() && parent->slots_to_move() > 0)
+        move.percent = static_cast<int>(100 * slots / (slots + parent->slots_to_move()));
+    }
+    if (shard.slots_to_move() > 0 && !parents.contains(shard.id()))
+      add("slots", Counted(shard.slots_to_move(), "slot is", "slots are"), " left to move");
+  }
+  return moves;
+}
+
+absl::Status CheckRemoval(const Overview& overview, const std::string& node) {
+  const Roster roster(overview);
+  if (roster.Find(node) == nullptr) return absl::NotFoundError("the cluster has no such node");
+  if (overview.spare_voters() < 0) {
+    return Refusal("no majority of the voters is within reach: start the nodes that are away, or ",
+                   "if they are gone for good run ", CommandLine(overview, "recover"));
+  }
+  const auto stays = [&](const Overview::Node& other) {
+    return other.id() != node && IsOnline(other) && !other.witness() && !other.own().leaving();
+  };
+  const int64_t others = std::ranges::count_if(overview.nodes(), stays);
+  const bool empties = overview.has_placement() && roster.IsOnline(node);
+  for (const Overview::Shard& shard : overview.shards()) {
+    if (std::ranges::count(shard.copies(), node, &Overview::Copy::node) == 0) continue;
+    const int64_t living = std::ranges::count_if(shard.copies(), [&](const Overview::Copy& copy) {
+      return roster.Lives(copy) && stays(*roster.Find(copy.node()));
+    });
+    const bool needed = !roster.IsOnline(node) && !shard.slots().empty();
+    if (needed && living == 0) {
+      return Refusal("the data of shard ", ShortId(shard.id()), " would be lost: start the node ",
+                     "again, or give that data up with ", CommandLine(overview, "recover"));
+    }
+    // A node that is emptied has its copies made anew before it goes.
+    const int64_t left = empties || shard.slots().empty() ? others : living;
+    if (left < overview.min_copies()) {
+      return Refusal("shard ", ShortId(shard.id()), " would have ", Counted(left, "copy", "copies"),
+                     ", and safe writes need ", overview.min_copies(),
+                     " (min_copies): start another node first, and let it catch up");
+    }
+    if (needed && shard.primary() == node) {
+      return absl::UnavailableError(absl::StrCat("the node is still the primary of shard ",
+                                                 ShortId(shard.id()), ": wait for the failover"));
+    }
+  }
+  if (others == 0) return Refusal("no other node is online: stop this one instead");
+  return absl::OkStatus();
+}
+
+absl::Status CheckHandOver(const Overview& overview, const std::string& node) {
+  const Roster roster(overview);
+  if (overview.spare_voters() < 0) return Refusal("no majority of the voters is within reach");
+  const auto may_succeed = [&](const Overview::Copy& copy) {
+    if (copy.node() == node || !roster.Lives(copy)) return false;
+    const Overview::Own& own = roster.Find(copy.node())->own();
+    return !own.yields() && !own.leaving();
+  };
+  for (const Overview::Shard& shard : overview.shards()) {
+    if (shard.primary() != node || std::ranges::any_of(shard.copies(), may_succeed)) continue;
+    return Refusal("shard ", ShortId(shard.id()),
+                   " has no other in-sync copy on a node that takes ", "primaries: see ",
+                   CommandLine(overview, "status"));
+  }
+  return absl::OkStatus();
+}
+
+std::string CommandLine(const Overview& overview, const std::string& words) {
+  // An operator pastes this into a shell.
+  const auto self = std::ranges::find(overview.nodes(), overview.self(), &Overview::Node::id);
+  const auto plain = [](char c) {
+    return absl::ascii_isalnum(c) || c == '.' || c == '-' || c == '_' || c == ':';
+  };
+  if (self == overview.nodes().end() || !std::ranges::all_of(self->host(), plain))
+    return "clusterkit-ctl ADDRESS " + words;
+  return absl::StrCat("clusterkit-ctl ", self->host(), ":", self->port(), " ", words);
+}
+
+}  // namespace clusterkit::ops

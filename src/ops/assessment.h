@@ -1,0 +1,60 @@
+// What an Overview means to an operator. Pure functions; docs/operating_a_service.md explains them.
+
+#ifndef CLUSTERKIT_OPS_ASSESSMENT_H_
+#define CLUSTERKIT_OPS_ASSESSMENT_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "ops/overview.h"
+
+namespace clusterkit::ops {
+
+// All text is printable.
+struct Assessment {
+  enum class State : uint8_t {
+    kOk,
+    kDegraded,  // Something is broken, but all slots have what safe writes need.
+    kDown,
+  };
+  struct Finding {
+    State level = State::kOk;  // With kOk it is a note.
+    std::string text;
+    std::string remedy = {};   // In words. Empty: there is nothing to do.
+    std::string command = {};  // That the remedy ends with, or empty.
+  };
+  struct Move {
+    const char* kind = "";  // copy, split, handover, or slots.
+    std::string shard, text;
+    std::optional<int> percent = {};
+  };
+
+  State state = State::kOk;  // The gravest level of the findings.
+  // So many more nodes may fail at once, whichever they are, and all slots still take safe writes
+  // after a failover. -1: some slots take none now.
+  int survives = -1;
+  std::optional<bool> survives_zone;  // The same for any one zone. Empty: a node has no zone.
+  bool paused = false;
+  std::vector<Finding> findings;  // The gravest first.
+  std::vector<Move> moves;
+};
+
+Assessment Assess(const Overview& overview);
+const char* Word(Assessment::State state);
+std::vector<Assessment::Move> MovesIn(const Overview& overview);
+
+// FailedPrecondition, with the way out: without that node data would be lost, or safe writes would
+// lack copies or voters. NotFound: there is no such node.
+absl::Status CheckRemoval(const Overview& overview, const std::string& node);
+// FailedPrecondition: a shard that the node leads has no successor.
+absl::Status CheckHandOver(const Overview& overview, const std::string& node);
+
+// "clusterkit-ctl ADDRESS words", with the address of the node whose overview it is.
+std::string CommandLine(const Overview& overview, const std::string& words);
+
+}  // namespace clusterkit::ops
+
+#endif  // CLUSTERKIT_OPS_ASSESSMENT_H_

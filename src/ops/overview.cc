@@ -1,0 +1,159 @@
+#include "ops/overview.h"
+
+#include <algorithm>
+#include <array>
+
+#include "absl/strings/str_cat.h"
+#include "clusterkit/describe.h"
+
+namespace clusterkit::ops {
+namespace {
+
+// Bytes of the character at the beginning of `text`, or 0 if it is malformed or a control.
+size_t PrintableSize(std::string_view text) {
+  constexpr std::array<uint32_t, 5> kLeast = {0, 0, 0xa0, 0x800, 0x10000};
+  const auto first = static_cast<unsigned char>(text.front());
+  if (first < 0x80) return first >= 0x20 && first != 0x7f ? 1 : 0;
+  const size_t size = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
+  if (first < 0xc0 || first > 0xf4 || text.size() < size) return 0;
+  uint32_t point = first & (0x7fU >> size);
+  for (const char next : text.substr(1, size - 1)) {
+    if ((next & 0xc0) != 0x80) return 0;
+    point = point << 6 | (next & 0x3f);
+  }
+  const auto within = [point](uint32_t from, uint32_t to) { return point >= from && point <= to; };
+  const bool reorders = within(0x2028, 0x202e) || within(0x2066, 0x2069);
+  return within(kLeast[size], 0x10ffff) && !within(0xd800, 0xdfff) && !reorders ? size : 0;
+}
+
+}  // namespace
+
+Roster::Roster(const Overview& overview) {
+  for (const Overview::Node& node : overview.nodes()) nodes_[node.id()] = &node;
+  for (const Overview::Shard& shard : overview.shards()) {
+    ++loads_[shard.primary()].primaries;
+    for (const Overview::Copy& copy : shard.copies()) {
+      ++loads_[copy.node()].copies;
+      loads_[copy.node()].bytes += shard.bytes();
+    }
+  }
+}
+
+const Overview::Node* Roster::Find(const std::string& id) const {
+  const auto found = nodes_.find(id);
+  return found == nodes_.end() ? nullptr : found->second;
+}
+
+bool Roster::IsOnline(const std::string& id) const {
+  const Overview::Node* node = Find(id);
+  return node != nullptr && ops::IsOnline(*node);
+}
+
+std::string Roster::NameOf(const std::string& id) const {
+  const Overview::Node* node = Find(id);
+  if (node == nullptr || node->host().empty()) return ShortId(id);
+  return Printable(Describe(AddressOf(*node)));
+}
+
+bool Roster::Lives(const Overview::Copy& copy) const {
+  return copy.state() == Overview::Copy::IN_SYNC && IsOnline(copy.node());
+}
+
+int Roster::CountLiving(const Overview::Shard& shard) const {
+  return static_cast<int>(
+      std::ranges::count_if(shard.copies(), [this](const auto& copy) { return Lives(copy); }));
+}
+
+Roster::Load Roster::LoadOf(const std::string& id) const {
+  const auto found = loads_.find(id);
+  return found == loads_.end() ? Load() : found->second;
+}
+
+Endpoint AddressOf(const Overview::Node& node) {
+  return {node.host(), static_cast<uint16_t>(node.port())};
+}
+
+void PutSlots(const SlotSet& slots, SlotBounds& bounds) {
+  for (const SlotRange& range : slots.Ranges()) {
+    bounds.Add(range.first.value);
+    bounds.Add(range.last.value);
+  }
+}
+
+SlotSet SlotsIn(const SlotBounds& bounds) {
+  SlotSet slots;
+  for (int i = 0; i + 1 < bounds.size(); i += 2) {
+    if (bounds[i] > bounds[i + 1] || bounds[i + 1] >= kSlotCount) continue;
+    slots.Add(
+        SlotRange{{static_cast<uint16_t>(bounds[i])}, {static_cast<uint16_t>(bounds[i + 1])}});
+  }
+  return slots;
+}
+
+void Merge(const Overview& theirs, Overview& overview) {
+  const Overview::Node* sender = Roster(theirs).Find(theirs.self());
+  for (Overview::Node& node : *overview.mutable_nodes()) {
+    if (sender != nullptr && node.id() == sender->id()) *node.mutable_own() = sender->own();
+  }
+  std::map<std::string, const Overview::Shard*> led;
+  for (const Overview::Shard& shard : theirs.shards()) {
+    if (shard.primary() == theirs.self()) led[shard.id()] = &shard;
+  }
+  for (Overview::Shard& shard : *overview.mutable_shards()) {
+    const auto found = led.find(shard.id());
+    if (found == led.end() || shard.primary() != theirs.self()) continue;
+    const Overview::Shard& lead = *found->second;
+    shard.set_led(lead.led());
+    shard.set_bytes(lead.bytes());
+    shard.set_records(lead.records());
+    shard.set_slots_to_move(lead.slots_to_move());
+    // A record says who is in sync, and only one version of it may count.
+    for (Overview::Copy& copy : *shard.mutable_copies()) {
+      const auto known = std::ranges::find(lead.copies(), copy.node(), &Overview::Copy::node);
+      if (known == lead.copies().end()) continue;
+      const Overview::Copy::State state = overview.has_record() ? copy.state() : known->state();
+      copy = *known;
+      copy.set_state(state);
+    }
+  }
+}
+
+std::string Printable(std::string_view text) {
+  std::string printable;
+  while (!text.empty()) {
+    const size_t size = PrintableSize(text);
+    if (size == 0) {
+      absl::StrAppend(&printable, "\\x", absl::Hex(static_cast<uint8_t>(text[0]), absl::kZeroPad2));
+    }
+    printable += text.substr(0, size);
+    text.remove_prefix(std::max<size_t>(size, 1));
+  }
+  return printable;
+}
+
+std::string ShortId(std::string_view id) { return Printable(id.substr(0, 8)); }
+
+std::string Counted(int64_t count, const char* one, const char* many) {
+  return absl::StrCat(count, " ", count == 1 ? one : many);
+}
+
+std::string RangesText(const SlotBounds& bounds) {
+  std::string text;
+  for (int i = 0; i + 1 < bounds.size(); i += 2) {
+    absl::StrAppend(&text, i == 0 ? "" : ",", bounds[i]);
+    if (bounds[i + 1] != bounds[i]) absl::StrAppend(&text, "-", bounds[i + 1]);
+  }
+  return text.empty() ? "none" : text;
+}
+
+const char* Word(Overview::Node::Health health) {
+  if (health == Overview::Node::ONLINE) return "online";
+  return health == Overview::Node::SUSPECTED ? "suspected" : "failed";
+}
+
+const char* Word(Overview::Copy::State state) {
+  if (state == Overview::Copy::IN_SYNC) return "in-sync";
+  return state == Overview::Copy::FILLING ? "filling" : "behind";
+}
+
+}  // namespace clusterkit::ops

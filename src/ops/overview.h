@@ -1,0 +1,64 @@
+// Questions to an Overview, and its words. It may come from a peer, so nothing in it is trusted.
+
+#ifndef CLUSTERKIT_OPS_OVERVIEW_H_
+#define CLUSTERKIT_OPS_OVERVIEW_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "clusterkit/slot.h"
+#include "clusterkit/types.h"
+#include "clusterkit/v1/operator.pb.h"
+
+namespace clusterkit::ops {
+
+using v1::Overview;
+using SlotBounds = google::protobuf::RepeatedField<uint32_t>;
+
+// The nodes of an overview by their ids.
+class Roster {
+ public:
+  // `overview` must outlive this, and stay as it is.
+  explicit Roster(const Overview& overview);
+
+  const Overview::Node* Find(const std::string& id) const;
+  bool IsOnline(const std::string& id) const;
+  // The printable address of a node, or else the beginning of its id.
+  std::string NameOf(const std::string& id) const;
+  // The copy is in sync, on a node that is online.
+  bool Lives(const Overview::Copy& copy) const;
+  int CountLiving(const Overview::Shard& shard) const;
+
+  struct Load {
+    int primaries = 0, copies = 0;
+    uint64_t bytes = 0;
+  };
+  Load LoadOf(const std::string& id) const;
+
+ private:
+  std::map<std::string, const Overview::Node*> nodes_;
+  std::map<std::string, Load> loads_;
+};
+
+inline bool IsOnline(const Overview::Node& node) { return node.health() == Overview::Node::ONLINE; }
+Endpoint AddressOf(const Overview::Node& node);
+
+void PutSlots(const SlotSet& slots, SlotBounds& bounds);
+SlotSet SlotsIn(const SlotBounds& bounds);  // Without ranges that are none.
+
+// Takes over what only the node `theirs.self()` knows: of itself, and of the shards that it leads.
+void Merge(const Overview& theirs, Overview& overview);
+
+// UTF-8 that cannot control a terminal or turn a line around. Other bytes become \xNN.
+std::string Printable(std::string_view text);
+std::string ShortId(std::string_view id);
+std::string Counted(int64_t count, const char* one, const char* many);  // "1 copy", "2 copies"
+std::string RangesText(const SlotBounds& bounds);                       // "0-99,200"
+const char* Word(Overview::Node::Health health);
+const char* Word(Overview::Copy::State state);
+
+}  // namespace clusterkit::ops
+
+#endif  // CLUSTERKIT_OPS_OVERVIEW_H_

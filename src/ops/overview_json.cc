@@ -1,0 +1,119 @@
+#include "ops/overview_json.h"
+
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace clusterkit::ops {
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+constexpr int kJsonSchema = 1;
+
+template <typename Value>
+Json IfKnown(bool known, const Value& value) {
+  return known ? Json(value) : Json();
+}
+
+Json TextOrNull(const std::string& text) { return IfKnown(!text.empty(), Printable(text)); }
+
+Json NodeJson(const Overview::Node& node, const Roster& roster) {
+  const Roster::Load load = roster.LoadOf(node.id());
+  const Overview::Own& own = node.own();
+  return {{"id", Printable(node.id())},
+          {"address", roster.NameOf(node.id())},
+          {"zone", TextOrNull(node.zone())},
+          {"health", Word(node.health())},
+          {"voter", node.voter()},
+          {"primaries", load.primaries},
+          {"copies", load.copies},
+          {"ready", IfKnown(node.has_own(), own.ready())},
+          {"leaving", IfKnown(node.has_own(), own.leaving())},
+          {"yields", IfKnown(node.has_own(), own.yields())},
+          {"reads", IfKnown(node.has_own(), own.reads())},
+          {"writes", IfKnown(node.has_own(), own.writes())},
+          {"waiting", IfKnown(node.has_own(), own.waiting())}};
+}
+
+Json ShardJson(const Overview::Shard& shard, const Roster& roster) {
+  Json slots = Json::array(), copies = Json::array();
+  for (const SlotRange& range : SlotsIn(shard.slots()).Ranges())
+    slots.push_back({range.first.value, range.last.value});
+  for (const Overview::Copy& copy : shard.copies()) {
+    copies.push_back({{"node", Printable(copy.node())},
+                      {"state", Word(copy.state())},
+                      {"lag", IfKnown(copy.follows() && copy.slots_to_copy() == 0, copy.lag())}});
+  }
+  return {{"id", Printable(shard.id())},
+          {"slots", std::move(slots)},
+          {"primary", Printable(shard.primary())},
+          {"in_sync", roster.CountLiving(shard)},
+          {"copies", std::move(copies)},
+          {"bytes", IfKnown(shard.bytes() > 0, shard.bytes())},
+          {"records", IfKnown(shard.led(), shard.records())},
+          {"tainted", shard.tainted()}};
+}
+
+Json RecordJson(const Overview& overview) {
+  if (!overview.has_record()) return nullptr;
+  const Overview::Record& record = overview.record();
+  return {{"cluster_id", absl::StrCat(absl::Hex(record.cluster_id(), absl::kZeroPad16))},
+          {"generation", record.generation()},
+          {"version", record.version()},
+          {"controller", TextOrNull(record.controller())}};
+}
+
+std::string Dump(const Json& json) {
+  return json.dump(2, ' ', /*ensure_ascii=*/false, Json::error_handler_t::replace);
+}
+
+}  // namespace
+
+std::string OverviewJson(const Overview& overview, const Assessment& assessment) {
+  const Roster roster(overview);
+  Json nodes = Json::array(), shards = Json::array(), moves = Json::array(),
+       findings = Json::array();
+  for (const Overview::Node& node : overview.nodes()) nodes.push_back(NodeJson(node, roster));
+  for (const Overview::Shard& shard : overview.shards()) shards.push_back(ShardJson(shard, roster));
+  for (const Assessment::Move& move : assessment.moves) {
+    moves.push_back({{"kind", move.kind},
+                     {"shard", move.shard},
+                     {"text", move.text},
+                     {"percent", IfKnown(move.percent.has_value(), move.percent.value_or(0))}});
+  }
+  for (const Assessment::Finding& finding : assessment.findings) {
+    findings.push_back(
+        {{"level", finding.level == Assessment::State::kOk ? "note" : Word(finding.level)},
+         {"text", finding.text},
+         {"remedy", TextOrNull(finding.remedy)},
+         {"command", TextOrNull(finding.command)}});
+  }
+  const std::optional<bool>& zone = assessment.survives_zone;
+  return Dump({{"schema", kJsonSchema},
+               {"state", Word(assessment.state)},
+               {"survives", assessment.survives},
+               {"survives_zone", IfKnown(zone.has_value(), zone.value_or(false))},
+               {"self", Printable(overview.self())},
+               {"cluster_name", TextOrNull(overview.cluster_name())},
+               {"many_shards", overview.has_placement()},
+               {"copies", overview.copies()},
+               {"min_copies", overview.min_copies()},
+               {"spare_voters", overview.spare_voters()},
+               {"paused", assessment.paused},
+               {"record", RecordJson(overview)},
+               {"findings", std::move(findings)},
+               {"moves", std::move(moves)},
+               {"nodes", std::move(nodes)},
+               {"shards", std::move(shards)}});
+}
+
+std::string NoOverviewJson(std::string_view error) {
+  return Dump({{"schema", kJsonSchema},
+               {"state", "unknown"},
+               {"survives", nullptr},
+               {"error", Printable(error)}});
+}
+
+}  // namespace clusterkit::ops

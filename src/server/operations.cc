@@ -1,0 +1,171 @@
+#include "server/operations.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "ops/assessment.h"
+
+namespace clusterkit {
+namespace {
+
+absl::Duration TimeOfRequest(uint64_t ms) {
+  constexpr uint64_t kYear = uint64_t{365} * 24 * 3600 * 1000;
+  return absl::Milliseconds(std::min(ms, kYear));
+}
+
+v1::Losses LossesOf(const RecoveryPlan& plan) {
+  v1::Losses losses;
+  losses.set_cluster_id(plan.cluster_id);
+  for (const NodeId& voter : plan.lost_voters) losses.add_lost_voters(voter.ToHex());
+  for (const RecoveryPlan::Shard& lost : plan.shards) {
+    v1::Losses::Shard& shard = *losses.add_shards();
+    shard.set_id(lost.id.ToHex());
+    ops::PutSlots(lost.slots, *shard.mutable_slots());
+    shard.set_all_data(lost.all_data);
+  }
+  return losses;
+}
+
+}  // namespace
+
+Operations::Operations(const ServerOptions& options, Node& node, Service& service,
+                       FramedConnections& connections)
+    : options_(options), node_(node), service_(service), connections_(connections) {
+  connections_.Serve(StreamRole::kOperator, this);
+}
+
+ops::Overview Operations::Look(const ServiceReport& report) const {
+  return OverviewOf(node_, service_.status(), report, options_, departure_);
+}
+
+void Operations::OnEvent(const Event& event) {
+  const auto* departed = std::get_if<Departed>(&event);
+  if (departed == nullptr) return;
+  // A leave that another one has replaced says nothing of the one that runs.
+  if (absl::IsCancelled(departed->status)) return;
+  departure_ = {false, std::string(departed->status.message())};
+}
+
+void Operations::OnFrame(LinkId connection, std::string_view frame) {
+  v1::OperatorRequest request;
+  v1::OperatorResponse response;
+  const absl::Status status = request.ParseFromArray(frame.data(), static_cast<int>(frame.size()))
+                                  ? Execute(request, response)
+                                  : absl::InvalidArgumentError("the frame is no OperatorRequest");
+  Answer(connection, status, std::move(response));
+}
+
+void Operations::OnBadFrame(LinkId connection, const absl::Status& why) {
+  Answer(connection, why, {});
+}
+
+void Operations::Answer(LinkId connection, const absl::Status& status,
+                        v1::OperatorResponse response) {
+  if (!status.ok()) response.clear_result();
+  response.set_code(static_cast<uint32_t>(status.code()));
+  response.set_text(status.ok() ? "done" : std::string(status.message()));  // No frame is empty.
+  connections_.Send(connection, response.SerializeAsString());
+}
+
+absl::Status Operations::Execute(const v1::OperatorRequest& request,
+                                 v1::OperatorResponse& response) {
+  using Request = v1::OperatorRequest;
+  const std::string self = node_.view()->self().id.ToHex();
+  if (!request.node().empty() && request.node() != self) {
+    return absl::NotFoundError(absl::StrCat("node ", ops::ShortId(self), " has this address now"));
+  }
+  switch (request.command_case()) {
+    case Request::kStatus:
+      *response.mutable_overview() = Look();
+      return absl::OkStatus();
+    case Request::kLeave:
+      return Leave(TimeOfRequest(request.leave().at_most_ms()));
+    case Request::kForget:
+      return Forget(request.forget().node());
+    case Request::kHandOver:
+      return HandOver(TimeOfRequest(request.hand_over().at_most_ms()));
+    case Request::kTakePrimaries:
+      service_.YieldPrimaries(false);
+      return absl::OkStatus();
+    case Request::kPause:
+      return Pause(request.pause().paused());
+    case Request::kPlanRecovery:
+      return PlanRecovery(*response.mutable_losses());
+    case Request::kRecover:
+      return Recover(request.recover());
+    case Request::COMMAND_NOT_SET:
+      break;
+  }
+  return absl::UnimplementedError("this node does not know the command: it is of an older release");
+}
+
+absl::Status Operations::Leave(absl::Duration at_most) {
+  const ops::Overview overview = Look();
+  CLUSTERKIT_RETURN_IF_ERROR(ops::CheckRemoval(overview, overview.self()));
+  CLUSTERKIT_RETURN_IF_ERROR(node_.Leave(at_most));
+  departure_ = {true, ""};
+  Tell("has told this node to leave");
+  return absl::OkStatus();
+}
+
+absl::Status Operations::Forget(const std::string& id) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const NodeId node, NodeId::FromHex(id));
+  const ops::Overview overview = Look();
+  if (ops::Roster(overview).IsOnline(id)) {
+    return absl::UnavailableError("the node is online: tell it to leave instead");
+  }
+  CLUSTERKIT_RETURN_IF_ERROR(ops::CheckRemoval(overview, id));
+  CLUSTERKIT_RETURN_IF_ERROR(node_.Forget(node));
+  Tell(absl::StrCat("has removed node ", node.ToHex()));
+  return absl::OkStatus();
+}
+
+absl::Status Operations::HandOver(absl::Duration at_most) {
+  if (departure_.leaving) return absl::FailedPreconditionError("the node is leaving already");
+  const ops::Overview overview = Look();
+  CLUSTERKIT_RETURN_IF_ERROR(ops::CheckHandOver(overview, overview.self()));
+  if (overview.has_placement()) {
+    service_.YieldPrimaries(true);
+  } else {
+    CLUSTERKIT_RETURN_IF_ERROR(node_.HandOver(at_most));
+  }
+  departure_ = {};
+  Tell("has told this node to hand over");
+  return absl::OkStatus();
+}
+
+absl::Status Operations::Pause(bool paused) {
+  const ServiceReport report = service_.Report();
+  if (!report.many_shards) {
+    return absl::FailedPreconditionError("this node has one shard, and no placement");
+  }
+  if (report.policy.paused != paused)
+    Tell(paused ? "has paused placement" : "has resumed placement");
+  service_.PausePlacement(paused);
+  return absl::OkStatus();
+}
+
+absl::Status Operations::PlanRecovery(v1::Losses& losses) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const RecoveryPlan plan, node_.PlanRecovery());
+  losses = LossesOf(plan);
+  return absl::OkStatus();
+}
+
+absl::Status Operations::Recover(const v1::Losses& accepted) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const RecoveryPlan plan, node_.PlanRecovery());
+  if (LossesOf(plan).SerializeAsString() != accepted.SerializeAsString()) {
+    return absl::FailedPreconditionError("the cluster has changed since the plan: run it again");
+  }
+  CLUSTERKIT_RETURN_IF_ERROR(node_.Recover(plan));
+  Tell(absl::StrCat("has begun a recovery: ", Describe(plan)));
+  return absl::OkStatus();
+}
+
+void Operations::Tell(const std::string& deed) const {
+  options_.service.on_notice(absl::AbortedError("an operator " + deed));
+}
+
+}  // namespace clusterkit

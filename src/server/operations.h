@@ -1,0 +1,50 @@
+// Carries out what operators ask of this node. proto/clusterkit/v1/operator.proto has the messages.
+
+#ifndef CLUSTERKIT_SERVER_OPERATIONS_H_
+#define CLUSTERKIT_SERVER_OPERATIONS_H_
+
+#include <string>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "server/framed_connections.h"
+#include "server/status.h"
+
+namespace clusterkit {
+
+// Loop thread only.
+class Operations final : public FrameHandler {
+ public:
+  // All arguments must outlive this object. It serves the operators of `connections`.
+  Operations(const ServerOptions& options, Node& node, Service& service,
+             FramedConnections& connections);
+
+  void OnEvent(const Event& event);
+  ops::Overview Look() const { return Look(service_.Report()); }
+  ops::Overview Look(const ServiceReport& report) const;
+
+ private:
+  void OnFrame(LinkId connection, std::string_view frame) override;
+  void OnClosed(LinkId /*connection*/) override {}
+  void OnBadFrame(LinkId connection, const absl::Status& why) override;
+  void Answer(LinkId connection, const absl::Status& status, v1::OperatorResponse response);
+
+  absl::Status Execute(const v1::OperatorRequest& request, v1::OperatorResponse& response);
+  absl::Status Leave(absl::Duration at_most);
+  absl::Status Forget(const std::string& id);
+  absl::Status HandOver(absl::Duration at_most);
+  absl::Status Pause(bool paused);
+  absl::Status PlanRecovery(v1::Losses& losses);
+  absl::Status Recover(const v1::Losses& accepted);
+  void Tell(const std::string& deed) const;
+
+  const ServerOptions& options_;
+  Node& node_;
+  Service& service_;
+  FramedConnections& connections_;
+  DepartureState departure_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVER_OPERATIONS_H_

@@ -1,0 +1,152 @@
+#include "server/status.h"
+
+#include <algorithm>
+#include <memory>
+#include <tuple>
+#include <vector>
+
+namespace clusterkit {
+namespace {
+
+using ops::Overview;
+
+uint64_t WholeMs(absl::Duration span) {
+  return static_cast<uint64_t>(std::max<int64_t>(absl::ToInt64Milliseconds(span), 0));
+}
+
+void PutNode(const NodeStatus& status, const ClusterView& view, Overview::Node& node) {
+  const NodeView& known = status.view;
+  node.set_id(known.id.ToHex());
+  node.set_host(known.client.host.empty() ? known.bus.host : known.client.host);
+  node.set_port(known.client.port);
+  const auto zone = known.details.metadata.find(NodeDetails::kZone);
+  if (zone != known.details.metadata.end()) node.set_zone(zone->second);
+  node.set_voter(view.IsVoter(known.id));
+  node.set_witness(known.voting == Voting::kWitness);
+  if (known.health == Health::kOnline) return;
+  node.set_health(known.health == Health::kFail ? Overview::Node::FAILED
+                                                : Overview::Node::SUSPECTED);
+  node.set_away_ms(
+      WholeMs(status.pong_age.value_or(status.ping_age.value_or(absl::ZeroDuration()))));
+}
+
+void PutCopy(const placement::Copy& placed, const ServiceReport::Shard& shard,
+             Overview::Copy& copy) {
+  using State = placement::Copy::State;
+  copy.set_node(placed.node.ToHex());
+  if (placed.state == State::kBehind) copy.set_state(Overview::Copy::BEHIND);
+  if (placed.state == State::kFilling) copy.set_state(Overview::Copy::FILLING);
+  const auto replica =
+      std::ranges::find(shard.replicas, placed.node, &Service::Status::Replica::node);
+  if (replica == shard.replicas.end()) return;
+  copy.set_follows(true);
+  if (replica->slots_copied >= kSlotCount) {
+    return copy.set_lag(shard.records - std::min(shard.records, replica->records));
+  }
+  // A snapshot takes the slots in their order.
+  uint32_t left = 0;
+  shard.placed.slots.ForEach(
+      [&](SlotId slot) { left += slot.value >= replica->slots_copied ? 1 : 0; });
+  copy.set_slots_to_copy(std::max(left, 1U));
+}
+
+void PutShard(const ServiceReport::Shard& report, Overview::Shard& shard) {
+  const placement::Shard& placed = report.placed;
+  shard.set_id(placed.id.ToHex());
+  ops::PutSlots(placed.slots, *shard.mutable_slots());
+  shard.set_primary(placed.primary.ToHex());
+  for (const placement::Copy& copy : placed.copies) PutCopy(copy, report, *shard.add_copies());
+  shard.set_bytes(placed.bytes);
+  shard.set_tainted(report.tainted);
+  if (placed.outgoing) shard.set_outgoing(placed.outgoing->ToHex());
+  if (placed.successor) shard.set_successor(placed.successor->ToHex());
+  if (placed.split_from) shard.set_split_from(placed.split_from->ToHex());
+  shard.set_led(report.led_here);
+  shard.set_records(report.records);
+  shard.set_slots_to_move(static_cast<uint32_t>(report.slots_to_move));
+}
+
+void PutRecord(const RecordStatus& status, Overview& overview) {
+  Overview::Record& record = *overview.mutable_record();
+  record.set_cluster_id(status.cluster_id);
+  record.set_generation(status.generation);
+  record.set_version(status.version);
+  if (status.controller) record.set_controller(status.controller->ToHex());
+  record.set_member(status.member);
+  overview.set_spare_voters(status.failures_survived);
+  overview.set_min_copies(static_cast<uint32_t>(status.min_copies));
+}
+
+void PutPolicy(const placement::Policy& policy, Overview& overview) {
+  Overview::Placement& placement = *overview.mutable_placement();
+  placement.set_replace_after_ms(WholeMs(policy.replace_after));
+  placement.set_shards_per_node(static_cast<uint32_t>(policy.shards_per_node));
+  placement.set_max_moves(static_cast<uint32_t>(policy.max_moves));
+  placement.set_bytes_per_second(policy.bytes_per_second);
+  overview.set_copies(static_cast<uint32_t>(policy.copies));
+  overview.set_min_copies(static_cast<uint32_t>(policy.min_copies));
+}
+
+void PutOwn(const Service::Status& status, const ServiceReport& report, Overview::Own& own) {
+  own.set_ready(status.ready);
+  own.set_paused(report.many_shards && report.policy.paused);
+  own.set_yields(report.yields);
+  own.set_failure(std::string(status.health.message()));
+  own.set_disagreement(std::string(status.agreement.message()));
+  own.set_reads(report.reads.outcomes.Total());
+  own.set_writes(report.writes.outcomes.Total());
+  own.set_waiting(status.waiting);
+}
+
+void SortForReaders(Overview& overview) {
+  const auto address = [](const Overview::Node* node) {
+    return std::make_tuple(std::cref(node->host()), node->port(), std::cref(node->id()));
+  };
+  const auto first_slot = [](const Overview::Shard* shard) {
+    return shard->slots().empty() ? uint32_t{kSlotCount} : shard->slots(0);
+  };
+  std::sort(overview.mutable_nodes()->pointer_begin(), overview.mutable_nodes()->pointer_end(),
+            [&](const auto* a, const auto* b) { return address(a) < address(b); });
+  std::stable_sort(overview.mutable_shards()->pointer_begin(),
+                   overview.mutable_shards()->pointer_end(),
+                   [&](const auto* a, const auto* b) { return first_slot(a) < first_slot(b); });
+}
+
+}  // namespace
+
+Overview OverviewOf(Node& node, const Service::Status& status, const ServiceReport& report,
+                    const ServerOptions& options, const DepartureState& departure) {
+  const std::shared_ptr<const ClusterView> view = node.view();
+  Overview overview;
+  overview.set_self(view->self().id.ToHex());
+  overview.set_cluster_name(node.options().cluster_name);
+  overview.set_node_timeout_ms(WholeMs(node.options().node_timeout));
+  overview.set_copies(static_cast<uint32_t>(options.copies));
+  overview.set_min_copies(static_cast<uint32_t>(node.options().min_copies));
+  int voters_online = 0;
+  for (const NodeStatus& known : node.Status().nodes) {
+    if (known.handshake) continue;
+    Overview::Node& entry = *overview.add_nodes();
+    PutNode(known, *view, entry);
+    voters_online += entry.voter() && ops::IsOnline(entry) ? 1 : 0;
+    if (!known.self) continue;
+    Overview::Own& own = *entry.mutable_own();
+    PutOwn(status, report, own);
+    own.set_weight(static_cast<uint32_t>(options.service.placement.weight));
+    own.set_leaving(departure.leaving);
+    own.set_departure_error(departure.error);
+    if (view->record() != nullptr) own.set_record_version(view->record()->version);
+  }
+  overview.set_spare_voters(voters_online - view->Quorum());
+  if (view->record() != nullptr) PutRecord(*view->record(), overview);
+  if (report.many_shards) PutPolicy(report.policy, overview);
+  for (const ServiceReport::Shard& shard : report.shards) PutShard(shard, *overview.add_shards());
+  if (overview.has_record() && !status.ready) {
+    const absl::StatusOr<RecoveryPlan> plan = node.PlanRecovery();
+    overview.mutable_record()->set_needs_recovery(plan.ok() && !plan->empty());
+  }
+  SortForReaders(overview);
+  return overview;
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,29 @@
+// The cluster as this node sees it, for operators.
+
+#ifndef CLUSTERKIT_SERVER_STATUS_H_
+#define CLUSTERKIT_SERVER_STATUS_H_
+
+#include <string>
+
+#include "clusterkit/server/server.h"
+#include "clusterkit/service/report.h"
+#include "ops/overview.h"
+
+namespace clusterkit {
+
+// How the last departure that an operator has asked for goes.
+struct DepartureState {
+  bool leaving = false;
+  std::string error;
+};
+
+ops::Overview OverviewOf(Node& node, const Service::Status& status, const ServiceReport& report,
+                         const ServerOptions& options, const DepartureState& departure);
+
+// /metrics: those of the node, and those of the service.
+std::string MetricsOf(const Metrics& node, const ServiceReport& report,
+                      const ops::Overview& overview);
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVER_STATUS_H_

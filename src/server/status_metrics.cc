@@ -1,0 +1,115 @@
+// /metrics of a Server. docs/observability.md lists them.
+
+#include <array>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "clusterkit/http/metrics_page.h"
+#include "ops/assessment.h"
+#include "server/status.h"
+
+namespace clusterkit {
+namespace {
+
+constexpr NamedMetric::Type kGauge = NamedMetric::Type::kGauge;
+
+void AddRequests(const ServiceReport& report, http::MetricsPage& page) {
+  constexpr std::array<std::pair<Outcome::Kind, const char*>, 4> kOutcomes = {
+      {{Outcome::Kind::kDone, "done"},
+       {Outcome::Kind::kElsewhere, "elsewhere"},
+       {Outcome::Kind::kRefused, "refused"},
+       {Outcome::Kind::kUnknown, "unknown"}}};
+  static_assert(kOutcomes.size() == CountBy<Outcome::Kind>::size());
+  const std::array kinds = {std::pair("read", &report.reads), std::pair("write", &report.writes)};
+  page.Name("clusterkit_requests_total", "Requests that this node has answered.",
+            NamedMetric::Type::kCounter);
+  for (const auto& [kind, requests] : kinds) {
+    for (const auto& [outcome, word] : kOutcomes) {
+      page.Sample({{"kind", kind}, {"outcome", word}},
+                  static_cast<double>(requests->outcomes[outcome]));
+    }
+  }
+  page.Name("clusterkit_request_latency_seconds", "From a request to its answer, if it was done.",
+            NamedMetric::Type::kHistogram);
+  for (const auto& [kind, requests] : kinds) page.Times({{"kind", kind}}, requests->latency);
+}
+
+// Each shard is told of by its primary alone, so that sums over the nodes count it once.
+void AddLedShards(const ops::Overview& overview, const ops::Roster& roster,
+                  http::MetricsPage& page) {
+  const auto each = [&](const char* name, const char* help, const auto& add) {
+    page.Name(name, help, kGauge);
+    for (const ops::Overview::Shard& shard : overview.shards()) {
+      if (shard.led()) add(shard, ops::ShortId(shard.id()));
+    }
+  };
+  each("clusterkit_shard_copies_in_sync", "Copies that are online and in sync.",
+       [&](const auto& shard, const std::string& id) {
+         page.Sample({{"shard", id}}, roster.CountLiving(shard));
+       });
+  each("clusterkit_shard_bytes", "StateMachine::Bytes of the primary.",
+       [&](const auto& shard, const std::string& id) {
+         page.Sample({{"shard", id}}, static_cast<double>(shard.bytes()));
+       });
+  each("clusterkit_replica_lag_records", "Records that a connected replica has yet to confirm.",
+       [&](const auto& shard, const std::string& id) {
+         for (const ops::Overview::Copy& copy : shard.copies()) {
+           if (!copy.follows() || copy.slots_to_copy() > 0) continue;
+           page.Sample({{"shard", id}, {"replica", ops::ShortId(copy.node())}},
+                       static_cast<double>(copy.lag()));
+         }
+       });
+}
+
+void AddCopiesAndMoves(const ops::Overview& overview, const ops::Assessment& assessment,
+                       const ops::Roster& roster, http::MetricsPage& page) {
+  std::map<std::string, int> copies = {{"in-sync", 0}, {"behind", 0}, {"filling", 0}, {"away", 0}};
+  for (const ops::Overview::Shard& shard : overview.shards()) {
+    for (const ops::Overview::Copy& copy : shard.copies())
+      ++copies[roster.IsOnline(copy.node()) ? ops::Word(copy.state()) : "away"];
+  }
+  page.Name("clusterkit_copies", "Copies of all shards in the cluster.", kGauge);
+  for (const auto& [state, count] : copies) page.Sample({{"state", state}}, count);
+  std::map<std::string, int> moves = {{"copy", 0}, {"split", 0}, {"handover", 0}, {"slots", 0}};
+  for (const ops::Assessment::Move& move : assessment.moves) ++moves[move.kind];
+  page.Name("clusterkit_moves", "Moves under way in the cluster.", kGauge);
+  for (const auto& [kind, count] : moves) page.Sample({{"kind", kind}}, count);
+}
+
+}  // namespace
+
+std::string MetricsOf(const Metrics& node, const ServiceReport& report,
+                      const ops::Overview& overview) {
+  const ops::Roster roster(overview);
+  const ops::Assessment assessment = ops::Assess(overview);
+  const ops::Overview::Node* found = roster.Find(overview.self());
+  const ops::Overview::Node& self =
+      found != nullptr ? *found : ops::Overview::Node::default_instance();
+  const ops::Roster::Load load = roster.LoadOf(self.id());
+  http::MetricsPage page;
+  page.Name("clusterkit_node_info", "Who this node is.", kGauge);
+  page.Sample({{"id", self.id()},
+               {"zone", ops::Printable(self.zone())},
+               {"cluster_name", ops::Printable(overview.cluster_name())}},
+              1);
+  page.Single("clusterkit_ready", "As /readyz.", kGauge, self.own().ready() ? 1 : 0);
+  page.Single("clusterkit_survives", "Further failures of nodes that safe writes survive.", kGauge,
+              assessment.survives);
+  page.Single("clusterkit_shards", "Shards in the cluster.", kGauge, overview.shards_size());
+  page.Single("clusterkit_copies_wanted", "Of each shard.", kGauge, overview.copies());
+  page.Single("clusterkit_local_copies", "Copies on this node.", kGauge, load.copies);
+  page.Single("clusterkit_local_primaries", "Primaries on this node.", kGauge, load.primaries);
+  page.Single("clusterkit_placement_paused", "This node has paused placement.", kGauge,
+              self.own().paused() ? 1 : 0);
+  page.Single("clusterkit_requests_waiting", "Requests without an answer yet.", kGauge,
+              static_cast<double>(self.own().waiting()));
+  AddRequests(report, page);
+  AddCopiesAndMoves(overview, assessment, roster, page);
+  AddLedShards(overview, roster, page);
+  page.Add(node);
+  return page.Take();
+}
+
+}  // namespace clusterkit

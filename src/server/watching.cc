@@ -1,0 +1,123 @@
+#include "server/watching.h"
+
+#include <unistd.h>
+
+#include <chrono>
+#include <future>
+#include <optional>
+#include <random>
+#include <string>
+#include <type_traits>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "base/status_macros.h"
+#include "clusterkit/http/endpoint.h"
+#include "clusterkit/random.h"
+#include "ops/overview_json.h"
+
+namespace clusterkit {
+namespace {
+
+constexpr std::chrono::seconds kPatienceWithLoop{2};
+
+std::string NewRunId() {
+  std::random_device device;
+  Rng rng(uint64_t{device()} << 32 | device());
+  return NodeId::Random(rng).ToHex();
+}
+
+class HttpWatching final : public Watching {
+ public:
+  explicit HttpWatching(Parts parts) : parts_(parts) {}
+
+  absl::Status Listen(const ServerOptions& options) {
+    process_.run_id = NewRunId();
+    process_.pid = getpid();
+    process_.port = options.port;
+    process_.started_ms = absl::ToUnixMillis(absl::Now());
+    http::Site site;
+    site.run_id = process_.run_id;
+    site.events = &events_;
+    site.report = [this] { return StatusReport(); };
+    site.metrics = [this] { return MetricsText(); };
+    site.health = [this] { return Probe(/*readiness=*/false); };
+    site.readiness = [this] { return Probe(/*readiness=*/true); };
+    CLUSTERKIT_ASSIGN_OR_RETURN(
+        endpoint_, http::Endpoint::Start(options.listen_host.value_or(options.host),
+                                         options.http_port, options.host, std::move(site)));
+    return absl::OkStatus();
+  }
+
+  void OnEvent(const StampedEvent& event) override {
+    events_.Add(event, absl::ToUnixMillis(absl::Now()));
+  }
+
+ private:
+  // The loop only copies. Texts are made on the threads of the endpoint.
+  struct Copies {
+    http::Report::Cluster cluster;
+    ServiceReport report;
+    ops::Overview overview;
+  };
+
+  // Empty: the loop has not answered in time.
+  template <typename Ask>
+  std::optional<std::invoke_result_t<Ask>> OnLoop(Ask ask) {
+    const auto answer = std::make_shared<std::promise<std::invoke_result_t<Ask>>>();
+    auto future = answer->get_future();
+    parts_.loop.Post([answer, ask] { answer->set_value(ask()); });
+    if (future.wait_for(kPatienceWithLoop) != std::future_status::ready) return std::nullopt;
+    return future.get();
+  }
+
+  std::optional<Copies> Copy() {
+    return OnLoop([this] {
+      const Node& node = parts_.node;
+      Copies copies{{node.Status(), node.Measure(), node.view()}, parts_.service.Report(), {}};
+      copies.overview = parts_.operations.Look(copies.report);
+      return copies;
+    });
+  }
+
+  std::optional<http::Report> StatusReport() {
+    std::optional<Copies> copies = Copy();
+    if (!copies) return std::nullopt;
+    return http::Report{process_, absl::ToUnixMillis(absl::Now()), std::move(copies->cluster),
+                        ops::OverviewJson(copies->overview, ops::Assess(copies->overview))};
+  }
+
+  std::optional<std::string> MetricsText() {
+    const std::optional<Copies> copies = Copy();
+    if (!copies) return std::nullopt;
+    return MetricsOf(copies->cluster.metrics, copies->report, copies->overview);
+  }
+
+  absl::Status Probe(bool readiness) {
+    const std::optional<Service::Status> status =
+        OnLoop([this] { return parts_.service.status(); });
+    if (!status) return absl::UnavailableError("the node's thread does not answer");
+    if (!status->health.ok()) {
+      return absl::UnavailableError(ops::Printable(std::string(status->health.message())));
+    }
+    if (!readiness || status->ready) return absl::OkStatus();
+    return absl::UnavailableError("not ready: clusterkit-ctl ADDRESS status tells why");
+  }
+
+  const Parts parts_;
+  http::Report::Process process_;
+  http::EventRing events_;
+  std::unique_ptr<http::Endpoint> endpoint_;  // The last, because it uses the others.
+};
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<Watching>> Watching::Start(const ServerOptions& options,
+                                                          Parts parts) {
+  auto watching = std::make_unique<HttpWatching>(parts);
+  CLUSTERKIT_RETURN_IF_ERROR(watching->Listen(options));
+  return watching;
+}
+
+}  // namespace clusterkit

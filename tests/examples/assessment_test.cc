@@ -1,0 +1,136 @@
+// What an overview of a cluster means: the cases that processes do not reach at will.
+
+#include "ops/assessment.h"
+
+#include <string>
+
+#include "ops/overview_json.h"
+#include "support/catch.h"
+
+namespace clusterkit::ops {
+namespace {
+
+using Catch::Matchers::Contains;
+using State = Assessment::State;
+
+// Nodes a, b, c and so on all vote, and have a zone each. One shard has a copy at each of
+// `holders`.
+Overview Cluster(int nodes, const std::string& holders) {
+  Overview overview;
+  overview.set_self("a");
+  overview.set_copies(static_cast<uint32_t>(holders.size()));
+  overview.set_min_copies(2);
+  overview.set_spare_voters((nodes - 1) / 2);
+  overview.mutable_record()->set_member(true);
+  overview.mutable_placement();
+  for (int i = 0; i < nodes; ++i) {
+    Overview::Node& node = *overview.add_nodes();
+    node.set_id(std::string(1, static_cast<char>('a' + i)));
+    node.set_zone(node.id());
+    node.set_host(node.id());
+    node.set_port(7000);
+    node.set_voter(true);
+  }
+  Overview::Shard& shard = *overview.add_shards();
+  shard.set_id("s");
+  shard.add_slots(0);
+  shard.add_slots(kSlotCount - 1);
+  shard.set_primary(holders.substr(0, 1));
+  for (const char holder : holders) shard.add_copies()->set_node(std::string(1, holder));
+  return overview;
+}
+
+void Kill(char node, Overview& overview) {
+  overview.mutable_nodes(node - 'a')->set_health(Overview::Node::FAILED);
+  overview.set_spare_voters(overview.spare_voters() - 1);
+}
+
+std::string WhyNot(const absl::Status& status) { return std::string(status.message()); }
+
+TEST_CASE("the weaker of the voters and the copies says what is survived") {
+  CHECK(Assess(Cluster(3, "abc")).survives == 1);
+  CHECK(Assess(Cluster(5, "abc")).survives == 1);
+  CHECK(Assess(Cluster(5, "abcde")).survives == 2);
+  CHECK(Assess(Cluster(3, "ab")).survives == 0);
+  Overview overview = Cluster(5, "abc");
+  Kill('d', overview);
+  CHECK(Assess(overview).survives == 1);
+  Kill('e', overview);
+  CHECK(Assess(overview).survives == 0);
+}
+
+TEST_CASE("a copy counts only while it is in sync, and a move is no fault") {
+  Overview overview = Cluster(5, "abc");
+  Overview::Copy& added = *overview.mutable_shards(0)->add_copies();
+  added.set_node("d");
+  added.set_state(Overview::Copy::FILLING);
+  added.set_follows(true);
+  added.set_slots_to_copy(kSlotCount / 4);
+  CHECK(Assess(overview).state == State::kOk);
+  CHECK(Assess(overview).survives == 1);
+  CHECK(Assess(overview).moves.at(0).percent == 75);
+  overview.mutable_shards(0)->mutable_copies(1)->set_state(Overview::Copy::BEHIND);
+  CHECK(Assess(overview).state == State::kDegraded);
+  CHECK(Assess(overview).survives == 0);
+  Kill('c', overview);
+  CHECK(Assess(overview).state == State::kDown);
+  CHECK(Assess(overview).survives == -1);
+}
+
+TEST_CASE("the loss of a zone is survived only if it takes neither two copies nor a majority") {
+  Overview overview = Cluster(5, "abc");
+  CHECK(Assess(overview).survives_zone == true);
+  overview.mutable_nodes(3)->set_zone("a");
+  CHECK(Assess(overview).survives_zone == true);
+  overview.mutable_nodes(4)->set_zone("a");
+  CHECK(Assess(overview).survives_zone == false);
+  overview = Cluster(5, "abc");
+  overview.mutable_nodes(1)->set_zone("a");
+  CHECK(Assess(overview).survives_zone == false);
+  overview.mutable_nodes(1)->clear_zone();
+  CHECK_FALSE(Assess(overview).survives_zone.has_value());
+}
+
+TEST_CASE("a dead node is not removed while a shard needs its copy") {
+  Overview overview = Cluster(7, "bcd");
+  Kill('b', overview);
+  CHECK_THAT(WhyNot(CheckRemoval(overview, "b")), Contains("wait for the failover"));
+  overview.mutable_shards(0)->set_primary("c");
+  CHECK(CheckRemoval(overview, "b").ok());
+  Kill('d', overview);
+  CHECK_THAT(WhyNot(CheckRemoval(overview, "b")), Contains("min_copies"));
+  Kill('c', overview);
+  CHECK_THAT(WhyNot(CheckRemoval(overview, "c")), Contains("would be lost"));
+  CHECK(Assess(overview).findings.at(0).command == "clusterkit-ctl a:7000 recover");
+}
+
+TEST_CASE("a node that leaves or yields is no stand-in for another") {
+  Overview overview = Cluster(3, "abc");
+  CHECK(CheckRemoval(overview, "a").ok());
+  overview.mutable_nodes(1)->mutable_own()->set_leaving(true);
+  CHECK_FALSE(CheckRemoval(overview, "a").ok());
+  CHECK(CheckHandOver(overview, "a").ok());
+  overview.mutable_nodes(2)->mutable_own()->set_yields(true);
+  CHECK_FALSE(CheckHandOver(overview, "a").ok());
+}
+
+TEST_CASE("an overview that contradicts itself is shown, and puts nothing into a shell") {
+  Overview overview = Cluster(3, "xyz");
+  overview.mutable_nodes(0)->set_host("$(x)\x1b");
+  overview.mutable_shards(0)->set_slots(1, 1U << 31);
+  overview.mutable_shards(0)->set_split_from("nothing");
+  const Assessment assessment = Assess(overview);
+  CHECK(assessment.state == State::kDown);
+  CHECK(assessment.findings.at(0).command == "clusterkit-ctl ADDRESS recover");
+  CHECK_THAT(OverviewJson(overview, assessment), Contains(R"($(x)\\x1b)"));
+}
+
+TEST_CASE("printable text keeps letters of all scripts, and no control") {
+  CHECK(Printable("z\xc3\xbcrich \xf0\x9f\x98\x80") == "z\xc3\xbcrich \xf0\x9f\x98\x80");
+  CHECK(Printable("\x1b\n\x7f") == R"(\x1b\x0a\x7f)");
+  CHECK(Printable("\xc2\x9b") == R"(\xc2\x9b)");
+  CHECK(Printable("\xc0\xaf\xed\xa0\x80\xc3") == R"(\xc0\xaf\xed\xa0\x80\xc3)");
+}
+
+}  // namespace
+}  // namespace clusterkit::ops
