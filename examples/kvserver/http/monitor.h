@@ -6,6 +6,7 @@
 #include "absl/status/statusor.h"
 #include "clusterkit/http/endpoint.h"
 #include "kvserver/http/status_text.h"
+#include "kvserver/server/config.h"
 
 namespace kv {
 
