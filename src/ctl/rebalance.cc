@@ -141,12 +141,17 @@ absl::Status AwaitRest(const Session& session) {
         });
     // Nodes answer at different moments, so one calm look may fall between two steps.
     calm = forecast->steps.empty() && assessment.moves.empty() && !catches_up ? calm + 1 : 0;
+    const auto steps = static_cast<int64_t>(forecast->steps.size());
     if (calm == 0) {
-      progress.Show(absl::StrCat(
-          ops::Counted(static_cast<int64_t>(forecast->steps.size()), "step", "steps"), " and ",
-          BytesText(forecast->bytes), " to go; ", MovesText(assessment.moves)));
+      progress.Show(absl::StrCat(MovesText(assessment.moves), "; ",
+                                 ops::Counted(steps, "step", "steps"), " with ",
+                                 BytesText(forecast->bytes), " yet to begin"));
     }
     if (calm < 2) return false;
+    if (assessment.state == ops::Assessment::State::kDown) {
+      return absl::FailedPreconditionError("nothing moves, but the cluster is down: see " +
+                                           ops::CommandLine(overview, "status"));
+    }
     AddFindings(*forecast, last_words);
     last = overview;
     return true;

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "ctl/commands.h"
 
@@ -64,6 +65,7 @@ absl::Status Empty(Session& session, const Overview& overview, const Overview::N
   }
   const absl::Duration limit = TimeLimit(absl::Hours(1));
   v1::OperatorRequest request;
+  const absl::Time end = absl::Now() + limit;
   request.mutable_leave()->set_at_most_ms(LimitInMs(limit));
   CLUSTERKIT_RETURN_IF_ERROR(session.Ask(node, request).status());
   Progress progress;
@@ -72,8 +74,10 @@ absl::Status Empty(Session& session, const Overview& overview, const Overview::N
     const Overview::Node* leaver = roster.Find(node.id());
     if (leaver == nullptr) return true;
     const Overview::Own& own = leaver->own();
-    if (!own.departure_error().empty())
+    if (!own.departure_error().empty()) {
+      if (absl::Now() >= end) return false;  // The node has given up because the time is up.
       return absl::AbortedError("the node stays: " + own.departure_error());
+    }
     if (leaver->has_own() && !own.leaving()) {
       return absl::AbortedError("the node has restarted, and stays: run the command again");
     }

@@ -69,6 +69,26 @@ void EventRing::Add(const StampedEvent& stamped, int64_t time_ms) {
       stamped.number,           stamped.cause,           time_ms,
       EventName(stamped.event), Describe(stamped.event), std::visit(NodesOf(), stamped.event)};
   const std::lock_guard lock(mutex_);
+  if (inserted_ > 0) {
+    first_shifted_ = std::min(first_shifted_, stamped.number);
+    entry.number = renumbered_[stamped.number] = stamped.number + inserted_;
+    if (renumbered_.size() > kCapacity) renumbered_.erase(renumbered_.begin());
+  }
+  if (stamped.cause >= first_shifted_) {
+    const auto cause = renumbered_.find(stamped.cause);
+    entry.cause = cause == renumbered_.end() ? 0 : cause->second;
+  }
+  Keep(std::move(entry));
+}
+
+void EventRing::Add(const RecordEvent& event, int64_t time_ms) {
+  const std::lock_guard lock(mutex_);
+  ++inserted_;
+  const uint64_t number = entries_.empty() ? inserted_ : entries_.back().number + 1;
+  Keep({number, 0, time_ms, "RecordEvent", event.text, {}});
+}
+
+void EventRing::Keep(Entry entry) {
   entries_.push_back(std::move(entry));
   if (entries_.size() > kCapacity) entries_.pop_front();
 }

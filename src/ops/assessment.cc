@@ -109,10 +109,13 @@ class Assessor {
           "start a node that has one; if all are gone for good", "recover");
     }
     if (!weak.empty()) {
+      const bool all_here = std::ranges::all_of(overview_.nodes(), ops::IsOnline);
       Add(State::kDown,
           absl::StrCat("fewer than ", min_copies(), " copies of ", ShardsText(weak),
                        " are online and in sync, so safe requests are refused"),
-          "start the nodes that are away, or a new node; copies then catch up by themselves");
+          all_here && holders >= min_copies()
+              ? "wait until the copies have caught up"
+              : "start the nodes that are away, or a new node; copies then catch up by themselves");
     }
     if (!unled.empty()) {
       Add(State::kDegraded, absl::StrCat("no primary serves ", ShardsText(unled), " just now"),

@@ -87,11 +87,19 @@ void PutPolicy(const placement::Policy& policy, Overview& overview) {
   overview.set_min_copies(static_cast<uint32_t>(policy.min_copies));
 }
 
+// A rolling restart must not go on to the next node before this one is back in the in-sync sets.
+bool IsBehind(const ServiceReport& report, const NodeId& self) {
+  return std::ranges::any_of(report.shards, [&](const ServiceReport::Shard& shard) {
+    const std::vector<placement::Copy>& copies = shard.placed.copies;
+    return !shard.placed.slots.Empty() && copies.size() <= kMaxCopies &&
+           std::ranges::count(copies, placement::Copy{self, placement::Copy::State::kBehind}) > 0;
+  });
+}
+
 void PutOwn(const Service::Status& status, const ServiceReport& report, Overview::Own& own) {
-  own.set_ready(status.ready);
   own.set_paused(report.many_shards && report.policy.paused);
   own.set_yields(report.yields);
-  own.set_failure(std::string(status.health.message()));
+  if (!status.health.ok()) own.set_failure(status.health.ToString());
   own.set_disagreement(std::string(status.agreement.message()));
   own.set_reads(report.reads.outcomes.Total());
   own.set_writes(report.writes.outcomes.Total());
@@ -132,6 +140,7 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
     if (!known.self) continue;
     Overview::Own& own = *entry.mutable_own();
     PutOwn(status, report, own);
+    own.set_ready(status.ready && !IsBehind(report, known.view.id));
     own.set_weight(static_cast<uint32_t>(options.service.placement.weight));
     own.set_leaving(departure.leaving);
     own.set_departure_error(departure.error);

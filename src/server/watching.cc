@@ -53,6 +53,9 @@ class HttpWatching final : public Watching {
   void OnEvent(const StampedEvent& event) override {
     events_.Add(event, absl::ToUnixMillis(absl::Now()));
   }
+  void OnEvent(const RecordEvent& event) override {
+    events_.Add(event, absl::ToUnixMillis(absl::Now()));
+  }
 
  private:
   // The loop only copies. Texts are made on the threads of the endpoint.
@@ -95,13 +98,14 @@ class HttpWatching final : public Watching {
   }
 
   absl::Status Probe(bool readiness) {
-    const std::optional<Service::Status> status =
-        OnLoop([this] { return parts_.service.status(); });
-    if (!status) return absl::UnavailableError("the node's thread does not answer");
-    if (!status->health.ok()) {
-      return absl::UnavailableError(ops::Printable(std::string(status->health.message())));
-    }
-    if (!readiness || status->ready) return absl::OkStatus();
+    const std::optional<ops::Overview::Own> own = OnLoop([this] {
+      const ops::Overview overview = parts_.operations.Look();
+      const ops::Overview::Node* self = ops::Roster(overview).Find(overview.self());
+      return self != nullptr ? self->own() : ops::Overview::Own();
+    });
+    if (!own) return absl::UnavailableError("the node's thread does not answer");
+    if (!own->failure().empty()) return absl::UnavailableError(ops::Printable(own->failure()));
+    if (!readiness || own->ready()) return absl::OkStatus();
     return absl::UnavailableError("not ready: clusterkit-ctl ADDRESS status tells why");
   }
 

@@ -27,6 +27,7 @@ class Watching {
   virtual ~Watching() = default;
 
   virtual void OnEvent(const StampedEvent& event) = 0;
+  virtual void OnEvent(const RecordEvent& event) = 0;
 };
 
 }  // namespace clusterkit

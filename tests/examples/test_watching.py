@@ -133,6 +133,7 @@ class Watching(OperatedTest):
         self.assertIn("<b>shop</b>", page.all(id="subtitle")[0].text())
         self.assertEqual(page.all("img") + page.all(id="subtitle")[0].children, [])
         self.assertIn(remedy, page.all(id="now")[0].text())
+        self.assertIn("survives the failure of 0 more", page.all(id="events")[0].text())
         self.assertIn("100%", page.all(id="ring")[0].text())
         rows = [page.all("tr", data_node=self.node(service, port)["id"])[0].text()
                 for port in self.ports]

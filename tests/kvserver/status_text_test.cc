@@ -154,6 +154,21 @@ TEST_CASE("events are shown with cause, kind and nodes, the foremost first") {
   CHECK(Contains(json, "\"nodes\":[\"" + std::string(40, 'c') + "\",\"" + std::string(40, 'a')));
 }
 
+TEST_CASE("events of the record get numbers among the others, and causes stay right") {
+  EventRing ring;
+  ring.Add(Numbered(1, 0, clusterkit::MeetFailed{}), 0);
+  ring.Add(clusterkit::RecordEvent{{}, "placed"}, 0);
+  ring.Add(Numbered(2, 1, clusterkit::MeetFailed{}), 0);
+  ring.Add(clusterkit::RecordEvent{{}, "placed"}, 0);
+  ring.Add(Numbered(3, 2, clusterkit::MeetFailed{}), 0);
+  std::string shown;
+  for (const auto& event : ring.After(0, 10)) {
+    shown += std::to_string(event.number) + "<" + std::to_string(event.cause) + " ";
+  }
+  CHECK(shown == "1<0 2<0 3<1 4<0 5<3 ");
+  CHECK(ring.After(3, 1).at(0).text == "placed");
+}
+
 TEST_CASE("the ring keeps the latest events, and gives those after a number") {
   EventRing ring;
   CHECK(ring.range().last == 0);
