@@ -24,7 +24,7 @@ trap 'rm -rf "$work"' EXIT
 # R1 committed versions form one chain.  R2 a controller can be elected.
 # W1 one ballot of the switch comes into force.  W2 no node stays sealed.
 # G1, G2 a forced generation costs no later write, no newer version.  G3 a side ends in one.
-# F1 founders make one cluster.  F2 all founders end in it.
+# F1 founders make one cluster.  F2 all founders end in it.  E1 a repeated write counts once.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
 election    | -                   | pass    |
@@ -111,6 +111,12 @@ copies_newcomers | COUNTS_NO_LOST | C1      | -DCOUNTS_NO_LOST
 copies_newcomers | SWAP_UNNOTICED | C1      | -DSWAP_UNNOTICED
 copies_newcomers | NEW_NOTICE_NOTHING | C1      | -DNEW_NOTICE_NOTHING
 copies_newcomers | ANY_FORMER_TELLS | C1      | -DANY_FORMER_TELLS
+repeats     | -                     | pass |
+repeats     | FORGETS_SILENTLY      | E1   | -DFORGETS_SILENTLY
+repeats     | RESTART_KEEPS_HORIZON | E1   | -DRESTART_KEEPS_HORIZON
+repeats     | SNAPSHOT_KEEPS_WRITES | E1   | -DSNAPSHOT_KEEPS_WRITES
+repeats     | HORIZON_GOES_AHEAD    | E1   | -DHORIZON_GOES_AHEAD
+repeats     | SNAPSHOT_KEEPS_NEWEST | E1   | -DSNAPSHOT_KEEPS_NEWEST
 restart     | -                   | pass    |
 restart     | WAIT_OVER           | pass    | -DWAIT_OVER
 restart     | NO_CHECK            | C1      | -DNO_CHECK
