@@ -81,8 +81,8 @@ absl::StatusOr<std::unique_ptr<BackupWriter>> BackupWriter::Create(const std::st
   std::unique_ptr<BackupWriter> writer(new BackupWriter(std::move(impl)));
   for (const char* name : {file::kBackupIndex, file::kBackupData}) {
     if (access((folder + name).c_str(), F_OK) != 0) continue;
-    return absl::AlreadyExistsError(
-        absl::StrCat(folder, " holds a backup already, which stays: name another folder"));
+    return absl::AlreadyExistsError(absl::StrCat(
+        folder, " holds a backup already, or a part of one, which stays: name another folder"));
   }
   return writer;
 }

@@ -31,20 +31,19 @@ class BatchedLog final : public LogStore {
 
   void AppendEntry(uint64_t index, std::string_view entry) override {
     AppendText(next_.entries, entry);
+    first_index_ = std::min(first_index_, index);
     last_index_ = std::max(last_index_, index);
   }
 
   void TrimEntries(uint64_t index) override {
     if (last_index_ <= index) next_.entries.clear();
-    // The indexes of what an earlier process wrote are not known, but those of later batches are
-    // greater.
-    bool trims_found = index == UINT64_MAX;
     std::erase_if(batches_, [&](const auto& batch) {
       if (batch.second > index) return false;
       next_.trimmed.push_back(batch.first);
-      return trims_found = true;
+      return true;
     });
-    if (!trims_found) return;
+    // The indexes of what an earlier process wrote are not known, but later ones are greater.
+    if (index != UINT64_MAX && index + 1 < first_index_) return;
     for (const uint64_t batch : std::exchange(found_batches_, {})) next_.trimmed.push_back(batch);
   }
 
@@ -60,6 +59,7 @@ class BatchedLog final : public LogStore {
  private:
   LogChanges next_;
   uint64_t next_number_ = 0;
+  uint64_t first_index_ = UINT64_MAX;     // The least one of this process.
   uint64_t last_index_ = 0;               // The greatest one in `next_`.
   std::map<uint64_t, uint64_t> batches_;  // The greatest index in each that this process wrote.
   std::vector<uint64_t> found_batches_;

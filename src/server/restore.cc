@@ -36,6 +36,7 @@ absl::StatusOr<ServerOptions> WithRestore(ServerOptions options, bool has_data) 
     options.service.on_notice(absl::AlreadyExistsError(
         "this node has run before, so --restore changes none of its data: to restore anew, start "
         "nodes in empty directories"));
+    options.service.initial_data.status = backup.status();
     if (!backup.ok()) return options;
   }
   options.service.initial_data = {backup->info().id,

@@ -49,7 +49,7 @@ class BytesWriter {
   void Header(const RecordHeader& header) {
     Number(static_cast<uint64_t>(header.form));
     Number(header.time);
-    Key(header.request);
+    header.form == RecordHeader::Form::kMarks ? Number(header.request.since) : Key(header.request);
   }
   void Marks(const Watermarks& marks) {
     Number(marks.time);
@@ -116,10 +116,12 @@ class BytesReader {
   }
   RecordHeader Header() {
     RecordHeader header;
-    header.form = static_cast<RecordHeader::Form>(
-        Number(static_cast<uint64_t>(RecordHeader::Form::kRequests)));
+    header.form =
+        static_cast<RecordHeader::Form>(Number(static_cast<uint64_t>(RecordHeader::Form::kMarks)));
     header.time = Number(kLatestTime);
-    header.request = Key();
+    header.request = header.form == RecordHeader::Form::kMarks
+                         ? RequestKey{.since = Number(kLatestTime)}
+                         : Key();
     return header;
   }
   Watermarks Marks() {

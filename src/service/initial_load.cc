@@ -18,15 +18,18 @@ constexpr size_t kMostUncommittedBytes = size_t{2} << 20;
 }  // namespace
 
 absl::StatusOr<uint64_t> InitialLoad::BackupOfFounding(const ServiceHost& host) {
+  CLUSTERKIT_RETURN_IF_ERROR(host.options().initial_data.status);
   const uint64_t own = host.options().initial_data.id;
   const std::shared_ptr<const ClusterView> view = host.node().view();
   for (const auto& node : view->nodes()) {
     const auto theirs = node->details.metadata.find(Service::kInitialData);
-    if (theirs == node->details.metadata.end() || theirs->second == absl::StrCat(own)) continue;
+    const bool agrees = theirs == node->details.metadata.end()
+                            ? own == 0 || node->health == Health::kFail
+                            : theirs->second == absl::StrCat(own);
+    if (agrees) continue;
     return absl::FailedPreconditionError(absl::StrCat(
-        "this node does not begin its shard, because ", Describe(node->client),
-        " founds the cluster from a backup that this node lacks: start all founders with the same "
-        "--restore"));
+        "this node does not begin its shard, because it does not have the same backup as ",
+        Describe(node->client), ": start all founders with the same --restore"));
   }
   return own;
 }

@@ -28,8 +28,9 @@ Leader::Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy&
 }
 
 uint64_t Leader::Time(const ClusterView& view) const {
-  if (view.record() == nullptr) return 0;
-  return std::max(MicrosOf(host_.WallTime()), copy_.requests().marks().time);
+  const uint64_t last = copy_.requests().marks().time;
+  // A restored shard has a time before its cluster has a record.
+  return view.record() == nullptr && last == 0 ? 0 : std::max(MicrosOf(host_.WallTime()), last);
 }
 
 bool Leader::Execute(Request& request, const ClusterView& view, bool paused) {

@@ -137,7 +137,7 @@ void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
     return links_.Send(link, HasMessage{offer.slot, number, offer.at});
   }
   if (offer.stage != OfferMessage::Stage::kEmpty || number >= offer.number) return;
-  copy_.Raise(offer.marks);  // The slot is served before its record kTake.
+  copy_.Raise(offer.marks);  // For PrimaryRole::Origin().
   SlotSet first;
   first.Add(offer.slot);
   host_.control().FinishImport(first);  // The source repeats the offer.

@@ -9,9 +9,11 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
 #include "clusterkit/routing.h"
 #include "engine/hosting.h"
 #include "model/min_copies.h"
+#include "service/wall_time.h"
 
 namespace clusterkit {
 namespace {
@@ -59,13 +61,15 @@ void PrimaryRole::Advance(const ClusterView& view, bool paused) {
   if (!copy_.whole()) {
     // This node gets a lease only if no other node has the data, or if an operator has decided.
     if (host_.Now() >= view.serve_until()) return;
+    // No in-sync set may name this copy while the node has to be restarted with the right backup.
+    if (const absl::Status begins = Origin(view).status(); !begins.ok()) return host_.Say(begins);
     copy_.Adopt();
     if (std::exchange(trust_.lost, false)) host_.control().ReportDataPresent(true);
   }
   if (won_ && election_ && self.term == *won_ && (!leader_ || leader_->feed().term() != *won_)) {
-    const absl::StatusOr<uint64_t> backup = BackupToLoad(view);
-    if (!backup.ok()) return host_.Say(backup.status());
-    if (!copy_.Lead(*won_, election_->unclean, *backup)) return StopLeading();
+    const absl::StatusOr<ShardOrigin> origin = Origin(view);
+    if (!origin.ok()) return host_.Say(origin.status());
+    if (!copy_.Lead(*won_, election_->unclean, *origin)) return StopLeading();
     trust_.diverged = false;
     if (leader_) {
       leader_->feed().OnTerm(*won_);
@@ -84,14 +88,26 @@ void PrimaryRole::Advance(const ClusterView& view, bool paused) {
                            host_.Now());
 }
 
-// Only the first record of a founding's shard can begin a load, so no data is ever overwritten. A
-// shard that is added later begins with one slot or none, and one that has lost its data is
-// tainted.
-absl::StatusOr<uint64_t> PrimaryRole::BackupToLoad(const ClusterView& view) const {
-  const CopySet& before = election_->in_sync;
-  const bool founds = copy_.log().end() == Position() && before.open() && !before.tainted &&
-                      !election_->unclean && view.self().slot_count > 1;
-  return founds ? InitialLoad::BackupOfFounding(host_) : 0;
+absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ClusterView& view) const {
+  if (copy_.log().end() != Position()) return ShardOrigin();
+  // A founding gives each shard so many slots at least. A shard that is added later begins with one
+  // slot from each shard that moves slots to it, and a split with none.
+  constexpr int kFewestFoundingSlots = kSlotCount / Service::Seeds::kMaxExpect;
+  const int slots = view.self().slot_count;
+  if (slots >= kFewestFoundingSlots) {
+    // An empty log wins a clean election only if the shard has never had a committed record.
+    const bool unclean = election_ && (election_->unclean || election_->in_sync.tainted);
+    if (unclean || view.copies().agreed.tainted) return ShardOrigin();
+    CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t backup, InitialLoad::BackupOfFounding(host_));
+    return ShardOrigin{backup};
+  }
+  if (slots == 0 || view.record() == nullptr) return ShardOrigin();
+  // Those slots are served before their records kTake. If the node that got their offers has
+  // failed since, only the clock can tell which writes their former shards may have executed.
+  const Watermarks& offered = copy_.requests().marks();
+  const uint64_t now = MicrosOf(host_.WallTime());
+  if (offered != Watermarks() || now == 0) return ShardOrigin{0, offered};
+  return ShardOrigin{0, {now, std::min(now + 2 * kMostLeadMicros, kLatestTime)}};
 }
 
 void PrimaryRole::StopLeading() {

@@ -44,7 +44,8 @@ class PrimaryRole {
 
  private:
   bool FitToLead(const ClusterView& view);
-  absl::StatusOr<uint64_t> BackupToLoad(const ClusterView& view) const;
+  // An error: the shard must not begin yet.
+  absl::StatusOr<ShardOrigin> Origin(const ClusterView& view) const;
   // Always returns false, for FitToLead() to pass on.
   bool StepDown(std::vector<NodeId> successors);
 

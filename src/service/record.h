@@ -37,6 +37,7 @@ struct RecordHeader {
     kTimed = 1,     // A change with its time, and perhaps with its id.
     kWake = 2,      // A change for StateMachine::Wake().
     kRequests = 3,  // A piece of RequestTable, and not of the state machine.
+    kMarks = 4,     // Of the first record of a shard: `time`, and a horizon in `request.since`.
   } form = Form::kPlain;
   uint64_t time = 0;  // Of kTimed and kWake.
   RequestKey request = {};
@@ -55,6 +56,12 @@ struct Loading {
   uint64_t backup = 0;  // InitialData::id. Zero: nothing is to be loaded.
   SlotId next;          // The slots below are complete.
   friend bool operator==(const Loading&, const Loading&) = default;
+};
+
+// What the first record of a shard says, so that no copy is without it.
+struct ShardOrigin {
+  uint64_t backup = 0;    // InitialData::id, if the shard is to load that.
+  Watermarks marks = {};  // Of the slots that come from other shards before there is a log.
 };
 
 struct Record {

@@ -28,7 +28,9 @@ void RequestJournal::Open(LogStore* store, const RequestsBookmark& bookmark, Req
 
   uint64_t replayed = bookmark.after;
   last_ = bookmark.to;
+  size_t bytes = 0;
   for (const std::string& entry : store_->LoadEntries()) {
+    bytes += entry.size();
     BytesReader in(entry);
     const uint64_t index = in.Number(kMostOffset);
     const SlotId slot = in.Slot();
@@ -48,9 +50,11 @@ void RequestJournal::Open(LogStore* store, const RequestsBookmark& bookmark, Req
     table.Lose(bookmark.newest);
   }
   after_ = bookmark.after;
-  if (!whole || last_ > bookmark.to) {
-    // No index is used twice, so the table is written anew behind the entries that do not count.
+  // No index is used twice, so the table is written anew behind entries that do not count. That
+  // also shortens the journal of processes that never live for a whole round.
+  if (!whole || last_ > bookmark.to || bytes > table.bytes() + kBytesBetweenRounds) {
     after_ = last_;
+    Write(SlotId(), /*clears=*/true, "");  // By a later index the store knows what it may trim.
     for (auto slot = table.NextSlot(0); slot; slot = table.NextSlot(slot->value + 1U))
       WriteSlot(*slot, table);
   }

@@ -94,6 +94,8 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
     return absl::InvalidArgumentError("a Service needs Options::safe_writes");
   }
   if (const uint64_t backup = host_.options().initial_data.id; backup != 0) {
+    if (!node->options().allow_record)
+      return absl::InvalidArgumentError("initial data needs Options::allow_record");
     Options options = node->options();
     options.details.metadata[kInitialData] = absl::StrCat(backup);
     CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(options));

@@ -111,13 +111,15 @@ absl::StatusOr<std::string> ShardCopy::ApplyNext() {
     unsynced_ += record->data.size();
   }
   history_.Extend(record->at);
+  const RecordHeader& header = record->header;
+  requests_.Raise(
+      {header.time, header.form == RecordHeader::Form::kMarks ? header.request.since : 0});
   Call call;
   if (record->kind == Record::Kind::kTerm) {
     if (!record->data.empty()) history_.unclean = record->at.term;
     applied_ = record->at;
     return "";
   }
-  requests_.Raise({record->header.time, 0});
   if (record->kind == Record::Kind::kChange) {
     call = {Call::Kind::kApply, record->data, record->header};
   } else if (record->kind == Record::Kind::kLoadBegins) {
@@ -153,14 +155,16 @@ void ShardCopy::Adopt() {
   whole_ = true;
 }
 
-bool ShardCopy::Lead(Epoch term, bool unclean, uint64_t backup) {
+bool ShardCopy::Lead(Epoch term, bool unclean, const ShardOrigin& origin) {
   if (!Follow(term) || term < log_.end().term) return false;
   StopComparing();
   distrusted_ = false;  // What is here is what counts now.
   ApplyUpTo(log_.end().offset);
   const Position at{term, log_.end().offset + 1};
-  const Record first = backup != 0 ? Record{at, Record::Kind::kLoadBegins, {}, EncodeMove(backup)}
-                                   : Record{at, Record::Kind::kTerm, {}, unclean ? "unclean" : ""};
+  Record first{at, Record::Kind::kTerm, {}, unclean ? "unclean" : ""};
+  if (origin.backup != 0) first = {at, Record::Kind::kLoadBegins, {}, EncodeMove(origin.backup)};
+  if (origin.marks != Watermarks())
+    first.header = {RecordHeader::Form::kMarks, origin.marks.time, {.since = origin.marks.horizon}};
   unasked_ = SlotsFrom(0);
   if (!Append(std::make_shared<Record>(first))) return false;
   ApplyUpTo(at.offset);

@@ -104,8 +104,8 @@ class ShardCopy {
   void Adopt();
   // Writes the first record of the term. False: there are records of a later term here, or the
   // state machine has failed. `unclean`: an operator has given up what this copy lacks.
-  // `backup`: if it is not zero, the shard is to load that. REQUIRES: whole().
-  bool Lead(Epoch term, bool unclean = false, uint64_t backup = 0);
+  // REQUIRES: whole().
+  bool Lead(Epoch term, bool unclean = false, const ShardOrigin& origin = {});
   // REQUIRES: since Lead() nothing was called of the section below.
   absl::StatusOr<std::string> Execute(SlotId slot, std::string data,
                                       const RecordHeader& header = {});

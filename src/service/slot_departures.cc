@@ -234,9 +234,11 @@ void SlotDepartures::Choose(const ClusterView& view, Instant now) {
     const SlotLedger::Entry entry = *ledger.Find(slot);
     found->second.to = entry.peer;
     found->second.number = entry.number;
-    // A target without a log takes no pieces, so the slot's requests stay behind.
-    found->second.empty =
-        IsEmpty(slot) && (!copy_->requests().Has(slot) || !Judge(view, entry.peer).has_slots);
+    // The first slot of a shard goes without pieces, and so without its requests.
+    const NodeView* owner = view.OwnerOf(slot);
+    const bool first =
+        !Judge(view, entry.peer).has_slots || (owner != nullptr && owner->shard == entry.peer);
+    found->second.empty = IsEmpty(slot) && (first || !copy_->requests().Has(slot));
   }
   // Those that wait for a lost shard may be many, so they are not looked at each time.
   const auto before = std::make_pair(departures_.size(), ledger.leaving().size());

@@ -118,6 +118,44 @@ TEST_CASE("An empty slot takes the horizon along") {
   CHECK(f.target.copy.requests().marks() == Watermarks{50, 40});
 }
 
+TEST_CASE("The first slot of a shard is offered as empty also by the source's next leader") {
+  MovingSlots f;
+  f.source.machine.texts.clear();
+  REQUIRE(f.source.copy.Execute(kSlot, "", {RecordHeader::Form::kTimed, 9, KeyOf(1)}).ok());
+  f.Plan();
+  f.source.copy.Write(Record::Kind::kHandOff, kSlot, EncodeMove(0));
+  f.nodes.slots().Bind(Only(kSlot), TestNode(2));
+  f.source.Lead(9);
+  for (int i = 0; i < 5; ++i) f.Round();
+  CHECK(f.target.copy.ledger().taken().Contains(kSlot));
+  CHECK(Knows(f.target.copy, kSlot, KeyOf(1)) == Known::kTooOld);
+}
+
+TEST_CASE("A follower has the watermarks of its shard from the first record on") {
+  TestCopy leader(1), replica(2);
+  leader.copy.Adopt();
+  REQUIRE(leader.copy.Lead(Epoch{1}, false, {0, {50, 40}}));
+  leader.feed.emplace(&leader.copy, Epoch{1}, kPatience);
+  Follow(replica, leader);
+  replica.Lead(2);
+  CHECK(replica.copy.requests().marks() == Watermarks{50, 40});
+}
+
+TEST_CASE("The journal stays small if no process lives for a round") {
+  DiskCopy copy(1);
+  for (uint64_t number = 1, term = 1; term <= 40; ++term) {
+    copy.Lead(term);
+    for (int i = 0; i < 1000; ++i, ++number) {
+      copy.machine.texts.clear();
+      WriteOnce(copy.copy, kAsked, {5, number, number, 100 + number});
+      if (i % 100 == 0) Sync(copy.copy);
+    }
+    copy.Restart();
+    REQUIRE(Knows(copy.copy, kAsked, KeyOf(number - 1)) == Known::kRepeat);
+    REQUIRE(copy.machine.requests.entries.size() < 15000);
+  }
+}
+
 TEST_CASE("After a restart a write is a repeat, or too old if the store lacks it") {
   DiskCopy copy(1);
   copy.Lead(1);

@@ -205,6 +205,17 @@ TEST_CASE("no shard serves without its part while a founder lacks the backup, or
     CHECK(nodes.Read(UsedSlot(number)) == "1 1 0 10");
 }
 
+TEST_CASE("a sole founder that cannot open its backup waits, and restores after a restart") {
+  const Saved saved(10);
+  Nodes nodes(2, 1, {.initial_data = {.status = absl::NotFoundError("not mounted")}});
+  nodes.cluster.Advance(Seconds(8));
+  CHECK_THAT(nodes.notices, Catch::Contains("not mounted"));
+  CHECK_FALSE(nodes.service("n0").status().ready);
+  nodes.machines["n0"].options.initial_data = Restoring(saved.backup).initial_data;
+  Restart(nodes, "n0");
+  CHECK(nodes.Read(UsedSlot(0)) == "1 1 0 10");
+}
+
 TEST_CASE("a snapshot outlives its node") {
   Nodes nodes(1, 1);
   REQUIRE(nodes.Write(UsedSlot(0), "+", {1, 1, 0, nodes.Now()}) == "1");

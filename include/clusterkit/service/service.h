@@ -78,6 +78,8 @@ struct InitialData {
   // The pieces that Service::Snapshot gave for a slot. Called on the loop's thread. After an error
   // the slot is asked for again.
   std::function<StateMachine::Pieces(SlotId)> pieces = {};
+  // Not OK: there should be a backup, and it cannot be opened. A founding then waits, and says so.
+  absl::Status status = {};
 };
 
 // For a service with many shards. See docs/placement.md.
@@ -121,7 +123,8 @@ struct ServiceOptions {
   absl::Duration remember_writes = absl::Minutes(10);
   size_t max_remembered_bytes = size_t{64} << 20;
   // The shards of a founding take this data before they serve. A cluster that was founded without
-  // it never does. All founders need the same, until their shards have it.
+  // it never does. All founders need the same until all shards have it, and each shard needs 16
+  // slots or more. Needs Options::allow_record.
   InitialData initial_data = {};
 };
 
