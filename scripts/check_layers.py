@@ -29,7 +29,7 @@ ALLOWED: Dict[str, Set[str]] = {
     "server": {"base", "model", "port", "wire", "node", "file", "uv", "service", "http", "ops"},
     "http": {"base", "model", "core"},
     "ops": {"base", "model"},
-    "ctl": {"base", "model", "engine", "port", "tls", "client", "ops"},
+    "ctl": {"base", "model", "engine", "port", "file", "tls", "client", "ops"},
     "rocksdb": {"base", "model", "service"},
     "redis": {"base", "model", "port", "node", "file", "uv"},
     "sim": {"base", "model", "engine", "core", "port", "wire", "node", "service"},

@@ -65,7 +65,8 @@ class Fleet:
     def shards(self) -> list[Shard]:
         shards = []
         for text in filter(None, ask(min(self.running), "SHARDS").split("; ")):
-            name, slots, *copies = text.split()
+            name, *copies = text.split()
+            slots = "0" if "=" in copies[0] else copies.pop(0)  # A split begins without slots.
             roles = {int(address.rpartition(":")[2]): role
                      for address, _, role in (copy.partition("=") for copy in copies)}
             shards.append(Shard(name, int(slots.partition("-")[0]), roles))

@@ -5,6 +5,7 @@ if(NOT nlohmann_json_FOUND)
 endif()
 
 add_executable(clusterkit-ctl
+  backup.cc
   main.cc
   rebalance.cc
   recover.cc
@@ -12,7 +13,8 @@ add_executable(clusterkit-ctl
   session.cc
   status.cc)
 target_link_libraries(clusterkit-ctl PRIVATE
-  clusterkit_client absl::flags absl::flags_reflection absl::str_format Threads::Threads)
+  clusterkit_client clusterkit_file absl::flags absl::flags_reflection absl::str_format
+  Threads::Threads)
 clusterkit_use_ops(clusterkit-ctl)
 if(TARGET clusterkit_tls)
   target_link_libraries(clusterkit-ctl PRIVATE clusterkit_tls)

@@ -18,6 +18,7 @@ Exit Rebalance(Session& session, const Arguments& arguments);
 Exit Pause(Session& session, const Arguments& arguments);
 Exit Resume(Session& session, const Arguments& arguments);
 Exit HandOver(Session& session, const Arguments& arguments);
+Exit BackUp(Session& session, const Arguments& arguments);
 Exit Recover(Session& session, const Arguments& arguments);
 
 // With --json, prints the error as JSON too.

@@ -44,6 +44,7 @@ std::vector<Command> Commands() {
       {"pause", "", {}, "let no move or repair begin", Pause},
       {"resume", "", {}, "end the pause", Resume},
       {"handover", "[NODE]", {}, "move the primaries of a node to others", HandOver},
+      {"backup", "DIR", {}, "save all data in a new folder, for --restore=DIR", BackUp},
       {"recover", "", {}, "go on without nodes that are lost; may give up data", Recover},
   };
 }

@@ -1,6 +1,7 @@
 # A replicated service as a process: loop, sockets, files.
 clusterkit_library(server
   SOURCES
+    backup_source.cc
     command_line.cc
     disk_threads.cc
     founders.cc

@@ -55,7 +55,23 @@ void Operations::OnFrame(LinkId connection, std::string_view frame) {
   const absl::Status status = request.ParseFromArray(frame.data(), static_cast<int>(frame.size()))
                                   ? Execute(request, response)
                                   : absl::InvalidArgumentError("the frame is no OperatorRequest");
+  if (status.ok() && request.has_read_slots()) return ReadSlots(connection, request.read_slots());
   Answer(connection, status, std::move(response));
+}
+
+// The answer may come later, and the next request waits for it.
+void Operations::ReadSlots(LinkId connection, const v1::OperatorRequest::ReadSlots& request) {
+  connections_.SetReading(connection, false);
+  backups_.Read(connection, request, [this, connection](absl::StatusOr<v1::SlotPieces> pieces) {
+    v1::OperatorResponse response;
+    if (pieces.ok()) {
+      const std::shared_ptr<const ClusterView> view = node_.view();
+      pieces->set_cluster_id(view->record() != nullptr ? view->record()->cluster_id : 0);
+      *response.mutable_slot_pieces() = std::move(*pieces);
+    }
+    Answer(connection, pieces.status(), std::move(response));
+    connections_.SetReading(connection, true);
+  });
 }
 
 void Operations::OnBadFrame(LinkId connection, const absl::Status& why) {
@@ -96,6 +112,8 @@ absl::Status Operations::Execute(const v1::OperatorRequest& request,
       return PlanRecovery(*response.mutable_losses());
     case Request::kRecover:
       return Recover(request.recover());
+    case Request::kReadSlots:
+      return absl::OkStatus();  // See OnFrame().
     case Request::COMMAND_NOT_SET:
       break;
   }

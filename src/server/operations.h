@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "server/backup_source.h"
 #include "server/framed_connections.h"
 #include "server/status.h"
 
@@ -25,11 +26,12 @@ class Operations final : public FrameHandler {
 
  private:
   void OnFrame(LinkId connection, std::string_view frame) override;
-  void OnClosed(LinkId /*connection*/) override {}
+  void OnClosed(LinkId connection) override { backups_.OnClosed(connection); }
   void OnBadFrame(LinkId connection, const absl::Status& why) override;
   void Answer(LinkId connection, const absl::Status& status, v1::OperatorResponse response);
 
   absl::Status Execute(const v1::OperatorRequest& request, v1::OperatorResponse& response);
+  void ReadSlots(LinkId connection, const v1::OperatorRequest::ReadSlots& request);
   absl::Status Leave(absl::Duration at_most);
   absl::Status Forget(const std::string& id);
   absl::Status HandOver(absl::Duration at_most);
@@ -43,6 +45,7 @@ class Operations final : public FrameHandler {
   Service& service_;
   FramedConnections& connections_;
   DepartureState departure_;
+  BackupSource backups_{service_};
 };
 
 }  // namespace clusterkit
