@@ -118,6 +118,11 @@ foreach(component IN LISTS CLUSTERKIT_COMPONENTS)
   clusterkit_pkgconfig(clusterkit-${component} ${component} "${about_${component}}"
     -lclusterkit_${component} ${pc_${component}})
 endforeach()
+if("client" IN_LIST CLUSTERKIT_COMPONENTS)
+  # For clients in other languages.
+  install(FILES ${PROJECT_SOURCE_DIR}/proto/clusterkit/v1/client.proto
+    DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/clusterkit/v1 COMPONENT client)
+endif()
 list(TRANSFORM CLUSTERKIT_UMBRELLA PREPEND clusterkit- OUTPUT_VARIABLE requires_umbrella)
 clusterkit_pkgconfig(clusterkit umbrella "An embeddable cluster control plane" ""
   REQUIRES ${requires_umbrella})

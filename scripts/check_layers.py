@@ -18,6 +18,7 @@ ALLOWED: Dict[str, Set[str]] = {
     "model": {"base"},
     "engine": {"base", "model"},
     "core": {"base", "model", "engine"},
+    "client_core": {"base", "model"},
     "port": {"base", "model"},
     "wire": {"base", "model", "port"},
     "node": {"base", "model", "engine", "core", "port"},
@@ -25,16 +26,16 @@ ALLOWED: Dict[str, Set[str]] = {
     "uv": {"base", "model", "port"},
     "tls": {"base", "port"},
     "service": {"base", "model", "engine", "port", "node"},
-    "client": {"base", "model", "port", "wire", "uv"},
+    "client": {"base", "model", "client_core", "port", "wire", "uv"},
     "server": {"base", "model", "port", "wire", "node", "file", "uv", "service", "http", "ops"},
     "http": {"base", "model", "core"},
     "ops": {"base", "model"},
     "ctl": {"base", "model", "engine", "port", "file", "tls", "client", "ops"},
     "rocksdb": {"base", "model", "service"},
     "redis": {"base", "model", "port", "node", "file", "uv"},
-    "sim": {"base", "model", "engine", "core", "port", "wire", "node", "service"},
+    "sim": {"base", "model", "engine", "core", "client_core", "port", "wire", "node", "service"},
 }
-PURE = {"base", "model", "engine", "core"}
+PURE = {"base", "model", "engine", "core", "client_core"}
 
 # Public headers directly under include/clusterkit. Those in a directory belong to the layer of
 # that name, and so do private headers under src/.
@@ -42,6 +43,7 @@ PUBLIC: Dict[str, str] = {
     "random.h": "base",
     "time.h": "base",
     "types.h": "base",
+    "client_protocol.h": "model",
     "cluster_view.h": "model",
     "copy_set.h": "model",
     "describe.h": "model",
@@ -70,6 +72,7 @@ PUBLIC: Dict[str, str] = {
     "voter_admission.h": "engine",
     "voter_hearing.h": "engine",
     "node_core.h": "core",
+    "client_core.h": "client_core",
     "codec.h": "port",
     "dialect.h": "port",
     "event_loop.h": "port",
@@ -236,7 +239,9 @@ class Checker:
         """A host sees public headers and its own files only."""
         path = file.relative_to(self.root).as_posix()
         for line, quoted, header in includes(file):
-            if PROTOBUF.search(header):
+            # A host may have a .proto of its own, beside its sources.
+            own_proto = file.parent / (header.split(".")[0] + ".proto")
+            if PROTOBUF.search(header) and not own_proto.exists():
                 self.report(path, line, f"a host does not see protobuf: {header}")
             if not quoted:
                 continue

@@ -120,6 +120,9 @@ clusterkit_library(core
   PUBLIC absl::status absl::statusor absl::strings absl::time absl::span
          absl::function_ref absl::any_invocable absl::btree)
 
+# What a client of a service decides. The simulator runs it too, and must build without libuv.
+target_sources(clusterkit_core PRIVATE client_core/client_core.cc client_core/directory.cc)
+
 # Framing needs no protobuf. It belongs to the core library, so that a transport can cut its stream
 # into frames whatever the codec.
 target_sources(clusterkit_core PRIVATE wire/framed_stream.cc wire/framing.cc)

@@ -1,5 +1,5 @@
 # Calls a replicated service from another process.
 clusterkit_library(client
-  SOURCES connection.cc
+  SOURCES client.cc connection.cc links.cc
   PUBLIC clusterkit_core
   PRIVATE clusterkit_uv clusterkit_wire Threads::Threads)

@@ -43,4 +43,5 @@ clusterkit_library(service
     slot_ledger.cc
     slot_recalls.cc
     term_history.cc
+    client_gateway.cc
   PUBLIC clusterkit_node)

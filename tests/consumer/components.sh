@@ -27,7 +27,8 @@ if configure app "$work/missing" -DCMAKE_PREFIX_PATH="$prefix" >"$work/log" 2>&1
 fi
 grep -q 'is not installed; there are: core' "$work/log" || fail "no word of what is installed"
 
-for component in node wire file uv tls http service server redis sim rocksdb umbrella tools; do
+for component in node wire file uv tls http service client server redis sim rocksdb \
+                 umbrella tools; do
   install_component "$build" "$prefix" "$component"
 done
 step "install the whole" cmake --install "$build" --prefix "$work/whole"

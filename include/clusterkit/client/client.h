@@ -1,0 +1,106 @@
+// Calls a replicated service from any thread of any machine.
+//
+//   auto client = clusterkit::Client::Connect({{"10.0.0.1", 7001}, {"10.0.0.2", 7001}});
+//   if (!client.ok()) return client.status();
+//   absl::StatusOr<std::string> answer = (*client)->Write("apples", record);
+//
+// The servers need ServerOptions::serve_clients. docs/client.md is the manual.
+
+#ifndef CLUSTERKIT_CLIENT_CLIENT_H_
+#define CLUSTERKIT_CLIENT_CLIENT_H_
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "clusterkit/client_core.h"
+#include "clusterkit/secure_channel.h"
+#include "clusterkit/slot.h"
+#include "clusterkit/types.h"
+
+namespace clusterkit {
+
+struct ClientOptions {
+  // TLS, for servers with ServerOptions::client_security. Outlives the client. Null: no TLS.
+  SecureChannels* security = nullptr;
+  // How long Connect() waits for the first node. Zero: it returns at once, and calls wait instead.
+  absl::Duration connect_timeout = absl::Seconds(5);
+  // Of a call that states none. It should outlast a failover: see Options::node_timeout.
+  absl::Duration timeout = absl::Seconds(30);
+  ClientCoreOptions core = {};
+};
+
+struct CallOptions {
+  // From now, for all attempts together. May be infinite. Unset: ClientOptions::timeout.
+  std::optional<absl::Duration> timeout = {};
+  // As Safety::kFast: the leader answers without the other copies, so a failover may undo a write.
+  bool fast = false;
+};
+
+// Thread-safe, and meant to be shared: it has one thread, and one connection to each node in use.
+//
+// A call follows moves and failovers, and is repeated until its timeout; a write still counts once.
+// A call sees all safe writes that had returned when it began. Calls that are open at the same time
+// may take effect in any order, even if one thread made them.
+//
+// Errors:
+//   Unknown             a write may have been executed, or may still be
+// After all others nothing was changed:
+//   DeadlineExceeded    the message says what the last attempt met
+//   InvalidArgument     the request is too large
+//   ResourceExhausted   a limit of rate, here or at the server, which the message names
+//   OutOfRange          the answer to a read is too long
+//   Cancelled           the client was destroyed
+//   FailedPrecondition  a blocking call was made from a callback
+class Client {
+ public:
+  using Result = absl::StatusOr<std::string>;  // The answer of the state machine.
+  using Done = ClientCore::Done;
+
+  // A slot, or a key that stands for its slot. The key itself is not sent.
+  struct Target {
+    // NOLINTBEGIN(google-explicit-constructor): a call takes any of these.
+    Target(SlotId id) : slot(id) {}
+    Target(std::string_view key) : slot(SlotForKey(key)) {}
+    Target(const std::string& key) : slot(SlotForKey(key)) {}
+    Target(const char* key) : slot(SlotForKey(key)) {}
+    // NOLINTEND(google-explicit-constructor)
+    SlotId slot;
+  };
+
+  // `seeds` are the addresses that some nodes were started with; one that answers is enough. If
+  // SIGPIPE would end the process, it is ignored from now on.
+  // InvalidArgument: a seed or an option is out of range. Unavailable: no seed has answered in
+  // time. PermissionDenied, FailedPrecondition: all seeds refuse this client; the message says why.
+  static absl::StatusOr<std::unique_ptr<Client>> Connect(const std::vector<Endpoint>& seeds,
+                                                         const ClientOptions& options = {});
+  // Finishes the open calls with Cancelled or Unknown, and waits for their callbacks. Must not be
+  // called from one, nor while other threads can still begin calls.
+  ~Client();
+
+  // Has the state machine apply a record, or answer a query, and waits for the result.
+  Result Write(Target target, std::string record, const CallOptions& options = {});
+  Result Read(Target target, std::string query, const CallOptions& options = {});
+
+  // The same without waiting. If these return OK, `done` is called once, on the client's thread. It
+  // must not block, and may make further asynchronous calls. It may be null. After an error nothing
+  // was sent, and `done` is not called.
+  absl::Status WriteAsync(Target target, std::string record, Done done,
+                          const CallOptions& options = {});
+  absl::Status ReadAsync(Target target, std::string query, Done done,
+                         const CallOptions& options = {});
+
+ private:
+  class Impl;
+  explicit Client(std::unique_ptr<Impl> impl);
+  const std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CLIENT_CLIENT_H_

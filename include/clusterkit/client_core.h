@@ -1,0 +1,110 @@
+// A client of a service without clock, network or threads: which node gets which request, and when
+// a request is repeated. Client (client/client.h) runs it on sockets, and the simulator on its own
+// network. docs/client.md has the rules.
+
+#ifndef CLUSTERKIT_CLIENT_CORE_H_
+#define CLUSTERKIT_CLIENT_CORE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "clusterkit/client_protocol.h"
+#include "clusterkit/slot.h"
+#include "clusterkit/time.h"
+#include "clusterkit/types.h"
+
+namespace clusterkit {
+
+// All numbers and durations are above zero.
+struct ClientCoreOptions {
+  // Calls that may be open at a time, and the bytes of their records and queries. More are refused.
+  size_t max_calls = 4096;
+  size_t max_call_bytes = size_t{64} << 20;
+  // When a request has had no answer for so long, other nodes are asked who leads its slot.
+  absl::Duration suspect_after = absl::Milliseconds(200);
+  // A connection is given up if its node owes a sign of life for so long.
+  absl::Duration silence_timeout = absl::Seconds(3);
+  // Nodes with another Options::cluster_name are not used. Unset: the name that the first node has.
+  std::optional<std::string> cluster_name = {};
+};
+
+// For one thread at a time. After one or more inputs call Poll(), and do what it returns.
+class ClientCore {
+ public:
+  // The answer of the state machine, or an error. Unknown: a write may have been executed, or may
+  // still be, but not twice. After any other error nothing was changed.
+  using Result = absl::StatusOr<std::string>;
+  using Done = absl::AnyInvocable<void(Result)>;
+
+  struct Call {
+    SlotId slot;
+    bool write = false;
+    bool fast = false;
+    std::string data = {};
+    Instant deadline = Instant::InfiniteFuture();  // It is kept to a millisecond.
+    Done done = nullptr;
+  };
+
+  // To be carried out in this order.
+  struct Effects {
+    struct Dial {
+      LinkId link;
+      Endpoint to;
+    };
+    struct Send {
+      LinkId link;
+      client::Requests requests;
+    };
+    struct Finished {
+      Done done;
+      Result result;
+    };
+    std::vector<LinkId> closes;
+    std::vector<Dial> dials;
+    std::vector<Send> sends;
+    std::vector<Finished> finished;
+    Instant poll_at = Instant::InfiniteFuture();  // Even if no input comes.
+  };
+
+  // `seeds` are client ports. `random` differs from that of every other client, since it makes the
+  // name under which writes count once. InvalidArgument: there is no seed, one lacks its host or
+  // port, or an option is out of range.
+  static absl::StatusOr<std::unique_ptr<ClientCore>> Create(const std::vector<Endpoint>& seeds,
+                                                            const ClientCoreOptions& options,
+                                                            uint64_t random);
+  ~ClientCore();
+
+  // If this succeeds, the call is moved from, and comes back once in Effects::finished.
+  // ResourceExhausted: it would exceed a limit of the options. InvalidArgument: the slot is out of
+  // range, or the data could never be sent. Cancelled: after Shutdown().
+  absl::Status Submit(Call& call);
+  // Both ignore links that are closed.
+  void OnAnswers(LinkId link, client::Answers answers, Instant now);
+  // The link could not be made, has ended, or has brought nonsense. PermissionDenied and
+  // FailedPrecondition mean that the node will not have this client.
+  void OnLinkDown(LinkId link, const absl::Status& why, Instant now);
+  // Finishes all calls, with Cancelled or Unknown, and closes all links.
+  void Shutdown(Instant now);
+  Effects Poll(Instant now);
+
+  // OK once a node has greeted this client. Until then it tells what each seed has done, as
+  // Unavailable, or as the error of OnLinkDown() if no seed will have this client.
+  absl::Status contact() const;
+
+ private:
+  class Impl;
+  explicit ClientCore(std::unique_ptr<Impl> impl);
+  const std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_CLIENT_CORE_H_

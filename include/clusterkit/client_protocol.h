@@ -1,0 +1,93 @@
+// What a client and a node of a service say to each other, as plain values. The fields mean what
+// they do in proto/clusterkit/v1/client.proto; wire/client_codec.h turns them into bytes.
+
+#ifndef CLUSTERKIT_CLIENT_PROTOCOL_H_
+#define CLUSTERKIT_CLIENT_PROTOCOL_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/time/time.h"
+#include "clusterkit/slot.h"
+#include "clusterkit/types.h"
+
+namespace clusterkit::client {
+
+inline constexpr size_t kMaxBatch = 4096;  // Requests or answers in one frame.
+inline constexpr size_t kMaxTableNodes = 16384;
+// A request, or an answer without an address, takes at most so much beside its data. The rest of a
+// frame of requests takes no more.
+inline constexpr size_t kEnvelopeBytes = 64;
+
+struct Request {
+  uint64_t number = 0;
+  SlotId slot;
+  std::string data = {};
+  bool write = false;
+  bool fast = false;
+  std::optional<absl::Time> since = {};  // Set for a write that counts once.
+  friend bool operator==(const Request&, const Request&) = default;
+};
+
+struct Requests {
+  std::vector<Request> requests = {};
+  uint64_t client = 0;
+  uint64_t answered_below = 0;
+  bool wants_table = false;
+  bool ping = false;
+  friend bool operator==(const Requests&, const Requests&) = default;
+};
+
+struct Answer {
+  enum class Kind : uint8_t {
+    kDone,
+    kElsewhere,
+    kRefused,
+    kUnknown,
+    kUntimely,
+    kInvalid,
+    kLimited,
+    kTooLong,
+  };
+  uint64_t number = 0;
+  Kind kind = Kind::kDone;
+  std::string text = {};
+  Endpoint to = {};
+  absl::Time use_since = {};
+  friend bool operator==(const Answer&, const Answer&) = default;
+};
+
+struct Hello {
+  std::string cluster_name = {};
+  uint64_t max_request_bytes = 0;
+  uint64_t max_frame_bytes = 0;
+  friend bool operator==(const Hello&, const Hello&) = default;
+};
+
+struct Table {
+  struct Run {
+    SlotRange slots;
+    uint32_t node = 0;  // An index of `nodes`.
+    friend bool operator==(const Run&, const Run&) = default;
+  };
+  std::vector<Endpoint> nodes = {};
+  std::vector<Run> runs = {};
+  friend bool operator==(const Table&, const Table&) = default;
+};
+
+struct Answers {
+  std::vector<Answer> answers = {};
+  absl::Time time = {};
+  std::optional<Hello> hello = {};
+  std::optional<Table> table = {};
+  bool lacks_once = false;
+  std::string farewell = {};
+  friend bool operator==(const Answers&, const Answers&) = default;
+};
+
+}  // namespace clusterkit::client
+
+#endif  // CLUSTERKIT_CLIENT_PROTOCOL_H_

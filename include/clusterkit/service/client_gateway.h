@@ -1,0 +1,90 @@
+// The node's end of the protocol that clusterkit::Client speaks, without sockets or encoding: it
+// hands requests to a Service, and gathers the answers into frames. A Server has one inside.
+
+#ifndef CLUSTERKIT_SERVICE_CLIENT_GATEWAY_H_
+#define CLUSTERKIT_SERVICE_CLIENT_GATEWAY_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "clusterkit/client_protocol.h"
+#include "clusterkit/node.h"
+#include "clusterkit/service/service.h"
+#include "clusterkit/time.h"
+#include "clusterkit/types.h"
+
+namespace clusterkit {
+
+// Lives on the thread of the service.
+class ClientGateway {
+ public:
+  // Requests of one connection that wait for their answers. More are refused.
+  static constexpr size_t kMaxOpenRequests = 8192;
+
+  struct Limits {
+    size_t max_request_bytes = ServiceOptions().max_request_bytes;
+    size_t max_frame_bytes = Options().max_frame_bytes;  // From a client.
+    size_t max_answer_bytes = size_t{8} << 20;           // A longer one is replaced by an error.
+    // While a client has so much to read, its requests are refused, and its reads also when their
+    // answers come. It repeats them, and so loses no connection by asking for much at once.
+    size_t max_unread_bytes = size_t{4} << 20;
+    // Of each connection, which may use those of one second at once. 0: no limit.
+    uint32_t max_requests_per_second = 0;
+  };
+
+  // None is null, and none calls the gateway.
+  struct Ports {
+    std::function<void(LinkId, client::Answers)> send;
+    std::function<size_t(LinkId)> unread_bytes;  // Of what was sent.
+    std::function<Instant()> now;
+    std::function<void(std::function<void()>)> post;  // As Service::Ports::post.
+  };
+
+  // The service and its node are used only within calls to this, and in what it posts. This must
+  // outlive the service, whose waiting requests point here.
+  ClientGateway(Service* service, Node* node, const Limits& limits, Ports ports);
+  ClientGateway(const ClientGateway&) = delete;
+  ClientGateway& operator=(const ClientGateway&) = delete;
+
+  // A link's id is never used again. Links that are not open are ignored.
+  void OnOpen(LinkId link);
+  void OnRequests(LinkId link, client::Requests requests);
+  void OnClosed(LinkId link) { peers_.erase(link); }
+
+ private:
+  struct Peer {
+    std::vector<client::Answer> answers;  // For the next flush, as are the three flags.
+    size_t answer_bytes = 0;
+    bool flush_due = false;
+    bool hello_due = true;
+    bool table_due = true;
+    size_t open_requests = 0;
+    Instant rate_used_until = Instant::InfinitePast();
+  };
+
+  std::optional<client::Answer> Refusal(LinkId link, Peer& peer, const client::Request& request,
+                                        Instant now);
+  void Execute(LinkId link, const client::Requests& from, client::Request& request);
+  void OnReceipt(LinkId link, uint64_t number, bool write, Receipt receipt);
+  bool IsBehind(LinkId link, const Peer& peer) const;
+  void Add(LinkId link, Peer& peer, client::Answer answer);
+  void FlushSoon(LinkId link, Peer& peer);
+  void Flush();
+  void SendFrame(LinkId link, Peer& peer);
+
+  Service& service_;
+  Node& node_;
+  const Limits limits_;
+  const Ports ports_;
+  std::map<LinkId, Peer> peers_;
+  std::vector<LinkId> to_flush_;
+  std::optional<client::Table> table_;  // For all who ask until the next flush.
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_CLIENT_GATEWAY_H_

@@ -1,0 +1,171 @@
+#include "clusterkit/client/client.h"
+
+#include <algorithm>
+#include <condition_variable>
+#include <future>
+#include <mutex>
+#include <random>
+#include <thread>
+#include <utility>
+
+#include "base/status_macros.h"
+#include "client/links.h"
+#include "clusterkit/uv/uv.h"
+#include "uv/host_signals.h"
+
+namespace clusterkit {
+
+// Callers hand their calls to the core under a lock. The client's thread does all else, and holds
+// the lock neither for I/O nor for callbacks.
+class Client::Impl : private client::Links::Listener {
+ public:
+  Impl(std::unique_ptr<ClientCore> core, const ClientOptions& options)
+      : timeout_(options.timeout), core_(std::move(core)) {
+    thread_.Run([&] {
+      uv::LeaveSignalsToHost();
+      thread_id_ = std::this_thread::get_id();
+      links_.emplace(thread_.loop(), options, static_cast<Listener*>(this));
+      Pump();
+    });
+  }
+
+  ~Impl() override {
+    thread_.Run([this] {
+      {
+        const std::lock_guard lock(mutex_);
+        core_->Shutdown(Now());
+      }
+      Pump();
+      links_.reset();
+    });
+  }
+
+  absl::Status AwaitContact(absl::Duration timeout) {
+    std::unique_lock lock(mutex_);
+    const auto decided = [this] { return !absl::IsUnavailable(core_->contact()); };
+    contact_.wait_for(lock, absl::ToChronoMilliseconds(std::min(timeout, absl::Hours(24 * 365))),
+                      decided);
+    return core_->contact();
+  }
+
+  absl::Status Submit(SlotId slot, bool write, std::string data, Done done,
+                      const CallOptions& options) {
+    ClientCore::Call call{slot,
+                          write,
+                          options.fast,
+                          std::move(data),
+                          Now() + options.timeout.value_or(timeout_),
+                          std::move(done)};
+    const std::lock_guard lock(mutex_);
+    CLUSTERKIT_RETURN_IF_ERROR(core_->Submit(call));
+    // Calls that come until the thread gets to it travel in one frame.
+    if (!std::exchange(pump_due_, true)) thread_.event_loop().Post([this] { Pump(); });
+    return absl::OkStatus();
+  }
+
+  Result Await(SlotId slot, bool write, std::string data, const CallOptions& options) {
+    if (std::this_thread::get_id() == thread_id_) {
+      return absl::FailedPreconditionError(
+          "a callback of a Client must not wait for it: use WriteAsync or ReadAsync");
+    }
+    std::promise<Result> promise;
+    std::future<Result> result = promise.get_future();
+    Done done = [promise = std::move(promise)](Result answer) mutable {
+      promise.set_value(std::move(answer));
+    };
+    CLUSTERKIT_RETURN_IF_ERROR(Submit(slot, write, std::move(data), std::move(done), options));
+    return result.get();
+  }
+
+ private:
+  Instant Now() { return thread_.event_loop().Now(); }
+
+  void OnAnswers(LinkId link, client::Answers answers) override {
+    const bool greets = answers.hello.has_value();
+    const std::lock_guard lock(mutex_);
+    core_->OnAnswers(link, std::move(answers), Now());
+    if (greets) contact_.notify_all();
+  }
+  void OnLinkDown(LinkId link, const absl::Status& why) override {
+    const std::lock_guard lock(mutex_);
+    core_->OnLinkDown(link, why, Now());
+    contact_.notify_all();
+  }
+  void OnQuiet() override { Pump(); }
+
+  // The second round sends the calls that callbacks have made. What its own callbacks ask for waits
+  // for the next turn of the loop, so that calls which fail at once cannot keep the sockets
+  // waiting.
+  void Pump() {
+    if (links_ && PumpOnce(/*last=*/false)) PumpOnce(/*last=*/true);
+  }
+
+  // Returns whether another round must follow.
+  bool PumpOnce(bool last) {
+    std::unique_lock lock(mutex_);
+    ClientCore::Effects effects = core_->Poll(Now());
+    const bool again = !last && !effects.finished.empty();
+    pump_due_ = again;
+    lock.unlock();
+    for (const LinkId link : effects.closes) links_->Close(link);
+    for (const auto& [link, to] : effects.dials) links_->Dial(link, to);
+    for (auto& [link, requests] : effects.sends) links_->Send(link, std::move(requests));
+    if (std::exchange(wake_at_, effects.poll_at) != effects.poll_at) {
+      thread_.event_loop().WakeAt(effects.poll_at, [this] {
+        wake_at_ = Instant::InfiniteFuture();
+        Pump();
+      });
+    }
+    for (auto& [done, result] : effects.finished) {
+      if (done) done(std::move(result));
+    }
+    return again;
+  }
+
+  const absl::Duration timeout_;
+  std::mutex mutex_;
+  std::condition_variable contact_;
+  const std::unique_ptr<ClientCore> core_;  // Guarded by `mutex_`.
+  bool pump_due_ = false;                   // Likewise. The core will be polled without a nudge.
+  std::thread::id thread_id_;
+  std::optional<client::Links> links_;
+  Instant wake_at_ = Instant::InfiniteFuture();
+  uv::LoopThread thread_;  // Last, so that it ends first.
+};
+
+absl::StatusOr<std::unique_ptr<Client>> Client::Connect(const std::vector<Endpoint>& seeds,
+                                                        const ClientOptions& options) {
+  if (options.timeout <= absl::ZeroDuration() || options.connect_timeout < absl::ZeroDuration()) {
+    return absl::InvalidArgumentError(
+        "ClientOptions::timeout must be above zero, and connect_timeout not below");
+  }
+  std::random_device device;
+  CLUSTERKIT_ASSIGN_OR_RETURN(
+      std::unique_ptr<ClientCore> core,
+      ClientCore::Create(seeds, options.core, uint64_t{device()} << 32 | device()));
+  auto impl = std::make_unique<Impl>(std::move(core), options);
+  if (options.connect_timeout > absl::ZeroDuration()) {
+    CLUSTERKIT_RETURN_IF_ERROR(impl->AwaitContact(options.connect_timeout));
+  }
+  return std::unique_ptr<Client>(new Client(std::move(impl)));
+}
+
+Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Client::~Client() = default;
+
+Client::Result Client::Write(Target target, std::string record, const CallOptions& options) {
+  return impl_->Await(target.slot, /*write=*/true, std::move(record), options);
+}
+Client::Result Client::Read(Target target, std::string query, const CallOptions& options) {
+  return impl_->Await(target.slot, /*write=*/false, std::move(query), options);
+}
+absl::Status Client::WriteAsync(Target target, std::string record, Done done,
+                                const CallOptions& options) {
+  return impl_->Submit(target.slot, /*write=*/true, std::move(record), std::move(done), options);
+}
+absl::Status Client::ReadAsync(Target target, std::string query, Done done,
+                               const CallOptions& options) {
+  return impl_->Submit(target.slot, /*write=*/false, std::move(query), std::move(done), options);
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,86 @@
+#include "client_core/directory.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+namespace clusterkit::client {
+
+Directory::Directory(const std::vector<Endpoint>& seeds) : leaders_(kSlotCount) {
+  for (const Endpoint& seed : seeds) {
+    if (KnownNode* node = Add(seed, nullptr)) node->seed = true;
+  }
+  seeds_ = nodes_.size();
+}
+
+KnownNode* Directory::Add(Endpoint address, const KnownNode* teller) {
+  if (address.host.empty() && teller != nullptr) address.host = teller->address.host;
+  if (address.port == 0 || (nodes_.size() >= kMaxNodes && !nodes_.contains(address)))
+    return nullptr;
+  KnownNode& node = nodes_[address];
+  node.address = std::move(address);
+  return &node;
+}
+
+KnownNode* Directory::Find(LinkId link) const {
+  const auto found = linked_.find(link);
+  return found == linked_.end() ? nullptr : found->second;
+}
+
+KnownNode* Directory::AnyReady() const {
+  for (const auto& [link, node] : linked_) {
+    if (node->ready()) return node;
+  }
+  return nullptr;
+}
+
+KnownNode& Directory::NextInTurn() {
+  auto next = nodes_.upper_bound(turn_);
+  if (next == nodes_.end()) next = nodes_.begin();
+  turn_ = next->first;
+  return next->second;
+}
+
+void Directory::Learn(const Table& table, const KnownNode& teller) {
+  std::vector<KnownNode*> listed;
+  listed.reserve(table.nodes.size());
+  for (const Endpoint& address : table.nodes) listed.push_back(Add(address, &teller));
+  for (const auto& [slots, node] : table.runs) {
+    if (node >= listed.size() || slots.last < slots.first || slots.last.value >= kSlotCount)
+      continue;
+    std::fill(leaders_.begin() + slots.first.value, leaders_.begin() + slots.last.value + 1,
+              listed[node]);
+  }
+  if (nodes_.size() > listed.size() + seeds_) ForgetAllBut(listed);
+}
+
+void Directory::ForgetAllBut(const std::vector<KnownNode*>& listed) {
+  std::set<const KnownNode*> kept(listed.begin(), listed.end());
+  const KnownNode* last = nullptr;
+  for (const KnownNode* leader : leaders_) {
+    if (std::exchange(last, leader) != leader) kept.insert(leader);
+  }
+  std::erase_if(nodes_, [&](const auto& entry) {
+    return !entry.second.seed && !entry.second.link && !kept.contains(&entry.second);
+  });
+}
+
+void Directory::Redirect(SlotId slot, const Endpoint& to, const KnownNode& teller) {
+  if (KnownNode* leader = Add(to, &teller)) leaders_[slot.value] = leader;
+}
+
+LinkId Directory::Link(KnownNode& node) {
+  const LinkId link{++links_made_};
+  node.link = link;
+  linked_[link] = &node;
+  return link;
+}
+
+void Directory::Unlink(KnownNode& node) {
+  if (node.link) linked_.erase(*node.link);
+  node.link.reset();
+  node.hello.reset();
+  node.awaited_since = Instant::InfiniteFuture();
+}
+
+}  // namespace clusterkit::client

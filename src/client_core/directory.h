@@ -1,0 +1,73 @@
+// The nodes that a client knows, its links to them, and which of them leads each slot.
+
+#ifndef CLUSTERKIT_SRC_CLIENT_CORE_DIRECTORY_H_
+#define CLUSTERKIT_SRC_CLIENT_CORE_DIRECTORY_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "client_core/backoff.h"
+#include "clusterkit/client_protocol.h"
+
+namespace clusterkit::client {
+
+struct KnownNode {
+  bool ready() const { return hello.has_value(); }
+
+  Endpoint address;
+  bool seed = false;
+  std::optional<LinkId> link;
+  std::optional<Hello> hello;  // Of this link. Requests wait for it.
+  // Since when the node owes a frame. Infinite: it owes none.
+  Instant awaited_since = Instant::InfiniteFuture();
+  bool pinged = false;      // Since its last frame.
+  absl::Time clock_origin;  // The node's time when the client's clock was zero.
+  bool lacks_once = false;
+  absl::Status trouble;  // Why the last link ended, until another one is greeted.
+  Backoff backoff;
+  Instant dial_at = Instant::InfinitePast();  // Not before.
+};
+
+// Pointers to nodes are valid until the next Learn().
+class Directory {
+ public:
+  // Nodes that are named beyond this number are ignored.
+  static constexpr size_t kMaxNodes = 2 * kMaxTableNodes;
+
+  explicit Directory(const std::vector<Endpoint>& seeds);
+
+  // All three are null if there is none.
+  KnownNode* LeaderOf(SlotId slot) const { return leaders_[slot.value]; }
+  KnownNode* Find(LinkId link) const;
+  KnownNode* AnyReady() const;
+  // Each call gives another node, in a circle.
+  KnownNode& NextInTurn();
+  const std::map<LinkId, KnownNode*>& linked() const { return linked_; }
+  const std::map<Endpoint, KnownNode>& nodes() const { return nodes_; }
+
+  // A slot that the table omits keeps its leader: the teller may merely be cut off.
+  void Learn(const Table& table, const KnownNode& teller);
+  void Redirect(SlotId slot, const Endpoint& to, const KnownNode& teller);
+
+  LinkId Link(KnownNode& node);
+  void Unlink(KnownNode& node);
+
+ private:
+  KnownNode* Add(Endpoint address, const KnownNode* teller);
+  void ForgetAllBut(const std::vector<KnownNode*>& listed);
+
+  std::map<Endpoint, KnownNode> nodes_;  // Never empty, since seeds stay.
+  std::map<LinkId, KnownNode*> linked_;
+  std::vector<KnownNode*> leaders_;  // By slot.
+  Endpoint turn_;                    // Of the node that NextInTurn() gave last.
+  uint64_t links_made_ = 0;
+  size_t seeds_ = 0;
+};
+
+}  // namespace clusterkit::client
+
+#endif  // CLUSTERKIT_SRC_CLIENT_CORE_DIRECTORY_H_

@@ -1,0 +1,220 @@
+#include "clusterkit/wire/client_codec.h"
+
+#include <google/protobuf/arena.h>
+#include <google/protobuf/io/coded_stream.h>
+#include <google/protobuf/wire_format_lite.h>
+
+#include <climits>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "clusterkit/v1/client.pb.h"
+
+namespace clusterkit::client {
+namespace {
+
+namespace pb = v1::client;
+using google::protobuf::Arena;
+using google::protobuf::internal::WireFormatLite;
+using google::protobuf::io::CodedInputStream;
+
+constexpr size_t kMaxHostBytes = 255;
+constexpr int kListField = 1;  // Of requests, and of answers.
+static_assert(pb::Requests::kRequestsFieldNumber == kListField &&
+              pb::Answers::kAnswersFieldNumber == kListField);
+static_assert(pb::Answer::Kind_MAX == static_cast<int>(Answer::Kind::kTooLong));
+
+absl::Status Malformed() {
+  return absl::InvalidArgumentError("the frame is no message of clusterkit/v1/client.proto");
+}
+
+// Two bytes can announce an object of a hundred, so lists are counted before they are built.
+// `table_field` is 0 for a message without a table.
+absl::Status CheckLists(std::string_view frame, int table_field) {
+  if (frame.size() > INT_MAX) return Malformed();
+  CodedInputStream in(reinterpret_cast<const uint8_t*>(frame.data()),
+                      static_cast<int>(frame.size()));
+  size_t listed = 0;
+  size_t in_table = 0;
+  while (const uint32_t tag = in.ReadTag()) {
+    const int field = WireFormatLite::GetTagFieldNumber(tag);
+    listed += field == kListField ? 1 : 0;
+    if (field != table_field ||
+        WireFormatLite::GetTagWireType(tag) != WireFormatLite::WIRETYPE_LENGTH_DELIMITED) {
+      if (!WireFormatLite::SkipField(&in, tag)) return Malformed();
+      continue;
+    }
+    const CodedInputStream::Limit outer = in.ReadLengthAndPushLimit();
+    for (; const uint32_t inner = in.ReadTag(); ++in_table) {
+      if (!WireFormatLite::SkipField(&in, inner)) return Malformed();
+    }
+    in.PopLimit(outer);
+  }
+  if (listed > kMaxBatch) {
+    return absl::ResourceExhaustedError(
+        absl::StrCat("a frame with ", listed, " entries, the limit is ", kMaxBatch));
+  }
+  if (in_table > kMaxTableNodes + kSlotCount) {
+    return absl::ResourceExhaustedError(absl::StrCat("a table with ", in_table, " entries"));
+  }
+  return absl::OkStatus();
+}
+
+template <typename Message>
+absl::StatusOr<Message*> ParseOn(Arena& arena, std::string_view frame, int table_field) {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckLists(frame, table_field));
+  auto* message = Arena::CreateMessage<Message>(&arena);
+  if (!message->ParseFromArray(frame.data(), static_cast<int>(frame.size()))) return Malformed();
+  return message;
+}
+
+void PutAddress(Endpoint address, pb::Address& out) {
+  out.set_host(std::move(address.host));
+  out.set_port(address.port);
+}
+
+absl::StatusOr<Endpoint> GetAddress(const pb::Address& in) {
+  if (in.port() > UINT16_MAX || in.host().size() > kMaxHostBytes) {
+    return absl::InvalidArgumentError("an address is out of range");
+  }
+  return Endpoint{in.host(), static_cast<uint16_t>(in.port())};
+}
+
+void PutTable(Table table, pb::Table& out) {
+  for (Endpoint& node : table.nodes) PutAddress(std::move(node), *out.add_nodes());
+  for (const Table::Run& run : table.runs) {
+    pb::Run& added = *out.add_runs();
+    added.set_first(run.slots.first.value);
+    added.set_last(run.slots.last.value);
+    added.set_node(run.node);
+  }
+}
+
+absl::StatusOr<Table> GetTable(const pb::Table& in) {
+  Table table;
+  for (const pb::Address& node : in.nodes()) {
+    CLUSTERKIT_ASSIGN_OR_RETURN(table.nodes.emplace_back(), GetAddress(node));
+  }
+  uint32_t next = 0;
+  for (const pb::Run& run : in.runs()) {
+    if (run.first() < next || run.last() < run.first() || run.last() >= kSlotCount ||
+        run.node() >= table.nodes.size()) {
+      return absl::InvalidArgumentError("a run of slots is out of order, or out of range");
+    }
+    next = run.last() + 1;
+    table.runs.push_back(
+        {{SlotId{static_cast<uint16_t>(run.first())}, SlotId{static_cast<uint16_t>(run.last())}},
+         run.node()});
+  }
+  return table;
+}
+
+// A frame must not be empty. Field 1,000 with the value zero is one that every receiver skips.
+std::string ToFrame(const google::protobuf::MessageLite& message) {
+  std::string frame = message.SerializeAsString();
+  if (frame.empty()) frame.assign("\xc0\x3e\0", 3);
+  return frame;
+}
+
+}  // namespace
+
+std::string Encode(Requests requests) {
+  Arena arena;
+  auto& out = *Arena::CreateMessage<pb::Requests>(&arena);
+  out.mutable_requests()->Reserve(static_cast<int>(requests.requests.size()));
+  for (Request& request : requests.requests) {
+    pb::Request& added = *out.add_requests();
+    added.set_number(request.number);
+    added.set_slot(request.slot.value);
+    added.set_data(std::move(request.data));
+    added.set_write(request.write);
+    added.set_fast(request.fast);
+    added.set_once(request.since.has_value());
+    if (request.since) added.set_since(absl::ToUnixNanos(*request.since));
+  }
+  out.set_client(requests.client);
+  out.set_answered_below(requests.answered_below);
+  out.set_wants_table(requests.wants_table);
+  out.set_ping(requests.ping);
+  return ToFrame(out);
+}
+
+absl::StatusOr<Requests> DecodeRequests(std::string_view frame) {
+  Arena arena;
+  CLUSTERKIT_ASSIGN_OR_RETURN(pb::Requests* const in, ParseOn<pb::Requests>(arena, frame, 0));
+  Requests requests{{}, in->client(), in->answered_below(), in->wants_table(), in->ping()};
+  requests.requests.reserve(static_cast<size_t>(in->requests_size()));
+  for (pb::Request& request : *in->mutable_requests()) {
+    Request& added = requests.requests.emplace_back();
+    CLUSTERKIT_ASSIGN_OR_RETURN(added.slot, MakeSlotId(request.slot()));
+    added.number = request.number();
+    added.data = std::move(*request.mutable_data());
+    added.write = request.write();
+    added.fast = request.fast();
+    if (request.once()) added.since = absl::FromUnixNanos(request.since());
+  }
+  return requests;
+}
+
+std::string Encode(Answers answers) {
+  Arena arena;
+  auto& out = *Arena::CreateMessage<pb::Answers>(&arena);
+  out.mutable_answers()->Reserve(static_cast<int>(answers.answers.size()));
+  for (Answer& answer : answers.answers) {
+    pb::Answer& added = *out.add_answers();
+    added.set_number(answer.number);
+    added.set_kind(static_cast<pb::Answer::Kind>(answer.kind));
+    if (!answer.text.empty()) added.set_text(std::move(answer.text));
+    if (answer.kind == Answer::Kind::kElsewhere) {
+      PutAddress(std::move(answer.to), *added.mutable_to());
+    } else if (answer.kind == Answer::Kind::kUntimely) {
+      added.set_use_since(absl::ToUnixNanos(answer.use_since));
+    }
+  }
+  out.set_time(absl::ToUnixNanos(answers.time));
+  if (answers.hello) {
+    out.mutable_hello()->set_cluster_name(std::move(answers.hello->cluster_name));
+    out.mutable_hello()->set_max_request_bytes(answers.hello->max_request_bytes);
+    out.mutable_hello()->set_max_frame_bytes(answers.hello->max_frame_bytes);
+  }
+  if (answers.table) PutTable(*std::move(answers.table), *out.mutable_table());
+  out.set_lacks_once(answers.lacks_once);
+  if (!answers.farewell.empty()) out.set_farewell(std::move(answers.farewell));
+  return ToFrame(out);
+}
+
+absl::StatusOr<Answers> DecodeAnswers(std::string_view frame) {
+  Arena arena;
+  CLUSTERKIT_ASSIGN_OR_RETURN(pb::Answers* const in,
+                              ParseOn<pb::Answers>(arena, frame, pb::Answers::kTableFieldNumber));
+  Answers answers;
+  answers.answers.reserve(static_cast<size_t>(in->answers_size()));
+  for (pb::Answer& answer : *in->mutable_answers()) {
+    if (!pb::Answer::Kind_IsValid(answer.kind())) {
+      return absl::InvalidArgumentError("an answer is of an unknown kind");
+    }
+    Answer& added = answers.answers.emplace_back();
+    added.number = answer.number();
+    added.kind = static_cast<Answer::Kind>(answer.kind());
+    if (!answer.text().empty()) added.text = std::move(*answer.mutable_text());
+    if (added.kind == Answer::Kind::kElsewhere) {
+      CLUSTERKIT_ASSIGN_OR_RETURN(added.to, GetAddress(answer.to()));
+    } else if (added.kind == Answer::Kind::kUntimely) {
+      added.use_since = absl::FromUnixNanos(answer.use_since());
+    }
+  }
+  answers.time = absl::FromUnixNanos(in->time());
+  if (in->has_hello()) {
+    const pb::Hello& hello = in->hello();
+    answers.hello = {hello.cluster_name(), hello.max_request_bytes(), hello.max_frame_bytes()};
+  }
+  if (in->has_table()) {
+    CLUSTERKIT_ASSIGN_OR_RETURN(answers.table, GetTable(in->table()));
+  }
+  answers.lacks_once = in->lacks_once();
+  answers.farewell = in->farewell();
+  return answers;
+}
+
+}  // namespace clusterkit::client
