@@ -5,13 +5,15 @@ clusterkit_library(server
     command_line.cc
     disk_threads.cc
     founders.cc
+    framed_clients.cc
     framed_connections.cc
     line_clients.cc
     restore.cc
     seeds.cc
     server.cc
+    server_thread.cc
   PUBLIC clusterkit_service PkgConfig::LIBUV
-  PRIVATE clusterkit_file clusterkit_uv clusterkit_wire)
+  PRIVATE clusterkit_file clusterkit_uv clusterkit_wire Threads::Threads)
 
 # For operators.
 target_sources(clusterkit_server PRIVATE operations.cc status.cc)

@@ -19,6 +19,7 @@
 #include "clusterkit/wire/protobuf_codec.h"
 #include "server/disk_threads.h"
 #include "server/founders.h"
+#include "server/framed_clients.h"
 #include "server/line_clients.h"
 #include "server/operations.h"
 #include "server/restore.h"
@@ -132,6 +133,11 @@ class Server::Impl : public Observer {
     node.details.metadata[Service::kCopiesPort] = absl::StrCat(copies_.port());
     CLUSTERKIT_RETURN_IF_ERROR(node_->Reconfigure(node));
     CLUSTERKIT_RETURN_IF_ERROR(clients_.Listen({listen_host, options_.port}));
+    if (options_.serve_clients) {
+      framed_clients_ = std::make_unique<FramedClients>(
+          options_, &clients_.framed(), &service_, node_.get(), [this] { return loop_.Now(); },
+          [this](auto then) { later_.Add(std::move(then)); });
+    }
     operations_.emplace(options_, *node_, service_, clients_.framed());
     if (options_.http_port != 0) {
       CLUSTERKIT_ASSIGN_OR_RETURN(
@@ -139,6 +145,7 @@ class Server::Impl : public Observer {
     }
     tick_ = std::make_unique<uv::Ticker>(&uv_, Service::kTick, [this] { Tick(); });
     for (const int number : {SIGTERM, SIGINT}) {
+      if (!options_.handle_signals) break;
       auto signal = std::make_unique<Signal>(&uv_, number, [this] { Stop(); });
       signals_.push_back(std::move(signal));
     }
@@ -148,6 +155,11 @@ class Server::Impl : public Observer {
   int Run() {
     uv_run(&uv_, UV_RUN_DEFAULT);
     return halted_ || failed_at_ ? 1 : 0;
+  }
+
+  // The second signal does not wait for a successor.
+  void Stop() {
+    if (std::exchange(stopping_, true) || !node_->Stop(kFarewell).ok()) uv_stop(&uv_);
   }
 
   // --- Observer ------------------------------------------------------------------------------
@@ -268,11 +280,6 @@ class Server::Impl : public Observer {
     if (replaced || loop_.Now() - *failed_at_ >= kLastWait) uv_stop(&uv_);
   }
 
-  // The second signal does not wait for a successor.
-  void Stop() {
-    if (std::exchange(stopping_, true) || !node_->Stop(kFarewell).ok()) uv_stop(&uv_);
-  }
-
   const std::unique_ptr<StateMachine> owned_;
   const int sync_threads_;
   ServerOptions options_;
@@ -284,6 +291,7 @@ class Server::Impl : public Observer {
   std::unique_ptr<FileStateStore> store_;
   Later later_;
   SeedLookups lookups_{&uv_, options_};
+  std::unique_ptr<FramedClients> framed_clients_;
   Service service_;
   DiskThreads disk_threads_{loop_, sync_threads_};
   std::unique_ptr<Node> node_;
@@ -335,6 +343,7 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
 
 void Server::OnRequest(Handler handler) { impl_->set_handler(std::move(handler)); }
 int Server::Run() { return impl_->Run(); }
+void Server::Stop() { impl_->Stop(); }
 Service& Server::service() { return impl_->service(); }
 Node& Server::node() { return impl_->node(); }
 uv_loop_t* Server::loop() { return impl_->loop(); }

@@ -115,6 +115,10 @@ struct ServerOptions {
   // node reads all of it in Server::Start, which returns the errors of BackupReader. In a cluster
   // that exists already it has no effect. See docs/backup.md.
   std::string restore = {};
+  // Requests a second on each connection of such a client. More are refused. 0: no limit.
+  uint32_t max_client_rate = 0;
+  // False: SIGTERM and SIGINT are left to the program, which calls Server::Stop().
+  bool handle_signals = true;
 };
 
 // Everything lives on one thread: that which calls Start() and Run().
@@ -147,6 +151,9 @@ class Server {
   // Node::Leave that succeeds. Returns the status for main(): 0, or 1 if the node has halted or
   // the state machine has failed. `on_event` hears the cause of either as Halted.
   int Run();
+  // Does what SIGTERM does. A second call does not wait for a successor. From other threads use a
+  // ServerThread.
+  void Stop();
 
   Service& service();
   Node& node();

@@ -1,0 +1,36 @@
+// The role `client` of a Server: frames are decoded for a ClientGateway, and its answers encoded.
+
+#ifndef CLUSTERKIT_SRC_SERVER_FRAMED_CLIENTS_H_
+#define CLUSTERKIT_SRC_SERVER_FRAMED_CLIENTS_H_
+
+#include <functional>
+#include <string_view>
+
+#include "clusterkit/server/server.h"
+#include "clusterkit/service/client_gateway.h"
+#include "server/framed_connections.h"
+
+namespace clusterkit {
+
+// Loop thread only. It must outlive the service, as its gateway must.
+class FramedClients : private FrameHandler {
+ public:
+  // Serves the role from now on. `later` runs a function when the present call has returned.
+  FramedClients(const ServerOptions& options, FramedConnections* connections, Service* service,
+                Node* node, std::function<Instant()> now,
+                std::function<void(std::function<void()>)> later);
+
+ private:
+  void OnOpen(LinkId link) override { gateway_.OnOpen(link); }
+  void OnFrame(LinkId link, std::string_view frame) override;
+  void OnBadFrame(LinkId link, const absl::Status& why) override;
+  void OnClosed(LinkId link) override { gateway_.OnClosed(link); }
+
+  FramedConnections& connections_;
+  const Service& service_;
+  ClientGateway gateway_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVER_FRAMED_CLIENTS_H_
