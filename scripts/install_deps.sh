@@ -5,7 +5,7 @@
 #   scripts/install_deps.sh --demo   what building kvserver and running scripts/demo.sh need
 #   scripts/install_deps.sh --all    also clang with its sanitizers and fuzzer, linters, gcovr,
 #                                    what draws the diagrams and the API reference, the browser
-#                                    that kvserver's page is tested with
+#                                    that kvserver's page is tested with, and gRPC for an example
 set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 
@@ -17,7 +17,7 @@ test=(catch2 libbenchmark-dev redis-server spin python3-redis python3-yaml iprou
 # Any node will do that has npm.
 if ! command -v node >/dev/null || ! command -v npm >/dev/null; then test+=(nodejs npm); fi
 extra=(clang-14 libclang-rt-14-dev clang-format clang-tidy flake8 mypy shellcheck gcovr doxygen
-       graphviz mscgen chromium dpkg-dev file)
+       graphviz mscgen chromium dpkg-dev file libgrpc++-dev protobuf-compiler-grpc)
 
 case "${1:-}" in
   "") wanted=("${build[@]}" "${demo[@]}" "${test[@]}") ;;

@@ -13,8 +13,9 @@
 
 class Counters : public clusterkit::StateMachine {
  public:
-  // A record is the key to count under.
+  // A record is the key to count under. Clients may send any bytes.
   absl::StatusOr<std::string> Apply(const Change& record) override {
+    if (record.data.find('\n') != std::string_view::npos) return "a key has no line break";
     return std::to_string(++slots_[record.slot.value][std::string(record.data)]);
   }
   absl::StatusOr<std::string> Read(clusterkit::SlotId slot, std::string_view key) override {

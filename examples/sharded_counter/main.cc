@@ -17,6 +17,7 @@ int main(int argc, char** argv) {
     std::cout << clusterkit::Describe(event) << std::endl;
   };
   options->on_record_event = [](const auto& event) { std::cout << event.text << std::endl; };
+  options->serve_clients = true;
   clusterkit::InMemory<Counters> counters;
   auto server = clusterkit::Server::Start(*options, counters);
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;

@@ -1,0 +1,129 @@
+// Replicated counters behind an ordinary gRPC API. Each process is a node, and passes each request
+// to whichever node leads the key's slot.
+//
+//   grpc_service GRPC_HOST:PORT ADDRESS [OPTION]...
+
+#include <grpcpp/grpcpp.h>
+
+#include <csignal>
+#include <iostream>
+#include <map>
+
+#include "absl/time/clock.h"
+#include "clusterkit/client/client.h"
+#include "clusterkit/server/server_thread.h"
+#include "counters.grpc.pb.h"
+
+namespace ck = clusterkit;
+
+// A record is an AddRequest, a query is a key, and each answer is a Count.
+class Counts : public ck::StateMachine {
+ public:
+  absl::StatusOr<std::string> Apply(const Change& record) override {
+    counters::AddRequest add;
+    if (add.ParseFromString(std::string(record.data)))
+      slots_[record.slot][add.key()] += add.amount();
+    return Read(record.slot, add.key());
+  }
+  absl::StatusOr<std::string> Read(ck::SlotId slot, std::string_view key) override {
+    counters::Count count;
+    const auto found = slots_[slot].find(key);
+    if (found != slots_[slot].end()) count.set_value(found->second);
+    return count.SerializeAsString();
+  }
+  Pieces Copy(ck::SlotId slot) override {
+    return [rest = slots_[slot]]() mutable {
+      counters::Piece piece;
+      for (size_t bytes = 0; !rest.empty() && bytes < 60000; rest.erase(rest.begin())) {
+        counters::AddRequest& count = *piece.add_counts();
+        count.set_key(rest.begin()->first);
+        count.set_amount(rest.begin()->second);
+        bytes += count.ByteSizeLong();
+      }
+      return piece.SerializeAsString();
+    };
+  }
+  absl::Status Restore(const Change& change, bool first) override {
+    counters::Piece piece;
+    if (!piece.ParseFromString(std::string(change.data))) return absl::DataLossError("a bad piece");
+    if (first) slots_.erase(change.slot);
+    for (const auto& count : piece.counts()) slots_[change.slot][count.key()] = count.amount();
+    return absl::OkStatus();
+  }
+
+ private:
+  std::map<ck::SlotId, std::map<std::string, uint64_t, std::less<>>> slots_;
+};
+
+class Api : public counters::Counters::CallbackService {
+ public:
+  explicit Api(ck::Client* client) : client_(*client) {}
+
+  grpc::ServerUnaryReactor* Add(grpc::CallbackServerContext* context,
+                                const counters::AddRequest* add, counters::Count* count) override {
+    return Forward(&ck::Client::WriteAsync, add->key(), add->SerializeAsString(), context, count);
+  }
+  grpc::ServerUnaryReactor* Get(grpc::CallbackServerContext* context,
+                                const counters::GetRequest* get, counters::Count* count) override {
+    return Forward(&ck::Client::ReadAsync, get->key(), get->key(), context, count);
+  }
+
+ private:
+  // No thread waits: the client's callback finishes the RPC.
+  grpc::ServerUnaryReactor* Forward(decltype(&ck::Client::ReadAsync) call, const std::string& key,
+                                    std::string data, grpc::CallbackServerContext* context,
+                                    counters::Count* count) {
+    grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+    const auto finish = [reactor, count](const ck::Client::Result& answer) {
+      if (answer.ok()) count->ParseFromString(*answer);
+      const auto code = static_cast<grpc::StatusCode>(answer.status().code());  // The same numbers.
+      reactor->Finish({code, std::string(answer.status().message())});
+    };
+    const absl::Duration left = absl::FromChrono(context->deadline()) - absl::Now();
+    const absl::Status taken = (client_.*call)(key, std::move(data), finish,
+                                               {.timeout = std::min(left, absl::Seconds(30))});
+    if (!taken.ok()) finish(taken);
+    return reactor;
+  }
+
+  ck::Client& client_;
+};
+
+// Until the node ends.
+absl::Status ServeApi(const std::string& address, const ck::Endpoint& seed,
+                      ck::ServerThread& node) {
+  const auto client = ck::Client::Connect({seed});
+  if (!client.ok()) return client.status();
+  Api api(client->get());
+  const auto server = grpc::ServerBuilder()
+                          .AddListeningPort(address, grpc::InsecureServerCredentials())
+                          .RegisterService(&api)
+                          .BuildAndStart();
+  if (server == nullptr) return absl::UnavailableError("gRPC cannot listen at " + address);
+  node.Wait();
+  server->Shutdown();  // The client finishes the open requests at other nodes.
+  return absl::OkStatus();
+}
+
+int main(int argc, char** argv) {
+  const bool has_api = argc > 1 && argv[1][0] != '-';
+  const std::string api_address = has_api ? argv[1] : "";
+  std::string name = std::string(argv[0]) + " GRPC_HOST:PORT";
+  if (has_api) --argc, ++argv;
+  argv[0] = name.data();  // For the usage.
+  auto options = ck::ServerOptions::FromCommandLine(argc, argv);
+  if (IsCancelled(options.status())) return std::cout << options.status().message() << "\n", 0;
+  if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
+  options->serve_clients = true;
+  ck::InMemory<Counts> counts;
+  static const auto kNode = ck::ServerThread::Start(*options, counts);
+  if (!kNode.ok()) return std::cerr << kNode.status() << "\n", 1;
+  for (const int number : {SIGTERM, SIGINT}) std::signal(number, [](int) { (*kNode)->Stop(); });
+
+  const absl::Status served = ServeApi(api_address, {options->host, options->port}, **kNode);
+  if (served.ok()) return (*kNode)->Wait();
+  std::cerr << served << "\n";
+  (*kNode)->Stop();
+  (*kNode)->Wait();
+  return 1;
+}
