@@ -53,6 +53,7 @@ clusterkit_library(sim
     safe_writer.cc
     network_dial.cc
     scheduler.cc
+    service_client.cc
     service_faults.cc
     service_script.cc
     service_workload.cc

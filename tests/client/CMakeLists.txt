@@ -1,4 +1,33 @@
-# Clients of a service: framed connections, the core without I/O, and the whole with sockets.
-clusterkit_test(framed_test LABEL contract
-  SOURCES framed_test.cc
+# Clients of a service: without I/O, in the simulator, with sockets, and with processes.
+clusterkit_test(client_sim_test LABEL sim
+  SOURCES client_core_test.cc exact_counts_test.cc
+  LINK clusterkit::sim clusterkit::wire)
+
+clusterkit_test(client_test LABEL contract
+  SOURCES client_test.cc framed_test.cc
   LINK clusterkit::server clusterkit::client clusterkit::tls clusterkit::uv OpenSSL::Crypto)
+
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+# The test runs if the program that it is about is built.
+function(clusterkit_client_process_test subject label program)
+  if(NOT TARGET ${program})
+    return()
+  endif()
+  add_test(NAME client_${subject}
+    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py)
+  set_tests_properties(client_${subject} PROPERTIES LABELS ${label} TIMEOUT 600
+    ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:${program}>)
+endfunction()
+
+if(TARGET clusterkit::rocksdb)
+  add_executable(exact_counter exact_counter.cc)
+  target_link_libraries(exact_counter
+    PRIVATE clusterkit::client clusterkit::rocksdb clusterkit::server)
+  clusterkit_warnings(exact_counter)
+endif()
+
+clusterkit_client_process_test(exact_counts process exact_counter)
+clusterkit_client_process_test(protocol examples sharded_counter)
+clusterkit_client_process_test(session_store examples session_store)
+clusterkit_client_process_test(grpc_service examples grpc_service)
+clusterkit_slow_tests(client_exact_counts)

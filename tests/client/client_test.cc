@@ -1,0 +1,218 @@
+// A Client and a ServerThread in one process, over sockets.
+
+#include "clusterkit/client/client.h"
+
+#include <pthread.h>
+
+#include <atomic>
+#include <csignal>
+#include <future>
+#include <memory>
+#include <set>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "client/pki.h"
+#include "clusterkit/server/server_thread.h"
+#include "contract/raw_socket.h"
+#include "contract/temp_dir.h"
+#include "service/text_machine.h"
+#include "support/catch.h"
+
+namespace clusterkit {
+namespace {
+
+// A query that is a number asks for an answer of that length.
+struct SizedAnswers : TextMachine {
+  absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
+    size_t size = 0;
+    if (absl::SimpleAtoi(std::string(query), &size)) return std::string(size, 'x');
+    return TextMachine::Read(slot, query);
+  }
+};
+
+ServerOptions ForClients() {
+  ServerOptions options;
+  options.node = Options::Loopback();
+  options.serve_clients = true;
+  return options;
+}
+
+// A cluster of one node.
+struct OneNode {
+  explicit OneNode(ServerOptions options = ForClients()) {
+    options.directory = dir.path();
+    options.copies = 1;
+    absl::StatusOr<std::unique_ptr<ServerThread>> started = absl::UnavailableError("not tried");
+    // Another test may be using one of the server's ports. The bus has one 10000 above.
+    for (int tries = 0; tries < 20 && absl::IsUnavailable(started.status()); ++tries) {
+      options.port = static_cast<uint16_t>(10000 + RawSocket().Listen(1) % 40000);
+      options.founders = seeds = {{options.host, options.port}};
+      started = ServerThread::Start(options, &machine);
+    }
+    REQUIRE(started.status() == absl::OkStatus());
+    server = *std::move(started);
+  }
+  std::unique_ptr<Client> Connect(ClientOptions options = {}) const {
+    options.connect_timeout = absl::Seconds(30);
+    auto client = Client::Connect(seeds, options);
+    REQUIRE(client.status() == absl::OkStatus());
+    return *std::move(client);
+  }
+
+  TempDir dir;
+  SizedAnswers machine;
+  std::vector<Endpoint> seeds;
+  std::unique_ptr<ServerThread> server;
+};
+
+bool IsError(const absl::Status& status, absl::StatusCode code, const char* words) {
+  UNSCOPED_INFO(status);
+  return status.code() == code && absl::StrContains(status.message(), words);
+}
+
+TEST_CASE("Threads share a client, with any bytes, in the clear and with TLS") {
+  Pki pki;
+  const auto server_end = pki.End("node");
+  const auto client_end = pki.End("client", "node");
+  const bool tls = GENERATE(false, true);
+  ServerOptions options = ForClients();
+  options.client_security = tls ? server_end.get() : nullptr;
+  const OneNode node(options);
+  const auto client = node.Connect({.security = tls ? client_end.get() : nullptr});
+  const std::string bytes("\0\n\xff", 3);
+  std::atomic<int> right = 0;
+  std::vector<std::thread> threads;
+  for (const char* key : {"a", "b", "c", "d"}) {
+    threads.emplace_back([&, key] {
+      std::string all;
+      for (int i = 0; i < 50; ++i)
+        right += client->Write(key, bytes).value_or("") == (all += bytes);
+      right += client->Read(SlotForKey(key), "").value_or("") == all;
+    });
+  }
+  for (std::thread& thread : threads) thread.join();
+  CHECK(right == 4 * 51);
+
+  const auto stranger = Pki().End("client");
+  CHECK(IsError(Client::Connect(node.seeds,
+                                {.security = stranger.get(), .connect_timeout = absl::Seconds(30)})
+                    .status(),
+                absl::StatusCode::kPermissionDenied, "TLS"));
+}
+
+TEST_CASE("A client that cannot connect says why, for each seed") {
+  ServerOptions lines_only = ForClients();
+  lines_only.serve_clients = false;
+  const OneNode node(lines_only);
+  CHECK(IsError(Client::Connect(node.seeds, {.connect_timeout = absl::Seconds(30)}).status(),
+                absl::StatusCode::kFailedPrecondition, "serve_clients"));
+  CHECK(absl::IsInvalidArgument(Client::Connect({}).status()));
+
+  RawSocket mute;
+  const std::vector<Endpoint> seeds = {{"127.0.0.1", mute.Listen(8)}};
+  CHECK(IsError(Client::Connect(seeds, {.connect_timeout = absl::Milliseconds(50)}).status(),
+                absl::StatusCode::kUnavailable, std::to_string(seeds[0].port).c_str()));
+  auto patient = Client::Connect(seeds, {.connect_timeout = absl::ZeroDuration()}).value();
+  CHECK(IsError(patient->Write("a", "x", {.timeout = absl::Milliseconds(50)}).status(),
+                absl::StatusCode::kDeadlineExceeded, "no node is reached"));
+  absl::Status last;
+  CHECK(patient->WriteAsync("a", "x", [&](const auto& result) { last = result.status(); }).ok());
+  patient.reset();
+  CHECK(absl::IsCancelled(last));
+}
+
+TEST_CASE("A callback may make further calls, but not wait for one") {
+  const OneNode node;
+  const auto client = node.Connect();
+  std::promise<std::pair<absl::Status, Client::Result>> heard;
+  const auto first = [&](const Client::Result&) {
+    const absl::Status blocked = client->Read("a", "").status();
+    const auto second = [&, blocked](Client::Result read) { heard.set_value({blocked, read}); };
+    client->ReadAsync("a", "", second).IgnoreError();
+  };
+  REQUIRE(client->WriteAsync("a", "x", first).ok());
+  const auto [blocked, read] = heard.get_future().get();
+  CHECK(absl::IsFailedPrecondition(blocked));
+  CHECK(read.value_or("") == "x");
+}
+
+TEST_CASE("Requests and answers may be as long as their limits, and longer ones are named") {
+  const OneNode node;
+  const auto client = node.Connect();
+  const size_t most = ServiceOptions().max_request_bytes;
+  CHECK(client->Write("a", std::string(most, 'x')).value_or("").size() == most);
+  CHECK(IsError(client->Write("a", std::string(most + 1, 'x')).status(),
+                absl::StatusCode::kInvalidArgument, "max_request_bytes"));
+  CHECK(client->Read("a", "8388608").value_or("").size() == 8388608);
+  CHECK(IsError(client->Read("a", "8388609").status(), absl::StatusCode::kOutOfRange, "8388608"));
+
+  // Together these are several times what a connection may leave unread.
+  std::vector<std::promise<size_t>> sizes(48);
+  for (std::promise<size_t>& size : sizes) {
+    const auto done = [&size](const auto& answer) { size.set_value(answer.value_or("").size()); };
+    REQUIRE(client->ReadAsync("a", "1000000", done).ok());
+  }
+  for (std::promise<size_t>& size : sizes) CHECK(size.get_future().get() == 1000000);
+}
+
+TEST_CASE("A client past the server's rate is refused by name, and nothing is written") {
+  ServerOptions options = ForClients();
+  options.max_client_rate = 5;
+  const OneNode node(options);
+  REQUIRE(node.Connect()->Write("b", "x").ok());
+  const auto client = node.Connect();
+  size_t written = 0;
+  absl::Status status;
+  while (written < 1000 && (status = client->Write("a", "x").status()).ok()) ++written;
+  CHECK(written >= 5);
+  CHECK(IsError(status, absl::StatusCode::kResourceExhausted, "max_client_rate"));
+  CHECK(node.Connect()->Read("a", "").value_or("").size() == written);
+}
+
+TEST_CASE("A client works in a cluster without a record") {
+  ServerOptions options = ForClients();
+  options.node.allow_record = false;
+  const OneNode node(options);
+  CHECK(node.Connect()->Write("a", "x").value_or("") == "x");
+}
+
+TEST_CASE("A server on its own thread runs tasks, leaves signals alone, and stops on request") {
+  struct sigaction before {
+  }, during{};
+  sigaction(SIGTERM, nullptr, &before);
+  const OneNode node;
+  sigaction(SIGTERM, nullptr, &during);
+  CHECK(during.sa_handler == before.sa_handler);
+
+  std::string order;
+  sigset_t blocked;
+  CHECK(node.server->Post([&](Server&) { order += "posted"; }).ok());
+  CHECK(node.server
+            ->Call([&](Server&) {
+              pthread_sigmask(SIG_BLOCK, nullptr, &blocked);
+              node.server->Call([&](Server&) { order += ", nested"; }).IgnoreError();
+            })
+            .ok());
+  CHECK(order == "posted, nested");
+  CHECK(sigismember(&blocked, SIGTERM) == 1);
+
+  ServerOptions same_port = ForClients();
+  same_port.port = node.seeds[0].port;
+  const TempDir other;
+  same_port.directory = other.path();
+  TextMachine machine;
+  CHECK(absl::IsUnavailable(ServerThread::Start(same_port, &machine).status()));
+
+  std::thread([&] { node.server->Stop(); }).join();
+  CHECK(node.server->Wait() == 0);
+  CHECK(absl::IsFailedPrecondition(node.server->Call([](Server&) {})));
+  node.server->Stop();
+}
+
+}  // namespace
+}  // namespace clusterkit

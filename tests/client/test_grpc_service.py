@@ -1,0 +1,42 @@
+#!/usr/bin/env python3
+"""examples/grpc_service as three processes, called through gRPC alone."""
+
+import signal
+import subprocess
+import tempfile
+import unittest
+
+from built import BIN, kvtools
+
+
+def call(port, *arguments):
+    return int(subprocess.run([BIN / "grpc_call", f"127.0.0.1:{port}", *arguments], text=True,
+                              stdout=subprocess.PIPE, check=True, timeout=60).stdout)
+
+
+class GrpcService(unittest.TestCase):
+    def test_any_node_takes_any_request_also_after_a_kill(self):
+        directory = tempfile.TemporaryDirectory(prefix="clusterkit-grpc-")
+        self.addCleanup(directory.cleanup)
+        free = kvtools.free_ports(6)
+        apis, ports = free[:3], free[3:]
+        nodes = []
+        for api, port in zip(apis, ports):
+            nodes.append(subprocess.Popen(
+                [BIN / "grpc_service", f"127.0.0.1:{api}", str(port),
+                 f"--seeds={','.join(map(str, ports))}"],
+                cwd=directory.name, preexec_fn=kvtools.die_with_parent))
+            self.addCleanup(nodes[-1].wait)
+            self.addCleanup(nodes[-1].kill)
+        keys = ("apples", "pears", "plums", "figs", "two\nlines")
+        for key in keys:
+            self.assertEqual([call(api, key, "2") for api in apis], [2, 4, 6])
+        nodes[0].kill()
+        for key in keys:
+            self.assertEqual((call(apis[1], key, "1"), call(apis[2], key)), (7, 7))
+        nodes[1].send_signal(signal.SIGTERM)
+        self.assertEqual(nodes[1].wait(timeout=60), 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
