@@ -13,6 +13,7 @@
 #include "clusterkit/sim/history.h"
 #include "sim/ballast.h"
 #include "sim/machine_on_disk.h"
+#include "sim/service_client.h"
 #include "sim/service_faults.h"
 
 namespace clusterkit::sim {
@@ -26,6 +27,13 @@ constexpr uint32_t kCancelsPerMille = 200;
 constexpr absl::Duration kLatestCancel = absl::Milliseconds(200);
 // Of one client.
 constexpr int kMostPending = 3;
+constexpr absl::Duration kCallTimeout = absl::Seconds(5);
+// Clients on other machines than the slot's primary outlive that primary, and repeat their writes.
+// Each has one call open, and a slot has few of them, so that its history can still be checked.
+constexpr int kMostGuests = 2;
+constexpr uint32_t kGuestsPerMille = 250;
+// Ticks at which a machine's wall clock jumps.
+constexpr uint32_t kJumpsPerMille = 2;
 // Of a disk. Requests come and go meanwhile.
 constexpr uint64_t kSlowestSyncMs = 10;
 // For a cluster that is whole and idle.
@@ -55,6 +63,14 @@ void PutBack(StateMachine& machine, SlotId slot, std::string_view text) {
     (void)machine.Restore({slot, text.substr(space + 1, size), ""}, /*first=*/false);
     text.remove_prefix(space + 1 + size);
   }
+}
+
+// Most clocks are nearly right, and some are wrong by more than a shard remembers writes.
+absl::Duration DrawClockError(Rng& rng) {
+  const absl::Duration most = rng.Chance(800)   ? absl::Milliseconds(100)
+                              : rng.Chance(700) ? absl::Minutes(2)
+                                                : absl::Hours(1);
+  return rng.Between(absl::ZeroDuration(), 2 * most) - most;
 }
 
 // So that a history knows reads from writes.
@@ -134,7 +150,9 @@ class ServiceWorkload : public Workload {
     }
     answered_ = nullptr;
     stopped_ = true;
-    const auto idle = [&] { return !AnyHas(&Service::Status::waiting) && !FindDifference(); };
+    const auto idle = [&] {
+      return !AnyCalls() && !AnyHas(&Service::Status::waiting) && !FindDifference();
+    };
     (void)cluster_.AdvanceUntil(idle, kSoon);
     if (!ballast_slots_.Empty()) cluster_.Advance(absl::Seconds(1));
     if (const auto difference = FindDifference(ballast_slots_)) Broken("copies-agree", *difference);
@@ -159,6 +177,7 @@ class ServiceWorkload : public Workload {
           name_(name),
           restarted_(workload->machines_.contains(name)),
           faults_(workload->faults_[name]),
+          clock_error_(DrawClockError(workload->clock_rng_)),
           transport_(cluster_.NewTransport(name), &faults_),
           machine_(workload->StartMachine(name), &faults_,
                    [this] { return cluster_.LocalNow(name_); }),
@@ -173,24 +192,34 @@ class ServiceWorkload : public Workload {
                           cluster_.DiskFaultsOf(name_).sync_latency +
                           absl::Milliseconds(workload_.rng_.Below(kSlowestSyncMs));
                       Finish(std::make_shared<Job>(Job{std::move(work), std::move(then)}), slow);
-                    }}) {
+                    },
+                    [this] { return WallClock(); }}) {
       cluster_.After(name, absl::ZeroDuration(), [this] {
         node_ = &cluster_.node(name_);
         // If the port is taken nobody reaches us; there is nobody to tell.
         (void)service_.Start(node_, node_->options().client);
         if (restarted_ && workload_.unattended_) JoinAgain();
+        gateway_.emplace(cluster_, name_, &service_, workload_.service_.options);
+        client_.emplace(cluster_, name_, workload_.rng_.Next());
         Tick();
         Ask();
       });
     }
 
     Service& service() { return service_; }
+    bool calls() const { return pending_ > 0 || guest_at_; }
+    bool IsGuestAt(SlotId slot) const { return guest_at_ == slot; }
     void OnEvent(const Event& event, Instant now) override { service_.OnEvent(event, now); }
 
    private:
     struct Job {
       absl::AnyInvocable<void()> work, then;
     };
+
+    absl::Time WallClock() const {
+      constexpr absl::Time kStart = absl::FromUnixSeconds(1'700'000'000);
+      return kStart + cluster_.now().since_origin + clock_error_;
+    }
 
     void Finish(const std::shared_ptr<Job>& job, absl::Duration after) {
       cluster_.After(name_, after, [this, job] {
@@ -237,6 +266,8 @@ class ServiceWorkload : public Workload {
                          absl::StrCat(name_, " has held its loop for ",
                                       absl::FormatDuration(machine_.longest_busy())));
       }
+      Rng& clock_rng = workload_.clock_rng_;
+      if (clock_rng.Chance(kJumpsPerMille)) clock_error_ = DrawClockError(clock_rng);
       transport_.Tick();
       service_.Tick();
       cluster_.After(name_, Service::kTick, [this] { Tick(); });
@@ -249,20 +280,30 @@ class ServiceWorkload : public Workload {
       const ServiceUnderTest::Request request = workload_.service_.request(workload_.rng_);
       const auto view = node_->view();
       const NodeView* owner = view->OwnerOf(request.slot);
-      // Another client is closer to the owner.
-      if (owner == nullptr || owner->id != view->self().id) return;
-      if (workload_.moving_ && workload_.rng_.Chance(kMovesPerMille)) Move(request.slot);
-      ++pending_;
-      const size_t number = workload_.histories_[request.slot].Call(Describe(request));
-      auto done = [this, slot = request.slot, number](const Outcome& outcome) {
-        --pending_;
-        workload_.OnOutcome(slot, number, outcome);
-      };
-      if (request.write) {
-        service_.Write(request.slot, request.data, workload_.service_.safety, std::move(done));
-      } else {
-        service_.Read(request.slot, request.data, workload_.service_.safety, std::move(done));
+      // Most requests come from the machine of a node that takes itself for the owner, so that one
+      // which is cut off has clients, too.
+      if (owner != nullptr && owner->id == view->self().id) {
+        if (workload_.moving_ && workload_.rng_.Chance(kMovesPerMille)) Move(request.slot);
+        ++pending_;
+        Call(request, [this] { --pending_; });
+      } else if (!guest_at_ && workload_.rng_.Chance(kGuestsPerMille) &&
+                 workload_.GuestsAt(request.slot) < kMostGuests) {
+        guest_at_ = request.slot;
+        Call(request, [this] { guest_at_.reset(); });
       }
+    }
+
+    void Call(const ServiceUnderTest::Request& request, std::function<void()> then) {
+      const size_t number = workload_.histories_[request.slot].Call(Describe(request));
+      const auto done = [this, slot = request.slot, number,
+                         then = std::move(then)](const ClientCore::Result& result) {
+        then();
+        workload_.OnResult(slot, number, result);
+      };
+      const absl::Status taken =
+          client_->Submit({request.slot, request.write, workload_.service_.safety == Safety::kFast,
+                           request.data, cluster_.LocalNow(name_) + kCallTimeout, done});
+      if (!taken.ok()) done(taken);
     }
 
     void Move(SlotId slot) {
@@ -284,10 +325,14 @@ class ServiceWorkload : public Workload {
     Node* node_ = nullptr;  // Outlasts a call in which the node crashes, unlike Cluster::node().
     const bool restarted_;
     const ServiceFaults& faults_;
+    absl::Duration clock_error_;
     CuttablePort transport_;
     FaultyMachine machine_;
+    std::optional<SimulatedGateway> gateway_;
     Service service_;
-    int pending_ = 0;
+    std::optional<SimulatedClient> client_;
+    int pending_ = 0;                 // Calls for slots that were here.
+    std::optional<SlotId> guest_at_;  // The slot of the call for another one.
     bool held_loop_ = false;
   };
 
@@ -343,13 +388,25 @@ class ServiceWorkload : public Workload {
     return machine.get();
   }
 
-  void OnOutcome(SlotId slot, size_t number, const Outcome& outcome) {
-    if (outcome.kind == Outcome::Kind::kUnknown) return;
-    if (outcome.kind != Outcome::Kind::kDone) return histories_[slot].Refuse(number);
-    histories_[slot].Return(number, outcome.text);
+  void OnResult(SlotId slot, size_t number, const ClientCore::Result& result) {
+    if (absl::IsUnknown(result.status())) return;
+    if (!result.ok()) return histories_[slot].Refuse(number);
+    histories_[slot].Return(number, *result);
     ++writes_.acknowledged;
     expected_.erase(slot);
     if (answered_ != nullptr) answered_->erase(slot);
+  }
+
+  int GuestsAt(SlotId slot) const {
+    return static_cast<int>(std::ranges::count_if(processes_, [&](const auto& process) {
+      return cluster_.Running(process.first) && process.second->IsGuestAt(slot);
+    }));
+  }
+
+  bool AnyCalls() const {
+    return std::ranges::any_of(processes_, [&](const auto& process) {
+      return cluster_.Running(process.first) && process.second->calls();
+    });
   }
 
   template <typename Count>
@@ -407,6 +464,7 @@ class ServiceWorkload : public Workload {
   Cluster& cluster_;
   const ServiceUnderTest service_;
   Rng rng_;
+  Rng clock_rng_{cluster_.seed() ^ 0x636c6f636b};
   std::map<Name, std::unique_ptr<StateMachine>> machines_;
   std::set<Name> wiped_;                // Their next processes find no data.
   std::map<Name, Process*> processes_;  // Of a node that runs.

@@ -10,6 +10,9 @@
 //   serves-by-itself    Every slot answers soon after a fault at a minority, with no operator.
 //   turns-are-short     No process holds its loop for more than 20 ms, if calls have costs.
 //
+// The clients are those of client_core.h, and repeat their writes through failovers and moves. The
+// wall clocks of the machines differ, and jump.
+//
 // Scripts for such a run have these lines beside those of actions.h:
 //
 //   service hang-sync p1      the syncs of its data do not end; fail-sync: they end with an error
