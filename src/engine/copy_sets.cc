@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/guest.h"
 #include "model/min_copies.h"
 
 namespace clusterkit {
@@ -162,6 +163,20 @@ std::vector<CopyId> CopySets::Wanted(const Situation& situation, Cause& cause) c
   return members;
 }
 
+// An operator, or the end of a shard, can put a guest and its host into one shard.
+size_t CopySets::CountDoubles(const ClusterView& view,
+                              absl::FunctionRef<bool(const NodeId&)> counts) {
+  if (std::exchange(guests_version_, view.version()) != view.version()) {
+    guests_.clear();
+    for (const auto& node : view.nodes()) {
+      if (node->shard != view.self().shard || ProcessOf(*node) == node->id) continue;
+      guests_.emplace_back(node->id, ProcessOf(*node));
+    }
+  }
+  return static_cast<size_t>(std::ranges::count_if(
+      guests_, [&](const auto& guest) { return counts(guest.first) && counts(guest.second); }));
+}
+
 void CopySets::Propose(std::vector<CopyId> members, Cause cause, Instant now) {
   const bool tainted = before_.tainted && !members.empty();
   proposed_ = CopySet{*term_, ++last_version_, std::move(members), tainted};
@@ -241,7 +256,10 @@ CopySets::Decision CopySets::Advance(const Situation& situation) {
   std::vector<CopyId> members;
   if (!release) members = Wanted(situation, cause);
   const size_t least = static_cast<size_t>(MinCopies(*options_, situation.view));
-  const bool enough = release || members.size() >= least;
+  const size_t doubles = CountDoubles(situation.view, [&](const NodeId& node) {
+    return std::ranges::find(members, node, &CopyId::node) != members.end();
+  });
+  const bool enough = release || members.size() - doubles >= least;
   const CopySet* last = proposed_ ? &*proposed_ : agreed_ ? &*agreed_ : nullptr;
   // One that enters can wait for the set before; safe writes wait for one that is to leave.
   const bool urgent = last != nullptr && !std::includes(members.begin(), members.end(),
@@ -262,6 +280,13 @@ CopySets::Decision CopySets::Advance(const Situation& situation) {
   for (const auto& [id, other] : copies_by_id_) {
     following += !other.left_behind && Exists(situation, id) ? 1 : 0;
   }
+  following -= CountDoubles(situation.view, [&](const NodeId& node) {
+    return node == situation.view.self().id ||
+           std::ranges::any_of(copies_by_id_, [&](const auto& entry) {
+             const auto& [id, other] = entry;
+             return id.node == node && !other.left_behind && Exists(situation, id);
+           });
+  });
   State state = following < least ? State::kTooFew : State::kReady;
   if (release) {
     state = State::kOff;

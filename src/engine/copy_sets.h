@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -101,6 +102,8 @@ class CopySets {
   static bool IsOnline(const Situation& situation, const CopyId& id);
   // The members that the next set should have, and why they differ from those of the last one.
   std::vector<CopyId> Wanted(const Situation& situation, Cause& cause) const;
+  // How many of the nodes that `counts` accepts are guests of another such node.
+  size_t CountDoubles(const ClusterView& view, absl::FunctionRef<bool(const NodeId&)> counts);
   void Propose(std::vector<CopyId> members, Cause cause, Instant now);
   bool Commit(const Situation& situation);
   State Beginning(const Situation& situation);
@@ -128,6 +131,8 @@ class CopySets {
   uint64_t judged_version_ = 0;  // Of the view that `all_agree_` was found for.
   bool all_agree_ = false;       // See SwitchedOn().
   bool switched_on_ = false;     // As found last.
+  std::vector<std::pair<NodeId, NodeId>> guests_;  // Of this shard, each with its host.
+  uint64_t guests_version_ = 0;                    // Of the view that they were found in.
   std::shared_ptr<const ShardCopies> copies_ = std::make_shared<ShardCopies>();
 };
 

@@ -10,9 +10,11 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "absl/container/btree_map.h"
 #include "clusterkit/cluster_view.h"
+#include "clusterkit/event.h"
 #include "engine/record_note.h"
 
 namespace clusterkit::record {
@@ -28,6 +30,7 @@ struct Hosting {
   uint64_t process = 0;
   bool admitted = false;
   absl::btree_map<ShardId, Lease> leases;  // Of the shards whose primary is hosted here.
+  std::optional<Departure> departure;      // The node is about to stop, or to leave.
 };
 
 inline bool HasHostedShards(const ClusterView& view) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "model/guest.h"
+
 namespace clusterkit {
 namespace {
 
@@ -30,6 +32,7 @@ void ReplicaMigration::Look(const ClusterView& view, Instant now) {
   absl::btree_map<NodeId, int> left;                  // Those that are not FAIL.
   for (const auto& node : view.nodes()) {
     if (node->role != Role::kReplica || !node->primary || node->health == Health::kFail) continue;
+    if (IsGuest(*node)) continue;  // It only stands in until an ordinary replica comes.
     ++left[*node->primary];
     if (node->health == Health::kOnline) good[*node->primary].push_back(node->id);
   }

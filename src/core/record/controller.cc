@@ -6,6 +6,7 @@
 
 #include "clusterkit/failure_detector.h"
 #include "core/own_shard.h"
+#include "model/guest.h"
 
 namespace clusterkit::record {
 
@@ -179,6 +180,11 @@ bool Controller::IsReady(const Member& member) const {
          keeper_.agreement().consensus().UpToDate(member.seat.node) == member.seat;
 }
 
+bool Controller::MayVote(const Member& member) const {
+  const KnownNode* node = table_.Find(member.seat.node);
+  return node == nullptr || !HostOfGuest(node->details);
+}
+
 bool Controller::IsGone(const Member& member) const {
   const KnownNode* node = table_.Find(member.seat.node);
   return node != nullptr && node->health == Health::kFail && absences_.Gone(node->id);
@@ -193,12 +199,13 @@ bool Controller::PassVoteOn(Draft& draft) {
     const Row* row = content.RowOf(id);
     return row != nullptr && row->primary == id && !row->slots.Empty();
   };
-  const bool lone = content.members.size() < 3 || content.max_voters < 3;
+  const auto may_vote = [this](const Member& member) { return MayVote(member); };
+  const bool lone = std::ranges::count_if(content.members, may_vote) < 3 || content.max_voters < 3;
   if (!must_go_ && (!lone || serves(table_.self_id()))) return false;
   const Member* heir = nullptr;
   for (const Member& member : content.members) {
     const Report* report = Heard(member);
-    if (report == nullptr || report == own_ || report->departs) continue;
+    if (report == nullptr || report == own_ || report->departs || !MayVote(member)) continue;
     if (!must_go_ && !serves(member.seat.node)) continue;
     if (heir == nullptr || std::ranges::binary_search(draft.voters(), member.seat)) heir = &member;
   }
@@ -220,6 +227,7 @@ void Controller::ChooseVoters(Draft& draft) {
   const std::vector<Seat>& voters = draft.voters();
   std::vector<Contender> contenders;
   for (const Member& member : draft.content().members) {
+    if (!MayVote(member)) continue;
     const bool votes = draft.Votes(member.seat.node);
     // One of only three voters stays until its successor has come.
     if (IsGone(member) && (!votes || voters.size() > 3)) continue;

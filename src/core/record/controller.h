@@ -43,6 +43,8 @@ class Controller : private Part {
   bool LeasesAreOver(Instant since) const;
   bool MayChangeVoters(const Draft& draft) const;
   bool IsReady(const Member& member) const;
+  // A guest does not, because it fails together with its host.
+  bool MayVote(const Member& member) const;
   bool IsGone(const Member& member) const;
   bool PassVoteOn(Draft& draft);
   void ChooseVoters(Draft& draft);

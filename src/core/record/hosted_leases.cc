@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "core/outbox.h"
+#include "core/own_shard.h"
 
 namespace clusterkit::record {
 
@@ -52,6 +53,7 @@ void HostedLeases::Untrack(const NodeId& voter) {
 }
 
 void HostedLeases::Advance() {
+  if (hosting_ != nullptr && hosting_->departure != OwnDeparture()) Publish();
   if (!std::exchange(answered_, false)) return;
   const bool may_serve = keeper_.MayUseLeases() && !HostIsStalled() && !process_.gone;
   bool news = false;
@@ -81,9 +83,15 @@ bool HostedLeases::NeedAnswers() const {
   });
 }
 
+std::optional<Departure> HostedLeases::OwnDeparture() const {
+  if (!shard_.handover.goes()) return std::nullopt;
+  return shard_.handover.leaving() ? Departure::kLeave : Departure::kStop;
+}
+
 void HostedLeases::Publish() {
   auto next = std::make_shared<Hosting>(
-      Hosting{keeper_.shared_applied(), process_.incarnation, keeper_.admitted(), {}});
+      Hosting{keeper_.shared_applied(), process_.incarnation, keeper_.admitted(), {}, {}});
+  next->departure = OwnDeparture();
   for (const auto& [shard, term] : terms_) next->leases[shard] = {term.lease, term.began};
   hosting_ = std::move(next);
 }

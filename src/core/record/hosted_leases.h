@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -20,7 +21,11 @@ namespace clusterkit::record {
 class HostedLeases : private Part {
  public:
   HostedLeases(const Platform& platform, const Keeper& keeper)
-      : Part(platform), process_(platform.process), outbox_(platform.outbox), keeper_(keeper) {}
+      : Part(platform),
+        process_(platform.process),
+        shard_(platform.shard),
+        outbox_(platform.outbox),
+        keeper_(keeper) {}
   ~HostedLeases() { RevokeAll(); }
 
   // Returns whether a lease has begun or ended.
@@ -45,9 +50,11 @@ class HostedLeases : private Part {
     Instant end = Instant::InfinitePast();
     bool began = false;
   };
+  std::optional<Departure> OwnDeparture() const;
   void Publish();
 
   const Process& process_;
+  const OwnShard& shard_;
   Outbox& outbox_;
   const Keeper& keeper_;
   absl::btree_map<ShardId, Term> terms_;

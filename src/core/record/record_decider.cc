@@ -23,6 +23,7 @@
 #include "core/record/switching_decider.h"
 #include "core/slot_transfers.h"
 #include "engine/membership.h"
+#include "model/guest.h"
 
 namespace clusterkit::record {
 RecordDecider::RecordDecider(const Platform& platform, Entrance entrance)
@@ -266,12 +267,19 @@ bool RecordDecider::HostedMayHandOver() const {
 void RecordDecider::AdvanceDeparture() {
   const Content& content = keeper_.content();
   const bool member = content.Find(table_.self_id()) != nullptr;
-  const bool hosts = shard_.handover.leaving() && !content.HostedBy(table_.self_id()).empty();
+  // A guest hands over or leaves while its process still runs.
+  const bool has_guest =
+      shard_.handover.goes() && std::ranges::any_of(View().nodes(), [this](const auto& node) {
+        return node->linked && HostOfGuest(node->details) == table_.self_id();
+      });
+  const bool hosts =
+      shard_.handover.leaving() && (has_guest || !content.HostedBy(table_.self_id()).empty());
   bool held = false;
   if (shard_.handover.goes() && member && keeper_.ReachesMajority()) {
     const bool another_stays = std::ranges::any_of(content.members, [this](const Member& other) {
       const Report* report = keeper_.ReportOf(other.seat.node);
-      return report != nullptr && !report->departs && keeper_.Reaches(other.seat);
+      return report != nullptr && !report->departs && keeper_.Reaches(other.seat) &&
+             HostOfGuest(table_.Find(other.seat.node)->details) != table_.self_id();
     });
     const bool leaves = shard_.handover.leaving() && !table_.OwnsSlots() && !hosts &&
                         (IsPrimary() || platform_.role.MayDropCopy());
@@ -283,7 +291,7 @@ void RecordDecider::AdvanceDeparture() {
       return version.HasVoter(keeper_.seat()) && version.voters.size() <= 2;
     };
     held = another_stays && (leaves || needs_vote(newest) || needs_vote(keeper_.applied()));
-    held = held || HostedMayHandOver();
+    held = held || has_guest || HostedMayHandOver();
   }
   // A voter that left all the same would count against the majority for good.
   const bool votes =

@@ -1,0 +1,41 @@
+// How a guest is told from other nodes.
+//
+// In a cluster with one shard in each process, a process may run a second node: a guest, which
+// holds a copy of another shard while that shard is short of nodes. A guest is a member like any
+// other, but it fails together with its host. So it never votes, and the two count as one copy.
+
+#ifndef CLUSTERKIT_MODEL_GUEST_H_
+#define CLUSTERKIT_MODEL_GUEST_H_
+
+#include <optional>
+
+#include "absl/status/statusor.h"
+#include "clusterkit/cluster_view.h"
+#include "clusterkit/node_details.h"
+#include "clusterkit/types.h"
+
+namespace clusterkit {
+
+// Keys of a guest's metadata. The first has the id of its host. The second is there while the host
+// leaves the cluster.
+inline constexpr char kGuestOfKey[] = "guest-of";
+inline constexpr char kGuestLeavesKey[] = "guest-leaves";
+
+// Empty: the node is no guest.
+inline std::optional<NodeId> HostOfGuest(const NodeDetails& details) {
+  const auto found = details.metadata.find(kGuestOfKey);
+  if (found == details.metadata.end()) return std::nullopt;
+  const absl::StatusOr<NodeId> host = NodeId::FromHex(found->second);
+  return host.ok() ? std::optional(*host) : std::nullopt;
+}
+
+inline bool IsGuest(const NodeView& node) { return HostOfGuest(node.details).has_value(); }
+
+// The id of the node whose process runs `node`.
+inline NodeId ProcessOf(const NodeView& node) {
+  return HostOfGuest(node.details).value_or(node.id);
+}
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_MODEL_GUEST_H_
