@@ -56,6 +56,8 @@ stage "simulation of a service: data in memory" \
   logged service--memory "$bin/service_under_simulation" "$band" --memory
 stage "simulation of many shards in a process" logged many-shards \
   env CLUSTERKIT_SEEDS="$first-$((first + seeds / 40))" "$bin/many_shards_test" 'many shards stay*'
+stage "simulation of founders and their guests" logged guests \
+  env CLUSTERKIT_SEEDS="$first-$((first + seeds / 100))" "$bin/guests_test" 'founders stay*'
 
 stage "planted mistakes" logged mutants scripts/mutants.sh
 stage "models" logged models verification/run.sh --all

@@ -19,11 +19,19 @@ static absl::Status Move(ck::Server& server, std::istringstream words) {
   if (!(words >> first.value >> last.value >> to) || last < first || last.value >= ck::kSlotCount) {
     return absl::InvalidArgumentError("say MOVE first last host:port, with slots from 0 to 16383");
   }
-  for (const auto view = server.node().view(); const auto& node : view->nodes()) {
+  const auto view = server.node().view();
+  // A guest has the address of its host, and is meant only if it alone is a primary.
+  const auto rank = [](const ck::NodeView& node) {
+    return std::pair(node.role != ck::Role::kPrimary,
+                     node.details.metadata.contains(ck::Service::kGuestOf));
+  };
+  const ck::NodeView* target = nullptr;
+  for (const auto& node : view->nodes()) {
     if (ck::Describe(node->client) != to) continue;
-    return server.service().MoveSlots(ck::SlotSet::Of({first, last}), node->id);
+    if (target == nullptr || rank(*node) < rank(*target)) target = node.get();
   }
-  return absl::NotFoundError("no node has the address " + to);
+  if (target == nullptr) return absl::NotFoundError("no node has the address " + to);
+  return server.service().MoveSlots(ck::SlotSet::Of({first, last}), target->id);
 }
 
 int main(int argc, char** argv) {

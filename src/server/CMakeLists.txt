@@ -7,6 +7,7 @@ clusterkit_library(server
     founders.cc
     framed_clients.cc
     framed_connections.cc
+    guest_room.cc
     line_clients.cc
     restore.cc
     seeds.cc

@@ -22,7 +22,7 @@ constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION].
   --seeds=ADDRESS,...  instead of founders: join the cluster of these nodes, or found one with them
   --expect=N           a founding by seeds waits for so many nodes (the number of seeds)
   --shards=N           a founding by seeds divides the slots into so many shards (12)
-  --replace-after=TIME with seeds: the copies of a node that is away for so long are made anew (5m)
+  --replace-after=TIME the copies of a node that is away for so long are made anew (5m)
   --weight=N           with seeds: this node's share of the data, beside that of others (100)
   --zone=NAME          nodes of one zone may fail together
   --cluster-name=NAME  nodes of different names refuse each other
@@ -159,7 +159,7 @@ absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const cha
       absl::StrAppend(&word, "=", argv[++i]);
     }
     const std::pair<std::string, std::string> parts = absl::StrSplit(word, absl::MaxSplits('=', 1));
-    if (IsForPlacement(parts.first)) needs_seeds = parts.first;
+    if (parts.first == "--shards" || parts.first == "--weight") needs_seeds = parts.first;
     if (TakesValue(parts.first)) {
       if (const char* needed = TakeOption(parts.first, parts.second, options)) {
         return refuse("bad argument: ", word, ": ", parts.first, " needs ", needed);

@@ -20,6 +20,7 @@
 #include "server/disk_threads.h"
 #include "server/founders.h"
 #include "server/framed_clients.h"
+#include "server/guest_room.h"
 #include "server/line_clients.h"
 #include "server/operations.h"
 #include "server/restore.h"
@@ -74,8 +75,9 @@ int SyncThreadsOf(const StateMachines& machines) { return machines.SyncThreads()
 class Server::Impl : public Observer {
  public:
   // `machine` is a StateMachine*, or StateMachines. `owned` is null, or that state machine.
+  // `for_guest` is null, or where a guest gets its own.
   template <typename Machine>
-  Impl(const ServerOptions& options, Machine&& machine,
+  Impl(const ServerOptions& options, Machine&& machine, StateMachines* for_guest = nullptr,
        std::unique_ptr<StateMachine> owned = nullptr)
       : owned_(std::move(owned)),
         sync_threads_(SyncThreadsOf(machine)),
@@ -83,12 +85,13 @@ class Server::Impl : public Observer {
         loop_(&uv_),
         bus_(&uv_, options.node, options.security),
         copies_(&uv_, options.node, options.security),
+        room_(&uv_, options_, bus_, copies_, for_guest),
         clients_(
             &uv_, options_, [this](auto then) { later_.Add(std::move(then)); },
             [this] { return node_->options().open_bus; }),
         later_(&uv_),
         service_(options_.service, std::forward<Machine>(machine),
-                 {&copies_, [this] { return loop_.Now(); },
+                 {room_.copies(), [this] { return loop_.Now(); },
                   [this](std::function<void()> then) { later_.Add(std::move(then)); }, RandomSeed(),
                   [this](auto work, auto then) {
                     if (std::is_pointer_v<std::remove_reference_t<Machine>>) {
@@ -96,7 +99,7 @@ class Server::Impl : public Observer {
                     }
                     disk_threads_.Run(std::move(work), std::move(then));
                   },
-                  [] { return absl::Now(); }}) {}
+                  [] { return absl::Now(); }, room_.ports()}) {}
 
   absl::Status Start(Peers peers) {
     auto& [founders, seeds] = peers;
@@ -118,8 +121,8 @@ class Server::Impl : public Observer {
     node.min_copies = std::min(node.min_copies, std::max(1, copies));
     if (seeds) node.min_copies_rises = true;
     if (node.voting == Voting::kWithSlots) node.voting = Voting::kAlways;
-    CLUSTERKIT_ASSIGN_OR_RETURN(node_,
-                                Node::Start(node, {&loop_, &bus_, &codec_, store_.get(), this}));
+    CLUSTERKIT_ASSIGN_OR_RETURN(
+        node_, Node::Start(node, {&loop_, room_.bus(), &codec_, store_.get(), this}));
     CLUSTERKIT_RETURN_IF_ERROR(service_.Start(node_.get(), {listen_host, options_.copies_port}));
     // Other founders take a node with a port for one that has told whether it is a founder.
     if (!founders.empty()) service_.Join(std::move(founders), options_.copies);
@@ -286,6 +289,7 @@ class Server::Impl : public Observer {
   UvLoop uv_;
   uv::Loop loop_;
   uv::Transport bus_, copies_;
+  GuestRoom room_;
   LineClients clients_;
   ProtobufCodec codec_;
   std::unique_ptr<FileStateStore> store_;
@@ -323,19 +327,20 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored, machines.Stored());
   CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
                               WithRestore(WithNotices(options), !stored.empty()));
-  const bool had_many = !std::ranges::all_of(stored, &ShardId::IsZero);
+  const bool had_many = std::ranges::any_of(
+      stored, [](const ShardId& id) { return !id.IsZero() && id != GuestStoreId(); });
   if (had_many && !peers.seeds) {
     return absl::FailedPreconditionError(
         "this node has data of a cluster with many shards in a process: start it with --seeds");
   }
   std::unique_ptr<Impl> impl;
   if (peers.seeds && (had_many || stored.empty())) {
-    impl = std::make_unique<Impl>(whole, machines);
+    impl = std::make_unique<Impl>(whole, machines, &machines);
   } else {
     CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<StateMachine> owned, machines.Open(ShardId()));
     StateMachine* machine = owned.get();
     if (machine == nullptr) return absl::InternalError("StateMachines::Open has returned null");
-    impl = std::make_unique<Impl>(whole, machine, std::move(owned));
+    impl = std::make_unique<Impl>(whole, machine, &machines, std::move(owned));
   }
   CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
   return std::unique_ptr<Server>(new Server(std::move(impl)));

@@ -8,6 +8,9 @@ clusterkit_library(service
     copy_intake.cc
     follower_role.cc
     founding.cc
+    guest.cc
+    guest_keeper.cc
+    guest_plan.cc
     hosted_shard.cc
     hosted_shards.cc
     initial_load.cc
@@ -37,6 +40,7 @@ clusterkit_library(service
     shard_service.cc
     shard_stores.cc
     shared_links.cc
+    shared_listener.cc
     slot_arrivals.cc
     slot_departures.cc
     slot_departures_parts.cc

@@ -12,6 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "clusterkit/describe.h"
 #include "clusterkit/service/service.h"
+#include "model/guest.h"
 
 namespace clusterkit {
 namespace {
@@ -34,13 +35,15 @@ bool SomebodyOwns(const ClusterView& view, const SlotSet& slots) {
   return owned;
 }
 
-// Of the primaries with the fewest replicas the one with the smallest id. REQUIRES: one owns slots.
+// Of the primaries with the fewest replicas the one with the smallest id. A guest counts as a copy
+// that is missing. REQUIRES: one owns slots.
 const NodeView* Neediest(const ClusterView& view) {
   std::map<NodeId, int> replicas;
   for (const auto& node : view.nodes()) {
     // A node that has lost its disk is still known by its former id.
-    if (node->primary && node->health == Health::kOnline && node->linked)
+    if (node->primary && node->health == Health::kOnline && node->linked && !IsGuest(*node))
       ++replicas[*node->primary];
+    if (!node->primary && IsGuest(*node)) --replicas[node->id];
   }
   const std::vector<const NodeView*>& owners = view.slot_owners();
   return *std::min_element(owners.begin(), owners.end(), [&](auto* a, auto* b) {
@@ -123,7 +126,7 @@ Roll CallRoll(const std::vector<Endpoint>& list, const Endpoint& self, const Clu
 }
 
 size_t CountNodes(const ClusterView& view, const ShardId& shard) {
-  const auto in_shard = [&](const auto& node) { return node->shard == shard; };
+  const auto in_shard = [&](const auto& node) { return node->shard == shard && !IsGuest(*node); };
   return static_cast<size_t>(std::count_if(view.nodes().begin(), view.nodes().end(), in_shard));
 }
 

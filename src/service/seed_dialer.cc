@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "clusterkit/describe.h"
+#include "model/guest.h"
 #include "service/seeding.h"
 
 namespace clusterkit {
@@ -29,7 +30,7 @@ std::vector<Endpoint> LostMembers(const ClusterView& view) {
   std::vector<Endpoint> lost;
   if (view.record() == nullptr || !view.IsVoter(view.self().id)) return lost;
   for (const auto& node : view.nodes()) {
-    if (!node->linked && lost.size() < kMostLost) lost.push_back(node->bus);
+    if (!node->linked && !IsGuest(*node) && lost.size() < kMostLost) lost.push_back(node->bus);
   }
   return lost;
 }

@@ -14,6 +14,7 @@
 #include "absl/strings/str_split.h"
 #include "clusterkit/describe.h"
 #include "clusterkit/service/service.h"
+#include "model/guest.h"
 
 namespace clusterkit {
 namespace {
@@ -167,6 +168,7 @@ class Copies {
  public:
   explicit Copies(const ClusterView& view) : view_(view), copies_(view.slot_owners().size()) {
     for (const auto& node : view.nodes()) {
+      if (IsGuest(*node)) continue;  // A new node is to relieve it.
       if (const auto shard = IndexOf(node->id); shard && IsLiving(*node)) Add(*shard, *node);
     }
   }
@@ -213,6 +215,7 @@ std::optional<size_t> ChooseShard(const Seeding& seeding, const ClusterView& vie
   bool all_spoke = true;
   for (const auto& node : view.nodes()) {
     if (node->health != Health::kOnline || node->voting == Voting::kWitness) continue;
+    if (IsGuest(*node)) continue;
     ++holders;
     if (node.get() == &self) continue;
     all_spoke = all_spoke && node->linked && node->safe_writes;

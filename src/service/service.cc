@@ -13,8 +13,10 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "service/guest_keeper.h"
 #include "service/hosted_shards.h"
 #include "service/joining.h"
+#include "service/node_control.h"
 #include "service/reporting.h"
 #include "service/seed_joining.h"
 #include "service/service_host.h"
@@ -24,7 +26,7 @@
 namespace clusterkit {
 
 // Finds the node's place in a cluster, and hands all else to its one shard or to its many.
-class Service::Impl final : private ShardControl {
+class Service::Impl final : private NodeControl {
  public:
   Impl(const ServiceOptions& options, StateMachine* machine, Ports ports)
       : host_(options, std::move(ports)) {
@@ -42,10 +44,14 @@ class Service::Impl final : private ShardControl {
   void OnEvent(const Event& event);
   void Submit(Request request) {
     if (request.pieces == nullptr) meter_.Count(request.write, request.done);  // Not for backups.
+    if (one_ && keeper_ && keeper_->Take(request)) return;
     one_ ? one_->Submit(std::move(request)) : many_->Submit(std::move(request));
   }
   template <typename Call>
   std::invoke_result_t<Call, MoveCommands&> Move(Call call) {
+    if (guest() != nullptr && guest()->status().leads) {
+      return EitherMove(one_->Move(call), guest()->Move(call));
+    }
     if (one_) return one_->Move(call);
     return absl::FailedPreconditionError(
         "a service with many shards moves whole shards, by itself");
@@ -59,24 +65,11 @@ class Service::Impl final : private ShardControl {
   void TakeOneShard();
 
   // The node is the control of its one shard.
-  std::shared_ptr<const ClusterView> view() const override { return node_->view(); }
   void ReportReplication(const ReplicationStatus& status) override {
     node_->ReportReplication(seeded_ ? seeded_->StandIn().value_or(status) : status);
   }
-  void ReportHostAlive() override { node_->ReportHostAlive(); }
-  void ReportDataPresent(bool present) override { node_->ReportDataPresent(present); }
-  void StepDown(const std::optional<std::vector<NodeId>>& successors) override {
-    successors ? node_->StepDown(*successors) : node_->CancelStepDown();
-  }
-  CoreStatus Status() const override { return node_->Status(); }
-  void BeginExport(const SlotSet& slots, const NodeId& to) override {
-    node_->BeginExport(slots, to).IgnoreError();
-  }
-  void EndMigration(const SlotSet& slots) override { node_->EndMigration(slots).IgnoreError(); }
-  void FinishImport(const SlotSet& slots) override { node_->FinishImport(slots).IgnoreError(); }
-  void CompleteImport(const SlotSet& slots) override { node_->CompleteImport(slots).IgnoreError(); }
+  ShardService* guest() const { return keeper_ ? keeper_->service() : nullptr; }
 
-  Node* node_ = nullptr;
   ServiceHost host_;
   RequestMeter meter_{host_};
   StateMachines* machines_ = nullptr;
@@ -86,6 +79,7 @@ class Service::Impl final : private ShardControl {
   std::optional<HostedShards> many_;
   std::optional<Joining> joining_;
   std::optional<SeedJoining> seeded_;
+  std::optional<GuestKeeper> keeper_;  // From Join() on. It acts only with one shard.
   bool left_ = false;  // This node has stopped, or has left the cluster.
 };
 
@@ -112,7 +106,9 @@ void Service::Impl::Join(Founding founding) {
     return host_.Say(absl::InvalidArgumentError(
         "a service with many shards finds its cluster by seeds, and not by founders"));
   }
-  if (!seeded_) joining_.emplace(host_, std::move(founding));
+  if (seeded_) return;
+  if (!keeper_) keeper_.emplace(host_, founding.copies);
+  joining_.emplace(host_, std::move(founding));
 }
 
 absl::Status Service::Impl::Join(Seeds seeds) {
@@ -126,6 +122,7 @@ absl::Status Service::Impl::Join(Seeds seeds) {
     seeded_.reset();
     return started;
   }
+  keeper_.emplace(host_, seeds.copies);
   one_ ? one_->Report() : many_->Offer(seeds.copies);
   return absl::OkStatus();
 }
@@ -150,6 +147,7 @@ void Service::Impl::Tick() {
   if (joining_ && !left_) joining_->Tick();
   if (seeded_ && !left_) seeded_->Tick(!one_ || one_->has_data());
   one_ ? one_->Tick() : many_->Tick();
+  if (one_ && keeper_ && !left_) keeper_->Tick();
 }
 
 void Service::Impl::OnEvent(const Event& event) {
@@ -165,12 +163,14 @@ void Service::Impl::OnEvent(const Event& event) {
   // The host may end its loop now, so the answers cannot wait for the next batch.
   constexpr char kWhy[] = "this node has stopped";
   one_ ? one_->FailRequests(kWhy) : many_->FailRequests(kWhy);
+  if (guest() != nullptr) guest()->FailRequests(kWhy);
 }
 
 Service::Status Service::Impl::status() const {
   Service::Status status = one_ ? one_->status() : many_->status();
   const bool placed = (!joining_ || joining_->placed()) && (!seeded_ || seeded_->placed());
   status.health.Update(opened_);
+  if (keeper_) keeper_->AddTo(status);
   status.ready = status.ready && !left_ && placed && opened_.ok();
   return status;
 }
@@ -179,6 +179,7 @@ ServiceReport Service::Impl::Report() const {
   ServiceReport report = meter_.Report();
   if (host_.started())
     one_ ? AddShardsOfNodes(*node_, one_->status(), report) : many_->AddTo(report);
+  if (keeper_) keeper_->AddTo(report);
   return report;
 }
 

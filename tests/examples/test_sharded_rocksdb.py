@@ -79,6 +79,54 @@ class OnOneMachine(StoreTest):
             self.assertRegex(ask(self.nodes[0], line, 30), f"^REFUSED .*{why}")
 
 
+class WithFourFounders(StoreTest):
+    """Two shards of two copies, so a shard that loses a node needs a guest."""
+
+    def guests(self) -> List[str]:
+        return sorted(path.name for path in self.directory.glob("guest-*"))
+
+    def write_all(self, value: str) -> None:
+        for key in KEYS:
+            self.expect(f"SET {key} {value}", "OK")
+
+    def read_all(self, value: str) -> None:
+        for key in KEYS:
+            self.expect(f"GET {key}", f"VALUE {value}")
+
+    def test_guests_keep_a_shard_until_its_nodes_are_back(self) -> None:
+        self.form([("127.0.0.1", port) for port in free_ports(4)])
+        self.write_all("first")
+        # The first founder leads the shard that the last one follows.
+        lost, left = [self.nodes[0], self.nodes[3]], self.nodes[1:3]
+        for node in lost:
+            self.wait_for_voters()
+            self.programs.pop(node).kill()
+            self.write_all(f"without {node[1]}")
+        self.assertEqual({self.owner(key) for key in KEYS} - set(left), set())
+
+        for node in left:
+            self.programs[node].kill()
+        for node in left:
+            self.start_node(node)
+        self.read_all(f"without {lost[1][1]}")
+        self.write_all("last")
+        self.assertLessEqual({f"guest-{port}.conf" for _, port in left}, set(self.guests()))
+
+        for node in lost:
+            self.start_node(node)
+        wait_until(lambda: not self.guests(), 120, "the guests have left")
+        self.read_all("last")
+
+    def wait_for_voters(self) -> None:
+        """Until three nodes that run are the voters, so that one more may die."""
+        def own_id(node: Address) -> str:
+            lines = (self.directory / f"nodes-{node[1]}.conf").read_text().splitlines()
+            return next(line.split()[0] for line in lines if "myself" in line)
+        running = "|".join(map(own_id, self.programs))
+        for program in self.programs.values():
+            program.wait_for(f"^the voters are ({running}), ({running}), ({running})$", 90)
+
+
 class OnSixMachines(StoreTest):
     """Three shards that speak TLS. Each node has a network of its own, and a client in it."""
 

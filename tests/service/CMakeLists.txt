@@ -27,3 +27,7 @@ endif()
 clusterkit_test(many_shards_test LABEL sim
   SOURCES hosting_nodes.cc many_shards_campaign_test.cc many_shards_test.cc shared_links_test.cc
   LINK clusterkit::sim)
+
+clusterkit_test(guests_test LABEL sim
+  SOURCES founded_nodes.cc guest_plan_test.cc guests_test.cc shared_listener_test.cc
+  LINK clusterkit::sim clusterkit::wire)

@@ -31,6 +31,8 @@
 
 namespace clusterkit {
 
+class GuestPorts;
+
 enum class Safety : uint8_t {
   // Answered when no failover can take back the write, or what was read. Takes a round trip to the
   // other copies.
@@ -93,7 +95,8 @@ struct PlacementOptions {
   // This node's share of data and primaries, beside that of others. 1 to 10,000.
   int weight = 100;
   // The copies of a node that is away for so long are made anew elsewhere. Longer than zero, and in
-  // effect at least Options::node_timeout. The controller goes by its own value.
+  // effect at least Options::node_timeout. The controller goes by its own value. With one shard in
+  // each process this is the only option that applies, and the process of a guest goes by its own.
   absl::Duration replace_after = absl::Minutes(5);
   // At most four copies are filled at a time, and each snapshot that this node sends gets a quarter
   // of this. 0: no limit.
@@ -138,6 +141,8 @@ class Service : public Observer {
   // In the metadata of a node: the port at which other copies reach it, or 0 while it has none.
   // Without it they use the client endpoint.
   static constexpr char kCopiesPort[] = "copies-port";
+  // In the metadata of a guest: the id of the node whose process runs it. See docs/placement.md.
+  static constexpr char kGuestOf[] = "guest-of";
   // In the metadata of a founder: its place in the list that Join() was given, as "index/count".
   static constexpr char kFounder[] = "founder";
   // In the metadata of a node with seeds, until it has its place: what it tells other such nodes.
@@ -158,6 +163,8 @@ class Service : public Observer {
         run_aside = {};
     // For StateMachine::Change::time. It may jump. Null: the time of records stands still.
     std::function<absl::Time()> wall_clock = {};
+    // A Server sets this, so that its process can run a guest. Other hosts leave it null.
+    GuestPorts* guest = nullptr;
   };
 
   // Where a node looks for its cluster, and with whom it founds one if there is none.

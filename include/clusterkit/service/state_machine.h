@@ -130,6 +130,7 @@ class StateMachines {
 
   // The state machine with what is stored of this shard, or an empty one. After an error the node
   // gives up its part in the cluster. A Server without seeds has one shard, and asks for a zero id.
+  // While it also holds a copy of another shard, as a guest, it asks for an id with all bits set.
   virtual absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& shard) = 0;
   // The shards of which earlier processes have left data. An error keeps the service from starting.
   virtual absl::StatusOr<std::vector<ShardId>> Stored() { return std::vector<ShardId>(); }
