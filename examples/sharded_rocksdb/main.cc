@@ -41,6 +41,7 @@ int main(int argc, char** argv) {
   }
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
   options->on_event = [](const ck::Event& event) { std::cout << ck::Describe(event) << std::endl; };
+  options->fold_moves = true;
   options->on_record_event = [](const auto& event) { std::cout << event.text << std::endl; };
   absl::StatusOr<std::unique_ptr<ck::tls::Channels>> tls = nullptr;
   if (const char* pem = std::getenv("CLUSTER_PEM")) tls = ck::tls::Channels::Load({pem, pem, pem});

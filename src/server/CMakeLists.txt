@@ -4,6 +4,7 @@ clusterkit_library(server
     backup_source.cc
     command_line.cc
     disk_threads.cc
+    event_folder.cc
     founders.cc
     framed_clients.cc
     framed_connections.cc

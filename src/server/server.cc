@@ -18,6 +18,7 @@
 #include "clusterkit/uv/uv.h"
 #include "clusterkit/wire/protobuf_codec.h"
 #include "server/disk_threads.h"
+#include "server/event_folder.h"
 #include "server/founders.h"
 #include "server/framed_clients.h"
 #include "server/guest_room.h"
@@ -157,6 +158,7 @@ class Server::Impl : public Observer {
 
   int Run() {
     uv_run(&uv_, UV_RUN_DEFAULT);
+    folder_.Flush();
     return halted_ || failed_at_ ? 1 : 0;
   }
 
@@ -173,7 +175,7 @@ class Server::Impl : public Observer {
   }
 
   void OnEvent(const Event& event, Instant now) override {
-    if (options_.on_event) options_.on_event(event);
+    Log(event);
     service_.OnEvent(event, now);
     halted_ = halted_ || std::holds_alternative<Halted>(event);
     // After HandOver, and after a Leave that was refused, the node is a member as before.
@@ -269,15 +271,21 @@ class Server::Impl : public Observer {
     State* state_;  // Deletes itself when libuv is done with it.
   };
 
+  void Log(const Event& event) {
+    if (!options_.on_event) return;
+    options_.fold_moves ? folder_.Add(event, loop_.Now()) : options_.on_event(event);
+  }
+
   // A node whose state machine has failed is of no more use. A supervisor may start it anew.
   void Tick() {
     service_.Tick();
     clients_.Tick();
+    folder_.Tick(loop_.Now());
     const absl::Status health = service_.status().health;
     if (health.ok()) return;
     if (!failed_at_) {
       failed_at_ = loop_.Now();
-      if (options_.on_event) options_.on_event(Halted{health});
+      Log(Halted{health});
     }
     const bool replaced = node_->view()->self().slot_count == 0;
     if (replaced || loop_.Now() - *failed_at_ >= kLastWait) uv_stop(&uv_);
@@ -286,6 +294,7 @@ class Server::Impl : public Observer {
   const std::unique_ptr<StateMachine> owned_;
   const int sync_threads_;
   ServerOptions options_;
+  EventFolder folder_{options_.on_event};
   UvLoop uv_;
   uv::Loop loop_;
   uv::Transport bus_, copies_;

@@ -15,7 +15,7 @@ clusterkit_test(time_and_restore_test LABEL sim
 
 # With sockets, on ports that are free.
 clusterkit_test(server_test LABEL contract
-  SOURCES server_test.cc
+  SOURCES event_folder_test.cc server_test.cc
   LINK clusterkit::server)
 
 if(TARGET clusterkit::rocksdb)

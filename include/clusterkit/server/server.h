@@ -119,6 +119,9 @@ struct ServerOptions {
   uint32_t max_client_rate = 0;
   // False: SIGTERM and SIGINT are left to the program, which calls Server::Stop().
   bool handle_signals = true;
+  // Whether `on_event` hears the batches of a slot move merged: the first at once, and the others
+  // up to 10 s late, but before any other event. So a move takes a few lines of a log.
+  bool fold_moves = false;
 };
 
 // Everything lives on one thread: that which calls Start() and Run().
