@@ -19,7 +19,7 @@ namespace clusterkit {
 // or epochs are merged, and passed on before any other event, or when their time is up.
 class EventFolder {
  public:
-  static constexpr absl::Duration kQuiet = absl::Seconds(1);     // Ends all series.
+  static constexpr absl::Duration kQuiet = absl::Seconds(3);     // Ends all series.
   static constexpr absl::Duration kLongest = absl::Seconds(10);  // That an event is held.
   static constexpr size_t kMaxSeries = 64;
 
