@@ -75,6 +75,7 @@ void SayShards(const Overview& overview, const ops::Roster& roster) {
       lag = std::max(lag, copy.lag());
       std::string& name = copy.node() == shard.primary() ? primary : replicas.emplace_back();
       name = roster.NameOf(copy.node());
+      if (copy.guest()) name += "(guest)";
       if (roster.Lives(copy)) continue;
       absl::StrAppend(&name, "(", roster.IsOnline(copy.node()) ? ops::Word(copy.state()) : "away",
                       ")");

@@ -305,7 +305,13 @@ absl::Status CheckHandOver(const Overview& overview, const std::string& node) {
     return !own.yields() && !own.leaving();
   };
   for (const Overview::Shard& shard : overview.shards()) {
-    if (shard.primary() != node || std::ranges::any_of(shard.copies(), may_succeed)) continue;
+    if (shard.primary() != node) continue;
+    const auto own = std::ranges::find(shard.copies(), node, &Overview::Copy::node);
+    if (own != shard.copies().end() && own->guest()) {
+      return Refusal("a guest of the node leads shard ", ShortId(shard.id()),
+                     ", and hands over only when the node is stopped or removed");
+    }
+    if (std::ranges::any_of(shard.copies(), may_succeed)) continue;
     return Refusal("shard ", ShortId(shard.id()),
                    " has no other in-sync copy on a node that takes ", "primaries: see ",
                    CommandLine(overview, "status"));

@@ -44,6 +44,7 @@ Json ShardJson(const Overview::Shard& shard, const Roster& roster) {
   for (const Overview::Copy& copy : shard.copies()) {
     copies.push_back({{"node", Printable(copy.node())},
                       {"state", Word(copy.state())},
+                      {"guest", copy.guest()},
                       {"lag", IfKnown(copy.follows() && copy.slots_to_copy() == 0, copy.lag())}});
   }
   return {{"id", Printable(shard.id())},

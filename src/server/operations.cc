@@ -1,11 +1,13 @@
 #include "server/operations.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 #include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "model/guest.h"
 #include "ops/assessment.h"
 
 namespace clusterkit {
@@ -136,7 +138,12 @@ absl::Status Operations::Forget(const std::string& id) {
     return absl::UnavailableError("the node is online: tell it to leave instead");
   }
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckRemoval(overview, id));
+  const std::shared_ptr<const ClusterView> view = node_.view();
   CLUSTERKIT_RETURN_IF_ERROR(node_.Forget(node));
+  // A guest that stays shows as a node of its own, and can be removed as one.
+  for (const auto& other : view->nodes()) {
+    if (HostOfGuest(other->details) == node) node_.Forget(other->id).IgnoreError();
+  }
   Tell(absl::StrCat("has removed node ", node.ToHex()));
   return absl::OkStatus();
 }

@@ -5,6 +5,8 @@
 #include <tuple>
 #include <vector>
 
+#include "model/guest.h"
+
 namespace clusterkit {
 namespace {
 
@@ -12,6 +14,12 @@ using ops::Overview;
 
 uint64_t WholeMs(absl::Duration span) {
   return static_cast<uint64_t>(std::max<int64_t>(absl::ToInt64Milliseconds(span), 0));
+}
+
+// Operators deal with processes, so a guest stands for its host, as long as that is a member.
+NodeId HolderOf(const NodeId& id, const ClusterView& view) {
+  const NodeView* node = view.Find(id);
+  return node != nullptr && view.Find(ProcessOf(*node)) != nullptr ? ProcessOf(*node) : id;
 }
 
 void PutNode(const NodeStatus& status, const ClusterView& view, Overview::Node& node) {
@@ -33,7 +41,6 @@ void PutNode(const NodeStatus& status, const ClusterView& view, Overview::Node& 
 void PutCopy(const placement::Copy& placed, const ServiceReport::Shard& shard,
              Overview::Copy& copy) {
   using State = placement::Copy::State;
-  copy.set_node(placed.node.ToHex());
   if (placed.state == State::kBehind) copy.set_state(Overview::Copy::BEHIND);
   if (placed.state == State::kFilling) copy.set_state(Overview::Copy::FILLING);
   const auto replica =
@@ -50,12 +57,33 @@ void PutCopy(const placement::Copy& placed, const ServiceReport::Shard& shard,
   copy.set_slots_to_copy(std::max(left, 1U));
 }
 
-void PutShard(const ServiceReport::Shard& report, Overview::Shard& shard) {
+void PutCopies(const ServiceReport::Shard& report, const ClusterView& view,
+               Overview::Shard& shard) {
+  for (const placement::Copy& placed : report.placed.copies) {
+    const NodeId holder = HolderOf(placed.node, view);
+    Overview::Copy copy;
+    PutCopy(placed, report, copy);
+    copy.set_node(holder.ToHex());
+    copy.set_guest(holder != placed.node);
+    if (copy.guest() && view.Find(placed.node)->health != Health::kOnline)
+      copy.set_state(Overview::Copy::BEHIND);
+    // A guest and its host fail together, and count as one copy.
+    const auto twin =
+        std::ranges::find(*shard.mutable_copies(), copy.node(), &Overview::Copy::node);
+    if (twin == shard.mutable_copies()->end()) {
+      *shard.add_copies() = std::move(copy);
+    } else if (twin->state() != Overview::Copy::IN_SYNC) {
+      *twin = std::move(copy);
+    }
+  }
+}
+
+void PutShard(const ServiceReport::Shard& report, const ClusterView& view, Overview::Shard& shard) {
   const placement::Shard& placed = report.placed;
   shard.set_id(placed.id.ToHex());
   ops::PutSlots(placed.slots, *shard.mutable_slots());
-  shard.set_primary(placed.primary.ToHex());
-  for (const placement::Copy& copy : placed.copies) PutCopy(copy, report, *shard.add_copies());
+  shard.set_primary(HolderOf(placed.primary, view).ToHex());
+  PutCopies(report, view, shard);
   shard.set_bytes(placed.bytes);
   shard.set_tainted(report.tainted);
   if (placed.outgoing) shard.set_outgoing(placed.outgoing->ToHex());
@@ -133,7 +161,7 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
   overview.set_min_copies(static_cast<uint32_t>(node.options().min_copies));
   int voters_online = 0;
   for (const NodeStatus& known : node.Status().nodes) {
-    if (known.handshake) continue;
+    if (known.handshake || HolderOf(known.view.id, *view) != known.view.id) continue;
     Overview::Node& entry = *overview.add_nodes();
     PutNode(known, *view, entry);
     voters_online += entry.voter() && ops::IsOnline(entry) ? 1 : 0;
@@ -142,14 +170,15 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
     PutOwn(status, report, own);
     own.set_ready(status.ready && !IsBehind(report, known.view.id));
     own.set_weight(static_cast<uint32_t>(options.service.placement.weight));
-    own.set_leaving(departure.leaving);
+    own.set_leaving(departure.leaving || report.leaving);
     own.set_departure_error(departure.error);
     if (view->record() != nullptr) own.set_record_version(view->record()->version);
   }
   overview.set_spare_voters(voters_online - view->Quorum());
   if (view->record() != nullptr) PutRecord(*view->record(), overview);
   if (report.many_shards) PutPolicy(report.policy, overview);
-  for (const ServiceReport::Shard& shard : report.shards) PutShard(shard, *overview.add_shards());
+  for (const ServiceReport::Shard& shard : report.shards)
+    PutShard(shard, *view, *overview.add_shards());
   if (overview.has_record() && !status.ready) {
     const absl::StatusOr<RecoveryPlan> plan = node.PlanRecovery();
     overview.mutable_record()->set_needs_recovery(plan.ok() && !plan->empty());

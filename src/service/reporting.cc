@@ -96,4 +96,10 @@ void AddShardsOfNodes(const Node& node, const Service::Status& own, ServiceRepor
   }
 }
 
+bool IsLeaving(const ClusterView& view) {
+  const record::Hosting* hosting =
+      view.record() != nullptr ? view.record()->hosting.get() : nullptr;
+  return hosting != nullptr && hosting->departure == Departure::kLeave;
+}
+
 }  // namespace clusterkit

@@ -26,6 +26,7 @@ class RequestMeter {
 void AddLead(const Service::Status& own, ServiceReport::Shard& shard);
 // Adds the shards of a cluster with one in each process. `own` is that of the copy at `node`.
 void AddShardsOfNodes(const Node& node, const Service::Status& own, ServiceReport& report);
+bool IsLeaving(const ClusterView& view);
 
 }  // namespace clusterkit
 

@@ -177,9 +177,10 @@ Service::Status Service::Impl::status() const {
 
 ServiceReport Service::Impl::Report() const {
   ServiceReport report = meter_.Report();
-  if (host_.started())
-    one_ ? AddShardsOfNodes(*node_, one_->status(), report) : many_->AddTo(report);
+  if (!host_.started()) return report;
+  one_ ? AddShardsOfNodes(*node_, one_->status(), report) : many_->AddTo(report);
   if (keeper_) keeper_->AddTo(report);
+  report.leaving = IsLeaving(*view());
   return report;
 }
 

@@ -142,6 +142,22 @@ class OneShardEach(OperatedTest):
         self.expect(1, "min_copies", ports[1], "remove", ports[2])
         self.assert_data_is_kept()
 
+    def test_a_guest_counts_as_a_copy_at_its_host(self):
+        ports = free_ports(4)
+        for port in ports:
+            self.start_node(port, *ports)
+        self.wait_ok(ports[0], 4)
+        self.fill()
+        self.programs[ports[3]].kill()
+        status = self.wait_status(ports[0], lambda status: status["survives"] == 0 and any(
+            copy["guest"] and copy["state"] == "in-sync"
+            for shard in status["shards"] for copy in shard["copies"]), "a guest is in sync")
+        self.assertEqual(sorted(node["copies"] for node in status["nodes"]), [1, 1, 1, 2])
+        self.expect(0, "is removed", ports[0], "remove", ports[3])
+        self.wait_ok(ports[0], 3)
+        self.expect(0, "(guest)", ports[0], "status")
+        self.assert_data_is_kept()
+
     def test_with_a_record(self):
         self.go_through_the_commands()
 

@@ -19,7 +19,8 @@ struct ServiceReport {
     Histogram latency;  // From the call to its answer, of those that were done.
   };
   struct Shard {
-    // With one shard in each process it has no bytes, and a copy that is not in sync is behind.
+    // With one shard in each process it has no bytes, and a copy that is not in sync is behind. A
+    // copy may then be that of a guest: see Service::kGuestOf.
     placement::Shard placed;
     bool tainted = false;  // See CopySet::tainted.
 
@@ -32,6 +33,7 @@ struct ServiceReport {
 
   Requests reads, writes;
   std::vector<Shard> shards;  // Of the whole cluster. Ascending by id.
+  bool leaving = false;       // Node::Leave is under way, in a cluster with a record.
   bool many_shards = false;   // In each process. Otherwise the two fields below mean nothing.
   // What placement would go by if this node were the controller. `paused` is this node's wish.
   placement::Policy policy;
