@@ -146,6 +146,26 @@ TEST_CASE("a node that yields leads nothing while another can, and gets its shar
   CHECK(fleet.CheckHistories() == absl::OkStatus());
 }
 
+TEST_CASE("a node forgets a dead node that it has followed since the founding") {
+  Fleet fleet({});
+  REQUIRE(fleet.Settle() == kFine);
+  const std::vector<Name> names = fleet.cluster.names();
+  const auto primary_of = [&](const Name& name) {
+    return fleet.cluster.node(name).view()->self().primary;
+  };
+  const auto follower =
+      std::ranges::find_if(names, [&](const Name& name) { return primary_of(name).has_value(); });
+  REQUIRE(follower != names.end());
+  const NodeId dead = primary_of(*follower).value_or(NodeId());
+  fleet.cluster.Crash(fleet.cluster.NameOf(dead));
+  fleet.cluster.Advance(Seconds(3));
+  Node& node = fleet.cluster.node(*follower);
+  CHECK(node.Forget(dead) == absl::OkStatus());
+  CHECK(fleet.Within(Seconds(10), [&] { return node.view()->Find(dead) == nullptr; }));
+  CHECK(fleet.Serves());
+  CHECK(fleet.CheckHistories() == absl::OkStatus());
+}
+
 TEST_CASE("a node can leave while another yields") {
   Fleet fleet({.founders = 4, .zones = 4, .placement = {.shards = 8}});
   REQUIRE(fleet.Settle() == kFine);

@@ -50,7 +50,8 @@ absl::Status RecordDecider::Execute(const Command& command) {
 
 absl::Status RecordDecider::Forget(const NodeId& node) {
   if (node == table_.self_id()) return absl::InvalidArgumentError("cannot forget myself");
-  if (self().primary == node) {
+  // A host of replicas follows a primary only as a remnant of the founding, and has no data of it.
+  if (self().primary == node && keeper_.content().hosted.empty()) {
     return absl::FailedPreconditionError(absl::StrCat("node ", node.ToHex(), " is our primary"));
   }
   if (keeper_.content().Find(node) != nullptr) {
