@@ -249,12 +249,13 @@ class Listening final : public Endpoint {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Endpoint>> Endpoint::Start(const std::string& address, int port,
-                                                          std::string our_name, Site site) {
+                                                          const std::string& our_name,
+                                                          const Site& site) {
   // cpp-httplib ignores SIGPIPE for the whole process. The host keeps its handler, because
   // BoundedStream raises no signal.
   struct sigaction before = {};
   sigaction(SIGPIPE, nullptr, &before);
-  auto endpoint = std::make_unique<Listening>(std::move(our_name), std::move(site));
+  auto endpoint = std::make_unique<Listening>(our_name, site);
   sigaction(SIGPIPE, &before, nullptr);
   if (!endpoint->Listen(address, port)) {
     return absl::UnavailableError(

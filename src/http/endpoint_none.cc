@@ -11,8 +11,8 @@ constexpr char kWithoutHttp[] =
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<Endpoint>> Endpoint::Start(const std::string&, int, std::string,
-                                                          Site) {
+absl::StatusOr<std::unique_ptr<Endpoint>> Endpoint::Start(const std::string&, int,
+                                                          const std::string&, const Site&) {
   return absl::UnimplementedError(kWithoutHttp);
 }
 

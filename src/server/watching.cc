@@ -44,9 +44,9 @@ class HttpWatching final : public Watching {
     site.metrics = [this] { return MetricsText(); };
     site.health = [this] { return Probe(/*readiness=*/false); };
     site.readiness = [this] { return Probe(/*readiness=*/true); };
-    CLUSTERKIT_ASSIGN_OR_RETURN(
-        endpoint_, http::Endpoint::Start(options.listen_host.value_or(options.host),
-                                         options.http_port, options.host, std::move(site)));
+    CLUSTERKIT_ASSIGN_OR_RETURN(endpoint_,
+                                http::Endpoint::Start(options.listen_host.value_or(options.host),
+                                                      options.http_port, options.host, site));
     return absl::OkStatus();
   }
 

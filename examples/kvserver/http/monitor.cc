@@ -66,7 +66,7 @@ absl::Status Monitor::Listen(const Config& config) {
   if (cluster_ != nullptr) site.events = &cluster_->events();
   auto endpoint =
       clusterkit::http::Endpoint::Start(config.metrics_bind, static_cast<int>(config.metrics_port),
-                                        config.cluster_announce_hostname, std::move(site));
+                                        config.cluster_announce_hostname, site);
   if (absl::IsUnimplemented(endpoint.status())) {
     return absl::UnimplementedError("metrics-port cannot be used: " +
                                     std::string(endpoint.status().message()));

@@ -60,7 +60,8 @@ class Endpoint {
   // `our_name`: by which browsers may ask, besides addresses and localhost; may be empty.
   // Unimplemented: built without HTTP. Unavailable: the address cannot be listened on.
   static absl::StatusOr<std::unique_ptr<Endpoint>> Start(const std::string& address, int port,
-                                                         std::string our_name, Site site);
+                                                         const std::string& our_name,
+                                                         const Site& site);
   virtual ~Endpoint() = default;  // Waits for the requests under way.
 };
 
