@@ -132,7 +132,8 @@ GuestPlan::Decision GuestPlan::Advance(const ClusterView& view, const GuestPolic
   std::set<NodeId> chosen;
   for (const auto& [writable, shard, from] : due) {
     std::vector<NodeId> hosts = RankHosts(view, shard);
-    std::ranges::stable_partition(hosts, [&](const NodeId& id) { return !chosen.contains(id); });
+    std::stable_partition(hosts.begin(), hosts.end(),
+                          [&](const NodeId& id) { return !chosen.contains(id); });
     if (!hosts.empty()) chosen.insert(hosts.front());
     const auto own = std::ranges::find(hosts, view.self().id);
     const int64_t turn = (own - hosts.begin()) + (newcomer ? 1 : 0);
