@@ -208,8 +208,9 @@ class Founders::Process final : public Observer, private GuestPorts {
   Service service_;
 };
 
+// With the seed of the cluster, guests would draw the ids of ordinary nodes.
 Founders::Founders(const Setup& setup)
-    : rng(setup.seed), setup_(setup), cluster(setup.seed, FounderOptions(setup.allow_record)) {
+    : rng(~setup.seed), setup_(setup), cluster(setup.seed, FounderOptions(setup.allow_record)) {
   cluster.SetHostFactory([this](const Name& name, sim::Cluster& /*cluster*/) {
     return std::make_unique<Process>(*this, name);
   });
