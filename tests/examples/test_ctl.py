@@ -88,7 +88,7 @@ class ManyShards(OperatedTest):
         self.assert_data_is_kept()
 
     def test_a_dead_node_is_forgotten_by_the_command_that_status_names(self):
-        first, second, third = self.found(3, "--shards=3")
+        first, second, third = self.found(3, "--shards=6")
         self.fill()
         self.expect(0, "nothing is to be recovered", first, "recover")
         self.programs[third].kill()
@@ -104,7 +104,7 @@ class ManyShards(OperatedTest):
         self.assert_data_is_kept()
 
     def test_a_recovery_says_what_is_lost_and_asks(self):
-        first, second, third = self.found(3, "--shards=3")
+        first, second, third = self.found(3, "--shards=6")
         self.fill()
         self.programs[second].kill()
         self.programs[third].process.send_signal(signal.SIGSTOP)
