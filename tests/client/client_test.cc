@@ -132,7 +132,9 @@ TEST_CASE("A callback may make further calls, but not wait for one") {
   std::promise<std::pair<absl::Status, Client::Result>> heard;
   const auto first = [&](const Client::Result&) {
     const absl::Status blocked = client->Read("a", "").status();
-    const auto second = [&, blocked](Client::Result read) { heard.set_value({blocked, read}); };
+    const auto second = [&, blocked](const Client::Result& read) {
+      heard.set_value({blocked, read});
+    };
     client->ReadAsync("a", "", second).IgnoreError();
   };
   REQUIRE(client->WriteAsync("a", "x", first).ok());
