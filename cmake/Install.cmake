@@ -3,9 +3,9 @@
 
 option(CLUSTERKIT_INSTALL "Generate the install target" ${PROJECT_IS_TOP_LEVEL})
 
-# Everything a node on a real machine needs; the simulator and RocksDB are asked for by name.
+# Everything a node on a real machine needs. The other three are asked for by name.
 set(CLUSTERKIT_UMBRELLA ${CLUSTERKIT_COMPONENTS})
-list(REMOVE_ITEM CLUSTERKIT_UMBRELLA sim rocksdb)
+list(REMOVE_ITEM CLUSTERKIT_UMBRELLA sim rocksdb client)
 add_library(clusterkit INTERFACE)
 add_library(clusterkit::clusterkit ALIAS clusterkit)
 foreach(component IN LISTS CLUSTERKIT_UMBRELLA)
@@ -29,8 +29,8 @@ set(generated_dir ${PROJECT_BINARY_DIR}/package)
 # Each library with its headers and package files is an install component of its own:
 # `cmake --install build --component core` makes an installation to build against. What a finished
 # program needs of shared libraries is also the component `runtime`, for packages.
-function(clusterkit_install_library component)
-  set(target clusterkit_${component})
+function(clusterkit_install_library name component)
+  set(target clusterkit_${name})
   get_target_property(headers ${target} CLUSTERKIT_HEADERS)
   foreach(header IN LISTS headers)
     get_filename_component(directory clusterkit/${header} DIRECTORY)
@@ -43,10 +43,10 @@ function(clusterkit_install_library component)
     SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
     # Shared libraries find each other wherever the installation is.
     INSTALL_RPATH "$ORIGIN")
-  install(TARGETS ${target} EXPORT clusterkit-${component}
+  install(TARGETS ${target} EXPORT clusterkit-${name}
     ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT ${component}
     LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT ${component})
-  install(EXPORT clusterkit-${component} NAMESPACE clusterkit:: DESTINATION ${package_dir}
+  install(EXPORT clusterkit-${name} NAMESPACE clusterkit:: DESTINATION ${package_dir}
     COMPONENT ${component})
   if(BUILD_SHARED_LIBS)
     install(TARGETS ${target} LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR}
@@ -113,10 +113,15 @@ set(about_server "clusterkit: such a service as a process")
 set(about_redis "clusterkit: watches clusters of Redis and Valkey")
 set(about_sim "clusterkit: many nodes in one process and virtual time")
 set(about_rocksdb "clusterkit: a state machine on RocksDB")
-foreach(component IN LISTS CLUSTERKIT_COMPONENTS)
-  clusterkit_install_library(${component})
-  clusterkit_pkgconfig(clusterkit-${component} ${component} "${about_${component}}"
-    -lclusterkit_${component} ${pc_${component}})
+foreach(name IN LISTS CLUSTERKIT_COMPONENTS)
+  set(component ${name})
+  # Scripts for release 0.1 install the server, and know nothing of the library that it needs now.
+  if(name STREQUAL "http" AND "server" IN_LIST CLUSTERKIT_COMPONENTS)
+    set(component server)
+  endif()
+  clusterkit_install_library(${name} ${component})
+  clusterkit_pkgconfig(clusterkit-${name} ${component} "${about_${name}}" -lclusterkit_${name}
+    ${pc_${name}})
 endforeach()
 if("client" IN_LIST CLUSTERKIT_COMPONENTS)
   # For clients in other languages.

@@ -27,8 +27,12 @@ if configure app "$work/missing" -DCMAKE_PREFIX_PATH="$prefix" >"$work/log" 2>&1
 fi
 grep -q 'is not installed; there are: core' "$work/log" || fail "no word of what is installed"
 
-for component in node wire file uv tls http service client server redis sim rocksdb \
-                 umbrella tools; do
+for component in node wire file uv tls service server redis sim umbrella; do
+  install_component "$build" "$prefix" "$component"
+done
+step "the components of release 0.1 suffice" configure app "$work/old" -DCMAKE_PREFIX_PATH="$prefix"
+step "also for pkg-config" pkg-config --exists --print-errors clusterkit clusterkit-server
+for component in client rocksdb tools; do
   install_component "$build" "$prefix" "$component"
 done
 step "install the whole" cmake --install "$build" --prefix "$work/whole"
