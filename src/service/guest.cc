@@ -77,7 +77,9 @@ Options Guest::OwnOptions() const {
   options.allow_replica_migration = false;
   options.replica_priority = kGuestPriority;
   auto& metadata = options.details.metadata;
-  std::erase_if(metadata, [](const auto& pair) { return pair.first != NodeDetails::kZone; });
+  std::erase_if(metadata, [](const auto& pair) {
+    return pair.first != NodeDetails::kZone && pair.first != Service::kInitialData;
+  });
   metadata[Service::kCopiesPort] = absl::StrCat(wiring_->copies_port);
   metadata[kGuestOfKey] = hosts->self().id.ToHex();
   if (DepartureIn(*hosts) == Departure::kLeave) metadata[kGuestLeavesKey] = "1";

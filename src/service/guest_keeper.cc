@@ -51,7 +51,8 @@ void GuestKeeper::Tick() {
   if (decision.unmended && view->nodes().size() > 1) Explain(*decision.unmended, policy);
   if (ports_ == nullptr) return;
   const auto here = [&](const auto& node) { return IsGuestHere(*node, *view); };
-  ports_->ExpectLinks(files_ != Files::kNone || std::ranges::any_of(view->nodes(), here));
+  listed_ = std::ranges::any_of(view->nodes(), here);
+  ports_->ExpectLinks(files_ != Files::kNone || listed_);
   if (guest_ != nullptr) {
     guest_->Tick(policy.copies);
     if (guest_->end()) Close();
@@ -60,8 +61,10 @@ void GuestKeeper::Tick() {
   if (files_ == Files::kObsolete) return Erase();
   // A guest could draw a host that has lost its state into a cluster that is no more. It does not
   // wait for the host's admission, which may need a word from each member.
-  if (record == nullptr || record->hosting == nullptr || record->hosting->departure) return;
-  if (files_ == Files::kNeeded || decision.host) Open(decision.host);
+  if (record == nullptr || record->hosting == nullptr) return;
+  const std::optional<Departure>& departure = record->hosting->departure;
+  if (departure == Departure::kStop) return;
+  if (files_ == Files::kNeeded || (decision.host && !departure)) Open(decision.host);
 }
 
 void GuestKeeper::Explain(int copies, const GuestPolicy& policy) {
@@ -146,7 +149,7 @@ void GuestKeeper::Erase() {
 }
 
 bool GuestKeeper::Take(Request& request) {
-  if (files_ == Files::kNone || request.slot.value >= kSlotCount) return false;
+  if ((files_ == Files::kNone && !listed_) || request.slot.value >= kSlotCount) return false;
   const std::shared_ptr<const ClusterView> view = host_.View();
   const NodeView* owner = view->OwnerOf(request.slot);
   if (owner == nullptr) return false;

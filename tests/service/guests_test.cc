@@ -206,8 +206,17 @@ TEST_CASE("a host leaves only when its guest has been replaced") {
   f.cluster.Advance(absl::Seconds(1));
   REQUIRE(f.Serves(kHealing));
   const Name host = f.Hosts().at(0);
-  const bool room = GENERATE(true, false);
+  const auto [room, guest_runs] =
+      GENERATE(std::pair(true, true), std::pair(false, true), std::pair(false, false));
   for (const Name& name : f.Running()) f.machine(name).volume.full = !room;
+  if (!guest_runs) {
+    f.cluster.Crash(host);
+    f.machine(host).has_room = f.machine(host).volume.full = false;
+    REQUIRE(f.cluster.Restart(host).ok());
+    f.cluster.Advance(absl::Seconds(3));
+    CHECK_FALSE(f.Depart(host, Departure::kLeave).ok());
+    return;
+  }
   CHECK(f.Depart(host, Departure::kLeave).ok() == room);
   if (room) f.cluster.Crash(host);
   CHECK(f.Serves(absl::Seconds(2)));

@@ -267,10 +267,16 @@ bool RecordDecider::HostedMayHandOver() const {
 void RecordDecider::AdvanceDeparture() {
   const Content& content = keeper_.content();
   const bool member = content.Find(table_.self_id()) != nullptr;
-  // A guest hands over or leaves while its process still runs.
+  // A guest hands over or leaves while its process still runs. One that does not run just now may
+  // have the last copy of its shard on this disk.
+  const auto has_copy = [&](const NodeId& guest) {
+    const Row* row = content.RowOf(guest);
+    return row != nullptr && !row->in_sync.open() && row->in_sync.AdmitsCopyAt(guest);
+  };
   const bool has_guest =
-      shard_.handover.goes() && std::ranges::any_of(View().nodes(), [this](const auto& node) {
-        return node->linked && HostOfGuest(node->details) == table_.self_id();
+      shard_.handover.goes() && std::ranges::any_of(View().nodes(), [&](const auto& node) {
+        return HostOfGuest(node->details) == table_.self_id() &&
+               (node->linked || (shard_.handover.leaving() && has_copy(node->id)));
       });
   const bool hosts =
       shard_.handover.leaving() && (has_guest || !content.HostedBy(table_.self_id()).empty());
