@@ -23,7 +23,7 @@ const Overview::Node& NewestNode(const Overview& overview) {
 absl::Status CheckVerdicts(const Overview& overview) {
   const ops::Roster roster(overview);
   for (const Overview::Node& node : overview.nodes()) {
-    if (ops::IsOnline(node) || !node.has_own()) continue;
+    if (ops::IsOnline(node) || (!node.has_own() && !node.refuses())) continue;
     return absl::FailedPreconditionError(
         absl::StrCat("node ", roster.NameOf(node.id()),
                      " counts as lost, but it runs, and a recovery could leave ",

@@ -147,8 +147,10 @@ absl::StatusOr<Overview> Session::Look() const {
       if (answer.ok()) {
         ops::Merge(answer->overview(), overview);
       } else {
-        overview.mutable_nodes(static_cast<int>(i))
-            ->set_unanswered(std::string(answer.status().message()));
+        Overview::Node& node = *overview.mutable_nodes(static_cast<int>(i));
+        node.set_unanswered(std::string(answer.status().message()));
+        node.set_refuses(absl::IsPermissionDenied(answer.status()) ||
+                         absl::IsResourceExhausted(answer.status()));
       }
     }
   };
@@ -186,9 +188,11 @@ absl::StatusOr<Overview::Node> FindNode(const Overview& overview, const std::str
     if (endpoint.host == "localhost") endpoint.host = "127.0.0.1";
     return endpoint;
   };
+  // The port of a node that has gone must not stand for another node whose id begins so.
+  const bool is_port = address.ok() && name.size() <= std::string_view("65535").size();
   std::vector<const Overview::Node*> found;
   for (const Overview::Node& node : overview.nodes()) {
-    const bool by_id = name.size() >= kShortestPrefix && node.id().starts_with(name);
+    const bool by_id = !is_port && name.size() >= kShortestPrefix && node.id().starts_with(name);
     if (by_id || (address.ok() && plain(*address) == plain(ops::AddressOf(node))))
       found.push_back(&node);
   }

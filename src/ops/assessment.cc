@@ -79,7 +79,7 @@ class Assessor {
     const int holders = static_cast<int>(std::ranges::count_if(
         overview_.nodes(), [](const Overview::Node& node) { return !node.witness(); }));
     const int wanted = static_cast<int>(std::min<size_t>(overview_.copies(), kMaxCopies));
-    std::vector<std::string> lost, weak, unled, lacking, few, tainted;
+    std::vector<std::string> lost, weak, unled, lacking, few, tainted, restoring;
     SlotSet owned;
     for (const Overview::Shard& shard : overview_.shards()) {
       if (shard.slots().empty()) continue;  // No client depends on it yet.
@@ -98,11 +98,17 @@ class Assessor {
       } else if (living < wanted) {
         few.push_back(shard.id());
       }
+      if (shard.restoring()) restoring.push_back(shard.id());
       if (shard.tainted()) tainted.push_back(shard.id());
     }
     if (owned.Count() < kSlotCount) {
       Add(State::kDown, absl::StrCat(kSlotCount - owned.Count(), " slots have no shard"),
           "wait for the founding; if their shard is gone for good", "recover");
+    }
+    if (!restoring.empty()) {
+      Add(State::kDown, absl::StrCat("the restore of ", ShardsText(restoring), " has not ended"),
+          "wait; if a primary's log says that it lacks the backup, start it with the same "
+          "--restore");
     }
     if (!lost.empty()) {
       Add(State::kDown, absl::StrCat("no copy of ", ShardsText(lost), " is online and in sync"),
@@ -290,6 +296,15 @@ absl::Status CheckRemoval(const Overview& overview, const std::string& node) {
     if (needed && shard.primary() == node) {
       return absl::UnavailableError(absl::StrCat("the node is still the primary of shard ",
                                                  ShortId(shard.id()), ": wait for the failover"));
+    }
+    // Copies that have restarted empty stay in the set of a shard that nobody leads.
+    const Overview::Node* primary = roster.Find(shard.primary());
+    const bool unled = primary != nullptr && primary->has_own() && !shard.led();
+    if (needed && (unled || overview.record().needs_recovery())) {
+      return absl::UnavailableError(absl::StrCat("the node may have the only data of shard ",
+                                                 ShortId(shard.id()), ", which nobody serves ",
+                                                 "for certain: start the node again, or see ",
+                                                 CommandLine(overview, "status")));
     }
   }
   if (others == 0) return Refusal("no other node is online: stop this one instead");

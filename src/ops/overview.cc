@@ -56,7 +56,7 @@ std::string Roster::NameOf(const std::string& id) const {
 }
 
 bool Roster::Lives(const Overview::Copy& copy) const {
-  return copy.state() == Overview::Copy::IN_SYNC && IsOnline(copy.node());
+  return copy.state() == Overview::Copy::IN_SYNC && !copy.unconfirmed() && IsOnline(copy.node());
 }
 
 int Roster::CountLiving(const Overview::Shard& shard) const {
@@ -104,6 +104,7 @@ void Merge(const Overview& theirs, Overview& overview) {
     if (found == led.end() || shard.primary() != theirs.self()) continue;
     const Overview::Shard& lead = *found->second;
     shard.set_led(lead.led());
+    shard.set_restoring(lead.restoring());
     shard.set_bytes(lead.bytes());
     shard.set_records(lead.records());
     shard.set_slots_to_move(lead.slots_to_move());

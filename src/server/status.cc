@@ -45,6 +45,8 @@ void PutCopy(const placement::Copy& placed, const ServiceReport::Shard& shard,
   if (placed.state == State::kFilling) copy.set_state(Overview::Copy::FILLING);
   const auto replica =
       std::ranges::find(shard.replicas, placed.node, &Service::Status::Replica::node);
+  if (shard.led_here && placed.node != shard.placed.primary)
+    copy.set_unconfirmed(replica == shard.replicas.end() || replica->records == 0);
   if (replica == shard.replicas.end()) return;
   copy.set_follows(true);
   if (replica->slots_copied >= kSlotCount) {
@@ -90,6 +92,7 @@ void PutShard(const ServiceReport::Shard& report, const ClusterView& view, Overv
   if (placed.successor) shard.set_successor(placed.successor->ToHex());
   if (placed.split_from) shard.set_split_from(placed.split_from->ToHex());
   shard.set_led(report.led_here);
+  shard.set_restoring(report.restoring);
   shard.set_records(report.records);
   shard.set_slots_to_move(static_cast<uint32_t>(report.slots_to_move));
 }
@@ -179,7 +182,8 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
   if (report.many_shards) PutPolicy(report.policy, overview);
   for (const ServiceReport::Shard& shard : report.shards)
     PutShard(shard, *view, *overview.add_shards());
-  if (overview.has_record() && !status.ready) {
+  if (overview.has_record() &&
+      (!status.ready || !std::ranges::all_of(overview.nodes(), ops::IsOnline))) {
     const absl::StatusOr<RecoveryPlan> plan = node.PlanRecovery();
     overview.mutable_record()->set_needs_recovery(plan.ok() && !plan->empty());
   }

@@ -81,6 +81,7 @@ void AddLead(const Service::Status& own, ServiceReport::Shard& shard) {
   shard.records = own.progress.offset;
   shard.replicas = own.replicas;
   shard.slots_to_move = own.slots_to_move;
+  shard.restoring = own.restoring;
 }
 
 void AddShardsOfNodes(const Node& node, const Service::Status& own, ServiceReport& report) {

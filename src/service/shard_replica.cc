@@ -242,6 +242,7 @@ void ShardReplica::Describe(Service::Status& status) const {
   status.health = copy_.health();
   status.agreement = trust_.agreement;
   status.leads = leader() != nullptr;
+  status.restoring = copy_.loading().backup != 0;
   status.progress = OwnProgress();
   status.safe = status.leads ? leader()->commit_index() : copy_.applied().offset;
   if (!status.leads) return;

@@ -104,6 +104,29 @@ TEST_CASE("a dead node is not removed while a shard needs its copy") {
   CHECK(Assess(overview).findings.at(0).command == "clusterkit-ctl a:7000 recover");
 }
 
+TEST_CASE("a dead node is not removed while the other copies may have restarted empty") {
+  Overview overview = Cluster(3, "abc");
+  Kill('c', overview);
+  REQUIRE(CheckRemoval(overview, "c").ok());
+  if (GENERATE(false, true)) {
+    overview.mutable_record()->set_needs_recovery(true);
+  } else {
+    overview.mutable_nodes(0)->mutable_own();
+  }
+  CHECK_THAT(WhyNot(CheckRemoval(overview, "c")), Contains("only data"));
+  for (const auto& finding : Assess(overview).findings)
+    CHECK_THAT(finding.command, !Contains("remove"));
+}
+
+TEST_CASE("nothing is survived by a copy that has confirmed nothing, or during a restore") {
+  Overview overview = Cluster(3, "abc");
+  overview.mutable_shards(0)->mutable_copies(1)->set_unconfirmed(true);
+  CHECK(Assess(overview).survives == 0);
+  overview.mutable_shards(0)->set_restoring(true);
+  CHECK(Assess(overview).survives == -1);
+  CHECK_THAT(Assess(overview).findings.at(0).remedy, Contains("--restore"));
+}
+
 TEST_CASE("a node that leaves or yields is no stand-in for another") {
   Overview overview = Cluster(3, "abc");
   CHECK(CheckRemoval(overview, "a").ok());

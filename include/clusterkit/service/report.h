@@ -29,6 +29,7 @@ struct ServiceReport {
     uint64_t records = 0;                            // Since the shard began.
     std::vector<Service::Status::Replica> replicas;  // Those that are connected.
     int slots_to_move = 0;                           // To other shards.
+    bool restoring = false;                          // See Service::Status::restoring.
   };
 
   Requests reads, writes;

@@ -328,6 +328,7 @@ class Service : public Observer {
       int slots_copied = kSlotCount;
     };
     std::vector<Replica> replicas;  // That copy from this node.
+    bool restoring = false;         // The shard does not have all of its InitialData yet.
   };
   Status status() const;
   // All shards and the requests so far, for an operator. Its cost grows with the shards.
