@@ -121,9 +121,11 @@ int main(int argc, char** argv) {
   for (const int number : {SIGTERM, SIGINT}) std::signal(number, [](int) { (*kNode)->Stop(); });
 
   const absl::Status served = ServeApi(api_address, {options->host, options->port}, **kNode);
-  if (served.ok()) return (*kNode)->Wait();
-  std::cerr << served << "\n";
-  (*kNode)->Stop();
-  (*kNode)->Wait();
-  return 1;
+  if (!served.ok()) {
+    std::cerr << served << "\n";
+    (*kNode)->Stop();
+  }
+  const int status = (*kNode)->Wait();
+  for (const int number : {SIGTERM, SIGINT}) std::signal(number, SIG_IGN);  // kNode ends now.
+  return served.ok() ? status : 1;
 }

@@ -96,5 +96,7 @@ int main(int argc, char** argv) {
 
   auto client = ck::Client::Connect({{options->host, options->port}}, {.connect_timeout = {}});
   if (client.ok()) std::thread(Console, *std::move(client)).detach();
-  return (*kServer)->Wait();
+  const int status = (*kServer)->Wait();
+  for (const int number : {SIGTERM, SIGINT}) std::signal(number, SIG_IGN);  // kServer ends now.
+  return status;
 }

@@ -86,8 +86,10 @@ class ClientCore {
   // ResourceExhausted: it would exceed a limit of the options. InvalidArgument: the slot is out of
   // range, or the data could never be sent. Cancelled: after Shutdown().
   absl::Status Submit(Call& call);
-  // Both ignore links that are closed.
+  // These three ignore links that are closed.
   void OnAnswers(LinkId link, client::Answers answers, Instant now);
+  // A part of a frame has arrived, so the node is not silent.
+  void OnBytes(LinkId link, Instant now);
   // The link could not be made, has ended, or has brought nonsense. PermissionDenied and
   // FailedPrecondition mean that the node will not have this client.
   void OnLinkDown(LinkId link, const absl::Status& why, Instant now);

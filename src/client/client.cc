@@ -80,6 +80,10 @@ class Client::Impl : private client::Links::Listener {
  private:
   Instant Now() { return thread_.event_loop().Now(); }
 
+  void OnBytes(LinkId link) override {
+    const std::lock_guard lock(mutex_);
+    core_->OnBytes(link, Now());
+  }
   void OnAnswers(LinkId link, client::Answers answers) override {
     const bool greets = answers.hello.has_value();
     const std::lock_guard lock(mutex_);

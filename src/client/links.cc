@@ -50,6 +50,7 @@ void Links::OnFrame(LinkId link, std::string_view bytes) {
   const auto stream = streams_.find(link);
   if (stream == streams_.end()) return;
   std::string wire;
+  listener_->OnBytes(link);
   absl::Status status = stream->second.Receive(bytes, wire);
   if (!wire.empty()) transport_.Send(link, std::move(wire));
   status.Update(Deliver(link, stream->second));

@@ -21,7 +21,8 @@ class Links : private Transport::Handler {
   class Listener {
    public:
     virtual ~Listener() = default;
-    // Neither of these two may call Links.
+    // None of these may call Links.
+    virtual void OnBytes(LinkId link) = 0;
     virtual void OnAnswers(LinkId link, Answers answers) = 0;
     virtual void OnLinkDown(LinkId link, const absl::Status& why) = 0;
     // All that has arrived together was told.

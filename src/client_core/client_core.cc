@@ -68,6 +68,10 @@ class ClientCore::Impl {
 
   absl::Status Submit(Call& call);
   void OnAnswers(LinkId link, client::Answers answers, Instant now);
+  void OnBytes(LinkId link, Instant now) {
+    KnownNode* const node = directory_.Find(link);
+    if (node != nullptr && node->ready()) node->awaited_since = std::max(node->awaited_since, now);
+  }
   void OnLinkDown(LinkId link, const absl::Status& why, Instant now) {
     if (KnownNode* node = directory_.Find(link)) Lose(*node, why, now);
   }
@@ -473,6 +477,7 @@ absl::Status ClientCore::Submit(Call& call) { return impl_->Submit(call); }
 void ClientCore::OnAnswers(LinkId link, client::Answers answers, Instant now) {
   impl_->OnAnswers(link, std::move(answers), now);
 }
+void ClientCore::OnBytes(LinkId link, Instant now) { impl_->OnBytes(link, now); }
 void ClientCore::OnLinkDown(LinkId link, const absl::Status& why, Instant now) {
   impl_->OnLinkDown(link, why, now);
 }

@@ -31,6 +31,7 @@ constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION].
   --directory=PATH     for the files of this node (.)
   --http-port=PORT     for /metrics, /healthz, /readyz and the status page (none)
   --listen=HOST        where to listen, if not at the HOST of the first address
+  --no-operators       refuse clusterkit-ctl, which is admitted as other nodes are
   --no-record          keep the rules of release 0.1, so that the cluster can go back to it
   --node-timeout=TIME  a node that is silent for so long is replaced (15s; at 127.0.0.1 1s)
   --open-bus           trust every machine that reaches this one
@@ -166,6 +167,8 @@ absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const cha
       }
     } else if (word == "--open-bus") {
       options.node.open_bus = true;
+    } else if (word == "--no-operators") {
+      options.serve_operators = false;
     } else if (word == "--no-record") {
       options.node.allow_record = false;
     } else if (absl::StartsWith(word, "-")) {

@@ -18,10 +18,16 @@ absl::StatusOr<SecureChannels*> FramedConnections::Admit(const FramedStream::Pre
   }
   const bool operates = preface.role == StreamRole::kOperator;
   SecureChannels* const security = operates ? options_.security : options_.client_security;
-  if (operates && security == nullptr && !IsLoopback(peer_host) && !ports_.bus_is_open()) {
+  if (operates && !options_.serve_operators) {
+    return absl::PermissionDeniedError(
+        "this node takes no operators: start it without --no-operators");
+  }
+  // An operator reads all data, so an open bus must not lead past the clients' TLS.
+  const bool open = ports_.bus_is_open() && options_.client_security == nullptr;
+  if (operates && security == nullptr && !IsLoopback(peer_host) && !open) {
     return absl::PermissionDeniedError(
         "this node takes operators from its own machine only: run the tool there, use TLS on all "
-        "nodes, or open the bus (--open-bus) where no stranger reaches it");
+        "nodes, or open the bus (--open-bus) where no stranger reaches it and clients need no TLS");
   }
   if (!handlers_.contains(preface.role)) {
     return absl::FailedPreconditionError(

@@ -13,6 +13,8 @@ namespace {
 // Of one client, without an answer. Further requests are read when half of these are answered.
 constexpr size_t kMostRequests = 1000;
 
+Instant NowOf(uv_loop_t* loop) { return Instant{absl::Milliseconds(uv_now(loop))}; }
+
 size_t MostOpenFiles() {
   rlimit files{};
   return getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : SIZE_MAX;
@@ -40,9 +42,9 @@ LineClients::LineClients(uv_loop_t* loop, const ServerOptions& options,
     : options_(&options),
       later_(std::move(later)),
       transport_(loop, options.node, nullptr, uv::Framing::kNone),
-      framed_(options,
-              {&transport_, [loop] { return Instant{absl::Milliseconds(uv_now(loop))}; }, later_,
-               std::move(bus_is_open), [this](size_t bytes) { CountUnread(bytes); }}) {
+      framed_(options, {&transport_, [loop] { return NowOf(loop); }, later_, std::move(bus_is_open),
+                        [this](size_t bytes) { CountUnread(bytes); }}),
+      loop_(loop) {
   transport_.KeepHalfClosed([this](LinkId link) {
     Client* client = Find(link);
     if (client == nullptr) return HangUp(link);
@@ -62,6 +64,8 @@ LinkId LineClients::OnAccept(const std::string& peer_host) {
   const LinkId link{next_link_++};
   if (clients_.size() + framed_.size() < std::min(options_->max_clients, MostOpenFiles() / 2)) {
     clients_.emplace(link, Client(peer_host, options_->node.max_frame_bytes));
+    if (options_->client_security != nullptr)
+      prefaces_due_.emplace_back(NowOf(loop_) + options_->node.HandshakeTimeout(), link);
     return link;
   }
   later_([this, link] {  // Nothing can be sent before this returns.
@@ -182,6 +186,11 @@ void LineClients::BoundUnread() {
 
 void LineClients::Tick() {
   framed_.Tick();
+  while (!prefaces_due_.empty() && prefaces_due_.front().first <= NowOf(loop_)) {
+    const LinkId link = prefaces_due_.front().second;
+    prefaces_due_.pop_front();
+    if (Find(link) != nullptr) HangUp(link);
+  }
   for (const LinkId link : std::vector<LinkId>(ended_.begin(), ended_.end())) CloseIfDone(link);
 }
 

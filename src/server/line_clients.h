@@ -84,6 +84,9 @@ class LineClients : public Transport::Handler {
   uint64_t next_link_ = 1;
   std::map<LinkId, Client> clients_;
   std::set<LinkId> ended_;
+  // Where all clients need TLS: when each new connection must have sent its preface. Ascending.
+  std::deque<std::pair<Instant, LinkId>> prefaces_due_;
+  uv_loop_t* const loop_;
   size_t unread_ = 0;  // At most so many bytes of answers are unread.
 };
 

@@ -59,6 +59,11 @@ struct Peers {
 
 absl::StatusOr<Peers> PeersOf(const ServerOptions& options) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckSeedOptions(options));
+  if (options.security != nullptr && options.security == options.client_security) {
+    return absl::InvalidArgumentError(
+        "with `security` as client_security each client could operate the cluster and join it: "
+        "load other files for clients, as docs/security.md shows");
+  }
   Peers peers;
   CLUSTERKIT_ASSIGN_OR_RETURN(peers.founders, FounderBuses(options));
   if (!options.seeds.empty()) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "service/request_table.h"
 
 namespace clusterkit {
 namespace {
@@ -14,6 +15,10 @@ using AnswerKind = client::Answer::Kind;
 // So many bytes of answers leave at once, and then count towards the limits of unread bytes.
 constexpr size_t kAnswerBatchBytes = size_t{64} << 10;
 static_assert(kAnswerBatchBytes / client::kEnvelopeBytes <= client::kMaxBatch);
+
+constexpr size_t kShortAnswerBytes = 256;
+constexpr char kBytesUnread[] =
+    " bytes of answers are unread (a quarter of Options::max_link_queue_bytes)";
 
 size_t BytesOfAnswer(const client::Answer& answer) {
   return answer.text.size() + answer.to.host.size() + client::kEnvelopeBytes;
@@ -102,7 +107,7 @@ std::optional<client::Answer> ClientGateway::Refusal(LinkId link, Peer& peer,
                   " requests open: wait for answers");
   }
   if (IsBehind(link, peer)) {
-    return refuse(AnswerKind::kRefused, limits_.max_unread_bytes, " bytes of answers are unread");
+    return refuse(AnswerKind::kRefused, limits_.max_unread_bytes, kBytesUnread);
   }
   if (limits_.max_requests_per_second == 0) return std::nullopt;
   // Each request uses up its share of a second, and no more than one second is saved up.
@@ -123,11 +128,12 @@ void ClientGateway::Execute(LinkId link, const client::Requests& from, client::R
     return service_.WriteOnce(request.slot, std::move(request.data), safety,
                               {from.client, number, from.answered_below, *request.since},
                               [this, link, number](Receipt receipt) {
-                                OnReceipt(link, number, /*write=*/true, std::move(receipt));
+                                OnReceipt(link, number, Call::kWriteOnce, std::move(receipt));
                               });
   }
-  Service::Done done = [this, link, number, write = request.write](Outcome outcome) {
-    OnReceipt(link, number, write, {std::move(outcome)});
+  Service::Done done = [this, link, number,
+                        call = request.write ? Call::kWrite : Call::kRead](Outcome outcome) {
+    OnReceipt(link, number, call, {std::move(outcome)});
   };
   if (request.write) {
     service_.Write(request.slot, std::move(request.data), safety, std::move(done));
@@ -136,7 +142,7 @@ void ClientGateway::Execute(LinkId link, const client::Requests& from, client::R
   }
 }
 
-void ClientGateway::OnReceipt(LinkId link, uint64_t number, bool write, Receipt receipt) {
+void ClientGateway::OnReceipt(LinkId link, uint64_t number, Call call, Receipt receipt) {
   const auto found = peers_.find(link);
   if (found == peers_.end()) return;
   Peer& peer = found->second;
@@ -147,9 +153,15 @@ void ClientGateway::OnReceipt(LinkId link, uint64_t number, bool write, Receipt 
     answer.kind = AnswerKind::kTooLong;
     answer.text = absl::StrCat("it was executed, but its answer has ", answer.text.size(),
                                " bytes, and the limit is ", limits_.max_answer_bytes);
-  } else if (answer.kind == AnswerKind::kDone && !write && IsBehind(link, peer)) {
+  } else if (answer.kind == AnswerKind::kDone && call == Call::kRead && IsBehind(link, peer)) {
     answer.kind = AnswerKind::kRefused;
-    answer.text = absl::StrCat(limits_.max_unread_bytes, " bytes of answers are unread");
+    answer.text = absl::StrCat(limits_.max_unread_bytes, kBytesUnread);
+  } else if (answer.kind == AnswerKind::kDone && call == Call::kWriteOnce && IsBehind(link, peer) &&
+             answer.text.size() > kShortAnswerBytes &&
+             answer.text.size() <= RequestTable::kMostAnswerBytes) {
+    // The repeat fetches the answer, which the shard remembers.
+    answer.kind = AnswerKind::kUnknown;
+    answer.text = absl::StrCat(limits_.max_unread_bytes, kBytesUnread);
   }
   Add(link, peer, std::move(answer));
 }
@@ -185,7 +197,7 @@ void ClientGateway::SendFrame(LinkId link, Peer& peer) {
   const std::shared_ptr<const ClusterView> view = node_.view();
   client::Answers frame{.answers = std::exchange(peer.answers, {}),
                         .time = service_.time(),
-                        .lacks_once = view->record() == nullptr};
+                        .lacks_once = !node_.options().allow_record};
   peer.answer_bytes = 0;
   if (std::exchange(peer.hello_due, false)) {
     const size_t fits =

@@ -217,7 +217,7 @@ void HostedShards::Submit(Request request) {
     Forward(std::move(request), *route);
   } else if (held_.size() >= options.max_waiting ||
              held_bytes_ + request.data.size() > options.max_waiting_bytes) {
-    replies_.Add(request.done, {Outcome::Kind::kRefused, "too many requests wait", {}});
+    replies_.Add(request.done, {Outcome::Kind::kRefused, host_.TooManyWait(), {}});
   } else {
     request.until = host_.Now() + options.patience;
     Hold(std::move(request));

@@ -20,7 +20,7 @@ void RequestQueue::Submit(Request request) {
   } else if ((full && request.safety == Safety::kSafe) || held_slots_.contains(request.slot) ||
              !Try(request)) {
     if (full) {
-      Refuse(request, "too many requests wait");
+      Refuse(request, host_.TooManyWait());
     } else {
       Hold(std::move(request));
     }

@@ -5,7 +5,15 @@
 
 #include "absl/status/status.h"
 
+#include "absl/strings/str_cat.h"
+
 namespace clusterkit {
+
+std::string ServiceHost::TooManyWait() const {
+  return absl::StrCat("too many requests wait: the limit is ", options_.max_waiting,
+                      " of them, or ", options_.max_waiting_bytes,
+                      " bytes (ServiceOptions::max_waiting, max_waiting_bytes)");
+}
 
 void ServiceHost::Say(const absl::Status& notice) {
   constexpr absl::Duration kNewAfter = absl::Minutes(1);

@@ -55,6 +55,8 @@ class ServiceHost {
   Turn NewTurn() const { return Turn(&ports_.now); }
   uint64_t Draw() { return rng_.Next() | 1; }
 
+  // Why a request is refused that would have to wait.
+  std::string TooManyWait() const;
   // Tells the program of a trouble, unless the same was told a short while ago.
   void Say(const absl::Status& notice);
 

@@ -28,6 +28,11 @@ namespace {
 
 // A query that is a number asks for an answer of that length.
 struct SizedAnswers : TextMachine {
+  absl::StatusOr<std::string> Apply(const Change& record) override {
+    absl::StatusOr<std::string> answer = TextMachine::Apply(record);
+    if (record.data == "!") answer->resize(1 << 20);
+    return answer;
+  }
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
     size_t size = 0;
     if (absl::SimpleAtoi(std::string(query), &size)) return std::string(size, 'x');
@@ -160,6 +165,22 @@ TEST_CASE("Requests and answers may be as long as their limits, and longer ones 
     REQUIRE(client->ReadAsync("a", "1000000", done).ok());
   }
   for (std::promise<size_t>& size : sizes) CHECK(size.get_future().get() == 1000000);
+}
+
+TEST_CASE("Long answers to many writes wait for their client, and each write counts once") {
+  const OneNode node;
+  const std::unique_ptr<Client> client = node.Connect();
+  std::atomic<int> ended = 0, done = 0;
+  for (int i = 0; i < 40; ++i) {
+    const auto count = [&](const Client::Result& answer) {
+      done += answer.ok() && answer->size() == 1 << 20 ? 1 : 0;
+      ++ended;
+    };
+    REQUIRE(client->WriteAsync("key", "!", count).ok());
+  }
+  while (ended < 40) std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  CHECK(done == 40);
+  CHECK(client->Read("key", "all").value() == std::string(40, '!'));
 }
 
 TEST_CASE("A client past the server's rate is refused by name, and nothing is written") {

@@ -151,6 +151,24 @@ TEST_CASE("An operator on another machine needs an open bus or a certificate") {
   CHECK(closed.Try(StreamRole::kClient) == absl::OkStatus());
   options.node.open_bus = true;
   CHECK(EchoPort(options, "192.0.2.1").Try(StreamRole::kOperator) == absl::OkStatus());
+  options.serve_operators = false;
+  CHECK(Says(EchoPort(options).Try(StreamRole::kOperator), absl::StatusCode::kPermissionDenied,
+             "--no-operators"));
+}
+
+TEST_CASE("Where clients need TLS, a stranger neither operates nor keeps a connection") {
+  Pki pki;
+  const auto for_clients = pki.End("node");
+  ServerOptions options;
+  options.client_security = for_clients.get();
+  options.node.open_bus = true;
+  options.node.node_timeout = absl::Seconds(1);
+  options.max_clients = 2;
+  const EchoPort server(options, "192.0.2.1");
+  RawSocket silent = server.Say("\0"s), other = server.Say("\0clu"s);
+  CHECK(silent.Receive(1).empty());
+  CHECK(other.Receive(1).empty());
+  CHECK(Says(server.Try(StreamRole::kOperator), absl::StatusCode::kPermissionDenied, "TLS"));
 }
 
 TEST_CASE("With TLS a client's certificate makes no operator, and nobody goes on in the clear") {

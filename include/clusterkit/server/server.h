@@ -40,7 +40,7 @@ struct ServerOptions {
   //           [--listen=HOST] [--node-timeout=TIME] [--open-bus] [--no-record]
   //           [--seeds=ADDRESS,...] [--expect=N] [--zone=NAME] [--cluster-name=NAME]
   //           [--http-port=PORT]
-  //           [--restore=DIR]
+  //           [--restore=DIR] [--no-operators]
   // An address is HOST:PORT, or a PORT of 127.0.0.1; there `node` is Options::Loopback(). Founders
   // may be joined by commas, and a value may follow its option as the next argument.
   // InvalidArgument: the message names the bad argument, and tells the usage. Cancelled: --help was
@@ -108,9 +108,13 @@ struct ServerOptions {
   // Whether clusterkit::Client may call this server. Its records and queries reach the state
   // machine as they are, and pass no Server::Handler. So the state machine must check them.
   bool serve_clients = false;
-  // TLS for those clients; lines of text are then refused. It admits no operator, for whom
-  // `security` decides: see docs/security.md. Outlives the server; null: no TLS.
+  // TLS for those clients; lines of text are then refused. For operators `security` decides, which
+  // must be another object and refuse the clients' certificates: see docs/security.md. Outlives the
+  // server; null: no TLS.
   SecureChannels* client_security = nullptr;
+  // Whether clusterkit-ctl is served at the client port. Turn it off if clients come through a
+  // proxy on this machine, or if only a firewall keeps them from an open bus.
+  bool serve_operators = true;
   // The folder of a backup, from which this node and the other founders make a new cluster. A new
   // node reads all of it in Server::Start, which returns the errors of BackupReader. In a cluster
   // that exists already it has no effect. See docs/backup.md.

@@ -69,7 +69,8 @@ class ClientGateway {
   std::optional<client::Answer> Refusal(LinkId link, Peer& peer, const client::Request& request,
                                         Instant now);
   void Execute(LinkId link, const client::Requests& from, client::Request& request);
-  void OnReceipt(LinkId link, uint64_t number, bool write, Receipt receipt);
+  enum class Call : uint8_t { kRead, kWrite, kWriteOnce };
+  void OnReceipt(LinkId link, uint64_t number, Call call, Receipt receipt);
   bool IsBehind(LinkId link, const Peer& peer) const;
   void Add(LinkId link, Peer& peer, client::Answer answer);
   void FlushSoon(LinkId link, Peer& peer);
