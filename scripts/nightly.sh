@@ -50,6 +50,8 @@ first=$((1000000 + ($(date -u +%s) / 86400) * seeds))
 last=$((first + seeds - 1))
 stage "simulation: seeds $first to $last" \
   logged sim "$bin/clusterkit-sim" --seeds "$first-$last" --out "$out"
+stage "simulation: seeds 250 to 499" logged sim-fixed "$bin/clusterkit-sim" --seeds 250-499 \
+  --no-coverage --out "$out"
 band=$first-$((first + seeds / 4))
 stage "simulation of a service: data on disk" logged service "$bin/service_under_simulation" "$band"
 stage "simulation of a service: data in memory" \

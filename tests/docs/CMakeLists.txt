@@ -17,7 +17,8 @@ add_custom_command(OUTPUT ${snippets}
   COMMAND ${doc_test} write-cpp ${snippets}
   DEPENDS ${pages} ${doc_scripts} VERBATIM)
 add_executable(doc_snippets ${snippets})
-target_link_libraries(doc_snippets PRIVATE clusterkit::clusterkit clusterkit::sim)
+target_link_libraries(doc_snippets
+  PRIVATE clusterkit::clusterkit clusterkit::client clusterkit::sim)
 clusterkit_warnings(doc_snippets)
 # What a fragment names it need not use.
 target_compile_options(doc_snippets PRIVATE -Wno-unused-parameter -Wno-unused-variable
@@ -39,7 +40,7 @@ clusterkit_doc_test(shell ${doc_test} shell --build ${PROJECT_BINARY_DIR})
 clusterkit_doc_test(demo ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/scripts/demo.py
                     --server $<TARGET_FILE:kvserver> --tls)
 # Servers that answer in time, as the pages say.
-set_tests_properties(docs_shell docs_demo PROPERTIES RUN_SERIAL TRUE)
+set_tests_properties(docs_shell docs_demo PROPERTIES RUN_SERIAL TRUE TIMEOUT 900)
 clusterkit_doc_test(diagrams ${Python3_EXECUTABLE} -B
                     ${PROJECT_SOURCE_DIR}/scripts/diagrams.py --check)
 clusterkit_doc_test(api ${PROJECT_SOURCE_DIR}/scripts/api_docs.sh ${CMAKE_CURRENT_BINARY_DIR}/api)

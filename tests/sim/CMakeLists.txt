@@ -37,7 +37,7 @@ endforeach()
 # enough: scripts/nightly.sh does, with others.
 # Instrumented builds run the smaller band of sim_test.
 if(NOT CLUSTERKIT_SANITIZE)
-  foreach(seeds 0-249 250-499)
+  foreach(seeds 0-124 125-249)
     add_test(NAME campaign_${seeds}
       COMMAND clusterkit-sim --seeds ${seeds} --no-coverage --jobs 1
         --out ${PROJECT_BINARY_DIR}/campaign)
