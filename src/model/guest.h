@@ -31,6 +31,13 @@ inline std::optional<NodeId> HostOfGuest(const NodeDetails& details) {
 
 inline bool IsGuest(const NodeView& node) { return HostOfGuest(node.details).has_value(); }
 
+// No state file keeps metadata, so after a restart only its addresses tell of a silent guest.
+inline bool MayBeGuestOf(const NodeView& node, const NodeView& host) {
+  if (!node.details.metadata.empty()) return HostOfGuest(node.details) == host.id;
+  return node.client.port != 0 && node.client == host.client && node.bus.host == host.bus.host &&
+         node.bus.port != host.bus.port;
+}
+
 // The id of the node whose process runs `node`.
 inline NodeId ProcessOf(const NodeView& node) {
   return HostOfGuest(node.details).value_or(node.id);

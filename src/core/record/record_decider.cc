@@ -264,20 +264,21 @@ bool RecordDecider::HostedMayHandOver() const {
   });
 }
 
+// A guest hands over or leaves while its process still runs. One that does not run just now may
+// have the last copy of its shard on this disk.
+bool RecordDecider::WaitsForGuest() {
+  return std::ranges::any_of(View().nodes(), [this](const auto& node) {
+    if (node->linked && HostOfGuest(node->details) == table_.self_id()) return true;
+    const Row* row = keeper_.content().RowOf(node->id);
+    return shard_.handover.leaving() && !node->linked && MayBeGuestOf(*node, View().self()) &&
+           row != nullptr && !row->in_sync.open() && row->in_sync.AdmitsCopyAt(node->id);
+  });
+}
+
 void RecordDecider::AdvanceDeparture() {
   const Content& content = keeper_.content();
   const bool member = content.Find(table_.self_id()) != nullptr;
-  // A guest hands over or leaves while its process still runs. One that does not run just now may
-  // have the last copy of its shard on this disk.
-  const auto has_copy = [&](const NodeId& guest) {
-    const Row* row = content.RowOf(guest);
-    return row != nullptr && !row->in_sync.open() && row->in_sync.AdmitsCopyAt(guest);
-  };
-  const bool has_guest =
-      shard_.handover.goes() && std::ranges::any_of(View().nodes(), [&](const auto& node) {
-        return HostOfGuest(node->details) == table_.self_id() &&
-               (node->linked || (shard_.handover.leaving() && has_copy(node->id)));
-      });
+  const bool has_guest = shard_.handover.goes() && WaitsForGuest();
   const bool hosts =
       shard_.handover.leaving() && (has_guest || !content.HostedBy(table_.self_id()).empty());
   bool held = false;

@@ -89,6 +89,7 @@ class RecordDecider final : public Decider, private Part {
   bool HostedWish() const;
   // A primary that is hosted here has a replica that could take over.
   bool HostedMayHandOver() const;
+  bool WaitsForGuest();
   void AdvanceDeparture();
   void UpdateReport(Wishes wishes);
 
