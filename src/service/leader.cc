@@ -27,10 +27,15 @@ Leader::Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy&
   moves_.departures.LimitRate(host.snapshot_rate());
 }
 
+// A sole founder and a restored shard may lead before their cluster has its record.
+bool Leader::WritesHeaders(const ClusterView& view) const {
+  return view.record() != nullptr || copy_.requests().marks().time > 0 ||
+         (view.nodes().size() == 1 && host_.node().options().allow_record);
+}
+
 uint64_t Leader::Time(const ClusterView& view) const {
-  const uint64_t last = copy_.requests().marks().time;
-  // A restored shard has a time before its cluster has a record.
-  return view.record() == nullptr && last == 0 ? 0 : std::max(MicrosOf(host_.WallTime()), last);
+  if (!WritesHeaders(view)) return 0;
+  return std::max(MicrosOf(host_.WallTime()), copy_.requests().marks().time);
 }
 
 bool Leader::Execute(Request& request, const ClusterView& view, bool paused) {

@@ -46,6 +46,8 @@ class Leader {
   // Goes on for one turn with the records that no client asks for: wake-ups and initial data.
   void Work(const ClusterView& view, const Turn& turn);
   bool HasWork() const { return !to_wake_.empty() || load_.HasWork(); }
+  // Whether records may have a header, which nodes of release 0.1 cannot read.
+  bool WritesHeaders(const ClusterView& view) const;
   // The record that must be committed before a move or the initial load goes on.
   std::optional<uint64_t> awaited() const;
   // Commits what all in-sync replicas have, and answers. True if the commit index has advanced.

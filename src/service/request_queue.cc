@@ -48,7 +48,7 @@ bool RequestQueue::Try(Request& request) {
     Refuse(request, "the shard is being restored from a backup");
     return true;
   }
-  if (request.id.client != 0 && view->record() == nullptr) {
+  if (request.id.client != 0 && !leader->WritesHeaders(*view)) {
     Refuse(request,
            "a write counts once only in a cluster with a record: upgrade all nodes, and start them "
            "without --no-record");

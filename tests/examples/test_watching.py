@@ -90,8 +90,8 @@ class Watching(OperatedTest):
         wait_until(lambda: self.metrics(self.http[0])["clusterkit_survives"] == 0, 60, "none more")
         self.programs[self.ports[2]].kill()
         wait_until(lambda: self.metrics(self.http[0])["clusterkit_survives"] == -1, 60, "down")
-        self.assertEqual([get(self.http[0], path)[0] for path in ("/healthz", "/readyz")],
-                         [200, 503])
+        wait_until(lambda: get(self.http[0], "/readyz")[0] == 503, 60, "the node is not ready")
+        self.assertEqual(get(self.http[0], "/healthz")[0], 200)
 
     def test_a_port_that_cannot_be_had_is_refused(self):
         port, = free_ports(1)
