@@ -3,6 +3,7 @@
 #include "service/request_table.h"
 
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -20,7 +21,7 @@ constexpr size_t kTablePieceBytes = 60000;
 RequestTable::Verdict RequestTable::Judge(SlotId slot, const RequestKey& key) const {
   using Kind = Verdict::Kind;
   if (const auto found = sessions_.find({slot.value, key.client}); found != sessions_.end()) {
-    const Session& session = found->second;
+    const Session& session = *found->second;
     if (key.number < session.answered_below) return {Kind::kAnswered};
     const auto answer = session.answers.find(key.number);
     if (answer != session.answers.end()) return {Kind::kRepeat, answer->second};
@@ -32,7 +33,8 @@ void RequestTable::Add(SlotId slot, const RequestKey& key, std::string_view answ
   Expect(key);
   if (answer.size() > kMostAnswerBytes) return Raise({0, key.since});
   const auto [found, added] = sessions_.try_emplace({slot.value, key.client});
-  Session& session = found->second;
+  if (added) found->second = std::make_unique<Session>();
+  Session& session = *found->second;
   if (added) {
     session.place = by_use_.insert(by_use_.end(), found->first);
     bytes_ += kSessionBytes;
@@ -54,15 +56,15 @@ void RequestTable::Add(SlotId slot, const RequestKey& key, std::string_view answ
 
 RequestTable::Sessions::iterator RequestTable::Erase(Sessions::iterator session) {
   bytes_ -= kSessionBytes;
-  for (const auto& [number, answer] : session->second.answers)
+  for (const auto& [number, answer] : session->second->answers)
     bytes_ -= kAnswerBytes + answer.size();
-  by_use_.erase(session->second.place);
+  by_use_.erase(session->second->place);
   return sessions_.erase(session);
 }
 
 void RequestTable::ForgetOldest() {
   const auto oldest = sessions_.find(by_use_.front());
-  Raise({0, oldest->second.since});
+  Raise({0, oldest->second->since});
   Erase(oldest);
 }
 
@@ -75,7 +77,7 @@ void RequestTable::Expire(uint64_t before) {
   // A burst of writes is forgotten over several ticks.
   constexpr int kMostAtOnce = 4096;
   for (int left = kMostAtOnce; left > 0 && !by_use_.empty(); --left) {
-    if (sessions_.at(by_use_.front()).used >= before) return;
+    if (sessions_.at(by_use_.front())->used >= before) return;
     ForgetOldest();
   }
 }
@@ -97,7 +99,7 @@ std::vector<std::string> RequestTable::Copy(SlotId slot) const {
   out.Marks(marks_);
   for (auto next = sessions_.lower_bound({slot.value, 0});
        next != sessions_.end() && next->first.first == slot.value; ++next) {
-    const Session& session = next->second;
+    const Session& session = *next->second;
     for (const auto& [number, answer] : session.answers) {
       if (out.size() >= kTablePieceBytes) {
         pieces.push_back(std::exchange(out, {}).Take());
@@ -139,7 +141,7 @@ Watermarks RequestTable::MarksCovering(SlotId slot) const {
   Watermarks marks = marks_;
   for (auto next = sessions_.lower_bound({slot.value, 0});
        next != sessions_.end() && next->first.first == slot.value; ++next) {
-    marks.horizon = std::max(marks.horizon, next->second.since);
+    marks.horizon = std::max(marks.horizon, next->second->since);
   }
   return marks;
 }

@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <list>
-#include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -81,7 +81,7 @@ class RequestTable {
     absl::btree_map<uint64_t, std::string> answers;  // By number.
     std::list<Name>::iterator place;                 // In `by_use_`.
   };
-  using Sessions = std::map<Name, Session>;
+  using Sessions = absl::btree_map<Name, std::unique_ptr<Session>>;
 
   Sessions::iterator Erase(Sessions::iterator session);
   void ForgetOldest();

@@ -43,7 +43,6 @@ class Service::Impl final : private NodeControl {
   void Tick();
   void OnEvent(const Event& event);
   void Submit(Request request) {
-    if (request.pieces == nullptr) meter_.Count(request.write, request.done);  // Not for backups.
     if (one_ && keeper_ && keeper_->Take(request)) return;
     one_ ? one_->Submit(std::move(request)) : many_->Submit(std::move(request));
   }
@@ -58,6 +57,7 @@ class Service::Impl final : private NodeControl {
   }
   Service::Status status() const;
   ServiceReport Report() const;
+  RequestMeter& meter() { return meter_; }
   absl::Time time() const { return host_.WallTime(); }
   HostedShards* many() { return one_ ? nullptr : &*many_; }
 
@@ -224,9 +224,11 @@ std::string Service::DescribeShards() const {
 void Service::Tick() { impl_->Tick(); }
 void Service::OnEvent(const Event& event, Instant) { impl_->OnEvent(event); }
 void Service::Write(SlotId slot, std::string record, Safety safety, Done done) {
+  impl_->meter().Count(/*write=*/true, done);
   impl_->Submit({true, slot, std::move(record), safety, std::move(done), {}});
 }
 void Service::Read(SlotId slot, std::string query, Safety safety, Done done) {
+  impl_->meter().Count(/*write=*/false, done);
   impl_->Submit({false, slot, std::move(query), safety, std::move(done), {}});
 }
 void Service::WriteOnce(SlotId slot, std::string record, Safety safety, const RequestId& id,
@@ -239,12 +241,7 @@ void Service::WriteOnce(SlotId slot, std::string record, Safety safety, const Re
   }
   Request request{true, slot, std::move(record), safety, nullptr, {}};
   request.id = {id.client, id.number, id.answered_below, MicrosOf(id.since)};
-  auto use_since = std::make_unique<std::optional<absl::Time>>();
-  request.use_since = use_since.get();
-  request.done = [done = std::move(done),
-                  use_since = std::move(use_since)](Outcome outcome) mutable {
-    done({std::move(outcome), *use_since});
-  };
+  impl_->meter().Count(std::move(done), request);
   impl_->Submit(std::move(request));
 }
 void Service::Snapshot(SlotId slot, absl::AnyInvocable<void(Outcome, StateMachine::Pieces)> done) {
