@@ -20,6 +20,8 @@ namespace clusterkit {
 
 struct BackupWriter::Impl {
   static constexpr size_t kBufferBytes = size_t{1} << 20;
+  // One sync of the whole file would stall a node that shares the disk.
+  static constexpr size_t kBytesBetweenSyncs = size_t{8} << 20;
 
   std::string Part() const { return absl::StrCat(folder, file::kBackupData, ".part"); }
   uint64_t end() const { return written + buffer.size(); }
@@ -33,7 +35,12 @@ struct BackupWriter::Impl {
       rest.remove_prefix(static_cast<size_t>(done));
       written += static_cast<uint64_t>(done);
     }
+    unsynced += buffer.size();
     buffer.clear();
+    if (failure.ok() && unsynced >= kBytesBetweenSyncs) {
+      unsynced = 0;
+      if (fdatasync(data.get()) != 0) failure = file::ErrnoStatus("write", Part(), errno);
+    }
     return failure;
   }
 
@@ -59,7 +66,7 @@ struct BackupWriter::Impl {
   file::BackupIndex index;  // `begins` reaches up to the last slot with a piece.
   file::Descriptor data;
   std::string buffer;
-  uint64_t written = 0;
+  uint64_t written = 0, unsynced = 0;
   absl::Status failure;
   bool made_folder = false, renamed = false, finished = false;
 };
