@@ -140,7 +140,9 @@ class Client(threading.Thread):
         answer = ""
         with contextlib.suppress(OSError):
             self.links[self.port].sendall(line.encode() + b"\n")
-            answer = self.links[self.port].recv(65536).decode().strip()
+            # One request is open at a time, so the reader buffers nothing beyond its answer.
+            with self.links[self.port].makefile() as answers:
+                answer = answers.readline().strip()
         if answer.startswith("MOVED"):
             self.port = int(answer.split()[2])
         elif not answer or answer.startswith(("UNKNOWN", "REFUSED")):
