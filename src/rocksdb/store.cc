@@ -101,6 +101,7 @@ class Store final : public RocksStore {
       earlier.reset();
       return write();
     };
+    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the lambda owns `write`.
   }
 
   bool Throttled() override { return database_->Throttled(); }

@@ -17,7 +17,7 @@ constexpr size_t kBackupAnswerBytes = size_t{256} << 10;
 }  // namespace
 
 void BackupSource::Read(LinkId connection, const v1::OperatorRequest::ReadSlots& request,
-                        Answer answer) {
+                        const Answer& answer) {
   if (request.slot() >= kSlotCount) return answer(MakeSlotId(request.slot()).status());
   if (!backups_.contains(connection) && backups_.size() >= kMostBackups) {
     return answer(absl::ResourceExhaustedError(absl::StrCat(

@@ -81,7 +81,8 @@ class CountingCluster {
   void CheckCounters() {
     stopped_ = true;
     REQUIRE(cluster_.AdvanceUntil([this] { return open_ == 0; }, Seconds(60)));
-    CHECK(errors_ == std::vector<absl::Status>());
+    CAPTURE(errors_);
+    CHECK(errors_.empty());
     for (const auto& [slot, answers] : answers_) {
       std::optional<ClientCore::Result> read;
       REQUIRE(client_->Submit({.slot = slot, .done = [&](auto result) { read = result; }}).ok());

@@ -115,7 +115,7 @@ TEST_CASE("through crashes, splits and jumping clocks a write counts once, and t
     CAPTURE(seed);
     Nodes nodes(seed, 3);
     std::vector<std::pair<RequestId, std::string>> written;
-    for (uint64_t number = 0; number < 12 * kUsedSlots; ++number) {
+    for (uint64_t number = 0; number < uint64_t{12} * kUsedSlots; ++number) {
       const RequestId id{1 + number % 3, number, 0, nodes.Now()};
       if (number < kUsedSlots) {
         REQUIRE(nodes.Write(UsedSlot(number), "lease", id) == "held");
@@ -229,7 +229,7 @@ TEST_CASE("a snapshot outlives its node") {
 }
 
 TEST_CASE("a split keeps to the limit of bytes a second") {
-  Nodes nodes(1, 1, {.placement = {.bytes_per_second = 4 * 200000}});
+  Nodes nodes(1, 1, {.placement = {.bytes_per_second = uint64_t{4} * 200000}});
   for (uint64_t number = 0; number < kUsedSlots; ++number)
     REQUIRE(nodes.Write(UsedSlot(number), std::string(200000, 'x'), {1, 1, 0, nodes.Now()}) == "1");
   nodes.Add();
