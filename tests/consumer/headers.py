@@ -19,8 +19,7 @@ import tempfile
 from typing import List
 
 # After the components that they need.
-COMPONENTS = ["core", "node", "wire", "file", "uv", "http", "service", "client", "server",
-              "redis", "sim"]
+COMPONENTS = ["core", "node", "wire", "file", "uv", "service", "client", "server", "redis", "sim"]
 WARNINGS = ["-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wsign-conversion", "-Wshadow",
             "-Wnon-virtual-dtor", "-Werror"]
 PLAIN = ["-fno-exceptions", "-fno-rtti"]

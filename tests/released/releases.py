@@ -55,10 +55,14 @@ class Installation:
                     for line in path.read_text().splitlines() if line.startswith("Requires:")
                     for name in line.replace(",", " ").split()[1:]}
         others = sorted(name for name in required if not name.startswith("clusterkit"))
+        named = sorted({word for path in prefix.rglob("clusterkit-*.pc")
+                        for line in path.read_text().splitlines() if line.startswith("Libs:")
+                        for word in line.split()[1:]
+                        if "clusterkit" not in word and "$" not in word})
         self.compile = ["g++", "-std=c++20", "-O0", "-w", f"-I{prefix}/include",
                         *output_of(["pkg-config", "--cflags", *others]).split()]
         self.link = ["-Wl,-S", "-Wl,--start-group", *map(str, sorted(prefix.rglob("*.a"))),
-                     "-Wl,--end-group", "-Wl,--as-needed", "-pthread",
+                     "-Wl,--end-group", "-Wl,--as-needed", "-pthread", *named,
                      *output_of(["pkg-config", "--libs", *others]).split()]
         if shutil.which("ld.gold"):
             self.link.append("-fuse-ld=gold")
