@@ -29,8 +29,7 @@ class BackupSource {
 
   // `answer` is called once, perhaps at once, unless the connection closes. REQUIRES: the last
   // request of this connection is answered.
-  void Read(LinkId connection, const v1::OperatorRequest::ReadSlots& request,
-            const Answer& answer);
+  void Read(LinkId connection, const v1::OperatorRequest::ReadSlots& request, const Answer& answer);
   void OnClosed(LinkId connection) { backups_.erase(connection); }
 
  private:
