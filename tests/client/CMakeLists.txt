@@ -30,4 +30,5 @@ clusterkit_client_process_test(exact_counts process exact_counter)
 clusterkit_client_process_test(protocol examples sharded_counter)
 clusterkit_client_process_test(session_store examples session_store)
 clusterkit_client_process_test(grpc_service examples grpc_service)
-clusterkit_slow_tests(client_exact_counts)
+# A new machine gets gRPC only after the quick tests.
+clusterkit_slow_tests(client_exact_counts client_grpc_service)
