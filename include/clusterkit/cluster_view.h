@@ -49,13 +49,19 @@ struct NodeView {
 class ServeLease {
  public:
   Instant until() const { return {absl::Nanoseconds(until_ns_.load(std::memory_order_acquire))}; }
+  // See ClusterView::safe_until(). Never before until().
+  Instant safe_until() const {
+    return {absl::Nanoseconds(safe_until_ns_.load(std::memory_order_acquire))};
+  }
   // Control side only. Never shortens.
   void Extend(Instant until);
+  void ExtendSafe(Instant until);
   // Control side only. After it Extend has no effect.
   void Revoke();
 
  private:
   std::atomic<int64_t> until_ns_{INT64_MIN};
+  std::atomic<int64_t> safe_until_ns_{INT64_MIN};
   bool revoked_ = false;
 };
 
@@ -110,6 +116,10 @@ class ClusterView {
   // The node puts the moment off all the time, also while the view stays the same. So read it anew
   // for each request.
   Instant serve_until() const { return own_.lease->until(); }
+  // The same for safe writes, and for reads that the in-sync set confirms: see
+  // Options::confirms_reads. Never before serve_until(). It is later while the lease of a silent
+  // predecessor runs out.
+  Instant safe_until() const { return own_.lease->safe_until(); }
 
   // The record names the voters. Without a record, a voter is a primary that owns at least one
   // slot, or a node with Voting::kAlways or kWitness.

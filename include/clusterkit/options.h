@@ -164,6 +164,20 @@ struct Options {
   // as many copies as the cluster had founders, or as its largest in-sync set has ever had, up to
   // `min_copies`. So the number rises as nodes join, and no failure lowers it.
   bool min_copies_rises = false;
+  // The cluster keeps a record also without `safe_writes`, for ownership and failover alone. Set it
+  // alike on all nodes. Needs `allow_record`, and no `redis_peers`.
+  bool use_record = false;
+  // In a cluster with a record, a node that falls silent fails after about 0.7 s, or later where
+  // the network or the machines have lately been uneven. This node then sends five small messages a
+  // second to each of two peers, and a voter also to the other voters. It is the setting of the
+  // silent node that counts. Unset: on, unless `node_timeout` or `crash_evidence_grace` differs
+  // from its default. Can change at run time.
+  std::optional<bool> quick_detection = std::nullopt;
+  // The host's promise that it answers a safe read only after all copies in ShardCopies::must_have
+  // have confirmed its term anew. Then its successor takes safe requests at once
+  // (ClusterView::safe_until), and does not wait for the end of this node's lease. A Service sets
+  // this by itself. After switching it off, go on confirming reads for one `node_timeout`.
+  bool confirms_reads = false;
 
   // The defaults above: one data centre.
   static Options Lan();
@@ -204,6 +218,7 @@ struct Options {
   absl::Duration CopyTimeout() const;       // copy_timeout or its default
   absl::Duration HostStallTimeout() const;  // host_stall_timeout or its default
   absl::Duration RetireAfter() const;       // retire_after or its default
+  bool QuickDetection() const;              // quick_detection or its default
 };
 
 // No round is longer than this, whatever a candidate's node_timeout.

@@ -70,6 +70,8 @@ struct RouteQuery {
   bool migrates = false;
   // Only looked at if the slot is open in the view; look there first, it is seldom.
   KeyPresence keys = {};
+  // The in-sync set will confirm the request, so ClusterView::safe_until() counts as its lease.
+  bool confirmed = false;
 };
 
 // Decides in the order of the reference: unbound slot, keys across slots, cluster state, open slot,

@@ -29,13 +29,20 @@ void ServeLease::Extend(Instant until) {
   if (revoked_) return;
   const int64_t until_ns = absl::ToInt64Nanoseconds(until.since_origin);
   if (until_ns > until_ns_.load(std::memory_order_relaxed)) {
+    ExtendSafe(until);
     until_ns_.store(until_ns, std::memory_order_release);
   }
+}
+
+void ServeLease::ExtendSafe(Instant until) {
+  if (revoked_ || until <= safe_until()) return;
+  safe_until_ns_.store(absl::ToInt64Nanoseconds(until.since_origin), std::memory_order_release);
 }
 
 void ServeLease::Revoke() {
   revoked_ = true;
   until_ns_.store(INT64_MIN, std::memory_order_release);
+  safe_until_ns_.store(INT64_MIN, std::memory_order_release);
 }
 
 ClusterView::ClusterView(uint64_t version, NodeId self, Nodes nodes,

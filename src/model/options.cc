@@ -63,6 +63,7 @@ absl::Status CheckRedisPeers(const Options& options) {
     return Bad(field, "true", absl::StrCat("false ", Av(kWhy)));
   };
   if (options.safe_writes) return off("safe_writes");
+  if (options.use_record) return off("use_record");
   if (options.guard_missing_data) return off("guard_missing_data");
   if (!options.cluster_name.empty()) {
     return Bad("cluster_name", options.cluster_name, absl::StrCat("empty ", Av(kWhy)));
@@ -135,6 +136,7 @@ absl::Status Options::Validate() const {
   if (max_voters < 1 || max_voters > 15) {
     return Bad("max_voters", absl::StrCat(max_voters), "1 to 15");
   }
+  if (use_record && !allow_record) return Bad("use_record", "true", "false without allow_record");
   if (retire_after) {
     CLUSTERKIT_RETURN_IF_ERROR(CheckDuration("retire_after", *retire_after, absl::Milliseconds(1)));
   }
@@ -201,6 +203,12 @@ absl::Duration Options::HandshakeTimeout() const {
 absl::Duration Options::CopyTimeout() const { return copy_timeout.value_or(RoundLength()); }
 
 absl::Duration Options::RetireAfter() const { return retire_after.value_or(node_timeout * 20); }
+
+bool Options::QuickDetection() const {
+  static const absl::Duration kUsualTimeout = Options().node_timeout;
+  return quick_detection.value_or(node_timeout == kUsualTimeout &&
+                                  crash_evidence_grace == absl::ZeroDuration());
+}
 
 absl::Duration Options::HostStallTimeout() const {
   return host_stall_timeout.value_or(node_timeout * 3);

@@ -56,7 +56,7 @@ RouteDecision Route(const ClusterView& view, const RouteQuery& query, Instant no
     if (view.data_missing()) return ClusterDown{ClusterDown::Why::kDataMissing, slot};
     // A read that gets here in state kFail has been allowed to be stale; the lease lapses just
     // when the cluster fails for want of a majority, so it must not take that permission back.
-    if (!down && now >= view.serve_until()) {
+    if (!down && now >= (query.confirmed ? view.safe_until() : view.serve_until())) {
       return ClusterDown{ClusterDown::Why::kLeaseLapsed, slot};
     }
     return Serve{};
