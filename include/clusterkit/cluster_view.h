@@ -48,20 +48,28 @@ struct NodeView {
 // term ends, for every view that shares it, the moment the node knows that it was replaced.
 class ServeLease {
  public:
-  Instant until() const { return {absl::Nanoseconds(until_ns_.load(std::memory_order_acquire))}; }
-  // See ClusterView::safe_until(). Never before until().
-  Instant safe_until() const {
-    return {absl::Nanoseconds(safe_until_ns_.load(std::memory_order_acquire))};
-  }
+  // See the functions of ClusterView. `reads` <= `serve` <= `safe`.
+  struct Ends {
+    Instant reads = Instant::InfinitePast(), serve = reads, safe = serve;
+  };
+
+  Instant until() const { return Load(until_ns_); }
+  Instant reads_until() const { return Load(reads_until_ns_); }
+  Instant safe_until() const { return Load(safe_until_ns_); }
   // Control side only. Never shortens.
-  void Extend(Instant until);
-  void ExtendSafe(Instant until);
+  void Extend(Instant until) { Extend(Ends{until, until, until}); }
+  void Extend(const Ends& ends);
+  // Control side only. Ends reads_until() alone, until the next Extend.
+  void EndReads();
   // Control side only. After it Extend has no effect.
   void Revoke();
 
  private:
-  std::atomic<int64_t> until_ns_{INT64_MIN};
-  std::atomic<int64_t> safe_until_ns_{INT64_MIN};
+  static Instant Load(const std::atomic<int64_t>& ns) {
+    return {absl::Nanoseconds(ns.load(std::memory_order_acquire))};
+  }
+
+  std::atomic<int64_t> until_ns_{INT64_MIN}, reads_until_ns_{INT64_MIN}, safe_until_ns_{INT64_MIN};
   bool revoked_ = false;
 };
 
@@ -120,6 +128,9 @@ class ClusterView {
   // Options::confirms_reads. Never before serve_until(). It is later while the lease of a silent
   // predecessor runs out.
   Instant safe_until() const { return own_.lease->safe_until(); }
+  // Until this moment no other node acknowledges a write to this node's slots, so a read needs no
+  // confirmation. It is serve_until(), unless Options::confirms_reads is set or was until lately.
+  Instant reads_until() const { return own_.lease->reads_until(); }
 
   // The record names the voters. Without a record, a voter is a primary that owns at least one
   // slot, or a node with Voting::kAlways or kWitness.

@@ -173,10 +173,10 @@ struct Options {
   // silent node that counts. Unset: on, unless `node_timeout` or `crash_evidence_grace` differs
   // from its default. Can change at run time.
   std::optional<bool> quick_detection = std::nullopt;
-  // The host's promise that it answers a safe read only after all copies in ShardCopies::must_have
-  // have confirmed its term anew. Then its successor takes safe requests at once
-  // (ClusterView::safe_until), and does not wait for the end of this node's lease. A Service sets
-  // this by itself. After switching it off, go on confirming reads for one `node_timeout`.
+  // The host's promise: after ClusterView::reads_until() it answers a safe read only when all of
+  // ShardCopies::must_have have confirmed its term anew. In a cluster with a record, its successor
+  // then takes safe requests without waiting for the end of this node's lease. A Service sets this
+  // by itself: see ServiceOptions::reads. Can change at run time.
   bool confirms_reads = false;
 
   // The defaults above: one data centre.

@@ -25,22 +25,22 @@ const std::shared_ptr<const ShardCopies>& NoCopies() {
 
 }  // namespace
 
-void ServeLease::Extend(Instant until) {
+void ServeLease::Extend(const Ends& ends) {
   if (revoked_) return;
-  const int64_t until_ns = absl::ToInt64Nanoseconds(until.since_origin);
-  if (until_ns > until_ns_.load(std::memory_order_relaxed)) {
-    ExtendSafe(until);
-    until_ns_.store(until_ns, std::memory_order_release);
-  }
+  const auto extend = [](std::atomic<int64_t>& end_ns, Instant end) {
+    const int64_t ns = absl::ToInt64Nanoseconds(end.since_origin);
+    if (ns > end_ns.load(std::memory_order_relaxed)) end_ns.store(ns, std::memory_order_release);
+  };
+  extend(safe_until_ns_, ends.safe);
+  extend(until_ns_, ends.serve);
+  extend(reads_until_ns_, ends.reads);
 }
 
-void ServeLease::ExtendSafe(Instant until) {
-  if (revoked_ || until <= safe_until()) return;
-  safe_until_ns_.store(absl::ToInt64Nanoseconds(until.since_origin), std::memory_order_release);
-}
+void ServeLease::EndReads() { reads_until_ns_.store(INT64_MIN, std::memory_order_release); }
 
 void ServeLease::Revoke() {
   revoked_ = true;
+  EndReads();
   until_ns_.store(INT64_MIN, std::memory_order_release);
   safe_until_ns_.store(INT64_MIN, std::memory_order_release);
 }

@@ -37,7 +37,8 @@ enum class Safety : uint8_t {
   // Answered when no failover can take back the write, or what was read. Takes a round trip to the
   // other copies.
   kSafe,
-  // Answered at once. May be lost if the node dies.
+  // Answered at once. May be lost if the node dies. Until the lease of a silent predecessor is
+  // over, a leader treats the request as a safe one.
   kFast,
 };
 
@@ -103,6 +104,19 @@ struct PlacementOptions {
   uint64_t bytes_per_second = uint64_t{256} << 20;
 };
 
+// How a leader knows that no successor has acknowledged a write that a read should show.
+enum class ReadMode : uint8_t {
+  // kConfirmed with Options::QuickDetection(), otherwise kByLease. But fast reads rest on the
+  // lease, so a process reads by lease for a minute after each, and the first takes a round trip.
+  kAuto,
+  // Safe reads wait for one round trip to the in-sync replicas, which many reads share, and need no
+  // clock. The successor of a silent leader serves at once. A fast read at a leader that is cut
+  // off or was paused may then miss the successor's writes, for up to Options::ServeLease().
+  kConfirmed,
+  // Reads need no round trip. The successor of a silent leader waits for 0.9 x node_timeout.
+  kByLease,
+};
+
 struct ServiceOptions {
   // How long a request waits for a leader, or for the other copies.
   absl::Duration patience = absl::Seconds(5);
@@ -129,6 +143,8 @@ struct ServiceOptions {
   // it never does. All founders need the same until all shards have it, and each shard needs 16
   // slots or more. Needs Options::allow_record.
   InitialData initial_data = {};
+  // Nodes may differ in this. A cluster without a record always reads by lease.
+  ReadMode reads = ReadMode::kAuto;
 };
 
 struct ServiceReport;  // See report.h.
@@ -240,7 +256,8 @@ class Service : public Observer {
   using Done = absl::AnyInvocable<void(Outcome)>;
   // Has the state machine apply a record.
   void Write(SlotId slot, std::string record, Safety safety, Done done);
-  // Asks the state machine. The answer shows all writes that were acknowledged before the request.
+  // Asks the state machine. The answer shows all writes that were acknowledged before the request;
+  // ReadMode::kConfirmed has an exception for fast reads.
   void Read(SlotId slot, std::string query, Safety safety, Done done);
   // As Write(), but a repeat with the same `id` is not executed, and gets the first answer: also at
   // another node after a failover, a restart, a move of the slot or a restore. Refused in a cluster
