@@ -38,7 +38,9 @@ struct NodeView {
   bool safe_writes = false;  // The node has said that its Options::safe_writes is set.
   bool no_failover = false;
   int replica_priority = kUsualReplicaPriority;
-  bool linked = false;  // Our link to it is up. Always true for self.
+  // Our link to it is up, or the controller's if we need none (Options::max_mesh_nodes). Always
+  // true for self.
+  bool linked = false;
   int slot_count = 0;
   NodeDetails details;
   friend bool operator==(const NodeView&, const NodeView&) = default;

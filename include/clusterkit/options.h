@@ -171,13 +171,18 @@ struct Options {
   // the network or the machines have lately been uneven. This node then sends five small messages a
   // second to each of two peers, and a voter also to the other voters. It is the setting of the
   // silent node that counts. Unset: on, unless `node_timeout` or `crash_evidence_grace` differs
-  // from its default. Can change at run time.
+  // from its default; but off while the node is a primary without `confirms_reads`, whose successor
+  // would have to wait anyway. Can change at run time.
   std::optional<bool> quick_detection = std::nullopt;
   // The host's promise: after ClusterView::reads_until() it answers a safe read only when all of
   // ShardCopies::must_have have confirmed its term anew. In a cluster with a record, its successor
   // then takes safe requests without waiting for the end of this node's lease. A Service sets this
   // by itself: see ServiceOptions::reads. Can change at run time.
   bool confirms_reads = false;
+  // In a cluster with a record and more members than this, a node that is no voter has links only
+  // to the voters and to the nodes of its shards. All nodes link to all again at three quarters of
+  // this number. The controller's value counts. Can change at run time.
+  size_t max_mesh_nodes = 16;
 
   // The defaults above: one data centre.
   static Options Lan();
