@@ -25,6 +25,7 @@ trap 'rm -rf "$work"' EXIT
 # W1 one ballot of the switch comes into force.  W2 no node stays sealed.
 # G1, G2 a forced generation costs no later write, no newer version.  G3 a side ends in one.
 # F1 founders make one cluster.  F2 all founders end in it.  E1 a repeated write counts once.
+# Q1 no read is stale.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
 election    | -                   | pass    |
@@ -111,6 +112,14 @@ copies_newcomers | COUNTS_NO_LOST | C1      | -DCOUNTS_NO_LOST
 copies_newcomers | SWAP_UNNOTICED | C1      | -DSWAP_UNNOTICED
 copies_newcomers | NEW_NOTICE_NOTHING | C1      | -DNEW_NOTICE_NOTHING
 copies_newcomers | ANY_FORMER_TELLS | C1      | -DANY_FORMER_TELLS
+confirmed_reads | -                   | pass    |
+confirmed_reads | REACH_OVERLAP       | reached | -DREACH_OVERLAP
+confirmed_reads | NO_ROUND            | Q1      | -DNO_ROUND
+confirmed_reads | CONFIRMS_ANY_TERM   | Q1      | -DCONFIRMS_ANY_TERM
+confirmed_reads | IGNORES_READ_MODE   | Q1      | -DIGNORES_READ_MODE
+confirmed_reads | TRUSTS_ANY_ELECTION | Q1      | -DTRUSTS_ANY_ELECTION
+confirmed_reads | KEEPS_READS         | Q1      | -DKEEPS_READS
+confirmed_reads | NO_ECHO             | Q1      | -DNO_ECHO
 repeats     | -                     | pass |
 repeats     | FORGETS_SILENTLY      | E1   | -DFORGETS_SILENTLY
 repeats     | RESTART_KEEPS_HORIZON | E1   | -DRESTART_KEEPS_HORIZON
