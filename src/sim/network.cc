@@ -84,7 +84,14 @@ int64_t Network::DelayNs(HostId from, HostId to) {
   const int64_t jitter = absl::ToInt64Nanoseconds(faults.jitter);
   const int64_t extra =
       jitter > 0 ? static_cast<int64_t>(rng_.Below(static_cast<uint64_t>(jitter) + 1)) : 0;
-  return absl::ToInt64Nanoseconds(faults.latency) + extra;
+  constexpr absl::Duration kLongestResend = absl::Minutes(2);
+  absl::Duration delay = faults.latency;
+  for (absl::Duration resend = absl::Milliseconds(200);
+       faults.loss_per_mille > 0 && resend < kLongestResend && rng_.Chance(faults.loss_per_mille);
+       resend *= 2) {
+    delay += resend;
+  }
+  return absl::ToInt64Nanoseconds(delay) + extra;
 }
 
 void Network::OnScheduled(uint64_t what, uint64_t which) {

@@ -40,6 +40,9 @@ struct LinkFaults {
   bool stalled = false;          // Bytes wait until this ends.
   bool refused = false;          // New links are refused, as by a firewall.
   uint32_t reset_per_mille = 0;  // Chance for each frame to break its link.
+  // Chance for each transmission of a frame to be lost. As in TCP, the frame comes again after
+  // 200 ms, each further loss doubles that wait, and later frames wait behind it.
+  uint32_t loss_per_mille = 0;
 };
 
 struct DiskFaults {
