@@ -53,6 +53,7 @@ clusterkit_library(core
     engine/placement_repair.cc
     engine/placement_split.cc
     engine/placement_text.cc
+    engine/quick_detector.cc
     engine/record_draft.cc
     engine/record_draft_hosted.cc
     engine/hosted_replica.cc
@@ -112,6 +113,7 @@ clusterkit_library(core
     core/record/leases.cc
     core/record/orders.cc
     core/record/placer.cc
+    core/record/probing.cc
     core/record/projection.cc
     core/record/record_commands.cc
     core/record/record_decider.cc

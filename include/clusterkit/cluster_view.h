@@ -59,8 +59,8 @@ class ServeLease {
   Instant reads_until() const { return Load(reads_until_ns_); }
   Instant safe_until() const { return Load(safe_until_ns_); }
   // Control side only. Never shortens.
-  void Extend(Instant until) { Extend(Ends{until, until, until}); }
-  void Extend(const Ends& ends);
+  void Extend(Instant until) { ExtendEach(Ends{until, until, until}); }
+  void ExtendEach(const Ends& ends);
   // Control side only. Ends reads_until() alone, until the next Extend.
   void EndReads();
   // Control side only. After it Extend has no effect.

@@ -8,11 +8,13 @@
 
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "clusterkit/cluster_view.h"
 #include "clusterkit/message.h"
 #include "clusterkit/metrics.h"
 #include "clusterkit/persistent_state.h"
@@ -41,6 +43,9 @@ class Decider {
   // Handles any body but failure reports. The caller has already handled a ping.
   virtual void OnBody(Link& link, const Message& message) = 0;
 
+  // Handles a heartbeat that carries a record::Probe, and no facts in its header.
+  virtual void OnProbe(Link& /*link*/, std::string_view /*bytes*/) {}
+
   // --- What happens here -----------------------------------------------------------------------
   // An error means that nothing has changed.
   virtual absl::Status Execute(const Command& command) = 0;
@@ -61,7 +66,7 @@ class Decider {
   // Returns the decider that replaces this one from now on, if any.
   virtual std::unique_ptr<Decider> TakeSuccessor() { return nullptr; }
   // Returns the end of the lease that the voters grant this primary, if they grant one.
-  virtual std::optional<Instant> LeaseEnd() = 0;
+  virtual std::optional<ServeLease::Ends> LeaseEnd() = 0;
 
   // --- What this node says ---------------------------------------------------------------------
   // Fills in the decider's fields of the header that all messages carry.

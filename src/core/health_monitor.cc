@@ -2,9 +2,11 @@
 
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "clusterkit/failure_detector.h"
 #include "core/decider.h"
+#include "core/heartbeats.h"
 #include "core/outbox.h"
 #include "core/own_role.h"
 #include "core/own_shard.h"
@@ -16,6 +18,7 @@ HealthMonitor::HealthMonitor(const Platform& platform)
       shard_(platform.shard),
       detector_(platform.detector),
       outbox_(platform.outbox),
+      heartbeats_(platform.heartbeats),
       role_(platform.role),
       decider_(platform.decider) {}
 
@@ -39,16 +42,30 @@ void HealthMonitor::OnFailNotice(const FailNotice& notice) {
   const KnownNode* node = table_.Find(notice.subject);
   if (node == nullptr || notice.subject == table_.self_id()) return;
   if (node->health == Health::kFail || !detector_.Proves(View(), notice)) return;
-  detector_.OnFailedByNotice(notice.subject, now_);
+  Fail(notice.subject, notice.reporters, HealthChanged::Cause::kNotice);
+}
+
+void HealthMonitor::OnFoundSilent(const NodeId& subject, std::vector<NodeId> voters) {
+  const KnownNode* node = table_.Find(subject);
+  if (node == nullptr || node->health == Health::kFail) return;
+  Fail(subject, std::move(voters), HealthChanged::Cause::kReports);
+}
+
+void HealthMonitor::Fail(const NodeId& subject, std::vector<NodeId> reporters,
+                         HealthChanged::Cause cause) {
+  detector_.OnFailedByNotice(subject, now_);
   HealthChanged change;
-  change.cause = HealthChanged::Cause::kNotice;
-  change.id = notice.subject;
-  change.from = node->health;
+  change.cause = cause;
+  change.id = subject;
+  change.from = table_.Find(subject)->health;
   change.to = Health::kFail;
-  change.reporters = notice.reporters;
+  change.reporters = std::move(reporters);
   change.needed = View().Quorum();
   ApplyHealth(change);
-  Touch(notice.subject);
+  Touch(subject);
+  // The node may only be paused. It then answers this ping first thing, and is online again.
+  if (View().record() != nullptr && !detector_.PingOutstandingSince(subject) && !HostIsStalled())
+    heartbeats_.Ping(subject);
 }
 
 void HealthMonitor::EvaluateTouched() {

@@ -21,11 +21,14 @@ class HealthMonitor : private Part {
   void Untrack(const NodeId& node);
   void OnSuspicion(const Header& header, const SuspicionReport& report);
   void OnFailNotice(const FailNotice& notice);
+  // A majority of the voters, this one among them, has found `subject` silent.
+  void OnFoundSilent(const NodeId& subject, std::vector<NodeId> voters);
   void EvaluateTouched();
   void FlushReports();
   bool idle() const { return touched_.empty() && reports_.empty(); }
 
  private:
+  void Fail(const NodeId& subject, std::vector<NodeId> reporters, HealthChanged::Cause cause);
   void ApplyHealth(const HealthChanged& change);
   void QueueReports(const NodeId& subject, bool suspected);
   void TraceHealth(const KnownNode& node, Health to, bool vote_open);
@@ -33,6 +36,7 @@ class HealthMonitor : private Part {
   OwnShard& shard_;
   FailureDetector& detector_;
   Outbox& outbox_;
+  Heartbeats& heartbeats_;
   OwnRole& role_;
   const std::unique_ptr<Decider>& decider_;
   absl::btree_set<NodeId> touched_;

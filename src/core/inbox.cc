@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -16,6 +17,7 @@
 #include "core/outbox.h"
 #include "core/peers.h"
 #include "engine/membership.h"
+#include "engine/record_note.h"
 
 namespace clusterkit {
 namespace {
@@ -47,6 +49,11 @@ Epoch GreatestEpochIn(const Message& message) {
   return shown;
 }
 
+const std::string* ProbeIn(const Message& message) {
+  const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
+  return heartbeat != nullptr && record::IsProbe(heartbeat->record) ? &heartbeat->record : nullptr;
+}
+
 Instant InstantOf(uint64_t stamp) {
   return {absl::Nanoseconds(static_cast<int64_t>(std::min<uint64_t>(stamp, INT64_MAX)))};
 }
@@ -75,6 +82,7 @@ void Inbox::OnMessage(Link& link, const Message& message) {
     journal_.Ignore(link, FrameRefusal::kWrongSender);
     return connections_.Close(link.id);
   }
+  if (const std::string* probe = ProbeIn(message)) return decider_->OnProbe(link, *probe);
   if (!decider_->Hears(link, message))
     return journal_.Ignore(link, FrameRefusal::kImplausibleEpoch);
   detector_.OnHeard(header.sender, now_);

@@ -21,7 +21,7 @@ void NodeCore::Impl::CheckInvariants() {
                      !shard_.slot_marks.open()->plan());
     CLUSTERKIT_CHECK(me.voting != Voting::kWitness);
     // Only a primary serves, or pauses for its successor.
-    CLUSTERKIT_CHECK(shard_.serving.lease()->until() < process_.now);
+    CLUSTERKIT_CHECK(shard_.serving.lease()->safe_until() < process_.now);
     CLUSTERKIT_CHECK(!shard_.handover.pausing());
   }
   CLUSTERKIT_CHECK(!owns_slots || me.voting != Voting::kWitness);

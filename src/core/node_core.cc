@@ -59,7 +59,7 @@ void NodeCore::Impl::Settle() {
       journal_.Emit(ClusterStateChanged{serving.state(), serving.reason()});
   }
   if (!process_.gone && serving.MayServe(*topology_.View(), process_.now)) {
-    if (const std::optional<Instant> end = decider_->LeaseEnd()) serving.Extend(*end);
+    if (const auto ends = decider_->LeaseEnd()) serving.Extend(*ends);
   }
   if (process_.gone) decider_->EndAuthority();
   health_.FlushReports();

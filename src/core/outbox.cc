@@ -1,5 +1,6 @@
 #include "core/outbox.h"
 
+#include <string>
 #include <tuple>
 #include <utility>
 #include <variant>
@@ -137,6 +138,20 @@ bool Outbox::Enqueue(Link& link, MessageBody body, bool durable) {
   }
   if (journal_.tracing()) journal_.Trace(FrameSaid{link.id, link.peer, KindOf(message), durable});
   return true;
+}
+
+void Outbox::SendProbe(const Link& link, std::string probe) {
+  const Header& said = durable_facts_->header;
+  if (link.phase != Link::Phase::kReady || said.sender != table_.self_id()) return;
+  ready_.prompt.push_back({link.id, Frame(std::in_place_type<Message>)});
+  Message& message = std::get<Message>(ready_.prompt.back().frame);
+  message.header.sender = said.sender;
+  message.header.shard = said.shard;
+  message.header.bus.port = said.bus.port;
+  message.header.client.port = said.client.port;
+  Heartbeat& heartbeat = message.body.emplace<Heartbeat>();
+  heartbeat.kind = Heartbeat::Kind::kPong;
+  heartbeat.record = std::move(probe);
 }
 
 bool Outbox::SendTo(const NodeId& to, MessageBody body) {

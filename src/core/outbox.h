@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -62,6 +63,8 @@ class Outbox : private Part {
   bool SendTo(const NodeId& to, MessageBody body);
   // Sends a heartbeat that describes the node as it is now, and so waits for the save.
   bool SendNews(Link& link, Heartbeat heartbeat);
+  // Sends an encoded record::Probe at once, under the least header that codecs accept.
+  void SendProbe(const Link& link, std::string probe);
 
  private:
   bool WaitsForSave(const MessageBody& body) const;

@@ -61,7 +61,7 @@ void Draft::Join(Member member, const JoinWish& wish, size_t max_members) {
     Reseat(member.seat);
     content_.removed_at = number_;  // The former life may hold a lease, and answers no more.
     if (!wish.anew || wish.shard.IsZero()) {
-      if (RowOf(id).primary == id) Appoint(RowOf(id), id);
+      if (RowOf(id).primary == id) Reappoint(RowOf(id));
       return;
     }
     EvictAll(id);
@@ -104,6 +104,12 @@ void Draft::Appoint(Row& row, const NodeId& primary) {
   row.elected_process = row.elected_copy = 0;
   row.unclean = false;
   row.fenced_at = number_;
+}
+
+// The primary has a new life. Its former life may still run, and waits for no copy at "its" node.
+void Draft::Reappoint(Row& row) {
+  Appoint(row, NodeId(row.primary));
+  row.unvouched_at = number_;
 }
 
 void Draft::Remove(const NodeId& node, bool retired) {
@@ -152,6 +158,7 @@ void Draft::Elect(const ElectWish& wish) {
   row.elected_process = wish.process;
   row.elected_copy = wish.copy;
   row.most_copies = std::max<uint64_t>(row.most_copies, 1);
+  if (!in_sync || row.in_sync.open()) row.unvouched_at = number_;
   row.in_sync.tainted = row.in_sync.tainted || !in_sync;
   row.unclean = !in_sync || (row.in_sync.open() && row.in_sync.tainted);
 }
@@ -162,6 +169,7 @@ void Draft::Waive(const NodeId& node) {
   row.in_sync.members.clear();
   row.in_sync.tainted = true;
   Appoint(row, node);
+  row.unvouched_at = number_;
 }
 
 void Draft::OpenIdleSet(const CopyId& primary) {
@@ -222,11 +230,12 @@ void Draft::Transfer(const SlotSet& slots, const NodeId& to, bool without_data) 
     }
     // Whichever node could keep the source from serving the slots keeps the target from it, too.
     target.seized_at = std::max({target.seized_at, source.seized_at, source.fenced_at});
+    target.unvouched_at = std::max(target.unvouched_at, source.unvouched_at);
     target.in_sync.tainted = target.in_sync.tainted || source.in_sync.tainted;
     Strike(source, slots);
   }
   if (forced) {
-    target.seized_at = number_;
+    target.seized_at = target.unvouched_at = number_;
     target.in_sync.tainted = true;
   }
   // A hosted primary has no wishes for exports, by which it would call off those to a lost shard.

@@ -86,6 +86,7 @@ class Draft {
   void Enter(Member& member, const ShardId& shard);
   void LeaveRow(const NodeId& node);
   void Appoint(Row& row, const NodeId& primary);
+  void Reappoint(Row& row);
   Row& RowOf(const NodeId& member) { return *content_.Find(content_.Find(member)->shard); }
   Epoch NextEpoch() { return {++content_.epoch.value}; }
 

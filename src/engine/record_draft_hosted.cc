@@ -73,7 +73,7 @@ void Draft::Reseat(const Seat& host) {
   content_.Find(host.node)->seat = host;
   for (const NodeId& replica : content_.HostedBy(host.node)) {
     if (std::exchange(content_.Find(replica)->seat.life, host.life) == host.life) continue;
-    if (RowOf(replica).primary == replica) Appoint(RowOf(replica), replica);
+    if (RowOf(replica).primary == replica) Reappoint(RowOf(replica));
   }
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "absl/functional/function_ref.h"
 
 namespace clusterkit::record {
@@ -38,26 +39,35 @@ Promises::Promises(const Consensus::State& state, const std::vector<Promise>& sa
   }
 }
 
-bool Promises::Allows(const Report& primary, const Version& version, Instant now) const {
+Grade Promises::Allows(const Report& primary, const Version& version, Instant now) const {
   const Content& content = *version.content;
   const Row* row = RowLedBy(primary.seat, version);
-  if (row == nullptr || content.phase != Content::Phase::kInForce) return false;
-  if (primary.told < std::max({row->fenced_at, row->seized_at, content.voters_at})) return false;
-  return std::ranges::none_of(held_, [&](const auto& entry) {
-    const Promise& other = entry.second.promise;
-    const bool rival = other.shard == row->shard || other.told < row->seized_at;
-    return rival && other.to != primary.seat && now < entry.second.until && IsStale(other, version);
-  });
+  if (row == nullptr || content.phase != Content::Phase::kInForce) return Grade::kNone;
+  if (primary.told < std::max({row->fenced_at, row->seized_at, content.voters_at}))
+    return Grade::kNone;
+  Grade grade = primary.confirms_reads() ? Grade::kServe : Grade::kReads;
+  for (const auto& [seat, held] : held_) {
+    const Promise& other = held.promise;
+    const bool rival =
+        (other.shard == row->shard || other.told < row->seized_at) && seat != primary.seat;
+    if (!rival || now >= held.until || !IsStale(other, version)) continue;
+    const bool fenced = row->elected_process != 0 && other.told >= row->unvouched_at;
+    if (!fenced || !held.confirms_reads) return Grade::kNone;
+    grade = Grade::kSafe;
+  }
+  return grade;
 }
 
-bool Promises::Back(const Report& primary, const Version& durable, const Version& accepted,
-                    Instant until, Instant now) {
-  if (!Allows(primary, durable, now)) return false;
-  if (accepted.stamp != durable.stamp && !Allows(primary, accepted, now)) return false;
+Grade Promises::Back(const Report& primary, const Version& durable, const Version& accepted,
+                     Instant until, Instant now) {
+  Grade grade = Allows(primary, durable, now);
+  if (accepted.stamp != durable.stamp) grade = std::min(grade, Allows(primary, accepted, now));
+  if (grade == Grade::kNone) return grade;
   Held& held = held_.try_emplace(primary.seat, Held{{}, until}).first->second;
   held = {{primary.seat, RowLedBy(primary.seat, accepted)->shard, primary.told, durable.stamp},
-          std::max(until, held.until)};
-  return true;
+          std::max(until, held.until),
+          primary.confirms_reads()};
+  return grade;
 }
 
 bool Promises::Drop(const Version& accepted, Instant now,
@@ -80,22 +90,38 @@ std::vector<Promise> Promises::Stale(const Version& accepted) const {
   return stale;
 }
 
-void Backing::OnAnswer(const Seat& voter, Stamp stamp, Instant until) {
+void Backing::OnAnswer(const Seat& voter, Stamp stamp, Instant until, Grade grade) {
   if (stamp < floor_) return;
-  auto& [life, end] = until_.try_emplace(voter.node, voter.life, until).first->second;
-  end = std::exchange(life, voter.life) == voter.life ? std::max(end, until) : until;
+  auto& [life, ends] = until_[voter.node];
+  if (std::exchange(life, voter.life) != voter.life) ends = {};
+  if (grade >= Grade::kSafe) ends.safe = std::max(ends.safe, until);
+  if (grade >= Grade::kServe) ends.serve = std::max(ends.serve, until);
+  if (grade >= Grade::kReads) ends.reads = std::max(ends.reads, until);
 }
 
-Instant Backing::End(const std::vector<Seat>& voters) const {
-  std::vector<Instant> ends;
-  ends.reserve(voters.size());
+void Backing::EndReads() {
+  for (auto& [voter, answer] : until_) answer.second.reads = Instant::InfinitePast();
+}
+
+ServeLease::Ends Backing::Ends(const std::vector<Seat>& voters) const {
+  using Ends = ServeLease::Ends;
+  absl::InlinedVector<Ends, 5> all;
   for (const Seat& voter : voters) {
     const auto found = until_.find(voter.node);
     const bool answered = found != until_.end() && found->second.first == voter.life;
-    ends.push_back(answered ? found->second.second : Instant::InfinitePast());
+    all.push_back(answered ? found->second.second : Ends());
   }
-  std::ranges::sort(ends, std::greater<>());
-  return ends[voters.size() / 2];
+  const auto by_majority = [&](Instant Ends::*part) {
+    std::ranges::sort(all, std::greater<>(), part);
+    return all[all.size() / 2].*part;
+  };
+  return {by_majority(&Ends::reads), by_majority(&Ends::serve), by_majority(&Ends::safe)};
+}
+
+bool IsWithin(const ServeLease& lease, const ServeLease::Ends& ends, Instant now) {
+  return lease.reads_until() <= std::max(now, ends.reads) &&
+         lease.until() <= std::max(now, ends.serve) &&
+         lease.safe_until() <= std::max(now, ends.safe);
 }
 
 }  // namespace clusterkit::record

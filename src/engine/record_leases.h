@@ -10,10 +10,21 @@
 #include "absl/container/btree_map.h"
 #include "absl/functional/function_ref.h"
 #include "absl/time/time.h"
+#include "clusterkit/cluster_view.h"
 #include "clusterkit/time.h"
 #include "engine/record_note.h"
 
 namespace clusterkit::record {
+
+// How far a voter's answer goes. Each grade includes those before it.
+enum class Grade : uint8_t {
+  kNone,
+  // Safe requests. A rival may still have a lease, but confirms its reads and writes with an
+  // in-sync set that has the primary's copy, and so can finish none.
+  kSafe,
+  kServe,  // No rival has a lease.
+  kReads,  // And none gets one of any grade while this one lasts.
+};
 
 // A voter's half. The voter backs a primary only when no rival can have a lease that the voter has
 // backed. Thread-compatible. Model: verification/record_leases.pml.
@@ -23,9 +34,9 @@ class Promises {
   // primary of its record, and each node in `saved`.
   Promises(const Consensus::State& state, const std::vector<Promise>& saved, Instant until);
 
-  // Promises `primary` to back no rival before `until`, if both versions allow that.
-  bool Back(const Report& primary, const Version& durable, const Version& accepted, Instant until,
-            Instant now);
+  // Promises `primary` to back no rival before `until`, as far as both versions allow that.
+  Grade Back(const Report& primary, const Version& durable, const Version& accepted, Instant until,
+             Instant now);
   // Drops promises that have run out, or of which `void_now` says that no lease rests on them.
   // Returns whether one of them may have kept a successor waiting.
   bool Drop(const Version& accepted, Instant now, absl::FunctionRef<bool(const Promise&)> void_now);
@@ -36,8 +47,9 @@ class Promises {
   struct Held {
     Promise promise;
     Instant until;
+    bool confirms_reads = false;  // As the holder said last.
   };
-  bool Allows(const Report& primary, const Version& version, Instant now) const;
+  Grade Allows(const Report& primary, const Version& version, Instant now) const;
 
   absl::btree_map<Seat, Held> held_;
 };
@@ -60,15 +72,20 @@ class Backing {
   }
   Stamp floor() const { return floor_; }
   // `voter` backs this node until then, by its version `stamp`.
-  void OnAnswer(const Seat& voter, Stamp stamp, Instant until);
+  void OnAnswer(const Seat& voter, Stamp stamp, Instant until, Grade grade = Grade::kReads);
+  // This node has begun to confirm its reads, and the voters will drop what they promised for them.
+  void EndReads();
   void Untrack(const NodeId& node) { until_.erase(node); }
   // Until when a majority of `voters` backs this node. InfinitePast: never.
-  Instant End(const std::vector<Seat>& voters) const;
+  ServeLease::Ends Ends(const std::vector<Seat>& voters) const;
 
  private:
   Stamp floor_;
-  absl::btree_map<NodeId, std::pair<uint64_t, Instant>> until_;  // With the voter's life.
+  absl::btree_map<NodeId, std::pair<uint64_t, ServeLease::Ends>> until_;  // With the voter's life.
 };
+
+// Whether no part of `lease` outlasts both `ends` and `now`.
+bool IsWithin(const ServeLease& lease, const ServeLease::Ends& ends, Instant now);
 
 }  // namespace clusterkit::record
 

@@ -20,6 +20,7 @@ namespace clusterkit::record {
 namespace {
 
 constexpr char kFormat = 1;
+constexpr char kProbeFormat = 2;
 constexpr size_t kMostTextBytes = 255;
 // What decoding may allocate, whatever the bytes.
 constexpr size_t kMostMemory = size_t{64} << 20;
@@ -43,7 +44,8 @@ auto FieldsOf(Is<Export> auto& x) { return std::tie(x.to, x.slots); }
 auto FieldsOf(Is<Row> auto& x) {
   return std::tie(x.shard, x.primary, x.term, x.config_epoch, x.slots, x.in_sync, x.elected_process,
                   x.elected_copy, x.unclean, x.fenced_at, x.seized_at, x.exports, x.exports_at,
-                  x.called_off_at, x.successor, x.outgoing, x.most_copies, x.parent);
+                  x.called_off_at, x.successor, x.outgoing, x.most_copies, x.parent,
+                  x.unvouched_at);
 }
 auto FieldsOf(Is<Departed> auto& x) { return std::tie(x.id, x.retired); }
 auto FieldsOf(Is<Ballot> auto& x) { return std::tie(x.round, x.cluster); }
@@ -85,7 +87,7 @@ auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
 auto FieldsOf(Is<Report> auto& x) {
   return std::tie(x.seat, x.process, x.told, x.floor, x.covered, x.lease, x.copy, x.max_voters,
                   x.departs, x.recovering, x.wishes, x.releases, x.host, x.leads, x.applied,
-                  x.leaves);
+                  x.leaves, x.read_mode);
 }
 auto FieldsOf(Is<HeldSet> auto& x) { return std::tie(x.shard, x.set); }
 auto FieldsOf(Is<Seal> auto& x) {
@@ -95,8 +97,9 @@ auto FieldsOf(Is<Seal> auto& x) {
 auto FieldsOf(Is<Note> auto& x) {
   return std::tie(x.serial, x.knows_receiver, x.consensus, x.ballot, x.ready, x.seal, x.report,
                   x.backs, x.seen_life, x.seen_term, x.seen_accepted, x.newest_term, x.newest,
-                  x.backed, x.backed_by);
+                  x.backed, x.backed_by, x.backs_safe, x.backed_safe, x.read_mode);
 }
+auto FieldsOf(Is<Probe> auto& x) { return std::tie(x.kind, x.subjects); }
 auto FieldsOf(Is<Promise> auto& x) { return std::tie(x.to, x.shard, x.told, x.stamp); }
 auto FieldsOf(Is<Saved> auto& x) {
   return std::tie(x.ballot, x.consensus, x.store, x.former_life, x.admitted, x.invited, x.anew,
@@ -107,6 +110,7 @@ constexpr auto LastOf(Content::Phase /*any*/) { return Content::Phase::kInForce;
 constexpr auto LastOf(Consensus::Role /*any*/) { return Consensus::Role::kController; }
 constexpr auto LastOf(ElectWish::Cause /*any*/) { return ElectWish::Cause::kNewHistory; }
 constexpr auto LastOf(Order::Kind /*any*/) { return Order::Kind::kSalvageSlots; }
+constexpr auto LastOf(Probe::Kind /*any*/) { return Probe::Kind::kVerdict; }
 
 template <typename T>
 concept Scalar = std::is_integral_v<T> || std::is_enum_v<T>;
@@ -260,16 +264,16 @@ class Reader {
 };
 
 template <typename T>
-std::string Write(const T& value) {
+std::string Write(const T& value, char format = kFormat) {
   Writer out;
-  out.Put(uint8_t{kFormat});
+  out.Put(static_cast<uint8_t>(format));
   out.Put(value);
   return out.Take();
 }
 
 template <typename T>
-std::optional<T> Read(std::string_view bytes) {
-  if (!bytes.starts_with(kFormat)) return std::nullopt;
+std::optional<T> Read(std::string_view bytes, char format = kFormat) {
+  if (!bytes.starts_with(format)) return std::nullopt;
   std::optional<T> value(std::in_place);
   Reader in(bytes.substr(1));
   in.Get(*value);
@@ -316,6 +320,16 @@ std::string Encode(Saved saved) {
     saved.consensus->accepted = nullptr;
   }
   return Write(saved);
+}
+
+std::string Encode(const Probe& probe) { return Write(probe, kProbeFormat); }
+
+bool IsProbe(std::string_view bytes) { return bytes.starts_with(kProbeFormat); }
+
+std::optional<Probe> DecodeProbe(std::string_view bytes) {
+  std::optional<Probe> probe = Read<Probe>(bytes, kProbeFormat);
+  if (probe && probe->subjects.size() > kMaxMembers) probe.reset();
+  return probe;
 }
 
 std::optional<Note> DecodeNote(std::string_view bytes) {

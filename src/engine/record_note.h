@@ -141,6 +141,10 @@ struct Report {
   std::vector<Lead> leads;                 // Ascending by shard.
   Stamp applied;                           // The floor of all shards that `leads` lacks.
   bool leaves = false;                     // The node departs for good.
+  // How often Options::confirms_reads has changed in this process, from off. So odd means on.
+  uint64_t read_mode = 0;
+
+  bool confirms_reads() const { return read_mode % 2 == 1; }
 };
 
 struct HeldSet {
@@ -182,6 +186,24 @@ struct Note {
   // As `backs`, for these shards of the receiver's Report::leads.
   std::vector<ShardId> backed;
   Stamp backed_by;
+  // As `backs` and `backed`, but for safe requests only.
+  std::optional<Stamp> backs_safe;
+  std::vector<ShardId> backed_safe;
+  uint64_t read_mode = 0;  // That of the receiver, by which this node has backed it.
+};
+
+// Travels in Heartbeat::record instead of a Note. See engine/quick_detector.h.
+struct Probe {
+  enum class Kind : uint8_t {
+    kBeat,      // The receiver is to watch the sender.
+    kLastBeat,  // The receiver is to watch the sender no longer.
+    kAlert,     // To the voters: the beats of `subjects` are overdue.
+    kQuestion,  // A voter asks for a sign of life.
+    kAnswer,
+    kVerdict,  // Between voters: `subjects` have not answered.
+  } kind = Kind::kBeat;
+  std::vector<NodeId> subjects = {};  // At most kMaxMembers.
+  friend bool operator==(const Probe&, const Probe&) = default;
 };
 
 // A voter has backed a primary, and backs no rival for one lease length.
@@ -209,9 +231,12 @@ struct Saved {
 
 std::string Encode(const Note& note);
 std::string Encode(Saved saved);
+std::string Encode(const Probe& probe);
+bool IsProbe(std::string_view bytes);
 // Empty: the bytes are malformed, or of a later format, or a version in them is not sound.
 std::optional<Note> DecodeNote(std::string_view bytes);
 std::optional<Saved> DecodeSaved(std::string_view bytes);
+std::optional<Probe> DecodeProbe(std::string_view bytes);
 
 }  // namespace clusterkit::record
 

@@ -24,7 +24,7 @@ class Serving {
   // --- Lease ---------------------------------------------------------------------------------
   // Whether a lease may be extended: this node owns slots, has their data, and its host runs.
   bool MayServe(const ClusterView& view, Instant now) const;
-  void Extend(Instant until) { lease_->Extend(until); }
+  void Extend(const ServeLease::Ends& ends) { lease_->ExtendEach(ends); }
   // This node owns slots, and its lease ends soon: ask the voters again.
   bool NeedsAnswers(const ClusterView& view, Instant now) const;
   // Ends the authority of every view given out so far.

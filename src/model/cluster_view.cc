@@ -25,7 +25,7 @@ const std::shared_ptr<const ShardCopies>& NoCopies() {
 
 }  // namespace
 
-void ServeLease::Extend(const Ends& ends) {
+void ServeLease::ExtendEach(const Ends& ends) {
   if (revoked_) return;
   const auto extend = [](std::atomic<int64_t>& end_ns, Instant end) {
     const int64_t ns = absl::ToInt64Nanoseconds(end.since_origin);

@@ -67,6 +67,9 @@ struct Row {
   NodeId successor = {};  // The replica to which the primary is to hand over.
   NodeId outgoing = {};   // The host whose replica the latest new one replaces.
   ShardId parent = {};    // The shard that this one was split from.
+  // The last change of the slots' primary that no in-sync set stood behind. Earlier primaries do
+  // not wait for the new one's confirmations, so only the end of their leases stops them.
+  uint64_t unvouched_at = 0;
 };
 
 struct Departed {

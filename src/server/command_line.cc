@@ -35,6 +35,8 @@ constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION].
   --no-record          keep the rules of release 0.1, so that the cluster can go back to it
   --node-timeout=TIME  a node that is silent for so long is replaced (15s; at 127.0.0.1 1s)
   --open-bus           trust every machine that reaches this one
+  --quick-detection=on|off  replace a silent node within a second (on, unless --node-timeout is set)
+  --reads=auto|confirmed|lease  by a round trip to the other copies, or by the clock (auto)
   --restore=DIR        found a new cluster from this backup; a member of a cluster ignores it
   --help               print this)";
 
@@ -87,7 +89,7 @@ const char* TakePlacement(absl::string_view name, absl::string_view value,
 }
 
 bool TakesValue(absl::string_view name) {
-  if (name == "--http-port") return true;
+  if (name == "--http-port" || name == "--quick-detection" || name == "--reads") return true;
   return name == "--copies" || name == "--copies-port" || name == "--directory" ||
          name == "--listen" || name == "--restore" || name == "--node-timeout" ||
          name == "--seeds" || name == "--expect" || name == "--zone" || name == "--cluster-name" ||
@@ -124,7 +126,19 @@ const char* TakeOption(absl::string_view name, absl::string_view value, ServerOp
   }
   if (name == "--node-timeout") {
     const bool good = absl::ParseDuration(value, &options.node.node_timeout);
+    options.node.quick_detection = options.node.quick_detection.value_or(false);
     return good ? nullptr : "a time with its unit, such as 2s or 2000ms";
+  }
+  if (name == "--quick-detection") {
+    options.node.quick_detection = value == "on";
+    return value == "on" || value == "off" ? nullptr : "on or off";
+  }
+  if (name == "--reads") {
+    options.service.reads = value == "confirmed" ? ReadMode::kConfirmed
+                            : value == "lease"   ? ReadMode::kByLease
+                                                 : ReadMode::kAuto;
+    const bool good = options.service.reads != ReadMode::kAuto || value == "auto";
+    return good ? nullptr : "auto, confirmed or lease";
   }
   if (name == "--directory" || name == "--restore") {
     (name == "--restore" ? options.restore : options.directory) = std::string(value);
@@ -153,6 +167,7 @@ absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const cha
   options.host = own->host;
   options.port = own->port;
   if (IsLoopback(own->host) || own->host == "localhost") options.node = Options::Loopback();
+  options.default_node_timeout = options.node.node_timeout;
   std::string needs_seeds;
   for (int i = 2; i < argc; ++i) {
     std::string word = argv[i];

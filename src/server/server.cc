@@ -122,6 +122,8 @@ class Server::Impl : public Observer {
     if (!options_.zone.empty()) node.details.metadata[NodeDetails::kZone] = options_.zone;
     if (!options_.cluster_name.empty()) node.cluster_name = options_.cluster_name;
     node.safe_writes = true;
+    if (!node.quick_detection && node.node_timeout == options_.default_node_timeout)
+      node.quick_detection = node.crash_evidence_grace == absl::ZeroDuration();
     // With a single copy there is none to wait for.
     const int copies = seeds ? seeds->copies : options_.copies;
     node.min_copies = std::min(node.min_copies, std::max(1, copies));

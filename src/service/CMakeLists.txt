@@ -20,6 +20,7 @@ clusterkit_library(service
     move_commands.cc
     peer_links.cc
     primary_role.cc
+    read_policy.cc
     replies.cc
     reporting.cc
     request_journal.cc

@@ -23,7 +23,8 @@ constexpr size_t kMostReplicas = 64;
 void CopyFeed::Send(LinkId link, Replica& replica, CopyMessage message, size_t bytes) {
   ++replica.sent;
   const bool slots = std::holds_alternative<SlotsMessage>(message);
-  replica.under_way.push_back({bytes, slots});
+  replica.under_way.push_back({bytes, slots, round_});
+  replica.round_sent = round_;
   replica.bytes_under_way += bytes;
   replica.slots_under_way += slots ? 1 : 0;
   outgoing_.push_back({link, std::move(message)});
@@ -123,6 +124,7 @@ void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now
   while (replica.sent - replica.under_way.size() < confirm.taken) {
     const Sent& sent = replica.under_way.front();
     replica.bytes_under_way -= sent.bytes;
+    replica.round_taken = sent.round;
     if (sent.slots) {
       --replica.slots_under_way;
       replica.advanced = now;
@@ -151,6 +153,8 @@ void CopyFeed::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
       SendRecords(link, replica);
     } else if (MaySendSlots(replica) && !turn.Over()) {
       SendSlots(link, replica, turn);
+    } else if (replica.round_sent < round_ && IsCurrent(replica)) {
+      Send(link, replica, RecordsMessage{term_, safe_, {}});
     } else {
       return;
     }
@@ -275,6 +279,19 @@ std::vector<ConfirmedCopy> CopyFeed::Confirmed() const {
     confirmed.push_back({{replica.node, told.copy}, told.term, told.offset});
   }
   return confirmed;
+}
+
+uint64_t CopyFeed::ConfirmedRound(const std::vector<CopyId>& copies, const NodeId& self) const {
+  uint64_t round = round_;
+  for (const CopyId& copy : copies) {
+    if (copy.node == self) continue;
+    const auto found = std::ranges::find_if(replicas_, [&](const auto& entry) {
+      const ConfirmMessage& told = entry.second.confirmed;
+      return CopyId{entry.second.node, told.copy} == copy && told.term == term_;
+    });
+    round = std::min(round, found == replicas_.end() ? 0 : found->second.round_taken);
+  }
+  return round;
 }
 
 std::vector<CopyFeed::Progress> CopyFeed::ProgressOfAll() const {

@@ -68,6 +68,13 @@ class CopyFeed {
 
   std::vector<ConfirmedCopy> Confirmed() const;
 
+  // Returns the number of a round in which each replica is sent a message that is not sent yet. All
+  // calls before the next Feed() share those messages.
+  uint64_t BeginRound() { return ++round_; }
+  uint64_t round() const { return round_; }
+  // The last round that all of `copies` but the one of `self` have confirmed in this leader's term.
+  uint64_t ConfirmedRound(const std::vector<CopyId>& copies, const NodeId& self) const;
+
   struct Progress {
     LinkId link;
     NodeId node;
@@ -81,6 +88,7 @@ class CopyFeed {
   struct Sent {
     size_t bytes = 0;  // Roughly.
     bool slots = false;
+    uint64_t round = 0;
   };
   struct Replica {
     NodeId node;
@@ -99,6 +107,7 @@ class CopyFeed {
     size_t bytes_under_way = 0, slots_under_way = 0;
     double debt = 0;  // Bytes of its snapshot that were sent ahead of the limit.
     ConfirmMessage confirmed;
+    uint64_t round_sent = 0, round_taken = 0;
     Instant heard;
     Instant advanced;  // When the link began, or its snapshot last came further.
   };
@@ -127,6 +136,7 @@ class CopyFeed {
   double rate_ = 0;
   Instant ticked_at_ = Instant::InfinitePast();
   uint64_t safe_ = 0;
+  uint64_t round_ = 0;
   std::optional<std::vector<CopyId>> in_sync_;
   bool compare_written_ = true;
   uint64_t compared_write_ = 0;  // The offset of the last record whose slot was compared.

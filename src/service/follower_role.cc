@@ -119,8 +119,12 @@ void FollowerRole::Confirm() {
 }
 
 void FollowerRole::Describe(ReplicationStatus& status) const {
-  if (upstream_ && upstream_->intake.begun()) status.linked_to = upstream_->leader;
   status.since_last_io = host_.Now() - last_io_;
+  if (!upstream_ || !upstream_->intake.begun()) return;
+  // The link to a silent leader lingers, and the choice of a successor would wait for its end.
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const NodeView* leader = view->record() != nullptr ? view->Find(upstream_->leader) : nullptr;
+  if (leader == nullptr || leader->health != Health::kFail) status.linked_to = upstream_->leader;
 }
 
 }  // namespace clusterkit

@@ -52,7 +52,9 @@ Guest::Guest(ServiceHost& process, std::unique_ptr<GuestPorts::Wiring> wiring,
       needed_at_(began_),
       at_home_at_(began_),
       healthy_at_(began_),
-      host_(GuestServiceOptions(process), OwnPorts()) {}
+      host_(GuestServiceOptions(process), OwnPorts()) {
+  host_.ShareLeaseWish(process);
+}
 
 Service::Ports Guest::OwnPorts() {
   Service::Ports ports = process_.ports();
@@ -102,7 +104,7 @@ void Guest::FollowOptions() {
   const auto shared = [](const Options& options) {
     return std::tie(options.bus, options.client, options.details, options.open_bus,
                     options.node_timeout, options.min_copies, options.max_voters,
-                    options.no_failover);
+                    options.no_failover, options.quick_detection, options.confirms_reads);
   };
   Options options = OwnOptions();
   if (shared(options) == shared(node_->options())) return;

@@ -37,6 +37,7 @@ HostedShard::HostedShard(ServiceHost& process, SharedLinks& links, const ShardId
       port_(links, shard),
       replica_(node_.options(), shard, view),
       host_(OptionsFor(process, shard, *view), PortsFor(process)) {
+  host_.ShareLeaseWish(process);
   host_.LimitSnapshots(process.options().placement.bytes_per_second / record::kMostMoves);
 }
 

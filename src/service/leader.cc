@@ -8,6 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "clusterkit/routing.h"
+#include "model/min_copies.h"
 #include "model/slot_sets.h"
 #include "service/wall_time.h"
 
@@ -48,9 +49,9 @@ bool Leader::Execute(Request& request, const ClusterView& view, bool paused) {
   if (due) Wake(slot, time);
   if (request.pieces != nullptr) {
     *request.pieces = copy_.Lend(slot);
-    Answer(request, std::string());
+    AnswerRead(request, std::string(), view);
   } else if (!request.write) {
-    Answer(request, copy_.Read(slot, request.data));
+    AnswerRead(request, copy_.Read(slot, request.data), view);
   } else if (request.id.client == 0 || !AnswersRepeat(request, time)) {
     const bool timed = time > 0 || request.id.client != 0;
     const RecordHeader header{timed ? RecordHeader::Form::kTimed : RecordHeader::Form::kPlain, time,
@@ -84,9 +85,45 @@ bool Leader::AnswersRepeat(Request& request, uint64_t time) {
   return true;
 }
 
-void Leader::Answer(Request& request, absl::StatusOr<std::string> answer) {
-  Replies::Pending pending{copy_.applied().offset, request.write, "", std::move(request.done),
-                           request.until};
+// The clock is read after the data, so a lease that still holds has covered the read.
+void Leader::AnswerRead(Request& request, absl::StatusOr<std::string> answer,
+                        const ClusterView& view) {
+  const bool may_be_stale =
+      request.safety == Safety::kFast && host_.options().reads == ReadMode::kConfirmed;
+  const Instant now = host_.Now();
+  if (may_be_stale || now < view.reads_until()) return Answer(request, std::move(answer));
+  if (view.copies().state == ShardCopies::State::kOff || now >= view.safe_until())
+    return replies_.Add(request.done,
+                        {Outcome::Kind::kRefused, "another node may have taken over", {}});
+  request.safety = Safety::kSafe;
+  Answer(request, std::move(answer), feed_.BeginRound());
+}
+
+// A replica leaves the in-sync set when it keeps a record waiting, so a slow round gets a record.
+// If no replica can be spared, reads go on by lease instead.
+void Leader::WatchRounds(const ClusterView& view) {
+  constexpr int kTicksBeforeLease = 10;
+  const uint64_t round = replies_.awaited_round();
+  const bool slow = std::exchange(round_at_tick_, round) == round && round > confirmed_round_;
+  slow_ticks_ = slow ? slow_ticks_ + 1 : 0;
+  if (slow_ticks_ < 2 || !copy_.health().ok()) return;
+  const std::vector<CopyId>& copies = view.copies().must_have;
+  const auto answers = [&](const CopyId& copy) {
+    return feed_.ConfirmedRound({copy}, view.self().id) >= round;
+  };
+  if (commit_index_ == copy_.log().end().offset) {
+    if (std::ranges::count_if(copies, answers) < MinCopies(host_.node().options(), view)) {
+      if (slow_ticks_ >= kTicksBeforeLease) host_.WishLease(ServiceHost::LeaseWish::kSilentCopy);
+      return;
+    }
+    copy_.Write(Record::Kind::kTerm, {}, "");
+  }
+  held_up_ = copy_.log().end().offset;
+}
+
+void Leader::Answer(Request& request, absl::StatusOr<std::string> answer, uint64_t round) {
+  Replies::Pending pending{copy_.applied().offset,  request.write, "",
+                           std::move(request.done), request.until, round};
   if (!answer.ok()) return replies_.Fail(pending, "the data of this node is damaged");
   pending.answer = *std::move(answer);
   replies_.Add(std::move(pending), request.safety, commit_index_);
@@ -116,7 +153,7 @@ void Leader::Work(const ClusterView& view, const Turn& turn) {
   if (load_.HasWork()) load_.Work(owned_.In(view), turn);
   // Records that cannot be committed would only pile up.
   const bool commits =
-      view.copies().state == ShardCopies::State::kReady && MayAcknowledge(view, host_.Now());
+      view.copies().state == ShardCopies::State::kReady && host_.Now() < view.safe_until();
   if (!commits) to_wake_.clear();
   const uint64_t time = Time(view);
   constexpr int kSlotsBetweenClocks = 16;
@@ -131,6 +168,7 @@ void Leader::Work(const ClusterView& view, const Turn& turn) {
 }
 
 std::optional<uint64_t> Leader::awaited() const {
+  if (held_up_ > commit_index_) return held_up_;
   return moves_.awaited() > 0 ? moves_.awaited() : load_.awaited();
 }
 
@@ -153,8 +191,13 @@ bool Leader::AdvanceCommitIndex(const ClusterView& view) {
     copy_.Commit(commit_index_);
     feed_.OnSafe(commit_index_);
     feed_.OnInSync(copies.agreed.members);
+    confirmed_round_ =
+        std::max(confirmed_round_, feed_.ConfirmedRound(copies.must_have, view.self().id));
   }
-  replies_.OnCommit(commit_index_);
+  // A lease that holds now shows as well that no successor has acknowledged a write.
+  if (replies_.awaited_round() > confirmed_round_ && host_.Now() < view.reads_until())
+    confirmed_round_ = feed_.round();
+  replies_.OnCommit(commit_index_, confirmed_round_);
   load_.OnCommit(commit_index_);
   if (copies.state == ShardCopies::State::kTooFew)
     replies_.FailAll("too few copies of the data are there");

@@ -41,6 +41,8 @@ class Leader {
 
   // Returns false if the request has to wait. `paused`: no record may be written.
   bool Execute(Request& request, const ClusterView& view, bool paused);
+  // Keeps reads from waiting for a silent replica. Call it regularly, unless writes pause.
+  void WatchRounds(const ClusterView& view);
   // Finds the slots that are to be woken. Call it regularly.
   void Tick(const ClusterView& view);
   // Goes on for one turn with the records that no client asks for: wake-ups and initial data.
@@ -48,7 +50,7 @@ class Leader {
   bool HasWork() const { return !to_wake_.empty() || load_.HasWork(); }
   // Whether records may have a header, which nodes of release 0.1 cannot read.
   bool WritesHeaders(const ClusterView& view) const;
-  // The record that must be committed before a move or the initial load goes on.
+  // The record that must be committed before a read, a move or the initial load goes on.
   std::optional<uint64_t> awaited() const;
   // Commits what all in-sync replicas have, and answers. True if the commit index has advanced.
   bool AdvanceCommitIndex(const ClusterView& view);
@@ -71,7 +73,8 @@ class Leader {
   void Wake(SlotId slot, uint64_t time);
   // Answers the request, and returns true, unless it is a write that is to be executed.
   bool AnswersRepeat(Request& request, uint64_t time);
-  void Answer(Request& request, absl::StatusOr<std::string> answer);
+  void Answer(Request& request, absl::StatusOr<std::string> answer, uint64_t round = 0);
+  void AnswerRead(Request& request, absl::StatusOr<std::string> answer, const ClusterView& view);
 
   ServiceHost& host_;
   PeerLinks& links_;
@@ -84,6 +87,10 @@ class Leader {
   WakeSchedule wakes_;
   std::vector<SlotId> to_wake_;  // Perhaps; the last one first.
   uint64_t commit_index_ = 0;
+  uint64_t confirmed_round_ = 0;
+  uint64_t round_at_tick_ = 0;  // That the oldest answer waited for.
+  int slow_ticks_ = 0;          // For which that round has lasted.
+  uint64_t held_up_ = 0;        // The record by which a slow round makes a replica lag.
 };
 
 }  // namespace clusterkit

@@ -220,7 +220,7 @@ void PrimaryRole::WatchCommits() {
                                    std::max(MinCopies(options, *view) - 1, witnesses),
                                    copy_.kept(),
                                    copy_.throttled(),
-                                   MayAcknowledge(*view, now),
+                                   now < view->safe_until(),
                                    now};
   const std::vector<CopyFeed::Progress> fed =
       leader_ ? leader_->feed().ProgressOfAll() : std::vector<CopyFeed::Progress>();

@@ -14,7 +14,7 @@ void Replies::Add(Service::Done& done, Outcome outcome) {
 
 void Replies::Add(Pending pending, Safety safety, uint64_t commit_index) {
   bytes_ += pending.answer.size();
-  if (safety == Safety::kSafe && pending.offset > commit_index) {
+  if (safety == Safety::kSafe && (pending.offset > commit_index || pending.round > 0)) {
     waiting_.push_back(std::move(pending));
   } else {
     Finish(pending, /*committed=*/safety == Safety::kSafe);
@@ -22,9 +22,11 @@ void Replies::Add(Pending pending, Safety safety, uint64_t commit_index) {
 }
 
 // The lease is checked again, because a round trip or a pause of the process may have outlasted it.
-// A committed write needs no lease, because any successor has the write, too.
+// A committed write needs no lease, because any successor has the write, too. Nor does a confirmed
+// read, because any successor was still a follower after the read had come.
 void Replies::Finish(Pending& pending, bool committed) {
-  if (!(committed && pending.write) && !MayAcknowledge(*host_.View(), host_.Now())) {
+  if (!(committed && (pending.write || pending.round > 0)) &&
+      !MayAcknowledge(*host_.View(), host_.Now())) {
     return Fail(pending, "another node may have taken over");
   }
   bytes_ -= pending.answer.size();
@@ -36,8 +38,9 @@ void Replies::Fail(Pending& pending, const char* why) {
   Add(pending.done, {pending.write ? Outcome::Kind::kUnknown : Outcome::Kind::kRefused, why, {}});
 }
 
-void Replies::OnCommit(uint64_t commit_index) {
-  while (!waiting_.empty() && waiting_.front().offset <= commit_index) {
+void Replies::OnCommit(uint64_t commit_index, uint64_t confirmed_round) {
+  while (!waiting_.empty() && waiting_.front().offset <= commit_index &&
+         waiting_.front().round <= confirmed_round) {
     Finish(waiting_.front(), /*committed=*/true);
     waiting_.pop_front();
   }

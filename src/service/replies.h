@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SERVICE_REPLIES_H_
 #define CLUSTERKIT_SERVICE_REPLIES_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -23,6 +24,8 @@ class Replies {
     std::string answer;
     Service::Done done;
     Instant until;
+    // Of a read that no lease covers: the answer also waits for this round of the leader's feed.
+    uint64_t round = 0;
   };
 
   explicit Replies(const ServiceHost& host) : host_(host) {}  // `host` must outlive this object.
@@ -32,7 +35,7 @@ class Replies {
   // Reports the outcome of a write as unknown, and a read as refused.
   void Fail(Pending& pending, const char* why);
 
-  void OnCommit(uint64_t commit_index);
+  void OnCommit(uint64_t commit_index, uint64_t confirmed_round = 0);
   void FailAll(const char* why);
   void FailLate();
   // Runs the callbacks of the due answers. A callback may make further requests.
@@ -43,6 +46,9 @@ class Replies {
   std::optional<uint64_t> awaited() const {
     return waiting_.empty() ? std::nullopt : std::optional(waiting_.front().offset);
   }
+  bool HasWrites() const { return std::ranges::any_of(waiting_, &Pending::write); }
+  // The round for which the oldest answer waits. Zero: none.
+  uint64_t awaited_round() const { return waiting_.empty() ? 0 : waiting_.front().round; }
   size_t bytes() const { return bytes_; }
 
  private:

@@ -33,7 +33,9 @@ bool RequestQueue::Try(Request& request) {
   RouteQuery query;
   query.slots = {&request.slot, 1};
   query.write = request.write;
-  const RouteDecision decision = Route(*view, query, host_.Now());
+  query.confirmed = true;
+  const Instant now = host_.Now();
+  const RouteDecision decision = Route(*view, query, now);
   if (const auto* moved = std::get_if<Moved>(&decision)) {
     replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", moved->to});
     return true;
@@ -56,6 +58,15 @@ bool RequestQueue::Try(Request& request) {
   }
   // An answer may be much longer than its request.
   if (replies_.bytes() >= host_.options().max_waiting_bytes) return false;
+  // A predecessor may still answer fast requests. A fast read also waits for ReadPolicy.
+  const bool fast_read = !request.write && request.safety == Safety::kFast;
+  if (fast_read) host_.WishLease(ServiceHost::LeaseWish::kFastRead);
+  const bool unleased =
+      fast_read && now >= view->reads_until() && host_.options().reads != ReadMode::kConfirmed;
+  if (request.safety == Safety::kFast && (unleased || !MayAcknowledge(*view, now))) {
+    if (view->copies().state != ShardCopies::State::kReady) return false;
+    request.safety = Safety::kSafe;
+  }
   if (request.safety == Safety::kSafe && view->copies().state == ShardCopies::State::kTooFew) {
     Refuse(request, "too few copies of the data are there");
     return true;

@@ -17,6 +17,7 @@
 #include "service/hosted_shards.h"
 #include "service/joining.h"
 #include "service/node_control.h"
+#include "service/read_policy.h"
 #include "service/reporting.h"
 #include "service/seed_joining.h"
 #include "service/service_host.h"
@@ -72,6 +73,7 @@ class Service::Impl final : private NodeControl {
 
   ServiceHost host_;
   RequestMeter meter_{host_};
+  ReadPolicy reads_{host_};
   StateMachines* machines_ = nullptr;
   std::unique_ptr<StateMachine> machine_;  // From `machines_`, for `one_`.
   absl::Status opened_;
@@ -142,6 +144,7 @@ void Service::Impl::TakeOneShard() {
 
 void Service::Impl::Tick() {
   if (!host_.started()) return;
+  if (!left_) reads_.Tick();
   if (!one_ && opened_.ok() && many_->IsOutOfPlace()) TakeOneShard();
   if (!opened_.ok()) return;
   if (joining_ && !left_) joining_->Tick();

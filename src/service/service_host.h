@@ -55,6 +55,12 @@ class ServiceHost {
   Turn NewTurn() const { return Turn(&ports_.now); }
   uint64_t Draw() { return rng_.Next() | 1; }
 
+  // A read would do better with a lease. The hosts of all copies in a process share this wish.
+  enum class LeaseWish : uint8_t { kNone, kSilentCopy, kFastRead };
+  void WishLease(LeaseWish wish) const { *lease_wish_ = std::max(*lease_wish_, wish); }
+  LeaseWish TakeLeaseWish() { return std::exchange(*lease_wish_, LeaseWish::kNone); }
+  void ShareLeaseWish(ServiceHost& process) { lease_wish_ = process.lease_wish_; }
+
   // Why a request is refused that would have to wait.
   std::string TooManyWait() const;
   // Tells the program of a trouble, unless the same was told a short while ago.
@@ -68,6 +74,7 @@ class ServiceHost {
   ShardControl* control_ = nullptr;
   uint64_t snapshot_rate_ = 0;
   absl::Duration silence_;
+  std::shared_ptr<LeaseWish> lease_wish_ = std::make_shared<LeaseWish>();
   std::map<std::string, Instant> said_;  // Notices, and when each was last due.
 };
 

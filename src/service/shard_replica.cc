@@ -90,6 +90,7 @@ void ShardReplica::Tick() {
   const absl::Time time = std::max(host_.WallTime(), TimeOf(copy_.requests().marks().time));
   copy_.ExpireRequests(MicrosOf(time - host_.options().remember_writes));
   if (leader() != nullptr) {
+    if (!paused()) leader()->WatchRounds(*host_.View());
     leader()->Tick(*host_.View());
     leader()->feed().Tick(host_.Now());
   } else {
@@ -200,8 +201,12 @@ ReplicationStatus ShardReplica::Replication(const ClusterView& view) const {
   if (leader() == nullptr) return status;
   status.confirmed = leader()->feed().Confirmed();
   status.safe_write_waits = replies_.awaited();
-  // A replica that holds up a slot move or a restore is dropped from the in-sync set, too.
-  if (!status.safe_write_waits) status.safe_write_waits = leader()->awaited();
+  // A replica that holds up a read, a slot move or a restore is dropped from the in-sync set, too.
+  if (!status.safe_write_waits || *status.safe_write_waits <= leader()->commit_index()) {
+    // Reads go on during a handover, which must not wait for their rounds.
+    if (!replies_.HasWrites()) status.safe_write_waits.reset();
+    if (leader()->awaited()) status.safe_write_waits = leader()->awaited();
+  }
   return status;
 }
 

@@ -25,7 +25,8 @@ if(TARGET clusterkit::rocksdb)
 endif()
 
 clusterkit_test(many_shards_test LABEL sim
-  SOURCES hosting_nodes.cc many_shards_campaign_test.cc many_shards_test.cc shared_links_test.cc
+  SOURCES hosting_nodes.cc many_shards_campaign_test.cc many_shards_test.cc quick_failover_test.cc
+          shared_links_test.cc
   LINK clusterkit::sim)
 
 clusterkit_test(guests_test LABEL sim

@@ -19,7 +19,8 @@ Fleet::Process::Process(Fleet& fleet, const Name& name)
                      absl::StrAppend(&fleet_.warnings, notice.message(), "\n");
                      fleet_.Trace(name_, notice.ToString());
                    },
-               .placement = fleet.setup_.placement},
+               .placement = fleet.setup_.placement,
+               .reads = fleet.setup_.reads},
               fleet.volume(name),
               {transport_.get(), [this] { return fleet_.cluster.LocalNow(name_); },
                [this](std::function<void()> then) {
@@ -81,7 +82,7 @@ void Fleet::Process::Ask() {
     }
   };
   if (write) return service.Write(slot, "+", Safety::kSafe, std::move(done));
-  service.Read(slot, "", Safety::kSafe, std::move(done));
+  service.Read(slot, "", fleet_.read_safety, std::move(done));
 }
 
 std::string Fleet::Unrest() {

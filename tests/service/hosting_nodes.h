@@ -125,10 +125,12 @@ class Fleet {
     int founders = 3, zones = 3;
     bool on_disk = true;
     PlacementOptions placement = {.shards = 6, .replace_after = absl::Seconds(5)};
+    Options node = Options::Loopback();
+    ReadMode reads = ReadMode::kAuto;
   };
 
   explicit Fleet(const Setup& setup)
-      : rng(setup.seed), setup_(setup), cluster(setup.seed, NodeOptions()) {
+      : rng(setup.seed), setup_(setup), cluster(setup.seed, NodeOptions(setup.node)) {
     cluster.SetHostFactory([this](const Name& name, sim::Cluster& /*cluster*/) {
       auto process = std::make_unique<Process>(*this, name);
       processes_[name] = process.get();
@@ -190,6 +192,7 @@ class Fleet {
   int steps = 0;    // Of placement.
   int unknown = 0;  // Writes whose outcome no client knows.
   std::string warnings;
+  Safety read_safety = Safety::kSafe;
 
  private:
   static constexpr size_t kSlots = 24;
@@ -219,8 +222,7 @@ class Fleet {
     Service service;
   };
 
-  static Options NodeOptions() {
-    Options options = Options::Loopback();
+  static Options NodeOptions(Options options) {
     options.safe_writes = options.open_bus = true;
     options.voting = Voting::kAlways;
     return options;

@@ -17,6 +17,15 @@
 namespace clusterkit::hosting_test {
 namespace {
 
+// With these a successor serves for seconds while its predecessor still has a lease.
+Options NodeOptions(uint64_t seed) {
+  Options options = Options::Loopback();
+  if (seed % 5 < 3) return options;
+  options.quick_detection = true;
+  options.node_timeout = absl::Seconds(3);
+  return options;
+}
+
 class Storm {
  public:
   explicit Storm(uint64_t seed)
@@ -25,7 +34,8 @@ class Storm {
                 3 + static_cast<int>(seed / 4 % 3),
                 1 + static_cast<int>(seed / 12 % 4),
                 on_disk_,
-                {.shards = 2 + static_cast<int>(seed % 7), .replace_after = absl::Seconds(3)}}) {
+                {.shards = 2 + static_cast<int>(seed % 7), .replace_after = absl::Seconds(3)},
+                NodeOptions(seed)}) {
     cluster_.SetDefaultFaults(
         {.latency = absl::Milliseconds(1), .jitter = absl::Milliseconds(rng_.Below(5))});
     cluster_.AddEventSink([this](const sim::Cluster::TracedEvent& traced) {

@@ -16,8 +16,13 @@ Consensus::State StateOf(const Version& version) {
 
 // A voter that has backed node 1 until second 10.
 struct Voter {
-  Voter() { CHECK(promises.Back(ReportOf(1, 10), before, before, At(10), At(2))); }
+  explicit Voter(const Report& first = ReportOf(1, 10)) {
+    CHECK(promises.Back(first, before, before, At(10), At(2)) >= Grade::kServe);
+  }
   bool Backs(const Report& primary, const Version& version, int now) {
+    return GradeOf(primary, version, now) != Grade::kNone;
+  }
+  Grade GradeOf(const Report& primary, const Version& version, int now) {
     return promises.Back(primary, version, version, At(now + 10), At(now));
   }
 
@@ -35,10 +40,65 @@ TEST_CASE("a successor is backed when the promise to its predecessor is over") {
   CHECK(voter.Backs(ReportOf(2, 11), voter.elected, 10));
 }
 
+Report Confirming(uint8_t node, uint64_t told) {
+  Report report = ReportOf(node, told);
+  report.read_mode = 1;
+  return report;
+}
+
+TEST_CASE(
+    "the successor of a primary that confirms its reads is backed for safe requests at once") {
+  Voter voter(Confirming(1, 10));
+  CHECK(voter.GradeOf(Confirming(2, 11), voter.elected, 3) == Grade::kSafe);
+  CHECK(voter.GradeOf(Confirming(2, 11), voter.elected, 10) == Grade::kServe);
+  CHECK(voter.GradeOf(ReportOf(2, 11), voter.elected, 10) == Grade::kReads);
+}
+
+TEST_CASE("a successor waits for the whole lease if its predecessor does not wait for it") {
+  Voter voter(Confirming(1, 10));
+  Version next = voter.elected;
+  SECTION("the predecessor has gone back to reads by lease") {
+    CHECK(voter.GradeOf(ReportOf(1, 10), voter.before, 3) == Grade::kReads);
+  }
+  SECTION("the voter has restarted") {
+    voter.promises = Promises(StateOf(voter.before), {}, At(10));
+  }
+  SECTION("the successor is not in sync") {
+    next = After(voter.before, [](Draft& draft) {
+      ElectWish wish = Elect(2);
+      wish.copy = 99;
+      wish.anyway = true;
+      draft.Elect(wish);
+    });
+  }
+  SECTION("the successor was appointed, and not elected") {
+    next = After(voter.before, [](Draft& draft) { draft.Waive(Node(2)); });
+  }
+  REQUIRE(RowOf(next, 1).primary == Node(2));
+  CHECK(voter.GradeOf(Confirming(2, 11), next, 4) == Grade::kNone);
+}
+
+TEST_CASE("each part of a lease needs its own majority") {
+  const std::vector<Seat> voters = TwoShards().voters;
+  Backing backing;
+  backing.OnAnswer(voters[0], {1, 10}, At(9), Grade::kSafe);
+  backing.OnAnswer(voters[1], {1, 10}, At(8), Grade::kReads);
+  backing.OnAnswer(voters[2], {1, 10}, At(7), Grade::kServe);
+  CHECK(backing.Ends(voters).safe == At(8));
+  CHECK(backing.Ends(voters).serve == At(7));
+  CHECK(backing.Ends(voters).reads == Instant::InfinitePast());
+  backing.OnAnswer(voters[0], {1, 10}, At(6), Grade::kReads);
+  CHECK(backing.Ends(voters).reads == At(6));
+  backing.EndReads();
+  CHECK(backing.Ends(voters).reads == Instant::InfinitePast());
+}
+
 TEST_CASE("while a version is being saved, the voter backs neither primary") {
   Voter voter;
-  CHECK_FALSE(voter.promises.Back(ReportOf(1, 10), voter.before, voter.elected, At(30), At(20)));
-  CHECK_FALSE(voter.promises.Back(ReportOf(2, 11), voter.before, voter.elected, At(30), At(20)));
+  CHECK(voter.promises.Back(ReportOf(1, 10), voter.before, voter.elected, At(30), At(20)) ==
+        Grade::kNone);
+  CHECK(voter.promises.Back(ReportOf(2, 11), voter.before, voter.elected, At(30), At(20)) ==
+        Grade::kNone);
 }
 
 TEST_CASE("a shard that has taken slots by force waits for their former owner") {
@@ -71,9 +131,9 @@ TEST_CASE("a lease needs a majority of the seats, by versions from its floor on"
   backing.OnAnswer(SeatOf(1), {1, 10}, At(9));
   backing.OnAnswer(SeatOf(2), {1, 9}, At(9));
   backing.OnAnswer({Node(4), 99}, {1, 10}, At(9));
-  CHECK(backing.End(voters) == Instant::InfinitePast());
+  CHECK(backing.Ends(voters).serve == Instant::InfinitePast());
   backing.OnAnswer(SeatOf(2), {2, 9}, At(7));
-  CHECK(backing.End(voters) == At(7));
+  CHECK(backing.Ends(voters).serve == At(7));
 }
 
 }  // namespace

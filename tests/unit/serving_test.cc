@@ -32,7 +32,7 @@ struct Fixture {
   // For how long after `t` this node may serve.
   absl::Duration LeaseAt(absl::Duration t) {
     const auto end = quorum.LeaseEnd(*view, At(t));
-    if (end && serving.MayServe(*view, At(t))) serving.Extend(*end);
+    if (end && serving.MayServe(*view, At(t))) serving.Extend({*end});
     return std::max(serving.lease()->until() - At(t), absl::ZeroDuration());
   }
 };

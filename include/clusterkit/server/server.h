@@ -39,7 +39,7 @@ struct ServerOptions {
   //   ADDRESS [ADDRESS OF EACH FOUNDER]... [--copies=N] [--copies-port=PORT] [--directory=PATH]
   //           [--listen=HOST] [--node-timeout=TIME] [--open-bus] [--no-record]
   //           [--seeds=ADDRESS,...] [--expect=N] [--zone=NAME] [--cluster-name=NAME]
-  //           [--http-port=PORT]
+  //           [--http-port=PORT] [--quick-detection=on|off] [--reads=auto|confirmed|lease]
   //           [--restore=DIR] [--no-operators]
   // An address is HOST:PORT, or a PORT of 127.0.0.1; there `node` is Options::Loopback(). Founders
   // may be joined by commas, and a value may follow its option as the next argument.
@@ -126,6 +126,9 @@ struct ServerOptions {
   // Whether `on_event` hears the batches of a slot move merged: the first at once, and the others
   // up to 10 s late, but before any other event. So a move takes a few lines of a log.
   bool fold_moves = false;
+  // FromCommandLine() notes its own choice of Options::node_timeout here. While `node` has that
+  // value, the program counts as having chosen none: see Options::quick_detection.
+  std::optional<absl::Duration> default_node_timeout = std::nullopt;
 };
 
 // Everything lives on one thread: that which calls Start() and Run().

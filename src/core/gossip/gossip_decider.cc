@@ -57,10 +57,11 @@ void GossipDecider::Decide() {
   sets_.Advance();
 }
 
-std::optional<Instant> GossipDecider::LeaseEnd() {
+std::optional<ServeLease::Ends> GossipDecider::LeaseEnd() {
   // The vote of this node for a successor may still count.
   if (voters_.ledger().BlockedFor(self().shard, table_.self_id(), now_)) return std::nullopt;
-  return voters_.quorum().LeaseEnd(View(), now_);
+  const std::optional<Instant> end = voters_.quorum().LeaseEnd(View(), now_);
+  return end ? std::optional(ServeLease::Ends{*end}) : std::nullopt;
 }
 
 // --- What peers say ------------------------------------------------------------------------------

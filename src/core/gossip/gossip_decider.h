@@ -41,7 +41,7 @@ class GossipDecider : public Decider, protected Part {
   bool OnSaved() override;
   void OnCron() override;
   void Decide() override;
-  std::optional<Instant> LeaseEnd() override;
+  std::optional<ServeLease::Ends> LeaseEnd() override;
   void Describe(Header& header) override;
   std::vector<Voter> CountedVoters() override;
   uint64_t Promises() const override;

@@ -177,7 +177,7 @@ std::optional<ElectWish> Candidacy::AsPrimary(const Row& row, bool own_place) {
   if (gave_way_ && gave_way_->rests_on != row.term) gave_way_.reset();
   if (gave_way_ && shard_.handover.Paused(shard_.copy.status())) return gave_way_;
   // The consent may still be on its way, and only another election makes it void.
-  if (gave_way_ && shard_.serving.lease()->until() > now_) shard_.serving.Revoke();
+  if (gave_way_ && shard_.serving.lease()->safe_until() > now_) shard_.serving.Revoke();
   if (history_after_) return Own(Cause::kNewHistory, row.config_epoch, /*anyway=*/false);
   const bool wanted = own_place && shard_.copy.progress().synced && !shard_.handover.GivesWay();
   const bool anyway = shard_.data_guard.overruled();

@@ -40,12 +40,20 @@ bool HostedLeases::OnApplied() {
 }
 
 void HostedLeases::OnAnswer(const Seat& voter, Stamp stamp, const std::vector<ShardId>& shards,
-                            Instant until) {
+                            Instant until, Grade grade) {
   for (const ShardId& shard : shards) {
     const auto term = terms_.find(shard);
-    if (term != terms_.end()) term->second.backing.OnAnswer(voter, stamp, until);
+    if (term != terms_.end()) term->second.backing.OnAnswer(voter, stamp, until, grade);
     answered_ = true;
   }
+}
+
+void HostedLeases::EndReads() {
+  for (auto& [shard, term] : terms_) {
+    term.backing.EndReads();
+    term.lease->EndReads();
+  }
+  answered_ = true;
 }
 
 void HostedLeases::Untrack(const NodeId& voter) {
@@ -58,9 +66,9 @@ void HostedLeases::Advance() {
   const bool may_serve = keeper_.MayUseLeases() && !HostIsStalled() && !process_.gone;
   bool news = false;
   for (auto& [shard, term] : terms_) {
-    term.end = term.backing.End(keeper_.applied().voters);
-    if (!may_serve || term.end <= now_) continue;
-    term.lease->Extend(term.end);
+    term.ends = term.backing.Ends(keeper_.applied().voters);
+    if (!may_serve || term.ends.safe <= now_) continue;
+    term.lease->ExtendEach(term.ends);
     news = !std::exchange(term.began, true) || news;
   }
   if (news) Publish();
@@ -72,14 +80,15 @@ void HostedLeases::RevokeAll() {
 
 bool HostedLeases::RestOnPresentVoters() const {
   return std::ranges::all_of(terms_, [this](const auto& entry) {
-    return entry.second.lease->until() <= std::max(now_, entry.second.end);
+    return IsWithin(*entry.second.lease, entry.second.ends, now_);
   });
 }
 
 // Half of a lease bears a network that stands still for a moment.
 bool HostedLeases::NeedAnswers() const {
   return std::ranges::any_of(terms_, [this](const auto& entry) {
-    return entry.second.end < now_ + options_.ServeLease() / 2;
+    const ServeLease::Ends& ends = entry.second.ends;
+    return (options_.confirms_reads ? ends.serve : ends.reads) < now_ + options_.ServeLease() / 2;
   });
 }
 

@@ -30,7 +30,9 @@ class HostedLeases : private Part {
 
   // Returns whether a lease has begun or ended.
   bool OnApplied();
-  void OnAnswer(const Seat& voter, Stamp stamp, const std::vector<ShardId>& shards, Instant until);
+  void OnAnswer(const Seat& voter, Stamp stamp, const std::vector<ShardId>& shards, Instant until,
+                Grade grade);
+  void EndReads();
   void Untrack(const NodeId& voter);
   void Advance();
   void RevokeAll();
@@ -47,7 +49,7 @@ class HostedLeases : private Part {
     Office office;
     Backing backing = {};
     std::shared_ptr<ServeLease> lease = std::make_shared<ServeLease>();
-    Instant end = Instant::InfinitePast();
+    ServeLease::Ends ends = {};
     bool began = false;
   };
   std::optional<Departure> OwnDeparture() const;

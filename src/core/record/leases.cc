@@ -37,6 +37,12 @@ void Leases::OnApplied() {
   const bool other_leads = hosted_.OnApplied();
   applied_ = keeper_.applied().stamp;
   own_answer_due_ = true;
+  // A promise from before that version would keep a successor waiting.
+  uint64_t unvouched = office ? keeper_.own_row()->unvouched_at : 0;
+  for (const Lead& lead : hosted_.leads())
+    unvouched = std::max(unvouched, keeper_.content().Find(lead.shard)->unvouched_at);
+  if (std::exchange(unvouched_at_, unvouched) < unvouched && options_.confirms_reads)
+    heartbeats_.AnnounceToVoters();
   if ((other_leads || other_voters) && !hosted_.leads().empty()) heartbeats_.AnnounceToVoters();
   if (std::exchange(office_, office) != office) {
     shard_.serving.Revoke();
@@ -53,7 +59,7 @@ bool Leases::MayBack() const {
          agreement.consensus().durable().accepted->HasVoter(keeper_.seat());
 }
 
-bool Leases::PromiseTo(const Report& primary) {
+Grade Leases::PromiseTo(const Report& primary) {
   const Agreement& agreement = keeper_.agreement();
   longest_ = std::max(longest_, options_.ServeLease());
   return promises_.Back(primary, *agreement.consensus().durable().accepted,
@@ -61,30 +67,59 @@ bool Leases::PromiseTo(const Report& primary) {
                         now_);
 }
 
-std::optional<Stamp> Leases::Back(const Report& peer) {
-  if (!MayBack()) return std::nullopt;
+void Leases::Back(const Report& peer, Note& answer) {
+  if (!MayBack()) return;
   DropPromises();
-  if (!PromiseTo(peer)) return std::nullopt;
-  return keeper_.agreement().consensus().durable().accepted->stamp;
+  answer.read_mode = peer.read_mode;
+  BackOwnShard(peer, answer);
+  BackHosted(peer, answer);
+}
+
+void Leases::BackOwnShard(const Report& peer, Note& answer) {
+  const Grade grade = PromiseTo(peer);
+  if (grade == Grade::kNone) return;
+  (grade == Grade::kSafe ? answer.backs_safe : answer.backs) =
+      keeper_.agreement().consensus().durable().accepted->stamp;
 }
 
 void Leases::BackHosted(const Report& peer, Note& answer) {
-  if (peer.leads.empty() || !MayBack()) return;
-  DropPromises();
+  if (peer.leads.empty()) return;
   answer.backed_by = keeper_.agreement().consensus().durable().accepted->stamp;
   Report primary;
   primary.told = peer.told;
+  primary.read_mode = peer.read_mode;
   for (const Lead& lead : peer.leads) {
     primary.seat = {ReplicaAt(peer.seat.node, lead.shard), peer.seat.life};
-    if (PromiseTo(primary)) answer.backed.push_back(lead.shard);
+    const Grade grade = PromiseTo(primary);
+    if (grade == Grade::kNone) continue;
+    (grade == Grade::kSafe ? answer.backed_safe : answer.backed).push_back(lead.shard);
   }
 }
 
 void Leases::OnAnswer(const Note& note, Instant sent) {
   if (!note.report) return;
-  const Instant until = sent + std::min(note.report->lease, options_.ServeLease());
-  if (note.backs) backing_.OnAnswer(note.report->seat, *note.backs, until);
-  hosted_.OnAnswer(note.report->seat, note.backed_by, note.backed, until);
+  Take(note.report->seat, note, sent + std::min(note.report->lease, options_.ServeLease()));
+}
+
+void Leases::Take(const Seat& voter, const Note& answer, Instant until) {
+  // A voter that went by an earlier mode may yet hear that this node confirms its reads.
+  const bool reads = answer.read_mode == read_mode_ && read_mode_ % 2 == 0;
+  const Grade full = reads ? Grade::kReads : Grade::kServe;
+  if (answer.backs) backing_.OnAnswer(voter, *answer.backs, until, full);
+  if (answer.backs_safe) backing_.OnAnswer(voter, *answer.backs_safe, until, Grade::kSafe);
+  hosted_.OnAnswer(voter, answer.backed_by, answer.backed, until, full);
+  hosted_.OnAnswer(voter, answer.backed_by, answer.backed_safe, until, Grade::kSafe);
+}
+
+// Reads by lease end here before any voter hears that they have.
+void Leases::FollowReadMode() {
+  if (options_.confirms_reads == (read_mode_ % 2 == 1)) return;
+  ++read_mode_;
+  backing_.EndReads();
+  shard_.serving.lease()->EndReads();
+  hosted_.EndReads();
+  own_answer_due_ = true;
+  if (office_ || !hosted_.leads().empty()) heartbeats_.AnnounceToVoters();
 }
 
 // Whether no lease rests on the promise any more.
@@ -121,35 +156,34 @@ void Leases::DropPromises() {
 }
 
 void Leases::Advance() {
+  FollowReadMode();
   DropPromises();
-  end_ = Instant::InfinitePast();
-  if (office_ && keeper_.MayUseLeases()) {
-    Report own;
-    own.seat = keeper_.seat();
-    own.told = keeper_.applied().stamp.number;
-    if (const std::optional<Stamp> stamp = Back(own)) {
-      backing_.OnAnswer(own.seat, *stamp, now_ + options_.ServeLease());
-    }
-    end_ = backing_.End(keeper_.applied().voters);
-  }
-  if (std::exchange(own_answer_due_, false) && !hosted_.leads().empty()) {
+  const bool leads = office_ && keeper_.MayUseLeases();
+  const bool hosts = std::exchange(own_answer_due_, false) && !hosted_.leads().empty();
+  if ((leads || hosts) && MayBack()) {
     Report own;
     own.seat = keeper_.seat();
     Describe(own);
     Note answer;
-    BackHosted(own, answer);
-    hosted_.OnAnswer(own.seat, answer.backed_by, answer.backed, now_ + options_.ServeLease());
+    answer.read_mode = read_mode_;
+    if (leads) BackOwnShard(own, answer);
+    if (hosts) BackHosted(own, answer);
+    Take(own.seat, answer, now_ + options_.ServeLease());
   }
+  ends_ = leads ? backing_.Ends(keeper_.applied().voters) : ServeLease::Ends();
   hosted_.Advance();
   if (covered_ == voters_at_ || !hosted_.RestOnPresentVoters()) return;
-  if (shard_.serving.lease()->until() <= std::max(now_, end_)) covered_ = voters_at_;
+  if (IsWithin(*shard_.serving.lease(), ends_, now_)) covered_ = voters_at_;
 }
 
 bool Leases::HostedNeedAnswers() const {
   return !hosted_.leads().empty() && (hosted_.NeedAnswers() || covered_ != voters_at_);
 }
 
-bool Leases::NeedsAnswers() const { return office_ && (end_ <= now_ || covered_ != voters_at_); }
+bool Leases::NeedsAnswers() const {
+  const Instant end = options_.confirms_reads ? ends_.serve : ends_.reads;
+  return office_ && (end <= now_ || covered_ != voters_at_);
+}
 
 void Leases::Describe(Report& report) const {
   report.told = keeper_.applied().stamp.number;
@@ -158,6 +192,7 @@ void Leases::Describe(Report& report) const {
   report.applied = applied_;
   report.covered = covered_;
   report.releases = releases_;
+  report.read_mode = read_mode_;
   report.lease = options_.ServeLease();
 }
 

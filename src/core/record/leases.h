@@ -20,10 +20,8 @@ class Leases : private Part {
 
   // Call it with each new version, before the version changes the node's role.
   void OnApplied();
-  // Returns the stamp by which this node backs `peer`, if it does.
-  std::optional<Stamp> Back(const Report& peer);
-  // The same for the primaries that `peer` hosts.
-  void BackHosted(const Report& peer, Note& answer);
+  // Notes in `answer` how far this node backs `peer`, and the primaries that `peer` hosts.
+  void Back(const Report& peer, Note& answer);
   void OnAnswer(const Note& note, Instant sent);
   void Untrack(const NodeId& peer) {
     backing_.Untrack(peer);
@@ -33,7 +31,7 @@ class Leases : private Part {
   void Wake() { own_answer_due_ = true; }
   void Advance();
   // Until when a majority backs this node. InfinitePast: never.
-  Instant End() const { return end_; }
+  const ServeLease::Ends& ends() const { return ends_; }
   // This primary has no lease, or one that a former list of voters has given.
   bool NeedsAnswers() const;
   // The same of a hosted primary, or its lease ends soon.
@@ -48,7 +46,11 @@ class Leases : private Part {
   void DropPromises();
   bool IsVoid(const Promise& promise) const;
   bool MayBack() const;
-  bool PromiseTo(const Report& primary);
+  Grade PromiseTo(const Report& primary);
+  void BackOwnShard(const Report& peer, Note& answer);
+  void BackHosted(const Report& peer, Note& answer);
+  void Take(const Seat& voter, const Note& answer, Instant until);
+  void FollowReadMode();
 
   OwnShard& shard_;
   FailureDetector& detector_;
@@ -65,7 +67,9 @@ class Leases : private Part {
   std::optional<Office> office_;
   uint64_t releases_ = 0;  // See Report.
   uint64_t voters_at_ = 0, covered_ = 0;
-  Instant end_ = Instant::InfinitePast();
+  uint64_t unvouched_at_ = 0;  // The latest of the rows that this node leads.
+  uint64_t read_mode_ = 0;     // See Report.
+  ServeLease::Ends ends_;
 };
 
 }  // namespace clusterkit::record

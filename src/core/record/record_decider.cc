@@ -120,7 +120,8 @@ void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool curren
   candidacy_.OnPrimaryHeader(header);
 }
 
-void RecordDecider::OnPong(const Header& /*header*/, const Heartbeat& /*pong*/, Instant sent) {
+void RecordDecider::OnPong(const Header& header, const Heartbeat& /*pong*/, Instant sent) {
+  probing_.OnRoundTrip(header.sender, now_ - sent);
   if (note_) leases_.OnAnswer(*note_, sent);
 }
 
@@ -159,6 +160,7 @@ void RecordDecider::OnLinked(const NodeId& peer) {
 void RecordDecider::OnNodeRemoved(const NodeId& node) {
   keeper_.Untrack(node);
   leases_.Untrack(node);
+  probing_.Untrack(node);
 }
 
 bool RecordDecider::OnSaved() {
@@ -193,6 +195,7 @@ void RecordDecider::Decide() {
     const bool stranger = table_.Find(peer) != nullptr && keeper_.content().Find(peer) == nullptr;
     if (stranger) projection_.Drop(peer, std::nullopt);
   }
+  probing_.Advance();
   if (keeper_.Advance() || orders_.EndHiding()) Apply();
   leases_.Advance();
   Wishes wishes;
@@ -336,9 +339,10 @@ std::unique_ptr<Decider> RecordDecider::TakeSuccessor() {
   return std::make_unique<RecordDecider>(platform_, *std::move(next_generation_));
 }
 
-std::optional<Instant> RecordDecider::LeaseEnd() {
-  if (candidacy_.WithholdsLease() || exports_.calls_off() || !Confirmed()) return std::nullopt;
-  return leases_.End();
+std::optional<ServeLease::Ends> RecordDecider::LeaseEnd() {
+  if (candidacy_.WithholdsLease() || exports_.calls_off() || leases_.ends().safe <= now_)
+    return std::nullopt;
+  return leases_.ends();
 }
 
 // --- What this node says -------------------------------------------------------------------------
@@ -354,10 +358,7 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
     note.knows_receiver = true;
     heartbeat.known_claim_digest = table_.facts(node->id).claim_digest;
     const Report* report = keeper_.ReportOf(peer);
-    if (asked != nullptr && report != nullptr) {
-      note.backs = leases_.Back(*report);
-      leases_.BackHosted(*report, note);
-    }
+    if (asked != nullptr && report != nullptr) leases_.Back(*report, note);
   } else {
     // Of the nodes that this one does not know, only former members get the record.
     const std::optional<Note> theirs = asked == nullptr ? std::nullopt : DecodeNote(asked->record);

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -20,6 +21,7 @@
 #include "core/record/keeper.h"
 #include "core/record/leases.h"
 #include "core/record/orders.h"
+#include "core/record/probing.h"
 #include "core/record/projection.h"
 #include "core/record/refusals.h"
 #include "core/record/status.h"
@@ -50,6 +52,7 @@ class RecordDecider final : public Decider, private Part {
   void OnHeader(Link& link, const Message& message, bool current) override;
   void OnPong(const Header& header, const Heartbeat& pong, Instant sent) override;
   void OnBody(Link& link, const Message& message) override;
+  void OnProbe(Link& link, std::string_view bytes) override { probing_.OnProbe(link, bytes); }
   absl::Status Execute(const Command& command) override;
   void OnLinked(const NodeId& peer) override;
   void OnNodeAdded(const NodeId& /*node*/) override {}
@@ -62,7 +65,7 @@ class RecordDecider final : public Decider, private Part {
   void OnCron() override;
   void Decide() override;
   std::unique_ptr<Decider> TakeSuccessor() override;
-  std::optional<Instant> LeaseEnd() override;
+  std::optional<ServeLease::Ends> LeaseEnd() override;
   void Describe(Header& /*header*/) override {}
   std::vector<Voter> CountedVoters() override { return {}; }
   uint64_t Promises() const override { return 0; }
@@ -71,12 +74,12 @@ class RecordDecider final : public Decider, private Part {
                 bool durable) override;
   Questions WhomToHear() const override;
   bool ElectionIsOpen(const ShardId& /*shard*/) const override { return false; }
-  bool Confirmed() override { return leases_.End() > now_; }
+  bool Confirmed() override { return leases_.ends().serve > now_; }
   const CopySet& AcceptedSet() const override { return in_sync_.recorded(); }
   bool AtRest() const override;
   bool AwaitsCommit() const override;
   absl::StatusOr<RecoveryPlan> PlanRecovery() override;
-  Instant NextDeadline() const override { return Instant::InfiniteFuture(); }
+  Instant NextDeadline() const override { return probing_.NextDeadline(); }
   void Save(PersistentState& state) const override;
   void Measure(Metrics::Gauges& gauges) const override;
   void CheckThoroughly(absl::FunctionRef<bool(const NodeId&)> known) override;
@@ -115,6 +118,7 @@ class RecordDecider final : public Decider, private Part {
   Exports exports_{platform_, keeper_};
   Orders orders_{platform_, keeper_};
   Controller controller_{platform_, keeper_, absences_};
+  Probing probing_{platform_, keeper_};
   Status status_;
 
   Report report_;             // What this node says of itself.

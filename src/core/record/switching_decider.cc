@@ -403,7 +403,7 @@ std::unique_ptr<Decider> SwitchingDecider::TakeSuccessor() {
   return std::make_unique<RecordDecider>(platform_, std::move(entrance));
 }
 
-std::optional<Instant> SwitchingDecider::LeaseEnd() {
+std::optional<ServeLease::Ends> SwitchingDecider::LeaseEnd() {
   return sealed_ ? std::nullopt : GossipDecider::LeaseEnd();
 }
 

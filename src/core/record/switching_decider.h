@@ -40,7 +40,7 @@ class SwitchingDecider final : public GossipDecider {
   void OnCron() override;
   void Decide() override;
   std::unique_ptr<Decider> TakeSuccessor() override;
-  std::optional<Instant> LeaseEnd() override;
+  std::optional<ServeLease::Ends> LeaseEnd() override;
   void Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
                 bool durable) override;
   bool AtRest() const override;

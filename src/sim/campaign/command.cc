@@ -150,6 +150,11 @@ absl::Status ApplyOptions(const Command& command, Options& options) {
   if (!c.Named("retire-after", "").empty()) {
     CLUSTERKIT_RETURN_IF_ERROR(read(options.retire_after, c.Time("retire-after", {})));
   }
+  if (!c.Named("quick-detection", "").empty()) {
+    CLUSTERKIT_RETURN_IF_ERROR(read(options.quick_detection, c.Switch("quick-detection", false)));
+  }
+  CLUSTERKIT_RETURN_IF_ERROR(
+      read(options.confirms_reads, c.Switch("confirms-reads", options.confirms_reads)));
   options.details.hostname = c.Named("hostname", options.details.hostname);
   options.details.name = c.Named("name", options.details.name);
   if (const std::string tag = c.Named("tag", ""); !tag.empty()) {

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
+#include "engine/record_note.h"
 #include "sim/checkers/restored_file.h"
 
 namespace clusterkit::sim {
@@ -238,11 +239,14 @@ void Checkers::OnDelivered(const Cluster::TracedFrame& traced) {
   const NodeId receiver = cluster_->IdOf(traced.to);
   const Instant now = cluster_->LocalNow(traced.to);
   const auto* final_word = std::get_if<ProgressReport>(&message->body);
-  freshest.OnProgress(receiver, header.sender, header.progress,
-                      final_word != nullptr && final_word->final
-                          ? std::optional<NodeId>(final_word->primary)
-                          : std::nullopt);
-  if (const auto* heartbeat = std::get_if<Heartbeat>(&message->body)) {
+  const auto* heartbeat = std::get_if<Heartbeat>(&message->body);
+  if (heartbeat == nullptr || !record::IsProbe(heartbeat->record)) {
+    freshest.OnProgress(receiver, header.sender, header.progress,
+                        final_word != nullptr && final_word->final
+                            ? std::optional<NodeId>(final_word->primary)
+                            : std::nullopt);
+  }
+  if (heartbeat != nullptr) {
     if (heartbeat->kind == Heartbeat::Kind::kPong && heartbeat->stamp != 0 &&
         !heartbeat->withholds_lease) {
       lease.OnAnswer(receiver, header.sender,
@@ -250,6 +254,11 @@ void Checkers::OnDelivered(const Cluster::TracedFrame& traced) {
     }
     for (const GossipEntry& entry : heartbeat->gossip) {
       fail.OnReport(receiver, header.sender, entry.id, entry.health != Health::kOnline, now);
+    }
+    const std::optional<record::Probe> probe = record::DecodeProbe(heartbeat->record);
+    if (probe && probe->kind == record::Probe::Kind::kVerdict) {
+      for (const NodeId& subject : probe->subjects)
+        fail.OnReport(receiver, header.sender, subject, /*suspected=*/true, now);
     }
   } else if (const auto* report = std::get_if<SuspicionReport>(&message->body)) {
     for (const SuspicionReport::Item& item : report->items) {

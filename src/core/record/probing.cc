@@ -1,0 +1,141 @@
+#include "core/record/probing.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "clusterkit/failure_detector.h"
+#include "core/connections.h"
+#include "core/health_monitor.h"
+#include "core/heartbeats.h"
+#include "core/outbox.h"
+#include "engine/hosting.h"
+#include "model/guest.h"
+
+namespace clusterkit::record {
+namespace {
+
+// Of a node that is no voter. With two, one watcher may fail together with the node.
+constexpr size_t kWatchers = 2;
+
+std::string_view ZoneOf(const NodeView& node) {
+  const auto zone = node.details.metadata.find(NodeDetails::kZone);
+  return zone == node.details.metadata.end() ? std::string_view() : zone->second;
+}
+
+}  // namespace
+
+Probing::Probing(const Platform& platform, const Keeper& keeper)
+    : Part(platform),
+      process_(platform.process),
+      detector_(platform.detector),
+      connections_(platform.connections),
+      outbox_(platform.outbox),
+      heartbeats_(platform.heartbeats),
+      health_(platform.health),
+      keeper_(keeper),
+      quick_(table_.self_id()) {}
+
+void Probing::OnProbe(const Link& link, std::string_view bytes) {
+  const NodeId from = *link.peer;
+  std::optional<Probe> probe = DecodeProbe(bytes);
+  // A probe of a later release is passed over, and so is one from outside of this cluster.
+  if (!probe || keeper_.ReportOf(from) == nullptr) return;
+  std::erase_if(probe->subjects, [this](const NodeId& subject) {
+    const KnownNode* node = table_.Find(subject);
+    return node == nullptr || node->health == Health::kFail;
+  });
+  Carry(quick_.OnProbe(from, *probe, now_));
+  // Only the answer to a ping ends a failure.
+  const bool failed = table_.Find(from)->health == Health::kFail;
+  if (failed && !detector_.PingOutstandingSince(from) && !HostIsStalled()) heartbeats_.Ping(from);
+}
+
+void Probing::Advance() {
+  // A large cluster may change with each input, so the detector follows at its own pace.
+  if (now_ - followed_at_ >= QuickDetector::kBeatInterval / 4) FollowView();
+  Carry(quick_.Advance(now_));
+}
+
+void Probing::FollowView() {
+  const ClusterView& view = View();
+  // To replace a primary early gains nothing if the successor has to wait for its lease.
+  const bool waits = !options_.confirms_reads && !options_.quick_detection && Leads();
+  const bool on = options_.QuickDetection() && keeper_.admitted() && !waits;
+  const bool switched = std::exchange(on_, on) != on;
+  if (std::exchange(view_version_, view.version()) == view.version() && !switched) return;
+  followed_at_ = now_;
+  std::vector<NodeId> absent;
+  for (const NodeId& voter : view.voters()) {
+    if (view.Find(voter)->health != Health::kOnline) absent.push_back(voter);
+  }
+  quick_.SetVoters(view.voters(), std::move(absent));
+  quick_.DropFailed([this](const NodeId& id) { return table_.Find(id)->health == Health::kFail; });
+  Carry(quick_.SetWatchers(on ? ChooseWatchers(view) : std::vector<NodeId>(), now_));
+}
+
+bool Probing::Leads() const {
+  const Hosting* hosting = topology_.record() ? topology_.record()->hosting.get() : nullptr;
+  return table_.OwnsSlots() || (hosting != nullptr && !hosting->leases.empty());
+}
+
+std::vector<NodeId> Probing::Siblings() const {
+  const Content& content = keeper_.content();
+  std::vector<NodeId> siblings;
+  for (const Member& member : content.members) {
+    if (member.shard == self().shard) siblings.push_back(member.seat.node);
+  }
+  std::vector<ShardId> shards;
+  for (const NodeId& replica : content.HostedBy(table_.self_id()))
+    shards.push_back(content.Find(replica)->shard);
+  std::ranges::sort(shards);
+  for (const Member& replica : content.hosted) {
+    if (std::ranges::binary_search(shards, replica.shard)) siblings.push_back(HostOf(replica));
+  }
+  std::ranges::sort(siblings);
+  siblings.erase(std::ranges::unique(siblings).begin(), siblings.end());
+  return siblings;
+}
+
+// A voter judges others only while it hears the voters, so each voter watches all of them.
+std::vector<NodeId> Probing::ChooseWatchers(const ClusterView& view) const {
+  const NodeView& own = view.self();
+  const bool votes = view.IsVoter(own.id);
+  std::vector<NodeId> watchers = votes && view.voters().size() > 1 ? view.voters() : Siblings();
+  std::erase_if(watchers, [&](const NodeId& id) {
+    const NodeView* node = view.Find(id);
+    return node == nullptr || node == &own || (!votes && node->health != Health::kOnline);
+  });
+  if (votes || watchers.size() <= kWatchers) return watchers;
+  // Those that are least likely to fail with this node come first, and then the next ids in turn.
+  std::ranges::sort(watchers, {}, [&](const NodeId& id) {
+    const NodeView& node = *view.Find(id);
+    return std::make_tuple(ProcessOf(node) == ProcessOf(own), ZoneOf(node) == ZoneOf(own),
+                           node.bus.host == own.bus.host, id < own.id, id);
+  });
+  watchers.resize(kWatchers);
+  std::ranges::sort(watchers);
+  return watchers;
+}
+
+void Probing::Carry(QuickDetector::Decision decision) {
+  // A node whose host hangs is silent, and is to be found so.
+  if (process_.gone || HostIsStalled()) return;
+  for (const auto& [peer, probe] : decision.probes) {
+    if (probe.kind == Probe::Kind::kBeat || probe.kind == Probe::Kind::kLastBeat) {
+      if (const Link* link = connections_.Any(peer)) outbox_.SendProbe(*link, Encode(probe));
+      continue;
+    }
+    // A lost packet holds up only one of the two links.
+    for (const LinkId link : connections_.AllOf(peer))
+      outbox_.SendProbe(*connections_.Find(link), Encode(probe));
+  }
+  for (auto& [subject, voters] : decision.failed) health_.OnFoundSilent(subject, std::move(voters));
+  if (!decision.failed.empty()) health_.EvaluateTouched();
+}
+
+}  // namespace clusterkit::record

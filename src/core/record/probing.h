@@ -1,0 +1,50 @@
+// Probing chooses the watchers of this node, and carries out what QuickDetector decides.
+
+#ifndef CLUSTERKIT_CORE_RECORD_PROBING_H_
+#define CLUSTERKIT_CORE_RECORD_PROBING_H_
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "core/links.h"
+#include "core/part.h"
+#include "core/record/keeper.h"
+#include "engine/quick_detector.h"
+
+namespace clusterkit::record {
+
+class Probing : private Part {
+ public:
+  Probing(const Platform& platform, const Keeper& keeper);
+
+  void OnProbe(const Link& link, std::string_view bytes);
+  void OnRoundTrip(const NodeId& peer, absl::Duration length) { quick_.OnRoundTrip(peer, length); }
+  void Untrack(const NodeId& peer) { quick_.Untrack(peer); }
+  void Advance();
+  Instant NextDeadline() const { return quick_.NextDeadline(); }
+
+ private:
+  void FollowView();
+  bool Leads() const;
+  // The nodes that hold other copies of this node's shards.
+  std::vector<NodeId> Siblings() const;
+  std::vector<NodeId> ChooseWatchers(const ClusterView& view) const;
+  void Carry(QuickDetector::Decision decision);
+
+  const Process& process_;
+  FailureDetector& detector_;
+  Connections& connections_;
+  Outbox& outbox_;
+  Heartbeats& heartbeats_;
+  HealthMonitor& health_;
+  const Keeper& keeper_;
+  QuickDetector quick_;
+  uint64_t view_version_ = 0;
+  Instant followed_at_ = Instant::InfinitePast();
+  bool on_ = false;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_CORE_RECORD_PROBING_H_

@@ -1,0 +1,226 @@
+// Silent leaders under the default options. All times are virtual.
+// CLUSTERKIT_SEEDS=A-B chooses other seeds for the campaign than the usual ones.
+
+#include <algorithm>
+#include <cstdint>
+#include <cstdlib>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_split.h"
+#include "clusterkit/sim/campaign.h"
+#include "clusterkit/sim/service_workload.h"
+#include "service/hosting_nodes.h"
+#include "service/text_machine.h"
+#include "support/catch.h"
+
+namespace clusterkit::hosting_test {
+namespace {
+
+struct Quick : Fleet {
+  explicit Quick(int nodes, ReadMode reads = ReadMode::kAuto, const Options& options = {})
+      : Fleet({.founders = nodes,
+               .placement = {.shards = 2 * nodes},
+               .node = options,
+               .reads = reads}) {
+    cluster.AddEventSink([this](const sim::Cluster::TracedEvent& traced) {
+      const auto* change = std::get_if<HealthChanged>(&traced.event);
+      if (change != nullptr && change->to != Health::kOnline) ++accusations;
+    });
+    REQUIRE(Serves(absl::Seconds(60)));
+    cluster.Advance(absl::Seconds(2));
+  }
+
+  // The first node that is the controller, or is no voter, or else the last node.
+  Name Find(bool controller) {
+    for (const Name& name : cluster.names()) {
+      const auto view = cluster.node(name).view();
+      const NodeId& id = view->self().id;
+      if (controller ? view->record()->controller == id : !view->IsVoter(id)) return name;
+    }
+    return cluster.names().back();
+  }
+  SlotId SlotOf(const Name& leader) {
+    for (const placement::Shard& shard : service(leader).shards()) {
+      if (shard.primary == cluster.IdOf(leader)) return shard.slots.Ranges().front().first;
+    }
+    FAIL(leader << " leads no shard");
+    return {};
+  }
+  // How long it takes until a node other than `silent` acknowledges a write.
+  absl::Duration TimeToWrite(SlotId slot, const Name& silent, Safety safety = Safety::kSafe) {
+    const Instant began = cluster.now();
+    const auto done = std::make_shared<bool>(false);
+    while (!*done && cluster.now() - began < absl::Seconds(30)) {
+      for (const Name& name : Running()) {
+        if (name == silent) continue;
+        service(name).Write(slot, "+", safety, [done](const Outcome& outcome) {
+          *done = *done || outcome.kind == Outcome::Kind::kDone;
+        });
+      }
+      cluster.Advance(absl::Milliseconds(20));
+    }
+    return cluster.now() - began;
+  }
+  Outcome::Kind Read(const Name& at, SlotId slot, Safety safety) {
+    std::optional<Outcome::Kind> kind;
+    service(at).Read(slot, "", safety, [&](const Outcome& outcome) { kind = outcome.kind; });
+    REQUIRE(Within(absl::Seconds(10), [&] { return kind.has_value(); }));
+    return kind.value_or(Outcome::Kind::kUnknown);
+  }
+  void PauseFor(const Name& name, absl::Duration time) {
+    cluster.Pause(name);
+    cluster.Advance(time);
+    cluster.Resume(name);
+  }
+
+  int accusations = 0;
+};
+
+TEST_CASE("a silent leader is replaced within a second, and answers no read afterwards") {
+  const auto [nodes, controller] = GENERATE(table<int, bool>({{3, true}, {3, false}, {7, false}}));
+  const bool paused = GENERATE(true, false);
+  INFO(nodes << " nodes, controller " << controller << ", paused " << paused);
+  Quick fleet(nodes);
+  const Name leader = fleet.Find(controller);
+  const SlotId slot = fleet.SlotOf(leader);
+  paused ? fleet.cluster.Pause(leader) : fleet.cluster.Partition({{leader}});
+  CHECK(fleet.TimeToWrite(slot, leader) < absl::Seconds(1));
+  CHECK(fleet.TimeToWrite(slot, leader, Safety::kFast) < absl::Milliseconds(100));
+  if (!paused) CHECK(fleet.Read(leader, slot, Safety::kFast) == Outcome::Kind::kRefused);
+  if (paused) fleet.cluster.Resume(leader);
+  CHECK(fleet.Read(leader, slot, Safety::kSafe) != Outcome::Kind::kDone);
+  fleet.cluster.Heal();
+  CHECK(fleet.Serves(absl::Seconds(10)));
+  CHECK(fleet.CheckHistories().message() == kFine);
+}
+
+TEST_CASE("the successor of a leader that reads by lease waits for that lease") {
+  const bool by_choice = GENERATE(true, false);
+  Quick fleet(3, by_choice ? ReadMode::kByLease : ReadMode::kAuto);
+  fleet.read_safety = Safety::kFast;
+  fleet.cluster.Advance(absl::Seconds(1));
+  CHECK(absl::StrContains(fleet.warnings, "fast reads rest on a lease") == !by_choice);
+  const SlotId slot = fleet.SlotOf("n1");
+  fleet.cluster.Partition({{"n1"}});
+  fleet.read_safety = Safety::kSafe;
+  bool at_once = false;
+  fleet.service("n1").Read(slot, "", Safety::kFast, [&](const Outcome& outcome) {
+    at_once = outcome.kind == Outcome::Kind::kDone;
+  });
+  CHECK(at_once);
+  CHECK(fleet.TimeToWrite(slot, "n1") > absl::Seconds(5));
+  CHECK(fleet.Read("n1", slot, Safety::kFast) == Outcome::Kind::kRefused);
+}
+
+TEST_CASE("with a timeout of its own a program gets no quick detection") {
+  Options options;
+  options.node_timeout = absl::Seconds(4);
+  Quick fleet(3, ReadMode::kAuto, options);
+  fleet.PauseFor("n1", absl::Milliseconds(1500));
+  fleet.cluster.Advance(absl::Seconds(1));
+  CHECK(fleet.accusations == 0);
+}
+
+TEST_CASE("nobody is accused for a brief pause, a cut link, or a standstill of all") {
+  Quick fleet(3);
+  SECTION("pauses of 450 ms") {
+    for (int i = 0; i < 6; ++i) {
+      fleet.PauseFor(fleet.cluster.names()[i % 3], absl::Milliseconds(450));
+      fleet.cluster.Advance(absl::Milliseconds(730));
+    }
+  }
+  SECTION("one link") {
+    fleet.cluster.SetFaults("n0", "n1", {.stalled = true});
+    fleet.cluster.SetFaults("n1", "n0", {.stalled = true});
+    fleet.cluster.Advance(absl::Seconds(3));
+  }
+  SECTION("the network") {
+    fleet.cluster.SetDefaultFaults({.stalled = true});
+    fleet.cluster.Advance(absl::Seconds(2));
+    fleet.cluster.SetDefaultFaults({.jitter = absl::Milliseconds(100)});
+  }
+  SECTION("all processes, which go on one after the other") {
+    for (const Name& name : fleet.cluster.names()) fleet.cluster.Pause(name);
+    fleet.cluster.Advance(absl::Seconds(2));
+    for (const Name& name : fleet.cluster.names()) {
+      fleet.cluster.Resume(name);
+      fleet.cluster.Advance(absl::Milliseconds(100));
+    }
+  }
+  fleet.cluster.Advance(absl::Seconds(2));
+  CHECK(fleet.accusations == 0);
+}
+
+TEST_CASE("a node that pauses again and again is given more time, until it has calmed down") {
+  Quick fleet(3);
+  const auto is_accused = [&] {
+    const int before = fleet.accusations;
+    fleet.PauseFor("n1", absl::Milliseconds(900));
+    fleet.cluster.Advance(absl::Seconds(3));
+    return fleet.accusations > before;
+  };
+  CHECK(is_accused());
+  CHECK(is_accused());
+  CHECK_FALSE(is_accused());
+  fleet.cluster.Advance(absl::Seconds(82));
+  CHECK(is_accused());
+}
+
+// Counts the records of each slot, so that a stale read or a lost write shows.
+struct Tally : TextMachine {
+  absl::StatusOr<std::string> Apply(const Change& record) override {
+    std::string& text = texts[record.slot.value];
+    return text = std::to_string(text.empty() ? 1 : std::stoi(text) + 1);
+  }
+};
+
+sim::RunResult Run(const sim::FaultScript& script, uint32_t writes_per_mille) {
+  sim::ServiceUnderTest service;
+  service.machine = [] { return std::make_unique<Tally>(); };
+  service.request = [writes_per_mille](Rng& rng) {
+    const SlotId slot{static_cast<uint16_t>(rng.Below(4) * 5000)};
+    return sim::ServiceUnderTest::Request{slot, rng.Chance(writes_per_mille), "x"};
+  };
+  service.moves = writes_per_mille > 0;
+  sim::RunResult result = sim::RunScript(script, {.workload = sim::RunService(service)});
+  for (const sim::Violation& violation : result.violations)
+    FAIL_CHECK(violation.rule << ": " << violation.text << "\n" << sim::FormatScript(script));
+  return result;
+}
+
+TEST_CASE("with one shard in each process, reads go on soon after any copy falls silent") {
+  // Of two copies neither can be spared.
+  const auto [replicas, silent] =
+      GENERATE(table<int, std::string>({{2, "p1"}, {2, "r1"}, {1, "r1"}}));
+  const auto script = sim::ParseScript(absl::StrCat(
+      "cluster seed=1 primaries=1 replicas=", replicas,
+      " voting=always safe-writes=on min-copies=2"
+      " node-timeout=15s\n+0s service unattended\n+3s pause ",
+      silent, "\n+3100ms service expect\n+4200ms service check\n+5s resume ", silent, "\n"));
+  REQUIRE(script.ok());
+  CHECK(Run(*script, /*writes_per_mille=*/0).violations.empty());
+}
+
+TEST_CASE("a service with confirmed reads stays linearizable under random faults") {
+  uint64_t first = 0, last = 11;
+  if (const char* seeds = std::getenv("CLUSTERKIT_SEEDS")) {
+    const std::pair<std::string, std::string> range = absl::StrSplit(seeds, '-');
+    REQUIRE((absl::SimpleAtoi(range.first, &first) && absl::SimpleAtoi(range.second, &last)));
+  }
+  for (uint64_t seed = first; seed <= last; ++seed) {
+    sim::FaultScript script = sim::DrawServiceScript(seed);
+    script.cluster += " quick-detection=on";
+    // The scripts of bad days have deadlines that rest on their own timeout.
+    if (seed % 2 == 0) script.cluster += " node-timeout=4s";
+    CHECK(Run(script, /*writes_per_mille=*/400).violations.empty());
+  }
+}
+
+}  // namespace
+}  // namespace clusterkit::hosting_test
