@@ -128,6 +128,9 @@ class FailNeedsMajority : public Checker {
   void OnReport(const NodeId& observer, const NodeId& reporter, const NodeId& subject,
                 bool suspected, Instant now);
   void OnNotice(const NodeId& observer, const FailNotice& notice, Instant now);
+  // Of quick detection. The reporter still calls the subject online, which takes no verdict back.
+  void OnVerdict(const NodeId& observer, const NodeId& reporter, const NodeId& subject,
+                 Instant now);
   // FAIL is concluded now, or a little earlier, from the reports that are fresh. The event may
   // follow much later: it waits for the disk.
   void OnConcluded(const NodeId& observer, const NodeId& subject, absl::Duration validity,
@@ -143,6 +146,7 @@ class FailNeedsMajority : public Checker {
  private:
   struct Heard {
     std::map<std::pair<NodeId, NodeId>, Instant> reports;  // (subject, reporter): when.
+    std::map<std::pair<NodeId, NodeId>, Instant> verdicts;
     std::map<NodeId, std::set<NodeId>> concluded;          // Subject: who was fresh then.
     struct Notice {
       Instant at;

@@ -258,7 +258,7 @@ void Checkers::OnDelivered(const Cluster::TracedFrame& traced) {
     const std::optional<record::Probe> probe = record::DecodeProbe(heartbeat->record);
     if (probe && probe->kind == record::Probe::Kind::kVerdict) {
       for (const NodeId& subject : probe->subjects)
-        fail.OnReport(receiver, header.sender, subject, /*suspected=*/true, now);
+        fail.OnVerdict(receiver, header.sender, subject, now);
     }
   } else if (const auto* report = std::get_if<SuspicionReport>(&message->body)) {
     for (const SuspicionReport::Item& item : report->items) {

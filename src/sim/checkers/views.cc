@@ -51,6 +51,11 @@ void FailNeedsMajority::OnReport(const NodeId& observer, const NodeId& reporter,
   }
 }
 
+void FailNeedsMajority::OnVerdict(const NodeId& observer, const NodeId& reporter,
+                                  const NodeId& subject, Instant now) {
+  heard_[observer].verdicts[{subject, reporter}] = now;
+}
+
 void FailNeedsMajority::OnNotice(const NodeId& observer, const FailNotice& notice, Instant now) {
   heard_[observer].notices[notice.subject].push_back(
       {now, {notice.reporters.begin(), notice.reporters.end()}});
@@ -62,6 +67,9 @@ void FailNeedsMajority::OnConcluded(const NodeId& observer, const NodeId& subjec
   std::set<NodeId>& fresh = heard.concluded[subject];
   for (const auto& [of, at] : heard.reports) {
     if (of.first == subject && now - at <= validity) fresh.insert(of.second);
+  }
+  for (const auto& [of, at] : heard.verdicts) {
+    if (of.first == subject && now - at <= absl::Milliseconds(500)) fresh.insert(of.second);
   }
 }
 
