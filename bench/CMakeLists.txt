@@ -3,6 +3,10 @@ add_executable(sim_speed sim_speed.cc)
 target_link_libraries(sim_speed PRIVATE clusterkit::sim absl::str_format)
 clusterkit_warnings(sim_speed)
 
+add_executable(lossy_week lossy_week.cc)
+target_link_libraries(lossy_week PRIVATE clusterkit::sim)
+clusterkit_warnings(lossy_week)
+
 add_executable(links links.cc)
 target_link_libraries(links PRIVATE clusterkit::tls clusterkit::uv)
 clusterkit_warnings(links)
