@@ -2,6 +2,7 @@
 
 #include <rocksdb/comparator.h>
 #include <rocksdb/listener.h>
+#include <rocksdb/perf_level.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
 #include <rocksdb/version.h>
 #include <rocksdb/write_batch.h>
@@ -250,7 +251,11 @@ void Folder::WriteQueued() {
   }
   ::rocksdb::WriteOptions options;
   options.sync = sync_;
+  // By default each comparison of two keys is counted, for a report that nobody reads here.
+  const ::rocksdb::PerfLevel counted = ::rocksdb::GetPerfLevel();
+  ::rocksdb::SetPerfLevel(::rocksdb::PerfLevel::kDisable);
   if (status.ok()) status = Judge(db_->Write(options, &batch));
+  ::rocksdb::SetPerfLevel(counted);
   for (const std::shared_ptr<Write>& write : writes) write->result = status;
 }
 

@@ -25,8 +25,8 @@ void DiskThreads::Run(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()
 
 void DiskThreads::Work() {
   std::unique_lock lock(mutex_);
+  ++idle_;
   while (true) {
-    ++idle_;
     wake_.wait(lock, [this] { return ending_ || !jobs_.empty(); });
     --idle_;
     if (ending_) return;
@@ -34,6 +34,10 @@ void DiskThreads::Work() {
     jobs_.pop_front();
     lock.unlock();
     job.work();
+    // `then` may bring the next job, which should find this thread and its warm caches.
+    lock.lock();
+    ++idle_;
+    lock.unlock();
     // What the work holds is destroyed on the loop's thread.
     loop_.Post([job = std::move(job)]() mutable { job.then(); });
     lock.lock();

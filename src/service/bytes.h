@@ -23,6 +23,9 @@ inline constexpr uint64_t kLatestTime = uint64_t{1} << 60;
 
 class BytesWriter {
  public:
+  BytesWriter() = default;
+  explicit BytesWriter(std::string before) : out_(std::move(before)) {}
+
   void Number(uint64_t value) {  // Seven bits a byte, the lowest first.
     for (; value >= 128; value >>= 7) out_.push_back(static_cast<char>(value | 128));
     out_.push_back(static_cast<char>(value));

@@ -40,12 +40,12 @@ void ChangedSlots::Restart(uint64_t floor) {
 void ChangedSlots::Note(SlotId slot, uint64_t offset) {
   CLUSTERKIT_CHECK(slot.value < kSlotCount);
   if (changed_at_.empty()) changed_at_.resize(kSlotCount);
-  if (std::exchange(changed_at_[slot.value], offset) <= recent_from_) AddRecent(slot);
+  if (std::exchange(changed_at_[slot.value], offset) <= recent_from_) recent_.push_back(slot);
 }
 
-void ChangedSlots::AddRecent(SlotId slot) {
-  recent_.push_back(slot);
-  AddToText(recent_text_, slot);
+std::string_view ChangedSlots::recent() const {
+  for (; in_text_ < recent_.size(); ++in_text_) AddToText(recent_text_, recent_[in_text_]);
+  return recent_text_;
 }
 
 std::optional<SlotSet> ChangedSlots::After(uint64_t offset) const {
@@ -62,7 +62,7 @@ void ChangedSlots::Commit(uint64_t offset) {
   recent_from_ = offset;
   std::erase_if(recent_, [&](SlotId slot) { return changed_at_[slot.value] <= offset; });
   recent_text_.clear();
-  for (const SlotId slot : recent_) AddToText(recent_text_, slot);
+  in_text_ = 0;
 }
 
 std::string EncodeSlots(const SlotSet& slots) {

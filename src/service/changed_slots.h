@@ -16,7 +16,7 @@ namespace clusterkit {
 // Two copies with a common record differ only in the slots that either has changed since. So a
 // snapshot between them needs those slots alone.
 //
-// Thread-compatible.
+// For one thread at a time.
 class ChangedSlots {
  public:
   // Forgets all changes. Those after `floor` will be noted.
@@ -31,17 +31,16 @@ class ChangedSlots {
   void Commit(uint64_t offset);
   // The changes after this offset are the recent ones.
   uint64_t recent_from() const { return recent_from_; }
-  // Their slots, as DecodeSlots() reads them. The text is kept up to date, since each bookmark
-  // holds it.
-  std::string_view recent() const { return recent_text_; }
+  // Their slots, as DecodeSlots() reads them. Each bookmark holds this text, so it is extended and
+  // not made anew. A copy in memory never asks for it.
+  std::string_view recent() const;
 
  private:
-  void AddRecent(SlotId slot);
-
   uint64_t floor_ = 0, recent_from_ = 0;
   std::vector<uint64_t> changed_at_;  // By slot. Empty until the first change.
   std::vector<SlotId> recent_;
-  std::string recent_text_;
+  mutable std::string recent_text_;
+  mutable size_t in_text_ = 0;  // So many of `recent_`.
 };
 
 // Two bytes for each slot, the high one first; from 1,024 slots on a bitmap of 2,048 bytes.

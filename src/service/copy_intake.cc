@@ -50,13 +50,14 @@ bool CopyIntake::HasWork() const {
 }
 
 absl::Status CopyIntake::Work(const Turn& turn) {
+  Turn::Steps steps(turn);
   while (HasWork()) {
     if (const absl::Status stepped = Step(); !stepped.ok()) {
       inbox_.clear();
       inbox_bytes_ = done_ = 0;
       return copy_->health().ok() ? stepped : copy_->health();
     }
-    if (turn.Over()) break;
+    if (steps.Over()) break;
   }
   copy_->Commit(safe_);
   if (verified_at_ && copy_->whole() && copy_->log().end().offset >= *verified_at_) {

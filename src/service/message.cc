@@ -231,8 +231,8 @@ absl::StatusOr<CopyMessage> ReadKind(uint64_t kind, BytesReader& in) {
 
 }  // namespace
 
-std::string EncodeCopyMessage(const CopyMessage& message) {
-  BytesWriter out;
+std::string EncodeCopyMessage(const CopyMessage& message, std::string before) {
+  BytesWriter out(std::move(before));
   out.Number(message.index());
   std::visit(WriteBody{out}, message);
   return out.Take();

@@ -148,7 +148,8 @@ using CopyMessage =
     std::variant<FollowMessage, ConfirmMessage, ResumeMessage, ReplaceMessage, SlotsMessage,
                  RecordsMessage, OfferMessage, HasMessage, TakenMessage, PartsMessage>;
 
-std::string EncodeCopyMessage(const CopyMessage& message);
+// Returns `before`, and behind it the message.
+std::string EncodeCopyMessage(const CopyMessage& message, std::string before = {});
 // InvalidArgument: malformed. Unimplemented: the kind of the message is that of a later version.
 // What a later version adds at the end of a message is skipped.
 absl::StatusOr<CopyMessage> DecodeCopyMessage(std::string_view bytes);

@@ -31,9 +31,19 @@ LinkId PeerLinks::OnAccept(const std::string& peer_host) {
   return link;
 }
 
-void PeerLinks::OnLinkDown(LinkId link, LinkDownCause, const absl::Status&) {
+void PeerLinks::Dial(LinkId link, const Endpoint& to) {
+  unspoken_.insert(link);
+  transport_.Dial(link, to);
+}
+
+void PeerLinks::Forget(LinkId link) {
   strangers_.erase(link);
+  unspoken_.erase(link);
   pieces_.erase(link);
+}
+
+void PeerLinks::OnLinkDown(LinkId link, LinkDownCause, const absl::Status&) {
+  Forget(link);
   receiver_.OnLinkDown(link);
 }
 
@@ -44,30 +54,34 @@ void PeerLinks::OnFrame(LinkId link, std::string_view frame) {
   }
   std::string& pieces = pieces_[link];
   if (pieces.size() + frame.size() > kMostMessageBytes) return HangUp(link);
-  pieces += frame.substr(1);
+  std::string_view whole = frame.substr(1);
+  if (frame[0] == kMoreFollows || !pieces.empty()) whole = pieces += whole;
   if (frame[0] == kMoreFollows) return;
-  const size_t bytes = pieces.size();
-  absl::StatusOr<CopyMessage> message = DecodeCopyMessage(std::exchange(pieces, {}));
+  const size_t bytes = whole.size();
+  absl::StatusOr<CopyMessage> message = DecodeCopyMessage(whole);
+  std::string().swap(pieces);
   if (absl::IsUnimplemented(message.status())) return RefuseNewer(link);
   if (!message.ok()) return HangUp(link);
   receiver_.OnMessage(link, *std::move(message), bytes);
 }
 
 void PeerLinks::Send(LinkId link, const CopyMessage& message) {
-  const std::string bytes = EncodeCopyMessage(message);
-  size_t most = host_.node().options().max_first_frame_bytes - 1;
-  for (size_t at = 0; at < bytes.size();) {
+  const Options& options = host_.node().options();
+  const bool first = unspoken_.erase(link) > 0;
+  size_t most = (first ? options.max_first_frame_bytes : options.max_frame_bytes) - 1;
+  std::string bytes = EncodeCopyMessage(message, std::string(1, kLastPiece));
+  if (bytes.size() - 1 <= most) return transport_.Send(link, std::move(bytes));
+  for (size_t at = 1; at < bytes.size();) {
     std::string frame(1, at + most < bytes.size() ? kMoreFollows : kLastPiece);
     transport_.Send(link, frame.append(bytes, at, most));
     at += most;
-    most = host_.node().options().max_frame_bytes - 1;
+    most = options.max_frame_bytes - 1;
   }
 }
 
 void PeerLinks::Close(LinkId link) {
   transport_.Close(link);
-  strangers_.erase(link);
-  pieces_.erase(link);
+  Forget(link);
 }
 
 void PeerLinks::HangUp(LinkId link) {

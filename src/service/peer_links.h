@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -31,8 +32,8 @@ class PeerLinks final : public Transport::Handler {
       : host_(host), transport_(*host.ports().transport), receiver_(receiver) {}
 
   LinkId NewId() { return LinkId{next_id_++}; }
-  void Dial(LinkId link, const Endpoint& to) { transport_.Dial(link, to); }
-  // A long message goes in several frames. The first is short, as it may be the first of its link.
+  void Dial(LinkId link, const Endpoint& to);
+  // A long message goes in several frames. The first frame of a dialled link is short.
   void Send(LinkId link, const CopyMessage& message);
   void Close(LinkId link);
   // Closes the link, and tells the receiver.
@@ -54,11 +55,14 @@ class PeerLinks final : public Transport::Handler {
   void OnFrame(LinkId link, std::string_view frame) override;
 
  private:
+  void Forget(LinkId link);
+
   ServiceHost& host_;
   Transport& transport_;
   Receiver& receiver_;
   uint64_t next_id_ = 1;
   std::map<LinkId, Instant> strangers_;
+  std::set<LinkId> unspoken_;             // Dialled, and nothing was sent yet.
   std::map<LinkId, std::string> pieces_;  // Of messages that have not arrived as a whole.
 };
 

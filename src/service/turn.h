@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SRC_SERVICE_TURN_H_
 #define CLUSTERKIT_SRC_SERVICE_TURN_H_
 
+#include <algorithm>
 #include <functional>
 
 #include "absl/time/time.h"
@@ -31,6 +32,32 @@ class Turn {
   bool Over() const {
     return clock_ != nullptr ? (*clock_)() >= end_ : end_ == Instant::InfinitePast();
   }
+
+  // For steps of which many take less time than a look at the clock. While steps are that quick,
+  // the clock is read after every 2, 4, 8 and then 16 of them.
+  class Steps {
+   public:
+    explicit Steps(const Turn& turn) : turn_(turn) {}  // `turn` outlives this.
+
+    // Call it after each step.
+    bool Over() {
+      if (turn_.clock_ == nullptr) return turn_.Over();
+      if (--left_ > 0) return false;
+      const Instant now = (*turn_.clock_)();
+      stride_ = now < looked_ + kQuick ? std::min(2 * stride_, kLongestStride) : 1;
+      left_ = stride_;
+      looked_ = now;
+      return now >= turn_.end_;
+    }
+
+   private:
+    static constexpr absl::Duration kQuick = absl::Microseconds(20);
+    static constexpr int kLongestStride = 16;
+
+    const Turn& turn_;
+    Instant looked_ = Instant::InfinitePast();
+    int stride_ = 1, left_ = 1;
+  };
 
  private:
   const std::function<Instant()>* clock_ = nullptr;
