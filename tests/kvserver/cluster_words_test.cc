@@ -75,6 +75,21 @@ TEST_CASE("a log line calls a node by its id, and by what operators call it") {
   CHECK(Line(health, alpha).rfind("Node " + std::string(40, '3') + " () is", 0) == 0);
 }
 
+TEST_CASE("the steps of a tool that moves one slot are verbose, and other changes of slots are not") {
+  clusterkit::SlotsRebound rebound;
+  rebound.changes.push_back({SlotId{7}, Id('1'), Id('2')});
+  CHECK(LineOf(rebound).level == LogLevel::kVerbose);
+  rebound.changes.push_back({SlotId{8}, Id('1'), Id('2')});
+  CHECK(LineOf(rebound).level == LogLevel::kNotice);
+
+  clusterkit::SlotMigrationChanged marks;
+  marks.slots.Add(SlotId{7});
+  marks.cause = clusterkit::SlotMigrationChanged::Cause::kCommand;
+  CHECK(LineOf(marks).level == LogLevel::kVerbose);
+  marks.cause = clusterkit::SlotMigrationChanged::Cause::kPeerGone;
+  CHECK(LineOf(marks).level == LogLevel::kNotice);
+}
+
 TEST_CASE("redirections name the endpoint that is preferred") {
   clusterkit::NodeView node;
   node.id = Id('2');

@@ -299,8 +299,10 @@ void ClusterHost::OnDirective(std::string_view directive) {
 // --- Node to data thread -------------------------------------------------------------------------
 
 void ClusterHost::OnStampedEvent(const clusterkit::StampedEvent& stamped, Instant) {
-  const LogLine line = LineFor(stamped.event, *node_->view());
-  Log(line.level, line.text);
+  if (IsLogged(LogLevel::kVerbose) || !IsStepOfOneSlot(stamped.event)) {
+    const LogLine line = LineFor(stamped.event, *node_->view());
+    Log(line.level, line.text);
+  }
   const absl::Time now = absl::Now();
   events_.Add(stamped, absl::ToUnixMillis(now));
   slot_jobs_.OnEvent(stamped.event, absl::ToUnixSeconds(now));

@@ -215,7 +215,19 @@ LogLine Line(const Other& event, const Teller&) {
 
 LogLine LineFor(const Event& event, const ClusterView& view) {
   const Teller teller{view};
+  if (IsStepOfOneSlot(event)) return Plain(event, LogLevel::kVerbose);
   return std::visit([&teller](const auto& value) { return Line(value, teller); }, event);
+}
+
+bool IsStepOfOneSlot(const Event& event) {
+  if (const auto* rebound = std::get_if<clusterkit::SlotsRebound>(&event)) {
+    return rebound->changes.size() == 1 && rebound->changes.front().from.has_value();
+  }
+  using Cause = clusterkit::SlotMigrationChanged::Cause;
+  const auto* marks = std::get_if<clusterkit::SlotMigrationChanged>(&event);
+  return marks != nullptr &&
+         (marks->cause == Cause::kCommand || marks->cause == Cause::kOwnerMoved) &&
+         marks->slots.Count() == 1;
 }
 
 }  // namespace kv

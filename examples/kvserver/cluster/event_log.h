@@ -19,6 +19,10 @@ struct LogLine {
 // them. `view` is that of the node whose log it is.
 LogLine LineFor(const clusterkit::Event& event, const clusterkit::ClusterView& view);
 
+// Whether the event is one of those that a tool causes for each slot that it moves. Their lines
+// are verbose, because they would drown the log, and the tool waits while they are written.
+bool IsStepOfOneSlot(const clusterkit::Event& event);
+
 }  // namespace kv
 
 #endif  // KVSERVER_CLUSTER_EVENT_LOG_H_

@@ -52,6 +52,8 @@ std::string Timestamp() {
 
 }  // namespace
 
+bool IsLogged(LogLevel level) { return level >= g_level; }
+
 void SetLogLevel(LogLevel level) { g_level = level; }
 
 void SetLogRole(LogRole role) { g_role = role; }
@@ -70,7 +72,7 @@ bool SetLogFile(const std::string& path) {
 }
 
 void Log(LogLevel level, std::string_view text) {
-  if (level < g_level) return;
+  if (!IsLogged(level)) return;
   constexpr char kMarks[] = ".-*#";
   std::string line = std::to_string(getpid());
   line += ':';

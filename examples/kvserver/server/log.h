@@ -13,6 +13,7 @@ enum class LogRole : char { kChild = 'C', kPrimary = 'M', kReplica = 'S' };
 
 // Lines in redis-server's form: "<pid>:M 22 Nov 2026 16:49:02.123 * text". Any thread.
 void Log(LogLevel level, std::string_view text);
+bool IsLogged(LogLevel level);
 
 void SetLogLevel(LogLevel level);
 void SetLogRole(LogRole role);
