@@ -88,7 +88,7 @@ absl::StatusOr<DecodedBookmark> DecodeBookmark(std::string_view text) {
   return bookmark;
 }
 
-std::string EncodeLogEntry(Epoch previous_term, const Record& record) {
+std::string EncodeLogEntry(Epoch previous_term, const RecordView& record) {
   constexpr size_t kRoomForNumbers = 72;
   BytesWriter out;
   out.Reserve(kRoomForNumbers + record.data.size());
@@ -101,7 +101,7 @@ absl::StatusOr<LogEntry> DecodeLogEntry(std::string_view text) {
   BytesReader in(text);
   LogEntry entry;
   entry.previous_term.value = in.Number();
-  entry.record = in.WholeRecord();
+  entry.record = in.WholeRecord().Copy();
   const Position& at = entry.record.at;
   if (!in.ok() || !in.rest().empty() || at.offset == 0 || at.term < entry.previous_term) {
     return absl::DataLossError("the log entry is malformed");

@@ -54,7 +54,7 @@ struct LogEntry {
   Epoch previous_term;
   Record record;
 };
-std::string EncodeLogEntry(Epoch previous_term, const Record& record);
+std::string EncodeLogEntry(Epoch previous_term, const RecordView& record);
 // DataLoss: the entry is malformed.
 absl::StatusOr<LogEntry> DecodeLogEntry(std::string_view text);
 

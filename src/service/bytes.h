@@ -21,10 +21,22 @@ inline constexpr uint64_t kWithHeader = 64;
 // Of times, which leaves room to add to them. It is in the year 38,000.
 inline constexpr uint64_t kLatestTime = uint64_t{1} << 60;
 
-class BytesWriter {
+// Of a whole record without its data: eleven numbers at most.
+inline constexpr size_t kMostRecordHeadBytes = 110;
+
+// Takes the place of a string where there is known to be room.
+struct RawBytes {
+  char* end = nullptr;
+
+  void push_back(char byte) { *end++ = byte; }
+  void append(std::string_view bytes) { end = std::copy(bytes.begin(), bytes.end(), end); }
+};
+
+template <typename Out>
+class BasicBytesWriter {
  public:
-  BytesWriter() = default;
-  explicit BytesWriter(std::string before) : out_(std::move(before)) {}
+  BasicBytesWriter() = default;
+  explicit BasicBytesWriter(Out before) : out_(std::move(before)) {}
 
   void Number(uint64_t value) {  // Seven bits a byte, the lowest first.
     for (; value >= 128; value >>= 7) out_.push_back(static_cast<char>(value | 128));
@@ -58,7 +70,7 @@ class BytesWriter {
     Number(marks.time);
     Number(marks.horizon);
   }
-  void WholeRecord(const Record& record) {
+  void WholeRecord(const RecordView& record) {
     At(record.at);
     const bool plain = record.header.form == RecordHeader::Form::kPlain;
     Number(static_cast<uint64_t>(record.kind) + (plain ? 0 : kWithHeader));
@@ -66,13 +78,15 @@ class BytesWriter {
     Number(record.slot.value);
     Bytes(record.data);
   }
+  void Raw(std::string_view bytes) { out_.append(bytes); }
   size_t size() const { return out_.size(); }
   void Reserve(size_t bytes) { out_.reserve(bytes); }
-  std::string Take() { return std::move(out_); }
+  Out Take() { return std::move(out_); }
 
  private:
-  std::string out_;
+  Out out_;
 };
+using BytesWriter = BasicBytesWriter<std::string>;
 
 // After the first error everything reads as zero and empty.
 class BytesReader {
@@ -80,13 +94,15 @@ class BytesReader {
   explicit BytesReader(std::string_view bytes) : rest_(bytes) {}
 
   uint64_t Number() {
+    constexpr size_t kMostBytes = 10;
     uint64_t value = 0;
-    for (int shift = 0; shift < 64; shift += 7) {
-      if (rest_.empty()) return Fail();
-      const auto byte = static_cast<uint8_t>(rest_.front());
-      rest_.remove_prefix(1);
-      value |= static_cast<uint64_t>(byte & 127) << shift;
-      if (byte < 128) return value;
+    const size_t most = std::min(rest_.size(), kMostBytes);
+    for (size_t i = 0; i < most; ++i) {
+      const auto byte = static_cast<uint8_t>(rest_[i]);
+      value |= static_cast<uint64_t>(byte & 127) << 7 * i;
+      if (byte >= 128) continue;
+      rest_.remove_prefix(i + 1);
+      return value;
     }
     return Fail();
   }
@@ -133,8 +149,8 @@ class BytesReader {
     marks.horizon = Number(kLatestTime);
     return marks;
   }
-  Record WholeRecord() {
-    Record record;
+  RecordView WholeRecord() {
+    RecordView record;
     record.at = At();
     const uint64_t kind = Number();
     if ((kind & ~kWithHeader) > static_cast<uint64_t>(Record::Kind::kLoadEnds)) Fail();

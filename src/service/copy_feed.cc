@@ -162,17 +162,16 @@ void CopyFeed::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
 }
 
 void CopyFeed::SendRecords(LinkId link, Replica& replica) {
-  RecordsMessage message{term_, safe_, {}};
+  const ShardLog& log = copy_->log();
+  const uint64_t first = replica.next, last = std::min(log.end().offset, first + kMostRecords - 1);
   size_t bytes = 0;
-  while (replica.next <= copy_->log().end().offset && bytes < kFeedBytes &&
-         message.records.size() < kMostRecords) {
-    message.records.push_back(copy_->log().At(replica.next++));
-    const Record& record = *message.records.back();
-    bytes += record.data.size();
-    const bool deferred = replica.pieces && record.slot.value == replica.copied;
-    if (deferred) replica.deferred_bytes += record.Bytes();
+  for (; replica.next <= last && bytes < kFeedBytes; ++replica.next) {
+    bytes += log.DataBytesAt(replica.next);
+    if (!replica.pieces) continue;
+    const RecordView record = log.At(replica.next);
+    if (record.slot.value == replica.copied) replica.deferred_bytes += record.Bytes();
   }
-  Send(link, replica, std::move(message), bytes);
+  Send(link, replica, RecordsMessage{term_, safe_, log.From(first, replica.next - first)}, bytes);
 }
 
 void CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
@@ -239,7 +238,7 @@ SlotDigests CopyFeed::NextDigests() {
   const uint64_t end = log.end().offset;
   if (std::exchange(compare_written_, !compare_written_) && log.before().offset < end &&
       std::exchange(compared_write_, end) != end) {
-    return copy_->Digests(log.At(end)->slot);
+    return copy_->Digests(log.At(end).slot);
   }
   SlotDigests digests = copy_->Digests(compare_next_);
   const size_t next = compare_next_.value + digests.digests.size() + (digests.more ? 1 : 0);

@@ -158,14 +158,19 @@ absl::StatusOr<bool> CopyIntake::On(SlotsMessage& slots) {
 absl::StatusOr<bool> CopyIntake::On(RecordsMessage& records) {
   if (!begun_) return absl::InvalidArgumentError("records before the beginning");
   if (done_ == 0) CLUSTERKIT_RETURN_IF_ERROR(Follow(records.term));
-  if (done_ < records.records.size()) {
-    const RecordPtr& record = records.records[done_++];
+  if (done_ < records.records.bytes.size()) {
+    const std::string_view rest = std::string_view(records.records.bytes).substr(done_);
+    BytesReader in(rest);
+    const RecordView record = in.WholeRecord();
+    if (!in.ok()) return absl::InvalidArgumentError("a record is malformed");
+    const std::string_view encoded = rest.substr(0, rest.size() - in.rest().size());
+    done_ += encoded.size();
     if (copy_->deferred_bytes() > kMostDeferredBytes) {
       return absl::ResourceExhaustedError("too many records wait for the end of their slot");
     }
-    if (copy_->Append(record)) return false;
+    if (copy_->Append(record, encoded)) return false;
     return absl::InvalidArgumentError(
-        absl::StrCat("record ", record->at.offset, " does not follow ", copy_->log().end().offset));
+        absl::StrCat("record ", record.at.offset, " does not follow ", copy_->log().end().offset));
   }
   if (!records.digests.Empty()) {
     copy_->Compare(std::move(records.digests));

@@ -70,7 +70,7 @@ class CopyIntake {
   std::string part_;  // Of the next piece.
   std::deque<Arrived> inbox_;
   size_t inbox_bytes_ = 0;
-  size_t done_ = 0;    // Records or parts of the first message.
+  size_t done_ = 0;    // Parts of the first message, or bytes of its records.
   uint64_t safe_ = 0;  // The commit index of the leader.
   // With this record the copy has all that it may have confirmed before a restart.
   std::optional<uint64_t> verified_at_;

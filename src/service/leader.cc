@@ -56,7 +56,7 @@ bool Leader::Execute(Request& request, const ClusterView& view, bool paused) {
     const bool timed = time > 0 || request.id.client != 0;
     const RecordHeader header{timed ? RecordHeader::Form::kTimed : RecordHeader::Form::kPlain, time,
                               request.id};
-    Answer(request, copy_.Execute(slot, std::move(request.data), header));
+    Answer(request, copy_.Execute(slot, request.data, header));
   }
   return true;
 }

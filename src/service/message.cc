@@ -1,7 +1,6 @@
 #include "service/message.h"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -64,9 +63,11 @@ struct WriteBody {
     }
   }
   void operator()(const RecordsMessage& message) const {
+    constexpr size_t kRoomForNumbers = 32;
+    out.Reserve(kRoomForNumbers + message.records.bytes.size());
     out.At({message.term, message.safe});
-    out.Number(message.records.size());
-    for (const RecordPtr& record : message.records) out.WholeRecord(*record);
+    out.Number(message.records.count);
+    out.Raw(message.records.bytes);
     if (message.digests.Empty()) return;
     out.Number(message.digests.first.value);
     out.Number(message.digests.more ? 1 : 0);
@@ -171,9 +172,10 @@ void Read(BytesReader& in, RecordsMessage& message) {
   const Position head = in.At();
   message.term = head.term;
   message.safe = head.offset;
-  for (uint64_t left = in.Count(); left > 0 && in.ok(); --left) {
-    message.records.push_back(std::make_shared<Record>(in.WholeRecord()));
-  }
+  message.records.count = in.Count();
+  const std::string_view records = in.rest();
+  for (size_t left = message.records.count; left > 0 && in.ok(); --left) in.WholeRecord();
+  message.records.bytes = records.substr(0, records.size() - in.rest().size());
   if (in.rest().empty()) return;
   message.digests.first = in.Slot();
   message.digests.more = in.Number() != 0;

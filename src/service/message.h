@@ -93,7 +93,7 @@ struct SlotsMessage {
 struct RecordsMessage {
   Epoch term;         // Of the leader. That of a record may be lower.
   uint64_t safe = 0;  // No failover takes back the records up to here.
-  std::vector<RecordPtr> records;
+  EncodedRecords records;
   SlotDigests digests = {};  // After the last record that was sent. Mostly empty.
 };
 

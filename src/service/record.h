@@ -6,8 +6,8 @@
 #include <compare>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <string>
+#include <string_view>
 
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
@@ -64,6 +64,8 @@ struct ShardOrigin {
   Watermarks marks = {};  // Of the slots that come from other shards before there is a log.
 };
 
+struct RecordView;
+
 struct Record {
   enum class Kind : uint8_t {
     kTerm = 0,     // The first of a term. It has data only after an unclean election.
@@ -89,9 +91,29 @@ struct Record {
 
   // What it costs to keep it.
   size_t Bytes() const { return data.size() + sizeof(Record); }
+  RecordView view() const;
 };
-// The log and what is on its way to other nodes share records.
-using RecordPtr = std::shared_ptr<const Record>;
+
+// A record whose data belongs to somebody else, such as the log or a message.
+struct RecordView {
+  Position at;
+  Record::Kind kind = Record::Kind::kTerm;
+  SlotId slot;
+  std::string_view data;
+  RecordHeader header = {};
+
+  size_t Bytes() const { return data.size() + sizeof(Record); }
+  Record Copy() const { return {at, kind, slot, std::string(data), header}; }
+};
+
+inline RecordView Record::view() const { return {at, kind, slot, data, header}; }
+
+// Records in a row, as BytesWriter::WholeRecord writes them. They keep this form from the leader's
+// log to that of a replica, so no record needs memory of its own.
+struct EncodedRecords {
+  size_t count = 0;
+  std::string bytes;
+};
 
 }  // namespace clusterkit
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstring>
-#include <memory>
 #include <utility>
 
 #include "base/check.h"
@@ -29,7 +28,7 @@ void ShardCopy::Commit(uint64_t offset) {
   offset = std::min(offset, applied_.offset);
   const Position& before = log_.before();
   if (offset <= committed_.offset || offset < before.offset) return;
-  committed_ = offset == before.offset ? before : log_.At(offset)->at;
+  committed_ = offset == before.offset ? before : log_.At(offset).at;
   changes_.Commit(offset);
 }
 
@@ -44,7 +43,7 @@ void ShardCopy::CheckInvariants() const {
   CLUSTERKIT_CHECK(in_transfer_ || deferred_.empty());
 }
 
-ShardCopy::Call ShardCopy::ApplyCopy(const Record& record) {
+ShardCopy::Call ShardCopy::ApplyCopy(const RecordView& record) {
   BytesReader in(record.data);
   SlotLedger::Arrival arrival;
   arrival.number = in.Number();
@@ -60,7 +59,7 @@ ShardCopy::Call ShardCopy::ApplyCopy(const Record& record) {
   return {data.empty() ? Call::Kind::kNone : Call::Kind::kAdd, data, record.header};
 }
 
-ShardCopy::Call ShardCopy::ApplyLoad(const Record& record) {
+ShardCopy::Call ShardCopy::ApplyLoad(const RecordView& record) {
   if (record.kind == Record::Kind::kLoadEnds) {
     loading_ = {};
     return {};
@@ -70,7 +69,7 @@ ShardCopy::Call ShardCopy::ApplyLoad(const Record& record) {
   return {first ? Call::Kind::kReplace : Call::Kind::kAdd, record.data, record.header};
 }
 
-ShardCopy::Call ShardCopy::ApplyToLedger(const Record& record) {
+ShardCopy::Call ShardCopy::ApplyToLedger(const RecordView& record) {
   BytesReader in(record.data);
   if (record.kind == Record::Kind::kPlan) {
     ShardId to;
@@ -104,46 +103,43 @@ ShardCopy::Call ShardCopy::ApplyToLedger(const Record& record) {
   return {};
 }
 
-absl::StatusOr<std::string> ShardCopy::ApplyNext() {
-  const RecordPtr record = log_.At(applied_.offset + 1);
+void ShardCopy::ApplyNext(const RecordView& record, std::string* answer) {
   if (log_store_ != nullptr) {
-    log_store_->AppendEntry(record->at.offset, EncodeLogEntry(applied_.term, *record));
-    unsynced_ += record->data.size();
+    log_store_->AppendEntry(record.at.offset, EncodeLogEntry(applied_.term, record));
+    unsynced_ += record.data.size();
   }
-  history_.Extend(record->at);
-  const RecordHeader& header = record->header;
+  history_.Extend(record.at);
+  const RecordHeader& header = record.header;
   requests_.Raise(
       {header.time, header.form == RecordHeader::Form::kMarks ? header.request.since : 0});
   Call call;
-  if (record->kind == Record::Kind::kTerm) {
-    if (!record->data.empty()) history_.unclean = record->at.term;
-    applied_ = record->at;
-    return "";
+  if (record.kind == Record::Kind::kTerm) {
+    if (!record.data.empty()) history_.unclean = record.at.term;
+    applied_ = record.at;
+    return;
   }
-  if (record->kind == Record::Kind::kChange) {
-    call = {Call::Kind::kApply, record->data, record->header};
-  } else if (record->kind == Record::Kind::kLoadBegins) {
-    loading_ = {BytesReader(record->data).Number(), SlotId()};
-  } else if (record->kind >= Record::Kind::kLoadSlot) {
-    call = ApplyLoad(*record);
-  } else if (record->kind == Record::Kind::kCopy) {
-    call = ApplyCopy(*record);
+  if (record.kind == Record::Kind::kChange) {
+    call = {Call::Kind::kApply, record.data, record.header};
+  } else if (record.kind == Record::Kind::kLoadBegins) {
+    loading_ = {BytesReader(record.data).Number(), SlotId()};
+  } else if (record.kind >= Record::Kind::kLoadSlot) {
+    call = ApplyLoad(record);
+  } else if (record.kind == Record::Kind::kCopy) {
+    call = ApplyCopy(record);
   } else {
-    call = ApplyToLedger(*record);
+    call = ApplyToLedger(record);
   }
-  absl::StatusOr<std::string> answer = std::string();
   if (call.kind != Call::Kind::kNone) {
-    changes_.Note(record->slot, record->at.offset);
+    changes_.Note(record.slot, record.at.offset);
     // A slot that has not begun to arrive will come with this change in it.
-    if (!missing_.Contains(record->slot)) {
-      answer = Carry(record->slot, call, replaced_);
-    } else if (in_transfer_ && record->slot.value == replaced_) {
-      deferred_.push_back({record, call});
-      deferred_bytes_ += record->Bytes();
+    if (!missing_.Contains(record.slot)) {
+      if (!Carry(record.slot, call, replaced_, answer)) return;
+    } else if (in_transfer_ && record.slot.value == replaced_) {
+      deferred_.push_back({call.kind, {record.at, record.kind, record.slot, std::string(call.data), call.header}});
+      deferred_bytes_ += deferred_.back().record.Bytes();
     }
   }
-  if (answer.ok()) applied_ = changed_ = record->at;
-  return answer;
+  applied_ = changed_ = record.at;
 }
 
 // --- As the leader -------------------------------------------------------------------------------
@@ -166,29 +162,29 @@ bool ShardCopy::Lead(Epoch term, bool unclean, const ShardOrigin& origin) {
   if (origin.marks != Watermarks())
     first.header = {RecordHeader::Form::kMarks, origin.marks.time, {.since = origin.marks.horizon}};
   unasked_ = SlotsFrom(0);
-  if (!Append(std::make_shared<Record>(first))) return false;
+  if (!Append(first.view())) return false;
   ApplyUpTo(at.offset);
   Verify(term);
   return health_.ok();
 }
 
-absl::StatusOr<std::string> ShardCopy::Execute(SlotId slot, std::string data,
+absl::StatusOr<std::string> ShardCopy::Execute(SlotId slot, std::string_view data,
                                                const RecordHeader& header) {
   if (!health_.ok()) return health_;
   const Position at{log_.end().term, log_.end().offset + 1};
-  log_.Append(
-      std::make_shared<Record>(Record{at, Record::Kind::kChange, slot, std::move(data), header}));
-  absl::StatusOr<std::string> answer = ApplyNext();
-  while (health_.ok() && log_.bytes() > max_log_bytes_) log_.DropFirst();
+  const RecordView record{at, Record::Kind::kChange, slot, data, header};
+  log_.Append(record);
+  std::string answer;
+  ApplyNext(record, &answer);
+  if (!health_.ok()) return health_;
+  while (log_.bytes() > max_log_bytes_) log_.DropFirst();
   return answer;
 }
 
-uint64_t ShardCopy::Write(Record::Kind kind, SlotId slot, std::string data,
+uint64_t ShardCopy::Write(Record::Kind kind, SlotId slot, std::string_view data,
                           const RecordHeader& header) {
   const Position at{log_.end().term, log_.end().offset + 1};
-  if (Append(std::make_shared<Record>(Record{at, kind, slot, std::move(data), header}))) {
-    ApplyUpTo(at.offset);
-  }
+  if (Append({at, kind, slot, data, header})) ApplyUpTo(at.offset);
   return at.offset;
 }
 
@@ -268,9 +264,9 @@ bool ShardCopy::GoBack(uint64_t offset) {
   return whole_ = true;
 }
 
-bool ShardCopy::Append(RecordPtr record) {
-  if (!health_.ok() || !log_.Continues(*record)) return false;
-  log_.Append(std::move(record));
+bool ShardCopy::Append(const RecordView& record, std::string_view encoded) {
+  if (!health_.ok() || !log_.Continues(record)) return false;
+  log_.Append(record, encoded);
   if (replaced_ < kSlotCount || on_disk_) ApplyUpTo(log_.end().offset);
   while (health_.ok() && log_.bytes() > max_log_bytes_) {
     if (applied_ == log_.before()) ApplyUpTo(applied_.offset + 1);
@@ -281,7 +277,7 @@ bool ShardCopy::Append(RecordPtr record) {
 
 void ShardCopy::ApplyUpTo(uint64_t offset) {
   const auto apply = [this](uint64_t last) {
-    while (health_.ok() && applied_.offset < last) (void)ApplyNext();
+    while (health_.ok() && applied_.offset < last) ApplyNext(log_.At(applied_.offset + 1));
   };
   const uint64_t last = std::max(applied_.offset, std::min(offset, log_.end().offset));
   if (!theirs_.Empty() && compare_at_ <= last) {

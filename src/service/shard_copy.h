@@ -107,10 +107,10 @@ class ShardCopy {
   // REQUIRES: whole().
   bool Lead(Epoch term, bool unclean = false, const ShardOrigin& origin = {});
   // REQUIRES: since Lead() nothing was called of the section below.
-  absl::StatusOr<std::string> Execute(SlotId slot, std::string data,
+  absl::StatusOr<std::string> Execute(SlotId slot, std::string_view data,
                                       const RecordHeader& header = {});
   // Writes a record of another kind, and returns its offset.
-  uint64_t Write(Record::Kind kind, SlotId slot, std::string data, const RecordHeader& header = {});
+  uint64_t Write(Record::Kind kind, SlotId slot, std::string_view data, const RecordHeader& header = {});
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query);
   SlotPieces Copy(SlotId slot) { return {machine_->Copy(slot), requests_.Copy(slot)}; }
   absl::StatusOr<SlotPiece> NextOf(SlotPieces& pieces);
@@ -138,8 +138,8 @@ class ShardCopy {
   bool Follow(Epoch term);
   // The leader has everything up to here, and goes on from here. False: it cannot be done.
   bool GoBack(uint64_t offset);
-  // False: it is not the next one.
-  bool Append(RecordPtr record);
+  // False: it is not the next one. `encoded`: see ShardLog::Append.
+  bool Append(const RecordView& record, std::string_view encoded = {});
   void ApplyUpTo(uint64_t offset);
   // The leader has these at the end of the log here. They are compared as soon as this copy has
   // executed that much. Ignored while others wait for that.
@@ -184,8 +184,8 @@ class ShardCopy {
     RecordHeader header = {};
   };
   struct Deferred {
-    RecordPtr record;  // Holds the data of the call.
-    Call call;
+    Call::Kind kind;
+    Record record;  // With the data and the header of the call.
   };
   // A slot that both ends look at for longer.
   struct LongSlot {
@@ -202,16 +202,18 @@ class ShardCopy {
     synced_soon_.reset();
   }
   static uint64_t Short(const ShardId& shard);
-  absl::StatusOr<std::string> ApplyNext();
+  // `record` is the one after applied(). `answer` may be null.
+  void ApplyNext(const RecordView& record, std::string* answer = nullptr);
   void StopComparing();
   void CompareNow();
   void CompareLong();
-  Call ApplyToLedger(const Record& record);
-  Call ApplyCopy(const Record& record);
-  Call ApplyLoad(const Record& record);
+  Call ApplyToLedger(const RecordView& record);
+  Call ApplyCopy(const RecordView& record);
+  Call ApplyLoad(const RecordView& record);
   // shard_copy_calls.cc: these call the state machine. `complete`: see BookmarkFields.
-  absl::StatusOr<std::string> Carry(SlotId slot, const Call& call, uint32_t complete);
-  absl::StatusOr<std::string> CarryChange(SlotId slot, const Call& call, uint32_t complete);
+  // False: the state machine has failed.
+  bool Carry(SlotId slot, const Call& call, uint32_t complete, std::string* answer = nullptr);
+  absl::Status CarryChange(SlotId slot, const Call& call, uint32_t complete, std::string* answer);
   absl::Status CarryPiece(SlotId slot, const Call& call, uint32_t complete);
   // The data is as `history` says from now on, and nothing is known of earlier records.
   void RestartAt(TermHistory history);

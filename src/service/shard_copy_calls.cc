@@ -48,38 +48,33 @@ StateMachine::Pieces ShardCopy::Lend(SlotId slot) {
   return [loan = std::make_unique<Loan>(lent_, Copy(slot))] { return loan->Next(); };
 }
 
-absl::StatusOr<std::string> ShardCopy::Carry(SlotId slot, const Call& call, uint32_t complete) {
+bool ShardCopy::Carry(SlotId slot, const Call& call, uint32_t complete, std::string* answer) {
   constexpr size_t kBytesOfCall = 32;
   unsynced_ += call.data.size() + kBytesOfCall;
   unasked_.Add(slot);
-  if (call.kind == Call::Kind::kApply) {
-    absl::StatusOr<std::string> answer = CarryChange(slot, call, complete);
-    Remember(answer.status());
-    return answer;
-  }
-  Remember(CarryPiece(slot, call, complete));
-  if (!health_.ok()) return health_;
-  return std::string();
+  Remember(call.kind == Call::Kind::kApply ? CarryChange(slot, call, complete, answer)
+                                           : CarryPiece(slot, call, complete));
+  return health_.ok();
 }
 
-absl::StatusOr<std::string> ShardCopy::CarryChange(SlotId slot, const Call& call,
-                                                   uint32_t complete) {
+absl::Status ShardCopy::CarryChange(SlotId slot, const Call& call, uint32_t complete,
+                                    std::string* answer) {
   const RequestKey& key = call.header.request;
   const bool has_id = key.client != 0;
   requests_.Expect(key);
-  const std::string bookmark = Bookmark(complete, has_id ? 1 : 0);
+  const std::string bookmark = on_disk_ ? Bookmark(complete, has_id ? 1 : 0) : std::string();
   const StateMachine::Change change = {slot, call.data, bookmark, TimeOf(call.header.time)};
-  std::string answer;
-  if (call.header.form == RecordHeader::Form::kWake) {
-    CLUSTERKIT_RETURN_IF_ERROR(machine_->Wake(change));
-  } else {
-    CLUSTERKIT_ASSIGN_OR_RETURN(answer, machine_->Apply(change));
+  const bool wakes = call.header.form == RecordHeader::Form::kWake;
+  if (wakes) CLUSTERKIT_RETURN_IF_ERROR(machine_->Wake(change));
+  absl::StatusOr<std::string> text = wakes ? std::string() : machine_->Apply(change);
+  if (!text.ok()) return text.status();
+  if (has_id) {
+    requests_.Add(slot, key, *text);
+    if (journal_.keeps()) journal_.Append(slot, RequestTable::PieceOf(key, *text));
+    journal_.Rewrite(requests_);
   }
-  if (!has_id) return answer;
-  requests_.Add(slot, key, answer);
-  if (journal_.keeps()) journal_.Append(slot, RequestTable::PieceOf(key, answer));
-  journal_.Rewrite(requests_);
-  return answer;
+  if (answer != nullptr) *answer = *std::move(text);
+  return absl::OkStatus();
 }
 
 absl::Status ShardCopy::CarryPiece(SlotId slot, const Call& call, uint32_t complete) {

@@ -1,7 +1,6 @@
 // A copy whose state machine is on disk: what it finds at its start, and its syncs.
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 #include <vector>
 
@@ -57,17 +56,17 @@ absl::Status ShardCopy::Load(std::string_view text) {
 void ShardCopy::LoadLog() {
   std::vector<std::string> entries;
   if (log_store_ != nullptr) entries = log_store_->LoadEntries();
-  std::vector<RecordPtr> latest_first;
+  std::vector<Record> latest_first;
   Position wanted = applied_;
   for (auto text = entries.rbegin(); text != entries.rend(); ++text) {
     absl::StatusOr<LogEntry> entry = DecodeLogEntry(*text);
     if (!entry.ok() || entry->record.at != wanted) continue;
     wanted = {entry->previous_term, wanted.offset - 1};
-    latest_first.push_back(std::make_shared<Record>(std::move(entry->record)));
+    latest_first.push_back(std::move(entry->record));
   }
   log_.Restart(wanted);
   for (auto record = latest_first.rbegin(); record != latest_first.rend(); ++record) {
-    log_.Append(*record);
+    log_.Append(record->view());
   }
 }
 

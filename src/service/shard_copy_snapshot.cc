@@ -42,7 +42,7 @@ void ShardCopy::ReplaceNext(const SlotPiece& piece) {
   CLUSTERKIT_CHECK(replaced_ < kSlotCount);
   if (!health_.ok()) return;
   const Call::Kind kind = std::exchange(replaces_, true) ? Call::Kind::kAdd : Call::Kind::kReplace;
-  (void)Carry(SlotId{static_cast<uint16_t>(replaced_)}, {kind, piece.data, piece.header()},
+  Carry(SlotId{static_cast<uint16_t>(replaced_)}, {kind, piece.data, piece.header()},
               replaced_);
 }
 
@@ -51,14 +51,15 @@ void ShardCopy::EndSlot() {
   if (!health_.ok()) return;
   const SlotId slot{static_cast<uint16_t>(replaced_)};
   if (!deferred_.empty()) {
-    (void)Carry(slot, deferred_.front().call, replaced_);
-    deferred_bytes_ -= deferred_.front().record->Bytes();
+    const auto& [kind, record] = deferred_.front();
+    Carry(slot, {kind, record.data, record.header}, replaced_);
+    deferred_bytes_ -= record.Bytes();
     deferred_.pop_front();
     return;
   }
   const uint32_t next = NextSlotOf(missing_, replaced_ + 1);
   // A slot of which no piece came is empty at the leader.
-  if (!replaces_ && !Carry(slot, {Call::Kind::kReplace}, next).ok()) return;
+  if (!replaces_ && !Carry(slot, {Call::Kind::kReplace}, next)) return;
   in_transfer_ = replaces_ = false;
   missing_.Remove(slot);
   replaced_ = next;

@@ -4,40 +4,77 @@
 #include <utility>
 
 namespace clusterkit {
+namespace {
 
-void ShardLog::Append(RecordPtr record) {
-  bytes_ += record->Bytes();
-  ends_[record->at.term] = record->at.offset;
-  records_.push_back(std::move(record));
+constexpr size_t kLogBlockBytes = 64 << 10;
+
+}  // namespace
+
+// The rest of a block is left unused only if it is shorter than the next record.
+void ShardLog::Append(const RecordView& record, std::string_view encoded) {
+  const size_t most = encoded.empty() ? kMostRecordHeadBytes + record.data.size() : encoded.size();
+  if (blocks_.empty() || blocks_.back().size - blocks_.back().used < most) {
+    Block& block = blocks_.emplace_back();
+    block.size = std::max(kLogBlockBytes, most);
+    block.bytes.reset(new char[block.size]);
+  }
+  Block& block = blocks_.back();
+  char* const begin = block.bytes.get() + block.used;
+  BasicBytesWriter<RawBytes> out({begin});
+  encoded.empty() ? out.WholeRecord(record) : out.Raw(encoded);
+  const auto size = static_cast<size_t>(out.Take().end - begin);
+  block.used += size;
+  ++block.records;
+  entries_.push_back({begin, size - record.data.size(), record.data.size()});
+  bytes_ += record.Bytes();
+  if (ends_.back().term != record.at.term) ends_.emplace_back();
+  ends_.back() = record.at;
+}
+
+EncodedRecords ShardLog::From(uint64_t offset, size_t count) const {
+  const auto first = entries_.begin() + static_cast<ptrdiff_t>(offset - before_.offset - 1);
+  const auto end = first + static_cast<ptrdiff_t>(count);
+  size_t size = 0;
+  for (auto entry = first; entry != end; ++entry) size += entry->bytes().size();
+  EncodedRecords records{count, std::string(size, 0)};
+  RawBytes out{records.bytes.data()};
+  for (auto entry = first; entry != end; ++entry) out.append(entry->bytes());
+  return records;
 }
 
 void ShardLog::GoBack(uint64_t offset) {
-  while (end().offset > offset) {
-    bytes_ -= records_.back()->Bytes();
-    records_.pop_back();
+  const Position last = offset == before_.offset ? before_ : At(offset).at;
+  while (before_.offset + entries_.size() > offset) {
+    bytes_ -= entries_.back().data_bytes + sizeof(Record);
+    blocks_.back().used -= entries_.back().bytes().size();
+    entries_.pop_back();
+    if (--blocks_.back().records == 0) blocks_.pop_back();
   }
-  ends_.erase(ends_.upper_bound(end().term), ends_.end());
-  ends_[end().term] = end().offset;
+  while (ends_.back().term > last.term) ends_.pop_back();
+  ends_.back() = last;
 }
 
+// The record itself is not read, because it has long left the processor's caches.
 void ShardLog::DropFirst() {
-  before_ = records_.front()->at;
-  bytes_ -= records_.front()->Bytes();
-  records_.pop_front();
-  ends_.erase(ends_.begin(), ends_.lower_bound(before_.term));
+  if (ends_.front() == before_) ends_.erase(ends_.begin());
+  before_ = {ends_.front().term, before_.offset + 1};
+  bytes_ -= entries_.front().data_bytes + sizeof(Record);
+  entries_.pop_front();
+  if (--blocks_.front().records == 0) blocks_.pop_front();
 }
 
 void ShardLog::Restart(const Position& position) {
-  records_.clear();
+  entries_.clear();
+  blocks_.clear();
   bytes_ = 0;
   before_ = position;
-  ends_ = {{position.term, position.offset}};
+  ends_ = {position};
 }
 
 std::vector<Position> ShardLog::EndsDownTo(const Position& floor) const {
   std::vector<Position> ends;
-  for (auto end = ends_.rbegin(); end != ends_.rend() && end->second > floor.offset; ++end) {
-    if (ends.size() + 1 < kMostEnds) ends.push_back({end->first, end->second});
+  for (auto end = ends_.rbegin(); end != ends_.rend() && end->offset > floor.offset; ++end) {
+    if (ends.size() + 1 < kMostEnds) ends.push_back(*end);
   }
   ends.push_back(floor);
   return ends;
@@ -46,9 +83,9 @@ std::vector<Position> ShardLog::EndsDownTo(const Position& floor) const {
 // If both have records of a term, they have the same ones up to the end of who has fewer.
 std::optional<Position> ShardLog::LastShared(const std::vector<Position>& ends) const {
   for (const Position& end : ends) {
-    const auto own = ends_.find(end.term);
+    const auto own = std::ranges::find(ends_, end.term, &Position::term);
     if (own == ends_.end()) continue;
-    const uint64_t shared = std::min(own->second, end.offset);
+    const uint64_t shared = std::min(own->offset, end.offset);
     // What the other cannot go back to, or this one not go on from, is of no use.
     if (shared < ends.back().offset || shared < before_.offset) return std::nullopt;
     return Position{end.term, shared};

@@ -6,34 +6,40 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
+#include <string_view>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include "service/bytes.h"
 #include "service/record.h"
 
 namespace clusterkit {
 
-// Records without a gap, and the position of the one before the first of them.
+// Records without a gap, and the position of the one before the first of them. They lie one behind
+// the other in blocks, in the form in which they are sent.
 class ShardLog {
  public:
   const Position& before() const { return before_; }
-  Position end() const { return records_.empty() ? before_ : records_.back()->at; }
-  size_t bytes() const { return bytes_; }
+  Position end() const { return ends_.back(); }
+  size_t bytes() const { return bytes_; }  // See Record::Bytes().
 
-  // REQUIRES: before().offset < offset <= end().offset.
-  const RecordPtr& At(uint64_t offset) const { return records_[offset - before_.offset - 1]; }
+  // These REQUIRE: before().offset < offset <= end().offset. The view lasts as long as the record.
+  RecordView At(uint64_t offset) const { return BytesReader(EntryAt(offset).bytes()).WholeRecord(); }
+  size_t DataBytesAt(uint64_t offset) const { return EntryAt(offset).data_bytes; }
+  // So many records from `offset` on, all of which must be here.
+  EncodedRecords From(uint64_t offset, size_t count) const;
   // Whether the record of this position is here, or the one before the first.
   bool Has(const Position& at) const {
     if (at.offset == 0 || at.offset < before_.offset || at.offset > end().offset) return false;
-    return at == before_ || (at.offset > before_.offset && At(at.offset)->at == at);
+    return at == before_ || (at.offset > before_.offset && At(at.offset).at == at);
   }
   // Whether the record comes next, and not from an earlier term.
-  bool Continues(const Record& record) const {
+  bool Continues(const RecordView& record) const {
     return record.at.offset == end().offset + 1 && record.at.term >= end().term;
   }
-  // REQUIRES: Continues(*record).
-  void Append(RecordPtr record);
+  // `encoded` is empty, or what `record` was read from. REQUIRES: Continues(record).
+  void Append(const RecordView& record, std::string_view encoded = {});
   // Drops all later records. REQUIRES: before().offset <= offset <= end().offset.
   void GoBack(uint64_t offset);
   // Drops the oldest record. REQUIRES: there is one.
@@ -50,11 +56,25 @@ class ShardLog {
   std::optional<Position> LastShared(const std::vector<Position>& ends) const;
 
  private:
+  struct Entry {
+    const char* begin;  // In a block.
+    uint64_t head_bytes : 8, data_bytes : 56;
+    std::string_view bytes() const { return {begin, size_t{head_bytes} + data_bytes}; }
+  };
+  struct Block {
+    std::unique_ptr<char[]> bytes;  // NOLINT(modernize-avoid-c-arrays): it is not to be zeroed.
+    size_t size = 0, used = 0;
+    size_t records = 0;  // That are still in the log. Never zero.
+  };
+
+  const Entry& EntryAt(uint64_t offset) const { return entries_[offset - before_.offset - 1]; }
+
   Position before_;
-  std::deque<RecordPtr> records_;
+  std::deque<Entry> entries_;
+  std::deque<Block> blocks_;
   size_t bytes_ = 0;
-  // The last offset of each term that has a record here, and of that of before_.
-  absl::btree_map<Epoch, uint64_t> ends_ = {{Epoch{}, 0}};
+  // The last position of each term that has a record here, and of that of before_. Ascending.
+  std::vector<Position> ends_ = {Position()};
 };
 
 }  // namespace clusterkit

@@ -196,13 +196,13 @@ void SlotDepartures::NoteChanges() {
   }
   if (departures_.empty()) noted_ = end;
   while (noted_ < end) {
-    const RecordPtr& record = log.At(++noted_);
-    if (record->kind != Record::Kind::kChange) continue;
-    const auto found = departures_.find(record->slot);
+    const RecordView record = log.At(++noted_);
+    if (record.kind != Record::Kind::kChange) continue;
+    const auto found = departures_.find(record.slot);
     if (found == departures_.end() || found->second.at == Position()) continue;
     ++found->second.changed;
-    found->second.changes.push_back(record);
-    found->second.change_bytes += record->Bytes();
+    found->second.changes.push_back(record.Copy());
+    found->second.change_bytes += record.Bytes();
   }
 }
 
@@ -416,10 +416,10 @@ bool SlotDepartures::Resume(SlotId slot, Departure& departure, const Position& a
   const ShardLog& log = copy_->log();
   if (!log.Has(at)) return false;
   for (uint64_t offset = at.offset + 1; offset <= noted_; ++offset) {
-    const RecordPtr& record = log.At(offset);
-    if (record->kind != Record::Kind::kChange || record->slot != slot) continue;
-    departure.changes.push_back(record);
-    departure.change_bytes += record->Bytes();
+    const RecordView record = log.At(offset);
+    if (record.kind != Record::Kind::kChange || record.slot != slot) continue;
+    departure.changes.push_back(record.Copy());
+    departure.change_bytes += record.Bytes();
   }
   departure.at = at;
   departure.step = Departure::Step::kFollows;

@@ -98,7 +98,7 @@ class SlotDepartures {
     uint64_t changed = 0;   // So often since the copy began.
     // The messages after which the target has a part of the slot, and all of it.
     uint64_t begun_with = 0, whole_with = 0;
-    std::deque<RecordPtr> changes;
+    std::deque<Record> changes;
     size_t change_bytes = 0;
     Instant again = Instant::InfinitePast();  // When the next offer is due.
     bool complete = false;                    // The target was told so.

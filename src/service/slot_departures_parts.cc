@@ -50,12 +50,12 @@ void SlotDepartures::Flush(Peer& peer) {
 
 void SlotDepartures::SendChanges(SlotId slot, Departure& departure, Peer& peer) {
   while (!departure.changes.empty() && HasRoom(peer)) {
-    const RecordPtr& change = departure.changes.front();
-    if (!records_->IsSafe(change->at.offset)) return;
-    Add(peer, {slot, departure.number, 0, departure.at, change->at, change->data, change->header});
-    departure.at = change->at;
-    departure.bytes += change->data.size();
-    departure.change_bytes -= change->Bytes();
+    const Record& change = departure.changes.front();
+    if (!records_->IsSafe(change.at.offset)) return;
+    Add(peer, {slot, departure.number, 0, departure.at, change.at, change.data, change.header});
+    departure.at = change.at;
+    departure.bytes += change.data.size();
+    departure.change_bytes -= change.Bytes();
     departure.changes.pop_front();
   }
 }

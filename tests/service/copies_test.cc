@@ -319,9 +319,9 @@ TEST_CASE("What a peer sends out of turn ends the link, and changes nothing") {
   leader.Write(1, "a");
   Follow(replica, leader);
   const auto record = [](uint64_t offset) {
-    return std::make_shared<Record>(Record{{Epoch{1}, offset}, Record::Kind::kChange, {}, "x"});
+    return Encoded({{Epoch{1}, offset}, Record::Kind::kChange, {}, "x"});
   };
-  CHECK_FALSE(Take(replica, RecordsMessage{Epoch{1}, 0, {record(9)}}).ok());
+  CHECK_FALSE(Take(replica, RecordsMessage{Epoch{1}, 0, record(9)}).ok());
   CHECK_FALSE(Take(replica, ResumeMessage{Epoch{1}, 1}).ok());
   CHECK_FALSE(Take(replica, ReplaceMessage{Epoch{1}, {}, ""}).ok());
   CHECK_FALSE(Take(replica, SlotsMessage{{{SlotId{3}, "x", true}}, 4}).ok());
@@ -333,7 +333,7 @@ TEST_CASE("What a peer sends out of turn ends the link, and changes nothing") {
 
 TEST_CASE("Messages between copies are refused when they are cut or strange") {
   const std::string frame = EncodeCopyMessage(RecordsMessage{
-      Epoch{300}, 4, {std::make_shared<Record>(Record{{Epoch{2}, 5}, {}, SlotId{9}, "data"})}});
+      Epoch{300}, 4, Encoded({{Epoch{2}, 5}, {}, SlotId{9}, "data"})});
   for (size_t size = 0; size < frame.size(); ++size) {
     CHECK_FALSE(DecodeCopyMessage(frame.substr(0, size)).ok());
   }

@@ -228,7 +228,7 @@ TEST_CASE("The bookmark of version 2 and a record with a header have these bytes
                       "x",
                       {RecordHeader::Form::kTimed, 9, {5, 4, 3, 8}}};
   const std::string entry = "\x03\x03\x0c\x41\x01\x09\x05\x04\x01\x08\x07\x01x";
-  CHECK(EncodeLogEntry(Epoch{3}, record) == entry);
+  CHECK(EncodeLogEntry(Epoch{3}, record.view()) == entry);
   CHECK(DecodeLogEntry(entry).value().record == record);
 }
 

@@ -18,6 +18,12 @@ namespace clusterkit {
 
 inline constexpr absl::Duration kPatience = absl::Seconds(1);
 
+inline EncodedRecords Encoded(const Record& record) {
+  BytesWriter out;
+  out.WholeRecord(record.view());
+  return {1, out.Take()};
+}
+
 // A node of the shard. Its process may end, and leaves what is in `machine`.
 struct TestCopy {
   explicit TestCopy(uint8_t name, size_t max_log_bytes = size_t{1} << 20)
