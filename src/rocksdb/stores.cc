@@ -71,6 +71,7 @@ class Stores final : public StateMachines {
 
   // One thread writes for all shards. More would only wait for that one.
   int SyncThreads() const override { return 1; }
+  int ApplyThreads() const override { return options_.apply_threads; }
 
  private:
   std::string SharedPath() const { return options_.path + ".shards"; }

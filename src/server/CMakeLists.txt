@@ -1,6 +1,7 @@
 # A replicated service as a process: loop, sockets, files.
 clusterkit_library(server
   SOURCES
+    apply_threads.cc
     backup_source.cc
     command_line.cc
     disk_threads.cc

@@ -1,4 +1,4 @@
-// Threads that wait for the disks of a process with many shards.
+// Threads that wait for the disks of state machines.
 
 #ifndef CLUSTERKIT_SERVER_DISK_THREADS_H_
 #define CLUSTERKIT_SERVER_DISK_THREADS_H_

@@ -5,7 +5,6 @@
 #include <cstdio>
 #include <optional>
 #include <random>
-#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -17,6 +16,7 @@
 #include "clusterkit/file/file_state_store.h"
 #include "clusterkit/uv/uv.h"
 #include "clusterkit/wire/protobuf_codec.h"
+#include "server/apply_threads.h"
 #include "server/disk_threads.h"
 #include "server/event_folder.h"
 #include "server/founders.h"
@@ -72,8 +72,11 @@ absl::StatusOr<Peers> PeersOf(const ServerOptions& options) {
   return peers;
 }
 
-int SyncThreadsOf(const StateMachine* /*one*/) { return 1; }
+// The one shard and a guest do not wait for each other.
+int SyncThreadsOf(const StateMachine* /*one*/) { return 4; }
 int SyncThreadsOf(const StateMachines& machines) { return machines.SyncThreads(); }
+int ApplyThreadsOf(const StateMachine* /*one*/) { return 1; }
+int ApplyThreadsOf(const StateMachines& machines) { return machines.ApplyThreads(); }
 
 }  // namespace
 
@@ -87,6 +90,7 @@ class Server::Impl : public Observer {
        std::unique_ptr<StateMachine> owned = nullptr)
       : owned_(std::move(owned)),
         sync_threads_(SyncThreadsOf(machine)),
+        apply_threads_(ApplyThreadsOf(machine)),
         options_(WithNotices(options)),
         loop_(&uv_),
         bus_(&uv_, options.node, options.security),
@@ -96,16 +100,13 @@ class Server::Impl : public Observer {
             &uv_, options_, [this](auto then) { later_.Add(std::move(then)); },
             [this] { return node_->options().open_bus; }),
         later_(&uv_),
-        service_(options_.service, std::forward<Machine>(machine),
-                 {room_.copies(), [this] { return loop_.Now(); },
-                  [this](std::function<void()> then) { later_.Add(std::move(then)); }, RandomSeed(),
-                  [this](auto work, auto then) {
-                    if (std::is_pointer_v<std::remove_reference_t<Machine>>) {
-                      return loop_.RunBlocking(std::move(work), std::move(then));
-                    }
-                    disk_threads_.Run(std::move(work), std::move(then));
-                  },
-                  [] { return absl::Now(); }, room_.ports()}) {}
+        service_(
+            options_.service, std::forward<Machine>(machine),
+            {room_.copies(), [this] { return loop_.Now(); },
+             [this](std::function<void()> then) { later_.Add(std::move(then)); }, RandomSeed(),
+             [this](auto work, auto then) { disk_threads_.Run(std::move(work), std::move(then)); },
+             [] { return absl::Now(); }, room_.ports(),
+             [this](size_t count, auto job) { apply_threads_.Run(count, job); }}) {}
 
   absl::Status Start(Peers peers) {
     auto& [founders, seeds] = peers;
@@ -300,6 +301,7 @@ class Server::Impl : public Observer {
 
   const std::unique_ptr<StateMachine> owned_;
   const int sync_threads_;
+  ApplyThreads apply_threads_;
   ServerOptions options_;
   EventFolder folder_{options_.on_event};
   UvLoop uv_;

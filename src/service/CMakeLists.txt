@@ -15,6 +15,7 @@ clusterkit_library(service
     hosted_shards.cc
     initial_load.cc
     joining.cc
+    joint_batches.cc
     leader.cc
     message.cc
     move_commands.cc

@@ -66,9 +66,14 @@ void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
   last_io_ = host_.Now();
 }
 
+void FollowerRole::TakeIn(const Turn& turn) {
+  if (upstream_ && !upstream_->taken) upstream_->taken = upstream_->intake.Work(turn);
+}
+
 void FollowerRole::Work(const Turn& turn) {
   if (!upstream_) return;
-  if (const absl::Status taken = upstream_->intake.Work(turn); !taken.ok()) {
+  TakeIn(turn);
+  if (const absl::Status taken = *std::exchange(upstream_->taken, std::nullopt); !taken.ok()) {
     if (absl::IsDataLoss(taken) && copy_.health().ok()) {
       trust_.diverged = true;
       trust_.agreement = taken;

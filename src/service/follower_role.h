@@ -23,7 +23,9 @@ class FollowerRole {
   void Advance(const ClusterView& view);
   // Carries out what the leader has sent, until the turn is over.
   void Work(const Turn& turn);
-  bool HasWork() const { return upstream_ && upstream_->intake.HasWork(); }
+  // Does ahead of the next Work() the part of it that changes nothing but the copy.
+  void TakeIn(const Turn& turn);
+  bool HasWork() const { return upstream_ && (upstream_->taken || upstream_->intake.HasWork()); }
   // A follower that is behind confirms at each tick, so that the leader knows that it is alive.
   void Tick() {
     if (upstream_ && (confirm_due_ || upstream_->intake.behind())) Confirm();
@@ -55,6 +57,7 @@ class FollowerRole {
     NodeId leader;
     Endpoint address;
     CopyIntake intake;
+    std::optional<absl::Status> taken = std::nullopt;  // By TakeIn(), for Work().
   };
 
   // Returns true if this follower's data must be replaced by a snapshot.

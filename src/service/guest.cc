@@ -84,7 +84,7 @@ Options Guest::OwnOptions() const {
   });
   metadata[Service::kCopiesPort] = absl::StrCat(wiring_->copies_port);
   metadata[kGuestOfKey] = hosts->self().id.ToHex();
-  if (DepartureIn(*hosts) == Departure::kLeave) metadata[kGuestLeavesKey] = "1";
+  if (DepartureIn(*hosts) == Departure::kLeave) metadata[kGuestLeavesKey] = absl::StrCat(1);
   return options;
 }
 

@@ -157,10 +157,11 @@ bool GuestKeeper::Take(Request& request) {
   const bool leads = guests != nullptr && owner->id == guests->self().id;
   if (!leads && IsGuestHere(*owner, *view)) {
     // A redirection would lead back to this process.
-    host_.ports().post([alive = std::weak_ptr<bool>(alive_),
+    host_.ports().post([this, alive = std::weak_ptr<bool>(alive_),
                         refused = std::make_shared<Request>(std::move(request))] {
       if (alive.expired()) return;
-      refused->done({Outcome::Kind::kRefused, "nobody serves this slot at present", {}});
+      refused->done({Outcome::Kind::kRefused, "nobody serves this slot at present", {}},
+                    host_.Now());
     });
     return true;
   }
@@ -168,7 +169,7 @@ bool GuestKeeper::Take(Request& request) {
   const bool follows = guests != nullptr && owner->shard == guests->self().shard &&
                        owner->shard != view->self().shard;
   if (!leads && !follows) return false;
-  guest_->service().Submit(std::move(request));
+  guest_->service().Submit(std::move(request), host_.Now());
   return true;
 }
 

@@ -27,8 +27,8 @@ ServiceOptions OptionsFor(ServiceHost& process, const ShardId& shard, const Clus
 
 }  // namespace
 
-HostedShard::HostedShard(ServiceHost& process, SharedLinks& links, const ShardId& shard,
-                         std::shared_ptr<StateMachine> machine,
+HostedShard::HostedShard(ServiceHost& process, SharedLinks& links, JointBatches& batches,
+                         const ShardId& shard, std::shared_ptr<StateMachine> machine,
                          const std::shared_ptr<const ClusterView>& view,
                          std::function<void()> on_report)
     : node_(process.node()),
@@ -36,19 +36,20 @@ HostedShard::HostedShard(ServiceHost& process, SharedLinks& links, const ShardId
       machine_(std::move(machine)),
       port_(links, shard),
       replica_(node_.options(), shard, view),
-      host_(OptionsFor(process, shard, *view), PortsFor(process)) {
+      host_(OptionsFor(process, shard, *view), PortsFor(process, batches)),
+      service_(host_, machine_.get(), &batches) {
   host_.ShareLeaseWish(process);
   host_.LimitSnapshots(process.options().placement.bytes_per_second / record::kMostMoves);
 }
 
-Service::Ports HostedShard::PortsFor(ServiceHost& process) {
+Service::Ports HostedShard::PortsFor(ServiceHost& process, JointBatches& batches) {
   Service::Ports ports = process.ports();
   ports.transport = &port_;
   ports.seed = process.Draw();
   if (!ports.run_aside) return ports;
   // The replica may be closed while its state machine syncs.
-  ports.run_aside = [this, aside = ports.run_aside](auto work, auto then) {
-    aside(
+  ports.run_aside = [this, &batches](auto work, auto then) {
+    batches.AwaitDisk(
         [machine = machine_, work = std::move(work)]() mutable { std::exchange(work, nullptr)(); },
         [machine = machine_, then = std::move(then)]() mutable { then(); });
   };

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "engine/hosted_replica.h"
+#include "service/joint_batches.h"
 #include "service/shard_service.h"
 #include "service/shared_links.h"
 
@@ -16,9 +17,9 @@ namespace clusterkit {
 
 class HostedShard final : private ShardControl {
  public:
-  // `process` and `links` outlive this. `on_report` hears that report() has changed, perhaps within
-  // any call. REQUIRES: the record in `view` has a replica of `shard` at this node.
-  HostedShard(ServiceHost& process, SharedLinks& links, const ShardId& shard,
+  // `process`, `links` and `batches` outlive this. `on_report` hears that report() has changed,
+  // perhaps within any call. REQUIRES: the record in `view` has a replica of `shard` at this node.
+  HostedShard(ServiceHost& process, SharedLinks& links, JointBatches& batches, const ShardId& shard,
               std::shared_ptr<StateMachine> machine, const std::shared_ptr<const ClusterView>& view,
               std::function<void()> on_report);
 
@@ -32,11 +33,14 @@ class HostedShard final : private ShardControl {
   const record::ReplicaReport& report() const { return replica_.report(); }
 
  private:
-  Service::Ports PortsFor(ServiceHost& process);
+  Service::Ports PortsFor(ServiceHost& process, JointBatches& batches);
   void Advance();
   void PlanSplit();
 
   std::shared_ptr<const ClusterView> view() const override { return replica_.view(); }
+  void Refresh(std::shared_ptr<const ClusterView>& held) const override {
+    if (held != replica_.view()) held = replica_.view();
+  }
   void ReportReplication(const ReplicationStatus& status) override;
   void ReportHostAlive() override {}                    // HostedShards speaks for all replicas.
   void ReportDataPresent(bool /*present*/) override {}  // The number of the copy tells that.
@@ -55,7 +59,7 @@ class HostedShard final : private ShardControl {
   record::HostedReplica replica_;
   record::ReplicaReport told_;
   ServiceHost host_;
-  ShardService service_{host_, machine_.get()};
+  ShardService service_;
 };
 
 }  // namespace clusterkit

@@ -157,12 +157,16 @@ void HostedShards::OpenReplicas() {
     if (record::HostOf(member) != view_->self().id || replicas_.contains(member.shard)) continue;
     std::shared_ptr<StateMachine> machine = stores_.Open(member.shard);
     if (machine == nullptr) continue;
-    auto replica = std::make_unique<HostedShard>(host_, links_, member.shard, std::move(machine),
-                                                 view_, [this] { UpdateSoon(); });
+    auto replica = std::make_unique<HostedShard>(
+        host_, links_, batches_, member.shard, std::move(machine), view_, [this] { UpdateSoon(); });
     health_ = replica->Start();
     if (!health_.ok()) return host_.Say(health_);
     replicas_.emplace(member.shard, std::move(replica));
   }
+}
+
+void HostedShards::OnDiskFree() {
+  for (const auto& [shard, replica] : replicas_) replica->service().OnDiskFree();
 }
 
 void HostedShards::Report() {
@@ -204,22 +208,22 @@ const HostedShards::Route* HostedShards::RouteOf(SlotId slot) const {
   return index != kNoRoute && routes_[index].served() ? &routes_[index] : nullptr;
 }
 
-void HostedShards::Forward(Request request, const Route& route) {
-  if (route.replica != nullptr) return route.replica->service().Submit(std::move(request));
+void HostedShards::Forward(Request&& request, const Route& route, Instant now) {
+  if (route.replica != nullptr) return route.replica->service().Submit(std::move(request), now);
   replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", route.primary.value_or(Endpoint())});
 }
 
-void HostedShards::Submit(Request request) {
+void HostedShards::Submit(Request&& request, Instant now) {
   const ServiceOptions& options = host_.options();
   const Route* route = RouteOf(request.slot);
   // A client may send a request before the last one was answered, and none overtakes another.
   if (route != nullptr && !held_slots_.contains(request.slot)) {
-    Forward(std::move(request), *route);
+    Forward(std::move(request), *route, now);
   } else if (held_.size() >= options.max_waiting ||
              held_bytes_ + request.data.size() > options.max_waiting_bytes) {
     replies_.Add(request.done, {Outcome::Kind::kRefused, host_.TooManyWait(), {}});
   } else {
-    request.until = host_.Now() + options.patience;
+    request.until = now + options.patience;
     Hold(std::move(request));
   }
   replies_.Deliver();
@@ -236,7 +240,7 @@ void HostedShards::RetryHeld() {
   std::deque<Request> waiting;
   for (Request& request : std::exchange(held_, {})) {
     if (const Route* route = RouteOf(request.slot)) {
-      Forward(std::move(request), *route);
+      Forward(std::move(request), *route, host_.Now());
     } else if (host_.Now() < request.until) {
       waiting.push_back(std::move(request));
     } else {

@@ -25,7 +25,9 @@ class HostedShards {
  public:
   // Both arguments must outlive this object.
   HostedShards(ServiceHost& host, StateMachines& machines)
-      : host_(host), stores_(host, machines, [this] { UpdateSoon(); }) {}
+      : host_(host),
+        batches_(host, links_, machines, [this] { OnDiskFree(); }),
+        stores_(host, machines, [this] { UpdateSoon(); }) {}
   ~HostedShards() { links_.StopSending(); }
 
   static absl::Status CheckCopies(int copies);
@@ -40,7 +42,7 @@ class HostedShards {
   // the links to that shard.
   bool IsOutOfPlace() const;
   void GiveWay(Transport::Handler* handler);
-  void Submit(Request request);
+  void Submit(Request&& request, Instant now);
   void FailRequests(const char* why);
 
   Service::Status status() const;
@@ -60,15 +62,17 @@ class HostedShards {
   void UpdateSoon();
   void Update();
   void OpenReplicas();
+  void OnDiskFree();
   void FindRoutes();
   void Report();
   const Route* RouteOf(SlotId slot) const;  // Null: requests have to wait.
-  void Forward(Request request, const Route& route);
+  void Forward(Request&& request, const Route& route, Instant now);
   void Hold(Request request);
   void RetryHeld();
 
   ServiceHost& host_;
   SharedLinks links_{host_};
+  JointBatches batches_;
   ShardStores stores_;
   Replies replies_{host_};
   std::shared_ptr<const ClusterView> view_;  // That the replicas go by.

@@ -25,7 +25,7 @@ struct Request {
   SlotId slot;
   std::string data;
   Safety safety = Safety::kSafe;
-  Service::Done done;
+  Callback done;
   Instant until;
   // Of Service::WriteOnce, and where Receipt::use_since goes. `done` owns that place.
   RequestKey id = {};

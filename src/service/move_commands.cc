@@ -144,7 +144,7 @@ void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
 }
 
 void MoveCommands::CarryOut() {
-  if (moves() == nullptr) return;
+  if (moves() == nullptr || !moves()->has_effects()) return;
   MoveEffects effects = moves()->Take();
   for (const LinkId link : effects.hang_up) links_.Close(link);
   for (const MoveEffects::Dial& dial : effects.dial) links_.Dial(dial.link, dial.to);

@@ -27,6 +27,11 @@ struct MoveEffects {
   std::vector<SlotId> unmark;    // They stay.
   std::optional<SlotSet> claim;  // This shard's log owns them, and the cluster does not know it.
   std::vector<SlotId> seize;     // They come back from a lost shard that has taken them.
+
+  bool empty() const {
+    return hang_up.empty() && dial.empty() && send.empty() && mark.empty() && unmark.empty() &&
+           !claim && seize.empty();
+  }
 };
 
 }  // namespace clusterkit

@@ -15,6 +15,9 @@ namespace clusterkit {
 class NodeControl : public ShardControl {
  public:
   std::shared_ptr<const ClusterView> view() const override { return node_->view(); }
+  void Refresh(std::shared_ptr<const ClusterView>& held) const override {
+    if (held == nullptr || held->version() != node_->views().version()) held = node_->view();
+  }
   void ReportReplication(const ReplicationStatus& status) override {
     node_->ReportReplication(status);
   }

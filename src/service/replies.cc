@@ -7,12 +7,12 @@
 
 namespace clusterkit {
 
-void Replies::Add(Service::Done& done, Outcome outcome) {
+void Replies::Add(Callback& done, Outcome&& outcome) {
   bytes_ += outcome.text.size();
   due_.emplace_back(std::move(done), std::move(outcome));
 }
 
-void Replies::Add(Pending pending, Safety safety, uint64_t commit_index) {
+void Replies::Add(Pending&& pending, Safety safety, uint64_t commit_index) {
   bytes_ += pending.answer.size();
   if (safety == Safety::kSafe && (pending.offset > commit_index || pending.round > 0)) {
     waiting_.push_back(std::move(pending));
@@ -39,11 +39,12 @@ void Replies::Fail(Pending& pending, const char* why) {
 }
 
 void Replies::OnCommit(uint64_t commit_index, uint64_t confirmed_round) {
-  while (!waiting_.empty() && waiting_.front().offset <= commit_index &&
-         waiting_.front().round <= confirmed_round) {
-    Finish(waiting_.front(), /*committed=*/true);
-    waiting_.pop_front();
+  auto next = waiting_.begin();
+  for (; next != waiting_.end() && next->offset <= commit_index && next->round <= confirmed_round;
+       ++next) {
+    Finish(*next, /*committed=*/true);
   }
+  waiting_.erase(waiting_.begin(), next);
 }
 
 void Replies::FailAll(const char* why) {
@@ -57,16 +58,23 @@ void Replies::FailLate() {
     Fail(pending, "other copies do not answer");
     return true;
   });
+  if (!waiting_.empty() || !due_.empty() || delivering_) return;
+  waiting_.shrink_to_fit();
+  due_.shrink_to_fit();
+  in_delivery_.shrink_to_fit();
 }
 
 void Replies::Deliver() {
   // A request that a callback makes is answered after the callback returns.
   if (std::exchange(delivering_, true)) return;
   while (!due_.empty()) {
-    for (auto& [done, outcome] : std::exchange(due_, {})) {
+    const Instant now = host_.Now();
+    in_delivery_.swap(due_);
+    for (auto& [done, outcome] : in_delivery_) {
       bytes_ -= outcome.text.size();
-      done(std::move(outcome));
+      done(std::move(outcome), now);
     }
+    in_delivery_.clear();
   }
   delivering_ = false;
 }

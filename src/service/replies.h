@@ -5,12 +5,12 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "service/callback.h"
 #include "service/service_host.h"
 
 namespace clusterkit {
@@ -22,7 +22,7 @@ class Replies {
     uint64_t offset = 0;  // A safe answer leaves when the commit index has come this far.
     bool write = false;
     std::string answer;
-    Service::Done done;
+    Callback done;
     Instant until;
     // Of a read that no lease covers: the answer also waits for this round of the leader's feed.
     uint64_t round = 0;
@@ -30,8 +30,8 @@ class Replies {
 
   explicit Replies(const ServiceHost& host) : host_(host) {}  // `host` must outlive this object.
 
-  void Add(Service::Done& done, Outcome outcome);
-  void Add(Pending pending, Safety safety, uint64_t commit_index);
+  void Add(Callback& done, Outcome&& outcome);
+  void Add(Pending&& pending, Safety safety, uint64_t commit_index);
   // Reports the outcome of a write as unknown, and a read as refused.
   void Fail(Pending& pending, const char* why);
 
@@ -55,8 +55,9 @@ class Replies {
   void Finish(Pending& pending, bool committed);
 
   const ServiceHost& host_;
-  std::deque<Pending> waiting_;  // Ascending by offset.
-  std::vector<std::pair<Service::Done, Outcome>> due_;
+  // These vectors keep their memory while requests keep coming.
+  std::vector<Pending> waiting_;  // Ascending by offset.
+  std::vector<std::pair<Callback, Outcome>> due_, in_delivery_;
   size_t bytes_ = 0;  // Of both.
   bool delivering_ = false;
 };

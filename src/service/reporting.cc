@@ -1,6 +1,5 @@
 #include "service/reporting.h"
 
-#include <algorithm>
 #include <map>
 #include <memory>
 #include <utility>
@@ -55,42 +54,6 @@ ShardReports ShardsOfGossip(const ClusterView& view, const CoreStatus& status) {
 }
 
 }  // namespace
-
-void RequestMeter::Note(bool write, Instant begun, Outcome::Kind kind) {
-  ServiceReport::Requests& requests = write ? writes_ : reads_;
-  ++requests.outcomes[kind];
-  if (kind != Outcome::Kind::kDone) return;
-  const int64_t took = absl::ToInt64Nanoseconds(host_.Now() - begun);
-  requests.latency.Add(static_cast<uint64_t>(std::max<int64_t>(took, 0)));
-}
-
-void RequestMeter::Count(bool write, Service::Done& done) {
-  done = [this, write, begun = host_.Now(), then = std::move(done)](Outcome outcome) mutable {
-    Note(write, begun, outcome.kind);
-    then(std::move(outcome));
-  };
-}
-
-void RequestMeter::Count(absl::AnyInvocable<void(Receipt)> done, Request& write) {
-  struct Waiting {
-    absl::AnyInvocable<void(Receipt)> done;
-    Instant begun;
-    std::optional<absl::Time> use_since = std::nullopt;
-  };
-  auto waiting = std::make_unique<Waiting>(Waiting{std::move(done), host_.Now()});
-  write.use_since = &waiting->use_since;
-  write.done = [this, waiting = std::move(waiting)](Outcome outcome) {
-    Note(/*write=*/true, waiting->begun, outcome.kind);
-    waiting->done({std::move(outcome), waiting->use_since});
-  };
-}
-
-ServiceReport RequestMeter::Report() const {
-  ServiceReport report;
-  report.reads = reads_;
-  report.writes = writes_;
-  return report;
-}
 
 void AddLead(const Service::Status& own, ServiceReport::Shard& shard) {
   if (!own.leads) return;

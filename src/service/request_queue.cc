@@ -10,15 +10,33 @@
 
 namespace clusterkit {
 
-void RequestQueue::Submit(Request request) {
-  request.until = host_.Now() + host_.options().patience;
-  const bool full =
-      held_.size() + replies_.waiting() >= host_.options().max_waiting ||
-      held_bytes_ + replies_.bytes() + request.data.size() > host_.options().max_waiting_bytes;
+bool RequestQueue::IsFull(const Request& request) const {
+  const size_t bytes = held_bytes_ + gathered_bytes_ + replies_.bytes() + request.data.size();
+  return held() + replies_.waiting() >= host_.options().max_waiting ||
+         bytes > host_.options().max_waiting_bytes;
+}
+
+void RequestQueue::Gather(Request&& request, Instant now) {
+  if (IsFull(request)) {
+    ExecuteGathered();
+    return Submit(std::move(request), now);
+  }
+  gathered_bytes_ += request.data.size();
+  gathered_.push_back(std::move(request));
+}
+
+void RequestQueue::ExecuteGathered() {
+  gathered_bytes_ = 0;
+  for (Request& request : std::exchange(gathered_, {})) Submit(std::move(request), host_.Now());
+}
+
+void RequestQueue::Submit(Request&& request, Instant now) {
+  request.until = now + host_.options().patience;
+  const bool full = IsFull(request);
   if (request.data.size() > host_.options().max_request_bytes) {
     Refuse(request, absl::StrCat("longer than ", host_.options().max_request_bytes, " bytes"));
   } else if ((full && request.safety == Safety::kSafe) || held_slots_.contains(request.slot) ||
-             !Try(request)) {
+             !Try(request, now)) {
     if (full) {
       Refuse(request, host_.TooManyWait());
     } else {
@@ -27,14 +45,14 @@ void RequestQueue::Submit(Request request) {
   }
 }
 
-bool RequestQueue::Try(Request& request) {
+bool RequestQueue::Try(Request& request, Instant now) {
   if (!host_.started()) return false;
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  host_.control().Refresh(view_);
+  const ClusterView* view = view_.get();
   RouteQuery query;
   query.slots = {&request.slot, 1};
   query.write = request.write;
   query.confirmed = true;
-  const Instant now = host_.Now();
   const RouteDecision decision = Route(*view, query, now);
   if (const auto* moved = std::get_if<Moved>(&decision)) {
     replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", moved->to});
@@ -88,14 +106,15 @@ void RequestQueue::RetryHeld() {
   held_slots_.clear();
   held_bytes_ = 0;
   for (Request& request : std::exchange(held_, {})) {
-    if (held_slots_.contains(request.slot) || !Try(request)) Hold(std::move(request));
+    if (held_slots_.contains(request.slot) || !Try(request, host_.Now())) Hold(std::move(request));
   }
 }
 
 void RequestQueue::RefuseAll() {
   const std::shared_ptr<const ClusterView> view = host_.View();
+  for (Request& request : std::exchange(gathered_, {})) held_.push_back(std::move(request));
   held_slots_.clear();
-  held_bytes_ = 0;
+  held_bytes_ = gathered_bytes_ = 0;
   for (Request& request : std::exchange(held_, {})) {
     const NodeView* owner = view->OwnerOf(request.slot);
     if (owner == nullptr || owner == &view->self()) {

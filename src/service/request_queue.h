@@ -4,8 +4,10 @@
 #define CLUSTERKIT_SERVICE_REQUEST_QUEUE_H_
 
 #include <deque>
+#include <memory>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "service/replies.h"
 #include "service/service_host.h"
@@ -19,16 +21,23 @@ class RequestQueue {
   RequestQueue(const ServiceHost& host, ShardReplica& shard, Replies& replies)
       : host_(host), shard_(shard), replies_(replies) {}
 
-  void Submit(Request request);
+  void Submit(Request&& request, Instant now);
+  // Leaves the request to ExecuteGathered(), unless that would exceed the limits.
+  void Gather(Request&& request, Instant now);
+  // Submits the gathered requests in their order. Like Submit() it runs no callback, and changes
+  // nothing outside this shard.
+  void ExecuteGathered();
+  bool has_gathered() const { return !gathered_.empty(); }
   void RetryHeld();
   void RefuseLate();
   // Redirects the held requests that another node serves, and refuses the others.
   void RefuseAll();
-  size_t held() const { return held_.size(); }
+  size_t held() const { return held_.size() + gathered_.size(); }
 
  private:
   // Returns false if the request has to wait.
-  bool Try(Request& request);
+  bool Try(Request& request, Instant now);
+  bool IsFull(const Request& request) const;
   // A client may send a request before the last one was answered. So no request overtakes another
   // one for the same slot.
   void Hold(Request request);
@@ -37,6 +46,9 @@ class RequestQueue {
   const ServiceHost& host_;
   ShardReplica& shard_;
   Replies& replies_;
+  std::shared_ptr<const ClusterView> view_;  // Of the last request.
+  std::vector<Request> gathered_;            // Later than all that are held.
+  size_t gathered_bytes_ = 0;
   std::deque<Request> held_;
   size_t held_bytes_ = 0;
   std::set<SlotId> held_slots_;  // Of the held requests, and perhaps more until the next tick.

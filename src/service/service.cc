@@ -43,9 +43,10 @@ class Service::Impl final : private NodeControl {
   absl::Status Join(Seeds seeds);
   void Tick();
   void OnEvent(const Event& event);
-  void Submit(Request request) {
+  void Submit(Request&& request) {
+    const Instant now = request.done.begun = host_.Now();
     if (one_ && keeper_ && keeper_->Take(request)) return;
-    one_ ? one_->Submit(std::move(request)) : many_->Submit(std::move(request));
+    one_ ? one_->Submit(std::move(request), now) : many_->Submit(std::move(request), now);
   }
   template <typename Call>
   std::invoke_result_t<Call, MoveCommands&> Move(Call call) {
@@ -58,7 +59,7 @@ class Service::Impl final : private NodeControl {
   }
   Service::Status status() const;
   ServiceReport Report() const;
-  RequestMeter& meter() { return meter_; }
+  ServiceReport::Requests* counts(bool write) { return write ? &write_counts_ : &read_counts_; }
   absl::Time time() const { return host_.WallTime(); }
   HostedShards* many() { return one_ ? nullptr : &*many_; }
 
@@ -72,7 +73,7 @@ class Service::Impl final : private NodeControl {
   ShardService* guest() const { return keeper_ ? keeper_->service() : nullptr; }
 
   ServiceHost host_;
-  RequestMeter meter_{host_};
+  ServiceReport::Requests read_counts_, write_counts_;
   ReadPolicy reads_{host_};
   StateMachines* machines_ = nullptr;
   std::unique_ptr<StateMachine> machine_;  // From `machines_`, for `one_`.
@@ -179,7 +180,9 @@ Service::Status Service::Impl::status() const {
 }
 
 ServiceReport Service::Impl::Report() const {
-  ServiceReport report = meter_.Report();
+  ServiceReport report;
+  report.reads = read_counts_;
+  report.writes = write_counts_;
   if (!host_.started()) return report;
   one_ ? AddShardsOfNodes(*node_, one_->status(), report) : many_->AddTo(report);
   if (keeper_) keeper_->AddTo(report);
@@ -227,12 +230,12 @@ std::string Service::DescribeShards() const {
 void Service::Tick() { impl_->Tick(); }
 void Service::OnEvent(const Event& event, Instant) { impl_->OnEvent(event); }
 void Service::Write(SlotId slot, std::string record, Safety safety, Done done) {
-  impl_->meter().Count(/*write=*/true, done);
-  impl_->Submit({true, slot, std::move(record), safety, std::move(done), {}});
+  impl_->Submit(
+      {true, slot, std::move(record), safety, {std::move(done), impl_->counts(true)}, {}});
 }
 void Service::Read(SlotId slot, std::string query, Safety safety, Done done) {
-  impl_->meter().Count(/*write=*/false, done);
-  impl_->Submit({false, slot, std::move(query), safety, std::move(done), {}});
+  impl_->Submit(
+      {false, slot, std::move(query), safety, {std::move(done), impl_->counts(false)}, {}});
 }
 void Service::WriteOnce(SlotId slot, std::string record, Safety safety, const RequestId& id,
                         absl::AnyInvocable<void(Receipt)> done) {
@@ -242,16 +245,25 @@ void Service::WriteOnce(SlotId slot, std::string record, Safety safety, const Re
                   "answered_below",
                   {}}});
   }
-  Request request{true, slot, std::move(record), safety, nullptr, {}};
+  Request request{true, slot, std::move(record), safety, {nullptr, impl_->counts(true)}, {}};
   request.id = {id.client, id.number, id.answered_below, MicrosOf(id.since)};
-  impl_->meter().Count(std::move(done), request);
+  struct Waiting {
+    absl::AnyInvocable<void(Receipt)> done;
+    std::optional<absl::Time> use_since = std::nullopt;
+  };
+  auto waiting = std::make_unique<Waiting>(Waiting{std::move(done)});
+  request.use_since = &waiting->use_since;
+  request.done.done = [waiting = std::move(waiting)](Outcome outcome) {
+    waiting->done({std::move(outcome), waiting->use_since});
+  };
   impl_->Submit(std::move(request));
 }
 void Service::Snapshot(SlotId slot, absl::AnyInvocable<void(Outcome, StateMachine::Pieces)> done) {
-  Request request{false, slot, "", Safety::kSafe, nullptr, {}};
+  Request request{false, slot, "", Safety::kSafe, {}, {}};
   auto pieces = std::make_unique<StateMachine::Pieces>();
   request.pieces = pieces.get();
-  request.done = [done = std::move(done), pieces = std::move(pieces)](Outcome outcome) mutable {
+  request.done.done = [done = std::move(done),
+                       pieces = std::move(pieces)](Outcome outcome) mutable {
     if (outcome.kind != Outcome::Kind::kDone) *pieces = nullptr;
     done(std::move(outcome), std::move(*pieces));
   };

@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SERVICE_SERVICE_HOST_H_
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -57,8 +58,12 @@ class ServiceHost {
 
   // A read would do better with a lease. The hosts of all copies in a process share this wish.
   enum class LeaseWish : uint8_t { kNone, kSilentCopy, kFastRead };
-  void WishLease(LeaseWish wish) const { *lease_wish_ = std::max(*lease_wish_, wish); }
-  LeaseWish TakeLeaseWish() { return std::exchange(*lease_wish_, LeaseWish::kNone); }
+  void WishLease(LeaseWish wish) const {
+    LeaseWish known = *lease_wish_;
+    while (known < wish && !lease_wish_->compare_exchange_weak(known, wish)) {
+    }
+  }
+  LeaseWish TakeLeaseWish() { return lease_wish_->exchange(LeaseWish::kNone); }
   void ShareLeaseWish(ServiceHost& process) { lease_wish_ = process.lease_wish_; }
 
   // Why a request is refused that would have to wait.
@@ -74,7 +79,8 @@ class ServiceHost {
   ShardControl* control_ = nullptr;
   uint64_t snapshot_rate_ = 0;
   absl::Duration silence_;
-  std::shared_ptr<LeaseWish> lease_wish_ = std::make_shared<LeaseWish>();
+  // Atomic, because shards may execute reads at the same time.
+  std::shared_ptr<std::atomic<LeaseWish>> lease_wish_ = std::make_shared<std::atomic<LeaseWish>>();
   std::map<std::string, Instant> said_;  // Notices, and when each was last due.
 };
 

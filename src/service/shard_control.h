@@ -17,6 +17,8 @@ class ShardControl {
   virtual ~ShardControl() = default;
 
   virtual std::shared_ptr<const ClusterView> view() const = 0;
+  // Makes `held`, which may be null, that view. This is cheaper than view() if it is so already.
+  virtual void Refresh(std::shared_ptr<const ClusterView>& held) const = 0;
   virtual void ReportReplication(const ReplicationStatus& status) = 0;
   virtual void ReportHostAlive() = 0;
   virtual void ReportDataPresent(bool present) = 0;

@@ -135,7 +135,8 @@ void ShardCopy::ApplyNext(const RecordView& record, std::string* answer) {
     if (!missing_.Contains(record.slot)) {
       if (!Carry(record.slot, call, replaced_, answer)) return;
     } else if (in_transfer_ && record.slot.value == replaced_) {
-      deferred_.push_back({call.kind, {record.at, record.kind, record.slot, std::string(call.data), call.header}});
+      deferred_.push_back(
+          {call.kind, {record.at, record.kind, record.slot, std::string(call.data), call.header}});
       deferred_bytes_ += deferred_.back().record.Bytes();
     }
   }

@@ -110,7 +110,8 @@ class ShardCopy {
   absl::StatusOr<std::string> Execute(SlotId slot, std::string_view data,
                                       const RecordHeader& header = {});
   // Writes a record of another kind, and returns its offset.
-  uint64_t Write(Record::Kind kind, SlotId slot, std::string_view data, const RecordHeader& header = {});
+  uint64_t Write(Record::Kind kind, SlotId slot, std::string_view data,
+                 const RecordHeader& header = {});
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query);
   SlotPieces Copy(SlotId slot) { return {machine_->Copy(slot), requests_.Copy(slot)}; }
   absl::StatusOr<SlotPiece> NextOf(SlotPieces& pieces);

@@ -42,8 +42,7 @@ void ShardCopy::ReplaceNext(const SlotPiece& piece) {
   CLUSTERKIT_CHECK(replaced_ < kSlotCount);
   if (!health_.ok()) return;
   const Call::Kind kind = std::exchange(replaces_, true) ? Call::Kind::kAdd : Call::Kind::kReplace;
-  Carry(SlotId{static_cast<uint16_t>(replaced_)}, {kind, piece.data, piece.header()},
-              replaced_);
+  Carry(SlotId{static_cast<uint16_t>(replaced_)}, {kind, piece.data, piece.header()}, replaced_);
 }
 
 void ShardCopy::EndSlot() {

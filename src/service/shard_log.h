@@ -25,7 +25,9 @@ class ShardLog {
   size_t bytes() const { return bytes_; }  // See Record::Bytes().
 
   // These REQUIRE: before().offset < offset <= end().offset. The view lasts as long as the record.
-  RecordView At(uint64_t offset) const { return BytesReader(EntryAt(offset).bytes()).WholeRecord(); }
+  RecordView At(uint64_t offset) const {
+    return BytesReader(EntryAt(offset).bytes()).WholeRecord();
+  }
   size_t DataBytesAt(uint64_t offset) const { return EntryAt(offset).data_bytes; }
   // So many records from `offset` on, all of which must be here.
   EncodedRecords From(uint64_t offset, size_t count) const;

@@ -6,6 +6,7 @@
 
 #include "absl/status/status.h"
 #include "base/status_macros.h"
+#include "service/joint_batches.h"
 
 namespace clusterkit {
 
@@ -46,10 +47,15 @@ void ShardService::FailRequests(const char* why) {
   replies_.Deliver();
 }
 
-void ShardService::Submit(Request request) {
-  requests_.Submit(std::move(request));
-  if (shard_.leader() != nullptr) ScheduleBatch();
-  Flush();
+void ShardService::Submit(Request&& request, Instant now) {
+  const bool leads = shard_.leader() != nullptr;
+  if (joint_ != nullptr && joint_->parallel() && (leads || requests_.has_gathered())) {
+    requests_.Gather(std::move(request), now);
+  } else {
+    requests_.Submit(std::move(request), now);
+  }
+  if (leads) ScheduleBatch();
+  replies_.Deliver();
 }
 
 void ShardService::OnMessage(LinkId link, CopyMessage message, size_t bytes) {
@@ -79,15 +85,31 @@ void ShardService::Flush() {
 
 void ShardService::ScheduleBatch() {
   if (std::exchange(scheduled_, true)) return;
+  if (joint_ != nullptr) return joint_->Add(std::shared_ptr<ShardService>(alive_, this));
   host_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) RunBatch();
+    if (alive.expired()) return;
+    BeginBatch();
+    EndBatch();
   });
 }
 
-void ShardService::RunBatch() {
-  const ShardCopy& copy = shard_.copy();
+void ShardService::BeginBatch() {
   scheduled_ = false;
   if (news_) Advance();  // A role that has ended does no more work.
+}
+
+bool ShardService::MustExecute() {
+  return requests_.has_gathered() || (shard_.follower() != nullptr && shard_.follower()->HasWork());
+}
+
+void ShardService::Execute() {
+  requests_.ExecuteGathered();
+  FollowerRole* follower = shard_.follower();
+  if (follower != nullptr && follower->HasWork()) follower->TakeIn(host_.NewTurn());
+}
+
+void ShardService::EndBatch() {
+  const ShardCopy& copy = shard_.copy();
   shard_.Work();
   const uint64_t kept = copy.kept();
   // The sync that Advance() asks for begins right below, and needs no batch of its own.
@@ -99,7 +121,7 @@ void ShardService::RunBatch() {
   // A follower confirms after the sync, but a snapshot should not wait for each sync.
   const bool synced = copy.kept() == copy.log().end().offset;
   if (shard_.follower() != nullptr && (synced || !copy.whole())) shard_.follower()->ConfirmIfDue();
-  if (news_ || shard_.HasWork()) ScheduleBatch();
+  if (news_ || shard_.HasWork() || requests_.has_gathered()) ScheduleBatch();
   if (copy.kept() == kept && copy.health().ok()) return;
   Advance();
   Flush();
@@ -107,6 +129,7 @@ void ShardService::RunBatch() {
 
 // With Ports::run_aside, the loop goes on serving peers and clients during the sync.
 void ShardService::Sync() {
+  if (joint_ != nullptr && joint_->disk_busy()) return;
   StateMachine::Wait wait = shard_.copy().BeginSync();
   if (!wait) return;
   if (!host_.ports().run_aside) return shard_.copy().EndSync(wait());

@@ -18,13 +18,15 @@
 
 namespace clusterkit {
 
+class JointBatches;
+
 // A write passes RequestQueue, Leader::Execute, CopyFeed and PeerLinks, and its confirmation passes
 // Leader::AdvanceCommitIndex and Replies. This class wires the parts and schedules them.
 class ShardService final : public PeerLinks::Receiver {
  public:
-  // Both arguments must outlive this object.
-  ShardService(ServiceHost& host, StateMachine* machine)
-      : host_(host), shard_(host_, links_, replies_, machine) {}
+  // All arguments must outlive this object. Without `joint` the shard runs its batches itself.
+  ShardService(ServiceHost& host, StateMachine* machine, JointBatches* joint = nullptr)
+      : host_(host), joint_(joint), shard_(host_, links_, replies_, machine) {}
 
   // Starts the host, too. The errors of Service::Start. Without `listen` the caller passes on to
   // links() what the transport says.
@@ -34,7 +36,7 @@ class ShardService final : public PeerLinks::Receiver {
   void OnEvent(const Event& event);
   // The view has changed without an event.
   void Wake();
-  void Submit(Request request);
+  void Submit(Request&& request, Instant now);
   // Answers all requests that wait.
   void FailRequests(const char* why);
   // Runs a command of MoveCommands, and what follows from it.
@@ -55,18 +57,30 @@ class ShardService final : public PeerLinks::Receiver {
   void OnLinkDown(LinkId link) override { shard_.OnLinkDown(link); }
   void OnMessage(LinkId link, CopyMessage message, size_t bytes) override;
 
+  // --- For JointBatches: the three steps of a batch ----------------------------------------------
+  void BeginBatch();
+  // This step may be left out. It executes requests or records, runs no callback, and changes
+  // nothing outside this shard. So it may run on another thread while the loop's thread waits.
+  void Execute();
+  bool MustExecute();
+  void EndBatch();
+  // A sync that had to wait for that of other shards may begin.
+  void OnDiskFree() {
+    if (shard_.copy().MustSync()) ScheduleBatch();
+  }
+
  private:
   // Brings the replica and the held requests up to date with the view.
   void Advance();
   // Sends the queued messages, and runs the callbacks of the due answers.
   void Flush();
-  // Schedules RunBatch() for when the loop has read all pending input. So requests that arrive
+  // Schedules a batch for when the loop has read all pending input. So requests that arrive
   // together share one message to each follower and one sync.
   void ScheduleBatch();
-  void RunBatch();
   void Sync();
 
   ServiceHost& host_;
+  JointBatches* const joint_;
   PeerLinks links_{host_, *this};
   Replies replies_{host_};
   ShardReplica shard_;

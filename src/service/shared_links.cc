@@ -80,12 +80,18 @@ void SharedLinks::Port::Shutdown() {
 // --- Sending -------------------------------------------------------------------------------------
 
 void SharedLinks::Put(Connection& connection, Kind kind, uint64_t channel, std::string_view bytes) {
-  BytesWriter head;
-  head.Number(kind);
-  head.Number(channel);
-  head.Number(bytes.size());
-  connection.out.append(head.Take()).append(bytes);
+  BytesWriter out(std::move(connection.out));
+  out.Number(kind);
+  out.Number(channel);
+  out.Bytes(bytes);
+  connection.out = out.Take();
   FlushSoon();
+}
+
+void SharedLinks::SendAfter(absl::FunctionRef<void()> work) {
+  flush_posted_ = true;
+  work();
+  Flush();
 }
 
 void SharedLinks::FlushSoon() {

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "clusterkit/transport.h"
 #include "service/service_host.h"
@@ -59,6 +60,9 @@ class SharedLinks final : public Transport::Handler {
   void StopSending() { flush_posted_ = true; }
   // Closes all connections, and passes all that the transport says from now on to `handler`.
   void Bypass(Transport::Handler* handler);
+  // Runs `work`, and sends what the replicas have said without waiting for another turn of the
+  // loop.
+  void SendAfter(absl::FunctionRef<void()> work);
   // Closes silent connections, and sends what had to wait.
   void Tick();
 

@@ -49,6 +49,7 @@ class SlotMoves {
   }
   // The last record that must be safe before the moves go on. Zero: there is none.
   uint64_t awaited() const { return records_.awaited(); }
+  bool has_effects() const { return !effects_.empty(); }
   MoveEffects Take() { return std::exchange(effects_, {}); }
 
  private:

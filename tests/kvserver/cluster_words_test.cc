@@ -75,7 +75,8 @@ TEST_CASE("a log line calls a node by its id, and by what operators call it") {
   CHECK(Line(health, alpha).rfind("Node " + std::string(40, '3') + " () is", 0) == 0);
 }
 
-TEST_CASE("the steps of a tool that moves one slot are verbose, and other changes of slots are not") {
+TEST_CASE(
+    "the steps of a tool that moves one slot are verbose, and other changes of slots are not") {
   clusterkit::SlotsRebound rebound;
   rebound.changes.push_back({SlotId{7}, Id('1'), Id('2')});
   CHECK(LineOf(rebound).level == LogLevel::kVerbose);

@@ -2,7 +2,7 @@
 clusterkit_test(service_unit_test LABEL unit
   SOURCES catching_up_test.cc commit_watch_test.cc copies_on_disk_test.cc copies_test.cc
           formats_test.cc founding_test.cc going_back_test.cc moves_between_test.cc moves_test.cc
-          moves_of_many_test.cc repeats_test.cc service_test.cc
+          moves_of_many_test.cc repeats_test.cc service_test.cc shard_log_test.cc
   LINK clusterkit::service)
 
 clusterkit_test(service_sim_test LABEL sim
@@ -25,7 +25,8 @@ if(TARGET clusterkit::rocksdb)
 endif()
 
 clusterkit_test(many_shards_test LABEL sim
-  SOURCES hosting_nodes.cc many_shards_campaign_test.cc many_shards_test.cc quick_failover_test.cc
+  SOURCES hosting_nodes.cc joint_batches_test.cc many_shards_campaign_test.cc many_shards_test.cc
+          ../wire/allocation_meter.cc quick_failover_test.cc
           shared_links_test.cc
   LINK clusterkit::sim)
 

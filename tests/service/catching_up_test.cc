@@ -189,8 +189,7 @@ TEST_CASE("A replica whose disk is behind takes no more, and a flood ends its li
   uint64_t offset = replica.end();
   const auto send = [&](size_t bytes) {
     const Record record{{Epoch{1}, ++offset}, Record::Kind::kChange, {}, std::string(bytes, 'x')};
-    return replica.intake->Queue(RecordsMessage{Epoch{1}, 0, Encoded(record)},
-                                 bytes);
+    return replica.intake->Queue(RecordsMessage{Epoch{1}, 0, Encoded(record)}, bytes);
   };
   REQUIRE(send(size_t{17} << 20).ok());
   REQUIRE(send(1).ok());

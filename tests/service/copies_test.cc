@@ -332,8 +332,8 @@ TEST_CASE("What a peer sends out of turn ends the link, and changes nothing") {
 }
 
 TEST_CASE("Messages between copies are refused when they are cut or strange") {
-  const std::string frame = EncodeCopyMessage(RecordsMessage{
-      Epoch{300}, 4, Encoded({{Epoch{2}, 5}, {}, SlotId{9}, "data"})});
+  const std::string frame = EncodeCopyMessage(
+      RecordsMessage{Epoch{300}, 4, Encoded({{Epoch{2}, 5}, {}, SlotId{9}, "data"})});
   for (size_t size = 0; size < frame.size(); ++size) {
     CHECK_FALSE(DecodeCopyMessage(frame.substr(0, size)).ok());
   }

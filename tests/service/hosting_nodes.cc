@@ -28,9 +28,11 @@ Fleet::Process::Process(Fleet& fleet, const Name& name)
                },
                fleet.rng.Next(),
                [this](auto work, auto then) {
+                 ++fleet_.asides;
                  RunAside(std::make_shared<std::pair<decltype(work), decltype(then)>>(
                      std::move(work), std::move(then)));
-               }}) {
+               },
+               nullptr, nullptr, fleet.setup_.run_together}) {
   fleet.cluster.After(name, absl::ZeroDuration(), [this] { Start(); });
 }
 
@@ -61,7 +63,7 @@ void Fleet::Process::Start() {
 
 void Fleet::Process::Tick() {
   service.Tick();
-  for (int i = 0; i < 3 && pending_ < 6; ++i) Ask();
+  for (int i = 0; i < 3 && pending_ < 6 && fleet_.asks; ++i) Ask();
   fleet_.cluster.After(name_, Service::kTick, [this] { Tick(); });
 }
 

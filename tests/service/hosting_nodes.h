@@ -83,7 +83,10 @@ class Opened final : public StateMachine {
 
 class Volume final : public StateMachines {
  public:
-  Volume(bool on_disk, Rng& rng) : on_disk_(on_disk), rng_(rng) {}
+  Volume(bool on_disk, Rng& rng, int sync_threads = 32, int apply_threads = 1)
+      : on_disk_(on_disk), rng_(rng), sync_threads_(sync_threads), apply_threads_(apply_threads) {}
+  int SyncThreads() const override { return sync_threads_; }
+  int ApplyThreads() const override { return apply_threads_; }
   absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& shard) override {
     if (full) return absl::ResourceExhaustedError("the disk is full");
     const auto make = [] { return std::unique_ptr<StateMachine>(std::make_unique<Sums>()); };
@@ -114,6 +117,7 @@ class Volume final : public StateMachines {
  private:
   const bool on_disk_;
   Rng& rng_;
+  const int sync_threads_, apply_threads_;
 };
 
 // Node n is in zone n modulo `zones`. Each process has all nodes so far as its seeds.
@@ -127,6 +131,8 @@ class Fleet {
     PlacementOptions placement = {.shards = 6, .replace_after = absl::Seconds(5)};
     Options node = Options::Loopback();
     ReadMode reads = ReadMode::kAuto;
+    int sync_threads = 32, apply_threads = 1;
+    decltype(Service::Ports::run_together) run_together = nullptr;
   };
 
   explicit Fleet(const Setup& setup)
@@ -161,7 +167,9 @@ class Fleet {
   std::string ZoneOf(int number) const { return absl::StrCat("zone-", number % setup_.zones); }
   Service& service(const Name& name) { return processes_.at(name)->service; }
   Volume& volume(const Name& name) {
-    return volumes_.try_emplace(name, setup_.on_disk, rng).first->second;
+    return volumes_
+        .try_emplace(name, setup_.on_disk, rng, setup_.sync_threads, setup_.apply_threads)
+        .first->second;
   }
   std::vector<Name> Running() const {
     std::vector<Name> names = cluster.names();
@@ -189,8 +197,10 @@ class Fleet {
   absl::Status CheckHistories() const;
 
   Rng rng;
-  int steps = 0;    // Of placement.
-  int unknown = 0;  // Writes whose outcome no client knows.
+  int steps = 0;     // Of placement.
+  int unknown = 0;   // Writes whose outcome no client knows.
+  int asides = 0;    // Calls of Service::Ports::run_aside.
+  bool asks = true;  // The clients make requests.
   std::string warnings;
   Safety read_safety = Safety::kSafe;
 

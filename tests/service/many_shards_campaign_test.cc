@@ -35,7 +35,10 @@ class Storm {
                 1 + static_cast<int>(seed / 12 % 4),
                 on_disk_,
                 {.shards = 2 + static_cast<int>(seed % 7), .replace_after = absl::Seconds(3)},
-                NodeOptions(seed)}) {
+                NodeOptions(seed),
+                ReadMode::kAuto,
+                /*sync_threads=*/seed % 3 == 0 ? 32 : 1,
+                /*apply_threads=*/seed / 2 % 2 == 0 ? 1 : 2}) {
     cluster_.SetDefaultFaults(
         {.latency = absl::Milliseconds(1), .jitter = absl::Milliseconds(rng_.Below(5))});
     cluster_.AddEventSink([this](const sim::Cluster::TracedEvent& traced) {

@@ -7,10 +7,13 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <condition_variable>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -18,6 +21,7 @@
 #include "absl/strings/str_cat.h"
 #include "contract/raw_socket.h"
 #include "contract/temp_dir.h"
+#include "server/apply_threads.h"
 #include "server/founders.h"
 #include "server/seeds.h"
 #include "service/seed_joining.h"
@@ -29,7 +33,8 @@ namespace {
 
 // A cluster of one node, on the thread of the test.
 struct TestServer {
-  explicit TestServer(ServerOptions options = ServerOptions()) {
+  // With `machines` it has many shards.
+  explicit TestServer(ServerOptions options = ServerOptions(), StateMachines* machines = nullptr) {
     options.node = Options::Loopback();
     options.directory = dir.path();
     options.copies = 1;
@@ -39,8 +44,9 @@ struct TestServer {
       RawSocket probe;
       // The bus has a port 10000 above.
       port = options.port = static_cast<uint16_t>(10000 + probe.Listen(1) % 40000);
-      options.founders = {{options.host, options.port}};
-      started = Server::Start(options, &machine);
+      (machines != nullptr ? options.seeds : options.founders) = {{options.host, options.port}};
+      started = machines != nullptr ? Server::Start(options, *machines)
+                                    : Server::Start(options, &machine);
     }
     INFO(started.status());
     REQUIRE(started.ok());
@@ -416,6 +422,56 @@ TEST_CASE("The options of placement are checked, and need seeds") {
     CHECK(absl::StrContains(parse({"--seeds=7000", bad}).status().message(), bad));
   }
   CHECK(absl::StrContains(parse({"--weight=5"}).status().message(), "without --seeds"));
+}
+
+// Apply() tells whether another call of it has been under way at the same time.
+class Meeting final : public TextMachine {
+ public:
+  absl::StatusOr<std::string> Apply(const Change& /*record*/) override {
+    std::unique_lock lock(mutex);
+    ++arrived;
+    changed.notify_all();
+    const bool met = changed.wait_for(lock, std::chrono::seconds(20), [] { return arrived == 2; });
+    return met ? "met" : "alone";
+  }
+
+  static inline std::mutex mutex;
+  static inline std::condition_variable changed;
+  static inline int arrived = 0;
+};
+
+TEST_CASE("Two shards execute at the same time if their state machines allow it") {
+  InMemory<Meeting> machines(/*apply_threads=*/2);
+  ServerOptions options;
+  options.service.placement.shards = 2;
+  const TestServer f(options, &machines);
+  Service& service = f.server->service();
+  const std::vector<SlotId> slots = {SlotId{0}, SlotId{kSlotCount - 1}};
+  std::vector<Outcome> outcomes;
+  const std::thread::id loop = std::this_thread::get_id();
+  const auto note = [&](Outcome outcome) {
+    CHECK(std::this_thread::get_id() == loop);
+    outcomes.push_back(std::move(outcome));
+  };
+  REQUIRE(f.RunUntil([&] { return service.status().ready; }));
+  for (const SlotId slot : slots) service.Read(slot, "", Safety::kSafe, note);
+  REQUIRE(f.RunUntil([&] { return outcomes.size() == 2; }));
+
+  outcomes.clear();
+  for (const SlotId slot : slots) service.Write(slot, "x", Safety::kSafe, note);
+  REQUIRE(f.RunUntil([&] { return outcomes.size() == 2; }));
+  CHECK(outcomes[0].text == "met");
+  CHECK(outcomes[1].text == "met");
+}
+
+TEST_CASE("Apply threads run each job once, and return when all have ended") {
+  for (const int most : {-1, 1, 3}) {
+    ApplyThreads threads(most);
+    std::vector<int> runs(8);
+    for (size_t round = 0; round < 900; ++round)
+      threads.Run(round % 9, [&runs](size_t job) { ++runs[job]; });
+    CHECK(runs == std::vector<int>{800, 700, 600, 500, 400, 300, 200, 100});
+  }
 }
 
 TEST_CASE("A node with data of many shards does not start without seeds") {

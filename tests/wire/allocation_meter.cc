@@ -11,10 +11,12 @@ namespace {
 
 std::atomic<ptrdiff_t> live{0};
 std::atomic<ptrdiff_t> most{0};
+std::atomic<size_t> calls{0};
 
 void* Allocate(size_t size) {
   void* block = std::malloc(size);
   if (block == nullptr) throw std::bad_alloc();
+  ++calls;
   const ptrdiff_t now = live += static_cast<ptrdiff_t>(malloc_usable_size(block));
   if (now > most) most = now;
   return block;
@@ -39,10 +41,11 @@ void operator delete[](void* block, size_t) noexcept { Free(block); }
 
 namespace clusterkit::testing {
 
-AllocationMeter::AllocationMeter() : start_(live) { most = start_; }
+AllocationMeter::AllocationMeter() : start_(live), calls_before_(calls) { most = start_; }
 size_t AllocationMeter::held() const {
   return static_cast<size_t>(std::max<ptrdiff_t>(live - start_, 0));
 }
+size_t AllocationMeter::allocations() const { return calls - calls_before_; }
 size_t AllocationMeter::peak() const { return static_cast<size_t>(most - start_); }
 
 }  // namespace clusterkit::testing

@@ -13,9 +13,11 @@ class AllocationMeter {
   AllocationMeter();
   size_t held() const;
   size_t peak() const;
+  size_t allocations() const;  // Since construction.
 
  private:
   ptrdiff_t start_;
+  size_t calls_before_;
 };
 
 }  // namespace clusterkit::testing

@@ -64,9 +64,12 @@ struct RocksOptions {
   // For data that expires: see StateMachine::NextWake and Wake. Set both, or neither.
   std::function<absl::Time(const SlotData& data)> next_wake = {};
   std::function<void(SlotData& data)> wake = {};
+  // For ForEachShard: see StateMachines::ApplyThreads. Above 1, your functions are called for
+  // different shards at the same time.
+  int apply_threads = 1;
 };
 
-// All calls come on the thread of the service. RocksDB is written on the thread that waits for a
+// Calls come as for any StateMachine. RocksDB is written on the thread that waits for a
 // sync, so a stall slows writers down and never holds the loop.
 class RocksStore : public StateMachine {
  public:

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -181,6 +182,10 @@ class Service : public Observer {
     std::function<absl::Time()> wall_clock = {};
     // A Server sets this, so that its process can run a guest. Other hosts leave it null.
     GuestPorts* guest = nullptr;
+    // For StateMachines::ApplyThreads. Calls `job` once with each number below `count`, on any
+    // threads, and returns when all calls have ended. The jobs call `now` and `wall_clock`. Null:
+    // this thread runs them in turn, with the same results, as the simulator does.
+    std::function<void(size_t count, absl::FunctionRef<void(size_t)> job)> run_together = {};
   };
 
   // Where a node looks for its cluster, and with whom it founds one if there is none.

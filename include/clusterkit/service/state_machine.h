@@ -37,10 +37,10 @@ class LogStore {
 
 // The data of one node, in parts that do not know each other: one for each slot.
 //
-// All calls come on one thread, and each should be done within milliseconds, as nothing else goes
-// on meanwhile. Whatever a client can get wrong is an answer like any other. An error means that
-// this copy of the data cannot go on, for example because its disk is full: the node then gives up
-// its part in the cluster, and another copy takes over.
+// All calls come on one thread, unless StateMachines::ApplyThreads allows more. Each should be done
+// within milliseconds, as the loop waits meanwhile. Whatever a client can get wrong is an answer
+// like any other. An error means that this copy of the data cannot go on, for example because its
+// disk is full: the node then gives up its part in the cluster, and another copy takes over.
 class StateMachine {
  public:
   struct Change {
@@ -140,15 +140,32 @@ class StateMachines {
   // which they came. From 1 to 256, and else clamped. State machines that share a log do best with
   // 1, if the first wait syncs for all of them.
   virtual int SyncThreads() const { return 32; }
+  // How many state machines a Server may call at the same time, on as many threads, of which the
+  // loop's is one. From 1 to 256, and else clamped; asked at the start. Above 1, the calls of one
+  // state machine and of its LogStores still come one at a time, in the same order, and each sees
+  // what the earlier ones did. But they may come on any of those threads, beside the calls of other
+  // shards: so state machines must lock what they share, and must not call the service. The loop's
+  // thread waits meanwhile, so no callback or other code of the program runs beside them there.
+  //
+  // A request is then executed with the next batch, and not within the call that makes it. That
+  // pays if a batch of a shard takes some 50 microseconds or more.
+  virtual int ApplyThreads() const { return 1; }
 };
 
 // For a state machine whose data ends with the process.
 template <typename Machine>
 class InMemory final : public StateMachines {
  public:
+  InMemory() = default;
+  explicit InMemory(int apply_threads) : apply_threads_(apply_threads) {}
+
+  int ApplyThreads() const override { return apply_threads_; }
   absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& /*shard*/) override {
     return std::unique_ptr<StateMachine>(std::make_unique<Machine>());
   }
+
+ private:
+  int apply_threads_ = 1;
 };
 
 }  // namespace clusterkit

@@ -1,0 +1,33 @@
+// The callback of a request, and where its outcome is counted.
+
+#ifndef CLUSTERKIT_SERVICE_CALLBACK_H_
+#define CLUSTERKIT_SERVICE_CALLBACK_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "clusterkit/service/report.h"
+#include "clusterkit/service/service.h"
+
+namespace clusterkit {
+
+// A function around the program's would cost each request an allocation.
+struct Callback {
+  Service::Done done;
+  ServiceReport::Requests* counts = nullptr;  // Outlives the call. Null: nothing is counted.
+  Instant begun = {};
+
+  void operator()(Outcome&& outcome, Instant now) {
+    if (counts != nullptr) {
+      ++counts->outcomes[outcome.kind];
+      const int64_t took = std::max<int64_t>(absl::ToInt64Nanoseconds(now - begun), 0);
+      if (outcome.kind == Outcome::Kind::kDone) counts->latency.Add(static_cast<uint64_t>(took));
+    }
+    done(std::move(outcome));
+  }
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVICE_CALLBACK_H_

@@ -1,0 +1,61 @@
+// The log in blocks, beside a plain list of records.
+
+#include "service/shard_log.h"
+
+#include <deque>
+#include <string>
+
+#include "clusterkit/random.h"
+#include "service/test_copies.h"
+#include "support/catch.h"
+
+namespace clusterkit {
+namespace {
+
+Record RecordAfter(const Position& end, Rng& rng) {
+  const size_t size = rng.Chance(50) ? rng.Below(150000) : rng.Below(300);
+  Record record{{Epoch{end.term.value + (rng.Chance(50) ? 1 : 0)}, end.offset + 1},
+                Record::Kind::kChange,
+                SlotId{static_cast<uint16_t>(rng.Below(kSlotCount))},
+                std::string(size, static_cast<char>(rng.Next()))};
+  if (rng.Chance(500))
+    record.header = {RecordHeader::Form::kTimed, kLatestTime, {UINT64_MAX, UINT64_MAX, 0, 7}};
+  return record;
+}
+
+TEST_CASE("A log gives back its records, whatever is added and dropped at its ends") {
+  Rng rng(29);
+  ShardLog log;
+  std::deque<Record> records;
+  Position before;
+  for (int step = 0; step < 5000; ++step) {
+    INFO("step " << step);
+    const uint64_t kind = rng.Below(100);
+    if (kind < 55 || records.empty()) {
+      const Record& record = records.emplace_back(RecordAfter(log.end(), rng));
+      log.Append(record.view(), rng.Chance(500) ? Encoded(record).bytes : std::string());
+    } else if (kind < 97) {
+      before = records.front().at;
+      records.pop_front();
+      log.DropFirst();
+    } else {
+      records.resize(rng.Below(records.size() + 1));
+      log.GoBack(before.offset + records.size());
+    }
+    REQUIRE(log.before() == before);
+    REQUIRE(log.end() == (records.empty() ? before : records.back().at));
+    std::string encoded;
+    size_t bytes = 0;
+    for (const Record& record : records) {
+      REQUIRE(log.At(record.at.offset).Copy() == record);
+      REQUIRE(log.LastShared({record.at}) == record.at);
+      encoded += Encoded(record).bytes;
+      bytes += record.Bytes();
+    }
+    REQUIRE(log.bytes() == bytes);
+    REQUIRE((log.From(before.offset + 1, records.size()).bytes == encoded));
+  }
+}
+
+}  // namespace
+}  // namespace clusterkit
