@@ -70,7 +70,7 @@ class BasicBytesWriter {
     Number(marks.time);
     Number(marks.horizon);
   }
-  void WholeRecord(const RecordView& record) {
+  [[gnu::flatten]] void WholeRecord(const RecordView& record) {
     At(record.at);
     const bool plain = record.header.form == RecordHeader::Form::kPlain;
     Number(static_cast<uint64_t>(record.kind) + (plain ? 0 : kWithHeader));
@@ -94,10 +94,11 @@ class BytesReader {
   explicit BytesReader(std::string_view bytes) : rest_(bytes) {}
 
   uint64_t Number() {
-    constexpr size_t kMostBytes = 10;
     uint64_t value = 0;
-    const size_t most = std::min(rest_.size(), kMostBytes);
-    for (size_t i = 0; i < most; ++i) {
+    // Unrolled, each length has a branch of its own, which the processor predicts.
+#pragma GCC unroll 10
+    for (size_t i = 0; i < 10; ++i) {
+      if (i == rest_.size()) break;
       const auto byte = static_cast<uint8_t>(rest_[i]);
       value |= static_cast<uint64_t>(byte & 127) << 7 * i;
       if (byte >= 128) continue;
@@ -149,16 +150,13 @@ class BytesReader {
     marks.horizon = Number(kLatestTime);
     return marks;
   }
-  RecordView WholeRecord() {
-    RecordView record;
-    record.at = At();
+  [[gnu::flatten]] RecordView WholeRecord() {
+    const Position at = At();
     const uint64_t kind = Number();
     if ((kind & ~kWithHeader) > static_cast<uint64_t>(Record::Kind::kLoadEnds)) Fail();
-    if (ok_) record.kind = static_cast<Record::Kind>(kind & ~kWithHeader);
-    if ((kind & kWithHeader) != 0) record.header = Header();
-    record.slot = Slot();
-    record.data = Bytes();
-    return record;
+    const RecordHeader header = (kind & kWithHeader) != 0 ? Header() : RecordHeader();
+    const SlotId slot = Slot();
+    return {at, static_cast<Record::Kind>(ok_ ? kind & ~kWithHeader : 0), slot, Bytes(), header};
   }
   // Of things that take one byte or more each.
   uint64_t Count() { return Number(rest_.size()); }

@@ -65,6 +65,13 @@ class CopyFeed {
   // From time to time, so that replicas hear that the leader is there, and compare what they have.
   void Tick(Instant now);
   std::vector<Outgoing> Take() { return std::exchange(outgoing_, {}); }
+  // The same without an allocation. `take` must not call the feed.
+  template <typename Take>
+  void Drain(Take take) {
+    for (const Outgoing& out : outgoing_) take(out);
+    outgoing_.clear();
+    if (outgoing_.capacity() > kMostKeptOutgoing) outgoing_.shrink_to_fit();
+  }
 
   std::vector<ConfirmedCopy> Confirmed() const;
 
@@ -85,6 +92,8 @@ class CopyFeed {
   std::vector<Progress> ProgressOfAll() const;
 
  private:
+  static constexpr size_t kMostKeptOutgoing = 4;
+
   struct Sent {
     size_t bytes = 0;  // Roughly.
     bool slots = false;

@@ -17,6 +17,7 @@ constexpr size_t kMostDeferredBytes = size_t{1} << 30;
 // Of messages that wait. A leader sends far fewer ahead.
 constexpr size_t kMostMessages = 1024;
 constexpr size_t kMostInboxBytes = size_t{128} << 20;
+constexpr int kMostAppendsOfStep = 128;
 
 }  // namespace
 
@@ -36,7 +37,10 @@ absl::Status CopyIntake::Queue(CopyMessage message, size_t bytes) {
   if (inbox_.size() >= kMostMessages || inbox_bytes_ + bytes > kMostInboxBytes) {
     return absl::ResourceExhaustedError("the leader sends more than this replica has confirmed");
   }
-  inbox_.push_back({std::move(message), bytes});
+  if (spare_.empty()) spare_.emplace_back();
+  inbox_.splice(inbox_.end(), spare_);
+  inbox_.back().message = std::move(message);
+  inbox_.back().bytes = bytes;
   inbox_bytes_ += bytes;
   return absl::OkStatus();
 }
@@ -75,7 +79,13 @@ absl::Status CopyIntake::Step() {
       const bool last, std::visit([this](auto& body) { return On(body); }, inbox_.front().message));
   if (!last) return absl::OkStatus();
   inbox_bytes_ -= inbox_.front().bytes;
-  inbox_.pop_front();
+  // The node of the last message is kept for the next one, as a message is large.
+  if (inbox_.size() > 1) {
+    inbox_.pop_front();
+  } else {
+    spare_.splice(spare_.end(), inbox_);
+    spare_.front().message = ConfirmMessage();
+  }
   done_ = 0;
   ++taken_;
   return absl::OkStatus();
@@ -155,22 +165,34 @@ absl::StatusOr<bool> CopyIntake::On(SlotsMessage& slots) {
   return false;
 }
 
-absl::StatusOr<bool> CopyIntake::On(RecordsMessage& records) {
-  if (!begun_) return absl::InvalidArgumentError("records before the beginning");
-  if (done_ == 0) CLUSTERKIT_RETURN_IF_ERROR(Follow(records.term));
-  if (done_ < records.records.bytes.size()) {
-    const std::string_view rest = std::string_view(records.records.bytes).substr(done_);
-    BytesReader in(rest);
+// A step ends with the first record that is executed, since that may take long.
+absl::Status CopyIntake::AppendSome(std::string_view records) {
+  const uint64_t applied = copy_->applied().offset;
+  for (int left = kMostAppendsOfStep; left > 0 && done_ < records.size(); --left) {
+    BytesReader in(records.substr(done_));
     const RecordView record = in.WholeRecord();
     if (!in.ok()) return absl::InvalidArgumentError("a record is malformed");
-    const std::string_view encoded = rest.substr(0, rest.size() - in.rest().size());
+    const std::string_view encoded =
+        records.substr(done_, records.size() - done_ - in.rest().size());
     done_ += encoded.size();
     if (copy_->deferred_bytes() > kMostDeferredBytes) {
       return absl::ResourceExhaustedError("too many records wait for the end of their slot");
     }
-    if (copy_->Append(record, encoded)) return false;
-    return absl::InvalidArgumentError(
-        absl::StrCat("record ", record.at.offset, " does not follow ", copy_->log().end().offset));
+    if (!copy_->Append(record, encoded)) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "record ", record.at.offset, " does not follow ", copy_->log().end().offset));
+    }
+    if (copy_->applied().offset != applied) break;
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<bool> CopyIntake::On(RecordsMessage& records) {
+  if (!begun_) return absl::InvalidArgumentError("records before the beginning");
+  if (done_ == 0) CLUSTERKIT_RETURN_IF_ERROR(Follow(records.term));
+  if (done_ < records.records.bytes.size()) {
+    CLUSTERKIT_RETURN_IF_ERROR(AppendSome(records.records.bytes));
+    return false;
   }
   if (!records.digests.Empty()) {
     copy_->Compare(std::move(records.digests));

@@ -5,10 +5,11 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
+#include <list>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "absl/status/status.h"
 #include "service/message.h"
@@ -45,7 +46,7 @@ class CopyIntake {
 
  private:
   struct Arrived {
-    CopyMessage message;
+    CopyMessage message = ConfirmMessage();
     size_t bytes = 0;
   };
 
@@ -58,6 +59,7 @@ class CopyIntake {
   absl::StatusOr<bool> On(const Other&) {
     return absl::InvalidArgumentError("that is for a leader, and this is a replica");
   }
+  absl::Status AppendSome(std::string_view records);
   absl::Status Step();
   bool MustApply() const;
   absl::Status Follow(Epoch term);
@@ -68,7 +70,7 @@ class CopyIntake {
   Epoch term_;
   uint64_t taken_ = 0;
   std::string part_;  // Of the next piece.
-  std::deque<Arrived> inbox_;
+  std::list<Arrived> inbox_, spare_;  // One spare at most.
   size_t inbox_bytes_ = 0;
   size_t done_ = 0;    // Parts of the first message, or bytes of its records.
   uint64_t safe_ = 0;  // The commit index of the leader.

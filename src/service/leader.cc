@@ -57,6 +57,8 @@ bool Leader::Execute(Request& request, const ClusterView& view, bool paused) {
     const RecordHeader header{timed ? RecordHeader::Form::kTimed : RecordHeader::Form::kPlain, time,
                               request.id};
     Answer(request, copy_.Execute(slot, request.data, header));
+    ++unsent_records_;
+    unsent_bytes_ += request.data.size();
   }
   return true;
 }
@@ -173,13 +175,24 @@ std::optional<uint64_t> Leader::awaited() const {
 }
 
 void Leader::SendRecords() {
-  for (CopyFeed::Outgoing& out : feed_.Take()) {
+  feed_.Drain([this](const CopyFeed::Outgoing& out) {
     if (out.message) {
       links_.Send(out.link, *out.message);
     } else {
       links_.Close(out.link);
     }
-  }
+  });
+  unsent_records_ = unsent_bytes_ = 0;
+}
+
+// The followers then work on the beginning of a long batch while this node executes the rest. On
+// disk that would only make them sync more often.
+void Leader::SendEarly() {
+  constexpr size_t kLeastRecords = 32, kEnoughRecords = 128, kEnoughBytes = 8 << 10;
+  const bool enough = unsent_records_ >= kEnoughRecords || unsent_bytes_ >= kEnoughBytes;
+  if (!enough || unsent_records_ < kLeastRecords || copy_.on_disk()) return;
+  feed_.Feed(Turn::Spent());
+  SendRecords();
 }
 
 bool Leader::AdvanceCommitIndex(const ClusterView& view) {

@@ -57,6 +57,8 @@ class Leader {
   uint64_t commit_index() const { return commit_index_; }
   // Sends the messages that the feed has queued for the followers.
   void SendRecords();
+  // Sends the writes so far, if they are enough to be worth messages of their own.
+  void SendEarly();
   // Closes the links, and fails the answers that wait.
   void Stop();
 
@@ -87,6 +89,7 @@ class Leader {
   WakeSchedule wakes_;
   std::vector<SlotId> to_wake_;  // Perhaps; the last one first.
   uint64_t commit_index_ = 0;
+  size_t unsent_records_ = 0, unsent_bytes_ = 0;  // Of writes, since SendRecords().
   uint64_t confirmed_round_ = 0;
   uint64_t round_at_tick_ = 0;  // That the oldest answer waited for.
   int slow_ticks_ = 0;          // For which that round has lasted.

@@ -16,7 +16,8 @@ void ShardLog::Append(const RecordView& record, std::string_view encoded) {
   if (blocks_.empty() || blocks_.back().size - blocks_.back().used < most) {
     Block& block = blocks_.emplace_back();
     block.size = std::max(kLogBlockBytes, most);
-    block.bytes.reset(new char[block.size]);
+    // With a spare byte no record of another block begins where one of this block ends.
+    block.bytes.reset(new char[block.size + 1]);
   }
   Block& block = blocks_.back();
   char* const begin = block.bytes.get() + block.used;
@@ -36,9 +37,14 @@ EncodedRecords ShardLog::From(uint64_t offset, size_t count) const {
   const auto end = first + static_cast<ptrdiff_t>(count);
   size_t size = 0;
   for (auto entry = first; entry != end; ++entry) size += entry->bytes().size();
-  EncodedRecords records{count, std::string(size, 0)};
-  RawBytes out{records.bytes.data()};
-  for (auto entry = first; entry != end; ++entry) out.append(entry->bytes());
+  EncodedRecords records{count, {}};
+  records.bytes.reserve(size);
+  for (auto entry = first; entry != end;) {
+    const char* const begin = entry->begin;
+    size_t run = 0;
+    for (; entry != end && entry->begin == begin + run; ++entry) run += entry->bytes().size();
+    records.bytes.append(begin, run);
+  }
   return records;
 }
 

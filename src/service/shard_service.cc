@@ -55,6 +55,7 @@ void ShardService::Submit(Request&& request, Instant now) {
     requests_.Submit(std::move(request), now);
   }
   if (leads) ScheduleBatch();
+  if (leads && joint_ == nullptr) shard_.leader()->SendEarly();
   replies_.Deliver();
 }
 

@@ -160,7 +160,8 @@ void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const Cluster
 
 // After that the source hears that the slot was taken.
 void SlotArrivals::Claim(const ClusterView& view, Instant now) {
-  if (copy_->ledger().taken().Empty() && questions_.empty()) return;
+  const SlotLedger& ledger = copy_->ledger();
+  if ((!ledger.has_entries() || ledger.taken().Empty()) && questions_.empty()) return;
   if (std::exchange(seen_, view.version()) != view.version()) {
     if (view.record() != nullptr) claimed_ = {};  // The record may allow the claim by now.
   }

@@ -53,6 +53,7 @@ class SlotLedger {
   // Whether this shard may serve the slot, if the cluster says so.
   bool Serves(SlotId slot) const;
   std::optional<Entry> Find(SlotId slot) const;
+  bool has_entries() const { return !runs_.empty(); }
   // By state, ascending.
   const absl::btree_set<SlotId>& leaving() const { return leaving_; }
   const absl::btree_set<SlotId>& handed_off() const { return handed_off_; }

@@ -57,5 +57,25 @@ TEST_CASE("A log gives back its records, whatever is added and dropped at its en
   }
 }
 
+TEST_CASE("Numbers of each length are read back, at the end of a text and within it") {
+  for (int bits = 0; bits < 64; ++bits) {
+    const uint64_t top = uint64_t{1} << bits;
+    for (const uint64_t number : {top - 1, top, top | (0x5a3c96e1d2b4870f & (top - 1))}) {
+      BytesWriter out;
+      out.Number(number);
+      const std::string text = out.Take();
+      for (const std::string& after : {std::string(), std::string(9, '\xff'), std::string(9, 1)}) {
+        const std::string whole = text + after;
+        BytesReader in(whole);
+        CHECK(in.Number() == number);
+        CHECK(in.rest() == after);
+      }
+      BytesReader cut(std::string_view(text).substr(0, text.size() - 1));
+      cut.Number();
+      CHECK_FALSE(cut.ok());
+    }
+  }
+}
+
 }  // namespace
 }  // namespace clusterkit
