@@ -27,7 +27,7 @@ void CopyFeed::Send(LinkId link, Replica& replica, CopyMessage message, size_t b
   replica.round_sent = round_;
   replica.bytes_under_way += bytes;
   replica.slots_under_way += slots ? 1 : 0;
-  outgoing_.push_back({link, std::move(message)});
+  outgoing_.emplace_back(link, std::move(message));
 }
 
 bool CopyFeed::HasRoom(const Replica& replica) {
@@ -79,7 +79,7 @@ bool CopyFeed::MustWaitForOthers(int slots, Instant now) const {
 
 void CopyFeed::HangUp(LinkId link) {
   replicas_.erase(link);
-  outgoing_.push_back({link, std::nullopt});
+  outgoing_.emplace_back(link, std::nullopt);
 }
 
 void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {

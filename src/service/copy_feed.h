@@ -30,6 +30,11 @@ namespace clusterkit {
 class CopyFeed {
  public:
   struct Outgoing {
+    Outgoing(LinkId to, std::optional<CopyMessage> what) : link(to), message(std::move(what)) {}
+    // A SlotSet does not promise this, and a growing vector would copy all messages.
+    Outgoing(Outgoing&&) noexcept = default;
+    Outgoing& operator=(Outgoing&&) noexcept = default;
+
     LinkId link;
     std::optional<CopyMessage> message;  // Empty: hang up.
   };

@@ -11,7 +11,7 @@ void JointBatches::Add(std::weak_ptr<ShardService> shard) {
   due_.push_back(std::move(shard));
   if (due_.size() > 1) return;
   host_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) links_.SendAfter([this] { Run(); });
+    if (!alive.expired()) Run();
   });
 }
 
@@ -22,10 +22,13 @@ void JointBatches::Run() {
       if (ShardService* service = shard.lock().get()) (service->*step)();
     }
   };
-  for_each(&ShardService::BeginBatch);
-  if (parallel_) Execute(shards);
-  for_each(&ShardService::EndBatch);
+  links_.SendAfter([&] {
+    for_each(&ShardService::BeginBatch);
+    if (parallel_) Execute(shards);
+    for_each(&ShardService::EndBatch);
+  });
   StartSyncs();
+  for_each(&ShardService::Answer);
 }
 
 void JointBatches::Execute(const std::vector<std::weak_ptr<ShardService>>& shards) {

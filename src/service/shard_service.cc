@@ -78,10 +78,9 @@ void ShardService::Advance() {
   if (shard_.HasNews(*view)) shard_.Report();
 }
 
-void ShardService::Flush() {
+void ShardService::Send() {
   moves_.CarryOut();
   if (Leader* leader = shard_.leader()) leader->SendRecords();
-  replies_.Deliver();
 }
 
 void ShardService::ScheduleBatch() {
@@ -91,6 +90,7 @@ void ShardService::ScheduleBatch() {
     if (alive.expired()) return;
     BeginBatch();
     EndBatch();
+    Answer();
   });
 }
 
@@ -117,7 +117,8 @@ void ShardService::EndBatch() {
   const bool posted = std::exchange(scheduled_, true);
   Advance();
   scheduled_ = posted;
-  Flush();  // The followers work while this copy syncs.
+  Send();                                  // The followers work while this copy syncs.
+  if (!host_.ports().run_aside) Answer();  // The sync holds this thread.
   Sync();
   // A follower confirms after the sync, but a snapshot should not wait for each sync.
   const bool synced = copy.kept() == copy.log().end().offset;
@@ -125,7 +126,7 @@ void ShardService::EndBatch() {
   if (news_ || shard_.HasWork() || requests_.has_gathered()) ScheduleBatch();
   if (copy.kept() == kept && copy.health().ok()) return;
   Advance();
-  Flush();
+  Send();
 }
 
 // With Ports::run_aside, the loop goes on serving peers and clients during the sync.

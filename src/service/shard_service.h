@@ -57,13 +57,15 @@ class ShardService final : public PeerLinks::Receiver {
   void OnLinkDown(LinkId link) override { shard_.OnLinkDown(link); }
   void OnMessage(LinkId link, CopyMessage message, size_t bytes) override;
 
-  // --- For JointBatches: the three steps of a batch ----------------------------------------------
+  // --- For JointBatches: the four steps of a batch -----------------------------------------------
   void BeginBatch();
   // This step may be left out. It executes requests or records, runs no callback, and changes
   // nothing outside this shard. So it may run on another thread while the loop's thread waits.
   void Execute();
   bool MustExecute();
   void EndBatch();
+  // Callbacks take long if they write to sockets, so the followers and the disk start before them.
+  void Answer() { replies_.Deliver(); }
   // A sync that had to wait for that of other shards may begin.
   void OnDiskFree() {
     if (shard_.copy().MustSync()) ScheduleBatch();
@@ -72,8 +74,12 @@ class ShardService final : public PeerLinks::Receiver {
  private:
   // Brings the replica and the held requests up to date with the view.
   void Advance();
-  // Sends the queued messages, and runs the callbacks of the due answers.
-  void Flush();
+  // Sends the queued messages.
+  void Send();
+  void Flush() {
+    Send();
+    Answer();
+  }
   // Schedules a batch for when the loop has read all pending input. So requests that arrive
   // together share one message to each follower and one sync.
   void ScheduleBatch();
