@@ -90,7 +90,7 @@ def load(nodes: fleet.Fleet, in_flight: int, size: int, millis: int) -> Trial:
         for index, line in enumerate(lines):
             line.sendall(f"LOAD {(in_flight + index) // len(lines)} {size} {millis}\n".encode())
         summaries = [line.makefile().readline() for line in lines]
-        return trial_of(summaries, processor_seconds(nodes) - before)
+    return trial_of(summaries, processor_seconds(nodes) - before)
 
 
 @contextlib.contextmanager
