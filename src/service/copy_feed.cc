@@ -166,6 +166,7 @@ void CopyFeed::SendRecords(LinkId link, Replica& replica) {
   const uint64_t first = replica.next, last = std::min(log.end().offset, first + kMostRecords - 1);
   size_t bytes = 0;
   for (; replica.next <= last && bytes < kFeedBytes; ++replica.next) {
+    if (bytes >= kFeedBytes / 4 && log.BeginsBlock(replica.next)) break;  // That spares a copy.
     bytes += log.DataBytesAt(replica.next);
     if (!replica.pieces) continue;
     const RecordView record = log.At(replica.next);

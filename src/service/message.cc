@@ -172,10 +172,11 @@ void Read(BytesReader& in, RecordsMessage& message) {
   const Position head = in.At();
   message.term = head.term;
   message.safe = head.offset;
-  message.records.count = in.Count();
+  const size_t count = in.Count();
   const std::string_view records = in.rest();
-  for (size_t left = message.records.count; left > 0 && in.ok(); --left) in.WholeRecord();
-  message.records.bytes = records.substr(0, records.size() - in.rest().size());
+  for (size_t left = count; left > 0 && in.ok(); --left) in.WholeRecord();
+  message.records =
+      EncodedRecords::Of(count, std::string(records.substr(0, records.size() - in.rest().size())));
   if (in.rest().empty()) return;
   message.digests.first = in.Slot();
   message.digests.more = in.Number() != 0;

@@ -6,8 +6,10 @@
 #include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
@@ -112,7 +114,13 @@ inline RecordView Record::view() const { return {at, kind, slot, data, header}; 
 // log to that of a replica, so no record needs memory of its own.
 struct EncodedRecords {
   size_t count = 0;
-  std::string bytes;
+  std::string_view bytes;
+  std::shared_ptr<const void> owner;  // Of the bytes.
+
+  static EncodedRecords Of(size_t count, std::string bytes) {
+    const auto owner = std::make_shared<const std::string>(std::move(bytes));
+    return {count, *owner, owner};
+  }
 };
 
 }  // namespace clusterkit

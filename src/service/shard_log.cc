@@ -7,6 +7,7 @@ namespace clusterkit {
 namespace {
 
 constexpr size_t kLogBlockBytes = 64 << 10;
+static_assert(kMostRecordHeadBytes < 128, "see Entry::head_bytes");
 
 }  // namespace
 
@@ -16,17 +17,16 @@ void ShardLog::Append(const RecordView& record, std::string_view encoded) {
   if (blocks_.empty() || blocks_.back().size - blocks_.back().used < most) {
     Block& block = blocks_.emplace_back();
     block.size = std::max(kLogBlockBytes, most);
-    // With a spare byte no record of another block begins where one of this block ends.
-    block.bytes.reset(new char[block.size + 1]);
+    block.bytes.reset(new char[block.size]);
   }
   Block& block = blocks_.back();
   char* const begin = block.bytes.get() + block.used;
   BasicBytesWriter<RawBytes> out({begin});
   encoded.empty() ? out.WholeRecord(record) : out.Raw(encoded);
   const auto size = static_cast<size_t>(out.Take().end - begin);
+  entries_.push_back({begin, block.used == 0, size - record.data.size(), record.data.size()});
   block.used += size;
   ++block.records;
-  entries_.push_back({begin, size - record.data.size(), record.data.size()});
   bytes_ += record.Bytes();
   if (ends_.back().term != record.at.term) ends_.emplace_back();
   ends_.back() = record.at;
@@ -35,25 +35,30 @@ void ShardLog::Append(const RecordView& record, std::string_view encoded) {
 EncodedRecords ShardLog::From(uint64_t offset, size_t count) const {
   const auto first = entries_.begin() + static_cast<ptrdiff_t>(offset - before_.offset - 1);
   const auto end = first + static_cast<ptrdiff_t>(count);
+  if (count == 0) return {};
   size_t size = 0;
   for (auto entry = first; entry != end; ++entry) size += entry->bytes().size();
-  EncodedRecords records{count, {}};
-  records.bytes.reserve(size);
-  for (auto entry = first; entry != end;) {
-    const char* const begin = entry->begin;
-    size_t run = 0;
-    for (; entry != end && entry->begin == begin + run; ++entry) run += entry->bytes().size();
-    records.bytes.append(begin, run);
-  }
-  return records;
+  // Most messages are of the last block.
+  auto block = blocks_.rbegin();
+  auto from_block_on = static_cast<ptrdiff_t>(block->records);
+  while (from_block_on < entries_.end() - first)
+    from_block_on += static_cast<ptrdiff_t>((++block)->records);
+  const bool one_run =
+      std::none_of(first + 1, end, [](const Entry& entry) { return entry.begins_block != 0; });
+  if (one_run) return {count, {first->begin, size}, block->bytes};
+  std::string bytes;
+  bytes.reserve(size);
+  for (auto entry = first; entry != end; ++entry) bytes.append(entry->bytes());
+  return EncodedRecords::Of(count, std::move(bytes));
 }
 
+// The last block takes no more records, because a message may still show its former ones.
 void ShardLog::GoBack(uint64_t offset) {
   const Position last = offset == before_.offset ? before_ : At(offset).at;
   while (before_.offset + entries_.size() > offset) {
     bytes_ -= entries_.back().data_bytes + sizeof(Record);
-    blocks_.back().used -= entries_.back().bytes().size();
     entries_.pop_back();
+    blocks_.back().size = blocks_.back().used;
     if (--blocks_.back().records == 0) blocks_.pop_back();
   }
   while (ends_.back().term > last.term) ends_.pop_back();

@@ -29,7 +29,9 @@ class ShardLog {
     return BytesReader(EntryAt(offset).bytes()).WholeRecord();
   }
   size_t DataBytesAt(uint64_t offset) const { return EntryAt(offset).data_bytes; }
-  // So many records from `offset` on, all of which must be here.
+  bool BeginsBlock(uint64_t offset) const { return EntryAt(offset).begins_block != 0; }
+  // So many records from `offset` on, all of which must be here. They are not copied if they lie in
+  // one block.
   EncodedRecords From(uint64_t offset, size_t count) const;
   // Whether the record of this position is here, or the one before the first.
   bool Has(const Position& at) const {
@@ -60,11 +62,11 @@ class ShardLog {
  private:
   struct Entry {
     const char* begin;  // In a block.
-    uint64_t head_bytes : 8, data_bytes : 56;
+    uint64_t begins_block : 1, head_bytes : 7, data_bytes : 56;
     std::string_view bytes() const { return {begin, size_t{head_bytes} + data_bytes}; }
   };
   struct Block {
-    std::unique_ptr<char[]> bytes;  // NOLINT(modernize-avoid-c-arrays): it is not to be zeroed.
+    std::shared_ptr<char[]> bytes;  // NOLINT(modernize-avoid-c-arrays): it is not to be zeroed.
     size_t size = 0, used = 0;
     size_t records = 0;  // That are still in the log. Never zero.
   };

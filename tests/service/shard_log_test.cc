@@ -28,12 +28,14 @@ TEST_CASE("A log gives back its records, whatever is added and dropped at its en
   ShardLog log;
   std::deque<Record> records;
   Position before;
+  EncodedRecords held;  // It outlives the next step, whatever that does to the log.
+  std::string held_copy;
   for (int step = 0; step < 5000; ++step) {
     INFO("step " << step);
     const uint64_t kind = rng.Below(100);
     if (kind < 55 || records.empty()) {
       const Record& record = records.emplace_back(RecordAfter(log.end(), rng));
-      log.Append(record.view(), rng.Chance(500) ? Encoded(record).bytes : std::string());
+      log.Append(record.view(), rng.Chance(500) ? Encoded(record).bytes : std::string_view());
     } else if (kind < 97) {
       before = records.front().at;
       records.pop_front();
@@ -54,6 +56,11 @@ TEST_CASE("A log gives back its records, whatever is added and dropped at its en
     }
     REQUIRE(log.bytes() == bytes);
     REQUIRE((log.From(before.offset + 1, records.size()).bytes == encoded));
+    REQUIRE((held.bytes == held_copy));
+    if (records.empty()) continue;
+    const Record& one = records[rng.Below(records.size())];
+    held = log.From(one.at.offset, 1);
+    held_copy = Encoded(one).bytes;
   }
 }
 

@@ -21,7 +21,7 @@ inline constexpr absl::Duration kPatience = absl::Seconds(1);
 inline EncodedRecords Encoded(const Record& record) {
   BytesWriter out;
   out.WholeRecord(record.view());
-  return {1, out.Take()};
+  return EncodedRecords::Of(1, out.Take());
 }
 
 // A node of the shard. Its process may end, and leaves what is in `machine`.
