@@ -29,7 +29,7 @@ void DiskThreads::Work() {
   while (true) {
     wake_.wait(lock, [this] { return ending_ || !jobs_.empty(); });
     --idle_;
-    if (ending_) return;
+    if (jobs_.empty()) return;
     Job job = std::move(jobs_.front());
     jobs_.pop_front();
     lock.unlock();

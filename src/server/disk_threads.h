@@ -22,7 +22,7 @@ class DiskThreads {
  public:
   // `loop` outlives this. `most` is clamped to between 1 and 256.
   DiskThreads(EventLoop& loop, int most) : loop_(loop), most_(std::clamp(most, 1, 256)) {}
-  // Waits for the work that has begun, and drops the rest.
+  // Waits for all work, so that each wait that a state machine has returned is called.
   ~DiskThreads();
 
   // On the loop's thread. See Service::Ports::run_aside.

@@ -31,9 +31,10 @@ LinkId PeerLinks::OnAccept(const std::string& peer_host) {
   return link;
 }
 
-void PeerLinks::Dial(LinkId link, const Endpoint& to) {
+// The transport has dropped what was sent before.
+void PeerLinks::OnLinkUp(LinkId link) {
   unspoken_.insert(link);
-  transport_.Dial(link, to);
+  receiver_.OnLinkUp(link);
 }
 
 void PeerLinks::Forget(LinkId link) {

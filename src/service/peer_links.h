@@ -32,7 +32,7 @@ class PeerLinks final : public Transport::Handler {
       : host_(host), transport_(*host.ports().transport), receiver_(receiver) {}
 
   LinkId NewId() { return LinkId{next_id_++}; }
-  void Dial(LinkId link, const Endpoint& to);
+  void Dial(LinkId link, const Endpoint& to) { transport_.Dial(link, to); }
   // A long message goes in several frames. The first frame of a dialled link is short.
   void Send(LinkId link, const CopyMessage& message);
   void Close(LinkId link);
@@ -49,7 +49,7 @@ class PeerLinks final : public Transport::Handler {
   // A peer that may not speak on the bus may not read or replace the data either; see
   // Options::open_bus. Its link ends with its first frame, or at the next tick.
   LinkId OnAccept(const std::string& peer_host) override;
-  void OnLinkUp(LinkId link) override { receiver_.OnLinkUp(link); }
+  void OnLinkUp(LinkId link) override;
   void OnLinkDown(LinkId link, LinkDownCause, const absl::Status&) override;
   void OnBadFrame(LinkId link, const absl::Status&) override { HangUp(link); }
   void OnFrame(LinkId link, std::string_view frame) override;
@@ -62,7 +62,7 @@ class PeerLinks final : public Transport::Handler {
   Receiver& receiver_;
   uint64_t next_id_ = 1;
   std::map<LinkId, Instant> strangers_;
-  std::set<LinkId> unspoken_;             // Dialled, and nothing was sent yet.
+  std::set<LinkId> unspoken_;             // Dialled and up, and nothing was sent since.
   std::map<LinkId, std::string> pieces_;  // Of messages that have not arrived as a whole.
 };
 

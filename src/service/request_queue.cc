@@ -126,6 +126,7 @@ void RequestQueue::RefuseAll() {
 }
 
 void RequestQueue::RefuseLate() {
+  view_.reset();  // An idle shard would keep an old one alive.
   const Instant now = host_.Now();
   std::erase_if(held_, [&](Request& request) {
     if (request.until > now) return false;

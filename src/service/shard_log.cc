@@ -11,12 +11,13 @@ static_assert(kMostRecordHeadBytes < 128, "see Entry::head_bytes");
 
 }  // namespace
 
-// The rest of a block is left unused only if it is shorter than the next record.
+// Records of one size fill their blocks. Otherwise the rest of a block is left unused only if it is
+// shorter than the next record.
 void ShardLog::Append(const RecordView& record, std::string_view encoded) {
   const size_t most = encoded.empty() ? kMostRecordHeadBytes + record.data.size() : encoded.size();
   if (blocks_.empty() || blocks_.back().size - blocks_.back().used < most) {
     Block& block = blocks_.emplace_back();
-    block.size = std::max(kLogBlockBytes, most);
+    block.size = std::max<size_t>(kLogBlockBytes / most, 1) * most;
     block.bytes.reset(new char[block.size]);
   }
   Block& block = blocks_.back();

@@ -34,7 +34,7 @@ class Turn {
   }
 
   // For steps of which many take less time than a look at the clock. While steps are that quick,
-  // the clock is read after every 2, 4, 8 and then 16 of them.
+  // the clock is read after every second and then every fourth.
   class Steps {
    public:
     explicit Steps(const Turn& turn) : turn_(turn) {}  // `turn` outlives this.
@@ -52,7 +52,7 @@ class Turn {
 
    private:
     static constexpr absl::Duration kQuick = absl::Microseconds(20);
-    static constexpr int kLongestStride = 16;
+    static constexpr int kLongestStride = 4;
 
     const Turn& turn_;
     Instant looked_ = Instant::InfinitePast();

@@ -19,9 +19,11 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "clusterkit/uv/uv.h"
 #include "contract/raw_socket.h"
 #include "contract/temp_dir.h"
 #include "server/apply_threads.h"
+#include "server/disk_threads.h"
 #include "server/founders.h"
 #include "server/seeds.h"
 #include "service/seed_joining.h"
@@ -462,6 +464,20 @@ TEST_CASE("Two shards execute at the same time if their state machines allow it"
   REQUIRE(f.RunUntil([&] { return outcomes.size() == 2; }));
   CHECK(outcomes[0].text == "met");
   CHECK(outcomes[1].text == "met");
+}
+
+TEST_CASE("A wait for the disk that has not begun is still called when the threads end") {
+  uv_loop_t uv;
+  uv_loop_init(&uv);
+  int calls = 0;
+  {
+    uv::Loop loop(&uv);
+    DiskThreads threads(loop, 1);
+    for (int i = 0; i < 1000; ++i) threads.Run([&calls] { ++calls; }, [] {});
+  }
+  uv_run(&uv, UV_RUN_DEFAULT);
+  uv_loop_close(&uv);
+  CHECK(calls == 1000);
 }
 
 TEST_CASE("Apply threads run each job once, and return when all have ended") {

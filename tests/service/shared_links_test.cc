@@ -5,9 +5,11 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "service/bytes.h"
 #include "service/hosting_nodes.h"
+#include "service/peer_links.h"
 #include "support/catch.h"
 
 namespace clusterkit::hosting_test {
@@ -81,6 +83,39 @@ TEST_CASE("shared links close a channel to an unknown shard, and one beyond the 
   caller.Send(opens);
   CHECK(caller.heard.starts_with(Caller::Part(2, SharedLinks::kMaxChannels, "")));
   CHECK_FALSE(caller.hung_up);
+}
+
+// Both ends of a PeerLinks.
+struct FrameSizes final : Transport, PeerLinks::Receiver {
+  absl::Status Listen(const Endpoint& /*at*/, Handler* /*handler*/) override { return {}; }
+  void Dial(LinkId /*link*/, const Endpoint& /*to*/) override {}
+  void Send(LinkId /*link*/, std::string frame) override { sizes.push_back(frame.size()); }
+  void Close(LinkId /*link*/) override {}
+  void Shutdown() override {}
+  void OnLinkUp(LinkId /*link*/) override { sizes.clear(); }
+  void OnLinkDown(LinkId /*link*/) override {}
+  void OnMessage(LinkId /*link*/, CopyMessage /*message*/, size_t /*bytes*/) override {}
+
+  std::vector<size_t> sizes;
+};
+
+TEST_CASE("only the first frame after a link is up is short, whatever was sent before") {
+  Fleet fleet({.founders = 1});
+  Node& node = fleet.cluster.node("n0");
+  FrameSizes frames;
+  ServiceHost host({}, {&frames, nullptr, nullptr});
+  host.Start(&node, nullptr);
+  PeerLinks links(host, frames);
+  const LinkId link = links.NewId();
+  const SlotsMessage message{{{SlotId{1}, std::string(10000, 'x')}}};
+  links.Dial(link, {});
+  links.Send(link, ConfirmMessage());
+  links.OnLinkUp(link);
+  links.Send(link, message);
+  links.Send(link, message);
+  REQUIRE(frames.sizes.size() == 3);
+  CHECK(frames.sizes[0] == node.options().max_first_frame_bytes);
+  CHECK(frames.sizes[2] > 10000);
 }
 
 }  // namespace

@@ -131,7 +131,8 @@ struct ServerOptions {
   std::optional<absl::Duration> default_node_timeout = std::nullopt;
 };
 
-// Everything lives on one thread: that which calls Start() and Run().
+// But for StateMachines::ApplyThreads and the waits for disks, everything
+// lives on one thread: that which calls Start() and Run().
 class Server {
  public:
   // `machine` outlives the server. The error of the options, the state file or a socket.

@@ -128,7 +128,7 @@ struct ServiceOptions {
   // Of a record or a query. Must fit into a frame of the transport, with 64 KiB to spare.
   size_t max_request_bytes = size_t{512} << 10;
   // Records that are kept in memory for copies that were away. A replica that missed more gets a
-  // snapshot of the slots that have changed.
+  // snapshot of the slots that have changed. Large records of mixed sizes may take twice as much.
   size_t max_log_bytes = size_t{64} << 20;
   // For a log: hears once of each trouble of this node, with its cause and the way out. It is
   // called on the loop's thread, and must neither block nor call the service. May be null.

@@ -147,8 +147,9 @@ class StateMachines {
   // shards: so state machines must lock what they share, and must not call the service. The loop's
   // thread waits meanwhile, so no callback or other code of the program runs beside them there.
   //
-  // A request is then executed with the next batch, and not within the call that makes it. That
-  // pays if a batch of a shard takes some 50 microseconds or more.
+  // Requests are then gathered for the next batch, as far as ServiceOptions::max_waiting allows. So
+  // Service::Done may still be called before a request returns. More threads pay if a batch of a
+  // shard takes some 50 microseconds or more.
   virtual int ApplyThreads() const { return 1; }
 };
 
