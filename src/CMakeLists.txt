@@ -32,6 +32,7 @@ clusterkit_library(core
     model/slot_map.cc
     model/open_slots.cc
     model/voter_sets.cc
+    engine/bulletin.cc
     engine/candidate.cc
     engine/consensus.cc
     engine/copy_sets.cc
@@ -54,6 +55,7 @@ clusterkit_library(core
     engine/placement_split.cc
     engine/placement_text.cc
     engine/quick_detector.cc
+    engine/record_difference.cc
     engine/record_draft.cc
     engine/record_draft_hosted.cc
     engine/hosted_replica.cc
@@ -64,6 +66,7 @@ clusterkit_library(core
     engine/record_switch.cc
     engine/replica_migration.cc
     engine/serving.cc
+    engine/shard_index.cc
     engine/slot_marks.cc
     engine/slot_mover.cc
     engine/vote_ledger.cc
@@ -106,11 +109,15 @@ clusterkit_library(core
     core/record/agreement.cc
     core/record/candidacy.cc
     core/record/controller.cc
+    core/record/courier.cc
     core/record/exports.cc
+    core/record/hearsay.cc
     core/record/hosted_leases.cc
     core/record/in_sync.cc
+    core/record/informer.cc
     core/record/keeper.cc
     core/record/leases.cc
+    core/record/neighbours.cc
     core/record/orders.cc
     core/record/placer.cc
     core/record/probing.cc

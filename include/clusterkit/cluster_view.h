@@ -94,6 +94,8 @@ struct OwnSituation {
   std::shared_ptr<const RecordStatus> record = nullptr;  // Its voters are among the nodes.
 };
 
+struct ViewedNodes;
+
 // Immutable but for the lease. Safe to read from any thread, for as long as one holds it.
 class ClusterView {
  public:
@@ -101,11 +103,19 @@ class ClusterView {
 
   ClusterView(uint64_t version, NodeId self, Nodes nodes, std::shared_ptr<const SlotMap> slots,
               OwnSituation own);
+  // For the library: `nodes` may be shared with earlier views.
+  ClusterView(uint64_t version, std::shared_ptr<const ViewedNodes> nodes, OwnSituation own);
 
   uint64_t version() const { return version_; }  // Grows at each published change.
   const NodeView& self() const { return *self_; }
   const NodeView* Find(const NodeId& id) const;
-  const Nodes& nodes() const { return nodes_; }  // Ascending by id, self included.
+  // Ascending by id, self included. After a change of nodes the first call of this, or of another
+  // function that lists nodes of all shards, takes a pass over all nodes.
+  const Nodes& nodes() const;
+  size_t node_count() const;
+  // The nodes of this node's shard, and those that follow this node. Ascending, self included.
+  const std::vector<const NodeView*>& shard_nodes() const;
+  size_t failed_owner_count() const;  // Primaries that own slots and are FAIL.
   const SlotMap& slots() const { return *slots_; }
   const NodeView* OwnerOf(SlotId slot) const;  // nullptr when unbound.
 
@@ -138,26 +148,24 @@ class ClusterView {
   // slot, or a node with Voting::kAlways or kWitness.
   // Failed nodes are voters, too. Quorum, failure reports and votes all count these nodes.
   bool IsVoter(const NodeId& id) const;
-  const std::vector<NodeId>& voters() const { return voters_; }  // Ascending.
+  const std::vector<NodeId>& voters() const;  // Ascending.
   // Majority of the voters: voters/2 + 1.
-  int Quorum() const { return static_cast<int>(voters_.size()) / 2 + 1; }
+  int Quorum() const { return static_cast<int>(voters().size()) / 2 + 1; }
 
   // Only primaries own slots.
-  const std::vector<const NodeView*>& slot_owners() const { return owners_; }
+  const std::vector<const NodeView*>& slot_owners() const;
   // The other primaries: new nodes, and those that were replaced and have not said yet that they
   // know.
-  const std::vector<const NodeView*>& primaries_without_slots() const { return without_slots_; }
+  const std::vector<const NodeView*>& primaries_without_slots() const;
   // The slot-owning primary of a shard; nullptr if none is known. Should there be two, the one of
   // the later term, or else of the greater config epoch.
   const NodeView* PrimaryOf(const ShardId& shard) const;
 
  private:
   uint64_t version_;
+  std::shared_ptr<const ViewedNodes> nodes_;
   const NodeView* self_;
-  Nodes nodes_;
-  std::shared_ptr<const SlotMap> slots_;
-  std::vector<NodeId> voters_;
-  std::vector<const NodeView*> owners_, without_slots_;
+  const SlotMap* slots_;
   OwnSituation own_;
 };
 

@@ -3,9 +3,12 @@
 #ifndef CLUSTERKIT_GOSSIP_ENGINE_H_
 #define CLUSTERKIT_GOSSIP_ENGINE_H_
 
+#include <cstddef>
 #include <optional>
+#include <utility>
 #include <vector>
 
+#include "absl/container/btree_set.h"
 #include "absl/functional/function_ref.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/message.h"
@@ -41,6 +44,8 @@ class GossipEngine {
   // learned by gossip postpones a ping. Among up to 16 voters it does not: each of them needs the
   // answers of all the others.
   std::vector<NodeId> PickPingTargets(const ClusterView& view, Instant now, Rng& rng);
+  // The same without the random peer.
+  std::vector<NodeId> PickDuePings(const ClusterView& view, Instant now);
   // Whether to ping this peer together with an answer to its own ping. So two voters wake each
   // other half as often.
   bool PingsBack(const ClusterView& view, const NodeId& peer, Instant now);
@@ -66,6 +71,7 @@ class GossipEngine {
     Instant answered;               // Last PONG we know of, our own or by gossip.
     Instant answered_us;            // Last PONG to us.
     std::optional<Instant> pinged;  // Not answered yet.
+    Instant listed;                 // Its entry in `agenda_`.
   };
 
   // The nodes of a view beside their peers. Every heartbeat chooses from all of them and looks a
@@ -90,10 +96,18 @@ class GossipEngine {
   Peer* Find(const NodeId& id);                            // Null if not tracked.
   // This node is a voter like the peer, and needs an answer of its own.
   static bool NeedsOwnAnswer(const ClusterView& view, const NodeId& peer);
+  // Its next ping is due one PingInterval() after this moment.
+  static Instant QuietSince(const ClusterView& view, const Peer& peer);
+  void List(Peer& peer, Instant at);
+  // `idle` gets the linked peers of this call's window that need no ping. It may be null.
+  std::vector<NodeId> PickDue(const ClusterView& view, Instant now, std::vector<const Peer*>* idle);
   const Roster& RosterOf(const ClusterView& view);
 
   const Options* options_;
   std::vector<Peer> peers_;  // Ascending by id.
+  // Each peer once, mostly at or before its QuietSince(), so that a call need not visit them all.
+  absl::btree_set<std::pair<Instant, NodeId>> agenda_;
+  size_t next_window_ = 0, next_told_ = 0;  // Where in `peers_`, and in Roster::well, to go on.
   Roster roster_;
   Instant next_random_ping_ = Instant::InfinitePast();
   Instant newest_ = Instant::InfinitePast();  // When a node was tracked last.

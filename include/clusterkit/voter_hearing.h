@@ -68,6 +68,7 @@ class VoterHearing {
 
   LostVoters lost_;
   std::vector<Seat> seats_;  // Ascending by voter.
+  uint64_t seats_version_ = 0;  // Of the view that they were last compared with.
   Standing self_ = Standing::kNoVoter;
   Instant since_ = Instant::InfiniteFuture();  // Earlier pings did not ask for sets.
   uint64_t counts_ = 0;                        // For which voters `answers_` were given.

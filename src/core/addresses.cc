@@ -121,6 +121,7 @@ bool Addresses::AnsweredSince(const NodeId& peer, Instant since) {
 
 void Addresses::LookForBetterHost(const Link& link, const std::string& known_host) {
   const NodeId& peer = *link.peer;
+  if (table_.Find(peer)->far) return;  // The voters find it, and tell.
   if (link.remote_host != known_host && !AnsweredSince(peer, link.since)) {
     if (leads_.Add(peer, link.remote_host, now_) && !HostIsStalled()) heartbeats_.Ping(peer);
     return;

@@ -12,6 +12,7 @@ absl::Status NodeCore::Impl::Run(Instant now, absl::FunctionRef<absl::Status()> 
   Begin(now);
   CLUSTERKIT_RETURN_IF_ERROR(change());
   Settle();
+  outbox_.HurrySave();  // The caller may wait for the effects of its command.
   return absl::OkStatus();
 }
 

@@ -39,11 +39,16 @@ Link& Connections::Dial(const Endpoint& bus, std::optional<NodeId> target,
   return link;
 }
 
+void Connections::WantDial(const NodeId& peer, bool at_once) {
+  const KnownNode* node = table_.Find(peer);
+  if (node != nullptr && !node->far) links_.WantDial(peer, now_, at_once);
+}
+
 void Connections::DialDue() {
   if (process_.gone) return;
   for (const NodeId& peer : links_.TakeDueDials(now_)) {
     const KnownNode* node = table_.Find(peer);
-    if (node == nullptr || node->bus.host.empty() || node->bus.port == 0) continue;
+    if (node == nullptr || node->far || node->bus.host.empty() || node->bus.port == 0) continue;
     Dial(node->bus, peer, peer);
     detector_.OnPingSent(peer, now_);
   }
@@ -61,7 +66,7 @@ void Connections::Close(LinkId id) {
   const std::optional<NodeId> peer = link->peer ? link->peer : link->target;
   const bool outbound = link->outbound;
   links_.Erase(id);
-  if (!outbound || !peer || table_.Find(*peer) == nullptr) return;
+  if (!outbound || !peer || table_.Find(*peer) == nullptr || table_.Find(*peer)->far) return;
   if (ready_outbound && links_.Outbound(*peer) == nullptr) {
     gossip_.OnLinkDown(*peer);
     table_.Edit(*peer).linked = false;

@@ -29,7 +29,12 @@ class Connections : private Part {
   LinkId Accept(const std::string& peer_host);
   // `target` is the node that has to answer, and `whom` the node that is merely expected.
   Link& Dial(const Endpoint& bus, std::optional<NodeId> target, std::optional<NodeId> whom);
-  void WantDial(const NodeId& peer, bool at_once) { links_.WantDial(peer, now_, at_once); }
+  // Has no effect on a far peer.
+  void WantDial(const NodeId& peer, bool at_once);
+  void WantFirstDial(const NodeId& peer) { links_.WantFirstDial(peer, now_); }
+  void SetCrowded(std::vector<NodeId> peers, absl::Duration delay) {
+    links_.SetCrowded(std::move(peers), delay);
+  }
   void StopDialing(const NodeId& peer) { links_.StopDialing(peer); }
   void DialDue();
   // Marks the link as ready, and closes the peer's former link of the same direction.

@@ -61,6 +61,9 @@ class Decider {
   // Ends the leases that the decider itself has given out.
   virtual void EndAuthority() {}
   virtual void OnCron() = 0;
+  // No other part has anything to do at this tick. Returns false unless probes were all that was
+  // due, and are done.
+  virtual bool OnlyProbe() { return false; }
   // Draws the consequences of an input, after the health of the nodes was evaluated.
   virtual void Decide() = 0;
   // Returns the decider that replaces this one from now on, if any.
@@ -82,6 +85,10 @@ class Decider {
   virtual Questions WhomToHear() const = 0;
 
   // --- Questions -------------------------------------------------------------------------------
+  // Returns whether a node that is about to be added needs no link: see Peers::SetFar().
+  virtual bool IsFar(const NodeId& /*node*/) const { return false; }
+  // Returns whom to tell of a change in the health of `node`, ascending. Empty: as in a mesh.
+  virtual std::vector<NodeId> WhomItConcerns(const NodeId& /*node*/) const { return {}; }
   // Returns whether an election may still replace a failed node of `shard`, which then stays FAIL.
   virtual bool ElectionIsOpen(const ShardId& shard) const = 0;
   // A majority of the voters has lately confirmed this node, and this node may use its own vote.

@@ -79,9 +79,12 @@ void Handshake::OnHello(Link& link, const Hello& hello) {
       facts.incarnation = hello.incarnation;
       facts.facts_version = 0;
       facts.heard = false;
+      // Voters back the new process at once, so the death of the old one must not count for it.
+      if (topology_.record() != nullptr) detector_.OnLinkUp(hello.sender);
       facts.newcomers.clear();
     }
   }
+
   if (link.outbound) {
     OnOutboundReady(link);
   } else if (table_.Find(hello.sender) != nullptr) {
@@ -135,6 +138,7 @@ std::optional<Goodbye> Handshake::ObjectionTo(const Link& link, const Hello& hel
     return Goodbye{Goodbye::Reason::kProtocol, "second hello on a link"};
   }
   if (!link.outbound && table_.Find(hello.sender) == nullptr &&
+      connections_.links().inbound() >= options_.max_anonymous_links &&
       connections_.links().CountInbound([this](const NodeId& id) {
         return table_.Find(id) == nullptr;
       }) >= options_.max_anonymous_links) {
@@ -189,6 +193,7 @@ void Handshake::OnOutboundReady(Link& link) {
     membership_.OnInvitationDone(link.id);
     table_.facts(peer).met = met;
   }
+  peers_.SetFar(peer, false);  // The decider says for how long.
   table_.facts(peer).stranger.reset();
   connections_.StopDialing(peer);
   detector_.OnLinkUp(peer);

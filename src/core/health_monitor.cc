@@ -68,6 +68,24 @@ void HealthMonitor::Fail(const NodeId& subject, std::vector<NodeId> reporters,
     heartbeats_.Ping(subject);
 }
 
+void HealthMonitor::OnTold(const NodeId& subject, Health health, const NodeId& voter) {
+  using Cause = HealthChanged::Cause;
+  const KnownNode& node = *table_.Find(subject);
+  if (node.health == health || (node.health == Health::kFail && health == Health::kPfail)) return;
+  HealthChanged change{Cause::kNotice, subject, node.health, health, {voter}};
+  if (health != Health::kFail) {
+    change.cause = health == Health::kPfail ? Cause::kSilence : Cause::kAnswered;
+    change.reporters.clear();
+  }
+  if (!node.far) {
+    detector_.OnFailedByNotice(subject, now_);
+    return ApplyHealth(change);
+  }
+  table_.Edit(subject).health = health;
+  Emit(std::move(change));
+  if (health != Health::kPfail) outbox_.SaveLater();
+}
+
 void HealthMonitor::EvaluateTouched() {
   while (!touched_.empty()) {
     const NodeId subject = *touched_.begin();
@@ -106,8 +124,10 @@ void HealthMonitor::ApplyHealth(const HealthChanged& change) {
     return;
   }
   if (change.cause == HealthChanged::Cause::kReports) {
-    for (const NodeId& peer : table_.Peers()) {
-      if (peer != change.id) outbox_.SendTo(peer, FailNotice{change.id, change.reporters});
+    const std::vector<NodeId> concerned = decider_->WhomItConcerns(change.id);
+    for (const NodeId& peer : concerned.empty() ? table_.Near() : concerned) {
+      if (peer == change.id || peer == table_.self_id()) continue;
+      outbox_.SendTo(peer, FailNotice{change.id, change.reporters});
     }
   }
   if (self().primary == change.id)
@@ -117,6 +137,11 @@ void HealthMonitor::ApplyHealth(const HealthChanged& change) {
 // Only a voter's report counts. The report goes straight to the suspect's replicas, which need it.
 void HealthMonitor::QueueReports(const NodeId& subject, bool suspected) {
   if (!View().IsVoter(table_.self_id())) return;
+  const std::vector<NodeId> concerned = decider_->WhomItConcerns(subject);
+  for (const NodeId& peer : concerned) {
+    if (peer != subject && peer != table_.self_id()) reports_[peer].push_back({subject, suspected});
+  }
+  if (!concerned.empty()) return;
   for (const auto& node : View().nodes()) {
     if (node->primary == subject && node->id != table_.self_id()) {
       reports_[node->id].push_back({subject, suspected});

@@ -21,6 +21,8 @@ class HealthMonitor : private Part {
   void Untrack(const NodeId& node);
   void OnSuspicion(const Header& header, const SuspicionReport& report);
   void OnFailNotice(const FailNotice& notice);
+  // A voter's bulletin gives the health of a far peer, or says that a near one has failed.
+  void OnTold(const NodeId& subject, Health health, const NodeId& voter);
   // A majority of the voters, this one among them, has found `subject` silent.
   void OnFoundSilent(const NodeId& subject, std::vector<NodeId> voters);
   void EvaluateTouched();

@@ -47,7 +47,7 @@ Heartbeat Heartbeats::Make(const NodeId& peer, Heartbeat::Kind kind, uint64_t st
     heartbeat.voters =
         (heartbeat.copies.empty() ? outbox_.durable_facts() : outbox_.facts()).voters;
   }
-  heartbeat.gossip = gossip_.BuildGossip(View(), peer, now_, process_.rng);
+  if (!sparse_) heartbeat.gossip = gossip_.BuildGossip(View(), peer, now_, process_.rng);
   return heartbeat;
 }
 
@@ -69,7 +69,9 @@ void Heartbeats::Ping(const NodeId& peer) {
 }
 
 void Heartbeats::SendPings() {
-  for (const NodeId& peer : gossip_.PickPingTargets(View(), now_, process_.rng)) Ping(peer);
+  const std::vector<NodeId> peers = sparse_ ? gossip_.PickDuePings(View(), now_)
+                                            : gossip_.PickPingTargets(View(), now_, process_.rng);
+  for (const NodeId& peer : peers) Ping(peer);
 }
 
 // Pings voters ahead of schedule when the lease or the decider needs their answers.
@@ -93,7 +95,7 @@ void Heartbeats::AskVoters() {
 
 void Heartbeats::Flush() {
   if (!std::exchange(announce_, false) || HostIsStalled()) return;
-  for (const NodeId& peer : table_.Peers()) {
+  for (const NodeId& peer : table_.Near()) {
     Link* link = connections_.Outbound(peer);
     if (link == nullptr) continue;
     if (ask_voters_ && View().IsVoter(peer)) {
@@ -111,9 +113,10 @@ void Heartbeats::Flush() {
 // Sends this primary's replicas a heartbeat now, for news that only replicas need.
 void Heartbeats::TellReplicas() {
   if (!IsPrimary()) return;
-  for (const NodeId& peer : table_.Peers()) {
-    if (table_.Find(peer)->primary != table_.self_id()) continue;
-    if (Link* link = connections_.Outbound(peer)) {
+  const std::shared_ptr<const ClusterView> view = SharedView();
+  for (const NodeView* node : view->shard_nodes()) {
+    if (node->primary != table_.self_id()) continue;
+    if (Link* link = connections_.Outbound(node->id)) {
       SendNews(*link, Heartbeat::Kind::kPong, 0);
     }
   }

@@ -25,6 +25,8 @@ class Heartbeats : private Part {
   // Announces likewise, and asks the voters to answer.
   void AnnounceToVoters() { announce_ = ask_voters_ = true; }
   bool announcing() const { return announce_; }
+  // In a sparse cluster the decider chooses the gossip, and no peer is pinged at random.
+  void SetSparse(bool sparse) { sparse_ = sparse; }
   void Flush();
   void TellReplicas();
 
@@ -42,7 +44,7 @@ class Heartbeats : private Part {
   Connections& connections_;
   Outbox& outbox_;
   const std::unique_ptr<Decider>& decider_;
-  bool announce_ = false, ask_voters_ = false;
+  bool announce_ = false, ask_voters_ = false, sparse_ = false;
   Instant next_question_ = now_;
   Instant lease_when_asked_ =
       Instant::InfinitePast();  // The end of the lease at the last question.

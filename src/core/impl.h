@@ -108,6 +108,9 @@ class NodeCore::Impl final : public NodeCore {
   // node_core.cc
   void Begin(Instant now);  // Every timed input calls Begin() first.
   void Settle();
+  // Most inputs of an idle node are probes, which change nothing unless a node fails by them.
+  void SettleAfterProbe();
+  Instant NextOwnDeadline() const;  // Of all parts but the decider.
   void Cron();
   bool AtRest() const;
 
@@ -153,6 +156,7 @@ class NodeCore::Impl final : public NodeCore {
   std::unique_ptr<Decider> decider_;
 
   Instant last_cron_ = Instant::InfinitePast();
+  uint64_t settled_version_ = 0;  // Of the view.
   bool host_was_stalled_ = false;
   struct {
     bool thorough = false;

@@ -31,8 +31,8 @@ void NodeCore::Impl::CheckInvariants() {
 
   CLUSTERKIT_CHECK(health_.idle() && !role_.must_follow() && !heartbeats_.announcing());
   CLUSTERKIT_CHECK(table().size() <= process_.options.max_nodes);
-  CLUSTERKIT_CHECK(detector_.tracked() + 1 == table().size());
-  CLUSTERKIT_CHECK(gossip_.tracked() + 1 == table().size());
+  CLUSTERKIT_CHECK(detector_.tracked() == table().near_count());
+  CLUSTERKIT_CHECK(gossip_.tracked() == table().near_count());
   if (ThoroughCheckDue()) CheckThoroughly();
 }
 

@@ -10,6 +10,8 @@ void Journal::Emit(Event event) {
   const ClusterView& view =
       topology_.last_view() != nullptr ? *topology_.last_view() : *topology_.View();
   meter_.OnEvent(event, view, now_);
+  if (std::holds_alternative<ElectionEnded>(event) && meter_.HasJustWon())
+    meter_.Await(topology_.table().Near(), view);
   ready_.events.push_back(causes_.Stamp(std::move(event), view, now_));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "base/visits.h"
 
 namespace clusterkit {
 namespace {
@@ -54,7 +55,7 @@ std::optional<LinkId> Links::Bind(Link& link, const NodeId& peer) {
   link.phase = Link::Phase::kReady;
   unready_.erase(link.id);
   if (link.outbound) {
-    redials_.erase(peer);
+    StopDialing(peer);
   } else {
     --anonymous_;
   }
@@ -136,6 +137,7 @@ std::optional<LinkId> Links::OldestAnonymous() const {
 }
 
 size_t Links::CountInbound(absl::FunctionRef<bool(const NodeId&)> fits) const {
+  CountVisits(inbound_.size());
   return static_cast<size_t>(std::count_if(inbound_.begin(), inbound_.end(),
                                            [&](const auto& entry) { return fits(entry.first); }));
 }
@@ -144,35 +146,66 @@ void Links::WantDial(const NodeId& peer, Instant now, bool at_once) {
   if (HasOutbound(peer)) return;
   Redial& redial = redials_[peer];
   if (at_once) redial.failures = 0;
-  if (at_once || redial.at == Instant::InfiniteFuture()) redial.at = now;
+  if (at_once || redial.at == Instant::InfiniteFuture()) Schedule(peer, now);
+}
+
+void Links::WantFirstDial(const NodeId& peer, Instant now) {
+  WantDial(peer, now + DelayFor(peer), /*at_once=*/true);
+}
+
+void Links::SetCrowded(std::vector<NodeId> peers, absl::Duration delay) {
+  crowded_ = std::move(peers);
+  crowd_delay_ = delay;
+}
+
+absl::Duration Links::DelayFor(const NodeId& peer) const {
+  return std::ranges::binary_search(crowded_, peer) ? crowd_delay_ : absl::ZeroDuration();
+}
+
+void Links::Schedule(const NodeId& peer, Instant at) {
+  agenda_.erase({std::exchange(redials_[peer].at, at), peer});
+  if (at != Instant::InfiniteFuture()) agenda_.emplace(at, peer);
+}
+
+void Links::StopDialing(const NodeId& peer) {
+  const auto redial = redials_.find(peer);
+  if (redial == redials_.end()) return;
+  agenda_.erase({redial->second.at, peer});
+  redials_.erase(redial);
 }
 
 void Links::DialFailed(const NodeId& peer, Instant now) {
   Redial& redial = redials_[peer];
   const int failures = ++redial.failures;
-  if (failures <= kQuickRedials) {
-    redial.at = now + kQuickRedial;
-    return;
-  }
+  if (failures <= kQuickRedials) return Schedule(peer, now + kQuickRedial);
   const absl::Duration longest =
       std::clamp(options_->node_timeout / 4, absl::Milliseconds(250), absl::Seconds(2));
-  redial.at = now + std::min(kQuickRedial * (1 << std::min(failures - kQuickRedials, 10)), longest);
+  const absl::Duration backoff = kQuickRedial * (1 << std::min(failures - kQuickRedials, 10));
+  Schedule(peer, now + std::min(backoff, longest) + DelayFor(peer));
 }
 
 std::vector<NodeId> Links::TakeDueDials(Instant now) {
   std::vector<NodeId> due;
-  for (auto& [peer, redial] : redials_) {
-    if (now < redial.at) continue;
-    redial.at = Instant::InfiniteFuture();
-    if (!HasOutbound(peer)) due.push_back(peer);
+  if (now < NextDial()) return due;
+  dials_allowed_ = std::max(dials_allowed_, now - kBetweenDials * (kMostDialsAtOnce - 1));
+  const auto take = [&](NodeId peer) {
+    Schedule(peer, Instant::InfiniteFuture());
+    if (HasOutbound(peer)) return;
+    due.push_back(peer);
+    dials_allowed_ = dials_allowed_ + kBetweenDials;
+  };
+  for (const NodeId& peer : crowded_) {
+    const auto redial = redials_.find(peer);
+    if (redial != redials_.end() && std::max(redial->second.at, dials_allowed_) <= now) take(peer);
   }
+  while (NextDial() <= now) take(agenda_.begin()->second);
+  std::ranges::sort(due);
   return due;
 }
 
 Instant Links::NextDial() const {
-  Instant next = Instant::InfiniteFuture();
-  for (const auto& [peer, redial] : redials_) next = std::min(next, redial.at);
-  return next;
+  if (agenda_.empty()) return Instant::InfiniteFuture();
+  return std::max(agenda_.begin()->first, dials_allowed_);
 }
 
 std::vector<LinkId> Links::Overdue(Instant now) const {

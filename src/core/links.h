@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -70,6 +71,7 @@ class Links {
   std::optional<LinkId> OldestAnonymous() const;
   // Counts the ready inbound links whose peer satisfies `fits`.
   size_t CountInbound(absl::FunctionRef<bool(const NodeId&)> fits) const;
+  size_t inbound() const { return inbound_.size(); }
 
   // --- When to dial --------------------------------------------------------------------------
   // Dial soon; `at_once` forgets earlier failures.
@@ -77,8 +79,15 @@ class Links {
   // Schedules the next dial: two quick tries, which crash detection needs, then a backoff up to
   // clamp(node_timeout / 4, 250 ms, 2 s), so that many dead nodes cost little.
   void DialFailed(const NodeId& peer, Instant now);
-  void StopDialing(const NodeId& peer) { redials_.erase(peer); }
-  // Peers to dial now; each is returned once until it is wanted again.
+  void StopDialing(const NodeId& peer);
+  // Very many nodes dial these peers, so the first dial of one, and each dial in the backoff, waits
+  // for `delay`. They go before other dials. `peers`: ascending.
+  void SetCrowded(std::vector<NodeId> peers, absl::Duration delay);
+  void WantFirstDial(const NodeId& peer, Instant now);
+  // Peers to dial now; each is returned once until it is wanted again. Beyond kMostDialsAtOnce
+  // there is one in kBetweenDials.
+  static constexpr int kMostDialsAtOnce = 128;
+  static constexpr absl::Duration kBetweenDials = absl::Microseconds(500);
   std::vector<NodeId> TakeDueDials(Instant now);
   Instant NextDial() const;
 
@@ -94,6 +103,9 @@ class Links {
     int failures = 0;
   };
 
+  void Schedule(const NodeId& peer, Instant at);
+  absl::Duration DelayFor(const NodeId& peer) const;
+
   const Options* options_;
   uint64_t next_id_ = 1;
   // References to links stay valid while others come and go.
@@ -102,6 +114,10 @@ class Links {
   size_t anonymous_ = 0;
   absl::btree_map<NodeId, LinkId> outbound_, inbound_;
   absl::btree_map<NodeId, Redial> redials_;
+  absl::btree_set<std::pair<Instant, NodeId>> agenda_;  // Those of redials_ that have a time.
+  Instant dials_allowed_ = Instant::InfinitePast();     // From when the next dial may begin.
+  std::vector<NodeId> crowded_;
+  absl::Duration crowd_delay_;
 };
 
 }  // namespace clusterkit

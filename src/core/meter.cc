@@ -97,10 +97,17 @@ void Meter::On(const ElectionEnded& event, const ClusterView& view, Instant now)
   Add(metrics_.failover, began, now);
   convergence_.emplace();
   convergence_->began = began;
+  // With a record some nodes may be far, and only the caller knows which.
+  if (view.record() != nullptr) return;
   for (const auto& node : view.nodes()) {
-    if (node->id != view.self().id && node->health != Health::kFail) {
-      convergence_->awaited.insert(node->id);
-    }
+    if (node->id != view.self().id) Await({node->id}, view);
+  }
+}
+
+void Meter::Await(const std::vector<NodeId>& peers, const ClusterView& view) {
+  for (const NodeId& peer : peers) {
+    const NodeView* node = view.Find(peer);
+    if (node != nullptr && node->health != Health::kFail) convergence_->awaited.insert(peer);
   }
 }
 

@@ -4,6 +4,7 @@
 #define CLUSTERKIT_CORE_METER_H_
 
 #include <optional>
+#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
@@ -29,9 +30,12 @@ class Meter {
   bool RemembersOnly(absl::FunctionRef<bool(const NodeId&)> known) const;
 
   // --- Convergence after a promotion of this node --------------------------------------------
+  bool HasJustWon() const { return convergence_ && convergence_->awaited.empty(); }
   bool AwaitsNodes() const { return convergence_.has_value(); }
   // It said that it holds our claim as it is.
   void OnClaimHeld(const NodeId& peer, const ClusterView& view, Instant now);
+  // This node has won an election, and waits to hear from these peers.
+  void Await(const std::vector<NodeId>& peers, const ClusterView& view);
 
  private:
   struct Convergence {

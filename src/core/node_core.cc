@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "core/impl.h"
+#include "engine/record_note.h"
 
 namespace clusterkit {
 namespace {
@@ -66,12 +67,19 @@ void NodeCore::Impl::Settle() {
   outbox_.Refresh();
   heartbeats_.Flush();
   if (marks_changed) heartbeats_.TellReplicas();
+  settled_version_ = topology_.View()->version();
   CheckInvariants();
+}
+
+void NodeCore::Impl::SettleAfterProbe() {
+  if (!decider_->OnlyProbe() || !health_.idle() || topology_.View()->version() != settled_version_)
+    Settle();
 }
 
 void NodeCore::Impl::OnTick(Instant now) {
   Begin(now);
   if (process_.gone) return;
+  if (topology_.record() != nullptr && process_.now < NextOwnDeadline()) return SettleAfterProbe();
   outbox_.OnTime();
   connections_.DialDue();
   if (process_.now >= last_cron_ + CronInterval(process_.options)) {
@@ -93,14 +101,11 @@ void NodeCore::Impl::Cron() {
     heartbeats_.AskVoters();
   }
   effects_.Carry(shard_.handover.Repeat(shard_.copy.status()));  // A lost request costs a tick.
-  const std::shared_ptr<const ClusterView> view = topology_.View();
-  if (!table().all_well()) {
-    for (const auto& node : view->nodes()) {
-      if (node->health != Health::kOnline) health_.Touch(node->id);
-      if (!node->linked && !node->bus.host.empty()) {
-        connections_.WantDial(node->id, /*at_once=*/false);
-      }
-    }
+  topology_.View();
+  for (const NodeId& id : table().troubled()) {
+    const KnownNode& node = *table().Find(id);
+    if (node.health != Health::kOnline) health_.Touch(id);
+    if (!node.linked && !node.bus.host.empty()) connections_.WantDial(id, /*at_once=*/false);
   }
   decider_->OnCron();
   // Among online peers, time alone can change the health only of the doubtful ones.
@@ -120,7 +125,10 @@ void NodeCore::Impl::OnFrame(LinkId id, const Frame& frame, Instant now) {
   } else if (const auto* goodbye = std::get_if<Goodbye>(&frame)) {
     handshake_.OnGoodbye(*link, *goodbye);
   } else {
-    inbox_.OnMessage(*link, std::get<Message>(frame));
+    const auto& message = std::get<Message>(frame);
+    inbox_.OnMessage(*link, message);
+    const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
+    if (heartbeat != nullptr && record::IsProbe(heartbeat->record)) return SettleAfterProbe();
   }
   Settle();
 }
@@ -220,13 +228,16 @@ Ready NodeCore::Impl::TakeReady() {
   return outbox_.Take([this] { return MakeState(); });
 }
 
-Instant NodeCore::Impl::NextDeadline() const {
-  if (process_.gone) return Instant::InfiniteFuture();
+Instant NodeCore::Impl::NextOwnDeadline() const {
   const Instant cron =
       last_cron_ + (AtRest() ? RestInterval(process_.options) : CronInterval(process_.options));
+  return std::min({cron, connections_.links().NextDial(), shard_.handover.NextDeadline(),
+                   outbox_.saves().sync_at()});
+}
 
-  const Instant next = std::min({cron, connections_.links().NextDial(), decider_->NextDeadline(),
-                                 shard_.handover.NextDeadline(), outbox_.saves().sync_at()});
+Instant NodeCore::Impl::NextDeadline() const {
+  if (process_.gone) return Instant::InfiniteFuture();
+  const Instant next = std::min(NextOwnDeadline(), decider_->NextDeadline());
   // A deadline that has passed without effect must not make the host spin.
   return std::max(next, process_.now + absl::Milliseconds(1));
 }

@@ -43,6 +43,8 @@ class Outbox : private Part {
   // Nothing waits, and a power cut may take the change back.
   void SaveLater() { saves_.Want(/*sync=*/false); }
   void Save(bool sync) { saves_.Want(sync); }
+  void SetSavePause(absl::Duration pause) { saves_.SetPause(pause); }
+  void HurrySave() { saves_.Hurry(); }
   const Saves& saves() const { return saves_; }
   void OnTime() { saves_.OnTime(now_); }
   void OnSaved(uint64_t number);

@@ -1,6 +1,8 @@
 #include "core/own_role.h"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "core/connections.h"
 #include "core/decider.h"
@@ -164,10 +166,14 @@ void OwnRole::SendProgress(bool final) {
   if (IsPrimary() || !self().primary || !shard_.copy.OnTelling(final)) return;
   const ProgressReport report{*self().primary, final};
   const ClusterView& view = View();
-  for (const auto& node : view.nodes()) {
-    if (node->id == table_.self_id() || node->id == *self().primary) continue;
+  std::vector<NodeId> receivers = view.voters();
+  for (const NodeView* node : view.shard_nodes()) {
     const bool sibling = node->role == Role::kReplica && node->shard == self().shard;
-    if (sibling || view.IsVoter(node->id)) outbox_.SendTo(node->id, report);
+    if (sibling && !view.IsVoter(node->id)) receivers.push_back(node->id);
+  }
+  std::ranges::sort(receivers);
+  for (const NodeId& id : receivers) {
+    if (id != table_.self_id() && id != *self().primary) outbox_.SendTo(id, report);
   }
 }
 

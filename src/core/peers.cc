@@ -40,14 +40,18 @@ absl::Status Peers::Meet(const Endpoint& bus) {
 void Peers::Add(KnownNode node, NodeAdded::By by) {
   const NodeId id = node.id;
   const Endpoint bus = node.bus;
+  const bool far = node.far = decider_->IsFar(id);
   table_.Add(std::move(node));
   decider_->OnNodeAdded(id);
-  detector_.Track(id, now_);
-  gossip_.Track(id, now_);
+  if (!far) {
+    detector_.Track(id, now_);
+    gossip_.Track(id, now_);
+    connections_.WantFirstDial(id);
+  }
   membership_.OnAdded(id);
   // The node may have sent its hello before it was added.
   if (const Link* link = connections_.Any(id)) table_.facts(id).incarnation = link->incarnation;
-  connections_.WantDial(id, /*at_once=*/true);
+
   // Gossip repeats its news, but an operator introduces a node only once.
   outbox_.Save(/*sync=*/by == NodeAdded::By::kMeet);
   Emit(NodeAdded{by, id, bus});
@@ -67,7 +71,31 @@ void Peers::Remove(const NodeId& id, std::optional<NodeId> told_by) {
   Emit(NodeRemoved{id, told_by});
 }
 
+void Peers::SetFar(const NodeId& id, bool far) {
+  if (table_.Find(id)->far == far) return;
+  table_.SetFar(id, far);
+  // What a far peer has said is not kept up to date.
+  if (table_.HasFacts(id)) {
+    PeerFacts& facts = table_.facts(id);
+    facts.heard = facts.failed = facts.data_missing = false;
+    facts.stranger.reset();
+  }
+  if (!far) {
+    table_.Edit(id).linked = false;
+    detector_.Track(id, now_);
+    gossip_.Track(id, now_);
+    return connections_.WantFirstDial(id);
+  }
+  connections_.CloseOutbound(id);
+  connections_.StopDialing(id);
+  addresses_.Untrack(id);
+  detector_.Untrack(id);
+  gossip_.Untrack(id);
+  membership_.Untrack(id);
+}
+
 void Peers::MergeGossip(const NodeId& from, const std::vector<GossipEntry>& entries) {
+  if (entries.empty()) return connections_.DialDue();
   GossipMerge merge = gossip_.Merge(View(), from, entries, now_);
   for (const SuspicionReport::Item& item : merge.reports) {
     detector_.OnReport(from, item.subject, item.suspected, now_);

@@ -19,6 +19,9 @@ class Peers : private Part {
   absl::Status Meet(const Endpoint& bus);
   void Add(KnownNode node, NodeAdded::By by);
   void Remove(const NodeId& id, std::optional<NodeId> told_by);
+  // A far peer is neither dialled, pinged nor judged, but its own links are answered. A near one is
+  // shown without a link until it has one. REQUIRES: a known peer.
+  void SetFar(const NodeId& id, bool far);
   void MergeGossip(const NodeId& from, const std::vector<GossipEntry>& entries);
   // Ends all invitations and links.
   void Disconnect();

@@ -15,20 +15,27 @@ namespace clusterkit {
 
 class Saves {
  public:
+  // A save that nothing waits for is put off by so much, because the state is large.
+  void SetPause(absl::Duration pause) { pause_ = pause; }
+  // A save that was put off begins now.
+  void Hurry() { wanted_ = wanted_ || put_off_; }
+
   // `sync`: what rests on the state as it is now waits until that is durable.
   void Want(bool sync) {
+    if (!sync && PutOff()) return;
     wanted_ = true;
     wanted_sync_ = wanted_sync_ || sync;
   }
   // Nothing waits, but the state as it is now is to be durable soon. Waiting for the disk is what a
   // save costs, so changes that follow each other closely share one synced save.
   void WantSoon(Instant now) {
+    if (PutOff()) return;
     wanted_ = true;
     sync_at_latest_ = std::min(sync_at_latest_, now + kAtLatest);
     sync_at_ = std::min(now + kQuiet, sync_at_latest_);
   }
   void WantNone() {
-    wanted_ = false;
+    wanted_ = put_off_ = false;
     sync_at_ = sync_at_latest_ = Instant::InfiniteFuture();
   }
   // When OnTime is to be called.
@@ -44,6 +51,10 @@ class Saves {
   // The save that is to begin now. One that is not synced is followed by one that is: what may be
   // forgotten in a power cut is never old.
   std::optional<Next> Take(Instant now) {
+    if (put_off_) {
+      sync_at_latest_ = std::min(sync_at_latest_, now + pause_);
+      sync_at_ = std::min(sync_at_, sync_at_latest_);
+    }
     if (!wanted_) return std::nullopt;
     const Next next{++last_, wanted_sync_};
     if (wanted_sync_) {
@@ -53,7 +64,7 @@ class Saves {
       sync_at_latest_ = std::min(sync_at_latest_, now + kForgetAtMost);
       sync_at_ = std::min(sync_at_, sync_at_latest_);
     }
-    wanted_ = wanted_sync_ = false;
+    wanted_ = wanted_sync_ = put_off_ = false;
     return next;
   }
   uint64_t next() const { return last_ + 1; }
@@ -77,7 +88,13 @@ class Saves {
   static constexpr absl::Duration kAtLatest = absl::Milliseconds(250);
   static constexpr absl::Duration kForgetAtMost = absl::Seconds(10);
 
-  bool wanted_ = false, wanted_sync_ = false;
+  bool PutOff() {
+    put_off_ = put_off_ || pause_ > absl::ZeroDuration();
+    return pause_ > absl::ZeroDuration();
+  }
+
+  absl::Duration pause_;
+  bool wanted_ = false, wanted_sync_ = false, put_off_ = false;
   Instant sync_at_ = Instant::InfiniteFuture();
   Instant sync_at_latest_ = Instant::InfiniteFuture();
   uint64_t last_ = 0, durable_ = 0;

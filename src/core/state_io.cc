@@ -229,12 +229,11 @@ PersistentState NodeCore::Impl::MakeState() const {
                         .open_slots = *shard_.slot_marks.open()};
   decider_->Save(state);
   state.nodes.reserve(table().size());
-  for (const NodeId& id : table().Ids()) {
-    const KnownNode& node = *table().Find(id);
+  table().ForEach([&state](const KnownNode& node) {
     state.nodes.push_back({node.id, node.shard, node.bus, node.client, node.role, node.voting,
                            node.primary, node.health, node.config_epoch, node.term, node.voter_turn,
                            node.no_failover, node.details.hostname, node.details.name});
-  }
+  });
   return state;
 }
 

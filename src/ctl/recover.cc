@@ -80,7 +80,21 @@ absl::Status RecoverCluster(Session& session) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview latest, session.Look());
   CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(latest));
   *request.mutable_recover() = losses;
-  CLUSTERKIT_RETURN_IF_ERROR(session.Ask(node, request).status());
+  // In a large cluster the node first has to hear the members to which it has no link.
+  absl::Status asked = session.Ask(node, request).status();
+  if (absl::IsUnavailable(asked)) {
+    Say(std::string(asked.message()));
+    const auto taken = [&](const Overview& now) -> absl::StatusOr<bool> {
+      CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(now));
+      const absl::Status status = session.Ask(node, request).status();
+      if (absl::IsUnavailable(status)) return false;
+      CLUSTERKIT_RETURN_IF_ERROR(status);
+      return true;
+    };
+    asked = session.Await(absl::Milliseconds(overview.node_timeout_ms()) * 4,
+                          "the node has not heard all members", taken);
+  }
+  CLUSTERKIT_RETURN_IF_ERROR(asked);
 
   if (node.id() != overview.self()) session.set_address(ops::AddressOf(node));
   const auto recovered = [&](const Overview& now) -> absl::StatusOr<bool> {

@@ -27,11 +27,11 @@ uint64_t IndexAmongPrimaries(const ClusterView& view) {
 
 std::vector<const NodeView*> SiblingsThatMayStand(const ClusterView& view) {
   std::vector<const NodeView*> siblings;
-  for (const auto& node : view.nodes()) {
+  for (const NodeView* node : view.shard_nodes()) {
     if (node->role != Role::kReplica || node->shard != view.self().shard) continue;
     if (node->id == view.self().id || node->health != Health::kOnline || node->no_failover)
       continue;
-    siblings.push_back(node.get());
+    siblings.push_back(node);
   }
   return siblings;
 }

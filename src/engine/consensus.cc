@@ -11,6 +11,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "base/check.h"
+#include "base/visits.h"
 
 namespace clusterkit::record {
 namespace {
@@ -49,6 +50,7 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
   AdoptTerm(note.term);
   const NodeId& from = note.from.node;
   Peer& peer = peers_[from];
+  touched_.insert(from);
   if (peer.seat != note.from) peer = {note.from, {}, {}};
   peer.accepted = std::max(peer.accepted, note.accepted);
   peer.committed = std::max(peer.committed, note.committed);
@@ -132,8 +134,7 @@ Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
   const auto online = [&](const NodeId& id) {
     return std::ranges::binary_search(situation.online, id);
   };
-  absl::erase_if(peers_, [&](const auto& peer) { return !online(peer.first); });
-  for (const NodeId& id : situation.online) peers_.try_emplace(id, Peer{{id}, {}, {}});
+  FollowOnline(situation);
   if (controller_ &&
       (!online(*controller_) || situation.now - controller_heard_ > options_->node_timeout)) {
     // The voters stand one after the other, in the order of the list.
@@ -150,15 +151,65 @@ Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
 
   Decision decision;
   if (std::exchange(unsaved_, false)) decision.save = state_;
-  for (auto& [id, peer] : peers_) {
+  WriteNotes(situation, decision);
+  touched_.clear();
+  return decision;
+}
+
+void Consensus::FollowOnline(const Situation& situation) {
+  const auto follow = [&](const NodeId& id) {
+    if (std::ranges::binary_search(situation.online, id)) {
+      peers_.try_emplace(id, Peer{{id}, {}, {}});
+    } else {
+      peers_.erase(id);
+    }
+  };
+  if (situation.same_online) {
+    for (const NodeId& id : touched_) follow(id);
+    return;
+  }
+  CountVisits(peers_.size());
+  std::vector<NodeId> changed;
+  auto known = peers_.begin();
+  for (const NodeId& id : situation.online) {
+    for (; known != peers_.end() && known->first < id; ++known) changed.push_back(known->first);
+    if (known != peers_.end() && known->first == id) {
+      ++known;
+    } else {
+      changed.push_back(id);
+    }
+  }
+  for (; known != peers_.end(); ++known) changed.push_back(known->first);
+  for (const NodeId& id : changed) follow(id);
+}
+
+void Consensus::WriteNotes(const Situation& situation, Decision& decision) {
+  const auto write = [&](const NodeId& id, Peer& peer, bool repeats) {
     const absl::Duration pause = Lags(peer) ? options_->RankUnit() : options_->PingInterval() / 2;
-    const bool repeats = role_ != Role::kFollower || !situation.piggybacks;
-    if (!std::exchange(peer.due, false) && (!repeats || situation.now - peer.told < pause))
-      continue;
+    if (!std::exchange(peer.due, false) && (!repeats || situation.now - peer.told < pause)) return;
     peer.told = situation.now;
     decision.notes.emplace_back(id, NoteFor(peer));
+  };
+  const bool repeats = role_ != Role::kFollower || !situation.piggybacks;
+  if (!situation.sparse) {
+    CountVisits(peers_.size());
+    for (auto& [id, peer] : peers_) write(id, peer, repeats);
+    return;
   }
-  return decision;
+  // A node that this one has answered may stand by a later list of voters.
+  absl::btree_set<NodeId> urgent;
+  if (role_ != Role::kController) urgent = touched_;
+  if (controller_) urgent.insert(*controller_);
+  if (durable_.vote) urgent.insert(durable_.vote->node);
+  for (const Version* version : {state_.accepted.get(), state_.committed.get()}) {
+    for (const Seat& voter : version->voters) urgent.insert(voter.node);
+  }
+  for (const NodeId& id : urgent) {
+    if (const auto peer = peers_.find(id); peer != peers_.end()) write(id, peer->second, repeats);
+  }
+  if (role_ != Role::kController || !situation.wave) return;
+  CountVisits(peers_.size());
+  for (auto& [id, peer] : peers_) write(id, peer, /*repeats=*/Lags(peer));
 }
 
 void Consensus::Campaign(const Situation& situation, Rng& rng) {
@@ -260,6 +311,22 @@ std::optional<Seat> Consensus::UpToDate(const NodeId& peer) const {
   return found->second.seat;
 }
 
+std::optional<Seat> Consensus::Informed(const NodeId& peer) const {
+  const auto found = peers_.find(peer);
+  // While commits follow each other closely, no wave brings the last one in time.
+  constexpr uint64_t kRecent = 64;
+  if (found == peers_.end() || found->second.committed == Stamp() ||
+      found->second.committed.number + kRecent < state_.committed->stamp.number) {
+    return std::nullopt;
+  }
+  return found->second.seat;
+}
+
+bool Consensus::IsBehind() const {
+  return std::ranges::any_of(
+      peers_, [this](const auto& peer) { return peer.second.committed > state_.committed->stamp; });
+}
+
 // Whether this node waits for the peer.
 bool Consensus::Lags(const Peer& peer) const {
   const bool votes = state_.accepted->HasVoter(peer.seat);
@@ -293,6 +360,7 @@ Consensus::Note Consensus::NoteFor(const Peer& peer) const {
 }
 
 void Consensus::TellAll() {
+  CountVisits(peers_.size());
   for (auto& [id, peer] : peers_) peer.due = true;
 }
 

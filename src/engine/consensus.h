@@ -66,7 +66,10 @@ class Consensus {
   // FailedPrecondition: the sender belongs to another cluster, and the note has had no effect.
   absl::Status OnNote(const Note& note, Instant now);
   // The peer has given up the record.
-  void Untrack(const NodeId& peer) { peers_.erase(peer); }
+  void Untrack(const NodeId& peer) {
+    peers_.erase(peer);
+    touched_.insert(peer);
+  }
   // A state that Advance() has named is durable. Saves end in the order in which they were named.
   void OnSaved(State state);
 
@@ -77,6 +80,11 @@ class Consensus {
     Instant now;
     // The caller sends NoteTo() with each ping, so a follower need not repeat its notes.
     bool piggybacks = false;
+    // `online` is as in the call before. With both this and `sparse`, a call takes the time of the
+    // voters and of the notes since, however many members there are.
+    bool same_online = false;
+    // Only the controller tells anything unasked to nodes that do not vote, and only in a `wave`.
+    bool sparse = false, wave = false;
   };
   struct Decision {
     std::optional<State> save;  // To be synced.
@@ -101,7 +109,10 @@ class Consensus {
   Stamp AcceptedBy(const Seat& peer) const;
   // The seat of an online peer whose notes show that it holds the newest committed version.
   std::optional<Seat> UpToDate(const NodeId& peer) const;
+  // The same for a peer that has a recent commit, saved or not.
+  std::optional<Seat> Informed(const NodeId& peer) const;
 
+  bool IsBehind() const;  // An online peer has told of a later commit.
   Role role() const { return role_; }
   const State& state() const { return state_; }
   const State& durable() const { return durable_; }
@@ -123,6 +134,8 @@ class Consensus {
   void TakeVersions(const Note& note);
   void Accept(VersionPtr version);
   void ConsiderVote(const Note& note, Instant now);
+  void FollowOnline(const Situation& situation);
+  void WriteNotes(const Situation& situation, Decision& decision);
   void Campaign(const Situation& situation, Rng& rng);
   void Control();
   void Publish(std::vector<Seat> voters, std::shared_ptr<const Content> content);
@@ -143,6 +156,7 @@ class Consensus {
   Instant round_ends_;
   int lost_rounds_ = 0;
   absl::btree_map<NodeId, Peer> peers_;
+  absl::btree_set<NodeId> touched_;  // Heard or dropped since the last Advance().
 };
 
 }  // namespace clusterkit::record

@@ -87,12 +87,15 @@ bool CopySets::SwitchedOn(const Situation& situation) {
   if (HasSet(situation)) return true;
   const ClusterView& view = situation.view;
   if (std::exchange(judged_version_, view.version()) != view.version()) {
-    all_agree_ = std::all_of(view.nodes().begin(), view.nodes().end(), [&](const auto& node) {
+    const auto agrees = [&](const NodeView* node) {
       const bool asked = node->shard == view.self().shard || view.IsVoter(node->id);
       // With a record, a node that has failed before it spoke here is known to have them.
       const bool known = view.record() != nullptr && node->health == Health::kFail;
       return node->safe_writes || !asked || known;
-    });
+    };
+    all_agree_ = std::ranges::all_of(view.shard_nodes(), agrees) &&
+                 std::ranges::all_of(view.voters(), agrees,
+                                     [&](const NodeId& voter) { return view.Find(voter); });
   }
   return all_agree_;
 }
@@ -168,7 +171,7 @@ size_t CopySets::CountDoubles(const ClusterView& view,
                               absl::FunctionRef<bool(const NodeId&)> counts) {
   if (std::exchange(guests_version_, view.version()) != view.version()) {
     guests_.clear();
-    for (const auto& node : view.nodes()) {
+    for (const NodeView* node : view.shard_nodes()) {
       if (node->shard != view.self().shard || ProcessOf(*node) == node->id) continue;
       guests_.emplace_back(node->id, ProcessOf(*node));
     }
@@ -210,7 +213,7 @@ bool CopySets::Commit(const Situation& situation) {
 // copies that the shard does not have.
 CopySets::State CopySets::Beginning(const Situation& situation) {
   if (!begins_at_) begins_at_ = situation.now;
-  const auto& nodes = situation.view.nodes();
+  const auto& nodes = situation.view.shard_nodes();
   const auto there = std::count_if(nodes.begin(), nodes.end(), [&](const auto& node) {
     return node->shard == situation.view.self().shard && node->health == Health::kOnline;
   });

@@ -45,7 +45,7 @@ DataGuard::Situation DataGuard::Assess(const NodeTable& table, const ClusterView
   // A replica that has not spoken may hold the data. One that is gone, or stays silent for long,
   // does not count.
   const bool patient = now - *guarded_since_ < options_->ReportValidity();
-  for (const auto& node : view.nodes()) {
+  for (const NodeView* node : view.shard_nodes()) {
     if (node->role != Role::kReplica || node->primary != table.self_id()) continue;
     const PeerFacts& facts = table.facts(node->id);
     if (!facts.heard || facts.progress_unknown) {

@@ -1,4 +1,5 @@
 #include "clusterkit/gossip_engine.h"
+#include "base/visits.h"
 
 #include <algorithm>
 
@@ -9,6 +10,10 @@ constexpr absl::Duration kRandomPingEvery = absl::Seconds(1);
 constexpr int kRandomPingSample = 5;
 constexpr size_t kMinGossip = 3;
 constexpr size_t kFewVoters = 16;
+// So many peers are looked at in turn, whatever the agenda says. They are all in a small cluster.
+constexpr size_t kPeerWindow = 64;
+// Gossip chooses each entry from so many nodes, at most.
+constexpr size_t kChoicePerEntry = 21;
 
 bool Reachable(const NodeView& node) { return !node.bus.host.empty() && node.bus.port != 0; }
 
@@ -20,6 +25,7 @@ const GossipEngine::Roster::Entry* GossipEngine::Roster::Find(const NodeId& id) 
 }
 
 std::vector<GossipEngine::Peer>::iterator GossipEngine::Position(const NodeId& id) {
+  CountVisits(1);
   return std::lower_bound(peers_.begin(), peers_.end(), id,
                           [](const Peer& peer, const NodeId& key) { return peer.id < key; });
 }
@@ -59,12 +65,16 @@ void GossipEngine::Track(const NodeId& peer, Instant now) {
   newest_ = now;
   // As if it had answered long ago: it is pinged as soon as its link is up.
   const Instant long_ago = now - options_->node_timeout;
-  peers_.insert(at, {peer, long_ago, long_ago, std::nullopt});
+  peers_.insert(at, {peer, long_ago, long_ago, std::nullopt, long_ago});
+  agenda_.emplace(long_ago, peer);
 }
 
 void GossipEngine::Untrack(const NodeId& peer) {
+  const Peer* found = Find(peer);
+  if (found == nullptr) return;
   roster_ = {};
-  std::erase_if(peers_, [&](const Peer& other) { return other.id == peer; });
+  agenda_.erase({found->listed, peer});
+  peers_.erase(Position(peer));
 }
 
 void GossipEngine::OnPingSent(const NodeId& peer, Instant now) {
@@ -72,31 +82,68 @@ void GossipEngine::OnPingSent(const NodeId& peer, Instant now) {
 }
 
 void GossipEngine::OnPong(const NodeId& peer, Instant now) {
-  if (Peer* found = Find(peer)) *found = {peer, now, now, std::nullopt};
+  if (Peer* found = Find(peer)) *found = {peer, now, now, std::nullopt, found->listed};
 }
 
 void GossipEngine::OnLinkDown(const NodeId& peer) {
   if (Peer* found = Find(peer)) found->pinged.reset();
 }
 
-std::vector<NodeId> GossipEngine::PickPingTargets(const ClusterView& view, Instant now, Rng& rng) {
-  std::vector<const Peer*> idle;
+Instant GossipEngine::QuietSince(const ClusterView& view, const Peer& peer) {
+  const Instant answered = NeedsOwnAnswer(view, peer.id) ? peer.answered_us : peer.answered;
+  // A peer may pass over a ping, when its host is stalled; ask again.
+  return std::max(answered, peer.pinged.value_or(answered));
+}
+
+void GossipEngine::List(Peer& peer, Instant at) {
+  agenda_.erase({peer.listed, peer.id});
+  agenda_.emplace(peer.listed = at, peer.id);
+}
+
+std::vector<NodeId> GossipEngine::PickDue(const ClusterView& view, Instant now,
+                                          std::vector<const Peer*>* idle) {
   std::vector<NodeId> targets;
-  const bool draw = now >= next_random_ping_;
   const Instant due = now - options_->PingInterval();
-  for (const Peer& peer : peers_) {
-    if (!draw && peer.answered_us > due) continue;  // The usual case; an answer to us does for all.
+  const auto is_linked = [&](const Peer& peer) {
     const NodeView* node = view.Find(peer.id);
-    if (node == nullptr || !node->linked) continue;
-    // A peer may pass over a ping, when its host is stalled; ask again.
-    if (peer.pinged && *peer.pinged > due) continue;
-    if ((NeedsOwnAnswer(view, peer.id) ? peer.answered_us : peer.answered) <= due) {
+    return node != nullptr && node->linked;
+  };
+  const size_t window = std::min(peers_.size(), kPeerWindow);
+  const size_t first =
+      window == peers_.size() ? 0 : std::exchange(next_window_, next_window_ + window);
+  CountVisits(window);
+  for (size_t i = 0; i < window; ++i) {
+    const Peer& peer = peers_[(first + i) % peers_.size()];
+    // The usual case; an answer to us does for all.
+    if (idle == nullptr && peer.answered_us > due) continue;
+    if (!is_linked(peer) || (peer.pinged && *peer.pinged > due)) continue;
+    if (QuietSince(view, peer) <= due) {
       targets.push_back(peer.id);
-    } else {
-      idle.push_back(&peer);
+    } else if (idle != nullptr) {
+      idle->push_back(&peer);
     }
   }
-  if (!draw) return targets;
+  if (window == peers_.size()) return targets;
+  while (agenda_.begin()->first <= due) {
+    Peer& peer = *Find(agenda_.begin()->second);
+    const Instant since = QuietSince(view, peer);
+    if (since <= due && is_linked(peer)) targets.push_back(peer.id);
+    // A peer without a link is pinged when its link comes up.
+    List(peer, since <= due ? now : since);
+  }
+  std::ranges::sort(targets);
+  targets.erase(std::unique(targets.begin(), targets.end()), targets.end());
+  return targets;
+}
+
+std::vector<NodeId> GossipEngine::PickDuePings(const ClusterView& view, Instant now) {
+  return PickDue(view, now, nullptr);
+}
+
+std::vector<NodeId> GossipEngine::PickPingTargets(const ClusterView& view, Instant now, Rng& rng) {
+  if (now < next_random_ping_) return PickDuePings(view, now);
+  std::vector<const Peer*> idle;
+  std::vector<NodeId> targets = PickDue(view, now, &idle);
   next_random_ping_ = now + kRandomPingEvery;
   const Peer* oldest = nullptr;
   for (int i = 0; i < kRandomPingSample && !idle.empty(); ++i) {
@@ -113,6 +160,7 @@ bool GossipEngine::NeedsOwnAnswer(const ClusterView& view, const NodeId& peer) {
 
 std::vector<NodeId> GossipEngine::PickVoters(const ClusterView& view) const {
   if (view.voters().size() <= kFewVoters) return view.voters();
+  CountVisits(peers_.size());
   std::vector<const Peer*> voters;
   for (const Peer& peer : peers_) {
     if (view.IsVoter(peer.id)) voters.push_back(&peer);
@@ -142,15 +190,25 @@ std::vector<GossipEntry> GossipEngine::BuildGossip(const ClusterView& view, cons
   const auto is_receiver = [&](const Roster::Entry& entry) {
     return receiver != nullptr && entry.node == receiver->node;
   };
-  std::vector<Roster::Entry> chosen = roster.well;
-  std::erase_if(chosen, is_receiver);
+
   const bool no_news =
       options_->GossipHasAges() && roster.all_online && now - newest_ >= options_->node_timeout;
   size_t share = 10;
   // Voters ask each other for their leases, and so hear much. Others hear less often.
   if (no_news) share = view.IsVoter(to) ? 20 : 5;
-  const size_t usual = std::max(kMinGossip, view.nodes().size() / share);
-  const size_t wanted = std::min({usual, chosen.size(), options_->max_gossip_entries});
+  const size_t usual =
+      std::min(std::max(kMinGossip, view.node_count() / share), options_->max_gossip_entries);
+  const size_t choice = std::min(roster.well.size(), (usual + 1) * kChoicePerEntry);
+  const size_t first =
+      choice == roster.well.size() ? 0 : std::exchange(next_told_, next_told_ + choice);
+  std::vector<Roster::Entry> chosen;
+  chosen.reserve(choice);
+  CountVisits(choice);
+  for (size_t i = 0, at = choice == 0 ? 0 : first % roster.well.size(); i < choice; ++i) {
+    if (!is_receiver(roster.well[at])) chosen.push_back(roster.well[at]);
+    if (++at == roster.well.size()) at = 0;
+  }
+  const size_t wanted = std::min(usual, chosen.size());
   if (no_news) {
     // The latest answers save the receiver the most pings.
     const auto answered = [](const Roster::Entry& entry) {
@@ -192,16 +250,15 @@ std::vector<GossipEntry> GossipEngine::BuildGossip(const ClusterView& view, cons
 GossipMerge GossipEngine::Merge(const ClusterView& view, const NodeId& from,
                                 const std::vector<GossipEntry>& entries, Instant now) {
   GossipMerge merge;
-  const Roster& roster = RosterOf(view);
   const bool from_voter = view.IsVoter(from);
   for (const GossipEntry& entry : entries) {
     if (entry.id == view.self().id || entry.id == from) continue;
-    const Roster::Entry* known = roster.Find(entry.id);
-    if (known == nullptr) {
+    const NodeView* node = view.Find(entry.id);
+    if (node == nullptr) {
       if (!entry.bus.host.empty() && entry.bus.port != 0) merge.unknown.push_back(entry);
       continue;
     }
-    const auto [node, peer] = *known;
+    Peer* peer = Find(entry.id);
     const bool healthy = entry.health == Health::kOnline;
     if (from_voter) merge.reports.push_back({entry.id, !healthy});
     if (healthy && node->health != Health::kOnline && !entry.bus.host.empty() &&

@@ -213,7 +213,8 @@ std::optional<NodeId> Handover::BestSuccessor(const Situation& situation) const 
   if (!options_->PeersTakeRequests()) return std::nullopt;
   const NodeTable& table = situation.table;
   std::optional<NodeId> best;
-  for (const NodeId& id : table.Peers()) {
+  for (const NodeView* mate : situation.view.shard_nodes()) {
+    const NodeId& id = mate->id;
     const KnownNode& node = *table.Find(id);
     const PeerFacts& facts = table.facts(id);
     if (node.primary != table.self_id() || node.health != Health::kOnline) continue;
@@ -229,7 +230,8 @@ std::optional<NodeId> Handover::BestSuccessor(const Situation& situation) const 
 bool Handover::AnySuccessorLater(const Situation& situation) const {
   if (!options_->PeersTakeRequests()) return false;
   const NodeTable& table = situation.table;
-  for (const NodeId& id : table.Peers()) {
+  for (const NodeView* mate : situation.view.shard_nodes()) {
+    const NodeId& id = mate->id;
     const KnownNode& node = *table.Find(id);
     if (node.primary != table.self_id() || node.health != Health::kOnline) continue;
     if (!node.linked || node.no_failover || departing_->tried.contains(id)) continue;

@@ -6,14 +6,26 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "base/visits.h"
 
 namespace clusterkit {
 
 void LeaseQuorum::OnVoterAnswered(const NodeId& voter, uint64_t counts, Instant sent) {
   if (sent < role_began_) return;
   auto [it, added] = answered_.try_emplace(voter, Answer{counts, sent});
+  const Answer before = it->second;
   if (!added && sent >= it->second.sent) it->second = {counts, sent};
-  majority_version_ = 0;
+  const bool counted = std::ranges::binary_search(sets_->own_voters(), voter, {}, &Voter::id);
+  const bool current = !latest_.empty() && sets_->own() == majority_of_;
+  if (current && !counted) return;  // A replica has answered.
+  if (!current || counts != majority_of_) {
+    majority_version_ = 0;
+    return;
+  }
+  const bool was_among = latest_.erase({before.sent, voter}) > 0;
+  latest_.emplace(it->second.sent, voter);
+  if (!was_among) latest_.erase(latest_.begin());
+  majority_answered_ = latest_.begin()->first;
 }
 
 void LeaseQuorum::Untrack(const NodeId& node) { answered_.erase(node); }
@@ -30,21 +42,34 @@ void LeaseQuorum::CountOwnAnswer(bool counts) {
 
 std::optional<Instant> LeaseQuorum::AnsweredByMajority(const ClusterView& view, Instant now) {
   // The set of voters lags the view by a moment, so the cache checks both.
-  if (majority_version_ != view.version() || majority_of_ != sets_->own()) {
-    majority_version_ = view.version();
-    majority_of_ = sets_->own();
-    std::vector<VoterSets::Answer> answers;
-    for (const auto& [voter, answer] : answered_) {
-      if (view.IsVoter(voter)) answers.push_back({voter, answer.counts, answer.sent});
-    }
-    if (own_answer_ && view.IsVoter(view.self().id)) {
-      // This node's own answer is always current.
-      answers.push_back({view.self().id, sets_->own(), Instant::InfiniteFuture()});
-    }
-    majority_answered_ = sets_->MajoritySince(answers);
-  }
+  if (majority_version_ != view.version() || majority_of_ != sets_->own()) Recount(view);
   if (!majority_answered_) return std::nullopt;
   return std::min(*majority_answered_, now);
+}
+
+void LeaseQuorum::Recount(const ClusterView& view) {
+  CountVisits(answered_.size());
+  majority_version_ = view.version();
+  majority_of_ = sets_->own();
+  std::vector<VoterSets::Answer> answers;
+  for (const auto& [voter, answer] : answered_) {
+    if (view.IsVoter(voter)) answers.push_back({voter, answer.counts, answer.sent});
+  }
+  if (own_answer_ && view.IsVoter(view.self().id)) {
+    // This node's own answer is always current.
+    answers.push_back({view.self().id, sets_->own(), Instant::InfiniteFuture()});
+  }
+  majority_answered_ = sets_->MajoritySince(answers);
+  latest_.clear();
+  const auto alike = [this](const auto& answer) { return answer.counts == majority_of_; };
+  if (!majority_answered_ || !std::ranges::all_of(answers, alike) ||
+      !std::ranges::equal(sets_->own_voters(), view.voters(), {}, &Voter::id)) {
+    return;
+  }
+  for (const VoterSets::Answer& answer : answers) {
+    latest_.emplace(answer.at, answer.voter);
+    if (std::cmp_greater(latest_.size(), view.Quorum())) latest_.erase(latest_.begin());
+  }
 }
 
 std::optional<Instant> LeaseQuorum::LeaseEnd(const ClusterView& view, Instant now) {
@@ -62,6 +87,7 @@ bool LeaseQuorum::Confirmed(const ClusterView& view, Instant now) {
 
 void LeaseQuorum::BeginAnew(Instant now) {
   answered_.clear();
+  latest_.clear();
   majority_version_ = 0;
   role_began_ = now;
 }

@@ -5,8 +5,10 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "absl/functional/function_ref.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/message.h"
@@ -61,6 +63,8 @@ class LeaseQuorum {
   // Returns the latest send time for which a majority of voters, counting this node, has answered.
   std::optional<Instant> AnsweredByMajority(const ClusterView& view, Instant now);
 
+  void Recount(const ClusterView& view);
+
   struct GaveWay {
     NodeId to;
     Instant until;
@@ -81,6 +85,9 @@ class LeaseQuorum {
   std::optional<Instant> majority_answered_;
   uint64_t majority_version_ = 0;
   uint64_t majority_of_ = 0;  // The digest of the voters that were counted.
+  // While all voters count the same voters, the latest answers that make a majority, by their time.
+  // A further answer then changes the result without a recount. Otherwise it is empty.
+  absl::btree_set<std::pair<Instant, NodeId>> latest_;
 };
 
 }  // namespace clusterkit

@@ -37,6 +37,22 @@ bool Names(const CopySet& set, const NodeId& node) { return !set.open() && set.A
 
 }  // namespace
 
+Draft::Draft(const Version& last)
+    : number_(last.stamp.number + 1), voters_(last.voters), last_(last.content), content_(*last_) {
+  content_.mark = 0;
+  // Callers hold references to members and rows while they change others.
+  content_.members.Unshare();
+  content_.hosted.Unshare();
+  content_.rows.Unshare();
+}
+
+std::shared_ptr<const Content> Draft::Take() {
+  content_.members.ShareWith(last_->members);
+  content_.hosted.ShareWith(last_->hosted);
+  content_.rows.ShareWith(last_->rows);
+  return std::make_shared<Content>(std::move(content_));
+}
+
 // --- Members -------------------------------------------------------------------------------------
 
 void Draft::Join(Member member, const JoinWish& wish, size_t max_members) {
@@ -55,8 +71,7 @@ void Draft::Join(Member member, const JoinWish& wish, size_t max_members) {
   content_.epoch.value += std::min(step, kLongestEpochStep);
   if (known == nullptr) {
     std::erase_if(content_.departed, [&](const Departed& gone) { return gone.id == id; });
-    const auto at = std::ranges::lower_bound(content_.members, member.seat, {}, &Member::seat);
-    known = &*content_.members.insert(at, std::move(member));
+    known = &content_.members.Insert(std::move(member));
   } else {
     Reseat(member.seat);
     content_.removed_at = number_;  // The former life may hold a lease, and answers no more.
@@ -78,8 +93,7 @@ void Draft::Enter(Member& member, const ShardId& shard) {
   Row row{shard, member.seat.node};
   row.config_epoch = NextEpoch();
   row.fenced_at = number_;
-  const auto at = std::ranges::lower_bound(content_.rows, shard, {}, &Row::shard);
-  content_.rows.insert(at, std::move(row));
+  content_.rows.Insert(std::move(row));
 }
 
 // The successor of a primary is not elected by this: it leads only if its copy is in sync.
@@ -93,7 +107,7 @@ void Draft::LeaveRow(const NodeId& node) {
   }
   if (heir != nullptr) return Appoint(row, heir->seat.node);
   content_.orphaned.Add(row.slots);
-  content_.rows.erase(content_.rows.begin() + (&row - content_.rows.data()));
+  content_.rows.Erase(row.shard);
 }
 
 void Draft::Appoint(Row& row, const NodeId& primary) {
@@ -116,7 +130,7 @@ void Draft::Remove(const NodeId& node, bool retired) {
   changed_ = true;
   EvictAll(node);
   LeaveRow(node);
-  std::erase_if(content_.members, [&](const Member& member) { return member.seat.node == node; });
+  content_.members.Erase(node);
   if (content_.departed.size() == kMaxDeparted) content_.departed.erase(content_.departed.begin());
   content_.departed.push_back({node, retired});
 }
@@ -342,7 +356,7 @@ absl::Status Draft::Replicate(const NodeId& sender, const Order& order) {
   for (Member& member : content_.members) {
     if (member.seat.node == sender || (leads && member.shard == from)) member.shard = to;
   }
-  if (leads) std::erase_if(content_.rows, [&](const Row& row) { return row.shard == from; });
+  if (leads) content_.rows.Erase(from);
   return absl::OkStatus();
 }
 

@@ -19,8 +19,7 @@ namespace clusterkit::record {
 // Thread-compatible. Models: rows.pml and moves.pml in verification/.
 class Draft {
  public:
-  explicit Draft(const Version& last)
-      : number_(last.stamp.number + 1), voters_(last.voters), content_(*last.content) {}
+  explicit Draft(const Version& last);
 
   bool changed() const { return changed_; }
   const std::vector<Seat>& voters() const { return voters_; }
@@ -30,7 +29,8 @@ class Draft {
     changed_ = true;
     return content_;
   }
-  std::shared_ptr<const Content> Take() { return std::make_shared<Content>(std::move(content_)); }
+  // The content shares with the last version what has not changed.
+  std::shared_ptr<const Content> Take();
 
   // `member` has its seat, addresses and kind. No effect beyond `max_members`.
   void Join(Member member, const JoinWish& wish, size_t max_members);
@@ -92,6 +92,7 @@ class Draft {
 
   uint64_t number_;
   std::vector<Seat> voters_;
+  std::shared_ptr<const Content> last_;
   Content content_;
   bool changed_ = false;
 };

@@ -49,8 +49,7 @@ void Draft::Host(const NodeId& host, const ShardId& shard, bool filling) {
   }
   Member replica{{id, content_.Find(host)->seat.life}, {}, {}, {}};
   replica.filling = filling;
-  const auto at = std::ranges::lower_bound(content_.hosted, replica.seat, {}, &Member::seat);
-  Enter(*content_.hosted.insert(at, std::move(replica)), shard);
+  Enter(content_.hosted.Insert(std::move(replica)), shard);
 }
 
 void Draft::Evict(const NodeId& replica) {
@@ -62,7 +61,7 @@ void Draft::Evict(const NodeId& replica) {
     if (content_.Find(shard) == nullptr)
       std::erase_if(row.exports, [&](const Export& entry) { return entry.to == shard; });
   }
-  std::erase_if(content_.hosted, [&](const Member& member) { return member.seat.node == replica; });
+  content_.hosted.Erase(replica);
 }
 
 void Draft::EvictAll(const NodeId& host) {

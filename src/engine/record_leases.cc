@@ -7,6 +7,7 @@
 
 #include "absl/container/inlined_vector.h"
 #include "absl/functional/function_ref.h"
+#include "base/visits.h"
 
 namespace clusterkit::record {
 namespace {
@@ -37,20 +38,45 @@ Promises::Promises(const Consensus::State& state, const std::vector<Promise>& sa
     // A stale promise to a primary that is still in office may have been renewed since.
     held_.try_emplace(seat, Held{assumed, until}).first->second.promise.stamp = assumed.stamp;
   }
+  for (const auto& [seat, held] : held_) {
+    by_shard_.emplace(held.promise.shard, seat);
+    by_told_.emplace(held.promise.told, seat);
+  }
 }
 
-Grade Promises::Allows(const Report& primary, const Version& version, Instant now) const {
+void Promises::Hold(const Held& held) {
+  const Seat& seat = held.promise.to;
+  const auto [at, added] = held_.try_emplace(seat, held);
+  const Held before = std::exchange(at->second, held);
+  at->second.until = std::max(held.until, before.until);
+  if (!added && before.promise.shard == held.promise.shard &&
+      before.promise.told == held.promise.told)
+    return;
+  by_shard_.erase({before.promise.shard, seat});
+  by_told_.erase({before.promise.told, seat});
+  by_shard_.emplace(held.promise.shard, seat);
+  by_told_.emplace(held.promise.told, seat);
+}
+
+Grade Promises::Allows(const Report& primary, const Version& version, Instant now) {
   const Content& content = *version.content;
   const Row* row = RowLedBy(primary.seat, version);
   if (row == nullptr || content.phase != Content::Phase::kInForce) return Grade::kNone;
   if (primary.told < std::max({row->fenced_at, row->seized_at, content.voters_at}))
     return Grade::kNone;
   Grade grade = primary.confirms_reads() ? Grade::kServe : Grade::kReads;
-  for (const auto& [seat, held] : held_) {
+  absl::InlinedVector<Seat, 4> rivals;
+  auto of_shard = by_shard_.lower_bound({row->shard, {}});
+  for (; of_shard != by_shard_.end() && of_shard->first == row->shard; ++of_shard)
+    rivals.push_back(of_shard->second);
+  for (auto old = by_told_.begin(); old != by_told_.end() && old->first < row->seized_at; ++old)
+    rivals.push_back(old->second);
+  CountVisits(rivals.size());
+  for (const Seat& seat : rivals) {
+    const Held& held = held_.at(seat);
     const Promise& other = held.promise;
-    const bool rival =
-        (other.shard == row->shard || other.told < row->seized_at) && seat != primary.seat;
-    if (!rival || now >= held.until || !IsStale(other, version)) continue;
+    if (seat == primary.seat || now >= held.until || !IsStale(other, version)) continue;
+    awaited_[seat].emplace(primary.seat.node, row->shard);
     const bool fenced = row->elected_process != 0 && other.told >= row->unvouched_at;
     if (!fenced || !held.confirms_reads) return Grade::kNone;
     grade = Grade::kSafe;
@@ -63,22 +89,37 @@ Grade Promises::Back(const Report& primary, const Version& durable, const Versio
   Grade grade = Allows(primary, durable, now);
   if (accepted.stamp != durable.stamp) grade = std::min(grade, Allows(primary, accepted, now));
   if (grade == Grade::kNone) return grade;
-  Held& held = held_.try_emplace(primary.seat, Held{{}, until}).first->second;
-  held = {{primary.seat, RowLedBy(primary.seat, accepted)->shard, primary.told, durable.stamp},
-          std::max(until, held.until),
-          primary.confirms_reads()};
+  Hold({{primary.seat, RowLedBy(primary.seat, accepted)->shard, primary.told, durable.stamp},
+        until,
+        primary.confirms_reads()});
   return grade;
 }
 
 bool Promises::Drop(const Version& accepted, Instant now,
                     absl::FunctionRef<bool(const Promise&)> void_now) {
+  const auto pause = [](size_t promises, absl::Duration each) {
+    return promises <= kFewPromises ? absl::ZeroDuration() : each * promises;
+  };
+  std::vector<Seat> ended;
+  const auto look = [&](const Held& held) {
+    CountVisits(1);
+    if (now >= held.until || void_now(held.promise)) ended.push_back(held.promise.to);
+  };
+  if (now >= next_look_at_all_) {
+    next_look_at_all_ = now + pause(held_.size(), absl::Milliseconds(1));
+    for (const auto& [seat, held] : held_) look(held);
+  } else if (now >= next_look_) {
+    next_look_ = now + pause(awaited_.size(), absl::Microseconds(100));
+    for (const auto& [seat, waiters] : awaited_) look(held_.at(seat));
+  }
   bool stale = false;
-  absl::erase_if(held_, [&](const auto& entry) {
-    const Held& held = entry.second;
-    if (now < held.until && !void_now(held.promise)) return false;
-    stale = stale || IsStale(held.promise, accepted);
-    return true;
-  });
+  for (const Seat& seat : ended) {
+    const Promise promise = held_.extract(seat).mapped().promise;
+    stale = stale || IsStale(promise, accepted);
+    by_shard_.erase({promise.shard, seat});
+    by_told_.erase({promise.told, seat});
+    if (auto waiters = awaited_.extract(seat)) released_.merge(waiters.mapped());
+  }
   return stale;
 }
 

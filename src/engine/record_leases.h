@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "absl/functional/function_ref.h"
 #include "absl/time/time.h"
 #include "clusterkit/cluster_view.h"
@@ -38,8 +39,13 @@ class Promises {
   Grade Back(const Report& primary, const Version& durable, const Version& accepted, Instant until,
              Instant now);
   // Drops promises that have run out, or of which `void_now` says that no lease rests on them.
-  // Returns whether one of them may have kept a successor waiting.
+  // Returns whether one of them may have kept a successor waiting. Of more than kFewPromises it
+  // looks only now and then, and more often at those that a primary waits for.
+  static constexpr size_t kFewPromises = 8;
   bool Drop(const Version& accepted, Instant now, absl::FunctionRef<bool(const Promise&)> void_now);
+  // The primaries, with their shards, that have waited for a promise which was dropped since.
+  using Waiters = absl::btree_set<std::pair<NodeId, ShardId>>;
+  Waiters TakeReleased() { return std::exchange(released_, {}); }
   // The promises that must be saved with `accepted`.
   std::vector<Promise> Stale(const Version& accepted) const;
 
@@ -49,9 +55,16 @@ class Promises {
     Instant until;
     bool confirms_reads = false;  // As the holder said last.
   };
-  Grade Allows(const Report& primary, const Version& version, Instant now) const;
+  Grade Allows(const Report& primary, const Version& version, Instant now);
+  void Hold(const Held& held);
 
   absl::btree_map<Seat, Held> held_;
+  // A rival has the same shard, or has been told of too old a version.
+  absl::btree_set<std::pair<ShardId, Seat>> by_shard_;
+  absl::btree_set<std::pair<uint64_t, Seat>> by_told_;
+  absl::btree_map<Seat, Waiters> awaited_;
+  Waiters released_;
+  Instant next_look_ = Instant::InfinitePast(), next_look_at_all_ = Instant::InfinitePast();
 };
 
 // What a lease is given for.

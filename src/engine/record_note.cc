@@ -5,8 +5,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -53,9 +55,24 @@ auto FieldsOf(Is<Generation> auto& x) { return std::tie(x.count, x.parent, x.bas
 auto FieldsOf(Is<Content> auto& x) {
   return std::tie(x.phase, x.round, x.generation, x.epoch, x.max_voters, x.members, x.rows,
                   x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies, x.hosted,
-                  x.copies);
+                  x.copies, x.mark, x.sparse);
 }
 auto FieldsOf(Is<Version> auto& x) { return std::tie(x.cluster, x.stamp, x.voters, x.content); }
+auto FieldsOf(Is<Difference> auto& x) {
+  return std::tie(x.base, x.changed, x.members_gone, x.hosted_gone, x.rows_gone, x.same_departed);
+}
+auto FieldsOf(Is<NodeDetails> auto& x) { return std::tie(x.hostname, x.name, x.metadata); }
+auto FieldsOf(Is<Profile> auto& x) {
+  return std::tie(x.id, x.bus, x.client, x.voting, x.safe_writes, x.no_failover, x.replica_priority,
+                  x.details);
+}
+auto FieldsOf(Is<Subscription> auto& x) {
+  return std::tie(x.board, x.profiles, x.conditions, x.digest);
+}
+auto FieldsOf(Is<Bulletin> auto& x) {
+  return std::tie(x.board, x.after, x.upto, x.profiles, x.digest, x.conditions, x.members_of,
+                  x.bits);
+}
 auto FieldsOf(Is<Consensus::State> auto& x) {
   return std::tie(x.self, x.term, x.vote, x.accepted, x.committed);
 }
@@ -97,7 +114,9 @@ auto FieldsOf(Is<Seal> auto& x) {
 auto FieldsOf(Is<Note> auto& x) {
   return std::tie(x.serial, x.knows_receiver, x.consensus, x.ballot, x.ready, x.seal, x.report,
                   x.backs, x.seen_life, x.seen_term, x.seen_accepted, x.newest_term, x.newest,
-                  x.backed, x.backed_by, x.backs_safe, x.backed_safe, x.read_mode);
+                  x.backed, x.backed_by, x.backs_safe, x.backed_safe, x.read_mode,
+                  x.holds_committed, x.holds_accepted, x.commit, x.proposal, x.newest_changes,
+                  x.withholds, x.wants_whole, x.searches, x.subscription, x.bulletin);
 }
 auto FieldsOf(Is<Probe> auto& x) { return std::tie(x.kind, x.subjects); }
 auto FieldsOf(Is<Promise> auto& x) { return std::tie(x.to, x.shard, x.told, x.stamp); }
@@ -109,6 +128,7 @@ auto FieldsOf(Is<Saved> auto& x) {
 constexpr auto LastOf(Content::Phase /*any*/) { return Content::Phase::kInForce; }
 constexpr auto LastOf(Consensus::Role /*any*/) { return Consensus::Role::kController; }
 constexpr auto LastOf(ElectWish::Cause /*any*/) { return ElectWish::Cause::kNewHistory; }
+constexpr auto LastOf(Voting /*any*/) { return Voting::kWitness; }
 constexpr auto LastOf(Order::Kind /*any*/) { return Order::Kind::kSalvageSlots; }
 constexpr auto LastOf(Probe::Kind /*any*/) { return Probe::Kind::kVerdict; }
 
@@ -137,10 +157,19 @@ class Writer {
   }
   template <typename Tag>
   void Put(const RandomId<Tag>& id) {
-    out_.append(id.bytes.begin(), id.bytes.end());
+    out_.append(reinterpret_cast<const char*>(id.bytes.data()), id.bytes.size());
   }
-  void Put(const SlotSet& slots) {
-    const std::vector<SlotRange> ranges = slots.Ranges();
+  void Put(const std::map<std::string, std::string>& metadata) {
+    Put(metadata.size());
+    for (const auto& [key, value] : metadata) {
+      Put(key);
+      Put(value.size());
+      out_.append(value);
+    }
+  }
+  void Put(const SlotSet& slots) { Put(SlotRuns(slots)); }
+  void Put(const SlotRuns& slots) {
+    const std::span<const SlotRange> ranges = slots.Ranges();
     Put(ranges.size());
     int next = 0;
     for (const SlotRange& range : ranges) {
@@ -151,6 +180,11 @@ class Writer {
   }
   template <typename T>
   void Put(const std::vector<T>& items) {
+    Put(items.size());
+    for (const T& item : items) Put(item);
+  }
+  template <typename T>
+  void Put(const SharedList<T>& items) {
     Put(items.size());
     for (const T& item : items) Put(item);
   }
@@ -166,10 +200,14 @@ class Writer {
   }
   void Put(const Compound auto& value) {
     const size_t begin = out_.size();
+    out_.push_back(0);  // Most lengths take one byte.
     std::apply([&](const auto&... fields) { (this->Put(fields), ...); }, FieldsOf(value));
+    const size_t size = out_.size() - begin - 1;
+    out_[begin] = static_cast<char>(size);
+    if (size < 128) return;
     Writer length;
-    length.Put(out_.size() - begin);
-    out_.insert(begin, length.out_);
+    length.Put(size);
+    out_.replace(begin, 1, length.out_);
   }
 
  private:
@@ -199,12 +237,25 @@ class Reader {
   void Get(RandomId<Tag>& id) {
     std::ranges::copy(Cut(id.bytes.size()), id.bytes.begin());
   }
+  void Get(std::map<std::string, std::string>& metadata) {
+    for (uint64_t left = Number(NodeDetails::kMaxPairs); left > 0 && ok_; --left) {
+      std::string key;
+      Get(key);
+      Spend(128);
+      metadata[key] = Cut(Number(NodeDetails::kMaxValueBytes));
+    }
+  }
   void Get(SlotSet& slots) {
+    SlotRuns runs;
+    Get(runs);
+    runs.AddTo(slots);
+  }
+  void Get(SlotRuns& slots) {
     uint64_t next = 0;
     for (uint64_t left = Number(kSlotCount); left > 0 && ok_; --left) {
       const uint64_t first = next + Number(kSlotCount), last = first + Number(kSlotCount);
       if (last >= kSlotCount) return Fail();
-      slots.Add({SlotId{static_cast<uint16_t>(first)}, SlotId{static_cast<uint16_t>(last)}});
+      slots.Append({SlotId{static_cast<uint16_t>(first)}, SlotId{static_cast<uint16_t>(last)}});
       next = last + 1;
     }
   }
@@ -213,6 +264,19 @@ class Reader {
     items.resize(Number(std::min(rest_.size(), memory_ / sizeof(T))));
     memory_ -= items.size() * sizeof(T);
     for (T& item : items) Get(item);
+  }
+  template <typename T>
+  void Get(SharedList<T>& items) {
+    std::optional<std::decay_t<decltype(ListKey(T()))>> last;
+    for (uint64_t left = Number(rest_.size()); left > 0 && ok_; --left) {
+      T item;
+      Get(item);
+      Spend(sizeof(T));
+      if (last >= ListKey(item)) return Fail();
+      last = ListKey(item);
+      items.Insert(std::move(item));
+    }
+    items.ShrinkToFit();
   }
   template <typename T>
   void Get(std::optional<T>& item) {
@@ -238,7 +302,8 @@ class Reader {
   uint64_t Number(uint64_t most) {
     uint64_t value = 0;
     for (int shift = 0; shift < 64 && !rest_.empty(); shift += 7) {
-      const auto byte = static_cast<uint8_t>(Cut(1).front());
+      const auto byte = static_cast<uint8_t>(rest_.front());
+      rest_.remove_prefix(1);
       value |= static_cast<uint64_t>(byte & 127) << shift;
       if (byte >= 128) continue;
       if (value <= most) return value;
@@ -252,6 +317,10 @@ class Reader {
     const std::string_view bytes = rest_.substr(0, size);
     rest_.remove_prefix(bytes.size());
     return bytes;
+  }
+  void Spend(size_t bytes) {
+    if (bytes > memory_) return Fail();
+    memory_ -= bytes;
   }
   void Fail() {
     ok_ = false;
@@ -340,7 +409,9 @@ std::optional<Note> DecodeNote(std::string_view bytes) {
                      Fits(note->newest, said.cluster) && (!note->seal || IsSound(*note->seal)) &&
                      (!note->report || (note->consensus && IsSound(*note->report))) &&
                      (said.commit == nullptr || said.commit->stamp == said.committed);
-  if (!sound) note.reset();
+  const auto is_sound = [](const Profile& profile) { return record::IsSound(profile); };
+  if (!sound || (note->bulletin && !std::ranges::all_of(note->bulletin->profiles, is_sound)))
+    note.reset();
   return note;
 }
 

@@ -11,7 +11,9 @@
 #include <vector>
 
 #include "absl/time/time.h"
+#include "engine/bulletin.h"
 #include "engine/consensus.h"
+#include "engine/record_difference.h"
 #include "model/record_content.h"
 
 namespace clusterkit::record {
@@ -190,6 +192,17 @@ struct Note {
   std::optional<Stamp> backs_safe;
   std::vector<ShardId> backed_safe;
   uint64_t read_mode = 0;  // That of the receiver, by which this node has backed it.
+
+  // Content::mark of the sender's committed version, and of its accepted one if that is another.
+  uint64_t holds_committed = 0, holds_accepted = 0;
+  // In the place of Consensus::Note::commit and proposal, and of `newest`.
+  DifferencePtr commit, proposal, newest_changes;
+  bool withholds = false;    // The receiver may lack a version, and gets it whole if it asks.
+  bool wants_whole = false;  // The sender asks for that.
+  // In a sparse cluster.
+  bool searches = false;                     // The sender reaches no majority of the voters.
+  std::optional<Subscription> subscription;  // The receiver is to inform the sender.
+  std::shared_ptr<const Bulletin> bulletin;
 };
 
 // Travels in Heartbeat::record instead of a Note. See engine/quick_detector.h.

@@ -26,7 +26,7 @@ const Survivor* Heir(const Content& content, const Survivors& survivors) {
   const Survivor* heir = nullptr;
   int fewest = 0;
   for (const auto& [id, survivor] : survivors) {
-    const SlotSet& slots = content.RowOf(id)->slots;
+    const SlotRuns& slots = content.RowOf(id)->slots;
     const int count = slots.Empty() ? kSlotCount + 1 : slots.Count();
     if (content.Find(id)->witness || (heir != nullptr && count >= fewest)) continue;
     heir = &survivor;
@@ -73,11 +73,14 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
     recovery.orders.push_back({Order::Kind::kSalvageSlots, slots, heir->seat.node});
   };
   give_up(ShardId(), content.orphaned);
+  absl::btree_map<ShardId, std::vector<const Survivor*>> by_shard;
+  for (const auto& [id, survivor] : survivors)
+    by_shard[content.Find(id)->shard].push_back(&survivor);
   for (const Row& row : content.rows) {
     const Survivor* freshest = nullptr;
     bool heals = !content.HasData(row);
-    for (const auto& [id, survivor] : survivors) {
-      if (content.Find(id)->shard != row.shard) continue;
+    for (const Survivor* one : by_shard[row.shard]) {
+      const Survivor& survivor = *one;
       heals = heals || MayLead(row, survivor);
       if (freshest == nullptr || IsFresher(survivor.progress, freshest->progress))
         freshest = &survivor;

@@ -99,16 +99,16 @@ VersionPtr FirstVersion(const ClusterView& view, const Ballot& ballot,
     if (head == nullptr && !present && node->slot_count == 0) continue;
     if (head == nullptr || (head != node.get() && node->slot_count > 0)) return nullptr;
     const Seat seat{node->id, present ? kFoundingLife : 0};
-    content->members.push_back(
+    content->members.Insert(
         {seat, node->shard, node->bus, node->client, node->voting == Voting::kWitness});
     content->epoch = std::max({content->epoch, node->term, node->config_epoch});
     if (present && view.IsVoter(node->id)) voters.push_back(seat);
     if (head != node.get()) continue;
-    content->rows.push_back(
+    content->rows.Insert(
         {node->shard, node->id, node->term, node->config_epoch, view.slots().SlotsOf(node->id)});
   }
   if (static_cast<int>(voters.size()) < view.Quorum()) return nullptr;
-  std::ranges::sort(content->rows, {}, &Row::shard);
+
   const Version first{ballot.cluster, {1, 1}, std::move(voters), std::move(content)};
   return IsSound(first) ? std::make_shared<const Version>(first) : nullptr;
 }

@@ -9,6 +9,8 @@ namespace {
 
 // Failovers that are under way come first: they make orphans, and end them.
 constexpr absl::Duration kOrphanFor = absl::Seconds(5);
+constexpr size_t kFewNodes = 64;
+constexpr absl::Duration kRestPerNode = absl::Milliseconds(2);
 
 }  // namespace
 
@@ -18,8 +20,15 @@ std::optional<NodeId> ReplicaMigration::Evaluate(const ClusterView& view, Instan
     orphans_.clear();
     return std::nullopt;
   }
-  if (version_ != view.version()) Look(view, now);
-  if (!donor_ || view.state() != ClusterState::kOk) return std::nullopt;
+  // A look visits all nodes, so in a large cluster it is rare, unless this node is about to move.
+  const size_t nodes = view.node_count();
+  const bool due = nodes <= kFewNodes || now - looked_at_ >= kRestPerNode * nodes;
+  if (version_ != view.version() && (version_ == 0 || due || Orphan(now))) Look(view, now);
+  return view.state() == ClusterState::kOk ? Orphan(now) : std::nullopt;
+}
+
+std::optional<NodeId> ReplicaMigration::Orphan(Instant now) const {
+  if (!donor_) return std::nullopt;
   for (const auto& [orphan, since] : orphans_) {
     if (now - since > kOrphanFor) return orphan;
   }
@@ -28,6 +37,7 @@ std::optional<NodeId> ReplicaMigration::Evaluate(const ClusterView& view, Instan
 
 void ReplicaMigration::Look(const ClusterView& view, Instant now) {
   version_ = view.version();
+  looked_at_ = now;
   absl::btree_map<NodeId, std::vector<NodeId>> good;  // By primary, each ascending.
   absl::btree_map<NodeId, int> left;                  // Those that are not FAIL.
   for (const auto& node : view.nodes()) {

@@ -26,11 +26,13 @@ class ReplicaMigration {
 
  private:
   void Look(const ClusterView& view, Instant now);
+  std::optional<NodeId> Orphan(Instant now) const;  // As of the last look.
 
   const Options* options_;
   uint64_t version_ = 0;                      // Of the view that the rest was found in; zero: none.
   bool donor_ = false;                        // It is for us to move.
   absl::btree_map<NodeId, Instant> orphans_;  // Since when.
+  Instant looked_at_;
 };
 
 }  // namespace clusterkit

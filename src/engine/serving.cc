@@ -45,13 +45,10 @@ void Serving::CountVoters(const ClusterView& view) {
   if (voters_version_ == view.version()) return;
   voters_version_ = view.version();
   reachable_ = 0;
-  owner_failed_ = false;
+  owner_failed_ = view.failed_owner_count() > 0;
   for (const NodeId& voter : view.voters()) {
     const Health health = view.Find(voter)->health;
     if (health == Health::kOnline) ++reachable_;
-  }
-  for (const NodeView* owner : view.slot_owners()) {
-    if (owner->health == Health::kFail) owner_failed_ = true;
   }
 }
 

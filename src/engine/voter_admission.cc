@@ -27,7 +27,7 @@ bool VoterAdmission::TakesPlace(const ClusterView& view) const {
 // A node that meets the voters first and gets its slots afterwards has no term yet. A successor has
 // a term, but brings no further slots.
 bool VoterAdmission::JoinsCluster(const ClusterView& view) {
-  if (view.nodes().size() == 1) {
+  if (view.node_count() == 1) {
     // A node that is alone may give up slots in order to join a cluster.
     most_slots_owned_ = 0;
     memory_.provisional = memory_.admitted && !memory_.gave_up && !MustHear() && !promotion_;

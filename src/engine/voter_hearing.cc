@@ -1,7 +1,9 @@
 #include "clusterkit/voter_hearing.h"
+#include "base/visits.h"
 
 #include <algorithm>
 #include <cstddef>
+#include <utility>
 
 namespace clusterkit {
 namespace {
@@ -12,7 +14,10 @@ uint32_t HalfOf(size_t voters) { return static_cast<uint32_t>((voters + 1) / 2);
 
 void VoterHearing::OnView(const ClusterView& view, bool admitted, Instant now) {
   since_ = std::min(since_, now);  // After a restart.
-  if (!std::ranges::equal(seats_, view.voters(), {}, &Seat::voter)) Follow(view, now);
+  if (std::exchange(seats_version_, view.version()) != view.version()) {
+    CountVisits(seats_.size());
+    if (!std::ranges::equal(seats_, view.voters(), {}, &Seat::voter)) Follow(view, now);
+  }
   self_ = Standing::kNoVoter;
   if (IsVoter(view.self().id)) {
     // What this node lacks as an heir is for VoterAdmission to wait for.

@@ -1,11 +1,14 @@
 #include "clusterkit/cluster_view.h"
 
 #include <algorithm>
+#include <memory>
 #include <tuple>
 #include <utility>
 
 #include "absl/time/time.h"
 #include "base/check.h"
+#include "base/visits.h"
+#include "model/viewed_nodes.h"
 
 namespace clusterkit {
 namespace {
@@ -21,6 +24,25 @@ const std::shared_ptr<const ShardCopies>& NoCopies() {
   static const auto* const none =
       new std::shared_ptr<const ShardCopies>(std::make_shared<ShardCopies>());
   return *none;
+}
+
+std::shared_ptr<const ViewedNodes> ViewedFrom(const NodeId& self, const ClusterView::Nodes& nodes,
+                                              std::shared_ptr<const SlotMap> slots) {
+  CLUSTERKIT_CHECK(slots != nullptr);
+  for (size_t i = 1; i < nodes.size(); ++i) CLUSTERKIT_CHECK(nodes[i - 1]->id < nodes[i]->id);
+  auto viewed = std::make_shared<ViewedNodes>();
+  viewed->slots = std::move(slots);
+  for (const auto& node : nodes) {
+    viewed->all.Insert(node);
+    if (node->id == self) viewed->self = node.get();
+  }
+  CLUSTERKIT_CHECK(viewed->self != nullptr);
+  for (const auto& node : nodes) {
+    if (IsOfShard(*node, *viewed->self)) viewed->of_shard.push_back(node.get());
+  }
+  for (const NodeView* owner : viewed->lists().owners)
+    viewed->failed_owners += owner->health == Health::kFail ? 1 : 0;
+  return viewed;
 }
 
 }  // namespace
@@ -45,40 +67,73 @@ void ServeLease::Revoke() {
   safe_until_ns_.store(INT64_MIN, std::memory_order_release);
 }
 
+const ViewedNodes::Lists& ViewedNodes::lists() const {
+  const Lists* known = made.load(std::memory_order_acquire);
+  if (known != nullptr) return *known;
+  auto lists = std::make_unique<Lists>();
+  lists->nodes.reserve(all.size());
+  // Both in the order of ids.
+  const std::vector<NodeId> owners = slots->Owners();
+  auto owner = owners.begin();
+  for (const auto& node : all) {
+    const bool named = owner != owners.end() && *owner == node->id;
+    if (named) ++owner;
+    lists->nodes.push_back(node);
+    const bool primary = node->role == Role::kPrimary;
+    if (primary) (named ? lists->owners : lists->without_slots).push_back(node.get());
+    if ((named && primary) || node->voting != Voting::kWithSlots) lists->voters.push_back(node->id);
+  }
+  CLUSTERKIT_CHECK(owner == owners.end());
+  // Another thread may have been quicker.
+  if (!made.compare_exchange_strong(known, lists.get(), std::memory_order_acq_rel)) return *known;
+  return *lists.release();
+}
+
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the signature is released.
 ClusterView::ClusterView(uint64_t version, NodeId self, Nodes nodes,
                          std::shared_ptr<const SlotMap> slots, OwnSituation own)
+    : ClusterView(version, ViewedFrom(self, nodes, std::move(slots)), std::move(own)) {}
+
+ClusterView::ClusterView(uint64_t version, std::shared_ptr<const ViewedNodes> nodes,
+                         OwnSituation own)
     : version_(version),
-      self_(nullptr),
       nodes_(std::move(nodes)),
-      slots_(std::move(slots)),
+      self_(nodes_->self),
+      slots_(nodes_->slots.get()),
       own_(std::move(own)) {
-  CLUSTERKIT_CHECK(slots_ != nullptr && own_.lease != nullptr);
+  CLUSTERKIT_CHECK(own_.lease != nullptr);
   if (own_.open_slots == nullptr) own_.open_slots = NoOpenSlots();
   if (own_.copies == nullptr) own_.copies = NoCopies();
-  for (size_t i = 1; i < nodes_.size(); ++i) CLUSTERKIT_CHECK(nodes_[i - 1]->id < nodes_[i]->id);
-  self_ = Find(self);
-  CLUSTERKIT_CHECK(self_ != nullptr);
-  for (const NodeId& owner : slots_->Owners()) {
-    const NodeView* node = Find(owner);
-    CLUSTERKIT_CHECK(node != nullptr);
-    if (node->role == Role::kPrimary) owners_.push_back(node);
-  }
-  // Both in the order of ids.
-  auto owner = owners_.begin();
-  for (const auto& node : nodes_) {
-    const bool owns = owner != owners_.end() && *owner == node.get();
-    if (owns) ++owner;
-    if (!owns && node->role == Role::kPrimary) without_slots_.push_back(node.get());
-    if (owns || node->voting != Voting::kWithSlots) voters_.push_back(node->id);
-  }
-  if (own_.record != nullptr) voters_ = own_.record->voters;
 }
 
 const NodeView* ClusterView::Find(const NodeId& id) const {
-  const auto at = std::lower_bound(nodes_.begin(), nodes_.end(), id,
-                                   [](const std::shared_ptr<const NodeView>& node,
-                                      const NodeId& key) { return node->id < key; });
-  return at != nodes_.end() && (*at)->id == id ? at->get() : nullptr;
+  const std::shared_ptr<const NodeView>* node = nodes_->all.Find(id);
+  return node == nullptr ? nullptr : node->get();
+}
+
+const ClusterView::Nodes& ClusterView::nodes() const {
+  CountVisits(node_count());
+  return nodes_->lists().nodes;
+}
+
+size_t ClusterView::node_count() const { return nodes_->all.size(); }
+
+const std::vector<const NodeView*>& ClusterView::shard_nodes() const { return nodes_->of_shard; }
+
+size_t ClusterView::failed_owner_count() const { return nodes_->failed_owners; }
+
+const std::vector<NodeId>& ClusterView::voters() const {
+  return own_.record != nullptr ? own_.record->voters : nodes_->lists().voters;
+}
+
+const std::vector<const NodeView*>& ClusterView::slot_owners() const {
+  CountVisits(nodes_->lists().owners.size());
+  return nodes_->lists().owners;
+}
+
+const std::vector<const NodeView*>& ClusterView::primaries_without_slots() const {
+  CountVisits(nodes_->lists().without_slots.size());
+  return nodes_->lists().without_slots;
 }
 
 const NodeView* ClusterView::OwnerOf(SlotId slot) const {
@@ -88,13 +143,16 @@ const NodeView* ClusterView::OwnerOf(SlotId slot) const {
 }
 
 bool ClusterView::IsVoter(const NodeId& id) const {
-  return std::binary_search(voters_.begin(), voters_.end(), id);
+  CountVisits(1);
+  return std::ranges::binary_search(voters(), id);
 }
 
 const NodeView* ClusterView::PrimaryOf(const ShardId& shard) const {
   const NodeView* best = nullptr;
-  for (const NodeView* node : owners_) {
+  const bool own = shard == self_->shard;
+  for (const NodeView* node : own ? shard_nodes() : slot_owners()) {
     if (node->shard != shard) continue;
+    if (own && (node->role != Role::kPrimary || slots_->CountOf(node->id) == 0)) continue;
     if (best == nullptr ||
         std::tie(node->term, node->config_epoch) > std::tie(best->term, best->config_epoch)) {
       best = node;

@@ -1,4 +1,6 @@
 #include "model/node_table.h"
+#include "base/check.h"
+#include "base/visits.h"
 
 #include <utility>
 
@@ -9,14 +11,52 @@ NodeTable::NodeTable(KnownNode self) : self_(self.id) {
   entry = std::make_unique<Entry>();
   entry->node = std::move(self);
   self_entry_ = entry.get();
+  Outdate(*entry);
+}
+
+NodeTable::Entry* NodeTable::Lookup(const NodeId& id) const {
+  CountVisits(1);
+  Entry*& recent = recent_[id.bytes.back()];
+  if (recent != nullptr && recent->node.id == id) return recent;
+  const auto found = nodes_.find(id);
+  return found == nodes_.end() ? nullptr : recent = found->second.get();
+}
+
+NodeTable::Entry& NodeTable::At(const NodeId& id) const {
+  Entry* entry = Lookup(id);
+  CLUSTERKIT_CHECK(entry != nullptr);
+  return *entry;
 }
 
 const KnownNode* NodeTable::Find(const NodeId& id) const {
-  auto it = nodes_.find(id);
-  return it == nodes_.end() ? nullptr : &it->second->node;
+  const Entry* entry = Lookup(id);
+  return entry == nullptr ? nullptr : &entry->node;
+}
+
+void NodeTable::ForEach(absl::FunctionRef<void(const KnownNode&)> visit) const {
+  CountVisits(size());
+  for (const auto& [id, entry] : nodes_) visit(entry->node);
+}
+
+PeerFacts& NodeTable::facts(const NodeId& id) {
+  std::unique_ptr<PeerFacts>& facts = At(id).facts;
+  if (facts == nullptr) facts = std::make_unique<PeerFacts>();
+  return *facts;
+}
+
+const PeerFacts& NodeTable::facts(const NodeId& id) const {
+  static const auto* const none = new PeerFacts();
+  const std::unique_ptr<PeerFacts>& facts = At(id).facts;
+  return facts != nullptr ? *facts : *none;
+}
+
+std::vector<NodeId> NodeTable::Near() const {
+  CountVisits(near_.size());
+  return {near_.begin(), near_.end()};
 }
 
 std::vector<NodeId> NodeTable::Ids() const {
+  CountVisits(size());
   std::vector<NodeId> ids;
   ids.reserve(nodes_.size());
   for (const auto& [id, entry] : nodes_) ids.push_back(id);
@@ -24,6 +64,7 @@ std::vector<NodeId> NodeTable::Ids() const {
 }
 
 std::vector<NodeId> NodeTable::Peers() const {
+  CountVisits(size());
   std::vector<NodeId> ids;
   ids.reserve(nodes_.size());
   for (const auto& [id, entry] : nodes_) {
@@ -37,38 +78,68 @@ void NodeTable::Add(KnownNode node) {
   std::unique_ptr<Entry>& entry = nodes_[id];
   if (entry == nullptr) entry = std::make_unique<Entry>();
   entry->node = std::move(node);
-  view_outdated_ = true;
+  if (!entry->node.far && id != self_) near_.insert(id);
+  Outdate(*entry);
   ++generation_;
 }
 
 void NodeTable::Remove(const NodeId& id) {
-  EditSlots().Release(id);
+  if (slots_->CountOf(id) > 0) EditSlotsOf({}).Release(id);
+  Outdate(*nodes_.at(id));
+  ++generation_;
+  near_.erase(id);
+  edited_.erase(id);
+  recent_[id.bytes.back()] = nullptr;
   nodes_.erase(id);
 }
 
-KnownNode& NodeTable::Edit(const NodeId& id, bool config) {
-  Entry& entry = *nodes_.at(id);
-  entry.view.reset();
+void NodeTable::Outdate(Entry& entry) {
+  if (!std::exchange(entry.outdated, true)) outdated_.push_back(entry.node.id);
+  if (watches_edits_) edited_.insert(entry.node.id);
   view_outdated_ = true;
+}
+
+KnownNode& NodeTable::Edit(const NodeId& id, bool config) {
+  Entry& entry = At(id);
+  Outdate(entry);
   if (config) ++generation_;
   return entry.node;
 }
 
+void NodeTable::SetFar(const NodeId& id, bool far) {
+  Edit(id).far = far;
+  if (far) {
+    near_.erase(id);
+  } else {
+    near_.insert(id);
+  }
+  ++near_version_;
+}
+
+void NodeTable::WatchEdits(bool on) {
+  watches_edits_ = on;
+  edited_.clear();
+}
+
 SlotMap& NodeTable::EditSlots() {
+  slots_changed_ = true;
+  return EditSlotsOf({});
+}
+
+SlotMap& NodeTable::EditSlotsOf(const std::vector<NodeId>& owners) {
+  for (const NodeId& owner : owners) Edit(owner);
   if (slots_shared_) {
     slots_ = std::make_shared<SlotMap>(*slots_);
     slots_shared_ = false;
   }
-  slots_changed_ = true;
   view_outdated_ = true;
   ++generation_;
   return *slots_;
 }
 
 const SlotSet* NodeTable::PresentClaim(const NodeId& id) const {
-  const Entry& entry = *nodes_.at(id);
-  const bool present = entry.facts.claim && entry.facts.settled_epoch == entry.node.config_epoch;
-  return present ? &*entry.facts.claim : nullptr;
+  const PeerFacts& said = facts(id);
+  return said.claim && said.settled_epoch == Find(id)->config_epoch ? &*said.claim : nullptr;
 }
 
 bool NodeTable::HasRenounced(const NodeId& id, SlotId slot) const {
@@ -125,43 +196,73 @@ Epoch NodeTable::EpochAgainst(const NodeId& owner, const NodeId& claimant) const
   return holds->term > claims->term ? Epoch{UINT64_MAX} : Epoch{};
 }
 
-std::shared_ptr<const ClusterView> NodeTable::BuildView(uint64_t version, OwnSituation own) {
-  ClusterView::Nodes views;
-  views.reserve(nodes_.size());
-  all_well_ = true;
-  for (const auto& [id, known] : nodes_) {
-    Entry& entry = *known;
-    const KnownNode& node = entry.node;
-    const int slot_count =
-        entry.view && !slots_changed_ ? entry.view->slot_count : slots_->CountOf(id);
-    if (!entry.view || entry.view->slot_count != slot_count) {
-      auto view = std::make_shared<NodeView>();
-      view->id = node.id;
-      view->shard = node.shard;
-      view->bus = node.bus;
-      view->client = node.client;
-      view->role = node.role;
-      view->voting = node.voting;
-      view->primary = node.primary;
-      view->health = node.health;
-      view->config_epoch = node.config_epoch;
-      view->term = node.term;
-      view->voter_turn = node.voter_turn;
-      view->safe_writes = node.safe_writes;
-      view->no_failover = node.no_failover;
-      view->replica_priority = node.replica_priority;
-      view->linked = node.linked || id == self_;
-      view->slot_count = slot_count;
-      view->details = node.details;
-      entry.view = std::move(view);
-    }
-    all_well_ = all_well_ && entry.view->linked && entry.view->health == Health::kOnline;
-    views.push_back(entry.view);
+// Brings the entry of `shown_`, and what is kept about all entries, up to date.
+void NodeTable::Show(const NodeId& id) {
+  const auto* found = std::as_const(shown_).Find(id);
+  const std::shared_ptr<const NodeView> before = found != nullptr ? *found : nullptr;
+  if (before != nullptr && IsFailedOwner(*before)) --failed_owners_;
+  troubled_.erase(id);
+  of_shard_.erase(id);
+  Entry* entry = Lookup(id);
+  if (entry == nullptr) {
+    ++near_version_;
+    return shown_.Erase(id);
   }
-  slots_changed_ = false;
+  entry->outdated = false;
+  const KnownNode& node = entry->node;
+  auto view = std::make_shared<NodeView>();
+  view->id = node.id;
+  view->shard = node.shard;
+  view->bus = node.bus;
+  view->client = node.client;
+  view->role = node.role;
+  view->voting = node.voting;
+  view->primary = node.primary;
+  view->health = node.health;
+  view->config_epoch = node.config_epoch;
+  view->term = node.term;
+  view->voter_turn = node.voter_turn;
+  view->safe_writes = node.safe_writes;
+  view->no_failover = node.no_failover;
+  view->replica_priority = node.replica_priority;
+  view->linked = node.linked || id == self_;
+  view->slot_count = slots_->CountOf(id);
+  view->details = node.details;
+  if (IsFailedOwner(*view)) ++failed_owners_;
+  if (node.shard == self().shard || node.primary == self_) of_shard_.insert(id);
+  if (!node.far) {
+    if (!view->linked || view->health != Health::kOnline) troubled_.insert(id);
+    if (before == nullptr || before->health != view->health || before->linked != view->linked)
+      ++near_version_;
+  }
+  shown_.Insert(std::move(view));
+}
+
+std::shared_ptr<const ViewedNodes> NodeTable::ViewNodes() {
+  const bool other_shard = viewed_ != nullptr && viewed_->self->shard != self().shard;
+  if (std::exchange(slots_changed_, false) || other_shard) {
+    for (const auto& node : std::as_const(shown_)) {
+      const bool concerned = node->shard == self().shard || of_shard_.contains(node->id);
+      if ((other_shard && concerned) || node->slot_count != slots_->CountOf(node->id))
+        outdated_.push_back(node->id);
+    }
+  }
+  for (const NodeId& id : std::exchange(outdated_, {})) Show(id);
+  auto viewed = std::make_shared<ViewedNodes>();
+  viewed->all = shown_;
+  viewed->slots = slots_;
+  viewed->failed_owners = failed_owners_;
+  for (const NodeId& id : of_shard_) {
+    viewed->of_shard.push_back(std::as_const(shown_).Find(id)->get());
+    if (id == self_) viewed->self = viewed->of_shard.back();
+  }
   slots_shared_ = true;
-  view_outdated_ = false;
-  return std::make_shared<ClusterView>(version, self_, std::move(views), slots_, std::move(own));
+  return viewed;
+}
+
+std::shared_ptr<const ClusterView> NodeTable::BuildView(uint64_t version, OwnSituation own) {
+  if (std::exchange(view_outdated_, false)) viewed_ = ViewNodes();
+  return std::make_shared<ClusterView>(version, viewed_, std::move(own));
 }
 
 }  // namespace clusterkit

@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_MODEL_NODE_TABLE_H_
 #define CLUSTERKIT_MODEL_NODE_TABLE_H_
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -10,11 +11,14 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "absl/functional/function_ref.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/message.h"
 #include "clusterkit/slot_map.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "model/viewed_nodes.h"
 
 namespace clusterkit {
 
@@ -34,6 +38,9 @@ struct KnownNode {
   bool no_failover = false;
   int replica_priority = kUsualReplicaPriority;
   bool linked = false;
+  // This node keeps no link to it, and shows what a voter tells of it. Set by NodeTable::SetFar().
+  bool far = false;
+  bool described = false;  // This process has learned its details, from itself or from a voter.
   NodeDetails details;
   uint64_t details_digest = 0;
 
@@ -95,10 +102,19 @@ class NodeTable {
   const KnownNode& self() const { return self_entry_->node; }
   const KnownNode* Find(const NodeId& id) const;
   // REQUIRES: known.
-  PeerFacts& facts(const NodeId& id) { return nodes_.at(id)->facts; }
-  const PeerFacts& facts(const NodeId& id) const { return nodes_.at(id)->facts; }
+  PeerFacts& facts(const NodeId& id);
+  const PeerFacts& facts(const NodeId& id) const;
+  bool HasFacts(const NodeId& id) const { return At(id).facts != nullptr; }
+  void ForEach(absl::FunctionRef<void(const KnownNode&)> visit) const;  // Ascending.
   std::vector<NodeId> Ids() const;
   std::vector<NodeId> Peers() const;  // Without this node.
+  std::vector<NodeId> Near() const;   // The peers that are not far.
+  size_t near_count() const { return near_.size(); }
+  // Grows when a peer becomes near or far, and when the health or the link of a near one changes.
+  // As of the last BuildView, as the next.
+  uint64_t near_version() const { return near_version_; }
+  // The near peers that are not online, or to which our link is down.
+  const absl::btree_set<NodeId>& troubled() const { return troubled_; }
   size_t size() const { return nodes_.size(); }
 
   void Add(KnownNode node);
@@ -107,6 +123,10 @@ class NodeTable {
   // The record for changing. REQUIRES: known. `config`: epoch, role or primary change, which can
   // change the effect of claims.
   KnownNode& Edit(const NodeId& id, bool config = false);
+  void SetFar(const NodeId& id, bool far);  // REQUIRES: a known peer.
+  // From now on TakeEdited() names the nodes that are added or edited, or no longer does.
+  void WatchEdits(bool on);
+  absl::btree_set<NodeId> TakeEdited() { return std::exchange(edited_, {}); }
 
   // Whether the node no longer claims this slot of its own, by what it said under its present
   // epoch. False if it has said nothing since then.
@@ -120,6 +140,8 @@ class NodeTable {
 
   const SlotMap& slots() const { return *slots_; }
   SlotMap& EditSlots();
+  // Unlike after EditSlots(), the next view counts the slots of these nodes only.
+  SlotMap& EditSlotsOf(const std::vector<NodeId>& owners);
   const SlotSet& OwnSlots() const;  // Of this node.
   bool OwnsSlots() const;           // Cheaper than a look at the set.
   uint64_t OwnDigest() const;       // Of those slots.
@@ -133,8 +155,7 @@ class NodeTable {
   uint64_t generation() const { return generation_; }
   // Something a view shows has changed since the last BuildView.
   bool view_outdated() const { return view_outdated_; }
-  // As of the last BuildView: each node is online, and our link to it is up.
-  bool all_well() const { return all_well_; }
+  bool all_well() const { return troubled_.empty(); }
 
   // Unchanged nodes and an unchanged slot map are shared with the view built before.
   std::shared_ptr<const ClusterView> BuildView(uint64_t version, OwnSituation own);
@@ -142,9 +163,15 @@ class NodeTable {
  private:
   struct Entry {
     KnownNode node;
-    PeerFacts facts;
-    std::shared_ptr<const NodeView> view;  // Null: outdated.
+    std::unique_ptr<PeerFacts> facts;  // Made on demand: far nodes say nothing.
+    bool outdated = false;             // Listed in `outdated_`.
   };
+
+  Entry* Lookup(const NodeId& id) const;
+  Entry& At(const NodeId& id) const;
+  void Outdate(Entry& entry);
+  void Show(const NodeId& id);
+  std::shared_ptr<const ViewedNodes> ViewNodes();
   // Which slots the node has claimed under its present epoch; null: it has said nothing since.
   const SlotSet* PresentClaim(const NodeId& id) const;
 
@@ -152,11 +179,19 @@ class NodeTable {
   // References to entries stay valid while others come and go.
   absl::btree_map<NodeId, std::unique_ptr<Entry>> nodes_;
   const Entry* self_entry_;
+  // By the last byte of the id. An input looks up the same few nodes again and again.
+  mutable std::array<Entry*, 256> recent_ = {};
   std::shared_ptr<SlotMap> slots_ = std::make_shared<SlotMap>();
   bool slots_shared_ = false;  // With a view: copy before the next change.
-  bool slots_changed_ = true;  // Since the last view.
+  bool slots_changed_ = true;  // Since the last view, and of any node.
   bool view_outdated_ = true;
-  bool all_well_ = false;
+  std::vector<NodeId> outdated_;  // Added, edited or removed since the last view.
+  SharedList<std::shared_ptr<const NodeView>> shown_;
+  std::shared_ptr<const ViewedNodes> viewed_;
+  absl::btree_set<NodeId> near_, troubled_, of_shard_, edited_;
+  uint64_t near_version_ = 1;
+  size_t failed_owners_ = 0;
+  bool watches_edits_ = false;
   uint64_t generation_ = 1;
   mutable SlotSet own_slots_;
   mutable bool owns_slots_ = false;

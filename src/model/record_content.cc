@@ -11,18 +11,10 @@ namespace {
 // No election gets this far.
 constexpr uint64_t kGreatest = uint64_t{1} << 62;
 
-template <typename Items, typename Key, typename KeyOf>
-auto* FindIn(Items& items, const Key& key, KeyOf key_of) {
-  const auto found = std::ranges::lower_bound(items, key, {}, key_of);
-  return found != items.end() && std::invoke(key_of, *found) == key ? &*found : nullptr;
-}
-
 template <typename Items, typename KeyOf = std::identity>
 bool Ascends(const Items& items, KeyOf key_of = {}) {
   return std::ranges::adjacent_find(items, std::ranges::greater_equal(), key_of) == items.end();
 }
-
-const NodeId& IdOf(const Member& member) { return member.seat.node; }
 
 bool IsSound(const Row& row, const Content& content) {
   const Member* primary = content.Find(row.primary);
@@ -34,20 +26,28 @@ bool IsSound(const Row& row, const Content& content) {
          row.exports.size() <= kMaxExports;
 }
 
-bool HostedAreSound(const Content& content) {
-  if (content.hosted.size() > kMaxHosted || !Ascends(content.hosted, IdOf)) return false;
-  const auto in_own_kind = [&](const Member& member, bool hosted) {
-    const Row* row = content.Find(member.shard);
-    return row != nullptr && content.IsHosted(row->primary) == hosted &&
-           content.Find(member.seat.node) == &member;
+bool IsSound(const Member& member, bool hosted, const Content& content) {
+  const Row* row = content.Find(member.shard);
+  if (row == nullptr || content.IsHosted(row->primary) != hosted) return false;
+  if (!hosted) return !content.IsHosted(member.seat.node);
+  const Member* host = content.members.Find(HostOf(member));
+  return host != nullptr && host->seat.life == member.seat.life &&
+         content.members.Find(member.seat.node) == nullptr;
+}
+
+// All but the members and the rows.
+bool HeadIsSound(const Version& version) {
+  if (version.content == nullptr || version.voters.empty() || version.cluster == 0) return false;
+  const Content& content = *version.content;
+  const auto is_member = [&](const Seat& voter) {
+    return content.members.Find(voter.node) != nullptr;
   };
-  const auto has_host = [&](const Member& replica) {
-    const Member* host = FindIn(content.members, HostOf(replica), IdOf);
-    return host != nullptr && host->seat.life == replica.seat.life && in_own_kind(replica, true);
-  };
-  return content.copies <= kMaxCopies && std::ranges::all_of(content.hosted, has_host) &&
-         std::ranges::all_of(content.members,
-                             [&](const Member& member) { return in_own_kind(member, false); });
+  return std::max({content.epoch.value, content.round, version.stamp.term, version.stamp.number}) <=
+             kGreatest &&
+         content.max_voters > 0 && content.members.size() <= kMaxMembers &&
+         content.hosted.size() <= kMaxHosted && content.copies <= kMaxCopies &&
+         content.departed.size() <= kMaxDeparted && Ascends(version.voters, &Seat::node) &&
+         std::ranges::all_of(version.voters, is_member);
 }
 
 }  // namespace
@@ -58,7 +58,7 @@ NodeId ReplicaAt(const NodeId& host, const ShardId& shard) {
   return id;
 }
 
-bool Content::IsHosted(const NodeId& id) const { return FindIn(hosted, id, IdOf) != nullptr; }
+bool Content::IsHosted(const NodeId& id) const { return hosted.Find(id) != nullptr; }
 
 std::vector<NodeId> Content::HostedBy(const NodeId& host) const {
   std::vector<NodeId> replicas;
@@ -69,15 +69,15 @@ std::vector<NodeId> Content::HostedBy(const NodeId& host) const {
 }
 
 const Member* Content::Find(const NodeId& id) const {
-  const Member* member = FindIn(members, id, IdOf);
-  return member != nullptr ? member : FindIn(hosted, id, IdOf);
+  const Member* member = members.Find(id);
+  return member != nullptr ? member : hosted.Find(id);
 }
 Member* Content::Find(const NodeId& id) {
-  Member* member = FindIn(members, id, IdOf);
-  return member != nullptr ? member : FindIn(hosted, id, IdOf);
+  Member* member = members.Find(id);
+  return member != nullptr ? member : hosted.Find(id);
 }
-const Row* Content::Find(const ShardId& shard) const { return FindIn(rows, shard, &Row::shard); }
-Row* Content::Find(const ShardId& shard) { return FindIn(rows, shard, &Row::shard); }
+const Row* Content::Find(const ShardId& shard) const { return rows.Find(shard); }
+Row* Content::Find(const ShardId& shard) { return rows.Find(shard); }
 
 const Row* Content::RowOf(const NodeId& member) const {
   const Member* found = Find(member);
@@ -91,7 +91,7 @@ const Departed* Content::FindDeparted(const NodeId& id) const {
 
 SlotSet Content::Owned() const {
   SlotSet owned;
-  for (const Row& row : rows) owned.Add(row.slots);
+  for (const Row& row : rows) row.slots.AddTo(owned);
   return owned;
 }
 
@@ -119,23 +119,62 @@ bool IsSound(const CopySet& set) {
 }
 
 bool IsSound(const Version& version) {
-  if (version.content == nullptr || version.voters.empty() || version.cluster == 0) return false;
+  if (!HeadIsSound(version)) return false;
   const Content& content = *version.content;
-  if (std::max({content.epoch.value, content.round, version.stamp.term, version.stamp.number}) >
-      kGreatest)
-    return false;
-  if (content.max_voters == 0 || content.members.size() > kMaxMembers) return false;
-  if (content.departed.size() > kMaxDeparted || !Ascends(version.voters, &Seat::node)) return false;
-  if (!Ascends(content.members, IdOf) || !Ascends(content.rows, &Row::shard)) return false;
   SlotSet owned;
   for (const Row& row : content.rows) {
-    if (!IsSound(row, content) || owned.Intersects(row.slots)) return false;
-    owned.Add(row.slots);
+    if (!IsSound(row, content) || row.slots.Intersects(owned)) return false;
+    row.slots.AddTo(owned);
   }
-  const auto is_member = [&](const Seat& voter) {
-    return FindIn(content.members, voter.node, IdOf) != nullptr;
+  const auto all_sound = [&](const SharedList<Member>& members, bool hosted) {
+    return std::ranges::all_of(
+        members, [&](const Member& member) { return IsSound(member, hosted, content); });
   };
-  return HostedAreSound(content) && std::ranges::all_of(version.voters, is_member);
+  return all_sound(content.members, false) && all_sound(content.hosted, true);
+}
+
+bool IsSound(const Version& version, const Content& made_from) {
+  if (!HeadIsSound(version)) return false;
+  const Content& content = *version.content;
+  bool sound = true;
+  // Otherwise an entry that has not changed may rest on one that has.
+  bool local = content.epoch >= made_from.epoch;
+  SlotSet freed, taken;
+  std::vector<ShardId> shards_gone;  // Ascending.
+  content.rows.ForEachChange(made_from.rows, [&](const Row* was, const Row* row) {
+    if (row == nullptr) {
+      was->slots.AddTo(freed);
+      return shards_gone.push_back(was->shard);
+    }
+    local = local &&
+            (was == nullptr || made_from.IsHosted(was->primary) == content.IsHosted(row->primary));
+    if (!local) return;
+    sound = sound && IsSound(*row, content) && !row->slots.Intersects(taken);
+    row->slots.AddTo(taken);
+    if (was != nullptr) was->slots.AddTo(freed);
+  });
+  const auto check = [&](const Member* was, const Member* member, bool hosted) {
+    local = local && member != nullptr &&
+            (was == nullptr || was->seat == member->seat || content.hosted.empty());
+    if (!local) return;
+    const Row* left = was == nullptr ? nullptr : content.Find(was->shard);
+    sound =
+        sound && IsSound(*member, hosted, content) && (left == nullptr || IsSound(*left, content));
+  };
+  content.members.ForEachChange(
+      made_from.members, [&](const Member* was, const Member* is) { check(was, is, false); });
+  content.hosted.ForEachChange(made_from.hosted,
+                               [&](const Member* was, const Member* is) { check(was, is, true); });
+  if (!local) return IsSound(version);
+  const auto is_homeless = [&](const Member& member) {
+    return std::ranges::binary_search(shards_gone, member.shard);
+  };
+  if (!shards_gone.empty() && (std::ranges::any_of(content.members, is_homeless) ||
+                               std::ranges::any_of(content.hosted, is_homeless))) {
+    return false;
+  }
+  taken.Remove(freed);
+  return sound && (taken.Empty() || !taken.Intersects(made_from.Owned()));
 }
 
 }  // namespace clusterkit::record

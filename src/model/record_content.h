@@ -13,10 +13,12 @@
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
 #include "model/record_version.h"
+#include "model/shared_list.h"
+#include "model/slot_runs.h"
 
 namespace clusterkit::record {
 
-// Two versions of this size fit into a frame of the usual limit.
+// A version of this size fits into a frame of the usual limit, with host names of up to 128 bytes.
 inline constexpr size_t kMaxMembers = 2048;
 inline constexpr size_t kMaxHosted = 2048;   // Replicas, in all processes together.
 inline constexpr size_t kMaxDeparted = 256;  // The oldest entries go first.
@@ -35,7 +37,9 @@ struct Member {
   std::string refusal = {};  // Of that order.
   // Of a hosted replica: it is to go, and no in-sync set has named it yet.
   bool leaving = false, filling = false;
+  friend bool operator==(const Member&, const Member&) = default;
 };
+inline const NodeId& ListKey(const Member& member) { return member.seat.node; }
 
 // The id of the replica of a shard that a node hosts, and the way back. See engine/hosting.h.
 NodeId ReplicaAt(const NodeId& host, const ShardId& shard);
@@ -53,7 +57,7 @@ struct Row {
   ShardId shard;
   NodeId primary;  // A member of this shard. All its other members are replicas.
   Epoch term = {}, config_epoch = {};
-  SlotSet slots = {};
+  SlotRuns slots = {};
   CopySet in_sync = {};
   // The election of `term` holds for this process and this copy only. Zero: for none.
   uint64_t elected_process = 0, elected_copy = 0;
@@ -70,11 +74,14 @@ struct Row {
   // The last change of the slots' primary that no in-sync set stood behind. Earlier primaries do
   // not wait for the new one's confirmations, so only the end of their leases stops them.
   uint64_t unvouched_at = 0;
+  friend bool operator==(const Row&, const Row&) = default;
 };
+inline const ShardId& ListKey(const Row& row) { return row.shard; }
 
 struct Departed {
   NodeId id;
   bool retired = false;  // Otherwise the node was forgotten, and needs an invitation to return.
+  friend bool operator==(const Departed&, const Departed&) = default;
 };
 
 // Orders the attempts to switch a cluster to a record.
@@ -100,17 +107,21 @@ struct Content {
   Generation generation;
   Epoch epoch;  // The greatest that was given out.
   uint64_t max_voters = 5;
-  std::vector<Member> members;  // Ascending by id.
-  std::vector<Row> rows;        // Ascending by shard.
+  SharedList<Member> members;
+  SharedList<Row> rows;
   std::vector<Departed> departed;
   SlotSet orphaned;         // Have lost their owner, and with it their data.
   uint64_t voters_at = 0;   // The last change of voters.
   uint64_t removed_at = 0;  // The last removal of a seat that may hold a lease.
   // The founders that hold data, or the size of the largest in-sync set since, if that is more.
   uint64_t most_copies = 0;
-  // Ascending by id. Each has the life of its host, and shares its row only with others of these.
-  std::vector<Member> hosted;
+  // Each has the life of its host, and shares its row only with others of these.
+  SharedList<Member> hosted;
   uint64_t copies = 0;  // That each hosted shard is to have.
+
+  // Names this content, so that a later one can travel as its difference from it. Zero: no name.
+  uint64_t mark = 0;
+  bool sparse = false;  // The members are too many for a mesh: see Options::max_mesh_nodes.
 
   bool decides() const { return phase >= Phase::kProvisional; }
   bool IsHosted(const NodeId& id) const;
@@ -135,6 +146,9 @@ CopySet UnprovenSet(Epoch term);
 
 // Whether a version from a peer or a disk keeps all rules that the fields above state.
 bool IsSound(const Version& version);
+// The same for a version that was made from a sound content, mostly in the time of their
+// difference.
+bool IsSound(const Version& version, const Content& made_from);
 bool IsSound(const CopySet& set);
 
 }  // namespace clusterkit::record

@@ -262,7 +262,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Options& options, const 
   }
   Ready first = core->TakeReady();
   CLUSTERKIT_CHECK(first.view != nullptr);
-  if (!carried && options.safe_writes && options.allow_record) {
+  if (!carried && (options.safe_writes || options.use_record) && options.allow_record) {
     first.record_events.push_back({RecordEvent::Kind::kNotCarried, kNotCarried});
   }
   auto impl = std::make_unique<Impl>(deps, std::move(core), first.view);

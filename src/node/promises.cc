@@ -1,6 +1,8 @@
 #include "node/promises.h"
 
 #include <algorithm>
+#include <functional>
+#include <string>
 #include <tuple>
 #include <vector>
 
@@ -26,6 +28,20 @@ auto PlaceOf(const NodeRecord* node) {
 }
 
 }  // namespace
+
+PersistentState PromisesIn(const PersistentState& state) {
+  PersistentState promises{state.self,
+                           state.current_epoch,
+                           state.ledger,
+                           {},
+                           state.slots,
+                           state.open_slots,
+                           std::to_string(std::hash<std::string>()(state.record))};
+  const std::vector<const NodeRecord*> nodes = NodesThatCount(state);
+  promises.nodes.reserve(nodes.size());
+  for (const NodeRecord* node : nodes) promises.nodes.push_back(*node);
+  return promises;
+}
 
 bool KeepsPromises(const PersistentState& saved, const PersistentState& now) {
   return saved.self == now.self && saved.current_epoch == now.current_epoch &&

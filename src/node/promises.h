@@ -12,6 +12,10 @@ namespace clusterkit {
 // health, addresses, names, and nodes that have no vote.
 bool KeepsPromises(const PersistentState& saved, const PersistentState& now);
 
+// All of `state` that KeepsPromises() looks at, with a digest for the record. Two of these compare
+// as the states do, and take far less room in a large cluster.
+PersistentState PromisesIn(const PersistentState& state);
+
 }  // namespace clusterkit
 
 #endif  // CLUSTERKIT_SRC_NODE_PROMISES_H_

@@ -23,7 +23,7 @@ absl::Status Pump::Begin(Ready first) {
   running_ = true;
   // After a restart the first save holds what was loaded, unless it must be synced.
   if (first.save && !first.save->must_sync) {
-    written_ = promised_ = std::make_shared<SaveRequest>(*first.save);
+    written_ = promised_ = std::make_shared<PersistentState>(PromisesIn(first.save->state));
   }
   Accept(std::move(first));
   StartSave();
@@ -231,16 +231,17 @@ void Pump::OnSaveDone(const std::shared_ptr<const SaveRequest>& request,
                       const absl::Status& status) {
   if (Stopped()) return;
   saving_ = false;
+  const auto promises = std::make_shared<const PersistentState>(PromisesIn(request->state));
   if (status.ok()) {
     durable_ = request->number;
-    written_ = request;
-    if (request->must_sync) promised_ = request;
+    written_ = promises;
+    if (request->must_sync) promised_ = promises;
     if (!save_error_.ok()) Warn("the state is saved again");
     ++(request->must_sync ? saves_synced_ : saves_);
     const absl::Duration took = ports_.loop->Now() - save_started_;
     save_.Add(static_cast<uint64_t>(std::max<int64_t>(absl::ToInt64Nanoseconds(took), 0)));
-  } else if (promised_ != nullptr && KeepsPromises(promised_->state, request->state) &&
-             KeepsPromises(written_->state, request->state)) {
+  } else if (promised_ != nullptr && KeepsPromises(*promised_, *promises) &&
+             KeepsPromises(*written_, *promises)) {
     GoOnWithout(*request, status);
   } else {
     failure_ = status;

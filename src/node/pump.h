@@ -141,8 +141,9 @@ class Pump : public std::enable_shared_from_this<Pump> {
   std::optional<uint64_t> gate_;          // The latest save that somebody waits for.
   std::optional<uint64_t> durable_;       // The latest save that is done.
   std::optional<uint64_t> reported_;      // The latest that the source was told of.
-  std::shared_ptr<const SaveRequest> promised_;  // What a restart is sure to find. Null: nothing.
-  std::shared_ptr<const SaveRequest> written_;   // What it finds unless the power was cut.
+  std::shared_ptr<const PersistentState>
+      promised_;  // What a restart is sure to find. Null: nothing.
+  std::shared_ptr<const PersistentState> written_;  // What it finds unless the power was cut.
   absl::Status save_error_;
   std::deque<std::string> warnings_;
 

@@ -57,6 +57,7 @@ clusterkit_library(sim
     service_faults.cc
     service_script.cc
     service_workload.cc
+    zones.cc
   PUBLIC clusterkit_service
   PRIVATE clusterkit_wire absl::str_format)
 

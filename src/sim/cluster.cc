@@ -128,6 +128,9 @@ class Cluster::Impl final : public Machine::World, public FrameTap {
   void OnDurable(Machine& machine, const PersistentState& state) override {
     for (const SaveSink& sink : save_sinks_) sink(scheduler.now(), machine.name(), state);
   }
+  void OnTurn(Machine& machine) override {
+    for (const TurnSink& sink : turn_sinks_) sink(machine.name());
+  }
   void Bury(std::shared_ptr<void> process) override { graveyard_.push_back(std::move(process)); }
 
   // --- FrameTap ------------------------------------------------------------------------------
@@ -142,6 +145,7 @@ class Cluster::Impl final : public Machine::World, public FrameTap {
     return passes;
   }
   void OnFrameReceived(HostId from, HostId to, const std::string& bytes) override {
+    OnTurn(*machines_[static_cast<size_t>(to)]);
     if (delivery_sinks_.empty() || dialect_factory_) return;
     const absl::StatusOr<Frame>& frame = codec_->Peek(bytes);
     // What a node sends, a node must understand.
@@ -169,6 +173,7 @@ class Cluster::Impl final : public Machine::World, public FrameTap {
   std::vector<DeliverySink> delivery_sinks_;
   std::vector<StartSink> start_sinks_;
   std::vector<SaveSink> save_sinks_;
+  std::vector<TurnSink> turn_sinks_;
   uint64_t frames_sent_ = 0, bytes_sent_ = 0;
   size_t addresses_ = 0;  // Given out so far.
   std::map<NodeId, Name> names_by_id_;
@@ -363,6 +368,10 @@ void Cluster::AddDeliverySink(DeliverySink sink) {
 }
 void Cluster::AddStartSink(StartSink sink) { impl_->start_sinks_.push_back(std::move(sink)); }
 void Cluster::AddSaveSink(SaveSink sink) { impl_->save_sinks_.push_back(std::move(sink)); }
+
+void Cluster::AddTurnSink(TurnSink sink) { impl_->turn_sinks_.push_back(std::move(sink)); }
+
+void Cluster::SetThorough(bool on) { impl_->thorough = on; }
 
 uint64_t Cluster::frames_sent() const { return impl_->frames_sent_; }
 uint64_t Cluster::bytes_sent() const { return impl_->bytes_sent_; }

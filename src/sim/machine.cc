@@ -63,7 +63,7 @@ absl::Status Machine::Start() {
       process_->dialect != nullptr ? process_->dialect.get() : world_->codec.get();
   absl::StatusOr<std::unique_ptr<Node>> node = Node::Start(
       options_, {&process_->loop, process_->transport.get(), dialect, &disk_, process_.get(),
-                 world_->Traces() ? process_.get() : nullptr, /*thorough=*/true});
+                 world_->Traces() ? process_.get() : nullptr, world_->thorough});
   if (!node.ok()) {
     Crash(false, false);
     return node.status();
@@ -155,6 +155,7 @@ absl::Status Machine::Inject(HostId to, std::string frame) {
 
 void Machine::OnScheduled(uint64_t what, uint64_t which) {
   if (process_ == nullptr) return;
+  world_->OnTurn(*this);
   Process& process = *process_;
   if (what == kLoop) {
     if (which != process.number) return;

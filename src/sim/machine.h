@@ -37,6 +37,7 @@ class Machine final : public Scheduler::Target {
     virtual void OnTrace(Machine& machine, const TraceRecord& record) = 0;
     virtual bool Traces() const = 0;  // Somebody wants traces.
     virtual void OnDurable(Machine& machine, const PersistentState& state) = 0;
+    virtual void OnTurn(Machine& machine) = 0;
     // Destroys it once no call of it can be on the stack.
     virtual void Bury(std::shared_ptr<void> process) = 0;
 
@@ -44,6 +45,7 @@ class Machine final : public Scheduler::Target {
     std::unique_ptr<Network> network;
     std::unique_ptr<Codec> codec;
     FrameTap* tap = nullptr;
+    bool thorough = true;
   };
 
   // `options` as adjusted; the seed is set at each start.

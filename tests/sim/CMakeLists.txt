@@ -15,7 +15,7 @@ clusterkit_test(sim_contract_test LABEL contract
 
 clusterkit_test(sim_test LABEL sim
   SOURCES cluster_test.cc handover_test.cc campaign_test.cc mass_failure_test.cc
-          excuses_test.cc observability_test.cc record_test.cc
+          excuses_test.cc observability_test.cc record_test.cc sparse_test.cc
   LINK sim_support clusterkit::sim)
 
 clusterkit_long_tests(sim_test)
@@ -45,6 +45,11 @@ if(NOT CLUSTERKIT_SANITIZE)
     clusterkit_slow_tests(campaign_${seeds})
     clusterkit_long_tests(campaign_${seeds})
   endforeach()
+  add_test(NAME campaign_sparse
+    COMMAND clusterkit-sim --seeds 0-19 --safe-writes --sparse --no-large --no-coverage --jobs 1
+      --out ${PROJECT_BINARY_DIR}/campaign)
+  set_tests_properties(campaign_sparse PROPERTIES LABELS sim TIMEOUT 900 ${has_a_core})
+  clusterkit_slow_tests(campaign_sparse)
 endif()
 
 add_test(NAME campaign_out COMMAND clusterkit-sim --seeds 0 --out /dev/null/campaign)

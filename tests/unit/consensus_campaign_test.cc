@@ -27,9 +27,9 @@ namespace {
 using absl::Milliseconds;
 using absl::Seconds;
 
-class Voting {
+class BallotBox {
  public:
-  explicit Voting(uint64_t seed)
+  explicit BallotBox(uint64_t seed)
       : rng_(seed), machines_(3 + rng_.Below(5)), max_voters_(3 + 2 * rng_.Below(2)) {
     std::vector<Seat> seats;
     for (size_t n = 0; n < machines_.size(); ++n) seats.push_back({IdOf(n), rng_.Next()});
@@ -259,7 +259,7 @@ TEST_CASE("committed versions form one chain, and lost disks are replaced withou
   size_t commits = 0, terms = 0, lost = 0;
   for (uint64_t seed = first; seed <= last; ++seed) {
     INFO("repeat with CLUSTERKIT_SEEDS=" << seed << "-" << seed);
-    Voting cluster(seed);
+    BallotBox cluster(seed);
     cluster.Storm();
     commits += cluster.commits();
     terms += cluster.terms();
@@ -284,7 +284,7 @@ TEST_CASE("committed versions form one chain, and lost disks are replaced withou
 }
 
 TEST_CASE("the death of the controller costs no timeout") {
-  Voting cluster(GENERATE(range(0, 60)));
+  BallotBox cluster(GENERATE(range(0, 60)));
   cluster.Calm();
   const size_t terms = cluster.terms();
   cluster.Kill(cluster.controller());

@@ -2,6 +2,9 @@
 
 #include "core/links.h"
 
+#include <algorithm>
+
+#include "clusterkit/random.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 
@@ -57,6 +60,23 @@ TEST_CASE("the longest wait follows node_timeout, between 250 ms and 2 s") {
       now = links.NextDial();
     }
   }
+}
+
+TEST_CASE("a node begins 128 dials at once and then 2,000 a second, those to voters first") {
+  const Options options;
+  Links links(options);
+  Rng rng(1);
+  std::vector<NodeId> peers(1000);
+  for (NodeId& peer : peers) peer = NodeId::Random(rng);
+  std::ranges::sort(peers);
+  links.SetCrowded({peers.back()}, absl::ZeroDuration());
+  const Instant now;
+  for (const NodeId& peer : peers) links.WantFirstDial(peer, now);
+  const std::vector<NodeId> first = links.TakeDueDials(now);
+  CHECK(first.size() == 128);
+  CHECK(first.back() == peers.back());
+  CHECK(links.TakeDueDials(now).empty());
+  CHECK(links.TakeDueDials(now + Milliseconds(50)).size() == 100);
 }
 
 }  // namespace

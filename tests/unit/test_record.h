@@ -31,11 +31,10 @@ inline Version TwoShards() {
   auto content = std::make_shared<Content>();
   content->epoch = {5};
   for (uint8_t n = 1; n <= 4; ++n)
-    content->members.push_back({SeatOf(n), Shard(n < 4 ? 1 : 4), {}, {}});
-  content->rows.push_back(
+    content->members.Insert({SeatOf(n), Shard(n < 4 ? 1 : 4), {}, {}});
+  content->rows.Insert(
       {Shard(1), Node(1), {4}, {4}, Slots(0, 99), {{4}, 2, {CopyOf(1), CopyOf(2)}}, 1, 1});
-  content->rows.push_back(
-      {Shard(4), Node(4), {5}, {5}, Slots(100, 199), {{5}, 1, {CopyOf(4)}}, 4, 4});
+  content->rows.Insert({Shard(4), Node(4), {5}, {5}, Slots(100, 199), {{5}, 1, {CopyOf(4)}}, 4, 4});
   return {7, {1, 10}, {SeatOf(1), SeatOf(2), SeatOf(4)}, content};
 }
 

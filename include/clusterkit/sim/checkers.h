@@ -120,7 +120,8 @@ class SlotsMoveUp : public Checker {
 };
 
 // FAIL is concluded only from reports of a majority of voters, all heard within the validity of
-// reports, or from a notice that lists such a majority.
+// reports, or from a notice that lists such a majority. A bulletin may pass a FAIL on, if its
+// sender has had that FAIL.
 class FailNeedsMajority : public Checker {
  public:
   FailNeedsMajority() : Checker("fail-needs-majority") {}
@@ -138,6 +139,8 @@ class FailNeedsMajority : public Checker {
   // `electorates`: sets of voters, one of which it went by.
   void OnFail(const NodeId& observer, const HealthChanged& change,
               const std::vector<std::vector<NodeId>>& electorates);
+  // The node has `subject` as FAIL, or has been sent a notice of that.
+  void OnHeld(const NodeId& observer, const NodeId& subject) { held_.emplace(observer, subject); }
   // What proved a failure proves nothing of the next one. A notice of a moment ago may be of the
   // next: events wait for the disk.
   void OnOnline(const NodeId& observer, const NodeId& subject, Instant now);
@@ -154,6 +157,7 @@ class FailNeedsMajority : public Checker {
     };
     std::map<NodeId, std::vector<Notice>> notices;
   };
+  std::set<std::pair<NodeId, NodeId>> held_;  // For good, because a bulletin may be long under way.
   std::map<NodeId, Heard> heard_;
 };
 

@@ -204,6 +204,14 @@ class Cluster {
   using SaveSink = std::function<void(Instant, const Name&, const PersistentState&)>;
   void AddSaveSink(SaveSink sink);
 
+  // Called when a node's timers, or a frame for it, are about to be handled. What runs until the
+  // next call is that node's work, which lets a benchmark tell the nodes' costs apart.
+  using TurnSink = std::function<void(const Name&)>;
+  void AddTurnSink(TurnSink sink);
+  // Whether the nodes that are started from now on also check the invariants whose cost grows with
+  // the cluster. They do unless this says otherwise.
+  void SetThorough(bool on);
+
   uint64_t frames_sent() const;  // By the nodes; not by transports of their hosts.
   uint64_t bytes_sent() const;
   uint64_t steps_run() const;  // Of the simulation: arrivals, timers, writes.

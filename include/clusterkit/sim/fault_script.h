@@ -63,6 +63,10 @@ struct DrawOptions {
   // As above, but by the rules of release 0.1 at first. The nodes restart one by one amid the
   // faults, and then allow a record.
   bool upgrade = false;
+  // A cluster with a record is sparse however small it is (see Options::max_mesh_nodes), and two in
+  // three have only three voters.
+  bool sparse = false;
+  bool use_record = false;  // Clusters without safe writes have Options::use_record.
 };
 FaultScript DrawScript(uint64_t seed, const DrawOptions& options = {});
 

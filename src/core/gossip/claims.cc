@@ -105,7 +105,17 @@ void Claims::SendUpdate(const NodeId& to, const NodeId& owner) {
 // A replica of a replaced primary would never learn of the replacement from that primary.
 void Claims::TellStaleReplica(const Header& header) {
   if (!header.primary || header.shard.IsZero()) return;
-  const NodeView* head = View().PrimaryOf(header.shard);
+  const ClusterView& view = View();
+  if (std::exchange(heads_version_, view.version()) != view.version()) {
+    heads_.clear();
+    for (const NodeView* owner : view.slot_owners()) {
+      const NodeView*& best = heads_.try_emplace(owner->shard, owner).first->second;
+      if (std::tie(owner->term, owner->config_epoch) > std::tie(best->term, best->config_epoch))
+        best = owner;
+    }
+  }
+  const auto found = heads_.find(header.shard);
+  const NodeView* head = found == heads_.end() ? nullptr : found->second;
   if (head == nullptr || head->id == *header.primary || head->id == header.sender) return;
   if (std::tie(head->term, head->config_epoch) > std::tie(header.term, header.config_epoch)) {
     SendUpdate(header.sender, head->id);

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "core/part.h"
 
@@ -43,6 +44,9 @@ class Claims : private Part {
   SlotTransfers& moves_;
   absl::btree_set<NodeId> claims_to_confirm_;  // Each is told when its claim is durable.
   std::optional<Instant> replaced_at_;
+  // ClusterView::PrimaryOf() each shard, in the view of that version. Each header asks for one.
+  absl::btree_map<ShardId, const NodeView*> heads_;
+  uint64_t heads_version_ = 0;
 };
 
 }  // namespace clusterkit

@@ -88,14 +88,20 @@ void PeerRoles::FollowIfDue() {
 // dead primary, which may come back.
 void PeerRoles::PassOnFromDead() {
   const ClusterView& view = View();
-  if (table_.all_well()) return;
+  if (view.failed_owner_count() == 0) return;
   std::vector<std::pair<NodeId, NodeId>> replaced;
-  for (const NodeView* owner : view.slot_owners()) {
-    if (owner->health != Health::kFail || owner->shard.IsZero()) continue;
-    const NodeView* leader = view.PrimaryOf(owner->shard);
-    // This node knows which slots it owns, and inherits none by inference.
-    if (leader == owner || leader->id == table_.self_id()) continue;
-    if (table_.facts(leader->id).abstaining) replaced.emplace_back(owner->id, leader->id);
+  if (std::exchange(rivals_version_, view.version()) != view.version()) {
+    rivals_.clear();
+    for (const NodeView* owner : view.slot_owners()) {
+      if (owner->health != Health::kFail || owner->shard.IsZero()) continue;
+      const NodeView* leader = view.PrimaryOf(owner->shard);
+      // This node knows which slots it owns, and inherits none by inference.
+      if (leader != owner && leader->id != table_.self_id())
+        rivals_.emplace_back(owner->id, leader->id);
+    }
+  }
+  for (const auto& [owner, leader] : rivals_) {
+    if (table_.facts(leader).abstaining) replaced.emplace_back(owner, leader);
   }
   for (const auto& [owner, heir] : replaced) PassOn(owner, heir);
   role_.FollowIfDue();

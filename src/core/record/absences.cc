@@ -5,21 +5,23 @@
 namespace clusterkit::record {
 
 void Absences::Update() {
+  View();
+  if (std::exchange(near_version_, table_.near_version()) == table_.near_version()) return;
   absl::erase_if(since_, [this](const auto& entry) {
     const KnownNode* node = table_.Find(entry.first);
-    return node == nullptr || node->health == Health::kOnline;
+    return node == nullptr || node->far || node->health == Health::kOnline;
   });
-  const ClusterView& view = View();
-  if (table_.all_well() && std::exchange(view_version_, view.version()) == view.version()) return;
-  absl::erase_if(present_since_, [&](const auto& entry) {
-    const NodeView* node = view.Find(entry.first);
-    return node == nullptr || node->health != Health::kOnline || !node->linked;
-  });
-  for (const auto& node : view.nodes()) {
-    if (node->health != Health::kOnline) {
-      since_.try_emplace(node->id, now_);
-    } else if (node->linked) {
-      present_since_.try_emplace(node->id, now_);
+  const auto is_present = [this](const NodeId& id) {
+    const KnownNode* node = table_.Find(id);
+    return node != nullptr && !node->far && !table_.troubled().contains(id);
+  };
+  absl::erase_if(present_since_, [&](const auto& entry) { return !is_present(entry.first); });
+  present_since_.try_emplace(table_.self_id(), now_);
+  for (const NodeId& id : table_.Near()) {
+    if (!table_.troubled().contains(id)) {
+      present_since_.try_emplace(id, now_);
+    } else if (table_.Find(id)->health != Health::kOnline) {
+      since_.try_emplace(id, now_);
     }
   }
 }

@@ -1,4 +1,4 @@
-// For how long peers have been away.
+// For how long near peers have been away.
 
 #ifndef CLUSTERKIT_CORE_RECORD_ABSENCES_H_
 #define CLUSTERKIT_CORE_RECORD_ABSENCES_H_
@@ -26,7 +26,7 @@ class Absences : private Part {
 
  private:
   absl::btree_map<NodeId, Instant> since_, present_since_;
-  uint64_t view_version_ = 0;
+  uint64_t near_version_ = 0;
 };
 
 }  // namespace clusterkit::record

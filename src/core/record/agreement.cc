@@ -6,6 +6,7 @@
 #include "core/connections.h"
 #include "core/heartbeats.h"
 #include "core/outbox.h"
+#include "core/record/pace.h"
 
 namespace clusterkit::record {
 namespace {
@@ -16,8 +17,9 @@ constexpr size_t kMostSaving = 16;
 // Peers wait for a vote, and for a voter to accept a version. A commit is no promise: a node that
 // forgets one learns it again, and Outbox syncs a change of the node's own role by itself.
 bool IsAwaited(const Consensus::State& before, const Consensus::State& after) {
-  if (before.term != after.term || before.vote != after.vote) return true;
   const bool votes = before.accepted->HasVoter(after.self) || after.accepted->HasVoter(after.self);
+  const bool looks_on = !votes && !after.vote && after.committed->content->sparse;
+  if (!looks_on && (before.term != after.term || before.vote != after.vote)) return true;
   return votes && before.accepted->stamp != after.accepted->stamp;
 }
 
@@ -55,18 +57,34 @@ void Agreement::OnSaved() {
 void Agreement::Advance() {
   const ClusterView& view = View();
   if (std::exchange(view_version_, view.version()) != view.version()) {
-    online_.clear();
-    for (const auto& node : view.nodes()) {
-      if (node->health == Health::kOnline && node.get() != &view.self())
-        online_.push_back(node->id);
+    if (std::exchange(near_version_, table_.near_version()) != table_.near_version()) {
+      online_ = table_.Near();
+      std::vector<NodeId> away;
+      for (const NodeId& id : table_.troubled()) {
+        if (table_.Find(id)->health != Health::kOnline) away.push_back(id);
+      }
+      std::erase_if(online_,
+                    [&](const NodeId& id) { return std::ranges::binary_search(away, id); });
+      same_online_ = false;
     }
     Wake();
   }
+  const bool wave_due = now_ >= NextWave();
+  if (wave_due) Wake();
   if (!durable() || process_.gone || !std::exchange(awake_, false)) return;
   // A node whose host hangs is silent, and must not stay the controller.
   if (HostIsStalled()) consensus_.Resign(now_);
-  Consensus::Decision decision =
-      consensus_.Advance({online_, now_, /*piggybacks=*/true}, process_.rng);
+  const Content& content = *state().committed->content;
+  // Notes that were lost are repeated in a wave, too.
+  const bool wave =
+      wave_due || now_ >= waved_at_ + std::max(WavePause(content), options_.RankUnit());
+  Consensus::Decision decision = consensus_.Advance(
+      {online_, now_, /*piggybacks=*/true, std::exchange(same_online_, true), content.sparse, wave},
+      process_.rng);
+  if (wave) {
+    waved_at_ = now_;
+    waved_ = state().committed->stamp;
+  }
   if (decision.save) {
     const Consensus::State& before = saving_.empty() ? consensus_.durable() : saving_.back().second;
     if (IsAwaited(before, *decision.save)) {
@@ -74,7 +92,8 @@ void Agreement::Advance() {
     } else {
       outbox_.SaveSoon();
     }
-    if (saving_.size() == kMostSaving) saving_.pop_back();
+    const bool same_save = !saving_.empty() && saving_.back().first == outbox_.saves().next();
+    if (same_save || saving_.size() == kMostSaving) saving_.pop_back();
     saving_.emplace_back(outbox_.saves().next(), *std::move(decision.save));
   }
   for (const auto& [peer, note] : decision.notes) Tell(peer);
@@ -98,6 +117,13 @@ void Agreement::Flush() {
     Link* link = HostIsStalled() ? nullptr : connections_.Any(peer);
     if (link != nullptr) heartbeats_.Send(*link, Heartbeat::Kind::kPong, 0);
   }
+}
+
+Instant Agreement::NextWave() const {
+  const Version& committed = *state().committed;
+  const bool due = committed.content->sparse && committed.stamp != waved_ &&
+                   consensus_.role() == Consensus::Role::kController;
+  return due ? waved_at_ + WavePause(*committed.content) : Instant::InfiniteFuture();
 }
 
 bool Agreement::AtRest() const {

@@ -40,6 +40,8 @@ class Agreement : private Part {
   void TellVoters();
   void Flush();
   bool AtRest() const;
+  // When the controller of a sparse cluster has a commit to tell to the nodes that do not vote.
+  Instant NextWave() const;
 
  private:
   Process& process_;
@@ -50,7 +52,10 @@ class Agreement : private Part {
   std::optional<uint64_t> first_save_;
   std::deque<std::pair<uint64_t, Consensus::State>> saving_;  // With the number of the save.
   std::vector<NodeId> online_;
-  uint64_t view_version_ = 0;  // Of `online_`.
+  uint64_t view_version_ = 0, near_version_ = 0;  // Of `online_`.
+  bool same_online_ = false;                      // As in the last Consensus::Advance().
+  Instant waved_at_ = Instant::InfinitePast();
+  Stamp waved_;  // The commit of that wave.
   absl::btree_set<NodeId> due_;
   bool awake_ = true;
 };

@@ -144,9 +144,10 @@ bool Candidacy::MayStand(const Row& row, Cause cause, bool anyway) {
 }
 
 // How many siblings go first: by their data, then by the operator's wish, then by their ids.
-int Candidacy::Rank(const Row& row) const {
-  const auto precedes = [&](const Member& member) {
-    const KnownNode* node = member.shard == row.shard ? table_.Find(member.seat.node) : nullptr;
+int Candidacy::Rank(const Row& row) {
+  const auto precedes = [&](const NodeView* mate) {
+    const KnownNode* node =
+        keeper_.content().RowOf(mate->id) == &row ? table_.Find(mate->id) : nullptr;
     if (node == nullptr || node == &self() || node->id == row.primary) return false;
     const Progress& theirs = table_.facts(node->id).progress;
     if (node->health != Health::kOnline || node->no_failover || !theirs.synced) return false;
@@ -156,7 +157,7 @@ int Candidacy::Rank(const Row& row) const {
     return std::tie(node->replica_priority, node->id) <
            std::tie(self().replica_priority, self().id);
   };
-  return static_cast<int>(std::ranges::count_if(keeper_.content().members, precedes));
+  return static_cast<int>(std::ranges::count_if(View().shard_nodes(), precedes));
 }
 
 // --- At a primary --------------------------------------------------------------------------------

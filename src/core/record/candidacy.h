@@ -43,7 +43,7 @@ class Candidacy : private Part {
   std::optional<ElectWish> AsPrimary(const Row& row, bool own_place);
   std::optional<ElectWish> AsReplica(const Row& row);
   bool MayStand(const Row& row, ElectWish::Cause cause, bool anyway);
-  int Rank(const Row& row) const;
+  int Rank(const Row& row);
   ElectWish Own(ElectWish::Cause cause, Epoch rests_on, bool anyway) const;
   void Announce(const std::optional<ElectWish>& wish);
 

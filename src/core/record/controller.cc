@@ -6,12 +6,14 @@
 
 #include "clusterkit/failure_detector.h"
 #include "core/own_shard.h"
+#include "core/record/pace.h"
 #include "model/guest.h"
 
 namespace clusterkit::record {
 
 Controller::Controller(const Platform& platform, Keeper& keeper, const Absences& absences)
     : Part(platform),
+      process_(platform.process),
       detector_(platform.detector),
       shard_(platform.shard),
       keeper_(keeper),
@@ -27,16 +29,22 @@ void Controller::OnApplied() {
 }
 
 void Controller::Advance(const Report& own) {
+  put_off_ = false;
   Consensus& consensus = keeper_.agreement().consensus();
   if (!consensus.MayPropose() || !keeper_.agreement().durable() || !keeper_.admitted()) return;
   if (consensus.state().committed->stamp != keeper_.applied().stamp) return;
   own_ = &own;
-  const std::vector<const Report*> wishing = Wishing();
   // No wish tells that the host of a primary has failed.
   if (!keeper_.content().hosted.empty() &&
       std::exchange(view_version_, View().version()) != View().version())
     Wake();
+  if (now_ < rests_until_) {
+    put_off_ = awake_ || own.wishes.any() || !keeper_.wishing().empty();
+    return;
+  }
+  const std::vector<const Report*> wishing = Wishing();
   if (!std::exchange(awake_, false) && wishing.empty()) return;
+  rests_until_ = now_ + DraftPause(keeper_.content());
   Draft draft(keeper_.applied());
   if (keeper_.content().phase == Content::Phase::kProvisional) {
     if (LeasesAreOver(voters_changed_.second)) draft.Edit().phase = Content::Phase::kInForce;
@@ -57,10 +65,11 @@ void Controller::Advance(const Report& own) {
     member.client = node->client;
     member.witness = node->voting == Voting::kWitness;
   }
+  draft.Edit().mark = DrawMark(process_);
   const Version next{keeper_.applied().cluster, keeper_.applied().stamp, draft.voters(),
                      draft.Take()};
   // Only a false peer can have brought an epoch so far that no node would read this version.
-  if (IsSound(next)) consensus.Propose(next.voters, next.content);
+  if (IsSound(next, keeper_.content())) consensus.Propose(next.voters, next.content);
 }
 
 const Report* Controller::Heard(const Member& member) const {
@@ -73,9 +82,10 @@ const Report* Controller::Heard(const Member& member) const {
 std::vector<const Report*> Controller::Wishing() const {
   std::vector<const Report*> wishing;
   if (own_->wishes.any()) wishing.push_back(own_);
-  keeper_.ForEachReport([&](const Report& report) {
-    if (report.wishes.any() && keeper_.Reaches(report.seat)) wishing.push_back(&report);
-  });
+  for (const NodeId& peer : keeper_.wishing()) {
+    const Report* report = keeper_.ReportOf(peer);
+    if (keeper_.Reaches(report->seat)) wishing.push_back(report);
+  }
   return wishing;
 }
 
@@ -176,8 +186,11 @@ bool Controller::ChangeVoters(std::vector<Seat> voters, Draft& draft) {
 bool Controller::IsReady(const Member& member) const {
   if (member.seat == keeper_.seat()) return true;
   const Report* report = Heard(member);
-  return report != nullptr &&
-         keeper_.agreement().consensus().UpToDate(member.seat.node) == member.seat;
+  const Consensus& consensus = keeper_.agreement().consensus();
+  // In a sparse cluster a node is in no hurry to save a version, until it votes.
+  const NodeId& id = member.seat.node;
+  return report != nullptr && (keeper_.content().sparse ? consensus.Informed(id)
+                                                        : consensus.UpToDate(id)) == member.seat;
 }
 
 bool Controller::MayVote(const Member& member) const {
@@ -266,6 +279,9 @@ void Controller::Tidy(Draft& draft) {
   if (agreed && draft.content().max_voters != own_->max_voters) {
     draft.Edit().max_voters = own_->max_voters;
   }
+  const bool sparse = draft.content().sparse;
+  const size_t most = options_.max_mesh_nodes - (sparse ? options_.max_mesh_nodes / 4 : 0);
+  if (sparse != (draft.content().members.size() > most)) draft.Edit().sparse = !sparse;
 }
 
 }  // namespace clusterkit::record

@@ -29,6 +29,7 @@ class Controller : private Part {
   bool settling() const { return now_ - applied_at_ < options_.RoundLength(); }
   // `own`: what this node says of itself.
   void Advance(const Report& own);
+  Instant NextDraft() const { return put_off_ ? rests_until_ : Instant::InfiniteFuture(); }
 
  private:
   // Null: the member has not spoken with its life in the record, or is not online.
@@ -50,6 +51,7 @@ class Controller : private Part {
   void ChooseVoters(Draft& draft);
   void Tidy(Draft& draft);
 
+  Process& process_;
   FailureDetector& detector_;
   OwnShard& shard_;
   Keeper& keeper_;
@@ -63,6 +65,8 @@ class Controller : private Part {
   std::pair<uint64_t, Instant> voters_changed_{0, now_}, removed_{0, Instant::InfinitePast()};
   std::optional<std::pair<uint64_t, Instant>> probe_;  // See ChangeVoters().
   Instant applied_at_ = now_;
+  Instant rests_until_ = now_;
+  bool put_off_ = false;  // A draft waits for that time.
 };
 
 }  // namespace clusterkit::record

@@ -88,7 +88,7 @@ bool InSync::Advance() {
   if (!sets.copies()->agreed.open() && shard_.data_guard.overruled()) {
     shard_.data_guard.OnCopyAccepted();
   }
-  for (const NodeId& peer : table_.Peers()) {
+  for (const NodeId& peer : table_.Near()) {
     if (asks_to_leave(peer) && sets.LeftOut(peer)) heartbeats_.Ping(peer);
   }
   return decision.stand;

@@ -68,9 +68,17 @@ void Keeper::OnNote(const NodeId& from, const Note& note) {
     peer = Peer();
     if (report.recovering || recovering()) agreement_->Tell(from);
   }
+  // A restart may have taken commits with it that the peer had not saved.
+  if (peer.report.process != report.process && peer.serial != 0)
+    agreement_->consensus().Untrack(from);
   if (peer.report.process != report.process || note.serial > peer.serial) {
     peer.serial = note.serial;
     peer.report = report;
+    if (report.wishes.any()) {
+      wishing_.insert(from);
+    } else {
+      wishing_.erase(from);
+    }
   }
   peer.term = std::max(peer.term, note.consensus->term);
   peer.accepted = std::max(peer.accepted, note.consensus->accepted);
@@ -123,7 +131,7 @@ void Keeper::Resume() {
     return &member == own || (peer != peers_.end() && peer->second.informed);
   };
   if (own == nullptr || own->seat != former) return;
-  const std::vector<Member>& members = newest->content->members;
+  const SharedList<Member>& members = newest->content->members;
   if (const auto silent = std::ranges::find_if_not(members, has_told); silent != members.end()) {
     if (now_ - recovering_since_ < 2 * options_.node_timeout || std::exchange(told_wait_, true))
       return;

@@ -9,7 +9,9 @@
 #include <string>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "absl/functional/function_ref.h"
+#include "base/visits.h"
 #include "clusterkit/record.h"
 #include "core/part.h"
 #include "core/record/agreement.h"
@@ -42,14 +44,18 @@ class Keeper : private Part {
   // The record names this node with its present life.
   bool admitted() const { return saved_.admitted; }
   bool recovering() const { return saved_.former_life != 0; }
+  // The newest version that a peer has shown to this recovering node. Null: none.
+  const Version* shown() const { return recovering() ? newest_.get() : nullptr; }
   // A node that has resumed its life does not know whom that life has backed, or whether another
   // process holds its lease.
   bool MayUseLeases() const { return now_ >= leases_from_; }
   // What a peer said last. Null: nothing, since this process began.
   const Report* ReportOf(const NodeId& peer) const;
   void ForEachReport(absl::FunctionRef<void(const Report&)> visit) const {
+    CountVisits(peers_.size());
     for (const auto& [id, peer] : peers_) visit(peer.report);
   }
+  const absl::btree_set<NodeId>& wishing() const { return wishing_; }  // Their reports have wishes.
   // The peer is online, and has spoken with that life.
   bool Reaches(const Seat& peer) const;
   bool ReachesMajority() const;
@@ -60,6 +66,7 @@ class Keeper : private Part {
   void OnTwin();
   void Untrack(const NodeId& peer) {
     peers_.erase(peer);
+    wishing_.erase(peer);
     agreement_->consensus().Untrack(peer);
   }
   // Moves on to the newest committed version. Returns whether there is one, or another life.
@@ -90,6 +97,7 @@ class Keeper : private Part {
   VersionPtr applied_;
   bool renewed_ = true;  // The node has begun a life since the last Advance().
   absl::btree_map<NodeId, Peer> peers_;
+  absl::btree_set<NodeId> wishing_;
   std::optional<NodeId> inviter_;  // Its next note tells `invited_as_of_`.
   Stamp invited_as_of_;            // The version that the last inviter had.
   // While recovering: since when, and the newest that members hold.
@@ -102,6 +110,11 @@ class Keeper : private Part {
 
 // Never zero or kFoundingLife.
 inline uint64_t DrawLife(Rng& rng) { return rng.Next() | 2; }
+
+// Never zero. A generator of its own leaves the draws of the process as they are.
+inline uint64_t DrawMark(Process& process) {
+  return Rng(process.incarnation + ++process.notes).Next() | 1;
+}
 
 }  // namespace clusterkit::record
 

@@ -148,6 +148,13 @@ void Leases::DropPromises() {
   outbox_.SaveLater();
   ++releases_;
   own_answer_due_ = true;
+  const Promises::Waiters released = promises_.TakeReleased();
+  if (keeper_.content().sparse) {
+    for (const auto& [primary, shard] : released)
+      keeper_.agreement().Tell(keeper_.content().IsHosted(primary) ? ReplicaAt(primary, shard)
+                                                                   : primary);
+    return;
+  }
   for (const NodeView* owner : View().slot_owners()) keeper_.agreement().Tell(owner->id);
   for (const Row& row : keeper_.content().rows) {
     if (keeper_.content().IsHosted(row.primary))

@@ -1,6 +1,7 @@
 #include "core/record/probing.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -29,7 +30,7 @@ std::string_view ZoneOf(const NodeView& node) {
 
 }  // namespace
 
-Probing::Probing(const Platform& platform, const Keeper& keeper)
+Probing::Probing(const Platform& platform, const Keeper& keeper, const ShardIndex& index)
     : Part(platform),
       process_(platform.process),
       detector_(platform.detector),
@@ -38,6 +39,7 @@ Probing::Probing(const Platform& platform, const Keeper& keeper)
       heartbeats_(platform.heartbeats),
       health_(platform.health),
       keeper_(keeper),
+      index_(index),
       quick_(table_.self_id()) {}
 
 void Probing::OnProbe(const Link& link, std::string_view bytes) {
@@ -84,18 +86,9 @@ bool Probing::Leads() const {
 }
 
 std::vector<NodeId> Probing::Siblings() const {
-  const Content& content = keeper_.content();
-  std::vector<NodeId> siblings;
-  for (const Member& member : content.members) {
-    if (member.shard == self().shard) siblings.push_back(member.seat.node);
-  }
-  std::vector<ShardId> shards;
-  for (const NodeId& replica : content.HostedBy(table_.self_id()))
-    shards.push_back(content.Find(replica)->shard);
-  std::ranges::sort(shards);
-  for (const Member& replica : content.hosted) {
-    if (std::ranges::binary_search(shards, replica.shard)) siblings.push_back(HostOf(replica));
-  }
+  std::vector<NodeId> siblings = index_.NodesOf(self().shard);
+  for (const ShardId& shard : index_.HostedBy(table_.self_id()))
+    std::ranges::copy(index_.NodesOf(shard), std::back_inserter(siblings));
   std::ranges::sort(siblings);
   siblings.erase(std::ranges::unique(siblings).begin(), siblings.end());
   return siblings;

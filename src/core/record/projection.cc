@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/container/btree_set.h"
 #include "absl/strings/str_cat.h"
 #include "core/connections.h"
 #include "core/effect_runner.h"
@@ -17,7 +18,7 @@
 
 namespace clusterkit::record {
 
-Projection::Projection(const Platform& platform, Keeper& keeper)
+Projection::Projection(const Platform& platform, Keeper& keeper, const ShardIndex& index)
     : Part(platform),
       process_(platform.process),
       shard_(platform.shard),
@@ -28,16 +29,51 @@ Projection::Projection(const Platform& platform, Keeper& keeper)
       peers_(platform.peers),
       role_(platform.role),
       moves_(platform.moves),
-      keeper_(keeper) {}
+      keeper_(keeper),
+      index_(index) {}
+
+Projection::Changes Projection::FindChanges() {
+  const Content& content = keeper_.content();
+  Changes changes;
+  // Which row is this node's own decides which slots are bound.
+  const Member* own = content.Find(table_.self_id());
+  const Member* was = shown_ == nullptr ? nullptr : shown_->Find(table_.self_id());
+  const bool other_seat = (own == nullptr) != (was == nullptr) || (own && own->seat != was->seat);
+  changes.everything = std::exchange(doubted_, false) || !content.sparse || other_seat;
+  if (changes.everything) {
+    for (const Member& member : content.members) changes.members.push_back(&member);
+    for (const Row& row : content.rows) changes.rows.push_back(&row);
+    changes.gone = table_.Peers();
+    changes.freed = SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}});
+    return changes;
+  }
+  absl::btree_set<NodeId> members;
+  content.members.ForEachChange(shown_->members, [&](const Member* before, const Member* member) {
+    if (member != nullptr) {
+      members.insert(member->seat.node);
+    } else {
+      changes.gone.push_back(before->seat.node);
+    }
+  });
+  content.rows.ForEachChange(shown_->rows, [&](const Row* before, const Row* row) {
+    if (before != nullptr) before->slots.AddTo(changes.freed);
+    if (row == nullptr) return;
+    changes.rows.push_back(row);
+    for (const NodeId& id : index_.NodesOf(row->shard)) members.insert(id);
+  });
+  for (const NodeId& id : members) changes.members.push_back(content.Find(id));
+  return changes;
+}
 
 Projection::Outcome Projection::Apply(const Asked& asked) {
   const Content& content = keeper_.content();
   const std::optional<NodeId> head = topology_.ShardHead();
   const SlotSet own_before = table_.OwnSlots();
   epoch_.Adopt(content.epoch);
-  AddMembers();
-  for (const Member& member : content.members) PlacePeer(member);
-  SlotsRebound rebound = BindSlots();
+  const Changes changes = FindChanges();
+  AddMembers(changes);
+  for (const Member* member : changes.members) PlacePeer(*member);
+  SlotsRebound rebound = BindSlots(changes);
   SlotSet lost = own_before;
   lost.Remove(table_.OwnSlots());
   if (!lost.Empty()) moves_.OnLost(lost);
@@ -56,7 +92,7 @@ Projection::Outcome Projection::Apply(const Asked& asked) {
     effects_.Carry(shard_.slot_marks.Close(Common(group.slots, table_.OwnSlots()),
                                            SlotMigrationChanged::Cause::kOwnerMoved));
   }
-  RemoveDeparted();
+  RemoveDeparted(changes);
   shown_ = keeper_.applied().content;
   outbox_.SaveLater();
   return outcome;
@@ -64,9 +100,14 @@ Projection::Outcome Projection::Apply(const Asked& asked) {
 
 // --- Peers ---------------------------------------------------------------------------------------
 
-void Projection::AddMembers() {
-  for (const Member& member : keeper_.content().members) {
-    if (table_.Find(member.seat.node) != nullptr || table_.size() >= options_.max_nodes) continue;
+void Projection::AddMembers(const Changes& changes) {
+  for (const Member* changed : changes.members) {
+    const Member& member = *changed;
+    if (table_.Find(member.seat.node) != nullptr) continue;
+    if (table_.size() >= options_.max_nodes) {
+      Doubt();
+      continue;
+    }
     KnownNode node;
     node.id = member.seat.node;
     node.shard = member.shard;
@@ -101,15 +142,15 @@ void Projection::PlacePeer(const Member& member) {
                    role, primary, !leads && !same_shard, row.config_epoch});
 }
 
-void Projection::RemoveDeparted() {
+void Projection::RemoveDeparted(const Changes& changes) {
   const Content& content = keeper_.content();
   // A member that has not seen a departure yet cannot tell it from a later return.
   const auto departed = [&](const NodeId& id) {
     if (content.Find(id) != nullptr) return false;
     return shown_ != nullptr ? shown_->Find(id) != nullptr : content.FindDeparted(id) != nullptr;
   };
-  for (const NodeId& id : table_.Peers()) {
-    if (!departed(id)) continue;
+  for (const NodeId& id : changes.gone) {
+    if (!departed(id) || id == table_.self_id() || table_.Find(id) == nullptr) continue;
     const Departed* entry = content.FindDeparted(id);
     if (entry != nullptr && entry->retired) {
       journal_.Tell({RecordEvent::Kind::kRetired,
@@ -135,29 +176,37 @@ void Projection::Drop(const NodeId& node, std::optional<NodeId> told_by) {
 
 // --- Slots ---------------------------------------------------------------------------------------
 
-SlotsRebound Projection::BindSlots() {
+SlotsRebound Projection::BindSlots(const Changes& changes) {
   SlotsRebound rebound;
-  SlotSet bound;
-  for (const Row& row : keeper_.content().rows) {
-    const bool own = row.primary == table_.self_id();
-    if (table_.Find(row.primary) == nullptr || (own && keeper_.own_row() != &row)) continue;
-    bound.Add(row.slots);
-    if (row.slots.Empty() || table_.slots().HoldsExactly(row.primary, row.slots)) continue;
-    row.slots.ForEach([&](SlotId slot) {
+  SlotSet unbound = changes.freed;
+  // In the order of slots, the event seldom needs sorting.
+  std::vector<const Row*> rows = changes.rows;
+  std::erase_if(rows, [](const Row* row) { return row->slots.Empty(); });
+  std::ranges::sort(rows, {}, [](const Row* row) { return row->slots.Ranges().front().first; });
+  for (const Row* row : rows) {
+    const bool own = row->primary == table_.self_id();
+    if (table_.Find(row->primary) == nullptr) continue;
+    if (own && keeper_.own_row() != row) continue;
+    const SlotSet slots = row->slots;
+    unbound.Remove(slots);
+    if (table_.slots().HoldsExactly(row->primary, slots)) continue;
+    std::vector<NodeId> owners{row->primary};
+    slots.ForEach([&](SlotId slot) {
       const NodeId* owner = table_.slots().OwnerOf(slot);
-      if (owner != nullptr && *owner == row.primary) return;
+      if (owner != nullptr && *owner == row->primary) return;
+      if (owner != nullptr && *owner != owners.back()) owners.push_back(*owner);
       rebound.changes.push_back(
-          {slot, owner == nullptr ? std::nullopt : std::optional(*owner), row.primary});
+          {slot, owner == nullptr ? std::nullopt : std::optional(*owner), row->primary});
     });
-    table_.EditSlots().Bind(row.slots, row.primary);
+    table_.EditSlotsOf(owners).Bind(slots, row->primary);
   }
-  if (table_.slots().AssignedCount() != bound.Count()) {
-    SlotSet rest;
-    for (const NodeId& owner : table_.slots().Owners()) rest.Add(table_.slots().SlotsOf(owner));
-    rest.Remove(bound);
-    table_.EditSlots().Unassign(rest).IgnoreError();
-  }
-  std::ranges::sort(rebound.changes, {}, &SlotRebind::slot);
+  SlotSet rest;
+  unbound.ForEach([&](SlotId slot) {
+    if (table_.slots().OwnerOf(slot) != nullptr) rest.Add(slot);
+  });
+  if (!rest.Empty()) table_.EditSlots().Unassign(rest).IgnoreError();
+  if (!std::ranges::is_sorted(rebound.changes, {}, &SlotRebind::slot))
+    std::ranges::sort(rebound.changes, {}, &SlotRebind::slot);
   return rebound;
 }
 

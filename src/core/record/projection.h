@@ -5,15 +5,18 @@
 
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "core/part.h"
 #include "core/record/keeper.h"
+#include "engine/shard_index.h"
 
 namespace clusterkit::record {
 
 class Projection : private Part {
  public:
-  Projection(const Platform& platform, Keeper& keeper);
+  // `index` follows the applied version.
+  Projection(const Platform& platform, Keeper& keeper, const ShardIndex& index);
 
   struct Outcome {
     bool elected = false;  // This process has won an election.
@@ -26,18 +29,30 @@ class Projection : private Part {
     RoleChanged::Cause move;  // Of a change of shard.
   };
   Outcome Apply(const Asked& asked);
+  // The table has been changed by other means, so the next Apply() looks at all members and rows.
+  void Doubt() { doubted_ = true; }
   // Removes a node that is no member.
   void Drop(const NodeId& node, std::optional<NodeId> told_by);
 
  private:
-  void AddMembers();
+  // What differs between the table and the applied version.
+  struct Changes {
+    bool everything = false;
+    std::vector<const Member*> members;  // Ascending, as the next.
+    std::vector<const Row*> rows;
+    std::vector<NodeId> gone;
+    SlotSet freed;  // The slots that the changed rows had.
+  };
+
+  Changes FindChanges();
+  void AddMembers(const Changes& changes);
   void PlacePeer(const Member& member);
-  SlotsRebound BindSlots();
+  SlotsRebound BindSlots(const Changes& changes);
   bool PlaceSelf(const Asked& asked);
   void Follow(const Row& row, RoleChanged::Cause move);
   bool Lead(const Row& row, bool new_history);
   void Promote(const Row& row);
-  void RemoveDeparted();
+  void RemoveDeparted(const Changes& changes);
 
   Process& process_;
   OwnShard& shard_;
@@ -49,6 +64,8 @@ class Projection : private Part {
   OwnRole& role_;
   SlotTransfers& moves_;
   Keeper& keeper_;
+  const ShardIndex& index_;
+  bool doubted_ = true;
   std::shared_ptr<const Content> shown_;  // What the table shows. Null at first.
 };
 

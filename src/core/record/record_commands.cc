@@ -31,6 +31,7 @@ absl::Status RecordDecider::Execute(const Command& command) {
       [&](const command::Failover& failover) {
         candidacy_.Failover(failover.mode, failover.primary);
         if (candidacy_.takes_over() && !keeper_.ReachesMajority()) {
+          neighbours_.Survey();
           journal_.Tell({RecordEvent::Kind::kRefused,
                          "a takeover needs a majority of the voters: if the others are gone for "
                          "good, overrule the data guard at this node"});
@@ -56,6 +57,7 @@ absl::Status RecordDecider::Forget(const NodeId& node) {
   }
   if (keeper_.content().Find(node) != nullptr) {
     forgets_lost_ = !keeper_.ReachesMajority();
+    if (forgets_lost_) neighbours_.Survey();
     return orders_.Add({Order::Kind::kForget, {}, node});
   }
   if (table_.Find(node) != nullptr) {
@@ -72,6 +74,7 @@ absl::Status RecordDecider::Reset(ResetMode mode) {
   topology_.ShowRecord(nullptr);
   platform_.peers.Disconnect();
   platform_.peers.RemoveAll();
+  neighbours_.End();
   const ShardId before = self().shard;
   platform_.role.Reset(mode, [] {});
   if (self().shard == before) platform_.role.FoundShard();
@@ -94,6 +97,7 @@ absl::Status RecordDecider::Overrule() {
   if (recovery.plan.lost_voters.empty()) {
     return candidacy_.takes_over() ? absl::OkStatus() : shard_.data_guard.Overrule();
   }
+  CLUSTERKIT_RETURN_IF_ERROR(Survey());
   std::erase_if(recovery.orders,
                 [](const Order& order) { return order.kind != Order::Kind::kWaive; });
   if (candidacy_.takes_over())
@@ -106,12 +110,13 @@ Recovery RecordDecider::AssessLosses() const {
   Survivors survivors;
   for (const Member& member : keeper_.newest().content->members) {
     const KnownNode* node = table_.Find(member.seat.node);
-    if (node == nullptr || node->health != Health::kOnline) continue;
+    if (node == nullptr) continue;
+    if (node->health != Health::kOnline && (!node->far || hearsay_.informed())) continue;
     // A member that has not spoken yet may have everything.
     Survivor survivor{member.seat, 0, {{}, 0, /*synced=*/true}};
     if (node == &self()) {
       survivor = {keeper_.seat(), shard_.copy.status().copy, shard_.copy.progress()};
-    } else if (const Report* report = keeper_.ReportOf(node->id)) {
+    } else if (const Report* report = node->far ? nullptr : keeper_.ReportOf(node->id)) {
       survivor = {report->seat, report->copy, table_.facts(node->id).progress};
     }
     survivors.emplace(node->id, survivor);
@@ -121,7 +126,8 @@ Recovery RecordDecider::AssessLosses() const {
     if (host == survivors.end()) continue;
     Survivor survivor{{member.seat.node, host->second.seat.life}, 0, {{}, 0, /*synced=*/true}};
     const auto heard = [this](const NodeId& id) {
-      return id == table_.self_id() ? &report_ : keeper_.ReportOf(id);
+      if (id == table_.self_id()) return &report_;
+      return table_.Find(id)->far ? nullptr : keeper_.ReportOf(id);
     };
     if (const ReplicaReport* report = ReportOf(member, heard)) {
       survivor.copy = report->copy;
@@ -139,8 +145,17 @@ absl::StatusOr<RecoveryPlan> RecordDecider::PlanRecovery() {
   return AssessLosses().plan;
 }
 
+// A member may hold a later version than this node, or have lost its data.
+absl::Status RecordDecider::Survey() {
+  if (neighbours_.Survey()) return absl::OkStatus();
+  return absl::UnavailableError(absl::StrCat(
+      "this node is asking all ", keeper_.content().members.size(),
+      " members what they hold: try again in ", absl::FormatDuration(options_.node_timeout)));
+}
+
 absl::Status RecordDecider::Recover(const RecoveryPlan& plan) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const RecoveryPlan present, PlanRecovery());
+  CLUSTERKIT_RETURN_IF_ERROR(Survey());
   if (present.empty() || present != plan) {
     return absl::FailedPreconditionError(absl::StrCat("by now ", clusterkit::Describe(present)));
   }

@@ -56,10 +56,13 @@ bool RecordDecider::Hears(Link& link, const Message& message) {
   }
   note_ = DecodeNote(heartbeat->record);
   const NodeId& sender = message.header.sender;
-  if (!note_ || (note_->report && (note_->report->seat.node != sender ||
-                                   note_->consensus->from != note_->report->seat))) {
+  if (!note_ ||
+      (note_->report &&
+       (note_->report->seat.node != sender || note_->consensus->from != note_->report->seat)) ||
+      !courier_.Unpack(*note_)) {
     return refusals_.Add(link, Goodbye::Reason::kProtocol, "a malformed note about the record");
   }
+  courier_.OnNote(sender, *note_);
   // A member that was reset still answers pings, and has to be replaced all the same.
   if (!note_->report) {
     if (!note_->consensus) keeper_.Untrack(sender);
@@ -84,7 +87,7 @@ bool RecordDecider::HearsOtherCluster(Link& link, const Note& note) {
   const bool behind = (said.cluster == generation.parent && said.committed <= generation.base) ||
                       (offered && Outranks(own, *said.commit));
   const bool has_not_shown = said.committed == Stamp();  // Its version is not durable yet.
-  return !behind && !has_not_shown && refusals_.AddForeign(link);
+  return !note.withholds && !behind && !has_not_shown && refusals_.AddForeign(link);
 }
 
 void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool current) {
@@ -101,17 +104,27 @@ void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool curren
     if (host != nullptr && (before == nullptr || before->host == nullptr || *before->host != *host))
       controller_.Wake();
     keeper_.OnNote(header.sender, *note_);
+    informer_.OnNote(header.sender, *note_);
+    hearsay_.OnNote(header.sender, *note_);
     if (released && (leases_.NeedsAnswers() || leases_.HostedNeedAnswers()) && !HostIsStalled())
       platform_.heartbeats.Ping(header.sender);
     const std::optional<ElectWish>& wish = note_->report->wishes.elect;
     if (wish) candidacy_.OnSuccessorWish(header, *wish);
-    if (controller_.settling()) controller_.Wake();
+    // In a sparse cluster the cron does for the notes of all other nodes.
+    if (controller_.settling() && (!keeper_.content().sparse || View().IsVoter(header.sender)))
+      controller_.Wake();
   }
   if (!current) return;
   table_.facts(header.sender).claim_digest = header.claim_digest;
   if (table_.Find(header.sender)->safe_writes != header.safe_writes) {
     table_.Edit(header.sender).safe_writes = header.safe_writes;
   }
+  const KnownNode& sender = *table_.Find(header.sender);
+  if (!sender.described && sender.details_digest == header.details_digest) {
+    table_.Edit(sender.id).described = true;
+    hearsay_.OnPlaced(sender.id);
+  }
+  if (HostOfGuest(sender.details) == table_.self_id()) neighbours_.Contact(sender.id);
   if (self().primary != header.sender) return;
   shard_.copy_exit.OnPrimarySaid(header.left_out);
   if (header.open_slots && header.role == Role::kPrimary) {
@@ -154,12 +167,16 @@ void RecordDecider::OnBody(Link& link, const Message& message) {
 void RecordDecider::OnLinked(const NodeId& peer) {
   // An operator has introduced this node to the peer.
   if (table_.Find(peer) == nullptr) return;
+  if (!table_.Find(peer)->far && neighbours_.IsFar(peer)) neighbours_.Contact(peer);
   if (std::exchange(table_.facts(peer).met, std::nullopt) >= began_) keeper_.OnInvited(peer);
 }
 
 void RecordDecider::OnNodeRemoved(const NodeId& node) {
   keeper_.Untrack(node);
   leases_.Untrack(node);
+  courier_.Untrack(node);
+  informer_.Untrack(node);
+  hearsay_.Untrack(node);
   probing_.Untrack(node);
 }
 
@@ -175,10 +192,12 @@ void RecordDecider::OnCron() {
   controller_.Wake();
   leases_.Wake();
   orders_.OnCron();
+  neighbours_.OnCron();
+  hearsay_.OnCron();
   if (report_.wishes.any() || HostedWish()) keeper_.agreement().TellVoters();
   const bool strangers = table_.size() > keeper_.content().members.size() || !keeper_.admitted();
   if (!strangers) return;
-  for (const NodeId& peer : table_.Peers()) {
+  for (const NodeId& peer : table_.Near()) {
     if (keeper_.content().Find(peer) == nullptr) {
       if (absences_.Failed(peer)) projection_.Drop(peer, std::nullopt);
     } else if (report_.wishes.join && View().IsVoter(peer) && !HostIsStalled()) {
@@ -196,7 +215,11 @@ void RecordDecider::Decide() {
     if (stranger) projection_.Drop(peer, std::nullopt);
   }
   probing_.Advance();
-  if (keeper_.Advance() || orders_.EndHiding()) Apply();
+  const bool unhides = orders_.EndHiding();
+  if (unhides) projection_.Doubt();
+  if (keeper_.Advance() || unhides) Apply();
+  Relink();
+  hearsay_.Advance();
   leases_.Advance();
   Wishes wishes;
   DecideOwnPart(wishes);
@@ -204,7 +227,19 @@ void RecordDecider::Decide() {
   controller_.Advance(report_);
   keeper_.agreement().Advance();
   status_.Publish(exports_.exporting(), leases_.hosted().hosting());
+  courier_.Remember();
+  informer_.Advance(keeper_.content().sparse && neighbours_.votes());
   keeper_.agreement().Flush();
+}
+
+void RecordDecider::Relink() {
+  for (const NodeId& peer : neighbours_.Advance()) {
+    hearsay_.OnPlaced(peer);
+    // What a peer said before it became far is out of date when it is near again.
+    if (platform_.connections.Any(peer) != nullptr) continue;
+    keeper_.Untrack(peer);
+    courier_.Untrack(peer);
+  }
 }
 
 void RecordDecider::Apply() {
@@ -214,6 +249,11 @@ void RecordDecider::Apply() {
   if (before != nullptr) topology_.ShowRecord(nullptr);
   forgets_lost_ = false;
   leases_.OnApplied();
+  const std::vector<NodeId> concerned = neighbours_.OnApplied();
+  // The other nodes hear of the commit in the next wave.
+  if (keeper_.agreement().consensus().role() == Consensus::Role::kController) {
+    for (const NodeId& node : concerned) keeper_.agreement().Tell(node);
+  }
   const Projection::Outcome outcome =
       projection_.Apply({candidacy_.begins_history(), orders_.move_cause()});
   if (outcome.elected) candidacy_.OnWon();
@@ -354,6 +394,8 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
   note.report = report_;
   note.report->seat = keeper_.seat();
   keeper_.Address(note, peer);
+  note.searches = neighbours_.searches();
+  std::optional<Note> theirs;
   if (const KnownNode* node = table_.Find(peer)) {
     note.knows_receiver = true;
     heartbeat.known_claim_digest = table_.facts(node->id).claim_digest;
@@ -361,12 +403,18 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
     if (asked != nullptr && report != nullptr) leases_.Back(*report, note);
   } else {
     // Of the nodes that this one does not know, only former members get the record.
-    const std::optional<Note> theirs = asked == nullptr ? std::nullopt : DecodeNote(asked->record);
+    if (asked != nullptr) theirs = DecodeNote(asked->record);
     const Consensus::Note* said = theirs && theirs->consensus ? &*theirs->consensus : nullptr;
     const bool lags = said != nullptr && said->committed < note.consensus->committed &&
                       (said->cluster == note.consensus->cluster ||
                        said->cluster == keeper_.content().generation.parent);
     if (!lags) note.consensus->commit = nullptr;
+  }
+  courier_.Pack(note, peer, theirs ? &*theirs : nullptr);
+  informer_.Complete(note, peer);
+  hearsay_.Complete(note, peer);
+  if (keeper_.content().sparse && heartbeat.stamp != 0 && note.knows_receiver) {
+    heartbeat.gossip = neighbours_.GossipFor(peer, asked != nullptr && note_ && note_->searches);
   }
   heartbeat.withholds_lease = heartbeat.kind == Heartbeat::Kind::kPong && !note.backs;
   heartbeat.record = Encode(note);
@@ -382,6 +430,20 @@ bool RecordDecider::AtRest() const {
   return keeper_.agreement().AtRest() && keeper_.admitted() && !report_.wishes.any() &&
          candidacy_.AtRest() && !controller_.settling() && !orders_.Awaited() && !HostedWish() &&
          !leases_.HostedNeedAnswers();
+}
+
+Instant RecordDecider::NextDeadline() const {
+  return std::min(probing_.NextDeadline(), NextPacedWork());
+}
+
+Instant RecordDecider::NextPacedWork() const {
+  return std::min({keeper_.agreement().NextWave(), controller_.NextDraft(), informer_.NextWave()});
+}
+
+bool RecordDecider::OnlyProbe() {
+  if (now_ >= NextPacedWork()) return false;
+  probing_.Advance();
+  return true;
 }
 
 bool RecordDecider::AwaitsCommit() const {

@@ -16,10 +16,14 @@
 #include "core/record/absences.h"
 #include "core/record/candidacy.h"
 #include "core/record/controller.h"
+#include "core/record/courier.h"
 #include "core/record/exports.h"
+#include "core/record/hearsay.h"
 #include "core/record/in_sync.h"
+#include "core/record/informer.h"
 #include "core/record/keeper.h"
 #include "core/record/leases.h"
+#include "core/record/neighbours.h"
 #include "core/record/orders.h"
 #include "core/record/probing.h"
 #include "core/record/projection.h"
@@ -55,7 +59,7 @@ class RecordDecider final : public Decider, private Part {
   void OnProbe(Link& link, std::string_view bytes) override { probing_.OnProbe(link, bytes); }
   absl::Status Execute(const Command& command) override;
   void OnLinked(const NodeId& peer) override;
-  void OnNodeAdded(const NodeId& /*node*/) override {}
+  void OnNodeAdded(const NodeId& node) override { hearsay_.OnPlaced(node); }
   void OnNodeRemoved(const NodeId& node) override;
   void OnNewRole() override { candidacy_.OnNewRole(); }
   void OnReplicationReported() override {}
@@ -63,6 +67,7 @@ class RecordDecider final : public Decider, private Part {
   void OnTwin() override { keeper_.OnTwin(); }
   void EndAuthority() override { leases_.hosted().RevokeAll(); }
   void OnCron() override;
+  bool OnlyProbe() override;
   void Decide() override;
   std::unique_ptr<Decider> TakeSuccessor() override;
   std::optional<ServeLease::Ends> LeaseEnd() override;
@@ -73,13 +78,17 @@ class RecordDecider final : public Decider, private Part {
   void Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
                 bool durable) override;
   Questions WhomToHear() const override;
+  bool IsFar(const NodeId& node) const override { return neighbours_.IsFar(node); }
+  std::vector<NodeId> WhomItConcerns(const NodeId& node) const override {
+    return neighbours_.Concerned(node);
+  }
   bool ElectionIsOpen(const ShardId& /*shard*/) const override { return false; }
   bool Confirmed() override { return leases_.ends().serve > now_; }
   const CopySet& AcceptedSet() const override { return in_sync_.recorded(); }
   bool AtRest() const override;
   bool AwaitsCommit() const override;
   absl::StatusOr<RecoveryPlan> PlanRecovery() override;
-  Instant NextDeadline() const override { return probing_.NextDeadline(); }
+  Instant NextDeadline() const override;
   void Save(PersistentState& state) const override;
   void Measure(Metrics::Gauges& gauges) const override;
   void CheckThoroughly(absl::FunctionRef<bool(const NodeId&)> known) override;
@@ -88,6 +97,8 @@ class RecordDecider final : public Decider, private Part {
   // record_decider.cc
   bool HearsOtherCluster(Link& link, const Note& note);
   void Apply();
+  void Relink();
+  Instant NextPacedWork() const;
   void DecideOwnPart(Wishes& wishes);
   bool HostedWish() const;
   // A primary that is hosted here has a replica that could take over.
@@ -101,6 +112,8 @@ class RecordDecider final : public Decider, private Part {
   absl::Status Reset(ResetMode mode);
   absl::Status Overrule();
   Recovery AssessLosses() const;
+  // Unavailable until this node has heard all members that it can reach.
+  absl::Status Survey();
   absl::Status Recover(const RecoveryPlan& plan);
   void MakeGeneration(const std::vector<Order>& orders);
   void EnterGeneration(const VersionPtr& first, Entrance::From from);
@@ -112,13 +125,17 @@ class RecordDecider final : public Decider, private Part {
   Refusals refusals_{platform_};
   Keeper keeper_;
   Leases leases_;
-  Projection projection_{platform_, keeper_};
+  Courier courier_{platform_, keeper_};
+  Neighbours neighbours_{platform_, keeper_};
+  Informer informer_{platform_, keeper_};
+  Hearsay hearsay_{platform_, keeper_};
+  Projection projection_{platform_, keeper_, neighbours_.index()};
   Candidacy candidacy_{platform_, keeper_};
   InSync in_sync_{platform_, keeper_, candidacy_, absences_};
   Exports exports_{platform_, keeper_};
   Orders orders_{platform_, keeper_};
   Controller controller_{platform_, keeper_, absences_};
-  Probing probing_{platform_, keeper_};
+  Probing probing_{platform_, keeper_, neighbours_.index()};
   Status status_;
 
   Report report_;             // What this node says of itself.

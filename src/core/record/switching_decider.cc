@@ -22,6 +22,8 @@
 namespace clusterkit::record {
 namespace {
 
+bool WantsRecord(const Options& options) { return options.safe_writes || options.use_record; }
+
 Ballot BallotOf(const Version& version) { return {version.content->round, version.cluster}; }
 
 bool TakesPart(const Version& first, const NodeId& node) {
@@ -131,7 +133,7 @@ uint64_t SwitchingDecider::Digest() {
 }
 
 uint64_t SwitchingDecider::Readiness() {
-  if (!options_.safe_writes) return 0;
+  if (!WantsRecord(options_)) return 0;
   const uint64_t digest = Digest();
   const ClusterView& view = View();
   const absl::Duration quiet = now_ - changed_at_;
@@ -200,7 +202,8 @@ void SwitchingDecider::Found() {
         table_.Find(peer)->health != Health::kOnline) {
       return Explain(absl::StrCat(
           "node ", peer.ToHex(),
-          " is not ready for a record. Upgrade it, switch its safe writes on, or forget it"));
+          " is not ready for a record. Upgrade it, switch its safe writes or use_record on, or "
+          "forget it"));
     }
     round = std::max(round, heard->second.ballot.round);
   }
@@ -339,7 +342,7 @@ void SwitchingDecider::OnCron() {
     return sealed_->Wake();
   }
   GossipDecider::OnCron();
-  if (!options_.safe_writes) return;
+  if (!WantsRecord(options_)) return;
   absences_.Update();
   // The configuration has to hold from one cron to the next.
   const uint64_t before = std::exchange(ready_, Readiness());
@@ -417,7 +420,7 @@ void SwitchingDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const 
     GossipDecider::Complete(heartbeat, peer, asked, durable);
   }
   const bool was_asked = asked != nullptr && !asked->record.empty();
-  if (!options_.safe_writes && !was_asked && ballot_ == Ballot()) return;
+  if (!WantsRecord(options_) && !was_asked && ballot_ == Ballot()) return;
   Note note;
   note.serial = ++platform_.process.notes;
   note.knows_receiver = table_.Find(peer) != nullptr;
@@ -432,7 +435,7 @@ void SwitchingDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const 
 }
 
 bool SwitchingDecider::AtRest() const {
-  const bool may_switch = options_.safe_writes && now_ - changed_at_ < options_.node_timeout;
+  const bool may_switch = WantsRecord(options_) && now_ - changed_at_ < options_.node_timeout;
   return !sealed_ && !may_switch && GossipDecider::AtRest();
 }
 

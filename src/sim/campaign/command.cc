@@ -147,6 +147,9 @@ absl::Status ApplyOptions(const Command& command, Options& options) {
                                   c.Switch("full-coverage", options.require_full_coverage)));
   CLUSTERKIT_RETURN_IF_ERROR(read(options.allow_record, c.Switch("record", options.allow_record)));
   CLUSTERKIT_RETURN_IF_ERROR(read(options.max_voters, c.Number("max-voters", options.max_voters)));
+  CLUSTERKIT_RETURN_IF_ERROR(read(options.use_record, c.Switch("use-record", options.use_record)));
+  CLUSTERKIT_RETURN_IF_ERROR(read(
+      options.max_mesh_nodes, c.Number("max-mesh", static_cast<int64_t>(options.max_mesh_nodes))));
   if (!c.Named("retire-after", "").empty()) {
     CLUSTERKIT_RETURN_IF_ERROR(read(options.retire_after, c.Time("retire-after", {})));
   }

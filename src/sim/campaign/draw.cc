@@ -96,12 +96,14 @@ std::string DrawClusterLine(Draft& d, uint64_t seed, const DrawOptions& options,
   }
   if (rng.Chance(400) || options.safe_writes) {
     absl::StrAppend(&line, " safe-writes=on min-copies=", 1 + rng.Below(2));
-    // Each commit travels whole between all nodes, so a really large run with a record takes
-    // minutes.
+    // A really large run with a record takes minutes.
     const bool without_record = seed % 2 == 0 || d.primaries > 16;
     if (options.upgrade || (!options.safe_writes && without_record))
       absl::StrAppend(&line, " record=off");
+  } else if (options.use_record) {
+    absl::StrAppend(&line, " use-record=on");
   }
+  if (options.sparse) absl::StrAppend(&line, " max-mesh=0", seed % 3 == 0 ? "" : " max-voters=3");
   absl::StrAppend(&line, on("crash-evidence", 700), on("full-coverage", 500), on("migration", 700),
                   " barrier=", rng.Below(3), " faults=", absl::StrJoin(names, ","));
   return line;

@@ -361,6 +361,10 @@ class Run {
                                    "two clusters");
       return result_.repaired = true;
     }
+    // A node of a sparse cluster first has to hear all members. An empty plan changes nothing.
+    if (absl::IsUnavailable(cluster_.node(*leading).Recover({})))
+      AdvanceTo(cluster_.now() + 2 * setup_.options.node_timeout);
+    if (!cluster_.Running(*leading)) return false;
     const absl::StatusOr<RecoveryPlan> plan = cluster_.node(*leading).PlanRecovery();
     if (!plan.ok() || plan->empty()) return false;
     if (!CountLosses(plan->cluster_id, cluster_, *workload_).Justify(*plan)) {

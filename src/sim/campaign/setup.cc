@@ -43,7 +43,7 @@ bool ExcusesKnownDefects(const Setup& setup) {
 }
 
 bool KeepsRecord(const Setup& setup) {
-  return setup.options.safe_writes && setup.options.allow_record;
+  return (setup.options.safe_writes || setup.options.use_record) && setup.options.allow_record;
 }
 
 }  // namespace clusterkit::sim

@@ -28,7 +28,8 @@ constexpr char kOptionKeys[] =
     " host-stall=TIME validity-factor=COUNT validity-base=TIME no-failover=SWITCH"
     " ping-interval=TIME priority=COUNT voting=TEXT migration=SWITCH barrier=COUNT guard=SWITCH"
     " safe-writes=SWITCH min-copies=COUNT full-coverage=SWITCH hostname=TEXT name=TEXT tag=TEXT"
-    " forget-ban=TIME record=SWITCH max-voters=COUNT retire-after=TIME"
+    " forget-ban=TIME record=SWITCH max-voters=COUNT"
+    " use-record=SWITCH max-mesh=COUNT retire-after=TIME"
     " quick-detection=SWITCH confirms-reads=SWITCH";
 constexpr char kClusterKeys[] =
     "seed=NUMBER primaries=COUNT replicas=COUNT witnesses=COUNT uneven=SWITCH preloaded=SWITCH"

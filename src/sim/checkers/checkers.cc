@@ -44,6 +44,10 @@ void Checkers::Attach(Cluster& cluster, Truth truth) {
   cluster.AddStartSink([this](const Name& name) {
     const NodeId& id = cluster_->IdOf(name);
     fail.OnStart(id);
+    const std::shared_ptr<const ClusterView> first = cluster_->node(name).view();
+    for (const auto& node : first->nodes()) {
+      if (node->health == Health::kFail) fail.OnHeld(id, node->id);
+    }
     freshest.OnStart(id);
     forgotten.OnStart(id);
     watched_.erase(name);
@@ -218,6 +222,7 @@ void Checkers::OnSent(const Cluster::TracedFrame& traced) {
     }
   }
   if (const auto* notice = std::get_if<FailNotice>(&message->body)) {
+    fail.OnHeld(sender, notice->subject);
     fail.OnConcluded(sender, notice->subject,
                      cluster_->node(traced.from).options().ReportValidity(),
                      cluster_->LocalNow(traced.from));
@@ -292,6 +297,7 @@ void Checkers::OnEvent(const Cluster::TracedEvent& traced) {
     }
   } else if (const auto* health = std::get_if<HealthChanged>(&traced.event)) {
     if (health->to == Health::kFail) {
+      fail.OnHeld(self, health->id);
       // Once more, in case there was nobody to tell.
       if (health->cause == HealthChanged::Cause::kReports) {
         fail.OnConcluded(self, health->id, cluster_->node(traced.node).options().ReportValidity(),

@@ -57,6 +57,7 @@ void FailNeedsMajority::OnVerdict(const NodeId& observer, const NodeId& reporter
 }
 
 void FailNeedsMajority::OnNotice(const NodeId& observer, const FailNotice& notice, Instant now) {
+  OnHeld(observer, notice.subject);
   heard_[observer].notices[notice.subject].push_back(
       {now, {notice.reporters.begin(), notice.reporters.end()}});
 }
@@ -76,6 +77,8 @@ void FailNeedsMajority::OnConcluded(const NodeId& observer, const NodeId& subjec
 void FailNeedsMajority::OnFail(const NodeId& observer, const HealthChanged& change,
                                const std::vector<std::vector<NodeId>>& electorates) {
   Saw();
+  const bool by_bulletin = change.needed == 0 && change.reporters.size() == 1;
+  if (by_bulletin && held_.contains({change.reporters.front(), change.id})) return;
   Heard& heard = heard_[observer];
   std::vector<std::set<NodeId>> proofs;
   if (change.cause == HealthChanged::Cause::kReports) {

@@ -47,6 +47,8 @@ constexpr char kUsage[] =
   --no-large         not one seed in twenty with up to 50 shards
   --safe-writes      every cluster has safe writes (otherwise four in ten), and a replica
   --upgrade          the same, and each cluster is upgraded to a record amid its faults
+  --sparse           clusters with a record link as large ones do: to voters and own shards only
+  --use-record       clusters without safe writes keep a record, too
   --seconds S        virtual time with faults in each run (12)
   --chaos            all kinds of faults, alone and together; this is the default
   --faults A,B       only these kinds, together
@@ -151,6 +153,11 @@ std::optional<Wrong> Parse(int argc, char** argv, Arguments& arguments) {
       arguments.draw.upgrade = true;
       arguments.coverage = false;
       arguments.coverage = false;  // Some branches are for clusters without.
+    } else if (flag == "--sparse") {
+      arguments.draw.sparse = true;
+    } else if (flag == "--use-record") {
+      arguments.draw.use_record = true;
+      arguments.coverage = false;
     } else if (flag == "--trace") {
       arguments.trace = true;
     } else if (flag == "--decisions") {

@@ -1,0 +1,40 @@
+// How often a sparse cluster does work that grows with its members.
+//
+// Each pause grows alike, so the work takes the same share of a second at any size. A mesh has no
+// pauses.
+
+#ifndef CLUSTERKIT_CORE_RECORD_PACE_H_
+#define CLUSTERKIT_CORE_RECORD_PACE_H_
+
+#include "absl/time/time.h"
+#include "model/record_content.h"
+
+namespace clusterkit::record {
+
+inline absl::Duration ForEachMember(absl::Duration each, const Content& content) {
+  return content.sparse ? each * content.members.size() : absl::ZeroDuration();
+}
+
+// Between two rounds in which a voter tells all nodes its news.
+inline absl::Duration WavePause(const Content& content) {
+  return ForEachMember(absl::Microseconds(100), content);
+}
+
+// Between two drafts of the next version.
+inline absl::Duration DraftPause(const Content& content) {
+  return ForEachMember(absl::Microseconds(10), content);
+}
+
+// Before a save that nothing waits for.
+inline absl::Duration SavePause(const Content& content) {
+  return ForEachMember(absl::Milliseconds(2), content);
+}
+
+// Over which the nodes spread their dials to a voter.
+inline absl::Duration DialSpread(const Content& content) {
+  return ForEachMember(absl::Microseconds(250), content);
+}
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_CORE_RECORD_PACE_H_

@@ -1,0 +1,58 @@
+#include "engine/shard_index.h"
+
+#include "base/visits.h"
+
+namespace clusterkit::record {
+
+std::shared_ptr<const Content> ShardIndex::Follow(std::shared_ptr<const Content> content) {
+  content->members.ForEachChange(content_->members, [this](const Member* was, const Member* is) {
+    if (was != nullptr) members_.erase({was->shard, was->seat.node});
+    if (is != nullptr) members_.emplace(is->shard, is->seat.node);
+  });
+  content->hosted.ForEachChange(content_->hosted, [this](const Member* was, const Member* is) {
+    if (was != nullptr) {
+      hosts_.erase({was->shard, HostOf(*was)});
+      hosted_.erase({HostOf(*was), was->shard});
+    }
+    if (is != nullptr) {
+      hosts_.emplace(is->shard, HostOf(*is));
+      hosted_.emplace(HostOf(*is), is->shard);
+    }
+  });
+  return std::exchange(content_, std::move(content));
+}
+
+std::vector<NodeId> ShardIndex::NodesOf(const ShardId& shard) const {
+  std::vector<NodeId> nodes;
+  for (const auto* index : {&members_, &hosts_}) {
+    for (auto at = index->lower_bound({shard, {}}); at != index->end() && at->first == shard; ++at)
+      nodes.push_back(at->second);
+  }
+  CountVisits(nodes.size());
+  return nodes;
+}
+
+std::vector<ShardId> ShardIndex::HostedBy(const NodeId& host) const {
+  std::vector<ShardId> shards;
+  for (auto at = hosted_.lower_bound({host, {}}); at != hosted_.end() && at->first == host; ++at)
+    shards.push_back(at->second);
+  return shards;
+}
+
+std::vector<NodeId> ShardIndex::Around(const NodeId& node) const {
+  absl::btree_set<NodeId> nodes;
+  const auto add = [&](const ShardId& shard) {
+    for (const NodeId& other : NodesOf(shard)) nodes.insert(other);
+  };
+  const auto add_with_kin = [&](const ShardId& shard) {
+    const Row& row = *content_->Find(shard);
+    add(shard);
+    for (const Export& entry : row.exports) add(entry.to);
+    if (content_->IsSplitting(row)) add(row.parent);
+  };
+  if (const Member* member = content_->members.Find(node)) add_with_kin(member->shard);
+  for (const ShardId& shard : HostedBy(node)) add_with_kin(shard);
+  return {nodes.begin(), nodes.end()};
+}
+
+}  // namespace clusterkit::record

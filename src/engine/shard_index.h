@@ -1,0 +1,36 @@
+// Which nodes have a shard in common.
+
+#ifndef CLUSTERKIT_ENGINE_SHARD_INDEX_H_
+#define CLUSTERKIT_ENGINE_SHARD_INDEX_H_
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "absl/container/btree_set.h"
+#include "model/record_content.h"
+
+namespace clusterkit::record {
+
+// Thread-compatible.
+class ShardIndex {
+ public:
+  // Takes the time of the difference from the content before, and returns that content.
+  std::shared_ptr<const Content> Follow(std::shared_ptr<const Content> content);
+
+  // The members of a shard, or the hosts of its replicas.
+  std::vector<NodeId> NodesOf(const ShardId& shard) const;
+  std::vector<ShardId> HostedBy(const NodeId& host) const;
+  // The nodes of the shards of `node`, and of the shards to which those export slots. Ascending,
+  // and with `node` if it is a member.
+  std::vector<NodeId> Around(const NodeId& node) const;
+
+ private:
+  std::shared_ptr<const Content> content_ = std::make_shared<Content>();
+  absl::btree_set<std::pair<ShardId, NodeId>> members_, hosts_;
+  absl::btree_set<std::pair<NodeId, ShardId>> hosted_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_ENGINE_SHARD_INDEX_H_

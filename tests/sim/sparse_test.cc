@@ -1,0 +1,296 @@
+// Large clusters with a record: their links, and what still reaches every node.
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "base/visits.h"
+#include "clusterkit/sim/cluster.h"
+#include "clusterkit/sim/data_plane.h"
+#include "core/record/courier.h"
+#include "engine/record_note.h"
+#include "sim/zones.h"
+#include "support/catch.h"
+
+namespace clusterkit::sim {
+namespace {
+
+Options ZoneOptions() {
+  Options options;
+  options.safe_writes = options.confirms_reads = true;
+  return options;
+}
+
+struct Fixture {
+  explicit Fixture(int nodes, const Options& options = ZoneOptions())
+      : cluster(1, options), zones(cluster, nodes) {
+    cluster.SetThorough(nodes <= 30);
+    REQUIRE(zones.Form().ok());
+    cluster.Advance(options.node_timeout);
+    for (const Name& name : cluster.names())
+      (View("n0")->IsVoter(cluster.IdOf(name)) ? voters : others).push_back(name);
+  }
+
+  std::shared_ptr<const ClusterView> View(const Name& name) const {
+    return cluster.node(name).view();
+  }
+  uint64_t Links(const Name& name) const { return cluster.node(name).Measure().now.links_up; }
+  bool Soon(const std::function<bool()>& done) { return zones.RunUntil(done, absl::Minutes(2)); }
+  // Whether each running node soon sees `subject` so.
+  bool AllSee(const Name& subject, const std::function<bool(const NodeView&)>& fits) {
+    return Soon([&] {
+      return std::ranges::all_of(cluster.names(), [&](const Name& name) {
+        if (!cluster.Running(name)) return true;
+        const auto view = View(name);
+        const NodeView* node = view->Find(cluster.IdOf(subject));
+        return node != nullptr && fits(*node);
+      });
+    });
+  }
+  // A node that is no voter, and whose shard has none.
+  Name Remote(Role role) const {
+    const auto is_remote = [&](const Name& name) {
+      const auto view = View(name);
+      const auto votes = [&](const NodeView* node) { return view->IsVoter(node->id); };
+      return view->self().role == role && std::ranges::none_of(view->shard_nodes(), votes);
+    };
+    const auto found = std::ranges::find_if(others, is_remote);
+    REQUIRE(found != others.end());
+    return *found;
+  }
+  // Makes commits that concern one primary alone.
+  void Commit(const Name& at, size_t versions) {
+    const uint64_t goal = View(at)->record()->version + versions;
+    const SlotSet own = View(at)->slots().SlotsOf(cluster.IdOf(at));
+    const SlotId first = own.Ranges().front().first;
+    while (View(at)->record()->version < goal) {
+      const uint64_t before = View(at)->record()->version;
+      REQUIRE(cluster.node(at).CompleteImport(SlotSet::Of({first, first})).ok());
+      REQUIRE(Soon([&] { return View(at)->record()->version > before; }));
+    }
+  }
+  // Counts the whole versions that nodes send from now on.
+  std::shared_ptr<int> CountWholeVersions() {
+    auto count = std::make_shared<int>(0);
+    cluster.AddFrameSink([count](const Cluster::TracedFrame& traced) {
+      const auto* message = std::get_if<Message>(traced.frame);
+      const auto* heartbeat = message ? std::get_if<Heartbeat>(&message->body) : nullptr;
+      const auto note = heartbeat ? record::DecodeNote(heartbeat->record) : std::nullopt;
+      if (note && note->consensus && (note->consensus->commit || note->consensus->proposal))
+        ++*count;
+      return true;
+    });
+    return count;
+  }
+
+  Cluster cluster;
+  Zones zones;
+  std::vector<Name> voters, others;
+};
+
+TEST_CASE("beyond max_mesh_nodes a node links only to the voters and to its shard") {
+  Options options = ZoneOptions();
+  options.max_mesh_nodes = GENERATE(23, 24);
+  Fixture f(24, options);
+  REQUIRE(f.voters.size() == 5);
+  CHECK(f.Links(f.voters.front()) == 2 * 23);
+  CHECK(f.Links(f.Remote(Role::kReplica)) == (options.max_mesh_nodes == 24 ? 2 * 23 : 2 * (5 + 2)));
+}
+
+TEST_CASE("the mesh returns at three quarters of max_mesh_nodes") {
+  Fixture f(24);
+  const Name remote = f.Remote(Role::kReplica);
+  for (const size_t most : {30, 32}) {
+    for (const Name& name : f.cluster.names()) {
+      Options options = f.cluster.node(name).options();
+      options.max_mesh_nodes = most;
+      REQUIRE(f.cluster.node(name).Reconfigure(options).ok());
+    }
+    f.cluster.Advance(absl::Seconds(3));
+    CHECK(f.Links(remote) == (most == 32 ? 2 * 23 : 2 * (5 + 2)));
+  }
+}
+
+TEST_CASE("the health, details and address of a far node reach all nodes") {
+  Fixture f(24);
+  const Name far = f.Remote(Role::kReplica);
+  CHECK(f.AllSee(far, [](const NodeView& node) { return node.linked && node.safe_writes; }));
+  Options options = f.cluster.node(far).options();
+  options.details.metadata["rack"] = std::string(NodeDetails::kMaxValueBytes, 'r');
+  REQUIRE(f.cluster.node(far).Reconfigure(options).ok());
+  CHECK(f.AllSee(far, [&](const NodeView& node) { return node.details == options.details; }));
+
+  f.cluster.Crash(far);
+  CHECK(f.AllSee(
+      far, [](const NodeView& node) { return node.health == Health::kFail && !node.linked; }));
+  f.cluster.Readdress(far);
+  REQUIRE(f.cluster.Restart(far).ok());
+  CHECK(f.AllSee(far, [&](const NodeView& node) {
+    return node.health == Health::kOnline && node.linked && node.bus == f.cluster.BusOf(far);
+  }));
+}
+
+TEST_CASE("a node joins a sparse cluster through a member that is no voter") {
+  Fixture f(24);
+  const Name member = f.Remote(Role::kReplica);
+  // A node of a fourth zone would become a voter.
+  const auto set_zone = [](Options& options) { options.details.metadata["zone"] = "zone-0"; };
+  REQUIRE(f.cluster.AddNode("new", {set_zone, std::nullopt}).ok());
+  REQUIRE(f.cluster.node("new").Meet(f.cluster.BusOf(member)).ok());
+  CHECK(f.AllSee("new", [](const NodeView& node) { return node.linked; }));
+  CHECK(f.Soon([&] { return f.View("new")->record()->member && f.Links("new") == 2 * 5; }));
+  CHECK(f.Links(member) == 2 * (5 + 2));
+}
+
+TEST_CASE("a sparse cluster whose addresses have all changed comes together at one seed") {
+  Fixture f(24);
+  const Name seed = f.Remote(Role::kReplica);
+  for (const Name& name : f.cluster.names()) f.cluster.Crash(name);
+  for (const Name& name : f.cluster.names()) f.cluster.Readdress(name);
+  for (int zone = 0; zone < Zones::kZones; ++zone) REQUIRE(f.zones.Restart(zone).ok());
+  for (const Name& name : f.cluster.names()) {
+    if (name != seed) REQUIRE(f.cluster.node(name).Meet(f.cluster.BusOf(seed)).ok());
+  }
+  CHECK(f.Soon([&] { return f.zones.Whole(); }));
+}
+
+TEST_CASE("a node of a sparse cluster hears all members before it recovers the lost voters") {
+  Fixture f(24);
+  const Name at = f.Remote(Role::kReplica);
+  for (const Name& voter : f.voters) f.cluster.Crash(voter);
+  f.cluster.Advance(absl::Seconds(20));
+  Node& node = f.cluster.node(at);
+  // A status page asks for the plan, too, so the plan alone makes no links.
+  const RecoveryPlan plan = node.PlanRecovery().value_or(RecoveryPlan());
+  CHECK(plan.lost_voters.size() == 5);
+  f.cluster.Advance(absl::Seconds(1));
+
+  CHECK(f.Links(at) < f.others.size() - 1);
+
+  CHECK(absl::IsUnavailable(node.Recover(plan)));
+  f.cluster.Advance(absl::Seconds(16));
+  REQUIRE(node.Recover(node.PlanRecovery().value_or(RecoveryPlan())).ok());
+  f.cluster.Advance(absl::Minutes(1));
+  for (const Name& name : f.others) CHECK(f.View(name)->record()->generation == 1);
+}
+
+TEST_CASE("commits travel as differences, but for a node that is too far behind") {
+  Fixture f(24);
+  const Name busy = f.Remote(Role::kPrimary);
+  const Name away = *std::ranges::find_if(f.others, [&](const Name& name) {
+    const auto view = f.View(name);
+    return view->self().role == Role::kReplica && view->self().shard != f.View(busy)->self().shard;
+  });
+  const std::shared_ptr<int> whole = f.CountWholeVersions();
+  const uint64_t held = f.View(away)->record()->version;
+  f.cluster.Pause(away);
+  const size_t behind = record::Courier::kKeptByVoter - GENERATE(1, 0);
+  f.zones.RunUntil([] { return false; }, absl::Seconds(5));
+  while (f.View(busy)->record()->version < held + behind) f.Commit(busy, 1);
+  // What was sent to the paused node is lost with its process.
+  f.cluster.Crash(away);
+  *whole = 0;
+  REQUIRE(f.cluster.Restart(away).ok());
+  REQUIRE(f.cluster.AdvanceUntil([&] { return f.View(away)->record()->version >= held + behind; },
+                                 absl::Seconds(10)));
+  f.cluster.Advance(absl::Seconds(5));
+  CHECK(*whole == (behind < record::Courier::kKeptByVoter ? 0 : 1));
+}
+
+TEST_CASE("a lost zone is replaced, and its return causes no storm of dials") {
+  Fixture f(60);
+  f.zones.Silence(1);
+  REQUIRE(f.Soon([&] { return f.zones.Writable(); }));
+  f.zones.RunUntil([] { return false; }, absl::Seconds(40));
+  const auto dials = [&](const std::vector<Name>& names) {
+    uint64_t sum = 0;
+    for (const Name& name : names)
+      sum += f.cluster.Running(name) ? f.cluster.node(name).Measure().links_dialled : 0;
+    return sum;
+  };
+  std::vector<Name> back = f.others;
+  std::erase_if(back, [&](const Name& name) { return f.cluster.Running(name); });
+  const uint64_t before = dials(f.cluster.names());
+  const std::shared_ptr<int> whole = f.CountWholeVersions();
+  REQUIRE(f.zones.Restart(1).ok());
+  // The nodes dial their shards at once, and the voters bit by bit.
+  f.cluster.Advance(absl::Microseconds(50));
+  CHECK(dials(back) < 3 * back.size());
+  REQUIRE(f.Soon([&] { return f.zones.Whole(); }));
+  // A mesh would need 2 x 20 x 40 dials between the zones.
+  CHECK(dials(f.cluster.names()) - before < 600);
+  CHECK(*whole == 0);
+}
+
+// Entries about nodes that a node looks at for a frame, on average, while `work` runs.
+double VisitsPerFrame(Cluster& cluster, const std::function<void()>& work) {
+  struct Count {
+    std::optional<uint64_t> began;
+    uint64_t visits = 0, frames = 0;
+  };
+  const auto count = std::make_shared<Count>();
+  cluster.AddTurnSink([count](const Name&) {
+    if (const auto began = std::exchange(count->began, std::nullopt)) {
+      count->visits += nodes_visited - *began;
+      ++count->frames;
+    }
+  });
+  cluster.AddDeliverySink([count](const Cluster::TracedFrame&) { count->began = nodes_visited; });
+  work();
+  REQUIRE(count->frames > 0);
+  return static_cast<double>(count->visits) / static_cast<double>(count->frames);
+}
+
+TEST_CASE("with a record a frame visits no more nodes in a cluster of three times the size") {
+  std::vector<double> idle, busy;
+  for (const int nodes : {45, 135}) {
+    Fixture f(nodes);
+    const Name primary = f.Remote(Role::kPrimary);
+    idle.push_back(VisitsPerFrame(f.cluster, [&] { f.cluster.Advance(absl::Seconds(15)); }));
+    busy.push_back(VisitsPerFrame(f.cluster, [&] {
+      f.Commit(primary, 1);
+      f.cluster.Advance(absl::Milliseconds(50));
+    }));
+  }
+  CHECK(idle[1] < 1.2 * idle[0]);
+  CHECK(busy[1] < 1.5 * busy[0]);
+}
+
+TEST_CASE("under gossip a frame visits no more nodes in a cluster of twice the size") {
+  std::vector<double> idle;
+  for (const int primaries : {44, 88}) {
+    Options options;
+    options.max_gossip_entries = 1;
+    Cluster cluster(1, options);
+    cluster.SetThorough(false);
+    cluster.SetHostFactory([](const Name&, Cluster&) { return nullptr; });
+    REQUIRE(Form(cluster, {primaries, /*replicas_per_primary=*/1, /*preloaded=*/true}).ok());
+    idle.push_back(VisitsPerFrame(cluster, [&] { cluster.Advance(absl::Seconds(8)); }));
+  }
+  CHECK(idle[1] < 1.1 * idle[0]);
+}
+
+TEST_CASE("use_record gives a cluster without safe writes a record, which replaces a primary") {
+  Options options = Options::Loopback();
+  options.use_record = true;
+  Cluster cluster(1, options);
+  REQUIRE(Form(cluster, {2, 1}).ok());
+  const auto view = [&](const Name& name) { return cluster.node(name).view(); };
+  REQUIRE(view("r1")->record() != nullptr);
+  CHECK(view("p1")->copies().state == ShardCopies::State::kOff);
+  CHECK(view("p1")->serve_until() > cluster.LocalNow("p1"));
+  // Under gossip two primaries could not replace one of them.
+  cluster.Crash("p1");
+  CHECK(cluster.AdvanceUntil([&] { return view("r1")->serve_until() > cluster.LocalNow("r1"); },
+                             absl::Seconds(10)));
+  CHECK(view("r1")->copies().agreed.open());
+}
+
+}  // namespace
+}  // namespace clusterkit::sim
