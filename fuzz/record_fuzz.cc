@@ -39,6 +39,7 @@ void Grant(const Version& version, const Report& report) {
 
 void Check(std::string_view bytes) {
   if (const std::optional<Saved> saved = DecodeSaved(bytes)) CheckRoundTrip(*saved, DecodeSaved);
+  if (const std::optional<Probe> probe = DecodeProbe(bytes)) CheckRoundTrip(*probe, DecodeProbe);
   const std::optional<Note> note = DecodeNote(bytes);
   if (!note) return;
   CheckRoundTrip(*note, DecodeNote);

@@ -59,6 +59,24 @@ struct Shards {
   Service* source = nullptr;
 };
 
+TEST_CASE("A shard that is cut off answers no safe read, though its whole in-sync set agrees") {
+  Options options = Options::Loopback();
+  options.safe_writes = options.allow_reads_when_down = true;
+  options.min_copies = 1;
+  Shards shards(options);
+  shards.cluster.Advance(absl::Seconds(2));
+  const auto read = [&] {
+    Outcome::Kind kind = Outcome::Kind::kUnknown;
+    shards.source->Read(kSlot, "", Safety::kSafe, [&](const Outcome& got) { kind = got.kind; });
+    shards.cluster.Advance(absl::Seconds(6));
+    return kind;
+  };
+  CHECK(read() == Outcome::Kind::kDone);
+  shards.cluster.Partition({{"p1"}});
+  shards.cluster.Advance(absl::Seconds(3));
+  CHECK(read() == Outcome::Kind::kRefused);
+}
+
 TEST_CASE("A slot on its way to a lost shard is served again") {
   Options options;
   options.allow_record = GENERATE(false, true);

@@ -118,6 +118,18 @@ TEST_CASE("the successor of a leader that reads by lease waits for that lease") 
   CHECK(fleet.Read("n1", slot, Safety::kFast) == Outcome::Kind::kRefused);
 }
 
+TEST_CASE("a leader hands over while reads overlap") {
+  Quick fleet(3);
+  fleet.cluster.SetDefaultFaults({.latency = absl::Milliseconds(5)});
+  const SlotId slot = fleet.SlotOf("n1");
+  fleet.service("n1").YieldPrimaries(true);
+  for (int i = 0; i < 1000; ++i) {
+    fleet.service("n1").Read(slot, "", Safety::kSafe, [](const Outcome& /*outcome*/) {});
+    fleet.cluster.Advance(absl::Milliseconds(1));
+  }
+  CHECK_FALSE(fleet.service("n1").status().leads);
+}
+
 TEST_CASE("with a timeout of its own a program gets no quick detection") {
   Options options;
   options.node_timeout = absl::Seconds(4);

@@ -107,9 +107,22 @@ TEST_CASE("A command line names the node, the founders and options") {
   CHECK(FromWords({"10.0.0.1:7001"})->node.node_timeout == absl::Seconds(15));
 }
 
+TEST_CASE("Quick detection is on unless the command line has a timeout, or says otherwise") {
+  const auto quick = [](const char* first, const char* second) {
+    return FromWords({"10.0.0.1:7001", first, second})->node.QuickDetection();
+  };
+  CHECK(quick("--open-bus", "--reads=auto"));
+  CHECK_FALSE(quick("--open-bus", "--node-timeout=15s"));
+  CHECK_FALSE(quick("--quick-detection", "off"));
+  CHECK(quick("--quick-detection=on", "--node-timeout=2s"));
+  CHECK(quick("--node-timeout=2s", "--quick-detection=on"));
+  CHECK(FromWords({"7001", "--reads=lease"})->service.reads == ReadMode::kByLease);
+  CHECK(FromWords({"7001", "--reads", "confirmed"})->service.reads == ReadMode::kConfirmed);
+}
+
 TEST_CASE("A bad argument is named") {
   CHECK_FALSE(FromWords({}).ok());
-  for (const char* bad : {"70000", ":1", "x", "--copies=0", "--listen=", "--node-timeout=1"}) {
+  for (const char* bad : {"70000", ":1", "x", "--copies=0", "--listen=", "--node-timeout=1", "--reads=fast", "--quick-detection=1"}) {
     CHECK(FromWords({"7001", bad}).status().ToString().find(std::string("bad argument: ") + bad) !=
           std::string::npos);
   }

@@ -78,6 +78,16 @@ TEST_CASE("a successor waits for the whole lease if its predecessor does not wai
   CHECK(voter.GradeOf(Confirming(2, 11), next, 4) == Grade::kNone);
 }
 
+TEST_CASE("a shard that takes slots from a new primary goes on with safe requests") {
+  Voter voter(Confirming(1, 10));
+  const bool exported = GENERATE(true, false);
+  const Version moved = After(voter.elected, [&](Draft& draft) {
+    if (exported) draft.Edit().Find(Shard(1))->exports = {{RowOf(voter.elected, 4).shard, Slots(0, 0)}};
+    draft.Transfer(Slots(0, 0), Node(4));
+  });
+  CHECK(voter.GradeOf(Confirming(4, 12), moved, 3) == (exported ? Grade::kSafe : Grade::kNone));
+}
+
 TEST_CASE("each part of a lease needs its own majority") {
   const std::vector<Seat> voters = TwoShards().voters;
   Backing backing;
