@@ -59,13 +59,16 @@ struct ReplicationStatus {
   // A primary: the offset that must be safe before the oldest safe write can be acknowledged.
   // Empty: no safe write waits.
   std::optional<uint64_t> safe_write_waits = std::nullopt;
+  // The host has yet to find out whether its data went back in time. If this node is elected, it
+  // proposes no set meanwhile, which would leave out the copies that could show the loss.
+  bool data_unverified = false;
 
   // The union rules out the default; a new member has to be named here.
   friend bool operator==(const ReplicationStatus& a, const ReplicationStatus& b) {
     return a.progress == b.progress && a.linked_to == b.linked_to &&
            a.since_last_io == b.since_last_io && a.obeys_pause == b.obeys_pause &&
            a.copy == b.copy && a.confirmed == b.confirmed && a.obeys_copies == b.obeys_copies &&
-           a.safe_write_waits == b.safe_write_waits;
+           a.safe_write_waits == b.safe_write_waits && a.data_unverified == b.data_unverified;
   }
 };
 

@@ -270,7 +270,8 @@ CopySets::Decision CopySets::Advance(const Situation& situation) {
   const bool other_members = last == nullptr || last->members != members;
   const bool newly_tainted = last != nullptr && !release && before_.tainted && !last->tainted;
   if (newly_tainted) cause = Cause::kCommand;
-  if (enough && (other_members || newly_tainted) && (!proposed_ || urgent)) {
+  const bool waits = situation.replication.data_unverified && last == nullptr;
+  if (enough && !waits && (other_members || newly_tainted) && (!proposed_ || urgent)) {
     Propose(std::move(members), cause, situation.now);
   }
   if (proposed_ && situation.now >= next_request_) {

@@ -192,6 +192,7 @@ ReplicationStatus ShardReplica::Replication(const ClusterView& view) const {
   ReplicationStatus status;
   status.progress = OwnProgress();
   status.copy = copy_.number();
+  status.data_unverified = leader() == nullptr && copy_.MayHaveGoneBack(view.self().term);
   if (view.self().role == Role::kReplica) {
     if (const auto* follower = std::get_if<FollowerRole>(&role_)) follower->Describe(status);
     return status;
@@ -215,7 +216,7 @@ bool ShardReplica::HasNews(const ClusterView& view) const {
   const ReplicationStatus& told = reported_;
   if (status.copy != told.copy || status.linked_to != told.linked_to ||
       status.progress.synced != told.progress.synced || status.obeys_pause != told.obeys_pause ||
-      status.obeys_copies != told.obeys_copies) {
+      status.obeys_copies != told.obeys_copies || status.data_unverified != told.data_unverified) {
     return true;
   }
   if (awaited_ && status.progress != told.progress) return true;

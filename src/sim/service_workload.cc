@@ -199,6 +199,7 @@ class ServiceWorkload : public Workload {
         // If the port is taken nobody reaches us; there is nobody to tell.
         (void)service_.Start(node_, node_->options().client);
         if (restarted_ && workload_.unattended_) JoinAgain();
+        if (!cluster_.Running(name_)) return;  // A save has failed.
         gateway_.emplace(cluster_, name_, &service_, workload_.service_.options);
         client_.emplace(cluster_, name_, workload_.rng_.Next());
         Tick();

@@ -52,9 +52,11 @@ Day Live(const FaultScript& script) {
 }
 
 // The node timeout is two seconds. At +2s each node has a snapshot of its data and state file.
-Day Live(const std::string& steps, const std::string& nodes = "primaries=1 replicas=2") {
+Day Live(const std::string& steps, const std::string& nodes = "primaries=1 replicas=2",
+         int min_copies = 2) {
   std::string text = absl::StrCat("cluster seed=2 ", nodes,
-                                  " voting=always safe-writes=on min-copies=2 migration=off"
+                                  " voting=always safe-writes=on min-copies=", min_copies,
+                                  " migration=off"
                                   " node-timeout=2s\n+0s service unattended\n");
   for (const char* node : {"p1", "r1", "r2"}) {
     absl::StrAppend(&text, "+2s data ", node, " saved\n+2s backup ", node, "\n");
@@ -66,6 +68,14 @@ TEST_CASE("A primary that comes back with older data says so, and is replaced") 
   const std::string others = GENERATE("", " r1 r2");
   const Day day = Live(absl::StrCat("+4s crash p1", others, "\n+4s data p1 old\n+4s restart p1",
                                     others, "\n+4s service expect\n+9s service check\n"));
+  CHECK(day.Said("went back in time") == 1);
+}
+
+TEST_CASE("A primary with older data does not make itself the only copy, though one would do") {
+  const Day day = Live(
+      "+4s crash p1 r1 r2\n+4s data p1 old\n+4s restart p1 r1 r2\n+4s service expect\n"
+      "+12s service check\n",
+      "primaries=1 replicas=2", /*min_copies=*/1);
   CHECK(day.Said("went back in time") == 1);
 }
 

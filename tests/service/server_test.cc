@@ -122,7 +122,8 @@ TEST_CASE("Quick detection is on unless the command line has a timeout, or says 
 
 TEST_CASE("A bad argument is named") {
   CHECK_FALSE(FromWords({}).ok());
-  for (const char* bad : {"70000", ":1", "x", "--copies=0", "--listen=", "--node-timeout=1", "--reads=fast", "--quick-detection=1"}) {
+  for (const char* bad : {"70000", ":1", "x", "--copies=0", "--listen=", "--node-timeout=1",
+                          "--reads=fast", "--quick-detection=1"}) {
     CHECK(FromWords({"7001", bad}).status().ToString().find(std::string("bad argument: ") + bad) !=
           std::string::npos);
   }

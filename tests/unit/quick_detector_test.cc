@@ -61,7 +61,8 @@ TEST_CASE("a probe that is cut short, or names too many nodes, is refused") {
   const std::string bytes = Encode(probe);
   CHECK(DecodeProbe(bytes) == probe);
   CHECK_FALSE(DecodeNote(bytes));
-  for (size_t size = 0; size < bytes.size(); ++size) CHECK_FALSE(DecodeProbe(bytes.substr(0, size)));
+  for (size_t size = 0; size < bytes.size(); ++size)
+    CHECK_FALSE(DecodeProbe(bytes.substr(0, size)));
   probe.subjects.resize(kMaxMembers + 1);
   CHECK_FALSE(DecodeProbe(Encode(probe)));
 }

@@ -82,7 +82,8 @@ TEST_CASE("a shard that takes slots from a new primary goes on with safe request
   Voter voter(Confirming(1, 10));
   const bool exported = GENERATE(true, false);
   const Version moved = After(voter.elected, [&](Draft& draft) {
-    if (exported) draft.Edit().Find(Shard(1))->exports = {{RowOf(voter.elected, 4).shard, Slots(0, 0)}};
+    if (exported)
+      draft.Edit().Find(Shard(1))->exports = {{RowOf(voter.elected, 4).shard, Slots(0, 0)}};
     draft.Transfer(Slots(0, 0), Node(4));
   });
   CHECK(voter.GradeOf(Confirming(4, 12), moved, 3) == (exported ? Grade::kSafe : Grade::kNone));
