@@ -21,6 +21,9 @@
 namespace clusterkit::sim {
 namespace {
 
+// Two for each peer: five voters, these and two nodes of the shard, or all others of 24.
+constexpr uint64_t kVoterLinks = 10, kShardLinks = 14, kMeshLinks = 46;
+
 Options ZoneOptions() {
   Options options;
   options.safe_writes = options.confirms_reads = true;
@@ -99,8 +102,9 @@ TEST_CASE("beyond max_mesh_nodes a node links only to the voters and to its shar
   options.max_mesh_nodes = GENERATE(23, 24);
   Fixture f(24, options);
   REQUIRE(f.voters.size() == 5);
-  CHECK(f.Links(f.voters.front()) == 2 * 23);
-  CHECK(f.Links(f.Remote(Role::kReplica)) == (options.max_mesh_nodes == 24 ? 2 * 23 : 2 * (5 + 2)));
+  CHECK(f.Links(f.voters.front()) == kMeshLinks);
+  CHECK(f.Links(f.Remote(Role::kReplica)) ==
+        (options.max_mesh_nodes == 24 ? kMeshLinks : kShardLinks));
 }
 
 TEST_CASE("the mesh returns at three quarters of max_mesh_nodes") {
@@ -113,7 +117,7 @@ TEST_CASE("the mesh returns at three quarters of max_mesh_nodes") {
       REQUIRE(f.cluster.node(name).Reconfigure(options).ok());
     }
     f.cluster.Advance(absl::Seconds(3));
-    CHECK(f.Links(remote) == (most == 32 ? 2 * 23 : 2 * (5 + 2)));
+    CHECK(f.Links(remote) == (most == 32 ? kMeshLinks : kShardLinks));
   }
 }
 
@@ -144,8 +148,8 @@ TEST_CASE("a node joins a sparse cluster through a member that is no voter") {
   REQUIRE(f.cluster.AddNode("new", {set_zone, std::nullopt}).ok());
   REQUIRE(f.cluster.node("new").Meet(f.cluster.BusOf(member)).ok());
   CHECK(f.AllSee("new", [](const NodeView& node) { return node.linked; }));
-  CHECK(f.Soon([&] { return f.View("new")->record()->member && f.Links("new") == 2 * 5; }));
-  CHECK(f.Links(member) == 2 * (5 + 2));
+  CHECK(f.Soon([&] { return f.View("new")->record()->member && f.Links("new") == kVoterLinks; }));
+  CHECK(f.Links(member) == kShardLinks);
 }
 
 TEST_CASE("a sparse cluster whose addresses have all changed comes together at one seed") {

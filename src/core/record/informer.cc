@@ -34,8 +34,8 @@ void Informer::Follow() {
     content.members.ForEachChange(posted_->members, [&](const Member* was, const Member* is) {
       if (was != nullptr && is != nullptr) return;
       board_->OnOtherMembers();
-      if (is == nullptr) return board_->Remove(was->seat.node);
-      edited.insert(is->seat.node);
+      if (was != nullptr) board_->Remove(was->seat.node);
+      if (is != nullptr) edited.insert(is->seat.node);
     });
     posted_ = keeper_.applied().content;
   }
