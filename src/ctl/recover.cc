@@ -50,6 +50,22 @@ void SayLosses(const v1::Losses& losses, const Overview& overview) {
   }
 }
 
+// In a large cluster a node first has to hear the members to which it has no link.
+absl::Status AskUntilHeard(Session& session, const Overview::Node& node,
+                           const v1::OperatorRequest& request, const Overview& overview) {
+  absl::Status asked = session.Ask(node, request).status();
+  if (!absl::IsUnavailable(asked)) return asked;
+  Say(std::string(asked.message()));
+  const auto taken = [&](const Overview& /*now*/) -> absl::StatusOr<bool> {
+    const absl::Status status = session.Ask(node, request).status();
+    if (absl::IsUnavailable(status)) return false;
+    CLUSTERKIT_RETURN_IF_ERROR(status);
+    return true;
+  };
+  return session.Await(absl::Milliseconds(overview.node_timeout_ms()) * 4,
+                       "the node has not heard all members", taken);
+}
+
 absl::Status RecoverCluster(Session& session) {
   CLUSTERKIT_ASSIGN_OR_RETURN(Overview overview, session.Look());
   // A node that has just died counts as online for a while, and the plan would rely on it.
@@ -63,8 +79,15 @@ absl::Status RecoverCluster(Session& session) {
       session.Await(absl::Milliseconds(overview.node_timeout_ms()) * 2, "", judged);
   if (!absl::IsDeadlineExceeded(waited)) CLUSTERKIT_RETURN_IF_ERROR(waited);
 
-  const Overview::Node& node = NewestNode(overview);
+  const Overview::Node node = NewestNode(overview);
   v1::OperatorRequest request;
+  // An empty plan changes nothing, but has the node hear all members before it plans.
+  request.mutable_recover();
+  if (absl::IsUnavailable(session.Ask(node, request).status())) {
+    AskUntilHeard(session, node, request, overview).IgnoreError();
+    session.set_address(ops::AddressOf(node));
+    CLUSTERKIT_ASSIGN_OR_RETURN(overview, session.Look());
+  }
   request.mutable_plan_recovery();
   CLUSTERKIT_ASSIGN_OR_RETURN(const v1::OperatorResponse plan, session.Ask(node, request));
   const v1::Losses& losses = plan.losses();
@@ -80,21 +103,7 @@ absl::Status RecoverCluster(Session& session) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview latest, session.Look());
   CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(latest));
   *request.mutable_recover() = losses;
-  // In a large cluster the node first has to hear the members to which it has no link.
-  absl::Status asked = session.Ask(node, request).status();
-  if (absl::IsUnavailable(asked)) {
-    Say(std::string(asked.message()));
-    const auto taken = [&](const Overview& now) -> absl::StatusOr<bool> {
-      CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(now));
-      const absl::Status status = session.Ask(node, request).status();
-      if (absl::IsUnavailable(status)) return false;
-      CLUSTERKIT_RETURN_IF_ERROR(status);
-      return true;
-    };
-    asked = session.Await(absl::Milliseconds(overview.node_timeout_ms()) * 4,
-                          "the node has not heard all members", taken);
-  }
-  CLUSTERKIT_RETURN_IF_ERROR(asked);
+  CLUSTERKIT_RETURN_IF_ERROR(AskUntilHeard(session, node, request, latest));
 
   if (node.id() != overview.self()) session.set_address(ops::AddressOf(node));
   const auto recovered = [&](const Overview& now) -> absl::StatusOr<bool> {
