@@ -41,6 +41,7 @@ void HealthMonitor::OnSuspicion(const Header& header, const SuspicionReport& rep
 void HealthMonitor::OnFailNotice(const FailNotice& notice) {
   const KnownNode* node = table_.Find(notice.subject);
   if (node == nullptr || notice.subject == table_.self_id()) return;
+  if (node->far) return;  // No answer of a far node could end the failure. Bulletins tell of it.
   if (node->health == Health::kFail || !detector_.Proves(View(), notice)) return;
   Fail(notice.subject, notice.reporters, HealthChanged::Cause::kNotice);
 }

@@ -81,7 +81,13 @@ void Peers::SetFar(const NodeId& id, bool far) {
     facts.stranger.reset();
   }
   if (!far) {
-    table_.Edit(id).linked = false;
+    KnownNode& node = table_.Edit(id);
+    node.linked = false;
+    // Another voter's suspicion would from now on count as this node's own.
+    if (node.health == Health::kPfail) {
+      node.health = Health::kOnline;
+      Emit(HealthChanged{HealthChanged::Cause::kNotice, id, Health::kPfail, Health::kOnline, {}});
+    }
     detector_.Track(id, now_);
     gossip_.Track(id, now_);
     return connections_.WantFirstDial(id);

@@ -73,7 +73,8 @@ void SlotDepartures::OnAnswer(const ShardId& shard, const HasMessage& has) {
 
 // The lost shard may have passed a slot on, and the next one, too.
 void SlotDepartures::Ask(const ClusterView& view, Instant now) {
-  if (recalls_.empty()) return;
+  // Without a controller the health of nodes in other shards may be out of date.
+  if (recalls_.empty() || (view.record() != nullptr && !view.record()->controller)) return;
   std::set<ShardId> others;
   for (const auto& node : view.nodes()) {
     const bool has_data = node->voting != Voting::kWitness && node->shard != view.self().shard;

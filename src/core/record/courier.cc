@@ -91,7 +91,10 @@ void Courier::OnNote(const NodeId& peer, const Note& note) {
   // The first notes on a link cross, and neither sender knows yet what the other lacks.
   const bool lags = note.consensus->cluster == keeper_.applied().cluster &&
                     note.consensus->committed < keeper_.applied().stamp;
-  if (held.wants_whole || (sparse && first && lags)) keeper_.agreement().Tell(peer);
+  // The peer goes on sending differences from a forgotten content until it hears of another.
+  const bool skipped = note.commit != nullptr && note.consensus->commit == nullptr &&
+                       note.consensus->committed > keeper_.agreement().state().committed->stamp;
+  if (held.wants_whole || skipped || (sparse && first && lags)) keeper_.agreement().Tell(peer);
   if (asked_ && asked_->first == peer && !note.withholds) asked_.reset();
   if (asked_ && now_ - asked_->second < options_.RoundLength()) return;
   asked_.reset();
