@@ -11,7 +11,7 @@
 
 namespace clusterkit::record {
 
-Leases::Leases(const Platform& platform, Keeper& keeper, const Saved& saved)
+Leases::Leases(const Platform& platform, Keeper& keeper, const Saved& saved, bool loaded)
     : Part(platform),
       shard_(platform.shard),
       detector_(platform.detector),
@@ -21,6 +21,7 @@ Leases::Leases(const Platform& platform, Keeper& keeper, const Saved& saved)
       promises_(keeper.agreement().state(), saved.promises,
                 now_ + SurelyOver(std::max(saved.lease, options_.ServeLease()))),
       hosted_(platform, keeper),
+      listens_until_(loaded ? now_ + 2 * options_.RankUnit() : now_),
       longest_(options_.ServeLease()),
       office_(Office{{table_.self_id(), kFoundingLife}, self().shard}) {}
 
@@ -54,6 +55,11 @@ void Leases::OnApplied() {
 }
 
 bool Leases::MayBack() const {
+  // Only the other voters can tell this one that its state file went back in time.
+  const auto heard = [this](const Seat& voter) {
+    return voter.node == table_.self_id() || keeper_.ReportOf(voter.node) != nullptr;
+  };
+  if (now_ < listens_until_ && !std::ranges::all_of(keeper_.applied().voters, heard)) return false;
   const Agreement& agreement = keeper_.agreement();
   return agreement.durable() && keeper_.MayUseLeases() &&
          agreement.consensus().durable().accepted->HasVoter(keeper_.seat());

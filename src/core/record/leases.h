@@ -16,7 +16,8 @@ namespace clusterkit::record {
 
 class Leases : private Part {
  public:
-  Leases(const Platform& platform, Keeper& keeper, const Saved& saved);
+  // `loaded`: the state comes from the disk.
+  Leases(const Platform& platform, Keeper& keeper, const Saved& saved, bool loaded);
 
   // Call it with each new version, before the version changes the node's role.
   void OnApplied();
@@ -60,6 +61,7 @@ class Leases : private Part {
   Promises promises_;
   Backing backing_;
   HostedLeases hosted_;
+  Instant listens_until_;        // See MayBack().
   Stamp applied_;                // The version that `hosted_` goes by.
   bool own_answer_due_ = false;  // As a voter, to the primaries that are hosted here.
   absl::Duration longest_;       // Of the promises of this process.

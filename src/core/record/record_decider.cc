@@ -33,7 +33,7 @@ RecordDecider::RecordDecider(const Platform& platform, Entrance entrance)
       ledger_(std::move(entrance.ledger)),
       keeper_(platform, entrance.saved, std::move(entrance.agreement),
               entrance.from == Entrance::From::kDisk),
-      leases_(platform, keeper_, entrance.saved),
+      leases_(platform, keeper_, entrance.saved, entrance.from == Entrance::From::kDisk),
       status_(platform, keeper_, entrance.from != Entrance::From::kDisk),
       deferred_(std::move(entrance.deferred)) {
   if (!ledger_) ledger_.emplace();
