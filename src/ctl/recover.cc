@@ -56,7 +56,11 @@ absl::Status AskUntilHeard(Session& session, const Overview::Node& node,
   absl::Status asked = session.Ask(node, request).status();
   if (!absl::IsUnavailable(asked)) return asked;
   Say(std::string(asked.message()));
-  const auto taken = [&](const Overview& /*now*/) -> absl::StatusOr<bool> {
+  const auto taken = [&](const Overview& now) -> absl::StatusOr<bool> {
+    // A plan that gives something up is void once a lost node runs again.
+    const v1::Losses& losses = request.recover();
+    if (!losses.lost_voters().empty() || !losses.shards().empty())
+      CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(now));
     const absl::Status status = session.Ask(node, request).status();
     if (absl::IsUnavailable(status)) return false;
     CLUSTERKIT_RETURN_IF_ERROR(status);
