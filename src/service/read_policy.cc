@@ -22,7 +22,7 @@ void ReadPolicy::Tick() {
   if (confirms == present.confirms_reads) return;
   if (automatic && wish == Wish::kFastRead && host_.View()->record() != nullptr) {
     host_.Say(absl::UnavailableError(
-        "fast reads rest on a lease, so a successor would wait for most of a node timeout if this "
+        "fast reads rest on a lease, so a successor would wait for about a node timeout if this "
         "node fell silent: use safe reads, or choose ReadMode::kConfirmed (--reads=confirmed)"));
   }
   Options options = present;

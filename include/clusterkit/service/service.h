@@ -114,7 +114,7 @@ enum class ReadMode : uint8_t {
   // clock. The successor of a silent leader serves at once. A fast read at a leader that is cut
   // off or was paused may then miss the successor's writes, for up to Options::ServeLease().
   kConfirmed,
-  // Reads need no round trip. The successor of a silent leader waits for 0.9 x node_timeout.
+  // Reads need no round trip. The successor of a silent leader waits for about node_timeout.
   kByLease,
 };
 
