@@ -28,7 +28,7 @@ import sys
 import tempfile
 import threading
 import time
-from typing import Callable, Iterator, Optional
+from typing import Any, Callable, Iterator, Optional
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "scripts"))
 
@@ -68,10 +68,10 @@ def exchange(host: str, port: int, request: str, patience: float) -> str:
     return ""
 
 
-def ask_etcd(host: str, path: str, body: str, patience: float) -> dict:
+def ask_etcd(host: str, path: str, body: str, patience: float) -> dict[str, Any]:
     head = f"POST /v3/{path} HTTP/1.0\r\nContent-Length: {len(body)}\r\n\r\n"
     answer = exchange(host, 2379, head + body, patience)
-    return json.loads(answer[answer.index("{"):]) if "header" in answer else {}
+    return dict(json.loads(answer[answer.index("{"):])) if "header" in answer else {}
 
 
 def etcd_leads(host: str) -> bool:
@@ -119,7 +119,7 @@ class Cluster:
     directory: pathlib.Path
 
     def leader(self) -> Optional[str]:
-        return next(filter(self.system.leads, HOSTS), None)
+        return next((host for host in HOSTS if self.system.leads(host)), None)
 
     def count(self, words: str) -> int:
         return sum(log.read_text(errors="replace").count(words)

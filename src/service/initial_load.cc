@@ -98,9 +98,9 @@ absl::Status InitialLoad::Step(const SlotSet& owned) {
   return absl::OkStatus();
 }
 
-void InitialLoad::Write(Record::Kind kind, SlotId slot, SlotPiece piece) {
+void InitialLoad::Write(Record::Kind kind, SlotId slot, const SlotPiece& piece) {
   const size_t bytes = piece.data.size() + sizeof(Record);
-  uncommitted_.emplace_back(copy_.Write(kind, slot, std::move(piece.data), piece.header()), bytes);
+  uncommitted_.emplace_back(copy_.Write(kind, slot, piece.data, piece.header()), bytes);
   uncommitted_bytes_ += bytes;
 }
 

@@ -37,7 +37,7 @@ class InitialLoad {
 
  private:
   absl::Status Step(const SlotSet& owned);
-  void Write(Record::Kind kind, SlotId slot, SlotPiece piece);
+  void Write(Record::Kind kind, SlotId slot, const SlotPiece& piece);
 
   ServiceHost& host_;
   ShardCopy& copy_;

@@ -90,7 +90,7 @@ std::vector<NodeId> Probing::Siblings() const {
   for (const ShardId& shard : index_.HostedBy(table_.self_id()))
     std::ranges::copy(index_.NodesOf(shard), std::back_inserter(siblings));
   std::ranges::sort(siblings);
-  siblings.erase(std::ranges::unique(siblings).begin(), siblings.end());
+  siblings.erase(std::unique(siblings.begin(), siblings.end()), siblings.end());
   return siblings;
 }
 
@@ -115,7 +115,7 @@ std::vector<NodeId> Probing::ChooseWatchers(const ClusterView& view) const {
   return watchers;
 }
 
-void Probing::Carry(QuickDetector::Decision decision) {
+void Probing::Carry(const QuickDetector::Decision& decision) {
   // A node whose host hangs is silent, and is to be found so.
   if (process_.gone || HostIsStalled()) return;
   for (const auto& [peer, probe] : decision.probes) {
@@ -127,7 +127,7 @@ void Probing::Carry(QuickDetector::Decision decision) {
     for (const LinkId link : connections_.AllOf(peer))
       outbox_.SendProbe(*connections_.Find(link), Encode(probe));
   }
-  for (auto& [subject, voters] : decision.failed) health_.OnFoundSilent(subject, std::move(voters));
+  for (const auto& [subject, voters] : decision.failed) health_.OnFoundSilent(subject, voters);
   if (!decision.failed.empty()) health_.EvaluateTouched();
 }
 

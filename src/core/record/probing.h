@@ -31,7 +31,7 @@ class Probing : private Part {
   // The nodes that hold other copies of this node's shards.
   std::vector<NodeId> Siblings() const;
   std::vector<NodeId> ChooseWatchers(const ClusterView& view) const;
-  void Carry(QuickDetector::Decision decision);
+  void Carry(const QuickDetector::Decision& decision);
 
   const Process& process_;
   FailureDetector& detector_;
