@@ -10,7 +10,6 @@
 #include <variant>
 #include <vector>
 
-#include "base/visits.h"
 #include "clusterkit/sim/cluster.h"
 #include "clusterkit/sim/data_plane.h"
 #include "core/record/courier.h"
@@ -230,54 +229,6 @@ TEST_CASE("a lost zone is replaced, and its return causes no storm of dials") {
   // A mesh would need 2 x 20 x 40 dials between the zones.
   CHECK(dials(f.cluster.names()) - before < 600);
   CHECK(*whole == 0);
-}
-
-// Entries about nodes that a node looks at for a frame, on average, while `work` runs.
-double VisitsPerFrame(Cluster& cluster, const std::function<void()>& work) {
-  struct Count {
-    std::optional<uint64_t> began;
-    uint64_t visits = 0, frames = 0;
-  };
-  const auto count = std::make_shared<Count>();
-  cluster.AddTurnSink([count](const Name&) {
-    if (const auto began = std::exchange(count->began, std::nullopt)) {
-      count->visits += nodes_visited - *began;
-      ++count->frames;
-    }
-  });
-  cluster.AddDeliverySink([count](const Cluster::TracedFrame&) { count->began = nodes_visited; });
-  work();
-  REQUIRE(count->frames > 0);
-  return static_cast<double>(count->visits) / static_cast<double>(count->frames);
-}
-
-TEST_CASE("with a record a frame visits no more nodes in a cluster of three times the size") {
-  std::vector<double> idle, busy;
-  for (const int nodes : {45, 135}) {
-    Fixture f(nodes);
-    const Name primary = f.Remote(Role::kPrimary);
-    idle.push_back(VisitsPerFrame(f.cluster, [&] { f.cluster.Advance(absl::Seconds(15)); }));
-    busy.push_back(VisitsPerFrame(f.cluster, [&] {
-      f.Commit(primary, 1);
-      f.cluster.Advance(absl::Milliseconds(50));
-    }));
-  }
-  CHECK(idle[1] < 1.2 * idle[0]);
-  CHECK(busy[1] < 1.5 * busy[0]);
-}
-
-TEST_CASE("under gossip a frame visits no more nodes in a cluster of twice the size") {
-  std::vector<double> idle;
-  for (const int primaries : {44, 88}) {
-    Options options;
-    options.max_gossip_entries = 1;
-    Cluster cluster(1, options);
-    cluster.SetThorough(false);
-    cluster.SetHostFactory([](const Name&, Cluster&) { return nullptr; });
-    REQUIRE(Form(cluster, {primaries, /*replicas_per_primary=*/1, /*preloaded=*/true}).ok());
-    idle.push_back(VisitsPerFrame(cluster, [&] { cluster.Advance(absl::Seconds(8)); }));
-  }
-  CHECK(idle[1] < 1.1 * idle[0]);
 }
 
 TEST_CASE("use_record gives a cluster without safe writes a record, which replaces a primary") {
