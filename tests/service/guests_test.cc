@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 #include <optional>
 #include <set>
 #include <string>
@@ -11,13 +10,12 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "absl/strings/numbers.h"
-#include "absl/strings/str_split.h"
 #include "engine/hosting.h"
 #include "model/guest.h"
 #include "service/founded_nodes.h"
 #include "service/guest_ports.h"
 #include "support/catch.h"
+#include "support/seeds.h"
 
 namespace clusterkit::hosting_test {
 namespace {
@@ -374,19 +372,15 @@ class GuestStorm {
 };
 
 TEST_CASE("founders stay linearizable under faults, and come to rest without a needless guest") {
-  uint64_t first = 0, last = 5;
-  if (const char* seeds = std::getenv("CLUSTERKIT_SEEDS")) {
-    const std::pair<std::string, std::string> range = absl::StrSplit(seeds, '-');
-    REQUIRE((absl::SimpleAtoi(range.first, &first) && absl::SimpleAtoi(range.second, &last)));
-  }
+  const SeedRange seeds = SeedsToRun(5);
   int guests = 0;
-  for (uint64_t seed = first; seed <= last; ++seed) {
+  for (uint64_t seed = seeds.first; seed <= seeds.last; ++seed) {
     INFO("repeat with CLUSTERKIT_TRACE=1 CLUSTERKIT_SEEDS=" << seed << "-" << seed);
     GuestStorm storm(seed);
     CHECK(storm.Run() == kFine);
     guests += storm.guests();
   }
-  CHECK(std::cmp_greater_equal(guests, (last - first) / 2));
+  CHECK(std::cmp_greater_equal(guests, (seeds.last - seeds.first) / 2));
 }
 
 }  // namespace

@@ -3,16 +3,14 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "absl/strings/numbers.h"
-#include "absl/strings/str_split.h"
 #include "service/hosting_nodes.h"
 #include "support/catch.h"
+#include "support/seeds.h"
 
 namespace clusterkit::hosting_test {
 namespace {
@@ -185,12 +183,8 @@ class Storm {
 };
 
 TEST_CASE("many shards stay linearizable under faults, and come to rest well placed") {
-  uint64_t first = 0, last = 7;
-  if (const char* seeds = std::getenv("CLUSTERKIT_SEEDS")) {
-    const std::pair<std::string, std::string> range = absl::StrSplit(seeds, '-');
-    REQUIRE((absl::SimpleAtoi(range.first, &first) && absl::SimpleAtoi(range.second, &last)));
-  }
-  for (uint64_t seed = first; seed <= last; ++seed) {
+  const SeedRange seeds = SeedsToRun(7);
+  for (uint64_t seed = seeds.first; seed <= seeds.last; ++seed) {
     INFO("repeat with CLUSTERKIT_TRACE=1 CLUSTERKIT_SEEDS=" << seed << "-" << seed);
     CHECK(Storm(seed).Run() == kFine);
   }

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,13 +10,12 @@
 #include <variant>
 
 #include "absl/strings/match.h"
-#include "absl/strings/numbers.h"
-#include "absl/strings/str_split.h"
 #include "clusterkit/sim/campaign.h"
 #include "clusterkit/sim/service_workload.h"
 #include "service/hosting_nodes.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
+#include "support/seeds.h"
 
 namespace clusterkit::hosting_test {
 namespace {
@@ -220,12 +218,9 @@ TEST_CASE("with one shard in each process, reads go on soon after any copy falls
 }
 
 TEST_CASE("a service with confirmed reads stays linearizable under random faults") {
-  uint64_t first = 0, last = 11;
-  if (const char* seeds = std::getenv("CLUSTERKIT_SEEDS")) {
-    const std::pair<std::string, std::string> range = absl::StrSplit(seeds, '-');
-    REQUIRE((absl::SimpleAtoi(range.first, &first) && absl::SimpleAtoi(range.second, &last)));
-  }
-  for (uint64_t seed = first; seed <= last; ++seed) {
+  const SeedRange seeds = SeedsToRun(11);
+  for (uint64_t seed = seeds.first; seed <= seeds.last; ++seed) {
+    INFO("repeat with CLUSTERKIT_SEEDS=" << seed << "-" << seed);
     sim::FaultScript script = sim::DrawServiceScript(seed);
     script.cluster += " quick-detection=on";
     // The scripts of bad days have deadlines that rest on their own timeout.

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 #include <functional>
 #include <map>
 #include <optional>
@@ -12,13 +11,12 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "engine/consensus.h"
 #include "engine/voter_choice.h"
 #include "model/record_content.h"
 #include "support/catch.h"
+#include "support/seeds.h"
 #include "support/view_builder.h"
 
 namespace clusterkit::record {
@@ -251,13 +249,9 @@ class BallotBox {
 };
 
 TEST_CASE("committed versions form one chain, and lost disks are replaced without an operator") {
-  uint64_t first = 0, last = 149;
-  if (const char* seeds = std::getenv("CLUSTERKIT_SEEDS")) {
-    const std::pair<std::string, std::string> range = absl::StrSplit(seeds, '-');
-    REQUIRE((absl::SimpleAtoi(range.first, &first) && absl::SimpleAtoi(range.second, &last)));
-  }
+  const SeedRange seeds = SeedsToRun(149);
   size_t commits = 0, terms = 0, lost = 0;
-  for (uint64_t seed = first; seed <= last; ++seed) {
+  for (uint64_t seed = seeds.first; seed <= seeds.last; ++seed) {
     INFO("repeat with CLUSTERKIT_SEEDS=" << seed << "-" << seed);
     BallotBox cluster(seed);
     cluster.Storm();
@@ -275,7 +269,7 @@ TEST_CASE("committed versions form one chain, and lost disks are replaced withou
     REQUIRE(cluster.commits() > before);
     REQUIRE(cluster.ListIsFull());
   }
-  const uint64_t runs = last - first + 1;
+  const uint64_t runs = seeds.last - seeds.first + 1;
   SUCCEED(runs << " runs: " << commits << " commits and " << terms << " terms under faults, "
                << lost << " lost a majority");
   if (runs < 100) return;

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <bit>
 #include <cstdint>
-#include <cstdlib>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -12,12 +11,11 @@
 #include <variant>
 #include <vector>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "clusterkit/placement.h"
 #include "clusterkit/random.h"
 #include "support/catch.h"
+#include "support/seeds.h"
 #include "unit/test_placement.h"
 
 namespace clusterkit::placement::paper {
@@ -387,15 +385,9 @@ class Storm : PaperCluster {
 };
 
 TEST_CASE("placement keeps its rules under random trouble, and comes to rest") {
-  uint64_t first = 0, last = 149;
-  const char* seeds = std::getenv("CLUSTERKIT_SEEDS");
-  if (seeds != nullptr) {
-    const std::pair<std::string, std::string> range = absl::StrSplit(seeds, '-');
-    REQUIRE(absl::SimpleAtoi(range.first, &first));
-    REQUIRE(absl::SimpleAtoi(range.second, &last));
-  }
+  const SeedRange seeds = SeedsToRun(149);
   uint32_t seen = 0;
-  for (uint64_t seed = first; seed <= last; ++seed) {
+  for (uint64_t seed = seeds.first; seed <= seeds.last; ++seed) {
     INFO("repeat with CLUSTERKIT_SEEDS=" << seed << "-" << seed);
     Storm storm(seed, seen);
     try {
@@ -405,7 +397,7 @@ TEST_CASE("placement keeps its rules under random trouble, and comes to rest") {
     }
   }
   // Every reason and every kind of finding has occurred.
-  if (seeds == nullptr) CHECK(seen == 0x7fff);
+  if (!seeds.chosen) CHECK(seen == 0x7fff);
 }
 
 }  // namespace
