@@ -17,6 +17,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -121,7 +122,7 @@ class SlotsMoveUp : public Checker {
 
 // FAIL is concluded only from reports of a majority of voters, all heard within the validity of
 // reports, or from a notice that lists such a majority. A bulletin may pass a FAIL on, if its
-// sender has had that FAIL.
+// sender had that FAIL when it sent a note that has arrived, and has not long taken it back.
 class FailNeedsMajority : public Checker {
  public:
   FailNeedsMajority() : Checker("fail-needs-majority") {}
@@ -139,8 +140,16 @@ class FailNeedsMajority : public Checker {
   // `electorates`: sets of voters, one of which it went by.
   void OnFail(const NodeId& observer, const HealthChanged& change,
               const std::vector<std::vector<NodeId>>& electorates);
-  // The node has `subject` as FAIL, or has been sent a notice of that.
-  void OnHeld(const NodeId& observer, const NodeId& subject) { held_.emplace(observer, subject); }
+  // The node has `subject` as FAIL, by its own word or by a notice that proves it.
+  void OnHeld(const NodeId& observer, const NodeId& subject, Instant since);
+  // The node has ceased to at `decided`, and tells so only now.
+  void OnCleared(const NodeId& observer, const NodeId& subject, Instant decided, Instant now);
+  // Any note about the record may hold a bulletin. No two notes have the same bytes.
+  void OnNoteSent(const NodeId& sender, std::string_view note, Instant now);
+  void OnNoteHeard(const NodeId& observer, const NodeId& sender, std::string_view note,
+                   absl::Duration validity, Instant now);
+  static bool Proves(const std::set<NodeId>& reporters,
+                     const std::vector<std::vector<NodeId>>& electorates);
   // What proved a failure proves nothing of the next one. A notice of a moment ago may be of the
   // next: events wait for the disk.
   void OnOnline(const NodeId& observer, const NodeId& subject, Instant now);
@@ -156,8 +165,14 @@ class FailNeedsMajority : public Checker {
       std::set<NodeId> reporters;
     };
     std::map<NodeId, std::vector<Notice>> notices;
+    struct Held {
+      Instant since, until;
+    };
+    std::map<NodeId, Held> held;
+    // By sender and subject: since when that sender's notes have come without the FAIL.
+    std::map<NodeId, std::map<NodeId, Instant>> told;
   };
-  std::set<std::pair<NodeId, NodeId>> held_;  // For good, because a bulletin may be long under way.
+  std::map<size_t, std::vector<NodeId>> under_way_;  // By the hash of a note: what its sender held.
   std::map<NodeId, Heard> heard_;
 };
 

@@ -24,6 +24,12 @@ absl::Duration Patience(const Options& options) {
   return options.RankUnit() * 4 + options.RoundLength();
 }
 
+const std::string* NoteIn(const Message& message) {
+  const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
+  if (heartbeat == nullptr || heartbeat->record.empty()) return nullptr;
+  return record::IsProbe(heartbeat->record) ? nullptr : &heartbeat->record;
+}
+
 }  // namespace
 
 void Checkers::Attach(Cluster& cluster, Truth truth) {
@@ -46,7 +52,7 @@ void Checkers::Attach(Cluster& cluster, Truth truth) {
     fail.OnStart(id);
     const std::shared_ptr<const ClusterView> first = cluster_->node(name).view();
     for (const auto& node : first->nodes()) {
-      if (node->health == Health::kFail) fail.OnHeld(id, node->id);
+      if (node->health == Health::kFail) fail.OnHeld(id, node->id, cluster_->LocalNow(name));
     }
     freshest.OnStart(id);
     forgotten.OnStart(id);
@@ -210,6 +216,8 @@ void Checkers::OnSent(const Cluster::TracedFrame& traced) {
   if (message == nullptr) return;
   const NodeId& sender = message->header.sender;
   durable.OnHeader(message->header);
+  if (const std::string* note = NoteIn(*message))
+    fail.OnNoteSent(sender, *note, cluster_->LocalNow(traced.from));
   if (const auto* request = std::get_if<FailoverAuthRequest>(&message->body)) {
     durable.OnRequest(sender, request->epoch);
     lease.OnRequest(sender, request->epoch, request->round,
@@ -222,7 +230,7 @@ void Checkers::OnSent(const Cluster::TracedFrame& traced) {
     }
   }
   if (const auto* notice = std::get_if<FailNotice>(&message->body)) {
-    fail.OnHeld(sender, notice->subject);
+    fail.OnHeld(sender, notice->subject, cluster_->LocalNow(traced.from));
     fail.OnConcluded(sender, notice->subject,
                      cluster_->node(traced.from).options().ReportValidity(),
                      cluster_->LocalNow(traced.from));
@@ -251,6 +259,10 @@ void Checkers::OnDelivered(const Cluster::TracedFrame& traced) {
                             ? std::optional<NodeId>(final_word->primary)
                             : std::nullopt);
   }
+  if (const std::string* note = NoteIn(*message)) {
+    fail.OnNoteHeard(receiver, header.sender, *note,
+                     cluster_->node(traced.to).options().ReportValidity(), now);
+  }
   if (heartbeat != nullptr) {
     if (heartbeat->kind == Heartbeat::Kind::kPong && heartbeat->stamp != 0 &&
         !heartbeat->withholds_lease) {
@@ -271,6 +283,11 @@ void Checkers::OnDelivered(const Cluster::TracedFrame& traced) {
     }
   } else if (const auto* notice = std::get_if<FailNotice>(&message->body)) {
     fail.OnNotice(receiver, *notice, now);
+    // The event waits for the disk, and a bulletin does not.
+    if (FailNeedsMajority::Proves({notice->reporters.begin(), notice->reporters.end()},
+                                  Electorates(watched_[traced.to]))) {
+      fail.OnHeld(receiver, notice->subject, now);
+    }
   } else if (const auto* ack = std::get_if<FailoverAuthAck>(&message->body)) {
     lease.OnVote(receiver, header.sender, ack->epoch);
   } else if (const auto* request = std::get_if<FailoverAuthRequest>(&message->body)) {
@@ -297,7 +314,7 @@ void Checkers::OnEvent(const Cluster::TracedEvent& traced) {
     }
   } else if (const auto* health = std::get_if<HealthChanged>(&traced.event)) {
     if (health->to == Health::kFail) {
-      fail.OnHeld(self, health->id);
+      fail.OnHeld(self, health->id, traced.decided);
       // Once more, in case there was nobody to tell.
       if (health->cause == HealthChanged::Cause::kReports) {
         fail.OnConcluded(self, health->id, cluster_->node(traced.node).options().ReportValidity(),
@@ -306,6 +323,7 @@ void Checkers::OnEvent(const Cluster::TracedEvent& traced) {
       if (now - traced.decided < kSlow) fail.OnFail(self, *health, Electorates(watched));
     } else if (health->to == Health::kOnline) {
       fail.OnOnline(self, health->id, now);
+      fail.OnCleared(self, health->id, traced.decided, now);
       // A primary that asks for a successor does not begin the voter's patience anew.
       const bool asks = std::any_of(requests_.begin(), requests_.end(), [&](const auto& asked) {
         const FailoverAuthRequest& request = asked.second.request;
@@ -322,6 +340,8 @@ void Checkers::OnEvent(const Cluster::TracedEvent& traced) {
     }
   } else if (const auto* added = std::get_if<NodeAdded>(&traced.event)) {
     forgotten.OnAdded(self, *added, traced.decided);
+  } else if (const auto* removed = std::get_if<NodeRemoved>(&traced.event)) {
+    fail.OnCleared(self, removed->id, traced.decided, now);
   } else if (const auto* role = std::get_if<RoleChanged>(&traced.event)) {
     // Told to be a primary: a reset, which ends bans.
     if (role->id == self && role->to == Role::kPrimary &&

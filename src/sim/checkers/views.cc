@@ -1,6 +1,7 @@
 // What a node may conclude from what it was told: owners, failures, members.
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
@@ -57,7 +58,6 @@ void FailNeedsMajority::OnVerdict(const NodeId& observer, const NodeId& reporter
 }
 
 void FailNeedsMajority::OnNotice(const NodeId& observer, const FailNotice& notice, Instant now) {
-  OnHeld(observer, notice.subject);
   heard_[observer].notices[notice.subject].push_back(
       {now, {notice.reporters.begin(), notice.reporters.end()}});
 }
@@ -74,12 +74,52 @@ void FailNeedsMajority::OnConcluded(const NodeId& observer, const NodeId& subjec
   }
 }
 
+void FailNeedsMajority::OnHeld(const NodeId& observer, const NodeId& subject, Instant since) {
+  Heard::Held& held = heard_[observer].held[subject];
+  held = {std::max(held.since, since), Instant::InfiniteFuture()};
+}
+
+void FailNeedsMajority::OnCleared(const NodeId& observer, const NodeId& subject, Instant decided,
+                                  Instant now) {
+  auto& held = heard_[observer].held;
+  const auto found = held.find(subject);
+  // A notice may have come while the event waited for the disk. Notes have waited with it.
+  if (found != held.end() && found->second.since <= decided) found->second.until = now;
+}
+
+void FailNeedsMajority::OnNoteSent(const NodeId& sender, std::string_view note, Instant now) {
+  auto& held = heard_[sender].held;
+  std::erase_if(held, [&](const auto& entry) { return entry.second.until < now; });
+  if (held.empty()) return;
+  std::vector<NodeId>& failed = under_way_[std::hash<std::string_view>()(note)];
+  for (const auto& [subject, times] : held) failed.push_back(subject);
+}
+
+// A node cannot read each bulletin at once, so a FAIL outlasts its end at the sender for a while.
+void FailNeedsMajority::OnNoteHeard(const NodeId& observer, const NodeId& sender,
+                                    std::string_view note, absl::Duration validity, Instant now) {
+  std::map<NodeId, Instant>& told = heard_[observer].told[sender];
+  for (auto& [subject, denied_since] : told) denied_since = std::min(denied_since, now);
+  if (const auto sent = under_way_.extract(std::hash<std::string_view>()(note))) {
+    for (const NodeId& subject : sent.mapped()) told[subject] = Instant::InfiniteFuture();
+  }
+  std::erase_if(told, [&](const auto& entry) { return entry.second + validity < now; });
+}
+
+bool FailNeedsMajority::Proves(const std::set<NodeId>& reporters,
+                               const std::vector<std::vector<NodeId>>& electorates) {
+  const auto reports = [&](const NodeId& id) { return reporters.contains(id); };
+  return std::ranges::any_of(electorates, [&](const std::vector<NodeId>& voters) {
+    return static_cast<size_t>(std::ranges::count_if(voters, reports)) > voters.size() / 2;
+  });
+}
+
 void FailNeedsMajority::OnFail(const NodeId& observer, const HealthChanged& change,
                                const std::vector<std::vector<NodeId>>& electorates) {
   Saw();
   const bool by_bulletin = change.needed == 0 && change.reporters.size() == 1;
-  if (by_bulletin && held_.contains({change.reporters.front(), change.id})) return;
   Heard& heard = heard_[observer];
+  if (by_bulletin && heard.told[change.reporters.front()].contains(change.id)) return;
   std::vector<std::set<NodeId>> proofs;
   if (change.cause == HealthChanged::Cause::kReports) {
     std::set<NodeId>& fresh = heard.concluded[change.id];
@@ -93,11 +133,7 @@ void FailNeedsMajority::OnFail(const NodeId& observer, const HealthChanged& chan
     for (const auto& notice : heard.notices[change.id]) proofs.push_back(notice.reporters);
   }
   for (const std::set<NodeId>& proof : proofs) {
-    for (const std::vector<NodeId>& voters : electorates) {
-      const auto counts = std::count_if(voters.begin(), voters.end(),
-                                        [&](const NodeId& id) { return proof.contains(id); });
-      if (static_cast<size_t>(counts) > voters.size() / 2) return;
-    }
+    if (Proves(proof, electorates)) return;
   }
   Report(absl::StrCat(
       Who(observer), " takes ", Who(change.id), " as FAIL",
