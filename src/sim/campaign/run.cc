@@ -343,8 +343,8 @@ class Run {
   bool CareForRecord() {
     for (int i = 0; i < kMostRepairs; ++i) {
       Trace("", absl::StrCat("# not whole: ", std::string(CheckWhole(cluster_).message())));
-      if (!harmed_ || workload_->Unattended() || !Recover() || !LeadingMember(cluster_))
-        return false;
+      if (!harmed_ || workload_->Unattended()) return false;
+      if (!(Recover() || ForceOldReplicas()) || !LeadingMember(cluster_)) return false;
       AdvanceTo(cluster_.now() + setup_.options.node_timeout);
       if (AdvanceUntilWhole(result_.healing_bound)) return true;
     }
@@ -375,6 +375,24 @@ class Run {
                                                      : "action: recover the voters");
     Do("recover " + *leading);
     return result_.repaired = true;
+  }
+
+  // Without safe writes a replica with old data waits for its primary, as it does under gossip. No
+  // recovery applies to that, so the operator forces a failover if the primary is gone for good.
+  bool ForceOldReplicas() {
+    if (setup_.options.safe_writes) return false;
+    std::set<NodeId> settled;  // Nodes that exist, and primaries that get a successor.
+    for (const Name& name : cluster_.names()) settled.insert(cluster_.IdOf(name));
+    bool forced = false;
+    for (const Name& name : std::set(too_old_)) {
+      if (!cluster_.Running(name)) continue;
+      const std::optional<NodeId> primary = cluster_.node(name).view()->self().primary;
+      if (!primary || !settled.insert(*primary).second) continue;
+      result_.coverage.Count("action: force an old replica");
+      Do(absl::StrCat("failover ", name, " force"));
+      forced = result_.repaired = true;
+    }
+    return forced;
   }
 
   void CalmDown() {
