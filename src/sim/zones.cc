@@ -88,6 +88,7 @@ bool Zones::RunUntil(const std::function<bool()>& done, absl::Duration limit) {
     const Name name = NameOf(node);
     const bool runs = cluster_.Running(name) && !cluster_.Paused(name);
     hosts_[node].node = runs ? &cluster_.node(name) : nullptr;
+    if (!cluster_.Running(name)) hosts_[node].reported = {};
   }
   for (const Instant end = cluster_.now() + limit; !done(); cluster_.Advance(kHostTurn)) {
     if (cluster_.now() >= end) return false;

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -55,16 +56,50 @@ struct Fixture {
       });
     });
   }
-  // A node that is no voter, and whose shard has none.
-  Name Remote(Role role) const {
+  void Wait(absl::Duration time) {
+    zones.RunUntil([] { return false; }, time);
+  }
+  // For what takes less than a turn of the hosts.
+  bool Within(absl::Duration limit, const std::function<bool()>& done) {
+    for (const Instant end = cluster.now() + limit; !done();) {
+      if (cluster.now() >= end) return false;
+      cluster.Advance(absl::Microseconds(200));
+    }
+    return true;
+  }
+  Health HealthAt(const Name& observer, const Name& subject) const {
+    return View(observer)->Find(cluster.IdOf(subject))->health;
+  }
+  uint64_t VersionAt(const Name& name) const { return View(name)->record()->version; }
+  Name Controller() const { return cluster.NameOf(View(others[0])->record()->controller.value()); }
+  Name OtherVoter() const { return voters[voters[0] == Controller() ? 1 : 0]; }
+  // The nodes of this node's shard.
+  std::vector<Name> Shard(const Name& name) const {
+    const auto view = View(name);
+    std::vector<Name> names;
+    for (const NodeView* node : view->shard_nodes()) names.push_back(cluster.NameOf(node->id));
+    return names;
+  }
+  // A node that is no voter, and whose shard has none. `skipped` such nodes come before it.
+  Name Remote(Role role, int skipped = 0) const {
     const auto is_remote = [&](const Name& name) {
       const auto view = View(name);
       const auto votes = [&](const NodeView* node) { return view->IsVoter(node->id); };
-      return view->self().role == role && std::ranges::none_of(view->shard_nodes(), votes);
+      return view->self().role == role && std::ranges::none_of(view->shard_nodes(), votes) &&
+             skipped-- == 0;
     };
     const auto found = std::ranges::find_if(others, is_remote);
     REQUIRE(found != others.end());
     return *found;
+  }
+  // Counts how often any node takes `subject` as FAIL from now on.
+  std::shared_ptr<int> CountFails(const Name& subject) {
+    auto count = std::make_shared<int>(0);
+    cluster.AddEventSink([count, id = cluster.IdOf(subject)](const Cluster::TracedEvent& traced) {
+      const auto* change = std::get_if<HealthChanged>(&traced.event);
+      if (change != nullptr && change->id == id && change->to == Health::kFail) ++*count;
+    });
+    return count;
   }
   // Makes commits that concern one primary alone.
   void Commit(const Name& at, size_t versions) {
@@ -183,6 +218,147 @@ TEST_CASE("a node of a sparse cluster hears all members before it recovers the l
   for (const Name& name : f.others) CHECK(f.View(name)->record()->generation == 1);
 }
 
+TEST_CASE("a recovery goes by what the members say now, not by the last bulletin") {
+  Fixture f(30);
+  const Name at = f.Remote(Role::kPrimary);
+  const std::vector<Name> returning = f.Shard(f.Remote(Role::kPrimary, 1));
+  const std::vector<Name> lost = f.Shard(f.Remote(Role::kPrimary, 2));
+  const ShardId lost_shard = f.View(lost[0])->self().shard;
+  const ShardId returning_shard = f.View(returning[0])->self().shard;
+  for (const Name& name : returning) f.cluster.Crash(name);
+  for (const Name& name : returning)
+    REQUIRE(f.Soon([&] { return f.HealthAt(at, name) == Health::kFail; }));
+  for (const auto& names : {f.voters, lost}) {
+    for (const Name& name : names) f.cluster.Crash(name, true, /*host_gone=*/true);
+  }
+  for (const Name& name : returning) REQUIRE(f.cluster.Restart(name).ok());
+  f.Wait(absl::Seconds(20));
+  Node& node = f.cluster.node(at);
+  const auto gives_up = [&](const ShardId& shard) {
+    const RecoveryPlan plan = node.PlanRecovery().value_or(RecoveryPlan());
+    return std::ranges::count(plan.shards, shard, &RecoveryPlan::Shard::id) > 0;
+  };
+  CHECK_FALSE(gives_up(returning_shard));
+  CHECK_FALSE(gives_up(lost_shard));
+
+  // These are the steps of `clusterkit-ctl recover`.
+  REQUIRE(f.Soon([&] { return !absl::IsUnavailable(node.Recover({})); }));
+  CHECK_FALSE(gives_up(returning_shard));
+  CHECK(gives_up(lost_shard));
+  REQUIRE(node.Recover(node.PlanRecovery().value_or(RecoveryPlan())).ok());
+  const auto is_recovered = [&](const Name& name) {
+    if (!f.cluster.Running(name)) return true;
+    const auto view = f.View(name);
+    return view->record()->generation == 1 && view->state() == ClusterState::kOk;
+  };
+  CHECK(f.Soon([&] { return std::ranges::all_of(f.others, is_recovered); }));
+}
+
+TEST_CASE("the death of a primary's former process does not end the lease of the present one") {
+  Options options = ZoneOptions();
+  options.no_failover = true;  // So that the primary is still the primary when it is back.
+  Fixture f(24, options);
+  const Name primary = f.Remote(Role::kPrimary), successor = f.Remote(Role::kReplica);
+  REQUIRE(f.View(successor)->self().primary == f.cluster.IdOf(primary));
+  const auto serves = [&](const Name& name) {
+    return f.View(name)->serve_until() > f.cluster.LocalNow(name);
+  };
+  f.cluster.Crash(primary);
+  f.Wait(absl::Seconds(1));
+  // All voters but the controller hear the new process only on the link that it dials.
+  for (const Name& voter : f.voters) {
+    if (voter != f.Controller()) f.cluster.SetFaults(voter, primary, {.refused = true});
+  }
+  REQUIRE(f.cluster.Restart(primary).ok());
+  REQUIRE(f.Soon([&] { return serves(primary); }));
+
+  f.cluster.Partition({{primary}});
+  REQUIRE(f.cluster.node(successor).Failover(FailoverMode::kForce).ok());
+  REQUIRE(f.Soon([&] { return serves(successor); }));
+  CHECK_FALSE(serves(primary));
+}
+
+TEST_CASE("a notice fails a near node, but no far one, whose answer would never come") {
+  Fixture f(24);
+  const Name at = f.Remote(Role::kPrimary), voter = f.OtherVoter();
+  const auto last = std::make_shared<std::optional<Message>>();
+  f.cluster.AddFrameSink([=](const Cluster::TracedFrame& traced) {
+    const auto* message = std::get_if<Message>(traced.frame);
+    if (message != nullptr && traced.from == voter && traced.to == at) *last = *message;
+    return true;
+  });
+  REQUIRE(f.Soon([&] { return last->has_value(); }));
+  const Name near = f.Remote(Role::kReplica), far = f.Remote(Role::kPrimary, 1);
+  for (const Name& subject : {near, far}) {
+    const std::shared_ptr<int> fails = f.CountFails(subject);
+    Message notice = last->value_or(Message());
+    notice.body = FailNotice{f.cluster.IdOf(subject), f.View(at)->voters()};
+    REQUIRE(f.cluster.Inject(voter, at, notice).ok());
+    f.Wait(absl::Seconds(1));
+    CHECK(*fails == (subject == near ? 1 : 0));
+    CHECK(f.HealthAt(at, subject) == Health::kOnline);
+  }
+}
+
+TEST_CASE("a node that has forgotten the base of a difference says at once what it holds") {
+  Fixture f(24);
+  const Name at = f.Remote(Role::kReplica), mate = f.Remote(Role::kPrimary);
+  const Name controller = f.Controller();
+  const SlotId slot = f.View(mate)->slots().SlotsOf(f.cluster.IdOf(mate)).Ranges().front().first;
+  // All this takes less time than the node's next save, of which the controller would hear.
+  const absl::Duration moment = absl::Milliseconds(5);
+  const auto commit = [&] {
+    const uint64_t before = f.VersionAt(mate);
+    REQUIRE(f.cluster.node(mate).CompleteImport(SlotSet::Of({slot, slot})).ok());
+    REQUIRE(f.Within(moment, [&] { return f.VersionAt(mate) > before; }));
+  };
+  const auto catches_up = [&](absl::Duration limit) {
+    return f.Within(limit, [&] { return f.VersionAt(at) == f.VersionAt(mate); });
+  };
+  f.cluster.SetFaults(controller, at, {.stalled = true});
+  for (size_t i = 0; i <= record::Courier::kKeptIfSparse; ++i) {
+    commit();
+    f.cluster.ResetLinks(at, mate);  // The first notes on a new link bring the commit.
+    REQUIRE(catches_up(moment));
+  }
+  commit();
+  REQUIRE(f.VersionAt(at) < f.VersionAt(mate));
+  const auto answered = std::make_shared<bool>(false);
+  f.cluster.AddDeliverySink([=](const Cluster::TracedFrame& traced) {
+    *answered = *answered || (traced.from == at && traced.to == controller);
+  });
+  f.cluster.SetFaults(controller, at, {});
+  CHECK(f.Within(moment, [&] { return *answered; }));
+  CHECK(catches_up(absl::Seconds(1)));
+}
+
+TEST_CASE("a new voter does not take the controller's suspicion for its own") {
+  Fixture f(24);
+  const Name suspect = f.Remote(Role::kReplica);
+  const std::vector<Name> shard = f.Shard(suspect);
+  const std::shared_ptr<int> fails = f.CountFails(suspect);
+  // The new voter is one of these, and has to wait a whole node timeout for the suspect.
+  std::set<Name> spares(f.others.begin(), f.others.end());
+  for (const Name& name : shard) spares.erase(name);
+  // Two of five voters suspect it, too, so that one more would make a majority.
+  std::set<Name> cut = spares;
+  cut.insert({f.Controller(), f.OtherVoter()});
+  for (const Name& name : cut) {
+    f.cluster.SetFaults(name, suspect, {.cut = true});
+    f.cluster.SetFaults(suspect, name, {.cut = true});
+  }
+  REQUIRE(f.Soon([&] {
+    return std::ranges::all_of(
+        cut, [&](const Name& name) { return f.HealthAt(name, suspect) == Health::kPfail; });
+  }));
+  f.cluster.Crash(
+      *std::ranges::find_if(f.voters, [&](const Name& name) { return !cut.contains(name); }));
+  const auto votes = [&](const Name& name) { return f.View(name)->IsVoter(f.cluster.IdOf(name)); };
+  REQUIRE(f.Soon([&] { return std::ranges::any_of(spares, votes); }));
+  f.Wait(absl::Seconds(10));
+  CHECK(*fails == 0);
+}
+
 TEST_CASE("commits travel as differences, but for a node that is too far behind") {
   Fixture f(24);
   const Name busy = f.Remote(Role::kPrimary);
@@ -194,7 +370,7 @@ TEST_CASE("commits travel as differences, but for a node that is too far behind"
   const uint64_t held = f.View(away)->record()->version;
   f.cluster.Pause(away);
   const size_t behind = record::Courier::kKeptByVoter - GENERATE(1, 0);
-  f.zones.RunUntil([] { return false; }, absl::Seconds(5));
+  f.Wait(absl::Seconds(5));
   while (f.View(busy)->record()->version < held + behind) f.Commit(busy, 1);
   // What was sent to the paused node is lost with its process.
   f.cluster.Crash(away);
@@ -210,7 +386,7 @@ TEST_CASE("a lost zone is replaced, and its return causes no storm of dials") {
   Fixture f(60);
   f.zones.Silence(1);
   REQUIRE(f.Soon([&] { return f.zones.Writable(); }));
-  f.zones.RunUntil([] { return false; }, absl::Seconds(40));
+  f.Wait(absl::Seconds(40));
   const auto dials = [&](const std::vector<Name>& names) {
     uint64_t sum = 0;
     for (const Name& name : names)
