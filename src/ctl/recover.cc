@@ -50,24 +50,22 @@ void SayLosses(const v1::Losses& losses, const Overview& overview) {
   }
 }
 
-// In a large cluster a node first has to hear the members to which it has no link.
-absl::Status AskUntilHeard(Session& session, const Overview::Node& node,
-                           const v1::OperatorRequest& request, const Overview& overview) {
-  absl::Status asked = session.Ask(node, request).status();
-  if (!absl::IsUnavailable(asked)) return asked;
-  Say(std::string(asked.message()));
-  const auto taken = [&](const Overview& now) -> absl::StatusOr<bool> {
+// In a large cluster a node answers only when it has heard the members to which it had no link.
+absl::StatusOr<v1::OperatorResponse> AskUntilHeard(Session& session, const Overview::Node& node,
+                                                   const v1::OperatorRequest& request,
+                                                   const Overview& overview) {
+  absl::StatusOr<v1::OperatorResponse> answer = session.Ask(node, request);
+  if (!absl::IsUnavailable(answer.status())) return answer;
+  Say(std::string(answer.status().message()));
+  const auto answered = [&](const Overview& now) -> absl::StatusOr<bool> {
     // A plan that gives something up is void once a lost node runs again.
-    const v1::Losses& losses = request.recover();
-    if (!losses.lost_voters().empty() || !losses.shards().empty())
-      CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(now));
-    const absl::Status status = session.Ask(node, request).status();
-    if (absl::IsUnavailable(status)) return false;
-    CLUSTERKIT_RETURN_IF_ERROR(status);
-    return true;
+    if (request.has_recover()) CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(now));
+    answer = session.Ask(node, request);
+    return !absl::IsUnavailable(answer.status());
   };
-  return session.Await(absl::Milliseconds(overview.node_timeout_ms()) * 4,
-                       "the node has not heard all members", taken);
+  CLUSTERKIT_RETURN_IF_ERROR(session.Await(absl::Milliseconds(overview.node_timeout_ms()) * 4,
+                                           "the node has not heard all members", answered));
+  return answer;
 }
 
 absl::Status RecoverCluster(Session& session) {
@@ -85,21 +83,18 @@ absl::Status RecoverCluster(Session& session) {
 
   const Overview::Node node = NewestNode(overview);
   v1::OperatorRequest request;
-  // An empty plan changes nothing, but has the node hear all members before it plans.
-  request.mutable_recover();
-  if (absl::IsUnavailable(session.Ask(node, request).status())) {
-    AskUntilHeard(session, node, request, overview).IgnoreError();
-    session.set_address(ops::AddressOf(node));
-    CLUSTERKIT_ASSIGN_OR_RETURN(overview, session.Look());
-  }
   request.mutable_plan_recovery();
-  CLUSTERKIT_ASSIGN_OR_RETURN(const v1::OperatorResponse plan, session.Ask(node, request));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const v1::OperatorResponse plan,
+                              AskUntilHeard(session, node, request, overview));
   const v1::Losses& losses = plan.losses();
   if (losses.lost_voters().empty() && losses.shards().empty()) {
     Say("nothing is to be recovered: a majority of the voters and an in-sync copy of each shard "
         "run");
     return absl::OkStatus();
   }
+  // Only that node has judged all members by now.
+  if (node.id() != overview.self()) session.set_address(ops::AddressOf(node));
+  CLUSTERKIT_ASSIGN_OR_RETURN(overview, session.Look());
   CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(overview));
   SayLosses(losses, overview);
   CLUSTERKIT_RETURN_IF_ERROR(Confirm("Give this up for good?"));
@@ -107,9 +102,8 @@ absl::Status RecoverCluster(Session& session) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview latest, session.Look());
   CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(latest));
   *request.mutable_recover() = losses;
-  CLUSTERKIT_RETURN_IF_ERROR(AskUntilHeard(session, node, request, latest));
+  CLUSTERKIT_RETURN_IF_ERROR(AskUntilHeard(session, node, request, latest).status());
 
-  if (node.id() != overview.self()) session.set_address(ops::AddressOf(node));
   const auto recovered = [&](const Overview& now) -> absl::StatusOr<bool> {
     const ops::Roster roster(now);
     const auto is_led = [&](const Overview::Shard& shard) {

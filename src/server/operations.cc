@@ -174,6 +174,8 @@ absl::Status Operations::Pause(bool paused) {
 }
 
 absl::Status Operations::PlanRecovery(v1::Losses& losses) {
+  // An operator must not decide by an estimate. The empty plan only has the node hear all members.
+  if (absl::Status heard = node_.Recover({}); absl::IsUnavailable(heard)) return heard;
   CLUSTERKIT_ASSIGN_OR_RETURN(const RecoveryPlan plan, node_.PlanRecovery());
   losses = LossesOf(plan);
   return absl::OkStatus();

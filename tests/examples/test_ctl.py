@@ -124,6 +124,30 @@ class ManyShards(OperatedTest):
         self.start_node(free_ports(1)[0], f"--seeds={first}", "--expect=3")
         self.assert_data_is_kept()
 
+    def test_a_recovery_of_a_large_cluster_hears_the_nodes_that_have_come_back(self):
+        founders = self.found(3, "--shards=3")
+        ports = founders + free_ports(14)
+        for port in ports[3:]:
+            self.start_node(port, self.seeds)
+        status = self.wait_status(
+            ports[0], lambda status: status["state"] == "ok" and len(status["nodes"]) == 17
+            and status["spare_voters"] == 2, "17 nodes are ok")
+        voters = [port for port in ports if self.node(status, port)["voter"]]
+        idle = [port for port in ports
+                if port not in voters and self.node(status, port)["copies"] == 0]
+        asked, paused = idle[:2]
+        # Without voters, the node that is asked keeps their last word on the paused one.
+        self.programs[paused].process.send_signal(signal.SIGSTOP)
+        self.wait_status(asked, lambda status: self.node(status, paused)["health"] == "failed",
+                         "the paused node has failed")
+        for port in voters:
+            self.programs[port].kill()
+        self.programs[paused].process.send_signal(signal.SIGCONT)
+        self.assertIn("asking all 17 members",
+                      self.expect(0, "is recovered", asked, "recover", "--yes"))
+        self.wait_status(paused, lambda status: status["record"]["generation"] == 1,
+                         "the paused node is in the new generation")
+
 
 class OneShardEach(OperatedTest):
     def go_through_the_commands(self, *arguments):
