@@ -57,6 +57,13 @@ TEST_CASE("FailNeedsMajority takes a bulletin only for a FAIL that its sender st
     hear("a", 60);
     CHECK_FALSE(objects());
   }
+  SECTION("the voter's event comes while the note is under way") {
+    const double decided = GENERATE(1.0, 3.0);
+    checker.OnNoteSent(voter, "a", Second(2));
+    checker.OnHeld(voter, subject, Second(decided));
+    hear("a", 4);
+    CHECK(objects() == (decided > 2));
+  }
   SECTION("the end of a failure is told after the next has begun") {
     checker.OnHeld(voter, subject, Second(3));
     checker.OnCleared(voter, subject, Second(2), Second(4));

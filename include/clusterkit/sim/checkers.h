@@ -172,7 +172,11 @@ class FailNeedsMajority : public Checker {
     // By sender and subject: since when that sender's notes have come without the FAIL.
     std::map<NodeId, std::map<NodeId, Instant>> told;
   };
-  std::map<size_t, std::vector<NodeId>> under_way_;  // By the hash of a note: what its sender held.
+  struct Sent {
+    std::vector<NodeId> failed;  // As far as its sender had told when it was sent.
+    Instant at;
+  };
+  std::map<size_t, Sent> under_way_;  // By the hash of the note.
   std::map<NodeId, Heard> heard_;
 };
 

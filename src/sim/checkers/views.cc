@@ -90,9 +90,8 @@ void FailNeedsMajority::OnCleared(const NodeId& observer, const NodeId& subject,
 void FailNeedsMajority::OnNoteSent(const NodeId& sender, std::string_view note, Instant now) {
   auto& held = heard_[sender].held;
   std::erase_if(held, [&](const auto& entry) { return entry.second.until < now; });
-  if (held.empty()) return;
-  std::vector<NodeId>& failed = under_way_[std::hash<std::string_view>()(note)];
-  for (const auto& [subject, times] : held) failed.push_back(subject);
+  Sent& sent = under_way_[std::hash<std::string_view>()(note)] = {{}, now};
+  for (const auto& [subject, times] : held) sent.failed.push_back(subject);
 }
 
 // A node cannot read each bulletin at once, so a FAIL outlasts its end at the sender for a while.
@@ -101,7 +100,12 @@ void FailNeedsMajority::OnNoteHeard(const NodeId& observer, const NodeId& sender
   std::map<NodeId, Instant>& told = heard_[observer].told[sender];
   for (auto& [subject, denied_since] : told) denied_since = std::min(denied_since, now);
   if (const auto sent = under_way_.extract(std::hash<std::string_view>()(note))) {
-    for (const NodeId& subject : sent.mapped()) told[subject] = Instant::InfiniteFuture();
+    for (const NodeId& subject : sent.mapped().failed) told[subject] = Instant::InfiniteFuture();
+    // The only voter may have nobody to send a notice to, and its event waits for the disk.
+    for (const auto& [subject, times] : heard_[sender].held) {
+      if (times.since <= sent.mapped().at && sent.mapped().at <= times.until)
+        told[subject] = Instant::InfiniteFuture();
+    }
   }
   std::erase_if(told, [&](const auto& entry) { return entry.second + validity < now; });
 }
