@@ -185,10 +185,11 @@ void Leader::SendRecords() {
   unsent_records_ = unsent_bytes_ = 0;
 }
 
-// The followers then work on the beginning of a long batch while this node executes the rest. On
-// disk that would only make them sync more often.
+// The followers then work on the beginning of a long batch while this node executes the rest. A
+// message and its confirmation cost as much as dozens of records, so short batches stay whole. On
+// disk the followers would only sync more often.
 void Leader::SendEarly() {
-  constexpr size_t kLeastRecords = 32, kEnoughRecords = 128, kEnoughBytes = 8 << 10;
+  constexpr size_t kLeastRecords = 64, kEnoughRecords = 256, kEnoughBytes = 16 << 10;
   const bool enough = unsent_records_ >= kEnoughRecords || unsent_bytes_ >= kEnoughBytes;
   if (!enough || unsent_records_ < kLeastRecords || copy_.on_disk()) return;
   feed_.Feed(Turn::Spent());
