@@ -18,12 +18,14 @@ struct Callback {
   ServiceReport::Requests* counts = nullptr;  // Outlives the call. Null: nothing is counted.
   Instant begun = {};
 
+  void Count(Outcome::Kind kind, Instant now) const {
+    if (counts == nullptr) return;
+    ++counts->outcomes[kind];
+    const int64_t took = std::max<int64_t>(absl::ToInt64Nanoseconds(now - begun), 0);
+    if (kind == Outcome::Kind::kDone) counts->latency.Add(static_cast<uint64_t>(took));
+  }
   void operator()(Outcome&& outcome, Instant now) {
-    if (counts != nullptr) {
-      ++counts->outcomes[outcome.kind];
-      const int64_t took = std::max<int64_t>(absl::ToInt64Nanoseconds(now - begun), 0);
-      if (outcome.kind == Outcome::Kind::kDone) counts->latency.Add(static_cast<uint64_t>(took));
-    }
+    Count(outcome.kind, now);
     done(std::move(outcome));
   }
 };

@@ -124,11 +124,11 @@ void Leader::WatchRounds(const ClusterView& view) {
 }
 
 void Leader::Answer(Request& request, absl::StatusOr<std::string> answer, uint64_t round) {
-  Replies::Pending pending{copy_.applied().offset,  request.write, "",
-                           std::move(request.done), request.until, round};
-  if (!answer.ok()) return replies_.Fail(pending, "the data of this node is damaged");
-  pending.answer = *std::move(answer);
-  replies_.Add(std::move(pending), request.safety, commit_index_);
+  if (!answer.ok())
+    return replies_.Fail(request.done, request.write, "the data of this node is damaged");
+  replies_.Add(request.done, *std::move(answer),
+               {copy_.applied().offset, request.write, request.until, round}, request.safety,
+               commit_index_);
 }
 
 bool Leader::IsDue(SlotId slot, uint64_t time) {

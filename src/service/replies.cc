@@ -1,80 +1,109 @@
 #include "service/replies.h"
 
 #include <cstdint>
+#include <string>
 #include <utility>
 
 #include "clusterkit/routing.h"
 
 namespace clusterkit {
+namespace {
 
-void Replies::Add(Callback& done, Outcome&& outcome) {
-  bytes_ += outcome.text.size();
-  due_.emplace_back(std::move(done), std::move(outcome));
+Outcome::Kind FailureOf(bool write) {
+  return write ? Outcome::Kind::kUnknown : Outcome::Kind::kRefused;
 }
 
-void Replies::Add(Pending&& pending, Safety safety, uint64_t commit_index) {
-  bytes_ += pending.answer.size();
-  if (safety == Safety::kSafe && (pending.offset > commit_index || pending.round > 0)) {
-    waiting_.push_back(std::move(pending));
-  } else {
-    Finish(pending, /*committed=*/safety == Safety::kSafe);
-  }
+}  // namespace
+
+void Replies::AddSlab() {
+  constexpr size_t kRepliesOfSlab = 32;
+  for (Reply& reply : slabs_.emplace_back(kRepliesOfSlab)) spare_.push_back(&reply);
+}
+
+Replies::Reply& Replies::Append(Queue& queue, Callback& done, Outcome::Kind kind,
+                                std::string&& text) {
+  if (spare_.empty()) AddSlab();
+  Reply& reply = *queue.emplace_back(spare_.back());
+  spare_.pop_back();
+  bytes_ += text.size();
+  reply.done = std::move(done);
+  reply.kind = kind;
+  reply.text = std::move(text);
+  reply.to.reset();
+  return reply;
+}
+
+void Replies::Add(Callback& done, Outcome&& outcome) {
+  Append(due_, done, outcome.kind, std::move(outcome.text)).to = std::move(outcome.to);
+}
+
+void Replies::Add(Callback& done, std::string&& answer, const Pending& pending, Safety safety,
+                  uint64_t commit_index) {
+  const bool safe = safety == Safety::kSafe;
+  const bool waits = safe && (pending.offset > commit_index || pending.round > 0);
+  Reply& reply = Append(waits ? waiting_ : due_, done, Outcome::Kind::kDone, std::move(answer));
+  static_cast<Pending&>(reply) = pending;
+  if (!waits) CheckLease(reply, /*committed=*/safe);
 }
 
 // The lease is checked again, because a round trip or a pause of the process may have outlasted it.
 // A committed write needs no lease, because any successor has the write, too. Nor does a confirmed
 // read, because any successor was still a follower after the read had come.
-void Replies::Finish(Pending& pending, bool committed) {
-  if (!(committed && (pending.write || pending.round > 0)) &&
-      !MayAcknowledge(*host_.View(), host_.Now())) {
-    return Fail(pending, "another node may have taken over");
-  }
-  bytes_ -= pending.answer.size();
-  Add(pending.done, {Outcome::Kind::kDone, std::move(pending.answer), {}});
+void Replies::CheckLease(Reply& reply, bool committed) {
+  if (committed && (reply.write || reply.round > 0)) return;
+  if (!MayAcknowledge(*host_.View(), host_.Now())) Spoil(reply, "another node may have taken over");
 }
 
-void Replies::Fail(Pending& pending, const char* why) {
-  bytes_ -= pending.answer.size();
-  Add(pending.done, {pending.write ? Outcome::Kind::kUnknown : Outcome::Kind::kRefused, why, {}});
+void Replies::Fail(Callback& done, bool write, const char* why) {
+  Append(due_, done, FailureOf(write), why);
+}
+
+void Replies::Spoil(Reply& reply, const char* why) {
+  reply.kind = FailureOf(reply.write);
+  bytes_ -= std::exchange(reply.text, why).size();
+  bytes_ += reply.text.size();
 }
 
 void Replies::OnCommit(uint64_t commit_index, uint64_t confirmed_round) {
-  auto next = waiting_.begin();
-  for (; next != waiting_.end() && next->offset <= commit_index && next->round <= confirmed_round;
-       ++next) {
-    Finish(*next, /*committed=*/true);
+  for (; !waiting_.empty(); waiting_.pop_front()) {
+    Reply* reply = waiting_.front();
+    if (reply->offset > commit_index || reply->round > confirmed_round) return;
+    CheckLease(*due_.emplace_back(reply), /*committed=*/true);
   }
-  waiting_.erase(waiting_.begin(), next);
 }
 
 void Replies::FailAll(const char* why) {
-  for (Pending& pending : std::exchange(waiting_, {})) Fail(pending, why);
+  for (Reply* reply : waiting_) Spoil(*due_.emplace_back(reply), why);
+  waiting_.clear();
 }
 
 void Replies::FailLate() {
   const Instant now = host_.Now();
-  std::erase_if(waiting_, [&](Pending& pending) {
-    if (pending.until > now) return false;
-    Fail(pending, "other copies do not answer");
+  std::erase_if(waiting_, [&](Reply* reply) {
+    if (reply->until > now) return false;
+    Spoil(*due_.emplace_back(reply), "other copies do not answer");
     return true;
   });
-  if (!waiting_.empty() || !due_.empty() || delivering_) return;
-  waiting_.shrink_to_fit();
-  due_.shrink_to_fit();
-  in_delivery_.shrink_to_fit();
+  if (!waiting_.empty() || !due_.empty()) return;
+  slabs_.clear();
+  spare_.clear();
+  spare_.shrink_to_fit();
 }
 
-void Replies::Deliver() {
-  // A request that a callback makes is answered after the callback returns.
-  if (std::exchange(delivering_, true)) return;
+void Replies::DeliverDue() {
+  delivering_ = true;
   while (!due_.empty()) {
     const Instant now = host_.Now();
-    in_delivery_.swap(due_);
-    for (auto& [done, outcome] : in_delivery_) {
-      bytes_ -= outcome.text.size();
-      done(std::move(outcome), now);
+    for (size_t left = due_.size(); left > 0; --left) {
+      Reply& reply = *due_.front();
+      bytes_ -= reply.text.size();
+      reply.done.Count(reply.kind, now);
+      reply.done.done(
+          {reply.kind, std::move(reply.text), reply.to ? std::move(*reply.to) : Endpoint()});
+      reply.done.done = nullptr;
+      spare_.push_back(&reply);
+      due_.pop_front();
     }
-    in_delivery_.clear();
   }
   delivering_ = false;
 }
