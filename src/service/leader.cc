@@ -134,7 +134,7 @@ void Leader::Answer(Request& request, absl::StatusOr<std::string> answer, uint64
 bool Leader::IsDue(SlotId slot, uint64_t time) {
   if (time == 0 || !copy_.health().ok()) return false;
   if (copy_.unasked().Contains(slot)) wakes_.Set(slot, copy_.NextWake(slot));
-  return wakes_.IsDue(slot, TimeOf(time));
+  return !wakes_.empty() && wakes_.IsDue(slot, TimeOf(time));
 }
 
 void Leader::Wake(SlotId slot, uint64_t time) {

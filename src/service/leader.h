@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "service/copy_feed.h"
@@ -21,10 +22,18 @@
 namespace clusterkit {
 
 struct Request {
-  bool write = false;
+  // An aggregate would be zeroed as a whole first, which is slow for its size.
+  Request(bool writes, SlotId of, std::string&& bytes, Safety how, Service::Done&& then,
+          ServiceReport::Requests* counts)
+      : write(writes), slot(of), data(std::move(bytes)), safety(how) {
+    done.done = std::move(then);
+    done.counts = counts;
+  }
+
+  bool write;
   SlotId slot;
   std::string data;
-  Safety safety = Safety::kSafe;
+  Safety safety;
   Callback done;
   Instant until;
   // Of Service::WriteOnce, and where Receipt::use_since goes. `done` owns that place.

@@ -230,12 +230,10 @@ std::string Service::DescribeShards() const {
 void Service::Tick() { impl_->Tick(); }
 void Service::OnEvent(const Event& event, Instant) { impl_->OnEvent(event); }
 void Service::Write(SlotId slot, std::string record, Safety safety, Done done) {
-  impl_->Submit(
-      {true, slot, std::move(record), safety, {std::move(done), impl_->counts(true)}, {}});
+  impl_->Submit({true, slot, std::move(record), safety, std::move(done), impl_->counts(true)});
 }
 void Service::Read(SlotId slot, std::string query, Safety safety, Done done) {
-  impl_->Submit(
-      {false, slot, std::move(query), safety, {std::move(done), impl_->counts(false)}, {}});
+  impl_->Submit({false, slot, std::move(query), safety, std::move(done), impl_->counts(false)});
 }
 void Service::WriteOnce(SlotId slot, std::string record, Safety safety, const RequestId& id,
                         absl::AnyInvocable<void(Receipt)> done) {
@@ -245,7 +243,7 @@ void Service::WriteOnce(SlotId slot, std::string record, Safety safety, const Re
                   "answered_below",
                   {}}});
   }
-  Request request{true, slot, std::move(record), safety, {nullptr, impl_->counts(true)}, {}};
+  Request request(true, slot, std::move(record), safety, nullptr, impl_->counts(true));
   request.id = {id.client, id.number, id.answered_below, MicrosOf(id.since)};
   struct Waiting {
     absl::AnyInvocable<void(Receipt)> done;
@@ -259,7 +257,7 @@ void Service::WriteOnce(SlotId slot, std::string record, Safety safety, const Re
   impl_->Submit(std::move(request));
 }
 void Service::Snapshot(SlotId slot, absl::AnyInvocable<void(Outcome, StateMachine::Pieces)> done) {
-  Request request{false, slot, "", Safety::kSafe, {}, {}};
+  Request request(false, slot, "", Safety::kSafe, nullptr, nullptr);
   auto pieces = std::make_unique<StateMachine::Pieces>();
   request.pieces = pieces.get();
   request.done.done = [done = std::move(done),

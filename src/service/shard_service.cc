@@ -54,7 +54,7 @@ void ShardService::Submit(Request&& request, Instant now) {
   } else {
     requests_.Submit(std::move(request), now);
   }
-  if (leads) ScheduleBatch();
+  if (leads && !scheduled_) ScheduleBatch();
   if (leads && joint_ == nullptr) shard_.leader()->SendEarly();
   replies_.Deliver();
 }

@@ -27,7 +27,7 @@ std::optional<SlotLedger::Entry> SlotLedger::Find(SlotId slot) const {
 }
 
 bool SlotLedger::Serves(SlotId slot) const {
-  return !away_.Contains(slot) && !arriving_.contains(slot);
+  return !away_.Contains(slot) && (arriving_.empty() || !arriving_.contains(slot));
 }
 
 bool SlotLedger::HasOneOf(const SlotSet& slots) const {

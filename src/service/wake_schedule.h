@@ -20,6 +20,7 @@ namespace clusterkit {
 class WakeSchedule {
  public:
   void Set(SlotId slot, absl::Time time) {
+    if (empty() && time == absl::InfiniteFuture()) return;
     if (const auto known = times_.find(slot); known != times_.end()) {
       if (known->second == time) return;
       by_time_.erase({known->second, slot});
@@ -30,6 +31,7 @@ class WakeSchedule {
     by_time_.emplace(time, slot);
   }
 
+  bool empty() const { return times_.empty(); }
   bool IsDue(SlotId slot, absl::Time now) const {
     const auto known = times_.find(slot);
     return known != times_.end() && known->second <= now;

@@ -21,7 +21,7 @@ constexpr absl::Duration kLongestTimer = absl::Hours(1);
 Instant BootTime() {
   timespec ts;
   CLUSTERKIT_CHECK(clock_gettime(CLOCK_BOOTTIME, &ts) == 0);
-  return {absl::Seconds(ts.tv_sec) + absl::Nanoseconds(ts.tv_nsec)};
+  return {absl::Nanoseconds(int64_t{ts.tv_sec} * 1'000'000'000 + ts.tv_nsec)};
 }
 
 }  // namespace
