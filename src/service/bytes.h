@@ -4,8 +4,10 @@
 #define CLUSTERKIT_SRC_SERVICE_BYTES_H_
 
 #include <algorithm>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -23,6 +25,11 @@ inline constexpr uint64_t kLatestTime = uint64_t{1} << 60;
 
 // Of a whole record without its data: eleven numbers at most.
 inline constexpr size_t kMostRecordHeadBytes = 110;
+
+// The times from 1988 to 4253 take eight bytes, and each record has one or two. So they are read
+// and written as one word, of which all bytes but the last say that more follow.
+inline constexpr bool kWordsOfTimes = std::endian::native == std::endian::little;
+inline constexpr uint64_t kSevenMore = 0x0080808080808080;
 
 // Takes the place of a string where there is known to be room.
 struct RawBytes {
@@ -42,6 +49,14 @@ class BasicBytesWriter {
     for (; value >= 128; value >>= 7) out_.push_back(static_cast<char>(value | 128));
     out_.push_back(static_cast<char>(value));
   }
+  // As Number().
+  void Time(uint64_t micros) {
+    if (!kWordsOfTimes || micros >> 49 == 0 || micros >> 56 != 0) return Number(micros);
+    uint64_t word = (micros & 0x000000000fffffff) | (micros & 0x00fffffff0000000) << 4;
+    word = (word & 0x00003fff00003fff) | (word & 0x0fffc0000fffc000) << 2;
+    word = (word & 0x007f007f007f007f) | (word & 0x3f803f803f803f80) << 1 | kSevenMore;
+    out_.append(std::string_view(reinterpret_cast<const char*>(&word), sizeof(word)));
+  }
   void Bytes(std::string_view bytes) {
     Number(bytes.size());
     out_.append(bytes);
@@ -59,11 +74,11 @@ class BasicBytesWriter {
     if (key.client == 0) return;
     Number(key.number);
     Number(key.number - key.answered_below);
-    Number(key.since);
+    Time(key.since);
   }
   void Header(const RecordHeader& header) {
     Number(static_cast<uint64_t>(header.form));
-    Number(header.time);
+    Time(header.time);
     header.form == RecordHeader::Form::kMarks ? Number(header.request.since) : Key(header.request);
   }
   void Marks(const Watermarks& marks) {
@@ -112,6 +127,17 @@ class BytesReader {
     const uint64_t value = Number();
     return value <= most ? value : Fail();
   }
+  // As Number(kLatestTime).
+  uint64_t Time() {
+    uint64_t word = 0;
+    if (kWordsOfTimes && rest_.size() >= sizeof(word))
+      std::memcpy(&word, rest_.data(), sizeof(word));
+    if ((word & 0x8080808080808080) != kSevenMore) return Number(kLatestTime);
+    rest_.remove_prefix(sizeof(word));
+    word = (word & 0x007f007f007f007f) | (word & 0x7f007f007f007f00) >> 1;
+    word = (word & 0x00003fff00003fff) | (word & 0x3fff00003fff0000) >> 2;
+    return (word & 0x000000000fffffff) | (word & 0x0fffffff00000000) >> 4;
+  }
   std::string_view Bytes() { return Cut(Number()); }
   template <typename Tag>
   void Id(RandomId<Tag>& id) {
@@ -131,14 +157,14 @@ class BytesReader {
     if (key.client == 0) return key;
     key.number = Number();
     key.answered_below = key.number - Number(key.number);
-    key.since = Number(kLatestTime);
+    key.since = Time();
     return key;
   }
   RecordHeader Header() {
     RecordHeader header;
     header.form =
         static_cast<RecordHeader::Form>(Number(static_cast<uint64_t>(RecordHeader::Form::kMarks)));
-    header.time = Number(kLatestTime);
+    header.time = Time();
     header.request = header.form == RecordHeader::Form::kMarks
                          ? RequestKey{.since = Number(kLatestTime)}
                          : Key();
@@ -150,13 +176,12 @@ class BytesReader {
     marks.horizon = Number(kLatestTime);
     return marks;
   }
+  // The copy lives in registers, whereas this reader would be written back after each number.
   [[gnu::flatten]] RecordView WholeRecord() {
-    const Position at = At();
-    const uint64_t kind = Number();
-    if ((kind & ~kWithHeader) > static_cast<uint64_t>(Record::Kind::kLoadEnds)) Fail();
-    const RecordHeader header = (kind & kWithHeader) != 0 ? Header() : RecordHeader();
-    const SlotId slot = Slot();
-    return {at, static_cast<Record::Kind>(ok_ ? kind & ~kWithHeader : 0), slot, Bytes(), header};
+    BytesReader in = *this;
+    const RecordView record = in.RecordFields();
+    *this = in;
+    return record;
   }
   // Of things that take one byte or more each.
   uint64_t Count() { return Number(rest_.size()); }
@@ -169,6 +194,14 @@ class BytesReader {
   std::string_view rest() const { return rest_; }
 
  private:
+  RecordView RecordFields() {
+    const Position at = At();
+    const uint64_t kind = Number();
+    if ((kind & ~kWithHeader) > static_cast<uint64_t>(Record::Kind::kLoadEnds)) Fail();
+    const RecordHeader header = (kind & kWithHeader) != 0 ? Header() : RecordHeader();
+    const SlotId slot = Slot();
+    return {at, static_cast<Record::Kind>(ok_ ? kind & ~kWithHeader : 0), slot, Bytes(), header};
+  }
   std::string_view Cut(uint64_t size) {
     if (size > rest_.size()) size = Fail();
     const std::string_view bytes = rest_.substr(0, size);

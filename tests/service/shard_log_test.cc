@@ -2,8 +2,10 @@
 
 #include "service/shard_log.h"
 
+#include <algorithm>
 #include <deque>
 #include <string>
+#include <string_view>
 
 #include "clusterkit/random.h"
 #include "service/test_copies.h"
@@ -61,6 +63,26 @@ TEST_CASE("A log gives back its records, whatever is added and dropped at its en
     const Record& one = records[rng.Below(records.size())];
     held = log.From(one.at.offset, 1);
     held_copy = Encoded(one).bytes;
+  }
+}
+
+TEST_CASE("A time has the bytes of any other number") {
+  for (int bits = 0; bits < 64; ++bits) {
+    const uint64_t top = uint64_t{1} << bits;
+    for (const uint64_t time : {top - 1, top, top | (0x5a3c96e1d2b4870f & (top - 1))}) {
+      BytesWriter as_time, as_number;
+      as_time.Time(time);
+      as_number.Number(time);
+      const std::string text = as_time.Take(), expected = as_number.Take();
+      REQUIRE(text == expected);
+      const std::string whole = text + std::string(9, '\xff');
+      BytesReader in(whole);
+      CHECK(in.Time() == (time <= kLatestTime ? time : 0));
+      CHECK(in.rest().size() == (time <= kLatestTime ? 9 : 0));
+      BytesReader cut(std::string_view(text).substr(0, text.size() - 1));
+      cut.Time();
+      CHECK_FALSE(cut.ok());
+    }
   }
 }
 
