@@ -45,18 +45,18 @@ absl::Status CopyIntake::Queue(CopyMessage message, size_t bytes) {
   return absl::OkStatus();
 }
 
-bool CopyIntake::MustApply() const {
-  return copy_->applied().offset < std::min(safe_, copy_->log().end().offset);
-}
-
 bool CopyIntake::HasWork() const {
   return copy_->health().ok() && (MustApply() || (!inbox_.empty() && !copy_->backlogged()));
 }
 
 absl::Status CopyIntake::Work(const Turn& turn) {
   Turn::Steps steps(turn);
-  while (HasWork()) {
-    if (const absl::Status stepped = Step(); !stepped.ok()) {
+  while (copy_->health().ok()) {
+    if (MustApply()) {
+      copy_->ApplyUpTo(copy_->applied().offset + 1);
+    } else if (!HasWork()) {
+      break;
+    } else if (const absl::Status stepped = Step(); !stepped.ok()) {
       inbox_.clear();
       inbox_bytes_ = done_ = 0;
       return copy_->health().ok() ? stepped : copy_->health();
@@ -71,10 +71,6 @@ absl::Status CopyIntake::Work(const Turn& turn) {
 }
 
 absl::Status CopyIntake::Step() {
-  if (MustApply()) {
-    copy_->ApplyUpTo(copy_->applied().offset + 1);
-    return absl::OkStatus();
-  }
   CLUSTERKIT_ASSIGN_OR_RETURN(
       const bool last, std::visit([this](auto& body) { return On(body); }, inbox_.front().message));
   if (!last) return absl::OkStatus();

@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SRC_SERVICE_COPY_INTAKE_H_
 #define CLUSTERKIT_SRC_SERVICE_COPY_INTAKE_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -61,7 +62,9 @@ class CopyIntake {
   }
   absl::Status AppendSome(std::string_view records);
   absl::Status Step();
-  bool MustApply() const;
+  bool MustApply() const {
+    return copy_->applied().offset < std::min(safe_, copy_->log().end().offset);
+  }
   absl::Status Follow(Epoch term);
 
   ShardCopy* copy_;

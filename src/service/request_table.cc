@@ -82,11 +82,6 @@ void RequestTable::Expire(uint64_t before) {
   }
 }
 
-void RequestTable::Raise(const Watermarks& marks) {
-  marks_.time = std::max(marks_.time, marks.time);
-  marks_.horizon = std::max(marks_.horizon, marks.horizon);
-}
-
 void RequestTable::Lose(uint64_t newest) {
   newest_ = std::max(newest_, newest);
   Raise({0, newest});

@@ -53,7 +53,10 @@ class RequestTable {
   void Clear(SlotId slot);
   // Forgets the clients that have not written to a slot since that time.
   void Expire(uint64_t before);
-  void Raise(const Watermarks& marks);
+  void Raise(const Watermarks& marks) {
+    marks_.time = std::max(marks_.time, marks.time);
+    marks_.horizon = std::max(marks_.horizon, marks.horizon);
+  }
   // Writes up to this `since` may be in the data, though the table lacks them.
   void Lose(uint64_t newest);
 

@@ -112,6 +112,14 @@ void ShardCopy::ApplyNext(const RecordView& record, std::string* answer) {
   const RecordHeader& header = record.header;
   requests_.Raise(
       {header.time, header.form == RecordHeader::Form::kMarks ? header.request.since : 0});
+  if (record.kind != Record::Kind::kChange || missing_.Contains(record.slot))
+    return ApplyOther(record);
+  changes_.Note(record.slot, record.at.offset);
+  if (CarryChange(record.slot, record.data, header, replaced_, answer))
+    applied_ = changed_ = record.at;
+}
+
+void ShardCopy::ApplyOther(const RecordView& record) {
   Call call;
   if (record.kind == Record::Kind::kTerm) {
     if (!record.data.empty()) history_.unclean = record.at.term;
@@ -133,7 +141,7 @@ void ShardCopy::ApplyNext(const RecordView& record, std::string* answer) {
     changes_.Note(record.slot, record.at.offset);
     // A slot that has not begun to arrive will come with this change in it.
     if (!missing_.Contains(record.slot)) {
-      if (!Carry(record.slot, call, replaced_, answer)) return;
+      if (!Carry(record.slot, call, replaced_)) return;
     } else if (in_transfer_ && record.slot.value == replaced_) {
       deferred_.push_back(
           {call.kind, {record.at, record.kind, record.slot, std::string(call.data), call.header}});

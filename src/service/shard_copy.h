@@ -205,6 +205,8 @@ class ShardCopy {
   static uint64_t Short(const ShardId& shard);
   // `record` is the one after applied(). `answer` may be null.
   void ApplyNext(const RecordView& record, std::string* answer = nullptr);
+  // The rest of that for all but the changes of slots that are here.
+  void ApplyOther(const RecordView& record);
   void StopComparing();
   void CompareNow();
   void CompareLong();
@@ -213,9 +215,11 @@ class ShardCopy {
   Call ApplyLoad(const RecordView& record);
   // shard_copy_calls.cc: these call the state machine. `complete`: see BookmarkFields.
   // False: the state machine has failed.
-  bool Carry(SlotId slot, const Call& call, uint32_t complete, std::string* answer = nullptr);
-  absl::Status CarryChange(SlotId slot, const Call& call, uint32_t complete, std::string* answer);
+  bool Carry(SlotId slot, const Call& call, uint32_t complete);
+  bool CarryChange(SlotId slot, std::string_view data, const RecordHeader& header,
+                   uint32_t complete, std::string* answer);
   absl::Status CarryPiece(SlotId slot, const Call& call, uint32_t complete);
+  void CountCall(SlotId slot, size_t bytes);
   // The data is as `history` says from now on, and nothing is known of earlier records.
   void RestartAt(TermHistory history);
   void SetMissing(const SlotSet& slots);

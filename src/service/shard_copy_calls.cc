@@ -48,33 +48,45 @@ StateMachine::Pieces ShardCopy::Lend(SlotId slot) {
   return [loan = std::make_unique<Loan>(lent_, Copy(slot))] { return loan->Next(); };
 }
 
-bool ShardCopy::Carry(SlotId slot, const Call& call, uint32_t complete, std::string* answer) {
+void ShardCopy::CountCall(SlotId slot, size_t bytes) {
   constexpr size_t kBytesOfCall = 32;
-  unsynced_ += call.data.size() + kBytesOfCall;
+  unsynced_ += bytes + kBytesOfCall;
   unasked_.Add(slot);
-  Remember(call.kind == Call::Kind::kApply ? CarryChange(slot, call, complete, answer)
-                                           : CarryPiece(slot, call, complete));
+}
+
+bool ShardCopy::Carry(SlotId slot, const Call& call, uint32_t complete) {
+  if (call.kind == Call::Kind::kApply)
+    return CarryChange(slot, call.data, call.header, complete, nullptr);
+  CountCall(slot, call.data.size());
+  Remember(CarryPiece(slot, call, complete));
   return health_.ok();
 }
 
-absl::Status ShardCopy::CarryChange(SlotId slot, const Call& call, uint32_t complete,
-                                    std::string* answer) {
-  const RequestKey& key = call.header.request;
+bool ShardCopy::CarryChange(SlotId slot, std::string_view data, const RecordHeader& header,
+                            uint32_t complete, std::string* answer) {
+  CountCall(slot, data.size());
+  const RequestKey& key = header.request;
   const bool has_id = key.client != 0;
   requests_.Expect(key);
   const std::string bookmark = on_disk_ ? Bookmark(complete, has_id ? 1 : 0) : std::string();
-  const StateMachine::Change change = {slot, call.data, bookmark, TimeOf(call.header.time)};
-  const bool wakes = call.header.form == RecordHeader::Form::kWake;
-  if (wakes) CLUSTERKIT_RETURN_IF_ERROR(machine_->Wake(change));
-  absl::StatusOr<std::string> text = wakes ? std::string() : machine_->Apply(change);
-  if (!text.ok()) return text.status();
+  const StateMachine::Change change = {slot, data, bookmark, TimeOf(header.time)};
+  const auto wake = [&]() -> absl::StatusOr<std::string> {
+    CLUSTERKIT_RETURN_IF_ERROR(machine_->Wake(change));
+    return std::string();
+  };
+  absl::StatusOr<std::string> text =
+      header.form == RecordHeader::Form::kWake ? wake() : machine_->Apply(change);
+  if (!text.ok()) {
+    Remember(text.status());
+    return false;
+  }
   if (has_id) {
     requests_.Add(slot, key, *text);
     if (journal_.keeps()) journal_.Append(slot, RequestTable::PieceOf(key, *text));
     journal_.Rewrite(requests_);
   }
   if (answer != nullptr) *answer = *std::move(text);
-  return absl::OkStatus();
+  return health_.ok();
 }
 
 absl::Status ShardCopy::CarryPiece(SlotId slot, const Call& call, uint32_t complete) {

@@ -10,11 +10,7 @@ TermHistory TermHistory::EndingAt(const Position& end) {
   return history;
 }
 
-void TermHistory::Extend(const Position& at) {
-  if (!ends.empty() && ends.back().term == at.term) {
-    ends.back() = at;
-    return;
-  }
+void TermHistory::BeginTerm(const Position& at) {
   if (ends.size() == kMostTerms) ends.erase(ends.begin());
   ends.push_back(at);
 }

@@ -31,7 +31,11 @@ struct TermHistory {
   static TermHistory EndingAt(const Position& end);
   Position end() const { return ends.empty() ? Position() : ends.back(); }
   // The record at `at` comes next.
-  void Extend(const Position& at);
+  void Extend(const Position& at) {
+    if (ends.empty() || ends.back().term != at.term) return BeginTerm(at);
+    ends.back().offset = at.offset;
+  }
+  void BeginTerm(const Position& at);
   // Forgets the records after `at`, which is a position of this history.
   void GoBack(const Position& at);
 
