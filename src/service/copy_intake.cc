@@ -17,7 +17,6 @@ constexpr size_t kMostDeferredBytes = size_t{1} << 30;
 // Of messages that wait. A leader sends far fewer ahead.
 constexpr size_t kMostMessages = 1024;
 constexpr size_t kMostInboxBytes = size_t{128} << 20;
-constexpr int kMostAppendsOfStep = 128;
 
 }  // namespace
 
@@ -161,26 +160,21 @@ absl::StatusOr<bool> CopyIntake::On(SlotsMessage& slots) {
   return false;
 }
 
-// A step ends with the first record that is executed, since that may take long.
+// A step ends with the first record that may be executed, since that may take long.
 absl::Status CopyIntake::AppendSome(std::string_view records) {
-  const uint64_t applied = copy_->applied().offset;
-  for (int left = kMostAppendsOfStep; left > 0 && done_ < records.size(); --left) {
-    BytesReader in(records.substr(done_));
-    const RecordView record = in.WholeRecord();
-    if (!in.ok()) return absl::InvalidArgumentError("a record is malformed");
-    const std::string_view encoded =
-        records.substr(done_, records.size() - done_ - in.rest().size());
-    done_ += encoded.size();
-    if (copy_->deferred_bytes() > kMostDeferredBytes) {
-      return absl::ResourceExhaustedError("too many records wait for the end of their slot");
-    }
-    if (!copy_->Append(record, encoded)) {
-      return absl::InvalidArgumentError(absl::StrCat(
-          "record ", record.at.offset, " does not follow ", copy_->log().end().offset));
-    }
-    if (copy_->applied().offset != applied) break;
+  done_ += copy_->AppendRun(records.substr(done_));
+  if (done_ == records.size()) return absl::OkStatus();
+  BytesReader in(records.substr(done_));
+  const RecordView record = in.WholeRecord();
+  if (!in.ok()) return absl::InvalidArgumentError("a record is malformed");
+  const std::string_view encoded = records.substr(done_, records.size() - done_ - in.rest().size());
+  done_ += encoded.size();
+  if (copy_->deferred_bytes() > kMostDeferredBytes) {
+    return absl::ResourceExhaustedError("too many records wait for the end of their slot");
   }
-  return absl::OkStatus();
+  if (copy_->Append(record, encoded)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("record ", record.at.offset, " does not follow ", copy_->log().end().offset));
 }
 
 absl::StatusOr<bool> CopyIntake::On(RecordsMessage& records) {

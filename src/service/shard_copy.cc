@@ -284,6 +284,11 @@ bool ShardCopy::Append(const RecordView& record, std::string_view encoded) {
   return health_.ok();
 }
 
+size_t ShardCopy::AppendRun(std::string_view encoded) {
+  if (!health_.ok() || replaced_ < kSlotCount || on_disk_) return 0;
+  return log_.AppendRun(encoded, max_log_bytes_, applied_.offset);
+}
+
 void ShardCopy::ApplyUpTo(uint64_t offset) {
   const auto apply = [this](uint64_t last) {
     while (health_.ok() && applied_.offset < last) ApplyNext(log_.At(applied_.offset + 1));

@@ -141,6 +141,8 @@ class ShardCopy {
   bool GoBack(uint64_t offset);
   // False: it is not the next one. `encoded`: see ShardLog::Append.
   bool Append(const RecordView& record, std::string_view encoded = {});
+  // See ShardLog::AppendRun. It executes nothing, so it takes no record that must be executed now.
+  size_t AppendRun(std::string_view encoded);
   void ApplyUpTo(uint64_t offset);
   // The leader has these at the end of the log here. They are compared as soon as this copy has
   // executed that much. Ignored while others wait for that.

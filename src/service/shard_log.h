@@ -26,10 +26,11 @@ class ShardLog {
 
   // These REQUIRE: before().offset < offset <= end().offset. The view lasts as long as the record.
   RecordView At(uint64_t offset) const {
-    return BytesReader(EntryAt(offset).bytes()).WholeRecord();
+    BytesReader in(BlockOf(offset).Bytes(offset, offset));
+    return in.WholeRecord();
   }
-  size_t DataBytesAt(uint64_t offset) const { return EntryAt(offset).data_bytes; }
-  bool BeginsBlock(uint64_t offset) const { return EntryAt(offset).begins_block != 0; }
+  size_t DataBytesAt(uint64_t offset) const { return BlockOf(offset).DataBytesAt(offset); }
+  bool BeginsBlock(uint64_t offset) const { return BlockOf(offset).first == offset; }
   // So many records from `offset` on, all of which must be here. They are not copied if they lie in
   // one block.
   EncodedRecords From(uint64_t offset, size_t count) const;
@@ -44,6 +45,11 @@ class ShardLog {
   }
   // `encoded` is empty, or what `record` was read from. REQUIRES: Continues(record).
   void Append(const RecordView& record, std::string_view encoded = {});
+  // Appends records from the beginning of `encoded` with one copy, and returns their length. To
+  // stay within `max_bytes` it drops old records, up to the offset `expendable`. It ends before a
+  // record that needs more than that, such as one of a new term, and leaves that record to
+  // Append().
+  size_t AppendRun(std::string_view encoded, size_t max_bytes, uint64_t expendable);
   // Drops all later records. REQUIRES: before().offset <= offset <= end().offset.
   void GoBack(uint64_t offset);
   // Drops the oldest record. REQUIRES: there is one.
@@ -61,20 +67,34 @@ class ShardLog {
 
  private:
   struct Entry {
-    const char* begin;  // In a block.
-    uint64_t begins_block : 1, head_bytes : 7, data_bytes : 56;
-    std::string_view bytes() const { return {begin, size_t{head_bytes} + data_bytes}; }
+    uint64_t head_bytes : 8, end : 56;  // In its block.
   };
   struct Block {
     std::shared_ptr<char[]> bytes;  // NOLINT(modernize-avoid-c-arrays): it is not to be zeroed.
     size_t size = 0, used = 0;
-    size_t records = 0;  // That are still in the log. Never zero.
+    uint64_t first = 0;          // The offset of its first record, which may have been dropped.
+    std::vector<Entry> entries;  // From that one on. The last one is still in the log.
+
+    uint64_t last() const { return first + entries.size() - 1; }
+    size_t BeginOf(uint64_t offset) const {
+      return offset == first ? 0 : entries[offset - first - 1].end;
+    }
+    size_t DataBytesAt(uint64_t offset) const {
+      const Entry& entry = entries[offset - first];
+      return entry.end - BeginOf(offset) - entry.head_bytes;
+    }
+    std::string_view Bytes(uint64_t from, uint64_t to) const {
+      return {bytes.get() + BeginOf(from), entries[to - first].end - BeginOf(from)};
+    }
   };
 
-  const Entry& EntryAt(uint64_t offset) const { return entries_[offset - before_.offset - 1]; }
+  const Block& BlockOf(uint64_t offset) const {
+    return offset >= blocks_.back().first ? blocks_.back() : EarlierBlockOf(offset);
+  }
+  const Block& EarlierBlockOf(uint64_t offset) const;
+  void AddBlock(uint64_t first, size_t record_bytes);
 
   Position before_;
-  std::deque<Entry> entries_;
   std::deque<Block> blocks_;
   size_t bytes_ = 0;
   // The last position of each term that has a record here, and of that of before_. Ascending.

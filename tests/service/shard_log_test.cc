@@ -66,6 +66,58 @@ TEST_CASE("A log gives back its records, whatever is added and dropped at its en
   }
 }
 
+TEST_CASE("A run of records leaves the log as the same records do one by one") {
+  constexpr size_t kMaxBytes = 200'000;
+  Rng rng(4);
+  ShardLog log, single;
+  size_t in_runs = 0;
+  for (int message = 0; message < 300; ++message) {
+    INFO("message " << message);
+    std::string encoded;
+    const uint64_t first = single.end().offset + 1;
+    for (uint64_t left = 1 + rng.Below(40); left > 0; --left) {
+      const Record record = RecordAfter(single.end(), rng);
+      encoded += Encoded(record).bytes;
+      single.Append(record.view());
+    }
+    for (std::string_view rest = encoded; !rest.empty();) {
+      const size_t before = log.bytes();
+      const uint64_t expendable = log.before().offset + rng.Below(100);
+      const size_t taken = log.AppendRun(rest, kMaxBytes, expendable);
+      REQUIRE(log.before().offset <= expendable);
+      REQUIRE(log.bytes() <= std::max(before, kMaxBytes));
+      in_runs += taken;
+      BytesReader in(rest.substr(taken));
+      if (!in.rest().empty()) log.Append(in.WholeRecord());
+      rest = in.rest();
+    }
+    while (single.before().offset < log.before().offset) single.DropFirst();
+    REQUIRE(log.before() == single.before());
+    REQUIRE(log.end() == single.end());
+    REQUIRE(log.bytes() == single.bytes());
+    const uint64_t from = std::max(first, log.before().offset + 1);
+    const size_t count = log.end().offset - from + 1;
+    REQUIRE((log.From(from, count).bytes == single.From(from, count).bytes));
+    for (uint64_t offset = from; offset <= log.end().offset; ++offset)
+      REQUIRE(log.DataBytesAt(offset) == single.At(offset).data.size());
+  }
+  CHECK(in_runs > kMaxBytes);
+}
+
+TEST_CASE("A run ends before a record that is cut, out of turn or of another term") {
+  const auto encoded = [](uint64_t term, uint64_t offset) {
+    return std::string(Encoded({{Epoch{term}, offset}, Record::Kind::kChange, {}, "data"}).bytes);
+  };
+  const std::string third = encoded(5, 3);
+  for (const std::string& odd : {third.substr(0, third.size() - 1), encoded(5, 2), encoded(5, 4),
+                                 encoded(4, 3), encoded(6, 3)}) {
+    ShardLog log;
+    log.Append({{Epoch{5}, 1}, Record::Kind::kTerm, {}, ""});
+    CHECK(log.AppendRun(encoded(5, 2) + odd, SIZE_MAX, 0) == encoded(5, 2).size());
+    CHECK(log.end() == Position{Epoch{5}, 2});
+  }
+}
+
 TEST_CASE("A time has the bytes of any other number") {
   for (int bits = 0; bits < 64; ++bits) {
     const uint64_t top = uint64_t{1} << bits;
