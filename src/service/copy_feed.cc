@@ -273,6 +273,7 @@ void CopyFeed::Tick(Instant now) {
 
 std::vector<ConfirmedCopy> CopyFeed::Confirmed() const {
   std::vector<ConfirmedCopy> confirmed;
+  confirmed.reserve(replicas_.size());
   for (const auto& [link, replica] : replicas_) {
     const ConfirmMessage& told = replica.confirmed;
     if (told.copy == 0 || confirmed.size() + 1 >= kMaxCopies) continue;

@@ -22,8 +22,11 @@ constexpr absl::Duration kBetweenReplacements = absl::Hours(1);
 
 void FollowerRole::Advance(const ClusterView& view) {
   const auto& id = view.self().primary;
-  const NodeView* leader = id ? view.Find(*id) : nullptr;
-  const Endpoint to = leader == nullptr ? Endpoint() : CopiesEndpoint(*leader);
+  if (std::exchange(view_version_, view.version()) != view.version()) {
+    const NodeView* leader = id ? view.Find(*id) : nullptr;
+    leader_address_ = leader == nullptr ? Endpoint() : CopiesEndpoint(*leader);
+  }
+  const Endpoint& to = leader_address_;
   const bool silent = host_.Now() - std::max(last_io_, last_try_) > host_.silence() &&
                       !(upstream_ && upstream_->intake.behind());
   if (upstream_ &&

@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SERVICE_FOLLOWER_ROLE_H_
 #define CLUSTERKIT_SERVICE_FOLLOWER_ROLE_H_
 
+#include <cstdint>
 #include <optional>
 #include <utility>
 
@@ -69,6 +70,8 @@ class FollowerRole {
   CopyTrust& trust_;
 
   std::optional<Upstream> upstream_;
+  std::optional<uint64_t> view_version_;  // In which the address was looked up.
+  Endpoint leader_address_;
   std::optional<NodeId> tried_;
   Instant last_io_, last_try_ = Instant::InfinitePast();
   Epoch confirmed_term_;
