@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "clusterkit/slot.h"
 
 namespace clusterkit::rocks {
@@ -34,7 +35,7 @@ enum LogKind : uint8_t { kRecordLog, kRequestLog, kLogKinds };
 // What one sync writes, as a whole or not at all.
 struct Changes {
   // Cursors share them, so they are copied before they change while a cursor is open.
-  std::map<SlotId, std::shared_ptr<SlotChanges>> slots;
+  absl::btree_map<SlotId, std::shared_ptr<SlotChanges>> slots;
   std::string bookmark;
   std::array<LogChanges, kLogKinds> logs;
 };
