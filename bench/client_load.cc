@@ -21,25 +21,12 @@
 #include "absl/strings/str_cat.h"
 #include "clusterkit/client/client.h"
 #include "clusterkit/server/server.h"
+#include "empty_machine.h"
 
 namespace clusterkit {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-
-class Idle final : public StateMachine {
- public:
-  absl::StatusOr<std::string> Apply(const Change& /*record*/) override { return ""; }
-  absl::StatusOr<std::string> Read(SlotId /*slot*/, std::string_view /*query*/) override {
-    return "";
-  }
-  Pieces Copy(SlotId /*slot*/) override {
-    return [] { return std::string(); };
-  }
-  absl::Status Restore(const Change& /*piece*/, bool /*first*/) override {
-    return absl::OkStatus();
-  }
-};
 
 // Keeps writes in flight for a time. It lives on the thread on which they end.
 class Load {
@@ -94,7 +81,7 @@ int RunNode(int argc, char** argv) {
   auto options = ServerOptions::FromCommandLine(argc, argv);
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
   options->serve_clients = true;
-  InMemory<Idle> machines;
+  InMemory<EmptyMachine> machines;
   std::vector<std::unique_ptr<Load>> loads;
   const auto server = Server::Start(*options, machines);
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;

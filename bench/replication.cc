@@ -35,6 +35,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/server/server.h"
+#include "empty_machine.h"
 
 #if __has_include("clusterkit/placement.h")
 #define CLUSTERKIT_BENCH_MANY_SHARDS
@@ -79,36 +80,13 @@ class Tally {
 
 // --- A node --------------------------------------------------------------------------------------
 
-class Busy final : public StateMachine {
- public:
-  explicit Busy(int steps) : steps_(steps) {}
-
-  absl::StatusOr<std::string> Apply(const Change& record) override {
-    uint64_t mixed = record.data.size();
-    for (int step = 0; step < steps_; ++step) mixed = (mixed ^ mixed >> 29) * 0xbf58476d1ce4e5b9;
-    return std::string(mixed == UINT64_MAX ? "?" : "");  // So the compiler keeps the steps.
-  }
-  absl::StatusOr<std::string> Read(SlotId /*slot*/, std::string_view /*query*/) override {
-    return "";
-  }
-  Pieces Copy(SlotId /*slot*/) override {
-    return [] { return std::string(); };
-  }
-  absl::Status Restore(const Change& /*piece*/, bool /*first*/) override {
-    return absl::OkStatus();
-  }
-
- private:
-  const int steps_;
-};
-
 #ifdef CLUSTERKIT_BENCH_MANY_SHARDS
-class BusyShards final : public StateMachines {
+class EmptyMachines final : public StateMachines {
  public:
-  BusyShards(int steps, int threads) : steps_(steps), threads_(threads) {}
+  EmptyMachines(int steps, int threads) : steps_(steps), threads_(threads) {}
 
   absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& /*shard*/) override {
-    return std::unique_ptr<StateMachine>(std::make_unique<Busy>(steps_));
+    return std::unique_ptr<StateMachine>(std::make_unique<EmptyMachine>(steps_));
   }
   int ApplyThreads() const override { return threads_; }
 
@@ -204,10 +182,10 @@ int RunNode(std::vector<const char*> words) {
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
   std::vector<std::unique_ptr<Load>> loads;
 #ifdef CLUSTERKIT_BENCH_MANY_SHARDS
-  BusyShards machines(steps, threads);
+  EmptyMachines machines(steps, threads);
   const auto server = Server::Start(*options, machines);
 #else
-  Busy machine(steps);
+  EmptyMachine machine(steps);
   const auto server = Server::Start(*options, &machine);
 #endif
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;
