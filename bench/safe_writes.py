@@ -17,11 +17,12 @@ import subprocess
 import sys
 import tempfile
 import time
-from typing import Callable, Iterator, List, Optional, Sequence
+from typing import Callable, Iterator, Optional, Sequence
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT / "scripts"))
 
+import etcd_cluster  # noqa: E402
 import kvtools  # noqa: E402
 
 
@@ -102,14 +103,8 @@ def kvserver(program: str, safe: str) -> Iterator[int]:
 
 def etcd(program: str):  # type: ignore[no-untyped-def]
     ports = kvtools.free_ports(6)
-    peers = ",".join(f"n{i}=http://127.0.0.1:{ports[3 + i]}" for i in range(3))
-    commands: List[List[str]] = []
-    for i in range(3):
-        client, peer = (f"http://127.0.0.1:{port}" for port in (ports[i], ports[3 + i]))
-        commands.append([program, "--name", f"n{i}", "--data-dir", f"n{i}",
-                         "--listen-client-urls", client, "--advertise-client-urls", client,
-                         "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                         "--initial-cluster", peers])
+    members = [etcd_cluster.Member(kvtools.HOST, ports[i], ports[3 + i]) for i in range(3)]
+    commands = [etcd_cluster.command(program, member, members) for member in members]
 
     def ready() -> Optional[int]:
         with contextlib.suppress(OSError):

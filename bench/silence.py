@@ -32,6 +32,7 @@ from typing import Any, Callable, Iterator, Optional
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "scripts"))
 
+import etcd_cluster  # noqa: E402
 import kvtools  # noqa: E402
 
 HOSTS = [f"10.77.0.{n}" for n in (1, 2, 3)]
@@ -100,11 +101,8 @@ def clusterkit(program: pathlib.Path) -> System:
 
 def etcd(program: str) -> System:
     def command(host: str) -> list[str]:
-        client, peer = f"http://{host}:2379", f"http://{host}:2380"
-        return [program, f"--name={host}", f"--listen-client-urls={client}",
-                f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}",
-                f"--initial-advertise-peer-urls={peer}",
-                "--initial-cluster=" + ",".join(f"{each}=http://{each}:2380" for each in HOSTS)]
+        members = [etcd_cluster.Member(each) for each in HOSTS]
+        return etcd_cluster.command(program, etcd_cluster.Member(host), members)
 
     def write(host: str, patience: float) -> bool:
         return bool(ask_etcd(host, "kv/put", '{"key":"aw==","value":"dg=="}', patience))
