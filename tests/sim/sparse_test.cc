@@ -359,6 +359,21 @@ TEST_CASE("a new voter does not take the controller's suspicion for its own") {
   CHECK(*fails == 0);
 }
 
+TEST_CASE("one of three voters is replaced without waiting for a save that was put off") {
+  Options options = ZoneOptions();
+  options.max_voters = 3;
+  Fixture f(60, options);
+  const Name controller = f.Controller(), dead = f.OtherVoter();
+  f.cluster.Crash(dead);
+  f.Wait(absl::Seconds(14));
+  // The controller first commits a version that changes nothing, to see who answers.
+  const uint64_t before = f.VersionAt(controller);
+  REQUIRE(f.Within(absl::Seconds(3), [&] { return f.VersionAt(controller) > before; }));
+  // With 60 members a save is put off for 120 ms.
+  CHECK(f.Within(absl::Milliseconds(40), [&] { return f.View(controller)->voters().size() == 4; }));
+  CHECK(f.Soon([&] { return !f.View(controller)->IsVoter(f.cluster.IdOf(dead)); }));
+}
+
 TEST_CASE("commits travel as differences, but for a node that is too far behind") {
   Fixture f(24);
   const Name busy = f.Remote(Role::kPrimary);

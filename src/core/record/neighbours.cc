@@ -68,7 +68,12 @@ void Neighbours::Choose() {
   if (!all_) all_since_ = now_;
   all_ = !content.sparse || votes_ || now_ < surveys_until_;
   platform_.heartbeats.SetSparse(content.sparse);
-  platform_.outbox.SetSavePause(std::min(SavePause(content), options_.node_timeout / 4));
+  // To replace one of three voters, the controller waits until a spare has saved the last version.
+  const auto reached = [this](const Seat& voter) { return keeper_.Reaches(voter); };
+  const std::vector<Seat>& seats = keeper_.applied().voters;
+  const bool needs_spare = seats.size() == 3 && std::ranges::count_if(seats, reached) == 2;
+  platform_.outbox.SetSavePause(
+      std::min(needs_spare ? WavePause(content) : SavePause(content), options_.node_timeout / 4));
   const int share = votes_ ? 0 : own.bytes.back();
   platform_.connections.SetCrowded(voters_, DialSpread(content) * share / 256);
   needed_ = std::move(voters);
