@@ -73,7 +73,7 @@ void SlotDepartures::OnAnswer(const ShardId& shard, const HasMessage& has) {
 
 // The lost shard may have passed a slot on, and the next one, too.
 void SlotDepartures::Ask(const ClusterView& view, Instant now) {
-  // Without a controller the health of nodes in other shards may be out of date.
+  // A view shows a controller only when it also shows that controller's word on far nodes.
   if (recalls_.empty() || (view.record() != nullptr && !view.record()->controller)) return;
   std::set<ShardId> others;
   for (const auto& node : view.nodes()) {

@@ -374,6 +374,22 @@ TEST_CASE("one of three voters is replaced without waiting for a save that was p
   CHECK(f.Soon([&] { return !f.View(controller)->IsVoter(f.cluster.IdOf(dead)); }));
 }
 
+TEST_CASE("a restarted node shows a controller only together with its word on far nodes") {
+  Fixture f(24);
+  const Name at = f.Remote(Role::kPrimary), far = f.Remote(Role::kPrimary, 1);
+  f.cluster.Crash(far);
+  f.Wait(absl::Seconds(2));
+  f.cluster.Crash(at);
+  REQUIRE(f.cluster.Restart(far).ok());
+  f.Wait(absl::Seconds(2));
+  for (const Name& voter : f.voters) f.cluster.SetFaults(at, voter, {absl::Milliseconds(20)});
+  REQUIRE(f.cluster.Restart(at).ok());
+  REQUIRE(f.HealthAt(at, far) == Health::kFail);
+  // A service that takes slots back relies on this: it does not ask shards that have failed.
+  REQUIRE(f.Within(absl::Seconds(2), [&] { return f.View(at)->record()->controller.has_value(); }));
+  CHECK(f.HealthAt(at, far) == Health::kOnline);
+}
+
 TEST_CASE("commits travel as differences, but for a node that is too far behind") {
   Fixture f(24);
   const Name busy = f.Remote(Role::kPrimary);

@@ -41,6 +41,7 @@ class Hearsay : private Part {
 
   // Otherwise the health of far members is out of date, and they show no link.
   bool informed() const { return informed_; }
+  bool InformedBy(const NodeId& voter) const { return informed_ && told_by_ == voter; }
 
  private:
   std::optional<NodeId> ChooseInformant();

@@ -226,10 +226,18 @@ void RecordDecider::Decide() {
   UpdateReport(std::move(wishes));
   controller_.Advance(report_);
   keeper_.agreement().Advance();
-  status_.Publish(exports_.exporting(), leases_.hosted().hosting());
+  PublishStatus();
   courier_.Remember();
   informer_.Advance(keeper_.content().sparse && neighbours_.votes());
   keeper_.agreement().Flush();
+}
+
+// Hosts take a controller for the sign that the health of far members is up to date.
+void RecordDecider::PublishStatus() {
+  std::optional<NodeId> controller = keeper_.agreement().consensus().controller();
+  const bool subscribes = keeper_.content().sparse && !neighbours_.votes() && keeper_.admitted();
+  if (controller && subscribes && !hearsay_.InformedBy(*controller)) controller.reset();
+  status_.Publish(controller, exports_.exporting(), leases_.hosted().hosting());
 }
 
 void RecordDecider::Relink() {
@@ -259,7 +267,7 @@ void RecordDecider::Apply() {
   if (outcome.elected) candidacy_.OnWon();
   if (outcome.heir) orders_.OnLastSlotTaken(*outcome.heir);
   controller_.OnApplied();
-  status_.Publish(exports_.exporting(), leases_.hosted().hosting());
+  PublishStatus();
   const Departed* departed = keeper_.content().FindDeparted(table_.self_id());
   if (was_member && !keeper_.admitted()) orders_.Clear();
   if (was_member && departed != nullptr && !departed->retired && !shard_.handover.leaving()) {

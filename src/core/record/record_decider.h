@@ -97,6 +97,7 @@ class RecordDecider final : public Decider, private Part {
   // record_decider.cc
   bool HearsOtherCluster(Link& link, const Note& note);
   void Apply();
+  void PublishStatus();
   void Relink();
   Instant NextPacedWork() const;
   void DecideOwnPart(Wishes& wishes);

@@ -27,10 +27,11 @@ std::string Tolerance(const RecordStatus& status) {
 
 }  // namespace
 
-void Status::Publish(const SlotSet& exporting, std::shared_ptr<const Hosting> hosting) {
+void Status::Publish(const std::optional<NodeId>& controller, const SlotSet& exporting,
+                     std::shared_ptr<const Hosting> hosting) {
   const Version& version = keeper_.applied();
   RecordStatus status{version.cluster, version.content->generation.count, version.stamp.number};
-  status.controller = keeper_.agreement().consensus().controller();
+  status.controller = controller;
   status.failures_survived = FailuresSurvived(version);
   if (const int next = FailuresSurvived(keeper_.newest()); next < 0)
     status.failures_survived = next;

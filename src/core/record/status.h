@@ -4,6 +4,7 @@
 #define CLUSTERKIT_CORE_RECORD_STATUS_H_
 
 #include <memory>
+#include <optional>
 
 #include "clusterkit/record.h"
 #include "core/part.h"
@@ -18,7 +19,8 @@ class Status : private Part {
       : Part(platform), detector_(platform.detector), keeper_(keeper), announce_adoption_(adopts) {}
 
   // REQUIRES: the table follows the applied version.
-  void Publish(const SlotSet& exporting, std::shared_ptr<const Hosting> hosting);
+  void Publish(const std::optional<NodeId>& controller, const SlotSet& exporting,
+               std::shared_ptr<const Hosting> hosting);
   bool HasMajority() const { return status_ != nullptr && status_->failures_survived >= 0; }
 
  private:
