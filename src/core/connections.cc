@@ -1,5 +1,7 @@
 #include "core/connections.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 #include "clusterkit/failure_detector.h"
 #include "clusterkit/gossip_engine.h"
@@ -125,6 +127,20 @@ void Connections::Expire() {
   for (const Membership::Invitation& invitation : membership_.TakeFailed(now_, is_open)) {
     Emit(MeetFailed{invitation.bus});
     Close(invitation.link);
+  }
+  CloseAbandoned();
+}
+
+// This node sends a far peer nothing of its own, so no error would tell that the peer's machine is
+// gone. A peer that still needs its link pings twice in a node timeout.
+void Connections::CloseAbandoned() {
+  if (now_ < next_sweep_ || table_.near_count() + 1 == table_.size()) return;
+  next_sweep_ = now_ + options_.node_timeout / 2;
+  for (const LinkId id : links_.All()) {
+    const Link& link = *links_.Find(id);
+    const KnownNode* peer = link.peer ? table_.Find(*link.peer) : nullptr;
+    const absl::Duration silence = now_ - std::max(link.since, link.heard);
+    if (peer != nullptr && peer->far && silence > 2 * options_.node_timeout) Close(id);
   }
 }
 

@@ -55,6 +55,7 @@ class Connections : private Part {
 
  private:
   std::optional<NodeId> NoteEnd(const Link& link, LinkDownCause cause);
+  void CloseAbandoned();
 
   Process& process_;
   Ready& ready_;
@@ -63,6 +64,7 @@ class Connections : private Part {
   Membership& membership_;
   Links links_;
   Instant stranger_told_ = Instant::InfinitePast();  // When the host last heard of a stranger.
+  Instant next_sweep_ = Instant::InfinitePast();     // For abandoned links.
 };
 
 }  // namespace clusterkit

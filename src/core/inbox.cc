@@ -76,6 +76,7 @@ Inbox::Inbox(const Platform& platform)
 void Inbox::OnMessage(Link& link, const Message& message) {
   if (LoseByInjection(link, message)) return;
   if (!AdmitSender(link, message)) return;
+  link.heard = now_;
   const Header& header = message.header;
   // Another process has taken over the sender's id, so this message is stale.
   if (link.incarnation != table_.facts(header.sender).incarnation) {

@@ -35,6 +35,7 @@ struct Link {
   uint64_t incarnation = 0;      // Of the peer.
   uint64_t features = 0;         // Common to both.
   Instant since;                 // Opened or connected.
+  Instant heard;                 // When the last message came. Unset before the first.
   std::string own_host;          // Under which the peer dialled or sees this node.
   // An outbound link without a target hopes to find this node. See AddressLeads.
   std::optional<NodeId> lead_to;

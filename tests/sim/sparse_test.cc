@@ -390,6 +390,22 @@ TEST_CASE("a restarted node shows a controller only together with its word on fa
   CHECK(f.HealthAt(at, far) == Health::kOnline);
 }
 
+TEST_CASE("the link of a far node stays while that node speaks, and ends when it is silent") {
+  Fixture f(24);
+  const Name at = f.Remote(Role::kPrimary), far = f.Remote(Role::kPrimary, 1);
+  const uint64_t closed = f.cluster.node(at).Measure().links_closed;
+  // A node that is asked to recover links to all members.
+  for (int i = 0; i < 3; ++i) {
+    REQUIRE_FALSE(f.cluster.node(far).Recover({}).ok());
+    f.Wait(absl::Seconds(15));
+  }
+  CHECK(f.Links(at) == kShardLinks + 1);
+  CHECK(f.cluster.node(at).Measure().links_closed == closed);
+  f.cluster.Crash(far, true, /*host_gone=*/true);
+  f.Wait(absl::Seconds(40));
+  CHECK(f.Links(at) == kShardLinks);
+}
+
 TEST_CASE("commits travel as differences, but for a node that is too far behind") {
   Fixture f(24);
   const Name busy = f.Remote(Role::kPrimary);
