@@ -7,7 +7,9 @@
 #ifndef CLUSTERKIT_SLOT_MAP_H_
 #define CLUSTERKIT_SLOT_MAP_H_
 
+#include <array>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -31,7 +33,8 @@ struct SlotRebind {
   friend bool operator==(const SlotRebind&, const SlotRebind&) = default;
 };
 
-// A value of about 36 KiB. Not thread-safe to change; safe to read from many threads.
+// A value whose copies share the owners of unchanged slots. Not thread-safe to change; safe to read
+// from many threads.
 class SlotMap {
  public:
   // The config epoch under which a node holds its slots.
@@ -90,7 +93,13 @@ class SlotMap {
     NodeId id;
     int count = 0;
   };
-  static constexpr uint16_t kUnbound = 0xffff;
+  static constexpr uint16_t kUnbound = 0xffff, kSeveral = 0xfffe;
+  static constexpr size_t kPageWords = 16, kPageSlots = 64 * kPageWords;
+  // Indexes into owners_. A page never changes once a map has it.
+  struct Page {
+    std::array<uint16_t, kPageSlots> of_slot;
+    std::array<uint16_t, kPageWords> of_word;  // Of all its 64 slots, or kSeveral.
+  };
 
   // Where the id is, or belongs, in by_id_.
   std::vector<uint16_t>::const_iterator Position(const NodeId& owner) const;
@@ -99,12 +108,15 @@ class SlotMap {
   // What ApplyClaim binds to the claimant, and which slots are unclaimed after it.
   std::vector<SlotRebind> TakenBy(const SlotClaim& claim, EpochOf config_epoch_of) const;
   SlotSet UnclaimedAfter(const SlotClaim& claim) const;
-  void Rebind(SlotId slot, uint16_t to);
+  uint16_t IndexAt(SlotId slot) const {
+    return pages_[slot.value / kPageSlots]->of_slot[slot.value % kPageSlots];
+  }
+  void Rebind(const SlotSet& slots, uint16_t to);
   void ReleaseIfEmpty(uint16_t index);
   // The slots of words[word] that owners_[index] holds, as bits.
   uint64_t HeldBits(size_t word, uint16_t index) const;
 
-  std::vector<uint16_t> owner_index_;  // kSlotCount entries into owners_.
+  std::array<std::shared_ptr<const Page>, kSlotCount / kPageSlots> pages_;
   std::vector<Owner> owners_;          // Entries with count 0 are free.
   std::vector<uint16_t> by_id_;        // The others, ascending by id.
   SlotSet unclaimed_;

@@ -4,6 +4,9 @@
 #include <array>
 #include <bit>
 #include <cstring>
+#include <memory>
+#include <span>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
@@ -53,10 +56,15 @@ class EpochCache {
 
 }  // namespace
 
-SlotMap::SlotMap() : owner_index_(kSlotCount, kUnbound) {}
+SlotMap::SlotMap() {
+  auto unbound = std::make_shared<Page>();
+  unbound->of_slot.fill(kUnbound);
+  unbound->of_word.fill(kUnbound);
+  pages_.fill(std::move(unbound));
+}
 
 const NodeId* SlotMap::OwnerOf(SlotId slot) const {
-  const uint16_t index = owner_index_[slot.value];
+  const uint16_t index = IndexAt(slot);
   return index == kUnbound ? nullptr : &owners_[index].id;
 }
 
@@ -67,6 +75,7 @@ SlotSet SlotMap::SlotsOf(const NodeId& owner) const {
   int left = owners_[index].count;
   for (size_t word = 0; left > 0; ++word) {
     const uint64_t held = HeldBits(word, index);
+    if (held == 0) continue;
     slots.AddWord(word, held);
     left -= std::popcount(held);
   }
@@ -102,10 +111,9 @@ std::vector<NodeId> SlotMap::Owners() const {
 std::vector<SlotRebind> SlotMap::ApplyClaim(const SlotClaim& claim, EpochOf config_epoch_of) {
   std::vector<SlotRebind> changes = TakenBy(claim, config_epoch_of);
   const SlotSet unclaimed = UnclaimedAfter(claim);
-  if (!changes.empty()) {
-    const uint16_t claimant = Intern(claim.owner);
-    for (const SlotRebind& change : changes) Rebind(change.slot, claimant);
-  }
+  SlotSet taken;
+  for (const SlotRebind& change : changes) taken.Add(change.slot);
+  Bind(taken, claim.owner);
   unclaimed_ = unclaimed;
   return changes;
 }
@@ -132,7 +140,7 @@ std::vector<SlotRebind> SlotMap::TakenBy(const SlotClaim& claim, EpochOf config_
     if (bits != 0 && claimant != kUnbound) bits &= ~HeldBits(word, claimant);
     for (; bits != 0; bits &= bits - 1) {
       const SlotId slot = SlotAt(word, bits);
-      const uint16_t from = owner_index_[slot.value];
+      const uint16_t from = IndexAt(slot);
       SlotRebind change{slot, std::nullopt, claim.owner};
       if (from != kUnbound) {
         const NodeId& owner = owners_[from].id;
@@ -162,7 +170,7 @@ std::optional<NodeId> SlotMap::NewerOwner(const SlotClaim& claim, EpochOf config
     // Without slots the claimant's index means "unbound", and that is just as uninteresting.
     const uint64_t foreign = claimed[word] & ~HeldBits(word, claimant);
     for (uint64_t bits = foreign & ~unclaimed_.words()[word]; bits != 0; bits &= bits - 1) {
-      const uint16_t index = owner_index_[SlotAt(word, bits).value];
+      const uint16_t index = IndexAt(SlotAt(word, bits));
       if (index == kUnbound) continue;
       const NodeId& owner = owners_[index].id;
       if (epochs.Of(index, owner) > claim.config_epoch) return owner;
@@ -194,14 +202,13 @@ absl::Status SlotMap::Unassign(const SlotSet& slots) {
       return absl::NotFoundError(absl::StrCat("slot ", SlotAt(word, bits).value, " is not bound"));
     }
   }
-  slots.ForEach([this](SlotId slot) { Rebind(slot, kUnbound); });
+  Rebind(slots, kUnbound);
   return absl::OkStatus();
 }
 
 void SlotMap::Bind(const SlotSet& slots, const NodeId& owner) {
   if (slots.Empty()) return;
-  const uint16_t index = Intern(owner);
-  slots.ForEach([this, index](SlotId slot) { Rebind(slot, index); });
+  Rebind(slots, Intern(owner));
 }
 
 SlotSet SlotMap::MoveAll(const NodeId& from, const NodeId& to) {
@@ -219,7 +226,7 @@ void SlotMap::Disclaim(const SlotSet& slots) {
 
 SlotSet SlotMap::Release(const NodeId& owner) {
   SlotSet slots = SlotsOf(owner);
-  slots.ForEach([this](SlotId slot) { Rebind(slot, kUnbound); });
+  Rebind(slots, kUnbound);
   return slots;
 }
 
@@ -252,19 +259,28 @@ uint16_t SlotMap::Intern(const NodeId& owner) {
   return index;
 }
 
-void SlotMap::Rebind(SlotId slot, uint16_t to) {
-  const uint16_t from = owner_index_[slot.value];
-  owner_index_[slot.value] = to;
-  unclaimed_.Remove(slot);
-  if (to != kUnbound) {
-    ++owners_[to].count;
-    ++assigned_;
+void SlotMap::Rebind(const SlotSet& slots, uint16_t to) {
+  std::shared_ptr<Page> page;
+  for (size_t word = 0; word < kWords; ++word) {
+    if (slots.words()[word] == 0) continue;
+    std::shared_ptr<const Page>& held = pages_[word / kPageWords];
+    if (held != page) held = page = std::make_shared<Page>(*held);
+    const std::span<uint16_t> entries(&page->of_slot[word % kPageWords * 64], 64);
+    for (uint64_t bits = slots.words()[word]; bits != 0; bits &= bits - 1) {
+      const uint16_t from = std::exchange(entries[std::countr_zero(bits)], to);
+      if (to != kUnbound) {
+        ++owners_[to].count;
+        ++assigned_;
+      }
+      if (from != kUnbound) {
+        --owners_[from].count;
+        --assigned_;
+        ReleaseIfEmpty(from);
+      }
+    }
+    page->of_word[word % kPageWords] = std::ranges::count(entries, to) == 64 ? to : kSeveral;
   }
-  if (from != kUnbound) {
-    --owners_[from].count;
-    --assigned_;
-    ReleaseIfEmpty(from);
-  }
+  unclaimed_.Remove(slots);
 }
 
 void SlotMap::ReleaseIfEmpty(uint16_t index) {
@@ -272,7 +288,10 @@ void SlotMap::ReleaseIfEmpty(uint16_t index) {
 }
 
 uint64_t SlotMap::HeldBits(size_t word, uint16_t index) const {
-  const uint16_t* entries = owner_index_.data() + word * 64;
+  const Page& page = *pages_[word / kPageWords];
+  if (const uint16_t only = page.of_word[word % kPageWords]; only != kSeveral)
+    return only == index ? ~uint64_t{0} : 0;
+  const uint16_t* entries = &page.of_slot[word % kPageWords * 64];
   // Bytes first, because compilers vectorise this loop and not one over bits.
   std::array<uint8_t, 64> equal;
   for (size_t i = 0; i < equal.size(); ++i) equal[i] = entries[i] == index;
@@ -287,10 +306,10 @@ bool SlotMap::operator==(const SlotMap& other) const {
   // Each map numbers its owners in its own way.
   std::vector<uint16_t> index_in_other(owners_.size());
   for (size_t i = 0; i < by_id_.size(); ++i) index_in_other[by_id_[i]] = other.by_id_[i];
-  for (size_t slot = 0; slot < kSlotCount; ++slot) {
-    const uint16_t index = owner_index_[slot];
+  for (uint16_t slot = 0; slot < kSlotCount; ++slot) {
+    const uint16_t index = IndexAt({slot});
     const uint16_t expected = index == kUnbound ? index : index_in_other[index];
-    if (other.owner_index_[slot] != expected) return false;
+    if (other.IndexAt({slot}) != expected) return false;
   }
   return true;
 }
