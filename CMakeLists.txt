@@ -55,7 +55,7 @@ include(cmake/Dependencies.cmake)
 
 if(CLUSTERKIT_UNITY)
   set(CMAKE_UNITY_BUILD ON)
-  set(CMAKE_UNITY_BUILD_BATCH_SIZE 8)
+  set(CMAKE_UNITY_BUILD_BATCH_SIZE 24)
   # In a batch g++ takes each source for a header that others may include.
   add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
 endif()
