@@ -31,6 +31,12 @@ v1::Losses LossesOf(const RecoveryPlan& plan) {
   return losses;
 }
 
+// An operator must not decide by an estimate. The empty plan only has the node hear all members.
+absl::StatusOr<RecoveryPlan> PlanHavingHeardAll(Node& node) {
+  if (absl::Status heard = node.Recover({}); absl::IsUnavailable(heard)) return heard;
+  return node.PlanRecovery();
+}
+
 }  // namespace
 
 Operations::Operations(const ServerOptions& options, Node& node, Service& service,
@@ -174,15 +180,13 @@ absl::Status Operations::Pause(bool paused) {
 }
 
 absl::Status Operations::PlanRecovery(v1::Losses& losses) {
-  // An operator must not decide by an estimate. The empty plan only has the node hear all members.
-  if (absl::Status heard = node_.Recover({}); absl::IsUnavailable(heard)) return heard;
-  CLUSTERKIT_ASSIGN_OR_RETURN(const RecoveryPlan plan, node_.PlanRecovery());
+  CLUSTERKIT_ASSIGN_OR_RETURN(const RecoveryPlan plan, PlanHavingHeardAll(node_));
   losses = LossesOf(plan);
   return absl::OkStatus();
 }
 
 absl::Status Operations::Recover(const v1::Losses& accepted) {
-  CLUSTERKIT_ASSIGN_OR_RETURN(const RecoveryPlan plan, node_.PlanRecovery());
+  CLUSTERKIT_ASSIGN_OR_RETURN(const RecoveryPlan plan, PlanHavingHeardAll(node_));
   if (LossesOf(plan).SerializeAsString() != accepted.SerializeAsString()) {
     return absl::FailedPreconditionError("the cluster has changed since the plan: run it again");
   }
