@@ -27,6 +27,7 @@ clusterkit_library(core
     model/record.cc
     model/record_content.cc
     model/routing.cc
+    model/shard_index.cc
     model/shard_leader.cc
     model/slot.cc
     model/slot_map.cc
@@ -66,7 +67,6 @@ clusterkit_library(core
     engine/record_switch.cc
     engine/replica_migration.cc
     engine/serving.cc
-    engine/shard_index.cc
     engine/slot_marks.cc
     engine/slot_mover.cc
     engine/vote_ledger.cc

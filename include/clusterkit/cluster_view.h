@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "clusterkit/copy_set.h"
 #include "clusterkit/node_details.h"
 #include "clusterkit/open_slots.h"
@@ -113,6 +114,11 @@ class ClusterView {
   // function that lists nodes of all shards, takes a pass over all nodes.
   const Nodes& nodes() const;
   size_t node_count() const;
+  // Calls `visit(was, is)` for each node that may differ from its entry in `before`, ascending.
+  // Null means that the view lacks the node. Two views of one Node are compared in about the time
+  // of their difference.
+  void ForEachChange(const ClusterView& before,
+                     absl::FunctionRef<void(const NodeView* was, const NodeView* is)> visit) const;
   // The nodes of this node's shard, and those that follow this node. Ascending, self included.
   const std::vector<const NodeView*>& shard_nodes() const;
   size_t failed_owner_count() const;  // Primaries that own slots and are FAIL.
@@ -149,6 +155,10 @@ class ClusterView {
   // Failed nodes are voters, too. Quorum, failure reports and votes all count these nodes.
   bool IsVoter(const NodeId& id) const;
   const std::vector<NodeId>& voters() const;  // Ascending.
+  size_t online_voter_count() const;
+  // Two views of one Node with the same number have the same voters, and each voter has the same
+  // shard, role, term, voter_turn and safe_writes in both. Never zero.
+  uint64_t voters_version() const;
   // Majority of the voters: voters/2 + 1.
   int Quorum() const { return static_cast<int>(voters().size()) / 2 + 1; }
 

@@ -74,22 +74,11 @@ class GossipEngine {
     Instant listed;                 // Its entry in `agenda_`.
   };
 
-  // The nodes of a view beside their peers. Every heartbeat chooses from all of them and looks a
-  // tenth of them up, while the nodes rarely change.
+  // Whom gossip can be about. Every heartbeat chooses from these nodes, while they rarely change.
   struct Roster {
-    struct Entry {
-      const NodeView* node;
-      Peer* peer;  // Null if not tracked, like ourselves.
-    };
-    const Entry* Find(const NodeId& id) const;
-
-    uint64_t version = 0;      // Of the view.
-    ClusterView::Nodes nodes;  // For which the rest was found.
-    const NodeView* self = nullptr;
-    std::vector<NodeId> ids;
-    std::vector<Entry> entries;         // In the order of ids.
-    std::vector<Entry> suspects, well;  // Whom gossip can be about: in PFAIL, or not.
-    bool all_online = false;
+    std::optional<ClusterView> view;              // Keeps the nodes alive.
+    std::vector<const NodeView*> suspects, well;  // In PFAIL, or not. Ascending.
+    size_t not_online = 0;                        // Of all nodes.
   };
 
   std::vector<Peer>::iterator Position(const NodeId& id);  // Where it is, or belongs.

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -106,6 +107,7 @@ class VoterAdmission {
   };
 
   bool TakesPlace(const ClusterView& view) const;
+  int SlotsOwned(const ClusterView& view);
   bool JoinsCluster(const ClusterView& view);
   std::optional<Epoch> Admit(const ClusterView& view, Epoch current_epoch);
   void FollowHearing(const ClusterView& view, Instant now);
@@ -117,6 +119,8 @@ class VoterAdmission {
   bool sets_matter_ = false;
   bool is_voter_ = false;
   bool first_view_ = true;
+  std::pair<uint64_t, int> counted_by_;  // The voters and assigned slots of `slots_owned_`.
+  int slots_owned_ = 0;
   int most_slots_owned_ = 0;  // By anybody, in any view since this node was alone.
   std::optional<Promotion> promotion_;  // Shows in the next view.
   std::optional<Waiting> waiting_;

@@ -137,11 +137,9 @@ std::optional<Goodbye> Handshake::ObjectionTo(const Link& link, const Hello& hel
   if (link.phase == Link::Phase::kReady) {
     return Goodbye{Goodbye::Reason::kProtocol, "second hello on a link"};
   }
-  if (!link.outbound && table_.Find(hello.sender) == nullptr &&
-      connections_.links().inbound() >= options_.max_anonymous_links &&
-      connections_.links().CountInbound([this](const NodeId& id) {
-        return table_.Find(id) == nullptr;
-      }) >= options_.max_anonymous_links) {
+  const auto known = [this](const NodeId& id) { return table_.Find(id) != nullptr; };
+  const size_t strangers = connections_.links().CountStrangers(known);
+  if (!link.outbound && !known(hello.sender) && strangers >= options_.max_anonymous_links) {
     return Goodbye{Goodbye::Reason::kLimit, "too many links of unknown nodes"};
   }
   return std::nullopt;

@@ -143,10 +143,8 @@ void HealthMonitor::QueueReports(const NodeId& subject, bool suspected) {
     if (peer != subject && peer != table_.self_id()) reports_[peer].push_back({subject, suspected});
   }
   if (!concerned.empty()) return;
-  for (const auto& node : View().nodes()) {
-    if (node->primary == subject && node->id != table_.self_id()) {
-      reports_[node->id].push_back({subject, suspected});
-    }
+  for (const NodeView* node : table_.ReplicasOf(subject)) {
+    if (node->id != table_.self_id()) reports_[node->id].push_back({subject, suspected});
   }
 }
 

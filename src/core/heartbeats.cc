@@ -93,11 +93,24 @@ void Heartbeats::AskVoters() {
   }
 }
 
+void Heartbeats::AnnounceStep(bool to_voters) {
+  step_waits_ = new_step_ = true;
+  step_asks_voters_ = step_asks_voters_ || to_voters;
+}
+
 void Heartbeats::Flush() {
-  if (!std::exchange(announce_, false) || HostIsStalled()) return;
+  if (step_waits_ && (announce_ || now_ >= next_step_)) {
+    announce_ = true;
+    ask_voters_ = std::exchange(step_asks_voters_, false) || ask_voters_;
+    step_waits_ = false;
+    next_step_ = now_ + kBetweenSteps;
+  }
+  const bool to_replicas = std::exchange(new_step_, false);
+  const bool to_all = std::exchange(announce_, false);
+  if ((!to_all && !to_replicas) || HostIsStalled()) return;
   for (const NodeId& peer : table_.Near()) {
     Link* link = connections_.Outbound(peer);
-    if (link == nullptr) continue;
+    if (link == nullptr || (!to_all && table_.Find(peer)->role != Role::kReplica)) continue;
     if (ask_voters_ && View().IsVoter(peer)) {
       // A new primary needs the voters' answers to this announcement, for its lease and its vote.
       SendNews(*link, Heartbeat::Kind::kPing, StampOf(now_));

@@ -24,6 +24,11 @@ class Heartbeats : private Part {
   void Announce() { announce_ = true; }
   // Announces likewise, and asks the voters to answer.
   void AnnounceToVoters() { announce_ = ask_voters_ = true; }
+  // For a change of which a tool makes many in a row, and tells the other primaries itself. Changes
+  // within kBetweenSteps share an announcement, but all replicas hear of each at once.
+  static constexpr absl::Duration kBetweenSteps = absl::Milliseconds(10);
+  void AnnounceStep(bool to_voters);
+  Instant NextDeadline() const { return step_waits_ ? next_step_ : Instant::InfiniteFuture(); }
   bool announcing() const { return announce_; }
   // In a sparse cluster the decider chooses the gossip, and no peer is pinged at random.
   void SetSparse(bool sparse) { sparse_ = sparse; }
@@ -45,6 +50,8 @@ class Heartbeats : private Part {
   Outbox& outbox_;
   const std::unique_ptr<Decider>& decider_;
   bool announce_ = false, ask_voters_ = false, sparse_ = false;
+  bool step_waits_ = false, step_asks_voters_ = false, new_step_ = false;
+  Instant next_step_ = Instant::InfinitePast();
   Instant next_question_ = now_;
   Instant lease_when_asked_ =
       Instant::InfinitePast();  // The end of the lease at the last question.

@@ -58,6 +58,7 @@ std::optional<LinkId> Links::Bind(Link& link, const NodeId& peer) {
     StopDialing(peer);
   } else {
     --anonymous_;
+    maybe_strangers_.insert(peer);
   }
   auto& index = link.outbound ? outbound_ : inbound_;
   auto [it, added] = index.emplace(peer, link.id);
@@ -136,10 +137,11 @@ std::optional<LinkId> Links::OldestAnonymous() const {
   return oldest == unready_.end() ? std::nullopt : std::optional<LinkId>(*oldest);
 }
 
-size_t Links::CountInbound(absl::FunctionRef<bool(const NodeId&)> fits) const {
-  CountVisits(inbound_.size());
-  return static_cast<size_t>(std::count_if(inbound_.begin(), inbound_.end(),
-                                           [&](const auto& entry) { return fits(entry.first); }));
+size_t Links::CountStrangers(absl::FunctionRef<bool(const NodeId&)> known) const {
+  CountVisits(maybe_strangers_.size());
+  absl::erase_if(maybe_strangers_,
+                 [&](const NodeId& peer) { return !inbound_.contains(peer) || known(peer); });
+  return maybe_strangers_.size();
 }
 
 void Links::WantDial(const NodeId& peer, Instant now, bool at_once) {

@@ -70,9 +70,9 @@ class Links {
   std::vector<LinkId> AllOf(const NodeId& peer) const;
   size_t anonymous() const { return anonymous_; }  // Inbound, without a hello yet.
   std::optional<LinkId> OldestAnonymous() const;
-  // Counts the ready inbound links whose peer satisfies `fits`.
-  size_t CountInbound(absl::FunctionRef<bool(const NodeId&)> fits) const;
-  size_t inbound() const { return inbound_.size(); }
+  // Counts the ready inbound links of nodes that are not `known`. REQUIRES: the links of a node
+  // are closed when it ceases to be known.
+  size_t CountStrangers(absl::FunctionRef<bool(const NodeId&)> known) const;
 
   // --- When to dial --------------------------------------------------------------------------
   // Dial soon; `at_once` forgets earlier failures.
@@ -114,6 +114,7 @@ class Links {
   absl::btree_set<LinkId> unready_;  // Those of links_ that are not kReady.
   size_t anonymous_ = 0;
   absl::btree_map<NodeId, LinkId> outbound_, inbound_;
+  mutable absl::btree_set<NodeId> maybe_strangers_;  // Those of `inbound_` not seen to be known.
   absl::btree_map<NodeId, Redial> redials_;
   absl::btree_set<std::pair<Instant, NodeId>> agenda_;  // Those of redials_ that have a time.
   Instant dials_allowed_ = Instant::InfinitePast();     // From when the next dial may begin.

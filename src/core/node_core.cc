@@ -51,7 +51,10 @@ void NodeCore::Impl::Settle() {
     decider_->Decide();
   }
   const bool marks_changed = shard_.slot_marks.TakeChanged();
-  if (marks_changed) outbox_.SaveLater();
+  if (marks_changed) {
+    outbox_.SaveLater();
+    outbox_.HurrySave();  // No peer could tell this node its marks.
+  }
   Serving& serving = shard_.serving;
   const ClusterState before = serving.state();
   if (serving.Evaluate(*topology_.View(), process_.now)) {
@@ -232,7 +235,7 @@ Instant NodeCore::Impl::NextOwnDeadline() const {
   const Instant cron =
       last_cron_ + (AtRest() ? RestInterval(process_.options) : CronInterval(process_.options));
   return std::min({cron, connections_.links().NextDial(), shard_.handover.NextDeadline(),
-                   outbox_.saves().sync_at()});
+                   outbox_.saves().sync_at(), heartbeats_.NextDeadline()});
 }
 
 Instant NodeCore::Impl::NextDeadline() const {

@@ -43,7 +43,9 @@ class Outbox : private Part {
   // Nothing waits, and a power cut may take the change back.
   void SaveLater() { saves_.Want(/*sync=*/false); }
   void Save(bool sync) { saves_.Want(sync); }
-  void SetSavePause(absl::Duration pause) { saves_.SetPause(pause); }
+  void SetSavePause(absl::Duration pause, bool soon_too = true) {
+    saves_.SetPause(pause, soon_too);
+  }
   void HurrySave() { saves_.Hurry(); }
   const Saves& saves() const { return saves_; }
   void OnTime() { saves_.OnTime(now_); }

@@ -100,7 +100,7 @@ void OwnRole::Reset(ResetMode mode, absl::FunctionRef<void()> between) {
     epoch_.Reset();
     process_.incarnation = process_.rng.Next() | 1;
   }
-  table_ = NodeTable(me);
+  table_ = NodeTable(me, table_.edits());
   between();
   outbox_.SaveFirst();  // All peers are forgotten, even if the role is the same.
   Begin(/*data_kept=*/false, SlotMigrationChanged::Cause::kCommand);

@@ -9,14 +9,25 @@
 #include <optional>
 
 #include "absl/time/time.h"
+#include "clusterkit/options.h"
 #include "clusterkit/time.h"
 
 namespace clusterkit {
 
+// Before a save that nothing waits for, in a large cluster. The state lists all nodes, so saves
+// then take the same share of a second at any size.
+inline absl::Duration SavePause(size_t nodes, const Options& options) {
+  return std::min(absl::Milliseconds(2) * nodes, options.node_timeout / 4);
+}
+
 class Saves {
  public:
-  // A save that nothing waits for is put off by so much, because the state is large.
-  void SetPause(absl::Duration pause) { pause_ = pause; }
+  // A save that nothing waits for is put off by so much, because the state is large. `soon_too`:
+  // also one of WantSoon().
+  void SetPause(absl::Duration pause, bool soon_too) {
+    pause_ = pause;
+    pauses_soon_ = soon_too;
+  }
   // A save that was put off begins now.
   void Hurry() { wanted_ = wanted_ || put_off_; }
 
@@ -29,7 +40,7 @@ class Saves {
   // Nothing waits, but the state as it is now is to be durable soon. Waiting for the disk is what a
   // save costs, so changes that follow each other closely share one synced save.
   void WantSoon(Instant now) {
-    if (PutOff()) return;
+    if (pauses_soon_ && PutOff()) return;
     wanted_ = true;
     sync_at_latest_ = std::min(sync_at_latest_, now + kAtLatest);
     sync_at_ = std::min(now + kQuiet, sync_at_latest_);
@@ -94,7 +105,7 @@ class Saves {
   }
 
   absl::Duration pause_;
-  bool wanted_ = false, wanted_sync_ = false, put_off_ = false;
+  bool wanted_ = false, wanted_sync_ = false, put_off_ = false, pauses_soon_ = false;
   Instant sync_at_ = Instant::InfiniteFuture();
   Instant sync_at_latest_ = Instant::InfiniteFuture();
   uint64_t last_ = 0, durable_ = 0;

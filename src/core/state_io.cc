@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/visits.h"
 #include "core/gossip/gossip_decider.h"
 #include "core/impl.h"
 #include "core/record/record_decider.h"
@@ -221,6 +222,7 @@ void NodeCore::Impl::Load(const PersistentState& state) {
 }
 
 PersistentState NodeCore::Impl::MakeState() const {
+  const Uncounted uncounted;  // The state lists all nodes, whatever the input was.
   PersistentState state{.self = table().self_id(),
                         .current_epoch = topology_.epoch().value(),
                         .ledger = {},

@@ -389,6 +389,9 @@ void FailoverCoordinator::Count(const ClusterView& view, Instant now, Rng& rng,
                                 std::vector<ElectionStep>& steps) {
   auto* round = std::get_if<Campaigning>(&state_);
   if (round == nullptr) return;
+  // With few votes and no refusal, only time can end the round.
+  const bool few = round->votes.size() <= sets_->own_voters().size() / 2;
+  if (few && round->refusals.empty() && now < round->ends_at) return;
   int possible = 0;
   std::vector<VoterSets::Answer> votes;
   bool refused = round->agreed && round->refusals.contains(round->primary);

@@ -55,6 +55,7 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
   peer.accepted = std::max(peer.accepted, note.accepted);
   peer.committed = std::max(peer.committed, note.committed);
   peer.asks_pre_vote = note.role == Role::kPreCandidate;
+  if (peer.asks_pre_vote) asking_.insert(from);
   TakeVersions(note);
   // A peer that leads or stands repeats its note until it has an answer.
   const bool waits =
@@ -122,10 +123,9 @@ void Consensus::ConsiderVote(const Note& note, Instant now) {
 
 void Consensus::OnSaved(State state) {
   durable_ = std::move(state);
-  for (auto& [id, peer] : peers_) {
-    const bool waits = controller_ == id || (durable_.vote && durable_.vote->node == id);
-    peer.due = peer.due || waits || role_ == Role::kCandidate;
-  }
+  if (controller_) Tell(*controller_);
+  if (durable_.vote) Tell(durable_.vote->node);
+  if (role_ == Role::kCandidate) TellAll();
 }
 
 // --- Roles ---------------------------------------------------------------------------------------
@@ -144,7 +144,8 @@ Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
     const auto rank = std::ranges::count_if(state_.accepted->voters, precedes);
     rests_until_ = std::max(rests_until_, situation.now + options_->RankUnit() * rank);
     controller_.reset();
-    for (auto& [id, peer] : peers_) peer.due = peer.due || peer.asks_pre_vote;
+    absl::erase_if(asking_, [this](const NodeId& id) { return !peers_.at(id).asks_pre_vote; });
+    for (const NodeId& id : asking_) Tell(id);
   }
   if (role_ != Role::kController) Campaign(situation, rng);
   if (role_ == Role::kController) Control();
@@ -162,9 +163,11 @@ void Consensus::FollowOnline(const Situation& situation) {
       peers_.try_emplace(id, Peer{{id}, {}, {}});
     } else {
       peers_.erase(id);
+      asking_.erase(id);
     }
   };
-  if (situation.same_online) {
+  if (situation.changed != nullptr) {
+    for (const NodeId& id : *situation.changed) follow(id);
     for (const NodeId& id : touched_) follow(id);
     return;
   }
@@ -186,11 +189,14 @@ void Consensus::FollowOnline(const Situation& situation) {
 void Consensus::WriteNotes(const Situation& situation, Decision& decision) {
   const auto write = [&](const NodeId& id, Peer& peer, bool repeats) {
     const absl::Duration pause = Lags(peer) ? options_->RankUnit() : options_->PingInterval() / 2;
-    if (!std::exchange(peer.due, false) && (!repeats || situation.now - peer.told < pause)) return;
+    const bool news = std::exchange(peer.news, news_) != news_;
+    if (!std::exchange(peer.due, false) && !news && (!repeats || situation.now - peer.told < pause))
+      return;
     peer.told = situation.now;
     decision.notes.emplace_back(id, NoteFor(peer));
   };
   const bool repeats = role_ != Role::kFollower || !situation.piggybacks;
+  if (!situation.sparse || role_ != Role::kController) wave_.End();
   if (!situation.sparse) {
     CountVisits(peers_.size());
     for (auto& [id, peer] : peers_) write(id, peer, repeats);
@@ -208,8 +214,8 @@ void Consensus::WriteNotes(const Situation& situation, Decision& decision) {
     if (const auto peer = peers_.find(id); peer != peers_.end()) write(id, peer->second, repeats);
   }
   if (role_ != Role::kController || !situation.wave) return;
-  CountVisits(peers_.size());
-  for (auto& [id, peer] : peers_) write(id, peer, /*repeats=*/Lags(peer));
+  wave_.Step(peers_,
+             [&](const NodeId& id, Peer& peer) { write(id, peer, /*repeats=*/Lags(peer)); });
 }
 
 void Consensus::Campaign(const Situation& situation, Rng& rng) {
@@ -359,9 +365,8 @@ Consensus::Note Consensus::NoteFor(const Peer& peer) const {
   return note;
 }
 
-void Consensus::TellAll() {
-  CountVisits(peers_.size());
-  for (auto& [id, peer] : peers_) peer.due = true;
+void Consensus::Tell(const NodeId& peer) {
+  if (const auto found = peers_.find(peer); found != peers_.end()) found->second.due = true;
 }
 
 }  // namespace clusterkit::record

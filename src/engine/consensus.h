@@ -13,6 +13,7 @@
 #include "absl/container/btree_set.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "base/sweep.h"
 #include "clusterkit/options.h"
 #include "clusterkit/random.h"
 #include "clusterkit/time.h"
@@ -68,6 +69,7 @@ class Consensus {
   // The peer has given up the record.
   void Untrack(const NodeId& peer) {
     peers_.erase(peer);
+    asking_.erase(peer);
     touched_.insert(peer);
   }
   // A state that Advance() has named is durable. Saves end in the order in which they were named.
@@ -80,10 +82,11 @@ class Consensus {
     Instant now;
     // The caller sends NoteTo() with each ping, so a follower need not repeat its notes.
     bool piggybacks = false;
-    // `online` is as in the call before. With both this and `sparse`, a call takes the time of the
-    // voters and of the notes since, however many members there are.
-    bool same_online = false;
+    // The nodes in which `online` may differ from the call before. Null: any. With both this and
+    // `sparse`, a call does not take longer for more members.
+    const std::vector<NodeId>* changed = nullptr;
     // Only the controller tells anything unasked to nodes that do not vote, and only in a `wave`.
+    // Each call with `wave` reaches a slice of the nodes: see in_wave().
     bool sparse = false, wave = false;
   };
   struct Decision {
@@ -112,7 +115,8 @@ class Consensus {
   // The same for a peer that has a recent commit, saved or not.
   std::optional<Seat> Informed(const NodeId& peer) const;
 
-  bool IsBehind() const;  // An online peer has told of a later commit.
+  bool IsBehind() const;                              // An online peer has told of a later commit.
+  bool in_wave() const { return wave_.under_way(); }  // The last wave has not reached all nodes.
   Role role() const { return role_; }
   const State& state() const { return state_; }
   const State& durable() const { return durable_; }
@@ -128,6 +132,7 @@ class Consensus {
     bool asks_pre_vote = false;
     bool due = true;  // This node has news for the peer.
     Instant told = Instant::InfinitePast();
+    uint64_t news = 0;  // `news_` at that time.
   };
 
   void AdoptTerm(uint64_t term);
@@ -143,7 +148,8 @@ class Consensus {
   bool IsMajority(absl::FunctionRef<bool(const Seat&)> counts) const;
   bool Lags(const Peer& peer) const;
   Note NoteFor(const Peer& peer) const;
-  void TellAll();
+  void TellAll() { ++news_; }
+  void Tell(const NodeId& peer);
 
   const Options* options_;
   State state_, durable_;
@@ -156,6 +162,9 @@ class Consensus {
   Instant round_ends_;
   int lost_rounds_ = 0;
   absl::btree_map<NodeId, Peer> peers_;
+  absl::btree_set<NodeId> asking_;  // The peers that may have `asks_pre_vote`.
+  uint64_t news_ = 0;               // Counts the news for all peers.
+  Sweep<NodeId> wave_;
   absl::btree_set<NodeId> touched_;  // Heard or dropped since the last Advance().
 };
 

@@ -66,7 +66,7 @@ void FailoverCoordinator::OnVoters(const ClusterView& view, const std::vector<Vo
 
 // While any voter has safe writes, or had some, sets of copies are not to be lost.
 bool FailoverCoordinator::SetsMatter(const ClusterView& view) {
-  if (std::exchange(judged_view_, view.version()) != view.version()) {
+  if (std::exchange(judged_view_, view.voters_version()) != view.voters_version()) {
     voter_has_safe_writes_ =
         std::any_of(view.voters().begin(), view.voters().end(),
                     [&](const NodeId& voter) { return view.Find(voter)->safe_writes; });

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 namespace clusterkit {
 namespace {
@@ -101,6 +102,7 @@ void FailureDetector::OnVoters(const std::vector<NodeId>& voters) {
 }
 
 bool FailureDetector::Proves(const ClusterView& view, const FailNotice& notice) const {
+  if (std::cmp_less(notice.reporters.size(), view.Quorum())) return false;
   int voters = 0;
   for (const NodeId& voter : view.voters()) {
     voters += std::binary_search(notice.reporters.begin(), notice.reporters.end(), voter) ? 1 : 0;
@@ -156,6 +158,9 @@ std::optional<HealthChanged> FailureDetector::Evaluate(const ClusterView& view,
       change.cause = HealthChanged::Cause::kAnswered;
       return change;
     }
+    const auto reports = reports_.find(subject);
+    const size_t most = 1 + (reports == reports_.end() ? 0 : reports->second.size());
+    if (std::cmp_less(most, view.Quorum())) return std::nullopt;
     change.reporters = Reporters(view, subject, now);
     if (view.IsVoter(view.self().id)) {
       change.reporters.insert(

@@ -19,11 +19,6 @@ bool Reachable(const NodeView& node) { return !node.bus.host.empty() && node.bus
 
 }  // namespace
 
-const GossipEngine::Roster::Entry* GossipEngine::Roster::Find(const NodeId& id) const {
-  const auto at = std::lower_bound(ids.begin(), ids.end(), id);
-  return at != ids.end() && *at == id ? &entries[static_cast<size_t>(at - ids.begin())] : nullptr;
-}
-
 std::vector<GossipEngine::Peer>::iterator GossipEngine::Position(const NodeId& id) {
   CountVisits(1);
   return std::lower_bound(peers_.begin(), peers_.end(), id,
@@ -36,32 +31,44 @@ GossipEngine::Peer* GossipEngine::Find(const NodeId& id) {
 }
 
 const GossipEngine::Roster& GossipEngine::RosterOf(const ClusterView& view) {
-  if (roster_.version == view.version()) return roster_;
-  // Views share the nodes that did not change. The roster keeps its nodes alive, so an
-  // equal pointer is the same node.
-  const bool same = roster_.self == &view.self() && roster_.nodes == view.nodes();
-  roster_.version = view.version();
-  if (same) return roster_;
-  roster_ = {view.version(), view.nodes(), &view.self(), {}, {}, {}, {}, /*all_online=*/true};
-  for (const auto& node : view.nodes()) {
-    const Roster::Entry entry{node.get(), Find(node->id)};
-    roster_.all_online = roster_.all_online && node->health == Health::kOnline;
-    roster_.ids.push_back(node->id);
-    roster_.entries.push_back(entry);
-    if (node.get() == roster_.self || !Reachable(*node)) continue;
-    if (node->health == Health::kPfail) {
-      roster_.suspects.push_back(entry);
-    } else if (node->linked || node->slot_count > 0 || node->health == Health::kFail) {
-      roster_.well.push_back(entry);
-    }
+  if (roster_.view && roster_.view->version() == view.version() &&
+      &roster_.view->self() == &view.self() && roster_.view->node_count() == view.node_count()) {
+    return roster_;
   }
+  if (roster_.view && roster_.view->self().id != view.self().id) roster_ = {};
+  const auto list_of = [&](const NodeView* node) -> std::vector<const NodeView*>* {
+    if (node == nullptr || node->id == view.self().id || !Reachable(*node)) return nullptr;
+    if (node->health == Health::kPfail) return &roster_.suspects;
+    const bool told = node->linked || node->slot_count > 0 || node->health == Health::kFail;
+    return told ? &roster_.well : nullptr;
+  };
+  const auto follow = [&](const NodeView* was, const NodeView* is) {
+    if (was != nullptr && was->health != Health::kOnline) --roster_.not_online;
+    if (is != nullptr && is->health != Health::kOnline) ++roster_.not_online;
+    const auto place = [id = (is != nullptr ? is : was)->id](std::vector<const NodeView*>& list) {
+      return std::ranges::lower_bound(list, id, {}, &NodeView::id);
+    };
+    std::vector<const NodeView*>* from = list_of(was);
+    std::vector<const NodeView*>* to = list_of(is);
+    if (from != nullptr && from == to) {
+      *place(*to) = is;
+      return;
+    }
+    if (from != nullptr) from->erase(place(*from));
+    if (to != nullptr) to->insert(place(*to), is);
+  };
+  if (roster_.view) {
+    view.ForEachChange(*roster_.view, follow);
+  } else {
+    for (const auto& node : view.nodes()) follow(nullptr, node.get());
+  }
+  roster_.view = view;
   return roster_;
 }
 
 void GossipEngine::Track(const NodeId& peer, Instant now) {
   const auto at = Position(peer);
   if (at != peers_.end() && at->id == peer) return;
-  roster_ = {};
   newest_ = now;
   // As if it had answered long ago: it is pinged as soon as its link is up.
   const Instant long_ago = now - options_->node_timeout;
@@ -72,7 +79,6 @@ void GossipEngine::Track(const NodeId& peer, Instant now) {
 void GossipEngine::Untrack(const NodeId& peer) {
   const Peer* found = Find(peer);
   if (found == nullptr) return;
-  roster_ = {};
   agenda_.erase({found->listed, peer});
   peers_.erase(Position(peer));
 }
@@ -82,7 +88,10 @@ void GossipEngine::OnPingSent(const NodeId& peer, Instant now) {
 }
 
 void GossipEngine::OnPong(const NodeId& peer, Instant now) {
-  if (Peer* found = Find(peer)) *found = {peer, now, now, std::nullopt, found->listed};
+  Peer* found = Find(peer);
+  if (found == nullptr) return;
+  *found = {peer, now, now, std::nullopt, found->listed};
+  if (peers_.size() > kPeerWindow) List(*found, now);
 }
 
 void GossipEngine::OnLinkDown(const NodeId& peer) {
@@ -186,13 +195,21 @@ bool GossipEngine::PingsBack(const ClusterView& view, const NodeId& peer, Instan
 std::vector<GossipEntry> GossipEngine::BuildGossip(const ClusterView& view, const NodeId& to,
                                                    Instant now, Rng& rng) {
   const Roster& roster = RosterOf(view);
-  const Roster::Entry* receiver = roster.Find(to);
-  const auto is_receiver = [&](const Roster::Entry& entry) {
-    return receiver != nullptr && entry.node == receiver->node;
+  struct Choice {
+    const NodeView* node;
+    const Peer* peer;  // Null if not tracked.
+  };
+  std::vector<Choice> chosen;
+  auto next = peers_.end();
+  const auto choose = [&](const NodeView* node) {
+    // Both lists ascend, so the peer is mostly the one after the last.
+    if (next == peers_.end() || next->id != node->id) next = Position(node->id);
+    const Peer* peer = next != peers_.end() && next->id == node->id ? &*next++ : nullptr;
+    if (node->id != to) chosen.push_back({node, peer});
   };
 
-  const bool no_news =
-      options_->GossipHasAges() && roster.all_online && now - newest_ >= options_->node_timeout;
+  const bool no_news = options_->GossipHasAges() && roster.not_online == 0 &&
+                       now - newest_ >= options_->node_timeout;
   size_t share = 10;
   // Voters ask each other for their leases, and so hear much. Others hear less often.
   if (no_news) share = view.IsVoter(to) ? 20 : 5;
@@ -201,20 +218,19 @@ std::vector<GossipEntry> GossipEngine::BuildGossip(const ClusterView& view, cons
   const size_t choice = std::min(roster.well.size(), (usual + 1) * kChoicePerEntry);
   const size_t first =
       choice == roster.well.size() ? 0 : std::exchange(next_told_, next_told_ + choice);
-  std::vector<Roster::Entry> chosen;
   chosen.reserve(choice);
   CountVisits(choice);
   for (size_t i = 0, at = choice == 0 ? 0 : first % roster.well.size(); i < choice; ++i) {
-    if (!is_receiver(roster.well[at])) chosen.push_back(roster.well[at]);
+    choose(roster.well[at]);
     if (++at == roster.well.size()) at = 0;
   }
   const size_t wanted = std::min(usual, chosen.size());
   if (no_news) {
     // The latest answers save the receiver the most pings.
-    const auto answered = [](const Roster::Entry& entry) {
+    const auto answered = [](const Choice& entry) {
       return entry.peer == nullptr ? Instant::InfinitePast() : entry.peer->answered;
     };
-    const auto later = [&](const Roster::Entry& a, const Roster::Entry& b) {
+    const auto later = [&](const Choice& a, const Choice& b) {
       if (answered(a) != answered(b)) return answered(a) > answered(b);
       return a.node->id < b.node->id;
     };
@@ -232,9 +248,9 @@ std::vector<GossipEntry> GossipEngine::BuildGossip(const ClusterView& view, cons
     }
   }
   chosen.resize(wanted);
-  for (const Roster::Entry& suspect : roster.suspects) {
+  for (const NodeView* suspect : roster.suspects) {
     if (chosen.size() >= options_->max_gossip_entries) break;
-    if (!is_receiver(suspect)) chosen.push_back(suspect);
+    choose(suspect);
   }
   std::vector<GossipEntry> entries;
   entries.reserve(chosen.size());

@@ -6,9 +6,15 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "base/sweep.h"
 #include "base/visits.h"
 
 namespace clusterkit {
+namespace {
+
+constexpr absl::Duration kCountPause = absl::Microseconds(100);  // For each voter.
+
+}  // namespace
 
 void LeaseQuorum::OnVoterAnswered(const NodeId& voter, uint64_t counts, Instant sent) {
   if (sent < role_began_) return;
@@ -19,7 +25,8 @@ void LeaseQuorum::OnVoterAnswered(const NodeId& voter, uint64_t counts, Instant 
   const bool current = !latest_.empty() && sets_->own() == majority_of_;
   if (current && !counted) return;  // A replica has answered.
   if (!current || counts != majority_of_) {
-    majority_version_ = 0;
+    latest_.clear();
+    uncounted_ = true;
     return;
   }
   const bool was_among = latest_.erase({before.sent, voter}) > 0;
@@ -42,15 +49,23 @@ void LeaseQuorum::CountOwnAnswer(bool counts) {
 
 std::optional<Instant> LeaseQuorum::AnsweredByMajority(const ClusterView& view, Instant now) {
   // The set of voters lags the view by a moment, so the cache checks both.
-  if (majority_version_ != view.version() || majority_of_ != sets_->own()) Recount(view);
+  if (majority_version_ != view.voters_version() || majority_of_ != sets_->own() ||
+      (uncounted_ && now >= next_count_)) {
+    Recount(view);
+    // While voters disagree on who votes, each answer asks for a count. Until the count, the lease
+    // rests on older answers.
+    const size_t voters = view.voters().size();
+    next_count_ = voters > kSlice ? now + kCountPause * voters : Instant::InfinitePast();
+  }
   if (!majority_answered_) return std::nullopt;
   return std::min(*majority_answered_, now);
 }
 
 void LeaseQuorum::Recount(const ClusterView& view) {
   CountVisits(answered_.size());
-  majority_version_ = view.version();
+  majority_version_ = view.voters_version();
   majority_of_ = sets_->own();
+  uncounted_ = false;
   std::vector<VoterSets::Answer> answers;
   for (const auto& [voter, answer] : answered_) {
     if (view.IsVoter(voter)) answers.push_back({voter, answer.counts, answer.sent});

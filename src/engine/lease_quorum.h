@@ -88,6 +88,8 @@ class LeaseQuorum {
   // While all voters count the same voters, the latest answers that make a majority, by their time.
   // A further answer then changes the result without a recount. Otherwise it is empty.
   absl::btree_set<std::pair<Instant, NodeId>> latest_;
+  bool uncounted_ = false;  // An answer has come that only Recount() can judge.
+  Instant next_count_ = Instant::InfinitePast();
 };
 
 }  // namespace clusterkit

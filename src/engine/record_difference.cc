@@ -41,7 +41,7 @@ Difference Subtract(const Version& version, const Content& base) {
   return difference;
 }
 
-VersionPtr Add(const Content& base, const Difference& difference) {
+VersionPtr Add(const Content& base, const Difference& difference, const ShardIndex* index) {
   if (difference.changed.content == nullptr) return nullptr;
   auto content = std::make_shared<Content>(*difference.changed.content);
   FillUp(content->members, base.members, difference.members_gone);
@@ -50,7 +50,7 @@ VersionPtr Add(const Content& base, const Difference& difference) {
   if (difference.same_departed) content->departed = base.departed;
   auto version = std::make_shared<Version>(difference.changed);
   version->content = std::move(content);
-  return IsSound(*version, base) ? version : nullptr;
+  return IsSound(*version, base, index) ? version : nullptr;
 }
 
 void History::Remember(const std::shared_ptr<const Content>& content, size_t most) {

@@ -24,8 +24,9 @@ struct Difference {
 using DifferencePtr = std::shared_ptr<const Difference>;
 
 Difference Subtract(const Version& version, const Content& base);
-// Null: the result is not sound. REQUIRES: `base` is sound.
-VersionPtr Add(const Content& base, const Difference& difference);
+// Null: the result is not sound. REQUIRES: `base` is sound. For `index`, see IsSound().
+VersionPtr Add(const Content& base, const Difference& difference,
+               const ShardIndex* index = nullptr);
 
 // The latest contents of the record, by their marks. They share what they have in common.
 // Thread-compatible.

@@ -40,10 +40,6 @@ bool Names(const CopySet& set, const NodeId& node) { return !set.open() && set.A
 Draft::Draft(const Version& last)
     : number_(last.stamp.number + 1), voters_(last.voters), last_(last.content), content_(*last_) {
   content_.mark = 0;
-  // Callers hold references to members and rows while they change others.
-  content_.members.Unshare();
-  content_.hosted.Unshare();
-  content_.rows.Unshare();
 }
 
 std::shared_ptr<const Content> Draft::Take() {
@@ -83,7 +79,7 @@ void Draft::Join(Member member, const JoinWish& wish, size_t max_members) {
     LeaveRow(id);
   }
   Enter(*known, wish.shard);
-  if (RowOf(id).primary == id && !known->witness)
+  if (RowOf(id).primary == id && !known->witness && !wish.slots.Empty())
     Transfer(Without(wish.slots, content_.Owned()), id);
 }
 
@@ -101,11 +97,11 @@ void Draft::LeaveRow(const NodeId& node) {
   Row& row = RowOf(node);
   if (row.primary != node) return;
   const Member* heir = nullptr;
-  for (const Member& other : content_.IsHosted(node) ? content_.hosted : content_.members) {
+  for (const Member& other : content_.IsHosted(node) ? content().hosted : content().members) {
     if (other.shard != row.shard || other.seat.node == node) continue;
     if (heir == nullptr || Names(row.in_sync, other.seat.node)) heir = &other;
   }
-  if (heir != nullptr) return Appoint(row, heir->seat.node);
+  if (heir != nullptr) return Appoint(row, NodeId(heir->seat.node));
   content_.orphaned.Add(row.slots);
   content_.rows.Erase(row.shard);
 }
@@ -187,9 +183,9 @@ void Draft::Waive(const NodeId& node) {
 }
 
 void Draft::OpenIdleSet(const CopyId& primary) {
-  Row& row = RowOf(primary.node);
+  const Row& row = *content().RowOf(primary.node);
   if (row.primary != primary.node || row.in_sync.Admits(primary) || content_.HasData(row)) return;
-  row.in_sync.members.clear();
+  RowOf(primary.node).in_sync.members.clear();
   changed_ = true;
 }
 
@@ -235,8 +231,9 @@ void Draft::Transfer(const SlotSet& slots, const NodeId& to, bool without_data) 
   if (Without(slots, target.slots).Empty() && !without_data) return;
   changed_ = true;
   bool forced = without_data || slots.Intersects(content_.orphaned);
-  for (Row& source : content_.rows) {
-    if (&source == &target || !source.slots.Intersects(slots)) continue;
+  for (const Row& row : content().rows) {
+    if (&row == &target || !row.slots.Intersects(slots)) continue;
+    Row& source = *content_.Find(row.shard);
     const SlotSet exported = without_data ? SlotSet() : ExportedTo(source.exports, target.shard);
     if (!Without(Common(slots, source.slots), exported).Empty()) {
       source.fenced_at = number_;
@@ -353,10 +350,12 @@ absl::Status Draft::Replicate(const NodeId& sender, const Order& order) {
     return absl::FailedPreconditionError("the copy here is still in the in-sync set");
   }
   // A replica never replicates a replica, so the replicas of a primary go with it.
-  for (Member& member : content_.members) {
-    if (member.seat.node == sender || (leads && member.shard == from)) member.shard = to;
+  content_.Find(sender)->shard = to;
+  if (!leads) return absl::OkStatus();
+  for (const Member& member : content().members) {
+    if (member.shard == from) content_.Find(member.seat.node)->shard = to;
   }
-  if (leads) content_.rows.Erase(from);
+  content_.rows.Erase(from);
   return absl::OkStatus();
 }
 

@@ -23,6 +23,7 @@ class Draft {
 
   bool changed() const { return changed_; }
   const std::vector<Seat>& voters() const { return voters_; }
+  // A member or row that is found here may not show later changes.
   const Content& content() const { return content_; }
   // For changes that need no rule.
   Content& Edit() {

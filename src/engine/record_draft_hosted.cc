@@ -57,8 +57,8 @@ void Draft::Evict(const NodeId& replica) {
   if (Row& row = RowOf(replica); row.successor == replica) row.successor = {};
   const ShardId shard = RowOf(replica).shard;
   LeaveRow(replica);
-  for (Row& row : content_.rows) {
-    if (content_.Find(shard) == nullptr)
+  if (content().Find(shard) == nullptr) {
+    for (Row& row : content_.rows)
       std::erase_if(row.exports, [&](const Export& entry) { return entry.to == shard; });
   }
   content_.hosted.Erase(replica);

@@ -98,19 +98,24 @@ Grade Promises::Back(const Report& primary, const Version& durable, const Versio
 bool Promises::Drop(const Version& accepted, Instant now,
                     absl::FunctionRef<bool(const Promise&)> void_now) {
   const auto pause = [](size_t promises, absl::Duration each) {
-    return promises <= kFewPromises ? absl::ZeroDuration() : each * promises;
+    return promises <= kFewPromises ? absl::ZeroDuration() : each * std::min(promises, kSlice);
   };
-  std::vector<Seat> ended;
+  absl::btree_set<Seat> ended;
   const auto look = [&](const Held& held) {
-    CountVisits(1);
-    if (now >= held.until || void_now(held.promise)) ended.push_back(held.promise.to);
+    if (now >= held.until || void_now(held.promise)) ended.insert(held.promise.to);
   };
   if (now >= next_look_at_all_) {
     next_look_at_all_ = now + pause(held_.size(), absl::Milliseconds(1));
-    for (const auto& [seat, held] : held_) look(held);
-  } else if (now >= next_look_) {
+    held_sweep_.Step(held_, [&](const Seat&, const Held& held) { look(held); });
+  }
+  if (now >= next_look_) {
+    const size_t before = ended.size();
+    awaited_sweep_.Step(awaited_, [&](const Seat& seat, const Waiters&) { look(held_.at(seat)); });
+    // The promises to one host end together, and no timer would bring the next look.
+    if (ended.size() > before) {
+      for (const auto& [seat, waiters] : awaited_) look(held_.at(seat));
+    }
     next_look_ = now + pause(awaited_.size(), absl::Microseconds(100));
-    for (const auto& [seat, waiters] : awaited_) look(held_.at(seat));
   }
   bool stale = false;
   for (const Seat& seat : ended) {

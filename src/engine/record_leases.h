@@ -11,6 +11,7 @@
 #include "absl/container/btree_set.h"
 #include "absl/functional/function_ref.h"
 #include "absl/time/time.h"
+#include "base/sweep.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/time.h"
 #include "engine/record_note.h"
@@ -40,7 +41,7 @@ class Promises {
              Instant now);
   // Drops promises that have run out, or of which `void_now` says that no lease rests on them.
   // Returns whether one of them may have kept a successor waiting. Of more than kFewPromises it
-  // looks only now and then, and more often at those that a primary waits for.
+  // looks only now and then, at a slice in turn, and more often at those that a primary waits for.
   static constexpr size_t kFewPromises = 8;
   bool Drop(const Version& accepted, Instant now, absl::FunctionRef<bool(const Promise&)> void_now);
   // The primaries, with their shards, that have waited for a promise which was dropped since.
@@ -64,6 +65,7 @@ class Promises {
   absl::btree_set<std::pair<uint64_t, Seat>> by_told_;
   absl::btree_map<Seat, Waiters> awaited_;
   Waiters released_;
+  Sweep<Seat> held_sweep_, awaited_sweep_;
   Instant next_look_ = Instant::InfinitePast(), next_look_at_all_ = Instant::InfinitePast();
 };
 

@@ -9,61 +9,69 @@ namespace {
 
 // Failovers that are under way come first: they make orphans, and end them.
 constexpr absl::Duration kOrphanFor = absl::Seconds(5);
-constexpr size_t kFewNodes = 64;
-constexpr absl::Duration kRestPerNode = absl::Milliseconds(2);
 
 }  // namespace
 
 std::optional<NodeId> ReplicaMigration::Evaluate(const ClusterView& view, Instant now) {
   if (!options_->allow_replica_migration || view.self().role != Role::kReplica) {
-    version_ = 0;
-    orphans_.clear();
+    if (seen_) *this = ReplicaMigration(*options_);
     return std::nullopt;
   }
-  // A look visits all nodes, so in a large cluster it is rare, unless this node is about to move.
-  const size_t nodes = view.node_count();
-  const bool due = nodes <= kFewNodes || now - looked_at_ >= kRestPerNode * nodes;
-  if (version_ != view.version() && (version_ == 0 || due || Orphan(now))) Look(view, now);
-  return view.state() == ClusterState::kOk ? Orphan(now) : std::nullopt;
-}
-
-std::optional<NodeId> ReplicaMigration::Orphan(Instant now) const {
-  if (!donor_) return std::nullopt;
+  if (!seen_ || seen_->version() != view.version()) Follow(view, now);
+  if (view.state() != ClusterState::kOk || donors_.empty()) return std::nullopt;
+  // The last replica of a primary never moves: that would only make another orphan.
+  const auto& [negated, mover] = *donors_.begin();
+  if (mover != view.self().id || -negated < 2 || -negated <= options_->migration_barrier)
+    return std::nullopt;
   for (const auto& [orphan, since] : orphans_) {
     if (now - since > kOrphanFor) return orphan;
   }
   return std::nullopt;
 }
 
-void ReplicaMigration::Look(const ClusterView& view, Instant now) {
-  version_ = view.version();
-  looked_at_ = now;
-  absl::btree_map<NodeId, std::vector<NodeId>> good;  // By primary, each ascending.
-  absl::btree_map<NodeId, int> left;                  // Those that are not FAIL.
-  for (const auto& node : view.nodes()) {
-    if (node->role != Role::kReplica || !node->primary || node->health == Health::kFail) continue;
-    if (IsGuest(*node)) continue;  // It only stands in until an ordinary replica comes.
-    ++left[*node->primary];
-    if (node->health == Health::kOnline) good[*node->primary].push_back(node->id);
+void ReplicaMigration::Follow(const ClusterView& view, Instant now) {
+  std::vector<NodeId> touched;
+  const auto follow = [&](const NodeView* was, const NodeView* is) {
+    for (const NodeView* node : {was, is}) {
+      if (node == nullptr) continue;
+      touched.push_back(node->primary.value_or(node->id));
+      Count(*node, /*adds=*/node == is);
+    }
+  };
+  if (seen_) {
+    view.ForEachChange(*seen_, follow);
+  } else {
+    for (const auto& node : view.nodes()) follow(nullptr, node.get());
   }
-  size_t most = 0;
-  for (const auto& [primary, replicas] : good) most = std::max(most, replicas.size());
-  std::optional<NodeId> mover;
-  for (const auto& [primary, replicas] : good) {
-    if (replicas.size() != most) continue;
-    if (!mover || replicas.front() < *mover) mover = replicas.front();
+  seen_ = view;
+  for (const NodeId& id : touched) {
+    const NodeView* node = view.Find(id);
+    if (node != nullptr && node->role == Role::kPrimary && node->health == Health::kOnline &&
+        view.slots().CountOf(id) > 0 && !replicas_.contains(id)) {
+      orphans_.try_emplace(id, now);
+    } else {
+      orphans_.erase(id);
+    }
   }
-  // The last replica of a primary never moves: that would only make another orphan.
-  donor_ = mover == view.self().id && most >= 2 &&
-           most > static_cast<size_t>(options_->migration_barrier);
+}
 
-  absl::btree_map<NodeId, Instant> orphans;
-  for (const NodeView* owner : view.slot_owners()) {
-    if (owner->health != Health::kOnline || left.contains(owner->id)) continue;
-    const auto known = orphans_.find(owner->id);
-    orphans[owner->id] = known == orphans_.end() ? now : known->second;
+void ReplicaMigration::Count(const NodeView& node, bool adds) {
+  if (node.role != Role::kReplica || !node.primary || node.health == Health::kFail) return;
+  if (IsGuest(node)) return;  // It only stands in until an ordinary replica comes.
+  Replicas& replicas = replicas_[*node.primary];
+  auto& good = replicas.good;
+  replicas.left += adds ? 1 : -1;
+  if (node.health == Health::kOnline) {
+    if (!good.empty()) donors_.erase({-std::ssize(good), good.front()});
+    const auto* place = std::ranges::lower_bound(good, node.id);
+    if (adds) {
+      good.insert(place, node.id);
+    } else {
+      good.erase(place);
+    }
+    if (!good.empty()) donors_.emplace(-std::ssize(good), good.front());
   }
-  orphans_ = std::move(orphans);
+  if (replicas.left == 0) replicas_.erase(*node.primary);
 }
 
 }  // namespace clusterkit

@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "absl/container/inlined_vector.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/options.h"
 #include "clusterkit/time.h"
@@ -25,14 +27,20 @@ class ReplicaMigration {
   std::optional<NodeId> Evaluate(const ClusterView& view, Instant now);
 
  private:
-  void Look(const ClusterView& view, Instant now);
-  std::optional<NodeId> Orphan(Instant now) const;  // As of the last look.
+  struct Replicas {
+    absl::InlinedVector<NodeId, 2> good;  // Online, ascending.
+    int left = 0;                         // Not FAIL.
+  };
+
+  void Follow(const ClusterView& view, Instant now);
+  void Count(const NodeView& node, bool adds);
 
   const Options* options_;
-  uint64_t version_ = 0;                      // Of the view that the rest was found in; zero: none.
-  bool donor_ = false;                        // It is for us to move.
+  std::optional<ClusterView> seen_;             // The rest is about this view.
+  absl::btree_map<NodeId, Replicas> replicas_;  // By their primary.
+  // Of each primary the number of good replicas, negated, and the first of them.
+  absl::btree_set<std::pair<ptrdiff_t, NodeId>> donors_;
   absl::btree_map<NodeId, Instant> orphans_;  // Since when.
-  Instant looked_at_;
 };
 
 }  // namespace clusterkit

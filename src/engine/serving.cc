@@ -1,6 +1,7 @@
 #include "engine/serving.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace clusterkit {
 namespace {
@@ -41,28 +42,16 @@ bool Serving::HostStalled(Instant now) const {
   return host_alive_ && limit > absl::ZeroDuration() && now - *host_alive_ > limit;
 }
 
-void Serving::CountVoters(const ClusterView& view) {
-  if (voters_version_ == view.version()) return;
-  voters_version_ = view.version();
-  reachable_ = 0;
-  owner_failed_ = view.failed_owner_count() > 0;
-  for (const NodeId& voter : view.voters()) {
-    const Health health = view.Find(voter)->health;
-    if (health == Health::kOnline) ++reachable_;
-  }
-}
-
 bool Serving::Evaluate(const ClusterView& view, Instant now) {
-  CountVoters(view);
   const bool primary = view.self().role == Role::kPrimary;
   ClusterState state = ClusterState::kOk;
   DownReason reason = DownReason::kNone;
-  const bool uncovered = owner_failed_ || view.slots().AssignedCount() < kSlotCount;
+  const bool uncovered = view.failed_owner_count() > 0 || view.slots().AssignedCount() < kSlotCount;
   if (options_->require_full_coverage && uncovered) {
     state = ClusterState::kFail;
     reason = DownReason::kSlotUncovered;
   }
-  if (reachable_ < view.Quorum()) {
+  if (std::cmp_less(view.online_voter_count(), view.Quorum())) {
     state = ClusterState::kFail;
     reason = DownReason::kMinority;
     minority_since_ = now;

@@ -48,15 +48,10 @@ class Serving {
   bool HostStalled(Instant now) const;
 
  private:
-  void CountVoters(const ClusterView& view);
-
   const Options* options_;
   Instant started_;
   bool restarted_;
   std::shared_ptr<ServeLease> lease_ = std::make_shared<ServeLease>();
-  int reachable_ = 0;          // Voters.
-  bool owner_failed_ = false;  // Of any slot.
-  uint64_t voters_version_ = 0;
   ClusterState state_ = ClusterState::kFail;
   DownReason reason_ = DownReason::kStarting;
   std::optional<Instant> minority_since_;  // Last moment in a minority.

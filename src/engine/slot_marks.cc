@@ -4,8 +4,11 @@
 
 #include "engine/slot_marks.h"
 
+#include <algorithm>
 #include <iterator>
+#include <utility>
 
+#include "base/sweep.h"
 #include "model/owners_heard.h"
 #include "model/shard_leader.h"
 #include "model/slot_sets.h"
@@ -137,13 +140,21 @@ SlotSet SlotMarks::Settled(const SlotSet& arrived, const NodeTable& table,
   if (settling_.slots.Empty() || settling_.claims.size() >= kMostClaims) settling_ = {arrived, {}};
   if (arrived.Empty()) return {};
   settling_.claims.insert(table.OwnDigest());
-  int knowing = 0;
-  for (const NodeId& voter : view.voters()) {
-    const bool knows = voter == table.self_id() ||
-                       settling_.claims.contains(table.facts(voter).known_claim_digest);
-    knowing += knows ? 1 : 0;
+  const auto knows = [&](const NodeId& voter) {
+    return voter == table.self_id() ||
+           settling_.claims.contains(table.facts(voter).known_claim_digest);
+  };
+  const std::vector<NodeId>& voters = view.voters();
+  // Each voter's answer leads here, so many voters are counted only once a majority seems to know.
+  if (voters.size() > kSlice) {
+    for (size_t i = 0; i < kSlice; ++i) {
+      const NodeId& voter = voters[settling_.looked_at++ % voters.size()];
+      if (knows(voter)) settling_.knowing.insert(voter);
+    }
+    if (std::cmp_less(settling_.knowing.size(), view.Quorum())) return {};
+    settling_.knowing.clear();
   }
-  if (knowing < view.Quorum()) return {};
+  if (std::ranges::count_if(voters, knows) < view.Quorum()) return {};
   return std::exchange(settling_.slots, SlotSet{});
 }
 

@@ -102,6 +102,8 @@ class SlotMarks {
   struct Settling {
     SlotSet slots;
     absl::btree_set<uint64_t> claims;  // Digests of all claims with these slots.
+    absl::btree_set<NodeId> knowing = {};  // Voters that were seen to hold one of these claims.
+    size_t looked_at = 0;
   } settling_;
   absl::btree_map<SlotId, Instant> abandoned_;  // Imported, and claimed by nobody, since then.
   SlotSet lost_;

@@ -6,15 +6,6 @@
 #include <vector>
 
 namespace clusterkit {
-namespace {
-
-int SlotsOwned(const ClusterView& view) {
-  int slots = 0;
-  for (const NodeView* owner : view.slot_owners()) slots += owner->slot_count;
-  return slots;
-}
-
-}  // namespace
 
 // Whether a promoted node that had a vote before counts as a new voter. Where the node that it
 // replaces loses its own vote, there is one voter less, and nodes differ on the number.
@@ -22,6 +13,14 @@ bool VoterAdmission::TakesPlace(const ClusterView& view) const {
   if (!promotion_) return false;
   const NodeView* replaced = view.Find(promotion_->replaced);
   return replaced == nullptr || replaced->voting == Voting::kWithSlots;
+}
+
+int VoterAdmission::SlotsOwned(const ClusterView& view) {
+  const std::pair by(view.voters_version(), view.slots().AssignedCount());
+  if (std::exchange(counted_by_, by) == by) return slots_owned_;
+  slots_owned_ = 0;
+  for (const NodeView* owner : view.slot_owners()) slots_owned_ += owner->slot_count;
+  return slots_owned_;
 }
 
 // A node that meets the voters first and gets its slots afterwards has no term yet. A successor has
@@ -98,14 +97,14 @@ std::optional<Epoch> VoterAdmission::OnView(const ClusterView& view, bool sets_m
   first_view_ = false;
   promotion_.reset();
   if (!waiting_) return std::nullopt;
-  const auto precedes = [&](const std::shared_ptr<const NodeView>& node) {
+  const auto precedes = [&](const NodeView* node) {
     return node->role == Role::kPrimary && node->shard == view.self().shard &&
            node->id != view.self().id;
   };
   // Who has the only voter go on without its predecessor answers for that one, too.
   const bool overruled = waiting_->overruled || (memory_.gave_up && view.voters().size() == 1);
   waiting_->predecessor = !overruled && view.self().role == Role::kPrimary &&
-                          std::any_of(view.nodes().begin(), view.nodes().end(), precedes);
+                          std::ranges::any_of(view.shard_nodes(), precedes);
   return Admit(view, current_epoch);
 }
 
@@ -139,7 +138,12 @@ bool VoterAdmission::GiveUpLearning() {
 }
 
 std::optional<Epoch> VoterAdmission::Admit(const ClusterView& view, Epoch current_epoch) {
-  if (view.slot_owners().empty()) return std::nullopt;
+  if (view.slots().AssignedCount() == 0) return std::nullopt;
+  const size_t others = view.voters().size() - 1;
+  // Of an even number of voters two may be replaced at once. If half of the voters admitted each,
+  // the two halves could go on without each other.
+  const size_t needed = waiting_->replaces ? static_cast<size_t>(view.Quorum()) : others / 2 + 1;
+  if (waiting_->told.size() < std::min(needed, others)) return std::nullopt;
   size_t told = 0, settled = 0, settled_voters = 0;
   bool voters_are_gone = memory_.inherits;
   bool former_told = false;
@@ -152,10 +156,6 @@ std::optional<Epoch> VoterAdmission::Admit(const ClusterView& view, Epoch curren
       voters_are_gone = voters_are_gone || teller.misses_sets;
     }
   }
-  const size_t others = view.voters().size() - 1;
-  // Of an even number of voters two may be replaced at once. If half of the voters admitted each,
-  // the two halves could go on without each other.
-  const size_t needed = waiting_->replaces ? static_cast<size_t>(view.Quorum()) : others / 2 + 1;
   // Where nobody else votes, only the voter that it replaced knows the sets.
   const bool ignorant = others == 0 && waiting_->untold && !former_told;
   if (MustHear() && settled < needed) return std::nullopt;

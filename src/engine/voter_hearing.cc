@@ -14,7 +14,7 @@ uint32_t HalfOf(size_t voters) { return static_cast<uint32_t>((voters + 1) / 2);
 
 void VoterHearing::OnView(const ClusterView& view, bool admitted, Instant now) {
   since_ = std::min(since_, now);  // After a restart.
-  if (std::exchange(seats_version_, view.version()) != view.version()) {
+  if (std::exchange(seats_version_, view.voters_version()) != view.voters_version()) {
     CountVisits(seats_.size());
     if (!std::ranges::equal(seats_, view.voters(), {}, &Seat::voter)) Follow(view, now);
   }

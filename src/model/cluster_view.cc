@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <memory>
-#include <tuple>
 #include <utility>
 
 #include "absl/time/time.h"
@@ -42,6 +41,11 @@ std::shared_ptr<const ViewedNodes> ViewedFrom(const NodeId& self, const ClusterV
   }
   for (const NodeView* owner : viewed->lists().owners)
     viewed->failed_owners += owner->health == Health::kFail ? 1 : 0;
+  viewed->voters = std::make_shared<ViewedNodes::Voters>();
+  for (const NodeId& voter : viewed->voter_ids()) {
+    const NodeView& node = **std::as_const(viewed->all).Find(voter);
+    viewed->online_voters += node.health == Health::kOnline ? 1 : 0;
+  }
   return viewed;
 }
 
@@ -68,25 +72,33 @@ void ServeLease::Revoke() {
 }
 
 const ViewedNodes::Lists& ViewedNodes::lists() const {
-  const Lists* known = made.load(std::memory_order_acquire);
-  if (known != nullptr) return *known;
-  auto lists = std::make_unique<Lists>();
-  lists->nodes.reserve(all.size());
-  // Both in the order of ids.
-  const std::vector<NodeId> owners = slots->Owners();
-  auto owner = owners.begin();
-  for (const auto& node : all) {
-    const bool named = owner != owners.end() && *owner == node->id;
-    if (named) ++owner;
-    lists->nodes.push_back(node);
-    const bool primary = node->role == Role::kPrimary;
-    if (primary) (named ? lists->owners : lists->without_slots).push_back(node.get());
-    if ((named && primary) || node->voting != Voting::kWithSlots) lists->voters.push_back(node->id);
-  }
-  CLUSTERKIT_CHECK(owner == owners.end());
-  // Another thread may have been quicker.
-  if (!made.compare_exchange_strong(known, lists.get(), std::memory_order_acq_rel)) return *known;
-  return *lists.release();
+  return made.Get([this] {
+    Lists lists;
+    lists.nodes.reserve(all.size());
+    // Both in the order of ids.
+    const std::vector<NodeId> owners = slots->Owners();
+    auto owner = owners.begin();
+    for (const auto& node : all) {
+      const bool named = owner != owners.end() && *owner == node->id;
+      if (named) ++owner;
+      lists.nodes.push_back(node);
+      if (node->role == Role::kPrimary)
+        (named ? lists.owners : lists.without_slots).push_back(node.get());
+    }
+    CLUSTERKIT_CHECK(owner == owners.end());
+    return lists;
+  });
+}
+
+const std::vector<NodeId>& ViewedNodes::voter_ids() const {
+  return voters->ids.Get([this] {
+    std::vector<NodeId> ids;
+    for (const auto& node : all) {
+      const bool owns = node->role == Role::kPrimary && slots->CountOf(node->id) > 0;
+      if (owns || node->voting != Voting::kWithSlots) ids.push_back(node->id);
+    }
+    return ids;
+  });
 }
 
 // NOLINTNEXTLINE(performance-unnecessary-value-param): the signature is released.
@@ -118,12 +130,32 @@ const ClusterView::Nodes& ClusterView::nodes() const {
 
 size_t ClusterView::node_count() const { return nodes_->all.size(); }
 
+void ClusterView::ForEachChange(
+    const ClusterView& before,
+    absl::FunctionRef<void(const NodeView* was, const NodeView* is)> visit) const {
+  nodes_->all.ForEachChange(before.nodes_->all, [&](const auto* was, const auto* is) {
+    visit(was != nullptr ? was->get() : nullptr, is != nullptr ? is->get() : nullptr);
+  });
+}
+
 const std::vector<const NodeView*>& ClusterView::shard_nodes() const { return nodes_->of_shard; }
 
 size_t ClusterView::failed_owner_count() const { return nodes_->failed_owners; }
 
 const std::vector<NodeId>& ClusterView::voters() const {
-  return own_.record != nullptr ? own_.record->voters : nodes_->lists().voters;
+  return own_.record != nullptr ? own_.record->voters : nodes_->voter_ids();
+}
+
+size_t ClusterView::online_voter_count() const {
+  if (own_.record == nullptr) return nodes_->online_voters;
+  const auto online = [this](const NodeId& id) { return Find(id)->health == Health::kOnline; };
+  return static_cast<size_t>(std::ranges::count_if(own_.record->voters, online));
+}
+
+// A record names few voters, so each of its views may count as a change.
+uint64_t ClusterView::voters_version() const {
+  const uint64_t since = own_.record == nullptr ? nodes_->voters->since : 0;
+  return since != 0 ? 2 * since : 2 * version_ + 1;
 }
 
 const std::vector<const NodeView*>& ClusterView::slot_owners() const {
@@ -153,10 +185,7 @@ const NodeView* ClusterView::PrimaryOf(const ShardId& shard) const {
   for (const NodeView* node : own ? shard_nodes() : slot_owners()) {
     if (node->shard != shard) continue;
     if (own && (node->role != Role::kPrimary || slots_->CountOf(node->id) == 0)) continue;
-    if (best == nullptr ||
-        std::tie(node->term, node->config_epoch) > std::tie(best->term, best->config_epoch)) {
-      best = node;
-    }
+    if (best == nullptr || LeadsBefore(*node, *best)) best = node;
   }
   return best;
 }

@@ -2,11 +2,13 @@
 #include "base/check.h"
 #include "base/visits.h"
 
+#include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace clusterkit {
 
-NodeTable::NodeTable(KnownNode self) : self_(self.id) {
+NodeTable::NodeTable(KnownNode self, uint64_t edits) : self_(self.id), edits_(edits + 1) {
   std::unique_ptr<Entry>& entry = nodes_[self_];
   entry = std::make_unique<Entry>();
   entry->node = std::move(self);
@@ -84,18 +86,19 @@ void NodeTable::Add(KnownNode node) {
 }
 
 void NodeTable::Remove(const NodeId& id) {
-  if (slots_->CountOf(id) > 0) EditSlotsOf({}).Release(id);
+  if (slots_->CountOf(id) > 0) EditSlots(SlotSet()).Release(id);
   Outdate(*nodes_.at(id));
   ++generation_;
   near_.erase(id);
-  edited_.erase(id);
   recent_[id.bytes.back()] = nullptr;
   nodes_.erase(id);
 }
 
 void NodeTable::Outdate(Entry& entry) {
   if (!std::exchange(entry.outdated, true)) outdated_.push_back(entry.node.id);
-  if (watches_edits_) edited_.insert(entry.node.id);
+  ++edits_;
+  last_edits_.push_back(entry.node.id);
+  while (last_edits_.size() > 4 * near_.size() + 64) last_edits_.pop_front();
   view_outdated_ = true;
 }
 
@@ -113,21 +116,30 @@ void NodeTable::SetFar(const NodeId& id, bool far) {
   } else {
     near_.insert(id);
   }
-  ++near_version_;
 }
 
-void NodeTable::WatchEdits(bool on) {
-  watches_edits_ = on;
-  edited_.clear();
+std::optional<std::vector<NodeId>> NodeTable::EditedSince(uint64_t since) const {
+  const uint64_t count = edits_ - since;
+  if (count > last_edits_.size()) return std::nullopt;
+  CountVisits(count);
+  std::vector<NodeId> ids(last_edits_.end() - static_cast<ptrdiff_t>(count), last_edits_.end());
+  std::ranges::sort(ids);
+  ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
+  return ids;
 }
 
 SlotMap& NodeTable::EditSlots() {
   slots_changed_ = true;
-  return EditSlotsOf({});
+  return EditSlots(SlotSet());
 }
 
-SlotMap& NodeTable::EditSlotsOf(const std::vector<NodeId>& owners) {
-  for (const NodeId& owner : owners) Edit(owner);
+SlotMap& NodeTable::EditSlots(const SlotSet& slots, const std::optional<NodeId>& to) {
+  const NodeId* last = nullptr;
+  slots.ForEach([&](SlotId slot) {
+    const NodeId* owner = slots_->OwnerOf(slot);
+    if (owner != nullptr && std::exchange(last, owner) != owner) Edit(*owner);
+  });
+  if (to) Edit(*to);
   if (slots_shared_) {
     slots_ = std::make_shared<SlotMap>(*slots_);
     slots_shared_ = false;
@@ -200,13 +212,12 @@ Epoch NodeTable::EpochAgainst(const NodeId& owner, const NodeId& claimant) const
 void NodeTable::Show(const NodeId& id) {
   const auto* found = std::as_const(shown_).Find(id);
   const std::shared_ptr<const NodeView> before = found != nullptr ? *found : nullptr;
-  if (before != nullptr && IsFailedOwner(*before)) --failed_owners_;
   troubled_.erase(id);
   of_shard_.erase(id);
   Entry* entry = Lookup(id);
   if (entry == nullptr) {
-    ++near_version_;
-    return shown_.Erase(id);
+    shown_.Erase(id);
+    return Index(before.get(), nullptr, /*far=*/false);
   }
   entry->outdated = false;
   const KnownNode& node = entry->node;
@@ -228,17 +239,70 @@ void NodeTable::Show(const NodeId& id) {
   view->linked = node.linked || id == self_;
   view->slot_count = slots_->CountOf(id);
   view->details = node.details;
-  if (IsFailedOwner(*view)) ++failed_owners_;
   if (node.shard == self().shard || node.primary == self_) of_shard_.insert(id);
-  if (!node.far) {
-    if (!view->linked || view->health != Health::kOnline) troubled_.insert(id);
-    if (before == nullptr || before->health != view->health || before->linked != view->linked)
-      ++near_version_;
-  }
-  shown_.Insert(std::move(view));
+  if (!node.far && (!view->linked || view->health != Health::kOnline)) troubled_.insert(id);
+  Index(before.get(), shown_.Insert(std::move(view)).get(), node.far);
 }
 
-std::shared_ptr<const ViewedNodes> NodeTable::ViewNodes() {
+void NodeTable::Index(const NodeView* was, const NodeView* is, bool far) {
+  const auto seat = [](const NodeView* node) {
+    const bool votes = node != nullptr && VotesByGossip(*node);
+    return votes ? std::optional(std::tuple(node->shard, node->role, node->term, node->voter_turn,
+                                            node->safe_writes))
+                 : std::nullopt;
+  };
+  other_voters_ = other_voters_ || seat(was) != seat(is);
+  if (was != nullptr) {
+    failed_owners_ -= IsFailedOwner(*was) ? 1 : 0;
+    online_voters_ -= VotesByGossip(*was) && was->health == Health::kOnline ? 1 : 0;
+    by_shard_.erase({was->shard, was->id});
+    if (was->primary) by_primary_.erase({*was->primary, was->id});
+  }
+  if (is != nullptr) {
+    failed_owners_ += IsFailedOwner(*is) ? 1 : 0;
+    online_voters_ += VotesByGossip(*is) && is->health == Health::kOnline ? 1 : 0;
+    if (!far) by_shard_.emplace(is->shard, is->id);
+    if (!far && is->primary) by_primary_.emplace(*is->primary, is->id);
+  }
+  if (was != nullptr && contested_.contains(was->shard)) JudgeShard(was->shard);
+  if (is != nullptr && !far && IsOwner(*is) && !is->shard.IsZero()) JudgeShard(is->shard);
+}
+
+void NodeTable::JudgeShard(const ShardId& shard) {
+  const auto owns = [](const NodeView* node) { return IsOwner(*node); };
+  if (std::ranges::count_if(NodesOf(shard), owns) > 1) {
+    contested_.insert(shard);
+  } else {
+    contested_.erase(shard);
+  }
+}
+
+template <typename Key>
+std::vector<const NodeView*> NodeTable::Shown(const absl::btree_set<std::pair<Key, NodeId>>& index,
+                                              const Key& key) const {
+  std::vector<const NodeView*> nodes;
+  for (auto at = index.lower_bound({key, {}}); at != index.end() && at->first == key; ++at)
+    nodes.push_back(shown_.Find(at->second)->get());
+  return nodes;
+}
+
+std::vector<const NodeView*> NodeTable::NodesOf(const ShardId& shard) const {
+  return Shown(by_shard_, shard);
+}
+
+std::vector<const NodeView*> NodeTable::ReplicasOf(const NodeId& primary) const {
+  return Shown(by_primary_, primary);
+}
+
+const NodeView* NodeTable::PrimaryOf(const ShardId& shard) const {
+  const NodeView* best = nullptr;
+  for (const NodeView* node : NodesOf(shard)) {
+    if (IsOwner(*node) && (best == nullptr || LeadsBefore(*node, *best))) best = node;
+  }
+  return best;
+}
+
+std::shared_ptr<const ViewedNodes> NodeTable::ViewNodes(uint64_t version) {
   const bool other_shard = viewed_ != nullptr && viewed_->self->shard != self().shard;
   if (std::exchange(slots_changed_, false) || other_shard) {
     for (const auto& node : std::as_const(shown_)) {
@@ -252,6 +316,14 @@ std::shared_ptr<const ViewedNodes> NodeTable::ViewNodes() {
   viewed->all = shown_;
   viewed->slots = slots_;
   viewed->failed_owners = failed_owners_;
+  viewed->online_voters = online_voters_;
+  if (std::exchange(other_voters_, false)) {
+    auto voters = std::make_shared<ViewedNodes::Voters>();
+    voters->since = version;
+    viewed->voters = std::move(voters);
+  } else {
+    viewed->voters = viewed_->voters;
+  }
   for (const NodeId& id : of_shard_) {
     viewed->of_shard.push_back(std::as_const(shown_).Find(id)->get());
     if (id == self_) viewed->self = viewed->of_shard.back();
@@ -261,7 +333,7 @@ std::shared_ptr<const ViewedNodes> NodeTable::ViewNodes() {
 }
 
 std::shared_ptr<const ClusterView> NodeTable::BuildView(uint64_t version, OwnSituation own) {
-  if (std::exchange(view_outdated_, false)) viewed_ = ViewNodes();
+  if (std::exchange(view_outdated_, false)) viewed_ = ViewNodes(version);
   return std::make_shared<ClusterView>(version, viewed_, std::move(own));
 }
 

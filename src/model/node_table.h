@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -96,7 +97,8 @@ struct PeerFacts {
 
 class NodeTable {
  public:
-  explicit NodeTable(KnownNode self);
+  // `edits`: those of a table that this one replaces.
+  explicit NodeTable(KnownNode self, uint64_t edits = 0);
 
   const NodeId& self_id() const { return self_; }
   const KnownNode& self() const { return self_entry_->node; }
@@ -110,9 +112,6 @@ class NodeTable {
   std::vector<NodeId> Peers() const;  // Without this node.
   std::vector<NodeId> Near() const;   // The peers that are not far.
   size_t near_count() const { return near_.size(); }
-  // Grows when a peer becomes near or far, and when the health or the link of a near one changes.
-  // As of the last BuildView, as the next.
-  uint64_t near_version() const { return near_version_; }
   // The near peers that are not online, or to which our link is down.
   const absl::btree_set<NodeId>& troubled() const { return troubled_; }
   size_t size() const { return nodes_.size(); }
@@ -124,9 +123,18 @@ class NodeTable {
   // change the effect of claims.
   KnownNode& Edit(const NodeId& id, bool config = false);
   void SetFar(const NodeId& id, bool far);  // REQUIRES: a known peer.
-  // From now on TakeEdited() names the nodes that are added or edited, or no longer does.
-  void WatchEdits(bool on);
-  absl::btree_set<NodeId> TakeEdited() { return std::exchange(edited_, {}); }
+  // Counts the additions, edits and removals of nodes.
+  uint64_t edits() const { return edits_; }
+  // The nodes that those after the first `since` were about, ascending. Empty if they were so many
+  // that a pass over the near peers costs less.
+  std::optional<std::vector<NodeId>> EditedSince(uint64_t since) const;
+
+  // These four know this node and the near peers, as the last view shows them. Ascending.
+  std::vector<const NodeView*> NodesOf(const ShardId& shard) const;
+  std::vector<const NodeView*> ReplicasOf(const NodeId& primary) const;
+  const NodeView* PrimaryOf(const ShardId& shard) const;  // See ClusterView::PrimaryOf().
+  // The shards in which several nodes own slots.
+  const absl::btree_set<ShardId>& contested() const { return contested_; }
 
   // Whether the node no longer claims this slot of its own, by what it said under its present
   // epoch. False if it has said nothing since then.
@@ -140,8 +148,9 @@ class NodeTable {
 
   const SlotMap& slots() const { return *slots_; }
   SlotMap& EditSlots();
-  // Unlike after EditSlots(), the next view counts the slots of these nodes only.
-  SlotMap& EditSlotsOf(const std::vector<NodeId>& owners);
+  // For a change by which at most these slots lose their owners, and at most `to` gains slots.
+  // Unlike after EditSlots(), the next view does not count the slots of all other nodes.
+  SlotMap& EditSlots(const SlotSet& slots, const std::optional<NodeId>& to = std::nullopt);
   const SlotSet& OwnSlots() const;  // Of this node.
   bool OwnsSlots() const;           // Cheaper than a look at the set.
   uint64_t OwnDigest() const;       // Of those slots.
@@ -171,7 +180,12 @@ class NodeTable {
   Entry& At(const NodeId& id) const;
   void Outdate(Entry& entry);
   void Show(const NodeId& id);
-  std::shared_ptr<const ViewedNodes> ViewNodes();
+  void Index(const NodeView* was, const NodeView* is, bool far);
+  void JudgeShard(const ShardId& shard);
+  template <typename Key>
+  std::vector<const NodeView*> Shown(const absl::btree_set<std::pair<Key, NodeId>>& index,
+                                     const Key& key) const;
+  std::shared_ptr<const ViewedNodes> ViewNodes(uint64_t version);
   // Which slots the node has claimed under its present epoch; null: it has said nothing since.
   const SlotSet* PresentClaim(const NodeId& id) const;
 
@@ -188,10 +202,14 @@ class NodeTable {
   std::vector<NodeId> outdated_;  // Added, edited or removed since the last view.
   SharedList<std::shared_ptr<const NodeView>> shown_;
   std::shared_ptr<const ViewedNodes> viewed_;
-  absl::btree_set<NodeId> near_, troubled_, of_shard_, edited_;
-  uint64_t near_version_ = 1;
-  size_t failed_owners_ = 0;
-  bool watches_edits_ = false;
+  absl::btree_set<NodeId> near_, troubled_, of_shard_;
+  absl::btree_set<std::pair<ShardId, NodeId>> by_shard_;
+  absl::btree_set<std::pair<NodeId, NodeId>> by_primary_;
+  absl::btree_set<ShardId> contested_;
+  size_t failed_owners_ = 0, online_voters_ = 0;
+  bool other_voters_ = true;  // Since the last view.
+  uint64_t edits_ = 0;
+  std::deque<NodeId> last_edits_;
   uint64_t generation_ = 1;
   mutable SlotSet own_slots_;
   mutable bool owns_slots_ = false;

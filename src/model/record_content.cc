@@ -5,6 +5,8 @@
 #include <functional>
 #include <vector>
 
+#include "model/shard_index.h"
+
 namespace clusterkit::record {
 namespace {
 
@@ -133,14 +135,15 @@ bool IsSound(const Version& version) {
   return all_sound(content.members, false) && all_sound(content.hosted, true);
 }
 
-bool IsSound(const Version& version, const Content& made_from) {
+bool IsSound(const Version& version, const Content& made_from, const ShardIndex* index) {
+  if (index != nullptr && &index->content() != &made_from) index = nullptr;
   if (!HeadIsSound(version)) return false;
   const Content& content = *version.content;
   bool sound = true;
   // Otherwise an entry that has not changed may rest on one that has.
   bool local = content.epoch >= made_from.epoch;
   SlotSet freed, taken;
-  std::vector<ShardId> shards_gone;  // Ascending.
+  std::vector<ShardId> shards_gone;
   content.rows.ForEachChange(made_from.rows, [&](const Row* was, const Row* row) {
     if (row == nullptr) {
       was->slots.AddTo(freed);
@@ -154,27 +157,35 @@ bool IsSound(const Version& version, const Content& made_from) {
     if (was != nullptr) was->slots.AddTo(freed);
   });
   const auto check = [&](const Member* was, const Member* member, bool hosted) {
-    local = local && member != nullptr &&
-            (was == nullptr || was->seat == member->seat || content.hosted.empty());
+    // Replicas rest on the seat of their host.
+    const bool seat_gone = was != nullptr && (member == nullptr || was->seat != member->seat);
+    const bool may_host = seat_gone && !hosted && !content.hosted.empty();
+    const bool changes_list = member == nullptr && content.Find(was->seat.node) != nullptr;
+    local = local && !changes_list && (!may_host || index != nullptr);
     if (!local) return;
     const Row* left = was == nullptr ? nullptr : content.Find(was->shard);
-    sound =
-        sound && IsSound(*member, hosted, content) && (left == nullptr || IsSound(*left, content));
+    sound = sound && (member == nullptr || IsSound(*member, hosted, content)) &&
+            (left == nullptr || IsSound(*left, content));
+    if (!may_host) return;
+    for (const ShardId& shard : index->HostedBy(was->seat.node)) {
+      const Member* replica = content.hosted.Find(ReplicaAt(was->seat.node, shard));
+      sound = sound && (replica == nullptr || IsSound(*replica, /*hosted=*/true, content));
+    }
   };
   content.members.ForEachChange(
       made_from.members, [&](const Member* was, const Member* is) { check(was, is, false); });
   content.hosted.ForEachChange(made_from.hosted,
                                [&](const Member* was, const Member* is) { check(was, is, true); });
-  if (!local) return IsSound(version);
-  const auto is_homeless = [&](const Member& member) {
-    return std::ranges::binary_search(shards_gone, member.shard);
-  };
-  if (!shards_gone.empty() && (std::ranges::any_of(content.members, is_homeless) ||
-                               std::ranges::any_of(content.hosted, is_homeless))) {
-    return false;
-  }
   taken.Remove(freed);
-  return sound && (taken.Empty() || !taken.Intersects(made_from.Owned()));
+  if (!local || (index == nullptr && (!shards_gone.empty() || !taken.Empty())))
+    return IsSound(version);
+  for (const ShardId& shard : shards_gone) {
+    for (const NodeId& node : index->NodesOf(shard)) {
+      for (const Member* member : {content.Find(node), content.Find(ReplicaAt(node, shard))})
+        sound = sound && (member == nullptr || member->shard != shard);
+    }
+  }
+  return sound && (taken.Empty() || !taken.Intersects(index->owned()));
 }
 
 }  // namespace clusterkit::record

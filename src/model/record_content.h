@@ -141,14 +141,16 @@ struct Content {
   bool IsSplitting(const Row& row) const;
 };
 
+class ShardIndex;
+
 // The set of a shard of which nobody can prove which copies are in sync. It admits no copy.
 CopySet UnprovenSet(Epoch term);
 
 // Whether a version from a peer or a disk keeps all rules that the fields above state.
 bool IsSound(const Version& version);
-// The same for a version that was made from a sound content, mostly in the time of their
-// difference.
-bool IsSound(const Version& version, const Content& made_from);
+// The same for a version that was made from a sound content, in the time of their difference. If
+// `index` is null or of another content, a removal or a slot's first owner costs a whole check.
+bool IsSound(const Version& version, const Content& made_from, const ShardIndex* index = nullptr);
 bool IsSound(const CopySet& set);
 
 }  // namespace clusterkit::record

@@ -23,7 +23,8 @@ namespace clusterkit {
 // and about 30 items, and two versions are compared by their changed buckets alone.
 //
 // Access through a list that is not const counts as a change. Insert() and Erase() void pointers to
-// items. Thread-compatible; a list that was copied or moved to is not written by const calls.
+// items, and a pointer from a const call misses later changes. Thread-compatible; a list that was
+// copied or moved to is not written by const calls.
 template <typename T>
 class SharedList {
   using Bucket = std::vector<T>;
@@ -93,7 +94,9 @@ class SharedList {
   Iterator<const T> begin() const { return {this, 0, 0}; }
   Iterator<const T> end() const { return {this, kBuckets, 0}; }
   Iterator<T> begin() {
-    Unshare();
+    for (size_t i = 0; i < kBuckets; ++i) {
+      if (buckets_[i] != nullptr) Own(i);
+    }
     return {this, 0, 0};
   }
   Iterator<T> end() { return {this, kBuckets, 0}; }
@@ -142,16 +145,11 @@ class SharedList {
     bucket.erase(bucket.begin() + Position(key));
   }
 
-  // Copies all buckets, so that no later change moves an item that the caller has found.
-  void Unshare() {
-    for (size_t i = 0; i < kBuckets; ++i) {
-      if (buckets_[i] != nullptr) Own(i);
-    }
-  }
   // Shares the buckets of `other` that have the same items.
   void ShareWith(const SharedList& other) {
     for (size_t i = 0; i < kBuckets; ++i) {
       if (buckets_[i] == nullptr || other.buckets_[i] == nullptr) continue;
+      if (buckets_[i] == other.buckets_[i]) continue;
       if (*buckets_[i] == *other.buckets_[i]) buckets_[i] = other.buckets_[i];
     }
     owned_ = 0;

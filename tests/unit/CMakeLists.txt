@@ -24,6 +24,7 @@ clusterkit_test(unit_test LABEL unit
     hosted_shards_test.cc
     lease_test.cc
     links_test.cc
+    many_nodes_test.cc
     membership_test.cc
     message_test.cc
     metrics_test.cc

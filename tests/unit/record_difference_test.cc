@@ -12,6 +12,7 @@
 #include "clusterkit/random.h"
 #include "engine/bulletin.h"
 #include "engine/record_note.h"
+#include "model/shard_index.h"
 #include "support/catch.h"
 #include "unit/test_record.h"
 
@@ -119,6 +120,7 @@ TEST_CASE("a difference carries what has changed, and costs about as much to app
 TEST_CASE("a difference is refused just when the whole version would be") {
   Rng rng(1);
   Version base = ManyShards(12);
+  ShardIndex index;
   int refused = 0;
   for (int i = 0; i < 3000; ++i) {
     const Version next = After(base, [&](Draft& draft) {
@@ -138,11 +140,24 @@ TEST_CASE("a difference is refused just when the whole version would be") {
           [&] { row.term.value += rng.Below(2); },
           [&] { content.epoch.value += rng.Below(3) - 1; },
           [&] { content.members.Erase(member.seat.node); },
-          [&] { content.rows.Erase(row.shard); }};
+          [&] { content.rows.Erase(row.shard); },
+          [&] { draft.Host(NodeId(member.seat.node), ShardId::Random(rng), false); },
+          [&] { ++member.seat.life; },
+          [&] {
+            draft.Reseat({member.seat.node, rng.Next()});
+          },
+          [&] {
+            if (!content.hosted.empty()) content.hosted.Erase(content.hosted.At(0).seat.node);
+          },
+          [&] {
+            if (!content.hosted.empty()) draft.Evict(NodeId(content.hosted.At(0).seat.node));
+          }};
       changes[rng.Below(changes.size())]();
     });
-    const VersionPtr sum = Add(*base.content, Subtract(next, *base.content));
+    index.Follow(base.content);
+    const VersionPtr sum = Add(*base.content, Subtract(next, *base.content), &index);
     REQUIRE((sum != nullptr) == IsSound(next));
+    REQUIRE(IsSound(next, *base.content) == IsSound(next));
     refused += sum == nullptr ? 1 : 0;
     if (sum == nullptr) continue;
     REQUIRE(Encode(NoteWith(*sum)) == Encode(NoteWith(next)));

@@ -162,7 +162,7 @@ void Candidate::Apply(const Promote& step) {
   const PeerFacts& said = table_.facts(step.primary);
   const bool was_admitted = said.heard && said.claims_slots && !said.abstaining;
   const SlotSet moved = table_.Heritage(step.primary);
-  table_.EditSlots().Bind(moved, table_.self_id());
+  table_.EditSlots(moved, table_.self_id()).Bind(moved, table_.self_id());
   // Once a shard has had a term, each of its leaders needs a later one.
   const bool has_terms = options_.safe_writes || self().term.value != 0;
   role_.BecomePrimary(step.epoch, has_terms ? step.epoch : Epoch{});

@@ -105,17 +105,8 @@ void Claims::SendUpdate(const NodeId& to, const NodeId& owner) {
 // A replica of a replaced primary would never learn of the replacement from that primary.
 void Claims::TellStaleReplica(const Header& header) {
   if (!header.primary || header.shard.IsZero()) return;
-  const ClusterView& view = View();
-  if (std::exchange(heads_version_, view.version()) != view.version()) {
-    heads_.clear();
-    for (const NodeView* owner : view.slot_owners()) {
-      const NodeView*& best = heads_.try_emplace(owner->shard, owner).first->second;
-      if (std::tie(owner->term, owner->config_epoch) > std::tie(best->term, best->config_epoch))
-        best = owner;
-    }
-  }
-  const auto found = heads_.find(header.shard);
-  const NodeView* head = found == heads_.end() ? nullptr : found->second;
+  View();
+  const NodeView* head = table_.PrimaryOf(header.shard);
   if (head == nullptr || head->id == *header.primary || head->id == header.sender) return;
   if (std::tie(head->term, head->config_epoch) > std::tie(header.term, header.config_epoch)) {
     SendUpdate(header.sender, head->id);
@@ -158,6 +149,12 @@ uint64_t Claims::DurableClaimOf(const NodeId& peer) {
     facts.claim_to_disk = {};
   }
   return facts.claim_on_disk;
+}
+
+void Claims::ConfirmSoon(const NodeId& owner) {
+  table_.facts(owner).claim_saved_by = outbox_.saves().next();
+  outbox_.SaveSoon();
+  if (IsPrimary()) claims_to_confirm_.insert(owner);
 }
 
 void Claims::OnSaved() {
@@ -241,7 +238,9 @@ void Claims::ApplyClaim(const SlotClaim& claim) {
   std::vector<SlotRebind> changes;
   // EditSlots() usually copies the map, so it is called only for a real change.
   if (table_.slots().WouldChange(claim, epoch_of)) {
-    changes = table_.EditSlots().ApplyClaim(claim, epoch_of);
+    SlotSet foreign = claim.slots;
+    foreign.Remove(table_.slots().SlotsOf(claim.owner));
+    changes = table_.EditSlots(foreign, claim.owner).ApplyClaim(claim, epoch_of);
   }
   if (journal_.tracing()) {
     journal_.Trace(
@@ -261,8 +260,7 @@ void Claims::ApplyClaim(const SlotClaim& claim) {
   // state, so slots that moved between shards need to be durable only before the echo.
   table_.facts(claim.owner).claim_saved_by = outbox_.saves().next();
   if (moved) {
-    outbox_.SaveSoon();
-    if (IsPrimary()) claims_to_confirm_.insert(claim.owner);
+    ConfirmSoon(claim.owner);
   } else {
     outbox_.SaveFirst();
   }

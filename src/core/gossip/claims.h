@@ -23,6 +23,8 @@ class Claims : private Part {
   void TellStaleReplica(const Header& header);
   void ResolveCollision(const Header& header);
   uint64_t DurableClaimOf(const NodeId& peer);
+  // Slots have moved to the peer. Its claim is echoed once that change is durable, which is soon.
+  void ConfirmSoon(const NodeId& owner);
   // Tells claimants that their claims are durable here. A claimant waits for a majority of voters.
   void OnSaved();
   bool MayChangeShard() const;
@@ -44,9 +46,6 @@ class Claims : private Part {
   SlotTransfers& moves_;
   absl::btree_set<NodeId> claims_to_confirm_;  // Each is told when its claim is durable.
   std::optional<Instant> replaced_at_;
-  // ClusterView::PrimaryOf() each shard, in the view of that version. Each header asks for one.
-  absl::btree_map<ShardId, const NodeView*> heads_;
-  uint64_t heads_version_ = 0;
 };
 
 }  // namespace clusterkit

@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "base/check.h"
 #include "base/overloaded.h"
+#include "base/sweep.h"
 #include "core/effect_runner.h"
 #include "core/heartbeats.h"
 #include "core/outbox.h"
@@ -161,9 +162,7 @@ absl::Status GossipDecider::Execute(const Command& command) {
         return set_epoch({topology_.GreatestEpoch().value + 1});
       },
       [&](const command::OverruleDataGuard&) { return Overrule(); },
-      [&](const command::FinishImport& import) {
-        return slots_.Bind(import.slots, table_.self_id());
-      },
+      [&](const command::FinishImport& import) { return slots_.FinishImport(import.slots); },
       [&](const command::Recover&) { return PlanRecovery().status(); }};
   return std::visit(execute, command);
 }
@@ -223,6 +222,10 @@ bool GossipDecider::OnSaved() {
 }
 
 void GossipDecider::OnCron() {
+  // No record remembers who has taken a slot, so that save is not put off.
+  const bool large = table_.size() > kSlice;
+  outbox_.SetSavePause(large ? SavePause(table_.size(), options_) : absl::ZeroDuration(),
+                       /*soon_too=*/false);
   const std::optional<NodeId> orphan = shard_.migration.Evaluate(View(), now_);
   if (orphan && role_.MayDropCopy()) role_.BecomeReplica(*orphan, RoleChanged::Cause::kOrphan);
   FollowNextPrimary();

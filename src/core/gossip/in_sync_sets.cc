@@ -43,7 +43,8 @@ void InSyncSets::Advance() {
     shard_.data_guard.OnCopyAccepted();
   }
   if (decision.changed) {
-    for (const NodeId& peer : table_.Peers()) {
+    for (const NodeView* node : view->shard_nodes()) {
+      const NodeId& peer = node->id;
       if (leaving(peer) && shard_.copy_sets.LeftOut(peer))
         heartbeats_.Ping(peer);  // The leaving replica waits to hear that it is out of the set.
     }

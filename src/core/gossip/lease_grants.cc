@@ -24,17 +24,16 @@ ShardServed LeaseGrants::ShardMayBeServedFor(const ShardId& shard, const NodeId&
                                              absl::FunctionRef<SlotSet()> slots) {
   ShardServed served;
   if (primary != table_.self_id()) served.by_primary = detector_.MayServeFor(primary, now_);
-  const ClusterView& view = View();
-  for (const auto* primaries : {&view.slot_owners(), &view.primaries_without_slots()}) {
-    for (const NodeView* other : *primaries) {
-      if (other->shard != shard || other->id == primary || other->id == table_.self_id()) continue;
-      // An operator can leave a shard with two primaries, each with slots of its own.
-      const PeerFacts& said = table_.facts(other->id);
-      const bool claims_others = said.claims_slots && said.claim &&
-                                 said.settled_epoch == other->config_epoch &&
-                                 !said.claim->Intersects(slots());
-      if (!claims_others) served.by_others = std::max(served.by_others, SupportLastsFor(other->id));
-    }
+  View();
+  for (const NodeView* other : table_.NodesOf(shard)) {
+    if (other->role != Role::kPrimary || other->id == primary || other->id == table_.self_id())
+      continue;
+    // An operator can leave a shard with two primaries, each with slots of its own.
+    const PeerFacts& said = table_.facts(other->id);
+    const bool claims_others = said.claims_slots && said.claim &&
+                               said.settled_epoch == other->config_epoch &&
+                               !said.claim->Intersects(slots());
+    if (!claims_others) served.by_others = std::max(served.by_others, SupportLastsFor(other->id));
   }
   return served;
 }
@@ -45,8 +44,9 @@ bool LeaseGrants::PredecessorMayServe(const KnownNode& node) {
   // A new voter stops abstaining only when a majority has confirmed that the old lease is over.
   const PeerFacts& said = table_.facts(node.id);
   if (node.voting == Voting::kWithSlots && said.claims_slots && !said.abstaining) return false;
-  for (const NodeView* other : View().primaries_without_slots()) {
-    if (other->shard != node.shard || other->id == table_.self_id()) continue;
+  View();
+  for (const NodeView* other : table_.NodesOf(node.shard)) {
+    if (other->role != Role::kPrimary || IsOwner(*other) || other->id == table_.self_id()) continue;
     if (SupportLastsFor(other->id) > absl::ZeroDuration()) return true;
   }
   return false;

@@ -1,5 +1,6 @@
 #include "core/gossip/own_slots.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -34,7 +35,7 @@ absl::Status OwnSlots::Add(const SlotSet& slots) {
     Take(slots);
     return absl::OkStatus();
   }
-  table_.EditSlots() = std::move(map);
+  table_.EditSlots(slots, table_.self_id()) = std::move(map);
   SlotsRebound rebound;
   slots.ForEach([&](SlotId slot) {
     rebound.changes.push_back({slot, std::nullopt, table_.self_id()});
@@ -55,7 +56,7 @@ absl::Status OwnSlots::Remove(const SlotSet& slots) {
     shard_.serving.Revoke();
     heartbeats_.Announce();
   }
-  table_.EditSlots() = std::move(map);
+  table_.EditSlots(slots) = std::move(map);
   outbox_.SaveFirst();  // The operator will not repeat the command.
   return absl::OkStatus();
 }
@@ -74,6 +75,12 @@ absl::Status OwnSlots::Bind(const SlotSet& slots, const NodeId& owner) {
   } else {
     Give(slots, owner);
   }
+  return absl::OkStatus();
+}
+
+absl::Status OwnSlots::FinishImport(const SlotSet& slots) {
+  CLUSTERKIT_RETURN_IF_ERROR(Bind(slots, table_.self_id()));
+  heartbeats_.AnnounceToVoters();  // No tool tells the other primaries.
   return absl::OkStatus();
 }
 
@@ -104,12 +111,20 @@ void OwnSlots::Take(const SlotSet& slots, Save save) {
     rebound.changes.push_back(
         {slot, owner == nullptr ? std::nullopt : std::optional<NodeId>(*owner), table_.self_id()});
   });
-  table_.EditSlots().Bind(slots, table_.self_id());
+  table_.EditSlots(slots, table_.self_id()).Bind(slots, table_.self_id());
+  // Nodes that first heard of an emptied source as a replica would leave its slots without an
+  // owner.
+  const bool empties = std::ranges::any_of(rebound.changes, [this](const SlotRebind& change) {
+    return change.from && table_.slots().CountOf(*change.from) == 0;
+  });
+  if (empties) heartbeats_.AnnounceToVoters();
   if (!rebound.changes.empty()) Emit(std::move(rebound));
-  heartbeats_.AnnounceToVoters();  // The voters' pongs show that they know the claim.
+  // The voters' pongs show that they know the claim.
   if (save == Save::kSoon) {
+    heartbeats_.AnnounceStep(/*to_voters=*/true);
     outbox_.SaveSoon();
   } else {
+    heartbeats_.AnnounceToVoters();
     outbox_.SaveFirst();
   }
   if (topology_.OwnEpochIsUniqueMaximum()) return;
@@ -139,12 +154,13 @@ void OwnSlots::Give(const SlotSet& slots, const NodeId& to) {
   SlotSet others = given, own = given;
   others.Remove(table_.OwnSlots());
   own.Remove(others);
-  table_.EditSlots().Bind(given, to);
+  table_.EditSlots(given, to).Bind(given, to);
   Emit(std::move(rebound));
-  outbox_.SaveLater();
+  // The claim of `to` will change nothing here, and must still be durable before it is echoed.
+  claims_.ConfirmSoon(to);
   if (own.Empty()) return;
   moves_.OnLost(own);
-  heartbeats_.Announce();
+  heartbeats_.AnnounceStep(/*to_voters=*/false);
   TakeDue();
   if (table_.OwnsSlots()) return;
   if (!claims_.MayChangeShard()) return shard_.empty_shard.OnLastSlotTaken(to);

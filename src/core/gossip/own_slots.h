@@ -20,6 +20,7 @@ class OwnSlots : private Part {
   absl::Status Remove(const SlotSet& slots);
   absl::Status CompleteImport(const SlotSet& slots);
   absl::Status Bind(const SlotSet& slots, const NodeId& owner);
+  absl::Status FinishImport(const SlotSet& slots);
   void TakeDue();
   void OnMoveStep(Link& link, const Header& header, const SlotMoveStep& step);
 

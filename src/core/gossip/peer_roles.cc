@@ -35,10 +35,10 @@ bool PeerRoles::AwaitsReplacement(const Header& header) {
   if (known.role != Role::kPrimary || table_.slots().CountOf(known.id) == 0) return false;
   const ClusterView& view = View();
   const auto may_succeed = [&](const auto& node) {
-    return node->primary == known.id && node->health == Health::kOnline && !node->no_failover;
+    return node->health == Health::kOnline && !node->no_failover;
   };
   const bool replaceable = static_cast<int>(view.voters().size()) > view.Quorum() &&
-                           std::any_of(view.nodes().begin(), view.nodes().end(), may_succeed);
+                           std::ranges::any_of(table_.ReplicasOf(known.id), may_succeed);
   if (!replaceable) return false;
   // If this node has heard the same process before, the old message is merely late.
   PeerFacts& facts = table_.facts(known.id);
@@ -90,18 +90,13 @@ void PeerRoles::PassOnFromDead() {
   const ClusterView& view = View();
   if (view.failed_owner_count() == 0) return;
   std::vector<std::pair<NodeId, NodeId>> replaced;
-  if (std::exchange(rivals_version_, view.version()) != view.version()) {
-    rivals_.clear();
-    for (const NodeView* owner : view.slot_owners()) {
-      if (owner->health != Health::kFail || owner->shard.IsZero()) continue;
-      const NodeView* leader = view.PrimaryOf(owner->shard);
-      // This node knows which slots it owns, and inherits none by inference.
-      if (leader != owner && leader->id != table_.self_id())
-        rivals_.emplace_back(owner->id, leader->id);
+  for (const ShardId& shard : table_.contested()) {
+    const NodeView* leader = table_.PrimaryOf(shard);
+    // This node knows which slots it owns, and inherits none by inference.
+    if (leader->id == table_.self_id() || !table_.facts(leader->id).abstaining) continue;
+    for (const NodeView* owner : table_.NodesOf(shard)) {
+      if (owner != leader && IsFailedOwner(*owner)) replaced.emplace_back(owner->id, leader->id);
     }
-  }
-  for (const auto& [owner, leader] : rivals_) {
-    if (table_.facts(leader).abstaining) replaced.emplace_back(owner, leader);
   }
   for (const auto& [owner, heir] : replaced) PassOn(owner, heir);
   role_.FollowIfDue();
@@ -190,13 +185,13 @@ void PeerRoles::PrimaryBecameReplica(const Header& header) {
     node.term = std::max(node.term, header.term);
     PassOn(header.sender, heir->id);
   } else {
-    table_.EditSlots().Release(header.sender);
+    table_.EditSlots(table_.slots().SlotsOf(header.sender)).Release(header.sender);
     outbox_.SaveLater();
   }
 }
 
 void PeerRoles::PassOn(const NodeId& owner, const NodeId& heir) {
-  SlotMap& slots = table_.EditSlots();
+  SlotMap& slots = table_.EditSlots(table_.slots().SlotsOf(owner), heir);
   slots.Disclaim(slots.MoveAll(owner, heir));
   outbox_.SaveFirst();
   if (self().primary == owner) role_.FollowSoon(heir, RoleChanged::Cause::kPrimaryReplaced);

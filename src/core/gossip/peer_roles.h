@@ -45,9 +45,6 @@ class PeerRoles : private Part {
   Voters& voters_;
   Claims& claims_;
   std::optional<Header> next_primary_;  // The header by which a peer may become the primary.
-  // Failed owners of slots, each with the node that leads its shard, in the view of that version.
-  std::vector<std::pair<NodeId, NodeId>> rivals_;
-  uint64_t rivals_version_ = 0;
 };
 
 }  // namespace clusterkit

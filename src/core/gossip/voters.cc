@@ -38,7 +38,7 @@ void Voters::Follow() {
 
 void Voters::Count() {
   const ClusterView& view = View();
-  const auto version = std::make_pair(view.version(), ledger().doubts_version());
+  const auto version = std::make_pair(view.voters_version(), ledger().doubts_version());
   if (std::exchange(counted_, version) == version) return;
   const auto counts = [this](const NodeView& node) {
     return ledger().Counts(node.shard, node.id, node.term);

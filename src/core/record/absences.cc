@@ -1,28 +1,34 @@
 #include "core/record/absences.h"
 
+#include <optional>
 #include <utility>
+#include <vector>
 
 namespace clusterkit::record {
 
 void Absences::Update() {
   View();
-  if (std::exchange(near_version_, table_.near_version()) == table_.near_version()) return;
-  absl::erase_if(since_, [this](const auto& entry) {
-    const KnownNode* node = table_.Find(entry.first);
-    return node == nullptr || node->far || node->health == Health::kOnline;
-  });
-  const auto is_present = [this](const NodeId& id) {
-    const KnownNode* node = table_.Find(id);
-    return node != nullptr && !node->far && !table_.troubled().contains(id);
-  };
-  absl::erase_if(present_since_, [&](const auto& entry) { return !is_present(entry.first); });
-  present_since_.try_emplace(table_.self_id(), now_);
-  for (const NodeId& id : table_.Near()) {
-    if (!table_.troubled().contains(id)) {
-      present_since_.try_emplace(id, now_);
-    } else if (table_.Find(id)->health != Health::kOnline) {
-      since_.try_emplace(id, now_);
+  std::optional<std::vector<NodeId>> edited =
+      table_.EditedSince(std::exchange(edits_, table_.edits()));
+  if (!edited) {
+    edited = table_.Near();
+    for (const auto* known : {&since_, &present_since_}) {
+      for (const auto& [id, since] : *known) edited->push_back(id);
     }
+  }
+  present_since_.try_emplace(table_.self_id(), now_);
+  const auto follow = [this](absl::btree_map<NodeId, Instant>& since, const NodeId& id, bool so) {
+    if (so) {
+      since.try_emplace(id, now_);
+    } else {
+      since.erase(id);
+    }
+  };
+  for (const NodeId& id : *edited) {
+    const KnownNode* node = table_.Find(id);
+    const bool near = node != nullptr && !node->far;
+    follow(since_, id, near && node->health != Health::kOnline);
+    follow(present_since_, id, near && !table_.troubled().contains(id));
   }
 }
 

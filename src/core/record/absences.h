@@ -26,7 +26,7 @@ class Absences : private Part {
 
  private:
   absl::btree_map<NodeId, Instant> since_, present_since_;
-  uint64_t near_version_ = 0;
+  uint64_t edits_ = 0;  // NodeTable::edits() at the last Update().
 };
 
 }  // namespace clusterkit::record

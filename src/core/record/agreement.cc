@@ -1,5 +1,7 @@
 #include "core/record/agreement.h"
 
+#include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -54,19 +56,34 @@ void Agreement::OnSaved() {
   Wake();
 }
 
-void Agreement::Advance() {
-  const ClusterView& view = View();
-  if (std::exchange(view_version_, view.version()) != view.version()) {
-    if (std::exchange(near_version_, table_.near_version()) != table_.near_version()) {
-      online_ = table_.Near();
-      std::vector<NodeId> away;
-      for (const NodeId& id : table_.troubled()) {
-        if (table_.Find(id)->health != Health::kOnline) away.push_back(id);
-      }
-      std::erase_if(online_,
-                    [&](const NodeId& id) { return std::ranges::binary_search(away, id); });
-      same_online_ = false;
+void Agreement::FollowHealth() {
+  const auto is_online = [this](const NodeId& id) {
+    const KnownNode* node = table_.Find(id);
+    return node != nullptr && node != &self() && !node->far && node->health == Health::kOnline;
+  };
+  const auto edited = table_.EditedSince(std::exchange(edits_, table_.edits()));
+  if (!edited || !changed_ || changed_->size() > table_.near_count()) {
+    changed_.reset();
+    online_ = table_.Near();
+    std::erase_if(online_, std::not_fn(is_online));
+    return;
+  }
+  for (const NodeId& id : *edited) {
+    const auto place = std::ranges::lower_bound(online_, id);
+    const bool listed = place != online_.end() && *place == id;
+    if (listed == is_online(id)) continue;
+    changed_->push_back(id);
+    if (listed) {
+      online_.erase(place);
+    } else {
+      online_.insert(place, id);
     }
+  }
+}
+
+void Agreement::Advance() {
+  if (const uint64_t version = View().version(); std::exchange(view_version_, version) != version) {
+    FollowHealth();
     Wake();
   }
   const bool wave_due = now_ >= NextWave();
@@ -76,12 +93,16 @@ void Agreement::Advance() {
   if (HostIsStalled()) consensus_.Resign(now_);
   const Content& content = *state().committed->content;
   // Notes that were lost are repeated in a wave, too.
-  const bool wave =
-      wave_due || now_ >= waved_at_ + std::max(WavePause(content), options_.RankUnit());
+  const bool begins =
+      !consensus_.in_wave() &&
+      (wave_due || now_ >= waved_at_ + std::max(WavePause(content), options_.RankUnit()));
+  const bool wave = begins || wave_due;
   Consensus::Decision decision = consensus_.Advance(
-      {online_, now_, /*piggybacks=*/true, std::exchange(same_online_, true), content.sparse, wave},
+      {online_, now_, /*piggybacks=*/true, changed_ ? &*changed_ : nullptr, content.sparse, wave},
       process_.rng);
-  if (wave) {
+  changed_.emplace();
+  if (wave) sliced_at_ = now_;
+  if (begins) {
     waved_at_ = now_;
     waved_ = state().committed->stamp;
   }
@@ -120,6 +141,7 @@ void Agreement::Flush() {
 }
 
 Instant Agreement::NextWave() const {
+  if (consensus_.in_wave()) return sliced_at_ + kSlicePause;
   const Version& committed = *state().committed;
   const bool due = committed.content->sparse && committed.stamp != waved_ &&
                    consensus_.role() == Consensus::Role::kController;

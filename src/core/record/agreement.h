@@ -44,6 +44,8 @@ class Agreement : private Part {
   Instant NextWave() const;
 
  private:
+  void FollowHealth();
+
   Process& process_;
   Connections& connections_;
   Outbox& outbox_;
@@ -52,8 +54,11 @@ class Agreement : private Part {
   std::optional<uint64_t> first_save_;
   std::deque<std::pair<uint64_t, Consensus::State>> saving_;  // With the number of the save.
   std::vector<NodeId> online_;
-  uint64_t view_version_ = 0, near_version_ = 0;  // Of `online_`.
-  bool same_online_ = false;                      // As in the last Consensus::Advance().
+  uint64_t view_version_ = 0;
+  uint64_t edits_ = 0;  // NodeTable::edits() of `online_`.
+  // Where `online_` may have changed since the last Consensus::Advance(). Empty: anywhere.
+  std::optional<std::vector<NodeId>> changed_;
+  Instant sliced_at_ = Instant::InfinitePast();  // Of the wave that began at:
   Instant waved_at_ = Instant::InfinitePast();
   Stamp waved_;  // The commit of that wave.
   absl::btree_set<NodeId> due_;

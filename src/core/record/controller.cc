@@ -1,9 +1,11 @@
 #include "core/record/controller.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "base/sweep.h"
 #include "clusterkit/failure_detector.h"
 #include "core/own_shard.h"
 #include "core/record/pace.h"
@@ -18,13 +20,26 @@ Controller::Controller(const Platform& platform, Keeper& keeper, const Absences&
       shard_(platform.shard),
       keeper_(keeper),
       absences_(absences),
-      placer_(platform, absences) {}
+      placer_(platform, keeper, absences) {}
 
 void Controller::OnApplied() {
   const Content& content = keeper_.content();
   if (voters_changed_.first != content.voters_at) voters_changed_ = {content.voters_at, now_};
   if (removed_.first != content.removed_at) removed_ = {content.removed_at, now_};
   applied_at_ = now_;
+  Wake();
+}
+
+void Controller::OnReport(const Report* before, const Report& report) {
+  if (keeper_.agreement().consensus().role() != Consensus::Role::kController) return;
+  const auto state = [](const Report& of) {
+    return std::tuple(of.process, of.departs, of.leaves, of.host != nullptr);
+  };
+  const bool same = before != nullptr && state(*before) == state(report);
+  if (!same || before->copy != report.copy) renewed_.insert(report.seat.node);
+  const bool hosts = report.host != nullptr || (before != nullptr && before->host != nullptr);
+  if (!hosts || (same && *before->host == *report.host)) return;
+  placer_.OnReport(report.seat.node);
   Wake();
 }
 
@@ -45,31 +60,44 @@ void Controller::Advance(const Report& own) {
   const std::vector<const Report*> wishing = Wishing();
   if (!std::exchange(awake_, false) && wishing.empty()) return;
   rests_until_ = now_ + DraftPause(keeper_.content());
+  // What this node has drafted in an earlier term may never have been committed.
+  if (std::exchange(term_, consensus.state().term) != consensus.state().term) {
+    edits_.reset();
+    keeper_.ForEachReport([this](const Report& report) { renewed_.insert(report.seat.node); });
+    placer_.LookAnew();
+  }
   Draft draft(keeper_.applied());
   if (keeper_.content().phase == Content::Phase::kProvisional) {
     if (LeasesAreOver(voters_changed_.second)) draft.Edit().phase = Content::Phase::kInForce;
   } else {
     must_go_ = own.departs;
+    // Once slots are on their way to a shard, its set stays as it is.
+    renewed_.insert(table_.self_id());
+    for (const NodeId& id : std::exchange(renewed_, {})) {
+      const Member* member = draft.content().members.Find(id);
+      if (member == nullptr) continue;
+      OpenIdleSet(*member, draft);
+      // A node that has restarted speaks before it counts as online.
+      if (table_.troubled().contains(id)) renewed_.insert(id);
+    }
     Grant(wishing, draft);
-    const auto heard = [&](const NodeId& host) { return Heard(*draft.content().Find(host)); };
+    const auto heard = [&](const NodeId& host) {
+      const Member* member = draft.content().Find(host);
+      return member != nullptr ? Heard(*member) : nullptr;
+    };
     placer_.Advance(heard, draft);
-    if (MayChangeVoters(draft) && !PassVoteOn(draft)) ChooseVoters(draft);
+    if (!draft.changes_voters() && !PassVoteOn(draft)) ChooseVoters(draft);
     Tidy(draft);
   }
   keeper_.agreement().Wake();
   if (!draft.changed() || !consensus.MayPropose()) return;
-  for (Member& member : draft.Edit().members) {
-    const KnownNode* node = table_.Find(member.seat.node);
-    if (node == nullptr) continue;
-    member.bus = node->bus;
-    member.client = node->client;
-    member.witness = node->voting == Voting::kWitness;
-  }
+  NoteAddresses(draft);
   draft.Edit().mark = DrawMark(process_);
   const Version next{keeper_.applied().cluster, keeper_.applied().stamp, draft.voters(),
                      draft.Take()};
   // Only a false peer can have brought an epoch so far that no node would read this version.
-  if (IsSound(next, keeper_.content())) consensus.Propose(next.voters, next.content);
+  if (IsSound(next, keeper_.content(), &keeper_.index()))
+    consensus.Propose(next.voters, next.content);
 }
 
 const Report* Controller::Heard(const Member& member) const {
@@ -136,6 +164,7 @@ bool Controller::MayElect(const Report& sender, const ElectWish& wish, const Con
 
 bool Controller::LeasesAreOver(Instant since) const {
   absl::Duration longest = options_.ServeLease();
+  if (now_ < since + SurelyOver(longest)) return false;
   keeper_.ForEachReport([&](const Report& report) { longest = std::max(longest, report.lease); });
   return now_ >= since + SurelyOver(longest);
 }
@@ -212,9 +241,12 @@ bool Controller::PassVoteOn(Draft& draft) {
     const Row* row = content.RowOf(id);
     return row != nullptr && row->primary == id && !row->slots.Empty();
   };
-  const auto may_vote = [this](const Member& member) { return MayVote(member); };
-  const bool lone = std::ranges::count_if(content.members, may_vote) < 3 || content.max_voters < 3;
+  const auto is_third = [this, found = 0](const Member& member) mutable {
+    return MayVote(member) && ++found == 3;
+  };
+  const bool lone = content.max_voters < 3 || std::ranges::none_of(content.members, is_third);
   if (!must_go_ && (!lone || serves(table_.self_id()))) return false;
+  if (!MayChangeVoters(draft)) return true;
   const Member* heir = nullptr;
   for (const Member& member : content.members) {
     const Report* report = Heard(member);
@@ -236,14 +268,16 @@ bool Controller::PassVoteOn(Draft& draft) {
   return true;
 }
 
+// Of many members a slice stands beside the voters, and the next one when that has none to offer.
 void Controller::ChooseVoters(Draft& draft) {
   const std::vector<Seat>& voters = draft.voters();
+  const SharedList<Member>& members = draft.content().members;
   std::vector<Contender> contenders;
-  for (const Member& member : draft.content().members) {
-    if (!MayVote(member)) continue;
+  const auto contend = [&](const Member& member) {
+    if (!MayVote(member)) return;
     const bool votes = draft.Votes(member.seat.node);
     // One of only three voters stays until its successor has come.
-    if (IsGone(member) && (!votes || voters.size() > 3)) continue;
+    if (IsGone(member) && (!votes || voters.size() > 3)) return;
     const KnownNode* node = table_.Find(member.seat.node);
     const Report* report = Heard(member);
     using Standing = Contender::Standing;
@@ -253,32 +287,70 @@ void Controller::ChooseVoters(Draft& draft) {
     if (report != nullptr && report->departs && !votes) standing = Standing::kAway;
     if (absences_.Failed(member.seat.node)) standing = Standing::kFailed;
     Contender& contender = contenders.emplace_back(Contender{member.seat, {}, standing});
-    if (node == nullptr) continue;
+    if (node == nullptr) return;
     contender.host = node->bus.host;
     const auto zone = node->details.metadata.find(NodeDetails::kZone);
     if (zone != node->details.metadata.end()) contender.zone = zone->second;
+  };
+  for (const Seat& voter : voters) contend(*members.Find(voter.node));
+  const uint64_t most = draft.content().max_voters;
+  size_t looked_at = 0;
+  for (; looked_at < members.size() && contenders.size() < std::min(most, kMaxMembers) + kSlice;
+       ++looked_at) {
+    const Member& member = members.At((first_spare_ + looked_at) % members.size());
+    if (!draft.Votes(member.seat.node)) contend(member);
   }
-  const auto next = NextVoters(voters, contenders, keeper_.seat(), draft.content().max_voters);
-  if (next) ChangeVoters(*next, draft);
+  const auto next = NextVoters(voters, contenders, keeper_.seat(), most);
+  if (!next) {
+    first_spare_ += looked_at;
+  } else if (MayChangeVoters(draft)) {
+    ChangeVoters(*next, draft);
+  }
 }
 
 // --- Members and settings ------------------------------------------------------------------------
 
-void Controller::Tidy(Draft& draft) {
-  std::vector<NodeId> gone;
-  bool agreed = true;
-  for (const Member& member : draft.content().members) {
-    if (IsGone(member)) gone.push_back(member.seat.node);
-    const Report* report = Heard(member);
-    if (report != nullptr && report->copy != 0) draft.OpenIdleSet({member.seat.node, report->copy});
-    agreed = agreed && (report == nullptr || report->max_voters == own_->max_voters);
+void Controller::NoteAddresses(Draft& draft) {
+  const std::optional<uint64_t> since = std::exchange(edits_, table_.edits());
+  std::optional<std::vector<NodeId>> edited = since ? table_.EditedSince(*since) : std::nullopt;
+  for (const NodeId& id : edited ? *std::move(edited) : table_.Ids()) {
+    const KnownNode* node = table_.Find(id);
+    const Member* noted = draft.content().members.Find(id);
+    if (node == nullptr || noted == nullptr) continue;
+    const bool witness = node->voting == Voting::kWitness;
+    if (noted->bus == node->bus && noted->client == node->client && noted->witness == witness)
+      continue;
+    Member& member = *draft.Edit().members.Find(id);
+    member.bus = node->bus;
+    member.client = node->client;
+    member.witness = witness;
   }
+}
+
+void Controller::OpenIdleSet(const Member& member, Draft& draft) const {
+  const Report* report = Heard(member);
+  if (report != nullptr && report->copy != 0) draft.OpenIdleSet({member.seat.node, report->copy});
+}
+
+// These changes are not urgent, so each draft looks at a slice of the members.
+void Controller::Tidy(Draft& draft) {
+  const SharedList<Member>& members = draft.content().members;
+  std::vector<NodeId> gone;
+  for (size_t left = std::min(members.size(), kSlice); left > 0; --left) {
+    const Member& member = members.At(next_tidied_++ % members.size());
+    if (IsGone(member)) gone.push_back(member.seat.node);
+    OpenIdleSet(member, draft);
+  }
+  std::ranges::sort(gone);
   for (const NodeId& node : gone) {
     if (!draft.Votes(node) && !draft.HoldsData(node)) draft.Remove(node, /*retired=*/true);
   }
-  if (agreed && draft.content().max_voters != own_->max_voters) {
+  const auto agrees = [this](const Member& member) {
+    const Report* report = Heard(member);
+    return report == nullptr || report->max_voters == own_->max_voters;
+  };
+  if (draft.content().max_voters != own_->max_voters && std::ranges::all_of(members, agrees))
     draft.Edit().max_voters = own_->max_voters;
-  }
   const bool sparse = draft.content().sparse;
   const size_t most = options_.max_mesh_nodes - (sparse ? options_.max_mesh_nodes / 4 : 0);
   if (sparse != (draft.content().members.size() > most)) draft.Edit().sparse = !sparse;

@@ -25,6 +25,8 @@ class Controller : private Part {
   void OnApplied();
   // Makes the next Advance() look at voters and members, even if nobody has a wish.
   void Wake() { awake_ = true; }
+  // `before`: what the peer has said last, or null.
+  void OnReport(const Report* before, const Report& report);
   // The last commit is so recent that the notes of peers may allow the next change of voters.
   bool settling() const { return now_ - applied_at_ < options_.RoundLength(); }
   // `own`: what this node says of itself.
@@ -49,7 +51,9 @@ class Controller : private Part {
   bool IsGone(const Member& member) const;
   bool PassVoteOn(Draft& draft);
   void ChooseVoters(Draft& draft);
+  void OpenIdleSet(const Member& member, Draft& draft) const;
   void Tidy(Draft& draft);
+  void NoteAddresses(Draft& draft);
 
   Process& process_;
   FailureDetector& detector_;
@@ -66,7 +70,11 @@ class Controller : private Part {
   std::optional<std::pair<uint64_t, Instant>> probe_;  // See ChangeVoters().
   Instant applied_at_ = now_;
   Instant rests_until_ = now_;
-  bool put_off_ = false;  // A draft waits for that time.
+  absl::btree_set<NodeId> renewed_;  // Members that have told of another copy since the last draft.
+  uint64_t term_ = 0;                // Of the last draft.
+  std::optional<uint64_t> edits_;    // NodeTable::edits() whose addresses the record has.
+  size_t first_spare_ = 0, next_tidied_ = 0;  // Where among the members to go on.
+  bool put_off_ = false;                      // A draft waits for that time.
 };
 
 }  // namespace clusterkit::record

@@ -50,7 +50,7 @@ bool Courier::Unpack(Note& note) {
       version = own;
       return true;
     }
-    version = Add(*base, *difference);
+    version = Add(*base, *difference, &keeper_.index());
     return version != nullptr && version->cluster == said.cluster;
   };
   return unpack(note.commit, said.commit) && unpack(note.proposal, said.proposal) &&

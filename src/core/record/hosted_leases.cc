@@ -16,7 +16,8 @@ bool HostedLeases::OnApplied() {
   absl::btree_map<ShardId, Epoch> followed;
   bool changed = false;
   leads_.clear();
-  for (const NodeId& id : content.HostedBy(table_.self_id())) {
+  for (const ShardId& shard : keeper_.index().HostedBy(table_.self_id())) {
+    const NodeId id = ReplicaAt(table_.self_id(), shard);
     const Row& row = *content.RowOf(id);
     followed[row.shard] = row.term;
     if (row.primary != id || !keeper_.admitted()) continue;

@@ -88,8 +88,8 @@ bool InSync::Advance() {
   if (!sets.copies()->agreed.open() && shard_.data_guard.overruled()) {
     shard_.data_guard.OnCopyAccepted();
   }
-  for (const NodeId& peer : table_.Near()) {
-    if (asks_to_leave(peer) && sets.LeftOut(peer)) heartbeats_.Ping(peer);
+  for (const NodeView* node : view->shard_nodes()) {
+    if (asks_to_leave(node->id) && sets.LeftOut(node->id)) heartbeats_.Ping(node->id);
   }
   return decision.stand;
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "absl/container/btree_set.h"
-#include "base/visits.h"
 #include "core/record/pace.h"
 
 namespace clusterkit::record {
@@ -29,13 +28,14 @@ void Informer::OnNote(const NodeId& peer, const Note& note) {
 
 void Informer::Follow() {
   const Content& content = keeper_.content();
-  absl::btree_set<NodeId> edited = table_.TakeEdited();
+  auto since = table_.EditedSince(std::exchange(edits_, table_.edits()));
+  std::vector<NodeId> edited = since ? *std::move(since) : table_.Ids();
   if (posted_.get() != &content) {
     content.members.ForEachChange(posted_->members, [&](const Member* was, const Member* is) {
       if (was != nullptr && is != nullptr) return;
       board_->OnOtherMembers();
       if (was != nullptr) board_->Remove(was->seat.node);
-      if (is != nullptr) edited.insert(is->seat.node);
+      if (is != nullptr) edited.push_back(is->seat.node);
     });
     posted_ = keeper_.applied().content;
   }
@@ -48,7 +48,8 @@ void Informer::Follow() {
 
 void Informer::Advance(bool informs) {
   if (informs != board_.has_value()) {
-    table_.WatchEdits(informs);
+    edits_ = table_.edits();
+    wave_.End();
     subscribers_.clear();
     board_.reset();
     if (informs) board_.emplace(DrawMark(process_));
@@ -57,17 +58,20 @@ void Informer::Advance(bool informs) {
   if (!informs) return;
   Follow();
   if (now_ < NextWave()) return;
-  waved_ = board_->changes();
-  waved_at_ = now_;
-  lagging_ = false;
-  CountVisits(subscribers_.size());
-  for (const auto& [peer, held] : subscribers_) {
+  if (!wave_.under_way()) {
+    waved_ = board_->changes();
+    waved_at_ = now_;
+    lagging_ = false;
+  }
+  sliced_at_ = now_;
+  wave_.Step(subscribers_, [this](const NodeId& peer, const Subscription& held) {
     if (board_->HasNewsFor(held) && !table_.troubled().contains(peer))
       keeper_.agreement().Tell(peer);
-  }
+  });
 }
 
 Instant Informer::NextWave() const {
+  if (wave_.under_way()) return sliced_at_ + kSlicePause;
   if (subscribers_.empty() || (waved_ == board_->changes() && !lagging_))
     return Instant::InfiniteFuture();
   return waved_at_ + std::max(WavePause(keeper_.content()), kShortestWavePause);

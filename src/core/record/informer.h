@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "absl/container/btree_map.h"
+#include "base/sweep.h"
 #include "core/part.h"
 #include "core/record/keeper.h"
 #include "engine/bulletin.h"
@@ -39,7 +40,9 @@ class Informer : private Part {
   absl::btree_map<NodeId, Subscription> subscribers_;
   uint64_t waved_ = 0;    // BulletinBoard::changes() at the last wave.
   bool lagging_ = false;  // A subscriber has missed a bulletin since.
-  Instant waved_at_ = Instant::InfinitePast();
+  Instant waved_at_ = Instant::InfinitePast(), sliced_at_ = Instant::InfinitePast();
+  Sweep<NodeId> wave_;
+  uint64_t edits_ = 0;  // NodeTable::edits() that the board has.
 };
 
 }  // namespace clusterkit::record

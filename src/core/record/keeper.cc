@@ -24,6 +24,7 @@ Keeper::Keeper(const Platform& platform, Saved saved, std::unique_ptr<Agreement>
   }
   saved_.consensus.reset();
   applied_ = agreement_->state().committed;
+  index_.Follow(applied_->content);
 }
 
 const Row* Keeper::own_row() const {
@@ -78,6 +79,11 @@ void Keeper::OnNote(const NodeId& from, const Note& note) {
       wishing_.insert(from);
     } else {
       wishing_.erase(from);
+    }
+    if (report.host != nullptr) {
+      hosts_.insert(from);
+    } else {
+      hosts_.erase(from);
     }
   }
   peer.term = std::max(peer.term, note.consensus->term);
@@ -155,6 +161,7 @@ bool Keeper::Advance() {
   const VersionPtr& committed = agreement_->state().committed;
   if (committed->stamp == applied_->stamp && !renewed_) return false;
   applied_ = committed;
+  index_.Follow(applied_->content);
   JudgeStanding();
   renewed_ = false;
   return true;

@@ -16,6 +16,7 @@
 #include "core/part.h"
 #include "core/record/agreement.h"
 #include "engine/record_note.h"
+#include "model/shard_index.h"
 
 namespace clusterkit::record {
 
@@ -34,6 +35,7 @@ class Keeper : private Part {
   const Version& applied() const { return *applied_; }
   const VersionPtr& shared_applied() const { return applied_; }
   const Content& content() const { return *applied_->content; }
+  const ShardIndex& index() const { return index_; }  // Of that content.
   // The newest version that names this node, committed or not. A recovery begins from it.
   const Version& newest() const {
     const Version& accepted = *agreement_->state().accepted;
@@ -56,6 +58,7 @@ class Keeper : private Part {
     for (const auto& [id, peer] : peers_) visit(peer.report);
   }
   const absl::btree_set<NodeId>& wishing() const { return wishing_; }  // Their reports have wishes.
+  const absl::btree_set<NodeId>& hosts() const { return hosts_; }  // They offer to host replicas.
   // The peer is online, and has spoken with that life.
   bool Reaches(const Seat& peer) const;
   bool ReachesMajority() const;
@@ -67,6 +70,7 @@ class Keeper : private Part {
   void Untrack(const NodeId& peer) {
     peers_.erase(peer);
     wishing_.erase(peer);
+    hosts_.erase(peer);
     agreement_->consensus().Untrack(peer);
   }
   // Moves on to the newest committed version. Returns whether there is one, or another life.
@@ -95,9 +99,10 @@ class Keeper : private Part {
   Saved saved_;  // Without the state of consensus, which `agreement_` has.
   std::unique_ptr<Agreement> agreement_;
   VersionPtr applied_;
+  ShardIndex index_;
   bool renewed_ = true;  // The node has begun a life since the last Advance().
   absl::btree_map<NodeId, Peer> peers_;
-  absl::btree_set<NodeId> wishing_;
+  absl::btree_set<NodeId> wishing_, hosts_;
   std::optional<NodeId> inviter_;  // Its next note tells `invited_as_of_`.
   Stamp invited_as_of_;            // The version that the last inviter had.
   // While recovering: since when, and the newest that members hold.

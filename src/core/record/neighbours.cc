@@ -27,13 +27,13 @@ bool Neighbours::IsFar(const NodeId& node) const {
 std::vector<NodeId> Neighbours::Concerned(const NodeId& node) const {
   if (!keeper_.content().sparse) return {};
   std::vector<NodeId> nodes;
-  std::ranges::set_union(index_.Around(node), voters_, std::back_inserter(nodes));
+  std::ranges::set_union(keeper_.index().Around(node), voters_, std::back_inserter(nodes));
   return nodes;
 }
 
 std::vector<NodeId> Neighbours::OnApplied() {
   const Content& content = keeper_.content();
-  const std::shared_ptr<const Content> before = index_.Follow(keeper_.applied().content);
+  const std::shared_ptr<const Content> before = std::exchange(followed_, keeper_.applied().content);
   Choose();
   std::vector<NodeId> concerned;
   if (!content.sparse || !votes_) return concerned;
@@ -44,7 +44,7 @@ std::vector<NodeId> Neighbours::OnApplied() {
     concerned.push_back(HostOf(is != nullptr ? *is : *was));
   });
   content.rows.ForEachChange(before->rows, [&](const Row* was, const Row* is) {
-    const std::vector<NodeId> nodes = index_.NodesOf(ListKey(is != nullptr ? *is : *was));
+    const std::vector<NodeId> nodes = keeper_.index().NodesOf(ListKey(is != nullptr ? *is : *was));
     concerned.insert(concerned.end(), nodes.begin(), nodes.end());
   });
   return concerned;
@@ -72,15 +72,15 @@ void Neighbours::Choose() {
   const auto reached = [this](const Seat& voter) { return keeper_.Reaches(voter); };
   const std::vector<Seat>& seats = keeper_.applied().voters;
   const bool needs_spare = seats.size() == 3 && std::ranges::count_if(seats, reached) == 2;
-  platform_.outbox.SetSavePause(
-      std::min(needs_spare ? WavePause(content) : SavePause(content), options_.node_timeout / 4));
+  const absl::Duration usual = SavePause(content.sparse ? content.members.size() : 0, options_);
+  platform_.outbox.SetSavePause(needs_spare ? std::min(WavePause(content), usual) : usual);
   const int share = votes_ ? 0 : own.bytes.back();
   platform_.connections.SetCrowded(voters_, DialSpread(content) * share / 256);
   needed_ = std::move(voters);
   if (all_) return;
-  for (const NodeId& id : index_.Around(own)) needed_.insert(id);
+  for (const NodeId& id : keeper_.index().Around(own)) needed_.insert(id);
   // A node that is no member goes on following its shard.
-  for (const NodeId& id : index_.NodesOf(self().shard)) needed_.insert(id);
+  for (const NodeId& id : keeper_.index().NodesOf(self().shard)) needed_.insert(id);
   if (self().primary) needed_.insert(*self().primary);
   if (const std::optional<NodeId> host = HostOfGuest(self().details)) needed_.insert(*host);
   const OpenSlots& open = *platform_.shard.slot_marks.open();

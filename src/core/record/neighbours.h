@@ -13,7 +13,6 @@
 #include "clusterkit/message.h"
 #include "core/part.h"
 #include "core/record/keeper.h"
-#include "engine/shard_index.h"
 
 namespace clusterkit::record {
 
@@ -28,7 +27,6 @@ class Neighbours : private Part {
 
   Neighbours(const Platform& platform, const Keeper& keeper);
 
-  const ShardIndex& index() const { return index_; }
   bool IsFar(const NodeId& node) const;
   // See Decider::WhomItConcerns().
   std::vector<NodeId> Concerned(const NodeId& node) const;
@@ -59,7 +57,7 @@ class Neighbours : private Part {
 
   const Platform& platform_;
   const Keeper& keeper_;
-  ShardIndex index_;
+  std::shared_ptr<const Content> followed_ = std::make_shared<Content>();  // By OnApplied().
   std::vector<NodeId> voters_;  // Of the applied and of the accepted version. Ascending.
   bool votes_ = false;
   bool all_ = true;

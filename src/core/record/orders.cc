@@ -85,7 +85,7 @@ absl::Status Orders::RemoveSlots(const SlotSet& slots) {
   if (own != slots) {
     SlotSet others = slots;
     others.Remove(own);
-    table_.EditSlots().Unassign(others).IgnoreError();
+    table_.EditSlots(others).Unassign(others).IgnoreError();
     hidden_until_ = now_ + options_.PingInterval();
   }
   unbound_.Add(slots);

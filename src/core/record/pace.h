@@ -15,6 +15,9 @@ inline absl::Duration ForEachMember(absl::Duration each, const Content& content)
   return content.sparse ? each * content.members.size() : absl::ZeroDuration();
 }
 
+// Between two slices of a wave, so that a wave does not hold up what arrives meanwhile.
+inline constexpr absl::Duration kSlicePause = absl::Milliseconds(1);
+
 // Between two rounds in which a voter tells all nodes its news.
 inline absl::Duration WavePause(const Content& content) {
   return ForEachMember(absl::Microseconds(100), content);
@@ -25,9 +28,9 @@ inline absl::Duration DraftPause(const Content& content) {
   return ForEachMember(absl::Microseconds(10), content);
 }
 
-// Before a save that nothing waits for.
-inline absl::Duration SavePause(const Content& content) {
-  return ForEachMember(absl::Milliseconds(2), content);
+// Between two plans of where the hosted replicas belong.
+inline absl::Duration PlanPause(const Content& content) {
+  return ForEachMember(absl::Microseconds(500), content);
 }
 
 // Over which the nodes spread their dials to a voter.

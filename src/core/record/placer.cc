@@ -8,7 +8,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/sweep.h"
 #include "clusterkit/failure_detector.h"
+#include "core/record/pace.h"
 
 namespace clusterkit::record {
 namespace {
@@ -16,38 +18,56 @@ namespace {
 // A plan costs more than a failover's decision, and nobody waits for it.
 constexpr absl::Duration kBetweenPlans = absl::Milliseconds(100);
 
-std::vector<ShardId> HostedShardsOf(const Content& content) {
-  std::vector<ShardId> shards;
-  for (const Row& row : content.rows) {
-    if (content.IsHosted(row.primary)) shards.push_back(row.shard);
-  }
-  return shards;
-}
-
 }  // namespace
 
+// Those that news may concern, and a slice of the others: not all that counts comes as news.
+std::vector<ShardId> Placer::ShardsToLookAt(const Content& content) {
+  absl::btree_set<ShardId> shards;
+  const auto edited = table_.EditedSince(std::exchange(edits_, table_.edits()));
+  const auto seen = std::exchange(seen_, keeper_.applied().content);
+  absl::btree_set<NodeId> hosts = std::exchange(reported_, {});
+  const size_t rows = content.rows.size();
+  const bool all = seen == nullptr || !edited;
+  for (size_t left = all ? rows : std::min(rows, kSlice); left > 0; --left)
+    shards.insert(content.rows.At(next_row_++ % rows).shard);
+  if (shards.size() < rows) {
+    hosts.insert(edited->begin(), edited->end());
+    hosts.insert(table_.self_id());
+    for (const NodeId& host : hosts) {
+      for (const ShardId& shard : keeper_.index().HostedBy(host)) shards.insert(shard);
+    }
+    const auto add = [&](const auto* was, const auto* is) {
+      shards.insert((is != nullptr ? is : was)->shard);
+    };
+    content.rows.ForEachChange(seen->rows, add);
+    content.hosted.ForEachChange(seen->hosted, add);
+    for (const auto& [shard, since] : vacant_) shards.insert(shard);
+  }
+  std::vector<ShardId> hosted;
+  for (const ShardId& shard : shards) {
+    const Row* row = content.Find(shard);
+    if (row != nullptr && content.IsHosted(row->primary)) hosted.push_back(shard);
+  }
+  return hosted;
+}
+
 void Placer::Advance(HostHeard reached, Draft& draft) {
-  const HostReport* own = nullptr;  // The settings of this node, or else of any host.
-  for (const Member& member : draft.content().members) {
-    const Report* report = reached(member.seat.node);
-    if (report == nullptr || report->host == nullptr) continue;
-    if (own == nullptr || member.seat.node == table_.self_id()) own = report->host.get();
+  // The settings of this node, or else of any host.
+  const Report* report = reached(table_.self_id());
+  for (auto host = keeper_.hosts().begin(); report == nullptr || report->host == nullptr; ++host) {
+    if (host == keeper_.hosts().end()) return reported_.clear();
+    report = reached(*host);
   }
-  if (own == nullptr) return;
-  failed_.clear();
-  for (const Member& member : draft.content().members) {
-    if (HasFailed(member.seat.node)) failed_.insert(member.seat.node);
-  }
-  const auto heard = [&](const NodeId& host) {
-    return failed_.contains(host) ? nullptr : reached(host);
-  };
-  for (const ShardId& shard : HostedShardsOf(draft.content())) {
+  const HostReport* own = report->host.get();
+  const auto heard = [&](const NodeId& host) { return HasFailed(host) ? nullptr : reached(host); };
+  const std::vector<ShardId> shards = ShardsToLookAt(draft.content());
+  for (const ShardId& shard : shards) {
     Grant(shard, heard, draft);
     FailOver(shard, heard, draft);
     WatchHandOver(shard, heard, draft);
   }
-  EvictLeavers(heard, draft);
-  if (now_ - placed_at_ < kBetweenPlans) return;
+  EvictLeavers(shards, heard, draft);
+  if (now_ - placed_at_ < std::max(kBetweenPlans, PlanPause(draft.content()))) return;
   placed_at_ = now_;
   AgreeOnCopies(*own, heard, draft);
   Found(*own, heard, draft);
@@ -104,7 +124,7 @@ void Placer::FailOver(const ShardId& shard, HostHeard heard, Draft& draft) {
   const ReplicaReport* said = ReportOf(primary, heard);
   const bool gives_up = said != nullptr && said->gives_up == row.term;
   const bool unopened = said == nullptr && heard(HostOf(primary)) != nullptr;
-  if (!gives_up && !unopened && !failed_.contains(HostOf(primary))) {
+  if (!gives_up && !unopened && !HasFailed(HostOf(primary))) {
     vacant_.erase(shard);
     return;
   }
@@ -147,14 +167,19 @@ void Placer::WatchHandOver(const ShardId& shard, HostHeard heard, Draft& draft) 
 // --- Replicas ------------------------------------------------------------------------------------
 
 // A replica goes when no in-sync set needs it. A shard loses its slots only by a recovery.
-void Placer::EvictLeavers(HostHeard heard, Draft& draft) {
-  std::vector<NodeId> leavers;
-  for (const Member& member : draft.content().hosted) {
-    const Row& row = *draft.content().Find(member.shard);
-    const bool needed = !row.in_sync.open() && row.in_sync.AdmitsCopyAt(member.seat.node);
-    const bool led =
-        member.leaving && ReportOf(*draft.content().Find(row.primary), heard) != nullptr;
-    if (!draft.content().HasData(row) || (led && !needed)) leavers.push_back(member.seat.node);
+void Placer::EvictLeavers(const std::vector<ShardId>& shards, HostHeard heard, Draft& draft) {
+  const Content& content = draft.content();
+  absl::btree_set<NodeId> leavers;
+  for (const ShardId& shard : shards) {
+    const Row& row = *content.Find(shard);
+    const bool has_data = content.HasData(row);
+    for (const NodeId& host : keeper_.index().NodesOf(shard)) {
+      const Member* member = content.hosted.Find(ReplicaAt(host, shard));
+      if (member == nullptr) continue;
+      const bool needed = !row.in_sync.open() && row.in_sync.AdmitsCopyAt(member->seat.node);
+      const bool led = member->leaving && ReportOf(*content.Find(row.primary), heard) != nullptr;
+      if (!has_data || (led && !needed)) leavers.insert(member->seat.node);
+    }
   }
   for (const NodeId& replica : leavers) draft.Evict(replica);
 }

@@ -13,6 +13,7 @@
 #include "absl/container/btree_set.h"
 #include "core/part.h"
 #include "core/record/absences.h"
+#include "core/record/keeper.h"
 #include "engine/hosted_shards.h"
 
 namespace clusterkit::record {
@@ -20,12 +21,16 @@ namespace clusterkit::record {
 // Hosted replicas do not stand for election. Their hosts report them, and the controller chooses.
 class Placer : private Part {
  public:
-  Placer(const Platform& platform, const Absences& absences)
+  Placer(const Platform& platform, const Keeper& keeper, const Absences& absences)
       : Part(platform),
         rng_(platform.process.rng),
         detector_(platform.detector),
+        keeper_(keeper),
         absences_(absences) {}
 
+  void OnReport(const NodeId& host) { reported_.insert(host); }
+  // The next Advance() looks at all shards.
+  void LookAnew() { seen_ = nullptr; }
   void Advance(HostHeard reached, Draft& draft);
 
  private:
@@ -38,12 +43,13 @@ class Placer : private Part {
     int shunned = 0;
   };
 
+  std::vector<ShardId> ShardsToLookAt(const Content& content);
   void Shun(const NodeId& host);
   void Grant(const ShardId& shard, HostHeard heard, Draft& draft);
   void FailOver(const ShardId& shard, HostHeard heard, Draft& draft);
   void WatchHandOver(const ShardId& shard, HostHeard heard, Draft& draft);
   bool HasFailed(const NodeId& host);
-  void EvictLeavers(HostHeard heard, Draft& draft);
+  void EvictLeavers(const std::vector<ShardId>& shards, HostHeard heard, Draft& draft);
   void AgreeOnCopies(const HostReport& own, HostHeard heard, Draft& draft);
   void Found(const HostReport& own, HostHeard heard, Draft& draft);
   void Place(const HostReport& own, HostHeard heard, Draft& draft);
@@ -53,10 +59,16 @@ class Placer : private Part {
 
   Rng& rng_;
   FailureDetector& detector_;
+  const Keeper& keeper_;
   const Absences& absences_;
+  // The content and NodeTable::edits() at the last Advance(), and the hosts that have reported
+  // since.
+  std::shared_ptr<const Content> seen_;
+  uint64_t edits_ = 0;
+  absl::btree_set<NodeId> reported_;
+  size_t next_row_ = 0;
   // The term of each shard that needs a successor, and since when.
   absl::btree_map<ShardId, std::pair<Epoch, Instant>> vacant_;
-  absl::btree_set<NodeId> failed_;  // During Advance().
   absl::btree_map<NodeId, Doubt> doubts_;
   Instant placed_at_ = Instant::InfinitePast();
   absl::btree_set<std::string> warnings_;

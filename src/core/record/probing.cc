@@ -30,7 +30,7 @@ std::string_view ZoneOf(const NodeView& node) {
 
 }  // namespace
 
-Probing::Probing(const Platform& platform, const Keeper& keeper, const ShardIndex& index)
+Probing::Probing(const Platform& platform, const Keeper& keeper)
     : Part(platform),
       process_(platform.process),
       detector_(platform.detector),
@@ -39,7 +39,6 @@ Probing::Probing(const Platform& platform, const Keeper& keeper, const ShardInde
       heartbeats_(platform.heartbeats),
       health_(platform.health),
       keeper_(keeper),
-      index_(index),
       quick_(table_.self_id()) {}
 
 void Probing::OnProbe(const Link& link, std::string_view bytes) {
@@ -86,9 +85,9 @@ bool Probing::Leads() const {
 }
 
 std::vector<NodeId> Probing::Siblings() const {
-  std::vector<NodeId> siblings = index_.NodesOf(self().shard);
-  for (const ShardId& shard : index_.HostedBy(table_.self_id()))
-    std::ranges::copy(index_.NodesOf(shard), std::back_inserter(siblings));
+  std::vector<NodeId> siblings = keeper_.index().NodesOf(self().shard);
+  for (const ShardId& shard : keeper_.index().HostedBy(table_.self_id()))
+    std::ranges::copy(keeper_.index().NodesOf(shard), std::back_inserter(siblings));
   std::ranges::sort(siblings);
   siblings.erase(std::unique(siblings.begin(), siblings.end()), siblings.end());
   return siblings;

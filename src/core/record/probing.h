@@ -11,13 +11,12 @@
 #include "core/part.h"
 #include "core/record/keeper.h"
 #include "engine/quick_detector.h"
-#include "engine/shard_index.h"
 
 namespace clusterkit::record {
 
 class Probing : private Part {
  public:
-  Probing(const Platform& platform, const Keeper& keeper, const ShardIndex& index);
+  Probing(const Platform& platform, const Keeper& keeper);
 
   void OnProbe(const Link& link, std::string_view bytes);
   void OnRoundTrip(const NodeId& peer, absl::Duration length) { quick_.OnRoundTrip(peer, length); }
@@ -40,7 +39,6 @@ class Probing : private Part {
   Heartbeats& heartbeats_;
   HealthMonitor& health_;
   const Keeper& keeper_;
-  const ShardIndex& index_;
   QuickDetector quick_;
   uint64_t view_version_ = 0;
   Instant followed_at_ = Instant::InfinitePast();

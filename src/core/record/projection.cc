@@ -18,7 +18,7 @@
 
 namespace clusterkit::record {
 
-Projection::Projection(const Platform& platform, Keeper& keeper, const ShardIndex& index)
+Projection::Projection(const Platform& platform, Keeper& keeper)
     : Part(platform),
       process_(platform.process),
       shard_(platform.shard),
@@ -29,8 +29,7 @@ Projection::Projection(const Platform& platform, Keeper& keeper, const ShardInde
       peers_(platform.peers),
       role_(platform.role),
       moves_(platform.moves),
-      keeper_(keeper),
-      index_(index) {}
+      keeper_(keeper) {}
 
 Projection::Changes Projection::FindChanges() {
   const Content& content = keeper_.content();
@@ -59,7 +58,7 @@ Projection::Changes Projection::FindChanges() {
     if (before != nullptr) before->slots.AddTo(changes.freed);
     if (row == nullptr) return;
     changes.rows.push_back(row);
-    for (const NodeId& id : index_.NodesOf(row->shard)) members.insert(id);
+    for (const NodeId& id : keeper_.index().NodesOf(row->shard)) members.insert(id);
   });
   for (const NodeId& id : members) changes.members.push_back(content.Find(id));
   return changes;
@@ -190,21 +189,19 @@ SlotsRebound Projection::BindSlots(const Changes& changes) {
     const SlotSet slots = row->slots;
     unbound.Remove(slots);
     if (table_.slots().HoldsExactly(row->primary, slots)) continue;
-    std::vector<NodeId> owners{row->primary};
     slots.ForEach([&](SlotId slot) {
       const NodeId* owner = table_.slots().OwnerOf(slot);
       if (owner != nullptr && *owner == row->primary) return;
-      if (owner != nullptr && *owner != owners.back()) owners.push_back(*owner);
       rebound.changes.push_back(
           {slot, owner == nullptr ? std::nullopt : std::optional(*owner), row->primary});
     });
-    table_.EditSlotsOf(owners).Bind(slots, row->primary);
+    table_.EditSlots(slots, row->primary).Bind(slots, row->primary);
   }
   SlotSet rest;
   unbound.ForEach([&](SlotId slot) {
     if (table_.slots().OwnerOf(slot) != nullptr) rest.Add(slot);
   });
-  if (!rest.Empty()) table_.EditSlots().Unassign(rest).IgnoreError();
+  if (!rest.Empty()) table_.EditSlots(rest).Unassign(rest).IgnoreError();
   if (!std::ranges::is_sorted(rebound.changes, {}, &SlotRebind::slot))
     std::ranges::sort(rebound.changes, {}, &SlotRebind::slot);
   return rebound;

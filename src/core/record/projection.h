@@ -9,14 +9,13 @@
 
 #include "core/part.h"
 #include "core/record/keeper.h"
-#include "engine/shard_index.h"
 
 namespace clusterkit::record {
 
 class Projection : private Part {
  public:
   // `index` follows the applied version.
-  Projection(const Platform& platform, Keeper& keeper, const ShardIndex& index);
+  Projection(const Platform& platform, Keeper& keeper);
 
   struct Outcome {
     bool elected = false;  // This process has won an election.
@@ -64,7 +63,6 @@ class Projection : private Part {
   OwnRole& role_;
   SlotTransfers& moves_;
   Keeper& keeper_;
-  const ShardIndex& index_;
   bool doubted_ = true;
   std::shared_ptr<const Content> shown_;  // What the table shows. Null at first.
 };

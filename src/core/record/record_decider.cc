@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <iterator>
 #include <memory>
 #include <optional>
 #include <string>
@@ -100,9 +101,7 @@ void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool curren
   if (note_ && note_->report) {
     const Report* before = keeper_.ReportOf(header.sender);
     const bool released = before != nullptr && note_->report->releases > before->releases;
-    const HostReport* host = note_->report->host.get();
-    if (host != nullptr && (before == nullptr || before->host == nullptr || *before->host != *host))
-      controller_.Wake();
+    controller_.OnReport(before, *note_->report);
     keeper_.OnNote(header.sender, *note_);
     informer_.OnNote(header.sender, *note_);
     hearsay_.OnNote(header.sender, *note_);
@@ -197,7 +196,11 @@ void RecordDecider::OnCron() {
   if (report_.wishes.any() || HostedWish()) keeper_.agreement().TellVoters();
   const bool strangers = table_.size() > keeper_.content().members.size() || !keeper_.admitted();
   if (!strangers) return;
-  for (const NodeId& peer : table_.Near()) {
+  const std::vector<NodeId>& voters = View().voters();
+  std::vector<NodeId> peers;  // Only a peer in trouble can have failed.
+  std::ranges::set_union(table_.troubled(), voters, std::back_inserter(peers));
+  for (const NodeId& peer : peers) {
+    if (peer == table_.self_id() || table_.Find(peer)->far) continue;
     if (keeper_.content().Find(peer) == nullptr) {
       if (absences_.Failed(peer)) projection_.Drop(peer, std::nullopt);
     } else if (report_.wishes.join && View().IsVoter(peer) && !HostIsStalled()) {
@@ -330,8 +333,8 @@ void RecordDecider::AdvanceDeparture() {
   const Content& content = keeper_.content();
   const bool member = content.Find(table_.self_id()) != nullptr;
   const bool has_guest = shard_.handover.goes() && WaitsForGuest();
-  const bool hosts =
-      shard_.handover.leaving() && (has_guest || !content.HostedBy(table_.self_id()).empty());
+  const bool hosts = shard_.handover.leaving() &&
+                     (has_guest || !keeper_.index().HostedBy(table_.self_id()).empty());
   bool held = false;
   if (shard_.handover.goes() && member && keeper_.ReachesMajority()) {
     const bool another_stays = std::ranges::any_of(content.members, [this](const Member& other) {

@@ -130,13 +130,13 @@ class RecordDecider final : public Decider, private Part {
   Neighbours neighbours_{platform_, keeper_};
   Informer informer_{platform_, keeper_};
   Hearsay hearsay_{platform_, keeper_};
-  Projection projection_{platform_, keeper_, neighbours_.index()};
+  Projection projection_{platform_, keeper_};
   Candidacy candidacy_{platform_, keeper_};
   InSync in_sync_{platform_, keeper_, candidacy_, absences_};
   Exports exports_{platform_, keeper_};
   Orders orders_{platform_, keeper_};
   Controller controller_{platform_, keeper_, absences_};
-  Probing probing_{platform_, keeper_, neighbours_.index()};
+  Probing probing_{platform_, keeper_};
   Status status_;
 
   Report report_;             // What this node says of itself.

@@ -1,10 +1,10 @@
-#include "engine/shard_index.h"
+#include "model/shard_index.h"
 
 #include "base/visits.h"
 
 namespace clusterkit::record {
 
-std::shared_ptr<const Content> ShardIndex::Follow(std::shared_ptr<const Content> content) {
+void ShardIndex::Follow(std::shared_ptr<const Content> content) {
   content->members.ForEachChange(content_->members, [this](const Member* was, const Member* is) {
     if (was != nullptr) members_.erase({was->shard, was->seat.node});
     if (is != nullptr) members_.emplace(is->shard, is->seat.node);
@@ -19,7 +19,14 @@ std::shared_ptr<const Content> ShardIndex::Follow(std::shared_ptr<const Content>
       hosted_.emplace(HostOf(*is), is->shard);
     }
   });
-  return std::exchange(content_, std::move(content));
+  SlotSet freed, taken;
+  content->rows.ForEachChange(content_->rows, [&](const Row* was, const Row* is) {
+    if (was != nullptr) was->slots.AddTo(freed);
+    if (is != nullptr) is->slots.AddTo(taken);
+  });
+  owned_.Remove(freed);
+  owned_.Add(taken);
+  content_ = std::move(content);
 }
 
 std::vector<NodeId> ShardIndex::NodesOf(const ShardId& shard) const {

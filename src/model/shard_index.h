@@ -1,7 +1,7 @@
 // Which nodes have a shard in common.
 
-#ifndef CLUSTERKIT_ENGINE_SHARD_INDEX_H_
-#define CLUSTERKIT_ENGINE_SHARD_INDEX_H_
+#ifndef CLUSTERKIT_MODEL_SHARD_INDEX_H_
+#define CLUSTERKIT_MODEL_SHARD_INDEX_H_
 
 #include <memory>
 #include <utility>
@@ -15,9 +15,11 @@ namespace clusterkit::record {
 // Thread-compatible.
 class ShardIndex {
  public:
-  // Takes the time of the difference from the content before, and returns that content.
-  std::shared_ptr<const Content> Follow(std::shared_ptr<const Content> content);
+  // Takes the time of the difference from the content before.
+  void Follow(std::shared_ptr<const Content> content);
 
+  const Content& content() const { return *content_; }
+  const SlotSet& owned() const { return owned_; }  // By any shard.
   // The members of a shard, or the hosts of its replicas.
   std::vector<NodeId> NodesOf(const ShardId& shard) const;
   std::vector<ShardId> HostedBy(const NodeId& host) const;
@@ -29,8 +31,9 @@ class ShardIndex {
   std::shared_ptr<const Content> content_ = std::make_shared<Content>();
   absl::btree_set<std::pair<ShardId, NodeId>> members_, hosts_;
   absl::btree_set<std::pair<NodeId, ShardId>> hosted_;
+  SlotSet owned_;
 };
 
 }  // namespace clusterkit::record
 
-#endif  // CLUSTERKIT_ENGINE_SHARD_INDEX_H_
+#endif  // CLUSTERKIT_MODEL_SHARD_INDEX_H_
