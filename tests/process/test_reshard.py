@@ -121,6 +121,16 @@ class Reshard(Operated):
 
 
 class Undisturbed(Reshard):
+    def test_more_bound_slots_in_a_row_than_may_be_answered_ahead(self):
+        target = self.id_of(self.target)
+        commands = [("CLUSTER", "SETSLOT", slot, "NODE", target) for slot in range(300)]
+        for server in (self.target, self.third, self.source):
+            with server.connect(timeout=30) as connection:
+                self.assertEqual(connection.pipeline(commands), ["OK"] * len(commands))
+        wait_until(lambda: any(line.startswith(target) and " 0-299 " in line
+                               for line in self.third.text("CLUSTER", "NODES").splitlines()),
+                   30, "the third primary shows all slots at the target")
+
     def test_under_load_it_costs_nobody_a_request(self):
         keys = self.fill_slots(300, 67)
         started = time.monotonic()

@@ -213,6 +213,7 @@ void ClusterHost::Post(absl::AnyInvocable<void(Node&) &&> work) {
 
 void ClusterHost::Ask(Client& client, absl::AnyInvocable<Answer(Node&) &&> work, Shown shown) {
   client.Block();
+  server_.busy_poll().AwaitAnswer();
   Post(
       [this, id = client.id, work = std::move(work), shown = std::move(shown)](Node& node) mutable {
         Answer answer = std::move(work)(node);
@@ -221,6 +222,16 @@ void ClusterHost::Ask(Client& client, absl::AnyInvocable<Answer(Node&) &&> work,
           PostAnswer(id, std::move(answer));
         });
       });
+}
+
+bool ClusterHost::Tell(absl::AnyInvocable<void(Node&) &&> work) {
+  if (told_ >= kMostTold) return false;
+  ++told_;
+  Post([this, work = std::move(work)](Node& node) mutable {
+    std::move(work)(node);
+    --told_;
+  });
+  return true;
 }
 
 void ClusterHost::SaveState(Client& client) {
@@ -237,6 +248,7 @@ void ClusterHost::SaveState(Client& client) {
 
 void ClusterHost::PostAnswer(ClientId id, Answer answer) {
   server_.PostToDataThread([this, id, answer = std::move(answer)]() mutable {
+    server_.busy_poll().OnAnswer();
     server_.Resume(id, [&answer](ReplyWriter& reply) { answer(reply); });
   });
 }
@@ -321,6 +333,9 @@ void ClusterHost::Act(const clusterkit::Event& event) {
     if (role->id != self) return;
     server_.PostToDataThread([this, changed = *role] { OnOwnRole(changed); });
   } else if (const auto* slots = std::get_if<clusterkit::SlotsRebound>(&event)) {
+    const auto is_ours = [&, head = node_->view()->self().primary.value_or(self)](
+                             const auto& slot) { return slot.from == self || slot.from == head; };
+    if (slots->changes.size() == 1 && !is_ours(slots->changes.front())) return;
     server_.PostToDataThread([this, changes = slots->changes] { OnSlotsRebound(changes); });
   } else if (const auto* marks = std::get_if<clusterkit::SlotMigrationChanged>(&event)) {
     server_.PostToDataThread([this, changed = *marks] {

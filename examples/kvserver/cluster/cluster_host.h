@@ -1,6 +1,7 @@
 #ifndef KVSERVER_CLUSTER_CLUSTER_HOST_H_
 #define KVSERVER_CLUSTER_CLUSTER_HOST_H_
 
+#include <atomic>
 #include <chrono>
 #include <deque>
 #include <functional>
@@ -71,6 +72,10 @@ class ClusterHost final : public CommandGate,
   using Shown = absl::AnyInvocable<bool(const clusterkit::ClusterView&)>;
   void Ask(Client& client, absl::AnyInvocable<Answer(clusterkit::Node&) &&> work,
            Shown shown = nullptr);
+  // Runs `work` with the node on its thread, before whatever is asked later, and nobody waits.
+  // Returns false and does nothing while kMostTold such calls are under way.
+  static constexpr int kMostTold = 64;
+  bool Tell(absl::AnyInvocable<void(clusterkit::Node&) &&> work);
   // Saves the state file, changed or not, and then replies.
   void SaveState(Client& client);
   // For what only prints what the node knows; this does not wait for the disk.
@@ -155,6 +160,7 @@ class ClusterHost final : public CommandGate,
   SlotJobs slot_jobs_;
 
   clusterkit::http::EventRing events_;
+  std::atomic<int> told_ = 0;  // See Tell().
 
   // The data thread's part.
   uint64_t kept_copy_ = 0;  // the number of a copy that outlasted a planned restart; 0: none did

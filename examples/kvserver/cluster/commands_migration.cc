@@ -86,11 +86,20 @@ Refusal SetOwner(Node& node, const SlotCommand& command) {
 
 using SlotChange = Refusal (*)(Node&, const SlotCommand&);
 
-// Tools tell all primaries, most of which have heard it from the new owner by then.
+// Tools tell all primaries, some of which have heard it from the new owner by then.
 bool IsSoAlready(const clusterkit::ClusterView& view, const SlotCommand& command) {
   const NodeView* owner = view.OwnerOf(command.slot);
   return owner != nullptr && owner->id != view.self().id &&
          owner->id == ParseNodeId(command.peer) && view.open_slots().Find(command.slot) == nullptr;
+}
+
+// To a node that is neither end of a move the command is only a hint, which cannot be refused.
+bool IsHint(const clusterkit::ClusterView& view, const SlotCommand& command) {
+  const std::optional<NodeId> id = ParseNodeId(command.peer);
+  const NodeView* from = view.OwnerOf(command.slot);
+  const NodeView* to = id.has_value() ? view.Find(*id) : nullptr;
+  return from != nullptr && from != &view.self() && to != nullptr && to != &view.self() &&
+         to->slot_count > 0 && view.open_slots().Find(command.slot) == nullptr;
 }
 
 // Whether a view shows this node as the importer of the slot, or the named node as its owner. That
@@ -135,6 +144,10 @@ void SetSlot(CommandContext& context) {
   if (args.size() == 5) command.peer = std::string(args[4]);
   command.has_keys = context.keyspace.CountInSlot(*slot) != 0;
   if (change == SetOwner && IsSoAlready(ClusterOf(context).view(), command)) {
+    return context.reply.Ok();
+  }
+  if (change == SetOwner && IsHint(ClusterOf(context).view(), command) &&
+      ClusterOf(context).Tell([command](Node& node) { SetOwner(node, command); })) {
     return context.reply.Ok();
   }
   const auto make = [command, change](Node& node) -> Refusal {

@@ -1,5 +1,7 @@
 #include "kvserver/server/busy_poll.h"
 
+#include <thread>
+
 namespace kv {
 namespace {
 
@@ -8,6 +10,8 @@ constexpr uint64_t kWindowNs = 1'000'000;
 constexpr uint64_t kWindowsPerSecond = 1000;
 // How long to stay awake without work.
 constexpr uint64_t kPatienceNs = 50'000;
+// How long to stay awake for an answer. That is enough for a save that is not synced.
+constexpr uint64_t kAnswerNs = 400'000;
 
 }  // namespace
 
@@ -29,8 +33,12 @@ void BusyPoll::BeforePoll(uint64_t commands, int64_t threshold) {
     window_start_ns_ = now_ns;
     window_commands_ = commands;
   }
-  Spin(busy_ && now_ns - last_active_ns_ < kPatienceNs);
+  const bool awaits = threshold > 0 && now_ns < awaits_until_ns_;
+  if (awaits) std::this_thread::yield();  // The other thread may need this core.
+  Spin(awaits || (busy_ && now_ns - last_active_ns_ < kPatienceNs));
 }
+
+void BusyPoll::AwaitAnswer() { awaits_until_ns_ = uv_hrtime() + kAnswerNs; }
 
 void BusyPoll::Spin(bool spin) {
   if (spin == spinning_) return;

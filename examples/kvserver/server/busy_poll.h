@@ -21,6 +21,11 @@ class BusyPoll {
   // commands per second from which the loop stays awake (0: it never does).
   void BeforePoll(uint64_t commands, int64_t threshold);
 
+  // Another thread is about to answer a client's command. The loop stays awake until that answer,
+  // for a short time at most, unless the threshold is 0.
+  void AwaitAnswer();
+  void OnAnswer() { awaits_until_ns_ = 0; }
+
  private:
   void Spin(bool spin);
 
@@ -31,6 +36,7 @@ class BusyPoll {
   uint64_t window_commands_ = 0;
   uint64_t last_commands_ = 0;
   uint64_t last_active_ns_ = 0;
+  uint64_t awaits_until_ns_ = 0;
 };
 
 }  // namespace kv

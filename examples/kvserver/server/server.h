@@ -71,6 +71,8 @@ class Server : public Host {
   // Runs `task` on the data thread, in order of posting. Any thread; dropped once Run returned.
   void PostToDataThread(absl::AnyInvocable<void()> task) { tasks_.Post(std::move(task)); }
 
+  BusyPoll& busy_poll() { return busy_poll_; }
+
   // Gives bytes to a client outside request and reply (a replica's stream). False if it is gone.
   bool Send(ClientId id, std::string_view bytes);
   // The same, at once instead of at the end of the turn.
