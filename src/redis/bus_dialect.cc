@@ -121,7 +121,7 @@ class BusDialect::Impl {
 
 void BusDialect::Impl::OnView(std::shared_ptr<const ClusterView> view) {
   const std::shared_ptr<const ClusterView> before = std::exchange(view_, std::move(view));
-  if (claims_heard_.size() > view_->nodes().size()) {
+  if (claims_heard_.size() > view_->node_count()) {
     std::erase_if(claims_heard_,
                   [this](const auto& heard) { return view_->Find(heard.first) == nullptr; });
   }

@@ -59,8 +59,8 @@ const Extension* Find(const std::vector<Extension>& extensions, Extension::Type 
 }
 
 bool HasReplica(const ClusterView& view, const NodeId& primary) {
-  return std::any_of(view.nodes().begin(), view.nodes().end(),
-                     [&](const auto& node) { return node->primary == primary; });
+  return std::ranges::any_of(view.shard_nodes(),
+                             [&](const NodeView* node) { return node->primary == primary; });
 }
 
 }  // namespace

@@ -171,7 +171,7 @@ FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
   }
   const Roll roll = CallRoll(founding.founders, self, view);
   // Who has met one node of a cluster knows all of them soon.
-  if (view.nodes().size() == 1 && !roll.strangers.empty()) {
+  if (view.node_count() == 1 && !roll.strangers.empty()) {
     return MeetNodes{roll.strangers, roll.trouble};
   }
   const bool covered = view.slots().AssignedCount() == kSlotCount;

@@ -48,10 +48,11 @@ void GuestKeeper::Tick() {
   } else {
     plan_.Reset();
   }
-  if (decision.unmended && view->nodes().size() > 1) Explain(*decision.unmended, policy);
+  if (decision.unmended && view->node_count() > 1) Explain(*decision.unmended, policy);
   if (ports_ == nullptr) return;
   const auto here = [&](const auto& node) { return IsGuestHere(*node, *view); };
-  listed_ = std::ranges::any_of(view->nodes(), here);
+  if (std::exchange(listed_in_, view->version()) != view->version())
+    listed_ = std::ranges::any_of(view->nodes(), here);
   ports_->ExpectLinks(files_ != Files::kNone || listed_);
   if (guest_ != nullptr) {
     guest_->Tick(policy.copies);

@@ -51,8 +51,9 @@ class GuestKeeper {
   enum class Files : uint8_t { kNone, kNeeded, kObsolete } files_;
   std::unique_ptr<Guest> guest_;
   std::weak_ptr<StateMachine> in_use_;  // Also by a sync of a guest that has ended.
-  bool listed_ = false;  // The view has a guest at this address, perhaps one of a lost disk.
-  bool busy_ = false;    // With Open() or Erase().
+  bool listed_ = false;     // The view has a guest at this address, perhaps one of a lost disk.
+  uint64_t listed_in_ = 0;  // The version of that view.
+  bool busy_ = false;       // With Open() or Erase().
   Instant not_before_ = Instant::InfinitePast();
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

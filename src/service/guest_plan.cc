@@ -69,7 +69,7 @@ bool IsSurplus(const ClusterView& view, const CopySet& in_sync, int copies) {
   if (view.PrimaryOf(self.shard) == nullptr) return true;
   if (in_sync.open()) return false;
   std::set<NodeId> others;
-  for (const auto& node : view.nodes()) {
+  for (const NodeView* node : view.shard_nodes()) {
     if (node->id == self.id || node->shard != self.shard) continue;
     if (!HoldsLastingCopy(*node) || !in_sync.AdmitsCopyAt(node->id)) continue;
     if (node->id == ProcessOf(self)) return true;
@@ -112,6 +112,7 @@ void GuestPlan::Look(const ClusterView& view, const GuestPolicy& policy, Instant
 
 GuestPlan::Decision GuestPlan::Advance(const ClusterView& view, const GuestPolicy& policy,
                                        Instant now) {
+  if (!pace_.Due(view.node_count(), now)) return {};
   if (shortages_.empty() && std::exchange(version_, view.version()) == view.version()) return {};
   Look(view, policy, now);
   // Shards that take no writes have the first choice.

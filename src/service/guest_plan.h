@@ -17,6 +17,7 @@
 #include "clusterkit/copy_set.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "service/pass_pace.h"
 
 namespace clusterkit {
 
@@ -62,6 +63,7 @@ class GuestPlan {
   };
   void Look(const ClusterView& view, const GuestPolicy& policy, Instant now);
 
+  PassPace pace_;
   std::map<ShardId, Shortage> shortages_;
   std::optional<uint64_t> version_;  // Of the last view that showed no shortage.
 };

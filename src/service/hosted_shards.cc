@@ -153,8 +153,12 @@ void HostedShards::Update() {
 
 void HostedShards::OpenReplicas() {
   if (content() == nullptr || !health_.ok()) return;
-  for (const record::Member& member : content()->hosted) {
-    if (record::HostOf(member) != view_->self().id || replicas_.contains(member.shard)) continue;
+  const record::VersionPtr& version = view_->record()->hosting->version;
+  if (std::exchange(wanted_by_, version) != version)
+    wanted_ = content()->HostedBy(view_->self().id);
+  for (const NodeId& id : wanted_) {
+    const record::Member& member = *content()->Find(id);
+    if (replicas_.contains(member.shard)) continue;
     std::shared_ptr<StateMachine> machine = stores_.Open(member.shard);
     if (machine == nullptr) continue;
     auto replica = std::make_unique<HostedShard>(

@@ -77,6 +77,8 @@ class HostedShards {
   Replies replies_{host_};
   std::shared_ptr<const ClusterView> view_;  // That the replicas go by.
   std::map<ShardId, std::unique_ptr<HostedShard>> replicas_;
+  std::vector<NodeId> wanted_;  // The replicas that this node is to host, by that version:
+  record::VersionPtr wanted_by_;
   std::vector<Route> routes_;
   std::vector<uint16_t> route_of_ = std::vector<uint16_t>(kSlotCount, kNoRoute);  // By slot.
   std::deque<Request> held_;

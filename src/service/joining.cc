@@ -42,7 +42,7 @@ void Joining::Tick() {
   const auto explain = [&](const std::string& why) {
     if (!why.empty() && now - began_ > kAcquaintance) host_.Say(absl::UnavailableError(why));
   };
-  if (view->nodes().size() > 1 && now - began_ > kFirstDials) {
+  if (view->node_count() > 1 && now - began_ > kFirstDials && pace_.Due(view->node_count(), now)) {
     meet(FoundersToMeetAgain(founding_, *view));
     if (view->record() != nullptr && view->record()->member)
       NoteMissingFounders(founding_, *view, missing_);

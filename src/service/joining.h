@@ -7,6 +7,7 @@
 #include <set>
 
 #include "service/founding.h"
+#include "service/pass_pace.h"
 #include "service/service_host.h"
 
 namespace clusterkit {
@@ -27,6 +28,7 @@ class Joining {
   bool placed_ = false;
   Instant met_at_ = Instant::InfinitePast();
   Instant asked_until_ = Instant::InfinitePast();  // The voters are still to answer a request.
+  PassPace pace_;
   std::set<Endpoint> missing_;
   std::optional<Instant> slots_owned_since_;
 };

@@ -31,7 +31,7 @@ Leader::Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy&
 // A sole founder and a restored shard may lead before their cluster has its record.
 bool Leader::WritesHeaders(const ClusterView& view) const {
   return view.record() != nullptr || copy_.requests().marks().time > 0 ||
-         (view.nodes().size() == 1 && host_.node().options().allow_record);
+         (view.node_count() == 1 && host_.node().options().allow_record);
 }
 
 uint64_t Leader::Time(const ClusterView& view) const {

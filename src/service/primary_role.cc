@@ -24,7 +24,7 @@ std::string PositionText(const Position& at) {
 
 std::vector<NodeId> OnlineReplicas(const ClusterView& view) {
   std::vector<NodeId> replicas;
-  for (const auto& node : view.nodes()) {
+  for (const NodeView* node : view.shard_nodes()) {
     const bool ours = node->primary == view.self().id;
     if (ours && node->health == Health::kOnline) replicas.push_back(node->id);
   }
@@ -225,7 +225,7 @@ void PrimaryRole::WatchCommits() {
   const std::vector<CopyFeed::Progress> fed =
       leader_ ? leader_->feed().ProgressOfAll() : std::vector<CopyFeed::Progress>();
   std::optional<CoreStatus> bus;
-  for (const auto& node : view->nodes()) {
+  for (const NodeView* node : view->shard_nodes()) {
     if (node->primary != view->self().id) continue;
     CommitWatch::Replica replica{node->id, in_sync.AdmitsCopyAt(node->id) && !node->no_failover,
                                  node->health};

@@ -49,6 +49,7 @@ SeedDialer::SeedDialer(ServiceHost& host, const Service::Seeds& seeds)
 
 void SeedDialer::Tick(const ClusterView& view) {
   const bool searches = !KnowsCluster(view) || !ReachesVoters(view);
+  if (!searches && !pace_.Due(view.node_count(), host_.Now())) return;
   // A member learns a new address while the node there still listens.
   const absl::Duration interval =
       searches ? kBetweenTries : std::max(kBetweenTries, host_.node().options().node_timeout / 2);
@@ -100,7 +101,7 @@ void SeedDialer::Review(const std::vector<Endpoint>& lost, const ClusterView& vi
   const absl::Duration timeout = host_.node().options().HandshakeTimeout();
   const Instant own_dial_ends = now + std::min(timeout / 2, kLongestOwnDial);
   for (const Endpoint& bus : wanted) {
-    const bool may_be_known = view.nodes().size() > 1;
+    const bool may_be_known = view.node_count() > 1;
     addresses_.try_emplace(bus, Address{State::kNew, now, may_be_known ? own_dial_ends : now});
   }
   // No event names the address of a Meet that has succeeded, but one names that of each failure.

@@ -13,6 +13,7 @@
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/event.h"
 #include "clusterkit/service/service.h"
+#include "service/pass_pace.h"
 #include "service/service_host.h"
 
 namespace clusterkit {
@@ -61,6 +62,7 @@ class SeedDialer {
   const Instant began_;
   std::vector<Seed> seeds_;
   std::map<Endpoint, Address> addresses_;
+  PassPace pace_;
   bool is_seed_ = false;
   std::string refusal_;  // The first one that an operator can mend.
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -15,7 +15,7 @@ namespace clusterkit {
 absl::Status ShardReplica::CheckData(const ClusterView& view) const {
   if (absl::IsFailedPrecondition(copy_.bookmark_status())) return copy_.bookmark_status();
   // Replicas may have lost their state files, too, so this may be the only data there is.
-  if (copy_.whole() && !copy_.IsOf(view.self().shard) && view.nodes().size() == 1) {
+  if (copy_.whole() && !copy_.IsOf(view.self().shard) && view.node_count() == 1) {
     return absl::FailedPreconditionError(
         "the state machine has data of a cluster that this node does not know: bring back the "
         "node's state file, or delete the data and have it copied from the others");
