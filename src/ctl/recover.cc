@@ -57,10 +57,7 @@ absl::StatusOr<v1::OperatorResponse> AskUntilHeard(Session& session, const Overv
   absl::StatusOr<v1::OperatorResponse> answer = session.Ask(node, request);
   if (!absl::IsUnavailable(answer.status())) return answer;
   Say(std::string(answer.status().message()));
-  bool silent = false;
   const auto answered = [&](const Overview& now) -> absl::StatusOr<bool> {
-    const Overview::Node* seen = ops::Roster(now).Find(node.id());
-    silent = seen == nullptr || !seen->has_own();
     // A plan that gives something up is void once a lost node runs again.
     if (request.has_recover()) CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(now));
     answer = session.Ask(node, request);
@@ -68,8 +65,13 @@ absl::StatusOr<v1::OperatorResponse> AskUntilHeard(Session& session, const Overv
   };
   const absl::Status waited = session.Await(absl::Milliseconds(overview.node_timeout_ms()) * 4,
                                             "the node has not heard all members", answered);
-  // Of a node that does not answer, the last error says more.
-  if (!silent || !absl::IsDeadlineExceeded(waited)) CLUSTERKIT_RETURN_IF_ERROR(waited);
+  if (absl::IsDeadlineExceeded(waited)) {
+    // Of a node that does not answer, the last error says more.
+    CLUSTERKIT_ASSIGN_OR_RETURN(const Overview last, session.Look());
+    const Overview::Node* seen = ops::Roster(last).Find(node.id());
+    if (seen == nullptr || !seen->has_own()) return answer;
+  }
+  CLUSTERKIT_RETURN_IF_ERROR(waited);
   return answer;
 }
 

@@ -109,10 +109,10 @@ bool Promises::Drop(const Version& accepted, Instant now,
     held_sweep_.Step(held_, [&](const Seat&, const Held& held) { look(held); });
   }
   if (now >= next_look_) {
-    const size_t before = ended.size();
     awaited_sweep_.Step(awaited_, [&](const Seat& seat, const Waiters&) { look(held_.at(seat)); });
     // The promises to one host end together, and no timer would bring the next look.
-    if (ended.size() > before) {
+    if (std::ranges::any_of(ended, [this](const Seat& seat) { return awaited_.contains(seat); })) {
+      CountVisits(awaited_.size());
       for (const auto& [seat, waiters] : awaited_) look(held_.at(seat));
     }
     next_look_ = now + pause(awaited_.size(), absl::Microseconds(100));

@@ -54,6 +54,18 @@ TEST_CASE("the last slot of a source is announced at once") {
   CHECK(f.Knows("p3"));
 }
 
+TEST_CASE("the target's marks close while a tool goes on binding slots at all primaries") {
+  Fixture f;
+  constexpr size_t kSteps = 800;  // Two seconds.
+  for (size_t i = 0; i < kSteps; ++i) {
+    const SlotId slot = f.left.Ranges().front().first;
+    REQUIRE(f.cluster.node("p2").BeginImport(SlotSet::Of({slot, slot}), f.cluster.IdOf("p1")).ok());
+    REQUIRE(f.cluster.node("p1").BeginExport(SlotSet::Of({slot, slot}), f.cluster.IdOf("p2")).ok());
+    f.BindNext({"p2", "p1", "p3"});
+  }
+  CHECK(f.cluster.node("p2").view()->open_slots().marks().size() < kSteps / 2);
+}
+
 TEST_CASE("a slot that a command has bound to a peer is soon durable") {
   Fixture f;
   f.cluster.Advance(absl::Seconds(15));

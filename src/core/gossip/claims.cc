@@ -151,6 +151,11 @@ uint64_t Claims::DurableClaimOf(const NodeId& peer) {
   return facts.claim_on_disk;
 }
 
+void Claims::OnBoundTo(const NodeId& owner) {
+  NoteSavedClaim(owner);
+  ConfirmSoon(owner);
+}
+
 void Claims::ConfirmSoon(const NodeId& owner) {
   table_.facts(owner).claim_saved_by = outbox_.saves().next();
   outbox_.SaveSoon();
@@ -217,12 +222,17 @@ void Claims::LeaveLostShard() {
 
 // A peer that takes slots one by one changes its claim faster than a disk can follow. So this node
 // remembers which earlier claim is durable, and which is being saved.
-void Claims::ReplaceClaim(const NodeId& peer, const SlotSet& claim) {
+void Claims::NoteSavedClaim(const NodeId& peer) {
   PeerFacts& facts = table_.facts(peer);
   facts.claim_on_disk = DurableClaimOf(peer);
   if (facts.claim_to_disk.saved_by == 0 && outbox_.saves().IsAwaited(facts.claim_saved_by)) {
     facts.claim_to_disk = {facts.claim_digest, facts.claim_saved_by};
   }
+}
+
+void Claims::ReplaceClaim(const NodeId& peer, const SlotSet& claim) {
+  NoteSavedClaim(peer);
+  PeerFacts& facts = table_.facts(peer);
   facts.claim_digest = claim.Digest();
   facts.claim = claim;
   facts.settled_generation = 0;

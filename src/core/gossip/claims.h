@@ -23,8 +23,8 @@ class Claims : private Part {
   void TellStaleReplica(const Header& header);
   void ResolveCollision(const Header& header);
   uint64_t DurableClaimOf(const NodeId& peer);
-  // Slots have moved to the peer. Its claim is echoed once that change is durable, which is soon.
-  void ConfirmSoon(const NodeId& owner);
+  // A command has bound slots to the peer, ahead of its claim.
+  void OnBoundTo(const NodeId& owner);
   // Tells claimants that their claims are durable here. A claimant waits for a majority of voters.
   void OnSaved();
   bool MayChangeShard() const;
@@ -34,6 +34,9 @@ class Claims : private Part {
   bool replaced() const { return replaced_at_.has_value(); }
 
  private:
+  // Slots have moved to the peer. Its claim is echoed once that change is durable, which is soon.
+  void ConfirmSoon(const NodeId& owner);
+  void NoteSavedClaim(const NodeId& peer);
   void ReplaceClaim(const NodeId& peer, const SlotSet& claim);
   void ApplyClaim(const SlotClaim& claim);
   bool MovesOn(const Header& other) const;

@@ -157,12 +157,13 @@ void OwnSlots::Give(const SlotSet& slots, const NodeId& to) {
   table_.EditSlots(given, to).Bind(given, to);
   Emit(std::move(rebound));
   // The claim of `to` will change nothing here, and must still be durable before it is echoed.
-  claims_.ConfirmSoon(to);
+  claims_.OnBoundTo(to);
   if (own.Empty()) return;
   moves_.OnLost(own);
   heartbeats_.AnnounceStep(/*to_voters=*/false);
   TakeDue();
   if (table_.OwnsSlots()) return;
+  heartbeats_.Announce();
   if (!claims_.MayChangeShard()) return shard_.empty_shard.OnLastSlotTaken(to);
   role_.BecomeReplica(to, RoleChanged::Cause::kReplaced);
 }

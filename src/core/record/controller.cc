@@ -77,8 +77,8 @@ void Controller::Advance(const Report& own) {
       const Member* member = draft.content().members.Find(id);
       if (member == nullptr) continue;
       OpenIdleSet(*member, draft);
-      // A node that has restarted speaks before it counts as online.
-      if (table_.troubled().contains(id)) renewed_.insert(id);
+      // A node that has restarted speaks before it counts as online, or is readmitted.
+      if (Heard(*member) == nullptr) renewed_.insert(id);
     }
     Grant(wishing, draft);
     const auto heard = [&](const NodeId& host) {
