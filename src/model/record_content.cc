@@ -160,7 +160,8 @@ bool IsSound(const Version& version, const Content& made_from, const ShardIndex*
     // Replicas rest on the seat of their host.
     const bool seat_gone = was != nullptr && (member == nullptr || was->seat != member->seat);
     const bool may_host = seat_gone && !hosted && !content.hosted.empty();
-    const bool changes_list = member == nullptr && content.Find(was->seat.node) != nullptr;
+    const bool changes_list =
+        seat_gone && member == nullptr && content.Find(was->seat.node) != nullptr;
     local = local && !changes_list && (!may_host || index != nullptr);
     if (!local) return;
     const Row* left = was == nullptr ? nullptr : content.Find(was->shard);
