@@ -5,6 +5,9 @@
 #
 # The other builds with AddressSanitizer have the same targets as tests that replay the seeds.
 
+# kvserver's decoders use the same local names, which clash in larger batches.
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 8)
+
 enable_testing()  # ctest --test-dir build/fuzz/fuzz
 add_custom_target(fuzzers)
 if(NOT CLUSTERKIT_FUZZ)
