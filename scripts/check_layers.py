@@ -27,13 +27,17 @@ ALLOWED: Dict[str, Set[str]] = {
     "tls": {"base", "port"},
     "service": {"base", "model", "engine", "port", "node"},
     "client": {"base", "model", "client_core", "port", "wire", "uv"},
-    "server": {"base", "model", "port", "wire", "node", "file", "uv", "service", "http", "ops"},
+    "server_core": {"base", "model", "port", "wire", "node", "service", "ops"},
+    "server": {"base", "model", "port", "wire", "node", "file", "uv", "service", "http", "ops",
+               "server_core"},
     "http": {"base", "model", "core"},
     "ops": {"base", "model"},
-    "ctl": {"base", "model", "engine", "port", "file", "tls", "client", "ops"},
+    "commands": {"base", "model", "engine", "ops"},
+    "ctl": {"base", "model", "engine", "port", "file", "tls", "client", "ops", "commands"},
     "rocksdb": {"base", "model", "service"},
     "redis": {"base", "model", "port", "node", "file", "uv"},
-    "sim": {"base", "model", "engine", "core", "client_core", "port", "wire", "node", "service"},
+    "sim": {"base", "model", "engine", "core", "client_core", "port", "wire", "node", "service",
+            "ops", "server_core", "commands"},
 }
 PURE = {"base", "model", "engine", "core", "client_core"}
 
@@ -121,6 +125,8 @@ class Violation(NamedTuple):
 def layer_of(path: str) -> Optional[str]:
     """The layer of a file, named from the root of the repository; None if it has none."""
     parts = path.split("/")
+    if path == "include/clusterkit/server/server.h":
+        return "server_core"  # It declares the options, and needs no I/O.
     if parts[0] == "src" and len(parts) > 2 and parts[1] in ALLOWED:
         return parts[1]
     if parts[:2] == ["include", "clusterkit"]:

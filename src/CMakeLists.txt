@@ -136,8 +136,23 @@ target_sources(clusterkit_core PRIVATE client_core/client_core.cc client_core/di
 # into frames whatever the codec.
 target_sources(clusterkit_core PRIVATE wire/framed_stream.cc wire/framing.cc)
 
-if("server" IN_LIST CLUSTERKIT_COMPONENTS)
+# Objects without a public header, which go into several libraries and programs.
+function(clusterkit_private_objects name)
+  cmake_parse_arguments(ARG "" "" "SOURCES;LINK" ${ARGN})
+  add_library(clusterkit_${name} OBJECT ${ARG_SOURCES})
+  target_include_directories(clusterkit_${name} PUBLIC ${PROJECT_SOURCE_DIR}/src)
+  target_link_libraries(clusterkit_${name} PUBLIC ${ARG_LINK})
+  clusterkit_warnings(clusterkit_${name})
+  if(BUILD_SHARED_LIBS)
+    set_target_properties(clusterkit_${name} PROPERTIES
+      CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON)
+  endif()
+endfunction()
+
+if("server" IN_LIST CLUSTERKIT_COMPONENTS OR "sim" IN_LIST CLUSTERKIT_COMPONENTS)
   add_subdirectory(ops)
+  add_subdirectory(server_core)
+  add_subdirectory(commands)
 endif()
 foreach(component wire node file uv tls http service client server redis sim rocksdb)
   if(component IN_LIST CLUSTERKIT_COMPONENTS)

@@ -4,17 +4,10 @@ if(NOT nlohmann_json_FOUND)
   return()
 endif()
 
-add_executable(clusterkit-ctl
-  backup.cc
-  main.cc
-  rebalance.cc
-  recover.cc
-  remove.cc
-  session.cc
-  status.cc)
+add_executable(clusterkit-ctl main.cc status.cc terminal.cc)
 target_link_libraries(clusterkit-ctl PRIVATE
-  clusterkit_client clusterkit_file absl::flags absl::flags_reflection absl::str_format
-  Threads::Threads)
+  clusterkit_client clusterkit_commands clusterkit_file absl::flags absl::flags_reflection
+  absl::str_format Threads::Threads)
 clusterkit_use_ops(clusterkit-ctl)
 if(TARGET clusterkit_tls)
   target_link_libraries(clusterkit-ctl PRIVATE clusterkit_tls)

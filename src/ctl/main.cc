@@ -15,11 +15,15 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "base/status_macros.h"
-#include "ctl/commands.h"
+#include "commands/commands.h"
+#include "ctl/terminal.h"
 #ifdef CLUSTERKIT_CTL_TLS
 #include "clusterkit/tls/tls.h"
 #endif
 
+ABSL_FLAG(bool, dry_run, false, "print the steps and their bytes, and change nothing");
+ABSL_FLAG(absl::Duration, timeout, absl::ZeroDuration(),
+          "how long to wait for the end, as 90s or 2h");
 ABSL_FLAG(std::string, pem, "", "one PEM file for the next three; the default is $CLUSTER_PEM");
 ABSL_FLAG(std::string, ca, "", "the PEM file of the cluster's CA");
 ABSL_FLAG(std::string, certificate, "", "the PEM file of a node's certificate");
@@ -36,16 +40,40 @@ struct Command {
   Exit (*run)(Session&, const Arguments&);
 };
 
+Exit RunRemove(Session& session, const Arguments& arguments) {
+  return ExitOf(Remove(session, arguments[0]));
+}
+Exit RunRebalance(Session& session, const Arguments& /*arguments*/) {
+  return ExitOf(Rebalance(session, absl::GetFlag(FLAGS_dry_run)));
+}
+template <bool paused>
+Exit RunPause(Session& session, const Arguments& /*arguments*/) {
+  return ExitOf(SetPaused(session, paused));
+}
+Exit RunHandOver(Session& session, const Arguments& arguments) {
+  return ExitOf(HandOver(session, arguments.empty() ? std::nullopt : std::optional(arguments[0])));
+}
+Exit RunBackUp(Session& session, const Arguments& arguments) {
+  return ExitOf(BackUp(session, arguments[0]));
+}
+Exit RunRecover(Session& session, const Arguments& /*arguments*/) {
+  return ExitOf(Recover(session));
+}
+
 std::vector<Command> Commands() {
   return {
       {"status", "", {"json"}, "show nodes, shards, moves, and what is survived", ShowStatus},
-      {"remove", "NODE", {}, "empty a node and let it leave, or forget one that is gone", Remove},
-      {"rebalance", "", {"dry-run"}, "wait until copies and primaries are spread", Rebalance},
-      {"pause", "", {}, "let no move or repair begin", Pause},
-      {"resume", "", {}, "end the pause", Resume},
-      {"handover", "[NODE]", {}, "move the primaries of a node to others", HandOver},
-      {"backup", "DIR", {}, "save all data in a new folder, for --restore=DIR", BackUp},
-      {"recover", "", {}, "go on without nodes that are lost; may give up data", Recover},
+      {"remove",
+       "NODE",
+       {},
+       "empty a node and let it leave, or forget one that is gone",
+       RunRemove},
+      {"rebalance", "", {"dry-run"}, "wait until copies and primaries are spread", RunRebalance},
+      {"pause", "", {}, "let no move or repair begin", RunPause<true>},
+      {"resume", "", {}, "end the pause", RunPause<false>},
+      {"handover", "[NODE]", {}, "move the primaries of a node to others", RunHandOver},
+      {"backup", "DIR", {}, "save all data in a new folder, for --restore=DIR", RunBackUp},
+      {"recover", "", {}, "go on without nodes that are lost; may give up data", RunRecover},
   };
 }
 
@@ -182,7 +210,8 @@ Exit Run(const Arguments& all) {
   if (!address.ok()) return Misused(address.status(), "");
   const absl::StatusOr<std::unique_ptr<SecureChannels>> security = LoadSecurity();
   if (!security.ok()) return Misused(security.status(), "");
-  Session session(*address, security->get());
+  const std::unique_ptr<Console> terminal = OpenTerminal(security->get());
+  Session session(*terminal, *address, absl::GetFlag(FLAGS_timeout));
   return command->run(session, {line.words.begin() + 2, line.words.end()});
 }
 

@@ -9,7 +9,8 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "ctl/commands.h"
+#include "commands/commands.h"
+#include "ctl/terminal.h"
 #include "ops/overview_json.h"
 
 ABSL_FLAG(bool, json, false, "print JSON, whatever the exit status");
@@ -94,32 +95,6 @@ void SayShards(const Overview& overview, const ops::Roster& roster) {
 
 }  // namespace
 
-void SayVerdict(const ops::Assessment& assessment) {
-  using State = ops::Assessment::State;
-  std::string survives = "some slots take no safe writes";
-  if (assessment.survives >= 0) {
-    survives = "survives " + ops::Counted(assessment.survives, "more failure", "more failures");
-    if (assessment.survives > 0 && assessment.survives_zone.has_value())
-      survives +=
-          *assessment.survives_zone ? ", or the loss of a zone" : ", but not the loss of a zone";
-  }
-  Say(absl::StrCat(ops::Word(assessment.state), ": ", survives));
-  for (const ops::Assessment::Finding& finding : assessment.findings) {
-    Say(absl::StrCat(finding.level == State::kOk ? "  note: " : "  problem: ", finding.text));
-    if (finding.remedy.empty()) continue;
-    Say(absl::StrCat("    ", finding.remedy, finding.command.empty() ? "" : ": ", finding.command));
-  }
-}
-
-std::string MovesText(const std::vector<ops::Assessment::Move>& moves) {
-  std::vector<std::string> parts;
-  parts.reserve(moves.size());
-  for (const ops::Assessment::Move& move : moves) {
-    parts.push_back(move.percent ? absl::StrCat(move.kind, " ", *move.percent, " %") : move.kind);
-  }
-  return parts.empty() ? "nothing moves" : "under way: " + absl::StrJoin(parts, ", ");
-}
-
 void ExplainInJson(const absl::Status& error) {
   if (absl::GetFlag(FLAGS_json))
     std::cout << ops::NoOverviewJson(std::string(error.message())) << "\n";
@@ -145,7 +120,7 @@ Exit ShowStatus(Session& session, const Arguments& /*arguments*/) {
     for (const ops::Assessment::Move& move : assessment.moves)
       Say(move.percent ? absl::StrCat(move.text, ", ", *move.percent, " % done") : move.text);
     Say("");
-    SayVerdict(assessment);
+    SayVerdict(session, assessment);
   }
   if (assessment.state == State::kOk) return Exit::kDone;
   return assessment.state == State::kDown ? Exit::kDown : Exit::kRefused;

@@ -1,5 +1,5 @@
 # The operator's protocol, and what its answers mean. No header of it is public, so its objects go
-# into both the server and clusterkit-ctl: see clusterkit_use_ops().
+# into the server, the simulator and clusterkit-ctl: see clusterkit_use_ops().
 set(proto_root ${PROJECT_SOURCE_DIR}/proto)
 set(proto_file ${proto_root}/clusterkit/v1/operator.proto)
 set(generated_root ${CMAKE_CURRENT_BINARY_DIR}/generated)
@@ -14,15 +14,10 @@ add_custom_command(
   VERBATIM)
 set_source_files_properties(${generated}.cc PROPERTIES COMPILE_OPTIONS -w)
 
-add_library(clusterkit_ops OBJECT assessment.cc overview.cc ${generated}.cc ${generated}.h)
-target_include_directories(clusterkit_ops PUBLIC ${PROJECT_SOURCE_DIR}/src)
+clusterkit_private_objects(ops
+  SOURCES assessment.cc overview.cc ${generated}.cc ${generated}.h
+  LINK clusterkit_core protobuf::libprotobuf-lite)
 target_include_directories(clusterkit_ops SYSTEM PUBLIC ${generated_root})
-target_link_libraries(clusterkit_ops PUBLIC clusterkit_core protobuf::libprotobuf-lite)
-clusterkit_warnings(clusterkit_ops)
-if(BUILD_SHARED_LIBS)
-  set_target_properties(clusterkit_ops PROPERTIES
-    CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON)
-endif()
 if(nlohmann_json_FOUND)
   target_sources(clusterkit_ops PRIVATE overview_json.cc)
   target_link_libraries(clusterkit_ops PRIVATE nlohmann_json::nlohmann_json)

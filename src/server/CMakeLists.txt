@@ -2,12 +2,10 @@
 clusterkit_library(server
   SOURCES
     apply_threads.cc
-    backup_source.cc
     command_line.cc
     disk_threads.cc
     event_folder.cc
     founders.cc
-    framed_clients.cc
     framed_connections.cc
     guest_room.cc
     line_clients.cc
@@ -18,9 +16,7 @@ clusterkit_library(server
   PUBLIC clusterkit_service PkgConfig::LIBUV
   PRIVATE clusterkit_file clusterkit_uv clusterkit_wire Threads::Threads)
 
-# For operators.
-target_sources(clusterkit_server PRIVATE operations.cc status.cc)
-target_link_libraries(clusterkit_server PRIVATE clusterkit_http)
+target_link_libraries(clusterkit_server PRIVATE clusterkit_http $<BUILD_INTERFACE:clusterkit_server_core>)
 clusterkit_use_ops(clusterkit_server)
 if(CLUSTERKIT_HAS_HTTP)
   target_sources(clusterkit_server PRIVATE status_metrics.cc watching.cc)

@@ -17,8 +17,6 @@
 namespace clusterkit {
 namespace {
 
-constexpr uint16_t kBusAbove = 10000;
-
 // Empty if the name has no address yet.
 std::set<std::string> AddressesOf(const std::string& host) {
   addrinfo hints{};
@@ -55,10 +53,6 @@ absl::Status CheckPort(uint16_t port) {
   if (port > 0 && port <= UINT16_MAX - kBusAbove) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat("port ", port, ": 1 to ", UINT16_MAX - kBusAbove, " are allowed"));
-}
-
-Endpoint BusOf(const Endpoint& client) {
-  return {client.host, static_cast<uint16_t>(client.port + kBusAbove)};
 }
 
 absl::StatusOr<std::vector<Endpoint>> FounderBuses(const ServerOptions& options) {

@@ -8,14 +8,12 @@
 #include "absl/status/statusor.h"
 #include "clusterkit/server/server.h"
 #include "clusterkit/types.h"
+#include "server_core/settings.h"
 
 namespace clusterkit {
 
 // InvalidArgument: a node with this port for clients can have no bus.
 absl::Status CheckPort(uint16_t port);
-
-// The bus of the node that clients reach at `client`.
-Endpoint BusOf(const Endpoint& client);
 
 // The buses of the founders, for Service::Join. A founder that is this node under another name is
 // spelt as this node spells itself, for which names may be looked up. InvalidArgument: a port is

@@ -19,26 +19,12 @@
 #include "clusterkit/server/server.h"
 #include "clusterkit/time.h"
 #include "clusterkit/uv/uv.h"
+#include "server_core/framed_port.h"
 
 namespace clusterkit {
 
-// Serves one role. It is called on the loop's thread, and never from within its own calls to
-// FramedConnections.
-class FrameHandler {
- public:
-  virtual ~FrameHandler() = default;
-  // The peer is admitted, and has proven who it is if the role requires that.
-  virtual void OnOpen(LinkId /*connection*/) {}
-  virtual void OnFrame(LinkId connection, std::string_view frame) = 0;
-  // The peer has announced a frame that is empty or too long. The handler may send a last frame;
-  // then the connection is closed.
-  virtual void OnBadFrame(LinkId /*connection*/, const absl::Status& /*why*/) {}
-  // Once for each connection that was open, also after Close().
-  virtual void OnClosed(LinkId connection) = 0;
-};
-
 // Loop thread only. Its destruction calls no handler.
-class FramedConnections {
+class FramedConnections final : public FramedPort {
  public:
   struct Ports {
     uv::Transport* transport;  // Of the client port, without a framing.
@@ -53,16 +39,11 @@ class FramedConnections {
   FramedConnections(const ServerOptions& options, Ports ports);
 
   // --- For handlers ----------------------------------------------------------------------------
-  // A role without a handler is refused. `handler` lives as long as the loop runs.
-  void Serve(StreamRole role, FrameHandler* handler) { handlers_[role] = handler; }
-  // A frame that is empty or exceeds FramedStream::kMaxAnswerBytes ends the connection, and so do
-  // more than Options::max_link_queue_bytes that the peer has not read.
-  void Send(LinkId link, std::string_view frame);
-  size_t QueuedBytes(LinkId link) const { return ports_.transport->QueuedBytes(link); }
-  // While this is off, the handler gets no frame of the connection.
-  void SetReading(LinkId link, bool reading);
-  // Ends the connection when what was sent has left, or else after Options::HandshakeTimeout().
-  void Close(LinkId link);
+  void Serve(StreamRole role, FrameHandler* handler) override { handlers_[role] = handler; }
+  void Send(LinkId link, std::string_view frame) override;
+  size_t QueuedBytes(LinkId link) const override { return ports_.transport->QueuedBytes(link); }
+  void SetReading(LinkId link, bool reading) override;
+  void Close(LinkId link) override;
 
   // --- For the owner of the port ---------------------------------------------------------------
   // Takes a link over. `bytes` are all that it has sent, and begin with `preface`.

@@ -18,15 +18,6 @@
 namespace clusterkit {
 namespace {
 
-Service::Seeds UncheckedSeeds(const ServerOptions& options) {
-  Service::Seeds seeds;
-  for (const Endpoint& seed : options.seeds) seeds.buses.push_back(BusOf(seed));
-  seeds.expect = options.expect;
-  if (options.copies != ServerOptions().copies) seeds.copies = options.copies;
-  seeds.copies = options.copies_with_seeds.value_or(seeds.copies);
-  return seeds;
-}
-
 bool IsClosedTo(const std::string& address, const ServerOptions& options) {
   return options.security == nullptr && !options.node.open_bus && !IsLoopback(address);
 }
@@ -77,7 +68,7 @@ absl::Status CheckSeedOptions(const ServerOptions& options) {
         "a cluster with seeds keeps a record: leave out --no-record, or name founders instead");
   }
   for (const Endpoint& seed : options.seeds) CLUSTERKIT_RETURN_IF_ERROR(CheckPort(seed.port));
-  return CheckedSeeds(UncheckedSeeds(options)).status();
+  return CheckedSeeds(SeedsOf(options)).status();
 }
 
 absl::StatusOr<Service::Seeds> SeedBuses(const ServerOptions& options) {
@@ -86,7 +77,7 @@ absl::StatusOr<Service::Seeds> SeedBuses(const ServerOptions& options) {
     const bool own = seed == Endpoint{options.host, options.port};
     if (address && !own && IsClosedTo(address->Host(), options)) return ClosedBus(seed.host);
   }
-  return UncheckedSeeds(options);
+  return SeedsOf(options);
 }
 
 void SeedLookups::LookUp(const Endpoint& seed, Service::Seeds::Found found) {

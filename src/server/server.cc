@@ -20,21 +20,15 @@
 #include "server/disk_threads.h"
 #include "server/event_folder.h"
 #include "server/founders.h"
-#include "server/framed_clients.h"
 #include "server/guest_room.h"
 #include "server/line_clients.h"
-#include "server/operations.h"
 #include "server/restore.h"
 #include "server/seeds.h"
 #include "server/watching.h"
+#include "server_core/server_core.h"
 
 namespace clusterkit {
 namespace {
-
-// What SIGTERM has to be given, at most, before the process ends.
-constexpr absl::Duration kFarewell = absl::Seconds(5);
-// A primary whose state machine has failed waits so long for a successor before its process ends.
-constexpr absl::Duration kLastWait = absl::Seconds(1);
 
 uint64_t RandomSeed() {
   std::random_device device;
@@ -52,19 +46,14 @@ ServerOptions WithNotices(ServerOptions options) {
   return options;
 }
 
-struct Peers {
-  std::vector<Endpoint> founders;
-  std::optional<Service::Seeds> seeds = std::nullopt;
-};
-
-absl::StatusOr<Peers> PeersOf(const ServerOptions& options) {
+absl::StatusOr<ServerCore::Contacts> PeersOf(const ServerOptions& options) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckSeedOptions(options));
   if (options.security != nullptr && options.security == options.client_security) {
     return absl::InvalidArgumentError(
         "with `security` as client_security each client could operate the cluster and join it: "
         "load other files for clients, as docs/security.md shows");
   }
-  Peers peers;
+  ServerCore::Contacts peers;
   CLUSTERKIT_ASSIGN_OR_RETURN(peers.founders, FounderBuses(options));
   if (!options.seeds.empty()) {
     CLUSTERKIT_ASSIGN_OR_RETURN(peers.seeds, SeedBuses(options));
@@ -73,87 +62,60 @@ absl::StatusOr<Peers> PeersOf(const ServerOptions& options) {
 }
 
 // The one shard and a guest do not wait for each other.
-int SyncThreadsOf(const StateMachine* /*one*/) { return 4; }
-int SyncThreadsOf(const StateMachines& machines) { return machines.SyncThreads(); }
-int ApplyThreadsOf(const StateMachine* /*one*/) { return 1; }
-int ApplyThreadsOf(const StateMachines& machines) { return machines.ApplyThreads(); }
+int SyncThreadsOf(const ServerData& data) {
+  return data.one != nullptr ? 4 : data.machines->SyncThreads();
+}
+int ApplyThreadsOf(const ServerData& data) {
+  return data.one != nullptr ? 1 : data.machines->ApplyThreads();
+}
 
 }  // namespace
 
 // Members are destroyed from the last to the first.
 class Server::Impl : public Observer {
  public:
-  // `machine` is a StateMachine*, or StateMachines. `owned` is null, or that state machine.
-  // `for_guest` is null, or where a guest gets its own.
-  template <typename Machine>
-  Impl(const ServerOptions& options, Machine&& machine, StateMachines* for_guest = nullptr,
-       std::unique_ptr<StateMachine> owned = nullptr)
-      : owned_(std::move(owned)),
-        sync_threads_(SyncThreadsOf(machine)),
-        apply_threads_(ApplyThreadsOf(machine)),
+  Impl(const ServerOptions& options, ServerData data)
+      : data_(std::move(data)),
+        apply_threads_(ApplyThreadsOf(data_)),
         options_(WithNotices(options)),
         loop_(&uv_),
         bus_(&uv_, options.node, options.security),
         copies_(&uv_, options.node, options.security),
-        room_(&uv_, options_, bus_, copies_, for_guest),
+        room_(&uv_, options_, bus_, copies_, data_.machines),
         clients_(
             &uv_, options_, [this](auto then) { later_.Add(std::move(then)); },
             [this] { return node_->options().open_bus; }),
         later_(&uv_),
-        service_(
-            options_.service, std::forward<Machine>(machine),
-            {room_.copies(), [this] { return loop_.Now(); },
-             [this](std::function<void()> then) { later_.Add(std::move(then)); }, RandomSeed(),
-             [this](auto work, auto then) { disk_threads_.Run(std::move(work), std::move(then)); },
-             [] { return absl::Now(); }, room_.ports(),
-             [this](size_t count, auto job) { apply_threads_.Run(count, job); }}) {}
+        core_(
+            options_, data_,
+            {{room_.copies(), [this] { return loop_.Now(); },
+              [this](std::function<void()> then) { later_.Add(std::move(then)); }, RandomSeed(),
+              [this](auto work, auto then) { disk_threads_.Run(std::move(work), std::move(then)); },
+              [] { return absl::Now(); }, room_.ports(),
+              [this](size_t count, auto job) { apply_threads_.Run(count, job); }},
+             &clients_.framed(),
+             [this] { uv_stop(&uv_); }}) {}
 
-  absl::Status Start(Peers peers) {
-    auto& [founders, seeds] = peers;
-    const std::string listen_host = options_.listen_host.value_or(options_.host);
+  absl::Status Start(ServerCore::Contacts peers) {
     const std::string path = StatePathOf(options_);
     CLUSTERKIT_ASSIGN_OR_RETURN(store_, FileStateStore::Open(path, [this](auto work, auto then) {
                                   loop_.RunBlocking(std::move(work), std::move(then));
                                 }));
-    Options& node = options_.node;
-    node.client = {options_.host, options_.port};
-    node.bus = BusOf(node.client);
-    node.bus_listen = {listen_host, node.bus.port};
-    node.details.metadata[Service::kCopiesPort] = absl::StrCat(0);  // Not known yet.
-    if (!options_.zone.empty()) node.details.metadata[NodeDetails::kZone] = options_.zone;
-    if (!options_.cluster_name.empty()) node.cluster_name = options_.cluster_name;
-    node.safe_writes = true;
-    if (!node.quick_detection && node.node_timeout == options_.default_node_timeout)
-      node.quick_detection = node.crash_evidence_grace == absl::ZeroDuration();
-    // With a single copy there is none to wait for.
-    const int copies = seeds ? seeds->copies : options_.copies;
-    node.min_copies = std::min(node.min_copies, std::max(1, copies));
-    if (seeds) node.min_copies_rises = true;
-    if (node.voting == Voting::kWithSlots) node.voting = Voting::kAlways;
+    options_.node = NodeOptionsOf(options_);
     CLUSTERKIT_ASSIGN_OR_RETURN(
-        node_, Node::Start(node, {&loop_, room_.bus(), &codec_, store_.get(), this}));
-    CLUSTERKIT_RETURN_IF_ERROR(service_.Start(node_.get(), {listen_host, options_.copies_port}));
-    // Other founders take a node with a port for one that has told whether it is a founder.
-    if (!founders.empty()) service_.Join(std::move(founders), options_.copies);
-    if (seeds) {
-      seeds->look_up = [this](const Endpoint& seed, Service::Seeds::Found found) {
+        node_, Node::Start(options_.node, {&loop_, room_.bus(), &codec_, store_.get(), this}));
+    if (peers.seeds) {
+      peers.seeds->look_up = [this](const Endpoint& seed, Service::Seeds::Found found) {
         lookups_.LookUp(seed, std::move(found));
       };
-      CLUSTERKIT_RETURN_IF_ERROR(service_.Join(*std::move(seeds)));
     }
-    node = node_->options();
-    node.details.metadata[Service::kCopiesPort] = absl::StrCat(copies_.port());
-    CLUSTERKIT_RETURN_IF_ERROR(node_->Reconfigure(node));
-    CLUSTERKIT_RETURN_IF_ERROR(clients_.Listen({listen_host, options_.port}));
-    if (options_.serve_clients) {
-      framed_clients_ = std::make_unique<FramedClients>(
-          options_, &clients_.framed(), &service_, node_.get(), [this] { return loop_.Now(); },
-          [this](auto then) { later_.Add(std::move(then)); });
-    }
-    operations_.emplace(options_, *node_, service_, clients_.framed());
+    CLUSTERKIT_RETURN_IF_ERROR(
+        core_.Start(node_.get(), std::move(peers), [this] { return copies_.port(); }));
+    CLUSTERKIT_RETURN_IF_ERROR(
+        clients_.Listen({options_.listen_host.value_or(options_.host), options_.port}));
     if (options_.http_port != 0) {
       CLUSTERKIT_ASSIGN_OR_RETURN(
-          watching_, Watching::Start(options_, {loop_, *node_, service_, *operations_}));
+          watching_, Watching::Start(options_, {loop_, *node_, service(), *core_.operations()}));
     }
     tick_ = std::make_unique<uv::Ticker>(&uv_, Service::kTick, [this] { Tick(); });
     for (const int number : {SIGTERM, SIGINT}) {
@@ -167,31 +129,20 @@ class Server::Impl : public Observer {
   int Run() {
     uv_run(&uv_, UV_RUN_DEFAULT);
     folder_.Flush();
-    return halted_ || failed_at_ ? 1 : 0;
+    return core_.failed() ? 1 : 0;
   }
 
-  // The second signal does not wait for a successor.
-  void Stop() {
-    if (std::exchange(stopping_, true) || !node_->Stop(kFarewell).ok()) uv_stop(&uv_);
-  }
+  void Stop() { core_.Stop(); }
 
   // --- Observer ------------------------------------------------------------------------------
   void OnStampedEvent(const StampedEvent& stamped, Instant now) override {
     if (watching_) watching_->OnEvent(stamped);
-    if (operations_) operations_->OnEvent(stamped.event);
     OnEvent(stamped.event, now);
   }
 
   void OnEvent(const Event& event, Instant now) override {
     Log(event);
-    service_.OnEvent(event, now);
-    halted_ = halted_ || std::holds_alternative<Halted>(event);
-    // After HandOver, and after a Leave that was refused, the node is a member as before.
-    const auto* departed = std::get_if<Departed>(&event);
-    const bool gone =
-        departed != nullptr && (departed->kind == Departure::kStop ||
-                                (departed->kind == Departure::kLeave && departed->status.ok()));
-    if (halted_ || gone) uv_stop(&uv_);
+    core_.OnEvent(event, now);
   }
 
   void OnRecordEvent(const RecordEvent& event, Instant now) override {
@@ -205,7 +156,7 @@ class Server::Impl : public Observer {
   }
 
   void set_handler(Server::Handler handler) { clients_.set_handler(std::move(handler)); }
-  Service& service() { return service_; }
+  Service& service() { return core_.service(); }
   Node& node() { return *node_; }
   uv_loop_t* loop() { return &uv_; }
 
@@ -284,23 +235,14 @@ class Server::Impl : public Observer {
     options_.fold_moves ? folder_.Add(event, loop_.Now()) : options_.on_event(event);
   }
 
-  // A node whose state machine has failed is of no more use. A supervisor may start it anew.
   void Tick() {
-    service_.Tick();
+    const absl::Status failure = core_.Tick();
     clients_.Tick();
     folder_.Tick(loop_.Now());
-    const absl::Status health = service_.status().health;
-    if (health.ok()) return;
-    if (!failed_at_) {
-      failed_at_ = loop_.Now();
-      Log(Halted{health});
-    }
-    const bool replaced = node_->view()->self().slot_count == 0;
-    if (replaced || loop_.Now() - *failed_at_ >= kLastWait) uv_stop(&uv_);
+    if (!failure.ok()) Log(Halted{failure});
   }
 
-  const std::unique_ptr<StateMachine> owned_;
-  const int sync_threads_;
+  const ServerData data_;
   ApplyThreads apply_threads_;
   ServerOptions options_;
   EventFolder folder_{options_.on_event};
@@ -313,16 +255,12 @@ class Server::Impl : public Observer {
   std::unique_ptr<FileStateStore> store_;
   Later later_;
   SeedLookups lookups_{&uv_, options_};
-  std::unique_ptr<FramedClients> framed_clients_;
-  Service service_;
-  DiskThreads disk_threads_{loop_, sync_threads_};
+  ServerCore core_;
+  DiskThreads disk_threads_{loop_, SyncThreadsOf(data_)};
   std::unique_ptr<Node> node_;
-  std::optional<Operations> operations_;
   std::unique_ptr<Watching> watching_;
   std::unique_ptr<uv::Ticker> tick_;
   std::vector<std::unique_ptr<Signal>> signals_;
-  std::optional<Instant> failed_at_;  // When the state machine was found to have failed.
-  bool stopping_ = false, halted_ = false;
 };
 
 Server::Server(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -333,33 +271,21 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
   const bool has_data = !options.restore.empty() && !machine->Bookmark().empty();
   CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
                               WithRestore(WithNotices(options), has_data));
-  CLUSTERKIT_ASSIGN_OR_RETURN(Peers peers, PeersOf(options));
-  auto impl = std::make_unique<Impl>(whole, machine);
+  CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(options));
+  auto impl = std::make_unique<Impl>(whole, ServerData{.one = machine});
   CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
                                                       StateMachines& machines) {
-  CLUSTERKIT_ASSIGN_OR_RETURN(Peers peers, PeersOf(options));
+  CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(options));
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored, machines.Stored());
   CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
                               WithRestore(WithNotices(options), !stored.empty()));
-  const bool had_many = std::ranges::any_of(
-      stored, [](const ShardId& id) { return !id.IsZero() && id != GuestStoreId(); });
-  if (had_many && !peers.seeds) {
-    return absl::FailedPreconditionError(
-        "this node has data of a cluster with many shards in a process: start it with --seeds");
-  }
-  std::unique_ptr<Impl> impl;
-  if (peers.seeds && (had_many || stored.empty())) {
-    impl = std::make_unique<Impl>(whole, machines, &machines);
-  } else {
-    CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<StateMachine> owned, machines.Open(ShardId()));
-    StateMachine* machine = owned.get();
-    if (machine == nullptr) return absl::InternalError("StateMachines::Open has returned null");
-    impl = std::make_unique<Impl>(whole, machine, &machines, std::move(owned));
-  }
+  CLUSTERKIT_ASSIGN_OR_RETURN(ServerData data,
+                              ServerData::Open(machines, stored, peers.seeds.has_value()));
+  auto impl = std::make_unique<Impl>(whole, std::move(data));
   CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }

@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "clusterkit/http/metrics_page.h"
 #include "ops/assessment.h"
-#include "server/status.h"
+#include "server/status_metrics.h"
 
 namespace clusterkit {
 namespace {

@@ -16,6 +16,7 @@
 #include "clusterkit/http/endpoint.h"
 #include "clusterkit/random.h"
 #include "ops/overview_json.h"
+#include "server/status_metrics.h"
 
 namespace clusterkit {
 namespace {

@@ -8,7 +8,7 @@
 #include "absl/status/statusor.h"
 #include "clusterkit/event_loop.h"
 #include "clusterkit/server/server.h"
-#include "server/operations.h"
+#include "server_core/operations.h"
 
 namespace clusterkit {
 

@@ -7,6 +7,7 @@ clusterkit_library(sim
     campaign/actions_machines.cc
     campaign/actions_moves.cc
     campaign/actions_operator.cc
+    campaign/campaign_main.cc
     campaign/command.cc
     campaign/coverage.cc
     campaign/draft.cc
@@ -53,17 +54,44 @@ clusterkit_library(sim
     safe_writer.cc
     network_dial.cc
     scheduler.cc
+    servers/allowance.cc
+    servers/deployment.cc
+    servers/draw.cc
+    servers/errands.cc
+    servers/faults.cc
+    servers/guest_room.cc
+    servers/load.cc
+    servers/operator.cc
+    servers/record_watch.cc
+    servers/registers.cc
+    servers/rest.cc
+    servers/run.cc
+    servers/server.cc
+    servers/setup.cc
+    servers/volume.cc
     service_client.cc
     service_faults.cc
     service_script.cc
     service_workload.cc
+    slot_text.cc
     zones.cc
   PUBLIC clusterkit_service
-  PRIVATE clusterkit_wire absl::str_format)
+  PRIVATE clusterkit_wire absl::str_format Threads::Threads
+    $<BUILD_INTERFACE:clusterkit_commands> $<BUILD_INTERFACE:clusterkit_server_core>)
+clusterkit_use_ops(clusterkit_sim)
+
+# One batch for each folder, so that a change compiles little.
+set_target_properties(clusterkit_sim PROPERTIES UNITY_BUILD_MODE GROUP)
+get_target_property(sources clusterkit_sim SOURCES)
+foreach(source IN LISTS sources)
+  cmake_path(GET source PARENT_PATH folder)
+  set_source_files_properties(${source} PROPERTIES UNITY_GROUP sim_${folder})
+endforeach()
 
 if(NOT PROJECT_IS_TOP_LEVEL)
   return()
 endif()
 add_executable(clusterkit-sim tool/clusterkit_sim.cc)
-target_link_libraries(clusterkit-sim PRIVATE clusterkit_sim Threads::Threads absl::str_format)
+target_include_directories(clusterkit-sim PRIVATE ${PROJECT_SOURCE_DIR}/src)
+target_link_libraries(clusterkit-sim PRIVATE clusterkit_sim)
 clusterkit_warnings(clusterkit-sim)

@@ -37,7 +37,13 @@ absl::StatusOr<std::string> WithBallast::Apply(const Change& record) {
   Load& load = loads_[record.slot];
   load.bytes += added->first;
   load.hash = (load.hash ^ added->second) * 0x100000001b3;
-  return "";
+  return std::to_string(load.bytes);
+}
+
+absl::StatusOr<std::string> WithBallast::Read(SlotId slot, std::string_view query) {
+  if (!Unmarked(query)) return machine_->Read(slot, query);
+  const auto found = loads_.find(slot);
+  return std::to_string(found == loads_.end() ? 0 : found->second.bytes);
 }
 
 StateMachine::Pieces WithBallast::Copy(SlotId slot) {

@@ -22,13 +22,12 @@ class WithBallast : public StateMachine {
  public:
   explicit WithBallast(std::unique_ptr<StateMachine> machine) : machine_(std::move(machine)) {}
 
-  // A record that makes its slot `bytes` larger. `salt` tells it from other records.
+  // A record that makes its slot `bytes` larger. `salt` tells it from other records. The answer is
+  // the size of the slot's ballast, also if the record is given as a query.
   static std::string Record(uint64_t bytes, uint64_t salt);
 
   absl::StatusOr<std::string> Apply(const Change& record) override;
-  absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
-    return machine_->Read(slot, query);
-  }
+  absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override;
   absl::Time NextWake(SlotId slot) override { return machine_->NextWake(slot); }
   absl::Status Wake(const Change& record) override { return machine_->Wake(record); }
   Pieces Copy(SlotId slot) override;

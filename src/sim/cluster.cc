@@ -42,7 +42,7 @@ class Cluster::Impl final : public Machine::World, public FrameTap {
     return endpoint;
   }
 
-  absl::Status Add(const Name& name, const NodeSetup& setup) {
+  absl::Status Add(const Name& name, const NodeSetup& setup, bool with_node = true) {
     if (machines_by_name_.contains(name)) return absl::AlreadyExistsError(name);
     Options options = base_;
     options.bus = BusEndpoint(addresses_);
@@ -59,7 +59,9 @@ class Cluster::Impl final : public Machine::World, public FrameTap {
       const ClockSetting clock = new_clocks_(name);
       machine.SetClock(clock.ahead, clock.drift_ppm);
     }
-    return StartMachine(machine);
+    if (with_node) return StartMachine(machine);
+    machine.StartWithoutNode();
+    return absl::OkStatus();
   }
 
   void Readdress(Machine& machine) {
@@ -195,13 +197,19 @@ absl::Status Cluster::AddNode(const Name& name, const NodeSetup& setup) {
   return impl_->Add(name, setup);
 }
 
+absl::Status Cluster::AddMachine(const Name& name) {
+  return impl_->Add(name, {}, /*with_node=*/false);
+}
+
 void Cluster::SetHostFactory(HostFactory factory) { impl_->host_factory_ = std::move(factory); }
 bool Cluster::has_host_factory() const { return impl_->host_factory_ != nullptr; }
 void Cluster::SetDialects(DialectFactory factory) { impl_->dialect_factory_ = std::move(factory); }
 
 std::vector<Name> Cluster::names() const {
   std::vector<Name> names;
-  for (const auto& machine : impl_->machines_) names.push_back(machine->name());
+  for (const auto& machine : impl_->machines_) {
+    if (machine->has_node()) names.push_back(machine->name());
+  }
   return names;
 }
 
@@ -250,6 +258,10 @@ std::unique_ptr<Transport> Cluster::NewTransport(const Name& name) {
 }
 
 Instant Cluster::LocalNow(const Name& name) const { return impl_->Find(name).clock().Now(); }
+
+std::function<Instant()> Cluster::ClockOf(const Name& name) const {
+  return [&clock = impl_->Find(name).clock()] { return clock.Now(); };
+}
 
 // --- Faults ----------------------------------------------------------------------------------
 

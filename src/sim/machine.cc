@@ -72,6 +72,11 @@ absl::Status Machine::Start() {
   return absl::OkStatus();
 }
 
+void Machine::StartWithoutNode() {
+  has_node_ = false;
+  process_ = std::make_unique<Process>(this, ++processes_);
+}
+
 void Machine::Crash(bool lose_unsynced, bool host_gone) {
   if (process_ == nullptr) return;
   paused_ = suspended_ = false;

@@ -65,6 +65,8 @@ class Machine final : public Scheduler::Target {
   bool RefreshId();
 
   absl::Status Start();
+  void StartWithoutNode();
+  bool has_node() const { return has_node_; }
   void Crash(bool lose_unsynced, bool host_gone);
   void Pause();
   void Suspend();
@@ -113,7 +115,7 @@ class Machine final : public Scheduler::Target {
   Clock clock_;
   Disk disk_;
   NodeId id_;
-  bool paused_ = false, suspended_ = false;
+  bool paused_ = false, suspended_ = false, has_node_ = true;
   uint64_t processes_ = 0, timers_ = 0;
   std::unique_ptr<Process> process_;
 };

@@ -72,7 +72,8 @@ void Network::SynArrives(ConnId id, Connection& c) {
   }
   const int64_t answered = scheduler_->now_ns() + DelayNs(to, from);
   NetTransport* listener = ListenerAt(c.to);
-  if (listener == nullptr || faults_.Between(from, to).refused) {
+  const LinkFaults& faults = faults_.Between(from, to);
+  if (listener == nullptr || faults.refused || faults.refused_port == c.to.port) {
     Schedule(answered, Action::kRefused, id);
     return;
   }

@@ -2,76 +2,63 @@
 
 #include <algorithm>
 #include <utility>
-#include <vector>
 
 #include "base/check.h"
 #include "base/status_macros.h"
 #include "clusterkit/wire/client_codec.h"
+#include "sim/addresses.h"
 
 namespace clusterkit::sim {
-namespace {
 
-Endpoint PortAbove(Endpoint endpoint, uint16_t by) {
-  endpoint.port += by;
-  return endpoint;
+Endpoint PortOfRole(Endpoint client, StreamRole role) {
+  client.port += role == StreamRole::kClient ? 1 : 2;
+  return client;
 }
 
-ClientGateway::Limits SimulatedLimits(const Options& node, const ServiceOptions& service) {
-  return {.max_request_bytes = service.max_request_bytes,
-          .max_frame_bytes = node.max_frame_bytes,
-          .max_answer_bytes = node.max_frame_bytes / 2};
+void SimulatedPort::Serve(StreamRole role, FrameHandler* handler) {
+  Listener& listener = *listeners_.emplace_back(std::make_unique<Listener>(*this, *handler));
+  // If the port is taken nobody reaches this node, and there is nobody to tell.
+  listener.transport->Listen(PortOfRole(cluster_.node(name_).options().client, role), &listener)
+      .IgnoreError();
 }
 
-}  // namespace
-
-SimulatedGateway::SimulatedGateway(Cluster& cluster, const Name& name, Service* service,
-                                   const ServiceOptions& options)
-    : transport_(cluster.NewTransport(name)),
-      gateway_(service, &cluster.node(name), SimulatedLimits(cluster.node(name).options(), options),
-               {[this](LinkId link, client::Answers answers) {
-                  transport_->Send(link, client::Encode(std::move(answers)));
-                },
-                [this](LinkId link) { return transport_->QueuedBytes(link); },
-                [&cluster, name] { return cluster.LocalNow(name); },
-                [&cluster, name](std::function<void()> then) {
-                  cluster.After(name, absl::ZeroDuration(), std::move(then));
-                }}) {
-  // If the port is taken nobody reaches us; there is nobody to tell.
-  transport_->Listen(PortAbove(cluster.node(name).options().client, 1), this).IgnoreError();
+void SimulatedPort::Send(LinkId link, std::string_view frame) {
+  if (const auto found = links_.find(link); found != links_.end())
+    found->second->transport->Send(link, std::string(frame));
 }
 
-LinkId SimulatedGateway::OnAccept(const std::string& /*peer_host*/) {
-  const LinkId link{++accepted_};
-  gateway_.OnOpen(link);
+void SimulatedPort::Close(LinkId link) {
+  const auto closed = links_.extract(link);
+  if (closed.empty()) return;
+  closed.mapped()->transport->Close(link);
+  cluster_.After(name_, absl::ZeroDuration(),
+                 [&handler = closed.mapped()->handler, link] { handler.OnClosed(link); });
+}
+
+LinkId SimulatedPort::Listener::OnAccept(const std::string& /*peer_host*/) {
+  const LinkId link{++port.accepted_};
+  port.links_[link] = this;
+  handler.OnOpen(link);
   return link;
 }
 
-void SimulatedGateway::OnLinkDown(LinkId link, LinkDownCause /*cause*/,
-                                  const absl::Status& /*detail*/) {
-  gateway_.OnClosed(link);
+void SimulatedPort::Listener::OnLinkDown(LinkId link, LinkDownCause /*cause*/,
+                                         const absl::Status& /*detail*/) {
+  port.links_.erase(link);
+  handler.OnClosed(link);
 }
 
-void SimulatedGateway::OnFrame(LinkId link, std::string_view frame) {
-  absl::StatusOr<client::Requests> requests = client::DecodeRequests(frame);
-  CLUSTERKIT_CHECK(requests.ok());  // Only our own clients are there, and nothing garbles frames.
-  gateway_.OnRequests(link, *std::move(requests));
-}
-
-void SimulatedGateway::OnBadFrame(LinkId link, const absl::Status& /*error*/) {
-  transport_->Close(link);
-  gateway_.OnClosed(link);
-}
-
-SimulatedClient::SimulatedClient(Cluster& cluster, const Name& name, uint64_t random)
-    : cluster_(cluster), name_(name), transport_(cluster.NewTransport(name)) {
-  const Endpoint own = cluster.node(name).options().client;
-  std::vector<Endpoint> seeds;
-  for (const Name& seed : cluster.names()) seeds.push_back({cluster.BusOf(seed).host, own.port});
-  auto core = ClientCore::Create(seeds, {}, random);
+SimulatedClient::SimulatedClient(Cluster& cluster, const Name& machine,
+                                 const std::vector<Name>& seeds, uint64_t random, uint16_t number)
+    : cluster_(cluster), name_(machine), transport_(cluster.NewTransport(machine)) {
+  std::vector<Endpoint> addresses;
+  addresses.reserve(seeds.size());
+  for (const Name& seed : seeds) addresses.push_back({seed, ClientEndpoint(0).port});
+  auto core = ClientCore::Create(addresses, {}, random);
   CLUSTERKIT_CHECK(core.ok());
   core_ = *std::move(core);
   // A transport dials only once it listens.
-  transport_->Listen(PortAbove(own, 2), this).IgnoreError();
+  transport_->Listen({"", static_cast<uint16_t>(2 + number)}, this).IgnoreError();
 }
 
 absl::Status SimulatedClient::Submit(ClientCore::Call call) {
@@ -112,7 +99,11 @@ void SimulatedClient::PollAt(Instant at) {
 void SimulatedClient::Poll() {
   ClientCore::Effects effects = core_->Poll(cluster_.LocalNow(name_));
   for (const LinkId link : effects.closes) transport_->Close(link);
-  for (const auto& [link, to] : effects.dials) transport_->Dial(link, PortAbove(to, 1));
+  for (const auto& [link, to] : effects.dials) {
+    const bool is_name = std::ranges::count(cluster_.names(), to.host) > 0;
+    transport_->Dial(link, PortOfRole({is_name ? cluster_.BusOf(to.host).host : to.host, to.port},
+                                      StreamRole::kClient));
+  }
   for (auto& [link, requests] : effects.sends) {
     transport_->Send(link, client::Encode(std::move(requests)));
   }

@@ -1,48 +1,70 @@
-// Both ends of the client protocol on the simulated network. Every message passes through its
+// Both ends of a server's client port on the simulated network. Every message passes through its
 // encoding. The network has frames of its own, so there is no preface and no TLS.
 
 #ifndef CLUSTERKIT_SRC_SIM_SERVICE_CLIENT_H_
 #define CLUSTERKIT_SRC_SIM_SERVICE_CLIENT_H_
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "clusterkit/client_core.h"
-#include "clusterkit/service/client_gateway.h"
 #include "clusterkit/sim/cluster.h"
 #include "clusterkit/transport.h"
+#include "server_core/framed_port.h"
 
 namespace clusterkit::sim {
 
-// The clients of a simulated service reach it one port above its client endpoint, where its other
-// copies do. It is a part of the node's process, and is destroyed after the service.
-class SimulatedGateway : private Transport::Handler {
+// Instead of a preface, the port tells the role of a connection.
+Endpoint PortOfRole(Endpoint client, StreamRole role);
+
+// A part of a node's process. It outlives its handlers' users, and may be destroyed after them.
+class SimulatedPort final : public FramedPort {
  public:
+  SimulatedPort(Cluster& cluster, Name name) : cluster_(cluster), name_(std::move(name)) {}
+
   // REQUIRES: the node runs.
-  SimulatedGateway(Cluster& cluster, const Name& name, Service* service,
-                   const ServiceOptions& options);
+  void Serve(StreamRole role, FrameHandler* handler) override;
+  void Send(LinkId link, std::string_view frame) override;
+  size_t QueuedBytes(LinkId /*link*/) const override { return 0; }
+  // The simulated operator waits for each answer, so no frame comes meanwhile.
+  void SetReading(LinkId /*link*/, bool /*reading*/) override {}
+  void Close(LinkId link) override;
 
  private:
-  LinkId OnAccept(const std::string& peer_host) override;
-  void OnLinkUp(LinkId /*link*/) override {}
-  void OnLinkDown(LinkId link, LinkDownCause cause, const absl::Status& detail) override;
-  void OnFrame(LinkId link, std::string_view frame) override;
-  void OnBadFrame(LinkId link, const absl::Status& error) override;
+  struct Listener final : Transport::Handler {
+    Listener(SimulatedPort& port, FrameHandler& handler)
+        : port(port), handler(handler), transport(port.cluster_.NewTransport(port.name_)) {}
+    LinkId OnAccept(const std::string& peer_host) override;
+    void OnLinkUp(LinkId /*link*/) override {}
+    void OnLinkDown(LinkId link, LinkDownCause cause, const absl::Status& detail) override;
+    void OnFrame(LinkId link, std::string_view frame) override { handler.OnFrame(link, frame); }
+    void OnBadFrame(LinkId link, const absl::Status& /*error*/) override { port.Close(link); }
 
-  const std::unique_ptr<Transport> transport_;
-  ClientGateway gateway_;
+    SimulatedPort& port;
+    FrameHandler& handler;
+    const std::unique_ptr<Transport> transport;
+  };
+
+  Cluster& cluster_;
+  const Name name_;
+  std::vector<std::unique_ptr<Listener>> listeners_;
+  std::map<LinkId, Listener*> links_;
   uint64_t accepted_ = 0;
 };
 
-// A client within the process of a node, whose faults and clock it shares. Its seeds are all nodes.
+// A client on a machine, whose faults and clock it shares.
 class SimulatedClient : private Transport::Handler {
  public:
-  // REQUIRES: the node runs.
-  SimulatedClient(Cluster& cluster, const Name& name, uint64_t random);
+  // `seeds` are the names of nodes, present or future, and not empty. Clients of one machine differ
+  // in `number`. REQUIRES: a process runs on the machine.
+  SimulatedClient(Cluster& cluster, const Name& machine, const std::vector<Name>& seeds,
+                  uint64_t random, uint16_t number = 0);
 
-  // As ClientCore::Submit(). The deadline is on the node's clock.
+  // As ClientCore::Submit(). The deadline is on the machine's clock.
   absl::Status Submit(ClientCore::Call call);
 
  private:
@@ -51,7 +73,6 @@ class SimulatedClient : private Transport::Handler {
   void OnLinkDown(LinkId link, LinkDownCause cause, const absl::Status& detail) override;
   void OnFrame(LinkId link, std::string_view frame) override;
   void OnBadFrame(LinkId link, const absl::Status& error) override;
-
   void PollAt(Instant at);
   void Poll();
 

@@ -11,10 +11,12 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/sim/history.h"
+#include "server_core/framed_clients.h"
 #include "sim/ballast.h"
 #include "sim/machine_on_disk.h"
 #include "sim/service_client.h"
 #include "sim/service_faults.h"
+#include "sim/slot_text.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -44,38 +46,12 @@ constexpr absl::Duration kLongestTurn = absl::Milliseconds(20);
 constexpr int kFillsAtOnce = 256;
 constexpr uint64_t kLargeSlotBytes = uint64_t{4} << 20;
 
-// All pieces of a slot as one text.
-std::string TakeOut(StateMachine& machine, SlotId slot) {
-  std::string text;
-  StateMachine::Pieces pieces = machine.Copy(slot);
-  for (absl::StatusOr<std::string> piece = pieces(); piece.ok() && !piece->empty();
-       piece = pieces()) {
-    absl::StrAppend(&text, piece->size(), " ", *piece);
-  }
-  return text;
-}
-void PutBack(StateMachine& machine, SlotId slot, std::string_view text) {
-  (void)machine.Restore({slot, "", ""}, /*first=*/true);
-  while (!text.empty()) {
-    const size_t space = text.find(' ');
-    uint64_t size = 0;
-    (void)absl::SimpleAtoi(std::string(text.substr(0, space)), &size);
-    (void)machine.Restore({slot, text.substr(space + 1, size), ""}, /*first=*/false);
-    text.remove_prefix(space + 1 + size);
-  }
-}
-
 // Most clocks are nearly right, and some are wrong by more than a shard remembers writes.
 absl::Duration DrawClockError(Rng& rng) {
   const absl::Duration most = rng.Chance(800)   ? absl::Milliseconds(100)
                               : rng.Chance(700) ? absl::Minutes(2)
                                                 : absl::Hours(1);
   return rng.Between(absl::ZeroDuration(), 2 * most) - most;
-}
-
-// So that a history knows reads from writes.
-std::string Describe(const ServiceUnderTest::Request& request) {
-  return (request.write ? "write " : "read ") + request.data;
 }
 
 class ServiceWorkload : public Workload {
@@ -161,7 +137,10 @@ class ServiceWorkload : public Workload {
       const absl::Status agreement = process->service().status().agreement;
       if (!agreement.ok()) Broken("copies-agree", absl::StrCat(name, ": ", agreement.message()));
     }
-    for (const auto& [slot, history] : histories_) CheckHistory(slot, history);
+    for (const auto& [slot, history] : histories_) {
+      if (const auto broken = CheckHistory(slot, history, *service_.machine()))
+        Broken(broken->rule, broken->text);
+    }
   }
 
   Violations violations() const override { return violations_; }
@@ -200,8 +179,15 @@ class ServiceWorkload : public Workload {
         (void)service_.Start(node_, node_->options().client);
         if (restarted_ && workload_.unattended_) JoinAgain();
         if (!cluster_.Running(name_)) return;  // A save has failed.
-        gateway_.emplace(cluster_, name_, &service_, workload_.service_.options);
-        client_.emplace(cluster_, name_, workload_.rng_.Next());
+        ServerOptions limits;
+        limits.node = node_->options();
+        limits.service = workload_.service_.options;
+        clients_.emplace(
+            limits, &port_, &service_, node_, [this] { return cluster_.LocalNow(name_); },
+            [this](std::function<void()> then) {
+              cluster_.After(name_, absl::ZeroDuration(), std::move(then));
+            });
+        client_.emplace(cluster_, name_, cluster_.names(), workload_.rng_.Next());
         Tick();
         Ask();
       });
@@ -295,7 +281,8 @@ class ServiceWorkload : public Workload {
     }
 
     void Call(const ServiceUnderTest::Request& request, std::function<void()> then) {
-      const size_t number = workload_.histories_[request.slot].Call(Describe(request));
+      const size_t number =
+          workload_.histories_[request.slot].Call(RequestText(request.write, request.data));
       const auto done = [this, slot = request.slot, number,
                          then = std::move(then)](const ClientCore::Result& result) {
         then();
@@ -329,7 +316,8 @@ class ServiceWorkload : public Workload {
     absl::Duration clock_error_;
     CuttablePort transport_;
     FaultyMachine machine_;
-    std::optional<SimulatedGateway> gateway_;
+    SimulatedPort port_{cluster_, name_};
+    std::optional<FramedClients> clients_;
     Service service_;
     std::optional<SimulatedClient> client_;
     int pending_ = 0;                 // Calls for slots that were here.
@@ -435,26 +423,6 @@ class ServiceWorkload : public Workload {
       }
     }
     return std::nullopt;
-  }
-
-  // The state of the model is the copy of a slot.
-  void CheckHistory(SlotId slot, const History& history) {
-    const std::unique_ptr<StateMachine> machine = service_.machine();
-    const absl::Status status = history.CheckLinearizable(
-        [&](std::string& state, const std::string& request) -> std::string {
-          PutBack(*machine, slot, state);
-          const bool write = request.starts_with("write ");
-          const std::string data = request.substr(request.find(' ') + 1);
-          const auto answer = write ? machine->Apply({slot, data, ""}) : machine->Read(slot, data);
-          state = TakeOut(*machine, slot);
-          return answer.value_or("");
-        });
-    if (absl::IsResourceExhausted(status)) {
-      Broken("history-checked", absl::StrCat("slot ", slot.value, ": ", status.message(),
-                                             "; spread the requests over more slots"));
-    } else if (!status.ok()) {
-      Broken("linearizable", absl::StrCat("slot ", slot.value, ": ", status.message()));
-    }
   }
 
   void Broken(const std::string& rule, const std::string& text) {

@@ -5,7 +5,7 @@
 // and Minimise makes that short enough to read. docs/testing.md tells how.
 //
 // Hosts run their own service in it: see workload.h. For one around a state machine,
-// service_workload.h has it all.
+// servers.h has it all.
 
 #ifndef CLUSTERKIT_SIM_CAMPAIGN_H_
 #define CLUSTERKIT_SIM_CAMPAIGN_H_
@@ -26,6 +26,8 @@
 
 namespace clusterkit::sim {
 
+struct SimulatedService;  // See servers.h.
+
 struct RunOptions {
   // Null: DataPlane.
   WorkloadFactory workload;
@@ -33,6 +35,8 @@ struct RunOptions {
   bool trace = false;
   // With the decisions of each node (trace.h), also those that changed nothing: a lot.
   bool decisions = false;
+  // For a script of servers, instead of `workload`. It outlives the call. Null: SimulatedService().
+  const SimulatedService* service = nullptr;
 };
 
 struct RunResult {
@@ -51,6 +55,9 @@ struct RunResult {
   // The run is excused if this is not empty: without these excuses it would have broken a rule.
   Excuses excuses = {};
   bool repaired = false;  // The cluster did not heal by itself, and the simulated operator acted.
+  // Of servers: the longest that a call has waited since the step `measure`. Zero without that
+  // step.
+  absl::Duration longest_pause = absl::ZeroDuration();
 };
 
 // The same script gives the same result, byte for byte.
@@ -87,6 +94,7 @@ class CampaignReport {
     Workload::Writes writes;
     absl::Duration doubled;
     double slowest = 0;  // Healing, as a share of what was allowed.
+    absl::Duration pause;
     void Add(const Row& other);
   };
   uint64_t runs_ = 0, failed_ = 0, frames_ = 0;
@@ -95,6 +103,7 @@ class CampaignReport {
   std::map<std::string, Row> rows_;
   uint64_t excused_ = 0, repaired_ = 0;
   std::map<std::string, uint64_t> runs_by_excuse_;
+  std::map<std::string, Row> server_rows_;
 };
 
 }  // namespace clusterkit::sim

@@ -43,6 +43,7 @@ struct LinkFaults {
   // Chance for each transmission of a frame to be lost. As in TCP, the frame comes again after
   // 200 ms, each further loss doubles that wait, and later frames wait behind it.
   uint32_t loss_per_mille = 0;
+  uint16_t refused_port = 0;  // New links to this port are refused. 0: none.
 };
 
 struct DiskFaults {
@@ -78,6 +79,10 @@ class Cluster {
   // Starts a node at an address of its own ("10.0.0.<n>"), with an empty disk. AlreadyExists.
   // Buses listen on port 16379, the client endpoint has port 6379.
   absl::Status AddNode(const Name& name, const NodeSetup& setup = {});
+  // Starts a machine without a node, for clients. It has links, timers and their faults, and is not
+  // among names(). AlreadyExists.
+  absl::Status AddMachine(const Name& name);
+
   // Called for each start of each node, before it runs, to attach a host. May return null. If a
   // node is restarted at the moment of its crash, its last host still exists then, and is destroyed
   // when time goes on. A host must not undo in its destructor what its successor has set up.
@@ -112,6 +117,8 @@ class Cluster {
   std::unique_ptr<Transport> NewTransport(const Name& name);
   // The node's own clock: what its Instants are compared with.
   Instant LocalNow(const Name& name) const;
+  // The same as a function, which is quicker, and is valid as long as the cluster.
+  std::function<Instant()> ClockOf(const Name& name) const;
 
   // --- Faults -------------------------------------------------------------------------------
   // Nodes of different groups cannot reach each other; nodes in no group form one more.

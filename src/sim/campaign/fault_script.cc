@@ -13,6 +13,7 @@
 #include "clusterkit/sim/command.h"
 #include "sim/campaign/draw_bad_days.h"
 #include "sim/campaign/syntax.h"
+#include "sim/servers/setup.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -57,8 +58,15 @@ absl::StatusOr<FaultScript> ParseScript(const std::string& text) {
       return absl::InvalidArgumentError(
           absl::StrCat("line ", number, ": ", Shown(why), ": ", Shown(line)));
     };
+    if (script.cluster.empty() && IsOfServers({line, {}})) {
+      if (const auto setup = ReadServerSetup(line, {}); !setup.ok())
+        return wrong(setup.status().message());
+      script.cluster = line;
+      continue;
+    }
     if (script.cluster.empty()) {
-      if (Command::Parse(line).name() != "cluster") return wrong("expected cluster ...");
+      if (Command::Parse(line).name() != "cluster")
+        return wrong("expected cluster ... or servers ...");
       const absl::StatusOr<Topology> asked = CheckClusterLine(line);
       if (!asked.ok()) return wrong(asked.status().message());
       nodes = *asked;
@@ -74,9 +82,9 @@ absl::StatusOr<FaultScript> ParseScript(const std::string& text) {
     if (*at < absl::ZeroDuration() || *at == absl::InfiniteDuration()) {
       return wrong("the time must be finite and not negative");
     }
-    if (const absl::Status fits = CheckStep(parts.second, nodes); !fits.ok()) {
-      return wrong(fits.message());
-    }
+    const absl::Status fits =
+        IsOfServers(script) ? CheckServerStep(parts.second) : CheckStep(parts.second, nodes);
+    if (!fits.ok()) return wrong(fits.message());
     script.steps.push_back({*at, std::string(absl::StripLeadingAsciiWhitespace(parts.second))});
   }
   if (script.cluster.empty()) return absl::InvalidArgumentError("there is no line cluster ...");
@@ -92,6 +100,7 @@ absl::StatusOr<std::vector<FaultKind>> KindsOf(const FaultScript& script) {
        std::vector<std::string>(absl::StrSplit(named, ',', absl::SkipEmpty()))) {
     std::vector<FaultKind> all = FaultKinds();
     all.insert(all.end(), BadDayKinds().begin(), BadDayKinds().end());
+    if (IsOfServers(script)) all = ServerFaultKinds();
     const auto kind =
         std::find_if(all.begin(), all.end(), [&](const FaultKind& k) { return k.name == name; });
     if (kind == all.end()) {

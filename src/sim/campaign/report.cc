@@ -4,6 +4,7 @@
 #include "absl/strings/str_format.h"
 #include "clusterkit/sim/campaign.h"
 #include "clusterkit/sim/command.h"
+#include "sim/servers/setup.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -19,6 +20,7 @@ void CampaignReport::Row::Add(const Row& other) {
   writes.lost += other.writes.lost;
   doubled += other.doubled;
   slowest = std::max(slowest, other.slowest);
+  pause = std::max(pause, other.pause);
 }
 
 void CampaignReport::Add(const FaultScript& script, const RunResult& result) {
@@ -40,6 +42,11 @@ void CampaignReport::Add(const FaultScript& script, const RunResult& result) {
     row.slowest = absl::FDivDuration(result.healed_after, result.healing_bound);
   }
   const absl::StatusOr<std::vector<FaultKind>> kinds = KindsOf(script);
+  if (IsOfServers(script)) {
+    row.pause = result.longest_pause;
+    const bool single = kinds.ok() && kinds->size() == 1 && row.pause > absl::ZeroDuration();
+    return server_rows_[single ? kinds->front().name : kMixed].Add(row);
+  }
   rows_[kinds.ok() && kinds->size() == 1 ? kinds->front().name : kMixed].Add(row);
 }
 
@@ -54,12 +61,27 @@ void CampaignReport::Merge(const CampaignReport& other) {
   node_time_ += other.node_time_;
   coverage_.Merge(other.coverage_);
   for (const auto& [name, row] : other.rows_) rows_[name].Add(row);
+  for (const auto& [name, row] : other.server_rows_) server_rows_[name].Add(row);
 }
 
 std::string CampaignReport::Table() const {
   std::string table = absl::StrFormat(
       "%d runs, %d failed; %.1f virtual hours, %.1f node-hours, %d frames\n", runs_, failed_,
       absl::ToDoubleHours(time_), absl::ToDoubleHours(node_time_), frames_);
+  if (!server_rows_.empty()) {
+    absl::StrAppendFormat(&table, "\n%-18s %8s %9s %9s %14s %9s\n", "runs with", "runs", "steps",
+                          "answers", "longest pause", "healing");
+    for (const auto& [name, row] : server_rows_) {
+      const std::string pause =
+          name == kMixed ? "" : absl::StrFormat("%.2f s", absl::ToDoubleSeconds(row.pause));
+      absl::StrAppendFormat(&table, "%-18s %8d %9d %9d %14s %8.0f%%\n", name, row.runs, row.steps,
+                            row.writes.acknowledged, pause, 100 * row.slowest);
+    }
+    table +=
+        "(a pause is measured for a single fault with the default timeouts; healing: the "
+        "longest\nwait once a majority is healed, as a share of what is allowed)\n";
+    if (rows_.empty()) return table;
+  }
   const auto share = [&](const std::string& name, uint64_t runs) {
     const double part = runs_ == 0 ? 0 : static_cast<double>(runs) / static_cast<double>(runs_);
     absl::StrAppendFormat(&table, "%-40s %8d %5.1f%%\n", name, runs, 100 * part);

@@ -20,6 +20,7 @@
 #include "sim/campaign/record_care.h"
 #include "sim/campaign/setup.h"
 #include "sim/campaign/strikes.h"
+#include "sim/servers/setup.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -522,6 +523,7 @@ absl::Duration HealingBound(const Options& options) {
 }
 
 RunResult RunScript(const FaultScript& script, const RunOptions& options) {
+  if (IsOfServers(script)) return RunServers(script, options);
   const auto refuse = [](const absl::Status& why) {
     RunResult result;
     result.violations.push_back({"script", std::string(why.message())});

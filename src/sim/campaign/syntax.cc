@@ -157,6 +157,8 @@ class FormChecker {
   absl::Status CheckValue(const std::string& text, absl::string_view kind) const {
     if (kind == "TEXT") return absl::OkStatus();
     if (kind == "NODE") return CheckNode(text);
+    if (kind == "PEER" && (text == "all" || text == "clients")) return absl::OkStatus();
+    if (kind == "SERVER" || kind == "PEER") return CheckServer(text);
     if (kind == "SLOTS") return ParseSlots(text).status();
     if (kind == "SWITCH") return ParseSwitch(text).status();
     if (kind == "MESSAGE") return CheckMessageKind(text);
@@ -193,6 +195,13 @@ class FormChecker {
       }
     }
     return Nonsense("there is no node ", text);
+  }
+
+  static absl::Status CheckServer(const std::string& text) {
+    const bool named = text.size() == 2 && text[0] == 'n' && text[1] >= '0' && text[1] <= '9';
+    if (named || text == "$node" || text == "$other" || text == "$controller")
+      return absl::OkStatus();
+    return Nonsense("there is no node ", text, ": the nodes are n0 to n9");
   }
 
   static absl::Status CheckMessageKind(const std::string& text) {
@@ -247,6 +256,11 @@ absl::StatusOr<Topology> CheckClusterLine(const std::string& line) {
   CLUSTERKIT_RETURN_IF_ERROR(KindsOf({line, {}}).status());
   CLUSTERKIT_ASSIGN_OR_RETURN(const Setup setup, ReadSetup(command));
   return setup.topology;
+}
+
+absl::Status CheckForm(const Command& command, const std::string& form, bool node_options) {
+  return FormChecker(Topology(), /*struck=*/false)
+      .Check(command, form + (node_options ? kOptionKeys : ""));
 }
 
 absl::Status CheckStep(const std::string& line, const Topology& nodes) {

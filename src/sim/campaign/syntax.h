@@ -8,6 +8,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "clusterkit/sim/cluster.h"
+#include "clusterkit/sim/command.h"
 
 namespace clusterkit::sim {
 
@@ -15,6 +16,10 @@ namespace clusterkit::sim {
 absl::StatusOr<Topology> CheckClusterLine(const std::string& line);
 // Checks a step without its time, in a cluster of these nodes. InvalidArgument, without the line.
 absl::Status CheckStep(const std::string& line, const Topology& nodes);
+
+// The same against a form of the caller's; syntax.cc explains forms. With `node_options` the keys
+// of ApplyOptions are allowed, too.
+absl::Status CheckForm(const Command& command, const std::string& form, bool node_options = false);
 
 }  // namespace clusterkit::sim
 

@@ -1,4 +1,4 @@
-#include "server/status.h"
+#include "server_core/status.h"
 
 #include <algorithm>
 #include <memory>

@@ -3,17 +3,14 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
-#include <random>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
-#include "clusterkit/file/backup.h"
-#include "ctl/commands.h"
+#include "commands/commands.h"
 
 namespace clusterkit::ctl {
 namespace {
@@ -24,7 +21,7 @@ constexpr absl::Duration kBackupAnswerTime = absl::Seconds(10);
 class Fetch {
  public:
   // `session` and `writer` outlive this.
-  Fetch(const Session& session, const Overview& overview, BackupWriter& writer)
+  Fetch(const Session& session, const Overview& overview, BackupSink& writer)
       : session_(session), cluster_(overview.record().cluster_id()), writer_(writer) {
     for (const Overview::Node& node : overview.nodes()) {
       if (node.has_own()) nodes_.push_back({node.host(), static_cast<uint16_t>(node.port())});
@@ -35,20 +32,20 @@ class Fetch {
   absl::Status Run(absl::Duration patience) {
     if (nodes_.empty()) return absl::UnavailableError("no node answers");
     Endpoint node = nodes_.front();
-    absl::Time advanced = absl::Now();
+    absl::Time advanced = session_.console().Now();
     for (size_t attempt = 1; complete_ < kSlotCount; ++attempt) {
       const uint32_t before = complete_;
       const absl::StatusOr<Endpoint> next = ReadFrom(node);
       CLUSTERKIT_RETURN_IF_ERROR(fatal_);
       if (complete_ > before) {
-        advanced = absl::Now();
-      } else if (absl::Now() - advanced > patience) {
+        advanced = session_.console().Now();
+      } else if (session_.console().Now() - advanced > patience) {
         return absl::DeadlineExceededError(absl::StrCat(
             "no node has served slot ", complete_, " for ", absl::FormatDuration(patience), " (",
             Describe(node), ": ", next.ok() ? "it names another node" : next.status().message(),
             "): see `status`, and begin the backup again"));
       } else if (attempt > 1) {
-        absl::SleepFor(absl::Milliseconds(50));
+        session_.console().Sleep(absl::Milliseconds(50));
       }
       node = next.value_or(nodes_[attempt % nodes_.size()]);
     }
@@ -60,7 +57,7 @@ class Fetch {
   absl::StatusOr<Endpoint> ReadFrom(const Endpoint& node) {
     fatal_ = writer_.GoBackTo(SlotId{static_cast<uint16_t>(complete_)});
     CLUSTERKIT_RETURN_IF_ERROR(fatal_);
-    CLUSTERKIT_ASSIGN_OR_RETURN(const std::unique_ptr<client::Connection> connection,
+    CLUSTERKIT_ASSIGN_OR_RETURN(const std::unique_ptr<Console::Channel> connection,
                                 session_.Connect(node, absl::Seconds(2)));
     CLUSTERKIT_RETURN_IF_ERROR(Ask(*connection, complete_, /*goes_on=*/false));
     while (true) {
@@ -78,14 +75,14 @@ class Fetch {
     }
   }
 
-  static absl::Status Ask(client::Connection& connection, uint32_t slot, bool goes_on) {
+  static absl::Status Ask(Console::Channel& connection, uint32_t slot, bool goes_on) {
     v1::OperatorRequest request;
     request.mutable_read_slots()->set_slot(slot);
     request.mutable_read_slots()->set_goes_on(goes_on);
     return connection.Send(request.SerializeAsString());
   }
 
-  absl::StatusOr<v1::SlotPieces> Receive(client::Connection& connection) {
+  absl::StatusOr<v1::SlotPieces> Receive(Console::Channel& connection) {
     CLUSTERKIT_ASSIGN_OR_RETURN(const std::string frame, connection.Receive(kBackupAnswerTime));
     v1::OperatorResponse response;
     if (!response.ParseFromString(frame)) return absl::DataLossError("the answer is malformed");
@@ -116,35 +113,18 @@ class Fetch {
 
   const Session& session_;
   const uint64_t cluster_;
-  BackupWriter& writer_;
+  BackupSink& writer_;
   std::vector<Endpoint> nodes_;
   uint32_t complete_ = 0;  // The slots below are saved.
   uint64_t bytes_ = 0;
   absl::Status fatal_;  // No other node would help.
-  Progress progress_;
+  Progress progress_{session_};
 };
-
-absl::Status MakeBackup(const Session& session, const std::string& folder) {
-  CLUSTERKIT_ASSIGN_OR_RETURN(const Overview overview, session.Look());
-  std::random_device device;
-  const uint64_t id = uint64_t{device()} << 32 | device() | 1;
-  const absl::StatusOr<std::unique_ptr<BackupWriter>> writer =
-      BackupWriter::Create(folder, id, absl::Now());
-  // The codes of the disk's errors would say that no node answers.
-  const auto of_disk = [](const absl::Status& why) { return absl::AbortedError(why.message()); };
-  if (!writer.ok()) return of_disk(writer.status());
-  const absl::Status fetched = Fetch(session, overview, **writer).Run(TimeLimit(absl::Minutes(1)));
-  if (!fetched.ok()) return absl::IsDeadlineExceeded(fetched) ? fetched : of_disk(fetched);
-  const absl::StatusOr<BackupInfo> info = (*writer)->Finish();
-  if (!info.ok()) return of_disk(info.status());
-  Say(absl::StrCat("the backup in ", folder, " is complete, and has ", BytesText(info->bytes)));
-  return absl::OkStatus();
-}
 
 }  // namespace
 
-Exit BackUp(Session& session, const Arguments& arguments) {
-  return ExitOf(MakeBackup(session, arguments.front()));
+absl::Status FetchBackup(const Session& session, const Overview& overview, BackupSink& sink) {
+  return Fetch(session, overview, sink).Run(session.TimeLimit(absl::Minutes(1)));
 }
 
 }  // namespace clusterkit::ctl

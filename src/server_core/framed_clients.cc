@@ -1,4 +1,4 @@
-#include "server/framed_clients.h"
+#include "server_core/framed_clients.h"
 
 #include <algorithm>
 #include <string>
@@ -23,7 +23,7 @@ ClientGateway::Limits GatewayLimits(const ServerOptions& options) {
 
 }  // namespace
 
-FramedClients::FramedClients(const ServerOptions& options, FramedConnections* connections,
+FramedClients::FramedClients(const ServerOptions& options, FramedPort* connections,
                              Service* service, Node* node, std::function<Instant()> now,
                              std::function<void(std::function<void()>)> later)
     : connections_(*connections),

@@ -1,7 +1,7 @@
 // Gives the slots that this node serves to `clusterkit-ctl backup`.
 
-#ifndef CLUSTERKIT_SERVER_BACKUP_SOURCE_H_
-#define CLUSTERKIT_SERVER_BACKUP_SOURCE_H_
+#ifndef CLUSTERKIT_SRC_SERVER_CORE_BACKUP_SOURCE_H_
+#define CLUSTERKIT_SRC_SERVER_CORE_BACKUP_SOURCE_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -52,4 +52,4 @@ class BackupSource {
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_SERVER_BACKUP_SOURCE_H_
+#endif  // CLUSTERKIT_SRC_SERVER_CORE_BACKUP_SOURCE_H_

@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "ctl/commands.h"
+#include "commands/commands.h"
 
 namespace clusterkit::ctl {
 namespace {
@@ -32,21 +32,23 @@ absl::Status CheckVerdicts(const Overview& overview) {
   return absl::OkStatus();
 }
 
-void SayLosses(const v1::Losses& losses, const Overview& overview) {
+void SayLosses(const Session& session, const v1::Losses& losses, const Overview& overview) {
   const ops::Roster roster(overview);
   if (!losses.lost_voters().empty()) {
-    Say("No majority is left. These voters are given up, and must never run with their data "
+    session.Say(
+        "No majority is left. These voters are given up, and must never run with their data "
         "again:");
     for (const std::string& voter : losses.lost_voters())
-      Say(absl::StrCat("  ", roster.NameOf(voter), " (", ops::ShortId(voter), ")"));
-    Say("Any shard may lose the last writes, if the others took some without the nodes that are "
+      session.Say(absl::StrCat("  ", roster.NameOf(voter), " (", ops::ShortId(voter), ")"));
+    session.Say(
+        "Any shard may lose the last writes, if the others took some without the nodes that are "
         "left.");
   }
   for (const v1::Losses::Shard& shard : losses.shards()) {
-    Say(absl::StrCat("Shard ", ops::ShortId(shard.id()), " with the slots ",
-                     ops::RangesText(shard.slots()),
-                     shard.all_data() ? " loses all its data."
-                                      : " goes on from a copy that may lack the last writes."));
+    session.Say(absl::StrCat(
+        "Shard ", ops::ShortId(shard.id()), " with the slots ", ops::RangesText(shard.slots()),
+        shard.all_data() ? " loses all its data."
+                         : " goes on from a copy that may lack the last writes."));
   }
 }
 
@@ -56,7 +58,7 @@ absl::StatusOr<v1::OperatorResponse> AskUntilHeard(Session& session, const Overv
                                                    const Overview& overview) {
   absl::StatusOr<v1::OperatorResponse> answer = session.Ask(node, request);
   if (!absl::IsUnavailable(answer.status())) return answer;
-  Say(std::string(answer.status().message()));
+  session.Say(std::string(answer.status().message()));
   const auto answered = [&](const Overview& now) -> absl::StatusOr<bool> {
     // A plan that gives something up is void once a lost node runs again.
     if (request.has_recover()) CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(now));
@@ -75,7 +77,9 @@ absl::StatusOr<v1::OperatorResponse> AskUntilHeard(Session& session, const Overv
   return answer;
 }
 
-absl::Status RecoverCluster(Session& session) {
+}  // namespace
+
+absl::Status Recover(Session& session) {
   CLUSTERKIT_ASSIGN_OR_RETURN(Overview overview, session.Look());
   // A node that has just died counts as online for a while, and the plan would rely on it.
   const auto judged = [&](const Overview& now) -> absl::StatusOr<bool> {
@@ -95,7 +99,8 @@ absl::Status RecoverCluster(Session& session) {
                               AskUntilHeard(session, node, request, overview));
   const v1::Losses& losses = plan.losses();
   if (losses.lost_voters().empty() && losses.shards().empty()) {
-    Say("nothing is to be recovered: a majority of the voters and an in-sync copy of each shard "
+    session.Say(
+        "nothing is to be recovered: a majority of the voters and an in-sync copy of each shard "
         "run");
     return absl::OkStatus();
   }
@@ -103,8 +108,8 @@ absl::Status RecoverCluster(Session& session) {
   if (node.id() != overview.self()) session.set_address(ops::AddressOf(node));
   CLUSTERKIT_ASSIGN_OR_RETURN(overview, session.Look());
   CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(overview));
-  SayLosses(losses, overview);
-  CLUSTERKIT_RETURN_IF_ERROR(Confirm("Give this up for good?"));
+  SayLosses(session, losses, overview);
+  CLUSTERKIT_RETURN_IF_ERROR(session.console().Confirm("Give this up for good?"));
   // A node that was started while the operator thought about it makes the plan void.
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview latest, session.Look());
   CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(latest));
@@ -119,19 +124,14 @@ absl::Status RecoverCluster(Session& session) {
     if (now.spare_voters() < 0 || now.record().needs_recovery() ||
         !std::ranges::all_of(now.shards(), is_led))
       return false;
-    Say("the cluster is recovered");
-    SayVerdict(ops::Assess(now));
+    session.Say("the cluster is recovered");
+    SayVerdict(session, ops::Assess(now));
     return true;
   };
   const absl::Duration usual =
       absl::Minutes(1) + absl::Milliseconds(overview.node_timeout_ms()) * 4;
-  return session.Await(TimeLimit(usual), "the recovery has begun, but has not ended", recovered);
-}
-
-}  // namespace
-
-Exit Recover(Session& session, const Arguments& /*arguments*/) {
-  return ExitOf(RecoverCluster(session));
+  return session.Await(session.TimeLimit(usual), "the recovery has begun, but has not ended",
+                       recovered);
 }
 
 }  // namespace clusterkit::ctl

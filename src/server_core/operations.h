@@ -1,15 +1,15 @@
 // Carries out what operators ask of this node. proto/clusterkit/v1/operator.proto has the messages.
 
-#ifndef CLUSTERKIT_SERVER_OPERATIONS_H_
-#define CLUSTERKIT_SERVER_OPERATIONS_H_
+#ifndef CLUSTERKIT_SRC_SERVER_CORE_OPERATIONS_H_
+#define CLUSTERKIT_SRC_SERVER_CORE_OPERATIONS_H_
 
 #include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "server/backup_source.h"
-#include "server/framed_connections.h"
-#include "server/status.h"
+#include "server_core/backup_source.h"
+#include "server_core/framed_port.h"
+#include "server_core/status.h"
 
 namespace clusterkit {
 
@@ -17,8 +17,7 @@ namespace clusterkit {
 class Operations final : public FrameHandler {
  public:
   // All arguments must outlive this object. It serves the operators of `connections`.
-  Operations(const ServerOptions& options, Node& node, Service& service,
-             FramedConnections& connections);
+  Operations(const ServerOptions& options, Node& node, Service& service, FramedPort& connections);
 
   void OnEvent(const Event& event);
   ops::Overview Look() const { return Look(service_.Report()); }
@@ -43,11 +42,11 @@ class Operations final : public FrameHandler {
   const ServerOptions& options_;
   Node& node_;
   Service& service_;
-  FramedConnections& connections_;
+  FramedPort& connections_;
   DepartureState departure_;
   BackupSource backups_{service_};
 };
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_SERVER_OPERATIONS_H_
+#endif  // CLUSTERKIT_SRC_SERVER_CORE_OPERATIONS_H_

@@ -1,4 +1,4 @@
-#include "server/backup_source.h"
+#include "server_core/backup_source.h"
 
 #include <algorithm>
 #include <memory>

@@ -1,27 +1,16 @@
-#include "ctl/session.h"
-
-#include <unistd.h>
+#include "commands/session.h"
 
 #include <algorithm>
 #include <atomic>
-#include <iostream>
 #include <mutex>
-#include <thread>
 #include <utility>
 
-#include "absl/flags/flag.h"
-#include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
-#include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
-
-ABSL_FLAG(bool, yes, false, "do not ask before data is given up");
-ABSL_FLAG(absl::Duration, timeout, absl::ZeroDuration(),
-          "how long to wait for the end, as 90s or 2h");
 
 namespace clusterkit::ctl {
 namespace {
@@ -60,32 +49,6 @@ absl::StatusOr<Endpoint> ParseAddress(const std::string& text) {
   return Endpoint{std::string(host), static_cast<uint16_t>(number)};
 }
 
-void Say(const std::string& line) { std::cout << ops::Printable(line) << std::endl; }
-
-Exit Fail(const absl::Status& error) {
-  std::cerr << "clusterkit-ctl: " << ops::Printable(std::string(error.message())) << "\n";
-  if (absl::IsUnavailable(error) || absl::IsPermissionDenied(error)) return Exit::kNoAnswer;
-  return absl::IsDeadlineExceeded(error) ? Exit::kTimeUp : Exit::kRefused;
-}
-
-absl::Status Confirm(const std::string& question) {
-  if (absl::GetFlag(FLAGS_yes)) return absl::OkStatus();
-  if (isatty(STDIN_FILENO) == 0) {
-    return absl::CancelledError(
-        "nothing was changed: there is no terminal to ask on, so say --yes");
-  }
-  std::cerr << question << " Type yes: " << std::flush;
-  std::string answer;
-  std::getline(std::cin, answer);
-  if (absl::StripAsciiWhitespace(answer) == "yes") return absl::OkStatus();
-  return absl::CancelledError("nothing was changed");
-}
-
-absl::Duration TimeLimit(absl::Duration usual) {
-  const absl::Duration given = absl::GetFlag(FLAGS_timeout);
-  return given > absl::ZeroDuration() ? given : usual;
-}
-
 std::string BytesText(uint64_t bytes) {
   if (bytes < uint64_t{10} << 10) return absl::StrCat(bytes, " B");
   if (bytes < uint64_t{10} << 20) return absl::StrCat(bytes >> 10, " KiB");
@@ -93,32 +56,26 @@ std::string BytesText(uint64_t bytes) {
   return absl::StrCat(bytes >> 30, " GiB");
 }
 
-absl::StatusOr<std::unique_ptr<client::Connection>> Session::Connect(const Endpoint& node,
-                                                                     absl::Duration timeout) const {
-  auto connection = client::Connection::Open(node, StreamRole::kOperator, security_, timeout);
+absl::StatusOr<std::unique_ptr<Console::Channel>> Session::Connect(const Endpoint& node,
+                                                                   absl::Duration timeout) const {
+  auto connection = console_.Open(node, timeout);
   if (!connection.ok()) return NoAnswer(connection.status());
   return connection;
-}
-
-absl::StatusOr<v1::OperatorResponse> Session::Exchange(client::Connection& connection,
-                                                       const v1::OperatorRequest& request,
-                                                       absl::Duration timeout) {
-  if (absl::Status sent = connection.Send(request.SerializeAsString()); !sent.ok())
-    return NoAnswer(sent);
-  const absl::StatusOr<std::string> frame = connection.Receive(timeout);
-  if (!frame.ok()) return NoAnswer(frame.status());
-  v1::OperatorResponse response;
-  if (!response.ParseFromString(*frame)) return absl::UnavailableError("the answer is malformed");
-  if (response.code() == 0) return response;
-  return absl::Status(static_cast<absl::StatusCode>(std::min(response.code(), 16U)),
-                      response.text());
 }
 
 absl::StatusOr<v1::OperatorResponse> Session::Ask(const Endpoint& node,
                                                   const v1::OperatorRequest& request,
                                                   absl::Duration timeout) const {
   CLUSTERKIT_ASSIGN_OR_RETURN(const auto connection, Connect(node, timeout));
-  return Exchange(*connection, request, timeout);
+  if (absl::Status sent = connection->Send(request.SerializeAsString()); !sent.ok())
+    return NoAnswer(sent);
+  const absl::StatusOr<std::string> frame = connection->Receive(timeout);
+  if (!frame.ok()) return NoAnswer(frame.status());
+  v1::OperatorResponse response;
+  if (!response.ParseFromString(*frame)) return absl::UnavailableError("the answer is malformed");
+  if (response.code() == 0) return response;
+  return absl::Status(static_cast<absl::StatusCode>(std::min(response.code(), 16U)),
+                      response.text());
 }
 
 absl::StatusOr<v1::OperatorResponse> Session::Ask(const Overview::Node& node,
@@ -154,27 +111,24 @@ absl::StatusOr<Overview> Session::Look() const {
       }
     }
   };
-  std::vector<std::thread> askers;
-  for (int i = 1; i < std::min(overview.nodes_size(), kMostAskers); ++i)
-    askers.emplace_back(ask_others);
-  for (std::thread& asker : askers) asker.join();
+  console_.InParallel(std::min(overview.nodes_size(), kMostAskers) - 1, ask_others);
   return overview;
 }
 
 absl::Status Session::Await(
     absl::Duration limit, const std::string& late,
     const std::function<absl::StatusOr<bool>(const Overview&)>& done) const {
-  const absl::Time end = absl::Now() + limit;
-  for (absl::Time heard = absl::Now();; absl::SleepFor(kBetweenLooks)) {
+  const absl::Time end = console_.Now() + limit;
+  for (absl::Time heard = console_.Now();; console_.Sleep(kBetweenLooks)) {
     const absl::StatusOr<Overview> overview = Look();
     if (overview.ok()) {
-      heard = absl::Now();
+      heard = console_.Now();
       CLUSTERKIT_ASSIGN_OR_RETURN(const bool over, done(*overview));
       if (over) return absl::OkStatus();
-    } else if (absl::Now() - heard >= kLongestSilence) {
+    } else if (console_.Now() - heard >= kLongestSilence) {
       return overview.status();
     }
-    if (absl::Now() >= end) {
+    if (console_.Now() >= end) {
       return absl::DeadlineExceededError(
           absl::StrCat("after ", absl::FormatDuration(limit), " ", late));
     }
@@ -209,10 +163,10 @@ absl::StatusOr<Overview::Node> FindNode(const Overview& overview, const std::str
 }
 
 void Progress::Show(const std::string& line) {
-  if (line == shown_ || absl::Now() - shown_at_ < absl::Seconds(1)) return;
+  if (line == shown_ || session_.console().Now() - shown_at_ < absl::Seconds(1)) return;
   shown_ = line;
-  shown_at_ = absl::Now();
-  Say(line);
+  shown_at_ = session_.console().Now();
+  session_.Say(line);
 }
 
 }  // namespace clusterkit::ctl

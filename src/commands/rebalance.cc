@@ -6,14 +6,11 @@
 #include <utility>
 #include <vector>
 
-#include "absl/flags/flag.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "base/status_macros.h"
 #include "clusterkit/placement.h"
-#include "ctl/commands.h"
-
-ABSL_FLAG(bool, dry_run, false, "print the steps and their bytes, and change nothing");
+#include "commands/commands.h"
 
 namespace clusterkit::ctl {
 namespace {
@@ -75,12 +72,13 @@ absl::StatusOr<Overview> LookAtPlacement(const Session& session) {
 }
 
 // Placement names nodes by the beginning of their ids.
-void SayWithAddresses(const Overview& overview, const std::vector<std::string>& lines) {
+void SayWithAddresses(const Session& session, const Overview& overview,
+                      const std::vector<std::string>& lines) {
   const ops::Roster roster(overview);
   std::vector<std::pair<std::string, std::string>> names;
   for (const Overview::Node& node : overview.nodes())
     names.emplace_back(ops::ShortId(node.id()), roster.NameOf(node.id()));
-  for (const std::string& line : lines) Say(absl::StrReplaceAll(line, names));
+  for (const std::string& line : lines) session.Say(absl::StrReplaceAll(line, names));
 }
 
 void AddFindings(const placement::Forecast& forecast, std::vector<std::string>& lines) {
@@ -89,7 +87,7 @@ void AddFindings(const placement::Forecast& forecast, std::vector<std::string>& 
   }
 }
 
-absl::Status ShowPlan(const Overview& overview) {
+absl::Status ShowPlan(const Session& session, const Overview& overview) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const placement::Forecast forecast, ForecastOf(overview));
   std::vector<std::string> lines;
   for (const ops::Assessment::Move& move : ops::MovesIn(overview))
@@ -97,7 +95,7 @@ absl::Status ShowPlan(const Overview& overview) {
   for (const placement::Step& step : forecast.steps) lines.push_back(placement::Describe(step));
   AddFindings(forecast, lines);
   lines.push_back(placement::Describe(forecast));
-  SayWithAddresses(overview, lines);
+  SayWithAddresses(session, overview, lines);
   return absl::OkStatus();
 }
 
@@ -116,7 +114,7 @@ absl::Status AskAll(const Session& session, const Overview& overview,
 }
 
 absl::Status AwaitRest(const Session& session) {
-  Progress progress;
+  Progress progress(session);
   int calm = 0;
   std::vector<std::string> last_words;
   Overview last;
@@ -156,16 +154,19 @@ absl::Status AwaitRest(const Session& session) {
     last = overview;
     return true;
   };
-  CLUSTERKIT_RETURN_IF_ERROR(session.Await(
-      TimeLimit(absl::Hours(1)), "the cluster is not at rest; it goes on by itself", rests));
+  CLUSTERKIT_RETURN_IF_ERROR(session.Await(session.TimeLimit(absl::Hours(1)),
+                                           "the cluster is not at rest; it goes on by itself",
+                                           rests));
   last_words.emplace_back("the cluster is at rest");
-  SayWithAddresses(last, last_words);
+  SayWithAddresses(session, last, last_words);
   return absl::OkStatus();
 }
 
-absl::Status RebalanceCluster(const Session& session) {
+}  // namespace
+
+absl::Status Rebalance(const Session& session, bool dry_run) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview overview, LookAtPlacement(session));
-  if (absl::GetFlag(FLAGS_dry_run)) return ShowPlan(overview);
+  if (dry_run) return ShowPlan(session, overview);
   v1::OperatorRequest request;
   request.mutable_take_primaries();
   const bool paused = ops::Assess(overview).paused;  // Then the wait refuses, and nothing changes.
@@ -182,21 +183,9 @@ absl::Status SetPaused(const Session& session, bool paused) {
   v1::OperatorRequest request;
   request.mutable_pause()->set_paused(paused);
   CLUSTERKIT_RETURN_IF_ERROR(AskAll(session, overview, request));
-  Say(paused ? "placement is paused: no move or repair begins, and failovers go on"
-             : "placement goes on");
+  session.Say(paused ? "placement is paused: no move or repair begins, and failovers go on"
+                     : "placement goes on");
   return absl::OkStatus();
-}
-
-}  // namespace
-
-Exit Rebalance(Session& session, const Arguments& /*arguments*/) {
-  return ExitOf(RebalanceCluster(session));
-}
-Exit Pause(Session& session, const Arguments& /*arguments*/) {
-  return ExitOf(SetPaused(session, true));
-}
-Exit Resume(Session& session, const Arguments& /*arguments*/) {
-  return ExitOf(SetPaused(session, false));
 }
 
 }  // namespace clusterkit::ctl

@@ -4,9 +4,8 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
 #include "base/status_macros.h"
-#include "ctl/commands.h"
+#include "commands/commands.h"
 
 namespace clusterkit::ctl {
 namespace {
@@ -63,19 +62,20 @@ absl::Status Empty(Session& session, const Overview& overview, const Overview::N
       return absl::UnavailableError("no other node answers here");
     session.set_address(ops::AddressOf(*other));
   }
-  const absl::Duration limit = TimeLimit(absl::Hours(1));
+  const absl::Duration limit = session.TimeLimit(absl::Hours(1));
   v1::OperatorRequest request;
-  const absl::Time end = absl::Now() + limit;
+  const absl::Time end = session.console().Now() + limit;
   request.mutable_leave()->set_at_most_ms(LimitInMs(limit));
   CLUSTERKIT_RETURN_IF_ERROR(session.Ask(node, request).status());
-  Progress progress;
+  Progress progress(session);
   const auto left = [&](const Overview& now) -> absl::StatusOr<bool> {
     const ops::Roster roster(now);
     const Overview::Node* leaver = roster.Find(node.id());
     if (leaver == nullptr) return true;
     const Overview::Own& own = leaver->own();
     if (!own.departure_error().empty()) {
-      if (absl::Now() >= end) return false;  // The node has given up because the time is up.
+      if (session.console().Now() >= end)
+        return false;  // The node has given up because the time is up.
       return absl::AbortedError("the node stays: " + own.departure_error());
     }
     if (leaver->has_own() && !own.leaving()) {
@@ -93,11 +93,14 @@ absl::Status ForgetAbsent(const Session& session, const Overview& overview, cons
   request.mutable_forget()->set_node(id);
   CLUSTERKIT_RETURN_IF_ERROR(
       session.Ask(*ops::Roster(overview).Find(overview.self()), request).status());
-  return session.Await(TimeLimit(absl::Minutes(2)), "the voters have not removed the node yet",
+  return session.Await(session.TimeLimit(absl::Minutes(2)),
+                       "the voters have not removed the node yet",
                        [&](const Overview& now) { return ops::Roster(now).Find(id) == nullptr; });
 }
 
-absl::Status RemoveNode(Session& session, const std::string& name) {
+}  // namespace
+
+absl::Status Remove(Session& session, const std::string& name) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview first, session.Look());
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview::Node named, FindNode(first, name));
   const std::string who = absl::StrCat("node ", ops::Roster(first).NameOf(named.id()), " (",
@@ -111,21 +114,20 @@ absl::Status RemoveNode(Session& session, const std::string& name) {
     CLUSTERKIT_RETURN_IF_ERROR(ops::IsOnline(*node) ? Empty(session, overview, *node)
                                                     : ForgetAbsent(session, overview, node->id()));
   }
-  Say(who + " is removed");
+  session.Say(who + " is removed");
   return absl::OkStatus();
 }
 
-absl::Status HandOverNode(const Session& session, const Arguments& arguments) {
+absl::Status HandOver(const Session& session, const std::optional<std::string>& name) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview overview, session.Look());
-  CLUSTERKIT_ASSIGN_OR_RETURN(
-      const Overview::Node node,
-      FindNode(overview, arguments.empty() ? overview.self() : arguments[0]));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const Overview::Node node,
+                              FindNode(overview, name.value_or(overview.self())));
   const ops::Roster roster(overview);
   if (!node.has_own())
     return absl::UnavailableError("the node does not answer: " + node.unanswered());
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckHandOver(overview, node.id()));
   if (overview.has_placement() || roster.LoadOf(node.id()).primaries > 0) {
-    const absl::Duration limit = TimeLimit(absl::Minutes(1));
+    const absl::Duration limit = session.TimeLimit(absl::Minutes(1));
     v1::OperatorRequest request;
     request.mutable_hand_over()->set_at_most_ms(LimitInMs(limit));
     CLUSTERKIT_RETURN_IF_ERROR(session.Ask(node, request).status());
@@ -142,22 +144,12 @@ absl::Status HandOverNode(const Session& session, const Arguments& arguments) {
     };
     CLUSTERKIT_RETURN_IF_ERROR(session.Await(limit, "the handover has not ended", handed_over));
   }
-  Say(absl::StrCat("node ", roster.NameOf(node.id()), " leads no shard"));
+  session.Say(absl::StrCat("node ", roster.NameOf(node.id()), " leads no shard"));
   if (overview.has_placement()) {
-    Say("it gets primaries again after its restart, or by " +
-        ops::CommandLine(overview, "rebalance"));
+    session.Say("it gets primaries again after its restart, or by " +
+                ops::CommandLine(overview, "rebalance"));
   }
   return absl::OkStatus();
-}
-
-}  // namespace
-
-Exit Remove(Session& session, const Arguments& arguments) {
-  return ExitOf(RemoveNode(session, arguments[0]));
-}
-
-Exit HandOver(Session& session, const Arguments& arguments) {
-  return ExitOf(HandOverNode(session, arguments));
 }
 
 }  // namespace clusterkit::ctl

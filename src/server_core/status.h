@@ -1,7 +1,7 @@
 // The cluster as this node sees it, for operators.
 
-#ifndef CLUSTERKIT_SERVER_STATUS_H_
-#define CLUSTERKIT_SERVER_STATUS_H_
+#ifndef CLUSTERKIT_SRC_SERVER_CORE_STATUS_H_
+#define CLUSTERKIT_SRC_SERVER_CORE_STATUS_H_
 
 #include <string>
 
@@ -20,10 +20,6 @@ struct DepartureState {
 ops::Overview OverviewOf(Node& node, const Service::Status& status, const ServiceReport& report,
                          const ServerOptions& options, const DepartureState& departure);
 
-// /metrics: those of the node, and those of the service.
-std::string MetricsOf(const Metrics& node, const ServiceReport& report,
-                      const ops::Overview& overview);
-
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_SERVER_STATUS_H_
+#endif  // CLUSTERKIT_SRC_SERVER_CORE_STATUS_H_

@@ -1,14 +1,14 @@
 // The role `client` of a Server: frames are decoded for a ClientGateway, and its answers encoded.
 
-#ifndef CLUSTERKIT_SRC_SERVER_FRAMED_CLIENTS_H_
-#define CLUSTERKIT_SRC_SERVER_FRAMED_CLIENTS_H_
+#ifndef CLUSTERKIT_SRC_SERVER_CORE_FRAMED_CLIENTS_H_
+#define CLUSTERKIT_SRC_SERVER_CORE_FRAMED_CLIENTS_H_
 
 #include <functional>
 #include <string_view>
 
 #include "clusterkit/server/server.h"
 #include "clusterkit/service/client_gateway.h"
-#include "server/framed_connections.h"
+#include "server_core/framed_port.h"
 
 namespace clusterkit {
 
@@ -16,9 +16,8 @@ namespace clusterkit {
 class FramedClients : private FrameHandler {
  public:
   // Serves the role from now on. `later` runs a function when the present call has returned.
-  FramedClients(const ServerOptions& options, FramedConnections* connections, Service* service,
-                Node* node, std::function<Instant()> now,
-                std::function<void(std::function<void()>)> later);
+  FramedClients(const ServerOptions& options, FramedPort* connections, Service* service, Node* node,
+                std::function<Instant()> now, std::function<void(std::function<void()>)> later);
 
  private:
   void OnOpen(LinkId link) override { gateway_.OnOpen(link); }
@@ -26,11 +25,11 @@ class FramedClients : private FrameHandler {
   void OnBadFrame(LinkId link, const absl::Status& why) override;
   void OnClosed(LinkId link) override { gateway_.OnClosed(link); }
 
-  FramedConnections& connections_;
+  FramedPort& connections_;
   const Service& service_;
   ClientGateway gateway_;
 };
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_SRC_SERVER_FRAMED_CLIENTS_H_
+#endif  // CLUSTERKIT_SRC_SERVER_CORE_FRAMED_CLIENTS_H_

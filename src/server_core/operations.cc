@@ -1,4 +1,4 @@
-#include "server/operations.h"
+#include "server_core/operations.h"
 
 #include <algorithm>
 #include <memory>
@@ -40,7 +40,7 @@ absl::StatusOr<RecoveryPlan> PlanHavingHeardAll(Node& node) {
 }  // namespace
 
 Operations::Operations(const ServerOptions& options, Node& node, Service& service,
-                       FramedConnections& connections)
+                       FramedPort& connections)
     : options_(options), node_(node), service_(service), connections_(connections) {
   connections_.Serve(StreamRole::kOperator, this);
 }

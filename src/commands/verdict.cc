@@ -1,0 +1,40 @@
+// The words for what a cluster survives, and for what moves.
+
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "commands/commands.h"
+
+namespace clusterkit::ctl {
+
+void SayVerdict(const Session& session, const ops::Assessment& assessment) {
+  using State = ops::Assessment::State;
+  std::string survives = "some slots take no safe writes";
+  if (assessment.survives >= 0) {
+    survives = "survives " + ops::Counted(assessment.survives, "more failure", "more failures");
+    if (assessment.survives > 0 && assessment.survives_zone.has_value())
+      survives +=
+          *assessment.survives_zone ? ", or the loss of a zone" : ", but not the loss of a zone";
+  }
+  session.Say(absl::StrCat(ops::Word(assessment.state), ": ", survives));
+  for (const ops::Assessment::Finding& finding : assessment.findings) {
+    session.Say(
+        absl::StrCat(finding.level == State::kOk ? "  note: " : "  problem: ", finding.text));
+    if (finding.remedy.empty()) continue;
+    session.Say(
+        absl::StrCat("    ", finding.remedy, finding.command.empty() ? "" : ": ", finding.command));
+  }
+}
+
+std::string MovesText(const std::vector<ops::Assessment::Move>& moves) {
+  std::vector<std::string> parts;
+  parts.reserve(moves.size());
+  for (const ops::Assessment::Move& move : moves) {
+    parts.push_back(move.percent ? absl::StrCat(move.kind, " ", *move.percent, " %") : move.kind);
+  }
+  return parts.empty() ? "nothing moves" : "under way: " + absl::StrJoin(parts, ", ");
+}
+
+}  // namespace clusterkit::ctl

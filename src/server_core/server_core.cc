@@ -1,0 +1,91 @@
+#include "server_core/server_core.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "service/guest_ports.h"
+
+namespace clusterkit {
+namespace {
+
+// What SIGTERM has to be given, at most, before the process ends.
+constexpr absl::Duration kFarewell = absl::Seconds(5);
+// A primary whose state machine has failed waits so long for a successor before its process ends.
+constexpr absl::Duration kLastWait = absl::Seconds(1);
+
+}  // namespace
+
+absl::StatusOr<ServerData> ServerData::Open(StateMachines& machines,
+                                            const std::vector<ShardId>& stored, bool has_seeds) {
+  const bool had_many = std::ranges::any_of(
+      stored, [](const ShardId& id) { return !id.IsZero() && id != GuestStoreId(); });
+  if (had_many && !has_seeds) {
+    return absl::FailedPreconditionError(
+        "this node has data of a cluster with many shards in a process: start it with --seeds");
+  }
+  ServerData data{.machines = &machines};
+  if (has_seeds && (had_many || stored.empty())) return data;
+  CLUSTERKIT_ASSIGN_OR_RETURN(data.owned, machines.Open(ShardId()));
+  data.one = data.owned.get();
+  if (data.one == nullptr) return absl::InternalError("StateMachines::Open has returned null");
+  return data;
+}
+
+ServerCore::ServerCore(const ServerOptions& options, const ServerData& data, Ports ports)
+    : options_(options),
+      ports_(std::move(ports)),
+      service_(data.one != nullptr ? Service(options.service, data.one, ports_.service)
+                                   : Service(options.service, *data.machines, ports_.service)) {}
+
+absl::Status ServerCore::Start(Node* node, Contacts contacts,
+                               absl::FunctionRef<uint16_t()> copies_port) {
+  node_ = node;
+  CLUSTERKIT_RETURN_IF_ERROR(
+      service_.Start(node, {options_.listen_host.value_or(options_.host), options_.copies_port}));
+  // Other founders take a node with a port for one that has told whether it is a founder.
+  if (!contacts.founders.empty()) service_.Join(std::move(contacts.founders), options_.copies);
+  if (contacts.seeds) CLUSTERKIT_RETURN_IF_ERROR(service_.Join(*std::move(contacts.seeds)));
+  Options announced = node->options();
+  announced.details.metadata[Service::kCopiesPort] = absl::StrCat(copies_port());
+  CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(announced));
+  if (options_.serve_clients)
+    clients_.emplace(options_, ports_.clients, &service_, node, ports_.service.now,
+                     ports_.service.post);
+  operations_.emplace(options_, *node, service_, *ports_.clients);
+  return absl::OkStatus();
+}
+
+// A node whose state machine has failed is of no more use. A supervisor may start it anew.
+absl::Status ServerCore::Tick() {
+  service_.Tick();
+  const absl::Status health = service_.status().health;
+  if (health.ok()) return health;
+  const bool known = failed_at_.has_value();
+  const Instant now = ports_.service.now();
+  failed_at_ = failed_at_.value_or(now);
+  const bool replaced = node_->view()->self().slot_count == 0;
+  if (replaced || now - *failed_at_ >= kLastWait) ports_.exit();
+  return known ? absl::OkStatus() : health;
+}
+
+// The second signal does not wait for a successor.
+void ServerCore::Stop() {
+  if (std::exchange(stopping_, true) || !node_->Stop(kFarewell).ok()) ports_.exit();
+}
+
+void ServerCore::OnEvent(const Event& event, Instant now) {
+  if (operations_) operations_->OnEvent(event);
+  service_.OnEvent(event, now);
+  halted_ = halted_ || std::holds_alternative<Halted>(event);
+  // After HandOver, and after a Leave that was refused, the node is a member as before.
+  const auto* departed = std::get_if<Departed>(&event);
+  const bool gone =
+      departed != nullptr && (departed->kind == Departure::kStop ||
+                              (departed->kind == Departure::kLeave && departed->status.ok()));
+  if (halted_ || gone) ports_.exit();
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,75 @@
+// A server without its sockets, files and threads. Server and the simulator both run this.
+
+#ifndef CLUSTERKIT_SRC_SERVER_CORE_SERVER_CORE_H_
+#define CLUSTERKIT_SRC_SERVER_CORE_SERVER_CORE_H_
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "clusterkit/server/server.h"
+#include "server_core/framed_clients.h"
+#include "server_core/operations.h"
+
+namespace clusterkit {
+
+// The state machine of a process with one shard, or else those of a process with many.
+struct ServerData {
+  // Chooses the form by what `machines` has stored, as Server::Start describes.
+  static absl::StatusOr<ServerData> Open(StateMachines& machines,
+                                         const std::vector<ShardId>& stored, bool has_seeds);
+
+  StateMachine* one = nullptr;
+  StateMachines* machines = nullptr;              // Beside `one` these are for a guest.
+  std::unique_ptr<StateMachine> owned = nullptr;  // Null, or `one`.
+};
+
+// Connects a service to its node, its clients and its operators, and knows when the process is to
+// end. Loop thread only. It hears the node's events, and is destroyed after the node.
+class ServerCore final {
+ public:
+  struct Ports {
+    Service::Ports service;
+    FramedPort* clients = nullptr;
+    std::function<void()> exit;  // Ends the loop.
+  };
+  // Where the node looks for its cluster.
+  struct Contacts {
+    std::vector<Endpoint> founders = {};  // Their buses.
+    std::optional<Service::Seeds> seeds = std::nullopt;
+  };
+
+  // `options`, what `data` points to and the ports outlive this object. REQUIRES: `options` has an
+  // `on_notice`.
+  ServerCore(const ServerOptions& options, const ServerData& data, Ports ports);
+
+  // `node` runs with NodeOptionsOf(). `copies_port` tells the port at which the service's transport
+  // has begun to listen. The errors of Service::Start and Service::Join.
+  absl::Status Start(Node* node, Contacts contacts, absl::FunctionRef<uint16_t()> copies_port);
+  // Call it every Service::kTick. Once it returns the error of a state machine that has failed.
+  absl::Status Tick();
+  // See Server::Stop.
+  void Stop();
+  void OnEvent(const Event& event, Instant now);
+
+  bool failed() const { return halted_ || failed_at_; }
+  Service& service() { return service_; }
+  // Null before Start().
+  Operations* operations() { return operations_ ? &*operations_ : nullptr; }
+
+ private:
+  const ServerOptions& options_;
+  const Ports ports_;
+  Node* node_ = nullptr;
+  std::optional<FramedClients> clients_;
+  Service service_;
+  std::optional<Operations> operations_;
+  std::optional<Instant> failed_at_;  // When the state machine was found to have failed.
+  bool stopping_ = false, halted_ = false;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVER_CORE_SERVER_CORE_H_

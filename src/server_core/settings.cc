@@ -1,0 +1,35 @@
+#include "server_core/settings.h"
+
+#include <algorithm>
+
+namespace clusterkit {
+
+Service::Seeds SeedsOf(const ServerOptions& options) {
+  Service::Seeds seeds;
+  for (const Endpoint& seed : options.seeds) seeds.buses.push_back(BusOf(seed));
+  seeds.expect = options.expect;
+  if (options.copies != ServerOptions().copies) seeds.copies = options.copies;
+  seeds.copies = options.copies_with_seeds.value_or(seeds.copies);
+  return seeds;
+}
+
+Options NodeOptionsOf(const ServerOptions& options) {
+  Options node = options.node;
+  node.client = {options.host, options.port};
+  node.bus = BusOf(node.client);
+  node.bus_listen = {options.listen_host.value_or(options.host), node.bus.port};
+  node.details.metadata[Service::kCopiesPort] = std::to_string(0);  // Not known yet.
+  if (!options.zone.empty()) node.details.metadata[NodeDetails::kZone] = options.zone;
+  if (!options.cluster_name.empty()) node.cluster_name = options.cluster_name;
+  node.safe_writes = true;
+  if (!node.quick_detection && node.node_timeout == options.default_node_timeout)
+    node.quick_detection = node.crash_evidence_grace == absl::ZeroDuration();
+  // With a single copy there is none to wait for.
+  const int copies = options.seeds.empty() ? options.copies : SeedsOf(options).copies;
+  node.min_copies = std::min(node.min_copies, std::max(1, copies));
+  if (!options.seeds.empty()) node.min_copies_rises = true;
+  if (node.voting == Voting::kWithSlots) node.voting = Voting::kAlways;
+  return node;
+}
+
+}  // namespace clusterkit

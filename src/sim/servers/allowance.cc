@@ -1,0 +1,102 @@
+#include "sim/servers/allowance.h"
+
+#include <algorithm>
+
+#include "sim/servers/rest.h"
+
+namespace clusterkit::sim {
+
+void Allowance::Watch(bool calm) {
+  if (!calm || removing_ || !WhyNotWhole(all_).empty()) return whole_since_.reset();
+  whole_since_ = whole_since_.value_or(all_.cluster.now());
+  if (Steady()) hidden_loss_ = false;
+}
+
+bool Allowance::Steady() const {
+  return whole_since_ && all_.cluster.now() - *whole_since_ >= absl::Seconds(1);
+}
+
+Name Allowance::Keeper(const NodeId& id) const {
+  return lost_.contains(id) ? Name() : all_.MachineOf(id);
+}
+
+void Allowance::OnLost(const Name& name) {
+  lost_.insert(all_.cluster.IdOf(name));
+  lost_.insert(all_.site(name).guests.begin(), all_.site(name).guests.end());
+  whole_since_.reset();
+}
+
+bool Allowance::SurvivesLoss(const record::Version& version) const {
+  const record::Content& content = *version.content;
+  const auto kept = [this](const record::Seat& voter) { return !Keeper(voter.node).empty(); };
+  if (version.voters.size() < 3 || !std::ranges::all_of(version.voters, kept)) return false;
+  return content.decides() && std::ranges::all_of(content.rows, [&](const record::Row& row) {
+           if (!content.HasData(row)) return true;
+           const auto is_kept = [&](const CopyId& copy) {
+             return !Keeper(RecordWatch::HolderOf(copy.node, row, content)).empty();
+           };
+           // A set that is open has had no safe write, and its first one may be on its way.
+           if (row.in_sync.open())
+             return content.IsHosted(row.primary) && row.most_copies >= 2 && lost_.empty();
+           return row.in_sync.members.size() >= 2 &&
+                  std::ranges::all_of(row.in_sync.members, is_kept);
+         });
+}
+
+bool Allowance::MayLose() const {
+  const std::vector<record::VersionPtr> versions = record_.Possible();
+  if (versions.empty()) return lost_.empty() && all_.cluster.names().size() >= 3;
+  return !hidden_loss_ && std::ranges::all_of(versions, [this](const auto& version) {
+    return SurvivesLoss(*version);
+  });
+}
+
+bool Allowance::ServesWithout(const record::Version& version, const std::set<Name>& broken,
+                              bool all_down) const {
+  const record::Content& content = *version.content;
+  const auto healed = [&](const NodeId& id) {
+    return !Keeper(id).empty() && !broken.contains(Keeper(id));
+  };
+  const auto votes = std::ranges::count_if(
+      version.voters, [&](const record::Seat& voter) { return healed(voter.node); });
+  if (2 * static_cast<size_t>(votes) <= version.voters.size() ||
+      content.Owned().Count() < kSlotCount)
+    return false;
+  return std::ranges::all_of(content.rows, [&](const record::Row& row) {
+    if (!content.HasData(row)) return true;
+    // A shard begins with all of its nodes, or after the failure of those that are missing.
+    if (row.in_sync.open() && !content.IsHosted(row.primary)) return false;
+    std::set<Name> holders;
+    bool in_sync = false;
+    for (const record::Member& member :
+         content.IsHosted(row.primary) ? content.hosted : content.members) {
+      const NodeId holder = RecordWatch::HolderOf(member.seat.node, row, content);
+      if (member.shard != row.shard || member.leaving || !healed(holder)) continue;
+      holders.insert(Keeper(holder));
+      in_sync = in_sync || row.in_sync.AdmitsCopyAt(member.seat.node);
+    }
+    const int needed = all_.site(all_.cluster.names().front()).options.node.min_copies;
+    // A process has room for one guest, but for any number of hosted replicas.
+    return in_sync && (std::ssize(holders) >= needed ||
+                       (all_down && content.IsHosted(row.primary) && votes >= needed));
+  });
+}
+
+std::set<Name> Allowance::MayStayBroken(std::vector<Name> wanted,
+                                        const std::set<Name>& down) const {
+  if (hidden_loss_ || record_.newest() == nullptr) return {};
+  const std::vector<record::VersionPtr> versions = record_.Possible();
+  std::set<Name> broken;
+  for (Name& name : wanted) {
+    std::set<Name> more = broken;
+    more.insert(std::move(name));
+    const bool all_down = std::ranges::includes(down, more);
+    const auto serves = [&](const auto& version) {
+      return ServesWithout(*version, more, all_down);
+    };
+    if (std::ranges::all_of(versions, serves)) broken = std::move(more);
+  }
+  return broken;
+}
+
+}  // namespace clusterkit::sim

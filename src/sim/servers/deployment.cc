@@ -1,0 +1,101 @@
+#include "sim/servers/deployment.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_format.h"
+#include "clusterkit/describe.h"
+#include "server_core/settings.h"
+#include "sim/addresses.h"
+#include "sim/servers/server.h"
+
+namespace clusterkit::sim {
+
+// With the seed of the cluster, guests would draw the ids of ordinary nodes.
+Deployment::Deployment(uint64_t seed, MakeMachines make, bool on_disk,
+                       std::function<void(const std::string&)> trace)
+    : rng(~seed),
+      make_(std::move(make)),
+      on_disk_(on_disk),
+      trace_(std::move(trace)),
+      cluster(seed, Options()) {
+  cluster.AddMachine(kOutside).IgnoreError();
+  cluster.SetHostFactory([this](const Name& name, Cluster& /*cluster*/) {
+    auto server = std::make_unique<SimulatedServer>(*this, name);
+    servers_[name] = server.get();
+    return server;
+  });
+  cluster.AddStartSink([this](const Name& name) {
+    Trace(name, "starts as " + cluster.IdOf(name).ToHex());
+    servers_.at(name)->Start();
+  });
+  if (!tracing()) return;
+  cluster.AddEventSink(
+      [this](const Cluster::TracedEvent& traced) { Trace(traced.node, Describe(traced.event)); });
+  cluster.AddRecordSink([this](const Name& name, const RecordEvent& event) {
+    if (!event.IsWarning()) Trace(name, event.text);  // A warning is a notice, too.
+  });
+}
+
+absl::Status Deployment::Add(const Name& name, const ServerOptions& options,
+                             const std::function<void(Site&)>& prepare) {
+  const auto [entry, added] = sites_.try_emplace(name, options, make_, on_disk_, rng.Next());
+  if (!added) return absl::AlreadyExistsError(name + " is there already");
+  Site& site = entry->second;
+  site.options.port = ClientEndpoint(0).port;
+  site.options.listen_host = "";  // The address of a machine may change.
+  site.options.serve_clients = true;
+  if (prepare) prepare(site);
+  const auto adjust = [&site](Options& node) {
+    site.options.host = node.client.host;
+    node = NodeOptionsOf(site.options);
+  };
+  return cluster.AddNode(name, {adjust, std::nullopt});
+}
+
+void Deployment::Wipe(const Name& name) {
+  cluster.Crash(name);
+  cluster.SetDisk(name, std::nullopt);
+  site(name).volume.Wipe();
+  site(name).guest_state.reset();
+}
+
+void Deployment::Terminate(const Name& name) { servers_.at(name)->Terminate(); }
+
+bool Deployment::Serves(const Name& name) const {
+  return cluster.Running(name) && servers_.at(name)->started();
+}
+
+std::vector<Name> Deployment::Running() const {
+  std::vector<Name> names = cluster.names();
+  std::erase_if(names, [this](const Name& name) { return !Serves(name); });
+  return names;
+}
+
+Service& Deployment::service(const Name& name) const { return servers_.at(name)->service(); }
+
+Name Deployment::MachineOf(const NodeId& id) const {
+  if (Name name = cluster.NameOf(id); Has(name)) return name;
+  const auto host = std::ranges::find_if(
+      sites_, [&](const auto& entry) { return entry.second.guests.contains(id); });
+  return host == sites_.end() ? Name() : host->first;
+}
+
+Endpoint Deployment::BusOfFounder(const Name& name) const {
+  if (Has(name)) return cluster.BusOf(name);
+  size_t number = 0;
+  return absl::SimpleAtoi(name.substr(1), &number) ? BusEndpoint(1 + number) : Endpoint();
+}
+
+absl::Time Deployment::WallClock() const {
+  return absl::FromUnixSeconds(1'700'000'000) + cluster.now().since_origin;
+}
+
+void Deployment::Trace(const Name& name, const std::string& text) const {
+  if (tracing())
+    trace_(absl::StrFormat("+%.6f %-4s %s\n", absl::ToDoubleSeconds(cluster.now().since_origin),
+                           name, text));
+}
+
+}  // namespace clusterkit::sim

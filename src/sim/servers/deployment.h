@@ -1,0 +1,74 @@
+// Simulated machines that run servers: a ServerCore each, on the ports of a Cluster.
+
+#ifndef CLUSTERKIT_SRC_SIM_SERVERS_DEPLOYMENT_H_
+#define CLUSTERKIT_SRC_SIM_SERVERS_DEPLOYMENT_H_
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "clusterkit/sim/cluster.h"
+#include "sim/servers/site.h"
+
+namespace clusterkit::sim {
+
+class SimulatedServer;
+
+// A process ends by itself when a Server's would, and only Cluster::Restart starts another.
+class Deployment {
+ public:
+  static constexpr char kAll[] = "all";          // A name with the addresses of all machines.
+  static constexpr char kOutside[] = "clients";  // The machine of clients and operators.
+
+  // `trace` hears what happens, and may be null.
+  Deployment(uint64_t seed, MakeMachines make, bool on_disk,
+             std::function<void(const std::string& line)> trace = nullptr);
+
+  // Adds a machine and starts its process. `prepare` may be null, and comes before the start. The
+  // addresses in `options` are ignored, and so are the ports of seeds and founders.
+  absl::Status Add(const Name& name, const ServerOptions& options,
+                   const std::function<void(Site&)>& prepare = nullptr);
+  // Ends the process, if one runs, and empties the disks.
+  void Wipe(const Name& name);
+  // SIGTERM. REQUIRES: a process runs, and is not paused.
+  void Terminate(const Name& name);
+
+  bool Has(const Name& name) const { return sites_.contains(name); }
+  Site& site(const Name& name) { return sites_.at(name); }
+  // Whether a process runs there and has started its service. It may be paused.
+  bool Serves(const Name& name) const;
+  std::vector<Name> Running() const;         // The machines of which that holds.
+  Service& service(const Name& name) const;  // REQUIRES: Serves(name).
+  // The machine on which this node or guest has run, or an empty name.
+  Name MachineOf(const NodeId& id) const;
+  // Founders are named before they are added, as n0, n1 and so on in the order of their adding.
+  Endpoint BusOfFounder(const Name& name) const;
+  absl::Time WallClock() const;  // Without the error of a machine.
+  const MakeMachines& make() const { return make_; }
+  bool on_disk() const { return on_disk_; }
+
+  // Runs a function later, whatever happens to the nodes.
+  void After(absl::Duration delay, std::function<void()> then) {
+    cluster.After(kOutside, delay, std::move(then));
+  }
+  bool tracing() const { return trace_ != nullptr; }
+  void Trace(const Name& name, const std::string& text) const;
+
+  Rng rng;
+
+ private:
+  const MakeMachines make_;
+  const bool on_disk_;
+  const std::function<void(const std::string&)> trace_;
+  std::map<Name, Site> sites_;
+  std::map<Name, SimulatedServer*> servers_;  // The last process of each machine.
+
+ public:
+  Cluster cluster;  // Last, because its processes use the rest.
+};
+
+}  // namespace clusterkit::sim
+
+#endif  // CLUSTERKIT_SRC_SIM_SERVERS_DEPLOYMENT_H_

@@ -1,0 +1,298 @@
+// Draws the configuration and the faults of a run of servers from its seed.
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
+#include "clusterkit/sim/servers.h"
+
+namespace clusterkit::sim {
+namespace {
+
+using absl::Milliseconds;
+using absl::Seconds;
+using absl::StrAppend;
+using absl::StrCat;
+
+struct ServerKind {
+  const char* name;
+  const char* what;
+  // The step, in which N is the victim and M another node. Empty: Drawing::Other() makes the steps.
+  const char* step;
+  // That this fault alone may cause with the default timeouts, in seconds. Zero: it is not
+  // measured.
+  double pause;
+};
+
+constexpr ServerKind kServerKinds[] = {
+    {"crash", "a process is killed", "crash N", 2},
+    {"power-cut", "a machine stops, and its peers are not told", "crash N power", 2},
+    {"reboot", "the same, and it is back within 0.6 s", "crash N power", 2},
+    {"stop", "SIGTERM", "stop N", 2},
+    {"pause", "SIGSTOP", "pause N", 2},
+    {"suspend", "a machine stands still", "suspend N", 2},
+    {"all-restart", "all machines lose their power", "", 0},
+    {"new-address", "a machine returns at another address", "new-address N", 2},
+    {"partition", "some nodes reach only each other", "partition N", 2},
+    {"cut-link", "two nodes do not reach each other", "link N M cut", 2},
+    {"one-way-cut", "what one node sends to another is lost", "link N M cut out", 2},
+    {"mute", "all that a node sends is lost", "link N all cut out", 2},
+    {"deaf", "all that is sent to a node is lost", "link N all cut in", 2},
+    {"stall", "the bytes of a link wait", "link N M stalls", 2},
+    {"no-dial", "a node cannot open connections", "link N all refuses out", 2},
+    {"no-bus-dial", "the same for the bus alone", "link N all refuses-bus out", 2},
+    {"no-accept", "a firewall refuses connections to a node", "link N all refuses in", 2},
+    {"cut-port", "nothing passes a node's port for copies", "cut-port N", 2},
+    {"loss", "a link loses packets", "link N M loses", 2},
+    {"latency", "the links of a node are slow", "link N all slow", 2},
+    {"client-link", "clients do not reach a node", "link N clients cut", 0},
+    {"slow-disk", "the syncs of a node take long", "disk N slow", 2},
+    {"hung-disk", "the syncs of a node's data do not end", "disk N hangs", 2},
+    {"failed-disk", "the syncs of a node's data fail", "disk N fails", 2},
+    {"failed-state", "a node cannot save its state", "disk N state-fails", 2},
+    {"lost-disk", "a node returns with empty disks", "wipe N", 2},
+    {"old-disk", "a node returns with a snapshot of its disks", "", 0},
+    {"clock", "a wall clock is wrong", "clock N", 2},
+    {"join", "a node joins, so that copies move and shards are split", "", 0},
+    {"fill", "a slot grows large", "", 0},
+    {"move", "with founders: slots move", "move N", 0},
+    {"operator", "clusterkit-ctl handover, rebalance, pause, resume and remove", "", 0},
+    {"backup", "clusterkit-ctl backup, and a restore", "", 0},
+    {"aimed", "a fault at a founding, split, hand-off, handover, election or new copy", "", 2},
+    {"disaster", "too many machines are lost, and clusterkit-ctl recover runs", "", 0},
+};
+
+const ServerKind& KindNamed(std::string_view name) {
+  return *std::ranges::find_if(kServerKinds,
+                               [&](const ServerKind& kind) { return kind.name == name; });
+}
+
+std::string TimeText(absl::Duration time) { return StrCat(absl::ToInt64Milliseconds(time), "ms"); }
+
+class Drawing {
+ public:
+  Drawing(uint64_t seed, const DrawOptions& options);
+  FaultScript Script();
+
+ private:
+  template <typename T>
+  T OneOf(std::initializer_list<T> all) {
+    return all.begin()[rng_.Below(all.size())];
+  }
+  std::string AnyNode() {
+    return rng_.Chance(250) ? "$controller" : StrCat("n", rng_.Below(nodes_));
+  }
+  void Add(absl::Duration at, std::string line) { script_.steps.push_back({at, std::move(line)}); }
+
+  void Configure();
+  std::string Fault(const ServerKind& kind, const std::string& victim, bool ends);
+  void Other(std::string_view kind, absl::Duration at);
+  void Aim(absl::Duration at, const std::string& moment, bool ends);
+  void SingleFault(const ServerKind& kind);
+  void Storm();
+
+  const DrawOptions& options_;
+  Rng rng_;
+  const bool defaults_;
+  std::vector<const ServerKind*> kinds_;
+  FaultScript script_;
+  uint64_t nodes_ = 3;
+  absl::Duration timeout_ = Options().node_timeout;
+  bool founders_ = false;
+  std::vector<std::string> victims_;  // The last one first.
+};
+
+Drawing::Drawing(uint64_t seed, const DrawOptions& options)
+    : options_(options), rng_(seed ^ 0x73657276657273), defaults_(seed % 2 == 0) {
+  script_.cluster = StrCat("servers seed=", static_cast<int64_t>(seed));
+  for (const ServerKind& kind : kServerKinds) {
+    if (std::ranges::count(options.kinds, kind.name) > 0) kinds_.push_back(&kind);
+  }
+}
+
+// Small limits make rare paths common.
+void Drawing::Configure() {
+  std::string& line = script_.cluster;
+  const auto sometimes = [&](uint32_t per_mille, const auto&... words) {
+    if (rng_.Chance(per_mille)) StrAppend(&line, " ", words...);
+  };
+  founders_ = !defaults_ && rng_.Chance(150);
+  nodes_ = founders_ ? 4 + rng_.Below(3) : OneOf<uint64_t>({3, 3, 3, 3, 3, 4, 5, 5});
+  StrAppend(&line, " nodes=", nodes_, " latency=", OneOf({100, 100, 500, 2000}),
+            "us jitter=", OneOf({0, 100, 1000, 3000}), "us");
+  sometimes(300, "zones=", 2 + rng_.Below(2));
+  sometimes(300, "drift=", rng_.Below(1000));
+  sometimes(300, "sync-threads=32");
+  sometimes(100, "on-disk=off");
+  if (defaults_) return;
+  if (rng_.Chance(800)) {
+    timeout_ = Seconds(1 + rng_.Below(3));
+    StrAppend(&line, " node-timeout=", TimeText(timeout_), " replace-after=", 3 + rng_.Below(8),
+              "s");
+    sometimes(600, "quick-detection=on");
+    sometimes(300, "rests=on");
+  }
+  StrAppend(&line, founders_ ? " founders=on copies=" : " shards=",
+            founders_ ? (nodes_ == 6 ? 3 : 2) : 1 + rng_.Below(6));
+  // A fast read may be stale if the reads are confirmed.
+  const std::string reads = OneOf({"auto", "auto", "auto", "confirmed", "lease"});
+  StrAppend(&line, " reads=", reads);
+  sometimes(reads == "confirmed" ? 0 : 200, "fast-reads=on");
+  sometimes(300, "log-bytes=", OneOf({300, 3000}));
+  sometimes(200, "remembered-bytes=", OneOf({1000, 5000}));
+  sometimes(200, "apply-threads=2");
+  sometimes(200, "max-mesh=2");
+  sometimes(200, "max-voters=3");
+}
+
+std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bool ends) {
+  const std::string_view name = kind.name;
+  std::string other = AnyNode();
+  while (other == victim) other = AnyNode();
+  std::string line = absl::StrReplaceAll(kind.step, {{"N", victim}, {"M", other}});
+  const bool single = kinds_.size() == 1;
+  if (name == "partition" && !single && rng_.Chance(400)) StrAppend(&line, " ", other);
+  if (name == "loss") StrAppend(&line, " loss=", 10 + rng_.Below(single ? 40 : 200));
+  if (name == "latency") StrAppend(&line, " latency=", 10 + rng_.Below(single ? 90 : 400), "ms");
+  if (name == "slow-disk")
+    StrAppend(&line, " sync=", 20 + rng_.Below(single || rng_.Chance(600) ? 280 : 3000), "ms");
+  if (name == "clock") StrAppend(&line, " wall=", OneOf({"-1h", "-2m", "-5s", "5s", "2m", "1h"}));
+  victims_.insert(victims_.begin(), victim);
+  if (name == "reboot") return StrCat(line, " for=", 1 + rng_.Below(600), "ms");
+  if (!ends || name == "move") return line;
+  return StrCat(
+      line, " for=",
+      TimeText(rng_.Between(Milliseconds(1), OneOf({Seconds(1), Seconds(3), Seconds(8)}))));
+}
+
+void Drawing::Aim(absl::Duration at, const std::string& moment, bool ends) {
+  const ServerKind& kind = KindNamed(OneOf(
+      {"crash", "power-cut", "reboot", "pause", "pause", "partition", "cut-link", "hung-disk"}));
+  const absl::Duration delay =
+      rng_.Between({}, OneOf({Milliseconds(1), Milliseconds(20), Milliseconds(200)}));
+  Add(at, StrCat("on ", moment, " ", TimeText(delay), " ",
+                 Fault(kind, OneOf({"$node", "$node", "$other", "$controller"}), ends)));
+  victims_.erase(victims_.begin());
+}
+
+void Drawing::Other(std::string_view kind, absl::Duration at) {
+  if (kind == "all-restart") {
+    for (uint64_t node = 0; node < nodes_; ++node)
+      Add(at, Fault(KindNamed("power-cut"), StrCat("n", node), /*ends=*/true));
+  } else if (kind == "old-disk") {
+    const std::string victim = StrCat("n", rng_.Below(nodes_));
+    Add(timeout_ + Seconds(2), "snapshot " + victim);
+    Add(at, StrCat("old-disk ", victim, " for=", 1 + rng_.Below(1000), "ms"));
+  } else if (kind == "join" && nodes_ < 7) {
+    Add(at, "join");
+    ++nodes_;
+  } else if (kind == "fill") {
+    Add(at, StrCat("fill ", rng_.Below(kSlotCount), " bytes=", 1 + rng_.Below(500000)));
+  } else if (kind == "operator") {
+    const std::string command =
+        OneOf({"handover", "handover", "remove", "remove", "rebalance", "pause", "resume"});
+    Add(at, StrCat("ctl ", AnyNode(), " ", command, command == "remove" ? " " + AnyNode() : ""));
+  } else if (kind == "backup") {
+    if (std::ranges::none_of(script_.steps,
+                             [](const auto& step) { return step.line.ends_with("backup"); }))
+      Add(at, StrCat("ctl ", AnyNode(), " backup"));
+  } else if (kind == "aimed") {
+    const std::string moment = OneOf({"founding", "split", "handoff", "handoff", "handover",
+                                      "election", "election", "copy", "voters"});
+    Aim(moment == "founding" || rng_.Chance(500) ? absl::ZeroDuration() : at, moment,
+        rng_.Chance(800));
+  }
+}
+
+void Drawing::SingleFault(const ServerKind& kind) {
+  const absl::Duration at = timeout_ + Seconds(3) + rng_.Between({}, Seconds(1));
+  StrAppend(&script_.cluster, " pause-limit=", kind.pause, "s");
+  Add(timeout_ + Seconds(1), "measure");
+  if (kind.name == std::string_view("aimed")) {
+    // With so few shards the new node makes the cluster split some, once it has been there for a
+    // node timeout.
+    StrAppend(&script_.cluster, " shards=", 2 * nodes_);
+    Add(timeout_ + Seconds(1), "join");
+    Aim(at, OneOf({"split", "handoff", "handoff", "copy"}), /*ends=*/false);
+    return Add(at + timeout_ + Seconds(3), "heal");
+  }
+  const bool ends = rng_.Chance(600);
+  // The controller may change, so a fault that stays names its node.
+  Add(at, Fault(kind, ends ? AnyNode() : StrCat("n", rng_.Below(nodes_)), ends));
+  ends ? Add(at + Seconds(4), "heal") : Add(at, "heal-majority " + victims_.front());
+}
+
+void Drawing::Storm() {
+  const absl::Duration begin = rng_.Chance(300) ? timeout_ - Seconds(1) : timeout_ + Seconds(2);
+  const absl::Duration end = begin + rng_.Between(options_.length / 4, options_.length);
+  std::vector<std::pair<absl::Duration, const ServerKind*>> episodes(2 + rng_.Below(10));
+  for (auto& [at, kind] : episodes) {
+    at = rng_.Between(rng_.Chance(begin < timeout_ ? 200 : 0) ? absl::ZeroDuration() : begin, end);
+    kind = kinds_[rng_.Below(kinds_.size())];
+  }
+  std::ranges::stable_sort(episodes, {}, [](const auto& episode) { return episode.first; });
+  for (const auto& [at, kind] : episodes) {
+    // Faults that gather at one node can stay when the others are healed.
+    const std::string victim = !victims_.empty() && rng_.Chance(300) ? victims_.front() : AnyNode();
+    *kind->step == '\0' ? Other(kind->name, at) : Add(at, Fault(*kind, victim, rng_.Chance(600)));
+  }
+  if (std::ranges::count(kinds_, &KindNamed("disaster")) > 0) {
+    std::string lost;
+    const uint64_t first = rng_.Below(nodes_);
+    for (uint64_t left = std::max<uint64_t>(nodes_ - 2 - rng_.Below(2), 1); left > 0; --left)
+      StrAppend(&lost, " n", (first + left) % nodes_);
+    return Add(end, StrCat("disaster", lost, rng_.Chance(400) ? " isolated" : ""));
+  }
+  for (uint64_t node = 0, first = rng_.Below(nodes_); node < nodes_; ++node)
+    victims_.push_back(StrCat("n", (first + node) % nodes_));
+  std::vector<std::string> wanted;
+  for (const std::string& victim : victims_) {
+    if (std::ranges::count(wanted, victim) == 0) wanted.push_back(victim);
+  }
+  Add(end, "heal-majority " + absl::StrJoin(wanted, " "));
+}
+
+FaultScript Drawing::Script() {
+  Configure();
+  const bool measures = defaults_ && kinds_.size() <= 1 && rng_.Chance(500);
+  while (kinds_.empty()) {
+    for (const ServerKind& kind : kServerKinds) {
+      const std::string_view name = kind.name;
+      const bool likely = name == "aimed" || name == "join" || (name == "move" && founders_);
+      const uint32_t chance = name == "disaster"             ? (nodes_ > 3 ? 150 : 0)
+                              : name == "backup"             ? 60
+                              : name == "move" && !founders_ ? 0
+                              : likely                       ? 600
+                                                             : 150;
+      if (measures ? kind.pause > 0 : rng_.Chance(chance)) kinds_.push_back(&kind);
+    }
+    if (measures) kinds_ = {kinds_[rng_.Below(kinds_.size())]};
+  }
+  StrAppend(&script_.cluster,
+            " faults=", absl::StrJoin(kinds_, ",", [](std::string* out, const ServerKind* kind) {
+              *out += kind->name;
+            }));
+  measures&& kinds_.front()->pause > 0 ? SingleFault(*kinds_.front()) : Storm();
+  std::ranges::stable_sort(script_.steps, {}, &FaultScript::Step::at);
+  return std::move(script_);
+}
+
+}  // namespace
+
+const std::vector<FaultKind>& ServerFaultKinds() {
+  static const auto* const kinds = [] {
+    auto* all = new std::vector<FaultKind>;
+    for (const ServerKind& kind : kServerKinds) all->push_back({kind.name, kind.what});
+    return all;
+  }();
+  return *kinds;
+}
+
+FaultScript DrawServerScript(uint64_t seed, const DrawOptions& options) {
+  return Drawing(seed, options).Script();
+}
+
+}  // namespace clusterkit::sim

@@ -1,0 +1,229 @@
+#include "sim/servers/load.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "sim/ballast.h"
+#include "sim/slot_text.h"
+
+namespace clusterkit::sim {
+namespace {
+
+constexpr int kCallers = 6, kCallersOfService = 2;
+// Most counts are in so many slots, so that calls meet.
+constexpr uint64_t kUsualSlots = 24;
+
+}  // namespace
+
+Load::Load(Deployment& all, const RecordWatch& record, const SimulatedService& service,
+           const std::vector<Name>& seeds, Violations& violations)
+    : all_(all), record_(record), service_(service), violations_(violations), rng_(all.rng.Next()) {
+  for (uint16_t number = 0; number < 2; ++number)
+    clients_.push_back(std::make_unique<SimulatedClient>(all.cluster, Deployment::kOutside, seeds,
+                                                         rng_.Next(), number));
+}
+
+void Load::Run(absl::Duration think) {
+  think_ = think;
+  while (callers_ < kCallers) Think(callers_++);
+}
+
+void Load::Think(int caller) {
+  all_.After(rng_.Between(absl::ZeroDuration(), think_.value_or(absl::Milliseconds(500))),
+             [this, caller] {
+               const Done again = [this, caller] { Think(caller); };
+               if (!think_) return again();
+               if (caller < kCallersOfService && service_.request) return CallService(again);
+               CallCount(DrawSlot(), /*write=*/rng_.Chance(800), again);
+             });
+}
+
+// A split hands its slots off in their order, so the first that are left are those on their way.
+SlotId Load::DrawSlot() {
+  if (record_.newest() != nullptr && rng_.Chance(600)) {
+    std::vector<SlotRange> moving;
+    for (const record::Row& row : record_.newest()->content->rows) {
+      for (const record::Export& entry : row.exports)
+        moving.push_back(entry.slots.Ranges().front());
+    }
+    if (!moving.empty()) {
+      const SlotRange& range = moving[rng_.Below(moving.size())];
+      return {std::min<uint16_t>(range.first.value + 16 * rng_.Below(8), range.last.value)};
+    }
+  }
+  return {static_cast<uint16_t>(rng_.Below(kUsualSlots) * (kSlotCount / kUsualSlots) + 7)};
+}
+
+void Load::Call(ClientCore::Call call, std::function<void(const ClientCore::Result&)> done) {
+  const uint64_t number = ++calls_;
+  open_[number] = {all_.cluster.now(), call.slot};
+  const auto finish = [this, number, done = std::move(done)](const ClientCore::Result& result) {
+    const auto [began, slot] = open_.extract(number).mapped();
+    const absl::Duration waited = all_.cluster.now() - std::max(began, measured_from_);
+    longest_ = std::max(longest_, {waited, slot});
+    answered_ += result.ok() ? 1 : 0;
+    if (all_.tracing() && (!result.ok() || waited > absl::Milliseconds(500)))
+      all_.Trace("", absl::StrCat("a call for slot ", slot.value, " has taken ",
+                                  absl::FormatDuration(waited), ": ", result.status().ToString()));
+    done(result);
+  };
+  call.done = finish;
+  const absl::Status taken = clients_[rng_.Below(clients_.size())]->Submit(std::move(call));
+  if (!taken.ok()) finish(taken);
+}
+
+void Load::CallService(const Done& done) {
+  const ServiceUnderTest::Request request = service_.request(rng_);
+  if (request.slot.value < kSlotCount && given_up_.Contains(request.slot)) return done();
+  const size_t number = histories_[request.slot].Call(RequestText(request.write, request.data));
+  Call({request.slot, request.write, service_.safety == Safety::kFast, request.data},
+       [this, slot = request.slot, number, done](const ClientCore::Result& result) {
+         if (absl::IsInvalidArgument(result.status()))
+           violations_.push_back({"script", result.status().ToString()});
+         const auto history = histories_.find(slot);
+         if (history != histories_.end() && !absl::IsUnknown(result.status()))
+           result.ok() ? history->second.Return(number, *result) : history->second.Refuse(number);
+         done();
+       });
+}
+
+void Load::CallCount(SlotId slot, bool write, const Done& done) {
+  if (filled_.Contains(slot)) return done();
+  const auto known = counts_.find(slot);
+  const uint64_t least = known == counts_.end() ? 0 : known->second.least;
+  if (write) ++counts_[slot].most;
+  Call({slot, write, false, WithBallast::Record(1, calls_)},
+       [this, slot, write, least, done](const ClientCore::Result& result) {
+         // Only a write that is too old for its shard to remember may fail.
+         if (!result.ok() && !absl::IsUnknown(result.status())) {
+           violations_.push_back(
+               {"serves", absl::StrCat("slot ", slot.value, ": ", result.status().ToString())});
+         } else if (uint64_t value = 0; result.ok() && absl::SimpleAtoi(*result, &value)) {
+           Judge(slot, least + (write ? 1 : 0), *result, write ? "a write" : "a read");
+           if (value > 0) counts_[slot].least = std::max(counts_[slot].least, value);
+           if (write && !counts_[slot].answers.insert(value).second)
+             violations_.push_back(
+                 {"exact-counts",
+                  absl::StrCat("slot ", slot.value, ": two writes have counted to ", value)});
+           if (write) ReadWithin(slot);
+         }
+         done();
+       });
+}
+
+// A leader that was replaced unawares loses its clients soon, but not the callers in its process.
+void Load::ReadWithin(SlotId slot) {
+  const std::vector<Name> names = all_.Running();
+  if (names.empty()) return;
+  const Name& name = names[rng_.Below(names.size())];
+  if (all_.cluster.Paused(name)) return;
+  all_.service(name).Read(slot, WithBallast::Record(0, 0), inner_safety_,
+                          [this, slot, name, least = counts_[slot].least](const Outcome& outcome) {
+                            if (outcome.kind == Outcome::Kind::kDone)
+                              Judge(slot, least, outcome.text, "a read within " + name);
+                          });
+}
+
+void Load::Judge(SlotId slot, uint64_t least, const std::string& answer, const std::string& what) {
+  const auto known = counts_.find(slot);
+  const uint64_t most = known == counts_.end() ? 0 : known->second.most;
+  // A call from before a recovery may be answered after it.
+  if (given_up_.Contains(slot))
+    least = std::min(least, known == counts_.end() ? 0 : known->second.least);
+  if (uint64_t value = 0; absl::SimpleAtoi(answer, &value) && value >= least && value <= most)
+    return;
+  violations_.push_back(
+      {"exact-counts",
+       absl::StrCat("slot ", slot.value, ": ", what, " has counted ", answer, " instead of ", least,
+                    " to ", most, ", at ", absl::FormatDuration(all_.cluster.now().since_origin))});
+}
+
+void Load::WriteToAllShards() {
+  std::vector<SlotRange> ranges = {{SlotId{0}, SlotId{kSlotCount - 1}}};
+  if (record_.newest() != nullptr) {
+    for (const record::Row& row : record_.newest()->content->rows) {
+      std::ranges::copy(row.slots.Ranges(), std::back_inserter(ranges));
+      for (const record::Export& entry : row.exports)
+        std::ranges::copy(entry.slots.Ranges(), std::back_inserter(ranges));
+    }
+  }
+  SlotSet slots;
+  for (const SlotRange& range : ranges) {
+    slots.Add(range.first);
+    slots.Add(range.last);
+  }
+  slots.ForEach([this](SlotId slot) { CallCount(slot, /*write=*/true, [] {}); });
+}
+
+void Load::ReadAllCounts() {
+  for (const auto& [slot, count] : counts_) CallCount(slot, /*write=*/false, [] {});
+}
+
+void Load::ReadAllSlots() {
+  constexpr uint16_t kAtOnce = 1024;
+  struct Reader {
+    void operator()() const {
+      if (slot < kSlotCount)
+        load->CallCount(SlotId{slot}, /*write=*/false,
+                        Reader{load, static_cast<uint16_t>(slot + kAtOnce)});
+    }
+    Load* load;
+    uint16_t slot;
+  };
+  for (uint16_t slot = 0; slot < kAtOnce; ++slot) Reader{this, slot}();
+}
+
+void Load::Fill(SlotId slot, uint64_t bytes) {
+  if (counts_.contains(slot)) return;
+  filled_.Add(slot);
+  Call({slot, true, false, WithBallast::Record(bytes, calls_)},
+       [](const ClientCore::Result& /*result*/) {});
+}
+
+void Load::GiveUp(const SlotSet& slots, const Counts& kept, bool all_data) {
+  given_up_.Add(slots);
+  std::erase_if(histories_, [&](const auto& entry) {
+    return entry.first.value < kSlotCount && slots.Contains(entry.first);
+  });
+  for (auto& [slot, count] : counts_) {
+    if (!slots.Contains(slot)) continue;
+    const auto before = kept.find(slot);
+    count.least =
+        all_data || before == kept.end() ? 0 : std::min(count.least, before->second.least);
+    count.answers.clear();
+  }
+}
+
+void Load::BeginMeasure() {
+  measured_from_ = all_.cluster.now();
+  longest_ = {};
+}
+
+std::pair<absl::Duration, SlotId> Load::LongestWait() const {
+  if (open_.empty()) return longest_;
+  const auto& [began, slot] = open_.begin()->second;
+  return std::max(longest_, {all_.cluster.now() - std::max(began, measured_from_), slot});
+}
+
+std::vector<SlotId> Load::UsedSlots() const {
+  SlotSet used = filled_;
+  for (const auto& [slot, count] : counts_) used.Add(slot);
+  for (const auto& [slot, history] : histories_) {
+    if (slot.value < kSlotCount) used.Add(slot);
+  }
+  std::vector<SlotId> slots;
+  used.ForEach([&](SlotId slot) { slots.push_back(slot); });
+  return slots;
+}
+
+void Load::CheckHistories() {
+  for (const auto& [slot, history] : histories_) {
+    if (const auto broken = CheckHistory(slot, history, *OpenFresh(all_.make(), ShardId())))
+      violations_.push_back(*broken);
+  }
+}
+
+}  // namespace clusterkit::sim

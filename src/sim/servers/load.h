@@ -1,0 +1,94 @@
+// The clients of a deployment, and the checks of what they hear.
+
+#ifndef CLUSTERKIT_SRC_SIM_SERVERS_LOAD_H_
+#define CLUSTERKIT_SRC_SIM_SERVERS_LOAD_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "clusterkit/sim/history.h"
+#include "clusterkit/sim/servers.h"
+#include "sim/servers/record_watch.h"
+#include "sim/service_client.h"
+
+namespace clusterkit::sim {
+
+// Calls have no deadline, so each waits for as long as its slot does not serve. Some are the
+// requests of the service. The others add one to the ballast of a slot or read it, in any slot, and
+// must count exactly.
+class Load {
+ public:
+  // What is known of the count of a slot.
+  struct Count {
+    uint64_t least = 0;  // A client has heard this value.
+    uint64_t most = 0;   // So many additions were begun.
+    std::set<uint64_t> answers = {};
+  };
+  using Counts = std::map<SlotId, Count>;
+
+  // All references outlive this. `seeds` are for the clients.
+  Load(Deployment& all, const RecordWatch& record, const SimulatedService& service,
+       const std::vector<Name>& seeds, Violations& violations);
+
+  // From now on each of a few callers waits for up to `think` between its calls.
+  void Run(absl::Duration think);
+  void Stop() { think_.reset(); }
+  // Also reads within the processes are fast ones.
+  void ReadFast() { inner_safety_ = Safety::kFast; }
+  // Adds to the first and the last slot of each run of slots in the record, or reads the slots that
+  // have a count.
+  void WriteToAllShards();
+  void ReadAllCounts();
+  void ReadAllSlots();
+  // Ballast that no count knows.
+  void Fill(SlotId slot, uint64_t bytes);
+  // A recovery has given up writes to these slots. Each must have at least what `kept` says.
+  void GiveUp(const SlotSet& slots, const Counts& kept, bool all_data);
+
+  bool idle() const { return open_.empty(); }
+  // Times before now do not count for what follows.
+  void BeginMeasure();
+  // The longest that a call has waited, whether it is answered or not, and its slot.
+  std::pair<absl::Duration, SlotId> LongestWait() const;
+  const Counts& counts() const { return counts_; }
+  std::vector<SlotId> UsedSlots() const;
+  uint64_t answered() const { return answered_; }
+  void CheckHistories();
+
+ private:
+  using Done = std::function<void()>;
+
+  void Think(int caller);
+  SlotId DrawSlot();
+  void Call(ClientCore::Call call, std::function<void(const ClientCore::Result&)> done);
+  void CallService(const Done& done);
+  void CallCount(SlotId slot, bool write, const Done& done);
+  void ReadWithin(SlotId slot);
+  void Judge(SlotId slot, uint64_t least, const std::string& answer, const std::string& what);
+
+  Deployment& all_;
+  const RecordWatch& record_;
+  const SimulatedService& service_;
+  Violations& violations_;
+  Rng rng_;
+  std::vector<std::unique_ptr<SimulatedClient>> clients_;
+  std::optional<absl::Duration> think_;
+  int callers_ = 0;
+  Safety inner_safety_ = Safety::kSafe;
+  std::map<uint64_t, std::pair<Instant, SlotId>> open_;  // In the order of their beginning.
+  uint64_t calls_ = 0, answered_ = 0;
+  Instant measured_from_;
+  std::pair<absl::Duration, SlotId> longest_;
+  Counts counts_;
+  std::map<SlotId, History> histories_;
+  SlotSet filled_, given_up_;
+};
+
+}  // namespace clusterkit::sim
+
+#endif  // CLUSTERKIT_SRC_SIM_SERVERS_LOAD_H_

@@ -1,0 +1,61 @@
+// Follows the record of a deployment, and checks the rules that no single node can see.
+
+#ifndef CLUSTERKIT_SRC_SIM_SERVERS_RECORD_WATCH_H_
+#define CLUSTERKIT_SRC_SIM_SERVERS_RECORD_WATCH_H_
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "clusterkit/sim/checker.h"
+#include "model/record_content.h"
+#include "sim/servers/deployment.h"
+
+namespace clusterkit::sim {
+
+// Checks `one-cluster`, `one-chain` and, for hosted shards, `one-server`.
+class RecordWatch {
+ public:
+  // A moment that is too short for a fault to hit by chance, and the two machines that it is about.
+  struct Moment {
+    std::string name;
+    Name node, other;
+  };
+  static constexpr char kMoments[] = "founding|split|handoff|handover|election|copy|voters";
+
+  // `all` is not advanced after this is destroyed. `on_moment` is called within a node's turn.
+  RecordWatch(Deployment& all, Violations& violations,
+              std::function<void(const Moment&)> on_moment);
+
+  // The newest version that any node has applied. Null: the cluster is not founded.
+  const record::VersionPtr& newest() const { return newest_; }
+  // That version, and the later ones that a node has accepted, and which may yet be committed.
+  std::vector<record::VersionPtr> Possible() const;
+  // The node that holds a copy of the row: the host of a hosted replica, and else `member` itself.
+  static NodeId HolderOf(const NodeId& member, const record::Row& row,
+                         const record::Content& content);
+  // Empty if no node that runs takes itself for the controller.
+  Name Controller() const;
+  int terms() const { return terms_; }  // In which a controller has committed a version.
+
+ private:
+  void Look(const Name& name);
+  void Follow(const record::VersionPtr& version);
+  void FindMoments(const record::Version& before, const record::Version& after);
+  void CheckLeases();
+
+  Deployment& all_;
+  Violations& violations_;
+  const std::function<void(const Moment&)> on_moment_;
+  std::map<Name, record::VersionPtr> seen_;
+  record::VersionPtr newest_;
+  // The term and the mark of each version, by its cluster and its number.
+  std::map<std::pair<uint64_t, uint64_t>, std::pair<uint64_t, uint64_t>> chain_;
+  int terms_ = 0;
+};
+
+}  // namespace clusterkit::sim
+
+#endif  // CLUSTERKIT_SRC_SIM_SERVERS_RECORD_WATCH_H_

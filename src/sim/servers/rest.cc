@@ -1,0 +1,180 @@
+#include "sim/servers/rest.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "engine/hosting.h"
+#include "model/guest.h"
+#include "server_core/settings.h"
+#include "service/guest_ports.h"
+#include "sim/servers/record_watch.h"
+#include "sim/slot_text.h"
+
+namespace clusterkit::sim {
+namespace {
+
+// As the first node that runs has it. Null: there is none.
+record::VersionPtr AppliedVersion(Deployment& all) {
+  const std::vector<Name> running = all.Running();
+  if (running.empty()) return nullptr;
+  const std::shared_ptr<const ClusterView> view = all.cluster.node(running.front()).view();
+  return view->record() != nullptr && view->record()->hosting != nullptr
+             ? view->record()->hosting->version
+             : nullptr;
+}
+
+// The machine at which this node or guest runs now, or an empty name.
+Name RunsAt(Deployment& all, const NodeId& id) {
+  const Name name = all.MachineOf(id);
+  if (!all.Serves(name)) return "";
+  const std::optional<PersistentState>& guest = all.site(name).guest_state;
+  return all.cluster.IdOf(name) == id || (guest && guest->self == id) ? name : "";
+}
+
+struct Tally {
+  std::map<NodeId, std::string> zones;  // Of the nodes that run.
+  std::map<NodeId, size_t> held, led;
+};
+
+std::string WhyMisplaced(const placement::Shard& shard, size_t wanted, Tally& tally) {
+  std::set<std::string> used, zones;
+  for (const auto& [id, zone] : tally.zones) zones.insert(zone);
+  const size_t copies = std::min(wanted, tally.zones.size());
+  size_t living = 0;
+  for (const placement::Copy& copy : shard.copies) {
+    // A copy on a lost node stays listed while no node could replace it.
+    if (!tally.zones.contains(copy.node) && copies < wanted) continue;
+    if (!tally.zones.contains(copy.node)) return "has a copy at a node that is gone";
+    used.insert(tally.zones[copy.node]);
+    ++tally.held[copy.node];
+    ++living;
+  }
+  if (shard.split_from) return "takes slots";
+  if (living != copies) return absl::StrCat("has ", living, " copies");
+  if (used.size() != std::min(copies, zones.size())) return "uses too few zones";
+  if (shard.successor || !tally.zones.contains(shard.primary)) return "changes its primary";
+  ++tally.led[shard.primary];
+  return "";
+}
+
+std::string WhyHostedNotAtRest(Deployment& all, const std::vector<Name>& running, size_t copies) {
+  Tally tally;
+  for (const Name& name : running)
+    tally.zones[all.cluster.IdOf(name)] = all.site(name).options.zone;
+  const std::vector<placement::Shard> shards = all.service(running.front()).shards();
+  if (shards.size() < 2 * running.size()) return "there are too few shards";
+  for (const placement::Shard& shard : shards) {
+    if (const std::string why = WhyMisplaced(shard, copies, tally); !why.empty())
+      return absl::StrCat("shard ", shard.id.ToHex(), " ", why);
+  }
+  for (const Name& name : running) {
+    const NodeId id = all.cluster.IdOf(name);
+    if (tally.led[id] > (shards.size() + running.size() - 1) / running.size() + 1)
+      return absl::StrCat(name, " leads ", tally.led[id], " shards");
+    for (const auto& [other, zone] : tally.zones) {
+      // Placement bears a difference of 15 %.
+      const size_t most = std::max(tally.held[other] + 1, tally.held[other] * 115 / 100);
+      if (zone == tally.zones[id] && tally.held[id] > most)
+        return name + " has more copies than another node of its zone";
+    }
+    if (all.on_disk() && all.site(name).volume.shards.size() != tally.held[id])
+      return name + " keeps the data of a shard that has moved";
+  }
+  return "";
+}
+
+std::string WhyGuestsNotAtRest(Deployment& all, const std::vector<Name>& running) {
+  std::set<Name> hosts;
+  for (const Name& name : running) {
+    if (all.site(name).guest_state || all.site(name).volume.shards.contains(GuestStoreId()))
+      hosts.insert(name);
+  }
+  const std::shared_ptr<const ClusterView> view = all.cluster.node(running.front()).view();
+  const auto copies = static_cast<size_t>(all.site(running.front()).options.copies);
+  size_t guests = 0;
+  for (const NodeView* owner : view->slot_owners()) {
+    std::set<Name> ordinary, holders;
+    for (const auto& node : view->nodes()) {
+      if (node->shard != owner->shard || node->health != Health::kOnline) continue;
+      const Name name = all.MachineOf(node->id);
+      if (!holders.insert(name).second) return name + " has two copies of one shard";
+      if (!IsGuest(*node)) ordinary.insert(name);
+    }
+    guests += holders.size() - ordinary.size();
+    if (holders.size() > std::max(copies, ordinary.size())) return "a guest is needless";
+    const auto has_room = [&](const Name& name) {
+      return !holders.contains(name) && !hosts.contains(name);
+    };
+    if (holders.size() < copies && std::ranges::any_of(running, has_room))
+      return "a copy is missing";
+  }
+  return guests == hosts.size() ? "" : "a guest has files, and no shard";
+}
+
+}  // namespace
+
+std::string WhyNotWhole(Deployment& all) {
+  const record::VersionPtr version = AppliedVersion(all);
+  if (version == nullptr) return "there is no record";
+  const record::Content& content = *version->content;
+  for (const Name& name : all.Running()) {
+    if (!all.service(name).status().ready) return name + " is not ready";
+    const std::shared_ptr<const ClusterView> view = all.cluster.node(name).view();
+    if (view->record() == nullptr || !view->record()->member) return name + " is no member";
+    if (view->record()->version != version->stamp.number)
+      return name + " has another version of the record";
+  }
+  for (const record::Seat& voter : version->voters) {
+    if (content.Find(voter.node)->seat != voter) return "a voter has another life";
+  }
+  for (const record::Member& member : content.hosted.empty() ? content.members : content.hosted) {
+    const record::Row& row = *content.Find(member.shard);
+    const Name name = RunsAt(all, RecordWatch::HolderOf(member.seat.node, row, content));
+    if (name.empty() || !content.HasData(row)) continue;
+    if (row.in_sync.open() || !row.in_sync.AdmitsCopyAt(member.seat.node))
+      return absl::StrCat("the copy of shard ", row.shard.ToHex(), " at ", name, " is not in sync");
+  }
+  return "";
+}
+
+std::string WhyNotAtRest(Deployment& all) {
+  if (std::string why = WhyNotWhole(all); !why.empty()) return why;
+  const record::VersionPtr version = AppliedVersion(all);
+  if (version->content->hosted.empty()) return WhyGuestsNotAtRest(all, all.Running());
+  return WhyHostedNotAtRest(all, all.Running(), version->content->copies);
+}
+
+std::string WhyCopiesDiffer(Deployment& all, const std::vector<SlotId>& slots) {
+  for (const Name& name : all.Running()) {
+    const absl::Status agreement = all.service(name).status().agreement;
+    if (!agreement.ok()) return absl::StrCat(name, ": ", agreement.message());
+  }
+  const record::VersionPtr version = AppliedVersion(all);
+  if (version == nullptr) return "there is no record";
+  const record::Content& content = *version->content;
+  for (const record::Row& row : content.rows) {
+    const SlotSet own = row.slots;
+    std::map<SlotId, std::pair<Name, std::string>> first;
+    for (const CopyId& copy : row.in_sync.members) {
+      const NodeId holder = RecordWatch::HolderOf(copy.node, row, content);
+      const Name name = RunsAt(all, holder);
+      if (name.empty()) continue;
+      const ShardId one = all.cluster.IdOf(name) == holder ? ShardId() : GuestStoreId();
+      const std::shared_ptr<StateMachine> machine =
+          all.site(name).volume.Opened(content.hosted.empty() ? one : row.shard);
+      if (machine == nullptr) return name + " has not opened an in-sync copy";
+      for (const SlotId slot : slots) {
+        if (!own.Contains(slot)) continue;
+        const std::string data = TakeOut(*machine, slot);
+        const auto& [other, theirs] = first.try_emplace(slot, name, data).first->second;
+        if (data != theirs)
+          return absl::StrCat("slot ", slot.value, " at ", name, " differs from that at ", other);
+      }
+    }
+  }
+  return "";
+}
+
+}  // namespace clusterkit::sim

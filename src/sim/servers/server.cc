@@ -1,0 +1,123 @@
+#include "sim/servers/server.h"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "server_core/settings.h"
+
+namespace clusterkit::sim {
+
+SimulatedServer::SimulatedServer(Deployment& all, const Name& name)
+    : all_(all),
+      name_(name),
+      site_(all.site(name)),
+      rng_(all.rng.Next()),
+      options_(site_.options),
+      data_(OpenData()),
+      copies_(all.cluster.NewTransport(name), &site_.faults),
+      room_(all.cluster, name, site_, copies_, rng_.Next()),
+      port_(all.cluster, name) {
+  // The kernel chooses a free port.
+  if (options_.copies_port == 0)
+    options_.copies_port = static_cast<uint16_t>(32768 + rng_.Below(16384));
+  options_.service.on_notice = [this](const absl::Status& notice) { Notice(notice); };
+  if (!data_.ok()) return;
+  core_ = std::make_unique<ServerCore>(
+      options_, *data_, ServerCore::Ports{ServicePorts(), &port_, [this] { Exit(); }});
+}
+
+absl::StatusOr<ServerData> SimulatedServer::OpenData() {
+  Volume& volume = site_.volume;
+  if (site_.has_room) return ServerData::Open(volume, *volume.Stored(), !options_.seeds.empty());
+  ServerData data;
+  CLUSTERKIT_ASSIGN_OR_RETURN(data.owned, volume.Open(ShardId()));
+  data.one = data.owned.get();
+  return data;
+}
+
+Service::Ports SimulatedServer::ServicePorts() {
+  Service::Ports ports;
+  ports.transport = room_.copies();
+  ports.now = all_.cluster.ClockOf(name_);
+  ports.post = [this](std::function<void()> then) { After(absl::ZeroDuration(), std::move(then)); };
+  ports.seed = rng_.Next();
+  ports.run_aside = [this](auto work, auto then) {
+    ++site_.asides;
+    RunAside(std::make_shared<Job>(Job{std::move(work), std::move(then)}),
+             all_.cluster.DiskFaultsOf(name_).sync_latency + absl::Milliseconds(rng_.Below(5)));
+  };
+  ports.wall_clock = [this] { return all_.WallClock() + site_.wall_error; };
+  ports.guest = site_.has_room ? &room_ : nullptr;
+  ports.run_together = site_.run_together;
+  return ports;
+}
+
+void SimulatedServer::RunAside(const std::shared_ptr<Job>& job, absl::Duration after) {
+  After(after, [this, job] {
+    if (site_.faults.sync_hangs) return RunAside(job, Service::kTick);
+    job->work();
+    job->then();
+  });
+}
+
+std::vector<Endpoint> SimulatedServer::BusesOf(const std::string& host) const {
+  std::vector<Endpoint> buses;
+  for (const Name& name : all_.cluster.names()) {
+    const bool listed = name == name_ || all_.site(name).listed;
+    if (listed && (host == name || host == Deployment::kAll))
+      buses.push_back(all_.cluster.BusOf(name));
+  }
+  return buses;
+}
+
+ServerCore::Contacts SimulatedServer::Contacts() {
+  ServerCore::Contacts contacts;
+  for (const Endpoint& founder : options_.founders)
+    contacts.founders.push_back(all_.BusOfFounder(founder.host));
+  if (options_.seeds.empty()) return contacts;
+  contacts.seeds = SeedsOf(options_);
+  contacts.seeds->look_up = [this](const Endpoint& seed, const Service::Seeds::Found& found) {
+    After(rng_.Between(absl::ZeroDuration(), absl::Milliseconds(100)),
+          [=, this] { found(BusesOf(seed.host)); });
+  };
+  return contacts;
+}
+
+void SimulatedServer::Start() {
+  absl::Status status = data_.status();
+  if (status.ok())
+    status = core_->Start(&all_.cluster.node(name_), Contacts(),
+                          [this] { return options_.copies_port; });
+  started_ = status.ok();
+  if (started_) return After(Service::kTick, [this] { Tick(); });
+  Notice(status);
+  Exit();
+}
+
+void SimulatedServer::Tick() {
+  copies_.Tick();
+  core_->Tick().IgnoreError();  // The service has given a notice.
+  After(Service::kTick, [this] { Tick(); });
+}
+
+void SimulatedServer::OnEvent(const Event& event, Instant now) {
+  if (core_ != nullptr) core_->OnEvent(event, now);
+}
+
+void SimulatedServer::Notice(const absl::Status& notice) {
+  absl::StrAppend(&site_.notices, notice.message(), "\n");
+  all_.Trace(name_, std::string(notice.message()));
+}
+
+// The loop finishes its turn first.
+void SimulatedServer::Exit() {
+  After(absl::ZeroDuration(), [this] {
+    all_.Trace(name_, "exits");
+    all_.cluster.Crash(name_, /*lose_unsynced=*/false);
+  });
+}
+
+}  // namespace clusterkit::sim

@@ -1,0 +1,64 @@
+// One simulated process: what Server::Impl is to sockets, files and threads.
+
+#ifndef CLUSTERKIT_SRC_SIM_SERVERS_SERVER_H_
+#define CLUSTERKIT_SRC_SIM_SERVERS_SERVER_H_
+
+#include <memory>
+#include <optional>
+
+#include "server_core/server_core.h"
+#include "sim/servers/deployment.h"
+#include "sim/servers/guest_room.h"
+#include "sim/service_client.h"
+
+namespace clusterkit::sim {
+
+class SimulatedServer final : public Observer {
+ public:
+  // `all` outlives this.
+  SimulatedServer(Deployment& all, const Name& name);
+
+  // Call it once the node runs. If the start fails, the process says why and ends.
+  void Start();
+  void Terminate() { started_ ? core_->Stop() : Exit(); }
+  bool started() const { return started_; }
+  Service& service() { return core_->service(); }  // REQUIRES: started().
+
+  void OnEvent(const Event& event, Instant now) override;
+  void OnWarning(std::string_view text) override {
+    Notice(absl::UnavailableError(std::string(text)));
+  }
+
+ private:
+  struct Job {
+    absl::AnyInvocable<void()> work, then;
+  };
+
+  absl::StatusOr<ServerData> OpenData();
+  Service::Ports ServicePorts();
+  ServerCore::Contacts Contacts();
+  std::vector<Endpoint> BusesOf(const std::string& host) const;
+  void RunAside(const std::shared_ptr<Job>& job, absl::Duration after);
+  void Tick();
+  void Notice(const absl::Status& notice);
+  void Exit();
+  void After(absl::Duration delay, std::function<void()> then) {
+    all_.cluster.After(name_, delay, std::move(then));
+  }
+
+  Deployment& all_;
+  const Name name_;
+  Site& site_;
+  Rng rng_;
+  ServerOptions options_;
+  const absl::StatusOr<ServerData> data_;
+  CuttablePort copies_;
+  SimulatedRoom room_;
+  SimulatedPort port_;
+  std::unique_ptr<ServerCore> core_;  // Null if the data could not be opened.
+  bool started_ = false;
+};
+
+}  // namespace clusterkit::sim
+
+#endif  // CLUSTERKIT_SRC_SIM_SERVERS_SERVER_H_

@@ -1,0 +1,55 @@
+// The scripts of servers: their first line, the form of their steps, and their run.
+
+#ifndef CLUSTERKIT_SRC_SIM_SERVERS_SETUP_H_
+#define CLUSTERKIT_SRC_SIM_SERVERS_SETUP_H_
+
+#include <cstdint>
+#include <string>
+
+#include "clusterkit/server/server.h"
+#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/servers.h"
+
+namespace clusterkit::sim {
+
+struct ServerSetup {
+  uint64_t seed = 0;
+  int nodes = 3;  // At the start.
+  int zones = 0;  // Node n is in zone n modulo this. Zero: no node has a zone.
+  bool founders = false, on_disk = true, fast_reads = false;
+  ServerOptions options;  // Without seeds, founders and zone.
+  int sync_threads = 1, apply_threads = 1;
+  LinkFaults links;
+  int64_t drift_ppm = 0;  // Of each clock, at most.
+  bool rests = false;     // The run waits until placement has come to rest.
+  absl::Duration pause_limit = absl::InfiniteDuration();
+
+  // Of the node with this number.
+  ServerOptions OptionsOf(int number) const;
+};
+
+inline bool IsOfServers(const FaultScript& script) {
+  return Command::Parse(script.cluster).name() == "servers";
+}
+
+// Both return InvalidArgument, without the line.
+absl::StatusOr<ServerSetup> ReadServerSetup(const std::string& line, const ServiceOptions& service);
+absl::Status CheckServerStep(const std::string& line);
+
+// A step `on MOMENT DELAY ACTION`.
+struct Ambush {
+  static absl::StatusOr<Ambush> Parse(const std::string& line);
+
+  std::string moment;
+  absl::Duration delay;
+  std::string action;
+};
+
+// The time within which each call is answered once a majority is healed.
+absl::Duration ServingBound(const Options& options);
+
+RunResult RunServers(const FaultScript& script, const RunOptions& options);
+
+}  // namespace clusterkit::sim
+
+#endif  // CLUSTERKIT_SRC_SIM_SERVERS_SETUP_H_
