@@ -61,6 +61,8 @@ clusterkit_library(core
     engine/record_draft_hosted.cc
     engine/hosted_replica.cc
     engine/hosted_shards.cc
+    engine/progress_watch.cc
+    engine/vacancies.cc
     engine/record_leases.cc
     engine/record_note.cc
     engine/record_recovery.cc
@@ -121,6 +123,7 @@ clusterkit_library(core
     core/record/orders.cc
     core/record/placer.cc
     core/record/probing.cc
+    core/record/relay.cc
     core/record/projection.cc
     core/record/record_commands.cc
     core/record/record_decider.cc

@@ -224,6 +224,7 @@ struct Options {
   absl::Duration HostStallTimeout() const;  // host_stall_timeout or its default
   absl::Duration RetireAfter() const;       // retire_after or its default
   bool QuickDetection() const;              // quick_detection or its default
+  absl::Duration StallTimeout() const;      // node_timeout / 3; with quick detection 500 ms at most
 };
 
 // No round is longer than this, whatever a candidate's node_timeout.

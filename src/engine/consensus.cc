@@ -68,11 +68,10 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
     controller_heard_ = now;
     lost_rounds_ = 0;
     Become(Role::kFollower);
-  } else if (note.role == Role::kFollower && controller_ == from) {
-    controller_.reset();
-  } else if (note.role == Role::kCandidate) {
-    ConsiderVote(note, now);
+  } else if (controller_ == from) {
+    controller_.reset();  // It has resigned or restarted, and may stand again already.
   }
+  if (note.role == Role::kCandidate) ConsiderVote(note, now);
   const bool supports = role_ == Role::kPreCandidate ? note.pre_vote : note.vote == state_.self;
   if (supports) supporters_.insert(note.from);
   return absl::OkStatus();

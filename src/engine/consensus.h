@@ -108,6 +108,10 @@ class Consensus {
   void Propose(std::vector<Seat> voters, std::shared_ptr<const Content> content);
   // Lets another voter take over, as before this node is removed from the list.
   void Resign(Instant now);
+  // Gives up the office, and stands again at once: a node that hears no majority cannot win.
+  void StepDown() {
+    if (role_ == Role::kController) Become(Role::kFollower);
+  }
   // The newest version that an online peer has told to have accepted with this seat.
   Stamp AcceptedBy(const Seat& peer) const;
   // The seat of an online peer whose notes show that it holds the newest committed version.

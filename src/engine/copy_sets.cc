@@ -63,14 +63,24 @@ void CopySets::JudgeLag(const Situation& situation, const CopyId& id, Copy& copy
     copy.left_behind = false;
   }
   const std::optional<uint64_t>& waits = situation.replication.safe_write_waits;
-  if (!copy.lag && waits && confirmed < *waits) copy.lag = Copy::Lag{*waits, situation.now};
+  if (!copy.lag && waits && confirmed < *waits)
+    copy.lag = Copy::Lag{*waits, situation.now, confirmed, situation.now};
   if (!copy.lag || copy.left_behind) return;
   if (!waits) {
     copy.lag.reset();
     return;
   }
-  copy.left_behind =
-      !IsOnline(situation, id) || situation.now - copy.lag->since >= options_->CopyTimeout();
+  if (std::exchange(copy.lag->confirmed, confirmed) != confirmed) copy.lag->moved = situation.now;
+  const auto has_it = [&](const ConfirmedCopy& told) {
+    return told.term == *term_ && told.offset >= copy.lag->offset &&
+           copies_by_id_.contains(told.copy);
+  };
+  const bool stands_still = situation.drops_early && !options_->copy_timeout &&
+                            situation.now - copy.lag->moved >= options_->StallTimeout() &&
+                            std::ranges::count_if(situation.replication.confirmed, has_it) + 1 >=
+                                MinCopies(*options_, situation.view);
+  copy.left_behind = !IsOnline(situation, id) || stands_still ||
+                     situation.now - copy.lag->since >= options_->CopyTimeout();
 }
 
 // This node itself holds no set if it had no vote when the others accepted the set.

@@ -64,6 +64,9 @@ class CopySets {
     absl::FunctionRef<bool(const NodeId&)> leaving;
     bool leads;  // It is a primary with slots, and has their data.
     Instant now;
+    // Unless Options::copy_timeout is set, a copy that stands still while enough others go on is
+    // left out after Options::StallTimeout().
+    bool drops_early = false;
   };
   struct Decision : Effects {
     bool stand = false;              // This node has to be elected to its own place.
@@ -86,6 +89,8 @@ class CopySets {
     struct Lag {
       uint64_t offset;
       Instant since;
+      uint64_t confirmed;  // How far the copy has come, and when it came there:
+      Instant moved;
     };
     std::optional<Lag> lag;  // A safe write waits for this copy.
     bool left_behind = false;

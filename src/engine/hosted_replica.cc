@@ -38,6 +38,15 @@ void HostedReplica::OnSize(uint64_t bytes) {
   report_.bytes = bytes >> dropped << dropped;
 }
 
+ProgressWatch::Obstacle HostedReplica::OnWork(const ProgressWatch::Work& work, Instant now) {
+  const auto lease = hosting().leases.find(shard_);
+  return progress_.Judge(
+      work,
+      {sets_.elected() ? term_ : Epoch(), now < view_->safe_until(),
+       lease != hosting().leases.end() && lease->second.began, sets_.proposed().has_value()},
+      now);
+}
+
 void HostedReplica::OnTaken(const SlotSet& slots) {
   if (report_.taken == nullptr || *report_.taken != slots)
     report_.taken = std::make_shared<const SlotSet>(slots);
@@ -60,9 +69,10 @@ std::vector<Event> HostedReplica::Advance(Instant now) {
   const CopySet& recorded = row().in_sync;
   sets_.OnCommitted(recorded);
   const bool has_data = leads() && !MissesData();
-  const bool stands =
-      sets_.Advance({*view_, no_voters_, status_, row().term, recorded, leaving, has_data, now})
-          .stand;
+  const bool stands = sets_
+                          .Advance({*view_, no_voters_, status_, row().term, recorded, leaving,
+                                    has_data, now, /*drops_early=*/true})
+                          .stand;
   AdvanceHandOver(now, events);
   UpdateView();
   UpdateReport(stands);
@@ -128,6 +138,7 @@ void HostedReplica::UpdateReport(bool stands) {
   report_.gives_up = MissesData() && status_.copy != 0 ? std::optional(term_) : std::nullopt;
   report_.successors = successors_.value_or(std::vector<NodeId>());
   report_.in_sync = sets_.proposed();
+  report_.serves = leads() ? progress_.serves() : Epoch();
   // The log claims anew what is left of a claim.
   if (report_.taken != nullptr &&
       (!leads() || !content().IsSplitting(row()) || report_.taken->Intersects(row().slots))) {

@@ -16,6 +16,7 @@
 #include "clusterkit/voter_sets.h"
 #include "engine/copy_sets.h"
 #include "engine/hosting.h"
+#include "engine/progress_watch.h"
 
 namespace clusterkit::record {
 
@@ -35,6 +36,8 @@ class HostedReplica {
   // See Node::StepDown. Empty: Node::CancelStepDown.
   void OnStepDown(std::optional<std::vector<NodeId>> successors);
   void OnSize(uint64_t bytes);
+  // See ProgressWatch::Judge.
+  ProgressWatch::Obstacle OnWork(const ProgressWatch::Work& work, Instant now);
   // See Node::FinishImport.
   void OnTaken(const SlotSet& slots);
 
@@ -76,6 +79,7 @@ class HostedReplica {
   NodeId primary_;  // As the events have told, with:
   Epoch term_;
   CopySets sets_{options_};
+  ProgressWatch progress_{options_};
   const VoterSets no_voters_;
   std::optional<HandOver> hand_over_;
   uint64_t pauses_ = 0;

@@ -88,7 +88,7 @@ std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard he
 }
 
 bool WantsPrimaries(const Report& host) {
-  return !host.departs && (host.host == nullptr || !host.host->yields);
+  return !host.departs && !host.unheard && (host.host == nullptr || !host.host->yields);
 }
 
 placement::Policy PolicyOf(const Options& options, absl::Duration replace_after,

@@ -70,6 +70,12 @@ class QuickDetector {
   // Nobody need ask any more after a peer that is known to have failed.
   void DropFailed(absl::FunctionRef<bool(const NodeId&)> failed);
   void Untrack(const NodeId& peer);
+  // The peer's beats have been missing for about as long as it takes to fail a node.
+  bool Misses(const NodeId& peer) const {
+    const auto watch = watches_.find(peer);
+    return watch != watches_.end() && watch->second.alerts >= 3;
+  }
+
   // Call it at NextDeadline(). Earlier calls cost next to nothing.
   Decision Advance(Instant now);
   Instant NextDeadline() const { return next_; }

@@ -95,7 +95,7 @@ auto FieldsOf(Is<Wishes> auto& x) {
 }
 auto FieldsOf(Is<ReplicaReport> auto& x) {
   return std::tie(x.shard, x.copy, x.synced, x.linked, x.history, x.offset, x.bytes, x.gives_up,
-                  x.successors, x.elect, x.in_sync, x.taken);
+                  x.successors, x.elect, x.in_sync, x.taken, x.serves);
 }
 auto FieldsOf(Is<HostReport> auto& x) {
   return std::tie(x.shards, x.copies, x.weight, x.replace_after, x.paused, x.replicas, x.yields);
@@ -104,8 +104,9 @@ auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
 auto FieldsOf(Is<Report> auto& x) {
   return std::tie(x.seat, x.process, x.told, x.floor, x.covered, x.lease, x.copy, x.max_voters,
                   x.departs, x.recovering, x.wishes, x.releases, x.host, x.leads, x.applied,
-                  x.leaves, x.read_mode);
+                  x.leaves, x.read_mode, x.unheard);
 }
+auto FieldsOf(Is<Relayed> auto& x) { return std::tie(x.serial, x.report); }
 auto FieldsOf(Is<HeldSet> auto& x) { return std::tie(x.shard, x.set); }
 auto FieldsOf(Is<Seal> auto& x) {
   return std::tie(x.epoch, x.config_epoch, x.admitted, x.sets, x.process, x.copy, x.must_have,
@@ -116,7 +117,7 @@ auto FieldsOf(Is<Note> auto& x) {
                   x.backs, x.seen_life, x.seen_term, x.seen_accepted, x.newest_term, x.newest,
                   x.backed, x.backed_by, x.backs_safe, x.backed_safe, x.read_mode,
                   x.holds_committed, x.holds_accepted, x.commit, x.proposal, x.newest_changes,
-                  x.withholds, x.wants_whole, x.searches, x.subscription, x.bulletin);
+                  x.withholds, x.wants_whole, x.searches, x.subscription, x.bulletin, x.relayed);
 }
 auto FieldsOf(Is<Probe> auto& x) { return std::tie(x.kind, x.subjects); }
 auto FieldsOf(Is<Promise> auto& x) { return std::tie(x.to, x.shard, x.told, x.stamp); }
@@ -405,10 +406,13 @@ std::optional<Note> DecodeNote(std::string_view bytes) {
   std::optional<Note> note = Read<Note>(bytes);
   if (!note) return note;
   const Consensus::Note said = note->consensus.value_or(Consensus::Note());
-  const bool sound = Fits(said.proposal, said.cluster) && Fits(said.commit, said.cluster) &&
-                     Fits(note->newest, said.cluster) && (!note->seal || IsSound(*note->seal)) &&
-                     (!note->report || (note->consensus && IsSound(*note->report))) &&
-                     (said.commit == nullptr || said.commit->stamp == said.committed);
+  const bool sound =
+      Fits(said.proposal, said.cluster) && Fits(said.commit, said.cluster) &&
+      Fits(note->newest, said.cluster) && (!note->seal || IsSound(*note->seal)) &&
+      (!note->report || (note->consensus && IsSound(*note->report))) &&
+      (said.commit == nullptr || said.commit->stamp == said.committed) &&
+      note->relayed.size() <= kMostRelayed &&
+      std::ranges::all_of(note->relayed, [](const Relayed& one) { return IsSound(one.report); });
   const auto is_sound = [](const Profile& profile) { return record::IsSound(profile); };
   if (!sound || (note->bulletin && !std::ranges::all_of(note->bulletin->profiles, is_sound)))
     note.reset();

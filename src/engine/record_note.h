@@ -102,6 +102,8 @@ struct ReplicaReport {
   std::optional<CopySet> in_sync = {};
   // Slots of the parent that are safe in this shard's log. Null: none.
   std::shared_ptr<const SlotSet> taken = nullptr;
+  // The term in which this primary makes progress, or zero. Empty: a release that does not tell.
+  std::optional<Epoch> serves = {};
   friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
 };
 
@@ -145,9 +147,17 @@ struct Report {
   bool leaves = false;                     // The node departs for good.
   // How often Options::confirms_reads has changed in this process, from off. So odd means on.
   uint64_t read_mode = 0;
+  bool unheard = false;  // The controller does not answer, so the voters are to relay this report.
 
   bool confirms_reads() const { return read_mode % 2 == 1; }
 };
+
+// The report of another node, with the Note::serial that it came with.
+struct Relayed {
+  uint64_t serial = 0;
+  Report report;
+};
+inline constexpr size_t kMostRelayed = 16;  // In one note.
 
 struct HeldSet {
   ShardId shard;
@@ -203,6 +213,8 @@ struct Note {
   bool searches = false;                     // The sender reaches no majority of the voters.
   std::optional<Subscription> subscription;  // The receiver is to inform the sender.
   std::shared_ptr<const Bulletin> bulletin;
+
+  std::vector<Relayed> relayed;  // From a voter to the controller.
 };
 
 // Travels in Heartbeat::record instead of a Note. See engine/quick_detector.h.

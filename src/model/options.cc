@@ -204,6 +204,10 @@ absl::Duration Options::CopyTimeout() const { return copy_timeout.value_or(Round
 
 absl::Duration Options::RetireAfter() const { return retire_after.value_or(node_timeout * 20); }
 
+absl::Duration Options::StallTimeout() const {
+  return QuickDetection() ? std::min(node_timeout / 3, absl::Milliseconds(500)) : node_timeout / 3;
+}
+
 bool Options::QuickDetection() const {
   static const absl::Duration kUsualTimeout = Options().node_timeout;
   return quick_detection.value_or(node_timeout == kUsualTimeout &&

@@ -51,6 +51,16 @@ void FollowerRole::Advance(const ClusterView& view) {
   links_.Dial(upstream_->link, to);
 }
 
+// A follower that is behind confirms at each tick, so that the leader knows that it is alive. One
+// that hears nothing does so, too: a machine that has restarted ends the link only when it is
+// spoken to.
+void FollowerRole::Tick() {
+  if (!upstream_) return;
+  const bool hears_nothing =
+      upstream_->intake.begun() && host_.Now() - last_io_ > 4 * Service::kTick;
+  if (confirm_due_ || upstream_->intake.behind() || hears_nothing) Confirm();
+}
+
 void FollowerRole::OnLinkUp() {
   CLUSTERKIT_CHECK(upstream_);
   links_.Send(upstream_->link, upstream_->intake.Request(host_.View()->self().id));

@@ -27,10 +27,7 @@ class FollowerRole {
   // Does ahead of the next Work() the part of it that changes nothing but the copy.
   void TakeIn(const Turn& turn);
   bool HasWork() const { return upstream_ && (upstream_->taken || upstream_->intake.HasWork()); }
-  // A follower that is behind confirms at each tick, so that the leader knows that it is alive.
-  void Tick() {
-    if (upstream_ && (confirm_due_ || upstream_->intake.behind())) Confirm();
-  }
+  void Tick();
   void ConfirmIfDue() {
     if (confirm_due_) Confirm();
   }

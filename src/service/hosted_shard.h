@@ -45,7 +45,10 @@ class HostedShard final : private ShardControl {
   void ReportHostAlive() override {}                    // HostedShards speaks for all replicas.
   void ReportDataPresent(bool /*present*/) override {}  // The number of the copy tells that.
   void StepDown(const std::optional<std::vector<NodeId>>& successors) override;
-  CoreStatus Status() const override;
+  record::ProgressWatch::Obstacle ReportWork(const record::ProgressWatch::Work& work) override {
+    return replica_.OnWork(work, host_.Now());  // The tick's report of replication follows.
+  }
+  CoreStatus Status() const override { return node_.Status(); }
   // The controller exports the slots of a split, and only a recovery ends that.
   void BeginExport(const SlotSet& /*slots*/, const NodeId& /*to*/) override {}
   void EndMigration(const SlotSet& /*slots*/) override {}

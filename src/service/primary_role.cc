@@ -205,7 +205,39 @@ bool PrimaryRole::StepDown(std::vector<NodeId> successors) {
   return false;
 }
 
+void PrimaryRole::ReportWork(const ClusterView& view) {
+  const Options& options = host_.node().options();
+  record::ProgressWatch::Work work{
+      .leads = leader_.has_value(), .throttled = copy_.throttled(), .synced = copy_.kept()};
+  work.checks_restart = !leader_ && !successors_ && ChecksRestart() &&
+                        host_.Now() - since_ < options.ReportValidity();
+  std::vector<Instant> heard = {host_.Now()};
+  if (leader_) {
+    for (const CopyFeed::Progress& replica : leader_->feed().ProgressOfAll()) {
+      heard.push_back(replica.heard);
+      work.synced_elsewhere = std::max(work.synced_elsewhere, replica.confirmed);
+    }
+  }
+  std::ranges::sort(heard, std::greater());
+  if (const auto needed = static_cast<size_t>(std::max(MinCopies(options, view), 1));
+      needed <= heard.size())
+    work.reached = heard[needed - 1];
+
+  using Obstacle = record::ProgressWatch::Obstacle;
+  const Obstacle obstacle = host_.control().ReportWork(work);
+  if (obstacle == Obstacle::kDisk) {
+    host_.Say(absl::UnavailableError(
+        "this node is about to lose the shard, because a sync of its data does not end while a "
+        "replica has synced the same records: check this node's disk"));
+  } else if (obstacle == Obstacle::kReplicas && !OnlineReplicas(view).empty()) {
+    host_.Say(absl::UnavailableError(
+        "this node may lose the shard, because its replicas do not reach it: check the network and "
+        "the firewall before this node's port for copies"));
+  }
+}
+
 void PrimaryRole::WatchCommits() {
+  if (const auto view = host_.View(); record::IsHosted(*view)) return ReportWork(*view);
   if (!election_ || (!leader_ && !ChecksRestart() && !watch_.trouble())) return;
   if (successors_ && !watch_.trouble()) return;
   const std::shared_ptr<const ClusterView> view = host_.View();

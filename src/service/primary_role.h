@@ -15,7 +15,8 @@
 namespace clusterkit {
 
 // A primary leads once it has won an election and passed RestartCheck, and until CommitWatch or a
-// failed state machine has it step down.
+// failed state machine has it step down. A hosted primary tells ProgressWatch instead of
+// CommitWatch.
 class PrimaryRole {
  public:
   // All arguments must outlive this object.
@@ -44,6 +45,7 @@ class PrimaryRole {
 
  private:
   bool FitToLead(const ClusterView& view);
+  void ReportWork(const ClusterView& view);
   // An error: the shard must not begin yet.
   absl::StatusOr<ShardOrigin> Origin(const ClusterView& view) const;
   // Always returns false, for FitToLead() to pass on.

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "clusterkit/node.h"
+#include "engine/progress_watch.h"
 
 namespace clusterkit {
 
@@ -24,6 +25,10 @@ class ShardControl {
   virtual void ReportDataPresent(bool present) = 0;
   // Without a value: Node::CancelStepDown.
   virtual void StepDown(const std::optional<std::vector<NodeId>>& successors) = 0;
+  // Only a hosted primary calls this, at each tick. Returns what has long kept it from progress.
+  virtual record::ProgressWatch::Obstacle ReportWork(const record::ProgressWatch::Work& /*work*/) {
+    return record::ProgressWatch::Obstacle::kNone;
+  }
   virtual CoreStatus Status() const = 0;
   virtual void BeginExport(const SlotSet& slots, const NodeId& to) = 0;
   virtual void EndMigration(const SlotSet& slots) = 0;

@@ -92,7 +92,12 @@ void SlotLedger::Arrive(SlotId slot, const Arrival& arrival) {
 
 bool SlotLedger::Forget(SlotId slot) {
   if (arriving_.erase(slot) == 0) return false;
-  arriving_ends_.clear();
+  if (arriving_ends_.empty()) return true;
+  auto own = std::ranges::lower_bound(arriving_ends_, std::pair(slot, size_t{0}));
+  const size_t begin = own == arriving_ends_.begin() ? 0 : std::prev(own)->second;
+  const size_t length = own->second - begin;
+  arriving_text_.erase(begin, length);
+  for (own = arriving_ends_.erase(own); own != arriving_ends_.end(); ++own) own->second -= length;
   return true;
 }
 

@@ -66,7 +66,7 @@ void Network::RetrySyn(ConnId id, Connection& c) {
 
 void Network::SynArrives(ConnId id, Connection& c) {
   const HostId from = c.ends[0].host, to = c.ends[1].host;
-  if (faults_.Cut(from, to)) {
+  if (faults_.Cut(from, to) || faults_.Between(from, to).blocked) {
     RetrySyn(id, c);
     return;
   }

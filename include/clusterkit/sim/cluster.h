@@ -44,6 +44,7 @@ struct LinkFaults {
   // 200 ms, each further loss doubles that wait, and later frames wait behind it.
   uint32_t loss_per_mille = 0;
   uint16_t refused_port = 0;  // New links to this port are refused. 0: none.
+  bool blocked = false;       // Dials time out, and established links go on.
 };
 
 struct DiskFaults {

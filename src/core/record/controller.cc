@@ -13,14 +13,16 @@
 
 namespace clusterkit::record {
 
-Controller::Controller(const Platform& platform, Keeper& keeper, const Absences& absences)
+Controller::Controller(const Platform& platform, Keeper& keeper, const Absences& absences,
+                       const Relay& relay)
     : Part(platform),
       process_(platform.process),
       detector_(platform.detector),
       shard_(platform.shard),
       keeper_(keeper),
       absences_(absences),
-      placer_(platform, keeper, absences) {}
+      relay_(relay),
+      placer_(platform, keeper, absences, relay) {}
 
 void Controller::OnApplied() {
   const Content& content = keeper_.content();
@@ -81,9 +83,11 @@ void Controller::Advance(const Report& own) {
       if (Heard(*member) == nullptr) renewed_.insert(id);
     }
     Grant(wishing, draft);
-    const auto heard = [&](const NodeId& host) {
+    const auto heard = [&](const NodeId& host) -> const Report* {
       const Member* member = draft.content().Find(host);
-      return member != nullptr ? Heard(*member) : nullptr;
+      if (member == nullptr) return nullptr;
+      const Report* relayed = relay_.ReportOf(host);
+      return relayed != nullptr && relayed->seat == member->seat ? relayed : Heard(*member);
     };
     placer_.Advance(heard, draft);
     if (!draft.changes_voters() && !PassVoteOn(draft)) ChooseVoters(draft);
@@ -108,11 +112,12 @@ const Report* Controller::Heard(const Member& member) const {
 // --- Requests ------------------------------------------------------------------------------------
 
 std::vector<const Report*> Controller::Wishing() const {
-  std::vector<const Report*> wishing;
+  std::vector<const Report*> wishing = relay_.Wishing();
   if (own_->wishes.any()) wishing.push_back(own_);
   for (const NodeId& peer : keeper_.wishing()) {
     const Report* report = keeper_.ReportOf(peer);
-    if (keeper_.Reaches(report->seat)) wishing.push_back(report);
+    if (keeper_.Reaches(report->seat) && relay_.ReportOf(peer) == nullptr)
+      wishing.push_back(report);
   }
   return wishing;
 }

@@ -11,6 +11,7 @@
 #include "core/record/absences.h"
 #include "core/record/keeper.h"
 #include "core/record/placer.h"
+#include "core/record/relay.h"
 #include "engine/record_draft.h"
 #include "engine/voter_choice.h"
 
@@ -19,7 +20,8 @@ namespace clusterkit::record {
 // Draft has the rules of each change. This class adds those that depend on health and on time.
 class Controller : private Part {
  public:
-  Controller(const Platform& platform, Keeper& keeper, const Absences& absences);
+  Controller(const Platform& platform, Keeper& keeper, const Absences& absences,
+             const Relay& relay);
 
   // Call it at each node, with each new version.
   void OnApplied();
@@ -29,6 +31,11 @@ class Controller : private Part {
   void OnReport(const Report* before, const Report& report);
   // The last commit is so recent that the notes of peers may allow the next change of voters.
   bool settling() const { return now_ - applied_at_ < options_.RoundLength(); }
+  // No decision of this node waits for time to pass.
+  bool AtRest() const {
+    return !settling() && (keeper_.agreement().consensus().role() != Consensus::Role::kController ||
+                           placer_.AtRest());
+  }
   // `own`: what this node says of itself.
   void Advance(const Report& own);
   Instant NextDraft() const { return put_off_ ? rests_until_ : Instant::InfiniteFuture(); }
@@ -60,6 +67,7 @@ class Controller : private Part {
   OwnShard& shard_;
   Keeper& keeper_;
   const Absences& absences_;
+  const Relay& relay_;
   Placer placer_;
   uint64_t view_version_ = 0;    // At the last Advance().
   const Report* own_ = nullptr;  // During Advance().

@@ -53,6 +53,8 @@ class Keeper : private Part {
   bool MayUseLeases() const { return now_ >= leases_from_; }
   // What a peer said last. Null: nothing, since this process began.
   const Report* ReportOf(const NodeId& peer) const;
+  // The Note::serial of that report. REQUIRES: there is one.
+  uint64_t SerialOf(const NodeId& peer) const { return peers_.at(peer).serial; }
   void ForEachReport(absl::FunctionRef<void(const Report&)> visit) const {
     CountVisits(peers_.size());
     for (const auto& [id, peer] : peers_) visit(peer.report);

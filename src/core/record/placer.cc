@@ -41,7 +41,7 @@ std::vector<ShardId> Placer::ShardsToLookAt(const Content& content) {
     };
     content.rows.ForEachChange(seen->rows, add);
     content.hosted.ForEachChange(seen->hosted, add);
-    for (const auto& [shard, since] : vacant_) shards.insert(shard);
+    for (const auto& [shard, vacancy] : vacancies_.shards()) shards.insert(shard);
   }
   std::vector<ShardId> hosted;
   for (const ShardId& shard : shards) {
@@ -112,7 +112,7 @@ void Placer::Shun(const NodeId& host) {
 
 bool Placer::HasFailed(const NodeId& host) {
   const KnownNode* node = table_.Find(host);
-  if (node == nullptr || node == &self()) return false;
+  if (node == nullptr || node == &self() || relay_.ReportOf(host) != nullptr) return false;
   // A host that only this node still hears gets no lease.
   return node->health == Health::kFail ||
          static_cast<int>(detector_.Reporters(View(), host, now_).size()) >= View().Quorum();
@@ -120,24 +120,17 @@ bool Placer::HasFailed(const NodeId& host) {
 
 void Placer::FailOver(const ShardId& shard, HostHeard heard, Draft& draft) {
   const Row& row = *draft.content().Find(shard);
-  const Member& primary = *draft.content().Find(row.primary);
-  const ReplicaReport* said = ReportOf(primary, heard);
-  const bool gives_up = said != nullptr && said->gives_up == row.term;
-  const bool unopened = said == nullptr && heard(HostOf(primary)) != nullptr;
-  if (!gives_up && !unopened && !HasFailed(HostOf(primary))) {
-    vacant_.erase(shard);
-    return;
+  const NodeId host = ReplicaAt(row.primary, shard);
+  const Vacancies::Decision decision =
+      vacancies_.Judge(draft.content(), row, HasFailed(host), heard, now_);
+  if (decision.shuns) Shun(host);
+  if (!decision.elect) return;
+  if (decision.stalled) {
+    journal_.Tell({RecordEvent::Kind::kPlaced,
+                   absl::StrCat("shard ", shard.ToHex().substr(0, 8), " makes no progress at node ",
+                                host.ToHex().substr(0, 8), ", and gets another primary")});
   }
-  auto& [term, since] = vacant_.try_emplace(shard, row.term, now_).first->second;
-  if (std::exchange(term, row.term) != row.term) since = now_;
-  // No client waits for a new shard as much as for one whose host has restarted.
-  if (unopened && row.in_sync.open() && now_ - since < options_.node_timeout) return;
-  if (gives_up && !said->successors.empty()) Shun(HostOf(primary));
-  const Succession succession = ChooseSuccessor(
-      draft.content(), row, gives_up ? said->successors : std::vector<NodeId>(), heard);
-  // Any candidate has all safe writes. The freshest also has the most fast ones.
-  if (succession.best && (succession.final || now_ - since >= options_.RankUnit()))
-    draft.Elect(*succession.best);
+  draft.Elect(*decision.elect);
 }
 
 void Placer::WatchHandOver(const ShardId& shard, HostHeard heard, Draft& draft) {
@@ -260,7 +253,7 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard h
 
 void Placer::Place(const HostReport& own, HostHeard heard, Draft& draft) {
   const Content& content = draft.content();
-  absl::erase_if(vacant_, [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
+  vacancies_.Tidy(content, now_);
   placement::Policy policy = PolicyOf(options_, own.replace_after, content);
   policy.paused = std::ranges::any_of(content.members, [&](const Member& member) {
     const Report* report = heard(member.seat.node);

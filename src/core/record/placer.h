@@ -14,23 +14,31 @@
 #include "core/part.h"
 #include "core/record/absences.h"
 #include "core/record/keeper.h"
+#include "core/record/relay.h"
 #include "engine/hosted_shards.h"
+#include "engine/vacancies.h"
 
 namespace clusterkit::record {
 
 // Hosted replicas do not stand for election. Their hosts report them, and the controller chooses.
 class Placer : private Part {
  public:
-  Placer(const Platform& platform, const Keeper& keeper, const Absences& absences)
+  Placer(const Platform& platform, const Keeper& keeper, const Absences& absences,
+         const Relay& relay)
       : Part(platform),
         rng_(platform.process.rng),
         detector_(platform.detector),
         keeper_(keeper),
-        absences_(absences) {}
+        absences_(absences),
+        relay_(relay) {}
 
   void OnReport(const NodeId& host) { reported_.insert(host); }
   // The next Advance() looks at all shards.
-  void LookAnew() { seen_ = nullptr; }
+  void LookAnew() {
+    seen_ = nullptr;
+    vacancies_.Restart();
+  }
+  bool AtRest() const { return vacancies_.shards().empty(); }
   void Advance(HostHeard reached, Draft& draft);
 
  private:
@@ -61,14 +69,14 @@ class Placer : private Part {
   FailureDetector& detector_;
   const Keeper& keeper_;
   const Absences& absences_;
+  const Relay& relay_;
   // The content and NodeTable::edits() at the last Advance(), and the hosts that have reported
   // since.
   std::shared_ptr<const Content> seen_;
   uint64_t edits_ = 0;
   absl::btree_set<NodeId> reported_;
   size_t next_row_ = 0;
-  // The term of each shard that needs a successor, and since when.
-  absl::btree_map<ShardId, std::pair<Epoch, Instant>> vacant_;
+  Vacancies vacancies_{options_};
   absl::btree_map<NodeId, Doubt> doubts_;
   Instant placed_at_ = Instant::InfinitePast();
   absl::btree_set<std::string> warnings_;

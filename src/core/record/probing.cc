@@ -62,6 +62,20 @@ void Probing::Advance() {
   Carry(quick_.Advance(now_));
 }
 
+bool Probing::ControlsDeaf() const {
+  if (keeper_.agreement().consensus().role() != Consensus::Role::kController) return false;
+  const auto is_heard = [this](const Seat& voter) {
+    const KnownNode* node = table_.Find(voter.node);
+    if (node == nullptr || node->health != Health::kOnline) return false;
+    return !quick_.Misses(voter.node) ||
+           now_ - detector_.LastHeard(voter.node).value_or(now_) < options_.StallTimeout();
+  };
+  const std::vector<Seat>& voters = keeper_.agreement().state().accepted->voters;
+  const auto is_missed = [this](const Seat& voter) { return quick_.Misses(voter.node); };
+  return std::ranges::any_of(voters, is_missed) &&
+         2 * static_cast<size_t>(std::ranges::count_if(voters, is_heard)) <= voters.size();
+}
+
 void Probing::FollowView() {
   const ClusterView& view = View();
   // To replace a primary early gains nothing if the successor has to wait for its lease.

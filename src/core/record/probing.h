@@ -22,6 +22,9 @@ class Probing : private Part {
   void OnRoundTrip(const NodeId& peer, absl::Duration length) { quick_.OnRoundTrip(peer, length); }
   void Untrack(const NodeId& peer) { quick_.Untrack(peer); }
   void Advance();
+  // This node is the controller, and no majority of the voters gets through to it. The voters may
+  // still hear this node, and would then elect no other.
+  bool ControlsDeaf() const;
   Instant NextDeadline() const { return quick_.NextDeadline(); }
 
  private:

@@ -103,6 +103,10 @@ void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool curren
     const bool released = before != nullptr && note_->report->releases > before->releases;
     controller_.OnReport(before, *note_->report);
     keeper_.OnNote(header.sender, *note_);
+    relay_.OnNote(header.sender, *note_, [this](const Report* former, const Report& relayed) {
+      controller_.OnReport(former, relayed);
+      controller_.Wake();
+    });
     informer_.OnNote(header.sender, *note_);
     hearsay_.OnNote(header.sender, *note_);
     if (released && (leases_.NeedsAnswers() || leases_.HostedNeedAnswers()) && !HostIsStalled())
@@ -177,6 +181,7 @@ void RecordDecider::OnNodeRemoved(const NodeId& node) {
   informer_.Untrack(node);
   hearsay_.Untrack(node);
   probing_.Untrack(node);
+  relay_.Untrack(node);
 }
 
 bool RecordDecider::OnSaved() {
@@ -193,7 +198,10 @@ void RecordDecider::OnCron() {
   orders_.OnCron();
   neighbours_.OnCron();
   hearsay_.OnCron();
-  if (report_.wishes.any() || HostedWish()) keeper_.agreement().TellVoters();
+  if (report_.wishes.any() || HostedWish()) {
+    keeper_.agreement().TellVoters();
+    relay_.AskController();
+  }
   const bool strangers = table_.size() > keeper_.content().members.size() || !keeper_.admitted();
   if (!strangers) return;
   const std::vector<NodeId>& voters = View().voters();
@@ -218,6 +226,10 @@ void RecordDecider::Decide() {
     if (stranger) projection_.Drop(peer, std::nullopt);
   }
   probing_.Advance();
+  if (probing_.ControlsDeaf()) {
+    keeper_.agreement().consensus().StepDown();
+    keeper_.agreement().Wake();
+  }
   const bool unhides = orders_.EndHiding();
   if (unhides) projection_.Doubt();
   if (keeper_.Advance() || unhides) Apply();
@@ -270,6 +282,7 @@ void RecordDecider::Apply() {
   if (outcome.elected) candidacy_.OnWon();
   if (outcome.heir) orders_.OnLastSlotTaken(*outcome.heir);
   controller_.OnApplied();
+  relay_.OnApplied();
   PublishStatus();
   const Departed* departed = keeper_.content().FindDeparted(table_.self_id());
   if (was_member && !keeper_.admitted()) orders_.Clear();
@@ -365,7 +378,7 @@ void RecordDecider::AdvanceDeparture() {
 void RecordDecider::UpdateReport(Wishes wishes) {
   const auto urgent = [](const Report& report) {
     return std::make_tuple(report.seat, report.floor, report.covered, report.departs, report.leaves,
-                           report.leads, report.host);
+                           report.leads, report.host, report.unheard);
   };
   const auto before = urgent(report_);
   leases_.Describe(report_);
@@ -377,10 +390,12 @@ void RecordDecider::UpdateReport(Wishes wishes) {
   report_.leaves = shard_.handover.leaving();
   report_.host = platform_.process.host;
   report_.recovering = keeper_.recovering();
+  report_.unheard = relay_.Advance(report_.host != nullptr || wishes.any());
   if (wishes == report_.wishes && urgent(report_) == before) return;
   report_.wishes = std::move(wishes);
   controller_.Wake();
   keeper_.agreement().TellVoters();
+  if (report_.host != nullptr) relay_.AskController();
   if (report_.wishes.elect && self().primary) keeper_.agreement().Tell(*self().primary);
 }
 
@@ -424,6 +439,7 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
   courier_.Pack(note, peer, theirs ? &*theirs : nullptr);
   informer_.Complete(note, peer);
   hearsay_.Complete(note, peer);
+  relay_.Complete(note, peer);
   if (keeper_.content().sparse && heartbeat.stamp != 0 && note.knows_receiver) {
     heartbeat.gossip = neighbours_.GossipFor(peer, asked != nullptr && note_ && note_->searches);
   }
@@ -439,7 +455,7 @@ Decider::Questions RecordDecider::WhomToHear() const {
 
 bool RecordDecider::AtRest() const {
   return keeper_.agreement().AtRest() && keeper_.admitted() && !report_.wishes.any() &&
-         candidacy_.AtRest() && !controller_.settling() && !orders_.Awaited() && !HostedWish() &&
+         candidacy_.AtRest() && controller_.AtRest() && !orders_.Awaited() && !HostedWish() &&
          !leases_.HostedNeedAnswers();
 }
 
@@ -454,7 +470,7 @@ Instant RecordDecider::NextPacedWork() const {
 bool RecordDecider::OnlyProbe() {
   if (now_ >= NextPacedWork()) return false;
   probing_.Advance();
-  return true;
+  return !probing_.ControlsDeaf();
 }
 
 bool RecordDecider::AwaitsCommit() const {

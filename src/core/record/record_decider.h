@@ -28,6 +28,7 @@
 #include "core/record/probing.h"
 #include "core/record/projection.h"
 #include "core/record/refusals.h"
+#include "core/record/relay.h"
 #include "core/record/status.h"
 #include "engine/record_recovery.h"
 
@@ -135,7 +136,8 @@ class RecordDecider final : public Decider, private Part {
   InSync in_sync_{platform_, keeper_, candidacy_, absences_};
   Exports exports_{platform_, keeper_};
   Orders orders_{platform_, keeper_};
-  Controller controller_{platform_, keeper_, absences_};
+  Relay relay_{platform_, keeper_};
+  Controller controller_{platform_, keeper_, absences_, relay_};
   Probing probing_{platform_, keeper_};
   Status status_;
 

@@ -44,7 +44,7 @@ constexpr ServerKind kServerKinds[] = {
     {"stall", "the bytes of a link wait", "link N M stalls", 2},
     {"no-dial", "a node cannot open connections", "link N all refuses out", 2},
     {"no-bus-dial", "the same for the bus alone", "link N all refuses-bus out", 2},
-    {"no-accept", "a firewall refuses connections to a node", "link N all refuses in", 2},
+    {"no-accept", "a firewall lets no connection to a node begin", "link N all refuses in", 2},
     {"cut-port", "nothing passes a node's port for copies", "cut-port N", 2},
     {"loss", "a link loses packets", "link N M loses", 2},
     {"latency", "the links of a node are slow", "link N all slow", 2},
@@ -101,7 +101,7 @@ class Drawing {
   FaultScript script_;
   uint64_t nodes_ = 3;
   absl::Duration timeout_ = Options().node_timeout;
-  bool founders_ = false;
+  bool founders_ = false, measures_ = false, takes_refusals_ = true;
   std::vector<std::string> victims_;  // The last one first.
 };
 
@@ -146,6 +146,8 @@ void Drawing::Configure() {
   sometimes(200, "apply-threads=2");
   sometimes(200, "max-mesh=2");
   sometimes(200, "max-voters=3");
+  takes_refusals_ = rng_.Chance(600);
+  if (!takes_refusals_) StrAppend(&line, " crash-evidence=off");
 }
 
 std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bool ends) {
@@ -153,7 +155,11 @@ std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bo
   std::string other = AnyNode();
   while (other == victim) other = AnyNode();
   std::string line = absl::StrReplaceAll(kind.step, {{"N", victim}, {"M", other}});
-  const bool single = kinds_.size() == 1;
+  const bool single = measures_;
+  // Options::crash_evidence takes a refusal for the end of a process. Alone, one node that is
+  // refused misleads no majority.
+  if (takes_refusals_ && (name == "no-accept" || !measures_))
+    absl::StrReplaceAll({{"refuses-bus", "blocks"}, {"refuses", "blocks"}}, &line);
   if (name == "partition" && !single && rng_.Chance(400)) StrAppend(&line, " ", other);
   if (name == "loss") StrAppend(&line, " loss=", 10 + rng_.Below(single ? 40 : 200));
   if (name == "latency") StrAppend(&line, " latency=", 10 + rng_.Below(single ? 90 : 400), "ms");
@@ -275,7 +281,8 @@ FaultScript Drawing::Script() {
             " faults=", absl::StrJoin(kinds_, ",", [](std::string* out, const ServerKind* kind) {
               *out += kind->name;
             }));
-  measures&& kinds_.front()->pause > 0 ? SingleFault(*kinds_.front()) : Storm();
+  measures_ = measures && kinds_.front()->pause > 0;
+  measures_ ? SingleFault(*kinds_.front()) : Storm();
   std::ranges::stable_sort(script_.steps, {}, &FaultScript::Step::at);
   return std::move(script_);
 }

@@ -16,6 +16,7 @@ LinkFaults FaultOfLink(const Command& step, LinkFaults faults) {
   faults.cut = step.name() == "partition" || step.HasWord("cut");
   faults.stalled = step.HasWord("stalls");
   faults.refused = step.HasWord("refuses");
+  faults.blocked = step.HasWord("blocks");
   if (step.HasWord("refuses-bus")) faults.refused_port = BusEndpoint(0).port;
   if (step.HasWord("slow")) faults.latency = TimeIn(step, "latency", absl::Milliseconds(100));
   if (step.HasWord("loses")) {
@@ -146,7 +147,8 @@ std::vector<Faults::Pair> Faults::StrikeLinks(const Command& step) {
   const LinkFaults faults = FaultOfLink(step, all_.cluster.default_faults());
   for (const auto& [from, to] : pairs) {
     all_.cluster.SetFaults(from, to, faults);
-    if (faults.refused || faults.refused_port != 0) all_.cluster.ResetLinks(from, to);
+    if (faults.refused || faults.blocked || faults.refused_port != 0)
+      all_.cluster.ResetLinks(from, to);
   }
   return pairs;
 }

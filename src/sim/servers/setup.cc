@@ -37,7 +37,8 @@ const std::map<std::string, std::string>& ServerForms() {
       {"heal-majority", "[SERVER...]"},
       {"join", ""},
       {"link",
-       "SERVER PEER cut|stalls|loses|slow|refuses|refuses-bus [out] [in] loss=COUNT latency=TIME "
+       "SERVER PEER cut|stalls|loses|slow|blocks|refuses|refuses-bus [out] [in] loss=COUNT "
+       "latency=TIME "
        "for=TIME"},
       {"measure", ""},
       {"move", "SERVER"},

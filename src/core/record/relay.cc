@@ -1,0 +1,110 @@
+#include "core/record/relay.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/heartbeats.h"
+#include "core/record/pace.h"
+
+namespace clusterkit::record {
+
+absl::Duration Relay::RepeatPause() const {
+  return std::max(options_.StallTimeout() / 2, 4 * WavePause(keeper_.content()));
+}
+
+void Relay::AskController() {
+  const std::optional<NodeId> controller = keeper_.agreement().consensus().controller();
+  if (!controller || controller == table_.self_id() || HostIsStalled()) return;
+  if (!detector_.PingOutstandingSince(*controller)) heartbeats_.Ping(*controller);
+}
+
+bool Relay::Advance(bool hosts_or_wishes) {
+  const std::optional<NodeId> controller = keeper_.agreement().consensus().controller();
+  if (controller) controller_known_ = now_;
+  const Instant waits_since =
+      controller ? detector_.PingOutstandingSince(*controller).value_or(now_) : controller_known_;
+  if (!hosts_or_wishes || now_ - waits_since < RepeatPause()) return false;
+  if (now_ - repeated_at_ >= RepeatPause()) {
+    repeated_at_ = now_;
+    keeper_.agreement().TellVoters();
+  }
+  return true;
+}
+
+void Relay::OnNote(const NodeId& peer, const Note& note,
+                   absl::FunctionRef<void(const Report* before, const Report&)> on_relayed) {
+  Agreement& agreement = keeper_.agreement();
+  const std::optional<NodeId> controller = agreement.consensus().controller();
+  const bool controls = controller == table_.self_id();
+  if (const auto held = held_.find(peer); held != held_.end()) {
+    const Relayed& last = held->second.last;
+    if (last.report.process != note.report->process || last.serial <= note.serial)
+      held_.erase(held);
+  }
+  if (!note.report->unheard || !View().IsVoter(table_.self_id())) {
+    unheard_.erase(peer);
+  } else {
+    unheard_.insert(peer);
+    if (note.consensus->committed < keeper_.applied().stamp) agreement.Tell(peer);
+    if (controller && !controls && controller != peer) {
+      if (std::ranges::count(to_relay_, peer) == 0) to_relay_.push_back(peer);
+      agreement.Tell(*controller);
+    }
+  }
+  if (!controls || !View().IsVoter(peer)) return;
+  for (const Relayed& relayed : note.relayed) {
+    const NodeId& node = relayed.report.seat.node;
+    if (node == table_.self_id() || table_.Find(node) == nullptr) continue;
+    const Report* direct = keeper_.ReportOf(node);
+    const auto held = held_.find(node);
+    const auto is_later = [&](const Report& known, uint64_t serial) {
+      return known.process == relayed.report.process && serial >= relayed.serial;
+    };
+    if (direct != nullptr && is_later(*direct, keeper_.SerialOf(node))) continue;
+    if (held != held_.end() && is_later(held->second.last.report, held->second.last.serial))
+      continue;
+    on_relayed(ReportOf(node), relayed.report);
+    held_[node] = {relayed, now_};
+  }
+}
+
+void Relay::OnApplied() {
+  for (const NodeId& peer : unheard_) keeper_.agreement().Tell(peer);
+  absl::erase_if(held_, [this](const auto& entry) { return !IsFresh(entry.second); });
+}
+
+// A node repeats its report, so what finds no room in this note goes with a later one.
+void Relay::Complete(Note& note, const NodeId& peer) {
+  if (to_relay_.empty() || keeper_.agreement().consensus().controller() != peer) return;
+  constexpr size_t kBytesOfReplica = 256;  // With its lead and its wishes.
+  size_t bytes = 0, taken = 0;
+  for (; taken < std::min(to_relay_.size(), kMostRelayed) && bytes < options_.max_frame_bytes / 8;
+       ++taken) {
+    const Report* report = keeper_.ReportOf(to_relay_[taken]);
+    if (report == nullptr) continue;
+    bytes += kBytesOfReplica * (1 + (report->host != nullptr ? report->host->replicas.size() : 0));
+    note.relayed.push_back({keeper_.SerialOf(to_relay_[taken]), *report});
+  }
+  to_relay_.erase(to_relay_.begin(), to_relay_.begin() + static_cast<ptrdiff_t>(taken));
+}
+
+void Relay::Untrack(const NodeId& peer) {
+  unheard_.erase(peer);
+  std::erase(to_relay_, peer);
+  held_.erase(peer);
+}
+
+const Report* Relay::ReportOf(const NodeId& node) const {
+  const auto held = held_.find(node);
+  return held != held_.end() && IsFresh(held->second) ? &held->second.last.report : nullptr;
+}
+
+std::vector<const Report*> Relay::Wishing() const {
+  std::vector<const Report*> wishing;
+  for (const auto& [node, held] : held_) {
+    if (IsFresh(held) && held.last.report.wishes.any()) wishing.push_back(&held.last.report);
+  }
+  return wishing;
+}
+
+}  // namespace clusterkit::record

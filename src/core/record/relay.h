@@ -1,0 +1,74 @@
+// The way around a broken link between a node and the controller.
+
+#ifndef CLUSTERKIT_SRC_CORE_RECORD_RELAY_H_
+#define CLUSTERKIT_SRC_CORE_RECORD_RELAY_H_
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "core/part.h"
+#include "core/record/keeper.h"
+#include "engine/record_note.h"
+
+namespace clusterkit::record {
+
+// Relay lets the voters pass reports to the controller, and commits back, for a node that the
+// controller does not answer. So one broken link is no reason for another controller.
+//
+// A relayed report is no more than a late one, so no rule of safety depends on this class. Each
+// map has at most one entry for each peer.
+class Relay : private Part {
+ public:
+  Relay(const Platform& platform, Keeper& keeper)
+      : Part(platform),
+        detector_(platform.detector),
+        heartbeats_(platform.heartbeats),
+        keeper_(keeper) {}
+
+  // --- At any node -------------------------------------------------------------------------------
+
+  // This node has news for the controller. A ping shows whether the link works.
+  void AskController();
+  // Returns Report::unheard, and repeats the report while that is so.
+  bool Advance(bool hosts_or_wishes);
+
+  // --- At a voter --------------------------------------------------------------------------------
+
+  // Call it after the keeper has had the note, which has a report. `on_relayed` hears each report
+  // that the note relays, and what its node has said before, or null.
+  void OnNote(const NodeId& peer, const Note& note,
+              absl::FunctionRef<void(const Report* before, const Report&)> on_relayed);
+  void OnApplied();
+  void Complete(Note& note, const NodeId& peer);
+  void Untrack(const NodeId& peer);
+
+  // --- At the controller -------------------------------------------------------------------------
+
+  // Null: no voter has relayed a report of this node lately, or the node is heard directly.
+  const Report* ReportOf(const NodeId& node) const;
+  std::vector<const Report*> Wishing() const;
+
+ private:
+  struct Held {
+    Relayed last;
+    Instant at;
+  };
+
+  absl::Duration RepeatPause() const;
+  bool IsFresh(const Held& held) const { return now_ - held.at < 4 * RepeatPause(); }
+
+  FailureDetector& detector_;
+  Heartbeats& heartbeats_;
+  Keeper& keeper_;
+  Instant controller_known_ = now_, repeated_at_ = now_;
+  absl::btree_set<NodeId> unheard_;  // The peers whose last reports say so.
+  std::vector<NodeId> to_relay_;     // Those among them whose last reports are not passed on yet.
+  absl::btree_map<NodeId, Held> held_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_CORE_RECORD_RELAY_H_

@@ -1,0 +1,45 @@
+#include "engine/progress_watch.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace clusterkit::record {
+
+ProgressWatch::Obstacle ProgressWatch::Find(const Work& work, const Standing& standing,
+                                            Instant now) const {
+  if (work.checks_restart) return Obstacle::kNone;
+  if (!standing.leased && !standing.lease_began && now - elected_ < options_.node_timeout &&
+      !standing.set_waits)
+    return Obstacle::kNone;
+  if (!standing.leased || standing.set_waits) return Obstacle::kVoters;
+  if (!work.leads) return Obstacle::kNotLeading;
+  if (work.synced == synced_ && work.synced_elsewhere > work.synced && !work.throttled)
+    return Obstacle::kDisk;
+  return work.reached < progressed_ ? Obstacle::kReplicas : Obstacle::kNone;
+}
+
+ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& standing,
+                                             Instant now) {
+  // The time in which this process did not run counts against nobody.
+  const absl::Duration passed =
+      std::min(now - std::exchange(judged_, now), absl::Milliseconds(100));
+  if (std::exchange(term_, standing.term) != standing.term) {
+    elected_ = now;
+    progressed_ = now - passed;
+    stalled_ = absl::ZeroDuration();
+  }
+  const Obstacle obstacle = Find(work, standing, now);
+  synced_ = work.synced;
+  if (obstacle == Obstacle::kNone) {
+    progressed_ = now;
+    stalled_ = absl::ZeroDuration();
+    serves_ = term_;
+    return obstacle;
+  }
+  stalled_ += passed;
+  if (stalled_ < options_.StallTimeout()) return Obstacle::kNone;
+  serves_ = {};
+  return obstacle;
+}
+
+}  // namespace clusterkit::record

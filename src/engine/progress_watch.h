@@ -1,0 +1,57 @@
+// Whether a hosted primary makes progress. Vacancies replaces one that does not.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_PROGRESS_WATCH_H_
+#define CLUSTERKIT_SRC_ENGINE_PROGRESS_WATCH_H_
+
+#include <cstdint>
+
+#include "clusterkit/options.h"
+#include "clusterkit/time.h"
+#include "clusterkit/types.h"
+
+namespace clusterkit::record {
+
+// A primary makes progress whenever it could commit a write, so an idle shard is judged as well.
+// A disk counts against the primary only if a replica is ahead of it: where all disks are slow, no
+// successor would do better.
+//
+// Thread-compatible.
+class ProgressWatch {
+ public:
+  // What the data plane of a primary tells at each tick.
+  struct Work {
+    bool leads = false;
+    bool checks_restart = false;    // It waits for word of the other copies, as a successor would.
+    bool throttled = false;         // See StateMachine::Throttled().
+    uint64_t synced = 0;            // The offset up to which the disk here has the log.
+    uint64_t synced_elsewhere = 0;  // The greatest that a replica has confirmed.
+    Instant reached = Instant::InfinitePast();  // Since then, enough replicas have been heard.
+  };
+  struct Standing {
+    Epoch term;                // That the primary has won. Zero: it has won none.
+    bool leased = false;       // For safe requests.
+    bool lease_began = false;  // Otherwise the lease of a predecessor may have to run out first.
+    bool set_waits = false;    // For the controller.
+  };
+  enum class Obstacle : uint8_t { kNone, kNotLeading, kDisk, kReplicas, kVoters };
+
+  explicit ProgressWatch(const Options& options) : options_(options) {}  // Outlives this.
+
+  // Returns what has kept the primary from progress for Options::StallTimeout(), if anything.
+  Obstacle Judge(const Work& work, const Standing& standing, Instant now);
+  // For ReplicaReport::serves.
+  Epoch serves() const { return serves_; }
+
+ private:
+  Obstacle Find(const Work& work, const Standing& standing, Instant now) const;
+
+  const Options& options_;
+  Epoch term_, serves_;
+  Instant elected_, judged_, progressed_;
+  absl::Duration stalled_;
+  uint64_t synced_ = 0;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_ENGINE_PROGRESS_WATCH_H_
