@@ -1,6 +1,6 @@
 # Clients of a service: without I/O, in the simulator, with sockets, and with processes.
 clusterkit_test(client_sim_test LABEL sim
-  SOURCES client_core_test.cc exact_counts_test.cc
+  SOURCES client_core_test.cc
   LINK clusterkit::sim clusterkit::wire)
 
 clusterkit_test(client_test LABEL contract

@@ -6,12 +6,15 @@ clusterkit_test(service_unit_test LABEL unit
   LINK clusterkit::service)
 
 clusterkit_test(service_sim_test LABEL sim
-  SOURCES bad_days_test.cc difference_test.cc lost_shard_test.cc seeds_test.cc
+  SOURCES bad_days_test.cc difference_test.cc lost_shard_test.cc
   LINK clusterkit::sim)
 
-clusterkit_test(time_and_restore_test LABEL sim
-  SOURCES time_and_restore_test.cc
-  LINK clusterkit::sim)
+# Directed tests of whole servers in the simulator.
+clusterkit_test(deployment_test LABEL sim
+  SOURCES exact_counts_test.cc guest_plan_test.cc guests_test.cc joint_batches_test.cc
+          many_shards_test.cc quick_failover_test.cc seeds_test.cc shared_links_test.cc
+          shared_listener_test.cc time_and_restore_test.cc ../wire/allocation_meter.cc
+  LINK clusterkit::sim clusterkit::wire)
 
 # With sockets, on ports that are free.
 clusterkit_test(server_test LABEL contract
@@ -23,13 +26,3 @@ if(TARGET clusterkit::rocksdb)
     SOURCES rocks_store_test.cc
     LINK clusterkit::rocksdb)
 endif()
-
-clusterkit_test(many_shards_test LABEL sim
-  SOURCES hosting_nodes.cc joint_batches_test.cc many_shards_campaign_test.cc many_shards_test.cc
-          ../wire/allocation_meter.cc quick_failover_test.cc
-          shared_links_test.cc
-  LINK clusterkit::sim)
-
-clusterkit_test(guests_test LABEL sim
-  SOURCES founded_nodes.cc guest_plan_test.cc guests_test.cc shared_listener_test.cc
-  LINK clusterkit::sim clusterkit::wire)

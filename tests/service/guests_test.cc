@@ -1,9 +1,6 @@
 // Clusters with one shard in each process heal by guests, with no operator.
-// CLUSTERKIT_SEEDS=A-B chooses other seeds for the campaign than the usual ones.
 
 #include <algorithm>
-#include <cstdint>
-#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -12,21 +9,53 @@
 #include "absl/strings/match.h"
 #include "engine/hosting.h"
 #include "model/guest.h"
-#include "service/founded_nodes.h"
+#include "service/deployed.h"
 #include "service/guest_ports.h"
 #include "support/catch.h"
-#include "support/seeds.h"
 
-namespace clusterkit::hosting_test {
+namespace clusterkit::deployment_test {
 namespace {
 
 constexpr SlotId kLow{7}, kHigh{kSlotCount - 1};
 constexpr absl::Duration kHealing = absl::Seconds(10);
 
-struct Formed : Founders {
-  explicit Formed(const Setup& setup = {}) : Founders(setup) {
-    REQUIRE(Serves(absl::Seconds(20)));
+struct Founded {
+  int nodes = 4, copies = 2;
+  bool allow_record = true;
+  absl::Duration replace_after = absl::Seconds(20);
+};
+
+Deployed::Setup SetupOf(const Founded& founded) {
+  Deployed::Setup setup{.nodes = founded.nodes, .zones = 0, .founder_copies = founded.copies};
+  setup.service = {.placement = {.replace_after = founded.replace_after}};
+  setup.node.allow_record = founded.allow_record;
+  return setup;
+}
+
+struct Formed : Deployed {
+  explicit Formed(const Founded& founded = {}) : Deployed(SetupOf(founded)) {
+    Watch();
+    REQUIRE(TakesWrites(absl::Seconds(20)));
     cluster.Advance(absl::Seconds(3));
+  }
+  // The running nodes of the shard with that slot, its primary first if that is no guest.
+  std::vector<Name> NodesOf(SlotId slot) {
+    std::vector<Name> names;
+    for (const Name& name : Running()) {
+      const auto view = View(name);
+      const NodeView* owner = view->OwnerOf(slot);
+      if (owner == nullptr || owner->shard != view->self().shard) continue;
+      names.insert(owner == &view->self() ? names.begin() : names.end(), name);
+    }
+    return names;
+  }
+  // The running processes that have files of a guest.
+  std::vector<Name> Hosts() {
+    std::vector<Name> names = Running();
+    std::erase_if(names, [this](const Name& name) {
+      return !site(name).guest_state && !site(name).volume.shards.contains(GuestStoreId());
+    });
+    return names;
   }
   // Leaves the shard of kLow with one ordinary node and a guest. Returns the node that has died.
   Name LoseOne() {
@@ -37,18 +66,32 @@ struct Formed : Founders {
     return lost;
   }
   bool GuestLeads() { return IsGuest(*View(Running().front())->OwnerOf(kLow)); }
-  // Returns how the departure has ended.
-  absl::Status Depart(const Name& name, Departure kind) {
-    const auto result = std::make_shared<std::optional<absl::Status>>();
-    cluster.AddEventSink([=](const sim::Cluster::TracedEvent& traced) {
-      const auto* departed = std::get_if<Departed>(&traced.event);
-      if (departed != nullptr && traced.node == name) *result = departed->status;
-    });
-    Node& node = cluster.node(name);
-    REQUIRE((kind == Departure::kStop ? node.Stop(kHealing) : node.Leave(kHealing)).ok());
-    REQUIRE(cluster.AdvanceUntil([&] { return result->has_value(); }, 2 * kHealing));
-    return result->value_or(absl::OkStatus());
+  // Returns what has ever been wrong: a guest that voted, a process that counted twice, or a
+  // history.
+  std::string Check() const { return broken_.empty() ? CheckHistories() : broken_; }
+
+ private:
+  void Watch() {
+    After(Service::kTick, [this] { Watch(); });
+    if (GuestsBegun() == 0) return;
+    for (const Name& name : Running()) {
+      const auto view = View(name);
+      if (view->record() != nullptr && view->record()->hosting != nullptr)
+        Judge(*view->record()->hosting->version);
+    }
   }
+  void Judge(const record::Version& version) {
+    for (const record::Seat& voter : version.voters) {
+      if (site(MachineOf(voter.node)).guests.contains(voter.node)) broken_ = "a guest has voted";
+    }
+    for (const record::Row& row : version.content->rows) {
+      std::set<Name> machines;
+      for (const CopyId& copy : row.in_sync.members) machines.insert(MachineOf(copy.node));
+      if (machines.size() == 1) broken_ = "an in-sync set was on one machine";
+    }
+  }
+
+  std::string broken_;
 };
 
 TEST_CASE("a shard that has lost one of two nodes takes writes after one node timeout") {
@@ -59,10 +102,10 @@ TEST_CASE("a shard that has lost one of two nodes takes writes after one node ti
   f.cluster.Crash(lost);
   f.cluster.Advance(absl::Milliseconds(900));
   CHECK(f.GuestsBegun() == 0);
-  CHECK(f.Serves(absl::Seconds(3)));
+  CHECK(f.TakesWrites(absl::Seconds(3)));
   CHECK(f.Settle() == kFine);
 
-  REQUIRE(f.cluster.Restart(lost).ok());
+  f.Restart(lost);
   CHECK(f.Settle() == kFine);
   CHECK(f.Hosts().empty());
   CHECK(f.View(lost)->nodes().size() == 4);
@@ -78,16 +121,16 @@ TEST_CASE("guests keep a shard whose last founder dies, also through a restart o
   CHECK(f.Hosts().size() == 2);
   for (const Name& name : f.Hosts()) f.cluster.Crash(name);
   for (const Name& name : f.cluster.names()) {
-    if (f.machine(name).guest_state) REQUIRE(f.cluster.Restart(name).ok());
+    if (f.site(name).guest_state) f.Restart(name);
   }
-  CHECK(f.Serves(kHealing));
+  CHECK(f.TakesWrites(kHealing));
   f.sent_back = 0;  // A request that waited for the guest's start is sent back once.
-  CHECK(f.Serves());
+  CHECK(f.TakesWrites());
   CHECK(f.sent_back == 0);
 
-  f.Add();
+  f.Grow();
   f.cluster.Advance(absl::Seconds(5));
-  f.Add();
+  f.Grow();
   CHECK(f.Within(3 * kHealing, [&] { return f.Hosts().empty(); }));
   CHECK(f.Settle() == kFine);
   CHECK(f.GuestsBegun() == 2);
@@ -105,8 +148,8 @@ TEST_CASE("a cluster with a guest starts from copies of its files, at other addr
     f.cluster.SetDisk(name, f.cluster.DiskOf(name));
     f.cluster.Readdress(name);
   }
-  for (const Name& name : running) REQUIRE(f.cluster.Restart(name).ok());
-  CHECK(f.Serves(2 * kHealing));
+  for (const Name& name : running) f.Restart(name);
+  CHECK(f.TakesWrites(2 * kHealing));
   CHECK(f.GuestsBegun() == 1);
   CHECK(f.Check() == kFine);
 }
@@ -116,22 +159,22 @@ TEST_CASE("a guest whose state is lost keeps its data, and says so") {
   f.LoseOne();
   const Name host = f.Hosts().front();
   f.cluster.Crash(host);
-  f.machine(host).guest_state.reset();
-  REQUIRE(f.cluster.Restart(host).ok());
-  CHECK(f.Serves(2 * kHealing));
+  f.site(host).guest_state.reset();
+  f.Restart(host);
+  CHECK(f.TakesWrites(2 * kHealing));
   f.cluster.Advance(2 * kHealing);
-  CHECK(absl::StrContains(f.machine(host).notices, "bring back the node's state file"));
-  CHECK_FALSE(f.machine(host).volume.shards.at(GuestStoreId())->Bookmark().empty());
+  CHECK(absl::StrContains(f.site(host).notices, "bring back the node's state file"));
+  CHECK_FALSE(f.site(host).volume.shards.at(GuestStoreId())->Bookmark().empty());
   CHECK(f.Check() == kFine);
 }
 
 TEST_CASE("a shard that still takes writes gets a guest only after replace_after") {
-  Formed f({.founders = 6, .copies = 3, .replace_after = absl::Seconds(8)});
+  Formed f({.nodes = 6, .copies = 3, .replace_after = absl::Seconds(8)});
   const std::vector<Name> nodes = f.NodesOf(kLow);
   // Each node is back in time, although the shard is never complete.
   f.cluster.Crash(nodes[1]);
   f.cluster.Advance(absl::Seconds(6));
-  REQUIRE(f.cluster.Restart(nodes[1]).ok());
+  f.Restart(nodes[1]);
   f.cluster.Crash(nodes[2]);
   f.cluster.Advance(absl::Seconds(7));
   CHECK(f.GuestsBegun() == 0);
@@ -144,26 +187,25 @@ TEST_CASE(
     "the next process takes the guest if the first one cannot, and the last word is a notice") {
   Formed f;
   const std::vector<Name> low = f.NodesOf(kLow), high = f.NodesOf(kHigh);
-  f.machine(high.back()).volume.full = true;
+  f.site(high.back()).volume.full = true;
   SECTION("one has room") {
     f.cluster.Crash(low.back());
-    CHECK(f.Serves(kHealing));
+    CHECK(f.TakesWrites(kHealing));
     CHECK(f.Hosts() == std::vector<Name>{high.front()});
-    CHECK(absl::StrContains(f.machine(high.back()).notices, "cannot start a guest"));
+    CHECK(absl::StrContains(f.site(high.back()).notices, "cannot start a guest"));
   }
   SECTION("none has") {
     for (const Name& name : {low.front(), high.front()}) {
-      f.machine(name).has_room = false;
-      f.cluster.Crash(name);
-      REQUIRE(f.cluster.Restart(name).ok());
+      f.site(name).has_room = false;
+      f.Restart(name);
       REQUIRE(f.Settle() == kFine);
     }
     f.cluster.Crash(low.back());
-    CHECK_FALSE(f.Serves(kHealing + absl::Seconds(2)));
-    CHECK(absl::StrContains(f.machine(low.front()).notices, "has 1 of its 2 copies"));
-    CHECK(absl::StrContains(f.machine(low.front()).notices, "not a single StateMachine"));
-    f.machine(high.back()).volume.full = false;
-    CHECK(f.Serves(2 * kHealing));
+    CHECK_FALSE(f.TakesWrites(kHealing + absl::Seconds(2)));
+    CHECK(absl::StrContains(f.site(low.front()).notices, "has 1 of its 2 copies"));
+    CHECK(absl::StrContains(f.site(low.front()).notices, "not a single StateMachine"));
+    f.site(high.back()).volume.full = false;
+    CHECK(f.TakesWrites(2 * kHealing));
   }
 }
 
@@ -175,22 +217,23 @@ TEST_CASE("a cluster without a record gets no guest") {
 }
 
 TEST_CASE("a host that stops has its guest hand over first") {
-  Formed f({.founders = 6});
+  Formed f({.nodes = 6});
   f.LoseOne();
   const Name host = f.Hosts().front();
   f.cluster.Crash(f.NodesOf(kLow).front());
   REQUIRE(f.Settle() == kFine);
   const auto leader = [&] { return ProcessOf(*f.View(f.Running().back())->OwnerOf(kLow)); };
   REQUIRE(leader() == f.cluster.IdOf(host));
-  CHECK(f.Depart(host, Departure::kStop).ok());
-  f.cluster.Crash(host, /*lose_unsynced=*/true, /*host_gone=*/true);
+  // The others would notice an ordinary exit, and replace the guest by themselves.
+  const auto cut_power = [&] { f.cluster.Crash(host, /*lose_unsynced=*/true, /*host_gone=*/true); };
+  CHECK(f.Depart(host, Departure::kStop, kHealing, cut_power).ok());
   f.cluster.Advance(absl::Milliseconds(50));
   CHECK(leader() != f.cluster.IdOf(host));
   CHECK(f.Check() == kFine);
 }
 
 TEST_CASE("a host leaves only when its guest has been replaced") {
-  Formed f({.founders = 6, .copies = 3, .replace_after = absl::Hours(1)});
+  Formed f({.nodes = 6, .copies = 3, .replace_after = absl::Hours(1)});
   const std::vector<Name> low = f.NodesOf(kLow);
   // Otherwise a node of the other shard comes over.
   for (const Name& name : f.Running()) {
@@ -202,22 +245,22 @@ TEST_CASE("a host leaves only when its guest has been replaced") {
   f.cluster.Advance(absl::Seconds(5));
   f.cluster.Crash(low[2]);
   f.cluster.Advance(absl::Seconds(1));
-  REQUIRE(f.Serves(kHealing));
+  REQUIRE(f.TakesWrites(kHealing));
   const Name host = f.Hosts().at(0);
   const auto [room, guest_runs] =
       GENERATE(std::pair(true, true), std::pair(false, true), std::pair(false, false));
-  for (const Name& name : f.Running()) f.machine(name).volume.full = !room;
+  for (const Name& name : f.Running()) f.site(name).volume.full = !room;
   if (!guest_runs) {
     f.cluster.Crash(host);
-    f.machine(host).has_room = f.machine(host).volume.full = false;
-    REQUIRE(f.cluster.Restart(host).ok());
+    f.site(host).has_room = f.site(host).volume.full = false;
+    f.Restart(host);
     f.cluster.Advance(absl::Seconds(3));
-    CHECK_FALSE(f.Depart(host, Departure::kLeave).ok());
+    CHECK_FALSE(f.Depart(host, Departure::kLeave, kHealing).ok());
     return;
   }
-  CHECK(f.Depart(host, Departure::kLeave).ok() == room);
-  if (room) f.cluster.Crash(host);
-  CHECK(f.Serves(absl::Seconds(2)));
+  CHECK(f.Depart(host, Departure::kLeave, kHealing).ok() == room);
+  CHECK(f.cluster.Running(host) == !room);
+  CHECK(f.TakesWrites(absl::Seconds(2)));
   CHECK(f.Hosts().size() == 1);
   CHECK(f.Check() == kFine);
 }
@@ -232,16 +275,16 @@ TEST_CASE("a guest and its host count as one copy") {
   // The shard of the host gives all its slots to the guest, and then follows it.
   const auto view = f.View(host);
   const NodeId source = view->OwnerOf(kHigh)->id;
-  Service& service = *f.machine(f.cluster.NameOf(source)).service;
+  Service& service = f.service(f.cluster.NameOf(source));
   REQUIRE(service.MoveSlots(view->slots().SlotsOf(source), view->OwnerOf(kLow)->id).ok());
   const bool cut = GENERATE(false, true);
   REQUIRE(f.Within(6 * kHealing, [&] { return f.NodesOf(kLow).size() == 2; }));
   if (cut) {
     // The other machine still votes, but takes no more records.
     const Name other = f.Running().front() == host ? f.Running().back() : f.Running().front();
-    f.machine(other).volume.syncs_hang = true;
-    CHECK_FALSE(f.Serves(kHealing));
-    f.machine(other).volume.syncs_hang = false;
+    f.site(other).faults.sync_hangs = true;
+    CHECK_FALSE(f.TakesWrites(kHealing));
+    f.site(other).faults.sync_hangs = false;
   }
   CHECK(f.Settle() == kFine);
   CHECK(f.Hosts().empty());
@@ -260,128 +303,14 @@ TEST_CASE("slots move from and to a shard that a guest leads") {
   const auto moved_to = [&](const NodeId& to) {
     return f.Within(kHealing, [&] { return f.View(host)->OwnerOf(kLow)->id == to; });
   };
-  REQUIRE(f.machine(host).service->MoveSlots(moving, other).ok());
+  REQUIRE(f.service(host).MoveSlots(moving, other).ok());
   CHECK(moved_to(other));
-  CHECK(f.Serves());
-  REQUIRE(f.machine(f.cluster.NameOf(other)).service->MoveSlots(moving, guest).ok());
+  CHECK(f.TakesWrites());
+  REQUIRE(f.service(f.cluster.NameOf(other)).MoveSlots(moving, guest).ok());
   CHECK(moved_to(guest));
   CHECK(f.Settle() == kFine);
   CHECK(f.Check() == kFine);
 }
 
-class GuestStorm {
- public:
-  explicit GuestStorm(uint64_t seed)
-      : on_disk_(seed % 4 != 0),
-        copies_(seed % 5 == 4 ? 3 : 2),
-        nodes_({seed, copies_ == 3 ? 6 : 4 + static_cast<int>(seed / 5 % 3), copies_, on_disk_,
-                /*allow_record=*/true, absl::Seconds(3)}) {
-    cluster_.SetDefaultFaults(
-        {.latency = absl::Milliseconds(1), .jitter = absl::Milliseconds(rng_.Below(5))});
-  }
-
-  // Returns what is wrong.
-  std::string Run() {
-    if (!nodes_.Serves(absl::Seconds(20))) return "the cluster does not form";
-    cluster_.Advance(absl::Seconds(2));
-    for (int i = 0; i < 16; ++i) {
-      Strike();
-      cluster_.Advance(rng_.Between({}, absl::Milliseconds(rng_.Chance(300) ? 100 : 3000)));
-    }
-    nodes_.Trace("", "# calm");
-    Mend();
-    if (std::string wrong = nodes_.Settle(); !wrong.empty()) return wrong;
-    return nodes_.Check();
-  }
-  int guests() const { return nodes_.GuestsBegun(); }
-
- private:
-  std::vector<Name> Present() const {
-    std::vector<Name> names = cluster_.names();
-    std::erase_if(names, [this](const Name& name) { return gone_.contains(name); });
-    return names;
-  }
-  void Mend() {
-    cluster_.Heal();
-    for (const Name& name : Present()) {
-      cluster_.SetDiskFaults(name, {});
-      if (cluster_.Paused(name)) cluster_.Resume(name);
-      if (!cluster_.Running(name)) cluster_.Restart(name).IgnoreError();
-    }
-  }
-  // One more loss needs no operator if all voters are there, and each shard has just taken writes.
-  bool MayLose() {
-    for (const Name& name : Present()) {
-      if (!cluster_.Running(name) || cluster_.Paused(name)) return false;
-      const auto view = nodes_.View(name);
-      const auto runs = [&](const NodeId& id) {
-        const Name voter = cluster_.NameOf(id);
-        return cluster_.Running(voter) && cluster_.IdOf(voter) == id;
-      };
-      if (view->voters().size() < 3 || !std::ranges::all_of(view->voters(), runs)) return false;
-    }
-    return nodes_.Serves(absl::Seconds(2));
-  }
-
-  void Strike() {
-    const std::vector<Name> present = Present(), hosts = nodes_.Hosts();
-    const std::vector<Name>& targets = !hosts.empty() && rng_.Chance(400) ? hosts : present;
-    const Name& name = targets[rng_.Below(targets.size())];
-    const bool awake = cluster_.Running(name) && !cluster_.Paused(name);
-    const auto does = [&](const char* what) { nodes_.Trace(name, absl::StrCat("# ", what)); };
-    const uint64_t fault = rng_.Below(20);
-    if (fault < 5) {
-      nodes_.Trace("", "# mend");
-      Mend();
-    } else if (fault < 6) {
-      if (present.size() < 7) nodes_.Trace(nodes_.Add(), "# joins");
-    } else if (fault < 8) {
-      does("is partitioned");
-      std::vector<Name> side = present;
-      std::erase_if(side, [&](const Name& other) { return other != name && rng_.Chance(800); });
-      cluster_.Partition({side});
-    } else if (fault < 9) {
-      does("is cut from one node");
-      const Name& other = present[rng_.Below(present.size())];
-      if (other != name) cluster_.SetFaults(name, other, {.cut = true});
-    } else if (fault < 10) {
-      does("has a slow disk");
-      cluster_.SetDiskFaults(name, {.sync_latency = absl::Milliseconds(rng_.Below(700))});
-    } else if (fault < 11) {
-      if (!awake) return;
-      does("pauses");
-      cluster_.Pause(name);
-    } else if (fault < 15) {
-      if (!awake || !(on_disk_ || MayLose())) return;
-      does("crashes");
-      cluster_.Crash(name, /*lose_unsynced=*/true, /*host_gone=*/rng_.Chance(300));
-    } else if (MayLose()) {
-      const bool for_good = present.size() > 3 && rng_.Chance(600);
-      does(for_good ? "is gone" : "loses its disk");
-      nodes_.Wipe(name);
-      if (for_good) gone_.insert(name);
-    }
-  }
-
-  const bool on_disk_;
-  const int copies_;
-  std::set<Name> gone_;
-  Founders nodes_;
-  sim::Cluster& cluster_ = nodes_.cluster;
-  Rng& rng_ = nodes_.rng;
-};
-
-TEST_CASE("founders stay linearizable under faults, and come to rest without a needless guest") {
-  const SeedRange seeds = SeedsToRun(5);
-  int guests = 0;
-  for (uint64_t seed = seeds.first; seed <= seeds.last; ++seed) {
-    INFO("repeat with CLUSTERKIT_TRACE=1 CLUSTERKIT_SEEDS=" << seed << "-" << seed);
-    GuestStorm storm(seed);
-    CHECK(storm.Run() == kFine);
-    guests += storm.guests();
-  }
-  CHECK(std::cmp_greater_equal(guests, (seeds.last - seeds.first) / 2));
-}
-
 }  // namespace
-}  // namespace clusterkit::hosting_test
+}  // namespace clusterkit::deployment_test

@@ -7,15 +7,15 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/hosting_nodes.h"
+#include "service/deployed.h"
 #include "support/catch.h"
 #include "wire/allocation_meter.h"
 
-namespace clusterkit::hosting_test {
+namespace clusterkit::deployment_test {
 namespace {
 
-// One of each shard that the node leads. The fleet's own clients do not use these.
-std::vector<SlotId> SlotsLedBy(Fleet& fleet, const Name& name) {
+// One of each shard that the node leads. The callers of Deployed do not use these.
+std::vector<SlotId> SlotsLedBy(Deployed& fleet, const Name& name) {
   std::vector<SlotId> slots;
   for (const placement::Shard& shard : fleet.service(name).shards()) {
     if (shard.primary == fleet.cluster.IdOf(name)) slots.push_back(shard.slots.Ranges()[0].first);
@@ -25,7 +25,10 @@ std::vector<SlotId> SlotsLedBy(Fleet& fleet, const Name& name) {
 
 // All that the clients of a cluster are told while it loses a node, and when.
 std::string AnswersWith(const decltype(Service::Ports::run_together)& run_together) {
-  Fleet fleet({.apply_threads = 4, .run_together = run_together});
+  Deployed fleet({.prepare = [&](sim::Site& site) {
+    site.volume.apply_threads = 4;
+    site.run_together = run_together;
+  }});
   REQUIRE(fleet.Settle() == kFine);
   const std::vector<SlotId> slots = SlotsLedBy(fleet, "n0");
   std::string answers;
@@ -36,12 +39,12 @@ std::string AnswersWith(const decltype(Service::Ports::run_together)& run_togeth
   for (int round = 0; round < 40; ++round) {
     if (round == 20) fleet.cluster.Crash("n2", /*lose_unsynced=*/true);
     for (const SlotId slot : slots) {
-      fleet.service("n0").Write(slot, "+", Safety::kSafe, note);
-      fleet.service("n0").Read(slot, "", Safety::kSafe, note);
+      fleet.service("n0").Write(slot, kCount, Safety::kSafe, note);
+      fleet.service("n0").Read(slot, kCount, Safety::kSafe, note);
     }
     fleet.cluster.Advance(absl::Milliseconds(100));
   }
-  CHECK(fleet.CheckHistories() == absl::OkStatus());
+  CHECK(fleet.CheckHistories() == kFine);
   CHECK(answers.ends_with(" 40\n"));
   return answers;
 }
@@ -59,13 +62,13 @@ TEST_CASE("shards that execute at the same time give the answers that they give 
 }
 
 TEST_CASE("gathered requests keep their order and their limit, and are answered at a stop") {
-  Fleet fleet({.founders = 1, .apply_threads = 2});
+  Deployed fleet({.nodes = 1, .prepare = [](sim::Site& site) { site.volume.apply_threads = 2; }});
   REQUIRE(fleet.Settle() == kFine);
   Service& service = fleet.service("n0");
   const size_t limit = ServiceOptions().max_waiting;
   size_t answered = 0, in_order = 0;
   const auto write = [&] {
-    service.Write(SlotId{0}, "+", Safety::kFast, [&](const Outcome& outcome) {
+    service.Write(SlotId{0}, kCount, Safety::kFast, [&](const Outcome& outcome) {
       in_order += outcome.text == absl::StrCat(++answered) ? 1 : 0;
     });
   };
@@ -82,19 +85,20 @@ TEST_CASE("gathered requests keep their order and their limit, and are answered 
 
 TEST_CASE("shards with one thread for their syncs wait for the disk together") {
   const auto count_waits = [](int sync_threads) {
-    Fleet fleet({.founders = 1, .sync_threads = sync_threads});
+    Deployed fleet(
+        {.nodes = 1, .prepare = [=](sim::Site& site) { site.volume.sync_threads = sync_threads; }});
     REQUIRE(fleet.Settle() == kFine);
     fleet.asks = false;
     fleet.cluster.Advance(absl::Seconds(1));
-    const int before = fleet.asides;
+    const int before = fleet.site("n0").asides;
     int done = 0;
     for (const SlotId slot : SlotsLedBy(fleet, "n0")) {
-      fleet.service("n0").Write(slot, "+", Safety::kSafe, [&done](const Outcome& outcome) {
+      fleet.service("n0").Write(slot, kCount, Safety::kSafe, [&done](const Outcome& outcome) {
         done += outcome.kind == Outcome::Kind::kDone ? 1 : 0;
       });
     }
     CHECK(fleet.Within(absl::Seconds(1), [&] { return done == 6; }));
-    return fleet.asides - before;
+    return fleet.site("n0").asides - before;
   };
   CHECK(count_waits(1) == 1);
   CHECK(count_waits(2) == 6);
@@ -102,7 +106,7 @@ TEST_CASE("shards with one thread for their syncs wait for the disk together") {
 
 TEST_CASE("a safe write with three copies needs no allocation of its own") {
   constexpr size_t kWrites = 4000;
-  Fleet fleet({.on_disk = false});
+  Deployed fleet({.on_disk = false});
   REQUIRE(fleet.Settle() == kFine);
   fleet.asks = false;
   const SlotId slot = SlotsLedBy(fleet, "n0").front();
@@ -110,7 +114,7 @@ TEST_CASE("a safe write with three copies needs no allocation of its own") {
     const testing::AllocationMeter meter;
     size_t done = 0;
     for (size_t i = 0; i < writes; ++i) {
-      fleet.service("n0").Write(slot, "+", Safety::kSafe, [&done](const Outcome& outcome) {
+      fleet.service("n0").Write(slot, kCount, Safety::kSafe, [&done](const Outcome& outcome) {
         done += outcome.kind == Outcome::Kind::kDone ? 1 : 0;
       });
     }
@@ -123,4 +127,4 @@ TEST_CASE("a safe write with three copies needs no allocation of its own") {
 }
 
 }  // namespace
-}  // namespace clusterkit::hosting_test
+}  // namespace clusterkit::deployment_test

@@ -9,28 +9,26 @@
 #include <utility>
 #include <variant>
 
-#include "absl/strings/match.h"
 #include "clusterkit/sim/campaign.h"
 #include "clusterkit/sim/service_workload.h"
-#include "service/hosting_nodes.h"
+#include "service/deployed.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 #include "support/seeds.h"
 
-namespace clusterkit::hosting_test {
+namespace clusterkit::deployment_test {
 namespace {
 
-struct Quick : Fleet {
+struct Quick : Deployed {
   explicit Quick(int nodes, ReadMode reads = ReadMode::kAuto, const Options& options = {})
-      : Fleet({.founders = nodes,
-               .placement = {.shards = 2 * nodes},
-               .node = options,
-               .reads = reads}) {
+      : Deployed({.nodes = nodes,
+                  .service = {.placement = {.shards = 2 * nodes}, .reads = reads},
+                  .node = options}) {
     cluster.AddEventSink([this](const sim::Cluster::TracedEvent& traced) {
       const auto* change = std::get_if<HealthChanged>(&traced.event);
       if (change != nullptr && change->to != Health::kOnline) ++accusations;
     });
-    REQUIRE(Serves(absl::Seconds(60)));
+    REQUIRE(TakesWrites(absl::Seconds(60)));
     cluster.Advance(absl::Seconds(2));
   }
 
@@ -57,7 +55,7 @@ struct Quick : Fleet {
     while (!*done && cluster.now() - began < absl::Seconds(30)) {
       for (const Name& name : Running()) {
         if (name == silent) continue;
-        service(name).Write(slot, "+", safety, [done](const Outcome& outcome) {
+        service(name).Write(slot, kCount, safety, [done](const Outcome& outcome) {
           *done = *done || outcome.kind == Outcome::Kind::kDone;
         });
       }
@@ -94,8 +92,8 @@ TEST_CASE("a silent leader is replaced within a second, and answers no read afte
   if (paused) fleet.cluster.Resume(leader);
   CHECK(fleet.Read(leader, slot, Safety::kSafe) != Outcome::Kind::kDone);
   fleet.cluster.Heal();
-  CHECK(fleet.Serves(absl::Seconds(10)));
-  CHECK(fleet.CheckHistories().message() == kFine);
+  CHECK(fleet.TakesWrites(absl::Seconds(10)));
+  CHECK(fleet.CheckHistories() == kFine);
 }
 
 TEST_CASE("the successor of a leader that reads by lease waits for that lease") {
@@ -103,7 +101,7 @@ TEST_CASE("the successor of a leader that reads by lease waits for that lease") 
   Quick fleet(3, by_choice ? ReadMode::kByLease : ReadMode::kAuto);
   fleet.read_safety = Safety::kFast;
   fleet.cluster.Advance(absl::Seconds(1));
-  CHECK(absl::StrContains(fleet.warnings, "fast reads rest on a lease") == !by_choice);
+  CHECK(fleet.Said("fast reads rest on a lease") == !by_choice);
   const SlotId slot = fleet.SlotOf("n1");
   fleet.cluster.Partition({{"n1"}});
   fleet.read_safety = Safety::kSafe;
@@ -230,4 +228,4 @@ TEST_CASE("a service with confirmed reads stays linearizable under random faults
 }
 
 }  // namespace
-}  // namespace clusterkit::hosting_test
+}  // namespace clusterkit::deployment_test

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 #include <functional>
 #include <map>
 #include <set>
@@ -11,12 +10,12 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "service/seeded_nodes.h"
+#include "service/deployed.h"
 #include "support/catch.h"
+#include "support/seeds.h"
 
-namespace clusterkit::sim {
+namespace clusterkit::deployment_test {
 namespace {
 
 using absl::Milliseconds;
@@ -24,8 +23,64 @@ using absl::Seconds;
 
 const std::vector<Name> kThree = {"a", "b", "c"};
 
+// Each machine has one shard, and seeds of its own.
+struct SeededNodes : Deployed {
+  explicit SeededNodes(uint64_t seed = 1) : Deployed({.seed = seed, .nodes = 0, .asks = false}) {
+    cluster.AddRecordSink([this](const Name& /*name*/, const RecordEvent& event) {
+      if (event.kind == RecordEvent::Kind::kAdopted) clusters.insert(event.text);
+    });
+  }
+
+  void Seed(const Name& name, const std::vector<Name>& seeds, int expect = 0,
+            const std::string& zone = "") {
+    ServerOptions options;
+    options.node = Options::Loopback();
+    for (const Name& seed : seeds) options.seeds.push_back({seed, 1});
+    options.expect = expect;
+    options.zone = zone;
+    REQUIRE(Add(name, options, [](sim::Site& site) { site.has_room = false; }).ok());
+  }
+  // Whether all nodes that run become ready members of one cluster, with the same owners of slots.
+  bool BecomesWhole(absl::Duration limit = Seconds(30)) {
+    const auto whole = [this] {
+      std::set<std::vector<NodeId>> owners;
+      for (const Name& name : Running()) {
+        const auto view = View(name);
+        if (view->record() == nullptr || !service(name).status().ready) return false;
+        std::vector<NodeId> ids;
+        for (const NodeView* owner : view->slot_owners()) ids.push_back(owner->id);
+        owners.insert(ids);
+      }
+      return owners.size() == 1;
+    };
+    return cluster.AdvanceUntil(whole, limit);
+  }
+  // Appends to a slot at each node that takes it, and notes in `acknowledged` what was done.
+  void WriteEverywhere(SlotId slot, const std::string& text) {
+    for (const Name& name : Running()) {
+      if (cluster.Paused(name)) continue;
+      service(name).Write(slot, text, Safety::kSafe, [=, this](const Outcome& outcome) {
+        if (outcome.kind == Outcome::Kind::kDone) acknowledged[text] = outcome.text;
+      });
+    }
+  }
+  // The content of the slot after a safe write. Empty: none was acknowledged.
+  std::string Write(SlotId slot = SlotId{0}, int tries = 50) {
+    const std::string text = absl::StrCat("<", ++writes, ">");
+    for (int i = 0; i < tries && !acknowledged.contains(text); ++i) {
+      WriteEverywhere(slot, text);
+      cluster.Advance(Milliseconds(200));
+    }
+    return acknowledged.contains(text) ? acknowledged[text] : "";
+  }
+
+  std::map<std::string, std::string> acknowledged;  // Records, with their answers.
+  std::set<std::string> clusters;                   // All that any node has ever belonged to.
+  int writes = 0;
+};
+
 void AddThree(SeededNodes& nodes) {
-  for (const Name& name : kThree) nodes.Add(name, kThree);
+  for (const Name& name : kThree) nodes.Seed(name, kThree);
 }
 
 // Empty if no node owns slots by its own view.
@@ -42,49 +97,53 @@ void AdvanceFinelyUntil(SeededNodes& nodes, const std::function<bool()>& done) {
 
 TEST_CASE("A founding waits for distinct nodes, and says so") {
   SeededNodes nodes;
-  nodes.Add("a", {"c", "a", "b", "a"});
-  nodes.Add("b", {"all"}, 3);
+  nodes.Seed("a", {"c", "a", "b", "a"});
+  nodes.Seed("b", {"all"}, 3);
   nodes.cluster.Advance(Seconds(5));
   CHECK(FirstOwner(nodes).empty());
-  CHECK(absl::StrContains(nodes.machines["a"].notices, "2 of the 3 distinct nodes"));
-  CHECK(absl::StrContains(nodes.machines["a"].notices, "no address for c"));
-  nodes.Add("c", {"b"});
+  CHECK(absl::StrContains(nodes.site("a").notices, "2 of the 3 distinct nodes"));
+  CHECK(absl::StrContains(nodes.site("a").notices, "no address for c"));
+  nodes.Seed("c", {"b"});
   REQUIRE(nodes.BecomesWhole());
   CHECK(nodes.View("a")->slot_owners().size() == 1);
   CHECK(nodes.View("a")->record()->min_copies == 2);
   CHECK_FALSE(nodes.Write().empty());
   const Options& options = nodes.cluster.node("a").options();
-  CHECK((!options.retire_after && options.allow_replica_migration && options.details.Empty()));
+  NodeDetails details = options.details;
+  details.metadata.erase(Service::kCopiesPort);
+  CHECK((!options.retire_after && options.allow_replica_migration && details.Empty()));
 }
 
 TEST_CASE("A name that at first leads only to the asker is looked up again") {
   SeededNodes nodes;
-  nodes.unlisted = {"a", "b", "c"};
-  for (const Name& name : kThree) nodes.Add(name, {"all"}, 3);
+  for (const Name& name : kThree) {
+    nodes.Seed(name, {"all"}, 3);
+    nodes.site(name).listed = false;
+  }
   nodes.cluster.Advance(Seconds(4));
   CHECK(FirstOwner(nodes).empty());
-  nodes.unlisted.clear();
+  for (const Name& name : kThree) nodes.site(name).listed = true;
   CHECK(nodes.BecomesWhole());
 }
 
 TEST_CASE("A later node waits for its seed, and founds nothing") {
   SeededNodes nodes;
-  nodes.Add("b", {"a"});
+  nodes.Seed("b", {"a"});
   nodes.cluster.Advance(Seconds(5));
   CHECK(FirstOwner(nodes).empty());
-  CHECK(absl::StrContains(nodes.machines["b"].notices, "none of its seeds"));
+  CHECK(absl::StrContains(nodes.site("b").notices, "none of its seeds"));
 }
 
 TEST_CASE("One node takes safe writes, and the copies needed rise with a second and stay") {
   SeededNodes nodes;
-  nodes.Add("a", {"a"});
+  nodes.Seed("a", {"a"});
   REQUIRE(nodes.Write().starts_with("<1>"));
-  nodes.Add("b", {"a"});
+  nodes.Seed("b", {"a"});
   REQUIRE(nodes.cluster.AdvanceUntil([&] { return nodes.View("a")->record()->min_copies == 2; },
                                      Seconds(10)));
   nodes.cluster.Crash("b");
   CHECK(nodes.Write(SlotId{0}, 15).empty());
-  nodes.Add("c", {"a"});
+  nodes.Seed("c", {"a"});
   CHECK(nodes.Write().starts_with("<1>"));
 }
 
@@ -103,22 +162,22 @@ TEST_CASE("Copies of a shard are in different zones, also those of nodes that co
     }
   };
   for (const char* name : {"x0", "y0", "z0", "z1", "x1", "y1"}) {
-    nodes.Add(name, {"all"}, 6, std::string(name, 1));
+    nodes.Seed(name, {"all"}, 6, std::string(name, 1));
   }
   check_zones(3);
   for (const char* name : {"v0", "v1", "w0", "w1"})
-    nodes.Add(name, {"y1"}, 0, std::string(name, 1));
+    nodes.Seed(name, {"y1"}, 0, std::string(name, 1));
   check_zones(5);
 }
 
 TEST_CASE("A sole seed that has lost its disk is dialled, and rejoins") {
   SeededNodes nodes;
-  nodes.Add("a", {"a"});
+  nodes.Seed("a", {"a"});
   REQUIRE(nodes.BecomesWhole());
   const bool retired = GENERATE(false, true);
   // The others dial a only while it is a member.
-  nodes.Add("b", {"a"});
-  for (const char* name : {"c", "d"}) nodes.Add(name, {"b"});
+  nodes.Seed("b", {"a"});
+  for (const char* name : {"c", "d"}) nodes.Seed(name, {"b"});
   REQUIRE(nodes.BecomesWhole());
   nodes.cluster.Advance(Seconds(4));
   const std::string written = nodes.Write();
@@ -128,7 +187,6 @@ TEST_CASE("A sole seed that has lost its disk is dialled, and rejoins") {
   if (retired) {
     REQUIRE(nodes.cluster.AdvanceUntil([&] { return nodes.View("b")->nodes().size() == 3; },
                                        Seconds(40)));
-    nodes.cluster.Crash("b");
     nodes.Restart("b");
     nodes.cluster.Advance(Seconds(3));
   }
@@ -140,7 +198,7 @@ TEST_CASE("A sole seed that has lost its disk is dialled, and rejoins") {
 
 TEST_CASE("All nodes return at new addresses") {
   SeededNodes nodes;
-  for (const Name& name : kThree) nodes.Add(name, {"all"}, 3);
+  for (const Name& name : kThree) nodes.Seed(name, {"all"}, 3);
   const std::string written = nodes.Write();
   REQUIRE_FALSE(written.empty());
   for (const Name& name : kThree) {
@@ -171,7 +229,7 @@ TEST_CASE("A founder that is lost with the slots is replaced, before the record 
 
 TEST_CASE("A new node does not replace the lost copies of a shard that has had safe writes") {
   SeededNodes nodes;
-  for (const char* name : {"a", "b", "c", "d", "e", "f"}) nodes.Add(name, {"all"}, 6);
+  for (const char* name : {"a", "b", "c", "d", "e", "f"}) nodes.Seed(name, {"all"}, 6);
   REQUIRE(nodes.BecomesWhole());
   const std::string written = nodes.Write();
   const ShardId shard = nodes.View("a")->OwnerOf(SlotId{0})->shard;
@@ -184,7 +242,7 @@ TEST_CASE("A new node does not replace the lost copies of a shard that has had s
     nodes.cluster.Crash(name);
     nodes.cluster.Advance(Seconds(3));
   }
-  nodes.Add("k", {"all"}, 6);
+  nodes.Seed("k", {"all"}, 6);
   nodes.cluster.Advance(Seconds(8));
   CHECK(nodes.View("k")->self().shard == shard);
   CHECK(nodes.View("k")->self().role == Role::kReplica);
@@ -194,11 +252,11 @@ TEST_CASE("A new node does not replace the lost copies of a shard that has had s
 
 TEST_CASE("Founders do not go on without one that is cut off, and may found with others") {
   SeededNodes nodes;
-  for (const Name& name : kThree) nodes.Add(name, {"all"}, 3);
+  for (const Name& name : kThree) nodes.Seed(name, {"all"}, 3);
   AdvanceFinelyUntil(nodes, [&] { return !FirstOwner(nodes).empty(); });
   nodes.cluster.Advance(Milliseconds(2));
   nodes.cluster.Partition({{"a", "b"}});
-  for (const char* name : {"d", "e"}) nodes.Add(name, {"all"}, 3);
+  for (const char* name : {"d", "e"}) nodes.Seed(name, {"all"}, 3);
   nodes.cluster.Advance(Seconds(25));
   CHECK(nodes.View("a")->record() == nullptr);
   CHECK(nodes.View("c")->record() != nullptr);
@@ -209,7 +267,7 @@ TEST_CASE("Founders do not go on without one that is cut off, and may found with
 
 TEST_CASE("A founder that has sealed a founding goes to no other one") {
   SeededNodes nodes;
-  for (const Name& name : kThree) nodes.Add(name, {"all"}, 3);
+  for (const Name& name : kThree) nodes.Seed(name, {"all"}, 3);
   // The smallest id controls the founding.
   const auto sealed = std::ranges::max_element(
       kThree, {}, [&](const Name& name) { return nodes.cluster.IdOf(name); });
@@ -222,12 +280,11 @@ TEST_CASE("A founder that has sealed a founding goes to no other one") {
   }
   nodes.cluster.Advance(Milliseconds(100));
   REQUIRE(nodes.clusters.size() == 1);
-  nodes.cluster.Crash(*sealed);
   nodes.Restart(*sealed);
-  for (const char* name : {"d", "e"}) nodes.Add(name, {"all"}, 3);
+  for (const char* name : {"d", "e"}) nodes.Seed(name, {"all"}, 3);
   nodes.cluster.Partition({{*sealed, "d", "e"}});
   nodes.cluster.Advance(Seconds(8));
-  CHECK(absl::StrContains(nodes.machines[*sealed].notices, "has sealed a founding"));
+  CHECK(absl::StrContains(nodes.site(*sealed).notices, "has sealed a founding"));
   nodes.cluster.Heal();
   CHECK(nodes.BecomesWhole());
   nodes.cluster.Advance(Seconds(3));
@@ -237,17 +294,18 @@ TEST_CASE("A founder that has sealed a founding goes to no other one") {
 
 TEST_CASE("Founders say so if they differ in their copies") {
   SeededNodes nodes;
-  nodes.machines["b"].seeds.copies = 2;
   AddThree(nodes);
+  nodes.site("b").options.copies_with_seeds = 2;
+  nodes.Restart("b");
   nodes.cluster.Advance(Seconds(4));
-  CHECK(absl::StrContains(nodes.machines["a"].notices, "start all founders with the same number"));
+  CHECK(absl::StrContains(nodes.site("a").notices, "start all founders with the same number"));
 }
 
 TEST_CASE("Join refuses what cannot work, and uses a bounded number of addresses") {
   SeededNodes nodes;
-  nodes.Add("a", {});
+  nodes.Seed("a", {});
   nodes.cluster.Advance(Milliseconds(1));
-  Service& service = *nodes.machines["a"].service;
+  Service& service = nodes.service("a");
   Node& node = nodes.cluster.node("a");
   Service::Seeds seeds{{{"many", 1}}};
   const size_t addresses = Service::Seeds::kMaxAddresses + GENERATE(0, 1);
@@ -261,7 +319,8 @@ TEST_CASE("Join refuses what cannot work, and uses a bounded number of addresses
   CHECK(absl::IsInvalidArgument(service.Join({seeds.buses, 1, /*copies=*/0})));
   const Options usual = node.options();
   Options full = usual, voteless = usual;
-  for (size_t i = 0; i < NodeDetails::kMaxPairs; ++i) full.details.metadata[absl::StrCat(i)] = "";
+  for (size_t i = 0; full.details.metadata.size() < NodeDetails::kMaxPairs; ++i)
+    full.details.metadata[absl::StrCat(i)] = "";
   voteless.voting = Voting::kWithSlots;
   for (const Options& options : {full, voteless}) {
     REQUIRE(node.Reconfigure(options).ok());
@@ -273,7 +332,7 @@ TEST_CASE("Join refuses what cannot work, and uses a bounded number of addresses
   CHECK(absl::IsFailedPrecondition(service.Join(seeds)));
   service.Join({}, 2);
   std::set<Endpoint> dialled;
-  nodes.cluster.AddEventSink([&](const Cluster::TracedEvent& traced) {
+  nodes.cluster.AddEventSink([&](const sim::Cluster::TracedEvent& traced) {
     if (const auto* failed = std::get_if<MeetFailed>(&traced.event)) dialled.insert(failed->bus);
   });
   nodes.cluster.Advance(Seconds(2));
@@ -289,7 +348,7 @@ class RandomFounding {
     const auto count = static_cast<int>(3 + rng_.Below(5));
     expect_ = std::max(3, count - static_cast<int>(rng_.Below((count + 1) / 2)));
     wipes_ = std::min(1, 2 * expect_ - 1 - count);
-    LinkFaults slow;
+    sim::LinkFaults slow;
     slow.latency = rng_.Between({}, Milliseconds(rng_.Chance(300) ? 60 : 3));
     slow.jitter = slow.latency;
     cluster_.SetDefaultFaults(slow);
@@ -298,7 +357,7 @@ class RandomFounding {
     const bool one_name = rng_.Chance(500);
     const std::vector<Name> some(names.begin(), names.begin() + expect_);
     for (const Name& name : names) {
-      nodes_.Add(name, one_name ? std::vector<Name>{"all"} : some, expect_);
+      nodes_.Seed(name, one_name ? std::vector<Name>{"all"} : some, expect_);
       cluster_.SetDiskFaults(name, {rng_.Between({}, Milliseconds(rng_.Chance(200) ? 80 : 5))});
       if (rng_.Chance(150)) Partition();
       cluster_.Advance(rng_.Between({}, Milliseconds(rng_.Chance(200) ? 1200 : 100)));
@@ -322,7 +381,7 @@ class RandomFounding {
     Mend();
     const bool whole = nodes_.BecomesWhole(Seconds(60));
     std::string notices;
-    for (const auto& [name, machine] : nodes_.machines) notices += name + ":\n" + machine.notices;
+    for (const Name& name : cluster_.names()) notices += name + ":\n" + nodes_.site(name).notices;
     INFO(notices);
     CHECK(nodes_.clusters.size() == 1);
     CHECK(whole);
@@ -353,7 +412,7 @@ class RandomFounding {
     if (rng_.Chance(500)) nodes_.Restart(victim);
   }
   void Mend() {
-    const LinkFaults slow = cluster_.default_faults();
+    const sim::LinkFaults slow = cluster_.default_faults();
     cluster_.Heal();
     cluster_.SetDefaultFaults(slow);
     for (const Name& name : cluster_.names()) {
@@ -363,25 +422,18 @@ class RandomFounding {
   }
 
   SeededNodes nodes_;
-  Cluster& cluster_ = nodes_.cluster;
+  sim::Cluster& cluster_ = nodes_.cluster;
   Rng& rng_ = nodes_.rng;
   int expect_, wipes_;
 };
 
-uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  uint64_t number = 0;
-  return text != nullptr && absl::SimpleAtoi(text, &number) ? number : otherwise;
-}
-
 TEST_CASE("Nodes with seeds make one cluster under delays, crashes, lost disks and partitions") {
-  const uint64_t first = NumberFromEnvironment("CLUSTERKIT_FIRST_SEED", 1);
-  const uint64_t runs = NumberFromEnvironment("CLUSTERKIT_RUNS", 12);
-  for (uint64_t seed = first; seed < first + runs; ++seed) {
-    INFO("repeat with CLUSTERKIT_FIRST_SEED=" << seed << " CLUSTERKIT_RUNS=1 CLUSTERKIT_TRACE=1");
+  const SeedRange seeds = SeedsToRun(11);
+  for (uint64_t seed = seeds.first; seed <= seeds.last; ++seed) {
+    INFO("repeat with CLUSTERKIT_TRACE=1 CLUSTERKIT_SEEDS=" << seed << "-" << seed);
     RandomFounding(seed).Run();
   }
 }
 
 }  // namespace
-}  // namespace clusterkit::sim
+}  // namespace clusterkit::deployment_test

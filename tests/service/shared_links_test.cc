@@ -8,18 +8,18 @@
 #include <vector>
 
 #include "service/bytes.h"
-#include "service/hosting_nodes.h"
+#include "service/deployed.h"
 #include "service/peer_links.h"
 #include "support/catch.h"
 
-namespace clusterkit::hosting_test {
+namespace clusterkit::deployment_test {
 namespace {
 
 // Dials the only node of a cluster, as another process with many shards would.
 struct Caller final : Transport::Handler {
   explicit Caller(const std::string& greeting = "clusterkit shards 1") {
-    REQUIRE(fleet.Settle().empty());
-    const Endpoint node = fleet.cluster.node("n0").options().client;
+    REQUIRE(fleet.Settle() == kFine);
+    const Endpoint node = {fleet.cluster.BusOf("n0").host, kCopiesPort};
     transport = fleet.cluster.NewTransport("n0");
     REQUIRE(transport->Listen({node.host, 1}, this).ok());
     transport->Dial(LinkId{1}, node);
@@ -50,7 +50,9 @@ struct Caller final : Transport::Handler {
   void OnFrame(LinkId /*link*/, std::string_view frame) override { heard += frame; }
   void OnBadFrame(LinkId /*link*/, const absl::Status& /*error*/) override {}
 
-  Fleet fleet{{.founders = 1}};
+  static constexpr uint16_t kCopiesPort = 7001;
+  Deployed fleet{
+      {.nodes = 1, .prepare = [](sim::Site& site) { site.options.copies_port = kCopiesPort; }}};
   std::unique_ptr<Transport> transport;
   ShardId shard;
   std::string heard;
@@ -70,7 +72,7 @@ TEST_CASE("shared links hang up on a peer that breaks their format, or says noth
   }
   SECTION("silence") { caller.fleet.cluster.Advance(absl::Seconds(2)); }
   CHECK(caller.hung_up);
-  CHECK(caller.fleet.Serves());
+  CHECK(caller.fleet.TakesWrites());
 }
 
 TEST_CASE("shared links close a channel to an unknown shard, and one beyond the limit") {
@@ -100,7 +102,7 @@ struct FrameSizes final : Transport, PeerLinks::Receiver {
 };
 
 TEST_CASE("only the first frame after a link is up is short, whatever was sent before") {
-  Fleet fleet({.founders = 1});
+  Deployed fleet({.nodes = 1});
   Node& node = fleet.cluster.node("n0");
   FrameSizes frames;
   ServiceHost host({}, {&frames, nullptr, nullptr});
@@ -119,4 +121,4 @@ TEST_CASE("only the first frame after a link is up is short, whatever was sent b
 }
 
 }  // namespace
-}  // namespace clusterkit::hosting_test
+}  // namespace clusterkit::deployment_test

@@ -1,17 +1,22 @@
 // The time of records, wake-ups, repeated writes and initial data, in simulated clusters.
 
-#include <cstdlib>
+#include <algorithm>
+#include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <sstream>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "absl/strings/numbers.h"
-#include "service/timed_nodes.h"
+#include "absl/strings/str_cat.h"
+#include "service/deployed.h"
 #include "support/catch.h"
+#include "support/seeds.h"
 
-namespace clusterkit::timed_test {
+namespace clusterkit::deployment_test {
 namespace {
 
 using absl::Seconds;
@@ -22,7 +27,113 @@ SlotId UsedSlot(uint64_t number) {
   return SlotId{static_cast<uint16_t>(number % kUsedSlots * (kSlotCount / kUsedSlots) + 3)};
 }
 
-Backup BackUp(Nodes& nodes) {
+// A record "lease" holds its slot for five seconds. Other records count, and add their bytes. A
+// read tells the count, the expired leases, whether the time ever went back, and the bytes.
+class Leases : public StateMachine {
+ public:
+  absl::StatusOr<std::string> Apply(const Change& record) override {
+    Slot& slot = Visit(record);
+    if (record.data == "lease") {
+      slot.until = slot.time + 5'000'000;
+      return "held";
+    }
+    slot.bytes += static_cast<int64_t>(record.data.size());
+    return absl::StrCat(++slot.count);
+  }
+  absl::Time NextWake(SlotId id) override {
+    const auto slot = slots_.find(id);
+    if (slot == slots_.end() || slot->second.until == 0) return absl::InfiniteFuture();
+    return absl::FromUnixMicros(slot->second.until);
+  }
+  absl::Status Wake(const Change& record) override {
+    Slot& slot = Visit(record);
+    if (slot.until == 0 || slot.time < slot.until) return absl::InternalError("woken too early");
+    slot.until = 0;
+    ++slot.expired;
+    return absl::OkStatus();
+  }
+  absl::StatusOr<std::string> Read(SlotId id, std::string_view /*query*/) override {
+    const Slot slot = slots_.contains(id) ? slots_[id] : Slot();
+    return absl::StrCat(slot.count, " ", slot.expired, " ", slot.went_back, " ", slot.bytes);
+  }
+  Pieces Copy(SlotId id) override {
+    if (!slots_.contains(id)) return [] { return std::string(); };
+    const Slot& s = slots_[id];
+    return
+        [head = absl::StrCat(s.count, " ", s.expired, " ", s.went_back, " ", s.time, " ", s.until),
+         rest = s.bytes]() mutable {
+          if (!head.empty()) return std::exchange(head, "");
+          const int64_t size = std::min<int64_t>(rest, 60000);
+          rest -= size;
+          return std::string(static_cast<size_t>(size), 'x');
+        };
+  }
+  absl::Status Restore(const Change& piece, bool first) override {
+    if (first) slots_.erase(piece.slot);
+    if (piece.data.empty()) return absl::OkStatus();
+    Slot& s = slots_[piece.slot];
+    if (!first) s.bytes += static_cast<int64_t>(piece.data.size());
+    std::istringstream in{std::string(piece.data.substr(0, 100))};
+    if (first) in >> s.count >> s.expired >> s.went_back >> s.time >> s.until;
+    return absl::OkStatus();
+  }
+
+ private:
+  struct Slot {
+    int64_t count = 0, expired = 0, went_back = 0, time = 0, until = 0, bytes = 0;
+  };
+  Slot& Visit(const Change& record) {
+    Slot& slot = slots_[record.slot];
+    const int64_t time = absl::ToUnixMicros(record.time);
+    if (time < std::exchange(slot.time, time) || time == 0) slot.went_back = 1;
+    return slot;
+  }
+  std::map<SlotId, Slot> slots_;
+};
+
+Deployed::Setup WithLeases(uint64_t seed, int nodes, ServiceOptions options) {
+  options.placement.shards = 2;
+  return {.seed = seed,
+          .nodes = nodes,
+          .zones = 0,
+          .asks = false,
+          .service = std::move(options),
+          .make = [] { return std::make_unique<InMemory<Leases>>(); }};
+}
+
+struct TimedNodes : Deployed {
+  TimedNodes(uint64_t seed, int nodes, ServiceOptions options = {})
+      : Deployed(WithLeases(seed, nodes, std::move(options))) {}
+
+  Name Any() { return absl::StrCat("n", rng.Below(cluster.names().size())); }
+  // Asks one node after the other until one answers, or "no answer" after half a minute.
+  std::string Ask(const std::function<void(Service&, Service::Done)>& call) {
+    const auto answer = std::make_shared<std::optional<std::string>>();
+    for (const Instant end = cluster.now() + Seconds(30);
+         !answer->has_value() && cluster.now() < end;) {
+      if (const Name name = Any(); Serves(name)) {
+        call(service(name), [answer](const Outcome& outcome) {
+          if (outcome.kind == Outcome::Kind::kDone) *answer = outcome.text;
+        });
+      }
+      if (!answer->has_value()) cluster.Advance(absl::Milliseconds(20));
+    }
+    return answer->value_or("no answer");
+  }
+  std::string Read(SlotId slot) {
+    return Ask([&](Service& at, Service::Done done) {
+      at.Read(slot, "", Safety::kSafe, std::move(done));
+    });
+  }
+  std::string Write(SlotId slot, const std::string& record, const RequestId& id) {
+    return Ask([&](Service& at, Service::Done done) {
+      at.WriteOnce(slot, record, Safety::kSafe, id,
+                   [done = std::move(done)](const Receipt& got) mutable { done(got.outcome); });
+    });
+  }
+};
+
+Backup BackUp(TimedNodes& nodes) {
   const auto backup = std::make_shared<Backup>();
   for (int number = 0; number < kUsedSlots; ++number) {
     const SlotId slot = UsedSlot(number);
@@ -58,8 +169,8 @@ ServiceOptions Restoring(const Backup& backup, const std::function<absl::Status(
 // What is left of a cluster in which each slot has so many bytes, and a lease.
 struct Saved {
   explicit Saved(size_t bytes) {
-    Nodes nodes(1, 1);
-    since = nodes.Now();
+    TimedNodes nodes(1, 1);
+    since = nodes.WallClock();
     for (uint64_t number = 0; number < kUsedSlots; ++number) {
       REQUIRE(nodes.Write(UsedSlot(number), std::string(bytes, 'x'), {1, 1, 0, since}) == "1");
       REQUIRE(nodes.Write(UsedSlot(number), "lease", {1, 2, 0, since}) == "held");
@@ -70,76 +181,70 @@ struct Saved {
   Backup backup;
 };
 
-void Restart(Nodes& nodes, const Name& name) {
-  if (nodes.cluster.Running(name)) nodes.cluster.Crash(name);
-  nodes.cluster.Restart(name).IgnoreError();
-}
-
 TEST_CASE("a slot is woken without a request, and before any request that comes later") {
-  Nodes nodes(1, 1);
+  TimedNodes nodes(1, 1);
   const SlotId slot = UsedSlot(0);
-  REQUIRE(nodes.Write(slot, "lease", {1, 1, 0, nodes.Now()}) == "held");
+  REQUIRE(nodes.Write(slot, "lease", {1, 1, 0, nodes.WallClock()}) == "held");
   nodes.cluster.Advance(Seconds(4));
   CHECK(nodes.Read(slot) == "0 0 0 0");
   nodes.cluster.Advance(Seconds(1.2));
   int expired = 0;
-  for (const auto& [id, disk] : nodes.machines["n0"].disks)
+  for (const auto& [id, disk] : nodes.site("n0").volume.shards)
     expired += disk->Read(slot, "").value() == "0 1 0 0" ? 1 : 0;
   CHECK(expired == 1);
 
-  REQUIRE(nodes.Write(slot, "lease", {1, 2, 0, nodes.Now()}) == "held");
-  nodes.machines["n0"].skew = Seconds(6);
+  REQUIRE(nodes.Write(slot, "lease", {1, 2, 0, nodes.WallClock()}) == "held");
+  nodes.site("n0").wall_error = Seconds(6);
   CHECK(nodes.Read(slot) == "0 2 0 0");
 }
 
 TEST_CASE("a write that is too old or too early is refused with a time that is taken") {
-  Nodes nodes(1, 1, {.remember_writes = Seconds(3)});
+  TimedNodes nodes(1, 1, {.remember_writes = Seconds(3)});
   const SlotId slot = UsedSlot(0);
-  RequestId id{1, 1, 0, nodes.Now()};
+  RequestId id{1, 1, 0, nodes.WallClock()};
   REQUIRE(nodes.Write(slot, "+", id) == "1");
   nodes.cluster.Advance(Seconds(4));
-  if (GENERATE(false, true)) id = {1, 2, 0, nodes.Now() + Seconds(61)};
+  if (GENERATE(false, true)) id = {1, 2, 0, nodes.WallClock() + Seconds(61)};
   Receipt receipt;
   nodes.service("n0").WriteOnce(slot, "+", Safety::kSafe, id,
                                 [&](Receipt got) { receipt = std::move(got); });
   CHECK(receipt.outcome.kind == Outcome::Kind::kRefused);
-  REQUIRE(receipt.use_since == nodes.Now());
+  REQUIRE(receipt.use_since == nodes.WallClock());
   CHECK(nodes.Read(slot) == "1 0 0 1");
-  CHECK(nodes.Write(slot, "+", {1, 3, 0, nodes.Now() + Seconds(59)}) == "2");
+  CHECK(nodes.Write(slot, "+", {1, 3, 0, nodes.WallClock() + Seconds(59)}) == "2");
 }
 
 TEST_CASE("through crashes, splits and jumping clocks a write counts once, and time goes on") {
-  uint64_t seeds = 2;
-  if (const char* text = std::getenv("CLUSTERKIT_RUNS")) REQUIRE(absl::SimpleAtoi(text, &seeds));
-  for (uint64_t seed = 1; seed <= seeds; ++seed) {
-    CAPTURE(seed);
-    Nodes nodes(seed, 3);
+  const SeedRange seeds = SeedsToRun(1);
+  for (uint64_t seed = seeds.first; seed <= seeds.last; ++seed) {
+    INFO("repeat with CLUSTERKIT_TRACE=1 CLUSTERKIT_SEEDS=" << seed << "-" << seed);
+    TimedNodes nodes(seed, 3);
     std::vector<std::pair<RequestId, std::string>> written;
     for (uint64_t number = 0; number < uint64_t{12} * kUsedSlots; ++number) {
-      const RequestId id{1 + number % 3, number, 0, nodes.Now()};
+      const RequestId id{1 + number % 3, number, 0, nodes.WallClock()};
       if (number < kUsedSlots) {
         REQUIRE(nodes.Write(UsedSlot(number), "lease", id) == "held");
         continue;
       }
       if (nodes.rng.Chance(100))
-        nodes.machines[nodes.Any()].skew = Seconds(nodes.rng.Below(40)) - Seconds(20);
-      if (number == 30 || number == 90) nodes.Add();
+        nodes.site(nodes.Any()).wall_error = Seconds(nodes.rng.Below(40)) - Seconds(20);
+      if (number == 30 || number == 90) nodes.Grow();
       // The first attempt is on its way when the fault strikes.
-      for (const auto& [name, machine] : nodes.machines) {
+      for (const Name& name : nodes.cluster.names()) {
         if (!nodes.cluster.Running(name)) continue;
         nodes.service(name).WriteOnce(UsedSlot(number), "+", Safety::kSafe, id,
                                       [](const Receipt&) {});
       }
       nodes.cluster.Advance(absl::Microseconds(nodes.rng.Below(1500)));
-      if (nodes.rng.Chance(40)) Restart(nodes, nodes.Any());
+      if (nodes.rng.Chance(40)) nodes.Restart(nodes.Any());
       if (number == 140) {
-        for (const auto& [name, machine] : nodes.machines) Restart(nodes, name);
+        for (const Name& name : nodes.cluster.names()) nodes.Restart(name);
       }
       written.emplace_back(id, nodes.Write(UsedSlot(number), "+", id));
       REQUIRE(written.back().second == absl::StrCat(number / kUsedSlots));
     }
     REQUIRE(nodes.Within(Seconds(60), [&] { return nodes.service("n0").shards().size() >= 10; }));
-    for (auto& [name, machine] : nodes.machines) machine.skew = Seconds(30);
+    for (const Name& name : nodes.cluster.names()) nodes.site(name).wall_error = Seconds(30);
     for (const auto& [id, answer] : written)
       REQUIRE(nodes.Write(UsedSlot(id.number), "+", id) == answer);
     for (uint64_t number = 0; number < kUsedSlots; ++number)
@@ -150,22 +255,22 @@ TEST_CASE("through crashes, splits and jumping clocks a write counts once, and t
 TEST_CASE("a new cluster has the data, the answers and the wake-ups of its backup") {
   const Saved saved(400000);
   int asked = 0;
-  Nodes nodes(2, GENERATE(1, 4), Restoring(saved.backup, [&] {
-                ++asked;
-                return absl::OkStatus();
-              }));
+  TimedNodes nodes(2, GENERATE(1, 4), Restoring(saved.backup, [&] {
+                     ++asked;
+                     return absl::OkStatus();
+                   }));
   // Each leader is interrupted in the middle of its load.
   const Instant end = nodes.cluster.now() + Seconds(30);
   while (asked < 5 && nodes.cluster.now() < end) nodes.cluster.Advance(absl::Microseconds(200));
   REQUIRE(asked < kUsedSlots);
-  for (const auto& [name, machine] : nodes.machines) Restart(nodes, name);
+  for (const Name& name : nodes.cluster.names()) nodes.Restart(name);
   for (uint64_t number = 0; number < kUsedSlots; ++number) {
     CHECK(nodes.Write(UsedSlot(number), "again", {1, 1, 0, saved.since}) == "1");
-    CHECK(nodes.Write(UsedSlot(number), "+", {1, 3, 0, nodes.Now()}) == "2");
+    CHECK(nodes.Write(UsedSlot(number), "+", {1, 3, 0, nodes.WallClock()}) == "2");
   }
   // The option stays, and does nothing any more.
-  nodes.Add();
-  for (const auto& [name, machine] : nodes.machines) Restart(nodes, name);
+  nodes.Grow();
+  for (const Name& name : nodes.cluster.names()) nodes.Restart(name);
   nodes.cluster.Advance(Seconds(12));
   for (uint64_t number = 0; number < kUsedSlots; ++number)
     CHECK(nodes.Read(UsedSlot(number)) == "2 1 0 400001");
@@ -173,12 +278,12 @@ TEST_CASE("a new cluster has the data, the answers and the wake-ups of its backu
 
 TEST_CASE("a cluster that was founded without a backup takes none later, though it is empty") {
   const Saved saved(10);
-  Nodes nodes(2, 3);
+  TimedNodes nodes(2, 3);
   REQUIRE(nodes.Read(UsedSlot(0)) == "0 0 0 0");
   REQUIRE(nodes.Read(UsedSlot(kUsedSlots - 1)) == "0 0 0 0");
-  for (auto& [name, machine] : nodes.machines) {
-    machine.options.initial_data = Restoring(saved.backup).initial_data;
-    Restart(nodes, name);
+  for (const Name& name : nodes.cluster.names()) {
+    nodes.site(name).options.service.initial_data = Restoring(saved.backup).initial_data;
+    nodes.Restart(name);
   }
   nodes.cluster.Advance(Seconds(8));
   for (uint64_t number = 0; number < kUsedSlots; ++number)
@@ -190,16 +295,15 @@ TEST_CASE("no shard serves without its part while a founder lacks the backup, or
   const bool lacks = GENERATE(true, false);
   absl::Status reading = lacks ? absl::OkStatus() : absl::DataLossError("bad checksum");
   const ServiceOptions restoring = Restoring(saved.backup, [&] { return reading; });
-  Nodes nodes(2, 2, restoring);
-  if (lacks) nodes.machines["n1"].options.initial_data = {};
-  Restart(nodes, "n1");
+  TimedNodes nodes(2, 2, restoring);
+  if (lacks) nodes.site("n1").options.service.initial_data = {};
+  nodes.Restart("n1");
   const std::string cause = lacks ? "same --restore" : "bad checksum";
-  REQUIRE(
-      nodes.Within(Seconds(20), [&] { return nodes.notices.find(cause) != std::string::npos; }));
+  REQUIRE(nodes.Within(Seconds(20), [&] { return nodes.Said(cause); }));
   CHECK_FALSE(nodes.service("n1").status().ready);
   reading = absl::OkStatus();
-  nodes.machines["n1"].options.initial_data = restoring.initial_data;
-  Restart(nodes, "n1");
+  nodes.site("n1").options.service.initial_data = restoring.initial_data;
+  nodes.Restart("n1");
   nodes.cluster.Advance(Seconds(12));
   for (uint64_t number = 0; number < kUsedSlots; ++number)
     CHECK(nodes.Read(UsedSlot(number)) == "1 1 0 10");
@@ -207,18 +311,18 @@ TEST_CASE("no shard serves without its part while a founder lacks the backup, or
 
 TEST_CASE("a sole founder that cannot open its backup waits, and restores after a restart") {
   const Saved saved(10);
-  Nodes nodes(2, 1, {.initial_data = {.status = absl::NotFoundError("not mounted")}});
+  TimedNodes nodes(2, 1, {.initial_data = {.status = absl::NotFoundError("not mounted")}});
   nodes.cluster.Advance(Seconds(8));
-  CHECK_THAT(nodes.notices, Catch::Contains("not mounted"));
+  CHECK(nodes.Said("not mounted"));
   CHECK_FALSE(nodes.service("n0").status().ready);
-  nodes.machines["n0"].options.initial_data = Restoring(saved.backup).initial_data;
-  Restart(nodes, "n0");
+  nodes.site("n0").options.service.initial_data = Restoring(saved.backup).initial_data;
+  nodes.Restart("n0");
   CHECK(nodes.Read(UsedSlot(0)) == "1 1 0 10");
 }
 
 TEST_CASE("a snapshot outlives its node") {
-  Nodes nodes(1, 1);
-  REQUIRE(nodes.Write(UsedSlot(0), "+", {1, 1, 0, nodes.Now()}) == "1");
+  TimedNodes nodes(1, 1);
+  REQUIRE(nodes.Write(UsedSlot(0), "+", {1, 1, 0, nodes.WallClock()}) == "1");
   StateMachine::Pieces kept;
   nodes.service("n0").Snapshot(
       UsedSlot(0), [&](const Outcome&, StateMachine::Pieces pieces) { kept = std::move(pieces); });
@@ -229,10 +333,11 @@ TEST_CASE("a snapshot outlives its node") {
 }
 
 TEST_CASE("a split keeps to the limit of bytes a second") {
-  Nodes nodes(1, 1, {.placement = {.bytes_per_second = uint64_t{4} * 200000}});
+  TimedNodes nodes(1, 1, {.placement = {.bytes_per_second = uint64_t{4} * 200000}});
   for (uint64_t number = 0; number < kUsedSlots; ++number)
-    REQUIRE(nodes.Write(UsedSlot(number), std::string(200000, 'x'), {1, 1, 0, nodes.Now()}) == "1");
-  nodes.Add();
+    REQUIRE(nodes.Write(UsedSlot(number), std::string(200000, 'x'), {1, 1, 0, nodes.WallClock()}) ==
+            "1");
+  nodes.Grow();
   const auto splits = [&] {
     return std::ranges::any_of(nodes.service("n0").shards(),
                                [](const auto& shard) { return shard.split_from.has_value(); });
@@ -244,4 +349,4 @@ TEST_CASE("a split keeps to the limit of bytes a second") {
 }
 
 }  // namespace
-}  // namespace clusterkit::timed_test
+}  // namespace clusterkit::deployment_test
