@@ -45,6 +45,18 @@ if(TARGET kvserver)
   endif()
 endif()
 
+# nemesis/run.py takes too long for every change, so only its judge is tested here.
+if(TARGET clusterkit::rocksdb)
+  add_executable(nemesis_counters nemesis/counters.cc)
+  target_link_libraries(nemesis_counters
+    PRIVATE clusterkit::client clusterkit::rocksdb clusterkit::server)
+  clusterkit_warnings(nemesis_counters)
+endif()
+add_test(NAME process_nemesis_history
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/nemesis/test_history.py)
+set_tests_properties(process_nemesis_history PROPERTIES LABELS process TIMEOUT 60
+  ENVIRONMENT CHECK_HISTORY=$<TARGET_FILE:check_history>)
+
 clusterkit_slow_tests(process_handover process_hostile process_load process_migrate
                       process_mixed_cluster process_reshard process_slot_moves process_storm
                       process_tls_failover process_tls_mixed_cluster process_tls_pubsub)
