@@ -1,0 +1,199 @@
+"""Nodes of nemesis_counters, each in a network namespace, and the means to hurt them."""
+
+import contextlib
+import dataclasses
+import itertools
+import json
+import pathlib
+import re
+import signal
+import subprocess
+import time
+from typing import Optional
+
+import kvtools
+
+PORT, BUS_PORT, COPIES_PORT = 7000, 17000, 7100
+FOUNDERS = 3
+SHARDS = 2 * FOUNDERS  # Of the default number none would split before a seventh node joins.
+
+
+class Broken(Exception):
+    """The run cannot go on."""
+
+
+@dataclasses.dataclass(eq=False)
+class Node:
+    directory: pathlib.Path
+    place: int  # In the network.
+    process: Optional[subprocess.Popen] = None
+    may_end: bool = False  # It was asked to.
+    leaving: bool = False
+    log_read: int = 0
+
+    def __str__(self):
+        return self.directory.name
+
+    def id(self):
+        """None until the node has saved one."""
+        with contextlib.suppress(FileNotFoundError):
+            for line in (self.directory / f"nodes-{PORT}.conf").read_text().splitlines():
+                if "myself" in line:
+                    return line.split()[0]
+        return None
+
+    def signal(self, number):
+        if self.process:
+            self.process.send_signal(number)
+
+
+class Cluster:
+    """Its processes end with a `with` block, or with this process."""
+
+    def __init__(self, net, programs, directory):
+        self.net, self.programs, self.directory = net, programs, directory
+        self.nodes = []
+        self.problems = []
+        self.most_nodes = 0
+        # A node whose copies may be lost, and not made anew yet. It is the one failure that three
+        # copies survive.
+        self.lost = None
+        self._free = list(range(len(net.places)))
+        self._processes = []
+        self._numbers = itertools.count(1)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        for process in self._processes:
+            process.kill()
+        for process in self._processes:
+            process.wait()
+
+    def say(self, text):
+        line = f"{time.monotonic():.3f} {text}"
+        print(line, flush=True)
+        with open(self.directory / "run.log", "a") as log:
+            print(line, file=log)
+
+    def complain(self, text):
+        self.problems.append(text)
+        self.say(f"PROBLEM: {text}")
+
+    def spawn(self, namespace, log_name, program, *arguments, **streams):
+        with open(self.directory / f"{log_name}.log", "ab") as log:
+            self._processes.append(subprocess.Popen(
+                ["ip", "netns", "exec", namespace, self.programs / program, *map(str, arguments)],
+                **{"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log, **streams},
+                preexec_fn=kvtools.die_with_parent))
+        return self._processes[-1]
+
+    def host(self, node):
+        return self.net.hosts[node.place]
+
+    def address(self, node):
+        return f"{self.host(node)}:{PORT}"
+
+    def others(self, *nodes):
+        return [node for node in self.nodes if node not in nodes]
+
+    def add(self):
+        """The node is not started yet."""
+        node = Node(self.directory / f"node{next(self._numbers)}", self._take_place())
+        self.nodes.append(node)
+        self.most_nodes = max(self.most_nodes, len(self.nodes))
+        return node
+
+    def drop(self, node):
+        self.kill(node)
+        self.nodes.remove(node)
+        self._free.append(node.place)
+
+    def move(self, node):
+        self._free.append(node.place)
+        node.place = self._take_place()
+
+    def _take_place(self):
+        if not self._free:
+            raise Broken("the network has no room for another node")
+        return self._free.pop(0)
+
+    def start(self, node):
+        """Does nothing if the node runs. A node that is being removed stays down."""
+        if node.process or node.leaving:
+            return
+        node.directory.mkdir(exist_ok=True)
+        node.may_end = False
+        node.process = self.spawn(
+            self.net.places[node.place], node, "nemesis_counters", self.address(node),
+            "--seeds=" + ",".join(map(self.address, self.nodes)), f"--directory={node.directory}",
+            f"--shards={SHARDS}", f"--copies-port={COPIES_PORT}", "--open-bus")
+
+    def kill(self, *nodes):
+        self.reap()
+        for node in nodes:
+            node.signal(signal.SIGKILL)
+        for node in nodes:
+            if node.process:
+                node.process.wait()
+                node.process = None
+
+    def reap(self):
+        """Complains of nodes that have ended unasked, or badly. Nobody starts those again."""
+        for node in self.nodes:
+            if node.process and (status := node.process.poll()) is not None:
+                node.process = None
+                # SIGTERM may come before the node has set its handler.
+                if not (node.may_end and status in (0, -signal.SIGTERM)):
+                    raise Broken(f"{node} has ended with status {status}")
+
+    @contextlib.contextmanager
+    def filtered(self, node, hook, rule):
+        """Each rule has a table of its own, so that faults overlap and end in any order."""
+        table = f"ip fault{time.monotonic_ns()}"
+        nft = ["ip", "netns", "exec", self.net.places[node.place], "nft"]
+        chain = f"chain rules {{ type filter hook {hook} priority 0; {rule}; }}"
+        subprocess.run([*nft, f"table {table} {{ {chain}; }}"], check=True, timeout=30)
+        yield
+        subprocess.run([*nft, f"delete table {table}"], check=True, timeout=30)
+
+    def ctl(self, node, *words, **streams):
+        return self.spawn(self.net.hub, "ctl", "clusterkit-ctl", self.address(node), *words,
+                          **streams)
+
+    def status(self, patience=10):
+        """As the first node that stays sees it. Empty: there is no answer."""
+        asked = next(node for node in self.nodes if not node.leaving)
+        with self.ctl(asked, "status", "--json", stdout=subprocess.PIPE) as tool:
+            try:
+                return json.loads(tool.communicate(timeout=patience)[0] or "{}")
+            except subprocess.TimeoutExpired:
+                return {}
+            finally:
+                tool.kill()
+
+    def is_whole(self, status):
+        """Whether all copies are in sync, and the members are just the nodes that should be."""
+        members = {(node["id"], node["address"]) for node in status.get("nodes", [])}
+        return (status.get("state") == "ok" and not any(node.leaving for node in self.nodes)
+                and members == {(node.id(), self.address(node)) for node in self.nodes})
+
+    def with_id(self, prefix):
+        return next((node for node in self.nodes if (node.id() or "").startswith(prefix)), None)
+
+    def controller(self):
+        """None if it is not known at once."""
+        controller = (self.status(patience=2).get("record") or {}).get("controller")
+        return controller and self.with_id(controller)
+
+    def new_splits(self):
+        """For each split that was logged since the last call, the first node of its new shard."""
+        found = []
+        for node in self.nodes:
+            with open(self.directory / f"{node}.log", "rb") as log:
+                log.seek(node.log_read)
+                text = log.read()
+            node.log_read += len(text)
+            found += re.findall(rb"to the new shard \w+ on nodes? (\w+)", text)
+        return list(filter(None, (self.with_id(prefix.decode()) for prefix in found)))
