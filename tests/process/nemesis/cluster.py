@@ -130,6 +130,15 @@ class Cluster:
             "--seeds=" + ",".join(map(self.address, self.nodes)), f"--directory={node.directory}",
             f"--shards={SHARDS}", f"--copies-port={COPIES_PORT}", "--open-bus")
 
+    def await_bus(self, node):
+        sockets = ["ss", "--net", self.net.places[node.place], "-Hltn", f"sport = {BUS_PORT}"]
+        deadline = time.monotonic() + 30
+        while node.process and not subprocess.check_output(sockets, timeout=30):
+            self.reap()
+            if time.monotonic() > deadline:
+                raise Broken(f"{node} does not listen 30 s after its start")
+            time.sleep(0.02)
+
     def kill(self, *nodes):
         self.reap()
         for node in nodes:
@@ -140,7 +149,7 @@ class Cluster:
                 node.process = None
 
     def reap(self):
-        """Complains of nodes that have ended unasked, or badly. Nobody starts those again."""
+        """Raises Broken if a node has ended unasked, or badly."""
         for node in self.nodes:
             if node.process and (status := node.process.poll()) is not None:
                 node.process = None
@@ -187,13 +196,16 @@ class Cluster:
         controller = (self.status(patience=2).get("record") or {}).get("controller")
         return controller and self.with_id(controller)
 
-    def new_splits(self):
-        """For each split that was logged since the last call, the first node of its new shard."""
+    def amid_change(self):
+        """A node that has begun a founding since the last call, or got a new shard; or None."""
         found = []
         for node in self.nodes:
             with open(self.directory / f"{node}.log", "rb") as log:
                 log.seek(node.log_read)
                 text = log.read()
             node.log_read += len(text)
-            found += re.findall(rb"to the new shard \w+ on nodes? (\w+)", text)
-        return list(filter(None, (self.with_id(prefix.decode()) for prefix in found)))
+            if b"wait for their record" in text:
+                found.append(node)
+            for prefix in re.findall(rb"to the new shard \w+ on nodes? (\w+)", text):
+                found.append(self.with_id(prefix.decode()))
+        return next(filter(None, found), None)

@@ -11,7 +11,6 @@ from cluster import BUS_PORT, COPIES_PORT
 KINDS = {}
 # These are promised only to a cluster that is whole.
 CHANGES = ("wipe", "new-address", "join", "remove")
-RESTARTS = ("kill", "kill-all", "term", "restart", "handover")
 
 
 def kind(function):
@@ -107,10 +106,19 @@ def term(fault, cluster, node):
 
 @kind
 def restart(fault, cluster, node):
-    """The node is back before the others take it for failed."""
     cluster.kill(node)
     time.sleep(fault.rng.uniform(0, 0.2))
     cluster.start(node)
+    yield [node]
+
+
+@kind
+def reboot(fault, cluster, node):
+    """No connection is closed or refused, so the node is back before the others miss it."""
+    with cluster.filtered(node, "output", "tcp flags & (fin | rst) != 0 drop"):
+        cluster.kill(node)
+        cluster.start(node)
+        cluster.await_bus(node)
     yield [node]
 
 

@@ -5,7 +5,7 @@ import subprocess
 import time
 
 from cluster import FOUNDERS, Broken
-from faults import CHANGES, KINDS, RESTARTS, Fault
+from faults import CHANGES, KINDS, Fault
 
 # In seconds, for the default node timeout of 15.
 PAUSE = 5  # The longest that a call may wait while only one node has faults.
@@ -13,7 +13,6 @@ RECOVERY = 40  # The same after many faults: a restarted copy may wait two node 
 HOLD = 25  # How long faults stay. Leases end meanwhile, and a pause from then on exceeds PAUSE.
 STORM = 30  # A node that joins at first has its splits within this time.
 HEALING = 120
-LISTENING = 15  # A new node looks so long for a cluster before it founds one.
 
 OCCASIONS = ("alone", "when mended", "in a storm")
 
@@ -25,26 +24,14 @@ class Rounds:
 
     def storm(self, rng):
         """Faults overlap. Then all nodes but one are healed, and the faults of that one stay."""
-        cluster, began = self.cluster, time.monotonic()
+        cluster, aimed = self.cluster, None
         founding = not self._has_served()
-        faults, active, aimed = [], [], None
-        while time.monotonic() < began + STORM:
-            # Only the first fault is sure to find the cluster whole.
-            name = rng.choice(CHANGES if not faults and rng.random() < 0.7 else list(KINDS))
-            if aimed:
-                name = rng.choice(("kill", "restart", "hang", "partition"))
-            if name in CHANGES and not self._allows(name):
-                continue
-            # Nodes that keep restarting would never get as far as a founding.
-            if name in RESTARTS and founding and 2 < time.monotonic() - began < LISTENING + 2:
-                continue
-            if len(active) > rng.randrange(3):
-                active.pop(rng.randrange(len(active))).mend()
-            node = aimed or (rng.random() < 0.3 and cluster.controller())
-            faults.append(Fault(name, cluster, node or rng.choice(cluster.nodes), rng, False))
-            active.append(faults[-1])
-            splits = self._watch(rng.choice((0.1, 0.5, 1, 2, 4)), cluster.new_splits)
-            aimed = splits[0] if splits else None
+        if founding:
+            # Amid faults the nodes hardly get as far as a founding, so a lull lets them begin it.
+            for fault in self._overlap(rng, STORM / 4, None)[1]:
+                fault.mend()
+            aimed = self._watch(RECOVERY, cluster.amid_change)
+        faults, active = self._overlap(rng, STORM, aimed)
 
         # Three copies survive the loss of one node, and a founding needs all of its nodes.
         hurt = [fault.places for fault in active if len(fault.places) == 1]
@@ -56,11 +43,12 @@ class Rounds:
             if fault not in staying:
                 fault.mend()
         names = ", ".join(f"{fault.name} at {fault.node}" for fault in staying) or "no fault"
-        cluster.say(f"a majority is healed, and {names} stays")
+        cluster.say(f"a majority is healed; left: {names}")
         what, healed = f"after a storm, with {names}", time.monotonic()
         if self._recover(what):
             self._hold(what, time.monotonic())
-        self._note("(recovery)", "in a storm", healed, time.monotonic())
+        self._note("(founding)" if founding else "(recovery)", "in a storm", healed,
+                   time.monotonic())
         self.heal(staying)
         for fault in [] if founding else faults:  # The wait for a founding is no fault's.
             self._note(fault.name, "in a storm", fault.began, min(fault.ended + 1, healed))
@@ -102,7 +90,7 @@ class Rounds:
             self._keep_status()
             raise Broken(f"the cluster has not healed {HEALING} s after the last fault")
         cluster.lost = None
-        cluster.new_splits()
+        cluster.amid_change()
 
     def serves(self, command, since, seconds):
         return self._watch(seconds, lambda: not self.history.unserved(
@@ -120,6 +108,25 @@ class Rounds:
             time.sleep(pause)
         return None
 
+    def _overlap(self, rng, seconds, aimed):
+        """Returns all faults, and those that are not mended. The first strikes `aimed`, if any."""
+        cluster, end = self.cluster, time.monotonic() + seconds
+        faults, active = [], []
+        while time.monotonic() < end:
+            # Only the first fault is likely to find the cluster whole.
+            name = rng.choice(CHANGES if not faults and rng.random() < 0.7 else list(KINDS))
+            if aimed:
+                name = rng.choice(("kill", "restart", "hang", "partition"))
+            elif name in CHANGES and not self._allows(name):
+                continue
+            if len(active) > rng.randrange(3):
+                active.pop(rng.randrange(len(active))).mend()
+            node = aimed or (rng.random() < 0.3 and cluster.controller())
+            faults.append(Fault(name, cluster, node or rng.choice(cluster.nodes), rng, False))
+            active.append(faults[-1])
+            aimed = self._watch(rng.choice((0.1, 0.5, 1, 2, 4)), cluster.amid_change)
+        return faults, active
+
     def _has_served(self):
         return not self.history.unserved("INCR", self.load.slots, 0)
 
@@ -127,7 +134,7 @@ class Rounds:
         size = len(self.cluster.nodes)
         if (change == "join" and size >= 5) or (change == "remove" and size == FOUNDERS):
             return False
-        if not self.cluster.is_whole(self.cluster.status(patience=0.5)):
+        if not (self._has_served() and self.cluster.is_whole(self.cluster.status(patience=0.5))):
             return False
         self.cluster.lost = None
         return True
@@ -137,9 +144,9 @@ class Rounds:
         cluster = self.cluster
         for _ in range(cluster.most_nodes + 1 - len(cluster.nodes)):
             cluster.start(cluster.add())
-        splits = self._watch(HEALING, cluster.new_splits)
+        node = self._watch(HEALING, cluster.amid_change)
         time.sleep(rng.uniform(0, 0.3))
-        return splits and splits[0]
+        return node
 
     def _finish_removal(self, status):
         cluster = self.cluster
@@ -183,6 +190,7 @@ class Rounds:
         tools = [(node, self.cluster.ctl(node, "status", stdout=subprocess.PIPE))
                  for node in self.cluster.nodes]
         with open(self.cluster.directory / "status.log", "a") as log:
+            print(f"the controller is {self.cluster.controller()}", file=log)
             for node, tool in tools:
                 text = tool.communicate(timeout=60)[0].decode()
                 print(f"{time.monotonic():.3f} {node}\n{text}", file=log)
