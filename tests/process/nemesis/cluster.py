@@ -196,6 +196,11 @@ class Cluster:
         controller = (self.status(patience=2).get("record") or {}).get("controller")
         return controller and self.with_id(controller)
 
+    def leaders(self):
+        """All nodes, if it is not known which of them lead a shard."""
+        ids = {shard["primary"] for shard in self.status().get("shards", [])}
+        return [node for node in self.nodes if node.id() in ids] or self.nodes
+
     def amid_change(self):
         """A node that has begun a founding since the last call, or got a new shard; or None."""
         found = []

@@ -60,7 +60,8 @@ class Rounds:
         if name == "remove" and len(cluster.nodes) == FOUNDERS:
             cluster.start(cluster.add())
             self.heal([])
-        node = {"": lambda: rng.choice(cluster.nodes), "controller": cluster.controller,
+        # A node that has just returned leads no shard yet, and would be an easy loss.
+        node = {"": lambda: rng.choice(cluster.leaders()), "controller": cluster.controller,
                 "split": lambda: self._await_split(rng)}[aim]()
         if not node:
             raise Broken(f"there is no {aim} to aim at")
