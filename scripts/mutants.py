@@ -4,7 +4,8 @@
   scripts/mutants.sh                   all mutants of tests/mutants
   scripts/mutants.sh vote lease        those with one of these words in their name
   scripts/mutants.sh --sample 6        six of them; which ones depends on the commit, or on --seed
-  scripts/mutants.sh --by campaign     asks tests of this kind only: unit, scenario or campaign
+  scripts/mutants.sh --by campaign     asks tests of this kind only: unit, scenario, campaign or
+                                       servers; the last tells the runs until it noticed
   scripts/mutants.sh --list            tells the mutants, with the rule that each breaks
   scripts/mutants.sh --check           whether each is still about one place in the sources
   scripts/mutants.sh --selftest        proves that --check finds what it is for
@@ -39,13 +40,14 @@ LAYERS = ("model", "engine", "core", "node", "service")
 # Programs by kind of test, quick ones first. The campaign begins with what once broke a rule.
 KINDS = {
     "unit": ["unit_test", "node_test", "service_unit_test"],
-    "scenario": ["scenario_test", "service_sim_test", "sim_test", "guests_test",
-                 "many_shards_test"],
+    "scenario": ["scenario_test", "service_sim_test", "sim_test", "deployment_test"],
     "campaign": ["clusterkit-sim"],
+    "servers": ["clusterkit-sim"],
 }
 SEEDS = "0-299"
+SERVER_SEEDS = "1-500"
 # More than any program takes. What does not end, or takes all memory, has noticed something, too.
-LIMIT_SECONDS = 200
+LIMIT_SECONDS = 600
 LIMIT_BYTES = 4 << 30
 
 class Source(NamedTuple):
@@ -293,6 +295,9 @@ def commands_of(kind: str) -> Iterator[Tuple[List[str], str]]:
                 yield [program, "--replay", str(script)], r"^  (?!excused)([a-z-]+: .*?)$"
             yield ([program, "--seeds", SEEDS, "--jobs", "1", "--no-coverage"],
                    r"^seed \d+:\n  (.*?)$")
+        elif kind == "servers":
+            yield ([program, "--servers", "--seeds", SERVER_SEEDS, "--jobs", "1"],
+                   r"^(seed \d+:\n  .*?)$")
         elif kind == "scenario":
             yield [program, "--abort"], r"scenarios/(\w+\.txt:.*?)$"
         else:
@@ -340,7 +345,7 @@ def tell(name: str, by: str, verdict: Verdict) -> None:
 
 
 def run(mutants: Sequence[Mutant], sources: Sources, kinds: Sequence[str], jobs: int) -> int:
-    build(plant(mutants, sources), [name for kind in kinds for name in KINDS[kind]], jobs)
+    build(plant(mutants, sources), sorted({name for kind in kinds for name in KINDS[kind]}), jobs)
     none = judge(0, kinds)
     tell("no mutant", none.kind or "-", none)
     if none.kind:

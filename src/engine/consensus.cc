@@ -219,6 +219,8 @@ void Consensus::WriteNotes(const Situation& situation, Decision& decision) {
 
 void Consensus::Campaign(const Situation& situation, Rng& rng) {
   if (controller_ || !state_.accepted->HasVoter(state_.self)) return;
+  // A node that cannot dial may still get votes. It would win, give up at once, and win again.
+  if (!IsMajorityOnline()) return Become(Role::kFollower);
   const Instant now = situation.now;
   const auto supports = [this](const Seat& seat) {
     if (seat != state_.self) return supporters_.contains(seat);
@@ -259,10 +261,12 @@ void Consensus::Control() {
     TellAll();
   }
   // Voters that still hear this node would otherwise refuse their pre-votes to a better one.
-  const auto online = [this](const Seat& seat) {
-    return seat == state_.self || peers_.contains(seat.node);
-  };
-  if (!IsMajority(online)) Become(Role::kFollower);
+  if (!IsMajorityOnline()) Become(Role::kFollower);
+}
+
+bool Consensus::IsMajorityOnline() const {
+  return IsMajority(
+      [this](const Seat& seat) { return seat == state_.self || peers_.contains(seat.node); });
 }
 
 void Consensus::Propose(std::vector<Seat> voters, std::shared_ptr<const Content> content) {

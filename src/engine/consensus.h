@@ -150,6 +150,7 @@ class Consensus {
   void Publish(std::vector<Seat> voters, std::shared_ptr<const Content> content);
   void Become(Role role);
   bool IsMajority(absl::FunctionRef<bool(const Seat&)> counts) const;
+  bool IsMajorityOnline() const;
   bool Lags(const Peer& peer) const;
   Note NoteFor(const Peer& peer) const;
   void TellAll() { ++news_; }

@@ -16,7 +16,8 @@ clusterkit_library(server
   PUBLIC clusterkit_service PkgConfig::LIBUV
   PRIVATE clusterkit_file clusterkit_uv clusterkit_wire Threads::Threads)
 
-target_link_libraries(clusterkit_server PRIVATE clusterkit_http $<BUILD_INTERFACE:clusterkit_server_core>)
+target_link_libraries(clusterkit_server
+  PRIVATE clusterkit_http $<BUILD_INTERFACE:clusterkit_server_core>)
 clusterkit_use_ops(clusterkit_server)
 if(CLUSTERKIT_HAS_HTTP)
   target_sources(clusterkit_server PRIVATE status_metrics.cc watching.cc)

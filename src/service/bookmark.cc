@@ -19,10 +19,12 @@
 namespace clusterkit {
 
 std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& history) {
-  constexpr size_t kRoomForNumbers = 192;
-  BytesWriter out;
-  out.Reserve(kRoomForNumbers + fields.recent.size() + fields.arriving.size() +
-              fields.moved.size());
+  // Twenty numbers at most, and two for each term. A bookmark is made for each change.
+  constexpr size_t kNumberBytes = 10;
+  std::string text(kNumberBytes * (20 + 2 * history.ends.size()) + fields.recent.size() +
+                       fields.arriving.size() + fields.moved.size(),
+                   '\0');
+  BasicBytesWriter<RawBytes> out({text.data()});
   out.Number(fields.shard);
   out.Number(0);
   const bool second = fields.requests != RequestsBookmark() || fields.loading != Loading();
@@ -43,8 +45,9 @@ std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& hist
     out.Number(fields.loading.backup);
     out.Number(fields.loading.next.value);
   }
-  std::string text = out.Take();
-  text.append(fields.arriving).append(fields.moved);
+  out.Raw(fields.arriving);
+  out.Raw(fields.moved);
+  text.resize(static_cast<size_t>(out.Take().end - text.data()));
   return text;
 }
 

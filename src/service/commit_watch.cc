@@ -16,7 +16,7 @@ constexpr int kMostDoublings = 6;
 void CommitWatch::OnElected(Instant now) {
   elected_ = judged_ = now;
   contacts_.clear();
-  disk_lag_ = absl::ZeroDuration();
+  disk_lag_ = unleased_ = refused_ = absl::ZeroDuration();
 }
 
 void CommitWatch::OnHeard(const NodeId& replica, Instant when) {
@@ -46,6 +46,24 @@ void CommitWatch::Judge(const Situation& situation) {
   }
   JudgeDisk(situation, passed);
   if (!trouble_) JudgeLinks(situation, passed);
+  if (!trouble_) JudgeLease(situation, passed);
+}
+
+// The lease of a predecessor may keep this one waiting for most of a node timeout.
+void CommitWatch::JudgeLease(const Situation& situation, absl::Duration passed) {
+  unleased_ = situation.leased ? absl::ZeroDuration() : unleased_ + passed;
+  refused_ = LacksLease() && situation.voters_linked ? refused_ + passed : absl::ZeroDuration();
+  const absl::Duration timeout = situation.node_timeout;
+  if (refused_ < timeout * 3 / 2 * (1 << std::min(attempts_, kMostDoublings))) return;
+  std::vector<NodeId> successors;
+  for (const Replica& replica : situation.replicas) {
+    if (replica.may_succeed && situation.now - LastHeard(replica.id) < timeout)
+      successors.push_back(replica.id);
+  }
+  if (successors.empty()) return;
+  ++attempts_;
+  refused_ = absl::ZeroDuration();
+  trouble_ = {Trouble::Kind::kNoLease, std::move(successors), situation.now + 3 * timeout};
 }
 
 void CommitWatch::JudgeDisk(const Situation& situation, absl::Duration passed) {

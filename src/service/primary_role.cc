@@ -31,11 +31,23 @@ std::vector<NodeId> OnlineReplicas(const ClusterView& view) {
   return replicas;
 }
 
+bool IsLinkedToMajority(const ClusterView& view, const CoreStatus& bus) {
+  const auto is_linked = [&](const NodeId& voter) {
+    return voter == view.self().id || std::ranges::count(bus.links, voter, &LinkStatus::node) > 0;
+  };
+  return std::ranges::count_if(view.voters(), is_linked) >= view.Quorum();
+}
+
 absl::Status Explain(const CommitWatch::Trouble& trouble) {
   if (trouble.kind == CommitWatch::Trouble::Kind::kDiskHangs) {
     return absl::UnavailableError(
         "this node steps down, because a sync of its data does not end while a replica has synced "
         "the same records: check this node's disk");
+  }
+  if (trouble.kind == CommitWatch::Trouble::Kind::kNoLease) {
+    return absl::UnavailableError(
+        "this node steps down, because the voters reach it and it gets no lease: check that it can "
+        "open connections to their bus ports");
   }
   return absl::UnavailableError(
       "this node steps down, because its in-sync replicas are alive and do not reach it: check the "
@@ -164,8 +176,8 @@ bool PrimaryRole::FitToLead(const ClusterView& view) {
   if (ChecksRestart()) {
     const Options& options = host_.node().options();
     const bool waited = host_.Now() - since_ >= options.ReportValidity();
-    decision = check_.Judge(
-        {view, election_->in_sync, copy_.log().end(), MinCopies(options, view), waited});
+    decision = check_.Judge({view, election_->in_sync, copy_.log().end(), MinCopies(options, view),
+                             waited, trust_.yields - (successors_ ? 1 : 0)});
     if (decision.kind == Kind::kWait && waited) {
       host_.Say(absl::UnavailableError(
           "this node has restarted, and serves when another in-sync replica has shown that the "
@@ -187,6 +199,7 @@ bool PrimaryRole::FitToLead(const ClusterView& view) {
         "data went back in time, they will refuse to follow it"));
   }
   if (decision.kind == Kind::kDamaged || decision.kind == Kind::kBehind) {
+    trust_.yields += successors_ ? 0 : 1;
     return StepDown(decision.successors);
   }
   if (std::exchange(successors_, std::nullopt)) host_.control().StepDown(std::nullopt);
@@ -279,6 +292,8 @@ void PrimaryRole::WatchCommits() {
     }
     situation.replicas.push_back(replica);
   }
+  if (watch_.LacksLease() && view->record() != nullptr)
+    situation.voters_linked = IsLinkedToMajority(*view, bus ? *bus : host_.control().Status());
   watch_.Judge(situation);
 }
 

@@ -38,6 +38,9 @@ class RestartCheck {
     Position own;            // The end of the log here.
     int min_copies = 1;
     bool waited = false;  // The other nodes have had their time to tell.
+    // How often this copy has given way already. It is elected again if the copy that came further
+    // makes no progress.
+    int yields = 0;
   };
   struct Decision {
     enum class Kind : uint8_t {

@@ -39,12 +39,6 @@ std::optional<Position> TermHistory::LastShared(const TermHistory& other) const 
   return std::nullopt;
 }
 
-void TermHistory::Write(BytesWriter& out) const {
-  out.Number(unclean.value);
-  out.Number(ends.size());
-  for (const Position& end : ends) out.At(end);
-}
-
 TermHistory TermHistory::Read(BytesReader& in) {
   TermHistory history;
   history.unclean.value = in.Number();

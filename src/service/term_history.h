@@ -45,7 +45,12 @@ struct TermHistory {
   // The latest position that both histories have. Empty: they name no common term.
   std::optional<Position> LastShared(const TermHistory& other) const;
 
-  void Write(BytesWriter& out) const;
+  template <typename Out>
+  void Write(BasicBytesWriter<Out>& out) const {
+    out.Number(unclean.value);
+    out.Number(ends.size());
+    for (const Position& end : ends) out.At(end);
+  }
   // Fails `in` if the history is malformed.
   static TermHistory Read(BytesReader& in);
 };

@@ -52,6 +52,16 @@ TEST_CASE("A primary whose disk stands still behind a replica's steps down until
   CHECK_FALSE(f.Run(f.kTimeout));
 }
 
+TEST_CASE("A primary that gets no lease steps down only if the voters are there") {
+  Fixture f;
+  f.situation.leased = false;
+  CHECK_FALSE(f.Run(5 * f.kTimeout));
+  f.situation.voters_linked = true;
+  CHECK_FALSE(f.Run(f.kTimeout));  // The lease of a predecessor may last so long.
+  REQUIRE(f.Run(f.kTimeout));
+  CHECK(f.watch.trouble()->kind == CommitWatch::Trouble::Kind::kNoLease);
+}
+
 TEST_CASE("Neither a store that throttles nor a pause of the process is a hung disk") {
   Fixture f;
   f.situation.replicas[1].confirmed = 11;

@@ -25,8 +25,9 @@ struct Fixture {
     check.OnFollow(follow);
   }
   RestartCheck::Decision Judge(bool waited = false) const {
-    return check.Judge({*nodes.As(1), in_sync, {Epoch{3}, 100}, /*min_copies=*/2, waited});
+    return check.Judge({*nodes.As(1), in_sync, {Epoch{3}, 100}, /*min_copies=*/2, waited, yields});
   }
+  int yields = 0;
 };
 
 TEST_CASE("A restarted winner leads when all others have told that they have no more") {
@@ -55,6 +56,22 @@ TEST_CASE("A restarted winner gives way to a copy that has come further") {
   CHECK(f.Judge(/*waited=*/true).kind == Verdict::kLead);
   f.Tells(8, 101);
   CHECK(f.Judge(/*waited=*/true).kind == Verdict::kBehind);
+}
+
+TEST_CASE("A restarted winner does not give way for ever to a copy that makes no progress") {
+  Fixture f;
+  f.Tells(8, 100);
+  f.Tells(9, 101);
+  f.yields = 1;
+  CHECK(f.Judge().kind == Verdict::kLead);
+  f.Tells(8, 101);
+  const bool waited = GENERATE(false, true);
+  f.yields = 2;
+  CHECK(f.Judge(waited).kind == Verdict::kBehind);
+  f.yields = 3;
+  CHECK(f.Judge(waited).kind == Verdict::kLeadUnproven);
+  f.Tells(8, 101, /*committed=*/101);
+  CHECK(f.Judge(waited).kind == Verdict::kDamaged);
 }
 
 TEST_CASE("A restarted winner does not wait for ever for a copy that no voter would elect") {

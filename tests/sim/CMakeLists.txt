@@ -17,7 +17,7 @@ clusterkit_test(sim_contract_test LABEL contract
 clusterkit_test(sim_test LABEL sim
   SOURCES cluster_test.cc handover_test.cc campaign_test.cc mass_failure_test.cc
           excuses_test.cc observability_test.cc record_test.cc sparse_test.cc
-          slot_steps_test.cc visits_test.cc
+          servers_test.cc slot_steps_test.cc visits_test.cc
   LINK sim_support clusterkit::sim)
 
 clusterkit_long_tests(sim_test)
@@ -28,7 +28,7 @@ target_link_libraries(mass_failure PRIVATE sim_support)
 clusterkit_warnings(mass_failure)
 
 # Scripts that once broke a rule of the campaign.
-file(GLOB found CONFIGURE_DEPENDS found/*.txt record/*.txt)
+file(GLOB found CONFIGURE_DEPENDS found/*.txt record/*.txt servers/*.txt)
 foreach(script ${found})
   cmake_path(GET script STEM name)
   add_test(NAME found_${name} COMMAND clusterkit-sim --replay ${script} --jobs 1)
@@ -52,6 +52,16 @@ if(NOT CLUSTERKIT_SANITIZE)
       --out ${PROJECT_BINARY_DIR}/campaign)
   set_tests_properties(campaign_sparse PROPERTIES LABELS sim TIMEOUT 900 ${has_a_core})
   clusterkit_slow_tests(campaign_sparse)
+  add_test(NAME campaign_upgrade
+    COMMAND clusterkit-sim --seeds 0-199 --upgrade --no-large --jobs 1
+      --out ${PROJECT_BINARY_DIR}/campaign)
+  add_test(NAME campaign_servers
+    COMMAND clusterkit-sim --servers --seeds 0-119 --jobs 1 --out ${PROJECT_BINARY_DIR}/campaign)
+  set_tests_properties(campaign_upgrade campaign_servers PROPERTIES
+    LABELS sim TIMEOUT 900 ${has_a_core})
+  clusterkit_slow_tests(campaign_upgrade)
+  clusterkit_slow_tests(campaign_servers)
+  clusterkit_long_tests(campaign_servers)
 endif()
 
 add_test(NAME campaign_out COMMAND clusterkit-sim --seeds 0 --out /dev/null/campaign)

@@ -4,8 +4,11 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
+#include "engine/progress_watch.h"
+#include "engine/vacancies.h"
 #include "support/catch.h"
 #include "unit/test_record.h"
 
@@ -67,6 +70,109 @@ TEST_CASE("only a hosted copy of the in-sync set succeeds its primary, and the f
   CHECK(f.Successor() == Fixture::Replica(2));
   f.Say(2, {.shard = Shard(16), .copy = 7, .synced = true, .linked = true});
   CHECK(f.Successor() == Fixture::Replica(3));
+}
+
+// All three copies are in sync, and none of them makes progress as a primary.
+struct Standstill : Fixture {
+  Standstill() {
+    Change([&](Draft& draft) {
+      draft.SetInSync(Primary(), {RowOf(version, 16).term, 2, Copies({1, 2, 3})});
+    });
+    for (uint8_t n = 1; n <= 3; ++n)
+      Say(n, {.shard = Shard(16), .copy = n, .synced = true, .serves = Epoch()});
+  }
+  // Returns how long it takes until the shard has another primary, or `most`.
+  absl::Duration Wait(absl::Duration most) {
+    const auto heard = [this](const NodeId& host) {
+      return reports.contains(host) ? &reports.at(host) : nullptr;
+    };
+    for (const Instant began = now; now - began < most; now = now + absl::Milliseconds(100)) {
+      const auto elect =
+          vacancies.Judge(*version.content, RowOf(version, 16), false, heard, now).elect;
+      if (!elect) continue;
+      Change([&](Draft& draft) { draft.Elect(*elect); });
+      return now - began;
+    }
+    return most;
+  }
+
+  const Options options;
+  Vacancies vacancies{options};
+  Instant now;
+};
+
+TEST_CASE("a shard that no copy can serve tries each in turn, ever more slowly") {
+  Standstill f;
+  std::vector<NodeId> primaries = {Fixture::Replica(1)};
+  for (const int milliseconds : {500, 1000, 2000, 4000, 8000, 15000, 15000}) {
+    CHECK(f.Wait(absl::Minutes(1)) == absl::Milliseconds(milliseconds));
+    primaries.push_back(RowOf(f.version, 16).primary);
+  }
+  for (size_t i = 0; i + 2 < primaries.size(); ++i)
+    CHECK(std::set(primaries.begin() + i, primaries.begin() + i + 3).size() == 3);
+}
+
+TEST_CASE("a primary stays while it serves, and if its release does not tell") {
+  Standstill f;
+  const auto serves =
+      GENERATE(true, false) ? std::optional(RowOf(f.version, 16).term) : std::nullopt;
+  f.Say(1, {.shard = Shard(16), .copy = 1, .synced = true, .serves = serves});
+  CHECK(f.Wait(absl::Minutes(1)) == absl::Minutes(1));
+  CHECK(f.vacancies.shards().empty());
+}
+
+TEST_CASE("a primary has its time anew when another copy returns, and a relayed host comes last") {
+  Standstill f;
+  const auto all = std::exchange(f.reports, {{Node(1), f.reports.at(Node(1))}});
+  CHECK(f.Wait(absl::Seconds(5)) == absl::Seconds(5));
+  f.reports = all;
+  const uint8_t relayed = GENERATE(2, 3);
+  f.reports.at(Node(relayed)).unheard = true;
+  CHECK(f.Wait(absl::Seconds(5)) == absl::Milliseconds(400));
+  CHECK(RowOf(f.version, 16).primary == Fixture::Replica(5 - relayed));
+}
+
+TEST_CASE("a primary takes its word back after a stall timeout without progress") {
+  using Obstacle = ProgressWatch::Obstacle;
+  const Options options;
+  ProgressWatch watch(options);
+  ProgressWatch::Work work{.leads = true, .synced = 5, .synced_elsewhere = 5};
+  ProgressWatch::Standing standing{Epoch{3}, /*leased=*/true, /*lease_began=*/true};
+  Instant now{absl::Hours(1)};
+  bool reached = true;
+  const auto run = [&](int ticks) {
+    Obstacle last = Obstacle::kNone;
+    while (ticks-- > 0) {
+      now = now + absl::Milliseconds(50);
+      if (reached) work.reached = now;
+      last = watch.Judge(work, standing, now);
+    }
+    return last;
+  };
+  run(2);
+  Obstacle expected = Obstacle::kNone;
+  SECTION("a disk behind a replica's") { work.synced_elsewhere = 6, expected = Obstacle::kDisk; }
+  SECTION("a store that throttles") { work.synced_elsewhere = 6, work.throttled = true; }
+  SECTION("no lease") { standing.leased = false, expected = Obstacle::kVoters; }
+  SECTION("a predecessor's lease") { standing.leased = standing.lease_began = false; }
+  SECTION("a set that is not granted") { standing.set_waits = true, expected = Obstacle::kVoters; }
+  SECTION("no replicas") { reached = false, expected = Obstacle::kReplicas; }
+  SECTION("a pause of the process") { now = now + absl::Seconds(10); }
+  CHECK(run(8) == Obstacle::kNone);
+  CHECK(watch.serves() == Epoch{3});
+  CHECK(run(4) == expected);
+  CHECK(watch.serves() == (expected == Obstacle::kNone ? Epoch{3} : Epoch()));
+}
+
+TEST_CASE("a note relays a limited number of reports") {
+  Note note;
+  note.relayed.resize(kMostRelayed, {7, test::ReportOf(2)});
+  note.relayed.back().report.unheard = true;
+  const Note read = DecodeNote(Encode(note)).value_or(Note());
+  REQUIRE(read.relayed.size() == kMostRelayed);
+  CHECK(read.relayed.back().report.unheard);
+  note.relayed.push_back(note.relayed.back());
+  CHECK_FALSE(DecodeNote(Encode(note)).has_value());
 }
 
 TEST_CASE("no in-sync set names a replica that was evicted") {

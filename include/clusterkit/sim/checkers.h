@@ -318,6 +318,8 @@ class ForgottenStay : public Checker {
   // All times are the observer's. `now` is when it decided so: events can wait for the disk.
   void OnForgotten(const NodeId& observer, const NodeId& node, absl::Duration ban, Instant now);
   void OnAdded(const NodeId& observer, const NodeAdded& added, Instant now);
+  // A node with a record has met `node`. The record then admits it for all members.
+  void OnInvited(const NodeId& node);
   void OnStart(const NodeId& observer);  // Bans end with the process.
 
  private:

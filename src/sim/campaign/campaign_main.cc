@@ -60,7 +60,7 @@ arguments or a faulty script. docs/simulation.md tells how to read a failure.
 )";
 
 constexpr char kToolUsage[] =
-    R"(  --servers          run servers as they are shipped: seeds, many shards, clients, clusterkit-ctl
+    R"(  --servers          run servers as they are shipped: seeds, many shards, clients, commands
 
 Without --servers the runs are of bare nodes, and these apply:
   --nodes N          usual greatest number of nodes (12)

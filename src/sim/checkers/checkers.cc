@@ -340,6 +340,8 @@ void Checkers::OnEvent(const Cluster::TracedEvent& traced) {
     }
   } else if (const auto* added = std::get_if<NodeAdded>(&traced.event)) {
     forgotten.OnAdded(self, *added, traced.decided);
+    if (added->by == NodeAdded::By::kMeet && view.record() != nullptr)
+      forgotten.OnInvited(added->id);
   } else if (const auto* removed = std::get_if<NodeRemoved>(&traced.event)) {
     fail.OnCleared(self, removed->id, traced.decided, now);
   } else if (const auto* role = std::get_if<RoleChanged>(&traced.event)) {

@@ -172,6 +172,10 @@ void ForgottenStay::OnAdded(const NodeId& observer, const NodeAdded& added, Inst
                       absl::FormatDuration(until - now), " before the end of its ban"));
 }
 
+void ForgottenStay::OnInvited(const NodeId& node) {
+  std::erase_if(bans_, [&](const auto& entry) { return entry.first.second == node; });
+}
+
 void ForgottenStay::OnStart(const NodeId& observer) {
   std::erase_if(bans_, [&](const auto& entry) { return entry.first.first == observer; });
 }

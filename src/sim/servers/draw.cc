@@ -54,6 +54,7 @@ constexpr ServerKind kServerKinds[] = {
     {"failed-disk", "the syncs of a node's data fail", "disk N fails", 2},
     {"failed-state", "a node cannot save its state", "disk N state-fails", 2},
     {"lost-disk", "a node returns with empty disks", "wipe N", 2},
+    {"lost-machine", "a machine never returns", "lose N", 2},
     {"old-disk", "a node returns with a snapshot of its disks", "", 0},
     {"clock", "a wall clock is wrong", "clock N", 2},
     {"join", "a node joins, so that copies move and shards are split", "", 0},
@@ -168,7 +169,7 @@ std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bo
   if (name == "clock") StrAppend(&line, " wall=", OneOf({"-1h", "-2m", "-5s", "5s", "2m", "1h"}));
   victims_.insert(victims_.begin(), victim);
   if (name == "reboot") return StrCat(line, " for=", 1 + rng_.Below(600), "ms");
-  if (!ends || name == "move") return line;
+  if (!ends || name == "move" || name == "lost-machine") return line;
   return StrCat(
       line, " for=",
       TimeText(rng_.Between(Milliseconds(1), OneOf({Seconds(1), Seconds(3), Seconds(8)}))));

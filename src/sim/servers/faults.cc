@@ -40,7 +40,7 @@ void Faults::Strike(const Command& step) {
     for (const Name& name : step.words()) {
       if (!all_.Has(name) || gone(name)) continue;
       if (StrikeProcess(step, name)) {
-        machines_[name] = number;
+        if (!gone(name)) machines_[name] = number;
       } else if (step.name() != "snapshot") {
         all_.Trace(name, "# left out");
       }
@@ -113,6 +113,11 @@ bool Faults::LoseDisk(const Command& step, const Name& name) {
     return false;
   }
   if (!allowance_.MayLose()) return false;
+  if (step.name() == "lose") {
+    if (!MayEnd(name)) return false;
+    Abandon(name);
+    return true;
+  }
   if (step.name() == "wipe") {
     if (!MayEnd(name)) return false;
     allowance_.OnLost(name);

@@ -101,21 +101,27 @@ void Load::CallCount(SlotId slot, bool write, const Done& done) {
          if (!result.ok() && !absl::IsUnknown(result.status())) {
            violations_.push_back(
                {"serves", absl::StrCat("slot ", slot.value, ": ", result.status().ToString())});
-         } else if (uint64_t value = 0; result.ok() && absl::SimpleAtoi(*result, &value)) {
-           Judge(slot, least + (write ? 1 : 0), *result, write ? "a write" : "a read");
-           if (value > 0) counts_[slot].least = std::max(counts_[slot].least, value);
-           if (write && !counts_[slot].answers.insert(value).second)
-             violations_.push_back(
-                 {"exact-counts",
-                  absl::StrCat("slot ", slot.value, ": two writes have counted to ", value)});
-           if (write) ReadWithin(slot);
+         } else if (result.ok()) {
+           Count(slot, least, write, *result, write ? "a write" : "a read");
+           if (write) CallWithin(slot);
          }
          done();
        });
 }
 
+void Load::Count(SlotId slot, uint64_t least, bool write, const std::string& answer,
+                 const std::string& what) {
+  Judge(slot, least + (write ? 1 : 0), answer, what);
+  uint64_t value = 0;
+  if (!absl::SimpleAtoi(answer, &value) || value == 0) return;
+  counts_[slot].least = std::max(counts_[slot].least, value);
+  if (write && !counts_[slot].answers.insert(value).second)
+    violations_.push_back({"exact-counts", absl::StrCat("slot ", slot.value,
+                                                        ": two writes have counted to ", value)});
+}
+
 // A leader that was replaced unawares loses its clients soon, but not the callers in its process.
-void Load::ReadWithin(SlotId slot) {
+void Load::CallWithin(SlotId slot) {
   const std::vector<Name> names = all_.Running();
   if (names.empty()) return;
   const Name& name = names[rng_.Below(names.size())];
@@ -125,6 +131,17 @@ void Load::ReadWithin(SlotId slot) {
                             if (outcome.kind == Outcome::Kind::kDone)
                               Judge(slot, least, outcome.text, "a read within " + name);
                           });
+  if (!think_ || !rng_.Chance(200)) return;
+  ++counts_[slot].most;
+  all_.service(name).Write(slot, WithBallast::Record(1, ++calls_), Safety::kSafe,
+                           [this, slot, name, least = counts_[slot].least](const Outcome& outcome) {
+                             if (outcome.kind == Outcome::Kind::kDone) {
+                               Count(slot, least, /*write=*/true, outcome.text,
+                                     "a write within " + name);
+                             } else if (outcome.kind != Outcome::Kind::kUnknown) {
+                               --counts_[slot].most;
+                             }
+                           });
 }
 
 void Load::Judge(SlotId slot, uint64_t least, const std::string& answer, const std::string& what) {

@@ -68,7 +68,10 @@ class Load {
   void Call(ClientCore::Call call, std::function<void(const ClientCore::Result&)> done);
   void CallService(const Done& done);
   void CallCount(SlotId slot, bool write, const Done& done);
-  void ReadWithin(SlotId slot);
+  void CallWithin(SlotId slot);
+  // Judges an answer, and notes it. `least`: the count when the call began.
+  void Count(SlotId slot, uint64_t least, bool write, const std::string& answer,
+             const std::string& what);
   void Judge(SlotId slot, uint64_t least, const std::string& answer, const std::string& what);
 
   Deployment& all_;

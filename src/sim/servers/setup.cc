@@ -40,6 +40,7 @@ const std::map<std::string, std::string>& ServerForms() {
        "SERVER PEER cut|stalls|loses|slow|blocks|refuses|refuses-bus [out] [in] loss=COUNT "
        "latency=TIME "
        "for=TIME"},
+      {"lose", "SERVER"},
       {"measure", ""},
       {"move", "SERVER"},
       {"new-address", "SERVER for=TIME"},

@@ -1,0 +1,100 @@
+// The campaign of servers, as a user calls it.
+
+#include "clusterkit/sim/servers.h"
+
+#include <memory>
+#include <string>
+
+#include "absl/strings/match.h"
+#include "service/text_machine.h"
+#include "support/catch.h"
+
+namespace clusterkit::sim {
+namespace {
+
+RunResult RunServerText(const std::string& text, const SimulatedService* service = nullptr) {
+  const absl::StatusOr<FaultScript> script = ParseScript(text);
+  REQUIRE(script.status() == absl::OkStatus());
+  return RunScript(*script, {.workload = nullptr, .trace = true, .service = service});
+}
+
+std::string FirstBrokenRule(const RunResult& result) {
+  return result.violations.empty() ? "" : result.violations.front().rule;
+}
+
+constexpr char kQuickServers[] =
+    "servers seed=1 nodes=3 shards=6 node-timeout=1s quick-detection=on";
+
+TEST_CASE("a script of servers gives the same run each time, also after it was printed") {
+  const FaultScript script = DrawServerScript(3);
+  const RunResult first = RunScript(script);
+  CHECK(first.writes.acknowledged > 0);
+  CHECK(RunServerText(FormatScript(script)).digest == first.digest);
+  CHECK(RunScript(DrawServerScript(5)).digest != first.digest);
+}
+
+TEST_CASE("each drawn script of servers can be read, and the seeds draw each kind of fault") {
+  std::string all;
+  for (uint64_t seed = 0; seed < 500; ++seed) {
+    const FaultScript script = DrawServerScript(seed);
+    REQUIRE(ParseScript(FormatScript(script)).status() == absl::OkStatus());
+    if (seed % 2 == 0) REQUIRE_FALSE(absl::StrContains(script.cluster, "node-timeout"));
+    all += script.cluster;
+  }
+  for (const FaultKind& kind : ServerFaultKinds()) {
+    INFO(kind.name);
+    CHECK(absl::StrContains(all, kind.name));
+  }
+}
+
+TEST_CASE("a step of servers that would be misread is refused, with its line") {
+  const auto [step, why] = GENERATE(table<std::string, std::string>({
+      {"explode n0", "there is no action explode"},
+      {"crash $node", "need on MOMENT DELAY"},
+      {"on dawn 1ms crash n0", "founding"},
+      {"crash n0 for=soon", "soon"},
+      {"link n0 n1 bends", "stalls"},
+  }));
+  const absl::Status status = ParseScript("servers seed=1\n+1s " + step + "\n").status();
+  INFO(status.message());
+  CHECK(absl::StrContains(status.message(), "line 2"));
+  CHECK(absl::StrContains(status.message(), why));
+}
+
+TEST_CASE("a pause beyond the limit of the script is a failure") {
+  const std::string steps = "\n+3s measure\n+4s pause n0\n+6s heal\n";
+  CHECK(FirstBrokenRule(RunServerText(kQuickServers + (" pause-limit=2s" + steps))).empty());
+  CHECK(FirstBrokenRule(RunServerText(kQuickServers + (" pause-limit=100ms" + steps))) ==
+        "pause-is-short");
+}
+
+// Its snapshots leave the data out.
+struct ForgetfulMachine final : TextMachine {
+  Pieces Copy(SlotId /*slot*/) override {
+    return [] { return std::string(); };
+  }
+};
+
+TEST_CASE("a mistake in a user's state machine is found, and shortened to the step that shows it") {
+  SimulatedService service;
+  service.machines = [] { return std::make_unique<InMemory<ForgetfulMachine>>(); };
+  service.request = [](Rng& rng) {
+    return ServiceUnderTest::Request{SlotId{static_cast<uint16_t>(2700 * rng.Below(6) + 2000)},
+                                     rng.Chance(500), "x"};
+  };
+  const std::string text =
+      std::string(kQuickServers) +
+      "\n+3s clock n1 wall=5s\n+3s link n0 n1 slow latency=5ms for=100ms\n+5s join\n+9s heal\n";
+  const std::string rule = FirstBrokenRule(RunServerText(text, &service));
+  REQUIRE(rule == "linearizable");
+  const FaultScript shortest = Minimise(ParseScript(text).value_or(FaultScript()), rule,
+                                        {.workload = nullptr, .service = &service});
+  CHECK(shortest.steps.size() <= 2);
+  CHECK(absl::StrContains(FormatScript(shortest), "join"));
+
+  service.machines = [] { return std::make_unique<InMemory<TextMachine>>(); };
+  CHECK(FirstBrokenRule(RunServerText(text, &service)).empty());
+}
+
+}  // namespace
+}  // namespace clusterkit::sim
