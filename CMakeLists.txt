@@ -27,6 +27,9 @@ if(PROJECT_IS_TOP_LEVEL)
   find_program(CCACHE ccache)
   if(CCACHE)
     set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
+    # Batches include their sources by absolute paths. In __FILE__ those would keep ccache from
+    # knowing what another clone has compiled.
+    add_compile_options(-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
   endif()
 endif()
 
