@@ -19,23 +19,20 @@ endif()
 
 file(GLOB releases RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/stored stored/*)
 foreach(release IN LISTS releases)
-  # These two compile for a minute, so they have the label that scripts/test.sh leaves out.
+  # These two compile, so they have the label that scripts/test.sh leaves out.
   foreach(kind surface programs)
     clusterkit_released_test(released_${kind}_${release} "released;ci" ${kind}.py
       ${release} ${PROJECT_BINARY_DIR})
     set_tests_properties(released_${kind}_${release} PROPERTIES ${has_a_core})
   endforeach()
+  clusterkit_long_tests(released_programs_${release})
   clusterkit_released_test(released_scripts_${release} released scripts.py
     ${release} $<TARGET_FILE:clusterkit-sim>)
 endforeach()
 
 if(TARGET kvserver)
-  set(programs KVSERVER=$<TARGET_FILE:kvserver>)
-  if(TARGET sharded_rocksdb)
-    list(APPEND programs SHARDED_ROCKSDB=$<TARGET_FILE:sharded_rocksdb>)
-  endif()
   foreach(subject stored first_release_peer)
     clusterkit_released_test(released_${subject} released test_${subject}.py)
-    set_tests_properties(released_${subject} PROPERTIES ENVIRONMENT "${programs}")
+    set_tests_properties(released_${subject} PROPERTIES ENVIRONMENT KVSERVER=$<TARGET_FILE:kvserver>)
   endforeach()
 endif()

@@ -3,21 +3,25 @@
 
   tests/released/programs.py COMMIT BUILD_DIRECTORY
 
-Each program is compiled as one batch, linked, and run if it ends by itself. Of kvserver and the
-terminal view, which take minutes, only the sources that include a header of the library are
-compiled, without code; surface.py links each function that those sources can call.
+Each program is compiled as one batch, linked, and run if it ends by itself. Of kvserver, the
+terminal view and the gRPC service, which take minutes, only the sources that include a header of
+the library are compiled, without code; surface.py links each function that those sources can call.
 The release's CMake projects are configured, also as on a machine without OpenSSL.
 """
 
 import argparse
 import re
+import shutil
 import sys
 from pathlib import Path
 from typing import Dict, Iterator, List, Optional
 
 from releases import ROOT, Installation, output_of, run, sources_of
 
-IN_PART = {"kvserver", "clusterkit_top"}
+FIRST = "8128097"
+IN_PART = {"kvserver", "clusterkit_top", "grpc_service"}
+NEEDS = {"sharded_rocksdb": "rocksdb/version.h", "session_store": "rocksdb/version.h",
+         "clusterkit_top": "nlohmann/json_fwd.hpp", "grpc_service": "grpcpp/version_info.h"}
 # A program of the release that has the sources of another one in it, but for main.cc.
 BUILT_ON = {"host_under_simulation": "sharded_counter"}
 # The programs that end by themselves, with their arguments.
@@ -36,13 +40,14 @@ class Builder:
         self.work, self.today = work, today
         common = work / "common.h"
         common.write_text("".join(f"#include <{header}>\n" for header in COMMON))
-        output_of([*today.compile, "-x", "c++-header", common, "-o", f"{common}.gch"])
+        output_of([*today.compile, "-c", "-x", "c++-header", common, "-o", f"{common}.gch"])
         self.compile = [*today.compile, "-include", str(common), f"-I{work}/examples"]
 
     def objects(self, name: str, sources: List[Path], mode: str = "-c") -> List[Path]:
         """Raises RuntimeError. Sources whose private names collide are compiled one by one."""
         batch = self.work / f"{name}.cc"
-        batch.write_text("".join(f'#include "{source}"\n' for source in sources))
+        batch.write_text("".join(f'#include "{source.relative_to(self.work)}"\n'
+                                 for source in sources))
         done = run([*self.compile, mode, batch, "-o", batch.with_suffix(".o")])
         if done.returncode == 0:
             return [batch.with_suffix(".o")]
@@ -77,9 +82,11 @@ def build(builder: Builder, folder: Path) -> Optional[str]:
     if name in BUILT_ON:
         sources += [source for source in sorted(folder.with_name(BUILT_ON[name]).glob("*.cc"))
                     if source.name != "main.cc"]
-    needs = {"sharded_rocksdb": "rocksdb/version.h", "clusterkit_top": "nlohmann/json_fwd.hpp"}
-    if name in needs and not has_header(needs[name]):
-        return f"{needs[name]} is not installed"
+    if name in NEEDS and not has_header(NEEDS[name]):
+        return f"{NEEDS[name]} is not installed"
+    for proto in folder.glob("*.proto"):
+        output_of(["protoc", f"-I{folder}", f"--cpp_out={folder}", f"--grpc_out={folder}",
+                   f"--plugin=protoc-gen-grpc={shutil.which('grpc_cpp_plugin')}", proto])
     if name in IN_PART:
         builder.part(name, sources)
     else:
@@ -87,7 +94,7 @@ def build(builder: Builder, folder: Path) -> Optional[str]:
     return None
 
 
-def configure_projects(work: Path, today: Installation) -> Iterator[str]:
+def configure_projects(commit: str, work: Path, today: Installation) -> Iterator[str]:
     """The faults."""
     consumer, without = work / "tests/consumer", "-DCMAKE_DISABLE_FIND_PACKAGE_OpenSSL=ON"
     (consumer / "app/hello.cc").touch()
@@ -95,15 +102,17 @@ def configure_projects(work: Path, today: Installation) -> Iterator[str]:
     (work / "plain/CMakeLists.txt").write_text(
         "cmake_minimum_required(VERSION 3.22)\nproject(plain LANGUAGES CXX)\n"
         "find_package(clusterkit 0.1 REQUIRED)\nfind_package(clusterkit 0.2 REQUIRED)\n"
-        "find_package(clusterkit 99 QUIET)\n"
+        "find_package(clusterkit 0.3 REQUIRED)\nfind_package(clusterkit 99 QUIET)\n"
         "if(clusterkit_FOUND OR NOT TARGET clusterkit::uv)\n"
         "  message(FATAL_ERROR wrong)\nendif()\n")
-    components = re.search(r"set\(CLUSTERKIT_COMPONENTS ([a-z ]+) CACHE",
+    components = re.search(r"set\((?:CLUSTERKIT_COMPONENTS|clusterkit_all_components) ([a-z ]+\w)",
                            (work / "CMakeLists.txt").read_text())
     assert components is not None
-    for number, (project, *options) in enumerate([
-            (consumer / "app", without), (consumer / "parts", without), (work / "plain", without),
-            (ROOT, without), (ROOT, f"-DCLUSTERKIT_COMPONENTS={components[1].replace(' ', ';')}")]):
+    projects = [(consumer / "app", without), (consumer / "parts", without),
+                (ROOT, f"-DCLUSTERKIT_COMPONENTS={components[1].replace(' ', ';')}")]
+    if commit == FIRST:  # These are the same for each release.
+        projects += [(work / "plain", without), (ROOT, without)]
+    for number, (project, *options) in enumerate(projects):
         done = run(["cmake", "-S", project, "-B", work / f"configured{number}",
                     f"-DCMAKE_PREFIX_PATH={today.prefix}", *options])
         if done.returncode != 0:
@@ -122,9 +131,10 @@ def main() -> int:
             folder = work / "examples" / f"{source.parent.name}_{source.stem}"
             folder.mkdir()
             (folder / source.name).write_text(source.read_text())
-        faults = [] if arguments.only else list(configure_projects(work, today))
+        faults = [] if arguments.only else list(configure_projects(arguments.commit, work, today))
         builder = Builder(work, today)
-        for folder in sorted(path for path in (work / "examples").iterdir() if path.is_dir()):
+        for folder in sorted(path for path in (work / "examples").iterdir()
+                             if any(path.rglob("*.cc"))):
             if arguments.only and folder.name not in arguments.only:
                 continue
             try:

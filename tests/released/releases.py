@@ -44,7 +44,11 @@ def sources_of(commit: str, *paths: str) -> Iterator[Path]:
 
 
 class Installation:
-    """A finished build, installed under `prefix`, as a user's program meets it."""
+    """A finished build, installed under `prefix`, as a user's program meets it.
+
+    `compile` runs beside `prefix`. Through ccache it compiles a source there only if that source
+    or one of its headers is new, whatever the directory is called.
+    """
 
     def __init__(self, build: Path, prefix: Path) -> None:
         output_of(["cmake", "--install", build, "--prefix", prefix])
@@ -59,7 +63,11 @@ class Installation:
                         for line in path.read_text().splitlines() if line.startswith("Libs:")
                         for word in line.split()[1:]
                         if "clusterkit" not in word and "$" not in word})
-        self.compile = ["g++", "-std=c++20", "-O0", "-w", f"-I{prefix}/include",
+        # All files are new here, and one is a precompiled header.
+        cached = [f"CCACHE_BASEDIR={prefix.parent}", "CCACHE_SLOPPINESS=include_file_ctime,"
+                  "include_file_mtime,pch_defines,time_macros", "ccache"]
+        self.compile = ["env", "-C", str(prefix.parent), *cached * bool(shutil.which("ccache")),
+                        "g++", "-std=c++20", "-O0", "-w", "-fpch-preprocess", f"-I{prefix}/include",
                         *output_of(["pkg-config", "--cflags", *others]).split()]
         self.link = ["-Wl,-S", "-Wl,--start-group", *map(str, sorted(prefix.rglob("*.a"))),
                      "-Wl,--end-group", "-Wl,--as-needed", "-pthread", *named,

@@ -8,19 +8,19 @@ import sys
 
 from releases import ROOT, run, sources_of
 
-FOUND = "tests/sim/found"
+KEPT = "tests/sim"
 
 
 def main() -> int:
     commit, simulator = sys.argv[1:]
     faults = 0
-    with sources_of(commit, FOUND) as work:
-        scripts = sorted((work / FOUND).glob("*.txt"))
+    with sources_of(commit, KEPT) as work:
+        scripts = sorted(path.relative_to(work) for path in (work / KEPT).glob("*/*.txt"))
         # Those that are still in the tree, unchanged, are tests of their own.
-        changed = [script for script in scripts if not (ROOT / FOUND / script.name).exists()
-                   or (ROOT / FOUND / script.name).read_bytes() != script.read_bytes()]
+        changed = [script for script in scripts if not (ROOT / script).exists()
+                   or (ROOT / script).read_bytes() != (work / script).read_bytes()]
         for script in changed:
-            done = run([simulator, "--replay", script, "--jobs", "1", "--out", work])
+            done = run([simulator, "--replay", work / script, "--jobs", "1", "--out", work])
             if done.returncode != 0:
                 faults += 1
                 print(f"{script.name}: status {done.returncode}\n{done.stdout[-2000:]}")

@@ -118,9 +118,13 @@ def main() -> int:
         if len(uses) < 1000:
             faults.append(f"only {len(uses)} uses were found: the syntax tree was not understood")
 
-        program = arguments.keep or work / "surface.cc"
-        by_line = write_program(program, includes, uses)
-        built = run([*today.compile, program, "-o", work / "surface", *today.link])
+        program = Path("surface.cc")
+        by_line = write_program(work / program, includes, uses)
+        if arguments.keep:
+            shutil.copy(work / program, arguments.keep)
+        built = run([*today.compile, "-c", program, "-o", "surface.o"])
+        if built.returncode == 0:
+            built = run(["g++", work / "surface.o", "-o", work / "surface", *today.link])
         if built.returncode != 0:
             faults += [f"{use.name}: {error[:200]}" for use, error in
                        broken_uses(built.stdout, program, by_line)] or [built.stdout[-4000:]]

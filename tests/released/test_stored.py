@@ -2,26 +2,29 @@
 """What each release stored opens whole, and a newer format is refused.
 
 stored/<commit>/ holds files as that release wrote them. expected.json has what the release was told
-and what it reported then. KVSERVER and SHARDED_ROCKSDB name today's programs.
+and what it reported then. KVSERVER names today's program; the others are beside it.
 """
 
 import ctypes
 import fcntl
 import json
 import os
+import re
 import shutil
 import socket
 import struct
+import subprocess
 import tarfile
 import tempfile
 import unittest
 from pathlib import Path
 from typing import Any, Dict, Iterator, List, Tuple
 
-from releases import skip
+from releases import run, skip
 from servers import PATIENCE, Store, ask_stores, kvtools, owner_of, value_at
 
 STORED = Path(__file__).resolve().parent / "stored"
+BIN = Path(os.environ["KVSERVER"]).parent
 PORTS = [base + number for base in (7001, 17001) for number in range(6)]
 
 
@@ -64,6 +67,10 @@ def votes_in(state_file: Path) -> Dict[str, List[str]]:
     return {vote[0]: [vote[1].partition("/")[0], *vote[2:]] for vote in votes}
 
 
+def needs(program: str) -> Any:
+    return unittest.skipUnless((BIN / program).exists(), f"{program} was not built")
+
+
 class Stored(unittest.TestCase):
     maxDiff = 2000
 
@@ -78,7 +85,11 @@ class Stored(unittest.TestCase):
                 print(f"{listing.parent.name}: {name}", flush=True)
                 work = Path(tempfile.mkdtemp(prefix="clusterkit-stored-"))
                 self.addCleanup(shutil.rmtree, work)
-                yield case, Path(shutil.copytree(listing.parent, work / "files"))
+                files = Path(shutil.copytree(listing.parent, work / "files"))
+                if case.get("file", "").endswith(".tar.gz"):
+                    with tarfile.open(files / case["file"]) as archive:
+                        archive.extractall(files)
+                yield case, files
                 self.doCleanups()
 
     def server(self, directory: Path, port: Any, options: List[str]) -> kvtools.Server:
@@ -144,13 +155,13 @@ class Stored(unittest.TestCase):
                                    PATIENCE, "each shard takes a write")
 
     def test_a_newer_format_is_refused_and_left_as_it_is(self) -> None:
-        newer = {"nodes.conf": (" checksum ", " format 3 checksum "),
-                 "dump.rdb.copy": ("\n", " format 3 more\n")}
+        newer = {"nodes.conf": ("( format 2)? checksum ", " format 3 checksum "),
+                 "dump.rdb.copy": ("( format 2)?\n", " format 3 more\n")}
         for case, files in self.cases("cluster"):
             folder = files / case["folder"] / "7002"
             for path in (folder / name for name in newer if (folder / name).exists()):
                 released = path.read_text()
-                changed = released.replace(*newer[path.name])
+                changed = re.sub(*newer[path.name], released)
                 path.write_text(changed)
                 server = self.server(folder, 7002, case["options"]["7002"])
                 server.start(wait=0)
@@ -159,19 +170,41 @@ class Stored(unittest.TestCase):
                 self.assertEqual(path.read_text(), changed)
                 path.write_text(released)
 
-    @unittest.skipUnless(os.environ.get("SHARDED_ROCKSDB"), "sharded_rocksdb was not built")
+    def assert_answers(self, case: Dict[str, Any], files: Path, peers: List[Any]) -> None:
+        stores = [Store(str(BIN / "sharded_rocksdb"), files / str(port), port,
+                        [*peers, *case["options"]]) for port in case["ports"]]
+        for store in stores:
+            self.addCleanup(store.kill)
+            store.start()
+        for key, answer in case["answers"].items():
+            self.assertEqual(ask_stores(stores, f"GET {key}"), answer, key)
+        self.assertEqual(ask_stores(stores, "SET new 1"), "OK")
+
+    @needs("sharded_rocksdb")
     def test_the_folders_of_sharded_rocksdb_serve_each_value(self) -> None:
         for case, files in self.cases("service"):
-            with tarfile.open(files / case["file"]) as archive:
-                archive.extractall(files)
-            stores = [Store(os.environ["SHARDED_ROCKSDB"], files / str(port), port,
-                            [*case["ports"], *case["options"]]) for port in case["ports"]]
-            for store in stores:
-                self.addCleanup(store.kill)
-                store.start()
-            for key, answer in case["answers"].items():
-                self.assertEqual(ask_stores(stores, f"GET {key}"), answer, key)
-            self.assertEqual(ask_stores(stores, "SET new 1"), "OK")
+            self.assert_answers(case, files, case["ports"])
+
+    @needs("sharded_rocksdb")
+    @needs("clusterkit-ctl")
+    def test_many_shards_and_their_backup_serve_each_value_and_become_healthy(self) -> None:
+        for case, files in self.cases("seeded"):
+            self.assert_answers(case, files, ["--seeds=" + ",".join(map(str, case["ports"][:3]))])
+            status = [BIN / "clusterkit-ctl", str(case["ports"][0]), "status"]
+            kvtools.wait_until(lambda: run(status).returncode == 0, PATIENCE, "all is well", 0.2)
+
+    @needs("session_store")
+    def test_sessions_are_kept_and_end_when_they_were_to(self) -> None:
+        for case, files in self.cases("sessions"):
+            answers = {f"get {name}": answer for name, answer in case["answers"].items()}
+            node = subprocess.Popen(
+                [BIN / "session_store", "7001", "--seeds=7001", "--shards=2"], cwd=files, text=True,
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, preexec_fn=kvtools.die_with_parent)
+            self.addCleanup(node.communicate)
+            self.addCleanup(node.kill)
+            for line, answer in [*answers.items(), ("put new 60 1", "OK")]:
+                print(line, file=node.stdin, flush=True)
+                self.assertEqual(node.stdout.readline(), answer + "\n", line)
 
 
 if __name__ == "__main__":

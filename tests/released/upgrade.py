@@ -16,9 +16,13 @@ import unittest
 from pathlib import Path
 from typing import Callable, List, Sequence
 
+from releases import run
 from servers import PATIENCE, Store, ask_stores, kvtools, owner_of, value_at
 
 OLD, NEW = (Path(word).resolve() for word in sys.argv[1:3])
+# Since 0.2.0, whose clusters have a record from the start and answer clusterkit-ctl.
+OLD_HAS_SEEDS = (OLD / "sharded_rocksdb").exists() and \
+    b"--seeds" in (OLD / "sharded_rocksdb").read_bytes()
 TAGS = "a", "b", "c"  # One in each of three shards.
 
 
@@ -202,8 +206,13 @@ class ShardedRocksdb(Upgrade):
         self.assertEqual(lost, [])
         print(f"{len(confirmed)} confirmed writes, none lost")
 
+    def is_healthy(self, store: Store) -> bool:
+        return run([NEW / "clusterkit-ctl", str(store.port), "status"]).returncode == 0
+
     def wait_until_voting(self, store: Store) -> None:
         def votes() -> bool:
+            if OLD_HAS_SEEDS:
+                return self.is_healthy(store)
             words = (store.directory / f"nodes-{store.port}.conf").read_text().split()
             return ("ledger-settled" in words and "ledger-to-hear" not in words
                     and words[words.index("ledger-settled") + 1] not in ("0", "2"))
@@ -212,6 +221,8 @@ class ShardedRocksdb(Upgrade):
     def wait_in_sync(self, store: Store) -> None:
         """By the latest set of copies that the node has accepted as a voter."""
         def complete() -> bool:
+            if OLD_HAS_SEEDS:
+                return self.is_healthy(store)
             words = (store.directory / f"nodes-{store.port}.conf").read_text().split()
             votes = [vote.split(":") for vote in words[words.index("ledger") + 1].split(";")]
             if "ledger-record" in words:  # The last node has come, and the ledger is not kept up.
@@ -222,8 +233,16 @@ class ShardedRocksdb(Upgrade):
 
     def test_three_nodes(self) -> None:
         ports = kvtools.free_ports(3)
+        self.start_and_upgrade(ports, ports)
+
+    @unittest.skipUnless(OLD_HAS_SEEDS, "the release has one shard in each process")
+    def test_four_nodes_with_many_shards(self) -> None:
+        ports = kvtools.free_ports(4)
+        self.start_and_upgrade(ports, ["--seeds=" + ",".join(map(str, ports[:3])), "--shards=4"])
+
+    def start_and_upgrade(self, ports: Sequence[int], arguments: Sequence) -> None:
         self.stores = [Store(str(OLD / "sharded_rocksdb"), self.work / str(port), port,
-                             [*ports, "--node-timeout=3s"]) for port in ports]
+                             [*arguments, "--node-timeout=3s"]) for port in ports]
         for store in self.stores:
             self.addCleanup(store.kill)
             store.start()

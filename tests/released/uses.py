@@ -15,6 +15,14 @@ template <typename T, typename Member> void ReadAndAssign(Member& member) {
   if constexpr (std::is_move_assignable_v<T>) member = Some<T>();
 }
 template <typename T> using Exactly = T;
+#ifdef CLUSTERKIT_SERVICE_STATE_MACHINE_H_
+struct SomeMachine : clusterkit::StateMachine {
+  absl::StatusOr<std::string> Apply(const Change&) override { std::abort(); }
+  absl::StatusOr<std::string> Read(clusterkit::SlotId, std::string_view) override { std::abort(); }
+  Pieces Copy(clusterkit::SlotId) override { std::abort(); }
+  absl::Status Restore(const Change&, bool) override { std::abort(); }
+};
+#endif
 """
 
 # The members of a class template are used through one instance: its name, and its parameters.
@@ -22,6 +30,7 @@ INSTANCES = {
     "RandomId": ("NodeId", "using Tag = NodeIdTag;"),
     "CountBy": ("decltype(Metrics::frames_refused)",
                 "using Enum = FrameRefusal; static constexpr size_t kSize = Self::size();"),
+    "InMemory": ("InMemory<SomeMachine>", ""),
 }
 
 
@@ -147,13 +156,21 @@ def record_uses(record: Node, outer: Scope, spelling: Optional[str] = None,
     traits = record["definitionData"]
     members = list(public_members(record))
     yield outer.statement(name, f"(void)sizeof({spelling or name});")
-    fields = [member for member in members if member["kind"] == "FieldDecl"]
+    # An anonymous union is filled by its first member, and each of its members is used.
+    unions = {member["id"]: children(member, "FieldDecl") for member in members
+              if member.get("tagUsed") == "union" and "name" not in member}
+    fields = [unions.get(member["id"], [member])[0] for member in members
+              if member["kind"] == "FieldDecl" or member["id"] in unions]
+    members += itertools.chain(*unions.values())
     if traits.get("isAggregate") and fields and not record.get("bases") and not spelling:
         values = [f"Some<{type_of(field)}>()" for field in fields]
         named = [f".{field['name']} = {value}" for field, value in zip(fields, values)]
         yield scope.statement("{by position}", f"Self filled{{{', '.join(values)}}};")
         yield scope.statement("{by name}", f"Self filled{{{', '.join(named)}}};")
-        yield scope.statement("{empty}", "Self filled{};")
+        # The default constructor of a StatusOr is explicit, so no release allowed this with one.
+        if not any(field["type"].get("desugaredQualType", type_of(field)).startswith(
+                "absl::StatusOr") and not field.get("hasInClassInitializer") for field in fields):
+            yield scope.statement("{empty}", "Self filled{};")
     virtual = [member for member in members
                if member["kind"] == "CXXMethodDecl" and member.get("virtual")]
     constructors = children(record, "CXXConstructorDecl")
@@ -200,6 +217,8 @@ def uses_of(node: Node, scope: Scope) -> Iterator[Use]:
         yield from calls(node, scope, kind == "CXXMethodDecl" and "storageClass" not in node)
     elif kind == "CXXConversionDecl":
         yield scope.statement(name, f"(void)static_cast<{signature_of(node)[0]}>(Some<Self&>());")
+    elif kind == "FunctionTemplateDecl" and name.startswith("operator CountBy"):
+        yield scope.statement(name, "CountBy<Enum, kSize - 1> fewer = Some<Self&>();")
     elif kind == "FunctionTemplateDecl" and scope.classes:
         yield scope.use(name, f"using Self::{name};")
     elif kind == "FunctionTemplateDecl":
