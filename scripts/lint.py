@@ -8,6 +8,9 @@
 C++ gets clang-format and clang-tidy, Python gets flake8 and, outside tests/, mypy --strict, and
 shell gets shellcheck. Files of the release are left out, also after a move. The status is 2 if a
 linter, the build directory or the git history is missing.
+
+clang-tidy skips a file that has passed, in any clone, with the same content, headers, settings and
+version. It keeps that knowledge in $XDG_CACHE_HOME/clusterkit, by default under ~/.cache.
 """
 
 import argparse
@@ -49,7 +52,7 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("files", nargs="*", type=Path, metavar="FILE")
     parser.add_argument("--build", "-p", type=Path, metavar="DIR",
-                        help="has compile_commands.json and keeps the cache; by default the first "
+                        help="has compile_commands.json; by default the first "
                              f"of build/{{{','.join(BUILDS)}}} that is configured")
     parser.add_argument("--list", action="store_true")
     parser.add_argument("--selftest", action="store_true")

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # What takes too long for every change: fuzzing, simulations of seeds that nobody has run yet, all
-# planted mistakes, all searches of the models, shared libraries and packages, upgrades from each
-# release, and with sanitizers all tests and a cluster of kvserver under load and faults; then safe
-# writes while servers are killed, hung and cut off.
+# planted mistakes, all searches of the models, the linters without their cache, shared libraries
+# and packages, upgrades from each release, and with sanitizers all tests and a cluster of kvserver
+# under load and faults; then safe writes while servers are killed, hung and cut off.
 #
 #   scripts/nightly.sh [seconds for each fuzz target, 600] [seeds, 20000] [minutes of soak, 30]
 #
@@ -61,6 +61,10 @@ stage "simulation of many shards in a process" logged many-shards \
 stage "simulation of founders and their guests" logged guests \
   env CLUSTERKIT_SEEDS="$first-$((first + seeds / 100))" "$bin/guests_test" 'founders stay*'
 
+# The cache of the linters does not know the system's headers.
+rm -rf "$out/cache"
+stage "linters, without their cache" \
+  env XDG_CACHE_HOME="$out/cache" scripts/lint.py --build build/release
 stage "planted mistakes" logged mutants scripts/mutants.sh
 stage "models" logged models verification/run.sh --all
 stage "shared libraries: build, exports, packages, consumers" packages

@@ -1,13 +1,16 @@
 """Runs clang-tidy in batches, and not at all on files that passed with the same content.
 
-Most of clang-tidy's time goes into the headers of the standard library, Abseil and Catch2, so the
-files of one directory share a translation unit, as they do in a unity build. Such a build lists no
-command for a single source, and no build lists one for a header. All files therefore get the
-include paths and definitions of the whole build.
+Most of clang-tidy's time goes into the headers of the standard library, Abseil and Catch2, so many
+files share a translation unit, as they do in a unity build. Such a build lists no command for a
+single source, and no build lists one for a header. All files therefore get the include paths and
+definitions of the whole build.
+
+What passed is remembered outside the tree, and by no absolute path, so all clones share it.
 """
 
 import hashlib
 import json
+import os
 import re
 import shlex
 import tempfile
@@ -16,13 +19,18 @@ from pathlib import Path
 
 from linting.tools import CannotLint, Job, Result, find, run
 
-BATCH_SIZE = 12
+BATCH_SIZE = 40  # Sources; headers come on top.
 # The analyzer follows the paths of a function for this many steps. Its default of 225,000 costs
 # seconds for each test case.
 ANALYZER_STEPS = 10_000
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)[">]', re.M)
 ENTRY_POINT = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
+# What a source declares at the left margin: a type, or a function or constant.
+DECLARED = re.compile(r"^(?:struct|class|enum class|using) (\w+) [{:=f]"
+                      r"|^\w[^(=\n]* ([\w:]+)(?:\(| =)", re.M)
+# Each source of a batch gets names of its own for these. On Fixture see tests/CMakeLists.txt.
+RENAMED = ("Fixture", "main", "LLVMFuzzerTestOneInput")
 USING_DECLARATION = re.compile(r"^using [\w:]+;", re.M)
 NOISE = re.compile(r"^\d+ (warnings?|errors?)\b.*(generated|treated as errors?)\.?\n", re.M)
 
@@ -56,11 +64,26 @@ class Tidy:
         self.root = root
         self.program = find("clang-tidy-14", "clang-tidy")
         self.flags = flags_of(root, build)
-        self.search = [Path(flag[2:]) for flag in self.flags if flag.startswith("-I")]
-        self.passed = build / "lint/clang-tidy"
+        # The project's include paths count by what is found there, generated headers too.
+        own = {flag: Path(found[2]) for flag in self.flags
+               if (found := re.fullmatch("(-I|-isystem)(.*)", flag))
+               and any(map(Path(found[2]).is_relative_to, (root, build)))}
+        self.search = list(own.values())
+        self.included = cache(self.find_included)
+        caches = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+        self.passed = caches / "clusterkit/clang-tidy"
         self.passed.mkdir(parents=True, exist_ok=True)
-        self.settings = [run("", [self.program, "--version"], root).output, *self.flags,
+        self.settings = [run("", [self.program, "--version"], root).output,
+                         *(flag.replace(str(root), "") for flag in self.flags if flag not in own),
                          text_of(root / ".clang-tidy"), text_of(Path(__file__))]
+
+    def find_included(self, path: Path) -> list[Path]:
+        """The project's headers that this file names."""
+        found = []
+        for header in INCLUDE.findall(text_of(path)):
+            places = (directory / header for directory in (path.parent, *self.search))
+            found += [place.resolve() for place in places if place.is_file()][:1]
+        return found
 
     def stamp(self, name: str) -> Path:
         """The file that exists if `name` passed with the project's headers as they are now."""
@@ -68,11 +91,7 @@ class Tidy:
         queue = [self.root / name]
         for path in queue:
             digest.update(text_of(path).encode())
-            for header in INCLUDE.findall(text_of(path)):
-                places = (directory / header for directory in (path.parent, *self.search))
-                found = next((place.resolve() for place in places if place.is_file()), None)
-                if found and found not in queue:
-                    queue.append(found)
+            queue += [header for header in self.included(path) if header not in queue]
         return self.passed / digest.hexdigest()
 
     def invoke(self, source: Path, names: list[str], *options: str) -> Result:
@@ -88,13 +107,14 @@ class Tidy:
         with tempfile.TemporaryDirectory() as directory:
             # Only for a file of this name does the analyzer look into the sources it includes.
             batch = Path(directory) / "UnifiedSource.cc"
-            # Each test file may have its own Fixture: see tests/CMakeLists.txt.
-            batch.write_text("".join(
-                f'#define Fixture Fixture{number}\n#include "{self.root / name}"\n#undef Fixture\n'
-                for number, name in enumerate(names)))
+            with batch.open("w") as text:
+                for number, name in enumerate(names):
+                    for word in RENAMED:
+                        print(f"#undef {word}\n#define {word} {word.title()}{number}", file=text)
+                    print(f'#include "{self.root / name}"', file=text)
             result = self.invoke(batch, names)
         if len(names) > 1 and "[clang-diagnostic-error]" in result.output:
-            # Files of different programs may use the same names.
+            # A clash of names that `batches` has not foreseen.
             half = len(names) // 2
             return self.check_together(names[:half]) + self.check_together(names[half:])
         return [result]
@@ -117,10 +137,35 @@ def is_header(name: str) -> bool:
 
 
 def group_of(root: Path, name: str) -> str:
+    """Files of one group include much the same."""
     if ENTRY_POINT.search(text_of(root / name)):
-        return name
-    # A component's public headers go with its sources.
-    return "/".join(Path(name.replace("include/clusterkit", "src", 1)).parent.parts[:2])
+        return "programs"
+    # The class Authority of these headers cannot stand beside that of routing.h.
+    if re.search(r'[/"](certificates|pki)\.h"', text_of(root / name)):
+        return "tests with certificates"
+    top = name.partition("/")[0]
+    return "src" if top == "include" else top
+
+
+def batches(root: Path, names: list[str]) -> list[list[str]]:
+    """Puts each source into the first batch that has room and none of its names."""
+    parts: list[list[str]] = [[]]
+    taken: list[set[str]] = [set()]
+    for name in sorted(name for name in names if not is_header(name)):
+        declared = {"".join(found) for found in DECLARED.findall(text_of(root / name))}
+        declared -= set(RENAMED)
+        at = next((at for at, part in enumerate(parts)
+                   if len(part) < BATCH_SIZE and not declared & taken[at]), len(parts))
+        if at == len(parts):
+            parts.append([])
+            taken.append(set())
+        parts[at].append(name)
+        taken[at] |= declared
+    for header in sorted(filter(is_header, names)):
+        # Templates are checked as their directory's sources instantiate them.
+        home = Path(header.replace("include/clusterkit", "src", 1)).parent
+        max(parts, key=lambda part: sum(Path(name).parent == home for name in part)).append(header)
+    return parts
 
 
 def jobs(root: Path, names: list[str], build: Path) -> list[Job]:
@@ -129,15 +174,10 @@ def jobs(root: Path, names: list[str], build: Path) -> list[Job]:
     tidy = Tidy(root, build)
     stamps = {name: tidy.stamp(name) for name in names}
     groups: dict[str, list[str]] = {}
-    for name in sorted(names):
+    for name in names:
         if not stamps[name].exists():
             groups.setdefault(group_of(root, name), []).append(name)
-    batches = []
-    for group in groups.values():
-        sources = [name for name in group if not is_header(name)]
-        parts = [sources[i:i + BATCH_SIZE] for i in range(0, len(sources), BATCH_SIZE)] or [[]]
-        parts[-1] += filter(is_header, group)
-        batches += parts
+    parts = [part for group in groups.values() for part in batches(root, group)]
     # Long jobs first, so that the cores finish together.
-    batches.sort(key=lambda batch: (batch[0].startswith("tests/"), len(batch)), reverse=True)
-    return [partial(tidy.check, {name: stamps[name] for name in batch}) for batch in batches]
+    parts.sort(key=lambda part: (part[0].startswith("tests/"), len(part)), reverse=True)
+    return [partial(tidy.check, {name: stamps[name] for name in part}) for part in parts]

@@ -1,5 +1,6 @@
 """Plants faults in a small repository, and shows that each linter finds its own."""
 
+import os
 import shutil
 import tempfile
 from pathlib import Path
@@ -89,6 +90,10 @@ def claims(root: Path, lint: Lint) -> Iterator[tuple[str, bool]]:
 
     source = ["src/a/good.cc"]
     yield "a file that passed is not checked again", not clang_tidy.jobs(root, source, build)
+    clone = Path(shutil.copytree(root, root.with_name("clone")))
+    yield "nor is it in another clone", not clang_tidy.jobs(clone, source, clone / "build")
+    write(clone, {".clang-tidy": "Checks: '*'\n"})
+    yield "other settings end that", bool(clang_tidy.jobs(clone, source, clone / "build"))
     write(root, {"src/a/old.h": "int Other();\n"})
     yield "a changed header ends that", bool(clang_tidy.jobs(root, source, build))
 
@@ -105,7 +110,9 @@ def claims(root: Path, lint: Lint) -> Iterator[tuple[str, bool]]:
 
 def run(project: Path, lint: Lint) -> int:
     with tempfile.TemporaryDirectory() as directory:
-        root = Path(directory).resolve()
+        os.environ["XDG_CACHE_HOME"] = directory
+        root = Path(directory).resolve() / "tree"
+        root.mkdir()
         for settings in (".clang-format", ".clang-tidy", ".flake8"):
             shutil.copy(project / settings, root)
         outcomes = list(claims(root, lint))
