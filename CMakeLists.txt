@@ -81,6 +81,12 @@ endif()
 if(CLUSTERKIT_FUZZ OR (CLUSTERKIT_BUILD_TESTS AND CLUSTERKIT_SANITIZE MATCHES address))
   add_subdirectory(fuzz)
 endif()
+# What scripts/test.sh builds by default.
+if(PROJECT_IS_TOP_LEVEL)
+  add_custom_target(quick)
+  add_dependencies(quick libraries)
+  clusterkit_add_to_quick(${PROJECT_SOURCE_DIR})
+endif()
 
 include(cmake/Install.cmake)
 include(cmake/Package.cmake)

@@ -1,4 +1,7 @@
-# Measurements to be run by hand: see the comments at their beginning.
+# Measurements to be run by hand: see the comments at their beginning. The tests try the command
+# lines of those that are not named here.
+clusterkit_not_quick(client_load digests hot_paths lossy_week placement replication)
+
 add_executable(sim_speed sim_speed.cc)
 target_link_libraries(sim_speed PRIVATE clusterkit::sim absl::str_format)
 clusterkit_warnings(sim_speed)

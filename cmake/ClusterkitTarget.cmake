@@ -53,6 +53,27 @@ function(clusterkit_tool target)
   endif()
 endfunction()
 
+# Programs that no test runs but a slow one. The target `quick` leaves them out.
+function(clusterkit_not_quick)
+  set_property(GLOBAL APPEND PROPERTY CLUSTERKIT_NOT_QUICK ${ARGN})
+endfunction()
+
+# Adds the other programs of a directory, and of those below it, to the target `quick`.
+function(clusterkit_add_to_quick directory)
+  get_property(left_out GLOBAL PROPERTY CLUSTERKIT_NOT_QUICK)
+  get_directory_property(targets DIRECTORY ${directory} BUILDSYSTEM_TARGETS)
+  foreach(target IN LISTS targets)
+    get_target_property(type ${target} TYPE)
+    if(type STREQUAL "EXECUTABLE" AND NOT target IN_LIST left_out)
+      add_dependencies(quick ${target})
+    endif()
+  endforeach()
+  get_directory_property(below DIRECTORY ${directory} SUBDIRECTORIES)
+  foreach(directory IN LISTS below)
+    clusterkit_add_to_quick(${directory})
+  endforeach()
+endfunction()
+
 function(clusterkit_warnings target)
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic)
   if(CLUSTERKIT_WERROR)

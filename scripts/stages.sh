@@ -35,6 +35,24 @@ stage() {
   stage_rows+=("$(printf '%-56s %7s  %s' "$title" "$took" "$result")")
 }
 
+# begin_early <name> <command>...
+# Runs a command on what the next stages leave of the cores. `stage <title> finish <name>` waits for
+# it, and has its output and status.
+declare -A early_pids
+begin_early() {
+  mkdir -p build
+  # Bash would have it ignore Ctrl-C.
+  env --default-signal=INT nice -n 19 "${@:2}" </dev/null >"build/early-$1.log" 2>&1 &
+  early_pids[$1]=$!
+}
+
+finish() {
+  local status=0
+  wait "${early_pids[$1]}" || status=$?
+  cat "build/early-$1.log"
+  return "$status"
+}
+
 # Prints the time of each stage and the totals. Status 1 if a stage failed.
 sum_up_stages() {
   printf '\n%-56s %7s  %s\n' stage minutes result

@@ -11,15 +11,17 @@
 #   scripts/test.sh --skipped  of the release build only what was skipped the last time
 #   scripts/test.sh -L unit    only tests whose label matches (unit contract scenario sim examples
 #                              process docs repo model consumer released ci)
+#   scripts/test.sh --no-run   with any of these: only builds
 set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
 
-presets=() select=() all=no
+presets=() select=() quick=() all=no run=yes
 while [[ $# -gt 0 ]]; do
   case "$1" in
     --asan | --asan-library | --tsan) presets+=("${1#--}") ;;
     --all) all=yes ;;
+    --no-run) run=no ;;
     --ci) select=(--ci) ;;  # Which tests those are is known once the build is configured.
     --skipped)
       if [[ ! -s build/release/tests.xml ]]; then
@@ -33,7 +35,7 @@ while [[ $# -gt 0 ]]; do
       fi
       ;;
     -L | -R) select+=("$1" "${2:?$1 needs an expression}"); shift ;;
-    *) sed -n '2,13s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+    *) sed -n '2,14s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
   esac
   shift
 done
@@ -43,7 +45,7 @@ if [[ ${select[0]:-} == --ci && (${#select[@]} -gt 1 || ${presets[*]} != release
   exit 2
 fi
 if [[ ${#select[@]} -eq 0 && $all == no && ${presets[*]} == release ]]; then
-  select=(-LE '^ci$')
+  select=(-LE '^ci$') quick=(quick)
 fi
 
 started=$SECONDS
@@ -61,9 +63,10 @@ run_tests() {  # run_tests <preset>
     select=(-R "$(python3 -B scripts/test_summary.py --left-out "$directory")")
   fi
   rm -f "$directory/tests.xml"
+  local places=2  # For each core: see tests/CMakeLists.txt.
+  if [[ $preset == release ]]; then places=4; fi
   # Its exit status says no more than the summary does.
-  # Two places for each core: see tests/CMakeLists.txt.
-  ctest --preset "$preset" --parallel "$((2 * $(nproc)))" "${select[@]}" \
+  ctest --preset "$preset" --parallel "$((places * $(nproc)))" "${select[@]}" \
     --output-junit "$directory/tests.xml" --test-output-size-passed 65536 \
     --test-output-size-failed 262144 --test-output-truncation head || true
   if [[ ! -s $directory/tests.xml ]]; then
@@ -78,7 +81,7 @@ scripts/install_deps.sh
 
 for preset in "${presets[@]}"; do
   say "$preset: build"
-  targets=()
+  targets=("${quick[@]}")
   if [[ $preset == tsan || $preset == asan-library ||
         ($preset == asan && ${#select[@]} -gt 0) ]]; then
     # Only what the tests run: each is named like its target.
@@ -94,8 +97,9 @@ for test in json.load(sys.stdin)["tests"]:
     fi
   fi
   scripts/build.sh "$preset" "${targets[@]}"
-  run_tests "$preset"
+  if [[ $run == yes ]]; then run_tests "$preset"; fi
 done
+if [[ $run == no ]]; then exit 0; fi
 
 say "summary"
 python3 -B scripts/test_summary.py "${results[@]}" | tee build/test_summary.txt

@@ -1,6 +1,10 @@
 # Tests that wait for servers share a core, those that compute have one: of ctest's places,
-# scripts/test.sh gives each core two.
-set(has_a_core PROCESSORS 2)
+# scripts/test.sh gives each core four, or two with sanitizers, which make servers work harder.
+if(CLUSTERKIT_SANITIZE)
+  set(has_a_core PROCESSORS 2)
+else()
+  set(has_a_core PROCESSORS 4)
+endif()
 
 # Only the libraries have to be fast, and tests compile in half the time without optimisation. What
 # tests say of a failure needs no debug information.
@@ -48,8 +52,10 @@ function(clusterkit_test name)
   set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT 1800 ${has_a_core})
 endfunction()
 
-# Tests that take long for what they add: scripts/test.sh leaves them to .ci/run.
+# Tests that take long for what they add: scripts/test.sh leaves them to .ci/run, and does not
+# build a program that has the name of one.
 function(clusterkit_slow_tests)
+  clusterkit_not_quick(${ARGN})
   foreach(name IN LISTS ARGN)
     if(TEST ${name})
       set_property(TEST ${name} APPEND PROPERTY LABELS ci)

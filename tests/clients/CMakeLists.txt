@@ -28,3 +28,4 @@ endif()
 
 clusterkit_slow_tests(clients_mixed_ioredis clients_node_redis clients_tls_ioredis
                       clients_tls_redis_py)
+clusterkit_long_tests(clients_ioredis clients_mixed_ioredis clients_node_redis clients_tls_ioredis)

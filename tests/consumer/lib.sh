@@ -8,6 +8,11 @@ name=$(basename "$0" .sh)
 work=$(mktemp -d -t "clusterkit-$name-XXXXXX")
 trap 'rm -rf "$work"' EXIT
 
+# What an earlier run has compiled from the same text is only linked and run again.
+if command -v ccache >/dev/null; then
+  export CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$work
+fi
+
 usage() {  # Prints the comment at the top of the script.
   sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$0" >&2
   exit 2

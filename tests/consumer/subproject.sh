@@ -24,7 +24,8 @@ step "archive" tar -C "$root" -czf "$archive" --transform 's,^,clusterkit/,' \
 use() {  # use <how> <source>
   step "configure: $1" configure parts "$work/build" \
     -DCLUSTERKIT="$1" -DCLUSTERKIT_SOURCE="$2" -DCLUSTERKIT_UNITY=ON \
-    -DCMAKE_CXX_COMPILER="$compiler" -DCMAKE_CXX_FLAGS="-fno-exceptions -fno-rtti" \
+    -DCMAKE_CXX_COMPILER="$compiler" \
+    -DCMAKE_CXX_FLAGS="-fno-exceptions -fno-rtti -fmacro-prefix-map=$work/=" \
     -DCMAKE_DISABLE_FIND_PACKAGE_{Protobuf,PkgConfig,OpenSSL}=ON
   step "build" cmake --build "$work/build"
   for part in core node; do

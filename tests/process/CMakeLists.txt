@@ -48,5 +48,7 @@ endif()
 clusterkit_slow_tests(process_handover process_hostile process_load process_migrate
                       process_mixed_cluster process_reshard process_slot_moves process_storm
                       process_tls_failover process_tls_mixed_cluster process_tls_pubsub)
-clusterkit_long_tests(process_handover process_hostile process_mixed_cluster process_operator
-                      process_replication process_reshard process_slot_moves process_storm)
+clusterkit_long_tests(process_handover process_hostile process_load process_mixed_cluster
+                      process_operator process_redis process_replication process_reshard
+                      process_slot_moves process_snapshots process_storm process_tls
+                      process_tls_mixed_cluster)

@@ -5,6 +5,7 @@ clusterkit_test(deprecated_test LABEL released
   SOURCES deprecated_engines_test.cc deprecated_types_test.cc
   LINK clusterkit::file clusterkit::sim clusterkit::wire)
 target_compile_options(deprecated_test PRIVATE -Wno-deprecated-declarations)
+clusterkit_slow_tests(deprecated_test)
 
 function(clusterkit_released_test name labels script)
   add_test(NAME ${name}

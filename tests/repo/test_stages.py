@@ -40,6 +40,15 @@ class Stages(InDirectory):
         self.assertEqual((status, lines[-1]), (1, "6 passed, 3 failed"))
         self.assertRegex(lines[-6], r"^one .* FAILED with status 1$")
 
+    def test_what_began_early_runs_beside_a_stage_and_can_fail_the_run(self):
+        status, lines = self.stages(
+            "mkfifo pipe; begin_early good true; begin_early bad sh -c 'cat pipe; exit 3'\n"
+            "stage one timeout 60 sh -c 'echo finding >pipe'\n"
+            "stage two finish bad; stage three finish good")
+        self.assertEqual((status, lines[-1]), (1, "2 passed, 1 failed"))
+        self.assertIn("finding", lines)
+        self.assertRegex(lines[-5], r"^two .* FAILED with status 3$")
+
 
 class LeftOut(InDirectory):
     def test_slow_and_skipped_tests_are_run_later(self):
