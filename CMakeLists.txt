@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22)
-project(clusterkit VERSION 0.2.0 LANGUAGES CXX)
+project(clusterkit VERSION 0.3.0 LANGUAGES CXX)
 
 option(BUILD_SHARED_LIBS "Build shared libraries" OFF)
 # The tests reach into the libraries, which shared ones do not let them.
@@ -27,6 +27,9 @@ if(PROJECT_IS_TOP_LEVEL)
   find_program(CCACHE ccache)
   if(CCACHE)
     set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
+    # Batches include their sources by absolute paths. In __FILE__ those would keep ccache from
+    # knowing what another clone has compiled.
+    add_compile_options(-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
   endif()
 endif()
 
@@ -77,6 +80,12 @@ if(CLUSTERKIT_BUILD_BENCH)
 endif()
 if(CLUSTERKIT_FUZZ OR (CLUSTERKIT_BUILD_TESTS AND CLUSTERKIT_SANITIZE MATCHES address))
   add_subdirectory(fuzz)
+endif()
+# What scripts/test.sh builds by default.
+if(PROJECT_IS_TOP_LEVEL)
+  add_custom_target(quick)
+  add_dependencies(quick libraries)
+  clusterkit_add_to_quick(${PROJECT_SOURCE_DIR})
 endif()
 
 include(cmake/Install.cmake)
