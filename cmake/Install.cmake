@@ -98,7 +98,7 @@ set(pc_server REQUIRES clusterkit-service libuv
   PRIVATE clusterkit-wire clusterkit-file clusterkit-uv clusterkit-http protobuf-lite)
 set(pc_redis REQUIRES clusterkit-core
   PRIVATE clusterkit-node clusterkit-wire clusterkit-file clusterkit-uv)
-set(pc_sim REQUIRES clusterkit-service PRIVATE clusterkit-wire absl_str_format)
+set(pc_sim REQUIRES clusterkit-service PRIVATE clusterkit-wire absl_str_format protobuf-lite)
 set(pc_rocksdb REQUIRES clusterkit-service rocksdb)
 set(about_core "Cluster membership, failure detection and failover: the protocol")
 set(about_wire "clusterkit: the protobuf encoding of the cluster bus")

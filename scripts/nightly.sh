@@ -56,10 +56,12 @@ band=$first-$((first + seeds / 4))
 stage "simulation of a service: data on disk" logged service "$bin/service_under_simulation" "$band"
 stage "simulation of a service: data in memory" \
   logged service--memory "$bin/service_under_simulation" "$band" --memory
-stage "simulation of many shards in a process" logged many-shards \
-  env CLUSTERKIT_SEEDS="$first-$((first + seeds / 40))" "$bin/many_shards_test" 'many shards stay*'
-stage "simulation of founders and their guests" logged guests \
-  env CLUSTERKIT_SEEDS="$first-$((first + seeds / 100))" "$bin/guests_test" 'founders stay*'
+stage "simulation of upgrades" \
+  logged upgrade "$bin/clusterkit-sim" --upgrade --no-large --seeds "$band" --out "$out"
+stage "simulation of servers" \
+  logged servers "$bin/clusterkit-sim" --servers --seeds "$band" --out "$out/servers"
+stage "faults against real processes: seed $first" logged nemesis \
+  python3 -B tests/process/nemesis/run.py --seed "$first" --bin "$bin" --out "$out"
 
 # The cache of the linters does not know the system's headers.
 rm -rf "$out/cache"

@@ -318,7 +318,7 @@ class ForgottenStay : public Checker {
   // All times are the observer's. `now` is when it decided so: events can wait for the disk.
   void OnForgotten(const NodeId& observer, const NodeId& node, absl::Duration ban, Instant now);
   void OnAdded(const NodeId& observer, const NodeAdded& added, Instant now);
-  // A node with a record has met `node`. The record then admits it for all members.
+  // A node with a record has met `node`, which then belongs to all members of that record.
   void OnInvited(const NodeId& node);
   void OnStart(const NodeId& observer);  // Bans end with the process.
 
