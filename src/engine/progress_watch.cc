@@ -15,7 +15,8 @@ ProgressWatch::Obstacle ProgressWatch::Find(const Work& work, const Standing& st
   if (!work.leads) return Obstacle::kNotLeading;
   if (work.synced == synced_ && work.synced_elsewhere > work.synced && !work.throttled)
     return Obstacle::kDisk;
-  return work.reached < progressed_ ? Obstacle::kReplicas : Obstacle::kNone;
+  if (work.reached < progressed_) return Obstacle::kReplicas;
+  return work.split_stands ? Obstacle::kSplit : Obstacle::kNone;
 }
 
 ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& standing,

@@ -26,6 +26,7 @@ class ProgressWatch {
     uint64_t synced = 0;            // The offset up to which the disk here has the log.
     uint64_t synced_elsewhere = 0;  // The greatest that a replica has confirmed.
     Instant reached = Instant::InfinitePast();  // Since then, enough replicas have been heard.
+    bool split_stands = false;  // Slots that it has handed off wait for a target that is silent.
   };
   struct Standing {
     Epoch term;                // That the primary has won. Zero: it has won none.
@@ -33,7 +34,7 @@ class ProgressWatch {
     bool lease_began = false;  // Otherwise the lease of a predecessor may have to run out first.
     bool set_waits = false;    // For the controller.
   };
-  enum class Obstacle : uint8_t { kNone, kNotLeading, kDisk, kReplicas, kVoters };
+  enum class Obstacle : uint8_t { kNone, kNotLeading, kDisk, kReplicas, kVoters, kSplit };
 
   explicit ProgressWatch(const Options& options) : options_(options) {}  // Outlives this.
 

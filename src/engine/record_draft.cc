@@ -168,7 +168,9 @@ void Draft::Elect(const ElectWish& wish) {
   row.elected_process = wish.process;
   row.elected_copy = wish.copy;
   row.most_copies = std::max<uint64_t>(row.most_copies, 1);
-  if (!in_sync || row.in_sync.open()) row.unvouched_at = number_;
+  // No former primary of a shard that waits for its first slots has anything to serve.
+  const bool has_served = !row.slots.Empty() || !content_.IsSplitting(row);
+  if (has_served && (!in_sync || row.in_sync.open())) row.unvouched_at = number_;
   row.in_sync.tainted = row.in_sync.tainted || !in_sync;
   row.unclean = !in_sync || (row.in_sync.open() && row.in_sync.tainted);
 }

@@ -226,6 +226,7 @@ void PrimaryRole::ReportWork(const ClusterView& view) {
                         host_.Now() - since_ < options.ReportValidity();
   std::vector<Instant> heard = {host_.Now()};
   if (leader_) {
+    work.split_stands = leader_->moves().departures.TakeStandstill(view);
     for (const CopyFeed::Progress& replica : leader_->feed().ProgressOfAll()) {
       heard.push_back(replica.heard);
       work.synced_elsewhere = std::max(work.synced_elsewhere, replica.confirmed);

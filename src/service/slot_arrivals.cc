@@ -31,9 +31,10 @@ void SlotArrivals::Advance(const ClusterView& view, bool leased, Instant now) {
   Forget(view, now);
   for (const auto& [slot, asked] : std::exchange(fenced_, {}))
     OnOffer(asked.first, asked.second, view, leased, now);
-  if (!leased) return;
-  Claim(view, now);
-  if (view.record() != nullptr && view.copies().agreed.tainted) Inherit(view);
+  // The controller takes a claim only from a hosted shard's present primary, so a successor need
+  // not outwait the lease of its predecessor while nobody serves these slots.
+  if (leased || (record::IsHosted(view) && now < view.safe_until())) Claim(view, now);
+  if (leased && view.record() != nullptr && view.copies().agreed.tainted) Inherit(view);
 }
 
 void SlotArrivals::HangUp(LinkId link) {

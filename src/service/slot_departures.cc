@@ -126,6 +126,14 @@ std::vector<LinkId> SlotDepartures::links() const {
   return links;
 }
 
+bool SlotDepartures::TakeStandstill(const ClusterView& view) {
+  const SlotLedger& ledger = copy_->ledger();
+  if (std::exchange(answered_, false) || ledger.handed_off().empty()) return false;
+  const SlotId slot = *ledger.handed_off().begin();
+  const NodeView* target = LeaderOf(view, ledger.Find(slot)->peer);
+  return view.OwnerOf(slot) == &view.self() && target != nullptr && target->health != Health::kFail;
+}
+
 void SlotDepartures::GiveUpSilent(Instant now) {
   for (auto& [shard, peer] : peers_) {
     if (peer.under_way.empty() && !peer.asked) peer.heard = now;
@@ -338,6 +346,7 @@ void SlotDepartures::OnConfirm(LinkId link, const ConfirmMessage& confirm, Insta
   if (peer == nullptr) return;
   peer->asked = false;
   peer->heard = now;
+  answered_ = true;
   if (confirm.taken > peer->sent) {
     effects_->hang_up.push_back(link);
     return Lose(shard, *peer, now);
@@ -509,6 +518,7 @@ void SlotDepartures::HandOff(const ClusterView& view, Instant now) {
 
 void SlotDepartures::OnTaken(LinkId link, const TakenMessage& taken) {
   if (Peer* peer = Find(link)) peer->asked = false;
+  answered_ = true;
   const auto known = copy_->ledger().Find(taken.slot);
   if (!known || known->number != taken.number || known->state != SlotLedger::State::kHandedOff) {
     return;

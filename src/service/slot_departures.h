@@ -56,6 +56,10 @@ class SlotDepartures {
   // living node, and keeps those that nobody has. Returns the slots that it asks for.
   SlotSet TakeBack(const ClusterView& view);
 
+  // Whether slots that were handed off wait for a living target that has said nothing since the
+  // last call.
+  bool TakeStandstill(const ClusterView& view);
+
   std::vector<LinkId> links() const;
   // Of slots that have not been taken yet.
   uint64_t bytes_copied() const;
@@ -198,6 +202,7 @@ class SlotDepartures {
   uint64_t rate_ = 0;
   double debt_ = 0;  // Bytes that were sent ahead of the rate.
   Instant paid_at_ = Instant::InfinitePast();
+  bool answered_ = false;
   bool lost_link_ = false;  // Since slots were chosen last.
   std::map<SlotId, Recall> recalls_;
   uint64_t rounds_ = 0;  // Of all recalls.

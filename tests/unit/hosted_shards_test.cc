@@ -157,6 +157,7 @@ TEST_CASE("a primary takes its word back after a stall timeout without progress"
   SECTION("a predecessor's lease") { standing.leased = standing.lease_began = false; }
   SECTION("a set that is not granted") { standing.set_waits = true, expected = Obstacle::kVoters; }
   SECTION("no replicas") { reached = false, expected = Obstacle::kReplicas; }
+  SECTION("a silent target") { work.split_stands = true, expected = Obstacle::kSplit; }
   SECTION("a pause of the process") { now = now + absl::Seconds(10); }
   CHECK(run(8) == Obstacle::kNone);
   CHECK(watch.serves() == Epoch{3});

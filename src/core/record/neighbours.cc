@@ -109,7 +109,8 @@ void Neighbours::Contact(const NodeId& member) {
 
 bool Neighbours::Survey() {
   if (!keeper_.content().sparse) return true;
-  surveys_until_ = now_ + 4 * options_.node_timeout;
+  // Between two questions an operator's tool may wait for seconds for nodes that are lost.
+  surveys_until_ = now_ + std::max(4 * options_.node_timeout, absl::Seconds(15));
   if (!all_) {
     // No input settles after a command that is refused, so the next tick does the rest.
     must_choose_ = true;

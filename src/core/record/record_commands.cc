@@ -142,7 +142,17 @@ absl::StatusOr<RecoveryPlan> RecordDecider::PlanRecovery() {
   if (keeper_.own_row() == nullptr) {
     return absl::FailedPreconditionError("this node is no member: ask a member of the cluster");
   }
-  return AssessLosses().plan;
+  RecoveryPlan plan = AssessLosses().plan;
+  // A version that takes this node's vote away does not come here before it is committed.
+  const Consensus& consensus = keeper_.agreement().consensus();
+  if (!plan.lost_voters.empty() || consensus.controller()) return plan;
+  for (const Seat& voter : keeper_.newest().voters) {
+    if (consensus.AcceptedBy(voter) <= consensus.state().accepted->stamp) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("there is no controller, and node ", voter.node.ToHex(),
+                     " holds a later version of the record: ask that node"));
+  }
+  return plan;
 }
 
 // A member may hold a later version than this node, or have lost its data.

@@ -31,6 +31,7 @@ class Allowance {
     hidden_loss_ = true;
     whole_since_.reset();
   }
+  bool founded() const { return record_.newest() != nullptr; }
   bool hidden_loss() const { return hidden_loss_; }
   // While an operator removes a node, the cluster does not count as whole.
   void set_removing(bool removing) { removing_ = removing; }

@@ -276,6 +276,7 @@ FaultScript Drawing::Script() {
                                                              : 150;
       if (measures ? kind.pause > 0 : rng_.Chance(chance)) kinds_.push_back(&kind);
     }
+    if (measures && rng_.Chance(150)) kinds_ = {&KindNamed("aimed")};
     if (measures) kinds_ = {kinds_[rng_.Below(kinds_.size())]};
   }
   StrAppend(&script_.cluster,

@@ -114,7 +114,8 @@ bool Faults::LoseDisk(const Command& step, const Name& name) {
   }
   if (!allowance_.MayLose()) return false;
   if (step.name() == "lose") {
-    if (!MayEnd(name)) return false;
+    // A founding waits for all nodes that it expects.
+    if (!allowance_.founded() || !MayEnd(name)) return false;
     Abandon(name);
     return true;
   }
