@@ -218,7 +218,7 @@ add_library(kvserver_lib STATIC
 target_include_directories(kvserver_lib PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/..)
 target_compile_features(kvserver_lib PUBLIC cxx_std_20)
 # So many small files take most of the time for what they include.
-set_target_properties(kvserver_lib PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 22)
+set_target_properties(kvserver_lib PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 8)
 target_compile_options(kvserver_lib PRIVATE
   $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage -Wno-maybe-uninitialized>)
 target_link_libraries(kvserver_lib PUBLIC

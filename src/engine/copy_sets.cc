@@ -70,15 +70,23 @@ void CopySets::JudgeLag(const Situation& situation, const CopyId& id, Copy& copy
     copy.lag.reset();
     return;
   }
-  if (std::exchange(copy.lag->confirmed, confirmed) != confirmed) copy.lag->moved = situation.now;
   const auto has_it = [&](const ConfirmedCopy& told) {
     return told.term == *term_ && told.offset >= copy.lag->offset &&
            copies_by_id_.contains(told.copy);
   };
+  // The longer the others took, the longer this copy may take: all disks may be slow.
+  const auto others = std::ranges::count_if(situation.replication.confirmed, has_it);
+  if (std::exchange(copy.lag->confirmed, confirmed) != confirmed ||
+      others + 1 < MinCopies(*options_, situation.view))
+    copy.lag->moved = situation.now;
+  const absl::Duration patience = options_->StallTimeout() + (copy.lag->moved - copy.lag->since);
   const bool stands_still = situation.drops_early && !options_->copy_timeout &&
-                            situation.now - copy.lag->moved >= options_->StallTimeout() &&
-                            std::ranges::count_if(situation.replication.confirmed, has_it) + 1 >=
-                                MinCopies(*options_, situation.view);
+                            situation.now - copy.lag->moved >= patience;
+  if (stands_still) {
+    // Otherwise the copy would count as close enough to enter again, and hold up the next write.
+    offset_before_ = std::max(offset_before_, copy.lag->offset);
+    offset_ = std::max(offset_, offset_before_);
+  }
   copy.left_behind = !IsOnline(situation, id) || stands_still ||
                      situation.now - copy.lag->since >= options_->CopyTimeout();
 }

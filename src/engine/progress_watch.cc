@@ -15,7 +15,7 @@ ProgressWatch::Obstacle ProgressWatch::Find(const Work& work, const Standing& st
   if (!work.leads) return Obstacle::kNotLeading;
   if (work.synced == synced_ && work.synced_elsewhere > work.synced && !work.throttled)
     return Obstacle::kDisk;
-  if (work.reached < progressed_) return Obstacle::kReplicas;
+  if (work.reached < progressed_ || work.too_few) return Obstacle::kReplicas;
   return work.split_stands ? Obstacle::kSplit : Obstacle::kNone;
 }
 
@@ -27,18 +27,23 @@ ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& s
   if (std::exchange(term_, standing.term) != standing.term) {
     elected_ = now;
     progressed_ = now - passed;
+    serves_ = term_;
+    begins_ = true;
     stalled_ = absl::ZeroDuration();
   }
   const Obstacle obstacle = Find(work, standing, now);
   synced_ = work.synced;
   if (obstacle == Obstacle::kNone) {
+    usual_.Add(stalled_, now);
+    begins_ = begins_ && !(work.leads && standing.leased);
     progressed_ = now;
     stalled_ = absl::ZeroDuration();
     serves_ = term_;
     return obstacle;
   }
   stalled_ += passed;
-  if (stalled_ < options_.StallTimeout()) return Obstacle::kNone;
+  if (stalled_ < options_.StallTimeout() * (begins_ ? 2 : 1) + 2 * usual_.value())
+    return Obstacle::kNone;
   serves_ = {};
   return obstacle;
 }

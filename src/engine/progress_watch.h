@@ -8,6 +8,7 @@
 #include "clusterkit/options.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "engine/quick_detector.h"
 
 namespace clusterkit::record {
 
@@ -26,6 +27,7 @@ class ProgressWatch {
     uint64_t synced = 0;            // The offset up to which the disk here has the log.
     uint64_t synced_elsewhere = 0;  // The greatest that a replica has confirmed.
     Instant reached = Instant::InfinitePast();  // Since then, enough replicas have been heard.
+    bool too_few = false;                       // Not enough of them keep up.
     bool split_stands = false;  // Slots that it has handed off wait for a target that is silent.
   };
   struct Standing {
@@ -38,7 +40,9 @@ class ProgressWatch {
 
   explicit ProgressWatch(const Options& options) : options_(options) {}  // Outlives this.
 
-  // Returns what has kept the primary from progress for Options::StallTimeout(), if anything.
+  // Returns what has kept the primary from progress for too long, if anything. That is
+  // Options::StallTimeout(), twice at the beginning of a term, and more where slow disks or links
+  // have lately made standstills that ended by themselves.
   Obstacle Judge(const Work& work, const Standing& standing, Instant now);
   // For ReplicaReport::serves.
   Epoch serves() const { return serves_; }
@@ -50,6 +54,8 @@ class ProgressWatch {
   Epoch term_, serves_;
   Instant elected_, judged_, progressed_;
   absl::Duration stalled_;
+  bool begins_ = false;  // The term has had no progress yet.
+  Lateness usual_;
   uint64_t synced_ = 0;
 };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <span>
+#include <utility>
 
 namespace clusterkit::record {
 
@@ -24,10 +25,13 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
   Vacancy& vacancy = vacant_.try_emplace(row.shard, fresh).first->second;
   if (vacancy.term != fresh.term || vacancy.set != fresh.set || !succession.best) vacancy = fresh;
 
+  // The time in which this node committed, or did not run, counts against nobody.
+  vacancy.waited += std::min(now - std::exchange(vacancy.judged, now), absl::Milliseconds(150));
+
   Decision decision{.shuns = gives_up && !said->successors.empty()};
   // Any candidate has all safe writes. The freshest also has the most fast ones.
   const absl::Duration for_freshest = succession.final ? absl::ZeroDuration() : options_.RankUnit();
-  if (now - vacancy.since < (unable ? for_freshest : Patience(row))) return decision;
+  if (vacancy.waited < (unable ? for_freshest : Patience(row))) return decision;
   decision.elect = succession.best;
   if (unable || !decision.elect) return decision;
   decision.stalled = decision.shuns = true;

@@ -40,7 +40,8 @@ class Vacancies {
   struct Vacancy {
     Epoch term;
     uint64_t set = 0;  // The version of the in-sync set.
-    Instant since;
+    Instant judged;
+    absl::Duration waited = {};
   };
   const absl::btree_map<ShardId, Vacancy>& shards() const { return vacant_; }
 

@@ -19,9 +19,10 @@
 namespace clusterkit {
 
 std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& history) {
-  // Twenty numbers at most, and two for each term. A bookmark is made for each change.
+  // Room for the twenty numbers below and some more, and two for each term. A bookmark is made for
+  // each change.
   constexpr size_t kNumberBytes = 10;
-  std::string text(kNumberBytes * (20 + 2 * history.ends.size()) + fields.recent.size() +
+  std::string text(kNumberBytes * (32 + 2 * history.ends.size()) + fields.recent.size() +
                        fields.arriving.size() + fields.moved.size(),
                    '\0');
   BasicBytesWriter<RawBytes> out({text.data()});

@@ -177,7 +177,7 @@ bool PrimaryRole::FitToLead(const ClusterView& view) {
     const Options& options = host_.node().options();
     const bool waited = host_.Now() - since_ >= options.ReportValidity();
     decision = check_.Judge({view, election_->in_sync, copy_.log().end(), MinCopies(options, view),
-                             waited, trust_.yields - (successors_ ? 1 : 0)});
+                             waited, trust_.yields > (successors_ ? 1 : 0)});
     if (decision.kind == Kind::kWait && waited) {
       host_.Say(absl::UnavailableError(
           "this node has restarted, and serves when another in-sync replica has shown that the "
@@ -226,6 +226,7 @@ void PrimaryRole::ReportWork(const ClusterView& view) {
                         host_.Now() - since_ < options.ReportValidity();
   std::vector<Instant> heard = {host_.Now()};
   if (leader_) {
+    work.too_few = view.copies().state == ShardCopies::State::kTooFew;
     work.split_stands = leader_->moves().departures.TakeStandstill(view);
     for (const CopyFeed::Progress& replica : leader_->feed().ProgressOfAll()) {
       heard.push_back(replica.heard);

@@ -48,18 +48,14 @@ RestartCheck::Decision RestartCheck::Judge(const Situation& situation) const {
   }
   if (yield.kind == Kind::kDamaged) return yield;
   const bool proven = 2 * witnesses > members;
-  // A copy that cannot lead is of no more use than one that is dead. Without a proof it gets
-  // several chances, because it may merely have been down.
-  const bool in_vain = situation.yields >= (proven ? 1 : 3);
   if (!situation.waited) {
     // The set itself may be an old one, if a state file went back too. So all nodes are heard.
     if (awaited) return {Kind::kWait};
-    if (further && !in_vain) return yield;
-    if (further && !proven && !member_silent) return {Kind::kLeadUnproven};
+    if (further && !(proven && situation.yielded)) return yield;
     return {proven || !member_silent ? Kind::kLead : Kind::kWait};
   }
   if (proven) return {Kind::kLead};
-  if (member_further && !in_vain) return yield;
+  if (member_further) return yield;
   // A leader that cannot commit yet gains nothing by a risk.
   const bool can_commit = static_cast<int>(followers) + 1 >= situation.min_copies;
   if (member_online || (member_silent && !can_commit)) return {Kind::kWait};

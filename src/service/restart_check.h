@@ -38,9 +38,8 @@ class RestartCheck {
     Position own;            // The end of the log here.
     int min_copies = 1;
     bool waited = false;  // The other nodes have had their time to tell.
-    // How often this copy has given way already. It is elected again if the copy that came further
-    // makes no progress.
-    int yields = 0;
+    // This copy has given way before. It is elected again if the further copy makes no progress.
+    bool yielded = false;
   };
   struct Decision {
     enum class Kind : uint8_t {

@@ -25,9 +25,9 @@ struct Fixture {
     check.OnFollow(follow);
   }
   RestartCheck::Decision Judge(bool waited = false) const {
-    return check.Judge({*nodes.As(1), in_sync, {Epoch{3}, 100}, /*min_copies=*/2, waited, yields});
+    return check.Judge({*nodes.As(1), in_sync, {Epoch{3}, 100}, /*min_copies=*/2, waited, yielded});
   }
-  int yields = 0;
+  bool yielded = false;
 };
 
 TEST_CASE("A restarted winner leads when all others have told that they have no more") {
@@ -62,14 +62,12 @@ TEST_CASE("A restarted winner does not give way for ever to a copy that makes no
   Fixture f;
   f.Tells(8, 100);
   f.Tells(9, 101);
-  f.yields = 1;
+  f.yielded = true;
   CHECK(f.Judge().kind == Verdict::kLead);
+  // Without a majority of witnesses, the further copies may have a write that was acknowledged.
   f.Tells(8, 101);
   const bool waited = GENERATE(false, true);
-  f.yields = 2;
   CHECK(f.Judge(waited).kind == Verdict::kBehind);
-  f.yields = 3;
-  CHECK(f.Judge(waited).kind == Verdict::kLeadUnproven);
   f.Tells(8, 101, /*committed=*/101);
   CHECK(f.Judge(waited).kind == Verdict::kDamaged);
 }

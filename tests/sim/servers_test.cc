@@ -4,8 +4,10 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/strings/match.h"
+#include "absl/strings/str_split.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 
@@ -66,6 +68,19 @@ TEST_CASE("a pause beyond the limit of the script is a failure") {
   CHECK(FirstBrokenRule(RunServerText(kQuickServers + (" pause-limit=2s" + steps))).empty());
   CHECK(FirstBrokenRule(RunServerText(kQuickServers + (" pause-limit=100ms" + steps))) ==
         "pause-is-short");
+}
+
+TEST_CASE("far or slow nodes without a fault keep their primaries") {
+  const auto [script, most] = GENERATE(table<std::string, size_t>({
+      {"servers seed=1 nodes=3 latency=140ms\n+40s heal\n", 0},
+      {"servers seed=1 nodes=3\n+20s disk n0 slow sync=300ms\n+20s disk n1 slow sync=300ms\n"
+       "+20s disk n2 slow sync=300ms\n+80s heal\n",
+       2},
+  }));
+  const RunResult result = RunServerText(script);
+  CHECK(FirstBrokenRule(result).empty());
+  const std::vector<std::string> parts = absl::StrSplit(result.trace, "makes no progress");
+  CHECK(parts.size() - 1 <= most);
 }
 
 // Its snapshots leave the data out.

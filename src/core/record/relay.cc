@@ -23,7 +23,12 @@ bool Relay::Advance(bool hosts_or_wishes) {
   if (controller) controller_known_ = now_;
   const Instant waits_since =
       controller ? detector_.PingOutstandingSince(*controller).value_or(now_) : controller_known_;
-  if (!hosts_or_wishes || now_ - waits_since < RepeatPause()) return false;
+  // A controller that is far away or busy has taken long for its last answer, too.
+  absl::Duration round_trip;
+  if (const auto pong = controller ? detector_.LastPong(*controller) : std::nullopt)
+    round_trip =
+        std::min(*pong - table_.facts(*controller).answered_ping_of, options_.node_timeout / 8);
+  if (!hosts_or_wishes || now_ - waits_since < RepeatPause() + 2 * round_trip) return false;
   if (now_ - repeated_at_ >= RepeatPause()) {
     repeated_at_ = now_;
     keeper_.agreement().TellVoters();
@@ -47,7 +52,7 @@ void Relay::OnNote(const NodeId& peer, const Note& note,
     unheard_.insert(peer);
     if (note.consensus->committed < keeper_.applied().stamp) agreement.Tell(peer);
     if (controller && !controls && controller != peer) {
-      if (std::ranges::count(to_relay_, peer) == 0) to_relay_.push_back(peer);
+      to_relay_.insert(peer);
       agreement.Tell(*controller);
     }
   }
@@ -69,7 +74,10 @@ void Relay::OnNote(const NodeId& peer, const Note& note,
 }
 
 void Relay::OnApplied() {
-  for (const NodeId& peer : unheard_) keeper_.agreement().Tell(peer);
+  // In a sparse cluster they may be many, and hear of it when they repeat their reports.
+  if (!keeper_.content().sparse) {
+    for (const NodeId& peer : unheard_) keeper_.agreement().Tell(peer);
+  }
   absl::erase_if(held_, [this](const auto& entry) { return !IsFresh(entry.second); });
 }
 
@@ -77,20 +85,19 @@ void Relay::OnApplied() {
 void Relay::Complete(Note& note, const NodeId& peer) {
   if (to_relay_.empty() || keeper_.agreement().consensus().controller() != peer) return;
   constexpr size_t kBytesOfReplica = 256;  // With its lead and its wishes.
-  size_t bytes = 0, taken = 0;
-  for (; taken < std::min(to_relay_.size(), kMostRelayed) && bytes < options_.max_frame_bytes / 8;
-       ++taken) {
-    const Report* report = keeper_.ReportOf(to_relay_[taken]);
+  for (size_t bytes = 0; !to_relay_.empty() && note.relayed.size() < kMostRelayed &&
+                         bytes < options_.max_frame_bytes / 8;) {
+    const NodeId node = to_relay_.extract(to_relay_.begin()).value();
+    const Report* report = keeper_.ReportOf(node);
     if (report == nullptr) continue;
     bytes += kBytesOfReplica * (1 + (report->host != nullptr ? report->host->replicas.size() : 0));
-    note.relayed.push_back({keeper_.SerialOf(to_relay_[taken]), *report});
+    note.relayed.push_back({keeper_.SerialOf(node), *report});
   }
-  to_relay_.erase(to_relay_.begin(), to_relay_.begin() + static_cast<ptrdiff_t>(taken));
 }
 
 void Relay::Untrack(const NodeId& peer) {
   unheard_.erase(peer);
-  std::erase(to_relay_, peer);
+  to_relay_.erase(peer);
   held_.erase(peer);
 }
 

@@ -64,8 +64,8 @@ class Relay : private Part {
   Heartbeats& heartbeats_;
   Keeper& keeper_;
   Instant controller_known_ = now_, repeated_at_ = now_;
-  absl::btree_set<NodeId> unheard_;  // The peers whose last reports say so.
-  std::vector<NodeId> to_relay_;     // Those among them whose last reports are not passed on yet.
+  absl::btree_set<NodeId> unheard_;   // The peers whose last reports say so.
+  absl::btree_set<NodeId> to_relay_;  // Those among them whose last reports are not passed on yet.
   absl::btree_map<NodeId, Held> held_;
 };
 

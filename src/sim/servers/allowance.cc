@@ -67,18 +67,24 @@ bool Allowance::ServesWithout(const record::Version& version, const std::set<Nam
     // A shard begins with all of its nodes, or after the failure of those that are missing.
     if (row.in_sync.open() && !content.IsHosted(row.primary)) return false;
     std::set<Name> holders;
-    bool in_sync = false;
+    size_t in_sync = 0;
+    bool never_restarted = false;
     for (const record::Member& member :
          content.IsHosted(row.primary) ? content.hosted : content.members) {
       const NodeId holder = RecordWatch::HolderOf(member.seat.node, row, content);
       if (member.shard != row.shard || member.leaving || !healed(holder)) continue;
       holders.insert(Keeper(holder));
-      in_sync = in_sync || row.in_sync.AdmitsCopyAt(member.seat.node);
+      if (!row.in_sync.AdmitsCopyAt(member.seat.node)) continue;
+      ++in_sync;
+      never_restarted =
+          never_restarted || (starts_.at(Keeper(holder)) == 1 && all_.Serves(Keeper(holder)));
     }
     const int needed = all_.site(all_.cluster.names().front()).options.node.min_copies;
     // A process has room for one guest, but for any number of hosted replicas.
-    return in_sync && (std::ssize(holders) >= needed ||
-                       (all_down && content.IsHosted(row.primary) && votes >= needed));
+    const bool vouched = never_restarted || all_down || 2 * in_sync > row.in_sync.members.size();
+    return in_sync > 0 && vouched &&
+           (std::ssize(holders) >= needed ||
+            (all_down && content.IsHosted(row.primary) && votes >= needed));
   });
 }
 

@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SRC_SIM_SERVERS_ALLOWANCE_H_
 #define CLUSTERKIT_SRC_SIM_SERVERS_ALLOWANCE_H_
 
+#include <map>
 #include <optional>
 #include <set>
 #include <vector>
@@ -14,8 +15,10 @@ namespace clusterkit::sim {
 // The decisions are made when a step runs, so any part of a script stays within the promise, too.
 class Allowance {
  public:
-  // Both outlive this.
-  Allowance(Deployment& all, const RecordWatch& record) : all_(all), record_(record) {}
+  // Both outlive this, and `all` has no machine yet.
+  Allowance(Deployment& all, const RecordWatch& record) : all_(all), record_(record) {
+    all.cluster.AddStartSink([this](const Name& name) { ++starts_[name]; });
+  }
 
   // Call it every 100 ms. `calm`: no fault is in force.
   void Watch(bool calm);
@@ -50,6 +53,7 @@ class Allowance {
   Deployment& all_;
   const RecordWatch& record_;
   std::set<NodeId> lost_;
+  std::map<Name, int> starts_;
   bool hidden_loss_ = false, removing_ = false;
   std::optional<Instant> whole_since_;
 };
