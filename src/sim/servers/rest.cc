@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "engine/hosting.h"
 #include "model/guest.h"
@@ -79,7 +80,14 @@ std::string WhyHostedNotAtRest(Deployment& all, const std::vector<Name>& running
       if (zone == tally.zones[id] && tally.held[id] > most)
         return name + " has more copies than another node of its zone";
     }
-    if (all.on_disk() && all.site(name).volume.shards.size() != tally.held[id])
+    // A node keeps the data of a shard that a recovery has dropped, and says so.
+    const auto is_untold = [&](const auto& stored) {
+      return !absl::StrContains(all.site(name).notices,
+                                "keeps data of shard " + stored.first.ToHex()) ||
+             std::ranges::count(shards, stored.first, &placement::Shard::id) > 0;
+    };
+    const auto kept = std::ranges::count_if(all.site(name).volume.shards, is_untold);
+    if (all.on_disk() && static_cast<size_t>(kept) != tally.held[id])
       return name + " keeps the data of a shard that has moved";
   }
   return "";
