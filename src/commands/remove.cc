@@ -1,6 +1,7 @@
 // clusterkit-ctl remove and handover: the commands about one node.
 
 #include <algorithm>
+#include <optional>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -68,6 +69,7 @@ absl::Status Empty(Session& session, const Overview& overview, const Overview::N
   request.mutable_leave()->set_at_most_ms(LimitInMs(limit));
   CLUSTERKIT_RETURN_IF_ERROR(session.Ask(node, request).status());
   Progress progress(session);
+  std::optional<absl::Time> stays_since;
   const auto left = [&](const Overview& now) -> absl::StatusOr<bool> {
     const ops::Roster roster(now);
     const Overview::Node* leaver = roster.Find(node.id());
@@ -79,6 +81,9 @@ absl::Status Empty(Session& session, const Overview& overview, const Overview::N
       return absl::AbortedError("the node stays: " + own.departure_error());
     }
     if (leaver->has_own() && !own.leaving()) {
+      // A node that has just left looks the same, until the node that is asked has heard of that.
+      stays_since = stays_since.value_or(session.console().Now());
+      if (session.console().Now() - *stays_since < absl::Seconds(1)) return false;
       return absl::AbortedError("the node has restarted, and stays: run the command again");
     }
     progress.Show(absl::StrCat(ops::Counted(roster.LoadOf(node.id()).copies, "copy", "copies"),

@@ -36,11 +36,16 @@ const Survivor* Heir(const Content& content, const Survivors& survivors) {
 }
 
 // The keys that have gone ahead to a lost shard are lost, and their slots stay where they are.
-void GiveUpArrivals(const Row& lost, const Content& content, Recovery& recovery) {
+void GiveUpArrivals(const Row& lost, const Content& content, const Survivors& survivors,
+                    Recovery& recovery) {
   SlotSet slots;
   for (const Row& source : content.rows) {
     for (const Export& entry : source.exports) {
-      if (entry.to != lost.shard) continue;
+      const auto holds_source = [&](const auto& survivor) {
+        return content.Find(survivor.first)->shard == source.shard;
+      };
+      // The slots of a source that is lost as well go to the heir.
+      if (entry.to != lost.shard || std::ranges::none_of(survivors, holds_source)) continue;
       slots.Add(entry.slots);
       recovery.orders.push_back({Order::Kind::kSalvageSlots, entry.slots, source.primary});
     }
@@ -88,7 +93,8 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
     if (heals) continue;
     if (freshest == nullptr) {
       give_up(row.shard, row.slots);
-      if (row.slots.Empty() || content.IsSplitting(row)) GiveUpArrivals(row, content, recovery);
+      if (row.slots.Empty() || content.IsSplitting(row))
+        GiveUpArrivals(row, content, survivors, recovery);
       continue;
     }
     plan.shards.push_back({row.shard, row.slots, !freshest->progress.synced});

@@ -34,6 +34,7 @@ endforeach()
 if(TARGET kvserver)
   foreach(subject stored first_release_peer)
     clusterkit_released_test(released_${subject} released test_${subject}.py)
-    set_tests_properties(released_${subject} PROPERTIES ENVIRONMENT KVSERVER=$<TARGET_FILE:kvserver>)
+    set_tests_properties(released_${subject} PROPERTIES
+      ENVIRONMENT KVSERVER=$<TARGET_FILE:kvserver>)
   endforeach()
 endif()

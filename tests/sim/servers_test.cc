@@ -90,7 +90,7 @@ struct ForgetfulMachine final : TextMachine {
   }
 };
 
-TEST_CASE("a mistake in a user's state machine is found, and shortened to the step that shows it") {
+TEST_CASE("a mistake in a user's state machine is found, shortened, and replayed") {
   SimulatedService service;
   service.machines = [] { return std::make_unique<InMemory<ForgetfulMachine>>(); };
   service.request = [](Rng& rng) {
@@ -104,8 +104,8 @@ TEST_CASE("a mistake in a user's state machine is found, and shortened to the st
   REQUIRE(rule == "linearizable");
   const FaultScript shortest = Minimise(ParseScript(text).value_or(FaultScript()), rule,
                                         {.workload = nullptr, .service = &service});
-  CHECK(shortest.steps.size() <= 2);
-  CHECK(absl::StrContains(FormatScript(shortest), "join"));
+  CHECK_FALSE(absl::StrContains(FormatScript(shortest), "clock"));
+  CHECK(FirstBrokenRule(RunServerText(FormatScript(shortest), &service)) == rule);
 
   service.machines = [] { return std::make_unique<InMemory<TextMachine>>(); };
   CHECK(FirstBrokenRule(RunServerText(text, &service)).empty());

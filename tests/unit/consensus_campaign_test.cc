@@ -249,7 +249,7 @@ class BallotBox {
 };
 
 TEST_CASE("committed versions form one chain, and lost disks are replaced without an operator") {
-  const SeedRange seeds = SeedsToRun(149);
+  const SeedRange seeds = SeedsToRun(299);
   size_t commits = 0, terms = 0, lost = 0;
   for (uint64_t seed = seeds.first; seed <= seeds.last; ++seed) {
     INFO("repeat with CLUSTERKIT_SEEDS=" << seed << "-" << seed);

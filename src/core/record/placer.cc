@@ -126,7 +126,7 @@ void Placer::FailOver(const ShardId& shard, HostHeard heard, Draft& draft) {
   if (decision.shuns) Shun(host);
   if (!decision.elect) return;
   if (decision.stalled) {
-    journal_.Tell({RecordEvent::Kind::kPlaced,
+    journal_.Tell({RecordEvent::Kind::kMisplaced,
                    absl::StrCat("shard ", shard.ToHex().substr(0, 8), " makes no progress at node ",
                                 host.ToHex().substr(0, 8), ", and gets another primary")});
   }

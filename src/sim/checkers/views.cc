@@ -173,7 +173,9 @@ void ForgottenStay::OnAdded(const NodeId& observer, const NodeAdded& added, Inst
 }
 
 void ForgottenStay::OnInvited(const NodeId& node) {
-  std::erase_if(bans_, [&](const auto& entry) { return entry.first.first == node || entry.first.second == node; });
+  std::erase_if(bans_, [&](const auto& entry) {
+    return entry.first.first == node || entry.first.second == node;
+  });
 }
 
 void ForgottenStay::OnStart(const NodeId& observer) {
