@@ -46,9 +46,9 @@ Exit RunRemove(Session& session, const Arguments& arguments) {
 Exit RunRebalance(Session& session, const Arguments& /*arguments*/) {
   return ExitOf(Rebalance(session, absl::GetFlag(FLAGS_dry_run)));
 }
-template <bool paused>
+template <bool Paused>
 Exit RunPause(Session& session, const Arguments& /*arguments*/) {
-  return ExitOf(SetPaused(session, paused));
+  return ExitOf(SetPaused(session, Paused));
 }
 Exit RunHandOver(Session& session, const Arguments& arguments) {
   return ExitOf(HandOver(session, arguments.empty() ? std::nullopt : std::optional(arguments[0])));

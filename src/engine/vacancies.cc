@@ -11,7 +11,8 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
   const Member& primary = *content.Find(row.primary);
   const ReplicaReport* said = ReportOf(primary, heard);
   const bool gives_up = said != nullptr && said->gives_up == row.term;
-  if (said != nullptr && !gives_up && said->serves.value_or(row.term) == row.term) {
+  const bool unelected = said != nullptr && said->serves && row.term == Epoch();
+  if (said != nullptr && !gives_up && !unelected && said->serves.value_or(row.term) == row.term) {
     vacant_.erase(row.shard);
     return {};
   }

@@ -61,7 +61,7 @@ absl::Status ServerCore::Start(Node* node, Contacts contacts,
 // A node whose state machine has failed is of no more use. A supervisor may start it anew.
 absl::Status ServerCore::Tick() {
   service_.Tick();
-  const absl::Status health = service_.status().health;
+  absl::Status health = service_.status().health;
   if (health.ok()) return health;
   const bool known = failed_at_.has_value();
   const Instant now = ports_.service.now();

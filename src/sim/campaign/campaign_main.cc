@@ -338,6 +338,7 @@ class Campaign {
 
   int Run() {
     std::vector<std::thread> threads;
+    threads.reserve(static_cast<size_t>(arguments_.jobs));
     for (int i = 0; i < arguments_.jobs; ++i) threads.emplace_back([this] { Work(); });
     for (std::thread& thread : threads) thread.join();
     for (const Failure& failure : kept_) {

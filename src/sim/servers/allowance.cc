@@ -4,6 +4,8 @@
 
 #include "sim/servers/rest.h"
 
+#include "service/bookmark.h"
+
 namespace clusterkit::sim {
 
 void Allowance::Watch(bool calm) {
@@ -26,15 +28,26 @@ void Allowance::OnLost(const Name& name) {
   whole_since_.reset();
 }
 
+// The record goes on naming a copy that a snapshot is replacing, while no other set has enough.
+bool Allowance::IsIntact(const CopyId& copy, const record::Row& row,
+                         const record::Content& content) const {
+  const Name name = Keeper(RecordWatch::HolderOf(copy.node, row, content));
+  if (name.empty()) return false;
+  const auto& stored = all_.site(name).volume.shards;
+  const auto disk = stored.find(row.shard);
+  if (disk == stored.end()) return true;
+  const std::string text = disk->second->Bookmark();
+  const absl::StatusOr<DecodedBookmark> bookmark = DecodeBookmark(text);
+  return bookmark.ok() && bookmark->fields.copy == copy.number;
+}
+
 bool Allowance::SurvivesLoss(const record::Version& version) const {
   const record::Content& content = *version.content;
   const auto kept = [this](const record::Seat& voter) { return !Keeper(voter.node).empty(); };
   if (version.voters.size() < 3 || !std::ranges::all_of(version.voters, kept)) return false;
   return content.decides() && std::ranges::all_of(content.rows, [&](const record::Row& row) {
            if (!content.HasData(row)) return true;
-           const auto is_kept = [&](const CopyId& copy) {
-             return !Keeper(RecordWatch::HolderOf(copy.node, row, content)).empty();
-           };
+           const auto is_kept = [&](const CopyId& copy) { return IsIntact(copy, row, content); };
            // A set that is open has had no safe write, and its first one may be on its way.
            if (row.in_sync.open())
              return content.IsHosted(row.primary) && row.most_copies >= 2 && lost_.empty();
@@ -74,7 +87,10 @@ bool Allowance::ServesWithout(const record::Version& version, const std::set<Nam
       const NodeId holder = RecordWatch::HolderOf(member.seat.node, row, content);
       if (member.shard != row.shard || member.leaving || !healed(holder)) continue;
       holders.insert(Keeper(holder));
-      if (!row.in_sync.AdmitsCopyAt(member.seat.node)) continue;
+      const auto named = std::ranges::find(row.in_sync.members, member.seat.node, &CopyId::node);
+      if (!row.in_sync.open() &&
+          (named == row.in_sync.members.end() || !IsIntact(*named, row, content)))
+        continue;
       ++in_sync;
       never_restarted =
           never_restarted || (starts_.at(Keeper(holder)) == 1 && all_.Serves(Keeper(holder)));

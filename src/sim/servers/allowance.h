@@ -46,6 +46,7 @@ class Allowance {
  private:
   // Empty if the node is lost.
   Name Keeper(const NodeId& id) const;
+  bool IsIntact(const CopyId& copy, const record::Row& row, const record::Content& content) const;
   bool SurvivesLoss(const record::Version& version) const;
   bool ServesWithout(const record::Version& version, const std::set<Name>& broken,
                      bool all_down) const;
