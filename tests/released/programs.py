@@ -105,11 +105,11 @@ def configure_projects(commit: str, work: Path, today: Installation) -> Iterator
         "find_package(clusterkit 0.3 REQUIRED)\nfind_package(clusterkit 99 QUIET)\n"
         "if(clusterkit_FOUND OR NOT TARGET clusterkit::uv)\n"
         "  message(FATAL_ERROR wrong)\nendif()\n")
-    components = re.search(r"set\((?:CLUSTERKIT_COMPONENTS|clusterkit_all_components) ([a-z ]+\w)",
+    components = re.search(r"set\((?:CLUSTERKIT_COMPONENTS|clusterkit_all_components) ([a-z ]+)\b",
                            (work / "CMakeLists.txt").read_text())
     assert components is not None
     projects = [(consumer / "app", without), (consumer / "parts", without),
-                (ROOT, f"-DCLUSTERKIT_COMPONENTS={components[1].replace(' ', ';')}")]
+                (ROOT, f"-DCLUSTERKIT_COMPONENTS={';'.join(components[1].split())}")]
     if commit == FIRST:  # These are the same for each release.
         projects += [(work / "plain", without), (ROOT, without)]
     for number, (project, *options) in enumerate(projects):
