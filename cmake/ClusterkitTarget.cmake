@@ -1,9 +1,10 @@
 # One library of the project: warnings, include paths, alias, export name.
 #   clusterkit_library(core HEADERS a.h SOURCES a.cc b.cc PUBLIC absl::time PRIVATE ...)
 # HEADERS are its public ones, named from include/clusterkit; without them those are all in the
-# directory there that has the library's name.
+# directory there that has the library's name. INTERNAL_API are private headers, named from src,
+# whose declarations the project's other libraries and programs link to.
 function(clusterkit_library name)
-  cmake_parse_arguments(ARG "" "" "HEADERS;SOURCES;PUBLIC;PRIVATE" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "HEADERS;INTERNAL_API;SOURCES;PUBLIC;PRIVATE" ${ARGN})
   set(target clusterkit_${name})
   add_library(${target} ${ARG_SOURCES})
   add_library(clusterkit::${name} ALIAS ${target})
@@ -20,22 +21,24 @@ function(clusterkit_library name)
     PRIVATE ${PROJECT_SOURCE_DIR}/src)
   target_link_libraries(${target} PUBLIC ${ARG_PUBLIC} PRIVATE ${ARG_PRIVATE})
   clusterkit_warnings(${target})
-  get_target_property(type ${target} TYPE)
-  if(type STREQUAL "SHARED_LIBRARY")
-    clusterkit_export_public_headers(${target})
-  endif()
+  list(TRANSFORM ARG_HEADERS PREPEND clusterkit/)
+  clusterkit_export(${target} ${ARG_HEADERS} ${ARG_INTERNAL_API})
 endfunction()
 
-# A shared library exports what its public headers declare, and nothing else. So that no declaration
+# A shared library exports what these headers declare, and nothing else. So that no declaration
 # needs a mark, each source begins with those headers, read with default visibility; all that
 # follows is hidden. The version script keeps instantiations of others' templates inside.
-function(clusterkit_export_public_headers target)
-  get_target_property(headers ${target} CLUSTERKIT_HEADERS)
-  list(TRANSFORM headers REPLACE "(.+)" "#include \"clusterkit/\\1\"")
+# A static build writes the list too, for scripts/check_exports.py.
+function(clusterkit_export target)
+  list(TRANSFORM ARGN REPLACE "(.+)" "#include \"\\1\"" OUTPUT_VARIABLE headers)
   list(JOIN headers "\n" includes)
   set(exported ${CMAKE_CURRENT_BINARY_DIR}/${target}_exported.h)
   file(CONFIGURE OUTPUT ${exported} @ONLY CONTENT
     "#pragma GCC visibility push(default)\n@includes@\n#pragma GCC visibility pop\n")
+  get_target_property(type ${target} TYPE)
+  if(NOT type STREQUAL "SHARED_LIBRARY")
+    return()
+  endif()
   set(script ${PROJECT_SOURCE_DIR}/cmake/exports.map)
   set_target_properties(${target} PROPERTIES
     CXX_VISIBILITY_PRESET hidden

@@ -1,5 +1,6 @@
 # The data plane of a replicated service, on top of a node.
 clusterkit_library(service
+  INTERNAL_API service/bookmark.h service/seed_joining.h service/shared_listener.h
   SOURCES
     bookmark.cc
     changed_slots.cc

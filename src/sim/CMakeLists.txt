@@ -1,5 +1,6 @@
 # Virtual network, disk and time, and a cluster of nodes on them.
 clusterkit_library(sim
+  INTERNAL_API sim/campaign/campaign_main.h
   SOURCES
     ballast.cc
     campaign/actions.cc

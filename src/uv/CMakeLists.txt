@@ -1,5 +1,6 @@
 # The loop, TCP and an optional thread, by libuv.
 clusterkit_library(uv
+  INTERNAL_API uv/address.h
   SOURCES
     address.cc
     connection.cc

@@ -15,6 +15,10 @@ foreach(script check_layers tidy)
   clusterkit_script_test(${script} repo ${python} ${PROJECT_SOURCE_DIR}/scripts/${script}.py)
 endforeach()
 
+# Shared libraries are built at night. This tells from the static ones whether they would link.
+clusterkit_script_test(check_exports repo
+  ${python} ${PROJECT_SOURCE_DIR}/scripts/check_exports.py ${PROJECT_BINARY_DIR})
+
 # The linters themselves are a stage of .ci/run, which installs them.
 clusterkit_script_test(lint_selftest repo
   ${python} ${PROJECT_SOURCE_DIR}/scripts/lint.py --selftest)
