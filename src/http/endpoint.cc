@@ -105,10 +105,12 @@ class BoundedServer final : public httplib::Server {
   template <typename Self>
   static bool ProcessOne(Self& self, httplib::Stream& stream) {
     bool closed = false;
+    // The library would repeat a page for each of hundreds of ranges.
+    const auto whole = [](httplib::Request& request) { request.ranges.clear(); };
     if constexpr (requires { self.process_request(stream, true, closed, nullptr); }) {
-      return self.process_request(stream, /*close_connection=*/true, closed, nullptr);
+      return self.process_request(stream, /*close_connection=*/true, closed, whole);
     } else {
-      return self.process_request(stream, "", 0, "", 0, /*close_connection=*/true, closed, nullptr);
+      return self.process_request(stream, "", 0, "", 0, /*close_connection=*/true, closed, whole);
     }
   }
 
@@ -145,7 +147,31 @@ bool NamesUs(std::string_view host, std::string_view our_name) {
   in6_addr address;
   return inet_pton(v6 ? AF_INET6 : AF_INET, std::string(host).c_str(), &address) == 1 ||
          absl::EqualsIgnoreCase(Av(host), "localhost") ||
+         // No stranger can own a name of a pod in Kubernetes.
+         absl::EndsWithIgnoreCase(Av(host), ".svc") ||
+         absl::EndsWithIgnoreCase(Av(host), ".cluster.local") ||
          (!our_name.empty() && absl::EqualsIgnoreCase(Av(host), Av(our_name)));
+}
+
+// Decides before the library reads a body, which it would unpack without a bound.
+bool Refuse(const httplib::Request& request, std::string_view our_name,
+            httplib::Response& response) {
+  const auto refuse = [&](int status, const char* why) {
+    response.status = status;
+    response.set_content(why, "text/plain");
+    return true;
+  };
+  if (request.method != "GET" && request.method != "HEAD") {
+    response.set_header("Allow", "GET, HEAD");
+    return refuse(405, "This server takes GET and HEAD only.\n");
+  }
+  const std::string length = request.get_header_value("Content-Length");
+  if ((!length.empty() && length != "0") || request.has_header("Transfer-Encoding"))
+    return refuse(413, "This server takes no body.\n");
+  if (NamesUs(request.get_header_value("Host"), our_name)) return false;
+  return refuse(403,
+                "This server answers to its address, to localhost, and to the host name that it "
+                "announced at its start.\n");
 }
 
 class Listening final : public Endpoint {
@@ -170,15 +196,8 @@ class Listening final : public Endpoint {
                                   "img-src data:; frame-ancestors 'none'"}});
     server_.set_pre_routing_handler(
         [this](const httplib::Request& request, httplib::Response& response) {
-          if (NamesUs(request.get_header_value("Host"), our_name_)) {
-            return httplib::Server::HandlerResponse::Unhandled;
-          }
-          response.status = 403;
-          response.set_content(
-              "This server answers to its address, to localhost, and to the host name that it "
-              "announced at its start.\n",
-              "text/plain");
-          return httplib::Server::HandlerResponse::Handled;
+          using Routing = httplib::Server::HandlerResponse;
+          return Refuse(request, our_name_, response) ? Routing::Handled : Routing::Unhandled;
         });
     RouteAll();
     server_.set_error_handler([](const httplib::Request&, httplib::Response& response) {

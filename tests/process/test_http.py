@@ -111,6 +111,20 @@ class OneServer(harness.ProcessTest):
             with self.subTest(query=query):
                 self.assertEqual(get_json(self.http, f"/events?{query}")["events"], [])
 
+    def test_no_body_is_unpacked_and_no_page_is_repeated(self):
+        self.start()
+
+        def answer_to(head: bytes) -> bytes:
+            with socket.create_connection((HOST, self.http), 15) as connection:
+                connection.sendall(head + b"\r\n\r\n")
+                return connection.makefile("rb").read()
+        # The body never comes, so an answer shows that nobody has waited for it.
+        packed = b" /metrics HTTP/1.1\r\nContent-Encoding: br\r\nContent-Length: 317"
+        self.assertIn(b" 405 ", answer_to(b"POST" + packed)[:20])
+        self.assertIn(b" 413 ", answer_to(b"GET" + packed)[:20])
+        whole = answer_to(b"GET / HTTP/1.1")
+        self.assertEqual(answer_to(b"GET / HTTP/1.1\r\nRange: bytes=" + b"0-," * 50 + b"0-"), whole)
+
     def test_bad_requests_end_with_their_connection(self):
         server = self.start()
         requests = (b"\r\n\r\n", b"\x00\xff" * 100 + b"\r\n\r\n", b"GET\r\n\r\n",
@@ -143,13 +157,13 @@ class OneServer(harness.ProcessTest):
                 connection.sendall(f"GET /status.json HTTP/1.1\r\n{host}\r\n".encode())
                 return int(connection.makefile("rb").readline().split()[1])
         for name in ("127.0.0.1", "10.1.2.3", "[::1]", "localhost", "LocalHost",
-                     "node-1.example.com"):
+                     "node-1.example.com", "kv-0.kv.shop.svc", "kv-0.kv.shop.svc.cluster.local"):
             with self.subTest(name=name):
                 self.assertEqual(status(f"Host: {name}:{port}\r\n"), 200)
                 self.assertEqual(status(f"Host: {name}\r\n"), 200)
         self.assertEqual(status(""), 200)
         for name in ("evil.example.com", "127.0.0.1.evil.example", "localhost.evil.example", "[",
-                     "node-1.example.com.evil.example"):
+                     "node-1.example.com.evil.example", "kv.svc.cluster.local.evil.example"):
             with self.subTest(name=name):
                 self.assertEqual(status(f"Host: {name}:{port}\r\n"), 403)
 
