@@ -96,12 +96,15 @@ absl::Status ServeApi(const std::string& address, const ck::Endpoint& seed,
   if (!client.ok()) return client.status();
   Api api(client->get());
   const auto server = grpc::ServerBuilder()
+                          // Otherwise a second cluster could take half of the calls.
+                          .AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0)
                           .AddListeningPort(address, grpc::InsecureServerCredentials())
                           .RegisterService(&api)
                           .BuildAndStart();
   if (server == nullptr) return absl::UnavailableError("gRPC cannot listen at " + address);
   node.Wait();
-  server->Shutdown();  // The client finishes the open requests at other nodes.
+  // The client finishes the open requests at other nodes.
+  server->Shutdown(absl::ToChronoTime(absl::Now() + absl::Seconds(5)));
   return absl::OkStatus();
 }
 

@@ -37,6 +37,22 @@ class GrpcService(unittest.TestCase):
         nodes[1].send_signal(signal.SIGTERM)
         self.assertEqual(nodes[1].wait(timeout=60), 0)
 
+    def test_a_second_cluster_cannot_share_the_port(self):
+        directory = tempfile.TemporaryDirectory(prefix="clusterkit-grpc-")
+        self.addCleanup(directory.cleanup)
+        api, *ports = kvtools.free_ports(3)
+
+        def start(port):
+            node = subprocess.Popen(
+                [BIN / "grpc_service", f"127.0.0.1:{api}", str(port), f"--seeds={port}"],
+                cwd=directory.name, preexec_fn=kvtools.die_with_parent)
+            self.addCleanup(node.wait)
+            self.addCleanup(node.kill)
+            return node
+        start(ports[0])
+        self.assertEqual(call(api, "apples", "5"), 5)
+        self.assertEqual(start(ports[1]).wait(timeout=30), 1)
+
 
 if __name__ == "__main__":
     unittest.main()
