@@ -160,6 +160,12 @@ TEST_CASE("CONFIG SET of a file for TLS takes effect if all files are good") {
   CHECK(server.Run("CONFIG SET timeout 7") == "+OK\r\n");
 }
 
+TEST_CASE("CONFIG GET tells valkey-cli that a cluster has one database") {
+  FakeServer server;
+  CHECK(server.Run("CONFIG GET cluster-databases") ==
+        "*2\r\n$17\r\ncluster-databases\r\n$1\r\n1\r\n");
+}
+
 TEST_CASE("CONFIG GET takes several patterns and gives each directive once") {
   FakeServer server;
   CHECK(server.Run("CONFIG GET time* timeout maxcli?nts") ==

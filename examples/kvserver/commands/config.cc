@@ -12,7 +12,10 @@ namespace kv {
 namespace {
 
 void ConfigGet(CommandContext& context) {
-  const auto pairs = MatchDirectives(context.config(), context.args.subspan(2));
+  auto pairs = MatchDirectives(context.config(), context.args.subspan(2));
+  // valkey-cli 9 aborts if it gets no value for this directive.
+  if (context.args.size() == 3 && ToLower(context.args[2]) == "cluster-databases")
+    pairs.emplace_back("cluster-databases", "1");
   context.reply.Map(pairs.size());
   for (const auto& [name, value] : pairs) {
     context.reply.Bulk(name);
