@@ -48,6 +48,12 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app: store}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: store}
       containers:
         - name: store
           image: sharded-rocksdb
@@ -59,6 +65,10 @@ spec:
             - --expect=3
             # Addresses pass from one cluster to another.
             - --cluster-name=$(NAMESPACE)
+            # Pods have the label of their zone since Kubernetes 1.35. Without it all are in one zone.
+            - --zone=zone-$(ZONE)
+            # `kubectl port-forward` dials the loopback address.
+            - --listen=0.0.0.0
             - --directory=/data
             - --copies-port=7001
             - --http-port=7002
@@ -68,8 +78,15 @@ spec:
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
             - name: CLUSTER_PEM
               value: /tls/cluster.pem
+          # No limit for the processor: a node that is throttled looks hung.
+          resources:
+            requests: {cpu: "1", memory: 2Gi}
+            limits: {memory: 2Gi}
           ports:
             - {name: client, containerPort: 7000}
             - {name: bus, containerPort: 17000}

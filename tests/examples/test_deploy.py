@@ -90,6 +90,7 @@ class Deploy(OperatedTest):
                 f"{pods['serviceName']}.$(NAMESPACE).svc.cluster.local:7000", seeds)
             self.assertIn(f"--seeds={seeds} ", text)
             return (text.replace("$(POD_IP):7000", f"127.0.0.1:{port}")
+                    .replace("$(ZONE)", "").replace("=0.0.0.0", "=127.0.0.1")
                     .replace("$(NAMESPACE)", "shop").replace("=/data", f"={directory}").split())
         self.run_three(arguments_of, {container[probe]["httpGet"]["path"] for probe in
                                       ("startupProbe", "livenessProbe", "readinessProbe")})
