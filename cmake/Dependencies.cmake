@@ -34,14 +34,21 @@ if(asked_for_all)
 endif()
 
 # RocksDB is large, so its component is built only where it is installed, or by name.
-set(CLUSTERKIT_ROCKSDB_TARGET RocksDB::rocksdb-shared)
-if("rocksdb" IN_LIST wanted)
-  find_package(RocksDB REQUIRED)
-  list(APPEND wanted service)
-elseif(asked_for_all OR programs_wanted)
+if("rocksdb" IN_LIST wanted OR asked_for_all OR programs_wanted)
   find_package(RocksDB QUIET)
-  if(TARGET ${CLUSTERKIT_ROCKSDB_TARGET})
-    list(APPEND wanted rocksdb)
+  if(TARGET RocksDB::rocksdb-shared)
+    set(CLUSTERKIT_ROCKSDB_TARGET RocksDB::rocksdb-shared)
+  elseif(TARGET RocksDB::rocksdb)  # Static, as vcpkg and Conan build it.
+    set(CLUSTERKIT_ROCKSDB_TARGET RocksDB::rocksdb)
+  endif()
+  if(CLUSTERKIT_ROCKSDB_TARGET)
+    list(APPEND wanted rocksdb service)
+  elseif("rocksdb" IN_LIST wanted)
+    message(FATAL_ERROR "The component rocksdb needs RocksDB (librocksdb-dev), and the development "
+      "files of what RocksDB links. ${RocksDB_NOT_FOUND_MESSAGE}")
+  else()
+    message(STATUS "clusterkit: RocksDB was not found (librocksdb-dev), so rocksdb is left out. "
+      "${RocksDB_NOT_FOUND_MESSAGE}")
   endif()
 endif()
 

@@ -1,8 +1,10 @@
 #include "rocksdb/folder.h"
 
 #include <rocksdb/comparator.h>
+#include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/perf_level.h>
+#include <rocksdb/table.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
 #include <rocksdb/version.h>
 #include <rocksdb/write_batch.h>
@@ -93,6 +95,19 @@ absl::StatusOr<std::string> SetAside(std::string path) {
                                           ".damaged-* already: check the disk, and delete them"));
 }
 
+// Otherwise a family could be made or dropped although the call fails. RocksDB 11 has no choice.
+void IgnoreErrorsOfOptionsFile(auto& options) {
+  if constexpr (requires { options.fail_if_options_file_error; })
+    options.fail_if_options_file_error = false;
+}
+
+// A read of a key that is missing then rarely touches a file.
+void UseBloomFilters(::rocksdb::Options& options) {
+  ::rocksdb::BlockBasedTableOptions table;
+  table.filter_policy.reset(::rocksdb::NewBloomFilterPolicy(/*bits_per_key=*/10));
+  options.table_factory.reset(::rocksdb::NewBlockBasedTableFactory(table));
+}
+
 }  // namespace
 
 // Called on the threads of RocksDB.
@@ -154,14 +169,14 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
                                                          Check check) {
   std::shared_ptr<Folder> folder(new Folder(options));
   ::rocksdb::Options& rocks = folder->options_;
+  UseBloomFilters(rocks);
   if (options.configure) options.configure(rocks);
   if (rocks.comparator != ::rocksdb::BytewiseComparator() || rocks.prefix_extractor != nullptr) {
     return absl::InvalidArgumentError(
         "RocksOptions::configure must keep the bytewise comparator, and set no prefix extractor");
   }
   rocks.listeners.push_back(folder->stalls_);
-  // Otherwise a family could be made or dropped although the call fails.
-  rocks.fail_if_options_file_error = false;
+  IgnoreErrorsOfOptionsFile(rocks);
   const std::vector<std::string> families = ListFamilies(rocks, options.path);
   if (use == Use::kOneStore && families.size() > 1) {
     return absl::FailedPreconditionError(absl::StrCat(

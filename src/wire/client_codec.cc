@@ -61,10 +61,16 @@ absl::Status CheckLists(std::string_view frame, int table_field) {
   return absl::OkStatus();
 }
 
+// Unlike Arena::CreateMessage and Arena::Create, New() means the same in every version.
+template <typename Message>
+Message* NewOn(Arena& arena) {
+  return Message::default_instance().New(&arena);
+}
+
 template <typename Message>
 absl::StatusOr<Message*> ParseOn(Arena& arena, std::string_view frame, int table_field) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckLists(frame, table_field));
-  auto* message = Arena::CreateMessage<Message>(&arena);
+  auto* message = NewOn<Message>(arena);
   if (!message->ParseFromArray(frame.data(), static_cast<int>(frame.size()))) return Malformed();
   return message;
 }
@@ -121,7 +127,7 @@ std::string ToFrame(const google::protobuf::MessageLite& message) {
 
 std::string Encode(Requests requests) {
   Arena arena;
-  auto& out = *Arena::CreateMessage<pb::Requests>(&arena);
+  auto& out = *NewOn<pb::Requests>(arena);
   out.mutable_requests()->Reserve(static_cast<int>(requests.requests.size()));
   for (Request& request : requests.requests) {
     pb::Request& added = *out.add_requests();
@@ -159,7 +165,7 @@ absl::StatusOr<Requests> DecodeRequests(std::string_view frame) {
 
 std::string Encode(Answers answers) {
   Arena arena;
-  auto& out = *Arena::CreateMessage<pb::Answers>(&arena);
+  auto& out = *NewOn<pb::Answers>(arena);
   out.mutable_answers()->Reserve(static_cast<int>(answers.answers.size()));
   for (Answer& answer : answers.answers) {
     pb::Answer& added = *out.add_answers();
