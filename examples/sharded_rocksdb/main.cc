@@ -27,7 +27,8 @@ static absl::Status Move(ck::Server& server, std::istringstream words) {
   };
   const ck::NodeView* target = nullptr;
   for (const auto& node : view->nodes()) {
-    if (ck::Describe(node->client) != to) continue;
+    const std::string bare = node->client.host + ":" + std::to_string(node->client.port);
+    if (ck::Describe(node->client) != to && bare != to) continue;
     if (target == nullptr || rank(*node) < rank(*target)) target = node.get();
   }
   if (target == nullptr) return absl::NotFoundError("no node has the address " + to);

@@ -16,6 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "clusterkit/describe.h"
 #include "clusterkit/time.h"
 
 namespace clusterkit::client {
@@ -68,7 +69,7 @@ class Connection::Impl {
 
   absl::Status WithAddress(const absl::Status& status) const {
     if (status.ok()) return status;
-    return {status.code(), absl::StrCat(address_.host, ":", address_.port, ": ", status.message())};
+    return {status.code(), absl::StrCat(Describe(address_), ": ", status.message())};
   }
 
  private:

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "base/address_text.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
 
@@ -36,17 +37,9 @@ absl::Status NoAnswer(const absl::Status& why) {
 }  // namespace
 
 absl::StatusOr<Endpoint> ParseAddress(const std::string& text) {
-  absl::string_view host = "127.0.0.1", port = text;
-  if (const size_t colon = port.rfind(':'); colon != absl::string_view::npos) {
-    host = absl::StripSuffix(absl::StripPrefix(port.substr(0, colon), "["), "]");
-    port.remove_prefix(colon + 1);
-  }
-  uint32_t number = 0;
-  if (host.empty() || !absl::SimpleAtoi(port, &number) || number == 0 || number > UINT16_MAX) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("'", text, "' is no address: say HOST:PORT or PORT, up to port 65535"));
-  }
-  return Endpoint{std::string(host), static_cast<uint16_t>(number)};
+  absl::StatusOr<Endpoint> address = ReadAddress(text);
+  if (!address.ok() || address->port != 0) return address;
+  return absl::InvalidArgumentError(absl::StrCat("'", text, "' is no address: no node has port 0"));
 }
 
 std::string BytesText(uint64_t bytes) {

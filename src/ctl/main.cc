@@ -145,6 +145,10 @@ CommandLine Parse(const Arguments& all) {
     }
     parsed.flags.push_back(name);
   }
+  // Most tools take the command first.
+  const std::vector<Command> commands = Commands();
+  if (parsed.words.size() >= 2 && std::ranges::count(commands, parsed.words[0], &Command::name) > 0)
+    std::swap(parsed.words[0], parsed.words[1]);
   return parsed;
 }
 

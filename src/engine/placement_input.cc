@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "engine/placement_board.h"
+#include "model/zone.h"
 
 namespace clusterkit::placement {
 namespace {
@@ -100,16 +101,15 @@ absl::Status Board::ReadNodes(const Layout& layout) {
   std::ranges::sort(sites, {}, [](const Site& site) -> const NodeId& { return site.member->id; });
 
   // A zone or a host goes by the index of its first site.
-  absl::btree_map<std::string_view, size_t> zones;
-  absl::btree_map<std::pair<std::string_view, std::string_view>, size_t> hosts;
+  absl::btree_map<std::string, size_t> zones;
+  absl::btree_map<std::pair<std::string, std::string_view>, size_t> hosts;
   for (SiteIndex i = 0; i < sites.size(); ++i) {
     const Member& node = *sites[i].member;
     if (i > 0 && IdOf(i - 1) == node.id)
       return Invalid("node ", node.id.ToHex(), " is listed twice: list it once");
-    sites[i].host =
-        node.host.empty() ? i : hosts.try_emplace({node.zone, node.host}, i).first->second;
-    sites[i].zone =
-        node.zone.empty() ? sites[i].host : zones.try_emplace(node.zone, i).first->second;
+    const std::string zone = ZoneKey(node.zone);
+    sites[i].host = node.host.empty() ? i : hosts.try_emplace({zone, node.host}, i).first->second;
+    sites[i].zone = zone.empty() ? sites[i].host : zones.try_emplace(zone, i).first->second;
   }
   return absl::OkStatus();
 }

@@ -369,7 +369,8 @@ std::string_view Describe(Ineligible reason) {
 }
 
 std::string Describe(const Endpoint& endpoint) {
-  return absl::StrCat(endpoint.host, ":", endpoint.port);
+  const bool v6 = endpoint.host.find(':') != std::string::npos;
+  return absl::StrCat(v6 ? "[" : "", endpoint.host, v6 ? "]:" : ":", endpoint.port);
 }
 
 std::string Describe(const Progress& progress) {

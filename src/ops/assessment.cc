@@ -6,9 +6,13 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/time/time.h"
 #include "clusterkit/copy_set.h"
+#include "clusterkit/describe.h"
+#include "model/zone.h"
 
 namespace clusterkit::ops {
 namespace {
@@ -37,6 +41,7 @@ class Assessor {
     });
     if (LookAtCluster()) LookAtShards();
     for (const Overview::Node& node : overview_.nodes()) LookAt(node);
+    LookAtZones();
     if (result_.paused) {
       Add(State::kOk, "placement is paused: nothing is repaired or moved", "to go on", "resume");
     }
@@ -183,6 +188,19 @@ class Assessor {
         "remove " + ShortId(node.id()));
   }
 
+  void LookAtZones() {
+    std::map<std::string, std::set<std::string>> spellings;
+    for (const Overview::Node& node : overview_.nodes())
+      spellings[ZoneKey(node.zone())].insert(Printable(node.zone()));
+    for (const auto& [zone, names] : spellings) {
+      if (names.size() == 1) continue;
+      Add(State::kOk,
+          absl::StrCat("'", absl::StrJoin(names, "' and '"),
+                       "' count as one zone, because only their spelling differs"),
+          "if several zones are meant, restart their nodes with different names");
+    }
+  }
+
   int CountSurvived() const {
     int survived = overview_.spare_voters();
     for (const Overview::Shard& shard : overview_.shards()) {
@@ -195,8 +213,9 @@ class Assessor {
   std::optional<bool> SurvivesZone() const {
     std::map<std::string, int> voters;
     for (const Overview::Node& node : overview_.nodes()) {
-      if (node.zone().empty()) return std::nullopt;
-      voters[node.zone()] += node.voter() && IsOnline(node) ? 1 : 0;
+      const std::string zone = ZoneKey(node.zone());
+      if (zone.empty()) return std::nullopt;
+      voters[zone] += node.voter() && IsOnline(node) ? 1 : 0;
     }
     const auto at_most = [](const std::map<std::string, int>& by_zone, int spare) {
       return std::ranges::all_of(by_zone,
@@ -205,7 +224,7 @@ class Assessor {
     const auto survives = [&](const Overview::Shard& shard) {
       std::map<std::string, int> copies;
       for (const Overview::Copy& copy : shard.copies()) {
-        if (roster_.Lives(copy)) ++copies[roster_.Find(copy.node())->zone()];
+        if (roster_.Lives(copy)) ++copies[ZoneKey(roster_.Find(copy.node())->zone())];
       }
       return shard.slots().empty() || at_most(copies, roster_.CountLiving(shard) - min_copies());
     };
@@ -342,7 +361,8 @@ std::string CommandLine(const Overview& overview, const std::string& words) {
   };
   if (self == overview.nodes().end() || !std::ranges::all_of(self->host(), plain))
     return "clusterkit-ctl ADDRESS " + words;
-  return absl::StrCat("clusterkit-ctl ", self->host(), ":", self->port(), " ", words);
+  const char* quote = absl::StrContains(self->host(), ':') ? "'" : "";
+  return absl::StrCat("clusterkit-ctl ", quote, Describe(AddressOf(*self)), quote, " ", words);
 }
 
 }  // namespace clusterkit::ops

@@ -9,8 +9,9 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "absl/strings/strip.h"
+#include "base/address_text.h"
 #include "base/loopback.h"
+#include "base/status_macros.h"
 #include "clusterkit/server/server.h"
 #include "server/seeds.h"
 
@@ -47,24 +48,15 @@ bool ParsePort(absl::string_view text, uint16_t& port) {
   return true;
 }
 
-std::optional<Endpoint> ParseAddress(absl::string_view text) {
-  absl::string_view host = "127.0.0.1";
-  if (const size_t colon = text.rfind(':'); colon != text.npos) {
-    host = absl::StripSuffix(absl::StripPrefix(text.substr(0, colon), "["), "]");
-    text.remove_prefix(colon + 1);
+absl::Status TakeAddresses(absl::string_view list, std::vector<Endpoint>& addresses) {
+  const size_t before = addresses.size();
+  for (absl::string_view text :
+       absl::StrSplit(list, absl::ByAnyChar(",; \t\r\n"), absl::SkipEmpty())) {
+    CLUSTERKIT_ASSIGN_OR_RETURN(Endpoint address, ReadAddress(text));
+    addresses.push_back(std::move(address));
   }
-  uint16_t port = 0;
-  if (host.empty() || host.front() == '-' || !ParsePort(text, port)) return std::nullopt;
-  return Endpoint{std::string(host), port};
-}
-
-bool TakeAddresses(absl::string_view list, std::vector<Endpoint>& addresses) {
-  for (absl::string_view text : absl::StrSplit(list, ',', absl::SkipWhitespace())) {
-    const std::optional<Endpoint> address = ParseAddress(absl::StripAsciiWhitespace(text));
-    if (!address) return false;
-    addresses.push_back(*address);
-  }
-  return !list.empty();
+  if (addresses.size() > before) return absl::OkStatus();
+  return absl::InvalidArgumentError("say addresses that are joined by commas");
 }
 
 bool IsForPlacement(absl::string_view name) {
@@ -103,11 +95,6 @@ const char* TakeOption(absl::string_view name, absl::string_view value, ServerOp
     const bool good = absl::SimpleAtoi(value, &options.copies) && options.copies > 0;
     options.copies_with_seeds = options.copies;
     return good ? nullptr : "a number of copies, 1 or more";
-  }
-  if (name == "--seeds") {
-    const size_t before = options.seeds.size();
-    const bool good = TakeAddresses(value, options.seeds) && options.seeds.size() > before;
-    return good ? nullptr : "addresses that are joined by commas, each HOST:PORT or PORT";
   }
   if (name == "--expect") {
     const bool good = absl::SimpleAtoi(value, &options.expect) && options.expect > 0;
@@ -159,9 +146,10 @@ absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const cha
     const absl::string_view word = argv[i];
     if (word == "--help" || word == "-h") return absl::CancelledError(usage);
   }
-  const std::optional<Endpoint> own = argc > 1 ? ParseAddress(argv[1]) : std::nullopt;
-  if (!own || absl::StrContains(own->host, ',')) {
-    return refuse("the first argument must be the address of this node, and no other");
+  const absl::StatusOr<Endpoint> own = ReadAddress(argc > 1 ? argv[1] : "");
+  if (!own.ok()) {
+    return refuse("the first argument must be the address of this node, and no other; ",
+                  own.status().message());
   }
   ServerOptions options;
   options.host = own->host;
@@ -176,7 +164,10 @@ absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const cha
     }
     const std::pair<std::string, std::string> parts = absl::StrSplit(word, absl::MaxSplits('=', 1));
     if (parts.first == "--shards" || parts.first == "--weight") needs_seeds = parts.first;
-    if (TakesValue(parts.first)) {
+    if (parts.first == "--seeds") {
+      if (const absl::Status taken = TakeAddresses(parts.second, options.seeds); !taken.ok())
+        return refuse("bad argument: ", word, ": ", taken.message());
+    } else if (TakesValue(parts.first)) {
       if (const char* needed = TakeOption(parts.first, parts.second, options)) {
         return refuse("bad argument: ", word, ": ", parts.first, " needs ", needed);
       }
@@ -188,8 +179,8 @@ absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const cha
       options.node.allow_record = false;
     } else if (absl::StartsWith(word, "-")) {
       return refuse("bad argument: ", word, ": there is no such option");
-    } else if (!TakeAddresses(word, options.founders)) {
-      return refuse("bad argument: ", word, ": an address is HOST:PORT or PORT, up to port 65535");
+    } else if (const absl::Status taken = TakeAddresses(word, options.founders); !taken.ok()) {
+      return refuse("bad argument: ", word, ": ", taken.message());
     }
   }
   if (const absl::Status fit = CheckSeedOptions(options); !fit.ok()) return refuse(fit.message());

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "model/guest.h"
+#include "model/zone.h"
 
 namespace clusterkit {
 namespace {
@@ -22,12 +23,9 @@ bool HoldsLastingCopy(const NodeView& node) {
 }
 
 bool ShareZone(const NodeView& a, const NodeView& b) {
-  const auto zone = [](const NodeView& node) {
-    const auto found = node.details.metadata.find(NodeDetails::kZone);
-    return found == node.details.metadata.end() ? std::string_view() : found->second;
-  };
+  const std::string zone = ZoneKey(a.details);
   // A host without a zone is a zone of its own.
-  return zone(a) == zone(b) && (!zone(a).empty() || a.bus.host == b.bus.host);
+  return zone == ZoneKey(b.details) && (!zone.empty() || a.bus.host == b.bus.host);
 }
 
 // Such a node is about to replicate the shard with the fewest copies.

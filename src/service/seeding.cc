@@ -15,6 +15,7 @@
 #include "clusterkit/describe.h"
 #include "clusterkit/service/service.h"
 #include "model/guest.h"
+#include "model/zone.h"
 
 namespace clusterkit {
 namespace {
@@ -25,11 +26,6 @@ struct Seeker {
   SeedTag tag;
 };
 using Nodes = std::vector<const NodeView*>;
-
-std::string ZoneOf(const NodeView& node) {
-  const auto zone = node.details.metadata.find(NodeDetails::kZone);
-  return zone == node.details.metadata.end() ? "" : zone->second;
-}
 
 // A node that has lost its disk is online by its former id, until that is suspected.
 bool IsLiving(const NodeView& node) { return node.health == Health::kOnline && node.linked; }
@@ -52,7 +48,8 @@ std::vector<Nodes> DealShards(std::vector<Seeker> founders, int copies) {
   std::erase_if(founders, [](const Seeker& one) { return one.node->voting == Voting::kWitness; });
   if (founders.empty()) return {};
   std::ranges::sort(founders, {}, [](const Seeker& one) {
-    return std::make_tuple(ZoneOf(*one.node), one.tag.host, one.node->bus.port, one.node->id);
+    return std::make_tuple(ZoneKey(one.node->details), one.tag.host, one.node->bus.port,
+                           one.node->id);
   });
   std::vector<Nodes> shards(std::max<size_t>(1, founders.size() / static_cast<size_t>(copies)));
   for (size_t i = 0; i < founders.size(); ++i)
@@ -186,7 +183,9 @@ class Copies {
 
   size_t NeediestFor(const NodeView& node) const {
     const auto need = [&](size_t shard) {
-      const auto in_zone = [&](const NodeView* copy) { return ZoneOf(*copy) == ZoneOf(node); };
+      const auto in_zone = [&](const NodeView* copy) {
+        return ZoneKey(copy->details) == ZoneKey(node.details);
+      };
       const auto on_host = [&](const NodeView* copy) { return copy->bus.host == node.bus.host; };
       return std::make_tuple(Count(shard), std::ranges::count_if(copies_[shard], in_zone),
                              std::ranges::count_if(copies_[shard], on_host),

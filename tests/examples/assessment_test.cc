@@ -77,6 +77,21 @@ TEST_CASE("a copy counts only while it is in sync, and a move is no fault") {
   CHECK(Assess(overview).survives == -1);
 }
 
+TEST_CASE("two spellings of a zone count as one zone, and are named") {
+  Overview overview = Cluster(3, "abc");
+  overview.mutable_nodes(1)->set_zone("A ");
+  const Assessment assessment = Assess(overview);
+  CHECK(assessment.survives_zone == false);
+  REQUIRE(assessment.findings.size() == 1);
+  CHECK_THAT(assessment.findings[0].text, Contains("'A ' and 'a' count as one zone"));
+}
+
+TEST_CASE("a command for a node with an IPv6 address can be pasted into a shell") {
+  Overview overview = Cluster(3, "abc");
+  overview.mutable_nodes(0)->set_host("fd00::10");
+  CHECK(CommandLine(overview, "status") == "clusterkit-ctl '[fd00::10]:7000' status");
+}
+
 TEST_CASE("the loss of a zone is survived only if it takes neither two copies nor a majority") {
   Overview overview = Cluster(5, "abc");
   CHECK(Assess(overview).survives_zone == true);

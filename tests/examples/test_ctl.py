@@ -19,7 +19,7 @@ class WithoutACluster(OperatedTest):
         self.expect(0, "exit status", "--help")
         for arguments, words in [((), "an address and a command"),
                                  ((port, "explode"), "no command explode"),
-                                 (("status", port), "no command"),
+                                 (("status", "tcp://a:1"), "leave out tcp://"),
                                  (("70000", "status"), "up to port 65535"),
                                  ((port, "remove"), "remove takes NODE"),
                                  ((port, "status", "more"), "takes no argument"),
@@ -31,6 +31,10 @@ class WithoutACluster(OperatedTest):
                                  ((port, "status", "--pem", "missing.pem"), "missing.pem")]:
             with self.subTest(arguments):
                 self.expect(2, words, *arguments)
+
+    def test_the_command_may_come_before_the_address(self):
+        port, = free_ports(1)
+        self.expect(3, str(port), "status", port)
 
     def test_json_is_printed_whatever_goes_wrong(self):
         port, = free_ports(1)

@@ -120,6 +120,21 @@ TEST_CASE("Quick detection is on unless the command line has a timeout, or says 
   CHECK(FromWords({"7001", "--reads", "confirmed"})->service.reads == ReadMode::kConfirmed);
 }
 
+TEST_CASE("Seeds are read as meant, or refused with the cause") {
+  const std::vector<Endpoint> both{{"a", 7000}, {"b", 7000}};
+  for (const char* list : {"a:7000;b:7000", "a:7000 b:7000", " a:7000 ,\r\nb:7000, "})
+    CHECK(FromWords({"7001", "--seeds", list})->seeds == both);
+  for (const char* list : {"[fd00::10]:7000", "fd00::10:7000"})
+    CHECK(FromWords({"7001", "--seeds", list})->seeds == std::vector<Endpoint>{{"fd00::10", 7000}});
+  const auto refusal = [](const char* list) {
+    return std::string(FromWords({"7001", "--seeds", list}).status().message());
+  };
+  CHECK(absl::StrContains(refusal("tcp://a:7000"), "leave out tcp://"));
+  CHECK(absl::StrContains(refusal("fd00::10"), "[ADDRESS]:PORT"));
+  CHECK(absl::StrContains(refusal("a:7000:7001"), "is no address"));
+  CHECK(absl::StrContains(refusal("\"a:7000"), "is no address"));
+}
+
 TEST_CASE("A bad argument is named") {
   CHECK_FALSE(FromWords({}).ok());
   for (const char* bad : {"70000", ":1", "x", "--copies=0", "--listen=", "--node-timeout=1",

@@ -92,6 +92,10 @@ TEST_CASE("placement puts copies into different zones, and else on different hos
   CHECK(Brief(hosts.Settle()) == "+4 -1");
 }
 
+TEST_CASE("placement takes two spellings of a zone for one zone") {
+  CHECK(Brief(Single("aAbbc", {0, 1, 2}).Settle()) == "+4 -1");
+}
+
 TEST_CASE("placement keeps a copy in a small zone, however full its node is") {
   PaperCluster cluster = Founded("abcaabb");
   cluster.policy.shards_per_node = 0;

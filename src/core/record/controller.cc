@@ -10,6 +10,7 @@
 #include "core/own_shard.h"
 #include "core/record/pace.h"
 #include "model/guest.h"
+#include "model/zone.h"
 
 namespace clusterkit::record {
 
@@ -294,8 +295,7 @@ void Controller::ChooseVoters(Draft& draft) {
     Contender& contender = contenders.emplace_back(Contender{member.seat, {}, standing});
     if (node == nullptr) return;
     contender.host = node->bus.host;
-    const auto zone = node->details.metadata.find(NodeDetails::kZone);
-    if (zone != node->details.metadata.end()) contender.zone = zone->second;
+    contender.zone = ZoneKey(node->details);
   };
   for (const Seat& voter : voters) contend(*members.Find(voter.node));
   const uint64_t most = draft.content().max_voters;

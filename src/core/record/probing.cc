@@ -16,17 +16,13 @@
 #include "core/outbox.h"
 #include "engine/hosting.h"
 #include "model/guest.h"
+#include "model/zone.h"
 
 namespace clusterkit::record {
 namespace {
 
 // Of a node that is no voter. With two, one watcher may fail together with the node.
 constexpr size_t kWatchers = 2;
-
-std::string_view ZoneOf(const NodeView& node) {
-  const auto zone = node.details.metadata.find(NodeDetails::kZone);
-  return zone == node.details.metadata.end() ? std::string_view() : zone->second;
-}
 
 }  // namespace
 
@@ -120,7 +116,8 @@ std::vector<NodeId> Probing::ChooseWatchers(const ClusterView& view) const {
   // Those that are least likely to fail with this node come first, and then the next ids in turn.
   std::ranges::sort(watchers, {}, [&](const NodeId& id) {
     const NodeView& node = *view.Find(id);
-    return std::make_tuple(ProcessOf(node) == ProcessOf(own), ZoneOf(node) == ZoneOf(own),
+    return std::make_tuple(ProcessOf(node) == ProcessOf(own),
+                           ZoneKey(node.details) == ZoneKey(own.details),
                            node.bus.host == own.bus.host, id < own.id, id);
   });
   watchers.resize(kWatchers);
