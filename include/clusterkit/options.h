@@ -109,8 +109,8 @@ struct Options {
   // goes on with safe writes when its last replica has died; if the primary then dies for good, the
   // shard waits for an operator.
   int min_copies = 2;
-  // A copy that keeps a safe write waiting for longer is left behind, until it has caught up. Unset
-  // means RoundLength(). At least 1 ms.
+  // A copy that keeps a safe write waiting for longer is left behind, until it has caught up. At
+  // least 1 ms. Unset: RoundLength(), or StallTimeout() for a hosted copy that stands still alone.
   std::optional<absl::Duration> copy_timeout = std::nullopt;
 
   // With a record only kWitness matters, because the cluster chooses its voters. Without one:

@@ -40,11 +40,17 @@ void HostedReplica::OnSize(uint64_t bytes) {
 
 ProgressWatch::Obstacle HostedReplica::OnWork(const ProgressWatch::Work& work, Instant now) {
   const auto lease = hosting().leases.find(shard_);
-  return progress_.Judge(
-      work,
-      {sets_.elected() ? term_ : Epoch(), now < view_->safe_until(),
-       lease != hosting().leases.end() && lease->second.began, sets_.proposed().has_value()},
-      now);
+  const bool began = lease != hosting().leases.end() && lease->second.began;
+  // No wait for a predecessor brings a lease to a host that does not reach the voters.
+  const auto is_linked = [this](const NodeId& voter) {
+    const NodeView* node = host_->Find(voter);
+    return node != nullptr && node->linked;
+  };
+  const bool due = began || std::ranges::count_if(host_->voters(), is_linked) < host_->Quorum();
+  return progress_.Judge(work,
+                         {sets_.elected() ? term_ : Epoch(), now < view_->safe_until(), due,
+                          sets_.proposed().has_value()},
+                         now);
 }
 
 void HostedReplica::OnTaken(const SlotSet& slots) {

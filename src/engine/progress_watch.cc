@@ -8,7 +8,7 @@ namespace clusterkit::record {
 ProgressWatch::Obstacle ProgressWatch::Find(const Work& work, const Standing& standing,
                                             Instant now) const {
   if (work.checks_restart) return Obstacle::kNone;
-  if (!standing.leased && !standing.lease_began && now - elected_ < options_.node_timeout &&
+  if (!standing.leased && !standing.lease_due && now - elected_ < options_.node_timeout &&
       !standing.set_waits)
     return Obstacle::kNone;
   if (!standing.leased || standing.set_waits) return Obstacle::kVoters;

@@ -31,10 +31,10 @@ class ProgressWatch {
     bool split_stands = false;  // Slots that it has handed off wait for a target that is silent.
   };
   struct Standing {
-    Epoch term;                // That the primary has won. Zero: it has won none.
-    bool leased = false;       // For safe requests.
-    bool lease_began = false;  // Otherwise the lease of a predecessor may have to run out first.
-    bool set_waits = false;    // For the controller.
+    Epoch term;              // That the primary has won. Zero: it has won none.
+    bool leased = false;     // For safe requests.
+    bool lease_due = false;  // Otherwise the lease of a predecessor may have to run out first.
+    bool set_waits = false;  // For the controller.
   };
   enum class Obstacle : uint8_t { kNone, kNotLeading, kDisk, kReplicas, kVoters, kSplit };
 

@@ -50,6 +50,8 @@ class CommitWatch {
 
   // This node has won an election.
   void OnElected(Instant now);
+  // The shard is known to make progress, so each wait begins anew.
+  void Rest(Instant now) { OnElected(now); }
   void OnHeard(const NodeId& replica, Instant when);
   void OnCommit() { attempts_ = 0; }
   // This node is no primary any more, or an operator wants it to go on.

@@ -218,7 +218,7 @@ bool PrimaryRole::StepDown(std::vector<NodeId> successors) {
   return false;
 }
 
-void PrimaryRole::ReportWork(const ClusterView& view) {
+bool PrimaryRole::ReportWork(const ClusterView& view) {
   const Options& options = host_.node().options();
   record::ProgressWatch::Work work{
       .leads = leader_.has_value(), .throttled = copy_.throttled(), .synced = copy_.kept()};
@@ -249,10 +249,14 @@ void PrimaryRole::ReportWork(const ClusterView& view) {
         "this node may lose the shard, because its replicas do not reach it: check the network and "
         "the firewall before this node's port for copies"));
   }
+  return obstacle == Obstacle::kNone;
 }
 
 void PrimaryRole::WatchCommits() {
-  if (const auto view = host_.View(); record::IsHosted(*view)) return ReportWork(*view);
+  // A controller of release 0.2 replaces only a primary that steps down. A later one is quicker.
+  if (const auto view = host_.View();
+      record::IsHosted(*view) && ReportWork(*view) && !watch_.trouble())
+    return watch_.Rest(host_.Now());
   if (!election_ || (!leader_ && !ChecksRestart() && !watch_.trouble())) return;
   if (successors_ && !watch_.trouble()) return;
   const std::shared_ptr<const ClusterView> view = host_.View();

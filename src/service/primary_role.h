@@ -45,7 +45,7 @@ class PrimaryRole {
 
  private:
   bool FitToLead(const ClusterView& view);
-  void ReportWork(const ClusterView& view);
+  bool ReportWork(const ClusterView& view);  // Returns whether the shard makes progress.
   // An error: the shard must not begin yet.
   absl::StatusOr<ShardOrigin> Origin(const ClusterView& view) const;
   // Always returns false, for FitToLead() to pass on.

@@ -63,6 +63,21 @@ TEST_CASE("a step of servers that would be misread is refused, with its line") {
   CHECK(absl::StrContains(status.message(), why));
 }
 
+TEST_CASE("a script of servers whose steps could do nothing is refused, or says so") {
+  const auto refusal = [](const char* text) { return ParseScript(text).status().ToString(); };
+  CHECK(absl::StrContains(refusal("servers nodes=3\n+1s crash n7\n"), "the last node is n2"));
+  CHECK(absl::StrContains(refusal("servers pause-limit=1s\n+1s crash n0\n"), "step measure"));
+  const RunResult result =
+      RunServerText(kQuickServers + std::string("\n+3s on split 1ms crash n0\n"));
+  CHECK(result.left_out == std::vector<std::string>{"crash n0: its moment has not come"});
+}
+
+TEST_CASE("a link is cut whichever node is the controller") {
+  const std::string node = GENERATE("n0", "n1", "n2");
+  const std::string step = "\n+3s link $controller " + node + " cut in out\n";
+  CHECK(absl::StrContains(RunServerText(kQuickServers + step).trace, "# its link to"));
+}
+
 TEST_CASE("a pause beyond the limit of the script is a failure") {
   const std::string steps = "\n+3s measure\n+4s pause n0\n+6s heal\n";
   CHECK(FirstBrokenRule(RunServerText(kQuickServers + (" pause-limit=2s" + steps))).empty());

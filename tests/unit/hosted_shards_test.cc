@@ -137,7 +137,7 @@ TEST_CASE("a primary takes its word back after a stall timeout without progress"
   const Options options;
   ProgressWatch watch(options);
   ProgressWatch::Work work{.leads = true, .synced = 5, .synced_elsewhere = 5};
-  ProgressWatch::Standing standing{Epoch{3}, /*leased=*/true, /*lease_began=*/true};
+  ProgressWatch::Standing standing{Epoch{3}, /*leased=*/true, /*lease_due=*/true};
   Instant now{absl::Hours(1)};
   bool reached = true;
   const auto run = [&](int ticks) {
@@ -154,7 +154,7 @@ TEST_CASE("a primary takes its word back after a stall timeout without progress"
   SECTION("a disk behind a replica's") { work.synced_elsewhere = 6, expected = Obstacle::kDisk; }
   SECTION("a store that throttles") { work.synced_elsewhere = 6, work.throttled = true; }
   SECTION("no lease") { standing.leased = false, expected = Obstacle::kVoters; }
-  SECTION("a predecessor's lease") { standing.leased = standing.lease_began = false; }
+  SECTION("a predecessor's lease") { standing.leased = standing.lease_due = false; }
   SECTION("a set that is not granted") { standing.set_waits = true, expected = Obstacle::kVoters; }
   SECTION("no replicas") { reached = false, expected = Obstacle::kReplicas; }
   SECTION("a silent target") { work.split_stands = true, expected = Obstacle::kSplit; }

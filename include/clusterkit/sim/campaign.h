@@ -58,6 +58,7 @@ struct RunResult {
   // Of servers: the longest that a call has waited since the step `measure`. Zero without that
   // step.
   absl::Duration longest_pause = absl::ZeroDuration();
+  std::vector<std::string> left_out = {};  // Of servers: the steps that did nothing, and why.
 };
 
 // The same script gives the same result, byte for byte.

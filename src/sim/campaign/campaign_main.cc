@@ -135,10 +135,13 @@ std::vector<std::string> Rules(bool servers) {
     rules = {"backup-restores", "comes-to-rest", "controller-stays", "copies-agree",
              "exact-counts",    "heals",         "history-checked",  "linearizable",
              "one-chain",       "one-cluster",   "pause-is-short",   "recovers",
-             "script",          "serves"};
+             "script",          "serves",        "commands-work"};
   }
   const Checkers checkers;
-  for (const auto* checker : checkers.all()) rules.push_back(checker->rule());
+  for (const auto* checker : checkers.all()) {
+    // Only the data of bare nodes tells these rules the truth.
+    if (!servers || !checker->rule().starts_with("candidate-")) rules.push_back(checker->rule());
+  }
   std::sort(rules.begin(), rules.end());
   return rules;
 }
@@ -322,6 +325,7 @@ int Replay(const Arguments& arguments) {
     return 2;
   }
   for (const std::string& excuse : result.excuses) std::cout << "  excused: " << excuse << "\n";
+  for (const std::string& step : result.left_out) std::cout << "  left out: " << step << "\n";
   if (result.repaired) std::cout << "  repaired by the operator\n";
   std::cout << (result.violations.empty() ? "no rule is broken; whole again " : "last seen ")
             << result.healed_after << " after the last fault; digest "

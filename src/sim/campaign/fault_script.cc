@@ -88,6 +88,9 @@ absl::StatusOr<FaultScript> ParseScript(const std::string& text) {
     script.steps.push_back({*at, std::string(absl::StripLeadingAsciiWhitespace(parts.second))});
   }
   if (script.cluster.empty()) return absl::InvalidArgumentError("there is no line cluster ...");
+  if (const auto fits = IsOfServers(script) ? CheckServerScript(script) : absl::OkStatus();
+      !fits.ok())
+    return fits;
   std::stable_sort(script.steps.begin(), script.steps.end(),
                    [](const auto& a, const auto& b) { return a.at < b.at; });
   return script;

@@ -55,6 +55,12 @@ class Deployment {
   }
   bool tracing() const { return trace_ != nullptr; }
   void Trace(const Name& name, const std::string& text) const;
+  void LeaveOut(const std::string& step, const char* why) {
+    left_out.push_back(step + ": " + why);
+    Trace("", "# left out: " + left_out.back());
+  }
+
+  std::vector<std::string> left_out;
 
   Rng rng;
 

@@ -44,6 +44,8 @@ constexpr ServerKind kServerKinds[] = {
     {"stall", "the bytes of a link wait", "link N M stalls", 2},
     {"no-dial", "a node cannot open connections", "link N all refuses out", 2},
     {"no-bus-dial", "the same for the bus alone", "link N all refuses-bus out", 2},
+    {"few-dials", "a node can open connections to one other node only",
+     "link N M refuses out others", 2},
     {"no-accept", "a firewall lets no connection to a node begin", "link N all refuses in", 2},
     {"cut-port", "nothing passes a node's port for copies", "cut-port N", 2},
     {"loss", "a link loses packets", "link N M loses", 2},

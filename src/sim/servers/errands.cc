@@ -37,10 +37,32 @@ struct Announced {
 }  // namespace
 
 void Errands::RunCommand(const Command& step) {
-  const std::vector<std::string>& words = step.words();
+  const std::string& command = step.words()[1];
+  if (!Run(step.words(), kCommandTimeout).ok() && command != "remove") failed_.insert(command);
+}
+
+void Errands::RepeatFailedCommands(absl::Duration limit) {
+  // With one shard in each process there is no placement, and a guest may refuse a handover.
+  if (setup_.founders)
+    std::erase_if(failed_, [](const std::string& one) { return one != "backup"; });
+  if (failed_.contains("pause")) failed_.insert("resume");
+  for (const std::string& command : failed_) {
+    absl::Status status = absl::DeadlineExceededError("");
+    // A node that was removed amid the faults may still be about to leave.
+    for (const Instant end = all_.cluster.now() + limit; !status.ok() && all_.cluster.now() < end;
+         all_.cluster.Advance(absl::Seconds(1))) {
+      status = Run({all_.Running().front(), command}, limit);
+    }
+    if (!status.ok())
+      return violations_.push_back(
+          {"commands-work", absl::StrCat(command, ": ", status.ToString())});
+  }
+}
+
+absl::Status Errands::Run(const std::vector<std::string>& words, absl::Duration timeout) {
   const std::string& command = words[1];
   const Name& subject = words.size() > 2 ? words[2] : words[0];
-  ctl::Session session = operator_.At(words[0], kCommandTimeout);
+  ctl::Session session = operator_.At(words[0], timeout);
   absl::Status status;
   if (command == "backup") {
     status = BackUp(session);
@@ -54,6 +76,7 @@ void Errands::RunCommand(const Command& step) {
     status = ctl::SetPaused(session, command == "pause");
   }
   all_.Trace("ctl", absl::StrCat(command, ": ", status.ToString()));
+  return status;
 }
 
 // The node may go at any moment, so no other loss is allowed until the cluster is whole again.
@@ -123,7 +146,8 @@ void Errands::Disaster(const Command& step) {
   std::vector<Name> lost = step.words(), left = all_.Running();
   std::erase(lost, "isolated");
   std::erase_if(left, [&](const Name& name) { return step.HasWord(name); });
-  if (std::ssize(left) < setup_.options.node.min_copies) return all_.Trace("", "# left out");
+  if (std::ssize(left) < setup_.options.node.min_copies)
+    return all_.LeaveOut("disaster", "too few nodes would be left");
   const Load::Counts kept = load_.counts();
   if (step.HasWord("isolated")) {
     faults_.Strike(Command::Parse("partition " + absl::StrJoin(lost, " ")));

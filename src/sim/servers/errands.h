@@ -3,7 +3,9 @@
 #ifndef CLUSTERKIT_SRC_SIM_SERVERS_ERRANDS_H_
 #define CLUSTERKIT_SRC_SIM_SERVERS_ERRANDS_H_
 
+#include <set>
 #include <string>
+#include <vector>
 
 #include "clusterkit/sim/command.h"
 #include "sim/servers/faults.h"
@@ -28,11 +30,15 @@ class Errands {
 
   // A step `ctl`. A command may fail, and a backup that does not must restore (`backup-restores`).
   void RunCommand(const Command& step);
+  // In a cluster that is whole, each command that has failed amid the faults must succeed within
+  // `limit` (`commands-work`). Only `remove` is not tried again.
+  void RepeatFailedCommands(absl::Duration limit);
   // A step `disaster` in a cluster that is whole: the machines are lost, and `recover` must give up
   // no more than it has said (`recovers`).
   void Disaster(const Command& step);
 
  private:
+  absl::Status Run(const std::vector<std::string>& words, absl::Duration timeout);
   absl::Status Remove(ctl::Session& session, const Name& name);
   absl::Status BackUp(const ctl::Session& session);
   void CheckRestore(const Operator::Backup& backup, const Load::Counts& before);
@@ -44,6 +50,7 @@ class Errands {
   Load& load_;
   Violations& violations_;
   Operator operator_{all_};
+  std::set<std::string> failed_;
 };
 
 }  // namespace clusterkit::sim

@@ -32,7 +32,7 @@ LinkFaults FaultOfLink(const Command& step, LinkFaults faults) {
 void Faults::Strike(const Command& step) {
   // A disk that went back in time is noticed only while the other nodes run.
   rolled_back_ = rolled_back_ && allowance_.hidden_loss();
-  if (rolled_back_) return all_.Trace("", "# left out");
+  if (rolled_back_) return all_.LeaveOut(step.name(), "an old disk is not made up for yet");
   const uint64_t number = ++struck_;
   if (step.name() == "link" || step.name() == "partition") {
     for (const Pair& pair : StrikeLinks(step)) links_[pair] = number;
@@ -42,7 +42,7 @@ void Faults::Strike(const Command& step) {
       if (StrikeProcess(step, name)) {
         if (!gone(name)) machines_[name] = number;
       } else if (step.name() != "snapshot") {
-        all_.Trace(name, "# left out");
+        all_.LeaveOut(step.name() + " " + name, "it is impossible now, or beyond the promises");
       }
     }
   }
@@ -142,12 +142,20 @@ std::vector<Faults::Pair> Faults::StrikeLinks(const Command& step) {
   const bool partition = step.name() == "partition";
   std::vector<Pair> pairs;
   std::vector<Name> others = all_.cluster.names();
-  if (!partition && words[1] != Deployment::kAll) others = {words[1]};
+  if (!partition && words[1] != Deployment::kAll) {
+    Name peer = words[1];
+    // $controller may stand for the node at the other end.
+    if (const auto own = std::ranges::find(others, peer); peer == words[0])
+      peer = own + 1 == others.end() ? others.front() : own[1];
+    std::erase(others, peer);
+    if (!step.HasWord("others")) others = {peer};
+  }
+  const bool both = step.HasWord("in") == step.HasWord("out");
   for (const Name& name : partition ? words : std::vector{words[0]}) {
     for (const Name& other : others) {
       if (other == name || (partition && step.HasWord(other))) continue;
-      if (!step.HasWord("in")) pairs.emplace_back(name, other);
-      if (!step.HasWord("out")) pairs.emplace_back(other, name);
+      if (both || step.HasWord("out")) pairs.emplace_back(name, other);
+      if (both || step.HasWord("in")) pairs.emplace_back(other, name);
     }
   }
   const LinkFaults faults = FaultOfLink(step, all_.cluster.default_faults());

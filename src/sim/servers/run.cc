@@ -38,6 +38,7 @@ class ServerRun {
   // The steps that advance the cluster themselves.
   void Attend(const Command& step);
   void HealMajority(const std::vector<Name>& wanted);
+  void EndAmbushes();
   void EndOrders();
   void HealAll();
   void CheckAtEnd();
@@ -143,7 +144,7 @@ void ServerRun::Begin(const std::string& line) {
     return word.size() == 2 && word[0] == 'n' && !all_.Has(word);
   };
   if (what != "heal-majority" && std::ranges::any_of(step.words(), is_missing))
-    return all_.Trace("", "# left out");
+    return all_.LeaveOut(named, "a node has not joined yet");
   if (what == "ctl" || what == "measure" || what == "disaster" || what == "heal-majority") {
     if (what == "heal-majority")
       std::erase_if(waiting_, [](const Command& one) { return one.name() == "ctl"; });
@@ -155,10 +156,10 @@ void ServerRun::Begin(const std::string& line) {
   } else if (what == "move") {
     MoveSlot(step.words()[0]);
   } else if (what == "fill") {
-    const auto bytes =
-        static_cast<uint64_t>(std::min<int64_t>(step.Number("bytes", 1).value_or(1), 1 << 26));
-    for (const SlotRange& range : ParseSlots(step.words()[0]).value_or(SlotSet()).Ranges())
-      load_.Fill(range.first, bytes);
+    const SlotSet slots = ParseSlots(step.words()[0]).value_or(SlotSet());
+    const int64_t most = (int64_t{1} << 26) / std::max(slots.Count(), 1);
+    const auto bytes = static_cast<uint64_t>(std::min(step.Number("bytes", 1).value_or(1), most));
+    slots.ForEach([&](SlotId slot) { load_.Fill(slot, bytes); });
   } else {
     faults_.Strike(step);
   }
@@ -227,9 +228,10 @@ void ServerRun::Attend(const Command& step) {
   load_.Run(kBusyThinking);
 }
 
-// The watch outlasts each lease, and each timeout of a link.
+// The watch outlasts each lease, and each timeout of a link. In one run of eight it also outlasts
+// the time for which placement shuns a broken node.
 void ServerRun::HealMajority(const std::vector<Name>& wanted) {
-  ambushes_.clear();
+  EndAmbushes();
   std::vector<Name> present = wanted;
   std::erase_if(present,
                 [this](const Name& name) { return !all_.Has(name) || faults_.gone(name); });
@@ -243,7 +245,8 @@ void ServerRun::HealMajority(const std::vector<Name>& wanted) {
   const int terms = record_.terms();
   load_.Run(kIdleThinking);
   const absl::Duration watch = setup_.options.node.node_timeout + absl::Seconds(2);
-  for (int part = 0; part < 2 && violations_.empty(); ++part) {
+  const int parts = setup_.seed / 2 % 8 == 1 ? 8 : 2;
+  for (int part = 0; part < parts && violations_.empty(); ++part) {
     cluster_.Advance(watch / 2);
     load_.WriteToAllShards();
   }
@@ -261,6 +264,11 @@ void ServerRun::HealMajority(const std::vector<Name>& wanted) {
                                         " new controllers while the faults stayed as they were")});
 }
 
+void ServerRun::EndAmbushes() {
+  for (const Ambush& ambush : std::exchange(ambushes_, {}))
+    all_.LeaveOut(ambush.action, "its moment has not come");
+}
+
 // A pause of placement holds repairs up for as long as the operator wants.
 void ServerRun::EndOrders() {
   for (const Name& name : all_.Running()) {
@@ -272,7 +280,7 @@ void ServerRun::EndOrders() {
 }
 
 void ServerRun::HealAll() {
-  ambushes_.clear();
+  EndAmbushes();
   all_.Trace("", "# all faults end");
   faults_.HealAllBut({});
   EndOrders();
@@ -290,6 +298,7 @@ void ServerRun::CheckAtEnd() {
           2 * bound_ + 16 * setup_.options.node.node_timeout +
               setup_.options.service.placement.replace_after,
           [this] { return WhyNotAtRest(all_); });
+  if (violations_.empty()) errands_.RepeatFailedCommands(bound_);
   load_.WriteToAllShards();
   if (!AwaitAnswers("although all faults are over")) return;
   load_.ReadAllCounts();
@@ -331,6 +340,9 @@ RunResult ServerRun::Judge(const std::vector<FaultScript::Step>& steps) {
   load_.CheckHistories();
   std::ranges::copy(checkers_.violations(), std::back_inserter(violations_));
   violations_.resize(std::min<size_t>(violations_.size(), 20));
+  for (const Checker* checker : checkers_.all())
+    result_.excuses.insert(checker->excuses().begin(), checker->excuses().end());
+  result_.left_out = all_.left_out;
   result_.writes.acknowledged = load_.answered();
   result_.healing_bound = bound_;
   result_.length = cluster_.now().since_origin;
@@ -347,6 +359,7 @@ RunResult RunServers(const FaultScript& script, const RunOptions& options) {
   absl::StatusOr<ServerSetup> setup = ReadServerSetup(script.cluster, service.options);
   absl::Status status = setup.status();
   for (const FaultScript::Step& step : script.steps) status.Update(CheckServerStep(step.line));
+  status.Update(CheckServerScript(script));
   status.Update(OpenFresh(service.machines, ShardId())->Restore({}, /*first=*/true));
   if (!status.ok()) {
     RunResult refused;

@@ -37,9 +37,8 @@ const std::map<std::string, std::string>& ServerForms() {
       {"heal-majority", "[SERVER...]"},
       {"join", ""},
       {"link",
-       "SERVER PEER cut|stalls|loses|slow|blocks|refuses|refuses-bus [out] [in] loss=COUNT "
-       "latency=TIME "
-       "for=TIME"},
+       "SERVER PEER cut|stalls|loses|slow|blocks|refuses|refuses-bus [out] [in] [others] "
+       "loss=COUNT latency=TIME for=TIME"},
       {"lose", "SERVER"},
       {"measure", ""},
       {"move", "SERVER"},
@@ -152,6 +151,28 @@ absl::Status CheckServerStep(const std::string& line) {
   if (!aimed && (absl::StrContains(line, "$node") || absl::StrContains(line, "$other")))
     return absl::InvalidArgumentError("$node and $other need on MOMENT DELAY before the action");
   return CheckForm(command, form->second);
+}
+
+absl::Status CheckServerScript(const FaultScript& script) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerSetup setup, ReadServerSetup(script.cluster, {}));
+  const auto count = [&](const char* action) {
+    return std::ranges::count_if(script.steps, [action](const FaultScript::Step& step) {
+      return absl::StrContains(step.line, action);
+    });
+  };
+  if (setup.pause_limit != absl::InfiniteDuration() && count("measure") == 0)
+    return absl::InvalidArgumentError("pause-limit needs a step measure, from which it counts");
+  const int64_t nodes = setup.nodes + count("join");
+  for (const FaultScript::Step& step : script.steps) {
+    const Command command = Command::Parse(step.line);
+    for (const std::string& word : command.words()) {
+      if (word.size() == 2 && word[0] == 'n' && word[1] - '0' >= nodes &&
+          command.name() != "heal-majority")
+        return absl::InvalidArgumentError(
+            absl::StrCat("the last node is n", nodes - 1, ": ", step.line));
+    }
+  }
+  return absl::OkStatus();
 }
 
 // A dial or a silent link is given up after a node timeout. A restarted primary waits two for

@@ -35,6 +35,8 @@ inline bool IsOfServers(const FaultScript& script) {
 // Both return InvalidArgument, without the line.
 absl::StatusOr<ServerSetup> ReadServerSetup(const std::string& line, const ServiceOptions& service);
 absl::Status CheckServerStep(const std::string& line);
+// For what no single line shows.
+absl::Status CheckServerScript(const FaultScript& script);
 
 // A step `on MOMENT DELAY ACTION`.
 struct Ambush {
