@@ -140,7 +140,9 @@ absl::StatusOr<std::vector<Draft::HostedShard>> FirstShards(const SlotSet& slots
   return shards;
 }
 
-void Begin(const placement::Step& step, Draft& draft, Rng& rng) {
+placement::Step Begin(placement::Step step, Draft& draft, Rng& rng) {
+  if (auto* split = std::get_if<placement::Split>(&step.action))
+    split->new_shard = ShardId::Random(rng);
   const ShardId& shard = step.shard;
   const Overloaded begin{[&](const placement::AddCopy& add) {
                            if (draft.content().hosted.size() == kMaxHosted) return;
@@ -156,11 +158,12 @@ void Begin(const placement::Step& step, Draft& draft, Rng& rng) {
                          [&](const placement::Split& split) {
                            if (draft.content().hosted.size() + split.nodes.size() > kMaxHosted)
                              return;
-                           Draft::HostedShard child{ShardId::Random(rng), {}, split.nodes};
+                           Draft::HostedShard child{split.new_shard, {}, split.nodes};
                            for (const SlotRange& range : split.slots) child.slots.Add(range);
                            draft.Split(shard, child);
                          }};
   std::visit(begin, step.action);
+  return step;
 }
 
 }  // namespace clusterkit::record

@@ -50,8 +50,9 @@ absl::StatusOr<std::vector<Draft::HostedShard>> FirstShards(const SlotSet& slots
                                                             const placement::Policy& policy,
                                                             Rng& rng);
 
-// Notes a step in the record, where the replicas read what they have to do.
-void Begin(const placement::Step& step, Draft& draft, Rng& rng);
+// Notes a step in the record, where the replicas read what they have to do. Returns the step
+// with the id that a new shard has got.
+placement::Step Begin(placement::Step step, Draft& draft, Rng& rng);
 
 }  // namespace clusterkit::record
 

@@ -247,11 +247,11 @@ bool ShardReplica::IsReady() const {
 void ShardReplica::Describe(Service::Status& status) const {
   status.health = copy_.health();
   status.agreement = trust_.agreement;
-  status.leads = leader() != nullptr;
+  status.leads = leader() != nullptr && host_.Now() < host_.View()->safe_until();
   status.restoring = copy_.loading().backup != 0;
   status.progress = OwnProgress();
-  status.safe = status.leads ? leader()->commit_index() : copy_.applied().offset;
-  if (!status.leads) return;
+  status.safe = leader() != nullptr ? leader()->commit_index() : copy_.applied().offset;
+  if (leader() == nullptr) return;
   status.bytes_copied = leader()->moves().departures.bytes_copied();
   for (const CopyFeed::Progress& replica : leader()->feed().ProgressOfAll()) {
     status.replicas.push_back({replica.node, replica.confirmed, static_cast<int>(replica.slots)});

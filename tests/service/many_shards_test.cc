@@ -278,6 +278,38 @@ TEST_CASE("data that may be the last of its shard is kept after the loss of the 
       fleet.site(holders[0]).volume.shards.contains(fleet.service(holders[1]).shards().front().id));
 }
 
+TEST_CASE("a node without a lease does not say that it leads") {
+  Deployed all({.founder_copies = GENERATE(0, 3)});
+  REQUIRE(all.Settle() == kFine);
+  Name leader;
+  for (const Name& name : all.cluster.names()) {
+    if (all.service(name).status().leads) leader = name;
+  }
+  REQUIRE_FALSE(leader.empty());
+  for (const Name& name : all.cluster.names()) {
+    if (name != leader) all.cluster.Pause(name);
+  }
+  all.cluster.Advance(Seconds(2));
+  CHECK_FALSE(all.service(leader).status().leads);
+}
+
+TEST_CASE("the log names a new shard by the id that the shard has") {
+  Deployed all({});
+  REQUIRE(all.Settle() == kFine);
+  std::vector<std::string> named;
+  all.cluster.AddRecordSink([&](const Name& /*name*/, const RecordEvent& event) {
+    constexpr std::string_view kWords = "the new shard ";
+    if (const size_t at = event.text.find(kWords); at != std::string::npos)
+      named.push_back(event.text.substr(at + kWords.size(), 8));
+  });
+  all.Grow();
+  REQUIRE(all.Within(Seconds(20), [&] { return !named.empty(); }));
+  REQUIRE(all.Settle() == kFine);
+  CHECK(std::ranges::any_of(all.service("n0").shards(), [&](const auto& shard) {
+    return shard.id.ToHex().starts_with(named.front());
+  }));
+}
+
 TEST_CASE("one call recovers all shards after the loss of most machines") {
   Deployed fleet({.nodes = 5, .zones = 5, .service = {}});
   REQUIRE(fleet.Settle() == kFine);

@@ -263,8 +263,7 @@ void Placer::Place(const HostReport& own, HostHeard heard, Draft& draft) {
       placement::NextSteps({Nodes(content, heard), ShardsToPlace(content, heard)}, policy);
   if (!plan.ok()) return Warn({absl::StrCat("no placement: ", plan.status().message())});
   for (const placement::Step& step : plan->steps) {
-    Begin(step, draft, rng_);
-    journal_.Tell({RecordEvent::Kind::kPlaced, placement::Describe(step)});
+    journal_.Tell({RecordEvent::Kind::kPlaced, placement::Describe(Begin(step, draft, rng_))});
   }
   // While replicas move, most findings pass by themselves.
   if (!plan->steps.empty() || plan->moves > 0) return;
