@@ -56,6 +56,14 @@ void Probing::Advance() {
   // A large cluster may change with each input, so the detector follows at its own pace.
   if (now_ - followed_at_ >= QuickDetector::kBeatInterval / 4) FollowView();
   Carry(quick_.Advance(now_));
+  if (keeper_.agreement().consensus().role() != Consensus::Role::kController) return;
+  // A voter that cannot dial sends no beats, and is heard only when it is asked.
+  for (const Seat& voter : keeper_.agreement().state().accepted->voters) {
+    if (!quick_.Misses(voter.node) || detector_.PingOutstandingSince(voter.node)) continue;
+    const Instant heard = detector_.LastHeard(voter.node).value_or(now_);
+    if (now_ - heard >= options_.StallTimeout() / 4 && !HostIsStalled())
+      heartbeats_.Ping(voter.node);
+  }
 }
 
 bool Probing::ControlsDeaf() const {

@@ -46,7 +46,8 @@ void Errands::RepeatFailedCommands(absl::Duration limit) {
   if (setup_.founders)
     std::erase_if(failed_, [](const std::string& one) { return one != "backup"; });
   if (failed_.contains("pause")) failed_.insert("resume");
-  for (const std::string& command : failed_) {
+  for (const char* command : {"pause", "resume", "backup", "handover", "rebalance"}) {
+    if (!failed_.contains(command)) continue;
     absl::Status status = absl::DeadlineExceededError("");
     // A node that was removed amid the faults may still be about to leave.
     for (const Instant end = all_.cluster.now() + limit; !status.ok() && all_.cluster.now() < end;
