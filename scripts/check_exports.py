@@ -28,7 +28,7 @@ WEAK = set("WVu")
 
 # Generated classes, and what only our sources know.
 INTERNAL = re.compile(r"\bclusterkit::v1::|::Impl::|\bgoogle::protobuf::")
-SPECIAL = re.compile(r"^(vtable|VTT|typeinfo|typeinfo name) for ")
+SPECIAL = re.compile(r"^((vtable|VTT|typeinfo|typeinfo name) for|non-virtual thunk to) ")
 WORD = re.compile(r"[A-Za-z_]\w*")
 
 

@@ -65,6 +65,7 @@ class Mutant(NamedTuple):
     heading: str
     old: str
     new: str
+    faults: str = ""  # For --faults of the campaign of servers. Empty: all kinds.
 
 
 class Place(NamedTuple):
@@ -99,10 +100,12 @@ def parse(text: str, path: str) -> Iterator[Mutant]:
             continue
         old = [line[2:] for line in lines if line.startswith("-")]
         new = [line[2:] for line in lines if line.startswith("+")]
-        if (len(lines) != 2 + len(old) + len(new) or not old or
+        faults = [line[2:] for line in lines if line.startswith("?")]
+        if (len(lines) != 2 + len(old) + len(new) + len(faults) or not old or
                 not re.fullmatch(r"[a-z0-9-]+", lines[0])):
             raise Problem(f"{path}: {lines[0]}: not a name, a rule, and what takes whose place")
-        yield Mutant(lines[0], lines[1], heading, "\n".join(old), "\n".join(new))
+        yield Mutant(lines[0], lines[1], heading, "\n".join(old), "\n".join(new),
+                     ",".join(faults))
 
 
 def read_catalogue() -> List[Mutant]:
@@ -286,7 +289,7 @@ def ask(command: Sequence[str], number: int, sign: str) -> Tuple[Optional[str], 
     return (f"ends with status {status}" if status != 0 else None), seconds
 
 
-def commands_of(kind: str) -> Iterator[Tuple[List[str], str]]:
+def commands_of(kind: str, faults: str) -> Iterator[Tuple[List[str], str]]:
     """Each with the sign that it noticed something."""
     for name in KINDS[kind]:
         program = str(OUT / name)
@@ -296,7 +299,8 @@ def commands_of(kind: str) -> Iterator[Tuple[List[str], str]]:
             yield ([program, "--seeds", SEEDS, "--jobs", "1", "--no-coverage"],
                    r"^seed \d+:\n  (.*?)$")
         elif kind == "servers":
-            yield ([program, "--servers", "--seeds", SERVER_SEEDS, "--jobs", "1"],
+            yield ([program, "--servers", "--seeds", SERVER_SEEDS, "--jobs", "1",
+                    *(["--faults", faults] if faults else [])],
                    r"^(seed \d+:\n  .*?)$")
         elif kind == "scenario":
             yield [program, "--abort"], r"scenarios/(\w+\.txt:.*?)$"
@@ -304,11 +308,11 @@ def commands_of(kind: str) -> Iterator[Tuple[List[str], str]]:
             yield [program, "--abort"], r"^-{70,}\n(.*?)\n-{70,}$"
 
 
-def judge(number: int, kinds: Sequence[str]) -> Verdict:
+def judge(number: int, kinds: Sequence[str], faults: str = "") -> Verdict:
     """Who notices the mutant of this number first. Zero is none."""
     seconds = 0.0
     for kind in kinds:
-        for command, sign in commands_of(kind):
+        for command, sign in commands_of(kind, faults):
             what, took = ask(command, number, sign)
             seconds += took
             if what is not None:
@@ -352,7 +356,8 @@ def run(mutants: Sequence[Mutant], sources: Sources, kinds: Sequence[str], jobs:
         raise Problem("the tests fail without any mutant")
     verdicts = []
     with ThreadPoolExecutor(jobs) as pool:
-        judged = pool.map(lambda number: judge(number, kinds), range(1, len(mutants) + 1))
+        judged = pool.map(lambda number: judge(number, kinds, mutants[number - 1].faults),
+                          range(1, len(mutants) + 1))
         for mutant, verdict in zip(mutants, judged):
             verdicts.append(verdict)
             tell(mutant.name, verdict.kind or "NOBODY", verdict)

@@ -6,7 +6,7 @@ list(REMOVE_ITEM core_headers ${node_headers})
 
 clusterkit_library(core
   HEADERS ${core_headers}
-  INTERNAL_API engine/hosted_replica.h engine/hosted_shards.h
+  INTERNAL_API engine/hosted_replica.h engine/hosted_shards.h model/shard_index.h
   SOURCES
     base/crc16.cc
     base/hex.cc

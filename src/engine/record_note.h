@@ -147,7 +147,7 @@ struct Report {
   bool leaves = false;                     // The node departs for good.
   // How often Options::confirms_reads has changed in this process, from off. So odd means on.
   uint64_t read_mode = 0;
-  bool unheard = false;  // The controller or half of the voters do not answer: see Relay.
+  bool unheard = false;  // The controller does not answer, so the voters are to relay this report.
 
   bool confirms_reads() const { return read_mode % 2 == 1; }
 };

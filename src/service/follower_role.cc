@@ -51,14 +51,10 @@ void FollowerRole::Advance(const ClusterView& view) {
   links_.Dial(upstream_->link, to);
 }
 
-// A follower that is behind confirms at each tick, so that the leader knows that it is alive. One
-// that hears nothing does so, too: a machine that has restarted ends the link only when it is
-// spoken to.
+// A follower that is behind confirms at each tick, so that the leader knows that it is alive.
 void FollowerRole::Tick() {
   if (!upstream_) return;
-  const bool hears_nothing =
-      upstream_->intake.begun() && host_.Now() - last_io_ > 4 * Service::kTick;
-  if (confirm_due_ || upstream_->intake.behind() || hears_nothing) Confirm();
+  if (confirm_due_ || upstream_->intake.behind()) Confirm();
 }
 
 void FollowerRole::OnLinkUp() {

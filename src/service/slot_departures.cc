@@ -128,10 +128,13 @@ std::vector<LinkId> SlotDepartures::links() const {
 
 bool SlotDepartures::TakeStandstill(const ClusterView& view) {
   const SlotLedger& ledger = copy_->ledger();
-  if (std::exchange(answered_, false) || ledger.handed_off().empty()) return false;
-  const SlotId slot = *ledger.handed_off().begin();
-  const NodeView* target = LeaderOf(view, ledger.Find(slot)->peer);
-  return view.OwnerOf(slot) == &view.self() && target != nullptr && target->health != Health::kFail;
+  if (std::exchange(answered_, false)) return false;
+  // The target may have claimed some of the slots before it fell silent.
+  return std::ranges::any_of(ledger.handed_off(), [&](SlotId slot) {
+    if (view.OwnerOf(slot) != &view.self()) return false;
+    const NodeView* target = LeaderOf(view, ledger.Find(slot)->peer);
+    return target != nullptr && target->health != Health::kFail;
+  });
 }
 
 void SlotDepartures::GiveUpSilent(Instant now) {

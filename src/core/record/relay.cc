@@ -18,26 +18,17 @@ void Relay::AskController() {
   if (!detector_.PingOutstandingSince(*controller)) heartbeats_.Ping(*controller);
 }
 
-bool Relay::IsSilent(const NodeId& peer) const {
-  const std::optional<Instant> asked = detector_.PingOutstandingSince(peer);
-  if (!asked) return false;
-  // A peer that is far away or busy has taken long for its last answer, too.
-  absl::Duration round_trip;
-  if (const auto pong = detector_.LastPong(peer))
-    round_trip = std::min(*pong - table_.facts(peer).answered_ping_of, options_.node_timeout / 8);
-  return now_ - *asked >= RepeatPause() + 2 * round_trip;
-}
-
 bool Relay::Advance(bool hosts_or_wishes) {
   const std::optional<NodeId> controller = keeper_.agreement().consensus().controller();
   if (controller) controller_known_ = now_;
-  if (!hosts_or_wishes) return false;
-  const std::vector<Seat>& voters = keeper_.applied().voters;
-  const auto silent = static_cast<size_t>(
-      std::ranges::count_if(voters, [this](const Seat& voter) { return IsSilent(voter.node); }));
-  const bool leasable = voters.empty() || 2 * silent < voters.size();
-  if (leasable && (controller ? !IsSilent(*controller) : now_ - controller_known_ < RepeatPause()))
-    return false;
+  const Instant waits_since =
+      controller ? detector_.PingOutstandingSince(*controller).value_or(now_) : controller_known_;
+  // A controller that is far away or busy has taken long for its last answer, too.
+  absl::Duration round_trip;
+  if (const auto pong = controller ? detector_.LastPong(*controller) : std::nullopt)
+    round_trip =
+        std::min(*pong - table_.facts(*controller).answered_ping_of, options_.node_timeout / 8);
+  if (!hosts_or_wishes || now_ - waits_since < RepeatPause() + 2 * round_trip) return false;
   if (now_ - repeated_at_ >= RepeatPause()) {
     repeated_at_ = now_;
     keeper_.agreement().TellVoters();

@@ -58,7 +58,6 @@ class Relay : private Part {
   };
 
   absl::Duration RepeatPause() const;
-  bool IsSilent(const NodeId& peer) const;
   bool IsFresh(const Held& held) const { return now_ - held.at < 4 * RepeatPause(); }
 
   FailureDetector& detector_;

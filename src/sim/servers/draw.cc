@@ -35,6 +35,7 @@ constexpr ServerKind kServerKinds[] = {
     {"pause", "SIGSTOP", "pause N", 2},
     {"suspend", "a machine stands still", "suspend N", 2},
     {"all-restart", "all machines lose their power", "", 0},
+    {"stranded", "a primary keeps its last writes to itself, and the others restart", "", 0},
     {"new-address", "a machine returns at another address", "new-address N", 2},
     {"partition", "some nodes reach only each other", "partition N", 2},
     {"cut-link", "two nodes do not reach each other", "link N M cut", 2},
@@ -157,6 +158,8 @@ std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bo
   const std::string_view name = kind.name;
   std::string other = AnyNode();
   while (other == victim) other = AnyNode();
+  // A moment is about two nodes, and so about the link between them.
+  if (victim == "$node" || victim == "$other") other = victim == "$node" ? "$other" : "$node";
   std::string line = absl::StrReplaceAll(kind.step, {{"N", victim}, {"M", other}});
   const bool single = measures_;
   // Options::crash_evidence takes a refusal for the end of a process. Alone, one node that is
@@ -178,8 +181,8 @@ std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bo
 }
 
 void Drawing::Aim(absl::Duration at, const std::string& moment, bool ends) {
-  const ServerKind& kind = KindNamed(OneOf(
-      {"crash", "power-cut", "reboot", "pause", "pause", "partition", "cut-link", "hung-disk"}));
+  const ServerKind& kind = KindNamed(OneOf({"crash", "power-cut", "reboot", "pause", "pause",
+                                            "partition", "cut-link", "cut-link", "hung-disk"}));
   const absl::Duration delay =
       rng_.Between({}, OneOf({Milliseconds(1), Milliseconds(20), Milliseconds(200)}));
   Add(at, StrCat("on ", moment, " ", TimeText(delay), " ",
@@ -191,6 +194,14 @@ void Drawing::Other(std::string_view kind, absl::Duration at) {
   if (kind == "all-restart") {
     for (uint64_t node = 0; node < nodes_; ++node)
       Add(at, Fault(KindNamed("power-cut"), StrCat("n", node), /*ends=*/true));
+  } else if (kind == "stranded") {
+    const uint64_t victim = rng_.Below(nodes_);
+    for (uint64_t node = 0; node < nodes_; ++node) {
+      if (node != victim)
+        Add(at + Milliseconds(300), Fault(KindNamed("reboot"), StrCat("n", node), /*ends=*/true));
+    }
+    Add(at, Fault(KindNamed("cut-port"), StrCat("n", victim), /*ends=*/false));
+    Add(at + Milliseconds(50), "write");
   } else if (kind == "old-disk") {
     const std::string victim = StrCat("n", rng_.Below(nodes_));
     Add(timeout_ + Seconds(2), "snapshot " + victim);
@@ -271,11 +282,11 @@ FaultScript Drawing::Script() {
     for (const ServerKind& kind : kServerKinds) {
       const std::string_view name = kind.name;
       const bool likely = name == "aimed" || name == "join" || (name == "move" && founders_);
-      const uint32_t chance = name == "disaster"             ? (nodes_ > 3 ? 150 : 0)
-                              : name == "backup"             ? 60
-                              : name == "move" && !founders_ ? 0
-                              : likely                       ? 600
-                                                             : 150;
+      const uint32_t chance = name == "disaster"                       ? (nodes_ > 3 ? 150 : 0)
+                              : name == "backup" || name == "stranded" ? 60
+                              : name == "move" && !founders_           ? 0
+                              : likely                                 ? 600
+                                                                       : 150;
       if (measures ? kind.pause > 0 : rng_.Chance(chance)) kinds_.push_back(&kind);
     }
     if (measures && rng_.Chance(150)) kinds_ = {&KindNamed("aimed")};

@@ -153,6 +153,8 @@ void ServerRun::Begin(const std::string& line) {
     faults_.HealAllBut({});
   } else if (what == "join") {
     Join();
+  } else if (what == "write") {
+    load_.WriteToAllShards();
   } else if (what == "move") {
     MoveSlot(step.words()[0]);
   } else if (what == "fill") {

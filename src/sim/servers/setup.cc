@@ -50,6 +50,7 @@ const std::map<std::string, std::string>& ServerForms() {
       {"stop", "SERVER for=TIME"},
       {"suspend", "SERVER for=TIME"},
       {"wipe", "SERVER for=TIME"},
+      {"write", ""},
   };
   return *forms;
 }
