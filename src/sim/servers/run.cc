@@ -230,8 +230,8 @@ void ServerRun::Attend(const Command& step) {
   load_.Run(kBusyThinking);
 }
 
-// The watch outlasts each lease, and each timeout of a link. In one run of eight it also outlasts
-// the time for which placement shuns a broken node.
+// The watch outlasts each lease, and each timeout of a link. If pauses are measured, and in one
+// other run of sixteen, it also outlasts the time for which placement shuns a broken node.
 void ServerRun::HealMajority(const std::vector<Name>& wanted) {
   EndAmbushes();
   std::vector<Name> present = wanted;
@@ -247,7 +247,7 @@ void ServerRun::HealMajority(const std::vector<Name>& wanted) {
   const int terms = record_.terms();
   load_.Run(kIdleThinking);
   const absl::Duration watch = setup_.options.node.node_timeout + absl::Seconds(2);
-  const int parts = setup_.seed / 2 % 8 == 1 ? 8 : 2;
+  const int parts = terms_at_measure_ || setup_.seed / 2 % 16 == 1 ? 8 : 2;
   for (int part = 0; part < parts && violations_.empty(); ++part) {
     cluster_.Advance(watch / 2);
     load_.WriteToAllShards();
