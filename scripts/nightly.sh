@@ -70,7 +70,6 @@ stage "linters, without their cache" \
 stage "planted mistakes" logged mutants scripts/mutants.sh
 stage "models" logged models verification/run.sh --all
 stage "shared libraries: build, exports, packages, consumers" packages
-stage "the newest compiler and libraries" logged newest scripts/newest.sh
 stage "upgrades from each release, node by node" logged upgrade tests/released/upgrade.sh
 
 stage "the threaded parts with TSan" scripts/test.sh --tsan

@@ -56,7 +56,8 @@ absl::Status TakeAddresses(absl::string_view list, std::vector<Endpoint>& addres
     addresses.push_back(std::move(address));
   }
   if (addresses.size() > before) return absl::OkStatus();
-  return absl::InvalidArgumentError("say addresses that are joined by commas");
+  return absl::InvalidArgumentError(
+      "say addresses that are joined by commas, each HOST:PORT or PORT");
 }
 
 bool IsForPlacement(absl::string_view name) {

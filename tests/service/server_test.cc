@@ -194,7 +194,7 @@ TEST_CASE("Seeds that cannot work are refused with the way out") {
       {"--seeds=", "HOST:PORT"},
       {"--seeds=,", "HOST:PORT"},
       {"--seeds=db", "HOST:PORT"},
-      {"--seeds=a b:1", "without spaces"},
+      {"--seeds=a b:1", "'a' is no address"},
       {"--seeds=0", "1 to 55535"},
       {"--seeds=55536", "1 to 55535"},
       {most + ",7065", "1 to 64"},
