@@ -257,12 +257,13 @@ def build(planted: Dict[str, str], programs: Sequence[str], jobs: int) -> None:
             enumerate(touched)))
     for program in programs:
         command = run_shell(f"ninja -t commands -s bin/{program}", "ninja").strip()
-        # They come before the libraries that hold the originals, which are then not taken.
+        # They come first, and so win over the originals, also in a library that is linked whole.
         # Those of the service need its library, which not every program links.
         linked = [path for path, unit in zip(objects, touched)
                   if "/service/" not in unit.sources[0] or "clusterkit_service" in command]
-        run_shell(command.replace(f" -o bin/{program} ",
-                                  f" {' '.join(linked)} -o {OUT}/{program} "),
+        first = " ".join(["-Wl,--allow-multiple-definition", *linked])
+        command = command.replace(f" -o bin/{program} ", f" -o {OUT}/{program} ")
+        run_shell(re.sub(r"&& \S+", rf"\g<0> {first}", command, count=1),
                   f"{program} cannot be linked")
 
 
