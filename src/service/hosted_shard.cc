@@ -101,4 +101,13 @@ void HostedShard::StepDown(const std::optional<std::vector<NodeId>>& successors)
   Advance();
 }
 
+CoreStatus HostedShard::Status() const {
+  CoreStatus status = node_.Status();
+  for (NodeStatus& node : status.nodes) {
+    node.view.id = record::ReplicaAt(node.view.id, report().shard);
+    node.progress.synced = true;  // The controller knows whether that replica may lead.
+  }
+  return status;
+}
+
 }  // namespace clusterkit

@@ -48,7 +48,7 @@ class HostedShard final : private ShardControl {
   record::ProgressWatch::Obstacle ReportWork(const record::ProgressWatch::Work& work) override {
     return replica_.OnWork(work, host_.Now());  // The tick's report of replication follows.
   }
-  CoreStatus Status() const override { return node_.Status(); }
+  CoreStatus Status() const override;
   // The controller exports the slots of a split, and only a recovery ends that.
   void BeginExport(const SlotSet& /*slots*/, const NodeId& /*to*/) override {}
   void EndMigration(const SlotSet& /*slots*/) override {}
