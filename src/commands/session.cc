@@ -9,9 +9,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
-#include "base/address_text.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
+#include "ops/address_text.h"
 
 namespace clusterkit::ctl {
 namespace {

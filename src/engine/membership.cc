@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "clusterkit/describe.h"
 
 namespace clusterkit {
 namespace {
@@ -26,7 +27,7 @@ absl::Status Membership::CheckRoomFor(const Endpoint& bus, size_t known) const {
     return absl::OkStatus();
   }
   return absl::ResourceExhaustedError(
-      absl::StrCat("cannot meet ", bus.host, ":", bus.port, ": ", known, " nodes known and ",
+      absl::StrCat("cannot meet ", Describe(bus), ": ", known, " nodes known and ",
                    invitations_.size(), " handshakes under way, limit ", options_->max_nodes));
 }
 

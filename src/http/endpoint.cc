@@ -18,6 +18,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "base/strings.h"
+#include "clusterkit/describe.h"
 #include "http/bounded_stream.h"
 #include "http/status_json.h"
 
@@ -278,7 +279,8 @@ absl::StatusOr<std::unique_ptr<Endpoint>> Endpoint::Start(const std::string& add
   sigaction(SIGPIPE, &before, nullptr);
   if (!endpoint->Listen(address, port)) {
     return absl::UnavailableError(
-        absl::StrCat("Could not listen for HTTP on ", address, ":", port));
+        absl::StrCat("Could not listen for HTTP on ",
+                     Describe(clusterkit::Endpoint{address, static_cast<uint16_t>(port)})));
   }
   return endpoint;
 }

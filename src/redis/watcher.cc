@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "clusterkit/describe.h"
 #include "clusterkit/file/memory_state_store.h"
 #include "clusterkit/node.h"
 #include "clusterkit/redis/bus_dialect.h"
@@ -41,9 +42,8 @@ absl::StatusOr<Options> NodeOptions(const WatcherOptions& options) {
   }
   for (const Endpoint& server : options.servers) {
     if (server.port == 0 || server.port + options.bus_above > 65535) {
-      return absl::InvalidArgumentError(absl::StrCat("the bus of ", server.host, ":", server.port,
-                                                     " would be at port ",
-                                                     server.port + options.bus_above));
+      return absl::InvalidArgumentError(absl::StrCat(
+          "the bus of ", Describe(server), " would be at port ", server.port + options.bus_above));
     }
   }
   Options node;

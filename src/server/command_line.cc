@@ -9,10 +9,10 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "base/address_text.h"
 #include "base/loopback.h"
 #include "base/status_macros.h"
 #include "clusterkit/server/server.h"
+#include "ops/address_text.h"
 #include "server/seeds.h"
 
 namespace clusterkit {
@@ -180,6 +180,8 @@ absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const cha
       options.node.allow_record = false;
     } else if (absl::StartsWith(word, "-")) {
       return refuse("bad argument: ", word, ": there is no such option");
+    } else if (!word.empty() && word.find_first_not_of(", \t") == word.npos) {
+      continue;  // A list of founders whose variables are all empty.
     } else if (const absl::Status taken = TakeAddresses(word, options.founders); !taken.ok()) {
       return refuse("bad argument: ", word, ": ", taken.message());
     }

@@ -132,6 +132,8 @@ TEST_CASE("Seeds are read as meant, or refused with the cause") {
   CHECK(absl::StrContains(refusal("tcp://a:7000"), "leave out tcp://"));
   CHECK(absl::StrContains(refusal("fd00::10"), "[ADDRESS]:PORT"));
   CHECK(absl::StrContains(refusal("a:7000:7001"), "is no address"));
+  CHECK(absl::StrContains(refusal("a::b::c:7000"), "is no address"));
+  CHECK(FromWords({"7001", ","}).ok());
   CHECK(absl::StrContains(refusal("\"a:7000"), "is no address"));
 }
 

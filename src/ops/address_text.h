@@ -1,9 +1,10 @@
 // An address as a person types it on a command line.
 
-#ifndef CLUSTERKIT_SRC_BASE_ADDRESS_TEXT_H_
-#define CLUSTERKIT_SRC_BASE_ADDRESS_TEXT_H_
+#ifndef CLUSTERKIT_SRC_OPS_ADDRESS_TEXT_H_
+#define CLUSTERKIT_SRC_OPS_ADDRESS_TEXT_H_
 
-#include <algorithm>
+#include <arpa/inet.h>
+
 #include <cstdint>
 #include <string>
 
@@ -17,15 +18,10 @@
 
 namespace clusterkit {
 
-// Whether `text` has the shape of an IPv6 address, with or without the name of an interface.
-inline bool LooksLikeIpv6(absl::string_view text) {
-  text = text.substr(0, text.find('%'));
-  const auto fits = [](char c) { return absl::ascii_isxdigit(c) || c == ':' || c == '.'; };
-  const bool shortened = absl::StrContains(text, "::");
-  const auto colons = std::ranges::count(text, ':');
-  const int whole = absl::StrContains(text, '.') ? 6 : 7;
-  return std::ranges::all_of(text, fits) && (shortened || colons == whole) &&
-         (!absl::EndsWith(text, ":") || absl::EndsWith(text, "::"));
+// With or without the name of an interface.
+inline bool IsIpv6(absl::string_view text) {
+  in6_addr address;
+  return inet_pton(AF_INET6, std::string(text.substr(0, text.find('%'))).c_str(), &address) == 1;
 }
 
 // Takes HOST:PORT, [IPV6]:PORT, IPV6:PORT, or a PORT of 127.0.0.1. The port may be 0.
@@ -42,7 +38,7 @@ inline absl::StatusOr<Endpoint> ReadAddress(absl::string_view text) {
   }
   if (host.empty() || host.front() == '-' || host.find_first_of(" \t,;/@=[]\"'") != host.npos)
     return refuse("say HOST:PORT or PORT, for one node");
-  if (absl::StrContains(host, ':') && !LooksLikeIpv6(host))
+  if (absl::StrContains(host, ':') && !IsIpv6(host))
     return refuse("say HOST:PORT, and for IPv6 [ADDRESS]:PORT");
   uint32_t number = 0;
   if (!absl::SimpleAtoi(port, &number) || number > UINT16_MAX)
@@ -52,4 +48,4 @@ inline absl::StatusOr<Endpoint> ReadAddress(absl::string_view text) {
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_SRC_BASE_ADDRESS_TEXT_H_
+#endif  // CLUSTERKIT_SRC_OPS_ADDRESS_TEXT_H_
