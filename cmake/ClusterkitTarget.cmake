@@ -28,7 +28,8 @@ endfunction()
 # A shared library exports what these headers declare, and nothing else. So that no declaration
 # needs a mark, each source begins with those headers, read with default visibility; all that
 # follows is hidden. The version script keeps instantiations of others' templates inside.
-# A static build writes the list too, for scripts/check_exports.py.
+# So a private name must differ from all exported ones. A static build writes the list too, for
+# scripts/check_exports.py.
 function(clusterkit_export target)
   list(TRANSFORM ARGN REPLACE "(.+)" "#include \"\\1\"" OUTPUT_VARIABLE headers)
   list(JOIN headers "\n" includes)

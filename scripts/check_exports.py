@@ -78,7 +78,8 @@ def broken_rules(symbols: List[Symbol], declared: Set[str]) -> Iterator[str]:
         if symbol.kind not in STRONG:
             yield f"of unexpected type {symbol.kind}: {symbol.name}"
             continue
-        short = SPECIAL.sub("", symbol.short)
+        # c++filt leaves a thunk its parameters.
+        short = SPECIAL.sub("", symbol.short).split("(")[0]
         if not short.startswith("clusterkit::"):
             yield f"not in namespace clusterkit: {symbol.name}"
             continue
@@ -134,7 +135,8 @@ def check(build: pathlib.Path) -> int:
 # --- Self-test ------------------------------------------------------------------------------------
 
 HEADER = "namespace clusterkit { class Node { void Meet(); class Impl; }; }  // Not Inside."
-CLEAN = ["_ZN10clusterkit4Node4MeetEv T", "_ZTVN10clusterkit4NodeE D", "_ZSt4swapIiEvRT_S1_ W"]
+CLEAN = ["_ZN10clusterkit4Node4MeetEv T", "_ZTVN10clusterkit4NodeE D", "_ZSt4swapIiEvRT_S1_ W",
+         "_ZThn8_N10clusterkit4Node4MeetESs T"]
 PLANTED = [
     ("_ZN10clusterkit2v14Node5ClearEv T", "internal"),
     ("_ZN10clusterkit2v14Node5ClearEv W", "internal"),
