@@ -98,6 +98,10 @@ absl::Status NodeCore::Impl::Replicate(const NodeId& primary, Instant now) {
     return absl::FailedPreconditionError(
         absl::StrCat("node ", primary.ToHex(), " is a replica, not a primary"));
   }
+  if (node->voting == Voting::kWitness) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("node ", primary.ToHex(), " is a witness, which has no data to replicate"));
+  }
   if (self().primary == primary) {
     shard_.copy_exit.Follow(std::nullopt);
     return absl::OkStatus();

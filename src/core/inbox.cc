@@ -80,12 +80,11 @@ void Inbox::OnMessage(Link& link, const Message& message) {
   const Header& header = message.header;
   // Another process has taken over the sender's id, so this message is stale.
   if (link.incarnation != table_.facts(header.sender).incarnation) {
-    journal_.Ignore(link, FrameRefusal::kWrongSender);
+    PassOver(link, FrameRefusal::kWrongSender);
     return connections_.Close(link.id);
   }
   if (const std::string* probe = ProbeIn(message)) return decider_->OnProbe(link, *probe);
-  if (!decider_->Hears(link, message))
-    return journal_.Ignore(link, FrameRefusal::kImplausibleEpoch);
+  if (!decider_->Hears(link, message)) return PassOver(link, FrameRefusal::kImplausibleEpoch);
   detector_.OnHeard(header.sender, now_);
   if (!link.outbound) membership_.OnSpokenTo(header.sender);
   epoch_.Follow(GreatestEpochIn(message), options_.HandshakeTimeout(), now_);
@@ -101,6 +100,13 @@ void Inbox::OnMessage(Link& link, const Message& message) {
   } else {
     decider_->OnBody(link, message);
   }
+}
+
+// The message may take a suspicion back, so none of its sender's suspicions counts any longer.
+void Inbox::PassOver(const Link& link, FrameRefusal reason) {
+  journal_.Ignore(link, reason);
+  for (const NodeId& subject : table_.Peers())
+    detector_.OnReport(*link.peer, subject, /*suspected=*/false, now_);
 }
 
 bool Inbox::LoseByInjection(const Link& link, const Message& message) {

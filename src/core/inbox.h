@@ -20,6 +20,7 @@ class Inbox : private Part {
   const FaultInjection& injected_faults() const { return faults_; }
 
  private:
+  void PassOver(const Link& link, FrameRefusal reason);
   bool LoseByInjection(const Link& link, const Message& message);
   bool AdmitSender(Link& link, const Message& message);
   void RefuseFrame(const Link& link, FrameRefusal reason, Goodbye goodbye);

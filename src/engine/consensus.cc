@@ -147,7 +147,7 @@ Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
     for (const NodeId& id : asking_) Tell(id);
   }
   if (role_ != Role::kController) Campaign(situation, rng);
-  if (role_ == Role::kController) Control();
+  if (role_ == Role::kController) Control(situation.now);
 
   Decision decision;
   if (std::exchange(unsaved_, false)) decision.save = state_;
@@ -248,7 +248,7 @@ void Consensus::Campaign(const Situation& situation, Rng& rng) {
   Publish(state_.accepted->voters, state_.accepted->content);
 }
 
-void Consensus::Control() {
+void Consensus::Control(Instant now) {
   const auto has_accepted = [this](const Seat& seat) {
     if (seat == state_.self) return durable_.accepted->stamp == state_.accepted->stamp;
     const auto peer = peers_.find(seat.node);
@@ -259,6 +259,20 @@ void Consensus::Control() {
     state_.committed = state_.accepted;
     unsaved_ = true;
     TellAll();
+  }
+  const auto but_for_own_disk = [&](const Seat& seat) {
+    return seat == state_.self || has_accepted(seat);
+  };
+  if (state_.accepted == state_.committed) {
+    proposed_at_.reset();
+  } else if (!proposed_at_ || !IsMajority(but_for_own_disk) ||
+             state_.accepted->voters.size() == 1) {
+    proposed_at_ = proposed_at_.value_or(now);
+    others_done_at_ = now;
+  } else if (now - others_done_at_ >=
+             options_->StallTimeout() + (others_done_at_ - *proposed_at_)) {
+    // The longer the other disks took, the longer this one may take: all disks may be slow.
+    return Resign(now);
   }
   // Voters that still hear this node would otherwise refuse their pre-votes to a better one.
   if (!IsMajorityOnline()) Become(Role::kFollower);
@@ -285,6 +299,7 @@ void Consensus::Publish(std::vector<Seat> voters, std::shared_ptr<const Content>
   const Version& last = *state_.accepted;
   state_.accepted = std::make_shared<const Version>(Version{
       last.cluster, {state_.term, last.stamp.number + 1}, std::move(voters), std::move(content)});
+  proposed_at_.reset();
   unsaved_ = true;
   TellAll();
 }

@@ -146,7 +146,7 @@ class Consensus {
   void FollowOnline(const Situation& situation);
   void WriteNotes(const Situation& situation, Decision& decision);
   void Campaign(const Situation& situation, Rng& rng);
-  void Control();
+  void Control(Instant now);
   void Publish(std::vector<Seat> voters, std::shared_ptr<const Content> content);
   void Become(Role role);
   bool IsMajority(absl::FunctionRef<bool(const Seat&)> counts) const;
@@ -166,6 +166,10 @@ class Consensus {
   Instant rests_until_;               // This node does not stand before.
   Instant round_ends_;
   int lost_rounds_ = 0;
+  // Of the controller's version that is not committed: since when, and until when other voters had
+  // their part in the wait.
+  std::optional<Instant> proposed_at_;
+  Instant others_done_at_;
   absl::btree_map<NodeId, Peer> peers_;
   absl::btree_set<NodeId> asking_;  // The peers that may have `asks_pre_vote`.
   uint64_t news_ = 0;               // Counts the news for all peers.

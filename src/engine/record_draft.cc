@@ -232,6 +232,8 @@ void Draft::Transfer(const SlotSet& slots, const NodeId& to, bool without_data) 
   Row& target = RowOf(to);
   if (Without(slots, target.slots).Empty() && !without_data) return;
   changed_ = true;
+  // A primary without slots can have become a witness, though it has replicas.
+  if (content_.Find(target.primary)->witness) Appoint(target, to);
   bool forced = without_data || slots.Intersects(content_.orphaned);
   for (const Row& row : content().rows) {
     if (&row == &target || !row.slots.Intersects(slots)) continue;

@@ -70,8 +70,20 @@ class StrangersToo : public RecordingHandler {
   std::vector<std::string> strangers;
 };
 
+Options OptionsWith(absl::Duration node_timeout) {
+  Options options = TransportTestOptions();
+  options.node_timeout = node_timeout;
+  return options;
+}
+
+// For tests in which a crowd takes its time to come, and no handshake may time out meanwhile.
+constexpr absl::Duration kPatient = absl::Minutes(1);
+
 struct Fixture {
-  Fixture() { REQUIRE(transport.Listen({"127.0.0.1", 0}, &handler) == absl::OkStatus()); }
+  explicit Fixture(absl::Duration node_timeout = TransportTestOptions().node_timeout)
+      : options(OptionsWith(node_timeout)) {
+    REQUIRE(transport.Listen({"127.0.0.1", 0}, &handler) == absl::OkStatus());
+  }
   Endpoint Here() const { return {"127.0.0.1", transport.port()}; }
   const RecordingHandler::Down& WaitForDown(RecordingHandler& of, LinkId link) {
     REQUIRE(runner.RunUntil([&] { return of.FindDown(link) != nullptr; }));
@@ -82,7 +94,7 @@ struct Fixture {
   std::unique_ptr<tls::Channels> security = secret.Load();
   UvRunner runner;
   StrangersToo handler;
-  Options options = TransportTestOptions();
+  Options options;
   uv::Transport transport{runner.loop(), options, security.get()};
 };
 
@@ -184,7 +196,7 @@ struct HalfProven {
 };
 
 TEST_CASE("a crowd of the same address pushes out nobody who has got on") {
-  Fixture f;
+  Fixture f(kPatient);
   HalfProven honest(f, 1);
   honest.SayHello();
   REQUIRE(f.runner.RunUntil([&] { return honest.Waiting() > 0; }));
@@ -198,7 +210,7 @@ TEST_CASE("a crowd of the same address pushes out nobody who has got on") {
 }
 
 TEST_CASE("those who begin a handshake and do not end it keep nobody out") {
-  Fixture f;
+  Fixture f(kPatient);
   std::vector<std::unique_ptr<HalfProven>> crowd;
   for (size_t i = 0; i < f.options.max_anonymous_links; ++i) {
     crowd.push_back(std::make_unique<HalfProven>(f, 1));
@@ -210,7 +222,7 @@ TEST_CASE("those who begin a handshake and do not end it keep nobody out") {
 }
 
 TEST_CASE("where a node was before strangers of many addresses do not take its place or its turn") {
-  Fixture f;
+  Fixture f(kPatient);
   f.transport.Dial(LinkId{1}, f.Here());
   REQUIRE(f.runner.RunUntil([&] { return f.handler.accepted.size() == 1; }));
   std::vector<std::unique_ptr<HalfProven>> strangers;
@@ -239,7 +251,7 @@ TEST_CASE("where a node was before strangers of many addresses do not take its p
 }
 
 TEST_CASE("a crowd of one address does not take the turns of another") {
-  Fixture f;
+  Fixture f(kPatient);
   std::vector<std::unique_ptr<HalfProven>> crowd;
   for (int i = 0; i < 30; ++i) {
     crowd.push_back(std::make_unique<HalfProven>(f, 2));
@@ -256,7 +268,7 @@ TEST_CASE("a crowd of one address does not take the turns of another") {
 }
 
 TEST_CASE("a crowd at the address of a node keeps no newcomer out") {
-  Fixture f;
+  Fixture f(kPatient);
   f.transport.Dial(LinkId{1}, f.Here());
   REQUIRE(f.runner.RunUntil([&] { return f.handler.accepted.size() == 1; }));
   HalfProven newcomer(f, 2);

@@ -79,6 +79,16 @@ TEST_CASE("exported slots move without a taint, and all others with one") {
       RowOf(Ordered(removed, 4, {Kind::kAddSlots, Slots(500, 501), Node(4)}), 4).in_sync.tainted);
 }
 
+TEST_CASE("slots that are salvaged for the replica of a witness make that replica the primary") {
+  const Version witnessed = After(TwoShards(), [](Draft& draft) {
+    draft.Execute(Node(1), {Kind::kRemoveSlots, Slots(0, 99), Node(1)});
+    draft.Edit().Find(Node(1))->witness = true;
+  });
+  const Version next = Ordered(witnessed, 2, {Kind::kSalvageSlots, Slots(0, 99), Node(2)});
+  CHECK(RowOf(next, 1).slots == Slots(0, 99));
+  CHECK(RowOf(next, 1).primary == Node(2));
+}
+
 TEST_CASE("a move that was called off is not finished, not even when the slot moves again") {
   const Version exported = Exported(TwoShards(), Slots(0, 0));
   const Order late{Kind::kFinishImport, Slots(0, 0), Node(4), exported.stamp.number};

@@ -230,7 +230,8 @@ void Projection::Follow(const Row& row, RoleChanged::Cause move) {
     if (self().shard != row.shard) cause = move;
     role_.BecomeReplica(row.primary, cause);
   }
-  if (self().term >= row.term) return;
+  // A greater term is that of a takeover which the switch to the record has not heard of.
+  if (self().term == row.term) return;
   role_.SetTerm(row.term);
   heartbeats_.Announce();
 }

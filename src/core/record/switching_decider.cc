@@ -7,11 +7,12 @@
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "clusterkit/failure_detector.h"
+
 #include "core/heartbeats.h"
 #include "core/outbox.h"
 #include "core/own_role.h"
@@ -64,21 +65,25 @@ bool SwitchingDecider::Hears(Link& link, const Message& message) {
 }
 
 bool SwitchingDecider::OnRecordShown(Link& link, const Note& note) {
-  // The peer's later messages are not heard, so nothing would withdraw its suspicions.
-  for (const NodeId& subject : table_.Peers())
-    platform_.detector.OnReport(*link.peer, subject, /*suspected=*/false, now_);
   const VersionPtr& version = note.consensus->commit;
   if (version == nullptr || !version->content->decides() || !note.knows_receiver) return false;
-  const Content& content = *version->content;
-  const NodeView* head = View().PrimaryOf(self().shard);
-  const bool has_safe_writes = head != nullptr && head->term.value != 0;
-  if (has_safe_writes && content.Find(self().shard) == nullptr &&
-      content.Find(table_.self_id()) == nullptr &&
-      table_.slots().SlotsOf(head->id).Intersects(content.Owned())) {
-    return refusals_.AddForeign(link);
-  }
+  if (IsForeign(*version->content)) return refusals_.AddForeign(link);
   shown_ = version;
   return false;
+}
+
+// A record that lacks this node is another cluster's if it gives away slots whose safe writes are
+// in a shard that it lacks, too.
+bool SwitchingDecider::IsForeign(const Content& content) {
+  const auto lacks = [&](const auto& node) {
+    return content.Find(node.shard) == nullptr && content.Find(node.id) == nullptr;
+  };
+  const SlotSet owned = content.Owned();
+  return lacks(self()) && std::ranges::any_of(View().slot_owners(), [&](const NodeView* owner) {
+           return owner->term.value != 0 && content.Find(owner->shard) == nullptr &&
+                  table_.slots().SlotsOf(owner->id).Intersects(owned) &&
+                  (owner->shard == self().shard || lacks(*owner));
+         });
 }
 
 void SwitchingDecider::OnSwitchNote(const NodeId& from, const Note& note) {
@@ -295,12 +300,24 @@ void SwitchingDecider::Control() {
 
 // --- What happens here ---------------------------------------------------------------------------
 
+// A voter that was away when the attempt began has no seat in it, though it is back.
+bool SwitchingDecider::SealLacksMajority() const {
+  const std::vector<Seat>& seats = sealed_->state().committed->voters;
+  const auto is_sealed = [this](const Seat& seat) {
+    if (seat.node == table_.self_id()) return true;
+    const auto heard = heard_.find(seat.node);
+    return heard != heard_.end() && heard->second.seal &&
+           table_.Find(seat.node)->health == Health::kOnline;
+  };
+  return now_ - sealed_at_ >= options_.RetireAfter() &&
+         std::cmp_less_equal(2 * std::ranges::count_if(seats, is_sealed), seats.size());
+}
+
 absl::Status SwitchingDecider::Execute(const Command& command) {
   const bool resets = std::holds_alternative<command::Reset>(command);
   // Without a majority no controller will end the seal.
-  const bool overrules =
-      std::holds_alternative<command::OverruleDataGuard>(command) && InMinority();
-  if (sealed_ && (resets || overrules)) {
+  const bool overrules = std::holds_alternative<command::OverruleDataGuard>(command);
+  if (sealed_ && (resets || (overrules && (InMinority() || SealLacksMajority())))) {
     // The ballot stays, because a greater one would tell the others that the attempt has failed.
     sealed_.reset();
     ChangeBallot(ballot_);
@@ -395,6 +412,13 @@ std::unique_ptr<Decider> SwitchingDecider::TakeSuccessor() {
   if (switched) {
     entrance.agreement = std::move(sealed_);
   } else {
+    for (const Member& named : shown_->content->members) {
+      if (!platform_.membership.Banned(named.seat.node, now_)) continue;
+      journal_.Tell({RecordEvent::Kind::kRefused,
+                     absl::StrCat("node ", named.seat.node.ToHex(),
+                                  " was forgotten here while a majority switched to a record that "
+                                  "names it: forget it again")});
+    }
     const Member* member = shown_->content->Find(table_.self_id());
     saved.consensus = Consensus::Join({table_.self_id(), DrawLife(platform_.process.rng)}, shown_);
     saved.invited = true;

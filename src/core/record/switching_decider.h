@@ -58,6 +58,7 @@ class SwitchingDecider final : public GossipDecider {
 
   void OnSwitchNote(const NodeId& from, const Note& note);
   bool OnRecordShown(Link& link, const Note& note);
+  bool IsForeign(const Content& content);
   // The digest of the configuration that this node would switch with. Zero: it is not ready.
   uint64_t Readiness();
   uint64_t Digest();  // Cached, because each heartbeat under a seal carries the digest.
@@ -69,6 +70,7 @@ class SwitchingDecider final : public GossipDecider {
   void Control();
   void ExecuteDeferred();
   bool InMinority() const { return platform_.shard.serving.reason() == DownReason::kMinority; }
+  bool SealLacksMajority() const;
   bool MayAgreeTo(const Version& first);
   bool TakesPartNow(const NodeId& node) const;
   void Explain(const std::string& why);

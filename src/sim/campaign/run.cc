@@ -210,6 +210,7 @@ class Run {
     if (command.name() == "settle") return Settle();
     if (command.name() == "arm") return Arm(line);
     checkers_.BeforeAction(command);
+    const SlotSet dropped = command.name() == "reset" ? SlotsWithoutRecord(command) : SlotSet();
     absl::StatusOr<std::string> output = actions_->Run(command);
     if (absl::IsInvalidArgument(output.status())) {
       Broken("script",
@@ -226,6 +227,18 @@ class Run {
       CheckStart(command.words()[0], output.status());
     }
     if (done) Excuse(command);
+    if (done && !dropped.Empty()) ExcuseReassigned(dropped, "reset of a primary");
+  }
+
+  // The slots of the node that `command` names, unless that node has a record.
+  SlotSet SlotsWithoutRecord(const Command& command) const {
+    const std::vector<Name> names = cluster_.names();
+    if (command.words().empty() || std::ranges::count(names, command.words()[0]) == 0 ||
+        !cluster_.Running(command.words()[0])) {
+      return {};
+    }
+    const auto view = cluster_.node(command.words()[0]).view();
+    return view->record() == nullptr ? view->slots().SlotsOf(view->self().id) : SlotSet();
   }
 
   // A node starts with whatever it saved itself.

@@ -339,6 +339,8 @@ void Checkers::OnEvent(const Cluster::TracedEvent& traced) {
       slots.OnRebound(self, *rebound, *watched.before, view);
     }
   } else if (const auto* added = std::get_if<NodeAdded>(&traced.event)) {
+    // A node that joins a record, which a majority has made without it, has no say in its members.
+    if (view.record() != nullptr && !view.record()->member) forgotten.OnStart(self);
     forgotten.OnAdded(self, *added, traced.decided);
     if (added->by == NodeAdded::By::kMeet && view.record() != nullptr)
       forgotten.OnInvited(added->id);
