@@ -90,5 +90,6 @@ for compiler in g++ clang++-14; do
   stage "each public header alone, by $compiler" \
     logged "headers-$compiler" python3 -B tests/consumer/headers.py build/release "$compiler"
 done
+stage "the newest compiler and libraries" logged newest scripts/newest.sh
 stage "a project built by clang" logged subproject tests/consumer/subproject.sh clang++-14
 sum_up_stages

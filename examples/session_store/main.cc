@@ -53,11 +53,13 @@ absl::Time NextEnd(const ck::SlotData& data) {
   return any ? absl::FromUnixMillis(millis) : absl::InfiniteFuture();
 }
 
+// Ends 200 sessions at most, so that other slots do not wait. The slot is woken again for the rest.
 void Expire(ck::SlotData& data) {
+  int left = 200;
   data.Scan("e", [&](std::string_view key, std::string_view) {
     const bool due = key.substr(0, 1 + kEndDigits) <= "e" + End(data.time());
     if (due) Remove(data, std::string(key.substr(1 + kEndDigits)));
-    return due;
+    return due && --left > 0;
   });
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
@@ -57,6 +58,7 @@ struct Answer {
   std::string text = {};
   Endpoint to = {};
   absl::Time use_since = {};
+  absl::StatusCode error = absl::StatusCode::kOk;  // With kInvalid: see Outcome::error.
   friend bool operator==(const Answer&, const Answer&) = default;
 };
 

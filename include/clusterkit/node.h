@@ -66,6 +66,10 @@ class Node {
   // The data plane is alive. Begin to call it and go on at least every node_timeout/4, from the
   // data plane's own turn of work, or the node falls silent (Options::host_stall_timeout).
   void ReportHostAlive();
+  // A call of the host has held the loop for `held`. Call this every 100 ms meanwhile, from any
+  // thread, provided that nothing else uses the node and its transport until it returns. In a
+  // cluster with a record, the peers then do not take the node for failed. Calls no observer.
+  void ReportBusy(absl::Duration held);
   // Whether this node holds the data of the slots that it owns. Without a report it counts as
   // holding them. Right after each start of a node that owns slots, report `false` unless all of
   // the data is there. If an old copy is left, a snapshot for example, first report its progress as
@@ -139,8 +143,8 @@ class Node {
   // With safe writes a replica of another shard first asks its present primary to do without its
   // copy, so RoleChanged comes a moment later. If Options::min_copies would not be left, it stays
   // until there are more copies. NotFound: unknown node.
-  // InvalidArgument: `primary` is this node. FailedPrecondition: `primary` is a replica, or this
-  // node owns slots or is a witness.
+  // InvalidArgument: `primary` is this node. FailedPrecondition: `primary` is a replica, either
+  // node is a witness, or this node owns slots.
   absl::Status Replicate(const NodeId& primary);
   // Removes a node from the cluster. For Options::forget_ban this node refuses to learn of it again
   // from others; Meet lifts that. Peers hear of the removal and do the same, but for the replicas

@@ -167,6 +167,8 @@ class NodeCore {
   virtual Metrics Measure(Instant now) const = 0;  // Without what a Node adds.
   // Those that are up; for what only a transport knows of them.
   virtual void ForEachLink(absl::FunctionRef<void(LinkId)> fn) const = 0;
+  // For Node::ReportBusy. They are sent at once.
+  virtual std::vector<Outbound> BusyFrames(absl::Duration /*held*/) const { return {}; }
   // Off at first. While it is on, Ready::trace tells of each decision.
   virtual void SetTracing(bool on) = 0;
   // Off at first. While it is on, the core looks for contradictions in all that it remembers after

@@ -44,6 +44,8 @@ struct Member {
   absl::Duration since = absl::InfiniteDuration();
   bool leaving = false;  // It is to be emptied, and may go when no shard lists it.
   bool witness = false;  // It gets no copies, and is emptied if it has some.
+  // For further copies, and those that are being filled. A copy needs twice its Shard::bytes.
+  uint64_t free_bytes = UINT64_MAX;
   friend bool operator==(const Member&, const Member&) = default;
 };
 

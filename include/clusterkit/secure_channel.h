@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "absl/time/time.h"
 
 namespace clusterkit {
 
@@ -39,6 +40,10 @@ class SecureChannels {
   // For a stream that this end has opened, and for one that the peer has.
   virtual std::unique_ptr<SecureChannel> Dial() = 0;
   virtual std::unique_ptr<SecureChannel> Accept() = 0;
+  // From when peers will refuse this end. A Server warns from 30 days before, and then calls
+  // Reload() once a minute, on its loop's thread, for credentials that were renewed in place.
+  virtual absl::Time expires() const { return absl::InfiniteFuture(); }
+  virtual absl::Status Reload() { return absl::OkStatus(); }
 };
 
 }  // namespace clusterkit

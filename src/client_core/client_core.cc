@@ -212,6 +212,7 @@ void ClientCore::Impl::OnAnswer(KnownNode& node, client::Answer& answer, Instant
       open.since = answer.use_since;
       return;
     case Kind::kInvalid:
+      if (answer.error != absl::StatusCode::kOk) return Fail(entry, answer.error, reason);
       return Fail(entry, absl::StatusCode::kInvalidArgument, reason);
     case Kind::kTooLong:
       open.in_doubt = open.call.write;
@@ -342,7 +343,8 @@ void ClientCore::Impl::Sweep(Instant now) {
   for (const auto& [link, node] : directory_.linked()) {
     SweepBy(node->awaited_since + options_.silence_timeout);
   }
-  wants_table_ = wants_table_ || !greeted_;
+  // An idle client keeps a link, too, on which it hears of the nodes that replace those it knows.
+  wants_table_ = wants_table_ || directory_.AnyReady() == nullptr;
   for (auto next = calls_.begin(); next != calls_.end();) Advance(next++, now);
   if (!wants_table_) table_backoff_.Reset();
   sweep_at_ = std::max(sweep_at_, now + absl::Milliseconds(1));

@@ -11,6 +11,7 @@
 #include "base/status_macros.h"
 #include "clusterkit/placement.h"
 #include "commands/commands.h"
+#include "model/disk_space.h"
 
 namespace clusterkit::ctl {
 namespace {
@@ -28,6 +29,9 @@ placement::Member MemberOf(const Overview::Node& node) {
   if (!member.online) member.since = absl::Milliseconds(node.away_ms());
   if (node.has_own()) member.weight = static_cast<int>(node.own().weight());
   member.leaving = node.own().leaving();
+  // The controller goes by a rounded figure, and may find no room where this one would.
+  if (const Overview::Own& own = node.own(); own.disk_bytes() > 0)
+    member.free_bytes = RoomForCopies(own.free_bytes(), own.disk_bytes()) / 2;
   member.witness = node.witness();
   return member;
 }
@@ -177,12 +181,15 @@ absl::Status Rebalance(const Session& session, bool dry_run) {
   return AwaitRest(session);
 }
 
-// A pause holds while any node has it, so all are told: it then outlasts the restart of some.
+// Under a controller of release 0.2 a pause holds while any node has it, so all are told.
 absl::Status SetPaused(const Session& session, bool paused) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview overview, LookAtPlacement(session));
   v1::OperatorRequest request;
   request.mutable_pause()->set_paused(paused);
   CLUSTERKIT_RETURN_IF_ERROR(AskAll(session, overview, request));
+  CLUSTERKIT_RETURN_IF_ERROR(session.Await(
+      session.TimeLimit(absl::Seconds(15)), "the voters have not taken that yet: run it again",
+      [paused](const Overview& now) { return ops::Assess(now).paused == paused; }));
   session.Say(paused ? "placement is paused: no move or repair begins, and failovers go on"
                      : "placement goes on");
   return absl::OkStatus();

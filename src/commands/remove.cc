@@ -70,6 +70,7 @@ absl::Status Empty(Session& session, const Overview& overview, const Overview::N
   CLUSTERKIT_RETURN_IF_ERROR(session.Ask(node, request).status());
   Progress progress(session);
   std::optional<absl::Time> stays_since;
+  absl::Time moved_at = session.console().Now();
   const auto left = [&](const Overview& now) -> absl::StatusOr<bool> {
     const ops::Roster roster(now);
     const Overview::Node* leaver = roster.Find(node.id());
@@ -86,8 +87,12 @@ absl::Status Empty(Session& session, const Overview& overview, const Overview::N
       if (session.console().Now() - *stays_since < absl::Seconds(1)) return false;
       return absl::AbortedError("the node has restarted, and stays: run the command again");
     }
+    // Between two steps nothing moves, which is news only if it lasts.
+    const auto moves = ops::MovesIn(now);
+    if (!moves.empty()) moved_at = session.console().Now();
+    if (moves.empty() && session.console().Now() - moved_at < absl::Seconds(3)) return false;
     progress.Show(absl::StrCat(ops::Counted(roster.LoadOf(node.id()).copies, "copy", "copies"),
-                               " left; ", MovesText(ops::MovesIn(now))));
+                               " left; ", MovesText(moves)));
     return false;
   };
   return session.Await(limit, "the node is not empty, and stays", left);

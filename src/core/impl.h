@@ -63,6 +63,7 @@ class NodeCore::Impl final : public NodeCore {
   void ForEachLink(absl::FunctionRef<void(LinkId)> fn) const override {
     connections_.links().ForEachReady([fn](const Link& link) { fn(link.id); });
   }
+  std::vector<Outbound> BusyFrames(absl::Duration held) const override;
   void SetTracing(bool on) override { journal_.SetTracing(on); }
   void SetThorough(bool on) override { checks_.thorough = on; }
   const ClusterView& view() const override { return topology_.published(); }

@@ -189,6 +189,16 @@ void NodeCore::Impl::ReportReplication(const ReplicationStatus& status, Instant 
   Settle();
 }
 
+std::vector<Outbound> NodeCore::Impl::BusyFrames(absl::Duration held) const {
+  std::vector<Outbound> frames;
+  if (topology_.record() == nullptr || process_.gone) return frames;
+  const std::string probe = record::Encode(
+      record::Probe{record::Probe::Kind::kBusy, {}, held >= process_.options.StallTimeout()});
+  connections_.links().ForEachReady(
+      [&](const Link& link) { outbox_.AddProbe(link, probe, frames); });
+  return frames;
+}
+
 void NodeCore::Impl::ReportHostAlive(Instant now) {
   Begin(now);
   const bool was_stalled = shard_.serving.HostStalled(process_.now);

@@ -140,11 +140,11 @@ bool Outbox::Enqueue(Link& link, MessageBody body, bool durable) {
   return true;
 }
 
-void Outbox::SendProbe(const Link& link, std::string probe) {
+void Outbox::AddProbe(const Link& link, std::string probe, std::vector<Outbound>& frames) const {
   const Header& said = durable_facts_->header;
   if (link.phase != Link::Phase::kReady || said.sender != table_.self_id()) return;
-  ready_.prompt.push_back({link.id, Frame(std::in_place_type<Message>)});
-  Message& message = std::get<Message>(ready_.prompt.back().frame);
+  frames.push_back({link.id, Frame(std::in_place_type<Message>)});
+  Message& message = std::get<Message>(frames.back().frame);
   message.header.sender = said.sender;
   message.header.shard = said.shard;
   message.header.bus.port = said.bus.port;

@@ -68,7 +68,10 @@ class Outbox : private Part {
   // Sends a heartbeat that describes the node as it is now, and so waits for the save.
   bool SendNews(Link& link, Heartbeat heartbeat);
   // Sends an encoded record::Probe at once, under the least header that codecs accept.
-  void SendProbe(const Link& link, std::string probe);
+  void SendProbe(const Link& link, std::string probe) {
+    AddProbe(link, std::move(probe), ready_.prompt);
+  }
+  void AddProbe(const Link& link, std::string probe, std::vector<Outbound>& frames) const;
 
  private:
   bool WaitsForSave(const MessageBody& body) const;

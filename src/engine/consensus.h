@@ -72,6 +72,10 @@ class Consensus {
     asking_.erase(peer);
     touched_.insert(peer);
   }
+  // If the peer is the controller, it is to be replaced, though it stays online.
+  void OnResigned(const NodeId& peer) {
+    if (controller_ == peer) controller_heard_ = Instant::InfinitePast();
+  }
   // A state that Advance() has named is durable. Saves end in the order in which they were named.
   void OnSaved(State state);
 

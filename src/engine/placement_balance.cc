@@ -115,7 +115,7 @@ class CopyBalancer {
         if (level >= too_full || (best && level > best->taker_level)) break;
         const Site& taker = board_.sites[to];
         if (row.On(to) != nullptr || board_.CrowdingAt(to, row.kept, from) > crowding ||
-            taker.Level(Margin(row)) >= halfway) {
+            taker.Level(Margin(row)) >= halfway || !taker.Fits(row.shard->bytes)) {
           continue;
         }
         const Move move{.taker_level = level,

@@ -139,6 +139,7 @@ void Board::CountStepsUnderWay() {
     if (row.shard->successor) ++handovers;
     for (const Holder& holder : row.holders) {
       if (holder.state != Copy::State::kFilling) continue;
+      sites[holder.site].incoming += row.shard->bytes;
       if (!sites[holder.site].online || !sites[row.primary].online) continue;
       ++moves;
       ++sites[holder.site].moves;
@@ -199,7 +200,8 @@ size_t Board::PlacesFor(const Row& row, size_t most) const {
   size_t places = 0;
   for (const SiteIndex site : open) {
     if (places == most) break;
-    if (sites[site].Open() && row.On(site) == nullptr) ++places;
+    if (sites[site].Open() && sites[site].Fits(row.shard->bytes) && row.On(site) == nullptr)
+      ++places;
   }
   return places;
 }
@@ -218,6 +220,7 @@ void Board::BeginCopy(Row& row, SiteIndex to, std::optional<SiteIndex> from, Rea
   ++sites[to].held;
   ++sites[to].kept;
   sites[to].load += row.size;
+  sites[to].incoming += row.shard->bytes;
   ++moves;
   ++sites[to].moves;
   ++sites[row.primary].moves;

@@ -53,12 +53,15 @@ struct Site {
   int64_t load = 0;  // The sum of Row::size over the kept copies.
   int leads = 0;
   int moves = 0;
+  uint64_t incoming = 0;  // Bytes of the copies that are being filled.
 
   bool Keeps() const { return !gone && (!leaving || refused); }
   bool Stays() const { return !gone && !leaving; }
   // It could take a copy, if perhaps only after its return or after a removal.
   bool Open() const { return Stays() && kept < member->capacity; }
   bool CanTakeNow() const { return Stays() && online && held < member->capacity; }
+  // A store needs the room of its data once more, for its log and its compactions.
+  bool Fits(uint64_t bytes) const { return incoming + bytes < member->free_bytes / 2; }
   // The load for each unit of weight, with `extra` added. Below 2^57 by the limits of the input.
   int64_t Level(int64_t extra = 0) const { return (load + extra) * kLevelScale / member->weight; }
   // The same for primaries, halfway to one more (+1) or one fewer (-1). A handover lowers the sum

@@ -37,6 +37,8 @@ class Rehearsal {
     if (const auto* add = std::get_if<AddCopy>(&step.action)) {
       shard.copies.push_back({add->node});
       shard.outgoing = add->replaces;
+      uint64_t& free = std::ranges::find(layout_.nodes, add->node, &Member::id)->free_bytes;
+      if (free != UINT64_MAX) free -= std::min(free, shard.bytes);
     } else if (const auto* remove = std::get_if<RemoveCopy>(&step.action)) {
       std::erase_if(shard.copies, [&](const Copy& copy) { return copy.node == remove->node; });
     } else if (const auto* handover = std::get_if<HandOver>(&step.action)) {

@@ -46,7 +46,7 @@ std::optional<SiteIndex> BestPlace(const Board& board, const Row& row,
   std::tuple<Crowding, bool, int64_t> best_rank;
   for (const SiteIndex index : board.open) {
     const Site& site = board.sites[index];
-    if (urgent ? !site.CanTakeNow() : !site.Open()) continue;
+    if ((urgent ? !site.CanTakeNow() : !site.Open()) || !site.Fits(row.shard->bytes)) continue;
     const Crowding crowding = board.CrowdingAt(index, row.kept, from);
     if ((best && crowding > std::get<0>(best_rank)) || row.On(index) != nullptr) continue;
     const std::tuple rank(crowding, urgent ? board.Busy(index) : !site.CanTakeNow(),

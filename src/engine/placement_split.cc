@@ -45,6 +45,7 @@ std::vector<SiteIndex> NewGroup(const Board& board, const Row& row, size_t copie
     for (const SiteIndex index : board.open) {
       const Site& site = board.sites[index];
       if (!site.settled || !site.CanTakeNow() || std::ranges::count(group, index) > 0) continue;
+      if (!site.Fits(row.shard->bytes / 2)) continue;
       const int64_t relief = row.Keeps(index) ? row.size - half : 0;
       const std::tuple rank(board.CrowdingAt(index, group), site.Level(half / 2 - relief), index);
       if (!best || rank < *best) best = rank;
@@ -75,6 +76,7 @@ void BeginSplit(Board& board, Row& row, std::vector<SiteIndex> group, int slots)
     Site& site = board.sites[index];
     split.nodes.push_back(site.member->id);
     site.load += half;
+    site.incoming += row.shard->bytes / 2;
     ++site.held;
     ++site.kept;
     ++site.moves;

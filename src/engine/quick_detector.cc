@@ -120,6 +120,9 @@ QuickDetector::Decision QuickDetector::OnProbe(const NodeId& from, const Probe& 
     case Probe::Kind::kBeat:
       OnBeat(from, now);
       break;
+    case Probe::Kind::kBusy:
+      if (watches_.contains(from)) OnBeat(from, now);
+      break;
     case Probe::Kind::kLastBeat:
       watches_.erase(from);
       break;

@@ -55,7 +55,7 @@ auto FieldsOf(Is<Generation> auto& x) { return std::tie(x.count, x.parent, x.bas
 auto FieldsOf(Is<Content> auto& x) {
   return std::tie(x.phase, x.round, x.generation, x.epoch, x.max_voters, x.members, x.rows,
                   x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies, x.hosted,
-                  x.copies, x.mark, x.sparse);
+                  x.copies, x.mark, x.sparse, x.paused);
 }
 auto FieldsOf(Is<Version> auto& x) { return std::tie(x.cluster, x.stamp, x.voters, x.content); }
 auto FieldsOf(Is<Difference> auto& x) {
@@ -98,7 +98,8 @@ auto FieldsOf(Is<ReplicaReport> auto& x) {
                   x.successors, x.elect, x.in_sync, x.taken, x.serves);
 }
 auto FieldsOf(Is<HostReport> auto& x) {
-  return std::tie(x.shards, x.copies, x.weight, x.replace_after, x.paused, x.replicas, x.yields);
+  return std::tie(x.shards, x.copies, x.weight, x.replace_after, x.paused, x.replicas, x.yields,
+                  x.free_bytes, x.pause);
 }
 auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
 auto FieldsOf(Is<Report> auto& x) {
@@ -119,7 +120,7 @@ auto FieldsOf(Is<Note> auto& x) {
                   x.holds_committed, x.holds_accepted, x.commit, x.proposal, x.newest_changes,
                   x.withholds, x.wants_whole, x.searches, x.subscription, x.bulletin, x.relayed);
 }
-auto FieldsOf(Is<Probe> auto& x) { return std::tie(x.kind, x.subjects); }
+auto FieldsOf(Is<Probe> auto& x) { return std::tie(x.kind, x.subjects, x.resigns); }
 auto FieldsOf(Is<Promise> auto& x) { return std::tie(x.to, x.shard, x.told, x.stamp); }
 auto FieldsOf(Is<Saved> auto& x) {
   return std::tie(x.ballot, x.consensus, x.store, x.former_life, x.admitted, x.invited, x.anew,
@@ -131,7 +132,7 @@ constexpr auto LastOf(Consensus::Role /*any*/) { return Consensus::Role::kContro
 constexpr auto LastOf(ElectWish::Cause /*any*/) { return ElectWish::Cause::kNewHistory; }
 constexpr auto LastOf(Voting /*any*/) { return Voting::kWitness; }
 constexpr auto LastOf(Order::Kind /*any*/) { return Order::Kind::kSalvageSlots; }
-constexpr auto LastOf(Probe::Kind /*any*/) { return Probe::Kind::kVerdict; }
+constexpr auto LastOf(Probe::Kind /*any*/) { return Probe::Kind::kBusy; }
 
 template <typename T>
 concept Scalar = std::is_integral_v<T> || std::is_enum_v<T>;

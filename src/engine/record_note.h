@@ -115,8 +115,10 @@ struct HostReport {
   uint64_t shards = 1, copies = 1, weight = 1;
   absl::Duration replace_after;
   bool paused = false;
-  std::vector<ReplicaReport> replicas;  // Ascending by shard.
-  bool yields = false;                  // The host wants no primaries.
+  std::vector<ReplicaReport> replicas;      // Ascending by shard.
+  bool yields = false;                      // The host wants no primaries.
+  std::optional<uint64_t> free_bytes = {};  // See placement::Member. Empty: not known.
+  std::optional<bool> pause = {};           // What Content::paused is to become.
   friend bool operator==(const HostReport&, const HostReport&) = default;
 };
 
@@ -226,8 +228,10 @@ struct Probe {
     kQuestion,  // A voter asks for a sign of life.
     kAnswer,
     kVerdict,  // Between voters: `subjects` have not answered.
+    kBusy,     // The sender lives, and answers nothing until a call of its host has ended.
   } kind = Kind::kBeat;
   std::vector<NodeId> subjects = {};  // At most kMaxMembers.
+  bool resigns = false;  // With kBusy: for so long that the voters need another controller.
   friend bool operator==(const Probe&, const Probe&) = default;
 };
 

@@ -122,6 +122,7 @@ struct Content {
   // Names this content, so that a later one can travel as its difference from it. Zero: no name.
   uint64_t mark = 0;
   bool sparse = false;  // The members are too many for a mesh: see Options::max_mesh_nodes.
+  bool paused = false;  // See Service::PauseCluster.
 
   bool decides() const { return phase >= Phase::kProvisional; }
   bool IsHosted(const NodeId& id) const;

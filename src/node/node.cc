@@ -102,6 +102,8 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     return Command([&](NodeCore& core, Instant now) { return core.Depart(kind, at_most, now); });
   }
 
+  void ReportBusy(absl::Duration held) { pump_->SendAside(core_->BusyFrames(held)); }
+
   const ViewPublisher& views() const { return views_; }
   void WatchViews(std::function<void()> watcher) { pump_->WatchViews(std::move(watcher)); }
   void AfterEffects(absl::AnyInvocable<void()> then) { pump_->AfterEffects(std::move(then)); }
@@ -286,6 +288,7 @@ void Node::ReportReplication(const ReplicationStatus& status) {
 void Node::ReportHostAlive() {
   impl_->Report([](NodeCore& core, Instant now) { core.ReportHostAlive(now); });
 }
+void Node::ReportBusy(absl::Duration held) { impl_->ReportBusy(held); }
 void Node::ReportDataPresent(bool present) {
   impl_->Report([&](NodeCore& core, Instant now) { core.ReportDataPresent(present, now); });
 }

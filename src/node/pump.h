@@ -97,6 +97,11 @@ class Pump : public std::enable_shared_from_this<Pump> {
   // OK, or why nothing is sent and saved any more.
   const absl::Status& halted() const { return halted_; }
 
+  // Sends frames that are part of no batch.
+  void SendAside(const std::vector<Outbound>& frames) {
+    if (!Stopped()) Send(frames);
+  }
+
  private:
   // The part of a batch that waits for the disk.
   struct Held {

@@ -12,6 +12,7 @@
 #include "absl/time/time.h"
 #include "clusterkit/copy_set.h"
 #include "clusterkit/describe.h"
+#include "model/disk_space.h"
 #include "model/zone.h"
 
 namespace clusterkit::ops {
@@ -42,6 +43,7 @@ class Assessor {
     if (LookAtCluster()) LookAtShards();
     for (const Overview::Node& node : overview_.nodes()) LookAt(node);
     LookAtZones();
+    LookAtVoters();
     if (result_.paused) {
       Add(State::kOk, "placement is paused: nothing is repaired or moved", "to go on", "resume");
     }
@@ -165,7 +167,9 @@ class Assessor {
     if (!own.disagreement().empty()) {
       Add(State::kDegraded, absl::StrCat(name, ": ", Printable(own.disagreement())));
     }
-    if (node.has_own() && !own.ready() && result_.findings.empty()) {
+    LookAtMachine(own, name);
+    const auto is_note = [](const auto& finding) { return finding.level == State::kOk; };
+    if (node.has_own() && !own.ready() && std::ranges::all_of(result_.findings, is_note)) {
       Add(State::kDegraded, name + " is not ready", "wait until it has caught up");
     }
     if (own.leaving()) Add(State::kOk, name + " is being emptied, and will leave");
@@ -173,6 +177,53 @@ class Assessor {
       Add(State::kOk, name + " takes no primaries", "restart it, or give it its share again",
           "rebalance");
     }
+  }
+
+  void LookAtMachine(const Overview::Own& own, const std::string& name) {
+    if (own.free_bytes() < DiskMargin(own.disk_bytes())) {
+      const bool low = own.free_bytes() < DiskReserve(own.disk_bytes());
+      Add(low ? State::kDegraded : State::kOk,
+          absl::StrCat("the disk of ", name, " has only ", own.free_bytes() >> 20, " of ",
+                       own.disk_bytes() >> 20, " MiB free, so ",
+                       low ? "writes may be refused" : "it gets no further copy"),
+          "delete data, add a node, or enlarge the disk");
+    }
+    if (const absl::Duration error = absl::Milliseconds(own.clock_error_ms());
+        error != absl::ZeroDuration()) {
+      Add(State::kOk,
+          absl::StrCat("the clock of ", name, " is ",
+                       SpanText(absl::ToInt64Milliseconds(absl::AbsDuration(error))),
+                       error > absl::ZeroDuration() ? " ahead" : " behind", ", and does not count"),
+          "set it");
+    }
+    constexpr int64_t kMonth = int64_t{30} * 24 * 3600;
+    if (const int64_t left = own.certificate_left_s(); left != 0 && left < kMonth) {
+      Add(left < 0 ? State::kDegraded : State::kOk,
+          absl::StrCat("a TLS certificate of ", name,
+                       left < 0 ? " has expired"
+                                : " expires in " + absl::FormatDuration(absl::Seconds(left))),
+          "replace its files; the node reads them within a minute");
+    }
+    if (own.copies() != 0 && overview_.copies() != 0 && own.copies() != overview_.copies()) {
+      Add(State::kOk,
+          absl::StrCat(name, " was told to keep ", own.copies(), " copies, and the cluster keeps ",
+                       overview_.copies()),
+          "the number changes when all nodes have been restarted with the same --copies");
+    }
+  }
+
+  // A node that is stopped passes its vote on, so the nodes that founded the cluster may not do.
+  void LookAtVoters() {
+    std::vector<std::string> voters;
+    bool passed_on = false;
+    for (const Overview::Node& node : overview_.nodes()) {
+      if (node.voter()) voters.push_back(roster_.NameOf(node.id()));
+      passed_on = passed_on || (!node.voter() && !IsOnline(node));
+    }
+    if (!passed_on || !overview_.has_record()) return;
+    Add(State::kOk,
+        absl::StrCat("after a stop of all nodes, the cluster needs ", voters.size() / 2 + 1,
+                     " of its voters: ", absl::StrJoin(voters, ", ")));
   }
 
   void LookAtAbsent(const Overview::Node& node, const std::string& name) {

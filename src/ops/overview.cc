@@ -33,6 +33,9 @@ Roster::Roster(const Overview& overview) {
   for (const Overview::Shard& shard : overview.shards()) {
     ++loads_[shard.primary()].primaries;
     for (const Overview::Copy& copy : shard.copies()) {
+      const Overview::Node* node = Find(copy.node());
+      if (node != nullptr && std::ranges::count(node->own().lost_shards(), shard.id()) > 0)
+        lost_.insert(&copy);
       ++loads_[copy.node()].copies;
       loads_[copy.node()].bytes += shard.bytes();
     }
@@ -56,7 +59,8 @@ std::string Roster::NameOf(const std::string& id) const {
 }
 
 bool Roster::Lives(const Overview::Copy& copy) const {
-  return copy.state() == Overview::Copy::IN_SYNC && !copy.unconfirmed() && IsOnline(copy.node());
+  return copy.state() == Overview::Copy::IN_SYNC && !copy.unconfirmed() && IsOnline(copy.node()) &&
+         !lost_.contains(&copy);
 }
 
 int Roster::CountLiving(const Overview::Shard& shard) const {

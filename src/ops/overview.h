@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -40,6 +41,7 @@ class Roster {
  private:
   std::map<std::string, const Overview::Node*> nodes_;
   std::map<std::string, Load> loads_;
+  std::set<const Overview::Copy*> lost_;  // By the word of their nodes.
 };
 
 inline bool IsOnline(const Overview::Node& node) { return node.health() == Overview::Node::ONLINE; }

@@ -34,7 +34,8 @@ Json NodeJson(const Overview::Node& node, const Roster& roster) {
           {"yields", IfKnown(node.has_own(), own.yields())},
           {"reads", IfKnown(node.has_own(), own.reads())},
           {"writes", IfKnown(node.has_own(), own.writes())},
-          {"waiting", IfKnown(node.has_own(), own.waiting())}};
+          {"waiting", IfKnown(node.has_own(), own.waiting())},
+          {"free_bytes", IfKnown(own.disk_bytes() > 0, own.free_bytes())}};
 }
 
 Json ShardJson(const Overview::Shard& shard, const Roster& roster) {

@@ -83,17 +83,7 @@ absl::Status Database::LoadLogs(LogKind kind) {
   return Judge(logs->at->status());
 }
 
-uint64_t Database::Bytes() const {
-  using Properties = ::rocksdb::DB::Properties;
-  uint64_t sum = 0;
-  for (const std::string* property :
-       {&Properties::kLiveSstFilesSize, &Properties::kLiveBlobFileSize,
-        &Properties::kCurSizeAllMemTables}) {
-    uint64_t bytes = 0;
-    if (folder_->db().GetIntProperty(family_.get(), *property, &bytes)) sum += bytes;
-  }
-  return sum;
-}
+uint64_t Database::Bytes() const { return BytesOf(folder_->db(), family_.get()); }
 
 std::string Database::Key(uint32_t slot, std::string_view key) {
   std::string whole{static_cast<char>(slot >> 8), static_cast<char>(slot & 0xff)};
@@ -123,14 +113,35 @@ absl::Status Database::DeleteSlots(uint32_t first, uint32_t end,
                                    ::rocksdb::WriteBatch& batch) const {
   const std::unique_ptr<Range> range = Seek(Key(first), Key(end));
   std::vector<std::string> keys;
+  uint64_t bytes = 0;
   for (; range->at->Valid(); range->at->Next()) {
-    if (keys.size() == kMostPointDeletes)
-      return Judge(batch.DeleteRange(family_.get(), Key(first), Key(end)));
+    if (keys.size() == kMostPointDeletes) {
+      const std::string from = Key(first), to = Key(end);
+      const ::rocksdb::Range all(from, to);
+      uint64_t stored = 0;
+      folder_->db().GetApproximateSizes(family_.get(), &all, 1, &stored).PermitUncheckedError();
+      folder_->reclaimer().OnDeleted(family_, bytes + stored);
+      return Judge(batch.DeleteRange(family_.get(), from, to));
+    }
     keys.push_back(range->at->key().ToString());
+    bytes += keys.back().size() + range->at->value().size();
   }
+  if (bytes > 0) folder_->reclaimer().OnDeleted(family_, bytes);
   for (const std::string& key : keys)
     CLUSTERKIT_RETURN_IF_ERROR(Judge(batch.Delete(family_.get(), key)));
   return Judge(range->at->status());
+}
+
+// The sizes of a few values stand for all. An odd step meets keys that come in pairs.
+void Database::NoteDeleted(const std::vector<std::string>& keys) const {
+  constexpr size_t kSamples = 4;
+  const size_t step = keys.size() / kSamples | 1;
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < keys.size(); i += step) {
+    const std::optional<std::string> value = Get(keys[i]).value_or(std::nullopt);
+    if (value) bytes += (keys[i].size() + value->size()) * std::min(step, keys.size() - i);
+  }
+  if (bytes > 0) folder_->reclaimer().OnDeleted(family_, bytes);
 }
 
 StateMachine::Wait Database::Write(std::shared_ptr<const Changes> changes) {
@@ -149,13 +160,16 @@ absl::Status Database::Fill(const Changes& changes, ::rocksdb::WriteBatch& batch
   for (const SlotRange& run : clears ? cleared.Ranges() : std::vector<SlotRange>()) {
     CLUSTERKIT_RETURN_IF_ERROR(DeleteSlots(run.first.value, run.last.value + 1U, batch));
   }
+  std::vector<std::string> deleted;
   for (const auto& [slot, slot_changes] : changes.slots) {
     for (const auto& [key, value] : slot_changes->keys) {
       const std::string whole = Key(slot.value, key);
+      if (!value) deleted.push_back(whole);
       CLUSTERKIT_RETURN_IF_ERROR(Judge(value ? batch.Put(family_.get(), whole, *value)
                                              : batch.Delete(family_.get(), whole)));
     }
   }
+  NoteDeleted(deleted);
   // Each log is written once, so a flush drops it together with its tombstone.
   for (const LogKind kind : {kRecordLog, kRequestLog}) {
     const LogChanges& log = changes.logs[kind];

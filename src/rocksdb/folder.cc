@@ -8,7 +8,9 @@
 #include <rocksdb/utilities/table_properties_collectors.h>
 #include <rocksdb/version.h>
 #include <rocksdb/write_batch.h>
+#include <sys/resource.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <filesystem>
@@ -38,6 +40,11 @@ constexpr int kMostDamagedFolders = 3;
   // A restart replays the memtables, so small ones keep it short.
   options.write_buffer_size = size_t{16} << 20;
   options.max_write_buffer_number = 4;
+  // Each memtable is charged in blocks, and there may be hundreds that are nearly empty.
+  options.arena_block_size = size_t{32} << 10;
+  // A Server gives half of its files to clients.
+  if (rlimit files{}; getrlimit(RLIMIT_NOFILE, &files) == 0)
+    options.max_open_files = static_cast<int>(std::clamp<rlim_t>(files.rlim_cur / 4, 64, 1 << 20));
   options.keep_log_file_num = 10;
   // A seek for each slot near a large value would decompress that value again.
   options.enable_blob_files = true;
@@ -212,8 +219,13 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
   ::rocksdb::Status status = ::rocksdb::DB::Open(options_, path_, families, &handles, &opened);
   db_.reset(opened);
 #endif
-  for (::rocksdb::ColumnFamilyHandle* handle : handles) families_[handle->GetName()].reset(handle);
+  if (db_ != nullptr) reclaimer_.emplace(*db_);
+  for (::rocksdb::ColumnFamilyHandle* handle : handles) Add(handle);
   return status;
+}
+
+void Folder::Add(::rocksdb::ColumnFamilyHandle* handle) {
+  reclaimer_->OnCreated(families_[handle->GetName()] = FamilyPtr(handle));
 }
 
 std::vector<std::string> Folder::Families() const {
@@ -224,17 +236,24 @@ std::vector<std::string> Folder::Families() const {
 }
 
 absl::StatusOr<Folder::FamilyPtr> Folder::Family(const std::string& name) {
-  if (const auto found = families_.find(name); found != families_.end()) return found->second;
-  ::rocksdb::ColumnFamilyHandle* made = nullptr;
-  CLUSTERKIT_RETURN_IF_ERROR(Judge(db_->CreateColumnFamily(options_, name, &made)));
-  families_[name].reset(made);
-  return families_[name];
+  CLUSTERKIT_RETURN_IF_ERROR(Create({name}));
+  return families_.at(name);
+}
+
+absl::Status Folder::Create(std::vector<std::string> names) {
+  std::erase_if(names, [this](const std::string& name) { return families_.contains(name); });
+  if (names.empty()) return absl::OkStatus();
+  std::vector<::rocksdb::ColumnFamilyHandle*> made;
+  const ::rocksdb::Status status = db_->CreateColumnFamilies(options_, names, &made);
+  for (::rocksdb::ColumnFamilyHandle* handle : made) Add(handle);
+  return Judge(status);
 }
 
 absl::Status Folder::Drop(const std::string& name) {
   const auto found = families_.find(name);
   if (found == families_.end()) return absl::OkStatus();
   CLUSTERKIT_RETURN_IF_ERROR(Judge(db_->DropColumnFamily(found->second.get())));
+  reclaimer_->OnDropped(found->second);
   families_.erase(found);
   stalls_->Note(name, false);
   return absl::OkStatus();
@@ -257,7 +276,7 @@ void Folder::WriteQueued() {
   queueing.unlock();
   ::rocksdb::WriteBatch batch;
   std::vector<std::shared_ptr<Write>> writes;
-  absl::Status status;
+  absl::Status status = failure_;
   for (const std::weak_ptr<Write>& wanted : queued) {
     if (std::shared_ptr<Write> write = wanted.lock()) {
       if (status.ok()) status = write->fill(batch);
@@ -269,7 +288,8 @@ void Folder::WriteQueued() {
   // By default each comparison of two keys is counted, for a report that nobody reads here.
   const ::rocksdb::PerfLevel counted = ::rocksdb::GetPerfLevel();
   ::rocksdb::SetPerfLevel(::rocksdb::PerfLevel::kDisable);
-  if (status.ok()) status = Judge(db_->Write(options, &batch));
+  // RocksDB aborts if it is to append to a log whose last write has failed.
+  if (status.ok()) failure_ = status = Judge(db_->Write(options, &batch));
   ::rocksdb::SetPerfLevel(counted);
   for (const std::shared_ptr<Write>& write : writes) write->result = status;
 }

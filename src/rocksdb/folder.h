@@ -17,12 +17,13 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "clusterkit/rocksdb/store.h"
+#include "rocksdb/reclaimer.h"
 
 namespace clusterkit::rocks {
 
 // Column families have one write-ahead log, so their writes can share a sync.
 //
-// Families(), Family() and Drop() are for one thread at a time. The rest is thread-safe.
+// Families(), Family(), Create() and Drop() are for one thread at a time. The rest is thread-safe.
 class Folder {
  public:
   enum class Use { kOneStore, kManyStores };
@@ -37,10 +38,13 @@ class Folder {
 
   const std::string& path() const { return path_; }
   ::rocksdb::DB& db() const { return *db_; }
+  Reclaimer& reclaimer() { return *reclaimer_; }
 
   std::vector<std::string> Families() const;
   // Creates the family if there is none of that name.
   absl::StatusOr<FamilyPtr> Family(const std::string& name);
+  // Creates those that are missing. RocksDB writes the options of all families after each call.
+  absl::Status Create(std::vector<std::string> names);
   // Atomic and durable. The files go with the last FamilyPtr.
   absl::Status Drop(const std::string& name);
 
@@ -63,6 +67,7 @@ class Folder {
   static absl::StatusOr<std::shared_ptr<Folder>> OpenOnce(const RocksOptions& options, Use use,
                                                           Check check);
   ::rocksdb::Status OpenFamilies(const std::vector<std::string>& names);
+  void Add(::rocksdb::ColumnFamilyHandle* handle);
   void WriteQueued();
 
   const std::string path_;
@@ -71,8 +76,10 @@ class Folder {
   ::rocksdb::Options options_;
   std::unique_ptr<::rocksdb::DB> db_;
   std::map<std::string, FamilyPtr> families_;  // Destroyed before the database.
+  std::optional<Reclaimer> reclaimer_;
   std::mutex writing_;
-  std::mutex queueing_;  // Is never held for long.
+  absl::Status failure_;  // Of a write. Guarded by `writing_`.
+  std::mutex queueing_;   // Is never held for long.
   std::vector<std::weak_ptr<Write>> queued_;
 };
 

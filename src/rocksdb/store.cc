@@ -5,9 +5,11 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <set>
 #include <utility>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "base/status_macros.h"
 #include "rocksdb/batched_log.h"
 #include "rocksdb/changes.h"
@@ -34,8 +36,16 @@ class Store final : public RocksStore {
     Data data(this, record.slot, record.time);
     std::string answer = program_.apply(data, record.data);
     CLUSTERKIT_RETURN_IF_ERROR(failure_);
+    data.Keep();
     next_.bookmark = record.bookmark;
     return answer;
+  }
+
+  // The record is tried, and undone.
+  bool Frees(const Change& record) override {
+    Data data(this, record.slot, record.time);
+    program_.apply(data, record.data);
+    return data.UndoAndMeasure() <= 0 && failure_.ok();
   }
 
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
@@ -55,6 +65,7 @@ class Store final : public RocksStore {
     Data data(this, record.slot, record.time);
     if (program_.wake) program_.wake(data);
     CLUSTERKIT_RETURN_IF_ERROR(failure_);
+    data.Keep();
     next_.bookmark = record.bookmark;
     return absl::OkStatus();
   }
@@ -72,6 +83,7 @@ class Store final : public RocksStore {
   }
 
   absl::Status Restore(const Change& piece, bool first) override {
+    gaps_.erase(piece.slot);
     if (first) next_.slots.erase(piece.slot);
     SlotChanges& changes = Edit(piece.slot);
     changes.cleared = changes.cleared || first;
@@ -110,10 +122,30 @@ class Store final : public RocksStore {
   uint64_t Bytes() override { return database_->Bytes(); }
 
  private:
+  // Its changes are undone unless they are kept, and so when the program's function throws.
   class Data final : public SlotData {
    public:
     Data(Store* store, SlotId slot, absl::Time time = absl::UnixEpoch())
         : store_(store), slot_(slot), time_(time) {}
+
+    ~Data() override { Undo(); }
+
+    void Keep() { undo_.clear(); }
+    // Returns by how many bytes the changes would have made the slot larger.
+    int64_t UndoAndMeasure() {
+      std::set<std::string> keys;
+      for (const Former& former : undo_) keys.insert(former.key);
+      const auto measure = [&] {
+        int64_t bytes = 0;
+        for (const std::string& key : keys) {
+          if (const auto value = Get(key)) bytes += std::ssize(key) + std::ssize(*value);
+        }
+        return bytes;
+      };
+      const int64_t after = measure();
+      Undo();
+      return after - measure();
+    }
 
     SlotId slot() const override { return slot_; }
     absl::Time time() const override { return time_; }
@@ -122,22 +154,72 @@ class Store final : public RocksStore {
     }
     void Scan(std::string_view from,
               absl::FunctionRef<bool(std::string_view, std::string_view)> visit) const override {
-      const std::unique_ptr<SlotCursor> cursor = store_->Walk(slot_, from);
+      const std::unique_ptr<SlotCursor> cursor = store_->WalkPastGap(slot_, from);
       while (cursor->Valid() && visit(cursor->key(), cursor->value())) cursor->Next();
       store_->failure_.Update(cursor->status());
     }
     void Put(std::string_view key, std::string_view value) override {
-      store_->Edit(slot_).keys.insert_or_assign(std::string(key), std::string(value));
+      store_->CloseGap(slot_, key);
+      Set(key, std::string(value));
     }
-    void Delete(std::string_view key) override {
-      store_->Edit(slot_).keys.insert_or_assign(std::string(key), std::nullopt);
-    }
+    void Delete(std::string_view key) override { Set(key, std::nullopt); }
 
    private:
+    struct Former {
+      std::string key;
+      bool pending = false;  // The key had a change, which was:
+      std::optional<std::string> value;
+    };
+
+    void Set(std::string_view key, std::optional<std::string> value) {
+      const auto [entry, added] = store_->Edit(slot_).keys.try_emplace(std::string(key));
+      undo_.push_back({entry->first, !added, std::exchange(entry->second, std::move(value))});
+    }
+    void Undo() {
+      if (undo_.empty()) return;
+      store_->gaps_.erase(slot_);
+      auto& keys = store_->Edit(slot_).keys;
+      for (; !undo_.empty(); undo_.pop_back()) {
+        Former& former = undo_.back();
+        if (former.pending) {
+          keys[former.key] = std::move(former.value);
+        } else {
+          keys.erase(former.key);
+        }
+      }
+    }
+
     Store* store_;
     SlotId slot_;
     absl::Time time_;
+    absl::InlinedVector<Former, 4> undo_;
   };
+
+  // No key of a slot lies from `first` up to `end`.
+  struct Gap {
+    std::string first, end;
+  };
+
+  // A queue is scanned from its beginning, where the tombstones of all that it has held pile up.
+  std::unique_ptr<SlotCursor> WalkPastGap(SlotId slot, std::string_view from) {
+    constexpr size_t kMostKeyBytes = 128;
+    const auto gap = gaps_.find(slot);
+    const bool skips = gap != gaps_.end() && gap->second.first <= from && from < gap->second.end;
+    std::unique_ptr<SlotCursor> cursor = Walk(slot, skips ? gap->second.end : from);
+    if (from.size() > kMostKeyBytes || !cursor->status().ok()) return cursor;
+    std::string end(cursor->Valid() ? cursor->key().substr(0, kMostKeyBytes) : "\xff");
+    if (skips) {
+      gap->second.end = std::max(gap->second.end, end);
+    } else if (from < end) {
+      gaps_[slot] = {std::string(from), std::move(end)};
+    }
+    return cursor;
+  }
+  void CloseGap(SlotId slot, std::string_view key) {
+    const auto gap = gaps_.empty() ? gaps_.end() : gaps_.find(slot);
+    if (gap != gaps_.end() && gap->second.first <= key && key < gap->second.end)
+      gap->second.end = key;
+  }
 
   SlotChanges& Edit(SlotId slot) {
     std::shared_ptr<SlotChanges>& changes = next_.slots[slot];
@@ -174,6 +256,7 @@ class Store final : public RocksStore {
   const std::shared_ptr<Database> database_;  // Syncs and cursors may outlive the store.
   const Program program_;
   Changes next_;
+  absl::btree_map<SlotId, Gap> gaps_;
   std::shared_ptr<const Changes> last_ = std::make_shared<Changes>();  // Of the last sync.
   absl::Status failure_;  // Not OK: `next_` may hold half a record, and is never written.
   BatchedLog records_, requests_;

@@ -3,8 +3,10 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <memory>
+#include <optional>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -13,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/rocksdb/store.h"
+#include "model/disk_space.h"
 #include "rocksdb/database.h"
 #include "rocksdb/folder.h"
 #include "rocksdb/store.h"
@@ -69,6 +72,26 @@ class Stores final : public StateMachines {
     return folder_->Drop(shard.ToHex());
   }
 
+  // Open() meets the same errors.
+  void Prepare(const std::vector<ShardId>& shards) override {
+    std::vector<std::string> names;
+    names.reserve(shards.size());
+    for (const ShardId& shard : shards) names.push_back(shard.ToHex());
+    if (OpenFolder().ok()) folder_->Create(std::move(names)).IgnoreError();
+  }
+
+  // Before the folder exists, its parent tells.
+  std::optional<Space> space() const override {
+    for (const std::filesystem::path& path :
+         {std::filesystem::path(SharedPath()), std::filesystem::path(options_.path),
+          std::filesystem::path(options_.path).parent_path() / "."}) {
+      std::error_code error;
+      const std::filesystem::space_info disk = std::filesystem::space(path, error);
+      if (!error) return Space{disk.available, disk.capacity};
+    }
+    return std::nullopt;
+  }
+
   // One thread writes for all shards. More would only wait for that one.
   int SyncThreads() const override { return 1; }
   int ApplyThreads() const override { return options_.apply_threads; }
@@ -82,6 +105,12 @@ class Stores final : public StateMachines {
     options.path = SharedPath();
     options.configure = [this](::rocksdb::Options& rocks) {
       rocks.db_write_buffer_size = rocks.max_total_wal_size = size_t{256} << 20;
+      // The reserve of a small disk must do for a flush of all that the log holds.
+      if (const uint64_t half = DiskReserve(space().value_or(Space{0, UINT64_MAX}).total) / 2;
+          half < rocks.max_total_wal_size) {
+        rocks.max_total_wal_size = std::max<uint64_t>(half, 1);
+        rocks.allow_fallocate = false;
+      }
       // The files of an erased shard are deleted in the background, so that the others sync on.
       rocks.avoid_unnecessary_blocking_io = true;
       if (options_.configure) options_.configure(rocks);

@@ -2,6 +2,7 @@
 clusterkit_library(server
   SOURCES
     apply_threads.cc
+    busy_watch.cc
     command_line.cc
     disk_threads.cc
     event_folder.cc

@@ -17,6 +17,7 @@
 #include "clusterkit/uv/uv.h"
 #include "clusterkit/wire/protobuf_codec.h"
 #include "server/apply_threads.h"
+#include "server/busy_watch.h"
 #include "server/disk_threads.h"
 #include "server/event_folder.h"
 #include "server/founders.h"
@@ -92,9 +93,14 @@ class Server::Impl : public Observer {
               [this](std::function<void()> then) { later_.Add(std::move(then)); }, RandomSeed(),
               [this](auto work, auto then) { disk_threads_.Run(std::move(work), std::move(then)); },
               [] { return absl::Now(); }, room_.ports(),
-              [this](size_t count, auto job) { apply_threads_.Run(count, job); }},
+              [this](size_t count, auto job) {
+                busy_.RunTogether([&] { apply_threads_.Run(count, job); });
+              },
+              &busy_},
              &clients_.framed(),
              [this] { uv_stop(&uv_); }}) {}
+
+  ~Impl() override { running_ = false; }
 
   absl::Status Start(ServerCore::Contacts peers) {
     const std::string path = StatePathOf(options_);
@@ -123,10 +129,12 @@ class Server::Impl : public Observer {
       auto signal = std::make_unique<Signal>(&uv_, number, [this] { Stop(); });
       signals_.push_back(std::move(signal));
     }
+    running_ = true;
     return absl::OkStatus();
   }
 
   int Run() {
+    busy_.Tick();
     uv_run(&uv_, UV_RUN_DEFAULT);
     folder_.Flush();
     return core_.failed() ? 1 : 0;
@@ -236,6 +244,7 @@ class Server::Impl : public Observer {
   }
 
   void Tick() {
+    busy_.Tick();
     const absl::Status failure = core_.Tick();
     clients_.Tick();
     folder_.Tick(loop_.Now());
@@ -255,6 +264,11 @@ class Server::Impl : public Observer {
   std::unique_ptr<FileStateStore> store_;
   Later later_;
   SeedLookups lookups_{&uv_, options_};
+  // It acts only within a call of the service, and only while the node lives.
+  BusyWatch busy_{[this](absl::Duration held) {
+    if (running_) core_.ReportBusy(held);
+  }};
+  bool running_ = false;
   ServerCore core_;
   DiskThreads disk_threads_{loop_, SyncThreadsOf(data_)};
   std::unique_ptr<Node> node_;

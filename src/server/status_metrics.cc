@@ -105,6 +105,16 @@ std::string MetricsOf(const Metrics& node, const ServiceReport& report,
               self.own().paused() ? 1 : 0);
   page.Single("clusterkit_requests_waiting", "Requests without an answer yet.", kGauge,
               static_cast<double>(self.own().waiting()));
+  if (self.own().disk_bytes() > 0) {
+    page.Single("clusterkit_disk_free_bytes", "On the disk with the data.", kGauge,
+                static_cast<double>(self.own().free_bytes()));
+  }
+  page.Single("clusterkit_clock_error_seconds", "Of the wall clock, from 5 s on. Positive: ahead.",
+              kGauge, absl::ToDoubleSeconds(report.clock_error));
+  if (self.own().certificate_left_s() != 0) {
+    page.Single("clusterkit_certificate_left_seconds", "Until a TLS certificate expires.", kGauge,
+                static_cast<double>(self.own().certificate_left_s()));
+  }
   AddRequests(report, page);
   AddCopiesAndMoves(overview, assessment, roster, page);
   AddLedShards(overview, roster, page);

@@ -28,12 +28,14 @@ FramedClients::FramedClients(const ServerOptions& options, FramedPort* connectio
                              std::function<void(std::function<void()>)> later)
     : connections_(*connections),
       service_(*service),
-      gateway_(service, node, GatewayLimits(options),
-               {[connections](LinkId link, client::Answers answers) {
-                  connections->Send(link, client::Encode(std::move(answers)));
-                },
-                [connections](LinkId link) { return connections->QueuedBytes(link); },
-                std::move(now), std::move(later)}) {
+      gateway_(
+          service, node, GatewayLimits(options),
+          {[connections](LinkId link, client::Answers answers) {
+             connections->Send(link, client::Encode(std::move(answers)));
+           },
+           [connections](LinkId link) { return connections->QueuedBytes(link); }, std::move(now),
+           std::move(later),
+           [connections](LinkId link, bool reading) { connections->SetReading(link, reading); }}) {
   connections->Serve(StreamRole::kClient, this);
 }
 

@@ -19,6 +19,8 @@ class FramedClients : private FrameHandler {
   FramedClients(const ServerOptions& options, FramedPort* connections, Service* service, Node* node,
                 std::function<Instant()> now, std::function<void(std::function<void()>)> later);
 
+  ClientGateway& gateway() { return gateway_; }
+
  private:
   void OnOpen(LinkId link) override { gateway_.OnOpen(link); }
   void OnFrame(LinkId link, std::string_view frame) override;

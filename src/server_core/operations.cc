@@ -46,7 +46,7 @@ Operations::Operations(const ServerOptions& options, Node& node, Service& servic
 }
 
 ops::Overview Operations::Look(const ServiceReport& report) const {
-  return OverviewOf(node_, service_.status(), report, options_, departure_);
+  return OverviewOf(node_, service_.status(), report, options_, departure_, service_.time());
 }
 
 void Operations::OnEvent(const Event& event) {
@@ -175,7 +175,7 @@ absl::Status Operations::Pause(bool paused) {
   }
   if (report.policy.paused != paused)
     Tell(paused ? "has paused placement" : "has resumed placement");
-  service_.PausePlacement(paused);
+  service_.PauseCluster(paused);
   return absl::OkStatus();
 }
 

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "service/guest_ports.h"
+#include "service/service_host.h"
 
 namespace clusterkit {
 namespace {
@@ -61,6 +62,8 @@ absl::Status ServerCore::Start(Node* node, Contacts contacts,
 // A node whose state machine has failed is of no more use. A supervisor may start it anew.
 absl::Status ServerCore::Tick() {
   service_.Tick();
+  if (clients_) clients_->gateway().Tick();
+  certificates_.Tick(service_.time(), ports_.service.now());
   absl::Status health = service_.status().health;
   if (health.ok()) return health;
   const bool known = failed_at_.has_value();
@@ -69,6 +72,12 @@ absl::Status ServerCore::Tick() {
   const bool replaced = node_->view()->self().slot_count == 0;
   if (replaced || now - *failed_at_ >= kLastWait) ports_.exit();
   return known ? absl::OkStatus() : health;
+}
+
+void ServerCore::ReportBusy(absl::Duration held) {
+  if (node_ == nullptr || held > ServiceHost::LongestCall(node_->options())) return;
+  node_->ReportBusy(held);
+  if (clients_) clients_->gateway().ReportBusy();
 }
 
 // The second signal does not wait for a successor.

@@ -10,6 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "clusterkit/server/server.h"
+#include "server_core/certificates.h"
 #include "server_core/framed_clients.h"
 #include "server_core/operations.h"
 
@@ -50,6 +51,8 @@ class ServerCore final {
   absl::Status Start(Node* node, Contacts contacts, absl::FunctionRef<uint16_t()> copies_port);
   // Call it every Service::kTick. Once it returns the error of a state machine that has failed.
   absl::Status Tick();
+  // See Node::ReportBusy. Does nothing once the loop has been held for too long.
+  void ReportBusy(absl::Duration held);
   // See Server::Stop.
   void Stop();
   void OnEvent(const Event& event, Instant now);
@@ -66,6 +69,7 @@ class ServerCore final {
   std::optional<FramedClients> clients_;
   Service service_;
   std::optional<Operations> operations_;
+  Certificates certificates_{options_};
   std::optional<Instant> failed_at_;  // When the state machine was found to have failed.
   bool stopping_ = false, halted_ = false;
 };

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "model/guest.h"
+#include "server_core/certificates.h"
 
 namespace clusterkit {
 namespace {
@@ -135,6 +136,14 @@ void PutOwn(const Service::Status& status, const ServiceReport& report, Overview
   own.set_reads(report.reads.outcomes.Total());
   own.set_writes(report.writes.outcomes.Total());
   own.set_waiting(status.waiting);
+  own.set_copies(static_cast<uint32_t>(report.copies));
+  own.set_clock_error_ms(absl::ToInt64Milliseconds(report.clock_error));
+  for (const ServiceReport::Shard& shard : report.shards) {
+    if (shard.lost_here) own.add_lost_shards(shard.placed.id.ToHex());
+  }
+  if (!report.space) return;
+  own.set_disk_bytes(report.space->total);
+  own.set_free_bytes(report.space->free);
 }
 
 void SortForReaders(Overview& overview) {
@@ -154,7 +163,8 @@ void SortForReaders(Overview& overview) {
 }  // namespace
 
 Overview OverviewOf(Node& node, const Service::Status& status, const ServiceReport& report,
-                    const ServerOptions& options, const DepartureState& departure) {
+                    const ServerOptions& options, const DepartureState& departure,
+                    absl::Time time) {
   const std::shared_ptr<const ClusterView> view = node.view();
   Overview overview;
   overview.set_self(view->self().id.ToHex());
@@ -171,7 +181,11 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
     if (!known.self) continue;
     Overview::Own& own = *entry.mutable_own();
     PutOwn(status, report, own);
-    own.set_ready(status.ready && !IsBehind(report, known.view.id));
+    const absl::Duration valid = ExpiryOf(options) - time;
+    if (valid != absl::InfiniteDuration())
+      own.set_certificate_left_s(absl::ToInt64Seconds(valid) +
+                                 (valid > absl::ZeroDuration() ? 1 : -1));
+    own.set_ready(status.ready && !IsBehind(report, known.view.id) && valid > absl::ZeroDuration());
     own.set_weight(static_cast<uint32_t>(options.service.placement.weight));
     own.set_leaving(departure.leaving || report.leaving);
     own.set_departure_error(departure.error);

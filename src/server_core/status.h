@@ -18,7 +18,8 @@ struct DepartureState {
 };
 
 ops::Overview OverviewOf(Node& node, const Service::Status& status, const ServiceReport& report,
-                         const ServerOptions& options, const DepartureState& departure);
+                         const ServerOptions& options, const DepartureState& departure,
+                         absl::Time time);
 
 }  // namespace clusterkit
 

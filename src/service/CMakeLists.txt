@@ -2,11 +2,13 @@
 clusterkit_library(service
   INTERNAL_API service/bookmark.h service/seed_joining.h service/shared_listener.h
   SOURCES
+    agreed_clock.cc
     bookmark.cc
     changed_slots.cc
     commit_watch.cc
     copy_feed.cc
     copy_intake.cc
+    failed_calls.cc
     follower_role.cc
     founding.cc
     guest.cc
@@ -18,6 +20,8 @@ clusterkit_library(service
     joining.cc
     joint_batches.cc
     leader.cc
+    leader_requests.cc
+    machine_calls.cc
     message.cc
     move_commands.cc
     peer_links.cc

@@ -20,6 +20,8 @@ namespace clusterkit {
 
 // Added to the kind of a record whose header follows.
 inline constexpr uint64_t kWithHeader = 64;
+// Added to the form of a header: RecordHeader::failed.
+inline constexpr uint64_t kFailedForm = 64;
 // Of times, which leaves room to add to them. It is in the year 38,000.
 inline constexpr uint64_t kLatestTime = uint64_t{1} << 60;
 
@@ -77,7 +79,7 @@ class BasicBytesWriter {
     Time(key.since);
   }
   void Header(const RecordHeader& header) {
-    Number(static_cast<uint64_t>(header.form));
+    Number(static_cast<uint64_t>(header.form) + (header.failed ? kFailedForm : 0));
     Time(header.time);
     header.form == RecordHeader::Form::kMarks ? Number(header.request.since) : Key(header.request);
   }
@@ -87,7 +89,7 @@ class BasicBytesWriter {
   }
   [[gnu::flatten]] void WholeRecord(const RecordView& record) {
     At(record.at);
-    const bool plain = record.header.form == RecordHeader::Form::kPlain;
+    const bool plain = record.header.form == RecordHeader::Form::kPlain && !record.header.failed;
     Number(static_cast<uint64_t>(record.kind) + (plain ? 0 : kWithHeader));
     if (!plain) Header(record.header);
     Number(record.slot.value);
@@ -162,8 +164,10 @@ class BytesReader {
   }
   RecordHeader Header() {
     RecordHeader header;
-    header.form =
-        static_cast<RecordHeader::Form>(Number(static_cast<uint64_t>(RecordHeader::Form::kMarks)));
+    const uint64_t marked = Number(), form = marked & ~kFailedForm;
+    if (form > static_cast<uint64_t>(RecordHeader::Form::kQuery)) Fail();
+    header.form = static_cast<RecordHeader::Form>(ok_ ? form : 0);
+    header.failed = marked != form;
     header.time = Time();
     header.request = header.form == RecordHeader::Form::kMarks
                          ? RequestKey{.since = Number(kLatestTime)}

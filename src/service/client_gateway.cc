@@ -31,6 +31,7 @@ AnswerKind KindOfReceipt(const Receipt& receipt) {
     case Outcome::Kind::kElsewhere:
       return AnswerKind::kElsewhere;
     case Outcome::Kind::kRefused:
+      if (receipt.outcome.error != absl::StatusCode::kOk) return AnswerKind::kInvalid;
       return receipt.use_since ? AnswerKind::kUntimely : AnswerKind::kRefused;
     case Outcome::Kind::kUnknown:
       break;
@@ -87,8 +88,43 @@ void ClientGateway::OnRequests(LinkId link, client::Requests requests) {
       Add(link, peer, *std::move(refusal));
     } else {
       ++peer.open_requests;
+      CountOpen(link, peer, peer.open_bytes + request.data.size());
       Execute(link, requests, request);
     }
+  }
+}
+
+void ClientGateway::CountOpen(LinkId link, Peer& peer, size_t bytes) {
+  const bool reads = bytes < kMaxOpenBytes;
+  if ((std::exchange(peer.open_bytes, bytes) < kMaxOpenBytes) != reads && ports_.set_reading)
+    ports_.set_reading(link, reads);
+}
+
+void ClientGateway::Tick() {
+  const std::shared_ptr<const ClusterView> view = node_.view();
+  bool nodes_changed = false;
+  if (!peers_.empty() && std::exchange(view_version_, view->version()) != view->version()) {
+    const auto address = [](const auto& node) -> const Endpoint& { return node->client; };
+    if (!std::ranges::equal(addresses_, view->nodes(), {}, {}, address)) {
+      nodes_changed = !addresses_.empty();
+      addresses_.clear();
+      for (const auto& node : view->nodes()) addresses_.push_back(node->client);
+    }
+  }
+  const bool pings = ports_.now() - pinged_at_ >= absl::Seconds(1);
+  if (pings) pinged_at_ = ports_.now();
+  if (!pings && !nodes_changed) return;
+  for (auto& [link, peer] : peers_) {
+    peer.table_due = peer.table_due || nodes_changed;
+    // The pings of a connection that is not read go unanswered.
+    if (nodes_changed || peer.open_bytes >= kMaxOpenBytes) FlushSoon(link, peer);
+  }
+}
+
+void ClientGateway::ReportBusy() {
+  for (const auto& [link, peer] : peers_) {
+    if (peer.hello_due || peer.open_requests == 0) continue;
+    ports_.send(link, {.time = service_.time(), .lacks_once = !node_.options().allow_record});
   }
 }
 
@@ -124,16 +160,18 @@ std::optional<client::Answer> ClientGateway::Refusal(LinkId link, Peer& peer,
 void ClientGateway::Execute(LinkId link, const client::Requests& from, client::Request& request) {
   const Safety safety = request.fast ? Safety::kFast : Safety::kSafe;
   const uint64_t number = request.number;
+  const size_t bytes = request.data.size();
   if (request.since) {
     return service_.WriteOnce(request.slot, std::move(request.data), safety,
                               {from.client, number, from.answered_below, *request.since},
-                              [this, link, number](Receipt receipt) {
-                                OnReceipt(link, number, Call::kWriteOnce, std::move(receipt));
+                              [this, link, number, bytes](Receipt receipt) {
+                                OnReceipt(link, number, Call::kWriteOnce, bytes,
+                                          std::move(receipt));
                               });
   }
-  Service::Done done = [this, link, number,
+  Service::Done done = [this, link, number, bytes,
                         call = request.write ? Call::kWrite : Call::kRead](Outcome outcome) {
-    OnReceipt(link, number, call, {std::move(outcome)});
+    OnReceipt(link, number, call, bytes, {std::move(outcome)});
   };
   if (request.write) {
     service_.Write(request.slot, std::move(request.data), safety, std::move(done));
@@ -142,13 +180,19 @@ void ClientGateway::Execute(LinkId link, const client::Requests& from, client::R
   }
 }
 
-void ClientGateway::OnReceipt(LinkId link, uint64_t number, Call call, Receipt receipt) {
+void ClientGateway::OnReceipt(LinkId link, uint64_t number, Call call, size_t bytes,
+                              Receipt receipt) {
   const auto found = peers_.find(link);
   if (found == peers_.end()) return;
   Peer& peer = found->second;
   --peer.open_requests;
-  client::Answer answer{number, KindOfReceipt(receipt), std::move(receipt.outcome.text),
-                        std::move(receipt.outcome.to), receipt.use_since.value_or(absl::Time())};
+  CountOpen(link, peer, peer.open_bytes - bytes);
+  client::Answer answer{number,
+                        KindOfReceipt(receipt),
+                        std::move(receipt.outcome.text),
+                        std::move(receipt.outcome.to),
+                        receipt.use_since.value_or(absl::Time()),
+                        receipt.outcome.error};
   if (answer.kind == AnswerKind::kDone && answer.text.size() > limits_.max_answer_bytes) {
     answer.kind = AnswerKind::kTooLong;
     answer.text = absl::StrCat("it was executed, but its answer has ", answer.text.size(),

@@ -22,6 +22,8 @@ constexpr size_t kMostReplicas = 64;
 
 void CopyFeed::Send(LinkId link, Replica& replica, CopyMessage message, size_t bytes) {
   ++replica.sent;
+  if (auto* records = std::get_if<RecordsMessage>(&message))
+    records->time = std::exchange(replica.time_due, 0);
   const bool slots = std::holds_alternative<SlotsMessage>(message);
   replica.under_way.push_back({bytes, slots, round_});
   replica.round_sent = round_;
@@ -92,7 +94,9 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
     HangUp(other);
   }
   if (replicas_.size() >= kMostReplicas) return HangUp(link);
-  const std::optional<Position> shared = copy_->log().LastShared(follow.ends);
+  std::optional<Position> shared = copy_->log().LastShared(follow.ends);
+  if (shared && follow.version < 2 && shared->offset < copy_->failed().last_marked())
+    shared.reset();
   const SlotSet slots = shared ? SlotSet() : SlotsToSend(follow);
   const bool has_data = !follow.ends.empty() && follow.ends.front() != Position();
   if (!shared && has_data && MustWaitForOthers(slots.Count(), now)) {
@@ -248,10 +252,11 @@ SlotDigests CopyFeed::NextDigests() {
   return digests;
 }
 
-void CopyFeed::Tick(Instant now) {
+void CopyFeed::Tick(Instant now, uint64_t time) {
   const absl::Duration passed = std::min(now - std::exchange(ticked_at_, now), absl::Seconds(1));
   // What a tick allows is not saved up for later ones.
   for (auto& [link, replica] : replicas_) {
+    if (replica.version >= 2) replica.time_due = time;
     replica.debt = std::max(replica.debt, 0.0) - rate_ * absl::ToDoubleSeconds(passed);
   }
   Feed(Turn::Spent());
@@ -280,6 +285,24 @@ std::vector<ConfirmedCopy> CopyFeed::Confirmed() const {
     confirmed.push_back({{replica.node, told.copy}, told.term, told.offset});
   }
   return confirmed;
+}
+
+const NodeId* CopyFeed::NodeAt(LinkId link) const {
+  const auto found = replicas_.find(link);
+  return found == replicas_.end() ? nullptr : &found->second.node;
+}
+
+bool CopyFeed::TakesFailedRecords() const {
+  return std::ranges::all_of(replicas_,
+                             [](const auto& entry) { return entry.second.version >= 2; });
+}
+
+int CopyFeed::CountLowOnSpace(const std::vector<CopyId>& copies) const {
+  return static_cast<int>(std::ranges::count_if(replicas_, [&](const auto& entry) {
+    const Replica& replica = entry.second;
+    return replica.confirmed.low_on_space &&
+           std::ranges::count(copies, replica.node, &CopyId::node) > 0;
+  }));
 }
 
 uint64_t CopyFeed::ConfirmedRound(const std::vector<CopyId>& copies, const NodeId& self) const {

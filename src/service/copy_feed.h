@@ -68,7 +68,8 @@ class CopyFeed {
   // Writes to this slot have to wait until its snapshot has reached a replica.
   bool Holds(SlotId slot) const;
   // From time to time, so that replicas hear that the leader is there, and compare what they have.
-  void Tick(Instant now);
+  // `time`: see RecordsMessage.
+  void Tick(Instant now, uint64_t time = 0);
   std::vector<Outgoing> Take() { return std::exchange(outgoing_, {}); }
   // The same without an allocation. `take` must not call the feed.
   template <typename Take>
@@ -79,6 +80,11 @@ class CopyFeed {
   }
 
   std::vector<ConfirmedCopy> Confirmed() const;
+  const NodeId* NodeAt(LinkId link) const;  // Null: no replica has that link.
+  // No replica is too old for a record that is RecordHeader::failed.
+  bool TakesFailedRecords() const;
+  // How many of `copies` have said that they are low on space.
+  int CountLowOnSpace(const std::vector<CopyId>& copies) const;
 
   // Returns the number of a round in which each replica is sent a message that is not sent yet. All
   // calls before the next Feed() share those messages.
@@ -122,6 +128,7 @@ class CopyFeed {
     double debt = 0;  // Bytes of its snapshot that were sent ahead of the limit.
     ConfirmMessage confirmed;
     uint64_t round_sent = 0, round_taken = 0;
+    uint64_t time_due = 0;  // For its next RecordsMessage.
     Instant heard;
     Instant advanced;  // When the link began, or its snapshot last came further.
   };

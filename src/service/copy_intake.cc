@@ -88,7 +88,7 @@ absl::Status CopyIntake::Step() {
 
 ConfirmMessage CopyIntake::Confirmation() const {
   if (!begun_ || !copy_->whole()) return {taken_, 0, Epoch{}, 0};
-  return {taken_, copy_->number(), term_, copy_->kept()};
+  return {taken_, copy_->number(), term_, copy_->kept(), copy_->failed().succeeded()};
 }
 
 absl::Status CopyIntake::Follow(Epoch term) {

@@ -5,6 +5,7 @@
 
 #include "absl/status/status.h"
 #include "clusterkit/time.h"
+#include "service/machine_calls.h"
 
 namespace clusterkit {
 
@@ -15,6 +16,9 @@ struct CopyTrust {
   absl::Status agreement;  // See Service::Status.
   Instant distrusted_at =
       Instant::InfinitePast();  // When the copy was last replaced for differing.
+  // The last call that has taken longer than a node may be busy.
+  MachineCalls::Slow overlong;
+  Instant overlong_until = Instant::InfinitePast();
 };
 
 }  // namespace clusterkit

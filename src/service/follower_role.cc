@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "service/slot_departures.h"
+#include "service/wall_time.h"
 
 namespace clusterkit {
 namespace {
@@ -53,12 +54,14 @@ void FollowerRole::Advance(const ClusterView& view) {
 
 // A follower that is behind confirms at each tick, so that the leader knows that it is alive.
 void FollowerRole::Tick() {
+  time_due_ = true;
   if (!upstream_) return;
   if (confirm_due_ || upstream_->intake.behind()) Confirm();
 }
 
 void FollowerRole::OnLinkUp() {
   CLUSTERKIT_CHECK(upstream_);
+  time_due_ = true;
   links_.Send(upstream_->link, upstream_->intake.Request(host_.View()->self().id));
 }
 
@@ -70,6 +73,8 @@ void FollowerRole::OnLinkDown() {
 }
 
 void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
+  if (const auto* records = std::get_if<RecordsMessage>(&message))
+    host_.HearTime(upstream_->leader, records->time);
   if (!upstream_->intake.Queue(std::move(message), bytes).ok())
     return links_.HangUp(upstream_->link);
   last_io_ = host_.Now();
@@ -128,6 +133,8 @@ void FollowerRole::Confirm() {
   ConfirmMessage confirm = upstream_->intake.Confirmation();
   if (confirm.term != host_.View()->copies().term) confirm.term = Epoch{};
   confirmed_term_ = confirm.term;
+  confirm.low_on_space = host_.process().low_on_space;
+  if (std::exchange(time_due_, false)) confirm.time = MicrosOf(host_.OwnWallTime());
   confirm_due_ = false;
   links_.Send(upstream_->link, confirm);
 }

@@ -72,7 +72,7 @@ class FollowerRole {
   std::optional<NodeId> tried_;
   Instant last_io_, last_try_ = Instant::InfinitePast();
   Epoch confirmed_term_;
-  bool confirm_due_ = false;
+  bool confirm_due_ = false, time_due_ = false;
 };
 
 }  // namespace clusterkit

@@ -53,7 +53,7 @@ Guest::Guest(ServiceHost& process, std::unique_ptr<GuestPorts::Wiring> wiring,
       at_home_at_(began_),
       healthy_at_(began_),
       host_(GuestServiceOptions(process), OwnPorts()) {
-  host_.ShareLeaseWish(process);
+  host_.JoinProcess(process);
 }
 
 Service::Ports Guest::OwnPorts() {

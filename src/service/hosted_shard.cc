@@ -1,6 +1,5 @@
 #include "service/hosted_shard.h"
 
-#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -12,13 +11,9 @@
 namespace clusterkit {
 namespace {
 
-// The replicas of a process share its memory for logs, and its notices name their shard.
-ServiceOptions OptionsFor(ServiceHost& process, const ShardId& shard, const ClusterView& view) {
-  constexpr size_t kLeastLogBytes = size_t{4} << 20;
+// The notices of a replica name its shard.
+ServiceOptions OptionsFor(ServiceHost& process, const ShardId& shard) {
   ServiceOptions options = process.options();
-  const size_t replicas = view.record()->hosting->version->content->HostedBy(view.self().id).size();
-  options.max_log_bytes =
-      std::max(options.max_log_bytes / replicas, std::min(options.max_log_bytes, kLeastLogBytes));
   options.on_notice = [&process, name = shard.ToHex().substr(0, 8)](const absl::Status& notice) {
     process.Say(absl::Status(notice.code(), absl::StrCat("shard ", name, ": ", notice.message())));
   };
@@ -36,9 +31,9 @@ HostedShard::HostedShard(ServiceHost& process, SharedLinks& links, JointBatches&
       machine_(std::move(machine)),
       port_(links, shard),
       replica_(node_.options(), shard, view),
-      host_(OptionsFor(process, shard, *view), PortsFor(process, batches)),
+      host_(OptionsFor(process, shard), PortsFor(process, batches)),
       service_(host_, machine_.get(), &batches) {
-  host_.ShareLeaseWish(process);
+  host_.JoinProcess(process, shard);
   host_.LimitSnapshots(process.options().placement.bytes_per_second / record::kMostMoves);
 }
 

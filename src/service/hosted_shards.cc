@@ -6,7 +6,9 @@
 #include <deque>
 #include <iterator>
 #include <memory>
+#include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -15,6 +17,7 @@
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
 #include "engine/hosted_shards.h"
+#include "model/disk_space.h"
 #include "service/reporting.h"
 
 namespace clusterkit {
@@ -69,6 +72,22 @@ void HostedShards::Offer(int copies) {
 void HostedShards::Pause(bool paused) {
   paused_ = paused;
   if (host_.started()) UpdateSoon();
+}
+
+// Until the record has the pause this node keeps it, also under a controller of release 0.2. A wish
+// lapses, because that of a node which was cut off would undo what an operator has said since.
+void HostedShards::PauseCluster(bool paused) {
+  if (host_.started())
+    pause_wish_ = {paused, host_.Now() + host_.node().options().HandshakeTimeout()};
+  Pause(paused);
+}
+
+// Each new figure is news for the controller, so small changes are not told.
+void HostedShards::OnSpace(const std::optional<StateMachines::Space>& space) {
+  if (!space) return;
+  const uint64_t room = RoomForCopies(space->free, space->total);
+  if (!free_bytes_ || room < *free_bytes_ || room - room / 4 > *free_bytes_)
+    free_bytes_ = room - room / 8;
 }
 
 void HostedShards::Yield(bool yields) {
@@ -142,6 +161,12 @@ void HostedShards::Update() {
     }
   }
   OpenReplicas();
+  if (pause_wish_ && content() != nullptr && content()->paused == pause_wish_->first) {
+    pause_wish_.reset();
+    paused_ = false;
+  } else if (pause_wish_ && host_.Now() >= pause_wish_->second) {
+    pause_wish_.reset();
+  }
   const bool changed = news || replicas_.size() != before;
   if (changed) FindRoutes();
   // Reports and answers come last, because an observer or a callback may call the service.
@@ -154,8 +179,14 @@ void HostedShards::Update() {
 void HostedShards::OpenReplicas() {
   if (content() == nullptr || !health_.ok()) return;
   const record::VersionPtr& version = view_->record()->hosting->version;
-  if (std::exchange(wanted_by_, version) != version)
+  if (std::exchange(wanted_by_, version) != version) {
     wanted_ = content()->HostedBy(view_->self().id);
+    host_.process().copies = std::max<size_t>(wanted_.size(), 1);
+    std::vector<ShardId> shards;
+    shards.reserve(wanted_.size());
+    for (const NodeId& id : wanted_) shards.push_back(content()->Find(id)->shard);
+    stores_.Expect(std::move(shards));
+  }
   for (const NodeId& id : wanted_) {
     const record::Member& member = *content()->Find(id);
     if (replicas_.contains(member.shard)) continue;
@@ -178,8 +209,13 @@ void HostedShards::Report() {
   std::vector<record::ReplicaReport> reports;
   reports.reserve(replicas_.size());
   for (const auto& [shard, replica] : replicas_) reports.push_back(replica->report());
-  if (reports == report_->replicas && paused_ == report_->paused && yields_ == report_->yields)
+  const std::optional<bool> pause = pause_wish_ ? std::optional(pause_wish_->first) : std::nullopt;
+  if (std::tie(reports, paused_, yields_, free_bytes_, pause) ==
+      std::tie(report_->replicas, report_->paused, report_->yields, report_->free_bytes,
+               report_->pause))
     return;
+  report_->free_bytes = free_bytes_;
+  report_->pause = pause;
   report_->replicas = std::move(reports);
   report_->paused = paused_;
   report_->yields = yields_;
@@ -306,13 +342,18 @@ void HostedShards::AddTo(ServiceReport& report) const {
     report.policy = record::PolicyOf(host_.node().options(), options.replace_after, *content());
     report.policy.bytes_per_second = options.bytes_per_second;
   }
-  report.policy.paused = paused_;
+  report.policy.paused = paused_ || (content() != nullptr && content()->paused);
+  if (report_) report.copies = static_cast<int>(report_->copies);
   for (placement::Shard& placed : shards()) {
     ServiceReport::Shard& shard = report.shards.emplace_back();
     shard.tainted = content()->Find(placed.id)->in_sync.tainted;
     shard.placed = std::move(placed);
     const auto replica = replicas_.find(shard.placed.id);
     if (replica == replicas_.end()) continue;
+    const CopySet& set = content()->Find(shard.placed.id)->in_sync;
+    const CopyId own{record::ReplicaAt(view_->self().id, shard.placed.id),
+                     replica->second->report().copy};
+    shard.lost_here = !set.open() && set.AdmitsCopyAt(own.node) && !set.Admits(own);
     Service::Status status = replica->second->service().status();
     for (Service::Status::Replica& follower : status.replicas)
       follower.node = record::ReplicaAt(follower.node, shard.placed.id);

@@ -36,6 +36,8 @@ class HostedShards {
   // Tells the cluster that this node takes replicas, of shards with so many copies.
   void Offer(int copies);
   void Pause(bool paused);
+  void PauseCluster(bool paused);
+  void OnSpace(const std::optional<StateMachines::Space>& space);
   void Yield(bool yields);
   void Tick();
   // The cluster has one shard in each process. GiveWay() then ends this object's part, and hands
@@ -86,6 +88,9 @@ class HostedShards {
   size_t held_bytes_ = 0;
   std::optional<record::HostReport> report_;  // As the node has it. Empty: before Offer().
   bool paused_ = false, yields_ = false, update_posted_ = false;
+  // What the record is to say of a pause, and until when this node asks for that.
+  std::optional<std::pair<bool, Instant>> pause_wish_;
+  std::optional<uint64_t> free_bytes_;
   bool wanted_coverage_ = true;  // Options::require_full_coverage before Start().
   Instant measured_at_ = Instant::InfinitePast();
   absl::Status health_;  // Of a replica that could not start.

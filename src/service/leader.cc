@@ -7,18 +7,20 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "clusterkit/routing.h"
+#include "absl/strings/str_cat.h"
 #include "model/min_copies.h"
 #include "model/slot_sets.h"
 #include "service/wall_time.h"
 
 namespace clusterkit {
 
-Leader::Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy, Epoch term)
+Leader::Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy,
+               CopyTrust& trust, Epoch term)
     : host_(host),
       links_(links),
       replies_(replies),
       copy_(copy),
+      trust_(trust),
       feed_(&copy, term, host.silence()),
       moves_(
           &copy, [&links] { return links.NewId(); }, host.node().options().min_copies,
@@ -34,71 +36,23 @@ bool Leader::WritesHeaders(const ClusterView& view) const {
          (view.node_count() == 1 && host_.node().options().allow_record);
 }
 
-uint64_t Leader::Time(const ClusterView& view) const {
+// The time of records never goes back. Were it to stand still until the clock reaches a mark that
+// is far ahead, no data would end meanwhile. So it goes on from that mark.
+uint64_t Leader::Time(const ClusterView& view, Instant now) {
+  constexpr absl::Duration kLongestStandstill = absl::Seconds(5);
   if (!WritesHeaders(view)) return 0;
-  return std::max(MicrosOf(host_.WallTime()), copy_.requests().marks().time);
-}
-
-bool Leader::Execute(Request& request, const ClusterView& view, bool paused) {
-  const SlotId slot = request.slot;
-  // A slot that was handed off waits for its new owner.
-  if (!copy_.ledger().Serves(slot)) return false;
-  const uint64_t time = Time(view);
-  const bool due = IsDue(slot, time);
-  if ((request.write || due) && (paused || !TakesWrites(slot))) return false;
-  if (due) Wake(slot, time);
-  if (request.pieces != nullptr) {
-    *request.pieces = copy_.Lend(slot);
-    AnswerRead(request, std::string(), view);
-  } else if (!request.write) {
-    AnswerRead(request, copy_.Read(slot, request.data), view);
-  } else if (request.id.client == 0 || !AnswersRepeat(request, time)) {
-    const bool timed = time > 0 || request.id.client != 0;
-    const RecordHeader header{timed ? RecordHeader::Form::kTimed : RecordHeader::Form::kPlain, time,
-                              request.id};
-    Answer(request, copy_.Execute(slot, request.data, header));
-    ++unsent_records_;
-    unsent_bytes_ += request.data.size();
+  const uint64_t mark = copy_.requests().marks().time;
+  if (!host_.ports().wall_clock) return mark;
+  absl::Time time = host_.WallTime(now);
+  if (ahead_) time = std::max(time, ahead_->first + (now - ahead_->second));
+  if (TimeOf(mark) - time > kLongestStandstill && !AwaitsClocks(view)) {
+    ahead_ = {TimeOf(mark), now};
+    remark_ = absl::OutOfRangeError(
+        absl::StrCat("a wrong clock has put the time of this shard ",
+                     absl::FormatDuration(absl::Trunc(TimeOf(mark) - time, absl::Seconds(1))),
+                     " ahead. The time goes on from there, so new data still ends after its span"));
   }
-  return true;
-}
-
-bool Leader::AnswersRepeat(Request& request, uint64_t time) {
-  using Kind = RequestTable::Verdict::Kind;
-  const RequestTable::Verdict verdict = copy_.requests().Judge(request.slot, request.id);
-  if (verdict.kind == Kind::kRepeat) {
-    // The first attempt may not be committed yet, so its answer waits as a new one would.
-    Answer(request, std::string(verdict.answer));
-    return true;
-  }
-  if (verdict.kind == Kind::kAnswered) {
-    replies_.Add(request.done, {Outcome::Kind::kUnknown, "the client has given this write up", {}});
-    return true;
-  }
-  // A write from the far future would take the horizon there when it is forgotten.
-  const uint64_t fresh = std::max(time, copy_.requests().marks().horizon + 1);
-  const bool early = request.id.since > std::max(fresh, time + kMostLeadMicros);
-  if (verdict.kind == Kind::kNew && !early) return false;
-  *request.use_since = TimeOf(fresh);
-  replies_.Add(request.done, {Outcome::Kind::kRefused,
-                              early ? "the write's time is more than a minute ahead of the shard's"
-                                    : "the write is too old to tell whether it was executed",
-                              {}});
-  return true;
-}
-
-// The clock is read after the data, so a lease that still holds has covered the read.
-void Leader::AnswerRead(Request& request, absl::StatusOr<std::string> answer,
-                        const ClusterView& view) {
-  const bool may_be_stale =
-      request.safety == Safety::kFast && host_.options().reads == ReadMode::kConfirmed;
-  const Instant now = host_.Now();
-  if (may_be_stale || now < view.reads_until()) return Answer(request, std::move(answer));
-  if (view.copies().state == ShardCopies::State::kOff || now >= view.safe_until())
-    return replies_.Add(request.done,
-                        {Outcome::Kind::kRefused, "another node may have taken over", {}});
-  request.safety = Safety::kSafe;
-  Answer(request, std::move(answer), feed_.BeginRound());
+  return std::max(MicrosOf(time), mark);
 }
 
 // A replica leaves the in-sync set when it keeps a record waiting, so a slow round gets a record.
@@ -123,12 +77,34 @@ void Leader::WatchRounds(const ClusterView& view) {
   held_up_ = copy_.log().end().offset;
 }
 
-void Leader::Answer(Request& request, absl::StatusOr<std::string> answer, uint64_t round) {
-  if (!answer.ok())
-    return replies_.Fail(request.done, request.write, "the data of this node is damaged");
-  replies_.Add(request.done, *std::move(answer),
-               {copy_.applied().offset, request.write, request.until, round}, request.safety,
-               commit_index_);
+// Half of the log is for records that the in-sync copies lack, so that none of them falls behind
+// it.
+bool Leader::HasRoom() const {
+  const size_t bytes = uncommitted_bytes_ + unsent_bytes_ + unsent_records_ * sizeof(Record);
+  return !copy_.backlogged() && (!commits_ || bytes <= copy_.max_log_bytes() / 2);
+}
+
+void Leader::CountRecord(size_t bytes) {
+  ++unsent_records_;
+  unsent_bytes_ += bytes;
+}
+
+void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
+  const Instant now = host_.Now();
+  feed_.OnConfirm(link, confirm, now);
+  const NodeId* replica = feed_.NodeAt(link);
+  if (replica == nullptr) return;
+  host_.HearTime(*replica, confirm.time);
+  copy_.Remember(copy_.failed().OnTried(confirm.offset, confirm.succeeded, now));
+}
+
+void Leader::Remark(Instant now) {
+  constexpr absl::Duration kBetweenRemarks = absl::Seconds(10);
+  if (remark_.ok() || copy_.failed().doubt() || !copy_.health().ok()) return;
+  const absl::Status remark = std::exchange(remark_, absl::OkStatus());
+  if (now - remarked_at_ < kBetweenRemarks) return;
+  remarked_at_ = now;
+  host_.Say(remark);
 }
 
 bool Leader::IsDue(SlotId slot, uint64_t time) {
@@ -137,12 +113,27 @@ bool Leader::IsDue(SlotId slot, uint64_t time) {
   return !wakes_.empty() && wakes_.IsDue(slot, TimeOf(time));
 }
 
-void Leader::Wake(SlotId slot, uint64_t time) {
-  copy_.Write(Record::Kind::kChange, slot, "", {RecordHeader::Form::kWake, time});
+void Leader::Wake(SlotId slot, uint64_t time, const ClusterView& view) {
+  constexpr absl::Duration kAfterFailure = absl::Seconds(10);
+  const absl::Status woken = copy_.Execute(slot, "", {RecordHeader::Form::kWake, time}).status();
+  CountRecord(0);
+  woken_ = copy_.log().end().offset;
+  if (woken.ok() || !copy_.health().ok()) return;
+  OnFailed(slot, "Wake", woken, /*changes=*/true, view);
+  copy_.NextWake(slot);
+  wakes_.Set(slot, TimeOf(time) + kAfterFailure);
+}
+
+// A process that has just started must not stamp a time that no other clock has vouched for.
+bool Leader::AwaitsClocks(const ClusterView& view) const {
+  return view.copies().state == ShardCopies::State::kBeginning && host_.ports().wall_clock &&
+         !host_.process().clock.has_peers();
 }
 
 void Leader::Tick(const ClusterView& view) {
-  const uint64_t time = Time(view);
+  const Instant now = host_.Now();
+  Remark(now);
+  const uint64_t time = Time(view, now);
   if (time == 0 || !to_wake_.empty() || copy_.loading().backup != 0) return;
   Common(copy_.unasked(), owned_.In(view)).ForEach([this](SlotId slot) {
     to_wake_.push_back(slot);
@@ -157,20 +148,24 @@ void Leader::Work(const ClusterView& view, const Turn& turn) {
   const bool commits =
       view.copies().state == ShardCopies::State::kReady && host_.Now() < view.safe_until();
   if (!commits) to_wake_.clear();
-  const uint64_t time = Time(view);
-  constexpr int kSlotsBetweenClocks = 16;
-  for (int done = 1; !to_wake_.empty(); ++done) {
+  // Wake-ups go at the pace of commits, so requests never wait behind more than one turn of them.
+  if (woken_ > commit_index_) return;
+  const uint64_t time = Time(view, host_.Now());
+  for (Turn::Steps steps(turn); !to_wake_.empty();) {
     const SlotId slot = to_wake_.back();
-    to_wake_.pop_back();
     // A slot that has left is asked, too, and has no more time once its data is dropped.
     const bool serves = owned_.In(view).Contains(slot) && copy_.ledger().Serves(slot);
-    if (IsDue(slot, time) && serves && TakesWrites(slot)) Wake(slot, time);
-    if (done % kSlotsBetweenClocks == 0 && turn.Over()) return;
+    const bool wakes = IsDue(slot, time) && serves && TakesWrites(slot);
+    if (wakes) Wake(slot, time, view);
+    if (!wakes || !IsDue(slot, time)) to_wake_.pop_back();
+    if (steps.Over() || (wakes && !HasRoom())) return;
   }
 }
 
 std::optional<uint64_t> Leader::awaited() const {
   if (held_up_ > commit_index_) return held_up_;
+  if (!HasRoom() && !uncommitted_.empty()) return uncommitted_.front().first;
+  if (woken_ > commit_index_) return woken_;
   return moves_.awaited() > 0 ? moves_.awaited() : load_.awaited();
 }
 
@@ -182,6 +177,11 @@ void Leader::SendRecords() {
       links_.Close(out.link);
     }
   });
+  if (unsent_records_ > 0 && commits_ && copy_.log().end().offset > commit_index_) {
+    const size_t bytes = unsent_bytes_ + unsent_records_ * sizeof(Record);
+    uncommitted_.emplace_back(copy_.log().end().offset, bytes);
+    uncommitted_bytes_ += bytes;
+  }
   unsent_records_ = unsent_bytes_ = 0;
 }
 
@@ -199,7 +199,9 @@ void Leader::SendEarly() {
 bool Leader::AdvanceCommitIndex(const ClusterView& view) {
   const uint64_t before = commit_index_;
   const ShardCopies& copies = view.copies();
-  if (copies.state == ShardCopies::State::kReady && copies.term == feed_.term()) {
+  if (IsAlone(view)) copy_.Remember(copy_.failed().OnAlone());
+  commits_ = copies.state == ShardCopies::State::kReady && copies.term == feed_.term();
+  if (commits_ && copy_.health().ok()) {
     const auto safe = copies.SafeUpTo(view.self().id, copy_.kept(), feed_.Confirmed()).value_or(0);
     commit_index_ = std::max(commit_index_, safe);
     copy_.Commit(commit_index_);
@@ -208,6 +210,14 @@ bool Leader::AdvanceCommitIndex(const ClusterView& view) {
     confirmed_round_ =
         std::max(confirmed_round_, feed_.ConfirmedRound(copies.must_have, view.self().id));
   }
+  copy_.Retain(commits_ ? commit_index_ : UINT64_MAX);
+  while (!uncommitted_.empty() && (!commits_ || uncommitted_.front().first <= commit_index_)) {
+    uncommitted_bytes_ -= uncommitted_.front().second;
+    uncommitted_.pop_front();
+  }
+  const int low = feed_.CountLowOnSpace(copies.must_have) + (host_.process().low_on_space ? 1 : 0);
+  low_on_space_ = low > 0 && std::ssize(copies.must_have) - low <
+                                 std::max(MinCopies(host_.node().options(), view), 1);
   // A lease that holds now shows as well that no successor has acknowledged a write.
   if (replies_.awaited_round() > confirmed_round_ && host_.Now() < view.reads_until())
     confirmed_round_ = feed_.round();

@@ -5,12 +5,14 @@
 #define CLUSTERKIT_SERVICE_LEADER_H_
 
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "service/copy_feed.h"
+#include "service/copy_trust.h"
 #include "service/initial_load.h"
 #include "service/owned_slots.h"
 #include "service/peer_links.h"
@@ -46,17 +48,24 @@ struct Request {
 class Leader {
  public:
   // All references must outlive this object. `copy` has written the first record of `term`.
-  Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy, Epoch term);
+  Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy, CopyTrust& trust,
+         Epoch term);
 
-  // Returns false if the request has to wait. `paused`: no record may be written.
-  bool Execute(Request& request, const ClusterView& view, bool paused);
+  ~Leader() { copy_.Retain(UINT64_MAX); }
+
+  // Returns false if the request has to wait. `paused`: no record may be written. `now` is not
+  // before the request came.
+  bool Execute(Request& request, const ClusterView& view, bool paused, Instant now);
+  void OnConfirm(LinkId link, const ConfirmMessage& confirm);
+  // Whether neither the disk nor the followers are so far behind that writes have to wait.
+  bool HasRoom() const;
   // Keeps reads from waiting for a silent replica. Call it regularly, unless writes pause.
   void WatchRounds(const ClusterView& view);
   // Finds the slots that are to be woken. Call it regularly.
   void Tick(const ClusterView& view);
   // Goes on for one turn with the records that no client asks for: wake-ups and initial data.
   void Work(const ClusterView& view, const Turn& turn);
-  bool HasWork() const { return !to_wake_.empty() || load_.HasWork(); }
+  bool HasWork() const { return (!to_wake_.empty() && woken_ <= commit_index_) || load_.HasWork(); }
   // Whether records may have a header, which nodes of release 0.1 cannot read.
   bool WritesHeaders(const ClusterView& view) const;
   // The record that must be committed before a read, a move or the initial load goes on.
@@ -77,20 +86,37 @@ class Leader {
   const SlotMoves& moves() const { return moves_; }
 
  private:
-  bool TakesWrites(SlotId slot) const { return !copy_.backlogged() && !feed_.Holds(slot); }
+  bool TakesWrites(SlotId slot) const {
+    return HasRoom() && !copy_.failed().doubt() && !feed_.Holds(slot);
+  }
   // The time of the next record. Zero: records have none.
-  uint64_t Time(const ClusterView& view) const;
+  uint64_t Time(const ClusterView& view, Instant now);
+  bool AwaitsClocks(const ClusterView& view) const;
   bool IsDue(SlotId slot, uint64_t time);
-  void Wake(SlotId slot, uint64_t time);
+  void Wake(SlotId slot, uint64_t time, const ClusterView& view);
+  void CountRecord(size_t bytes);
+  void Remark(Instant now);
+
+  // leader_requests.cc
   // Answers the request, and returns true, unless it is a write that is to be executed.
   bool AnswersRepeat(Request& request, uint64_t time);
+  // The same for a request that would harm the node.
+  bool Refuses(Request& request, uint64_t time, Instant now);
+  bool Read(Request& request, const ClusterView& view, bool may_write, Instant began);
+  void Write(Request& request, const ClusterView& view, uint64_t time);
+  // The state machine has failed the last record.
+  void OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
+                const ClusterView& view);
+  static bool IsAlone(const ClusterView& view);
   void Answer(Request& request, absl::StatusOr<std::string> answer, uint64_t round = 0);
-  void AnswerRead(Request& request, absl::StatusOr<std::string> answer, const ClusterView& view);
+  void AnswerRead(Request& request, absl::StatusOr<std::string> answer, const ClusterView& view,
+                  Instant began);
 
   ServiceHost& host_;
   PeerLinks& links_;
   Replies& replies_;
   ShardCopy& copy_;
+  CopyTrust& trust_;
   CopyFeed feed_;
   SlotMoves moves_;
   InitialLoad load_{host_, copy_};
@@ -99,6 +125,17 @@ class Leader {
   std::vector<SlotId> to_wake_;  // Perhaps; the last one first.
   uint64_t commit_index_ = 0;
   size_t unsent_records_ = 0, unsent_bytes_ = 0;  // Of writes, since SendRecords().
+  // The bytes of the records that were sent and are not committed, by the last offset of each
+  // batch.
+  std::deque<std::pair<uint64_t, size_t>> uncommitted_;
+  size_t uncommitted_bytes_ = 0;
+  bool commits_ = false;       // Without an in-sync set, no record waits for a commit.
+  bool low_on_space_ = false;  // Fewer copies have space than a safe write needs.
+  uint64_t woken_ = 0;         // The record of the last wake-up.
+  // A mark of time that is ahead of the clock, and when this leader found it so.
+  std::optional<std::pair<absl::Time, Instant>> ahead_;
+  absl::Status remark_;  // For the next tick, because requests may run on other threads.
+  Instant remarked_at_ = Instant::InfinitePast();
   uint64_t confirmed_round_ = 0;
   uint64_t round_at_tick_ = 0;  // That the oldest answer waited for.
   int slow_ticks_ = 0;          // For which that round has lasted.

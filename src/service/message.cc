@@ -34,6 +34,10 @@ struct WriteBody {
     out.Number(message.taken);
     out.Number(message.copy);
     out.At({message.term, message.offset});
+    if (message.succeeded == 0 && !message.low_on_space && message.time == 0) return;
+    out.Number(message.succeeded);
+    out.Number(message.low_on_space ? 1 : 0);
+    out.Number(message.time);
   }
   void operator()(const ResumeMessage& message) const {
     out.At({message.term, message.offset});
@@ -68,12 +72,13 @@ struct WriteBody {
     out.At({message.term, message.safe});
     out.Number(message.records.count);
     out.Raw(message.records.bytes);
-    if (message.digests.Empty()) return;
+    if (message.digests.Empty() && message.time == 0) return;
     out.Number(message.digests.first.value);
     out.Number(message.digests.more ? 1 : 0);
     out.Number(message.digests.offset);
     out.Number(message.digests.digests.size());
     for (const uint64_t digest : message.digests.digests) out.Number(digest);
+    if (message.time != 0) out.Number(message.time);
   }
   void operator()(const OfferMessage& message) const {
     out.Number(message.slot.value);
@@ -136,6 +141,10 @@ void Read(BytesReader& in, ConfirmMessage& message) {
   const Position at = in.At();
   message.term = at.term;
   message.offset = at.offset;
+  if (in.rest().empty()) return;
+  message.succeeded = in.Number();
+  message.low_on_space = in.Number() != 0;
+  message.time = in.Number(kLatestTime);
 }
 void Read(BytesReader& in, ResumeMessage& message) {
   const Position at = in.At();
@@ -184,6 +193,7 @@ void Read(BytesReader& in, RecordsMessage& message) {
   for (uint64_t left = in.Count(); left > 0 && in.ok(); --left) {
     message.digests.digests.push_back(in.Number());
   }
+  if (!in.rest().empty()) message.time = in.Number(kLatestTime);
 }
 
 void Read(BytesReader& in, OfferMessage& message) {

@@ -29,8 +29,9 @@ namespace clusterkit {
 
 // The version of the replication stream. Version 0, that of release 0.1, has no mark. A replica
 // names its version in Follow, and the leader answers in the lower one of the two. From version 1
-// on a snapshot may leave slots out, and records may come between the pieces of a slot.
-inline constexpr uint64_t kStreamVersion = 1;
+// on a snapshot may leave slots out, and records may come between the pieces of a slot. From
+// version 2 on a record may be RecordHeader::failed.
+inline constexpr uint64_t kStreamVersion = 2;
 
 struct FollowMessage {
   NodeId node;
@@ -53,6 +54,9 @@ struct ConfirmMessage {
   uint64_t copy = 0;
   Epoch term;
   uint64_t offset = 0;
+  uint64_t succeeded = 0;  // The last record that has failed at a leader, and not here.
+  bool low_on_space = false;
+  uint64_t time = 0;  // Of the sender's own wall clock. Zero: not told.
   friend bool operator==(const ConfirmMessage&, const ConfirmMessage&) = default;
 };
 
@@ -95,6 +99,7 @@ struct RecordsMessage {
   uint64_t safe = 0;  // No failover takes back the records up to here.
   EncodedRecords records;
   SlotDigests digests = {};  // After the last record that was sent. Mostly empty.
+  uint64_t time = 0;         // As in ConfirmMessage.
 };
 
 // What does the target have of a slot that is to move, or was handed off?

@@ -67,6 +67,12 @@ void PrimaryRole::OnElected(const ElectionEnded& election) {
 void PrimaryRole::Advance(const ClusterView& view, bool paused) {
   const NodeView& self = view.self();
   const bool has_log = self.slot_count > 0 || record::IsHosted(view);
+  if (record::IsHosted(view) && view.data_missing() && !successors_ &&
+      host_.Now() - began_ >= 2 * host_.node().options().node_timeout) {
+    host_.Say(absl::DataLossError(
+        "the data here is gone, and no other copy has taken over: start a node that has one, or "
+        "give the data up with clusterkit-ctl recover"));
+  }
   if (!has_log || !FitToLead(view) || view.data_missing() || copy_.clearing()) {
     return StopLeading();
   }
@@ -86,7 +92,7 @@ void PrimaryRole::Advance(const ClusterView& view, bool paused) {
     if (leader_) {
       leader_->feed().OnTerm(*won_);
     } else {
-      leader_.emplace(host_, links_, replies_, copy_, *won_);
+      leader_.emplace(host_, links_, replies_, copy_, trust_, *won_);
       for (const auto& [link, follow] : std::exchange(followers_, {})) {
         leader_->feed().OnFollow(link, follow, host_.Now());
       }
@@ -227,7 +233,7 @@ bool PrimaryRole::ReportWork(const ClusterView& view) {
   std::vector<Instant> heard = {host_.Now()};
   if (leader_) {
     work.too_few = view.copies().state == ShardCopies::State::kTooFew;
-    work.split_stands = leader_->moves().departures.TakeStandstill(view);
+    work.split_stands = leader_->moves().departures.TakeStandstill(view, host_.Now());
     for (const CopyFeed::Progress& replica : leader_->feed().ProgressOfAll()) {
       heard.push_back(replica.heard);
       work.synced_elsewhere = std::max(work.synced_elsewhere, replica.confirmed);

@@ -56,6 +56,7 @@ class PrimaryRole {
   Replies& replies_;
   ShardCopy& copy_;
   CopyTrust& trust_;
+  const Instant began_ = host_.Now();
 
   std::optional<ElectionEnded> election_;  // The last one that this primary has won.
   std::optional<Epoch> won_;               // Its epoch, unless this node has stepped down since.

@@ -40,9 +40,13 @@ struct RecordHeader {
     kWake = 2,      // A change for StateMachine::Wake().
     kRequests = 3,  // A piece of RequestTable, and not of the state machine.
     kMarks = 4,     // Of the first record of a shard: `time`, and a horizon in `request.since`.
+    kQuery = 5,     // For StateMachine::Read(). Always `failed`.
   } form = Form::kPlain;
   uint64_t time = 0;  // Of kTimed and kWake.
   RequestKey request = {};
+  // The leader's state machine has failed this change, and each follower is to try it at once.
+  // Needs version 2 of the stream.
+  bool failed = false;
   friend bool operator==(const RecordHeader&, const RecordHeader&) = default;
 };
 

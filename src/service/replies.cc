@@ -30,18 +30,23 @@ Replies::Reply& Replies::Append(Queue& queue, Callback& done, Outcome::Kind kind
   reply.kind = kind;
   reply.text = std::move(text);
   reply.to.reset();
+  reply.error = absl::StatusCode::kOk;
   return reply;
 }
 
 void Replies::Add(Callback& done, Outcome&& outcome) {
-  Append(due_, done, outcome.kind, std::move(outcome.text)).to = std::move(outcome.to);
+  Reply& reply = Append(due_, done, outcome.kind, std::move(outcome.text));
+  reply.to = std::move(outcome.to);
+  reply.error = outcome.error;
 }
 
 void Replies::Add(Callback& done, std::string&& answer, const Pending& pending, Safety safety,
                   uint64_t commit_index) {
   const bool safe = safety == Safety::kSafe;
   const bool waits = safe && (pending.offset > commit_index || pending.round > 0);
-  Reply& reply = Append(waits ? waiting_ : due_, done, Outcome::Kind::kDone, std::move(answer));
+  const Outcome::Kind kind =
+      pending.error == absl::StatusCode::kOk ? Outcome::Kind::kDone : Outcome::Kind::kRefused;
+  Reply& reply = Append(waits ? waiting_ : due_, done, kind, std::move(answer));
   static_cast<Pending&>(reply) = pending;
   if (!waits) CheckLease(reply, /*committed=*/safe);
 }
@@ -60,6 +65,7 @@ void Replies::Fail(Callback& done, bool write, const char* why) {
 
 void Replies::Spoil(Reply& reply, const char* why) {
   reply.kind = FailureOf(reply.write);
+  reply.error = absl::StatusCode::kOk;
   bytes_ -= std::exchange(reply.text, why).size();
   bytes_ += reply.text.size();
 }
@@ -98,8 +104,8 @@ void Replies::DeliverDue() {
       Reply& reply = *due_.front();
       bytes_ -= reply.text.size();
       reply.done.Count(reply.kind, now);
-      reply.done.done(
-          {reply.kind, std::move(reply.text), reply.to ? std::move(*reply.to) : Endpoint()});
+      reply.done.done({reply.kind, std::move(reply.text),
+                       reply.to ? std::move(*reply.to) : Endpoint(), reply.error});
       reply.done.done = nullptr;
       spare_.push_back(&reply);
       due_.pop_front();

@@ -24,6 +24,8 @@ class Replies {
     Instant until;
     // Of a read that no lease covers: the answer also waits for this round of the leader's feed.
     uint64_t round = 0;
+    absl::StatusCode error =
+        absl::StatusCode::kOk;  // Of the state machine. The answer is its text.
   };
 
   explicit Replies(const ServiceHost& host) : host_(host) {}  // `host` must outlive this object.

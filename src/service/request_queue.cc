@@ -10,10 +10,21 @@
 
 namespace clusterkit {
 
-bool RequestQueue::IsFull(const Request& request) const {
-  const size_t bytes = held_bytes_ + gathered_bytes_ + replies_.bytes() + request.data.size();
+size_t RequestQueue::ShareBytes() {
+  constexpr size_t kStep = 16 << 10;  // Small requests rarely touch what threads share.
+  const size_t bytes = held_bytes_ + gathered_bytes_ + replies_.bytes();
+  if (const size_t rounded = bytes / kStep * kStep; rounded != shared_bytes_)
+    host_.process().waiting_bytes += rounded - std::exchange(shared_bytes_, rounded);
+  return bytes;
+}
+
+// Each shard may always use its share, so that one without a leader does not stop the others.
+bool RequestQueue::IsFull(const Request& request) {
+  const size_t own = ShareBytes(), most = host_.options().max_waiting_bytes;
+  const ServiceHost::Process& process = host_.process();
+  const size_t others = process.waiting_bytes - shared_bytes_, wanted = own + request.data.size();
   return held() + replies_.waiting() >= host_.options().max_waiting ||
-         bytes > host_.options().max_waiting_bytes;
+         (others + wanted > most && wanted > most / process.copies);
 }
 
 void RequestQueue::Gather(Request&& request, Instant now) {
@@ -89,7 +100,9 @@ bool RequestQueue::Try(Request& request, Instant now) {
     Refuse(request, "too few copies of the data are there");
     return true;
   }
-  return leader->Execute(request, *view, shard_.paused());
+  if (leader->Execute(request, *view, shard_.paused(), now)) return true;
+  lacked_room_ = lacked_room_ || shard_.paused() || !leader->HasRoom();
+  return false;
 }
 
 void RequestQueue::Refuse(Request& request, std::string why) {
@@ -103,6 +116,7 @@ void RequestQueue::Hold(Request request) {
 }
 
 void RequestQueue::RetryHeld() {
+  lacked_room_ = false;
   held_slots_.clear();
   held_bytes_ = 0;
   for (Request& request : std::exchange(held_, {})) {
@@ -131,9 +145,11 @@ void RequestQueue::RefuseLate() {
   std::erase_if(held_, [&](Request& request) {
     if (request.until > now) return false;
     held_bytes_ -= request.data.size();
-    Refuse(request, "nobody serves this slot at present");
+    Refuse(request,
+           lacked_room_ ? "the shard is overloaded" : "nobody serves this slot at present");
     return true;
   });
+  ShareBytes();
 }
 
 }  // namespace clusterkit

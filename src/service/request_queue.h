@@ -21,6 +21,8 @@ class RequestQueue {
   RequestQueue(const ServiceHost& host, ShardReplica& shard, Replies& replies)
       : host_(host), shard_(shard), replies_(replies) {}
 
+  ~RequestQueue() { host_.process().waiting_bytes -= shared_bytes_; }
+
   void Submit(Request&& request, Instant now);
   // Leaves the request to ExecuteGathered(), unless that would exceed the limits.
   void Gather(Request&& request, Instant now);
@@ -32,12 +34,16 @@ class RequestQueue {
   void RefuseLate();
   // Redirects the held requests that another node serves, and refuses the others.
   void RefuseAll();
+  // A held request has found the leader without room for writes.
+  bool lacked_room() const { return lacked_room_; }
   size_t held() const { return held_.size() + gathered_.size(); }
 
  private:
   // Returns false if the request has to wait.
   bool Try(Request& request, Instant now);
-  bool IsFull(const Request& request) const;
+  bool IsFull(const Request& request);
+  // Returns the bytes that wait in this shard, and has the process count them.
+  size_t ShareBytes();
   // A client may send a request before the last one was answered. So no request overtakes another
   // one for the same slot.
   void Hold(Request request);
@@ -51,6 +57,8 @@ class RequestQueue {
   size_t gathered_bytes_ = 0;
   std::deque<Request> held_;
   size_t held_bytes_ = 0;
+  size_t shared_bytes_ = 0;  // This shard's part of ServiceHost::Process::waiting_bytes.
+  bool lacked_room_ = false;
   std::set<SlotId> held_slots_;  // Of the held requests, and perhaps more until the next tick.
 };
 

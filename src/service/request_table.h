@@ -42,6 +42,7 @@ class RequestTable {
   };
 
   explicit RequestTable(size_t most_bytes) : most_bytes_(most_bytes) {}
+  void SetLimit(size_t most_bytes) { most_bytes_ = most_bytes; }  // From the next Add() on.
   RequestTable(RequestTable&&) = default;
   RequestTable& operator=(RequestTable&&) = default;
 

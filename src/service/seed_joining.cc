@@ -117,6 +117,7 @@ void SeedJoining::Tick(bool has_data) {
   const Instant now = host_.Now();
   dialer_.Tick(*view);
   WatchPrimary(*view, has_data);
+  WatchRemoval(*view);
   if (placed_) return;
   const bool was_founding = std::exchange(founding_, !KnowsCluster(*view));
   if (was_founding != founding_) next_command_ = now;
@@ -208,6 +209,21 @@ void SeedJoining::WatchPrimary(const ClusterView& view, bool has_data) {
   rescue_->next_try = now + node.options().manual_failover_timeout;
   node.ReportReplication(*StandIn());
   node.Failover(FailoverMode::kForce).IgnoreError();
+}
+
+// A member that has this node among its seeds invites it again within moments.
+void SeedJoining::WatchRemoval(const ClusterView& view) {
+  const record::Hosting* hosting =
+      view.record() != nullptr ? view.record()->hosting.get() : nullptr;
+  const record::Departed* departed =
+      hosting != nullptr ? hosting->version->content->FindDeparted(view.self().id) : nullptr;
+  if (departed == nullptr || departed->retired) return removed_at_.reset();
+  removed_at_ = removed_at_.value_or(host_.Now());
+  if (host_.Now() - *removed_at_ < 2 * host_.node().options().HandshakeTimeout()) return;
+  removal_ = absl::FailedPreconditionError(
+      "an operator has removed this node from its cluster: to add it again, delete its state file "
+      "and its data, and start it");
+  host_.Say(removal_);
 }
 
 void SeedJoining::OnEvent(const Event& event) {

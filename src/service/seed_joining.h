@@ -34,7 +34,11 @@ class SeedJoining {
   // What the node has to be told of this copy. Empty: what the copy itself says.
   std::optional<ReplicationStatus> StandIn() const;
 
+  // Not OK: the node is no member any more, and will not become one by itself.
+  const absl::Status& removal() const { return removal_; }
+
  private:
+  void WatchRemoval(const ClusterView& view);
   // The options that are set aside until there is a cluster.
   struct Usual {
     std::optional<absl::Duration> retire_after;
@@ -65,6 +69,8 @@ class SeedJoining {
   std::optional<Instant> disagreed_since_;
   Instant next_command_ = Instant::InfinitePast();
   std::optional<Rescue> rescue_;
+  std::optional<Instant> removed_at_;
+  absl::Status removal_;
 };
 
 }  // namespace clusterkit

@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "model/disk_space.h"
 #include "service/guest_keeper.h"
 #include "service/hosted_shards.h"
 #include "service/joining.h"
@@ -65,6 +66,8 @@ class Service::Impl final : private NodeControl {
 
  private:
   void TakeOneShard();
+  void WatchClock();
+  void WatchSpace();
 
   // The node is the control of its one shard.
   void ReportReplication(const ReplicationStatus& status) override {
@@ -78,6 +81,7 @@ class Service::Impl final : private NodeControl {
   StateMachines* machines_ = nullptr;
   std::unique_ptr<StateMachine> machine_;  // From `machines_`, for `one_`.
   absl::Status opened_;
+  std::optional<StateMachines::Space> space_;
   std::optional<ShardService> one_;
   std::optional<HostedShards> many_;
   std::optional<Joining> joining_;
@@ -143,8 +147,33 @@ void Service::Impl::TakeOneShard() {
   host_.Say(opened_);
 }
 
+void Service::Impl::WatchClock() {
+  AgreedClock& clock = host_.process().clock;
+  clock.Tick(host_.OwnWallTime(), host_.Now());
+  if (clock.error() == absl::ZeroDuration()) return;
+  host_.Say(absl::OutOfRangeError(
+      absl::StrCat("the wall clock of this machine is ",
+                   clock.error() > absl::ZeroDuration() ? "ahead of" : "behind",
+                   " those of the other nodes, whose time counts instead: set the clock")));
+}
+
+void Service::Impl::WatchSpace() {
+  if (machines_ != nullptr) space_ = machines_->space();
+  if (!one_) many_->OnSpace(space_);
+  const bool low = space_ && space_->free < DiskReserve(space_->total);
+  host_.process().low_on_space = low;
+  if (!space_ || space_->free >= DiskMargin(space_->total)) return;
+  host_.Say(absl::ResourceExhaustedError(absl::StrCat(
+      low ? "the disk of this node is down to its reserve, and a shard without enough copies "
+            "elsewhere takes only writes that free space"
+          : "the disk of this node is nearly full, and gets no further copy",
+      ": delete data, add a node, or enlarge the disk")));
+}
+
 void Service::Impl::Tick() {
   if (!host_.started()) return;
+  WatchClock();
+  WatchSpace();
   if (!left_) reads_.Tick();
   if (!one_ && opened_.ok() && many_->IsOutOfPlace()) TakeOneShard();
   if (!opened_.ok()) return;
@@ -174,6 +203,7 @@ Service::Status Service::Impl::status() const {
   Service::Status status = one_ ? one_->status() : many_->status();
   const bool placed = (!joining_ || joining_->placed()) && (!seeded_ || seeded_->placed());
   status.health.Update(opened_);
+  if (seeded_) status.health.Update(seeded_->removal());
   if (keeper_) keeper_->AddTo(status);
   status.ready = status.ready && !left_ && placed && opened_.ok();
   return status;
@@ -183,6 +213,8 @@ ServiceReport Service::Impl::Report() const {
   ServiceReport report;
   report.reads = read_counts_;
   report.writes = write_counts_;
+  report.space = space_;
+  report.clock_error = host_.process().clock.error();
   if (!host_.started()) return report;
   one_ ? AddShardsOfNodes(*node_, one_->status(), report) : many_->AddTo(report);
   if (keeper_) keeper_->AddTo(report);
@@ -214,6 +246,9 @@ absl::StatusOr<SlotSet> Service::TakeBackSlots() {
 }
 void Service::PausePlacement(bool paused) {
   if (HostedShards* many = impl_->many()) many->Pause(paused);
+}
+void Service::PauseCluster(bool paused) {
+  if (HostedShards* many = impl_->many()) many->PauseCluster(paused);
 }
 void Service::YieldPrimaries(bool yields) {
   if (HostedShards* many = impl_->many()) many->Yield(yields);

@@ -6,6 +6,9 @@
 #include "absl/status/status.h"
 
 #include "absl/strings/str_cat.h"
+#include "model/guest.h"
+#include "model/record_content.h"
+#include "service/wall_time.h"
 
 namespace clusterkit {
 
@@ -13,6 +16,18 @@ std::string ServiceHost::TooManyWait() const {
   return absl::StrCat("too many requests wait: the limit is ", options_.max_waiting,
                       " of them, or ", options_.max_waiting_bytes,
                       " bytes (ServiceOptions::max_waiting, max_waiting_bytes)");
+}
+
+void ServiceHost::HearTime(const NodeId& copy, uint64_t time) {
+  if (time == 0 || !ports_.wall_clock) return;
+  // A process has one clock, however many copies it holds.
+  NodeId peer = copy;
+  if (hosted_) {
+    peer = record::ReplicaAt(copy, *hosted_);
+  } else if (const auto view = View(); view->Find(copy) != nullptr) {
+    peer = ProcessOf(*view->Find(copy));
+  }
+  process_->clock.Hear(peer, TimeOf(time), OwnWallTime(), Now());
 }
 
 void ServiceHost::Say(const absl::Status& notice) {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -15,6 +16,7 @@
 #include "base/check.h"
 #include "clusterkit/random.h"
 #include "clusterkit/service/service.h"
+#include "service/agreed_clock.h"
 #include "service/shard_control.h"
 #include "service/turn.h"
 
@@ -50,21 +52,46 @@ class ServiceHost {
   // A link that is silent for this long is closed.
   absl::Duration silence() const { return silence_; }
   Instant Now() const { return ports_.now(); }
-  absl::Time WallTime() const {
+  absl::Time OwnWallTime() const {
     return ports_.wall_clock ? ports_.wall_clock() : absl::UnixEpoch();
+  }
+  // As agreed with the peers.
+  absl::Time WallTime() const { return WallTime(Now()); }
+  absl::Time WallTime(Instant now) const {
+    return ports_.wall_clock ? process_->clock.Time(ports_.wall_clock(), now) : absl::UnixEpoch();
+  }
+  // `copy` has told the time of its wall clock, in microseconds.
+  void HearTime(const NodeId& copy, uint64_t time);
+  // A call of the state machine may take so long without the node being replaced.
+  static absl::Duration LongestCall(const Options& node) {
+    return std::max(node.node_timeout, absl::Seconds(5));
   }
   Turn NewTurn() const { return Turn(&ports_.now); }
   uint64_t Draw() { return rng_.Next() | 1; }
 
-  // A read would do better with a lease. The hosts of all copies in a process share this wish.
+  // A read would do better with a lease.
   enum class LeaseWish : uint8_t { kNone, kSilentCopy, kFastRead };
+  // What the hosts of all copies in a process share. Shards may execute requests at the same time,
+  // and then change only the atomic parts.
+  struct Process {
+    std::atomic<LeaseWish> lease_wish = LeaseWish::kNone;
+    std::atomic<size_t> waiting_bytes = 0;  // Roughly; see RequestQueue.
+    size_t copies = 1;                      // Among which the limits in bytes are shared out.
+    AgreedClock clock;
+    bool low_on_space = false;
+  };
+  Process& process() const { return *process_; }
+  // This host is that of a guest, or of the replica of `shard`, in the process of `other`.
+  void JoinProcess(ServiceHost& other, const std::optional<ShardId>& shard = std::nullopt) {
+    process_ = other.process_;
+    hosted_ = shard;
+  }
   void WishLease(LeaseWish wish) const {
-    LeaseWish known = *lease_wish_;
-    while (known < wish && !lease_wish_->compare_exchange_weak(known, wish)) {
+    LeaseWish known = process_->lease_wish;
+    while (known < wish && !process_->lease_wish.compare_exchange_weak(known, wish)) {
     }
   }
-  LeaseWish TakeLeaseWish() { return lease_wish_->exchange(LeaseWish::kNone); }
-  void ShareLeaseWish(ServiceHost& process) { lease_wish_ = process.lease_wish_; }
+  LeaseWish TakeLeaseWish() { return process_->lease_wish.exchange(LeaseWish::kNone); }
 
   // Why a request is refused that would have to wait.
   std::string TooManyWait() const;
@@ -79,8 +106,8 @@ class ServiceHost {
   ShardControl* control_ = nullptr;
   uint64_t snapshot_rate_ = 0;
   absl::Duration silence_;
-  // Atomic, because shards may execute reads at the same time.
-  std::shared_ptr<std::atomic<LeaseWish>> lease_wish_ = std::make_shared<std::atomic<LeaseWish>>();
+  std::shared_ptr<Process> process_ = std::make_shared<Process>();
+  std::optional<ShardId> hosted_;
   std::map<std::string, Instant> said_;  // Notices, and when each was last due.
 };
 

@@ -30,6 +30,7 @@ void ShardCopy::Commit(uint64_t offset) {
   if (offset <= committed_.offset || offset < before.offset) return;
   committed_ = offset == before.offset ? before : log_.At(offset).at;
   changes_.Commit(offset);
+  failed_.OnCommit(offset);
 }
 
 void ShardCopy::CheckInvariants() const {
@@ -103,11 +104,15 @@ ShardCopy::Call ShardCopy::ApplyToLedger(const RecordView& record) {
   return {};
 }
 
-void ShardCopy::ApplyNext(const RecordView& record, std::string* answer) {
-  if (log_store_ != nullptr) {
-    log_store_->AppendEntry(record.at.offset, EncodeLogEntry(applied_.term, record));
-    unsynced_ += record.data.size();
-  }
+void ShardCopy::StoreInLog(const RecordView& record, Epoch previous) {
+  if (log_store_ == nullptr) return;
+  log_store_->AppendEntry(record.at.offset, EncodeLogEntry(previous, record));
+  unsynced_ += record.data.size();
+}
+
+void ShardCopy::ApplyNext(const RecordView& record, Answer* answer) {
+  StoreInLog(record, applied_.term);
+  if (record.header.failed) failed_.OnMarked(record.at.offset, /*succeeded=*/false);
   history_.Extend(record.at);
   const RecordHeader& header = record.header;
   requests_.Raise(
@@ -181,13 +186,39 @@ absl::StatusOr<std::string> ShardCopy::Execute(SlotId slot, std::string_view dat
                                                const RecordHeader& header) {
   if (!health_.ok()) return health_;
   const Position at{log_.end().term, log_.end().offset + 1};
-  const RecordView record{at, Record::Kind::kChange, slot, data, header};
+  RecordView record{at, Record::Kind::kChange, slot, data, header};
   log_.Append(record);
-  std::string answer;
+  Answer answer = std::string();
   ApplyNext(record, &answer);
   if (!health_.ok()) return health_;
-  while (log_.bytes() > max_log_bytes_) log_.DropFirst();
+  if (!answer.ok()) {
+    record.header.failed = true;
+    log_.GoBack(at.offset - 1);
+    log_.Append(record);
+    StoreInLog(record, at.term);
+    failed_.OnMarked(at.offset, /*succeeded=*/false);
+  }
+  TrimLog();
   return answer;
+}
+
+void ShardCopy::Refer(SlotId slot, std::string_view query) {
+  const Position at{log_.end().term, log_.end().offset + 1};
+  const RecordView record{
+      at, Record::Kind::kChange, slot, query, {.form = RecordHeader::Form::kQuery, .failed = true}};
+  log_.Append(record);
+  StoreInLog(record, at.term);
+  history_.Extend(at);
+  applied_ = changed_ = at;
+  failed_.OnMarked(at.offset, /*succeeded=*/false);
+  TrimLog();
+}
+
+void ShardCopy::TrimLog() {
+  while (health_.ok() && log_.bytes() > max_log_bytes_ && log_.before().offset < retained_) {
+    if (applied_ == log_.before()) ApplyUpTo(applied_.offset + 1);
+    if (health_.ok()) log_.DropFirst();
+  }
 }
 
 uint64_t ShardCopy::Write(Record::Kind kind, SlotId slot, std::string_view data,
@@ -199,9 +230,7 @@ uint64_t ShardCopy::Write(Record::Kind kind, SlotId slot, std::string_view data,
 
 absl::StatusOr<std::string> ShardCopy::Read(SlotId slot, std::string_view query) {
   if (!health_.ok()) return health_;
-  absl::StatusOr<std::string> answer = machine_->Read(slot, query);
-  Remember(answer.status());
-  return answer;
+  return machine_.Execute(RecordHeader::Form::kQuery, {slot, query, {}});
 }
 
 absl::StatusOr<SlotPiece> ShardCopy::NextOf(SlotPieces& pieces) {
@@ -217,7 +246,7 @@ SlotDigests ShardCopy::Digests(SlotId first) {
   size_t left = kMostBytesCompared;
   for (SlotId slot = first;
        slot.value < kSlotCount && all.digests.size() < kMostDigests && left > 0; ++slot.value) {
-    SlotDigester digester(machine_->Copy(slot));
+    SlotDigester digester(machine_.Copy(slot));
     const absl::StatusOr<bool> done = digester.Work(left);
     Remember(done.status());
     if (!health_.ok()) return {};
@@ -276,11 +305,8 @@ bool ShardCopy::GoBack(uint64_t offset) {
 bool ShardCopy::Append(const RecordView& record, std::string_view encoded) {
   if (!health_.ok() || !log_.Continues(record)) return false;
   log_.Append(record, encoded);
-  if (replaced_ < kSlotCount || on_disk_) ApplyUpTo(log_.end().offset);
-  while (health_.ok() && log_.bytes() > max_log_bytes_) {
-    if (applied_ == log_.before()) ApplyUpTo(applied_.offset + 1);
-    if (health_.ok()) log_.DropFirst();
-  }
+  if (replaced_ < kSlotCount || on_disk_ || record.header.failed) ApplyUpTo(log_.end().offset);
+  TrimLog();
   return health_.ok();
 }
 
@@ -324,7 +350,7 @@ void ShardCopy::CompareNow() {
   const SlotDigests theirs = std::exchange(theirs_, {});
   SlotId slot = theirs.first;
   for (const uint64_t digest : theirs.digests) {
-    SlotDigester digester(machine_->Copy(slot));
+    SlotDigester digester(machine_.Copy(slot));
     size_t left = 2 * kMostBytesCompared;  // More than the leader's.
     const absl::StatusOr<bool> done = digester.Work(left);
     Remember(done.status());
@@ -333,7 +359,7 @@ void ShardCopy::CompareNow() {
     if (++slot.value == kSlotCount) return;
   }
   if (theirs.more)
-    long_ = {slot, compare_at_, SlotDigester(machine_->Copy(slot)), false, std::nullopt};
+    long_ = {slot, compare_at_, SlotDigester(machine_.Copy(slot)), false, std::nullopt};
 }
 
 void ShardCopy::CompareLong() {

@@ -19,6 +19,8 @@
 #include "clusterkit/service/state_machine.h"
 #include "clusterkit/slot.h"
 #include "service/changed_slots.h"
+#include "service/failed_calls.h"
+#include "service/machine_calls.h"
 #include "service/record.h"
 #include "service/request_journal.h"
 #include "service/request_table.h"
@@ -43,6 +45,15 @@ class ShardCopy {
   // executes more. `max_request_bytes` is for requests().
   ShardCopy(StateMachine* machine, uint64_t number, size_t max_log_bytes,
             size_t max_request_bytes = size_t{64} << 20);
+
+  void SetLimits(size_t max_log_bytes, size_t max_request_bytes) {
+    max_log_bytes_ = max_log_bytes;
+    requests_.SetLimit(max_request_bytes);
+  }
+  size_t max_log_bytes() const { return max_log_bytes_; }
+  MachineCalls& machine() { return machine_; }
+  FailedCalls& failed() { return failed_; }
+  const FailedCalls& failed() const { return failed_; }
 
   // Not OK: the bookmark could not be read; see DecodeBookmark(). The data is of no use then.
   const absl::Status& bookmark_status() const { return bookmark_status_; }
@@ -90,7 +101,8 @@ class ShardCopy {
   // owed what it returns. Null: there is nothing to wait for, or the last one has not ended.
   StateMachine::Wait BeginSync();
   bool MustSync() const {
-    return on_disk_ && !syncing_ && health_.ok() && (synced_ != applied_.offset || unsynced_ > 0);
+    return on_disk_ && !syncing_ && health_.ok() && !failed_.doubt() &&
+           (synced_ != applied_.offset || unsynced_ > 0);
   }
   // So much waits for the disk that no more changes should come for now.
   bool backlogged() const { return on_disk_ && unsynced_ + syncing_bytes_ > kMostUnsyncedBytes; }
@@ -98,6 +110,7 @@ class ShardCopy {
   void EndSync(const absl::Status& status);
   // Not OK: the state machine has failed. From then on nothing changes here any more.
   const absl::Status& health() const { return health_; }
+  void Remember(const absl::Status& status) { health_.Update(status); }
 
   // --- As the leader -------------------------------------------------------------------------
   // What is here is all data of the shard from now on.
@@ -106,20 +119,25 @@ class ShardCopy {
   // state machine has failed. `unclean`: an operator has given up what this copy lacks.
   // REQUIRES: whole().
   bool Lead(Epoch term, bool unclean = false, const ShardOrigin& origin = {});
+  // After an error of the state machine the record is in the log as RecordHeader::failed.
   // REQUIRES: since Lead() nothing was called of the section below.
   absl::StatusOr<std::string> Execute(SlotId slot, std::string_view data,
                                       const RecordHeader& header = {});
+  // Puts a query that has failed here into the log.
+  void Refer(SlotId slot, std::string_view query);
+  // The log drops no record after this one, whatever its size.
+  void Retain(uint64_t offset) { retained_ = offset; }
   // Writes a record of another kind, and returns its offset.
   uint64_t Write(Record::Kind kind, SlotId slot, std::string_view data,
                  const RecordHeader& header = {});
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query);
-  SlotPieces Copy(SlotId slot) { return {machine_->Copy(slot), requests_.Copy(slot)}; }
+  SlotPieces Copy(SlotId slot) { return {machine_.Copy(slot), requests_.Copy(slot)}; }
   absl::StatusOr<SlotPiece> NextOf(SlotPieces& pieces);
   // See Service::Snapshot. The result may outlive this object.
   StateMachine::Pieces Lend(SlotId slot);
   absl::Time NextWake(SlotId slot) {
     unasked_.Remove(slot);
-    return machine_->NextWake(slot);
+    return machine_.NextWake(slot);
   }
   // The slots that have changed since NextWake(), or since Lead().
   const SlotSet& unasked() const { return unasked_; }
@@ -205,8 +223,11 @@ class ShardCopy {
     synced_soon_.reset();
   }
   static uint64_t Short(const ShardId& shard);
-  // `record` is the one after applied(). `answer` may be null.
-  void ApplyNext(const RecordView& record, std::string* answer = nullptr);
+  using Answer = absl::StatusOr<std::string>;
+  // `record` is the one after applied(). Only a leader gives `answer`, and survives an error by it.
+  void ApplyNext(const RecordView& record, Answer* answer = nullptr);
+  void StoreInLog(const RecordView& record, Epoch previous);
+  void TrimLog();
   // The rest of that for all but the changes of slots that are here.
   void ApplyOther(const RecordView& record);
   void StopComparing();
@@ -219,7 +240,7 @@ class ShardCopy {
   // False: the state machine has failed.
   bool Carry(SlotId slot, const Call& call, uint32_t complete);
   bool CarryChange(SlotId slot, std::string_view data, const RecordHeader& header,
-                   uint32_t complete, std::string* answer);
+                   uint32_t complete, Answer* answer);
   absl::Status CarryPiece(SlotId slot, const Call& call, uint32_t complete);
   void CountCall(SlotId slot, size_t bytes);
   // The data is as `history` says from now on, and nothing is known of earlier records.
@@ -230,10 +251,11 @@ class ShardCopy {
   void LoadLog();
   // `ahead`: see RequestJournal::Bookmark.
   std::string Bookmark(uint32_t complete, uint64_t ahead = 0) const;
-  void Remember(const absl::Status& status) { health_.Update(status); }
 
-  StateMachine* machine_;
+  MachineCalls machine_;
+  FailedCalls failed_;
   size_t max_log_bytes_;
+  uint64_t retained_ = UINT64_MAX;
   uint64_t number_;
   uint64_t shard_ = 0;
   ShardLog log_;

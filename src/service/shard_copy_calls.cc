@@ -63,29 +63,28 @@ bool ShardCopy::Carry(SlotId slot, const Call& call, uint32_t complete) {
 }
 
 bool ShardCopy::CarryChange(SlotId slot, std::string_view data, const RecordHeader& header,
-                            uint32_t complete, std::string* answer) {
+                            uint32_t complete, Answer* answer) {
   CountCall(slot, data.size());
   const RequestKey& key = header.request;
   const bool has_id = key.client != 0;
   requests_.Expect(key);
   const std::string bookmark = on_disk_ ? Bookmark(complete, has_id ? 1 : 0) : std::string();
-  const StateMachine::Change change = {slot, data, bookmark, TimeOf(header.time)};
-  const auto wake = [&]() -> absl::StatusOr<std::string> {
-    CLUSTERKIT_RETURN_IF_ERROR(machine_->Wake(change));
-    return std::string();
-  };
-  absl::StatusOr<std::string> text =
-      header.form == RecordHeader::Form::kWake ? wake() : machine_->Apply(change);
+  Answer text = machine_.Execute(header.form, {slot, data, bookmark, TimeOf(header.time)});
   if (!text.ok()) {
-    Remember(text.status());
-    return false;
+    if (answer != nullptr) {
+      *answer = text.status();
+    } else if (!header.failed) {
+      Remember(text.status());
+    }
+    return health_.ok();
   }
+  if (header.failed) failed_.OnMarked(failed_.last_marked(), /*succeeded=*/true);
   if (has_id) {
     requests_.Add(slot, key, *text);
     if (journal_.keeps()) journal_.Append(slot, RequestTable::PieceOf(key, *text));
     journal_.Rewrite(requests_);
   }
-  if (answer != nullptr) *answer = *std::move(text);
+  if (answer != nullptr) *answer = std::move(text);
   return health_.ok();
 }
 
@@ -107,7 +106,7 @@ absl::Status ShardCopy::CarryPiece(SlotId slot, const Call& call, uint32_t compl
     if (!first) return absl::OkStatus();
   }
   const std::string bookmark = Bookmark(complete);
-  return machine_->Restore({slot, of_requests ? std::string_view() : call.data, bookmark}, first);
+  return machine_.Restore({slot, of_requests ? std::string_view() : call.data, bookmark}, first);
 }
 
 }  // namespace clusterkit

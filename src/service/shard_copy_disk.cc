@@ -67,6 +67,7 @@ void ShardCopy::LoadLog() {
   log_.Restart(wanted);
   for (auto record = latest_first.rbegin(); record != latest_first.rend(); ++record) {
     log_.Append(record->view());
+    if (record->header.failed) failed_.OnMarked(record->at.offset, /*succeeded=*/false);
   }
 }
 
@@ -88,7 +89,7 @@ StateMachine::Wait ShardCopy::BeginSync() {
     log_store_->TrimEntries(std::max(committed_.offset, log_.before().offset));
   }
   journal_.BeginSync();
-  StateMachine::Wait wait = machine_->Sync(Bookmark(replaced_));
+  StateMachine::Wait wait = machine_.Sync(Bookmark(replaced_));
   if (!wait) EndSync(absl::OkStatus());
   return wait;
 }

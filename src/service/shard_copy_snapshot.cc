@@ -12,6 +12,7 @@ void ShardCopy::RestartAt(TermHistory history) {
   applied_ = changed_ = history_.end();
   committed_ = Position();
   restarted_ = false;
+  failed_ = {};
   ForgetSync();
   log_.Restart(applied_);
   changes_.Restart(applied_.offset);

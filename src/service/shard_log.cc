@@ -63,7 +63,8 @@ const ShardLog::Block& ShardLog::EarlierBlockOf(uint64_t offset) const {
   size_t taken = 0;
   for (BytesReader in(encoded); taken < encoded.size();) {
     const RecordView record = in.WholeRecord();
-    if (!in.ok() || record.at.term != end().term || !Continues(record)) break;
+    if (!in.ok() || record.at.term != end().term || !Continues(record) || record.header.failed)
+      break;
     while (bytes_ + record.Bytes() > max_bytes && before_.offset < expendable) DropFirst();
     if (bytes_ + record.Bytes() > max_bytes) break;
     const size_t size = encoded.size() - in.rest().size() - taken;

@@ -79,12 +79,30 @@ void ShardReplica::TakeRole(Role role) {
   if (role == Role::kPrimary) {
     role_.emplace<PrimaryRole>(host_, links_, replies_, copy_, trust_);
   } else {
+    if (copy_.failed().doubt()) copy_.Distrust();  // No follower will tell what the copy lacks.
     role_.emplace<FollowerRole>(host_, links_, copy_, trust_);
   }
 }
 
+void ShardReplica::NoteSlowCall() {
+  const std::optional<MachineCalls::Slow> slow = copy_.machine().TakeSlow();
+  if (!slow) return;
+  if (slow->took >= ServiceHost::LongestCall(host_.node().options())) {
+    trust_.overlong = *slow;
+    trust_.overlong_until = host_.Now() + absl::Minutes(1);
+  }
+  host_.Say(absl::DeadlineExceededError(absl::StrCat(
+      "a call of the state machine for slot ", slow->slot.value, " has held this node for ",
+      absl::FormatDuration(absl::Trunc(slow->took, absl::Milliseconds(100))),
+      ", and all its shards have waited: make such calls shorter")));
+}
+
 void ShardReplica::Tick() {
   copy_.CheckInvariants();
+  NoteSlowCall();
+  const size_t copies = host_.process().copies;
+  copy_.SetLimits(host_.options().max_log_bytes / copies,
+                  host_.options().max_remembered_bytes / copies);
   // A node whose data is of no use falls silent, and is replaced.
   if (copy_.health().ok()) host_.control().ReportHostAlive();
   const absl::Time time = std::max(host_.WallTime(), TimeOf(copy_.requests().marks().time));
@@ -92,7 +110,7 @@ void ShardReplica::Tick() {
   if (leader() != nullptr) {
     if (!paused()) leader()->WatchRounds(*host_.View());
     leader()->Tick(*host_.View());
-    leader()->feed().Tick(host_.Now());
+    leader()->feed().Tick(host_.Now(), MicrosOf(host_.OwnWallTime()));
   } else {
     (void)copy_.GoOnComparing();
   }
@@ -176,7 +194,7 @@ bool ShardReplica::Take(LinkId link, CopyMessage& message, size_t bytes) {
   // The target of a move confirms, too.
   if (const auto* confirm = std::get_if<ConfirmMessage>(&message);
       confirm != nullptr && leader() != nullptr) {
-    leader()->feed().OnConfirm(link, *confirm, host_.Now());
+    leader()->OnConfirm(link, *confirm);
   }
   return false;
 }

@@ -25,7 +25,9 @@ class ShardReplica {
         links_(links),
         replies_(replies),
         copy_(machine, host.Draw(), host.options().max_log_bytes,
-              host.options().max_remembered_bytes) {}
+              host.options().max_remembered_bytes) {
+    copy_.machine().Watch(host.ports().calls);
+  }
 
   // Whether the data may be used with this node.
   absl::Status CheckData(const ClusterView& view) const;
@@ -52,7 +54,8 @@ class ShardReplica {
   FollowerRole* follower() { return std::get_if<FollowerRole>(&role_); }
   Leader* leader() { return primary() != nullptr ? primary()->leader() : nullptr; }
   const Leader* leader() const { return primary() != nullptr ? primary()->leader() : nullptr; }
-  bool paused() const { return pause_ != 0; }
+  // No record may be written.
+  bool paused() const { return pause_ != 0 || copy_.failed().doubt(); }
   bool HasSteppedDown() const { return primary() != nullptr && primary()->HasSteppedDown(); }
   // Whether this node is healthy and has the data of its shard.
   bool IsReady() const;
@@ -62,6 +65,7 @@ class ShardReplica {
   PrimaryRole* primary() { return std::get_if<PrimaryRole>(&role_); }
   const PrimaryRole* primary() const { return std::get_if<PrimaryRole>(&role_); }
   void Apply(const Event& event);
+  void NoteSlowCall();
   void EndRole();
   void TakeRole(Role role);
   Progress OwnProgress() const;

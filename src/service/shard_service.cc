@@ -70,9 +70,11 @@ void ShardService::Advance() {
   const std::shared_ptr<const ClusterView> view = shard_.Advance();
   // A held request is retried as soon as the view or the leader's state changes, not at a tick.
   const bool writable =
-      shard_.leader() != nullptr && !shard_.paused() && !shard_.copy().backlogged();
+      shard_.leader() != nullptr && !shard_.paused() && shard_.leader()->HasRoom();
   const auto situation = std::make_pair(view->version(), writable);
-  if (std::exchange(tried_, situation) != situation) requests_.RetryHeld();
+  // Requests may have used up the room, and a commit may have made more, since the last look.
+  const bool room_again = writable && requests_.lacked_room();
+  if (std::exchange(tried_, situation) != situation || room_again) requests_.RetryHeld();
   if (Leader* leader = shard_.leader()) leader->feed().Feed(Turn::Spent());
   if (shard_.copy().MustSync() || shard_.HasWork()) ScheduleBatch();
   if (shard_.HasNews(*view)) shard_.Report();

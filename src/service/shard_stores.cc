@@ -7,6 +7,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "base/guarded.h"
 #include "base/status_macros.h"
 
 namespace clusterkit {
@@ -36,7 +37,15 @@ std::shared_ptr<StateMachine> ShardStores::Open(const ShardId& shard) {
   if (store.opened != nullptr) return std::move(store.opened);
   if (busy_ || !store.in_use.expired() || !health_.ok()) return nullptr;
   auto result = std::make_shared<absl::StatusOr<std::unique_ptr<StateMachine>>>();
-  Run([result, shard, &machines = machines_] { *result = machines.Open(shard); },
+  // What is prepared may be stored, and has to be erased like any other data.
+  for (const ShardId& expected : expected_) stores_[expected].needed_at = host_.Now();
+  Run(
+      [result, shard, expected = std::exchange(expected_, {}), &machines = machines_] {
+        *result = Guarded([&] {
+          if (!expected.empty()) machines.Prepare(expected);
+          return machines.Open(shard);
+        });
+      },
       [this, result, shard] {
         if (result->ok() && **result == nullptr) *result = absl::InternalError("there is none");
         if (!result->ok()) {
@@ -86,7 +95,8 @@ void ShardStores::Sweep(const ClusterView& view, const record::Content& content)
     if (!due || busy_ || !store.in_use.expired() || !MayErase(shard, view, content)) continue;
     auto result = std::make_shared<absl::Status>();
     const ShardId id = shard;
-    return Run([result, id, &machines = machines_] { *result = machines.Erase(id); },
+    return Run([result, id,
+                &machines = machines_] { *result = Guarded([&] { return machines.Erase(id); }); },
                [this, result, id] {
                  stores_[id].needed_at = host_.Now();
                  if (result->ok()) {

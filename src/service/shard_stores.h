@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "model/record_content.h"
@@ -23,6 +24,8 @@ class ShardStores {
 
   // Finds the data of earlier processes.
   absl::Status Start();
+  // The shards that this node is to host now.
+  void Expect(std::vector<ShardId> shards) { expected_ = std::move(shards); }
   // Returns the state machine of the shard when it is open, and until then null. Ask again after
   // `on_done`.
   std::shared_ptr<StateMachine> Open(const ShardId& shard);
@@ -44,6 +47,7 @@ class ShardStores {
   StateMachines& machines_;
   const std::function<void()> on_done_;
   std::map<ShardId, Store> stores_;
+  std::vector<ShardId> expected_;  // For StateMachines::Prepare, before the next Open().
   bool busy_ = false;
   absl::Status health_;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -126,14 +126,19 @@ std::vector<LinkId> SlotDepartures::links() const {
   return links;
 }
 
-bool SlotDepartures::TakeStandstill(const ClusterView& view) {
+bool SlotDepartures::TakeStandstill(const ClusterView& view, Instant now) {
   const SlotLedger& ledger = copy_->ledger();
+  const Instant failed_since = std::exchange(target_failed_since_, std::nullopt).value_or(now);
   if (std::exchange(answered_, false)) return false;
   // The target may have claimed some of the slots before it fell silent.
   return std::ranges::any_of(ledger.handed_off(), [&](SlotId slot) {
     if (view.OwnerOf(slot) != &view.self()) return false;
-    const NodeView* target = LeaderOf(view, ledger.Find(slot)->peer);
-    return target != nullptr && target->health != Health::kFail;
+    const ShardId shard = ledger.Find(slot)->peer;
+    const NodeView* target = LeaderOf(view, shard);
+    if (target == nullptr || target->health != Health::kFail) return target != nullptr;
+    // A target that has failed gets a successor at once, unless only this node does not hear it.
+    target_failed_since_ = failed_since;
+    return now - failed_since >= patience_ && Judge(view, shard).lives;
   });
 }
 
@@ -208,7 +213,7 @@ void SlotDepartures::NoteChanges() {
   if (departures_.empty()) noted_ = end;
   while (noted_ < end) {
     const RecordView record = log.At(++noted_);
-    if (record.kind != Record::Kind::kChange) continue;
+    if (record.kind != Record::Kind::kChange || record.header.failed) continue;
     const auto found = departures_.find(record.slot);
     if (found == departures_.end() || found->second.at == Position()) continue;
     ++found->second.changed;
@@ -426,10 +431,12 @@ void SlotDepartures::OnHas(LinkId link, const HasMessage& has) {
 
 bool SlotDepartures::Resume(SlotId slot, Departure& departure, const Position& at) {
   const ShardLog& log = copy_->log();
-  if (!log.Has(at)) return false;
+  // A record that has failed at an earlier leader may have succeeded here.
+  if (!log.Has(at) || copy_->failed().succeeded() > at.offset) return false;
   for (uint64_t offset = at.offset + 1; offset <= noted_; ++offset) {
     const RecordView record = log.At(offset);
-    if (record.kind != Record::Kind::kChange || record.slot != slot) continue;
+    if (record.kind != Record::Kind::kChange || record.header.failed || record.slot != slot)
+      continue;
     departure.changes.push_back(record.Copy());
     departure.change_bytes += record.Bytes();
   }

@@ -58,7 +58,7 @@ class SlotDepartures {
 
   // Whether slots that were handed off wait for a living target that has said nothing since the
   // last call.
-  bool TakeStandstill(const ClusterView& view);
+  bool TakeStandstill(const ClusterView& view, Instant now);
 
   std::vector<LinkId> links() const;
   // Of slots that have not been taken yet.
@@ -202,6 +202,7 @@ class SlotDepartures {
   uint64_t rate_ = 0;
   double debt_ = 0;  // Bytes that were sent ahead of the rate.
   Instant paid_at_ = Instant::InfinitePast();
+  std::optional<Instant> target_failed_since_;  // Without a break, by TakeStandstill().
   bool answered_ = false;
   bool lost_link_ = false;  // Since slots were chosen last.
   std::map<SlotId, Recall> recalls_;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/guarded.h"
 #include "clusterkit/service/state_machine.h"
 #include "clusterkit/slot.h"
 
@@ -38,7 +39,7 @@ class SlotDigester {
   absl::StatusOr<bool> Work(size_t& bytes) {
     while (bytes > 0) {
       if (done_ == piece_.size()) {
-        absl::StatusOr<std::string> next = pieces_();
+        absl::StatusOr<std::string> next = Guarded(pieces_);
         if (!next.ok()) return next.status();
         if (next->empty()) return true;
         piece_ = *std::move(next);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/guarded.h"
 #include "clusterkit/service/state_machine.h"
 #include "service/record.h"
 
@@ -35,7 +36,7 @@ class SlotPieces {
 
   absl::StatusOr<SlotPiece> Next() {
     if (data_) {
-      absl::StatusOr<std::string> piece = data_();
+      absl::StatusOr<std::string> piece = Guarded(data_);
       if (!piece.ok()) return piece.status();
       if (!piece->empty()) return SlotPiece{*std::move(piece)};
       data_ = nullptr;

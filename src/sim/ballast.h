@@ -25,11 +25,18 @@ class WithBallast : public StateMachine {
   // A record that makes its slot `bytes` larger. `salt` tells it from other records. The answer is
   // the size of the slot's ballast, also if the record is given as a query.
   static std::string Record(uint64_t bytes, uint64_t salt);
+  // A record or query that each copy fails with InvalidArgument, and this message.
+  static std::string BadRequest() { return Record(0, UINT64_MAX); }
+  static constexpr char kBadRequest[] = "a bad request";
+  // A record that gives its slot more sessions. All end a second later, and a wake-up ends three at
+  // most. Between such wake-ups the slot's ballast is answered wrongly. As a query: how many are
+  // left.
+  static std::string Sessions(uint64_t count) { return Record(count, UINT64_MAX - 1); }
 
   absl::StatusOr<std::string> Apply(const Change& record) override;
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override;
-  absl::Time NextWake(SlotId slot) override { return machine_->NextWake(slot); }
-  absl::Status Wake(const Change& record) override { return machine_->Wake(record); }
+  absl::Time NextWake(SlotId slot) override;
+  absl::Status Wake(const Change& record) override;
   Pieces Copy(SlotId slot) override;
   absl::Status Restore(const Change& piece, bool first) override;
 
@@ -38,8 +45,16 @@ class WithBallast : public StateMachine {
     uint64_t bytes = 0, hash = 0;
   };
 
+  struct Ending {
+    uint64_t left = 0;
+    uint64_t micros = 0;  // Of the wall clock. Zero: some have ended.
+  };
+  Pieces CopyLoad(SlotId slot);
+  std::string SizeOf(SlotId slot) const;
+
   const std::unique_ptr<StateMachine> machine_;
   std::map<SlotId, Load> loads_;
+  std::map<SlotId, Ending> sessions_;
 };
 
 }  // namespace clusterkit::sim

@@ -17,11 +17,14 @@ void FaultyMachine::Spend() {
 
 absl::StatusOr<std::string> FaultyMachine::Apply(const Change& record) {
   Spend();
+  faults_->latest_record = std::max(faults_->latest_record, record.time);
+  if (faults_->calls_fail) return absl::InternalError("input/output error");
   return machine_->Apply(record);
 }
 
 absl::StatusOr<std::string> FaultyMachine::Read(SlotId slot, std::string_view query) {
   Spend();
+  if (faults_->calls_fail) return absl::InternalError("input/output error");
   return machine_->Read(slot, query);
 }
 

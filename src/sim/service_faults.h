@@ -21,7 +21,10 @@ namespace clusterkit::sim {
 // Of a machine, so they outlast its processes.
 struct ServiceFaults {
   bool sync_hangs = false, sync_fails = false, port_cut = false;
-  absl::Duration call_cost;  // Of each call to the state machine.
+  bool calls_fail = false;  // Apply() and Read(), as after an error of the disk.
+  bool disk_full = false;
+  mutable absl::Time latest_record = absl::UnixEpoch();  // That was applied here.
+  absl::Duration call_cost;                              // Of each call to the state machine.
 };
 
 // Simulated time stands still during a call. So the costs of calls put a clock of the process

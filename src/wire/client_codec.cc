@@ -176,6 +176,8 @@ std::string Encode(Answers answers) {
       PutAddress(std::move(answer.to), *added.mutable_to());
     } else if (answer.kind == Answer::Kind::kUntimely) {
       added.set_use_since(absl::ToUnixNanos(answer.use_since));
+    } else if (answer.kind == Answer::Kind::kInvalid) {
+      added.set_error(static_cast<uint32_t>(answer.error));
     }
   }
   out.set_time(absl::ToUnixNanos(answers.time));
@@ -208,6 +210,9 @@ absl::StatusOr<Answers> DecodeAnswers(std::string_view frame) {
       CLUSTERKIT_ASSIGN_OR_RETURN(added.to, GetAddress(answer.to()));
     } else if (added.kind == Answer::Kind::kUntimely) {
       added.use_since = absl::FromUnixNanos(answer.use_since());
+    } else if (added.kind == Answer::Kind::kInvalid &&
+               answer.error() <= static_cast<uint32_t>(absl::StatusCode::kUnauthenticated)) {
+      added.error = static_cast<absl::StatusCode>(answer.error());
     }
   }
   answers.time = absl::FromUnixNanos(in->time());

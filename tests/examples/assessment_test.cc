@@ -10,7 +10,7 @@
 namespace clusterkit::ops {
 namespace {
 
-using Catch::Matchers::Contains;
+using Catch::Contains;
 using State = Assessment::State;
 
 // Nodes a, b, c and so on all vote, and have a zone each. One shard has a copy at each of

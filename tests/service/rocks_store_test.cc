@@ -3,10 +3,14 @@
 #include <rocksdb/db.h>
 #include <rocksdb/slice_transform.h>
 
+#include <chrono>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <memory>
+#include <stdexcept>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "clusterkit/random.h"
@@ -139,6 +143,62 @@ TEST_CASE("A copy of a slot is as the slot was, and replaces all that another st
   CHECK(to.List(5) == before);
   CHECK(to.List(4) + to.List(6) == "left=1 right=1 ");
   CHECK_FALSE(to.store->Restore({SlotId{5}, "cut", ""}, /*first=*/true).ok());
+}
+
+TEST_CASE("A record that throws changes nothing, and a trial tells whether a record frees space") {
+  const TempDir dir;
+  const auto apply = [](SlotData& data, std::string_view record) {
+    if (record != "throw") return SetOrDelete(data, record);
+    data.Put("a", "half");
+    data.Delete("b");
+    data.Put("new", "half");
+    throw std::invalid_argument("stoi");
+  };
+  const auto store = RocksStore::Open({.path = dir.path() + "/store"}, apply, ListFrom).value();
+  const SlotId slot{7};
+  REQUIRE(store->Apply({slot, "b=22", "one"}).ok());
+  REQUIRE(store->Sync("one")().ok());
+  REQUIRE(store->Apply({slot, "a=11", "two"}).ok());
+  CHECK_THROWS(store->Apply({slot, "throw", "three"}));
+  for (const char* record : {"a", "b", "b=2", "c"}) CHECK(store->Frees({slot, record, ""}));
+  for (const char* record : {"a=111", "c="}) CHECK_FALSE(store->Frees({slot, record, ""}));
+  CHECK(store->Read(slot, "").value() == "a=11 b=22 ");
+  CHECK(store->Bookmark() == "two");
+}
+
+TEST_CASE("Scans that skip what was deleted miss no key") {
+  Fixture f;
+  Rng rng(1);
+  std::map<std::string, std::string> model;
+  for (int step = 0; step < 3000; ++step) {
+    const std::string key(1 + rng.Below(2), static_cast<char>('a' + rng.Below(5)));
+    const bool puts = rng.Chance(300);
+    f.Apply(7, puts ? key + "=1" : key);
+    puts ? void(model[key] = "1") : void(model.erase(key));
+    if (rng.Chance(100)) f.Sync();
+    const std::string from(rng.Below(2), static_cast<char>('a' + rng.Below(3)));
+    std::string expected;
+    for (auto at = model.lower_bound(from); at != model.end(); ++at) expected += at->first + "=1 ";
+    REQUIRE(f.List(7, from) == expected);
+  }
+}
+
+TEST_CASE("The space of deleted values returns without further writes") {
+  Fixture f;
+  Rng rng(1);
+  for (int key = 0; key < 100; ++key) {
+    std::string value(100000, 0);
+    for (char& byte : value) byte = static_cast<char>(rng.Next());
+    f.Apply(7, std::to_string(key) + "=" + value);
+  }
+  f.Sync();
+  REQUIRE(f.Open().ok());
+  REQUIRE(f.store->Bytes() > 9000000);
+  for (int key = 0; key < 100; ++key) f.Apply(7, std::to_string(key));
+  f.Sync();
+  for (int left = 600; left > 0 && f.store->Bytes() > 1000000; --left)
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  CHECK(f.store->Bytes() <= 1000000);
 }
 
 TEST_CASE("Log entries outlast the process until they are trimmed") {

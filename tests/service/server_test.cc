@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <condition_variable>
@@ -23,6 +24,7 @@
 #include "contract/raw_socket.h"
 #include "contract/temp_dir.h"
 #include "server/apply_threads.h"
+#include "server/busy_watch.h"
 #include "server/disk_threads.h"
 #include "server/founders.h"
 #include "server/seeds.h"
@@ -509,6 +511,22 @@ TEST_CASE("A wait for the disk that has not begun is still called when the threa
   uv_run(&uv, UV_RUN_DEFAULT);
   uv_loop_close(&uv);
   CHECK(calls == 1000);
+}
+
+TEST_CASE("Another thread speaks for a loop that a call holds, and for no other") {
+  std::atomic<int> reports = 0;
+  bool in_call = false, outside = false;
+  BusyWatch watch([&](absl::Duration /*held*/) {
+    outside = outside || !in_call;
+    ++reports;
+  });
+  std::this_thread::sleep_for(std::chrono::milliseconds(300));
+  in_call = true;
+  watch.Begin();
+  while (reports < 3) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  CHECK(watch.End() >= absl::Milliseconds(100));
+  in_call = false;
+  CHECK_FALSE(outside);
 }
 
 TEST_CASE("Apply threads run each job once, and return when all have ended") {

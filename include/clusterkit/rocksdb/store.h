@@ -32,7 +32,7 @@ namespace clusterkit {
 // The keys and values of one slot, which may be any bytes. Valid during the call that it is given
 // to. A read sees all earlier changes. If a read fails, it finds nothing, the changes and the
 // answer of the call are void, and the node gives up its part: so your code handles no errors of
-// the disk.
+// the disk. If your function throws, its changes are void, and its caller gets an error.
 class SlotData {
  public:
   virtual ~SlotData() = default;
@@ -74,7 +74,8 @@ struct RocksOptions {
 class RocksStore : public StateMachine {
  public:
   // Executes a record, and returns the answer for its client; see StateMachine::Apply(). The result
-  // must follow from the record and the slot's data alone.
+  // must follow from the record and the slot's data alone. While disks are nearly full, it is also
+  // called on trial, to see whether the record frees space.
   using ApplyRecord = std::function<std::string(SlotData& data, std::string_view record)>;
   using AnswerQuery = std::function<std::string(const SlotData& data, std::string_view query)>;
 

@@ -24,6 +24,8 @@ class ClientGateway {
  public:
   // Requests of one connection that wait for their answers. More are refused.
   static constexpr size_t kMaxOpenRequests = 8192;
+  // And their bytes. Beyond that the connection is not read, which slows its client down.
+  static constexpr size_t kMaxOpenBytes = size_t{4} << 20;
 
   struct Limits {
     size_t max_request_bytes = ServiceOptions().max_request_bytes;
@@ -36,12 +38,13 @@ class ClientGateway {
     uint32_t max_requests_per_second = 0;
   };
 
-  // None is null, and none calls the gateway.
+  // None but the last is null, and none calls the gateway.
   struct Ports {
     std::function<void(LinkId, client::Answers)> send;
     std::function<size_t(LinkId)> unread_bytes;  // Of what was sent.
     std::function<Instant()> now;
     std::function<void(std::function<void()>)> post;  // As Service::Ports::post.
+    std::function<void(LinkId, bool reading)> set_reading = {};
   };
 
   // The service and its node are used only within calls to this, and in what it posts. This must
@@ -54,6 +57,10 @@ class ClientGateway {
   void OnOpen(LinkId link);
   void OnRequests(LinkId link, client::Requests requests);
   void OnClosed(LinkId link) { peers_.erase(link); }
+  // Call it every Service::kTick. Tells idle clients of nodes that come and go.
+  void Tick();
+  // Gives a sign of life to the clients that wait. Call it with Node::ReportBusy.
+  void ReportBusy();
 
  private:
   struct Peer {
@@ -62,7 +69,7 @@ class ClientGateway {
     bool flush_due = false;
     bool hello_due = true;
     bool table_due = true;
-    size_t open_requests = 0;
+    size_t open_requests = 0, open_bytes = 0;
     Instant rate_used_until = Instant::InfinitePast();
   };
 
@@ -70,7 +77,8 @@ class ClientGateway {
                                         Instant now);
   void Execute(LinkId link, const client::Requests& from, client::Request& request);
   enum class Call : uint8_t { kRead, kWrite, kWriteOnce };
-  void OnReceipt(LinkId link, uint64_t number, Call call, Receipt receipt);
+  void OnReceipt(LinkId link, uint64_t number, Call call, size_t bytes, Receipt receipt);
+  void CountOpen(LinkId link, Peer& peer, size_t bytes);
   bool IsBehind(LinkId link, const Peer& peer) const;
   void Add(LinkId link, Peer& peer, client::Answer answer);
   void FlushSoon(LinkId link, Peer& peer);
@@ -83,6 +91,9 @@ class ClientGateway {
   const Ports ports_;
   std::map<LinkId, Peer> peers_;
   std::vector<LinkId> to_flush_;
+  uint64_t view_version_ = 0;
+  std::vector<Endpoint> addresses_;  // Of the nodes in that view.
+  Instant pinged_at_ = Instant::InfinitePast();
   std::optional<client::Table> table_;  // For all who ask until the next flush.
 };
 

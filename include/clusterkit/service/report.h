@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SERVICE_REPORT_H_
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "clusterkit/metrics.h"
@@ -30,15 +31,23 @@ struct ServiceReport {
     std::vector<Service::Status::Replica> replicas;  // Those that are connected.
     int slots_to_move = 0;                           // To other shards.
     bool restoring = false;                          // See Service::Status::restoring.
+
+    bool lost_here = false;  // The in-sync set names a copy at this node, whose data is gone.
   };
 
   Requests reads, writes;
   std::vector<Shard> shards;  // Of the whole cluster. Ascending by id.
   bool leaving = false;       // Node::Leave is under way, in a cluster with a record.
   bool many_shards = false;   // In each process. Otherwise the two fields below mean nothing.
-  // What placement would go by if this node were the controller. `paused` is this node's wish.
+  // What placement would go by if this node were the controller. `paused`: by this node, or the
+  // cluster.
   placement::Policy policy;
   bool yields = false;  // See Service::YieldPrimaries.
+  int copies = 0;       // That this node was told to keep. Zero without many shards.
+  std::optional<StateMachines::Space> space;
+  // By so much this node's wall clock is ahead of the time that it agrees on with its peers, or
+  // behind. Zero: by less than 5 s.
+  absl::Duration clock_error;
 };
 
 }  // namespace clusterkit

@@ -53,6 +53,9 @@ struct Outcome {
   } kind = Kind::kDone;
   std::string text;
   Endpoint to;  // A client endpoint.
+  // With kRefused. Not kOk: a repeat will not help by itself. This is the code of the state
+  // machine's error, Internal for its exception, or ResourceExhausted for full disks.
+  absl::StatusCode error = absl::StatusCode::kOk;
   friend bool operator==(const Outcome&, const Outcome&) = default;
 };
 
@@ -133,10 +136,10 @@ struct ServiceOptions {
   // For a log: hears once of each trouble of this node, with its cause and the way out. It is
   // called on the loop's thread, and must neither block nor call the service. May be null.
   std::function<void(const absl::Status&)> on_notice = {};
-  // With many shards. The limits for waiting requests then hold for each shard, and the shards
-  // share `max_log_bytes`, down to 4 MiB each.
+  // With many shards. `max_waiting` then holds for each shard, and the shards of a process share
+  // the limits in bytes.
   PlacementOptions placement = {};
-  // Each shard remembers the answers of WriteOnce() for so long, and in about so much memory. A
+  // The answers of WriteOnce() are remembered for so long, and in about so much memory. A
   // write takes some 250 bytes and its answer, until its client's next write to that slot.
   absl::Duration remember_writes = absl::Minutes(10);
   size_t max_remembered_bytes = size_t{64} << 20;
@@ -167,6 +170,15 @@ class Service : public Observer {
   // In the metadata of a node with ServiceOptions::initial_data: its id.
   static constexpr char kInitialData[] = "initial-data";
 
+  // Hears of each call to a state machine that executes a request, on the thread of that call.
+  class CallWatch {
+   public:
+    virtual ~CallWatch() = default;
+    virtual void Begin() = 0;
+    // Returns how long the call has taken, or zero if that was less than about 100 ms.
+    virtual absl::Duration End() = 0;
+  };
+
   struct Ports {
     // Between the copies of a shard, so not that of the node. Not owned, and outlives this.
     Transport* transport = nullptr;
@@ -186,6 +198,8 @@ class Service : public Observer {
     // threads, and returns when all calls have ended. The jobs call `now` and `wall_clock`. Null:
     // this thread runs them in turn, with the same results, as the simulator does.
     std::function<void(size_t count, absl::FunctionRef<void(size_t)> job)> run_together = {};
+    // For a host that calls Node::ReportBusy. Outlives this. Null: no slow call is noticed.
+    CallWatch* calls = nullptr;
   };
 
   // Where a node looks for its cluster, and with whom it founds one if there is none.
@@ -269,7 +283,8 @@ class Service : public Observer {
   // without a record, and for an `id` that breaks its rules.
   void WriteOnce(SlotId slot, std::string record, Safety safety, const RequestId& id,
                  absl::AnyInvocable<void(Receipt)> done);
-  // What Ports::wall_clock says, or else the Unix epoch.
+  // What Ports::wall_clock says, unless the clocks of the other nodes contradict it. Without a
+  // clock, the Unix epoch.
   absl::Time time() const;
 
   // A safe read of a whole slot, for InitialData. With kDone, `pieces` gives the data as it was at
@@ -311,6 +326,9 @@ class Service : public Observer {
   // While any node that is online has paused it, the cluster begins no move and no repair.
   // Failovers go on. The pause ends with this process.
   void PausePlacement(bool paused);
+  // The same for the cluster as a whole: the voters keep this pause until it is ended, whichever
+  // nodes restart. Ending it also ends this node's own pause.
+  void PauseCluster(bool paused);
   // While this is set, the node hands its primaries over to in-sync copies on nodes that take them,
   // and gets nothing for the sake of balance. It keeps its copies, and still leads a shard that no
   // other node can. The setting ends with this process.
@@ -326,7 +344,8 @@ class Service : public Observer {
   // With many shards `health`, `agreement`, `ready`, `leads` and `waiting` speak of all copies
   // here, and the other fields are empty.
   struct Status {
-    // Not OK: the state machine has failed, and this node has given up its part in the cluster.
+    // Not OK: the state machine has failed, and this node has given up its part in the cluster. Or
+    // the node has seeds, and was removed while it was away.
     absl::Status health;
     // DataLoss: since the process began, this copy was once found to have other data than its
     // leader after the same records. The message says where, and what to do. Copies are compared

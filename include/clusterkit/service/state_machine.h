@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -38,9 +39,12 @@ class LogStore {
 // The data of one node, in parts that do not know each other: one for each slot.
 //
 // All calls come on one thread, unless StateMachines::ApplyThreads allows more. Each should be done
-// within milliseconds, as the loop waits meanwhile. Whatever a client can get wrong is an answer
-// like any other. An error means that this copy of the data cannot go on, for example because its
-// disk is full: the node then gives up its part in the cluster, and another copy takes over.
+// within milliseconds, as the loop waits meanwhile.
+//
+// An error or an exception of Apply(), Read() or Wake() must leave the slot as it was. The other
+// copies then try the same call. If the call fails there too, the request is at fault, and its
+// caller gets the error. Otherwise, and after an error of any other call, this copy cannot go on:
+// the node gives up its part in the cluster, and another copy takes over. See docs/service.md.
 class StateMachine {
  public:
   struct Change {
@@ -80,10 +84,11 @@ class StateMachine {
   // When the slot is to be woken next, as follows from its data. The leader asks after each change
   // of a slot, and once for each slot when it begins to lead.
   virtual absl::Time NextWake(SlotId /*slot*/) { return absl::InfiniteFuture(); }
-  // Does all that is due at `record.time`, which is NextWake() or later. This is a record without
-  // data, so each copy gets it, in order, and the rules of Apply() hold. It comes before any later
-  // request for the slot, and otherwise within about Service::kTick. Only a cluster with a record
-  // wakes slots.
+  // Does what is due at `record.time`, which is NextWake() or later, or some milliseconds' worth of
+  // that: the slot is woken until NextWake() is later, and requests for the slot wait so long. This
+  // is a record without data, so each copy gets it, in order, and the rules of Apply() hold. It
+  // comes before any later request for the slot, and otherwise within about Service::kTick. Only a
+  // cluster with a record wakes slots.
   virtual absl::Status Wake(const Change& /*record*/) { return absl::OkStatus(); }
 
   // --- For data on disk ------------------------------------------------------------------------
@@ -117,6 +122,9 @@ class StateMachine {
   // Roughly how much data there is, so that shards are spread by their size. Called once a second.
   // Shards that say less than 16 MiB are spread by their number.
   virtual uint64_t Bytes() { return 0; }
+  // Whether Apply() would add nothing to the data. While too few copies of the shard have free
+  // space, only such records are executed. Must change nothing.
+  virtual bool Frees(const Change& /*record*/) { return false; }
 };
 
 // The state machines of a process with many shards: one for each shard that has a copy there.
@@ -151,6 +159,16 @@ class StateMachines {
   // Service::Done may still be called before a request returns. More threads pay if a batch of a
   // shard takes some 50 microseconds or more.
   virtual int ApplyThreads() const { return 1; }
+  // These shards are about to be opened, for stores that create many at less cost than each alone.
+  // Comes as Open() does.
+  virtual void Prepare(const std::vector<ShardId>& /*shards*/) {}
+
+  struct Space {
+    uint64_t free = 0, total = 0;  // Bytes.
+  };
+  // Of the disk with the data. Empty: not known, and then the service keeps no reserve. Unlike the
+  // other calls it comes at each Service::kTick on the thread of the service, perhaps beside them.
+  virtual std::optional<Space> space() const { return std::nullopt; }
 };
 
 // For a state machine whose data ends with the process.

@@ -238,6 +238,12 @@ bool Controller::IsGone(const Member& member) const {
   return node != nullptr && node->health == Health::kFail && absences_.Gone(node->id);
 }
 
+// Whoever stops a node may stop the next one soon, so its vote does not wait for its return.
+bool Controller::HasStopped(const Member& member) const {
+  const Report* last = keeper_.ReportOf(member.seat.node);
+  return last != nullptr && last->departs && table_.Find(member.seat.node)->health == Health::kFail;
+}
+
 // The controller cannot remove itself, so it resigns. If it is the only voter, it first adds its
 // successor. Of two nodes the primary votes, so that the cluster survives the loss of the replica.
 // Returns whether the list is left alone for that.
@@ -283,7 +289,8 @@ void Controller::ChooseVoters(Draft& draft) {
     if (!MayVote(member)) return;
     const bool votes = draft.Votes(member.seat.node);
     // One of only three voters stays until its successor has come.
-    if (IsGone(member) && (!votes || voters.size() > 3)) return;
+    const bool stopped = HasStopped(member);
+    if ((stopped || IsGone(member)) && (!votes || voters.size() > 3)) return;
     const KnownNode* node = table_.Find(member.seat.node);
     const Report* report = Heard(member);
     using Standing = Contender::Standing;
@@ -291,7 +298,7 @@ void Controller::ChooseVoters(Draft& draft) {
     Standing standing =
         (votes ? report != nullptr : IsReady(member)) ? Standing::kReady : Standing::kAway;
     if (report != nullptr && report->departs && !votes) standing = Standing::kAway;
-    if (absences_.Failed(member.seat.node)) standing = Standing::kFailed;
+    if (stopped || absences_.Failed(member.seat.node)) standing = Standing::kFailed;
     Contender& contender = contenders.emplace_back(Contender{member.seat, {}, standing});
     if (node == nullptr) return;
     contender.host = node->bus.host;

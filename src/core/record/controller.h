@@ -56,6 +56,7 @@ class Controller : private Part {
   // A guest does not, because it fails together with its host.
   bool MayVote(const Member& member) const;
   bool IsGone(const Member& member) const;
+  bool HasStopped(const Member& member) const;
   bool PassVoteOn(Draft& draft);
   void ChooseVoters(Draft& draft);
   void OpenIdleSet(const Member& member, Draft& draft) const;

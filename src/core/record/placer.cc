@@ -70,6 +70,7 @@ void Placer::Advance(HostHeard reached, Draft& draft) {
   if (now_ - placed_at_ < std::max(kBetweenPlans, PlanPause(draft.content()))) return;
   placed_at_ = now_;
   AgreeOnCopies(*own, heard, draft);
+  FollowPause(heard, draft);
   Found(*own, heard, draft);
   if (!draft.content().hosted.empty()) Place(*own, heard, draft);
 }
@@ -188,6 +189,15 @@ void Placer::AgreeOnCopies(const HostReport& own, HostHeard heard, Draft& draft)
     draft.Edit().copies = own.copies;
 }
 
+void Placer::FollowPause(HostHeard heard, Draft& draft) {
+  const bool other = !draft.content().paused;
+  const auto asks = [&](const Member& member) {
+    const Report* report = heard(member.seat.node);
+    return report != nullptr && report->host != nullptr && report->host->pause == other;
+  };
+  if (std::ranges::any_of(draft.content().members, asks)) draft.Edit().paused = other;
+}
+
 // The founders take the slots as any nodes do. No data is served before an election, for which a
 // host of replicas never stands, so these slots can be dealt out anew.
 void Placer::Found(const HostReport& own, HostHeard heard, Draft& draft) {
@@ -214,6 +224,14 @@ void Placer::Found(const HostReport& own, HostHeard heard, Draft& draft) {
   draft.Deal(*shards);
   journal_.Tell({RecordEvent::Kind::kPlaced,
                  absl::StrCat("the slots are divided into ", shards->size(), " shards")});
+  const auto differs = [&](const Member& member) {
+    const Report* report = heard(member.seat.node);
+    return report != nullptr && report->host != nullptr && report->host->shards != own.shards;
+  };
+  if (std::ranges::none_of(content.members, differs)) return;
+  journal_.Tell({RecordEvent::Kind::kMisplaced,
+                 absl::StrCat("the founders differ in --shards, and the value ", own.shards,
+                              " has counted: for another one, found the cluster anew")});
 }
 
 std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard heard) {
@@ -244,6 +262,7 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard h
     }
     node.weight = static_cast<int>(report->host->weight);
     node.leaving = report->leaves;
+    node.free_bytes = report->host->free_bytes.value_or(node.free_bytes);
     const bool settled =
         WantsPrimaries(*report) && !doubt.away_since && now_ >= doubt.shunned_until;
     node.since = settled ? absences_.PresentFor(id) : absl::ZeroDuration();
@@ -255,10 +274,10 @@ void Placer::Place(const HostReport& own, HostHeard heard, Draft& draft) {
   const Content& content = draft.content();
   vacancies_.Tidy(content, now_);
   placement::Policy policy = PolicyOf(options_, own.replace_after, content);
-  policy.paused = std::ranges::any_of(content.members, [&](const Member& member) {
-    const Report* report = heard(member.seat.node);
-    return report != nullptr && report->host != nullptr && report->host->paused;
-  });
+  policy.paused = content.paused || std::ranges::any_of(content.members, [&](const Member& member) {
+                    const Report* report = heard(member.seat.node);
+                    return report != nullptr && report->host != nullptr && report->host->paused;
+                  });
   const absl::StatusOr<placement::Plan> plan =
       placement::NextSteps({Nodes(content, heard), ShardsToPlace(content, heard)}, policy);
   if (!plan.ok()) return Warn({absl::StrCat("no placement: ", plan.status().message())});

@@ -58,6 +58,7 @@ class Placer : private Part {
   void WatchHandOver(const ShardId& shard, HostHeard heard, Draft& draft);
   bool HasFailed(const NodeId& host);
   void EvictLeavers(const std::vector<ShardId>& shards, HostHeard heard, Draft& draft);
+  void FollowPause(HostHeard heard, Draft& draft);
   void AgreeOnCopies(const HostReport& own, HostHeard heard, Draft& draft);
   void Found(const HostReport& own, HostHeard heard, Draft& draft);
   void Place(const HostReport& own, HostHeard heard, Draft& draft);

@@ -26,7 +26,7 @@ constexpr size_t kWatchers = 2;
 
 }  // namespace
 
-Probing::Probing(const Platform& platform, const Keeper& keeper)
+Probing::Probing(const Platform& platform, Keeper& keeper)
     : Part(platform),
       process_(platform.process),
       detector_(platform.detector),
@@ -47,6 +47,11 @@ void Probing::OnProbe(const Link& link, std::string_view bytes) {
     return node == nullptr || node->health == Health::kFail;
   });
   Carry(quick_.OnProbe(from, *probe, now_));
+  if (probe->kind == Probe::Kind::kBusy) detector_.OnHeard(from, now_);
+  if (probe->resigns) {
+    keeper_.agreement().consensus().OnResigned(from);
+    keeper_.agreement().Wake();
+  }
   // Only the answer to a ping ends a failure.
   const bool failed = table_.Find(from)->health == Health::kFail;
   if (failed && !detector_.PingOutstandingSince(from) && !HostIsStalled()) heartbeats_.Ping(from);

@@ -16,7 +16,7 @@ namespace clusterkit::record {
 
 class Probing : private Part {
  public:
-  Probing(const Platform& platform, const Keeper& keeper);
+  Probing(const Platform& platform, Keeper& keeper);
 
   void OnProbe(const Link& link, std::string_view bytes);
   void OnRoundTrip(const NodeId& peer, absl::Duration length) { quick_.OnRoundTrip(peer, length); }
@@ -41,7 +41,7 @@ class Probing : private Part {
   Outbox& outbox_;
   Heartbeats& heartbeats_;
   HealthMonitor& health_;
-  const Keeper& keeper_;
+  Keeper& keeper_;
   QuickDetector quick_;
   uint64_t view_version_ = 0;
   Instant followed_at_ = Instant::InfinitePast();

@@ -135,7 +135,8 @@ std::vector<std::string> Rules(bool servers) {
     rules = {"backup-restores", "comes-to-rest", "controller-stays", "copies-agree",
              "exact-counts",    "heals",         "history-checked",  "linearizable",
              "one-chain",       "one-cluster",   "pause-is-short",   "recovers",
-             "script",          "serves",        "commands-work"};
+             "script",          "serves",        "commands-work",    "errors-stay",
+             "time-is-agreed",  "data-ends"};
   }
   const Checkers checkers;
   for (const auto* checker : checkers.all()) {

@@ -63,6 +63,20 @@ void Deployment::Wipe(const Name& name) {
 
 void Deployment::Terminate(const Name& name) { servers_.at(name)->Terminate(); }
 
+void Deployment::Hold(const Name& name) {
+  cluster.Pause(name);
+  ReportBusy(name, servers_.at(name), absl::ZeroDuration());
+}
+
+void Deployment::ReportBusy(const Name& name, const SimulatedServer* server, absl::Duration held) {
+  constexpr absl::Duration kEvery = absl::Milliseconds(100);
+  After(kEvery, [=, this] {
+    if (!Serves(name) || !cluster.Paused(name) || servers_.at(name) != server) return;
+    servers_.at(name)->ReportBusy(held + kEvery);
+    ReportBusy(name, server, held + kEvery);
+  });
+}
+
 bool Deployment::Serves(const Name& name) const {
   return cluster.Running(name) && servers_.at(name)->started();
 }

@@ -35,6 +35,9 @@ class Deployment {
   // SIGTERM. REQUIRES: a process runs, and is not paused.
   void Terminate(const Name& name);
 
+  // Holds the loop of the process as a slow call does, until it is resumed or ends.
+  void Hold(const Name& name);
+
   bool Has(const Name& name) const { return sites_.contains(name); }
   Site& site(const Name& name) { return sites_.at(name); }
   // Whether a process runs there and has started its service. It may be paused.
@@ -65,6 +68,8 @@ class Deployment {
   Rng rng;
 
  private:
+  void ReportBusy(const Name& name, const SimulatedServer* server, absl::Duration held);
+
   const MakeMachines make_;
   const bool on_disk_;
   const std::function<void(const std::string&)> trace_;

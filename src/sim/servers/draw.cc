@@ -56,6 +56,12 @@ constexpr ServerKind kServerKinds[] = {
     {"hung-disk", "the syncs of a node's data do not end", "disk N hangs", 2},
     {"failed-disk", "the syncs of a node's data fail", "disk N fails", 2},
     {"failed-state", "a node cannot save its state", "disk N state-fails", 2},
+    {"failed-calls", "a node's state machine fails each call", "disk N calls-fail", 2},
+    {"full-disk", "a node's disk is down to its reserve", "disk N full", 2},
+    {"slow-call", "a call of a state machine holds its node", "busy N", 0},
+    {"bad-request", "each copy fails some requests", "", 0},
+    {"burst", "clients send a thousand writes at once", "", 0},
+    {"mass-expiry", "the sessions of many slots end together, in parts", "", 0},
     {"lost-disk", "a node returns with empty disks", "wipe N", 2},
     {"lost-machine", "a machine never returns", "lose N", 2},
     {"old-disk", "a node returns with a snapshot of its disks", "", 0},
@@ -209,6 +215,10 @@ void Drawing::Other(std::string_view kind, absl::Duration at) {
   } else if (kind == "join" && nodes_ < 7) {
     Add(at, "join");
     ++nodes_;
+  } else if (kind == "bad-request") {
+    Add(at, "bad-requests");
+  } else if (kind == "burst" || kind == "mass-expiry") {
+    Add(at, std::string(kind));
   } else if (kind == "fill") {
     Add(at, StrCat("fill ", rng_.Below(kSlotCount), " bytes=", 1 + rng_.Below(500000)));
   } else if (kind == "operator") {

@@ -72,10 +72,14 @@ bool Faults::StrikeProcess(const Command& step, const Name& name) {
   const bool awake = cluster.Running(name) && !cluster.Paused(name);
   if (what == "pause" || what == "suspend") {
     what == "pause" ? cluster.Pause(name) : cluster.Suspend(name);
+  } else if (what == "busy") {
+    if (!awake || !all_.Serves(name)) return false;
+    all_.Hold(name);
   } else if (what == "cut-port") {
     all_.site(name).faults.port_cut = true;
   } else if (what == "clock") {
     all_.site(name).wall_error = TimeIn(step, "wall", {});
+    wrong_clocks_.insert(name);
   } else if (what == "stop") {
     if (!awake || !MayEnd(name)) return false;
     all_.Terminate(name);
@@ -93,9 +97,18 @@ bool Faults::StrikeProcess(const Command& step, const Name& name) {
 bool Faults::StrikeDisk(const Command& step, const Name& name) {
   DiskFaults disk = all_.cluster.DiskFaultsOf(name);
   ServiceFaults& data = all_.site(name).faults;
-  const bool fatal = step.HasWord("fails") || step.HasWord("state-fails");
+  const bool fatal =
+      step.HasWord("fails") || step.HasWord("state-fails") || step.HasWord("calls-fail");
   // The process would end at a moment that the allowance cannot judge.
   if (fatal && !all_.on_disk()) return false;
+  if (step.HasWord("calls-fail")) {
+    // What two copies fail alike passes for a bad request.
+    if (failing_calls_.value_or(name) != name) return false;
+    failing_calls_ = name;
+    data.calls_fail = true;
+  }
+  data.disk_full = data.disk_full || step.HasWord("full");
+  filled_disks_ = filled_disks_ || data.disk_full;
   data.sync_hangs = data.sync_hangs || step.HasWord("hangs");
   data.sync_fails = data.sync_fails || step.HasWord("fails");
   disk.fail = disk.fail || step.HasWord("state-fails");

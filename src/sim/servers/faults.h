@@ -33,6 +33,9 @@ class Faults {
   bool calm() const;
   bool gone(const Name& name) const { return gone_.contains(name); }
   const std::set<Name>& gone() const { return gone_; }
+  // At any time of the run so far.
+  size_t wrong_clocks() const { return wrong_clocks_.size(); }
+  bool filled_disks() const { return filled_disks_; }
   // Those without a process that can run.
   std::set<Name> Down() const;
   // Called when a disk has gone back in time.
@@ -57,7 +60,9 @@ class Faults {
   uint64_t struck_ = 0;
   std::set<Name> gone_;
   std::map<Name, std::optional<PersistentState>> snapshots_;
-  bool rolled_back_ = false;
+  std::set<Name> wrong_clocks_;
+  std::optional<Name> failing_calls_;
+  bool rolled_back_ = false, filled_disks_ = false;
 };
 
 }  // namespace clusterkit::sim

@@ -97,8 +97,10 @@ void Load::CallCount(SlotId slot, bool write, const Done& done) {
   if (write) ++counts_[slot].most;
   Call({slot, write, false, WithBallast::Record(1, calls_)},
        [this, slot, write, least, done](const ClientCore::Result& result) {
-         // Only a write that is too old for its shard to remember may fail.
-         if (!result.ok() && !absl::IsUnknown(result.status())) {
+         // Otherwise only a write that is too old for its shard to remember may fail.
+         if (write && full_disks_ && absl::IsResourceExhausted(result.status())) {
+           --counts_[slot].most;
+         } else if (!result.ok() && !absl::IsUnknown(result.status())) {
            violations_.push_back(
                {"serves", absl::StrCat("slot ", slot.value, ": ", result.status().ToString())});
          } else if (result.ok()) {
@@ -191,6 +193,33 @@ void Load::ReadAllSlots() {
     uint16_t slot;
   };
   for (uint16_t slot = 0; slot < kAtOnce; ++slot) Reader{this, slot}();
+}
+
+void Load::CallBadly() {
+  for (int left = 6; left > 0; --left) {
+    const bool write = rng_.Chance(600);
+    Call({DrawSlot(), write, false, WithBallast::BadRequest()}, [this, write](const auto& result) {
+      const absl::Status& end = result.status();
+      if (absl::IsInvalidArgument(end) ||
+          (write && (absl::IsUnknown(end) || (full_disks_ && absl::IsResourceExhausted(end)))))
+        return;
+      violations_.push_back({"errors-stay", "a bad request has ended with " + end.ToString()});
+    });
+  }
+}
+
+void Load::Burst() {
+  for (int left = 1000; left > 0; --left) CallCount(DrawSlot(), /*write=*/true, [] {});
+}
+
+void Load::OpenSessions() {
+  for (int left = 20; left > 0; --left) {
+    const SlotId slot = DrawSlot();
+    if (filled_.Contains(slot)) continue;
+    counts_.try_emplace(slot);
+    Call({slot, true, false, WithBallast::Sessions(1 + rng_.Below(60))},
+         [](const ClientCore::Result& /*result*/) {});
+  }
 }
 
 void Load::Fill(SlotId slot, uint64_t bytes) {

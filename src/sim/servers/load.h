@@ -45,6 +45,13 @@ class Load {
   void WriteToAllShards();
   void ReadAllCounts();
   void ReadAllSlots();
+  // Requests that each copy fails, and that must end with that error.
+  void CallBadly();
+  void Burst();
+  // Sessions in many slots, which end together.
+  void OpenSessions();
+  // From now on a write may be refused for lack of space.
+  void ExpectFullDisks() { full_disks_ = true; }
   // Ballast that no count knows.
   void Fill(SlotId slot, uint64_t bytes);
   // A recovery has given up writes to these slots. Each must have at least what `kept` says.
@@ -82,6 +89,7 @@ class Load {
   std::vector<std::unique_ptr<SimulatedClient>> clients_;
   std::optional<absl::Duration> think_;
   int callers_ = 0;
+  bool full_disks_ = false;
   Safety inner_safety_ = Safety::kSafe;
   std::map<uint64_t, std::pair<Instant, SlotId>> open_;  // In the order of their beginning.
   uint64_t calls_ = 0, answered_ = 0;

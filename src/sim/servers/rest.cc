@@ -10,6 +10,7 @@
 #include "model/guest.h"
 #include "server_core/settings.h"
 #include "service/guest_ports.h"
+#include "sim/ballast.h"
 #include "sim/servers/record_watch.h"
 #include "sim/slot_text.h"
 
@@ -121,6 +122,14 @@ std::string WhyGuestsNotAtRest(Deployment& all, const std::vector<Name>& running
   return guests == hosts.size() ? "" : "a guest has files, and no shard";
 }
 
+std::shared_ptr<StateMachine> MachineAt(Deployment& all, const NodeId& holder,
+                                        const record::Row& row, const record::Content& content) {
+  const Name name = RunsAt(all, holder);
+  if (name.empty()) return nullptr;
+  const ShardId one = all.cluster.IdOf(name) == holder ? ShardId() : GuestStoreId();
+  return all.site(name).volume.Opened(content.hosted.empty() ? one : row.shard);
+}
+
 }  // namespace
 
 std::string WhyNotWhole(Deployment& all) {
@@ -169,9 +178,7 @@ std::string WhyCopiesDiffer(Deployment& all, const std::vector<SlotId>& slots) {
       const NodeId holder = RecordWatch::HolderOf(copy.node, row, content);
       const Name name = RunsAt(all, holder);
       if (name.empty()) continue;
-      const ShardId one = all.cluster.IdOf(name) == holder ? ShardId() : GuestStoreId();
-      const std::shared_ptr<StateMachine> machine =
-          all.site(name).volume.Opened(content.hosted.empty() ? one : row.shard);
+      const std::shared_ptr<StateMachine> machine = MachineAt(all, holder, row, content);
       if (machine == nullptr) return name + " has not opened an in-sync copy";
       for (const SlotId slot : slots) {
         if (!own.Contains(slot)) continue;
@@ -180,6 +187,22 @@ std::string WhyCopiesDiffer(Deployment& all, const std::vector<SlotId>& slots) {
         if (data != theirs)
           return absl::StrCat("slot ", slot.value, " at ", name, " differs from that at ", other);
       }
+    }
+  }
+  return "";
+}
+
+std::string WhySessionsStay(Deployment& all, const std::vector<SlotId>& slots) {
+  const record::VersionPtr version = AppliedVersion(all);
+  if (version == nullptr) return "there is no record";
+  for (const record::Row& row : version->content->rows) {
+    const NodeId holder = RecordWatch::HolderOf(row.primary, row, *version->content);
+    const auto machine = MachineAt(all, holder, row, *version->content);
+    const SlotSet own = row.slots;
+    for (const SlotId slot : slots) {
+      if (machine == nullptr || !own.Contains(slot)) continue;
+      const std::string left = machine->Read(slot, WithBallast::Sessions(0)).value_or("0");
+      if (left != "0") return absl::StrCat("slot ", slot.value, " keeps ", left, " sessions");
     }
   }
   return "";

@@ -20,6 +20,8 @@ std::string WhyNotAtRest(Deployment& all);
 
 // The in-sync copies of these slots are equal, and no node has found a difference.
 std::string WhyCopiesDiffer(Deployment& all, const std::vector<SlotId>& slots);
+// No primary has sessions of ballast in these slots.
+std::string WhySessionsStay(Deployment& all, const std::vector<SlotId>& slots);
 
 }  // namespace clusterkit::sim
 

@@ -9,9 +9,11 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "sim/ballast.h"
 #include "sim/servers/errands.h"
 #include "sim/servers/registers.h"
 #include "sim/servers/rest.h"
@@ -32,6 +34,7 @@ class ServerRun {
   std::vector<Name> SeedsOfClients() const;
   void Join();
   void Watch();
+  void WatchTimes();
   void OnMoment(const RecordWatch::Moment& moment);
   void Begin(const std::string& line);
   void MoveSlot(const Name& name);
@@ -63,6 +66,7 @@ class ServerRun {
   std::vector<Ambush> ambushes_;
   std::deque<Command> waiting_;  // For Attend().
   std::optional<int> terms_at_measure_;
+  bool ends_pause_ = false;
 };
 
 ServerRun::ServerRun(ServerSetup setup, SimulatedService service, bool trace)
@@ -114,8 +118,20 @@ void ServerRun::Watch() {
         record_.newest() ? record_.newest()->content->FindDeparted(cluster_.IdOf(name)) : nullptr;
     if (departed != nullptr && !departed->retired && cluster_.DiskOf(name)) faults_.Abandon(name);
   }
+  WatchTimes();
   faults_.Supervise();
   allowance_.Watch(faults_.calm());
+  // The voters may have had no majority when the pause was ended.
+  if (ends_pause_ && record_.newest() != nullptr && record_.newest()->content->paused) EndOrders();
+}
+
+void ServerRun::WatchTimes() {
+  for (const Name& name : cluster_.names()) {
+    const absl::Duration lead = all_.site(name).faults.latest_record - all_.WallClock();
+    if (faults_.wrong_clocks() > 1 || lead < absl::Seconds(2)) continue;
+    violations_.push_back({"time-is-agreed", absl::StrCat(name, " has applied a record that is ",
+                                                          absl::FormatDuration(lead), " ahead")});
+  }
 }
 
 void ServerRun::OnMoment(const RecordWatch::Moment& moment) {
@@ -155,6 +171,12 @@ void ServerRun::Begin(const std::string& line) {
     Join();
   } else if (what == "write") {
     load_.WriteToAllShards();
+  } else if (what == "bad-requests") {
+    load_.CallBadly();
+  } else if (what == "burst") {
+    load_.Burst();
+  } else if (what == "mass-expiry") {
+    load_.OpenSessions();
   } else if (what == "move") {
     MoveSlot(step.words()[0]);
   } else if (what == "fill") {
@@ -164,6 +186,7 @@ void ServerRun::Begin(const std::string& line) {
     slots.ForEach([&](SlotId slot) { load_.Fill(slot, bytes); });
   } else {
     faults_.Strike(step);
+    if (faults_.filled_disks()) load_.ExpectFullDisks();
   }
 }
 
@@ -213,6 +236,7 @@ void ServerRun::NotePause() {
 }
 
 void ServerRun::Attend(const Command& step) {
+  ends_pause_ = false;
   if (step.name() == "ctl") return errands_.RunCommand(step);
   if (step.name() == "heal-majority") return HealMajority(step.words());
   if (step.name() == "disaster") {
@@ -273,9 +297,10 @@ void ServerRun::EndAmbushes() {
 
 // A pause of placement holds repairs up for as long as the operator wants.
 void ServerRun::EndOrders() {
+  ends_pause_ = true;
   for (const Name& name : all_.Running()) {
     cluster_.After(name, absl::ZeroDuration(), [this, name] {
-      all_.service(name).PausePlacement(false);
+      all_.service(name).PauseCluster(false);
       all_.service(name).YieldPrimaries(false);
     });
   }
@@ -300,6 +325,7 @@ void ServerRun::CheckAtEnd() {
           2 * bound_ + 16 * setup_.options.node.node_timeout +
               setup_.options.service.placement.replace_after,
           [this] { return WhyNotAtRest(all_); });
+  ends_pause_ = false;
   if (violations_.empty()) errands_.RepeatFailedCommands(bound_);
   load_.WriteToAllShards();
   if (!AwaitAnswers("although all faults are over")) return;
@@ -313,6 +339,8 @@ void ServerRun::CheckAtEnd() {
                                         record_.terms() - *terms_at_measure_, " new controllers")});
   Await("copies-agree", bound_,
         [this, slots = load_.UsedSlots()] { return WhyCopiesDiffer(all_, slots); });
+  Await("data-ends", bound_,
+        [this, slots = load_.UsedSlots()] { return WhySessionsStay(all_, slots); });
 }
 
 RunResult ServerRun::Judge(const std::vector<FaultScript::Step>& steps) {
@@ -340,6 +368,11 @@ RunResult ServerRun::Judge(const std::vector<FaultScript::Step>& steps) {
   }
   if (violations_.empty()) CheckAtEnd();
   load_.CheckHistories();
+  for (const Name& name : cluster_.names()) {
+    if (absl::StrContains(all_.site(name).notices,
+                          absl::StrCat("node restarted: ", WithBallast::kBadRequest)))
+      violations_.push_back({"errors-stay", name + " has given up for a bad request"});
+  }
   std::ranges::copy(checkers_.violations(), std::back_inserter(violations_));
   violations_.resize(std::min<size_t>(violations_.size(), 20));
   for (const Checker* checker : checkers_.all())

@@ -21,6 +21,7 @@ class SimulatedServer final : public Observer {
   // Call it once the node runs. If the start fails, the process says why and ends.
   void Start();
   void Terminate() { started_ ? core_->Stop() : Exit(); }
+  void ReportBusy(absl::Duration held) { core_->ReportBusy(held); }  // REQUIRES: started().
   bool started() const { return started_; }
   Service& service() { return core_->service(); }  // REQUIRES: started().
 

@@ -26,15 +26,19 @@ constexpr char kServerKeys[] =
 // See syntax.cc of the campaign for the notation.
 const std::map<std::string, std::string>& ServerForms() {
   static const auto* const forms = new std::map<std::string, std::string>{
+      {"bad-requests", ""},
+      {"burst", ""},
+      {"busy", "SERVER for=TIME"},
       {"clock", "SERVER wall=OFFSET for=TIME"},
       {"crash", "SERVER... [power] for=TIME"},
       {"ctl", "SERVER backup|handover|pause|rebalance|remove|resume [SERVER...]"},
       {"cut-port", "SERVER for=TIME"},
       {"disaster", "SERVER... [isolated]"},
-      {"disk", "SERVER slow|hangs|fails|state-fails sync=TIME for=TIME"},
+      {"disk", "SERVER slow|hangs|fails|state-fails|calls-fail|full sync=TIME for=TIME"},
       {"fill", "SLOTS bytes=COUNT"},
       {"heal", ""},
       {"heal-majority", "[SERVER...]"},
+      {"mass-expiry", ""},
       {"join", ""},
       {"link",
        "SERVER PEER cut|stalls|loses|slow|blocks|refuses|refuses-bus [out] [in] [others] "

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 
 #include "clusterkit/random.h"
 #include "clusterkit/service/state_machine.h"
@@ -34,6 +35,10 @@ class Volume final : public StateMachines {
   absl::Status Erase(const ShardId& shard) override;
   int SyncThreads() const override { return sync_threads; }
   int ApplyThreads() const override { return apply_threads; }
+  std::optional<Space> space() const override {
+    constexpr uint64_t kTotal = uint64_t{1} << 40;
+    return Space{faults_.disk_full ? 0 : kTotal, kTotal};
+  }
 
   // The state machine of a shard that a process has open, or null.
   std::shared_ptr<StateMachine> Opened(const ShardId& shard) const;

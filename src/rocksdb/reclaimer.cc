@@ -1,0 +1,98 @@
+#include "rocksdb/reclaimer.h"
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <string>
+#include <system_error>
+#include <utility>
+
+#include "model/disk_space.h"
+
+namespace clusterkit::rocks {
+
+uint64_t BytesOf(::rocksdb::DB& db, ::rocksdb::ColumnFamilyHandle* family) {
+  using Properties = ::rocksdb::DB::Properties;
+  uint64_t sum = 0;
+  for (const std::string* property :
+       {&Properties::kLiveSstFilesSize, &Properties::kLiveBlobFileSize,
+        &Properties::kCurSizeAllMemTables}) {
+    uint64_t bytes = 0;
+    if (db.GetIntProperty(family, *property, &bytes)) sum += bytes;
+  }
+  return sum;
+}
+
+Reclaimer::Reclaimer(::rocksdb::DB& db) : db_(db), thread_([this] { Run(); }) {}
+
+Reclaimer::~Reclaimer() {
+  {
+    const std::lock_guard lock(mutex_);
+    ended_ = true;
+  }
+  ends_.notify_one();
+  db_.DisableManualCompaction();
+  thread_.join();
+}
+
+void Reclaimer::OnDeleted(const FamilyPtr& family, uint64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = deleted_.find(family); found != deleted_.end()) found->second += bytes;
+}
+
+void Reclaimer::OnCreated(const FamilyPtr& family) {
+  const std::lock_guard lock(mutex_);
+  deleted_.try_emplace(family);
+}
+
+void Reclaimer::OnDropped(const FamilyPtr& family) {
+  const std::lock_guard lock(mutex_);
+  deleted_.erase(family);
+  dropped_ = true;
+}
+
+bool Reclaimer::Compact(const FamilyPtr& family, uint64_t deleted) {
+  std::error_code error;
+  const std::filesystem::space_info disk = std::filesystem::space(db_.GetName(), error);
+  const bool tight = !error && disk.available < DiskMargin(disk.capacity);
+  const uint64_t bytes = BytesOf(db_, family.get());
+  if (deleted < (tight ? bytes / 16 : std::max(bytes / 4, uint64_t{4} << 20))) return false;
+  // A compaction that fills the disk would stop all writes.
+  if (!error && disk.available / 2 < bytes - std::min(bytes, deleted)) return false;
+  ::rocksdb::CompactRangeOptions options;
+  options.exclusive_manual_compaction = false;
+  options.bottommost_level_compaction = ::rocksdb::BottommostLevelCompaction::kForceOptimized;
+  options.blob_garbage_collection_policy = ::rocksdb::BlobGarbageCollectionPolicy::kForce;
+  options.blob_garbage_collection_age_cutoff = 1;
+  return db_.CompactRange(options, family.get(), nullptr, nullptr).ok();
+}
+
+void Reclaimer::Run() {
+  constexpr std::chrono::seconds kBetweenRounds(2), kBetweenFlushes(10);
+  auto flushed_at = std::chrono::steady_clock::now() - kBetweenFlushes;
+  bool flushes = false;
+  std::unique_lock lock(mutex_);
+  while (!ends_.wait_for(lock, kBetweenRounds, [this] { return ended_.load(); })) {
+    const std::map<FamilyPtr, uint64_t> families = deleted_;
+    flushes = std::exchange(dropped_, false) || flushes;
+    lock.unlock();
+    for (const auto& [family, deleted] : families) {
+      if (deleted == 0 || ended_ || !Compact(family, deleted)) continue;
+      OnDeleted(family, -deleted);
+      flushes = true;
+    }
+    if (flushes && std::chrono::steady_clock::now() - flushed_at >= kBetweenFlushes) {
+      ::rocksdb::FlushOptions options;
+      options.wait = false;
+      // A failure shows in the next write.
+      for (const auto& [family, deleted] : families) {
+        if (!ended_) db_.Flush(options, family.get()).PermitUncheckedError();
+      }
+      flushes = false;
+      flushed_at = std::chrono::steady_clock::now();
+    }
+    lock.lock();
+  }
+}
+
+}  // namespace clusterkit::rocks

@@ -1,0 +1,50 @@
+#include "service/agreed_clock.h"
+
+#include <algorithm>
+#include <vector>
+
+namespace clusterkit {
+
+void AgreedClock::Hear(const NodeId& peer, absl::Time theirs, absl::Time own, Instant now) {
+  if (peers_.size() == kMostPeers && !peers_.contains(peer)) return;
+  const bool is_new = peers_.insert_or_assign(peer, Peer{theirs - now.since_origin, now}).second;
+  if (is_new) FindMedian(own, now);
+}
+
+void AgreedClock::FindMedian(absl::Time own, Instant now) {
+  // A node that is cut off goes by what it has last heard.
+  Instant newest = now - absl::Minutes(10);
+  for (const auto& [id, peer] : peers_) newest = std::max(newest, peer.heard);
+  std::erase_if(peers_,
+                [&](const auto& peer) { return newest - peer.second.heard > absl::Seconds(5); });
+  if (peers_.empty()) {
+    *this = AgreedClock();
+    return;
+  }
+  std::vector<absl::Time> origins;
+  origins.reserve(peers_.size() + 1);
+  for (const auto& [id, peer] : peers_) origins.push_back(peer.origin);
+  // At first the earlier clock counts, because data that ends late can still end.
+  const absl::Time earliest = std::min(own - now.since_origin, std::ranges::min(origins));
+  if (origins.size() % 2 == 1) origins.push_back(course_.value_or(earliest));
+  std::ranges::sort(origins);
+  least_ = origins[origins.size() / 2 - 1];
+  greatest_ = origins[origins.size() / 2];
+  course_ = std::clamp(own - now.since_origin, least_, greatest_);
+}
+
+void AgreedClock::Tick(absl::Time own, Instant now) {
+  FindMedian(own, now);
+  const absl::Duration error = course_ ? own - now.since_origin - *course_ : absl::ZeroDuration();
+  const bool wrong = absl::AbsDuration(error) >= absl::Seconds(5);
+  wrong_since_ = wrong ? std::optional(wrong_since_.value_or(now)) : std::nullopt;
+  // After a pause of this process, the first messages are old ones.
+  error_ = wrong_since_ && now - *wrong_since_ >= absl::Seconds(1) ? error : absl::ZeroDuration();
+}
+
+absl::Time AgreedClock::Time(absl::Time own, Instant now) const {
+  return std::clamp(own, least_ + now.since_origin - kTolerance,
+                    greatest_ + now.since_origin + kTolerance);
+}
+
+}  // namespace clusterkit
