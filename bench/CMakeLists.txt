@@ -1,6 +1,6 @@
 # Measurements to be run by hand: see the comments at their beginning. The tests try the command
 # lines of those that are not named here.
-clusterkit_not_quick(client_load digests hot_paths lossy_week placement replication)
+clusterkit_not_quick(client_load digests hot_paths lossy_week placement replication session_load)
 
 add_executable(sim_speed sim_speed.cc)
 target_link_libraries(sim_speed PRIVATE clusterkit::sim absl::str_format)
@@ -37,6 +37,9 @@ if(TARGET clusterkit_server)
   add_executable(client_load client_load.cc)
   target_link_libraries(client_load PRIVATE clusterkit::client clusterkit::server)
   clusterkit_warnings(client_load)
+  add_executable(session_load session_load.cc)
+  target_link_libraries(session_load PRIVATE clusterkit::client)
+  clusterkit_warnings(session_load)
   add_executable(replication replication.cc)
   target_link_libraries(replication PRIVATE clusterkit::server)
   clusterkit_warnings(replication)

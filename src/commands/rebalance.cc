@@ -29,9 +29,8 @@ placement::Member MemberOf(const Overview::Node& node) {
   if (!member.online) member.since = absl::Milliseconds(node.away_ms());
   if (node.has_own()) member.weight = static_cast<int>(node.own().weight());
   member.leaving = node.own().leaving();
-  // The controller goes by a rounded figure, and may find no room where this one would.
   if (const Overview::Own& own = node.own(); own.disk_bytes() > 0)
-    member.free_bytes = RoomForCopies(own.free_bytes(), own.disk_bytes()) / 2;
+    member.free_bytes = RoomForCopies(own.free_bytes(), own.disk_bytes()) / 4 * 3;  // As rounded for the controller.
   member.witness = node.witness();
   return member;
 }

@@ -168,6 +168,7 @@ class Consensus {
   Instant controller_heard_;
   absl::btree_set<Seat> supporters_;  // Their pre-votes or votes, as the role says.
   Instant rests_until_;               // This node does not stand before.
+  Instant resigned_at_ = Instant::InfinitePast();  // For its slow disk.
   Instant round_ends_;
   int lost_rounds_ = 0;
   // Of the controller's version that is not committed: since when, and until when other voters had

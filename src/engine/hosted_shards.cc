@@ -116,6 +116,7 @@ absl::StatusOr<std::vector<Draft::HostedShard>> FirstShards(const SlotSet& slots
   for (placement::Member& node : nodes) {
     node.since = absl::InfiniteDuration();
     node.leaving = false;
+    node.free_bytes = UINT64_MAX;  // A shard that begins with one copy would make do with one.
   }
   const auto total = static_cast<size_t>(slots.Count());
   placement::Layout layout{std::move(nodes), std::vector<placement::Shard>(std::min(count, total))};

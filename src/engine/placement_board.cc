@@ -200,7 +200,7 @@ size_t Board::PlacesFor(const Row& row, size_t most) const {
   size_t places = 0;
   for (const SiteIndex site : open) {
     if (places == most) break;
-    if (sites[site].Open() && sites[site].Fits(row.shard->bytes) && row.On(site) == nullptr)
+    if (sites[site].Open() && sites[site].MayFit(row.shard->bytes) && row.On(site) == nullptr)
       ++places;
   }
   return places;

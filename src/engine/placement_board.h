@@ -61,7 +61,8 @@ struct Site {
   bool Open() const { return Stays() && kept < member->capacity; }
   bool CanTakeNow() const { return Stays() && online && held < member->capacity; }
   // A store needs the room of its data once more, for its log and its compactions.
-  bool Fits(uint64_t bytes) const { return incoming + bytes < member->free_bytes / 2; }
+  bool Fits(uint64_t bytes) const { return MayFit(incoming + bytes); }
+  bool MayFit(uint64_t bytes) const { return bytes < member->free_bytes / 2; }
   // The load for each unit of weight, with `extra` added. Below 2^57 by the limits of the input.
   int64_t Level(int64_t extra = 0) const { return (load + extra) * kLevelScale / member->weight; }
   // The same for primaries, halfway to one more (+1) or one fewer (-1). A handover lowers the sum

@@ -101,6 +101,17 @@ std::optional<std::pair<SiteIndex, SiteIndex>> BestSpread(const Board& board, co
   return std::nullopt;
 }
 
+// The same for a copy whose disk is full.
+std::optional<std::pair<SiteIndex, SiteIndex>> BestRelief(const Board& board, const Row& row) {
+  for (const SiteIndex from : row.kept) {
+    if (board.sites[from].member->free_bytes > 0) continue;
+    const std::optional<SiteIndex> to = BestPlace(board, row, from, /*urgent=*/false);
+    if (to && board.CrowdingAt(*to, row.kept, from) <= board.CrowdingAt(from, row.kept))
+      return std::pair(from, *to);
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 bool Repair(Board& board) {
@@ -174,12 +185,12 @@ bool SpreadCopies(Board& board) {
   for (Row& row : board.rows) {
     if (!board.MayBeginMove() || fruitless == kMaxFruitlessSearches) return false;
     if (row.kept.size() != board.wanted() || !board.Healthy(row)) continue;
-    const auto move = BestSpread(board, row);
+    const auto spread = BestSpread(board, row), move = spread ? spread : BestRelief(board, row);
     if (!move) continue;
     const auto [from, to] = *move;
     if (!board.sites[to].CanTakeNow()) continue;
     if (board.Idle(row) && board.MayFill(row, to)) {
-      board.BeginCopy(row, to, from, Reason::kSpread);
+      board.BeginCopy(row, to, from, spread ? Reason::kSpread : Reason::kBalance);
     } else {
       ++fruitless;
     }

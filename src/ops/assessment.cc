@@ -123,11 +123,16 @@ class Assessor {
     }
     if (!weak.empty()) {
       const bool all_here = std::ranges::all_of(overview_.nodes(), ops::IsOnline);
+      const auto here = std::ranges::count_if(overview_.nodes(), [](const Overview::Node& node) {
+        return ops::IsOnline(node) && !node.witness();
+      });
       Add(State::kDown,
           absl::StrCat("fewer than ", min_copies(), " copies of ", ShardsText(weak),
                        " are online and in sync, so safe requests are refused"),
           all_here && holders >= min_copies()
               ? "wait until the copies have caught up"
+          : overview_.has_placement() && here >= min_copies() && !result_.paused
+              ? "wait: after a node timeout, other nodes get copies; or start the nodes that are away"
               : "start the nodes that are away, or a new node; copies then catch up by themselves");
     }
     if (!unled.empty()) {
@@ -185,7 +190,7 @@ class Assessor {
       Add(low ? State::kDegraded : State::kOk,
           absl::StrCat("the disk of ", name, " has only ", own.free_bytes() >> 20, " of ",
                        own.disk_bytes() >> 20, " MiB free, so ",
-                       low ? "writes may be refused" : "it gets no further copy"),
+                       low ? "writes may be refused" : "it gets only small copies"),
           "delete data, add a node, or enlarge the disk");
     }
     if (const absl::Duration error = absl::Milliseconds(own.clock_error_ms());

@@ -59,8 +59,7 @@ std::string Roster::NameOf(const std::string& id) const {
 }
 
 bool Roster::Lives(const Overview::Copy& copy) const {
-  return copy.state() == Overview::Copy::IN_SYNC && !copy.unconfirmed() && IsOnline(copy.node()) &&
-         !lost_.contains(&copy);
+  return StateOf(copy) == Overview::Copy::IN_SYNC && !copy.unconfirmed() && IsOnline(copy.node());
 }
 
 int Roster::CountLiving(const Overview::Shard& shard) const {

@@ -30,6 +30,10 @@ class Roster {
   std::string NameOf(const std::string& id) const;
   // The copy is in sync, on a node that is online.
   bool Lives(const Overview::Copy& copy) const;
+  // A copy whose data is gone is behind, whatever its in-sync set says.
+  Overview::Copy::State StateOf(const Overview::Copy& copy) const {
+    return lost_.contains(&copy) ? Overview::Copy::BEHIND : copy.state();
+  }
   int CountLiving(const Overview::Shard& shard) const;
 
   struct Load {

@@ -44,7 +44,7 @@ Json ShardJson(const Overview::Shard& shard, const Roster& roster) {
     slots.push_back({range.first.value, range.last.value});
   for (const Overview::Copy& copy : shard.copies()) {
     copies.push_back({{"node", Printable(copy.node())},
-                      {"state", Word(copy.state())},
+                      {"state", Word(roster.StateOf(copy))},
                       {"guest", copy.guest()},
                       {"lag", IfKnown(copy.follows() && copy.slots_to_copy() == 0, copy.lag())}});
   }

@@ -133,15 +133,16 @@ absl::Status Database::DeleteSlots(uint32_t first, uint32_t end,
 }
 
 // The sizes of a few values stand for all. An odd step meets keys that come in pairs.
-void Database::NoteDeleted(const std::vector<std::string>& keys) const {
+absl::Status Database::NoteDeleted(const std::vector<std::string>& keys) const {
   constexpr size_t kSamples = 4;
   const size_t step = keys.size() / kSamples | 1;
   uint64_t bytes = 0;
   for (size_t i = 0; i < keys.size(); i += step) {
-    const std::optional<std::string> value = Get(keys[i]).value_or(std::nullopt);
+    CLUSTERKIT_ASSIGN_OR_RETURN(const std::optional<std::string> value, Get(keys[i]));
     if (value) bytes += (keys[i].size() + value->size()) * std::min(step, keys.size() - i);
   }
   if (bytes > 0) folder_->reclaimer().OnDeleted(family_, bytes);
+  return absl::OkStatus();
 }
 
 StateMachine::Wait Database::Write(std::shared_ptr<const Changes> changes) {
@@ -169,7 +170,7 @@ absl::Status Database::Fill(const Changes& changes, ::rocksdb::WriteBatch& batch
                                              : batch.Delete(family_.get(), whole)));
     }
   }
-  NoteDeleted(deleted);
+  CLUSTERKIT_RETURN_IF_ERROR(NoteDeleted(deleted));
   // Each log is written once, so a flush drops it together with its tombstone.
   for (const LogKind kind : {kRecordLog, kRequestLog}) {
     const LogChanges& log = changes.logs[kind];

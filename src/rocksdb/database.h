@@ -66,7 +66,7 @@ class Database : public std::enable_shared_from_this<Database> {
   absl::Status Load();
   absl::Status LoadLogs(LogKind kind);
   absl::Status Fill(const Changes& changes, ::rocksdb::WriteBatch& batch);
-  void NoteDeleted(const std::vector<std::string>& keys) const;
+  absl::Status NoteDeleted(const std::vector<std::string>& keys) const;
   absl::Status DeleteSlots(uint32_t first, uint32_t end, ::rocksdb::WriteBatch& batch) const;
 
   const std::shared_ptr<Folder> folder_;

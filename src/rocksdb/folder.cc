@@ -291,6 +291,7 @@ void Folder::WriteQueued() {
   // RocksDB aborts if it is to append to a log whose last write has failed.
   if (status.ok()) failure_ = status = Judge(db_->Write(options, &batch));
   ::rocksdb::SetPerfLevel(counted);
+  if (!failure_.ok()) reclaimer_->Stop();
   for (const std::shared_ptr<Write>& write : writes) write->result = status;
 }
 

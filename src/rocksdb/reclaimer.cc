@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "model/disk_space.h"
+#include "rocksdb/database.h"
 
 namespace clusterkit::rocks {
 
@@ -26,13 +27,17 @@ uint64_t BytesOf(::rocksdb::DB& db, ::rocksdb::ColumnFamilyHandle* family) {
 Reclaimer::Reclaimer(::rocksdb::DB& db) : db_(db), thread_([this] { Run(); }) {}
 
 Reclaimer::~Reclaimer() {
+  Stop();
+  thread_.join();
+}
+
+void Reclaimer::Stop() {
   {
     const std::lock_guard lock(mutex_);
-    ended_ = true;
+    if (ended_.exchange(true)) return;
   }
   ends_.notify_one();
   db_.DisableManualCompaction();
-  thread_.join();
 }
 
 void Reclaimer::OnDeleted(const FamilyPtr& family, uint64_t bytes) {
@@ -51,20 +56,36 @@ void Reclaimer::OnDropped(const FamilyPtr& family) {
   dropped_ = true;
 }
 
-bool Reclaimer::Compact(const FamilyPtr& family, uint64_t deleted) {
+// A compaction that fills the disk would stop all writes. So a large family is compacted in ranges
+// of slots, and one pass rewrites only the oldest files of large values.
+uint64_t Reclaimer::Compact(const FamilyPtr& family, uint64_t deleted) {
   std::error_code error;
   const std::filesystem::space_info disk = std::filesystem::space(db_.GetName(), error);
   const bool tight = !error && disk.available < DiskMargin(disk.capacity);
   const uint64_t bytes = BytesOf(db_, family.get());
-  if (deleted < (tight ? bytes / 16 : std::max(bytes / 4, uint64_t{4} << 20))) return false;
-  // A compaction that fills the disk would stop all writes.
-  if (!error && disk.available / 2 < bytes - std::min(bytes, deleted)) return false;
+  if (deleted < (tight ? bytes / 16 : std::max(bytes / 4, uint64_t{4} << 20))) return 0;
+  const uint64_t live = bytes - std::min(bytes, deleted), room = disk.available / 2;
+  const bool at_once = error || live <= room;
+  const double share = at_once ? 1 : static_cast<double>(room) / static_cast<double>(live);
+  if (!at_once && disk.available < DiskReserve(disk.capacity) / 4) return 0;
   ::rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
   options.bottommost_level_compaction = ::rocksdb::BottommostLevelCompaction::kForceOptimized;
   options.blob_garbage_collection_policy = ::rocksdb::BlobGarbageCollectionPolicy::kForce;
-  options.blob_garbage_collection_age_cutoff = 1;
-  return db_.CompactRange(options, family.get(), nullptr, nullptr).ok();
+  options.blob_garbage_collection_age_cutoff = share;
+  std::string first;
+  for (uint32_t slot = 1; !at_once && slot <= kSlotCount; ++slot) {
+    const std::string end = Database::Key(slot);
+    const ::rocksdb::Range range(first, end);
+    uint64_t stored = 0;
+    db_.GetApproximateSizes(family.get(), &range, 1, &stored).PermitUncheckedError();
+    if (stored < room / 4) continue;
+    if (!db_.CompactRange(options, family.get(), &range.start, &range.limit).ok()) return 0;
+    first = end;
+  }
+  const ::rocksdb::Slice rest(first);
+  if (!db_.CompactRange(options, family.get(), &rest, nullptr).ok()) return 0;
+  return at_once ? deleted : static_cast<uint64_t>(share * static_cast<double>(deleted));
 }
 
 void Reclaimer::Run() {
@@ -77,9 +98,9 @@ void Reclaimer::Run() {
     flushes = std::exchange(dropped_, false) || flushes;
     lock.unlock();
     for (const auto& [family, deleted] : families) {
-      if (deleted == 0 || ended_ || !Compact(family, deleted)) continue;
-      OnDeleted(family, -deleted);
-      flushes = true;
+      const uint64_t done = deleted == 0 || ended_ ? 0 : Compact(family, deleted);
+      OnDeleted(family, -done);
+      flushes = flushes || done > 0;
     }
     if (flushes && std::chrono::steady_clock::now() - flushed_at >= kBetweenFlushes) {
       ::rocksdb::FlushOptions options;

@@ -27,13 +27,15 @@ class Reclaimer {
   explicit Reclaimer(::rocksdb::DB& db);  // `db` outlives this.
   ~Reclaimer();
 
+  void Stop();
   void OnDeleted(const FamilyPtr& family, uint64_t bytes);
   void OnCreated(const FamilyPtr& family);
   void OnDropped(const FamilyPtr& family);
 
  private:
   void Run();
-  bool Compact(const FamilyPtr& family, uint64_t deleted);
+  // Returns how many of the deleted bytes are dealt with.
+  uint64_t Compact(const FamilyPtr& family, uint64_t deleted);
 
   ::rocksdb::DB& db_;
   std::mutex mutex_;

@@ -45,7 +45,7 @@ class Store final : public RocksStore {
   bool Frees(const Change& record) override {
     Data data(this, record.slot, record.time);
     program_.apply(data, record.data);
-    return data.UndoAndMeasure() <= 0 && failure_.ok();
+    return data.UndoAndJudge() && failure_.ok();
   }
 
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
@@ -131,8 +131,8 @@ class Store final : public RocksStore {
     ~Data() override { Undo(); }
 
     void Keep() { undo_.clear(); }
-    // Returns by how many bytes the changes would have made the slot larger.
-    int64_t UndoAndMeasure() {
+    // Whether the changes would have halved what they touch. An overwrite takes space for a while.
+    bool UndoAndJudge() {
       std::set<std::string> keys;
       for (const Former& former : undo_) keys.insert(former.key);
       const auto measure = [&] {
@@ -144,7 +144,7 @@ class Store final : public RocksStore {
       };
       const int64_t after = measure();
       Undo();
-      return after - measure();
+      return 2 * after <= measure();
     }
 
     SlotId slot() const override { return slot_; }

@@ -87,7 +87,7 @@ class Stores final : public StateMachines {
           std::filesystem::path(options_.path).parent_path() / "."}) {
       std::error_code error;
       const std::filesystem::space_info disk = std::filesystem::space(path, error);
-      if (!error) return Space{disk.available, disk.capacity};
+      if (!error && disk.capacity > 0) return Space{disk.available, disk.capacity};
     }
     return std::nullopt;
   }

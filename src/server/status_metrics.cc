@@ -68,7 +68,7 @@ void AddCopiesAndMoves(const ops::Overview& overview, const ops::Assessment& ass
   std::map<std::string, int> copies = {{"in-sync", 0}, {"behind", 0}, {"filling", 0}, {"away", 0}};
   for (const ops::Overview::Shard& shard : overview.shards()) {
     for (const ops::Overview::Copy& copy : shard.copies())
-      ++copies[roster.IsOnline(copy.node()) ? ops::Word(copy.state()) : "away"];
+      ++copies[roster.IsOnline(copy.node()) ? ops::Word(roster.StateOf(copy)) : "away"];
   }
   page.Name("clusterkit_copies", "Copies of all shards in the cluster.", kGauge);
   for (const auto& [state, count] : copies) page.Sample({{"state", state}}, count);

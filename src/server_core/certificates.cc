@@ -10,7 +10,7 @@ namespace clusterkit {
 absl::Time ExpiryOf(const ServerOptions& options) {
   absl::Time first = absl::InfiniteFuture();
   for (const SecureChannels* channels : {options.security, options.client_security}) {
-    if (channels != nullptr) first = std::min(first, channels->expires());
+    if (channels != nullptr) first = std::min(first, channels->CredentialsEnd());
   }
   return first;
 }
@@ -20,8 +20,8 @@ void Certificates::Tick(absl::Time time, Instant now) {
   looked_at_ = now;
   absl::Status reloaded;
   for (SecureChannels* channels : {options_.security, options_.client_security}) {
-    if (channels != nullptr && channels->expires() - time < kCertificateWarning)
-      reloaded.Update(channels->Reload());
+    if (channels != nullptr && channels->CredentialsEnd() - time < kCertificateWarning)
+      reloaded.Update(channels->RenewCredentials());
   }
   const absl::Time end = ExpiryOf(options_);
   const bool news = std::exchange(expired_, end <= time) != (end <= time);

@@ -26,6 +26,7 @@ void AgreedClock::FindMedian(absl::Time own, Instant now) {
   for (const auto& [id, peer] : peers_) origins.push_back(peer.origin);
   // At first the earlier clock counts, because data that ends late can still end.
   const absl::Time earliest = std::min(own - now.since_origin, std::ranges::min(origins));
+  guessed_ = origins.size() == 1 && (guessed_ || (!course_ && own - now.since_origin - earliest > kTolerance));
   if (origins.size() % 2 == 1) origins.push_back(course_.value_or(earliest));
   std::ranges::sort(origins);
   least_ = origins[origins.size() / 2 - 1];
@@ -36,7 +37,7 @@ void AgreedClock::FindMedian(absl::Time own, Instant now) {
 void AgreedClock::Tick(absl::Time own, Instant now) {
   FindMedian(own, now);
   const absl::Duration error = course_ ? own - now.since_origin - *course_ : absl::ZeroDuration();
-  const bool wrong = absl::AbsDuration(error) >= absl::Seconds(5);
+  const bool wrong = !guessed_ && absl::AbsDuration(error) >= absl::Seconds(5);
   wrong_since_ = wrong ? std::optional(wrong_since_.value_or(now)) : std::nullopt;
   // After a pause of this process, the first messages are old ones.
   error_ = wrong_since_ && now - *wrong_since_ >= absl::Seconds(1) ? error : absl::ZeroDuration();

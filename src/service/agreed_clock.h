@@ -38,6 +38,7 @@ class AgreedClock {
 
   std::map<NodeId, Peer> peers_;
   std::optional<absl::Time> course_;
+  bool guessed_ = false;  // Two clocks have differed from the start, and no third has decided.
   // The own origin is the median if it lies between these two.
   absl::Time least_ = absl::InfinitePast(), greatest_ = absl::InfiniteFuture();
   std::optional<Instant> wrong_since_;

@@ -5,8 +5,9 @@
 //                       recent_from, recent, slot ledger
 //   version 2           as version 1, and before the slot ledger: time, horizon, newest, the two
 //                       indexes of the journal, the backup that is loaded, and its next slot
+//   version 3           as version 2, and before the slot ledger: the doubt
 //
-// Version 1 is written as long as the fields of version 2 are all zero.
+// The lowest version is written whose missing fields are all zero.
 // No copy has the number zero, so that zero marks the forms with a version. The two zeros after the
 // version make release 0.1 take the data for an unfinished snapshot, and not for another shard's.
 
@@ -28,8 +29,9 @@ std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& hist
   BasicBytesWriter<RawBytes> out({text.data()});
   out.Number(fields.shard);
   out.Number(0);
-  const bool second = fields.requests != RequestsBookmark() || fields.loading != Loading();
-  out.Number(second ? 2 : 1);
+  const bool third = fields.doubt != 0;
+  const bool second = third || fields.requests != RequestsBookmark() || fields.loading != Loading();
+  out.Number(1 + (second ? 1 : 0) + (third ? 1 : 0));
   out.Number(0);
   out.Number(0);
   out.Number(fields.copy);
@@ -46,6 +48,7 @@ std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& hist
     out.Number(fields.loading.backup);
     out.Number(fields.loading.next.value);
   }
+  if (third) out.Number(fields.doubt);
   out.Raw(fields.arriving);
   out.Raw(fields.moved);
   text.resize(static_cast<size_t>(out.Take().end - text.data()));
@@ -84,6 +87,7 @@ absl::StatusOr<DecodedBookmark> DecodeBookmark(std::string_view text) {
       fields.loading.backup = in.Number();
       fields.loading.next = in.Slot();
     }
+    if (version >= 3) fields.doubt = in.Number(2);
   }
   fields.arriving = in.rest();
   const uint64_t applied = bookmark.history.end().offset;

@@ -14,7 +14,7 @@
 
 namespace clusterkit {
 
-inline constexpr uint64_t kBookmarkVersion = 2;
+inline constexpr uint64_t kBookmarkVersion = 3;
 
 // What a bookmark says of RequestTable and RequestJournal.
 struct RequestsBookmark {
@@ -36,6 +36,7 @@ struct BookmarkFields {
   std::string_view arriving, moved;  // The two parts of SlotLedger::Encode().
   RequestsBookmark requests = {};
   Loading loading = {};
+  uint64_t doubt = 0;  // FailedCalls::Doubt.
 };
 
 // `history` ends at the applied index.

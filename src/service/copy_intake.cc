@@ -29,6 +29,7 @@ FollowMessage CopyIntake::Request(const NodeId& node) const {
   follow.recent_from = copy_->changes().recent_from();
   follow.recent = copy_->changes().After(follow.recent_from).value_or(SlotsFrom(0));
   follow.missing = copy_->missing();
+  if (copy_->failed().differs()) follow.missing.Add(copy_->failed().doubted());
   return follow;
 }
 
@@ -53,7 +54,7 @@ absl::Status CopyIntake::Work(const Turn& turn) {
   while (copy_->health().ok()) {
     if (MustApply()) {
       copy_->ApplyUpTo(copy_->applied().offset + 1);
-    } else if (!HasWork()) {
+    } else if (!HasWork() || (begun_ && copy_->failed().differs())) {
       break;
     } else if (const absl::Status stepped = Step(); !stepped.ok()) {
       inbox_.clear();
@@ -172,7 +173,11 @@ absl::Status CopyIntake::AppendSome(std::string_view records) {
   if (copy_->deferred_bytes() > kMostDeferredBytes) {
     return absl::ResourceExhaustedError("too many records wait for the end of their slot");
   }
-  if (copy_->Append(record, encoded)) return absl::OkStatus();
+  if (copy_->Append(record, encoded)) {
+    halted_ = copy_->failed().HasApplied(record.at.offset) &&
+              (record.at.term == term_ || record.at.offset <= announced_);
+    return absl::OkStatus();
+  }
   return absl::InvalidArgumentError(
       absl::StrCat("record ", record.at.offset, " does not follow ", copy_->log().end().offset));
 }
@@ -180,11 +185,12 @@ absl::Status CopyIntake::AppendSome(std::string_view records) {
 absl::StatusOr<bool> CopyIntake::On(RecordsMessage& records) {
   if (!begun_) return absl::InvalidArgumentError("records before the beginning");
   if (done_ == 0) CLUSTERKIT_RETURN_IF_ERROR(Follow(records.term));
-  if (done_ < records.records.bytes.size()) {
+  announced_ = records.safe;
+  if (!halted_ && done_ < records.records.bytes.size()) {
     CLUSTERKIT_RETURN_IF_ERROR(AppendSome(records.records.bytes));
     return false;
   }
-  if (!records.digests.Empty()) {
+  if (!halted_ && !records.digests.Empty()) {
     copy_->Compare(std::move(records.digests));
     copy_->ApplyUpTo(copy_->applied().offset);
   }

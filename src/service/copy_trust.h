@@ -19,6 +19,11 @@ struct CopyTrust {
   // The last call that has taken longer than a node may be busy.
   MachineCalls::Slow overlong;
   Instant overlong_until = Instant::InfinitePast();
+
+  bool WasOverlong(SlotId slot, std::string_view request, Instant now) const {
+    return now < overlong_until && overlong.slot == slot &&
+           overlong.request == MachineCalls::HashOf(request);
+  }
 };
 
 }  // namespace clusterkit

@@ -13,44 +13,69 @@ bool FailedCalls::BlamesRequest(const absl::Status& error) {
          !absl::IsResourceExhausted(error) && !absl::IsUnknown(error);
 }
 
-bool FailedCalls::IsUsual(const absl::Status& error, Instant now) const {
-  return error.code() == usual_ && now < usual_until_;
+void FailedCalls::OnRestart(Doubt doubt, const SlotSet& recent, uint64_t committed,
+                            uint64_t applied) {
+  if (doubt == Doubt::kNone) return;
+  doubt_ = doubt;
+  differs_ = true;
+  doubted_ = recent;
+  if (doubt != Doubt::kFailedHere) return;
+  failed_after_ = committed;
+  failed_to_ = applied;
+  error_ = absl::InternalError("before the restart it has failed a record that others have not");
 }
 
-void FailedCalls::OnFailed(uint64_t offset, absl::Status error, bool doubts) {
-  constexpr size_t kMostUncommitted = 1024;
-  if (uncommitted_.size() == kMostUncommitted) uncommitted_.erase(uncommitted_.begin() + 1);
-  uncommitted_.emplace_back(offset, std::move(error));
-  if (doubts) doubt_ = offset;
+void FailedCalls::OnCommit(uint64_t offset, Epoch term) {
+  failed_after_ = std::max(failed_after_, offset);
+  if (offset >= failed_to_) suspicious_ = absl::OkStatus();
+  if (doubt_ == Doubt::kNone || differs_) return;
+  if (doubt_ == Doubt::kFailedHere ? offset < failed_to_ : offset < applied_) return;
+  // A leader that goes on has not waited for this copy. A successor has tried the record itself.
+  differs_ = doubt_ == Doubt::kSucceededHere && term == succeeded_in_;
+  if (!differs_) EndDoubt();
 }
 
-absl::Status FailedCalls::OnTried(uint64_t offset, uint64_t succeeded, Instant now) {
-  for (const auto& [failed, error] : uncommitted_) {
-    if (failed == succeeded) return error;
-    if (failed > offset || failed <= tried_) continue;
-    tried_ = failed;
-    usual_ = error.code();
-    usual_until_ = now + absl::Seconds(1);
-  }
-  if (doubt_ && *doubt_ <= offset) doubt_.reset();
-  return absl::OkStatus();
+void FailedCalls::EndDoubt() {
+  doubt_ = Doubt::kNone;
+  doubted_ = SlotSet();
 }
 
-absl::Status FailedCalls::OnAlone() {
-  for (const auto& [failed, error] : uncommitted_) {
-    if (failed > tried_ && !BlamesRequest(error)) return error;
-  }
-  doubt_.reset();
-  return absl::OkStatus();
+void FailedCalls::OnLead() {
+  differs_ = false;
+  if (doubt_ == Doubt::kSucceededHere) EndDoubt();
 }
 
-void FailedCalls::OnCommit(uint64_t offset) {
-  while (!uncommitted_.empty() && uncommitted_.front().first <= offset) uncommitted_.pop_front();
+bool FailedCalls::IsUsual(const absl::Status& error, Instant now) {
+  Instant& until = usual_until_[static_cast<size_t>(error.code()) % usual_until_.size()];
+  if (now < until) return true;
+  until = now + absl::Seconds(1);
+  return false;
 }
 
-void FailedCalls::OnMarked(uint64_t offset, bool succeeded) {
-  last_marked_ = offset;
-  if (succeeded) succeeded_ = offset;
+void FailedCalls::OnFailed(uint64_t offset, absl::Status error) {
+  if (failed_after_ >= failed_to_) failed_after_ = offset - 1;
+  failed_to_ = offset;
+  if (!BlamesRequest(error)) suspicious_ = error;
+  error_ = std::move(error);
+}
+
+void FailedCalls::OnFailedChange(SlotId slot) {
+  doubt_ = Doubt::kFailedHere;
+  doubted_.Add(slot);
+}
+
+absl::Status FailedCalls::Judge(uint64_t succeeded) const {
+  return succeeded > failed_after_ && succeeded <= failed_to_ ? error_ : absl::OkStatus();
+}
+
+void FailedCalls::OnSucceeded(SlotId slot, bool changes, Epoch term, bool whole) {
+  succeeded_ = last_marked_;
+  succeeded_in_ = term;
+  if (!changes) return;
+  applied_ = succeeded_;
+  differs_ = differs_ || !whole;
+  doubt_ = Doubt::kSucceededHere;
+  doubted_.Add(slot);
 }
 
 }  // namespace clusterkit

@@ -164,8 +164,8 @@ void HostedShards::Update() {
   if (pause_wish_ && content() != nullptr && content()->paused == pause_wish_->first) {
     pause_wish_.reset();
     paused_ = false;
-  } else if (pause_wish_ && host_.Now() >= pause_wish_->second) {
-    pause_wish_.reset();
+  } else if (pause_wish_ && !paused_ && host_.Now() >= pause_wish_->second) {
+    pause_wish_.reset();  // A late resume must not end a later pause.
   }
   const bool changed = news || replicas_.size() != before;
   if (changed) FindRoutes();

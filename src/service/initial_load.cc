@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/guarded.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
@@ -76,11 +77,11 @@ absl::Status InitialLoad::Step(const SlotSet& owned) {
   }
   const SlotId slot{static_cast<uint16_t>(slot_)};
   if (!pieces_) {
-    pieces_ = data.pieces(slot);
+    CLUSTERKIT_ASSIGN_OR_RETURN(pieces_, Guarded([&]() -> absl::StatusOr<StateMachine::Pieces> { return data.pieces(slot); }));
     begun_ = false;
     if (!pieces_) return absl::InvalidArgumentError("InitialData::pieces has returned null");
   }
-  CLUSTERKIT_ASSIGN_OR_RETURN(std::string bytes, pieces_());
+  CLUSTERKIT_ASSIGN_OR_RETURN(std::string bytes, Guarded(pieces_));
   if (bytes.empty()) {
     pieces_ = nullptr;
     ++slot_;

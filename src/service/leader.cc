@@ -13,6 +13,11 @@
 #include "service/wall_time.h"
 
 namespace clusterkit {
+namespace {
+
+constexpr absl::Duration kWakeRest = absl::Seconds(10);  // Of a slot whose wake-up has failed.
+
+}  // namespace
 
 Leader::Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy,
                CopyTrust& trust, Epoch term)
@@ -58,7 +63,8 @@ uint64_t Leader::Time(const ClusterView& view, Instant now) {
 // A replica leaves the in-sync set when it keeps a record waiting, so a slow round gets a record.
 // If no replica can be spared, reads go on by lease instead.
 void Leader::WatchRounds(const ClusterView& view) {
-  constexpr int kTicksBeforeLease = 10;
+  // A lease would hold up the successor that a deaf leader is about to get.
+  constexpr int kTicksBeforeLease = 10, kTicksIfAllAreOnline = 50;
   const uint64_t round = replies_.awaited_round();
   const bool slow = std::exchange(round_at_tick_, round) == round && round > confirmed_round_;
   slow_ticks_ = slow ? slow_ticks_ + 1 : 0;
@@ -69,7 +75,12 @@ void Leader::WatchRounds(const ClusterView& view) {
   };
   if (commit_index_ == copy_.log().end().offset) {
     if (std::ranges::count_if(copies, answers) < MinCopies(host_.node().options(), view)) {
-      if (slow_ticks_ >= kTicksBeforeLease) host_.WishLease(ServiceHost::LeaseWish::kSilentCopy);
+      const auto has_failed = [&](const CopyId& copy) {
+        const NodeView* node = view.Find(copy.node);
+        return node == nullptr || node->health == Health::kFail;
+      };
+      if (slow_ticks_ >= (std::ranges::any_of(copies, has_failed) ? kTicksBeforeLease : kTicksIfAllAreOnline))
+        host_.WishLease(ServiceHost::LeaseWish::kSilentCopy);
       return;
     }
     copy_.Write(Record::Kind::kTerm, {}, "");
@@ -95,12 +106,12 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
   const NodeId* replica = feed_.NodeAt(link);
   if (replica == nullptr) return;
   host_.HearTime(*replica, confirm.time);
-  copy_.Remember(copy_.failed().OnTried(confirm.offset, confirm.succeeded, now));
+  copy_.Remember(copy_.failed().Judge(confirm.succeeded));
 }
 
 void Leader::Remark(Instant now) {
   constexpr absl::Duration kBetweenRemarks = absl::Seconds(10);
-  if (remark_.ok() || copy_.failed().doubt() || !copy_.health().ok()) return;
+  if (remark_.ok() || (commits_ && commit_index_ < remark_after_) || !copy_.health().ok()) return;
   const absl::Status remark = std::exchange(remark_, absl::OkStatus());
   if (now - remarked_at_ < kBetweenRemarks) return;
   remarked_at_ = now;
@@ -109,19 +120,48 @@ void Leader::Remark(Instant now) {
 
 bool Leader::IsDue(SlotId slot, uint64_t time) {
   if (time == 0 || !copy_.health().ok()) return false;
-  if (copy_.unasked().Contains(slot)) wakes_.Set(slot, copy_.NextWake(slot));
+  if (copy_.unasked().Contains(slot)) {
+    const absl::StatusOr<absl::Time> next = copy_.NextWake(slot);
+    wakes_.Set(slot, next.value_or(TimeOf(time) + kWakeRest));
+    if (!next.ok()) Note(slot, "NextWake", next.status());
+  }
   return !wakes_.empty() && wakes_.IsDue(slot, TimeOf(time));
 }
 
+void Leader::Rest(SlotId slot, uint64_t time) {
+  copy_.NextWake(slot).IgnoreError();
+  wakes_.Set(slot, TimeOf(time) + kWakeRest);
+}
+
 void Leader::Wake(SlotId slot, uint64_t time, const ClusterView& view) {
-  constexpr absl::Duration kAfterFailure = absl::Seconds(10);
+  constexpr absl::Duration kLongestAtOneDeadline = absl::Minutes(1);
+  const Instant now = host_.Now();
+  if (trust_.WasOverlong(slot, {}, now)) return Rest(slot, time);
   const absl::Status woken = copy_.Execute(slot, "", {RecordHeader::Form::kWake, time}).status();
   CountRecord(0);
+  wakes_under_way_ = woken_ > commit_index_ ? wakes_under_way_ + 1 : 1;
   woken_ = copy_.log().end().offset;
-  if (woken.ok() || !copy_.health().ok()) return;
-  OnFailed(slot, "Wake", woken, /*changes=*/true, view);
-  copy_.NextWake(slot);
-  wakes_.Set(slot, TimeOf(time) + kAfterFailure);
+  if (!copy_.health().ok()) return;
+  if (!woken.ok()) {
+    OnFailed(slot, "Wake", woken, /*changes=*/true, view);
+    return Rest(slot, time);
+  }
+  if (!IsDue(slot, time)) {
+    unfinished_.erase(slot);
+    return;
+  }
+  const absl::Time deadline = wakes_.Of(slot);
+  auto& [last, since] = unfinished_.try_emplace(slot, deadline, now).first->second;
+  if (std::exchange(last, deadline) != deadline) since = now;
+  if (now - since < kLongestAtOneDeadline) return;
+  Note(slot, "Wake", absl::InternalError("NextWake has told the same past time for a minute"));
+  Rest(slot, time);
+}
+
+void Leader::QueueWake(SlotId slot) {
+  if (queued_.Contains(slot)) return;
+  queued_.Add(slot);
+  to_wake_.push_back(slot);
 }
 
 // A process that has just started must not stamp a time that no other clock has vouched for.
@@ -132,14 +172,18 @@ bool Leader::AwaitsClocks(const ClusterView& view) const {
 
 void Leader::Tick(const ClusterView& view) {
   const Instant now = host_.Now();
+  // Patience does not add up for one record, or a dead follower could hold that record for ever.
+  constexpr absl::Duration kHeld = absl::Milliseconds(250);
+  const absl::Duration held = now - std::exchange(ticked_at_, now);
+  if (held >= kHeld && commit_index_ >= patient_for_) {
+    patient_for_ = copy_.log().end().offset;
+    patient_until_ = now + std::min(held, ServiceHost::LongestCall(host_.node().options())) + kHeld;
+  }
   Remark(now);
   const uint64_t time = Time(view, now);
-  if (time == 0 || !to_wake_.empty() || copy_.loading().backup != 0) return;
-  Common(copy_.unasked(), owned_.In(view)).ForEach([this](SlotId slot) {
-    to_wake_.push_back(slot);
-  });
-  const std::vector<SlotId> due = wakes_.Due(TimeOf(time));
-  to_wake_.insert(to_wake_.end(), due.rbegin(), due.rend());
+  if (time == 0 || copy_.loading().backup != 0) return;
+  for (const SlotId slot : wakes_.Due(TimeOf(time))) QueueWake(slot);
+  Common(copy_.unasked(), owned_.In(view)).ForEach([this](SlotId slot) { QueueWake(slot); });
 }
 
 void Leader::Work(const ClusterView& view, const Turn& turn) {
@@ -147,24 +191,30 @@ void Leader::Work(const ClusterView& view, const Turn& turn) {
   // Records that cannot be committed would only pile up.
   const bool commits =
       view.copies().state == ShardCopies::State::kReady && host_.Now() < view.safe_until();
-  if (!commits) to_wake_.clear();
+  if (!commits) {
+    to_wake_.clear();
+    queued_ = SlotSet();
+  }
   // Wake-ups go at the pace of commits, so requests never wait behind more than one turn of them.
   if (woken_ > commit_index_) return;
   const uint64_t time = Time(view, host_.Now());
   for (Turn::Steps steps(turn); !to_wake_.empty();) {
-    const SlotId slot = to_wake_.back();
+    const SlotId slot = to_wake_.front();
+    to_wake_.pop_front();
+    queued_.Remove(slot);
     // A slot that has left is asked, too, and has no more time once its data is dropped.
     const bool serves = owned_.In(view).Contains(slot) && copy_.ledger().Serves(slot);
     const bool wakes = IsDue(slot, time) && serves && TakesWrites(slot);
     if (wakes) Wake(slot, time, view);
-    if (!wakes || !IsDue(slot, time)) to_wake_.pop_back();
+    if (wakes && IsDue(slot, time)) QueueWake(slot);
     if (steps.Over() || (wakes && !HasRoom())) return;
   }
 }
 
 std::optional<uint64_t> Leader::awaited() const {
   if (held_up_ > commit_index_) return held_up_;
-  if (!HasRoom() && !uncommitted_.empty()) return uncommitted_.front().first;
+  if (!HasRoom() && !uncommitted_.empty() && uncommitted_.front().first > commit_index_)
+    return uncommitted_.front().first;
   if (woken_ > commit_index_) return woken_;
   return moves_.awaited() > 0 ? moves_.awaited() : load_.awaited();
 }
@@ -196,12 +246,22 @@ void Leader::SendEarly() {
   SendRecords();
 }
 
+// The first in-sync set of a term does not wait for a replica that is a moment late, but the log does.
+bool Leader::ExpectsFollower(const ClusterView& view) const {
+  if (ticked_at_ - began_ >= absl::Milliseconds(500)) return false;
+  const auto is_online = [&](const NodeView* node) {
+    return node->primary == view.self().id && node->health == Health::kOnline;
+  };
+  return std::ssize(feed_.Confirmed()) < std::ranges::count_if(view.shard_nodes(), is_online);
+}
+
 bool Leader::AdvanceCommitIndex(const ClusterView& view) {
   const uint64_t before = commit_index_;
   const ShardCopies& copies = view.copies();
-  if (IsAlone(view)) copy_.Remember(copy_.failed().OnAlone());
-  commits_ = copies.state == ShardCopies::State::kReady && copies.term == feed_.term();
-  if (commits_ && copy_.health().ok()) {
+  if (IsAlone(view)) copy_.Remember(copy_.failed().JudgeAlone());
+  const bool ready = copies.state == ShardCopies::State::kReady && copies.term == feed_.term();
+  commits_ = ready || copies.state == ShardCopies::State::kBeginning;
+  if (ready && copy_.health().ok()) {
     const auto safe = copies.SafeUpTo(view.self().id, copy_.kept(), feed_.Confirmed()).value_or(0);
     commit_index_ = std::max(commit_index_, safe);
     copy_.Commit(commit_index_);
@@ -210,8 +270,9 @@ bool Leader::AdvanceCommitIndex(const ClusterView& view) {
     confirmed_round_ =
         std::max(confirmed_round_, feed_.ConfirmedRound(copies.must_have, view.self().id));
   }
-  copy_.Retain(commits_ ? commit_index_ : UINT64_MAX);
-  while (!uncommitted_.empty() && (!commits_ || uncommitted_.front().first <= commit_index_)) {
+  const uint64_t retained = !commits_ ? UINT64_MAX : ExpectsFollower(view) ? 0 : commit_index_;
+  copy_.Retain(retained);
+  while (!uncommitted_.empty() && uncommitted_.front().first <= retained) {
     uncommitted_bytes_ -= uncommitted_.front().second;
     uncommitted_.pop_front();
   }

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -73,6 +74,8 @@ class Leader {
   // Commits what all in-sync replicas have, and answers. True if the commit index has advanced.
   bool AdvanceCommitIndex(const ClusterView& view);
   uint64_t commit_index() const { return commit_index_; }
+  // A call has held this node, and the followers get as long for the same call.
+  bool patient() const { return ticked_at_ < patient_until_; }
   // Sends the messages that the feed has queued for the followers.
   void SendRecords();
   // Sends the writes so far, if they are enough to be worth messages of their own.
@@ -87,14 +90,18 @@ class Leader {
 
  private:
   bool TakesWrites(SlotId slot) const {
-    return HasRoom() && !copy_.failed().doubt() && !feed_.Holds(slot);
+    return HasRoom() && !feed_.Holds(slot);
   }
   // The time of the next record. Zero: records have none.
   uint64_t Time(const ClusterView& view, Instant now);
   bool AwaitsClocks(const ClusterView& view) const;
+  bool ExpectsFollower(const ClusterView& view) const;
   bool IsDue(SlotId slot, uint64_t time);
   void Wake(SlotId slot, uint64_t time, const ClusterView& view);
+  void Rest(SlotId slot, uint64_t time);
+  void QueueWake(SlotId slot);
   void CountRecord(size_t bytes);
+  void Note(SlotId slot, const char* call, const absl::Status& error);
   void Remark(Instant now);
 
   // leader_requests.cc
@@ -122,19 +129,27 @@ class Leader {
   InitialLoad load_{host_, copy_};
   OwnedSlots owned_;
   WakeSchedule wakes_;
-  std::vector<SlotId> to_wake_;  // Perhaps; the last one first.
+  std::deque<SlotId> to_wake_;  // Perhaps.
+  SlotSet queued_;              // The same slots.
+  // Of slots that are due after a wake-up: the deadline, and since when it has been the same.
+  std::map<SlotId, std::pair<absl::Time, Instant>> unfinished_;
   uint64_t commit_index_ = 0;
   size_t unsent_records_ = 0, unsent_bytes_ = 0;  // Of writes, since SendRecords().
   // The bytes of the records that were sent and are not committed, by the last offset of each
   // batch.
   std::deque<std::pair<uint64_t, size_t>> uncommitted_;
   size_t uncommitted_bytes_ = 0;
-  bool commits_ = false;       // Without an in-sync set, no record waits for a commit.
+  bool commits_ = false;  // Now or soon. Without an in-sync set, no record waits for a commit.
   bool low_on_space_ = false;  // Fewer copies have space than a safe write needs.
   uint64_t woken_ = 0;         // The record of the last wake-up.
+  int wakes_under_way_ = 0;  // Since `woken_` was last committed.
+  const Instant began_ = host_.Now();
+  Instant ticked_at_ = began_, patient_until_ = Instant::InfinitePast();
+  uint64_t patient_for_ = 0;  // The end of the log when that patience began.
   // A mark of time that is ahead of the clock, and when this leader found it so.
   std::optional<std::pair<absl::Time, Instant>> ahead_;
   absl::Status remark_;  // For the next tick, because requests may run on other threads.
+  uint64_t remark_after_ = 0;  // Until this commit, the copy itself may be at fault.
   Instant remarked_at_ = Instant::InfinitePast();
   uint64_t confirmed_round_ = 0;
   uint64_t round_at_tick_ = 0;  // That the oldest answer waited for.

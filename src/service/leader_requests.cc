@@ -19,9 +19,10 @@ bool Leader::Execute(Request& request, const ClusterView& view, bool paused, Ins
   const uint64_t time = Time(view, now);
   const auto may_write = [&] { return !paused && TakesWrites(slot) && !AwaitsClocks(view); };
   if (IsDue(slot, time)) {
+    constexpr int kMostWakesUnderWay = 16;
     if (!may_write()) return false;
-    Wake(slot, time, view);
-    if (IsDue(slot, time)) return false;  // Work() does the rest.
+    if (woken_ <= commit_index_ || wakes_under_way_ < kMostWakesUnderWay) Wake(slot, time, view);
+    if (IsDue(slot, time)) return QueueWake(slot), false;
   }
   if (request.pieces != nullptr) {
     *request.pieces = copy_.Lend(slot);
@@ -65,12 +66,10 @@ bool Leader::Refuses(Request& request, uint64_t time, Instant now) {
     return true;
   };
   // Its client repeats a request that has cost this node its place, and would do so for ever.
-  if (const MachineCalls::Slow& slow = trust_.overlong;
-      now < trust_.overlong_until && slow.slot == request.slot &&
-      slow.request == MachineCalls::HashOf(request.data)) {
-    return refuse(absl::StatusCode::kDeadlineExceeded,
+  if (trust_.WasOverlong(request.slot, request.data, now)) {
+return refuse(absl::StatusCode::kDeadlineExceeded,
                   absl::StrCat("the same request has just held this node for ",
-                               absl::ToInt64Seconds(slow.took), " s: split it into shorter ones"));
+                               absl::ToInt64Seconds(trust_.overlong.took), " s: split it into shorter ones"));
   }
   if (!request.write || !low_on_space_ ||
       copy_.machine().Frees({request.slot, request.data, {}, TimeOf(time)})) {
@@ -96,15 +95,17 @@ void Leader::Write(Request& request, const ClusterView& view, uint64_t time) {
 
 bool Leader::Read(Request& request, const ClusterView& view, bool may_write, Instant began) {
   absl::StatusOr<std::string> answer = copy_.Read(request.slot, request.data);
-  if (!answer.ok() && copy_.health().ok() && !copy_.failed().IsUsual(answer.status(), began)) {
-    if (!IsAlone(view) && feed_.TakesFailedRecords()) {
-      if (!may_write) return false;
-      copy_.Refer(request.slot, request.data);
-      CountRecord(request.data.size());
-      OnFailed(request.slot, "Read", answer.status(), /*changes=*/false, view);
+  if (!answer.ok() && copy_.health().ok()) {
+    if (IsAlone(view) || !feed_.TakesFailedRecords()) {
+      if (!FailedCalls::BlamesRequest(answer.status())) copy_.Remember(answer.status());
+    } else {
       request.safety = Safety::kSafe;
-    } else if (!FailedCalls::BlamesRequest(answer.status())) {
-      copy_.Remember(answer.status());
+      if (!may_write) return false;
+      if (!copy_.failed().IsUsual(answer.status(), began)) {
+        copy_.Refer(request.slot, request.data);
+        CountRecord(request.data.size());
+        OnFailed(request.slot, "Read", answer.status(), /*changes=*/false, view);
+      }
     }
   }
   AnswerRead(request, std::move(answer), view, began);
@@ -119,14 +120,20 @@ bool Leader::IsAlone(const ClusterView& view) {
 
 void Leader::OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
                       const ClusterView& view) {
-  constexpr size_t kMostQuoted = 256;
   // A follower of release 0.2 would take the record for the failure of its own copy.
   if (!feed_.TakesFailedRecords()) return copy_.Remember(error);
   FailedCalls& failed = copy_.failed();
-  failed.OnFailed(copy_.log().end().offset, error, changes && !failed.IsUsual(error, host_.Now()));
-  if (IsAlone(view)) copy_.Remember(failed.OnAlone());
+  failed.OnFailed(copy_.log().end().offset, error);
+  if (changes) failed.OnFailedChange(slot);
+  if (IsAlone(view)) copy_.Remember(failed.JudgeAlone());
   // For a query, an error may be an everyday answer.
-  if (!changes && !absl::IsInternal(error)) return;
+  if (changes || absl::IsInternal(error)) Note(slot, call, error);
+}
+
+void Leader::Note(SlotId slot, const char* call, const absl::Status& error) {
+  constexpr size_t kMostQuoted = 256;
+  if (!remark_.ok()) return;
+  remark_after_ = copy_.log().end().offset;
   remark_ = absl::Status(
       error.code(),
       absl::StrCat("StateMachine::", call, " has failed a call for slot ", slot.value,
@@ -153,9 +160,10 @@ void Leader::Answer(Request& request, absl::StatusOr<std::string> answer, uint64
     return replies_.Fail(request.done, request.write, "the data of this node is damaged");
   // The request waits for the other copies, and has not waited while it ran.
   if (const auto& slow = copy_.machine().slow()) request.until = request.until + slow->took;
+  constexpr size_t kMostErrorBytes = 4096;
   const absl::StatusCode error = answer.status().code();
   replies_.Add(request.done,
-               answer.ok() ? *std::move(answer) : std::string(answer.status().message()),
+               answer.ok() ? *std::move(answer) : std::string(answer.status().message().substr(0, kMostErrorBytes)),
                {copy_.applied().offset, request.write, request.until, round, error}, request.safety,
                commit_index_);
 }

@@ -33,9 +33,9 @@ bool MachineCalls::Frees(const StateMachine::Change& record) {
   return Watched(record.slot, record.data, ask).value_or(false);
 }
 
-absl::Time MachineCalls::NextWake(SlotId slot) {
+absl::StatusOr<absl::Time> MachineCalls::NextWake(SlotId slot) {
   const auto ask = [&]() -> absl::StatusOr<absl::Time> { return machine_->NextWake(slot); };
-  return Watched(slot, {}, ask).value_or(absl::InfinitePast());
+  return Watched(slot, {}, ask);
 }
 
 StateMachine::Pieces MachineCalls::Copy(SlotId slot) {

@@ -25,7 +25,7 @@ class MachineCalls {
   // Apply(), Wake() or Read(), as the form says.
   absl::StatusOr<std::string> Execute(RecordHeader::Form form, const StateMachine::Change& change);
   bool Frees(const StateMachine::Change& record);
-  absl::Time NextWake(SlotId slot);  // After an exception the slot is due, and Wake() will tell.
+  absl::StatusOr<absl::Time> NextWake(SlotId slot);
   StateMachine::Pieces Copy(SlotId slot);
   absl::Status Restore(const StateMachine::Change& piece, bool first);
   StateMachine::Wait Sync(std::string_view bookmark);

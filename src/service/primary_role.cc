@@ -235,7 +235,7 @@ bool PrimaryRole::ReportWork(const ClusterView& view) {
     work.too_few = view.copies().state == ShardCopies::State::kTooFew;
     work.split_stands = leader_->moves().departures.TakeStandstill(view, host_.Now());
     for (const CopyFeed::Progress& replica : leader_->feed().ProgressOfAll()) {
-      heard.push_back(replica.heard);
+      heard.push_back(leader_->patient() ? host_.Now() : replica.heard);
       work.synced_elsewhere = std::max(work.synced_elsewhere, replica.confirmed);
     }
   }

@@ -86,7 +86,10 @@ bool RequestQueue::Try(Request& request, Instant now) {
     return true;
   }
   // An answer may be much longer than its request.
-  if (replies_.bytes() >= host_.options().max_waiting_bytes) return false;
+  const size_t answers = replies_.bytes(), most = host_.options().max_waiting_bytes;
+  if (answers >= most / host_.process().copies &&
+      answers + (host_.process().waiting_bytes - shared_bytes_) >= most)
+    return false;
   // A predecessor may still answer fast requests. A fast read also waits for ReadPolicy.
   const bool fast_read = !request.write && request.safety == Safety::kFast;
   if (fast_read) host_.WishLease(ServiceHost::LeaseWish::kFastRead);
@@ -122,6 +125,7 @@ void RequestQueue::RetryHeld() {
   for (Request& request : std::exchange(held_, {})) {
     if (held_slots_.contains(request.slot) || !Try(request, host_.Now())) Hold(std::move(request));
   }
+  ShareBytes();
 }
 
 void RequestQueue::RefuseAll() {

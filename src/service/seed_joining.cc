@@ -217,12 +217,15 @@ void SeedJoining::WatchRemoval(const ClusterView& view) {
       view.record() != nullptr ? view.record()->hosting.get() : nullptr;
   const record::Departed* departed =
       hosting != nullptr ? hosting->version->content->FindDeparted(view.self().id) : nullptr;
-  if (departed == nullptr || departed->retired) return removed_at_.reset();
+  if (departed == nullptr || departed->retired) {
+    removal_ = absl::OkStatus();
+    return removed_at_.reset();
+  }
   removed_at_ = removed_at_.value_or(host_.Now());
   if (host_.Now() - *removed_at_ < 2 * host_.node().options().HandshakeTimeout()) return;
   removal_ = absl::FailedPreconditionError(
-      "an operator has removed this node from its cluster: to add it again, delete its state file "
-      "and its data, and start it");
+      "an operator has removed this node from its cluster: to add it again, move its state file "
+      "and its data aside, and start it");
   host_.Say(removal_);
 }
 

@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/guarded.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
@@ -135,7 +136,7 @@ absl::Status Service::Impl::Join(Seeds seeds) {
 }
 
 void Service::Impl::TakeOneShard() {
-  absl::StatusOr<std::unique_ptr<StateMachine>> machine = machines_->Open(ShardId());
+  absl::StatusOr<std::unique_ptr<StateMachine>> machine = Guarded([this] { return machines_->Open(ShardId()); });
   opened_ = machine.ok() && *machine == nullptr ? absl::InternalError("there is no state machine")
                                                 : machine.status();
   if (opened_.ok()) {
@@ -166,7 +167,7 @@ void Service::Impl::WatchSpace() {
   host_.Say(absl::ResourceExhaustedError(absl::StrCat(
       low ? "the disk of this node is down to its reserve, and a shard without enough copies "
             "elsewhere takes only writes that free space"
-          : "the disk of this node is nearly full, and gets no further copy",
+          : "the disk of this node is nearly full, and gets only small copies",
       ": delete data, add a node, or enlarge the disk")));
 }
 

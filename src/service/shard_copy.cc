@@ -30,7 +30,7 @@ void ShardCopy::Commit(uint64_t offset) {
   if (offset <= committed_.offset || offset < before.offset) return;
   committed_ = offset == before.offset ? before : log_.At(offset).at;
   changes_.Commit(offset);
-  failed_.OnCommit(offset);
+  failed_.OnCommit(offset, followed_);
 }
 
 void ShardCopy::CheckInvariants() const {
@@ -112,7 +112,7 @@ void ShardCopy::StoreInLog(const RecordView& record, Epoch previous) {
 
 void ShardCopy::ApplyNext(const RecordView& record, Answer* answer) {
   StoreInLog(record, applied_.term);
-  if (record.header.failed) failed_.OnMarked(record.at.offset, /*succeeded=*/false);
+  if (record.header.failed) failed_.OnMarked(record.at.offset);
   history_.Extend(record.at);
   const RecordHeader& header = record.header;
   requests_.Raise(
@@ -169,6 +169,7 @@ bool ShardCopy::Lead(Epoch term, bool unclean, const ShardOrigin& origin) {
   if (!Follow(term) || term < log_.end().term) return false;
   StopComparing();
   distrusted_ = false;  // What is here is what counts now.
+  failed_.OnLead();
   ApplyUpTo(log_.end().offset);
   const Position at{term, log_.end().offset + 1};
   Record first{at, Record::Kind::kTerm, {}, unclean ? "unclean" : ""};
@@ -196,7 +197,7 @@ absl::StatusOr<std::string> ShardCopy::Execute(SlotId slot, std::string_view dat
     log_.GoBack(at.offset - 1);
     log_.Append(record);
     StoreInLog(record, at.term);
-    failed_.OnMarked(at.offset, /*succeeded=*/false);
+    failed_.OnMarked(at.offset);
   }
   TrimLog();
   return answer;
@@ -210,7 +211,7 @@ void ShardCopy::Refer(SlotId slot, std::string_view query) {
   StoreInLog(record, at.term);
   history_.Extend(at);
   applied_ = changed_ = at;
-  failed_.OnMarked(at.offset, /*succeeded=*/false);
+  failed_.OnMarked(at.offset);
   TrimLog();
 }
 
@@ -276,7 +277,7 @@ std::optional<SlotDigests> ShardCopy::GoOnComparing() {
 // --- As a follower -------------------------------------------------------------------------------
 
 std::vector<Position> ShardCopy::Ends() const {
-  if (replaced_ < kSlotCount || distrusted_) return {};
+  if (replaced_ < kSlotCount || distrusted_ || failed_.differs()) return {};
   return log_.EndsDownTo(std::max(changed_, log_.before()));
 }
 
@@ -355,7 +356,7 @@ void ShardCopy::CompareNow() {
     const absl::StatusOr<bool> done = digester.Work(left);
     Remember(done.status());
     if (!health_.ok()) return;
-    if (!*done || digester.digest() != digest) difference_ = {slot, compare_at_};
+    if (!*done || !SlotDigester::Agree(digester.digest(), digest)) difference_ = {slot, compare_at_};
     if (++slot.value == kSlotCount) return;
   }
   if (theirs.more)
@@ -364,7 +365,7 @@ void ShardCopy::CompareNow() {
 
 void ShardCopy::CompareLong() {
   if (!long_->done || !long_->theirs) return;
-  if (long_->digester.digest() != *long_->theirs) difference_ = {long_->slot, long_->offset};
+  if (!SlotDigester::Agree(long_->digester.digest(), *long_->theirs)) difference_ = {long_->slot, long_->offset};
   long_.reset();
 }
 

@@ -101,7 +101,7 @@ class ShardCopy {
   // owed what it returns. Null: there is nothing to wait for, or the last one has not ended.
   StateMachine::Wait BeginSync();
   bool MustSync() const {
-    return on_disk_ && !syncing_ && health_.ok() && !failed_.doubt() &&
+    return on_disk_ && !syncing_ && health_.ok() &&
            (synced_ != applied_.offset || unsynced_ > 0);
   }
   // So much waits for the disk that no more changes should come for now.
@@ -135,7 +135,7 @@ class ShardCopy {
   absl::StatusOr<SlotPiece> NextOf(SlotPieces& pieces);
   // See Service::Snapshot. The result may outlive this object.
   StateMachine::Pieces Lend(SlotId slot);
-  absl::Time NextWake(SlotId slot) {
+  absl::StatusOr<absl::Time> NextWake(SlotId slot) {
     unasked_.Remove(slot);
     return machine_.NextWake(slot);
   }
@@ -249,8 +249,8 @@ class ShardCopy {
   // shard_copy_disk.cc
   absl::Status Load(std::string_view text);
   void LoadLog();
-  // `ahead`: see RequestJournal::Bookmark.
-  std::string Bookmark(uint32_t complete, uint64_t ahead = 0) const;
+  // `ahead`: see RequestJournal::Bookmark. `marked`: of a change that has failed at the leader.
+  std::string Bookmark(uint32_t complete, uint64_t ahead = 0, bool marked = false) const;
 
   MachineCalls machine_;
   FailedCalls failed_;

@@ -66,9 +66,9 @@ bool ShardCopy::CarryChange(SlotId slot, std::string_view data, const RecordHead
                             uint32_t complete, Answer* answer) {
   CountCall(slot, data.size());
   const RequestKey& key = header.request;
-  const bool has_id = key.client != 0;
+  const bool has_id = key.client != 0, changes = header.form != RecordHeader::Form::kQuery;
   requests_.Expect(key);
-  const std::string bookmark = on_disk_ ? Bookmark(complete, has_id ? 1 : 0) : std::string();
+  const std::string bookmark = on_disk_ ? Bookmark(complete, has_id ? 1 : 0, header.failed && changes) : std::string();
   Answer text = machine_.Execute(header.form, {slot, data, bookmark, TimeOf(header.time)});
   if (!text.ok()) {
     if (answer != nullptr) {
@@ -78,7 +78,7 @@ bool ShardCopy::CarryChange(SlotId slot, std::string_view data, const RecordHead
     }
     return health_.ok();
   }
-  if (header.failed) failed_.OnMarked(failed_.last_marked(), /*succeeded=*/true);
+  if (header.failed) failed_.OnSucceeded(slot, changes, followed_, whole_);
   if (has_id) {
     requests_.Add(slot, key, *text);
     if (journal_.keeps()) journal_.Append(slot, RequestTable::PieceOf(key, *text));

@@ -79,7 +79,7 @@ void ShardReplica::TakeRole(Role role) {
   if (role == Role::kPrimary) {
     role_.emplace<PrimaryRole>(host_, links_, replies_, copy_, trust_);
   } else {
-    if (copy_.failed().doubt()) copy_.Distrust();  // No follower will tell what the copy lacks.
+    copy_.failed().OnFollow();
     role_.emplace<FollowerRole>(host_, links_, copy_, trust_);
   }
 }
@@ -89,7 +89,9 @@ void ShardReplica::NoteSlowCall() {
   if (!slow) return;
   if (slow->took >= ServiceHost::LongestCall(host_.node().options())) {
     trust_.overlong = *slow;
-    trust_.overlong_until = host_.Now() + absl::Minutes(1);
+    // No client gives a wake-up up.
+    const bool of_client = slow->request != MachineCalls::HashOf({});
+    trust_.overlong_until = host_.Now() + absl::Minutes(of_client ? 1 : 60);
   }
   host_.Say(absl::DeadlineExceededError(absl::StrCat(
       "a call of the state machine for slot ", slow->slot.value, " has held this node for ",
@@ -226,6 +228,7 @@ ReplicationStatus ShardReplica::Replication(const ClusterView& view) const {
     if (!replies_.HasWrites()) status.safe_write_waits.reset();
     if (leader()->awaited()) status.safe_write_waits = leader()->awaited();
   }
+  if (leader()->patient()) status.safe_write_waits.reset();
   return status;
 }
 

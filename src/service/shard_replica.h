@@ -55,7 +55,7 @@ class ShardReplica {
   Leader* leader() { return primary() != nullptr ? primary()->leader() : nullptr; }
   const Leader* leader() const { return primary() != nullptr ? primary()->leader() : nullptr; }
   // No record may be written.
-  bool paused() const { return pause_ != 0 || copy_.failed().doubt(); }
+  bool paused() const { return pause_ != 0; }
   bool HasSteppedDown() const { return primary() != nullptr && primary()->HasSteppedDown(); }
   // Whether this node is healthy and has the data of its shard.
   bool IsReady() const;

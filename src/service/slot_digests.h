@@ -14,6 +14,7 @@
 #include "base/guarded.h"
 #include "clusterkit/service/state_machine.h"
 #include "clusterkit/slot.h"
+#include "service/failed_calls.h"
 
 namespace clusterkit {
 
@@ -40,6 +41,8 @@ class SlotDigester {
     while (bytes > 0) {
       if (done_ == piece_.size()) {
         absl::StatusOr<std::string> next = Guarded(pieces_);
+        // Each successor would fail on the same data.
+        if (!next.ok() && FailedCalls::BlamesRequest(next.status())) return digest_ = kUnknown, true;
         if (!next.ok()) return next.status();
         if (next->empty()) return true;
         piece_ = *std::move(next);
@@ -54,8 +57,11 @@ class SlotDigester {
     return false;
   }
   uint64_t digest() const { return digest_; }
+  static bool Agree(uint64_t own, uint64_t leaders) { return own == leaders || leaders == kUnknown; }
 
  private:
+  static constexpr uint64_t kUnknown = 0;
+
   StateMachine::Pieces pieces_;
   std::string piece_;
   size_t done_ = 0;

@@ -32,6 +32,7 @@ class WakeSchedule {
   }
 
   bool empty() const { return times_.empty(); }
+  absl::Time Of(SlotId slot) const { return times_.at(slot); }  // REQUIRES: the slot has a time.
   bool IsDue(SlotId slot, absl::Time now) const {
     const auto known = times_.find(slot);
     return known != times_.end() && known->second <= now;

@@ -14,6 +14,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "clusterkit/service/report.h"
+#include "engine/hosting.h"
 #include "service/agreed_clock.h"
 #include "service/deployed.h"
 #include "support/catch.h"
@@ -28,7 +29,7 @@ using absl::StatusCode;
 constexpr SlotId kSlot{7}, kOtherSlot{8};
 
 // Requests "error" and "throw" fail. A record "timers N" sets so many timers, of which each wake-up
-// ends one, or fails if N is negative. The record "time" tells its own, and a query the timers.
+// ends one, or fails if N is -1; with -2 NextWake() throws. The record "time" tells its own, and a query the timers.
 class Moody : public StateMachine {
  public:
   absl::StatusOr<std::string> Apply(const Change& record) override {
@@ -43,6 +44,7 @@ class Moody : public StateMachine {
     return absl::StrCat(TimersOf(slot));
   }
   absl::Time NextWake(SlotId slot) override {
+    if (TimersOf(slot) == -2) throw std::invalid_argument("stoi");
     return TimersOf(slot) != 0 ? absl::InfinitePast() : absl::InfiniteFuture();
   }
   absl::Status Wake(const Change& record) override {
@@ -113,6 +115,10 @@ struct MoodyNodes : Deployed {
     REQUIRE(absl::SimpleAtoi(Ask(true, "time").text, &seconds));
     return absl::FromUnixSeconds(seconds) - WallClock();
   }
+  record::Row RowOf(SlotId slot) {
+    const Name at = Running().back();
+    return *View(at)->record()->hosting->version->content->Find(ShardOf(slot, at).placed.id);
+  }
   // Counts the elections and the changes of in-sync sets.
   uint64_t RecordVersion() { return View(Running().back())->record()->version; }
 };
@@ -146,10 +152,12 @@ TEST_CASE("a replica that was away passes a failed record when it catches up") {
   CHECK_FALSE(nodes.Said("gives up"));
 }
 
-TEST_CASE("a leader that alone fails a request gives up, and saves nothing beyond that request") {
+TEST_CASE("a leader that alone fails a request gives up, and returns with the right data") {
   const bool write = GENERATE(false, true);
   MoodyNodes nodes;
   const Name leader = nodes.Leader();
+  // A bad request with the same code must not make the leader careless.
+  if (write && GENERATE(false, true)) nodes.Ask(true, "throw");
   nodes.site(leader).faults.calls_fail = true;
   const auto first = nodes.Send(write, "timers -1");
   nodes.site(leader).faults.calls_fail = false;
@@ -161,6 +169,55 @@ TEST_CASE("a leader that alone fails a request gives up, and saves nothing beyon
   nodes.Restart(leader);
   REQUIRE(nodes.Within(Seconds(20), [&] { return sim::WhyNotAtRest(nodes).empty(); }));
   CHECK(sim::WhyCopiesDiffer(nodes, {kSlot}) == kFine);
+}
+
+TEST_CASE("a replica that executes what the others have failed takes the slot anew") {
+  MoodyNodes nodes([](auto& setup) { setup.on_disk = GENERATE(false, true); });
+  const Name replica = nodes.Leader() == "n0" ? "n1" : "n0";
+  nodes.cluster.Pause(replica);
+  nodes.cluster.Advance(Seconds(2));
+  const auto fail = [&](bool fails) {
+    for (const Name& name : nodes.Running()) nodes.site(name).faults.calls_fail = fails;
+  };
+  const auto send = [&] {
+    fail(true);
+    const Outcome outcome = nodes.Ask(true, "timers -1");
+    fail(false);
+    return outcome;
+  };
+  REQUIRE(send().error == StatusCode::kInternal);
+  nodes.cluster.Resume(replica);
+  nodes.cluster.Advance(Seconds(2));
+  REQUIRE(nodes.Within(Seconds(20), [&] { return sim::WhyNotAtRest(nodes).empty(); }));
+  CHECK(sim::WhyCopiesDiffer(nodes, {kSlot}) == kFine);
+}
+
+TEST_CASE("bad writes do not hold up the good ones between them") {
+  MoodyNodes nodes;
+  nodes.cluster.SetDefaultFaults({.latency = Milliseconds(10)});
+  for (int left = 50; left > 0; --left) nodes.Send(true, left % 2 == 0 ? "error" : "throw");
+  const auto good = nodes.Send(true, "fine");
+  CHECK(nodes.Within(Milliseconds(200), [&] { return good->has_value(); }));
+}
+
+TEST_CASE("a slot that stays due keeps no other from being woken, and serves after a minute") {
+  MoodyNodes nodes;
+  nodes.cluster.SetDefaultFaults({.latency = Milliseconds(50)});
+  REQUIRE(nodes.Ask(true, "timers 2000000000").text == "ok");
+  nodes.cluster.Advance(Seconds(1));
+  REQUIRE(nodes.Ask(true, "timers 200", kOtherSlot).text == "ok");
+  nodes.cluster.Advance(Seconds(61));
+  CHECK(nodes.Ask(false, "", kOtherSlot).text == "0");
+  CHECK(nodes.Ask(true, "timers 0").text == "ok");
+  CHECK(nodes.Said("the same past time for a minute"));
+}
+
+TEST_CASE("a slot whose NextWake throws is named, and serves on") {
+  MoodyNodes nodes;
+  CHECK(nodes.Ask(true, "timers -2").text == "ok");
+  nodes.cluster.Advance(Seconds(1));
+  CHECK(nodes.Said("StateMachine::NextWake has failed a call for slot 7"));
+  CHECK(nodes.Ask(true, "timers 0").text == "ok");
 }
 
 TEST_CASE("a wake-up that fails is named, and its slot serves on") {
@@ -193,6 +250,32 @@ TEST_CASE("a burst of many times the log waits, and no copy falls out of sync") 
   nodes.cluster.Advance(Seconds(2));
   CHECK(std::ranges::all_of(ends, [](const auto& end) { return *end && (*end)->text == "ok"; }));
   CHECK(nodes.RecordVersion() == version);
+}
+
+TEST_CASE("a burst that waits for a new leader throws no copy out of sync") {
+  MoodyNodes nodes([](auto& setup) { setup.service.max_log_bytes = size_t{6} << 20; });
+  nodes.cluster.SetDefaultFaults({.latency = Milliseconds(5)});
+  const Name former = nodes.Leader();
+  nodes.service(former).YieldPrimaries(true);
+  Name leader;
+  const auto takes_over = [&] {
+    for (const Name& name : nodes.Running()) {
+      if (name != former && nodes.MachineOf(nodes.ShardOf(kSlot, name).placed.primary) == name)
+        leader = name;
+    }
+    return !leader.empty();
+  };
+  REQUIRE(nodes.cluster.AdvanceUntil(takes_over, Seconds(5)));
+  const auto copies = [&] { return nodes.RowOf(kSlot).in_sync.members; };
+  const std::vector<CopyId> before = copies();
+  int done = 0;
+  for (int left = 20; left > 0; --left) {
+    nodes.service(leader).Write(kSlot, std::string(400000, 'x'), Safety::kSafe,
+                                [&](const Outcome& outcome) { done += outcome.text == "ok"; });
+  }
+  nodes.cluster.Advance(Seconds(3));
+  CHECK(done == 20);
+  CHECK(copies() == before);
 }
 
 TEST_CASE("the shards of a process share the limit of bytes that wait, and each keeps its share") {
@@ -230,6 +313,33 @@ TEST_CASE("a node that a call holds is not replaced, unless the call takes too l
         nodes.cluster.IdOf(busy));
   nodes.cluster.Advance(Seconds(4));
   CHECK(leads() == 0);
+}
+
+TEST_CASE("a write that holds the leader, and then its followers, replaces nobody") {
+  MoodyNodes nodes;
+  const Name leader = nodes.Leader();
+  const record::Row before = nodes.RowOf(kSlot);
+  const auto hold = [&](bool followers) {
+    std::vector<Name> names = nodes.Running();
+    std::erase_if(names, [&](const Name& name) { return (name != leader) != followers; });
+    for (const Name& name : names) nodes.Hold(name);
+    return names;
+  };
+  hold(/*followers=*/false);
+  nodes.cluster.Advance(Seconds(3));
+  const std::vector<Name> followers = hold(/*followers=*/true);
+  std::optional<Outcome> end;
+  nodes.cluster.After(leader, absl::ZeroDuration(), [&] {
+    nodes.service(leader).Write(kSlot, "fine", Safety::kSafe, [&](const Outcome& told) { end = told; });
+  });
+  nodes.cluster.Resume(leader);
+  nodes.cluster.Advance(Seconds(3));
+  for (const Name& name : followers) nodes.cluster.Resume(name);
+  nodes.cluster.Advance(Seconds(3));
+  CHECK(nodes.RowOf(kSlot).term == before.term);
+  CHECK(nodes.RowOf(kSlot).in_sync.members == before.in_sync.members);
+  REQUIRE(end);
+  CHECK(end->text == "ok");
 }
 
 TEST_CASE("a leader with a wrong clock goes by the time of the other nodes, and is named") {
@@ -274,6 +384,21 @@ TEST_CASE("of two clocks the one counts that has not jumped") {
   clock.Hear(NodeId(), own_jumps ? right : right + jump, own, now);
   clock.Tick(own, now);
   CHECK(absl::AbsDuration(clock.Time(own, now) - right) <= AgreedClock::kTolerance);
+}
+
+TEST_CASE("of two clocks that differ from the start, neither is blamed") {
+  const absl::Time own = absl::FromUnixSeconds(1800000000);
+  AgreedClock clock;
+  clock.Hear(NodeId(), own - absl::Hours(1), own, Instant());
+  for (const absl::Duration later : {Seconds(1), Seconds(3)}) clock.Tick(own + later, Instant{later});
+  CHECK(clock.error() == absl::ZeroDuration());
+}
+
+TEST_CASE("founders with full disks give each shard all its copies") {
+  MoodyNodes nodes([](auto& setup) {
+    setup.prepare = [](sim::Site& site) { site.faults.disk_full = true; };
+  });
+  CHECK(nodes.RowOf(kSlot).in_sync.members.size() == 3);
 }
 
 TEST_CASE("writes are refused while too few copies have space, and reads go on") {
@@ -364,8 +489,8 @@ TEST_CASE("founders that differ in their number of shards are told") {
 struct Expiring final : SecureChannels {
   std::unique_ptr<SecureChannel> Dial() override { return nullptr; }
   std::unique_ptr<SecureChannel> Accept() override { return nullptr; }
-  absl::Time expires() const override { return loaded; }
-  absl::Status Reload() override {
+  absl::Time CredentialsEnd() const override { return loaded; }
+  absl::Status RenewCredentials() override {
     loaded = in_files;
     return absl::OkStatus();
   }

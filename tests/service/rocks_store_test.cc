@@ -160,8 +160,8 @@ TEST_CASE("A record that throws changes nothing, and a trial tells whether a rec
   REQUIRE(store->Sync("one")().ok());
   REQUIRE(store->Apply({slot, "a=11", "two"}).ok());
   CHECK_THROWS(store->Apply({slot, "throw", "three"}));
-  for (const char* record : {"a", "b", "b=2", "c"}) CHECK(store->Frees({slot, record, ""}));
-  for (const char* record : {"a=111", "c="}) CHECK_FALSE(store->Frees({slot, record, ""}));
+  for (const char* record : {"a", "b", "c"}) CHECK(store->Frees({slot, record, ""}));
+  for (const char* record : {"a=111", "b=33", "c="}) CHECK_FALSE(store->Frees({slot, record, ""}));
   CHECK(store->Read(slot, "").value() == "a=11 b=22 ");
   CHECK(store->Bookmark() == "two");
 }

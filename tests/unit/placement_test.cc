@@ -92,6 +92,23 @@ TEST_CASE("placement puts copies into different zones, and else on different hos
   CHECK(Brief(hosts.Settle()) == "+4 -1");
 }
 
+TEST_CASE("placement moves a copy off a full disk, to a node where it fits") {
+  PaperCluster cluster = Single(".....", {0, 1, 2});
+  cluster.shards[0].bytes = 100 * kMiB;
+  cluster.nodes[1].free_bytes = 0;
+  cluster.nodes[3].free_bytes = 150 * kMiB;
+  CHECK(Brief(cluster.Settle()) == "+4 -1");
+}
+
+TEST_CASE("placement keeps a leaving copy whose replacement waits for another one to arrive") {
+  PaperCluster cluster = Single("....", {0, 1, 2});
+  cluster.Found({0, 1, 2});
+  for (Shard& shard : cluster.shards) shard.bytes = 300 * kMiB;
+  cluster.nodes[2].leaving = true;
+  cluster.nodes[3].free_bytes = 1000 * kMiB;
+  CHECK(Brief(cluster.Ask().steps) == "+3");
+}
+
 TEST_CASE("placement takes two spellings of a zone for one zone") {
   CHECK(Brief(Single("aAbbc", {0, 1, 2}).Settle()) == "+4 -1");
 }

@@ -53,10 +53,11 @@ struct CallOptions {
 // After all others nothing was changed:
 //   DeadlineExceeded    the message says what the last attempt met
 //   InvalidArgument     the request is too large
-//   ResourceExhausted   a limit of rate, here or at the server, which the message names
+//   ResourceExhausted   a limit of rate, here or at the server, or full disks; the message says
 //   OutOfRange          the answer to a read is too long
 //   Cancelled           the client was destroyed
 //   FailedPrecondition  a blocking call was made from a callback
+//   any code            the state machine has failed the request with it
 class Client {
  public:
   using Result = absl::StatusOr<std::string>;  // The answer of the state machine.

@@ -45,6 +45,7 @@ class LogStore {
 // copies then try the same call. If the call fails there too, the request is at fault, and its
 // caller gets the error. Otherwise, and after an error of any other call, this copy cannot go on:
 // the node gives up its part in the cluster, and another copy takes over. See docs/service.md.
+// A function that cannot return an error must not throw, except NextWake(), Frees(), Copy() and Sync().
 class StateMachine {
  public:
   struct Change {
@@ -122,7 +123,7 @@ class StateMachine {
   // Roughly how much data there is, so that shards are spread by their size. Called once a second.
   // Shards that say less than 16 MiB are spread by their number.
   virtual uint64_t Bytes() { return 0; }
-  // Whether Apply() would add nothing to the data. While too few copies of the shard have free
+  // Whether Apply() would free space, or take none. While too few copies of the shard have free
   // space, only such records are executed. Must change nothing.
   virtual bool Frees(const Change& /*record*/) { return false; }
 };

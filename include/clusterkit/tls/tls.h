@@ -57,14 +57,17 @@ class Channels final : public SecureChannels {
   // Reads the files anew, perhaps others than before. Errors as for Load(); everything is then as
   // it was. A link that is up stays up if its peer is still trusted, and ends otherwise when one
   // end next says something.
-  absl::Status Reload() override;
+  absl::Status Reload();
   absl::Status Reload(const Files& files, Admission admission);
 
   std::unique_ptr<SecureChannel> Dial() override;
   std::unique_ptr<SecureChannel> Accept() override;
 
   // When the first of our certificates expires, or of those that they lead to.
-  absl::Time expires() const override;
+  absl::Time expires() const;
+
+  absl::Time CredentialsEnd() const override { return expires(); }
+  absl::Status RenewCredentials() override { return Reload(); }
 
  private:
   struct Impl;  // Its channels share it.

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "sim/ballast.h"
@@ -200,7 +201,8 @@ void Load::CallBadly() {
     const bool write = rng_.Chance(600);
     Call({DrawSlot(), write, false, WithBallast::BadRequest()}, [this, write](const auto& result) {
       const absl::Status& end = result.status();
-      if (absl::IsInvalidArgument(end) ||
+      // A leader whose copy is broken has an error of its own for the request.
+      if (absl::IsInvalidArgument(end) || absl::EndsWith(end.message(), "input/output error") ||
           (write && (absl::IsUnknown(end) || (full_disks_ && absl::IsResourceExhausted(end)))))
         return;
       violations_.push_back({"errors-stay", "a bad request has ended with " + end.ToString()});
