@@ -41,7 +41,8 @@ class SecureChannels {
   virtual std::unique_ptr<SecureChannel> Dial() = 0;
   virtual std::unique_ptr<SecureChannel> Accept() = 0;
   // From when peers will refuse this end. A Server warns from 30 days before, and then calls
-  // RenewCredentials() once a minute, on its loop's thread, for credentials that were renewed in place.
+  // RenewCredentials() once a minute, on its loop's thread, for credentials that were renewed in
+  // place.
   virtual absl::Time CredentialsEnd() const { return absl::InfiniteFuture(); }
   virtual absl::Status RenewCredentials() { return absl::OkStatus(); }
 };

@@ -30,7 +30,8 @@ placement::Member MemberOf(const Overview::Node& node) {
   if (node.has_own()) member.weight = static_cast<int>(node.own().weight());
   member.leaving = node.own().leaving();
   if (const Overview::Own& own = node.own(); own.disk_bytes() > 0)
-    member.free_bytes = RoomForCopies(own.free_bytes(), own.disk_bytes()) / 4 * 3;  // As rounded for the controller.
+    member.free_bytes = RoomForCopies(own.free_bytes(), own.disk_bytes()) / 4 *
+                        3;  // As rounded for the controller.
   member.witness = node.witness();
   return member;
 }

@@ -270,7 +270,7 @@ void Consensus::Control(Instant now) {
     proposed_at_ = proposed_at_.value_or(now);
     others_done_at_ = now;
   } else if (now - others_done_at_ >=
-             options_->StallTimeout() + (others_done_at_ - *proposed_at_) &&
+                 options_->StallTimeout() + (others_done_at_ - *proposed_at_) &&
              now - resigned_at_ >= 4 * options_->node_timeout) {
     // The longer the other disks took, the longer this one may take: all disks may be slow. If no
     // other voter does better, this one returns soon, and stays.

@@ -166,8 +166,8 @@ class Consensus {
   Role role_ = Role::kFollower;
   std::optional<NodeId> controller_;  // Another node, while it seems to control this term.
   Instant controller_heard_;
-  absl::btree_set<Seat> supporters_;  // Their pre-votes or votes, as the role says.
-  Instant rests_until_;               // This node does not stand before.
+  absl::btree_set<Seat> supporters_;               // Their pre-votes or votes, as the role says.
+  Instant rests_until_;                            // This node does not stand before.
   Instant resigned_at_ = Instant::InfinitePast();  // For its slow disk.
   Instant round_ends_;
   int lost_rounds_ = 0;

@@ -129,10 +129,10 @@ class Assessor {
       Add(State::kDown,
           absl::StrCat("fewer than ", min_copies(), " copies of ", ShardsText(weak),
                        " are online and in sync, so safe requests are refused"),
-          all_here && holders >= min_copies()
-              ? "wait until the copies have caught up"
+          all_here && holders >= min_copies() ? "wait until the copies have caught up"
           : overview_.has_placement() && here >= min_copies() && !result_.paused
-              ? "wait: after a node timeout, other nodes get copies; or start the nodes that are away"
+              ? "wait: after a node timeout, other nodes get copies; or start the nodes that are "
+                "away"
               : "start the nodes that are away, or a new node; copies then catch up by themselves");
     }
     if (!unled.empty()) {

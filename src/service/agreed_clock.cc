@@ -26,7 +26,8 @@ void AgreedClock::FindMedian(absl::Time own, Instant now) {
   for (const auto& [id, peer] : peers_) origins.push_back(peer.origin);
   // At first the earlier clock counts, because data that ends late can still end.
   const absl::Time earliest = std::min(own - now.since_origin, std::ranges::min(origins));
-  guessed_ = origins.size() == 1 && (guessed_ || (!course_ && own - now.since_origin - earliest > kTolerance));
+  guessed_ = origins.size() == 1 &&
+             (guessed_ || (!course_ && own - now.since_origin - earliest > kTolerance));
   if (origins.size() % 2 == 1) origins.push_back(course_.value_or(earliest));
   std::ranges::sort(origins);
   least_ = origins[origins.size() / 2 - 1];

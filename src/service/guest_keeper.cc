@@ -4,9 +4,9 @@
 #include <memory>
 #include <utility>
 
-#include "base/guarded.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "base/guarded.h"
 #include "base/status_macros.h"
 #include "engine/hosting.h"
 #include "model/guest.h"
@@ -102,12 +102,15 @@ void GuestKeeper::Fail(const char* what, const absl::Status& error) {
 
 void GuestKeeper::Open(const std::optional<ShardId>& shard) {
   auto result = std::make_shared<absl::StatusOr<std::unique_ptr<StateMachine>>>();
-  RunAside([result, &machines = ports_->machines()] { *result = Guarded([&] { return machines.Open(GuestStoreId()); }); },
-           [this, result, shard] {
-             const absl::Status started =
-                 result->ok() ? Start(std::move(**result), shard) : result->status();
-             if (!started.ok()) Fail("cannot start a guest for another shard: ", started);
-           });
+  RunAside(
+      [result, &machines = ports_->machines()] {
+        *result = Guarded([&] { return machines.Open(GuestStoreId()); });
+      },
+      [this, result, shard] {
+        const absl::Status started =
+            result->ok() ? Start(std::move(**result), shard) : result->status();
+        if (!started.ok()) Fail("cannot start a guest for another shard: ", started);
+      });
 }
 
 absl::Status GuestKeeper::Start(std::unique_ptr<StateMachine> opened,
@@ -142,12 +145,15 @@ void GuestKeeper::Close() {
 // The state goes last. After a crash in between, the guest resumes and leaves once more.
 void GuestKeeper::Erase() {
   auto result = std::make_shared<absl::Status>();
-  RunAside([result, &machines = ports_->machines()] { *result = Guarded([&] { return machines.Erase(GuestStoreId()); }); },
-           [this, result] {
-             if (result->ok()) *result = ports_->EraseState();
-             if (!result->ok()) return Fail("cannot erase the guest that has left: ", *result);
-             files_ = Files::kNone;
-           });
+  RunAside(
+      [result, &machines = ports_->machines()] {
+        *result = Guarded([&] { return machines.Erase(GuestStoreId()); });
+      },
+      [this, result] {
+        if (result->ok()) *result = ports_->EraseState();
+        if (!result->ok()) return Fail("cannot erase the guest that has left: ", *result);
+        files_ = Files::kNone;
+      });
 }
 
 bool GuestKeeper::Take(Request& request) {

@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "base/guarded.h"
 #include "absl/strings/str_cat.h"
+#include "base/guarded.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
 #include "service/changed_slots.h"
@@ -77,7 +77,9 @@ absl::Status InitialLoad::Step(const SlotSet& owned) {
   }
   const SlotId slot{static_cast<uint16_t>(slot_)};
   if (!pieces_) {
-    CLUSTERKIT_ASSIGN_OR_RETURN(pieces_, Guarded([&]() -> absl::StatusOr<StateMachine::Pieces> { return data.pieces(slot); }));
+    CLUSTERKIT_ASSIGN_OR_RETURN(pieces_, Guarded([&]() -> absl::StatusOr<StateMachine::Pieces> {
+                                  return data.pieces(slot);
+                                }));
     begun_ = false;
     if (!pieces_) return absl::InvalidArgumentError("InitialData::pieces has returned null");
   }

@@ -79,7 +79,8 @@ void Leader::WatchRounds(const ClusterView& view) {
         const NodeView* node = view.Find(copy.node);
         return node == nullptr || node->health == Health::kFail;
       };
-      if (slow_ticks_ >= (std::ranges::any_of(copies, has_failed) ? kTicksBeforeLease : kTicksIfAllAreOnline))
+      if (slow_ticks_ >=
+          (std::ranges::any_of(copies, has_failed) ? kTicksBeforeLease : kTicksIfAllAreOnline))
         host_.WishLease(ServiceHost::LeaseWish::kSilentCopy);
       return;
     }
@@ -88,11 +89,11 @@ void Leader::WatchRounds(const ClusterView& view) {
   held_up_ = copy_.log().end().offset;
 }
 
-// Half of the log is for records that the in-sync copies lack, so that none of them falls behind
-// it.
+// A part of the log is for records that the in-sync copies lack, so that none of them falls behind
+// it. A larger part would only make commits so slow under load that copies seem to stand still.
 bool Leader::HasRoom() const {
   const size_t bytes = uncommitted_bytes_ + unsent_bytes_ + unsent_records_ * sizeof(Record);
-  return !copy_.backlogged() && (!commits_ || bytes <= copy_.max_log_bytes() / 2);
+  return !copy_.backlogged() && (!commits_ || bytes <= copy_.max_log_bytes() / 8);
 }
 
 void Leader::CountRecord(size_t bytes) {
@@ -246,7 +247,8 @@ void Leader::SendEarly() {
   SendRecords();
 }
 
-// The first in-sync set of a term does not wait for a replica that is a moment late, but the log does.
+// The first in-sync set of a term does not wait for a replica that is a moment late, but the log
+// does.
 bool Leader::ExpectsFollower(const ClusterView& view) const {
   if (ticked_at_ - began_ >= absl::Milliseconds(500)) return false;
   const auto is_online = [&](const NodeView* node) {

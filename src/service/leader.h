@@ -89,9 +89,7 @@ class Leader {
   const SlotMoves& moves() const { return moves_; }
 
  private:
-  bool TakesWrites(SlotId slot) const {
-    return HasRoom() && !feed_.Holds(slot);
-  }
+  bool TakesWrites(SlotId slot) const { return HasRoom() && !feed_.Holds(slot); }
   // The time of the next record. Zero: records have none.
   uint64_t Time(const ClusterView& view, Instant now);
   bool AwaitsClocks(const ClusterView& view) const;
@@ -139,16 +137,16 @@ class Leader {
   // batch.
   std::deque<std::pair<uint64_t, size_t>> uncommitted_;
   size_t uncommitted_bytes_ = 0;
-  bool commits_ = false;  // Now or soon. Without an in-sync set, no record waits for a commit.
+  bool commits_ = false;       // Now or soon. Without an in-sync set, no record waits for a commit.
   bool low_on_space_ = false;  // Fewer copies have space than a safe write needs.
   uint64_t woken_ = 0;         // The record of the last wake-up.
-  int wakes_under_way_ = 0;  // Since `woken_` was last committed.
+  int wakes_under_way_ = 0;    // Since `woken_` was last committed.
   const Instant began_ = host_.Now();
   Instant ticked_at_ = began_, patient_until_ = Instant::InfinitePast();
   uint64_t patient_for_ = 0;  // The end of the log when that patience began.
   // A mark of time that is ahead of the clock, and when this leader found it so.
   std::optional<std::pair<absl::Time, Instant>> ahead_;
-  absl::Status remark_;  // For the next tick, because requests may run on other threads.
+  absl::Status remark_;        // For the next tick, because requests may run on other threads.
   uint64_t remark_after_ = 0;  // Until this commit, the copy itself may be at fault.
   Instant remarked_at_ = Instant::InfinitePast();
   uint64_t confirmed_round_ = 0;

@@ -67,9 +67,10 @@ bool Leader::Refuses(Request& request, uint64_t time, Instant now) {
   };
   // Its client repeats a request that has cost this node its place, and would do so for ever.
   if (trust_.WasOverlong(request.slot, request.data, now)) {
-return refuse(absl::StatusCode::kDeadlineExceeded,
-                  absl::StrCat("the same request has just held this node for ",
-                               absl::ToInt64Seconds(trust_.overlong.took), " s: split it into shorter ones"));
+    return refuse(
+        absl::StatusCode::kDeadlineExceeded,
+        absl::StrCat("the same request has just held this node for ",
+                     absl::ToInt64Seconds(trust_.overlong.took), " s: split it into shorter ones"));
   }
   if (!request.write || !low_on_space_ ||
       copy_.machine().Frees({request.slot, request.data, {}, TimeOf(time)})) {
@@ -163,7 +164,8 @@ void Leader::Answer(Request& request, absl::StatusOr<std::string> answer, uint64
   constexpr size_t kMostErrorBytes = 4096;
   const absl::StatusCode error = answer.status().code();
   replies_.Add(request.done,
-               answer.ok() ? *std::move(answer) : std::string(answer.status().message().substr(0, kMostErrorBytes)),
+               answer.ok() ? *std::move(answer)
+                           : std::string(answer.status().message().substr(0, kMostErrorBytes)),
                {copy_.applied().offset, request.write, request.until, round, error}, request.safety,
                commit_index_);
 }

@@ -9,10 +9,10 @@
 #include <variant>
 #include <vector>
 
-#include "base/guarded.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "base/guarded.h"
 #include "base/status_macros.h"
 #include "model/disk_space.h"
 #include "service/guest_keeper.h"
@@ -136,7 +136,8 @@ absl::Status Service::Impl::Join(Seeds seeds) {
 }
 
 void Service::Impl::TakeOneShard() {
-  absl::StatusOr<std::unique_ptr<StateMachine>> machine = Guarded([this] { return machines_->Open(ShardId()); });
+  absl::StatusOr<std::unique_ptr<StateMachine>> machine =
+      Guarded([this] { return machines_->Open(ShardId()); });
   opened_ = machine.ok() && *machine == nullptr ? absl::InternalError("there is no state machine")
                                                 : machine.status();
   if (opened_.ok()) {

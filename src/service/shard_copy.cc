@@ -356,7 +356,8 @@ void ShardCopy::CompareNow() {
     const absl::StatusOr<bool> done = digester.Work(left);
     Remember(done.status());
     if (!health_.ok()) return;
-    if (!*done || !SlotDigester::Agree(digester.digest(), digest)) difference_ = {slot, compare_at_};
+    if (!*done || !SlotDigester::Agree(digester.digest(), digest))
+      difference_ = {slot, compare_at_};
     if (++slot.value == kSlotCount) return;
   }
   if (theirs.more)
@@ -365,7 +366,8 @@ void ShardCopy::CompareNow() {
 
 void ShardCopy::CompareLong() {
   if (!long_->done || !long_->theirs) return;
-  if (!SlotDigester::Agree(long_->digester.digest(), *long_->theirs)) difference_ = {long_->slot, long_->offset};
+  if (!SlotDigester::Agree(long_->digester.digest(), *long_->theirs))
+    difference_ = {long_->slot, long_->offset};
   long_.reset();
 }
 

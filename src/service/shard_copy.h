@@ -101,8 +101,7 @@ class ShardCopy {
   // owed what it returns. Null: there is nothing to wait for, or the last one has not ended.
   StateMachine::Wait BeginSync();
   bool MustSync() const {
-    return on_disk_ && !syncing_ && health_.ok() &&
-           (synced_ != applied_.offset || unsynced_ > 0);
+    return on_disk_ && !syncing_ && health_.ok() && (synced_ != applied_.offset || unsynced_ > 0);
   }
   // So much waits for the disk that no more changes should come for now.
   bool backlogged() const { return on_disk_ && unsynced_ + syncing_bytes_ > kMostUnsyncedBytes; }

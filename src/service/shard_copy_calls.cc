@@ -68,7 +68,8 @@ bool ShardCopy::CarryChange(SlotId slot, std::string_view data, const RecordHead
   const RequestKey& key = header.request;
   const bool has_id = key.client != 0, changes = header.form != RecordHeader::Form::kQuery;
   requests_.Expect(key);
-  const std::string bookmark = on_disk_ ? Bookmark(complete, has_id ? 1 : 0, header.failed && changes) : std::string();
+  const std::string bookmark =
+      on_disk_ ? Bookmark(complete, has_id ? 1 : 0, header.failed && changes) : std::string();
   Answer text = machine_.Execute(header.form, {slot, data, bookmark, TimeOf(header.time)});
   if (!text.ok()) {
     if (answer != nullptr) {

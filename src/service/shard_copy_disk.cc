@@ -76,10 +76,11 @@ void ShardCopy::LoadLog() {
 std::string ShardCopy::Bookmark(uint32_t complete, uint64_t ahead, bool marked) const {
   if (!on_disk_) return {};
   const FailedCalls::Doubt doubt = marked ? FailedCalls::Doubt::kSucceededHere : failed_.doubt();
-  return EncodeBookmark({shard_, number_, complete, committed_, changes_.recent_from(),
-                         changes_.recent(), ledger_.EncodeArriving(), ledger_.EncodeMoved(),
-                         journal_.Bookmark(requests_, ahead), loading_, static_cast<uint64_t>(doubt)},
-                        history_);
+  return EncodeBookmark(
+      {shard_, number_, complete, committed_, changes_.recent_from(), changes_.recent(),
+       ledger_.EncodeArriving(), ledger_.EncodeMoved(), journal_.Bookmark(requests_, ahead),
+       loading_, static_cast<uint64_t>(doubt)},
+      history_);
 }
 
 StateMachine::Wait ShardCopy::BeginSync() {

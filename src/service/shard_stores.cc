@@ -13,7 +13,8 @@
 namespace clusterkit {
 
 absl::Status ShardStores::Start() {
-  CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored, Guarded([this] { return machines_.Stored(); }));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored,
+                              Guarded([this] { return machines_.Stored(); }));
   for (const ShardId& shard : stored) stores_[shard].needed_at = host_.Now();
   return absl::OkStatus();
 }

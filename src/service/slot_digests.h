@@ -42,7 +42,8 @@ class SlotDigester {
       if (done_ == piece_.size()) {
         absl::StatusOr<std::string> next = Guarded(pieces_);
         // Each successor would fail on the same data.
-        if (!next.ok() && FailedCalls::BlamesRequest(next.status())) return digest_ = kUnknown, true;
+        if (!next.ok() && FailedCalls::BlamesRequest(next.status()))
+          return digest_ = kUnknown, true;
         if (!next.ok()) return next.status();
         if (next->empty()) return true;
         piece_ = *std::move(next);
@@ -57,7 +58,9 @@ class SlotDigester {
     return false;
   }
   uint64_t digest() const { return digest_; }
-  static bool Agree(uint64_t own, uint64_t leaders) { return own == leaders || leaders == kUnknown; }
+  static bool Agree(uint64_t own, uint64_t leaders) {
+    return own == leaders || leaders == kUnknown;
+  }
 
  private:
   static constexpr uint64_t kUnknown = 0;

@@ -29,7 +29,8 @@ using absl::StatusCode;
 constexpr SlotId kSlot{7}, kOtherSlot{8};
 
 // Requests "error" and "throw" fail. A record "timers N" sets so many timers, of which each wake-up
-// ends one, or fails if N is -1; with -2 NextWake() throws. The record "time" tells its own, and a query the timers.
+// ends one, or fails if N is -1; with -2 NextWake() throws. The record "time" tells its own, and a
+// query the timers.
 class Moody : public StateMachine {
  public:
   absl::StatusOr<std::string> Apply(const Change& record) override {
@@ -330,7 +331,8 @@ TEST_CASE("a write that holds the leader, and then its followers, replaces nobod
   const std::vector<Name> followers = hold(/*followers=*/true);
   std::optional<Outcome> end;
   nodes.cluster.After(leader, absl::ZeroDuration(), [&] {
-    nodes.service(leader).Write(kSlot, "fine", Safety::kSafe, [&](const Outcome& told) { end = told; });
+    nodes.service(leader).Write(kSlot, "fine", Safety::kSafe,
+                                [&](const Outcome& told) { end = told; });
   });
   nodes.cluster.Resume(leader);
   nodes.cluster.Advance(Seconds(3));
@@ -390,14 +392,14 @@ TEST_CASE("of two clocks that differ from the start, neither is blamed") {
   const absl::Time own = absl::FromUnixSeconds(1800000000);
   AgreedClock clock;
   clock.Hear(NodeId(), own - absl::Hours(1), own, Instant());
-  for (const absl::Duration later : {Seconds(1), Seconds(3)}) clock.Tick(own + later, Instant{later});
+  for (const absl::Duration later : {Seconds(1), Seconds(3)})
+    clock.Tick(own + later, Instant{later});
   CHECK(clock.error() == absl::ZeroDuration());
 }
 
 TEST_CASE("founders with full disks give each shard all its copies") {
-  MoodyNodes nodes([](auto& setup) {
-    setup.prepare = [](sim::Site& site) { site.faults.disk_full = true; };
-  });
+  MoodyNodes nodes(
+      [](auto& setup) { setup.prepare = [](sim::Site& site) { site.faults.disk_full = true; }; });
   CHECK(nodes.RowOf(kSlot).in_sync.members.size() == 3);
 }
 

@@ -51,9 +51,9 @@ TEST_CASE("A later bookmark is refused by its version, and a damaged one is name
     CHECK_FALSE(copy.copy.clearing());
     return copy.copy.bookmark_status();
   };
-  const absl::Status later = open("\x00\x00\x03\x00\x00 anything"s);
+  const absl::Status later = open("\x00\x00\x04\x00\x00 anything"s);
   CHECK(absl::IsFailedPrecondition(later));
-  CHECK(later.ToString().find("version 3") != std::string::npos);
+  CHECK(later.ToString().find("version 4") != std::string::npos);
   CHECK(absl::IsDataLoss(open(good + "x")));
   for (size_t size = 1; size < good.size(); ++size) {
     CHECK(absl::IsDataLoss(open(good.substr(0, size))));
@@ -87,9 +87,9 @@ TEST_CASE("A snapshot in the bytes of release 0.1 replaces all slots") {
 TEST_CASE("A later stream is told from a damaged one") {
   CHECK(absl::IsUnimplemented(DecodeCopyMessage("\x3f").status()));
   const auto follow =
-      DecodeCopyMessage("\x00"s + std::string(NodeId::kSize, 'n') + "\x00\x03\x02 anything"s);
+      DecodeCopyMessage("\x00"s + std::string(NodeId::kSize, 'n') + "\x00\x04\x03 anything"s);
   REQUIRE(follow.ok());
-  CHECK(std::get<FollowMessage>(*follow).least_version == 2);
+  CHECK(std::get<FollowMessage>(*follow).least_version == 3);
 }
 
 TEST_CASE("Sets of slots are a list, or a bitmap if that is shorter") {

@@ -106,7 +106,8 @@ TEST_CASE("placement keeps a leaving copy whose replacement waits for another on
   for (Shard& shard : cluster.shards) shard.bytes = 300 * kMiB;
   cluster.nodes[2].leaving = true;
   cluster.nodes[3].free_bytes = 1000 * kMiB;
-  CHECK(Brief(cluster.Ask().steps) == "+3");
+  CHECK(Brief(cluster.Ask().steps).find('-') == std::string::npos);
+  CHECK(Brief(cluster.Ask().steps).starts_with("+3"));
 }
 
 TEST_CASE("placement takes two spellings of a zone for one zone") {

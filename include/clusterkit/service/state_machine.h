@@ -45,7 +45,8 @@ class LogStore {
 // copies then try the same call. If the call fails there too, the request is at fault, and its
 // caller gets the error. Otherwise, and after an error of any other call, this copy cannot go on:
 // the node gives up its part in the cluster, and another copy takes over. See docs/service.md.
-// A function that cannot return an error must not throw, except NextWake(), Frees(), Copy() and Sync().
+// A function that cannot return an error must not throw, except NextWake(), Frees(), Copy() and
+// Sync().
 class StateMachine {
  public:
   struct Change {
