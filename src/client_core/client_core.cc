@@ -116,6 +116,7 @@ class ClientCore::Impl {
   uint64_t first_unseen_ = 1;  // Poll() has not looked at the calls from this number on.
   std::map<SlotId, Hint> hints_;
   Instant sweep_at_ = Instant::InfinitePast();  // Before this, no older call or link needs a look.
+  Instant sweep_after_ = Instant::InfinitePast();
   bool wants_table_ = false;
   client::Backoff table_backoff_;
   Instant table_at_ = Instant::InfinitePast();  // No table is asked for before this.
@@ -310,6 +311,7 @@ void ClientCore::Impl::Expire(Calls::iterator entry) {
 
 ClientCore::Effects ClientCore::Impl::Poll(Instant now) {
   if (!shut_down_) {
+    sweep_at_ = std::max(sweep_at_, sweep_after_);
     if (now >= sweep_at_) {
       Sweep(now);
     } else {
@@ -319,7 +321,7 @@ ClientCore::Effects ClientCore::Impl::Poll(Instant now) {
     }
     first_unseen_ = next_number_;
     if (wants_table_) AskForTable(now);
-    effects_.poll_at = sweep_at_;
+    effects_.poll_at = std::max(sweep_at_, sweep_after_);
   }
   for (Effects::Send& send : effects_.sends) {
     send.requests.client = id_;
@@ -348,6 +350,8 @@ void ClientCore::Impl::Sweep(Instant now) {
   for (auto next = calls_.begin(); next != calls_.end();) Advance(next++, now);
   if (!wants_table_) table_backoff_.Reset();
   sweep_at_ = std::max(sweep_at_, now + absl::Milliseconds(1));
+  // Under overload some timer is always due, and looks at all calls would take a whole core.
+  sweep_after_ = now + absl::Milliseconds(calls_.size() / 128);
 }
 
 void ClientCore::Impl::Advance(Calls::iterator entry, Instant now) {

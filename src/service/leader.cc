@@ -89,11 +89,13 @@ void Leader::WatchRounds(const ClusterView& view) {
   held_up_ = copy_.log().end().offset;
 }
 
-// A part of the log is for records that the in-sync copies lack, so that none of them falls behind
-// it. A larger part would only make commits so slow under load that copies seem to stand still.
+// Each shard may use a part of its log for records that the in-sync copies lack, and more while the
+// other shards do not. Longer queues would make commits so slow that copies seem to stand still.
 bool Leader::HasRoom() const {
-  const size_t bytes = uncommitted_bytes_ + unsent_bytes_ + unsent_records_ * sizeof(Record);
-  return !copy_.backlogged() && (!commits_ || bytes <= copy_.max_log_bytes() / 8);
+  if (copy_.backlogged()) return false;
+  const size_t unsent = UnsentWeight();
+  return !commits_ || uncommitted_bytes_ + unsent <= copy_.max_log_bytes() / 8 ||
+         host_.process().uncommitted_bytes + unsent <= host_.options().max_log_bytes / 32;
 }
 
 void Leader::CountRecord(size_t bytes) {
@@ -140,7 +142,7 @@ void Leader::Wake(SlotId slot, uint64_t time, const ClusterView& view) {
   if (trust_.WasOverlong(slot, {}, now)) return Rest(slot, time);
   const absl::Status woken = copy_.Execute(slot, "", {RecordHeader::Form::kWake, time}).status();
   CountRecord(0);
-  wakes_under_way_ = woken_ > commit_index_ ? wakes_under_way_ + 1 : 1;
+
   woken_ = copy_.log().end().offset;
   if (!copy_.health().ok()) return;
   if (!woken.ok()) {
@@ -229,7 +231,8 @@ void Leader::SendRecords() {
     }
   });
   if (unsent_records_ > 0 && commits_ && copy_.log().end().offset > commit_index_) {
-    const size_t bytes = unsent_bytes_ + unsent_records_ * sizeof(Record);
+    const size_t bytes = UnsentWeight();
+    host_.process().uncommitted_bytes += bytes;
     uncommitted_.emplace_back(copy_.log().end().offset, bytes);
     uncommitted_bytes_ += bytes;
   }
@@ -276,6 +279,7 @@ bool Leader::AdvanceCommitIndex(const ClusterView& view) {
   copy_.Retain(retained);
   while (!uncommitted_.empty() && uncommitted_.front().first <= retained) {
     uncommitted_bytes_ -= uncommitted_.front().second;
+    host_.process().uncommitted_bytes -= uncommitted_.front().second;
     uncommitted_.pop_front();
   }
   const int low = feed_.CountLowOnSpace(copies.must_have) + (host_.process().low_on_space ? 1 : 0);
@@ -288,6 +292,7 @@ bool Leader::AdvanceCommitIndex(const ClusterView& view) {
   load_.OnCommit(commit_index_);
   if (copies.state == ShardCopies::State::kTooFew)
     replies_.FailAll("too few copies of the data are there");
+  if (commit_index_ > before) wakes_for_requests_ = 0;
   return commit_index_ > before;
 }
 

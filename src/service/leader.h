@@ -52,7 +52,10 @@ class Leader {
   Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy, CopyTrust& trust,
          Epoch term);
 
-  ~Leader() { copy_.Retain(UINT64_MAX); }
+  ~Leader() {
+    copy_.Retain(UINT64_MAX);
+    host_.process().uncommitted_bytes -= uncommitted_bytes_;
+  }
 
   // Returns false if the request has to wait. `paused`: no record may be written. `now` is not
   // before the request came.
@@ -99,6 +102,8 @@ class Leader {
   void Rest(SlotId slot, uint64_t time);
   void QueueWake(SlotId slot);
   void CountRecord(size_t bytes);
+  // A record takes as long as 2 KiB of data do.
+  size_t UnsentWeight() const { return unsent_bytes_ + unsent_records_ * 2048; }
   void Note(SlotId slot, const char* call, const absl::Status& error);
   void Remark(Instant now);
 
@@ -133,14 +138,14 @@ class Leader {
   std::map<SlotId, std::pair<absl::Time, Instant>> unfinished_;
   uint64_t commit_index_ = 0;
   size_t unsent_records_ = 0, unsent_bytes_ = 0;  // Of writes, since SendRecords().
-  // The bytes of the records that were sent and are not committed, by the last offset of each
+  // The weight of the records that were sent and are not committed, by the last offset of each
   // batch.
   std::deque<std::pair<uint64_t, size_t>> uncommitted_;
   size_t uncommitted_bytes_ = 0;
   bool commits_ = false;       // Now or soon. Without an in-sync set, no record waits for a commit.
   bool low_on_space_ = false;  // Fewer copies have space than a safe write needs.
   uint64_t woken_ = 0;         // The record of the last wake-up.
-  int wakes_under_way_ = 0;    // Since `woken_` was last committed.
+  int wakes_for_requests_ = 0;  // Since the last commit.
   const Instant began_ = host_.Now();
   Instant ticked_at_ = began_, patient_until_ = Instant::InfinitePast();
   uint64_t patient_for_ = 0;  // The end of the log when that patience began.

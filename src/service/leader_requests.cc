@@ -19,9 +19,9 @@ bool Leader::Execute(Request& request, const ClusterView& view, bool paused, Ins
   const uint64_t time = Time(view, now);
   const auto may_write = [&] { return !paused && TakesWrites(slot) && !AwaitsClocks(view); };
   if (IsDue(slot, time)) {
-    constexpr int kMostWakesUnderWay = 16;
+    constexpr int kMostWakesForRequests = 16;
     if (!may_write()) return false;
-    if (woken_ <= commit_index_ || wakes_under_way_ < kMostWakesUnderWay) Wake(slot, time, view);
+    if (!commits_ || ++wakes_for_requests_ <= kMostWakesForRequests) Wake(slot, time, view);
     if (IsDue(slot, time)) return QueueWake(slot), false;
   }
   if (request.pieces != nullptr) {

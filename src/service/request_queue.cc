@@ -1,9 +1,12 @@
 #include "service/request_queue.h"
 
+#include <algorithm>
+#include <iterator>
 #include <memory>
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/routing.h"
@@ -113,18 +116,35 @@ void RequestQueue::Refuse(Request& request, std::string why) {
 }
 
 void RequestQueue::Hold(Request request) {
-  held_slots_.insert(request.slot);
+  ++held_slots_[request.slot];
   held_bytes_ += request.data.size();
   held_.push_back(std::move(request));
 }
 
+void RequestQueue::Release(SlotId slot, size_t bytes) {
+  held_bytes_ -= bytes;
+  if (--held_slots_[slot] == 0) held_slots_.erase(slot);
+}
+
+// Under overload this ends with the first write that finds no room, however many wait behind it.
 void RequestQueue::RetryHeld() {
   lacked_room_ = false;
-  held_slots_.clear();
-  held_bytes_ = 0;
-  for (Request& request : std::exchange(held_, {})) {
-    if (held_slots_.contains(request.slot) || !Try(request, host_.Now())) Hold(std::move(request));
+  if (held_.empty()) return;
+  std::vector<Request> waiting;
+  SlotSet blocked;
+  while (!held_.empty()) {
+    Request request = std::move(held_.front());
+    held_.pop_front();
+    const size_t bytes = request.data.size();
+    if (!blocked.Contains(request.slot) && Try(request, host_.Now())) {
+      Release(request.slot, bytes);
+      continue;
+    }
+    blocked.Add(request.slot);
+    waiting.push_back(std::move(request));
+    if (lacked_room_ && shard_.leader() != nullptr && !shard_.leader()->HasRoom()) break;
   }
+  std::move(waiting.rbegin(), waiting.rend(), std::front_inserter(held_));
   ShareBytes();
 }
 
@@ -148,7 +168,7 @@ void RequestQueue::RefuseLate() {
   const Instant now = host_.Now();
   std::erase_if(held_, [&](Request& request) {
     if (request.until > now) return false;
-    held_bytes_ -= request.data.size();
+    Release(request.slot, request.data.size());
     Refuse(request,
            lacked_room_ ? "the shard is overloaded" : "nobody serves this slot at present");
     return true;

@@ -5,10 +5,10 @@
 
 #include <deque>
 #include <memory>
-#include <set>
 #include <string>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "service/replies.h"
 #include "service/service_host.h"
 #include "service/shard_replica.h"
@@ -47,6 +47,7 @@ class RequestQueue {
   // A client may send a request before the last one was answered. So no request overtakes another
   // one for the same slot.
   void Hold(Request request);
+  void Release(SlotId slot, size_t bytes);
   void Refuse(Request& request, std::string why);
 
   const ServiceHost& host_;
@@ -59,7 +60,7 @@ class RequestQueue {
   size_t held_bytes_ = 0;
   size_t shared_bytes_ = 0;  // This shard's part of ServiceHost::Process::waiting_bytes.
   bool lacked_room_ = false;
-  std::set<SlotId> held_slots_;  // Of the held requests, and perhaps more until the next tick.
+  absl::btree_map<SlotId, int> held_slots_;  // How many requests are held for each.
 };
 
 }  // namespace clusterkit

@@ -75,8 +75,9 @@ class ServiceHost {
   // and then change only the atomic parts.
   struct Process {
     std::atomic<LeaseWish> lease_wish = LeaseWish::kNone;
-    std::atomic<size_t> waiting_bytes = 0;  // Roughly; see RequestQueue.
-    size_t copies = 1;                      // Among which the limits in bytes are shared out.
+    std::atomic<size_t> waiting_bytes = 0;      // Roughly; see RequestQueue.
+    std::atomic<size_t> uncommitted_bytes = 0;  // See Leader::HasRoom().
+    size_t copies = 1;                          // Among which the limits in bytes are shared out.
     AgreedClock clock;
     bool low_on_space = false;
   };
