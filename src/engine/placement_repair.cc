@@ -103,6 +103,7 @@ std::optional<std::pair<SiteIndex, SiteIndex>> BestSpread(const Board& board, co
 
 // The same for a copy whose disk is full.
 std::optional<std::pair<SiteIndex, SiteIndex>> BestRelief(const Board& board, const Row& row) {
+  if (row.shard->bytes == 0) return std::nullopt;  // Without a size it would seem to fit again.
   for (const SiteIndex from : row.kept) {
     if (board.sites[from].member->free_bytes > 0) continue;
     const std::optional<SiteIndex> to = BestPlace(board, row, from, /*urgent=*/false);

@@ -85,7 +85,12 @@ uint64_t Reclaimer::Compact(const FamilyPtr& family, uint64_t deleted) {
   }
   const ::rocksdb::Slice rest(first);
   if (!db_.CompactRange(options, family.get(), &rest, nullptr).ok()) return 0;
-  return at_once ? deleted : static_cast<uint64_t>(share * static_cast<double>(deleted));
+  const uint64_t freed = bytes - std::min(bytes, BytesOf(db_, family.get()));
+  return std::clamp(
+      freed,
+      at_once ? deleted
+              : std::min(deleted, static_cast<uint64_t>(share * static_cast<double>(deleted))),
+      deleted);
 }
 
 void Reclaimer::Run() {

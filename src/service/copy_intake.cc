@@ -29,7 +29,7 @@ FollowMessage CopyIntake::Request(const NodeId& node) const {
   follow.recent_from = copy_->changes().recent_from();
   follow.recent = copy_->changes().After(follow.recent_from).value_or(SlotsFrom(0));
   follow.missing = copy_->missing();
-  if (copy_->failed().differs()) follow.missing.Add(copy_->failed().doubted());
+  follow.missing.Add(copy_->failed().doubted());
   return follow;
 }
 
@@ -162,7 +162,7 @@ absl::StatusOr<bool> CopyIntake::On(SlotsMessage& slots) {
 }
 
 // A step ends with the first record that may be executed, since that may take long.
-absl::Status CopyIntake::AppendSome(std::string_view records) {
+absl::Status CopyIntake::AppendSome(std::string_view records, uint64_t committed) {
   done_ += copy_->AppendRun(records.substr(done_));
   if (done_ == records.size()) return absl::OkStatus();
   BytesReader in(records.substr(done_));
@@ -173,11 +173,8 @@ absl::Status CopyIntake::AppendSome(std::string_view records) {
   if (copy_->deferred_bytes() > kMostDeferredBytes) {
     return absl::ResourceExhaustedError("too many records wait for the end of their slot");
   }
-  if (copy_->Append(record, encoded)) {
-    halted_ = copy_->failed().HasApplied(record.at.offset) &&
-              (record.at.term == term_ || record.at.offset <= announced_);
-    return absl::OkStatus();
-  }
+  halted_ = !copy_->failed().Takes(record.at, term_, committed);
+  if (halted_ || copy_->Append(record, encoded)) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat("record ", record.at.offset, " does not follow ", copy_->log().end().offset));
 }
@@ -185,12 +182,12 @@ absl::Status CopyIntake::AppendSome(std::string_view records) {
 absl::StatusOr<bool> CopyIntake::On(RecordsMessage& records) {
   if (!begun_) return absl::InvalidArgumentError("records before the beginning");
   if (done_ == 0) CLUSTERKIT_RETURN_IF_ERROR(Follow(records.term));
-  announced_ = records.safe;
+
   if (!halted_ && done_ < records.records.bytes.size()) {
-    CLUSTERKIT_RETURN_IF_ERROR(AppendSome(records.records.bytes));
+    CLUSTERKIT_RETURN_IF_ERROR(AppendSome(records.records.bytes, records.safe));
     return false;
   }
-  if (!halted_ && !records.digests.Empty()) {
+  if (copy_->failed().doubt() == FailedCalls::Doubt::kNone && !records.digests.Empty()) {
     copy_->Compare(std::move(records.digests));
     copy_->ApplyUpTo(copy_->applied().offset);
   }

@@ -29,7 +29,7 @@ void FailedCalls::OnCommit(uint64_t offset, Epoch term) {
   failed_after_ = std::max(failed_after_, offset);
   if (offset >= failed_to_) suspicious_ = absl::OkStatus();
   if (doubt_ == Doubt::kNone || differs_) return;
-  if (doubt_ == Doubt::kFailedHere ? offset < failed_to_ : offset < applied_) return;
+  if (doubt_ == Doubt::kFailedHere ? offset < failed_to_ : offset < applied_.offset) return;
   // A leader that goes on has not waited for this copy. A successor has tried the record itself.
   differs_ = doubt_ == Doubt::kSucceededHere && term == succeeded_in_;
   if (!differs_) EndDoubt();
@@ -68,11 +68,19 @@ absl::Status FailedCalls::Judge(uint64_t succeeded) const {
   return succeeded > failed_after_ && succeeded <= failed_to_ ? error_ : absl::OkStatus();
 }
 
+bool FailedCalls::Takes(const Position& next, Epoch term, uint64_t committed) {
+  if (doubt_ != Doubt::kSucceededHere) return true;
+  const bool misfit = next.term == applied_.term;
+  differs_ = differs_ || (misfit && term != applied_.term) ||
+             (committed >= applied_.offset && term == succeeded_in_);
+  return !misfit && !differs_;
+}
+
 void FailedCalls::OnSucceeded(SlotId slot, bool changes, Epoch term, bool whole) {
-  succeeded_ = last_marked_;
+  succeeded_ = last_marked_.offset;
   succeeded_in_ = term;
   if (!changes) return;
-  applied_ = succeeded_;
+  applied_ = last_marked_;
   differs_ = differs_ || !whole;
   doubt_ = Doubt::kSucceededHere;
   doubted_.Add(slot);

@@ -10,6 +10,7 @@
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "service/record.h"
 
 namespace clusterkit {
 
@@ -30,8 +31,8 @@ class FailedCalls {
   static bool BlamesRequest(const absl::Status& error);
 
   Doubt doubt() const { return doubt_; }
-  uint64_t last_marked() const { return last_marked_; }
-  void OnMarked(uint64_t offset) { last_marked_ = offset; }
+  uint64_t last_marked() const { return last_marked_.offset; }
+  void OnMarked(const Position& at) { last_marked_ = at; }
   // `recent`: the slots that have changed between the two offsets.
   void OnRestart(Doubt doubt, const SlotSet& recent, uint64_t committed, uint64_t applied);
   // `term`: of the leader, which may be this copy's.
@@ -53,7 +54,9 @@ class FailedCalls {
   // With the last marked record, which came from the leader of `term`.
   void OnSucceeded(SlotId slot, bool changes, Epoch term, bool whole);
   uint64_t succeeded() const { return succeeded_; }
-  bool HasApplied(uint64_t offset) const { return offset == applied_; }
+  // A leader that has failed a change writes records that do not fit a copy which has executed it.
+  // That leader gives up, or commits without this copy. `term`, `committed`: of the sender.
+  bool Takes(const Position& next, Epoch term, uint64_t committed);
   // Whether the slots in doubt must come from the leader.
   bool differs() const { return differs_; }
   const SlotSet& doubted() const { return doubted_; }
@@ -64,12 +67,13 @@ class FailedCalls {
   Doubt doubt_ = Doubt::kNone;
   bool differs_ = false;
   SlotSet doubted_;
-  uint64_t last_marked_ = 0;
+  Position last_marked_;
   // The calls that have failed here and are not committed lie after the first, up to the second.
   uint64_t failed_after_ = 0, failed_to_ = 0;
   absl::Status error_, suspicious_;
   std::array<Instant, 17> usual_until_ = {};  // By status code.
-  uint64_t succeeded_ = 0, applied_ = 0;  // The last marked record that has, and the last change.
+  uint64_t succeeded_ = 0;
+  Position applied_;  // The last marked change that has succeeded.
   Epoch succeeded_in_;
 };
 

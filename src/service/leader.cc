@@ -125,7 +125,9 @@ bool Leader::IsDue(SlotId slot, uint64_t time) {
   if (time == 0 || !copy_.health().ok()) return false;
   if (copy_.unasked().Contains(slot)) {
     const absl::StatusOr<absl::Time> next = copy_.NextWake(slot);
-    wakes_.Set(slot, next.value_or(TimeOf(time) + kWakeRest));
+    const auto rest = resting_.find(slot);
+    wakes_.Set(slot, std::max(next.value_or(TimeOf(time) + kWakeRest),
+                              rest != resting_.end() ? rest->second : absl::InfinitePast()));
     if (!next.ok()) Note(slot, "NextWake", next.status());
   }
   return !wakes_.empty() && wakes_.IsDue(slot, TimeOf(time));
@@ -133,7 +135,7 @@ bool Leader::IsDue(SlotId slot, uint64_t time) {
 
 void Leader::Rest(SlotId slot, uint64_t time) {
   copy_.NextWake(slot).IgnoreError();
-  wakes_.Set(slot, TimeOf(time) + kWakeRest);
+  wakes_.Set(slot, resting_[slot] = TimeOf(time) + kWakeRest);
 }
 
 void Leader::Wake(SlotId slot, uint64_t time, const ClusterView& view) {

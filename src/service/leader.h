@@ -132,8 +132,9 @@ class Leader {
   InitialLoad load_{host_, copy_};
   OwnedSlots owned_;
   WakeSchedule wakes_;
-  std::deque<SlotId> to_wake_;  // Perhaps.
-  SlotSet queued_;              // The same slots.
+  std::map<SlotId, absl::Time> resting_;  // Until when, after their last failed wake-up.
+  std::deque<SlotId> to_wake_;            // Perhaps.
+  SlotSet queued_;                        // The same slots.
   // Of slots that are due after a wake-up: the deadline, and since when it has been the same.
   std::map<SlotId, std::pair<absl::Time, Instant>> unfinished_;
   uint64_t commit_index_ = 0;

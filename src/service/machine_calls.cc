@@ -7,6 +7,11 @@
 #include "base/status_macros.h"
 
 namespace clusterkit {
+namespace {
+
+constexpr std::string_view kNoRequest = "\xff no request";  // A wake-up has an empty one.
+
+}  // namespace
 
 template <typename Call>
 auto MachineCalls::Watched(SlotId slot, std::string_view request, Call call) {
@@ -35,18 +40,19 @@ bool MachineCalls::Frees(const StateMachine::Change& record) {
 
 absl::StatusOr<absl::Time> MachineCalls::NextWake(SlotId slot) {
   const auto ask = [&]() -> absl::StatusOr<absl::Time> { return machine_->NextWake(slot); };
-  return Watched(slot, {}, ask);
+  return Watched(slot, kNoRequest, ask);
 }
 
 StateMachine::Pieces MachineCalls::Copy(SlotId slot) {
-  absl::StatusOr<StateMachine::Pieces> pieces = Watched(
-      slot, {}, [&]() -> absl::StatusOr<StateMachine::Pieces> { return machine_->Copy(slot); });
+  absl::StatusOr<StateMachine::Pieces> pieces =
+      Watched(slot, kNoRequest,
+              [&]() -> absl::StatusOr<StateMachine::Pieces> { return machine_->Copy(slot); });
   if (pieces.ok()) return *std::move(pieces);
   return [error = pieces.status()]() -> absl::StatusOr<std::string> { return error; };
 }
 
 absl::Status MachineCalls::Restore(const StateMachine::Change& piece, bool first) {
-  return Watched(piece.slot, {}, [&] { return machine_->Restore(piece, first); });
+  return Watched(piece.slot, kNoRequest, [&] { return machine_->Restore(piece, first); });
 }
 
 StateMachine::Wait MachineCalls::Sync(std::string_view bookmark) {

@@ -112,7 +112,7 @@ void ShardCopy::StoreInLog(const RecordView& record, Epoch previous) {
 
 void ShardCopy::ApplyNext(const RecordView& record, Answer* answer) {
   StoreInLog(record, applied_.term);
-  if (record.header.failed) failed_.OnMarked(record.at.offset);
+  if (record.header.failed) failed_.OnMarked(record.at);
   history_.Extend(record.at);
   const RecordHeader& header = record.header;
   requests_.Raise(
@@ -197,7 +197,7 @@ absl::StatusOr<std::string> ShardCopy::Execute(SlotId slot, std::string_view dat
     log_.GoBack(at.offset - 1);
     log_.Append(record);
     StoreInLog(record, at.term);
-    failed_.OnMarked(at.offset);
+    failed_.OnMarked(at);
   }
   TrimLog();
   return answer;
@@ -211,7 +211,7 @@ void ShardCopy::Refer(SlotId slot, std::string_view query) {
   StoreInLog(record, at.term);
   history_.Extend(at);
   applied_ = changed_ = at;
-  failed_.OnMarked(at.offset);
+  failed_.OnMarked(at);
   TrimLog();
 }
 
@@ -312,7 +312,9 @@ bool ShardCopy::Append(const RecordView& record, std::string_view encoded) {
 }
 
 size_t ShardCopy::AppendRun(std::string_view encoded) {
-  if (!health_.ok() || replaced_ < kSlotCount || on_disk_) return 0;
+  if (!health_.ok() || replaced_ < kSlotCount || on_disk_ ||
+      failed_.doubt() != FailedCalls::Doubt::kNone)
+    return 0;
   return log_.AppendRun(encoded, max_log_bytes_, applied_.offset);
 }
 

@@ -69,7 +69,7 @@ void ShardCopy::LoadLog() {
   log_.Restart(wanted);
   for (auto record = latest_first.rbegin(); record != latest_first.rend(); ++record) {
     log_.Append(record->view());
-    if (record->header.failed) failed_.OnMarked(record->at.offset);
+    if (record->header.failed) failed_.OnMarked(record->at);
   }
 }
 

@@ -228,7 +228,7 @@ ReplicationStatus ShardReplica::Replication(const ClusterView& view) const {
     if (!replies_.HasWrites()) status.safe_write_waits.reset();
     if (leader()->awaited()) status.safe_write_waits = leader()->awaited();
   }
-  if (leader()->patient()) status.safe_write_waits.reset();
+  if (leader()->patient() && !paused()) status.safe_write_waits.reset();
   return status;
 }
 

@@ -140,7 +140,8 @@ absl::Status Transport::Impl::Listen(const Endpoint& bus, Handler* handler) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckUnused());
   const bool exact = !listen_hosts_.empty();
   absl::Status status;
-  for (const ListenHost& at : exact ? listen_hosts_ : std::vector<ListenHost>{{bus.host}}) {
+  const std::vector<ListenHost> only = {{bus.host}};
+  for (const ListenHost& at : exact ? listen_hosts_ : only) {
     auto listener = std::make_shared<Listener>(
         loop_, [this](uv_tcp_t* socket) { OnAccepted(socket); }, /*one_family=*/exact);
     status = listener->Listen({at.host, listeners_.empty() ? bus.port : port()});

@@ -17,6 +17,7 @@
 #include "engine/hosting.h"
 #include "service/agreed_clock.h"
 #include "service/deployed.h"
+#include "service/failed_calls.h"
 #include "support/catch.h"
 
 namespace clusterkit::deployment_test {
@@ -191,6 +192,19 @@ TEST_CASE("a replica that executes what the others have failed takes the slot an
   nodes.cluster.Advance(Seconds(2));
   REQUIRE(nodes.Within(Seconds(20), [&] { return sim::WhyNotAtRest(nodes).empty(); }));
   CHECK(sim::WhyCopiesDiffer(nodes, {kSlot}) == kFine);
+}
+
+TEST_CASE("a replica that has executed a failed change takes nothing that its leader wrote later") {
+  constexpr Epoch kTerm{3};
+  FailedCalls calls;
+  calls.OnMarked({kTerm, 10});
+  calls.OnSucceeded(kSlot, /*changes=*/true, kTerm, /*whole=*/true);
+  CHECK_FALSE(calls.Takes({kTerm, 11}, kTerm, 9));
+  CHECK(calls.Takes({Epoch{4}, 11}, Epoch{4}, 9));
+  CHECK_FALSE(calls.differs());
+  // That leader has returned in a later term.
+  CHECK_FALSE(calls.Takes({kTerm, 11}, Epoch{4}, 9));
+  CHECK(calls.differs());
 }
 
 TEST_CASE("bad writes do not hold up the good ones between them") {
