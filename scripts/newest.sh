@@ -26,4 +26,5 @@ inside cmake -S . -B build/newest -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_
   -DCMAKE_CXX_FLAGS_DEBUG= -DCMAKE_PREFIX_PATH="$prefix" -DCLUSTERKIT_UNITY=ON \
   -DCLUSTERKIT_BUILD_BENCH=OFF
 inside cmake --build build/newest --parallel "$(nproc)" "$@"
-inside ctest --test-dir build/newest --parallel "$(nproc)" --output-on-failure -L '^contract$'
+inside ctest --test-dir build/newest --parallel "$(nproc)" --output-on-failure --timeout 600 \
+  -R '^(contract|sim_contract|server|client|custom_transport|wire|service_unit|rocks_store)_test$'

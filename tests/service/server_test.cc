@@ -48,7 +48,8 @@ struct TestServer {
       RawSocket probe;
       // The bus has a port 10000 above.
       port = options.port = static_cast<uint16_t>(10000 + probe.Listen(1) % 40000);
-      (machines != nullptr ? options.seeds : options.founders) = {{options.host, options.port}};
+      std::vector<Endpoint>& peers = machines != nullptr ? options.seeds : options.founders;
+      peers.assign(1, {options.host, options.port});
       started = machines != nullptr ? Server::Start(options, *machines)
                                     : Server::Start(options, &machine);
     }
