@@ -5,9 +5,9 @@
 //                       recent_from, recent, slot ledger
 //   version 2           as version 1, and before the slot ledger: time, horizon, newest, the two
 //                       indexes of the journal, the backup that is loaded, and its next slot
-//   version 3           as version 2, and before the slot ledger: the doubt
+//   version 3           as version 2, of a copy that is in doubt about its recent slots
 //
-// The lowest version is written whose missing fields are all zero.
+// The lowest version is written that says it all.
 // No copy has the number zero, so that zero marks the forms with a version. The two zeros after the
 // version make release 0.1 take the data for an unfinished snapshot, and not for another shard's.
 
@@ -29,9 +29,9 @@ std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& hist
   BasicBytesWriter<RawBytes> out({text.data()});
   out.Number(fields.shard);
   out.Number(0);
-  const bool third = fields.doubt != 0;
-  const bool second = third || fields.requests != RequestsBookmark() || fields.loading != Loading();
-  out.Number(1 + (second ? 1 : 0) + (third ? 1 : 0));
+  const bool second =
+      fields.doubts || fields.requests != RequestsBookmark() || fields.loading != Loading();
+  out.Number(1 + (second ? 1 : 0) + (fields.doubts ? 1 : 0));
   out.Number(0);
   out.Number(0);
   out.Number(fields.copy);
@@ -48,7 +48,7 @@ std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& hist
     out.Number(fields.loading.backup);
     out.Number(fields.loading.next.value);
   }
-  if (third) out.Number(fields.doubt);
+
   out.Raw(fields.arriving);
   out.Raw(fields.moved);
   text.resize(static_cast<size_t>(out.Take().end - text.data()));
@@ -87,7 +87,7 @@ absl::StatusOr<DecodedBookmark> DecodeBookmark(std::string_view text) {
       fields.loading.backup = in.Number();
       fields.loading.next = in.Slot();
     }
-    if (version >= 3) fields.doubt = in.Number(2);
+    fields.doubts = version == 3;
   }
   fields.arriving = in.rest();
   const uint64_t applied = bookmark.history.end().offset;

@@ -36,7 +36,7 @@ struct BookmarkFields {
   std::string_view arriving, moved;  // The two parts of SlotLedger::Encode().
   RequestsBookmark requests = {};
   Loading loading = {};
-  uint64_t doubt = 0;  // FailedCalls::Doubt.
+  bool doubts = false;  // The recent slots: see FailedCalls.
 };
 
 // `history` ends at the applied index.

@@ -54,7 +54,7 @@ absl::Status CopyIntake::Work(const Turn& turn) {
   while (copy_->health().ok()) {
     if (MustApply()) {
       copy_->ApplyUpTo(copy_->applied().offset + 1);
-    } else if (!HasWork() || (begun_ && copy_->failed().differs())) {
+    } else if (!HasWork()) {
       break;
     } else if (const absl::Status stepped = Step(); !stepped.ok()) {
       inbox_.clear();
@@ -162,7 +162,7 @@ absl::StatusOr<bool> CopyIntake::On(SlotsMessage& slots) {
 }
 
 // A step ends with the first record that may be executed, since that may take long.
-absl::Status CopyIntake::AppendSome(std::string_view records, uint64_t committed) {
+absl::Status CopyIntake::AppendSome(std::string_view records) {
   done_ += copy_->AppendRun(records.substr(done_));
   if (done_ == records.size()) return absl::OkStatus();
   BytesReader in(records.substr(done_));
@@ -173,8 +173,7 @@ absl::Status CopyIntake::AppendSome(std::string_view records, uint64_t committed
   if (copy_->deferred_bytes() > kMostDeferredBytes) {
     return absl::ResourceExhaustedError("too many records wait for the end of their slot");
   }
-  halted_ = !copy_->failed().Takes(record.at, term_, committed);
-  if (halted_ || copy_->Append(record, encoded)) return absl::OkStatus();
+  if (copy_->Append(record, encoded)) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat("record ", record.at.offset, " does not follow ", copy_->log().end().offset));
 }
@@ -183,11 +182,18 @@ absl::StatusOr<bool> CopyIntake::On(RecordsMessage& records) {
   if (!begun_) return absl::InvalidArgumentError("records before the beginning");
   if (done_ == 0) CLUSTERKIT_RETURN_IF_ERROR(Follow(records.term));
 
-  if (!halted_ && done_ < records.records.bytes.size()) {
-    CLUSTERKIT_RETURN_IF_ERROR(AppendSome(records.records.bytes, records.safe));
+  // A leader that has failed a change writes records that do not fit a copy which has executed it.
+  // That leader gives up when it hears so, unless it has not waited for this copy.
+  if (copy_->failed().doubts()) {
+    const Position end = copy_->log().end();
+    if (copy_->whole() && end.term == records.term && end.offset > records.safe) return true;
+    return absl::AbortedError("this copy has executed what its leader has failed");
+  }
+  if (done_ < records.records.bytes.size()) {
+    CLUSTERKIT_RETURN_IF_ERROR(AppendSome(records.records.bytes));
     return false;
   }
-  if (copy_->failed().doubt() == FailedCalls::Doubt::kNone && !records.digests.Empty()) {
+  if (!records.digests.Empty()) {
     copy_->Compare(std::move(records.digests));
     copy_->ApplyUpTo(copy_->applied().offset);
   }

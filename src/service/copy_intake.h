@@ -60,7 +60,7 @@ class CopyIntake {
   absl::StatusOr<bool> On(const Other&) {
     return absl::InvalidArgumentError("that is for a leader, and this is a replica");
   }
-  absl::Status AppendSome(std::string_view records, uint64_t committed);
+  absl::Status AppendSome(std::string_view records);
   absl::Status Step();
   bool MustApply() const {
     return copy_->applied().offset < std::min(safe_, copy_->log().end().offset);
@@ -77,7 +77,7 @@ class CopyIntake {
   size_t inbox_bytes_ = 0;
   size_t done_ = 0;    // Parts of the first message, or bytes of its records.
   uint64_t safe_ = 0;  // The commit index of the leader.
-  bool halted_ = false;  // A record was not taken: see FailedCalls::Takes().
+
   // With this record the copy has all that it may have confirmed before a restart.
   std::optional<uint64_t> verified_at_;
 };

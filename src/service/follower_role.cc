@@ -106,7 +106,6 @@ void FollowerRole::Work(const Turn& turn) {
 // A snapshot repairs local damage. A snapshot does not repair a state machine that makes replicas
 // differ again and again, and the shard has one replica fewer during the install.
 bool FollowerRole::Disagrees() {
-  if (upstream_->intake.begun() && copy_.failed().differs()) return true;
   const auto difference = copy_.TakeDifference();
   if (!difference) return false;
   const std::shared_ptr<const ClusterView> view = host_.View();

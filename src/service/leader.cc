@@ -94,7 +94,7 @@ void Leader::WatchRounds(const ClusterView& view) {
 bool Leader::HasRoom() const {
   if (copy_.backlogged()) return false;
   const size_t unsent = UnsentWeight();
-  return !commits_ || uncommitted_bytes_ + unsent <= copy_.max_log_bytes() / 8 ||
+  return !commits_ || alone_ || uncommitted_bytes_ + unsent <= copy_.max_log_bytes() / 8 ||
          host_.process().uncommitted_bytes + unsent <= host_.options().max_log_bytes / 32;
 }
 
@@ -265,13 +265,15 @@ bool Leader::ExpectsFollower(const ClusterView& view) const {
 bool Leader::AdvanceCommitIndex(const ClusterView& view) {
   const uint64_t before = commit_index_;
   const ShardCopies& copies = view.copies();
-  if (IsAlone(view)) copy_.Remember(copy_.failed().JudgeAlone());
+  alone_ = IsAlone(view);
+  if (alone_) copy_.Remember(copy_.failed().JudgeAlone());
   const bool ready = copies.state == ShardCopies::State::kReady && copies.term == feed_.term();
   commits_ = ready || copies.state == ShardCopies::State::kBeginning;
   if (ready && copy_.health().ok()) {
     const auto safe = copies.SafeUpTo(view.self().id, copy_.kept(), feed_.Confirmed()).value_or(0);
     commit_index_ = std::max(commit_index_, safe);
     copy_.Commit(commit_index_);
+    copy_.failed().OnCommit(commit_index_);
     feed_.OnSafe(commit_index_);
     feed_.OnInSync(copies.agreed.members);
     confirmed_round_ =

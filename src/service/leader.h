@@ -102,8 +102,10 @@ class Leader {
   void Rest(SlotId slot, uint64_t time);
   void QueueWake(SlotId slot);
   void CountRecord(size_t bytes);
-  // A record takes as long as 2 KiB of data do.
-  size_t UnsentWeight() const { return unsent_bytes_ + unsent_records_ * 2048; }
+  // On disk, a record takes as long as 2 KiB of data do.
+  size_t UnsentWeight() const {
+    return unsent_bytes_ + unsent_records_ * (copy_.on_disk() ? 2048 : sizeof(Record));
+  }
   void Note(SlotId slot, const char* call, const absl::Status& error);
   void Remark(Instant now);
 
@@ -143,9 +145,10 @@ class Leader {
   // batch.
   std::deque<std::pair<uint64_t, size_t>> uncommitted_;
   size_t uncommitted_bytes_ = 0;
-  bool commits_ = false;       // Now or soon. Without an in-sync set, no record waits for a commit.
-  bool low_on_space_ = false;  // Fewer copies have space than a safe write needs.
-  uint64_t woken_ = 0;         // The record of the last wake-up.
+  bool commits_ = false;  // Now or soon. Without an in-sync set, no record waits for a commit.
+  bool alone_ = false;
+  bool low_on_space_ = false;   // Fewer copies have space than a safe write needs.
+  uint64_t woken_ = 0;          // The record of the last wake-up.
   int wakes_for_requests_ = 0;  // Since the last commit.
   const Instant began_ = host_.Now();
   Instant ticked_at_ = began_, patient_until_ = Instant::InfinitePast();

@@ -21,7 +21,10 @@ bool Leader::Execute(Request& request, const ClusterView& view, bool paused, Ins
   if (IsDue(slot, time)) {
     constexpr int kMostWakesForRequests = 16;
     if (!may_write()) return false;
-    if (!commits_ || ++wakes_for_requests_ <= kMostWakesForRequests) Wake(slot, time, view);
+    // Work() goes on with a slot that one wake-up has not finished.
+    if (!unfinished_.contains(slot) &&
+        (!commits_ || ++wakes_for_requests_ <= kMostWakesForRequests))
+      Wake(slot, time, view);
     if (IsDue(slot, time)) return QueueWake(slot), false;
   }
   if (request.pieces != nullptr) {
@@ -125,7 +128,7 @@ void Leader::OnFailed(SlotId slot, const char* call, const absl::Status& error, 
   if (!feed_.TakesFailedRecords()) return copy_.Remember(error);
   FailedCalls& failed = copy_.failed();
   failed.OnFailed(copy_.log().end().offset, error);
-  if (changes) failed.OnFailedChange(slot);
+  if (changes) failed.Doubt(slot, copy_.log().end().offset);
   if (IsAlone(view)) copy_.Remember(failed.JudgeAlone());
   // For a query, an error may be an everyday answer.
   if (changes || absl::IsInternal(error)) Note(slot, call, error);

@@ -30,7 +30,6 @@ void ShardCopy::Commit(uint64_t offset) {
   if (offset <= committed_.offset || offset < before.offset) return;
   committed_ = offset == before.offset ? before : log_.At(offset).at;
   changes_.Commit(offset);
-  failed_.OnCommit(offset, followed_);
 }
 
 void ShardCopy::CheckInvariants() const {
@@ -112,7 +111,7 @@ void ShardCopy::StoreInLog(const RecordView& record, Epoch previous) {
 
 void ShardCopy::ApplyNext(const RecordView& record, Answer* answer) {
   StoreInLog(record, applied_.term);
-  if (record.header.failed) failed_.OnMarked(record.at);
+  if (record.header.failed) failed_.OnMarked(record.at.offset);
   history_.Extend(record.at);
   const RecordHeader& header = record.header;
   requests_.Raise(
@@ -169,7 +168,7 @@ bool ShardCopy::Lead(Epoch term, bool unclean, const ShardOrigin& origin) {
   if (!Follow(term) || term < log_.end().term) return false;
   StopComparing();
   distrusted_ = false;  // What is here is what counts now.
-  failed_.OnLead();
+
   ApplyUpTo(log_.end().offset);
   const Position at{term, log_.end().offset + 1};
   Record first{at, Record::Kind::kTerm, {}, unclean ? "unclean" : ""};
@@ -197,7 +196,7 @@ absl::StatusOr<std::string> ShardCopy::Execute(SlotId slot, std::string_view dat
     log_.GoBack(at.offset - 1);
     log_.Append(record);
     StoreInLog(record, at.term);
-    failed_.OnMarked(at);
+    failed_.OnMarked(at.offset);
   }
   TrimLog();
   return answer;
@@ -211,7 +210,7 @@ void ShardCopy::Refer(SlotId slot, std::string_view query) {
   StoreInLog(record, at.term);
   history_.Extend(at);
   applied_ = changed_ = at;
-  failed_.OnMarked(at);
+  failed_.OnMarked(at.offset);
   TrimLog();
 }
 
@@ -277,7 +276,7 @@ std::optional<SlotDigests> ShardCopy::GoOnComparing() {
 // --- As a follower -------------------------------------------------------------------------------
 
 std::vector<Position> ShardCopy::Ends() const {
-  if (replaced_ < kSlotCount || distrusted_ || failed_.differs()) return {};
+  if (replaced_ < kSlotCount || distrusted_ || failed_.doubts()) return {};
   return log_.EndsDownTo(std::max(changed_, log_.before()));
 }
 
@@ -312,9 +311,7 @@ bool ShardCopy::Append(const RecordView& record, std::string_view encoded) {
 }
 
 size_t ShardCopy::AppendRun(std::string_view encoded) {
-  if (!health_.ok() || replaced_ < kSlotCount || on_disk_ ||
-      failed_.doubt() != FailedCalls::Doubt::kNone)
-    return 0;
+  if (!health_.ok() || replaced_ < kSlotCount || on_disk_) return 0;
   return log_.AppendRun(encoded, max_log_bytes_, applied_.offset);
 }
 

@@ -79,7 +79,8 @@ bool ShardCopy::CarryChange(SlotId slot, std::string_view data, const RecordHead
     }
     return health_.ok();
   }
-  if (header.failed) failed_.OnSucceeded(slot, changes, followed_, whole_);
+  if (header.failed) failed_.OnSucceeded();
+  if (header.failed && changes) failed_.Doubt(slot, failed_.last_marked());
   if (has_id) {
     requests_.Add(slot, key, *text);
     if (journal_.keeps()) journal_.Append(slot, RequestTable::PieceOf(key, *text));

@@ -47,8 +47,7 @@ absl::Status ShardCopy::Load(std::string_view text) {
   whole_ = restarted_ = applied_ != Position() && replaced_ == kSlotCount;
   if (whole_) number_ = fields.copy;
   loading_ = fields.loading;
-  failed_.OnRestart(static_cast<FailedCalls::Doubt>(fields.doubt), *recent, committed_.offset,
-                    applied_.offset);
+  if (fields.doubts) recent->ForEach([this](SlotId slot) { failed_.Doubt(slot, applied_.offset); });
   journal_.Open(machine_->request_store(), fields.requests, requests_);
   LoadLog();
   return absl::OkStatus();
@@ -69,18 +68,16 @@ void ShardCopy::LoadLog() {
   log_.Restart(wanted);
   for (auto record = latest_first.rbegin(); record != latest_first.rend(); ++record) {
     log_.Append(record->view());
-    if (record->header.failed) failed_.OnMarked(record->at);
+    if (record->header.failed) failed_.OnMarked(record->at.offset);
   }
 }
 
 std::string ShardCopy::Bookmark(uint32_t complete, uint64_t ahead, bool marked) const {
   if (!on_disk_) return {};
-  const FailedCalls::Doubt doubt = marked ? FailedCalls::Doubt::kSucceededHere : failed_.doubt();
-  return EncodeBookmark(
-      {shard_, number_, complete, committed_, changes_.recent_from(), changes_.recent(),
-       ledger_.EncodeArriving(), ledger_.EncodeMoved(), journal_.Bookmark(requests_, ahead),
-       loading_, static_cast<uint64_t>(doubt)},
-      history_);
+  return EncodeBookmark({shard_, number_, complete, committed_, changes_.recent_from(),
+                         changes_.recent(), ledger_.EncodeArriving(), ledger_.EncodeMoved(),
+                         journal_.Bookmark(requests_, ahead), loading_, marked || failed_.doubts()},
+                        history_);
 }
 
 StateMachine::Wait ShardCopy::BeginSync() {

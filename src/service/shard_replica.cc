@@ -79,7 +79,6 @@ void ShardReplica::TakeRole(Role role) {
   if (role == Role::kPrimary) {
     role_.emplace<PrimaryRole>(host_, links_, replies_, copy_, trust_);
   } else {
-    copy_.failed().OnFollow();
     role_.emplace<FollowerRole>(host_, links_, copy_, trust_);
   }
 }

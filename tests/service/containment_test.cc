@@ -17,7 +17,7 @@
 #include "engine/hosting.h"
 #include "service/agreed_clock.h"
 #include "service/deployed.h"
-#include "service/failed_calls.h"
+
 #include "support/catch.h"
 
 namespace clusterkit::deployment_test {
@@ -194,19 +194,6 @@ TEST_CASE("a replica that executes what the others have failed takes the slot an
   CHECK(sim::WhyCopiesDiffer(nodes, {kSlot}) == kFine);
 }
 
-TEST_CASE("a replica that has executed a failed change takes nothing that its leader wrote later") {
-  constexpr Epoch kTerm{3};
-  FailedCalls calls;
-  calls.OnMarked({kTerm, 10});
-  calls.OnSucceeded(kSlot, /*changes=*/true, kTerm, /*whole=*/true);
-  CHECK_FALSE(calls.Takes({kTerm, 11}, kTerm, 9));
-  CHECK(calls.Takes({Epoch{4}, 11}, Epoch{4}, 9));
-  CHECK_FALSE(calls.differs());
-  // That leader has returned in a later term.
-  CHECK_FALSE(calls.Takes({kTerm, 11}, Epoch{4}, 9));
-  CHECK(calls.differs());
-}
-
 TEST_CASE("bad writes do not hold up the good ones between them") {
   MoodyNodes nodes;
   nodes.cluster.SetDefaultFaults({.latency = Milliseconds(10)});
@@ -245,7 +232,7 @@ TEST_CASE("a wake-up that fails is named, and its slot serves on") {
 }
 
 TEST_CASE("a slot is woken until nothing is due, and only its own requests wait for that") {
-  MoodyNodes nodes([](auto& setup) { setup.service.max_log_bytes = 60000; });
+  MoodyNodes nodes([](auto& setup) { setup.service.max_log_bytes = 3000000; });
   const uint64_t version = nodes.RecordVersion();
   REQUIRE(nodes.Ask(true, "timers 5000").text == "ok");
   const auto own = nodes.Send(false, "");
