@@ -13,7 +13,7 @@ if(CLUSTERKIT_HTTP AND nlohmann_json_FOUND)
   if(HTTPLIB_FOUND)
     set(CLUSTERKIT_HTTPLIB_TARGET PkgConfig::HTTPLIB)
   else()
-    # RocksDB's package brings a Findzstd.cmake, which lacks the target that httplib's package links.
+    # RocksDB's package brings a Findzstd.cmake, which lacks the target that httplib links.
     find_package(zstd CONFIG QUIET)
     find_package(httplib QUIET)
     if(TARGET httplib::httplib)
