@@ -1,5 +1,6 @@
 """Changes of a primary that somebody planned: by command, by shutdown, by restarting everything."""
 
+import select
 import signal
 import unittest
 
@@ -129,6 +130,21 @@ class ByCommand(Handover):
         self.assertEqual(self.replica.call("CLUSTER", "FAILOVER", "TAKEOVER"), "OK")
         self.wait_swapped()
         self.assertEqual(lost_keys(self.replica, keys), [])
+
+    def test_a_client_that_reaches_a_successor_before_its_first_lease_waits(self):
+        keys = fill(self.primary, self.tag, 1)
+        voters = self.nodes.primaries()
+        with self.replica.connect(timeout=30) as connection:
+            try:
+                for voter in voters:
+                    voter.signal(signal.SIGSTOP)
+                self.assertEqual(connection.call("CLUSTER", "FAILOVER", "TAKEOVER"), "OK")
+                connection.send("EXISTS", *keys)
+                select.select([connection.socket], [], [], 0.1)  # A refusal would be there by then.
+            finally:
+                for voter in voters:
+                    voter.signal(signal.SIGCONT)
+            self.assertEqual(connection.read(), 1)
 
     def test_what_makes_no_sense_is_refused_and_changes_nothing(self):
         for words in ((), ("FORCE",), ("takeover",)):

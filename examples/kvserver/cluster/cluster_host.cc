@@ -69,6 +69,8 @@ absl::Status NodeFault(const absl::Status& status) {
                       absl::StrCat("Can't start the cluster node: ", status.message()));
 }
 
+constexpr absl::Duration kFirstLeaseWait = absl::Seconds(1);
+
 }  // namespace
 
 // --- Start and end -------------------------------------------------------------------------------
@@ -371,6 +373,7 @@ void ClusterHost::OnOwnRole(const clusterkit::RoleChanged& event) {
     if (event.primary.has_value()) replication_.Follow(*event.primary, event.shard_changed);
   } else if (event.cause == clusterkit::RoleChanged::Cause::kElected) {
     replication_.Promote(event.config_epoch.value);
+    first_lease_due_ = Now() + kFirstLeaseWait;
   } else {
     replication_.BecomeEmpty();
   }

@@ -133,6 +133,7 @@ class ClusterHost final : public CommandGate,
   clusterkit::RouteDecision RouteMessages(const GateQuery& query);
   GateVerdict Verdict(clusterkit::RouteDecision decision, std::string* refusal);
   bool LapsedForNow(const GateQuery& query, const clusterkit::RouteDecision& decision) const;
+  bool AwaitsFirstLease(const clusterkit::RouteDecision& decision);
   void OnDirective(std::string_view directive);
   clusterkit::Instant Now() const { return loop_.Now(); }
 
@@ -172,6 +173,8 @@ class ClusterHost final : public CommandGate,
       followed_view_;  // the one that links, shard channels and waiting clients accord with
   std::deque<clusterkit::SlotId> lost_slots_;
   uint64_t write_pause_ = 0;  // Number of the one under way.
+  clusterkit::Instant first_lease_due_;  // See AwaitsFirstLease().
+  bool looks_for_lease_ = false;
   std::function<void()> left_;
   LoopTimer alive_timer_;
   LoopTimer lost_slots_timer_;

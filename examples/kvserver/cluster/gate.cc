@@ -47,6 +47,22 @@ bool ClusterHost::LapsedForNow(const GateQuery& query,
          (query.waits || server_.pause().has(Pause::Reason::kManualFailover));
 }
 
+// A successor gets its first lease one round trip after its election, and a client that its
+// predecessor has redirected can be faster. No event tells of a lease, so the client looks again.
+bool ClusterHost::AwaitsFirstLease(const clusterkit::RouteDecision& decision) {
+  const auto* down = std::get_if<clusterkit::ClusterDown>(&decision);
+  if (down == nullptr || down->why != clusterkit::ClusterDown::Why::kLeaseLapsed) return false;
+  // The view of an election can be here before the event.
+  if (!replication_.is_replica() && Now() >= first_lease_due_) return false;
+  if (!std::exchange(looks_for_lease_, true)) {
+    server_.RunAfter(std::chrono::milliseconds(2), [this] {
+      looks_for_lease_ = false;
+      server_.ReleaseHeld();
+    });
+  }
+  return true;
+}
+
 GateVerdict ClusterHost::Verdict(clusterkit::RouteDecision decision, std::string* refusal) {
   if (std::holds_alternative<clusterkit::Serve>(decision)) return GateVerdict::kExecute;
   UsePreferredEndpoint(view(), server_.config().cluster_preferred_endpoint_type, decision);
@@ -73,7 +89,7 @@ GateVerdict ClusterHost::Admit(const GateQuery& query, std::string* refusal) {
   }
   const clusterkit::RouteDecision decision = clusterkit::Route(view, route, Now());
   if (!std::holds_alternative<clusterkit::Serve>(decision)) {
-    if (LapsedForNow(query, decision)) return GateVerdict::kHold;
+    if (LapsedForNow(query, decision) || AwaitsFirstLease(decision)) return GateVerdict::kHold;
     // A successor that has not heard that the key left would serve its old value. So first the
     // copies must have heard.
     if (std::holds_alternative<clusterkit::Ask>(decision)) {
