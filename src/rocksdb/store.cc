@@ -100,6 +100,12 @@ class Store final : public RocksStore {
     return absl::OkStatus();
   }
 
+  bool IsEmpty() override {
+    const auto range = database_->Seek(Database::Key(0), Database::Key(kSlotCount));
+    return next_.slots.empty() && last_->slots.empty() && !range->at->Valid() &&
+           range->at->status().ok();
+  }
+
   std::string Bookmark() override { return next_.bookmark; }
 
   Wait Sync(std::string_view bookmark) override {

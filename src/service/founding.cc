@@ -164,6 +164,18 @@ void NoteMissingFounders(const Founding& founding, const ClusterView& view,
   }
 }
 
+std::optional<NodeId> FormerSelf(const Founding& founding, const ClusterView& view) {
+  if (view.record() != nullptr || !TagOf(view.self())) return std::nullopt;
+  // Founders that have only swapped their addresses are no more than the list has.
+  const std::vector<Endpoint>& list = founding.founders;
+  if (CallRoll(list, view.self().bus, view).founders.size() <= list.size()) return std::nullopt;
+  for (const auto& node : view.nodes()) {
+    if (node->bus == view.self().bus && node->health == Health::kFail && node->slot_count == 0)
+      return node->id;
+  }
+  return std::nullopt;
+}
+
 FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
                               const ClusterView& view) {
   if (view.self().role == Role::kReplica || view.self().slot_count > 0) {

@@ -60,6 +60,10 @@ std::vector<Endpoint> FoundersToMeetAgain(const Founding& founding, const Cluste
 void NoteMissingFounders(const Founding& founding, const ClusterView& view,
                          std::set<Endpoint>& missing);
 
+// The id that this founder had before it lost its disk, if the cluster still waits for that id to
+// begin its record. Once there is a record, the controller removes failed members.
+std::optional<NodeId> FormerSelf(const Founding& founding, const ClusterView& view);
+
 // What the node with this bus has to do next.
 FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
                               const ClusterView& view);

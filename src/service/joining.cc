@@ -47,6 +47,9 @@ void Joining::Tick() {
     if (view->record() != nullptr && view->record()->member)
       NoteMissingFounders(founding_, *view, missing_);
     meet({missing_.begin(), missing_.end()});
+    if (const auto former = FormerSelf(founding_, *view);
+        former && host_.node().options().allow_record)
+      (void)host_.node().Forget(*former);
   }
   if (placed_) return;
   if (!slots_owned_since_ && view->slots().AssignedCount() == kSlotCount) {

@@ -71,7 +71,9 @@ void ShardCopy::EndSlot() {
 void ShardCopy::Clear(const ShardId& shard, uint64_t number, const Turn& turn) {
   shard_ = Short(shard);
   followed_ = Epoch{};
-  BeginReplacement(number, TermHistory(), SlotLedger(), SlotsFrom(0));
+  // One slot is restored even so, which gives the state machine its first bookmark.
+  const bool is_new = !on_disk_ && applied_ == Position() && machine_->IsEmpty();
+  BeginReplacement(number, TermHistory(), SlotLedger(), SlotsFrom(is_new ? kSlotCount - 1 : 0));
   clearing_ = true;
   // Whether the data is on disk shows when the state machine has got a bookmark.
   on_disk_ = true;

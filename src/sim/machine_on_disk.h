@@ -44,6 +44,8 @@ class MachineOnDisk : public StateMachine {
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override;
   Pieces Copy(SlotId slot) override;
   absl::Status Restore(const Change& piece, bool first) override;
+  // Disks without a log do not tell, so that both ways to begin a copy are simulated.
+  bool IsEmpty() override { return keeps_log_ && journal_.empty(); }
   std::string Bookmark() override;
   Wait Sync(std::string_view bookmark) override;
   LogStore* log_store() override { return keeps_log_ ? &log_ : nullptr; }

@@ -44,6 +44,7 @@ class FaultyMachine : public StateMachine {
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override;
   Pieces Copy(SlotId slot) override;
   absl::Status Restore(const Change& piece, bool first) override;
+  bool IsEmpty() override { return machine_->IsEmpty(); }
   std::string Bookmark() override { return machine_->Bookmark(); }
   Wait Sync(std::string_view bookmark) override;
   LogStore* log_store() override { return machine_->log_store(); }

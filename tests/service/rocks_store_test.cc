@@ -97,6 +97,17 @@ void FlipBit(const fs::path& path, std::streamoff at) {
   REQUIRE(file.seekp(at).put(static_cast<char>(byte ^ 1)).good());
 }
 
+TEST_CASE("A store is empty until a slot has data, in memory or on disk") {
+  Fixture f;
+  f.Sync();
+  CHECK(f.store->IsEmpty());
+  f.Apply(kSlotCount - 1, "a=1");
+  CHECK_FALSE(f.store->IsEmpty());
+  f.Sync();
+  REQUIRE(f.Open().ok());
+  CHECK_FALSE(f.store->IsEmpty());
+}
+
 TEST_CASE("Reads see the database, the sync that is under way, and the changes since") {
   Fixture f;
   for (const char* record : {"a=1", "b=1", "c=1", "e=1"}) f.Apply(7, record);

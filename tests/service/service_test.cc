@@ -86,6 +86,22 @@ struct StartedNode {
   std::optional<Service> service;
 };
 
+TEST_CASE("A new copy clears each slot, unless its state machine says that it is empty") {
+  TextMachine machine;
+  machine.on_disk = machine.tells_if_empty = true;
+  const bool has_data = GENERATE(false, true);
+  if (has_data) machine.texts[1] = "stale";
+  ShardId shard;
+  shard.bytes[0] = 1;
+  ShardCopy copy(&machine, 7, 1000);
+  copy.Clear(shard, 7);
+  CHECK(machine.restored == (has_data ? kSlotCount : 1));
+  CHECK(machine.texts.empty());
+  CHECK((copy.on_disk() && !copy.clearing() && !copy.whole()));
+  const ShardCopy restarted(&machine, 8, 1000);
+  CHECK((restarted.IsOf(shard) && !restarted.clearing()));
+}
+
 TEST_CASE("Data on disk is not dropped because the node has lost its state") {
   StartedNode f;
   f.machine.on_disk = true;

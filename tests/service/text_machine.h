@@ -39,7 +39,7 @@ struct TextMachine : StateMachine, LogStore {
   TextLog requests;
   int applied = 0, copied = 0, restored = 0;
   size_t given = 0;  // Bytes, by copies.
-  bool broken = false;
+  bool broken = false, tells_if_empty = false;
   size_t piece_bytes = 60000;
   bool saved = true;  // Nothing has changed since the last Sync().
 
@@ -71,6 +71,7 @@ struct TextMachine : StateMachine, LogStore {
     if (!piece.data.empty()) texts[piece.slot.value] += piece.data;
     return absl::OkStatus();
   }
+  bool IsEmpty() override { return tells_if_empty && texts.empty(); }
   std::string Bookmark() override { return on_disk ? bookmark : ""; }
   Wait Sync(std::string_view last) override {
     bookmark = last;

@@ -81,6 +81,9 @@ class StateMachine {
   // Adds a piece from Copy() of another node to a slot. `first`: nothing that the slot had before
   // stays. An empty first piece: the slot has no data.
   virtual absl::Status Restore(const Change& piece, bool first) = 0;
+  // True only if no slot has data. Otherwise a new copy begins with an empty Restore() of each of
+  // the 16,384 slots, which delays a process that opens hundreds of shards. Must not throw.
+  virtual bool IsEmpty() { return false; }
 
   // --- For data that expires -------------------------------------------------------------------
   // When the slot is to be woken next, as follows from its data. The leader asks after each change
