@@ -41,6 +41,7 @@ class ServerRun {
   // The steps that advance the cluster themselves.
   void Attend(const Command& step);
   void HealMajority(const std::vector<Name>& wanted);
+  void KeepWithinPromise(std::set<Name>& broken);
   void EndAmbushes();
   void EndOrders();
   void HealAll();
@@ -261,12 +262,13 @@ void ServerRun::HealMajority(const std::vector<Name>& wanted) {
   std::vector<Name> present = wanted;
   std::erase_if(present,
                 [this](const Name& name) { return !all_.Has(name) || faults_.gone(name); });
-  const std::set<Name> broken = allowance_.MayStayBroken(present, faults_.Down());
+  std::set<Name> broken = allowance_.MayStayBroken(present, faults_.Down());
   all_.Trace("", "# the faults stay at: " + absl::StrJoin(broken, " "));
   faults_.HealAllBut(broken);
   EndOrders();
   NotePause();
   load_.WriteToAllShards();
+  KeepWithinPromise(broken);
   if (!AwaitAnswers("although a majority is healed")) return;
   const int terms = record_.terms();
   load_.Run(kIdleThinking);
@@ -288,6 +290,24 @@ void ServerRun::HealMajority(const std::vector<Name>& wanted) {
     violations_.push_back({"controller-stays",
                            absl::StrCat("there were ", record_.terms() - terms,
                                         " new controllers while the faults stayed as they were")});
+}
+
+// A smaller in-sync set that a primary has asked for before the healing can be agreed just after
+// it. If calls then stand still, and the healed nodes lack what the promise needs, more are healed.
+void ServerRun::KeepWithinPromise(std::set<Name>& broken) {
+  const auto allowed = [&] {
+    return allowance_.MayStayBroken({broken.begin(), broken.end()}, faults_.Down());
+  };
+  load_.Stop();
+  for (const absl::Duration wait : {absl::Seconds(1), bound_ / 2}) {
+    for (const Instant end = cluster_.now() + wait; !load_.idle() && cluster_.now() < end;)
+      cluster_.Advance(kWatchEvery / 2);
+    if (load_.idle() || allowed() == broken) return;
+  }
+  broken = allowed();
+  all_.Trace("", "# the faults stay only at: " + absl::StrJoin(broken, " "));
+  faults_.HealAllBut(broken);
+  load_.BeginMeasure();
 }
 
 void ServerRun::EndAmbushes() {
