@@ -39,8 +39,8 @@ LAYERS = ("model", "engine", "core", "node", "service")
 
 # Programs by kind of test, quick ones first. The campaign begins with what once broke a rule.
 KINDS = {
-    "unit": ["unit_test", "node_test", "service_unit_test"],
-    "scenario": ["scenario_test", "service_sim_test", "sim_test", "deployment_test"],
+    "unit": ["node_test", "service_unit_test", "unit_test"],
+    "scenario": ["scenario_test", "service_sim_test", "deployment_test", "sim_test"],
     "campaign": ["clusterkit-sim"],
     "servers": ["clusterkit-sim"],
 }

@@ -46,6 +46,25 @@ TEST_CASE("three nodes share the primaries, and with three more the shards are s
   CHECK(fleet.CheckHistories() == kFine);
 }
 
+TEST_CASE("a copy that has moved is evicted only after its primary has left it out of the set") {
+  Deployed fleet({});
+  REQUIRE(fleet.Settle() == kFine);
+  fleet.Grow();
+  const auto newest = [&] { return fleet.View("n0")->record()->hosting->version; };
+  int evicted = 0;
+  for (const Instant end = fleet.cluster.now() + Seconds(20); evicted < 2;) {
+    REQUIRE(fleet.cluster.now() < end);
+    const record::VersionPtr before = newest();
+    fleet.cluster.Advance(absl::Microseconds(200));
+    const record::VersionPtr after = newest();
+    for (const record::Member& member : before->content->hosted) {
+      if (after->content->IsHosted(member.seat.node)) continue;
+      ++evicted;
+      CHECK_FALSE(after->content->Find(member.shard)->in_sync.AdmitsCopyAt(member.seat.node));
+    }
+  }
+}
+
 TEST_CASE("one node takes safe writes, and needs a second copy once it has had one") {
   Deployed fleet({.nodes = 1});
   CHECK(fleet.Settle() == kFine);

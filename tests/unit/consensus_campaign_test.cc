@@ -331,6 +331,16 @@ TEST_CASE("a voter votes for no candidate with an older record, and then accepts
   CHECK(f.Hear().accepted->stamp == Stamp{2, 4});
 }
 
+TEST_CASE("a voter votes once in a term") {
+  OneVoter f;
+  f.note.role = Consensus::Role::kCandidate;
+  f.note.term = 3;
+  f.note.accepted = {2, 4};
+  REQUIRE(f.Hear().vote == OneVoter::SeatOf(2));
+  f.note.from = OneVoter::SeatOf(3);
+  CHECK(f.Hear().vote == OneVoter::SeatOf(2));
+}
+
 TEST_CASE("the vote of a node that has lost its disk does not count for its former seat") {
   OneVoter f;
   Rng rng(1);

@@ -42,6 +42,21 @@ TEST_CASE("a replica whose host hangs does not stand for election") {
   CHECK(replica.Events<ElectionScheduled>().size() == 1);
 }
 
+TEST_CASE("a primary that steps down falls silent while it suspects all of its successors") {
+  CoreWithPeers primary(Hanging::Nodes(3), 1);
+  const bool answers = GENERATE(true, false);
+  if (!answers) primary.Silence(8);
+  primary.Advance(2 * primary.core().options().node_timeout);
+  REQUIRE(primary
+              .Do([](NodeCore& core, Instant now) {
+                core.ReportStepDown(std::vector{TestNode(8)}, now);
+                return absl::OkStatus();
+              })
+              .ok());
+  primary.Advance(absl::Milliseconds(200));
+  CHECK(primary.Events<HostStalled>().size() == (answers ? 0 : 1));
+}
+
 TEST_CASE("a node whose host hangs answers no pings") {
   Hanging node(3, 1);
   Hello hello;

@@ -201,5 +201,23 @@ TEST_CASE("a lone voter knows after a restart that it made a successor") {
   CHECK((primary.core().view().serve_until() > primary.now()) == (undecided == 0));
 }
 
+TEST_CASE("a primary whose old state file makes it a replica keeps its slots for a successor") {
+  ViewBuilder nodes(3);
+  nodes.Replica(8, 1);
+  CoreWithPeers voter(nodes, 2);
+  Header header = voter.HeaderOf(1);
+  Header old = header;
+  header.config_epoch = header.term = header.current_epoch = Epoch{7};
+  voter.Hear(header);
+  REQUIRE(voter.core().view().Find(TestNode(1))->term == Epoch{7});
+  old.role = Role::kReplica;
+  old.primary = TestNode(8);
+  old.claim = SlotSet();
+  old.claim_digest = SlotSet().Digest();
+  voter.Hear(old);
+  CHECK(voter.core().view().Find(TestNode(1))->role == Role::kPrimary);
+  CHECK(voter.core().view().Find(TestNode(1))->slot_count > 0);
+}
+
 }  // namespace
 }  // namespace clusterkit
