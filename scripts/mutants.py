@@ -13,7 +13,7 @@
 A mutant in tests/mutants is a name, a line with the rule that it breaks, lines with "-" that are
 found once in the protocol's .cc files, in the body of a function, and lines with "+" that take
 their place. Blanks, line breaks and comments do not matter. Each rule of docs/rules.md stands there
-after "==", with mutants against it.
+after "==", with mutants against it, and so does each case in a file's opening comment.
 
 All mutants are compiled at once, into copies of the sources, and linked with what the build
 `release` has. Ends with status 1 if one went unnoticed, 2 if something else is wrong.
@@ -155,6 +155,13 @@ def rules_of(text: str) -> List[str]:
     return [" ".join(re.sub(r"[*`]", "", item).split()) for item in items]
 
 
+def read_rules() -> List[str]:
+    """Those of docs/rules.md, and the cases that the opening comments of the catalogue list."""
+    heads = [re.sub(r"^# ?", "", path.read_text().partition("\n\n")[0], flags=re.M)
+             for path in sorted((ROOT / "tests/mutants").glob("*.txt"))]
+    return rules_of("\n\n".join([(ROOT / "docs/rules.md").read_text(), *heads]))
+
+
 def problems(mutants: Sequence[Mutant], sources: Sources, rules: Sequence[str]) -> Iterator[str]:
     names = [mutant.name for mutant in mutants]
     for mutant in mutants:
@@ -169,7 +176,7 @@ def problems(mutants: Sequence[Mutant], sources: Sources, rules: Sequence[str]) 
     headings = {mutant.heading for mutant in mutants}
     for rule in rules:
         if not any(heading and rule.startswith(heading) for heading in headings):
-            yield f"docs/rules.md: no mutant is against: {rule[:80]}"
+            yield f"docs/rules.md or tests/mutants: no mutant is against: {rule[:80]}"
 
 
 # --- Building and asking ------------------------------------------------------------------------
@@ -443,7 +450,7 @@ def main() -> int:
         return selftest()
     try:
         mutants, sources = read_catalogue(), read_sources()
-        found = list(problems(mutants, sources, rules_of((ROOT / "docs/rules.md").read_text())))
+        found = list(problems(mutants, sources, read_rules()))
         if found:
             raise Problem("\n".join(found))
         if arguments.check:

@@ -1,4 +1,14 @@
-// The two files of a backup. docs/backup.md describes them.
+// The two files of a backup.
+//
+// backup.data holds the pieces of all slots in ascending order. Before each piece stand its length
+// in four bytes and a checksum in eight, both with the low byte first. The checksum is the piece's
+// CRC-64/XZ, XOR the backup's id, XOR the offset of that length in the file. The last byte of a
+// piece is `d` for a piece of the state machine, or `r` for a piece of the table of remembered
+// writes.
+//
+// backup.index holds words: `clusterkit backup 1`, `id` and a random number, `began` and a Unix
+// time, `slots` and the bytes of each of the 16,384 slots in backup.data, and `checksum` with the
+// CRC-64/XZ, in hex, of the words before it, joined by single spaces.
 
 #ifndef CLUSTERKIT_FILE_BACKUP_FORMAT_H_
 #define CLUSTERKIT_FILE_BACKUP_FORMAT_H_

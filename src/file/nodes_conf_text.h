@@ -21,7 +21,41 @@ inline constexpr size_t kMaxHostBytes = 255;
 // Redis copies the address column into a buffer of 46 bytes.
 inline constexpr size_t kMaxAddressColumnHost = 45;
 
-// Pairs of the vars line. Redis writes and reads the first two and skips the others.
+// Pairs of the vars line. Redis writes and reads the first two and skips the others. Those from
+// `hosts` to `voter-turns` appear only when needed.
+// - `currentEpoch`: the greatest epoch seen.
+// - `lastVoteEpoch`: the greatest epoch in the ledger; written for Redis, and ignored on reading.
+// - `hosts`: `id=bus-host,client-host;...` where the two differ, or exceed Redis's 45 bytes.
+// - `move`: `target:slots` that are still to be moved.
+// - `voting`: `id=always;id=witness;...`.
+// - `terms`: `id=epoch;...`, with safe writes the term of each node's primary.
+// - `voter-turns`: `id=number;...`, the incarnation of nodes that ceased to be voters before.
+// - `ledger-floor`: no vote is given at or below this epoch.
+// - `ledger-settled`: the voter's admission. 0: it abstains. 2: it abstains, and has replaced
+//   another voter. 1: it is admitted. 3: an operator admitted it, and it has not learned what its
+//   predecessor knew. 4 and 5: as 1 and 3, but it took over by command and has not yet learned the
+//   in-sync sets. 6: it is admitted provisionally, as it has never seen an owner for every slot. 70
+//   to 76: as 0 to 6, and the file has `ledger-record`; 0.1.0 refuses the 7.
+// - `ledger-former`: while the node abstains, the voter that it replaced.
+// - `ledger-to-hear`: after voters were lost, the number of voters, this one included, whose
+//   in-sync sets the node must learn; `?` follows if the node was not admitted.
+// - `ledger-unheard`: the ids of lost voters that have not reported their sets, ascending, joined
+//   by `;`.
+// - `ledger`: `-`, or the last vote in each shard as `shard:epoch:candidate`, ascending by shard
+//   and joined by `;`. An accepted in-sync set follows as
+//   `:term.version:node.number,node.number...`, with `!` after the version if the set is tainted.
+//   The epoch may be followed by `/undecided/before/leader`: the elections that this vote may have
+//   decided, and the primary that is therefore not counted as a voter.
+// - `ledger-record`: the cluster metadata and this node's promises, in base64. It overrides the
+//   roles and slots in the lines of the nodes.
+// - `ledger-checksum`: of the pairs from `ledger-floor` up to here, so that edits elsewhere leave
+//   the votes verified. Format 1 lacks it, so its votes are taken as they are.
+// - `format`: kFormatVersion.
+// - `checksum`: always last; in 16 hex digits the CRC-64/XZ (`123456789` gives 995dc9bbdf1939fa) of
+//   all bytes up to and including the space after the word.
+// `ledger-floor`, `ledger-settled` and `ledger` appear together or not at all. Without them the
+// node abstains like a new voter. A file counts as cut off if it has no vars line, or if that line
+// has no newline and does not end with `checksum`, `format` or `lastVoteEpoch`.
 inline constexpr std::string_view kCurrentEpoch = "currentEpoch";
 inline constexpr std::string_view kLastVoteEpoch = "lastVoteEpoch";
 inline constexpr std::string_view kHosts = "hosts";

@@ -12,6 +12,14 @@
 namespace clusterkit::rocks {
 namespace {
 
+// The keys of a shard, and their values:
+//   the slot in two bytes, the high one first, then the program's key   the program's value
+//   ff fc, then a number in eight bytes   the answers of writes that may be repeated
+//   ff fd                                 kLayoutVersion. Folders of 0.1.0 lack it, and open
+//                                         unchanged. A later version is refused.
+//   ff fe, then a number in eight bytes   log entries that are not committed
+//   ff ff                                 the bookmark. A folder with keys and no bookmark is
+//                                         another program's, and is refused.
 constexpr int kLayoutVersion = 1;
 constexpr char kVersionKey[] = "\xff\xfd", kBookmarkKey[] = "\xff\xff";
 constexpr std::array<const char*, kLogKinds> kLogKeys = {"\xff\xfe", "\xff\xfc"};

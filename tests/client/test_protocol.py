@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Speaks the client protocol as docs/client.md describes it, with no library but Python's own."""
+"""Speaks the client protocol as client.proto describes it, with no library but Python's own."""
 
 import binascii
 import contextlib

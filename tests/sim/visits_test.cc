@@ -1,4 +1,22 @@
 // The work for one input, counted in the entries about nodes that it looks at.
+//
+// This work has to see all nodes:
+// - A save, because the state file lists all nodes. A large cluster paces the saves that nothing
+//   waits for.
+// - A change of voters, with its election. Under gossip the digest of the voters covers all
+//   primaries, and with cluster metadata each member's lease has to rest on the new list. While
+//   more than 64 voters disagree, a node counts their answers at most once in 0.1 ms for each
+//   voter.
+// - A plan of placement, because balance is a property of all nodes. It is paced.
+// - A command that moves slots or members between shards, at the controller. It searches the
+//   metadata, whose next version goes to all nodes anyway.
+// - A start, a new controller's first draft, a first bulletin, a departure and a recovery.
+// - A draft while `max_voters` differs between nodes, or is below 3. It is paced.
+// - A slot that a node takes under gossip, because its config epoch must be the greatest.
+// - A service's look for lost seeds, founders and copies: beyond 64 nodes, once in 0.5 ms for each
+//   node.
+// - A service's routes, the roles of its copies and its list of guests, at each new view.
+// - A timer while peers are away, which looks at each near peer that is in trouble.
 
 #include <algorithm>
 #include <cstdint>

@@ -1,4 +1,44 @@
-// Connects the checkers to a simulated cluster.
+// Connects the checkers to a simulated cluster, and decides what is excused.
+//
+// A promise is waived only after a step that removes its premise:
+// - `restore` excuses what the old file lacks: a vote, an in-sync set, or that the node gave slots
+//   up. The excuse covers the slots concerned, and no safe write under a later set. A node's own
+//   current file excuses nothing.
+// - A taint, `overrule`, `failover anyway`, and a takeover in a damaged cluster excuse the earlier
+//   safe writes of that shard, until a later primary has made them safe again.
+// - `import`, `addslots`, `bind`, `failover force` and `takeover` do not stop the old owner. For
+//   those slots, double service is measured instead of reported.
+// - A Service decides by its log who serves a moving slot, so client histories replace `one-server`
+//   there.
+// - `one-server` is also waived for one node timeout after a clock leap, and for a single voter
+//   that is cut off from its successor.
+// - After `wipe`, `damage`, `restore`, `readdress`, `addslots`, `delslots`, `forget` and `reset`, a
+//   simulated operator may repair a cluster without cluster metadata up to five times.
+// - With a slow disk, a lease may rest on any set of voters that the node published within ten
+//   seconds.
+// - Fast writes may be lost if the successor never received them, if their primary restarted
+//   without them, or in a forced failover.
+//
+// With cluster metadata, no command and no restored file excuses double service. A file that is
+// restored in place excuses a second winner of the elections that it lacks. When the faults end,
+// the hosts introduce nodes that are no members, and give spare nodes to shards that lack copies;
+// that is no repair. The operator runs `recover` only if the disks show that a majority of the
+// voters is gone, or all in-sync copies of the shards in the plan. Without safe writes the operator
+// forces the failover of a replica whose data is too old, if its primary is gone for good. The
+// operator also resets the nodes of a second cluster that the script has made. The excuses are
+// `taint`, `overrule`, `two clusters` and `all members lost`. For `forgotten-stay`, an invitation
+// at any node with metadata undoes a `forget`, as does a switch that a majority made without
+// hearing of the `forget`. A lost replica may stay a member while its shard lacks copies.
+//
+// Clusters without metadata have four excuses that begin with "known defect:". A script with
+// `excuse-known-defects=off` reports these defects, and tests/sim/record shows that clusters with
+// metadata do not have them:
+// - `slots taken by command`: `import`, `addslots` or `bind` gives slots to a primary that lacks
+//   their safe writes.
+// - `slots given by repair`: the operator does the same with slots that nobody claims.
+// - `reset of a primary`: another shard takes over the slots that `reset` has dropped.
+// - `forget`: two nodes serve the slots of a forgotten primary, or any slot once two voters are
+//   forgotten.
 
 #include "clusterkit/sim/checkers.h"
 
