@@ -1,11 +1,16 @@
 """Tables of the documentation that must be complete: what the code has, the page names.
 
-Names stand in backquotes; for scenarios a link is enough.
+Names stand in backquotes, in a page or in the comment of a file to which a page refers. Fields of
+the bus and engines explain themselves: each needs a comment.
 """
 
 import pathlib
 import re
 from typing import Iterator, List, NamedTuple, Set
+
+MAX_WORDS = 30000  # README.md and docs/ stay under this, as `wc -w` counts.
+BUS = "proto/clusterkit/v1/bus.proto"
+FIELD = re.compile(r"^\s+(?:(?:repeated|optional) )?([\w.]+) (\w+) = \d+\s*[;\[]")
 
 
 class Fact(NamedTuple):
@@ -15,19 +20,23 @@ class Fact(NamedTuple):
 
 
 def facts(root: pathlib.Path) -> List[Fact]:
+    server = (root / "include/clusterkit/server/server.h").read_text()
+    service = (root / "include/clusterkit/service/service.h").read_text()
     return [
-        Fact("scenario", "docs/protocol.md",
-             [f"({path})" for path in sorted(f"../tests/scenarios/{file.name}" for file in
-                                             (root / "tests/scenarios").glob("*.txt"))
-              if not path.endswith("CMakeLists.txt")]),
-        Fact("field of the wire", "docs/wire_format.md",
-             _fields((root / "proto/clusterkit/v1/bus.proto").read_text())),
-        Fact("pair of the state file", "docs/state_file.md",
+        Fact("scenario", "tests/scenarios/CMakeLists.txt",
+             sorted(file.stem for file in (root / "tests/scenarios").glob("*.txt")
+                    if file.name != "CMakeLists.txt")),
+        Fact("pair of the state file", "src/file/nodes_conf_text.h",
              re.findall(r'string_view k\w+ = "([\w-]+)"',
                         (root / "src/file/nodes_conf_text.h").read_text())),
-        Fact("option", "docs/operations.md",
+        Fact("option", "docs/options.md",
              _members((root / "include/clusterkit/options.h").read_text(), "Options")),
-        Fact("event", "docs/operations.md",
+        Fact("option of a server", "docs/options.md",
+             _members(server, "ServerOptions") + _members(service, "ServiceOptions")
+             + _members(service, "PlacementOptions")),
+        Fact("flag of a server", "docs/options.md",
+             _found(r"(?m)^  (--(?!help)[a-z-]+)", root, "src/server/command_line.cc")),
+        Fact("event", "docs/observability.md",
              _alternatives((root / "include/clusterkit/event.h").read_text(), "Event")),
         Fact("fault", "docs/testing.md",
              _found(r'\{\{"([a-z-]+)",', root, "src/sim/campaign/draw*.cc")),
@@ -36,9 +45,8 @@ def facts(root: pathlib.Path) -> List[Fact]:
                     "src/sim/checkers/*.h")),
         Fact("fuzz target", "docs/testing.md",
              _found(r"(?m)^ *clusterkit_fuzzer\((\w+)", root, "fuzz/CMakeLists.txt")),
-        Fact("engine", "docs/architecture.md",
-             sorted({file.stem for file in (root / "src/engine").rglob("*")
-                     if file.suffix in (".h", ".cc")})),
+        Fact("class of an engine", "docs/architecture.md",
+             _found(r"(?m)^class (\w+)[^;\n]*\{", root, "src/engine/**/*.h")),
         Fact("model", "verification/README.md",
              sorted(file.stem for file in (root / "verification").glob("*.pml"))),
     ]
@@ -48,11 +56,15 @@ def faults(root: pathlib.Path) -> Iterator[str]:
     for fact in facts(root):
         if not fact.names:
             yield f"{fact.page}: found no {fact.what} in the code to look for"
-        text = (root / fact.page).read_text()
-        known = _named(text)
+        known = _named((root / fact.page).read_text())
         for name in fact.names:
-            if name not in known and not (name.startswith("(") and name in text):
-                yield f"{fact.page}: {fact.what} {name.strip('()')} is missing"
+            if name not in known:
+                yield f"{fact.page}: {fact.what} {name} is missing"
+    for name in _unexplained_fields((root / BUS).read_text()):
+        yield f"{BUS}: {name} has no comment"
+    for name in _unexplained_engines(root):
+        yield f"src/engine: no file of {name} begins with a comment"
+    yield from _too_long(root)
 
 
 def count(root: pathlib.Path) -> int:
@@ -70,14 +82,35 @@ def _found(pattern: str, root: pathlib.Path, *globs: str) -> List[str]:
                    for name in re.findall(pattern, file.read_text())})
 
 
-def _fields(proto: str) -> List[str]:
-    """The fields of all messages; of those that choose a kind, the messages themselves."""
-    code = re.sub(r"//.*", "", proto)
-    field = re.compile(r"^\s+(?:(?:repeated|optional) )?([\w.]+) (\w+) = \d+\s*[;\[]", re.M)
-    kinds = [kind for choice in re.findall(r"oneof \w+ \{(.*?)\}", code, re.S)
-             for kind, _ in field.findall(choice)]
-    rest = re.sub(r"oneof \w+ \{.*?\}", "", code, flags=re.S)
-    return sorted({*kinds, *(name for _, name in field.findall(rest))})
+def _too_long(root: pathlib.Path) -> List[str]:
+    words = sum(len(page.read_text().split())
+                for page in [root / "README.md", *(root / "docs").rglob("*.md")])
+    fault = f"README.md and docs/ have {words} words, and must stay under {MAX_WORDS}"
+    return [] if words < MAX_WORDS else [fault]
+
+
+def _unexplained_fields(proto: str) -> List[str]:
+    """Fields with no comment beside or above them; for those that choose a kind, the messages."""
+    found: List[str] = []
+    in_choice = False
+    lines = proto.splitlines()
+    for above, line in zip(["", *lines], lines):
+        in_choice = "oneof " in line or in_choice and "}" not in line
+        field = FIELD.match(line)
+        if field and in_choice:
+            if not re.search(rf"^//.*\nmessage {field[1]} ", proto, re.M):
+                found.append(field[1])
+        elif field and "//" not in line and not above.lstrip().startswith("//"):
+            found.append(field[2])
+    return found
+
+
+def _unexplained_engines(root: pathlib.Path) -> List[str]:
+    """Engines of which neither a header, private or public, nor the source names the subject."""
+    sources = [file for file in (root / "src/engine").rglob("*") if file.suffix in (".h", ".cc")]
+    explained = {file.stem for file in [*sources, *root.glob("include/clusterkit/*.h")]
+                 if file.read_text().startswith("//")}
+    return sorted({file.stem for file in sources} - explained)
 
 
 def _members(header: str, name: str) -> List[str]:
@@ -85,7 +118,8 @@ def _members(header: str, name: str) -> List[str]:
     body = re.sub(r"//.*", "", header.partition(f"struct {name} {{")[2].partition("\n};")[0])
     found: List[str] = []
     for statement in body.split(";"):
-        if "(" in statement.partition("=")[0]:
+        statement = re.sub(r"std::function<.*>", "Function", statement)
+        if "(" in statement.partition("=")[0] or "constexpr" in statement:
             continue
         declared = re.sub(r"\{[^}]*\}|=.*", "", statement, flags=re.S).strip()
         if declared:

@@ -127,15 +127,28 @@ LINKS = [
 
 FACTS = [
     ("fields of the wire",
-     facts._fields("message A {\n  oneof kind {\n    B b = 1;\n  }\n}\n"
-                   "message B {\n  // bytes no = 9;\n  repeated C.D many = 1 [packed = true];\n"
-                   "  enum E {\n    ZERO = 0;\n  }\n}\n"),
+     facts._unexplained_fields(
+         "message A {\n  oneof kind {\n    B b = 1;\n    C c = 2;\n  }\n}\n"
+         "// Of C.\nmessage C {\n}\n"
+         "message B {\n  // bytes no = 9;\n  bool above = 2;\n  bool beside = 3;  // Why.\n"
+         "  repeated C.D many = 1 [packed = true];\n  enum E {\n    ZERO = 0;\n  }\n}\n"),
      ["B", "many"]),
+    ("engines",
+     facts._unexplained_engines(tree({
+         "src/engine/x/a.h": "// A.", "src/engine/x/a.cc": "", "src/engine/b.cc": "",
+         "include/clusterkit/b.h": "// B.", "src/engine/x/c.cc": ""})),
+     ["c"]),
+    ("words below the limit",
+     facts._too_long(tree({"README.md": "a", "docs/x.md": "b " * (facts.MAX_WORDS - 2)})), []),
+    ("words at the limit",
+     len(facts._too_long(tree({"README.md": "a", "docs/y/x.md": "b\n" * (facts.MAX_WORDS - 1)}))),
+     1),
     ("members",
      facts._members("struct Options {\n  // int no;\n  std::string a;\n  Endpoint b, c;\n"
                     "  size_t d = size_t{1} << 20;\n  static Options Lan();\n"
+                    "  static constexpr int kMost = 1;\n  std::function<void(int)> e = {};\n"
                     "  Status Check() const;\n};\n", "Options"),
-     ["a", "b", "c", "d"]),
+     ["a", "b", "c", "d", "e"]),
     ("alternatives", facts._alternatives("using Event = std::variant<A, BcD>;", "Event"),
      ["A", "BcD"]),
     ("found",
