@@ -183,7 +183,7 @@ TEST_CASE("a replica that executes what the others have failed takes the slot an
   };
   const auto send = [&] {
     fail(true);
-    const Outcome outcome = nodes.Ask(true, "timers -1");
+    Outcome outcome = nodes.Ask(true, "timers -1");
     fail(false);
     return outcome;
   };
