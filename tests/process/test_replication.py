@@ -546,6 +546,9 @@ class AsPrimary(harness.ProcessTest):
         wait_until(lambda: other.info("replication")["master_link_status"] == "up", 10, "in sync")
         with self.assertRaisesRegex(RespError, "^ERR Can't SYNC with a replica"):
             other.call("PSYNC", "?", "-1")
+        # A server that has seen this node's promotion first must ask again, and not try SYNC.
+        with self.assertRaisesRegex(RespError, "^NOMASTERLINK Can't SYNC with a replica"):
+            other.call("PSYNC", other.info("replication")["master_replid"], "1")
 
 
 # --- A primary ------------------------------------------------------------------------------------

@@ -120,7 +120,13 @@ void Replication::BecomeEmpty() {
 // --- Commands ---
 
 std::string_view Replication::Attach(Client& client, const ReplicationPrimary::Position& position) {
-  if (is_replica()) return "ERR Can't SYNC with a replica: only primaries have replicas here";
+  if (is_replica()) {
+    // This node may be about to lead. After ERR a Redis server falls back to SYNC, and then has no
+    // offset for a manual failover.
+    if (position.by_psync && position.stream_id == data_.stream_id)
+      return "NOMASTERLINK Can't SYNC with a replica: only primaries have replicas here";
+    return "ERR Can't SYNC with a replica: only primaries have replicas here";
+  }
   const std::string& wanted = primary_side_.AnnouncementOf(client.id).primary_id;
   if (!wanted.empty() && wanted != cluster_.MyId()) {
     return "ERR Can't SYNC: this is not the primary that you follow, but another node";
