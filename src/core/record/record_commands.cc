@@ -124,7 +124,10 @@ Recovery RecordDecider::AssessLosses() const {
   for (const Member& member : keeper_.newest().content->hosted) {
     const auto host = survivors.find(HostOf(member));
     if (host == survivors.end()) continue;
-    Survivor survivor{{member.seat.node, host->second.seat.life}, 0, {{}, 0, /*synced=*/true}};
+    // A replica outside the in-sync set may be so new that its node has never opened it.
+    const bool in_sync =
+        keeper_.newest().content->Find(member.shard)->in_sync.AdmitsCopyAt(member.seat.node);
+    Survivor survivor{{member.seat.node, host->second.seat.life}, 0, {{}, 0, in_sync}};
     const auto heard = [this](const NodeId& id) {
       if (id == table_.self_id()) return &report_;
       return table_.Find(id)->far ? nullptr : keeper_.ReportOf(id);
