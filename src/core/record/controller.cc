@@ -7,6 +7,7 @@
 
 #include "base/sweep.h"
 #include "clusterkit/failure_detector.h"
+#include "core/heartbeats.h"
 #include "core/own_shard.h"
 #include "core/record/pace.h"
 #include "model/guest.h"
@@ -19,6 +20,7 @@ Controller::Controller(const Platform& platform, Keeper& keeper, const Absences&
     : Part(platform),
       process_(platform.process),
       detector_(platform.detector),
+      heartbeats_(platform.heartbeats),
       shard_(platform.shard),
       keeper_(keeper),
       absences_(absences),
@@ -199,6 +201,7 @@ bool Controller::Unseat(const NodeId& node, Draft& draft) {
 
 // A list without a living majority would commit nothing, not even its own repair. A voter may have
 // died unnoticed, so a majority of the new list first has to accept a version that changes nothing.
+// Other nodes pass commits on, but no proposals, so that majority also has to answer a ping.
 bool Controller::ChangeVoters(std::vector<Seat> voters, Draft& draft) {
   const auto majority = [&](auto counts) {
     return 2 * static_cast<size_t>(std::ranges::count_if(voters, counts)) > voters.size();
@@ -207,10 +210,13 @@ bool Controller::ChangeVoters(std::vector<Seat> voters, Draft& draft) {
   if (!probe_ || now_ - probe_->second > options_.node_timeout) {
     probe_ = {keeper_.applied().stamp.number + 1, now_};
     draft.Edit();
+    for (const Seat& voter : voters) heartbeats_.Ping(voter.node);
   }
   const auto answered = [this](const Seat& voter) {
     return voter == keeper_.seat() ||
-           keeper_.agreement().consensus().AcceptedBy(voter).number >= probe_->first;
+           (keeper_.Reaches(voter) &&
+            keeper_.agreement().consensus().AcceptedBy(voter).number >= probe_->first &&
+            table_.facts(voter.node).answered_ping_of >= probe_->second);
   };
   if (keeper_.applied().stamp.number < probe_->first || !majority(answered)) return false;
   probe_.reset();

@@ -65,6 +65,7 @@ class Controller : private Part {
 
   Process& process_;
   FailureDetector& detector_;
+  Heartbeats& heartbeats_;
   OwnShard& shard_;
   Keeper& keeper_;
   const Absences& absences_;
