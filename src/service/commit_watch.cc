@@ -57,8 +57,9 @@ void CommitWatch::JudgeLease(const Situation& situation, absl::Duration passed) 
   if (refused_ < timeout * 3 / 2 * (1 << std::min(attempts_, kMostDoublings))) return;
   std::vector<NodeId> successors;
   for (const Replica& replica : situation.replicas) {
-    if (replica.may_succeed && situation.now - LastHeard(replica.id) < timeout)
-      successors.push_back(replica.id);
+    const bool alive =
+        replica.health == Health::kOnline || situation.now - LastHeard(replica.id) < timeout;
+    if (replica.may_succeed && alive) successors.push_back(replica.id);
   }
   if (successors.empty()) return;
   ++attempts_;
