@@ -151,7 +151,9 @@ void HostedReplica::UpdateReport(bool stands) {
     report_.taken = nullptr;
   }
   report_.elect = hand_over_ && !hand_over_->failed ? hand_over_->consent : std::nullopt;
-  if (MissesData() || !progress.synced || !(stands || (hand_over_ && hand_over_->failed))) return;
+  // A new term would wipe out a standstill, for which the controller is about to elect another.
+  const bool resumes = hand_over_ && hand_over_->failed && !progress_.stands_still();
+  if (MissesData() || !progress.synced || !(stands || resumes)) return;
   report_.elect = {ElectWish::Cause::kOwnPlace, id_, 0, status_.copy, term_};
 }
 

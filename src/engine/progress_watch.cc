@@ -32,8 +32,11 @@ ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& s
     stalled_ = absl::ZeroDuration();
   }
   const Obstacle obstacle = Find(work, standing, now);
-  synced_ = work.synced;
-  if (obstacle == Obstacle::kNone) {
+  if (std::exchange(synced_, work.synced) != work.synced) synced_at_ = now;
+  const absl::Duration timeout = options_.StallTimeout();
+  const bool shares_disk =
+      now - work.disk_hung < 2 * timeout && work.disk_hung - synced_at_ >= timeout;
+  if (obstacle == Obstacle::kNone && !shares_disk) {
     usual_.Add(stalled_, now);
     begins_ = begins_ && !(work.leads && standing.leased);
     progressed_ = now;
@@ -42,10 +45,10 @@ ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& s
     return obstacle;
   }
   stalled_ += passed;
-  if (stalled_ < options_.StallTimeout() * (begins_ ? 2 : 1) + 2 * usual_.value())
-    return Obstacle::kNone;
+  const bool too_long = stalled_ >= timeout * (begins_ ? 2 : 1) + 2 * usual_.value();
+  if (!too_long && !shares_disk) return Obstacle::kNone;
   serves_ = {};
-  return obstacle;
+  return too_long && obstacle != Obstacle::kNone ? obstacle : Obstacle::kNodesDisk;
 }
 
 }  // namespace clusterkit::record

@@ -14,7 +14,8 @@ namespace clusterkit::record {
 
 // A primary makes progress whenever it could commit a write, so an idle shard is judged as well.
 // A disk counts against the primary only if a replica is ahead of it: where all disks are slow, no
-// successor would do better.
+// successor would do better. An idle primary cannot show that, so it goes by the other primaries of
+// its node: otherwise each of them would lose its shard only after a wait of its own.
 //
 // Thread-compatible.
 class ProgressWatch {
@@ -29,6 +30,7 @@ class ProgressWatch {
     Instant reached = Instant::InfinitePast();  // Since then, enough replicas have been heard.
     bool too_few = false;                       // Not enough of them keep up.
     bool split_stands = false;  // Slots that it has handed off wait for a target that is silent.
+    Instant disk_hung = Instant::InfinitePast();  // When a primary of this node last got kDisk.
   };
   struct Standing {
     Epoch term;              // That the primary has won. Zero: it has won none.
@@ -36,7 +38,15 @@ class ProgressWatch {
     bool lease_due = false;  // Otherwise the lease of a predecessor may have to run out first.
     bool set_waits = false;  // For the controller.
   };
-  enum class Obstacle : uint8_t { kNone, kNotLeading, kDisk, kReplicas, kVoters, kSplit };
+  enum class Obstacle : uint8_t {
+    kNone,
+    kNotLeading,
+    kDisk,
+    kNodesDisk,
+    kReplicas,
+    kVoters,
+    kSplit
+  };
 
   explicit ProgressWatch(const Options& options) : options_(options) {}  // Outlives this.
 
@@ -46,13 +56,14 @@ class ProgressWatch {
   Obstacle Judge(const Work& work, const Standing& standing, Instant now);
   // For ReplicaReport::serves.
   Epoch serves() const { return serves_; }
+  bool stands_still() const { return stalled_ > absl::ZeroDuration(); }
 
  private:
   Obstacle Find(const Work& work, const Standing& standing, Instant now) const;
 
   const Options& options_;
   Epoch term_, serves_;
-  Instant elected_, judged_, progressed_;
+  Instant elected_, judged_, progressed_, synced_at_;
   absl::Duration stalled_;
   bool begins_ = false;  // The term has had no progress yet.
   Lateness usual_;

@@ -45,8 +45,11 @@ absl::Duration Vacancies::Patience(const Row& row) const {
   // A new shard opens its state machines first, and has no client that waits.
   if (row.in_sync.open()) return options_.node_timeout;
   const auto losses = losses_.find(row.shard);
-  const size_t doublings =
-      losses == losses_.end() ? 0 : std::min<size_t>(losses->second.size(), 20);
+  const auto of_other = [&](const Loss& loss) {
+    return loss.host != ReplicaAt(row.primary, row.shard);
+  };
+  const int64_t doublings = std::min<int64_t>(
+      losses == losses_.end() ? 0 : std::ranges::count_if(losses->second, of_other), 20);
   return std::min(options_.StallTimeout() * (1 << doublings), options_.node_timeout);
 }
 

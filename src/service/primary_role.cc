@@ -230,6 +230,7 @@ bool PrimaryRole::ReportWork(const ClusterView& view) {
       .leads = leader_.has_value(), .throttled = copy_.throttled(), .synced = copy_.kept()};
   work.checks_restart = !leader_ && !successors_ && ChecksRestart() &&
                         host_.Now() - since_ < options.ReportValidity();
+  work.disk_hung = host_.process().disk_hung;
   std::vector<Instant> heard = {host_.Now()};
   if (leader_) {
     work.too_few = view.copies().state == ShardCopies::State::kTooFew;
@@ -247,6 +248,7 @@ bool PrimaryRole::ReportWork(const ClusterView& view) {
   using Obstacle = record::ProgressWatch::Obstacle;
   const Obstacle obstacle = host_.control().ReportWork(work);
   if (obstacle == Obstacle::kDisk) {
+    host_.process().disk_hung = host_.Now();
     host_.Say(absl::UnavailableError(
         "this node is about to lose the shard, because a sync of its data does not end while a "
         "replica has synced the same records: check this node's disk"));

@@ -80,6 +80,7 @@ class ServiceHost {
     size_t copies = 1;                          // Among which the limits in bytes are shared out.
     AgreedClock clock;
     bool low_on_space = false;
+    Instant disk_hung = Instant::InfinitePast();  // See ProgressWatch.
   };
   Process& process() const { return *process_; }
   // This host is that of a guest, or of the replica of `shard`, in the process of `other`.

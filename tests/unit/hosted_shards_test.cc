@@ -158,6 +158,9 @@ TEST_CASE("a primary takes its word back after a stall timeout without progress"
   SECTION("a set that is not granted") { standing.set_waits = true, expected = Obstacle::kVoters; }
   SECTION("no replicas") { reached = false, expected = Obstacle::kReplicas; }
   SECTION("a silent target") { work.split_stands = true, expected = Obstacle::kSplit; }
+  SECTION("a disk that has hung for another shard long ago") {
+    work.disk_hung = now - absl::Seconds(2);
+  }
   SECTION("a pause of the process") { now = now + absl::Seconds(10); }
   CHECK(run(8) == Obstacle::kNone);
   CHECK(watch.serves() == Epoch{3});
