@@ -211,7 +211,9 @@ void Load::CallBadly() {
 }
 
 void Load::Burst() {
-  for (int left = 1000; left > 0; --left) CallCount(DrawSlot(), /*write=*/true, [] {});
+  backlog_ += 1000;
+  for (int left = 1000; left > 0; --left)
+    CallCount(DrawSlot(), /*write=*/true, [this] { --backlog_; });
 }
 
 void Load::OpenSessions() {

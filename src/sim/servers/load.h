@@ -48,6 +48,7 @@ class Load {
   // Requests that each copy fails, and that must end with that error.
   void CallBadly();
   void Burst();
+  int backlog() const { return backlog_; }  // The calls of bursts that have no answer yet.
   // Sessions in many slots, which end together.
   void OpenSessions();
   // From now on a write may be refused for lack of space.
@@ -88,7 +89,7 @@ class Load {
   Rng rng_;
   std::vector<std::unique_ptr<SimulatedClient>> clients_;
   std::optional<absl::Duration> think_;
-  int callers_ = 0;
+  int callers_ = 0, backlog_ = 0;
   bool full_disks_ = false;
   Safety inner_safety_ = Safety::kSafe;
   std::map<uint64_t, std::pair<Instant, SlotId>> open_;  // In the order of their beginning.

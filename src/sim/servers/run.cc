@@ -47,6 +47,7 @@ class ServerRun {
   void HealAll();
   void CheckAtEnd();
   // Each returns false, with a violation, if its time is up or any rule is broken.
+  bool AwaitBacklog();
   bool AwaitAnswers(const char* when);
   bool Await(const char* rule, absl::Duration limit, const std::function<std::string()>& why_not);
   void NotePause();
@@ -67,7 +68,7 @@ class ServerRun {
   std::vector<Ambush> ambushes_;
   std::deque<Command> waiting_;  // For Attend().
   std::optional<int> terms_at_measure_;
-  bool ends_pause_ = false;
+  bool ends_pause_ = false, healing_ = false;
 };
 
 ServerRun::ServerRun(ServerSetup setup, SimulatedService service, bool trace)
@@ -185,6 +186,8 @@ void ServerRun::Begin(const std::string& line) {
     const int64_t most = (int64_t{1} << 26) / std::max(slots.Count(), 1);
     const auto bytes = static_cast<uint64_t>(std::min(step.Number("bytes", 1).value_or(1), most));
     slots.ForEach([&](SlotId slot) { load_.Fill(slot, bytes); });
+  } else if (healing_) {
+    all_.LeaveOut(named, "a majority is healed");
   } else {
     faults_.Strike(step);
     if (faults_.filled_disks()) load_.ExpectFullDisks();
@@ -216,6 +219,18 @@ bool ServerRun::Await(const char* rule, absl::Duration limit,
   return false;
 }
 
+// Overload may slow calls down: with a tiny log, a slow replica takes one write in each round trip.
+// So the rest of a burst has to keep moving, and the other calls are timed from its end.
+bool ServerRun::AwaitBacklog() {
+  while (const int before = load_.backlog()) {
+    if (!Await("serves", bound_,
+               [&] { return load_.backlog() < before ? "" : "no call of a burst is answered"; }))
+      return false;
+    load_.BeginMeasure();
+  }
+  return true;
+}
+
 bool ServerRun::AwaitAnswers(const char* when) {
   load_.Stop();
   return Await("serves", bound_, [&] {
@@ -239,7 +254,12 @@ void ServerRun::NotePause() {
 void ServerRun::Attend(const Command& step) {
   ends_pause_ = false;
   if (step.name() == "ctl") return errands_.RunCommand(step);
-  if (step.name() == "heal-majority") return HealMajority(step.words());
+  if (step.name() == "heal-majority") {
+    healing_ = true;
+    HealMajority(step.words());
+    healing_ = false;
+    return;
+  }
   if (step.name() == "disaster") {
     HealAll();
     load_.Run(kBusyThinking);
@@ -269,7 +289,7 @@ void ServerRun::HealMajority(const std::vector<Name>& wanted) {
   NotePause();
   load_.WriteToAllShards();
   KeepWithinPromise(broken);
-  if (!AwaitAnswers("although a majority is healed")) return;
+  if (!AwaitBacklog() || !AwaitAnswers("although a majority is healed")) return;
   const int terms = record_.terms();
   load_.Run(kIdleThinking);
   const absl::Duration watch = setup_.options.node.node_timeout + absl::Seconds(2);
