@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "engine/record_draft.h"
-#include "engine/record_note.h"
+#include "engine/record/note.h"
+#include "engine/record/proposal.h"
 
 namespace clusterkit::record {
 namespace {

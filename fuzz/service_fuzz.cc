@@ -9,9 +9,9 @@
 #include <variant>
 
 #include "base/check.h"
-#include "service/bookmark.h"
-#include "service/copy_feed.h"
-#include "service/copy_intake.h"
+#include "service/copy/bookmark.h"
+#include "service/replication/copy_feed.h"
+#include "service/replication/copy_intake.h"
 #include "service/text_machine.h"
 
 namespace clusterkit {

@@ -6,7 +6,8 @@ list(REMOVE_ITEM core_headers ${node_headers})
 
 clusterkit_library(core
   HEADERS ${core_headers}
-  INTERNAL_API engine/hosted_replica.h engine/hosted_shards.h model/shard_index.h
+  INTERNAL_API engine/hosted/progress_watch.h engine/hosted/reports.h engine/shard/copy_sets.h
+    model/shard_index.h
   SOURCES
     base/crc16.cc
     base/hex.cc
@@ -34,48 +35,47 @@ clusterkit_library(core
     model/slot_map.cc
     model/open_slots.cc
     model/voter_sets.cc
-    engine/bulletin.cc
-    engine/candidate.cc
-    engine/consensus.cc
-    engine/copy_sets.cc
-    engine/data_guard.cc
-    engine/empty_shard.cc
-    engine/failover_coordinator.cc
-    engine/failover_first_release.cc
-    engine/failure_detector.cc
-    engine/gossip_engine.cc
-    engine/handover.cc
-    engine/lease_quorum.cc
-    engine/membership.cc
-    engine/own_copy.cc
-    engine/placement.cc
-    engine/placement_balance.cc
-    engine/placement_board.cc
-    engine/placement_forecast.cc
-    engine/placement_input.cc
-    engine/placement_repair.cc
-    engine/placement_split.cc
-    engine/placement_text.cc
-    engine/quick_detector.cc
-    engine/record_difference.cc
-    engine/record_draft.cc
-    engine/record_draft_hosted.cc
-    engine/hosted_replica.cc
-    engine/hosted_shards.cc
-    engine/progress_watch.cc
-    engine/vacancies.cc
-    engine/record_leases.cc
-    engine/record_note.cc
-    engine/record_recovery.cc
-    engine/record_switch.cc
-    engine/replica_migration.cc
-    engine/serving.cc
-    engine/slot_marks.cc
-    engine/slot_mover.cc
-    engine/vote_ledger.cc
-    engine/voter_admission.cc
-    engine/voter_choice.cc
-    engine/voter_hearing.cc
+    engine/gossip/candidate.cc
+    engine/gossip/failover_coordinator.cc
+    engine/gossip/failover_first_release.cc
+    engine/gossip/lease_quorum.cc
+    engine/gossip/vote_ledger.cc
+    engine/gossip/voter_admission.cc
+    engine/gossip/voter_hearing.cc
+    engine/hosted/progress_watch.cc
+    engine/hosted/reports.cc
+    engine/hosted/vacancies.cc
+    engine/membership/bulletin.cc
+    engine/membership/failure_detector.cc
+    engine/membership/gossip_engine.cc
+    engine/membership/membership.cc
+    engine/membership/quick_detector.cc
+    engine/placement/balance.cc
+    engine/placement/board.cc
+    engine/placement/forecast.cc
+    engine/placement/input.cc
+    engine/placement/placement.cc
+    engine/placement/repair.cc
+    engine/placement/split.cc
+    engine/placement/text.cc
+    engine/record/consensus.cc
+    engine/record/difference.cc
+    engine/record/leases.cc
+    engine/record/note.cc
+    engine/record/proposal.cc
+    engine/record/proposal_hosted.cc
+    engine/record/recovery.cc
+    engine/record/switch.cc
+    engine/record/voter_choice.cc
+    engine/shard/copy_sets.cc
+    engine/shard/data_guard.cc
+    engine/shard/empty_shard.cc
+    engine/shard/handover.cc
+    engine/shard/own_copy.cc
+    engine/shard/replica_migration.cc
+    engine/shard/serving.cc
+    engine/shard/slot_marks.cc
+    engine/shard/slot_mover.cc
     core/addresses.cc
     core/causes.cc
     core/commands.cc
@@ -112,13 +112,13 @@ clusterkit_library(core
     core/record/agreement.cc
     core/record/candidacy.cc
     core/record/controller.cc
-    core/record/courier.cc
+    core/record/metadata_replication.cc
     core/record/exports.cc
-    core/record/hearsay.cc
+    core/record/health_subscriber.cc
     core/record/hosted_leases.cc
     core/record/in_sync.cc
-    core/record/informer.cc
-    core/record/keeper.cc
+    core/record/health_publisher.cc
+    core/record/metadata_store.cc
     core/record/leases.cc
     core/record/neighbours.cc
     core/record/orders.cc

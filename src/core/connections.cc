@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "clusterkit/failure_detector.h"
 #include "clusterkit/gossip_engine.h"
-#include "engine/membership.h"
+#include "engine/membership/membership.h"
 
 namespace clusterkit {
 namespace {

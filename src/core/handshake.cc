@@ -12,7 +12,7 @@
 #include "core/heartbeats.h"
 #include "core/own_shard.h"
 #include "core/peers.h"
-#include "engine/membership.h"
+#include "engine/membership/membership.h"
 
 namespace clusterkit {
 namespace {

@@ -9,7 +9,7 @@
 #include "core/connections.h"
 #include "core/decider.h"
 #include "core/own_shard.h"
-#include "engine/membership.h"
+#include "engine/membership/membership.h"
 
 namespace clusterkit {
 namespace {

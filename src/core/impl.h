@@ -29,7 +29,7 @@
 #include "core/own_role.h"
 #include "core/peers.h"
 #include "core/slot_transfers.h"
-#include "engine/membership.h"
+#include "engine/membership/membership.h"
 
 namespace clusterkit {
 

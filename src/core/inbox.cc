@@ -16,8 +16,8 @@
 #include "core/heartbeats.h"
 #include "core/outbox.h"
 #include "core/peers.h"
-#include "engine/membership.h"
-#include "engine/record_note.h"
+#include "engine/membership/membership.h"
+#include "engine/record/note.h"
 
 namespace clusterkit {
 namespace {

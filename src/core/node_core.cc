@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 #include "core/impl.h"
-#include "engine/record_note.h"
+#include "engine/record/note.h"
 
 namespace clusterkit {
 namespace {

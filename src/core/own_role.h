@@ -11,7 +11,7 @@
 #include "absl/status/status.h"
 #include "clusterkit/node_core.h"
 #include "core/part.h"
-#include "engine/handover.h"
+#include "engine/shard/handover.h"
 
 namespace clusterkit {
 

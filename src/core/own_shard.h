@@ -3,16 +3,16 @@
 #ifndef CLUSTERKIT_CORE_OWN_SHARD_H_
 #define CLUSTERKIT_CORE_OWN_SHARD_H_
 
-#include "engine/copy_exit.h"
-#include "engine/copy_sets.h"
-#include "engine/data_guard.h"
-#include "engine/empty_shard.h"
-#include "engine/handover.h"
-#include "engine/own_copy.h"
-#include "engine/replica_migration.h"
-#include "engine/serving.h"
-#include "engine/slot_marks.h"
-#include "engine/slot_mover.h"
+#include "engine/shard/copy_exit.h"
+#include "engine/shard/copy_sets.h"
+#include "engine/shard/data_guard.h"
+#include "engine/shard/empty_shard.h"
+#include "engine/shard/handover.h"
+#include "engine/shard/own_copy.h"
+#include "engine/shard/replica_migration.h"
+#include "engine/shard/serving.h"
+#include "engine/shard/slot_marks.h"
+#include "engine/shard/slot_mover.h"
 
 namespace clusterkit {
 

@@ -11,7 +11,7 @@
 #include "core/decider.h"
 #include "core/health_monitor.h"
 #include "core/outbox.h"
-#include "engine/membership.h"
+#include "engine/membership/membership.h"
 
 namespace clusterkit {
 

@@ -5,7 +5,7 @@
 
 #include "absl/status/status.h"
 #include "core/part.h"
-#include "engine/slot_mover.h"
+#include "engine/shard/slot_mover.h"
 
 namespace clusterkit {
 

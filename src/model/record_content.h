@@ -41,7 +41,8 @@ struct Member {
 };
 inline const NodeId& ListKey(const Member& member) { return member.seat.node; }
 
-// The id of the replica of a shard that a node hosts, and the way back. See engine/hosting.h.
+// The id of the replica of a shard that a node hosts, and the way back. See
+// engine/hosted/hosting.h.
 NodeId ReplicaAt(const NodeId& host, const ShardId& shard);
 inline NodeId HostOf(const Member& replica) { return ReplicaAt(replica.seat.node, replica.shard); }
 

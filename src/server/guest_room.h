@@ -8,8 +8,8 @@
 
 #include "clusterkit/server/server.h"
 #include "clusterkit/uv/uv.h"
-#include "service/guest_ports.h"
-#include "service/shared_listener.h"
+#include "service/single/guest_ports.h"
+#include "service/single/shared_listener.h"
 
 namespace clusterkit {
 

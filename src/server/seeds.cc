@@ -11,8 +11,8 @@
 #include "base/loopback.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
+#include "node/bootstrap/seed_joining.h"
 #include "server/founders.h"
-#include "service/seed_joining.h"
 #include "uv/address.h"
 
 namespace clusterkit {

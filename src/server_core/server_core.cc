@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "service/guest_ports.h"
-#include "service/service_host.h"
+#include "service/context.h"
+#include "service/single/guest_ports.h"
 
 namespace clusterkit {
 namespace {

@@ -14,7 +14,7 @@
 
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
-#include "service/record.h"
+#include "service/copy/record.h"
 
 namespace clusterkit {
 

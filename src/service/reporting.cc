@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "engine/hosting.h"
+#include "engine/hosted/hosting.h"
 
 namespace clusterkit {
 namespace {

@@ -1,6 +1,6 @@
 // A primary steps down when another copy would do better, and only then.
 
-#include "service/commit_watch.h"
+#include "service/replication/commit_watch.h"
 
 #include <functional>
 #include <vector>

@@ -14,7 +14,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "clusterkit/service/report.h"
-#include "engine/hosting.h"
+#include "engine/hosted/hosting.h"
 #include "service/agreed_clock.h"
 #include "service/deployed.h"
 

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "service/bookmark.h"
+#include "service/copy/bookmark.h"
 #include "service/test_copies.h"
 #include "support/catch.h"
 

@@ -1,6 +1,6 @@
 // How nodes find their places in a new cluster, and in one that is there already.
 
-#include "service/founding.h"
+#include "service/single/founding.h"
 
 #include <string>
 #include <vector>

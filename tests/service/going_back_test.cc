@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "service/restart_check.h"
+#include "service/replication/restart_check.h"
 #include "service/test_copies.h"
 #include "support/catch.h"
 

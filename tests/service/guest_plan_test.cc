@@ -1,6 +1,6 @@
 // Which process runs a guest, when, and for how long.
 
-#include "service/guest_plan.h"
+#include "service/single/guest_plan.h"
 
 #include <optional>
 #include <string>

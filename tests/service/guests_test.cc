@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "engine/hosting.h"
+#include "engine/hosted/hosting.h"
 #include "model/guest.h"
 #include "service/deployed.h"
-#include "service/guest_ports.h"
+#include "service/single/guest_ports.h"
 #include "support/catch.h"
 
 namespace clusterkit::deployment_test {

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "engine/hosted_shards.h"
-#include "engine/hosting.h"
+#include "engine/hosted/hosting.h"
+#include "engine/hosted/reports.h"
 #include "service/deployed.h"
 #include "support/catch.h"
 

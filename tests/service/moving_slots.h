@@ -14,9 +14,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/shard_copy.h"
-#include "service/slot_ledger.h"
-#include "service/slot_moves.h"
+#include "service/copy/shard_copy.h"
+#include "service/copy/slot_ledger.h"
+#include "service/moves/slot_moves.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 #include "support/view_builder.h"

@@ -23,12 +23,12 @@
 #include "clusterkit/uv/uv.h"
 #include "contract/raw_socket.h"
 #include "contract/temp_dir.h"
+#include "node/bootstrap/seed_joining.h"
 #include "server/apply_threads.h"
 #include "server/busy_watch.h"
 #include "server/disk_threads.h"
 #include "server/founders.h"
 #include "server/seeds.h"
-#include "service/seed_joining.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 

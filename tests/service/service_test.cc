@@ -11,8 +11,8 @@
 
 #include "clusterkit/node.h"
 #include "clusterkit/options.h"
-#include "service/message.h"
-#include "service/shard_copy.h"
+#include "service/copy/shard_copy.h"
+#include "service/replication/message.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 #include "unit/fake_ports.h"

@@ -1,6 +1,6 @@
 // What a peer can make the shared links of a process hold.
 
-#include "service/shared_links.h"
+#include "service/hosted/shared_links.h"
 
 #include <memory>
 #include <string>
@@ -9,7 +9,7 @@
 
 #include "service/bytes.h"
 #include "service/deployed.h"
-#include "service/peer_links.h"
+#include "service/replication/peer_links.h"
 #include "support/catch.h"
 
 namespace clusterkit::deployment_test {

@@ -1,6 +1,6 @@
 // Which links of a shared listener reach the host, and which its guest.
 
-#include "service/shared_listener.h"
+#include "service/single/shared_listener.h"
 
 #include <cstdint>
 #include <optional>

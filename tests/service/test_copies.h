@@ -7,9 +7,9 @@
 #include <optional>
 #include <string>
 
-#include "service/copy_feed.h"
-#include "service/copy_intake.h"
-#include "service/shard_copy.h"
+#include "service/copy/shard_copy.h"
+#include "service/replication/copy_feed.h"
+#include "service/replication/copy_intake.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 #include "support/view_builder.h"

@@ -11,7 +11,7 @@
 #include "clusterkit/random.h"
 #include "clusterkit/sim/cluster.h"
 #include "clusterkit/sim/data_plane.h"
-#include "engine/record_note.h"
+#include "engine/record/note.h"
 #include "sim/campaign/losses.h"
 #include "support/catch.h"
 

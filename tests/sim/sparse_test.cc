@@ -13,8 +13,8 @@
 
 #include "clusterkit/sim/cluster.h"
 #include "clusterkit/sim/data_plane.h"
-#include "core/record/courier.h"
-#include "engine/record_note.h"
+#include "core/record/metadata_replication.h"
+#include "engine/record/note.h"
 #include "sim/zones.h"
 #include "support/catch.h"
 

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "engine/consensus.h"
-#include "engine/voter_choice.h"
+#include "engine/record/consensus.h"
+#include "engine/record/voter_choice.h"
 #include "model/record_content.h"
 #include "support/catch.h"
 #include "support/seeds.h"

@@ -1,6 +1,6 @@
 // Which copies must have a safe write: one test for each rule.
 
-#include "engine/copy_sets.h"
+#include "engine/shard/copy_sets.h"
 
 #include <optional>
 

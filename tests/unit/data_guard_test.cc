@@ -1,6 +1,6 @@
 // A primary that has lost its data, or has an old copy of it.
 
-#include "engine/data_guard.h"
+#include "engine/shard/data_guard.h"
 
 #include <memory>
 #include <vector>

@@ -1,4 +1,4 @@
-#include "engine/empty_shard.h"
+#include "engine/shard/empty_shard.h"
 
 #include "support/catch.h"
 #include "support/view_builder.h"

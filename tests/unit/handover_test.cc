@@ -1,4 +1,4 @@
-#include "engine/handover.h"
+#include "engine/shard/handover.h"
 
 #include <memory>
 #include <string>

@@ -1,14 +1,14 @@
 // Hosted replicas in the record.
 
-#include "engine/hosted_shards.h"
+#include "engine/hosted/reports.h"
 
 #include <map>
 #include <memory>
 #include <set>
 #include <vector>
 
-#include "engine/progress_watch.h"
-#include "engine/vacancies.h"
+#include "engine/hosted/progress_watch.h"
+#include "engine/hosted/vacancies.h"
 #include "support/catch.h"
 #include "unit/test_record.h"
 

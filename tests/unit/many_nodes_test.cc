@@ -9,8 +9,8 @@
 
 #include "base/sweep.h"
 #include "clusterkit/random.h"
-#include "engine/lease_quorum.h"
-#include "engine/record_leases.h"
+#include "engine/gossip/lease_quorum.h"
+#include "engine/record/leases.h"
 #include "model/node_table.h"
 #include "support/catch.h"
 #include "support/slots.h"

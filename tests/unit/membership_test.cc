@@ -1,4 +1,4 @@
-#include "engine/membership.h"
+#include "engine/membership/membership.h"
 
 #include <string>
 #include <vector>

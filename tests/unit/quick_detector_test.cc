@@ -1,6 +1,6 @@
 // One voter of three, which watches the two others.
 
-#include "engine/quick_detector.h"
+#include "engine/membership/quick_detector.h"
 
 #include <algorithm>
 #include <string>

@@ -1,4 +1,4 @@
-#include "engine/record_difference.h"
+#include "engine/record/difference.h"
 
 #include <algorithm>
 #include <functional>
@@ -10,8 +10,8 @@
 #include "base/visits.h"
 #include "clusterkit/options.h"
 #include "clusterkit/random.h"
-#include "engine/bulletin.h"
-#include "engine/record_note.h"
+#include "engine/membership/bulletin.h"
+#include "engine/record/note.h"
 #include "model/shard_index.h"
 #include "support/catch.h"
 #include "unit/test_record.h"

@@ -1,6 +1,6 @@
 // The rules by which requests change the record.
 
-#include "engine/record_draft.h"
+#include "engine/record/proposal.h"
 
 #include "support/catch.h"
 #include "unit/test_record.h"

@@ -1,6 +1,6 @@
 // Whom a voter backs, and what a primary makes of the answers.
 
-#include "engine/record_leases.h"
+#include "engine/record/leases.h"
 
 #include "support/catch.h"
 #include "unit/test_record.h"

@@ -1,6 +1,6 @@
 // The record as bytes.
 
-#include "engine/record_note.h"
+#include "engine/record/note.h"
 
 #include <string>
 

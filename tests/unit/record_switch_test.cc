@@ -1,8 +1,8 @@
 // Which in-sync sets a record begins with, at the switch and in a new generation.
 
-#include "engine/record_switch.h"
+#include "engine/record/switch.h"
 
-#include "engine/record_recovery.h"
+#include "engine/record/recovery.h"
 #include "support/catch.h"
 #include "unit/test_record.h"
 

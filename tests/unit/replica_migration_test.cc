@@ -1,4 +1,4 @@
-#include "engine/replica_migration.h"
+#include "engine/shard/replica_migration.h"
 
 #include "support/catch.h"
 #include "support/view_builder.h"

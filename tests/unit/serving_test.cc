@@ -1,9 +1,9 @@
-#include "engine/serving.h"
+#include "engine/shard/serving.h"
 
 #include <algorithm>
 #include <memory>
 
-#include "engine/lease_quorum.h"
+#include "engine/gossip/lease_quorum.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 

@@ -1,4 +1,4 @@
-#include "engine/slot_marks.h"
+#include "engine/shard/slot_marks.h"
 
 #include <memory>
 #include <variant>

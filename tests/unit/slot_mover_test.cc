@@ -1,4 +1,4 @@
-#include "engine/slot_mover.h"
+#include "engine/shard/slot_mover.h"
 
 #include <memory>
 #include <string>

@@ -1,4 +1,4 @@
-#include "engine/voter_choice.h"
+#include "engine/record/voter_choice.h"
 
 #include <string>
 #include <string_view>

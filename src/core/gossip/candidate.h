@@ -12,7 +12,7 @@
 #include "clusterkit/node_core.h"
 #include "core/gossip/voters.h"
 #include "core/part.h"
-#include "engine/handover.h"
+#include "engine/shard/handover.h"
 
 namespace clusterkit {
 

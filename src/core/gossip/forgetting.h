@@ -8,7 +8,7 @@
 
 #include "absl/status/status.h"
 #include "core/part.h"
-#include "engine/membership.h"
+#include "engine/membership/membership.h"
 
 namespace clusterkit {
 

@@ -4,7 +4,7 @@
 #define CLUSTERKIT_CORE_GOSSIP_IN_SYNC_SETS_H_
 
 #include "core/part.h"
-#include "engine/data_guard.h"
+#include "engine/shard/data_guard.h"
 
 namespace clusterkit {
 

@@ -10,7 +10,7 @@
 #include "clusterkit/failover_coordinator.h"
 #include "clusterkit/node_core.h"
 #include "core/part.h"
-#include "engine/lease_quorum.h"
+#include "engine/gossip/lease_quorum.h"
 
 namespace clusterkit {
 

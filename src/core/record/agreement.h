@@ -11,7 +11,7 @@
 
 #include "absl/container/btree_set.h"
 #include "core/part.h"
-#include "engine/consensus.h"
+#include "engine/record/consensus.h"
 
 namespace clusterkit::record {
 

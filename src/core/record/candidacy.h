@@ -7,8 +7,8 @@
 
 #include "clusterkit/node_core.h"
 #include "core/part.h"
-#include "core/record/keeper.h"
-#include "engine/handover.h"
+#include "core/record/metadata_store.h"
+#include "engine/shard/handover.h"
 
 namespace clusterkit::record {
 

@@ -9,11 +9,11 @@
 
 #include "core/part.h"
 #include "core/record/absences.h"
-#include "core/record/keeper.h"
+#include "core/record/metadata_store.h"
 #include "core/record/placer.h"
 #include "core/record/relay.h"
-#include "engine/record_draft.h"
-#include "engine/voter_choice.h"
+#include "engine/record/proposal.h"
+#include "engine/record/voter_choice.h"
 
 namespace clusterkit::record {
 

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "core/part.h"
-#include "core/record/keeper.h"
+#include "core/record/metadata_store.h"
 
 namespace clusterkit::record {
 

@@ -10,9 +10,9 @@
 
 #include "absl/container/btree_map.h"
 #include "core/part.h"
-#include "core/record/keeper.h"
-#include "engine/hosting.h"
-#include "engine/record_leases.h"
+#include "core/record/metadata_store.h"
+#include "engine/hosted/hosting.h"
+#include "engine/record/leases.h"
 
 namespace clusterkit::record {
 

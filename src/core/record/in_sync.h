@@ -9,7 +9,7 @@
 #include "core/part.h"
 #include "core/record/absences.h"
 #include "core/record/candidacy.h"
-#include "core/record/keeper.h"
+#include "core/record/metadata_store.h"
 
 namespace clusterkit::record {
 

@@ -9,8 +9,8 @@
 #include "clusterkit/message.h"
 #include "core/part.h"
 #include "core/record/hosted_leases.h"
-#include "core/record/keeper.h"
-#include "engine/record_leases.h"
+#include "core/record/metadata_store.h"
+#include "engine/record/leases.h"
 
 namespace clusterkit::record {
 

@@ -12,7 +12,7 @@
 #include "absl/container/btree_set.h"
 #include "clusterkit/message.h"
 #include "core/part.h"
-#include "core/record/keeper.h"
+#include "core/record/metadata_store.h"
 
 namespace clusterkit::record {
 

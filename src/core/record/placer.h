@@ -13,10 +13,10 @@
 #include "absl/container/btree_set.h"
 #include "core/part.h"
 #include "core/record/absences.h"
-#include "core/record/keeper.h"
+#include "core/record/metadata_store.h"
 #include "core/record/relay.h"
-#include "engine/hosted_shards.h"
-#include "engine/vacancies.h"
+#include "engine/hosted/reports.h"
+#include "engine/hosted/vacancies.h"
 
 namespace clusterkit::record {
 

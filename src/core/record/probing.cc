@@ -14,7 +14,7 @@
 #include "core/health_monitor.h"
 #include "core/heartbeats.h"
 #include "core/outbox.h"
-#include "engine/hosting.h"
+#include "engine/hosted/hosting.h"
 #include "model/guest.h"
 #include "model/zone.h"
 

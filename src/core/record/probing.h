@@ -9,8 +9,8 @@
 
 #include "core/links.h"
 #include "core/part.h"
-#include "core/record/keeper.h"
-#include "engine/quick_detector.h"
+#include "core/record/metadata_store.h"
+#include "engine/membership/quick_detector.h"
 
 namespace clusterkit::record {
 

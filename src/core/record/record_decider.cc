@@ -23,7 +23,7 @@
 #include "core/own_role.h"
 #include "core/record/switching_decider.h"
 #include "core/slot_transfers.h"
-#include "engine/membership.h"
+#include "engine/membership/membership.h"
 #include "model/guest.h"
 
 namespace clusterkit::record {

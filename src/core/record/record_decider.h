@@ -16,13 +16,13 @@
 #include "core/record/absences.h"
 #include "core/record/candidacy.h"
 #include "core/record/controller.h"
-#include "core/record/courier.h"
 #include "core/record/exports.h"
-#include "core/record/hearsay.h"
+#include "core/record/health_publisher.h"
+#include "core/record/health_subscriber.h"
 #include "core/record/in_sync.h"
-#include "core/record/informer.h"
-#include "core/record/keeper.h"
 #include "core/record/leases.h"
+#include "core/record/metadata_replication.h"
+#include "core/record/metadata_store.h"
 #include "core/record/neighbours.h"
 #include "core/record/orders.h"
 #include "core/record/probing.h"
@@ -30,7 +30,7 @@
 #include "core/record/refusals.h"
 #include "core/record/relay.h"
 #include "core/record/status.h"
-#include "engine/record_recovery.h"
+#include "engine/record/recovery.h"
 
 namespace clusterkit::record {
 

@@ -10,8 +10,8 @@
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "core/part.h"
-#include "core/record/keeper.h"
-#include "engine/record_note.h"
+#include "core/record/metadata_store.h"
+#include "engine/record/note.h"
 
 namespace clusterkit::record {
 

@@ -8,7 +8,7 @@
 
 #include "clusterkit/record.h"
 #include "core/part.h"
-#include "core/record/keeper.h"
+#include "core/record/metadata_store.h"
 
 namespace clusterkit::record {
 

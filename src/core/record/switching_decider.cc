@@ -17,8 +17,8 @@
 #include "core/outbox.h"
 #include "core/own_role.h"
 #include "core/peers.h"
-#include "engine/membership.h"
-#include "engine/record_switch.h"
+#include "engine/membership/membership.h"
+#include "engine/record/switch.h"
 
 namespace clusterkit::record {
 namespace {

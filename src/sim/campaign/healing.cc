@@ -8,7 +8,7 @@
 #include "base/status_macros.h"
 #include "base/strings.h"
 #include "clusterkit/describe.h"
-#include "engine/record_note.h"
+#include "engine/record/note.h"
 
 namespace clusterkit::sim {
 namespace {

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/record_note.h"
+#include "engine/record/note.h"
 
 namespace clusterkit::sim {
 namespace {

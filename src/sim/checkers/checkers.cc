@@ -48,7 +48,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
-#include "engine/record_note.h"
+#include "engine/record/note.h"
 #include "sim/checkers/restored_file.h"
 
 namespace clusterkit::sim {

@@ -4,7 +4,7 @@
 #include <memory>
 #include <optional>
 
-#include "engine/record_note.h"
+#include "engine/record/note.h"
 
 namespace clusterkit::sim {
 namespace {

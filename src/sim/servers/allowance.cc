@@ -4,7 +4,7 @@
 
 #include "sim/servers/rest.h"
 
-#include "service/bookmark.h"
+#include "service/copy/bookmark.h"
 
 namespace clusterkit::sim {
 

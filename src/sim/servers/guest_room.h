@@ -6,8 +6,8 @@
 #include <memory>
 
 #include "clusterkit/sim/cluster.h"
-#include "service/guest_ports.h"
-#include "service/shared_listener.h"
+#include "service/single/guest_ports.h"
+#include "service/single/shared_listener.h"
 #include "sim/servers/site.h"
 
 namespace clusterkit::sim {

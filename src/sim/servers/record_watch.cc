@@ -6,8 +6,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "engine/hosting.h"
-#include "engine/record_note.h"
+#include "engine/hosted/hosting.h"
+#include "engine/record/note.h"
 
 namespace clusterkit::sim {
 namespace {

@@ -6,10 +6,10 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "engine/hosting.h"
+#include "engine/hosted/hosting.h"
 #include "model/guest.h"
 #include "server_core/settings.h"
-#include "service/guest_ports.h"
+#include "service/single/guest_ports.h"
 #include "sim/ballast.h"
 #include "sim/servers/record_watch.h"
 #include "sim/slot_text.h"

@@ -1,0 +1,159 @@
+#include "core/record/health_subscriber.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "core/addresses.h"
+#include "core/health_monitor.h"
+#include "core/outbox.h"
+
+namespace clusterkit::record {
+
+void Hearsay::OnNote(const NodeId& peer, const Note& note) {
+  if (peer == informant_) unread_ = note.bulletin;
+}
+
+void Hearsay::Complete(Note& note, const NodeId& peer) const {
+  if (peer == informant_) note.subscription = held_;
+}
+
+std::optional<NodeId> Hearsay::ChooseInformant() {
+  const std::optional<NodeId> controller = keeper_.agreement().consensus().controller();
+  if (!keeper_.content().sparse || controller == table_.self_id()) return std::nullopt;
+  // A node that is no member is a stranger to the voters, and gets no bulletins.
+  if (keeper_.content().Find(table_.self_id()) == nullptr) return std::nullopt;
+  const auto is_reached = [this](const NodeId& id) {
+    const KnownNode* node = table_.Find(id);
+    return node != nullptr && node != &self() && !node->far && node->health == Health::kOnline;
+  };
+  if (controller && is_reached(*controller)) return controller;
+  for (const Seat& voter : keeper_.applied().voters) {
+    if (is_reached(voter.node) && table_.Find(voter.node)->linked) return voter.node;
+  }
+  return std::nullopt;
+}
+
+void Hearsay::Advance() {
+  const std::optional<NodeId> informant = ChooseInformant();
+  if (std::exchange(informant_, informant) != informant) {
+    unread_ = nullptr;
+    if (informant) keeper_.agreement().Tell(*informant);
+  }
+  if (!informant && std::exchange(informed_, false)) {
+    unwell_.clear();
+    held_.conditions = 0;
+    placed_ = table_.Peers();
+  }
+  if (const auto bulletin = std::exchange(unread_, nullptr)) Read(*bulletin);
+  if (!placed_.empty()) {
+    for (const NodeId& id : std::exchange(placed_, {})) Show(id);
+    review_due_ = true;
+  }
+  if (std::exchange(review_due_, false)) Review();
+}
+
+void Hearsay::Read(const Bulletin& bulletin) {
+  // A bulletin may name members of a version that has not arrived here.
+  const bool applied = bulletin.members_of <= keeper_.applied().stamp;
+  if (held_.board != bulletin.board) held_ = {bulletin.board, 0, 0, held_.digest};
+  if (bulletin.conditions > held_.conditions && bulletin.members_of == keeper_.applied().stamp) {
+    held_.conditions = bulletin.conditions;
+    ReadConditions(UnpackConditions(bulletin.bits, keeper_.content().members));
+  }
+  if (!applied || bulletin.after > held_.profiles || bulletin.upto < held_.profiles) return;
+  for (const Profile& profile : bulletin.profiles) {
+    if (Take(profile)) {
+      put_aside_.erase(profile.id);
+    } else {
+      put_aside_[profile.id] = profile;
+    }
+  }
+  held_.profiles = bulletin.upto;
+  held_.digest = bulletin.digest;
+  if (held_.digest == 0) keeper_.agreement().Tell(*informant_);
+}
+
+void Hearsay::ReadConditions(Unwell unwell) {
+  told_by_ = *informant_;
+  const Unwell before = std::exchange(unwell_, std::move(unwell));
+  if (!std::exchange(informed_, true)) {
+    placed_ = table_.Peers();
+    return;
+  }
+  std::vector<std::pair<NodeId, Condition>> changes;
+  std::ranges::set_symmetric_difference(before, unwell_, std::back_inserter(changes));
+  for (const auto& [id, condition] : changes) {
+    placed_.push_back(id);
+    // The failure of a voter concerns all nodes, and so comes by no notice.
+    const KnownNode* node = table_.Find(id);
+    const bool votes = std::ranges::count(keeper_.applied().voters, id, &Seat::node) > 0;
+    if (votes && node != nullptr && node != &self() && ConditionOf(id) == Condition::kFail)
+      health_.OnTold(id, Health::kFail, told_by_);
+  }
+}
+
+Condition Hearsay::ConditionOf(const NodeId& id) const {
+  const auto found = unwell_.find(id);
+  return found == unwell_.end() ? Condition::kWell : found->second;
+}
+
+void Hearsay::Show(const NodeId& id) {
+  const KnownNode* node = table_.Find(id);
+  if (node == nullptr || !node->far) return;
+  const Condition condition = ConditionOf(id);
+  // Hosts take a link for a sign that the details are known.
+  const bool linked = informed_ && condition == Condition::kWell && node->described;
+  if (node->linked != linked) table_.Edit(id).linked = linked;
+  if (!informed_) return;
+  const Health other = condition == Condition::kPfail ? Health::kPfail : Health::kOnline;
+  health_.OnTold(id, condition == Condition::kFail ? Health::kFail : other, told_by_);
+}
+
+// Makes up for a lost FailNotice, and for what a near member could not say itself.
+void Hearsay::Review() {
+  absl::erase_if(put_aside_, [this](const auto& entry) { return Take(entry.second); });
+  std::vector<NodeId> failed;
+  for (const NodeId& id : table_.troubled()) {
+    const KnownNode* node = table_.Find(id);
+    if (node != nullptr && node->health == Health::kPfail && ConditionOf(id) == Condition::kFail)
+      failed.push_back(id);
+  }
+  for (const NodeId& id : failed) health_.OnTold(id, Health::kFail, told_by_);
+}
+
+bool Hearsay::Take(const Profile& profile) {
+  const KnownNode* known = table_.Find(profile.id);
+  if (known == nullptr || known == &self()) return true;
+  if (known->described && ProfileOf(*known) == profile) return true;
+  if (!informant_) return false;
+  const bool moved = known->bus != profile.bus;
+  if (!known->far) {
+    const bool speaks = known->health == Health::kOnline && (known->linked || known->described);
+    if (speaks || (moved && ConditionOf(profile.id) != Condition::kWell)) return false;
+  }
+  if (!moved) {
+    addresses_.Set(profile.id, profile.bus, profile.client, AddressChanged::Cause::kGossip);
+  } else if (!profile.bus.host.empty() && profile.bus.port != 0) {
+    GossipEntry entry;
+    entry.id = profile.id;
+    entry.bus = profile.bus;
+    entry.client = profile.client;
+    addresses_.OnMoved(*informant_, entry);
+  }
+  KnownNode& node = table_.Edit(profile.id, /*config=*/known->voting != profile.voting);
+  node.described = true;
+  if (node.far) node.linked = informed_ && ConditionOf(node.id) == Condition::kWell;
+  node.safe_writes = profile.safe_writes;
+  node.no_failover = profile.no_failover;
+  node.replica_priority = static_cast<int>(profile.replica_priority);
+  if (const Voting from = std::exchange(node.voting, profile.voting); from != profile.voting)
+    Emit(VotingChanged{node.id, from, node.voting});
+  if (node.details != profile.details) {
+    node.SetDetails(profile.details);
+    Emit(NodeDetailsChanged{NodeDetailsChanged::Cause::kSaidSo, node.id, node.details});
+  }
+  outbox_.SaveLater();
+  return true;
+}
+
+}  // namespace clusterkit::record

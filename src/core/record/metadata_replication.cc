@@ -1,0 +1,154 @@
+#include "core/record/metadata_replication.h"
+
+#include <algorithm>
+#include <memory>
+
+namespace clusterkit::record {
+namespace {
+
+constexpr size_t kMostDifferences = 8;
+
+}  // namespace
+
+void Courier::Remember() {
+  const Consensus::State& state = keeper_.agreement().state();
+  const std::pair stamps(state.committed->stamp, state.accepted->stamp);
+  if (std::exchange(remembered_, stamps) == stamps) return;
+  size_t most = state.committed->content->sparse ? kKeptIfSparse : kKeptInMesh;
+  if (state.accepted->HasVoter(state.self)) most = kKeptByVoter;
+  history_.Remember(state.committed->content, most);
+  history_.Remember(state.accepted->content, most);
+  differences_.clear();
+}
+
+const Content* Courier::Find(uint64_t mark) const {
+  if (mark == 0) return nullptr;
+  const Consensus::State& state = keeper_.agreement().state();
+  for (const Content* own : {state.committed->content.get(), state.accepted->content.get()}) {
+    if (own->mark == mark) return own;
+  }
+  return history_.Find(mark);
+}
+
+// --- Receiving -----------------------------------------------------------------------------------
+
+bool Courier::Unpack(Note& note) {
+  const Consensus::State& state = keeper_.agreement().state();
+  if (!note.consensus || note.consensus->cluster != state.committed->cluster) return true;
+  Consensus::Note& said = *note.consensus;
+  const auto unpack = [&](const DifferencePtr& difference, VersionPtr& version) {
+    if (difference == nullptr) return true;
+    const Content* base = Find(difference->base);
+    if (base == nullptr && said.commit != nullptr && said.commit->content->mark == difference->base)
+      base = said.commit->content.get();
+    if (base == nullptr) return true;  // The next note of this node names other contents.
+    // Several peers bring the same news.
+    for (const VersionPtr& own : {state.committed, state.accepted}) {
+      const Version& told = difference->changed;
+      if (told.content == nullptr || told.content->mark == 0) continue;
+      if (own->stamp != told.stamp || own->content->mark != told.content->mark) continue;
+      version = own;
+      return true;
+    }
+    version = Add(*base, *difference, &keeper_.index());
+    return version != nullptr && version->cluster == said.cluster;
+  };
+  return unpack(note.commit, said.commit) && unpack(note.proposal, said.proposal) &&
+         unpack(note.newest_changes, note.newest) &&
+         (said.commit == nullptr || said.commit->stamp == said.committed);
+}
+
+Courier::Held Courier::HeldBy(const Note& note) const {
+  // A node without a record cannot ask.
+  if (!note.report) return {0, 0, note.knows_receiver};
+  if (note.consensus->cluster != keeper_.applied().cluster) return {0, 0, note.wants_whole};
+  return {note.holds_committed, note.holds_accepted, note.wants_whole};
+}
+
+bool Courier::NeedsWhole(const Note& note) {
+  const Consensus::Note& said = *note.consensus;
+  const Consensus::State& state = keeper_.agreement().state();
+  if (said.cluster != state.committed->cluster) {
+    const Generation& generation = state.committed->content->generation;
+    return said.cluster != generation.parent || said.committed > generation.base;
+  }
+  if (keeper_.recovering() && note.newest == nullptr) return true;
+  const bool behind = said.committed > state.committed->stamp && said.commit == nullptr;
+  if (said.role == Consensus::Role::kController)
+    return behind || said.accepted > std::max(state.accepted->stamp, said.committed);
+  if (!behind) return false;
+  // The controller remembers more than other peers, and may yet send a difference.
+  if (!behind_ || behind_->first != state.committed->stamp)
+    behind_ = {state.committed->stamp, now_};
+  return now_ - behind_->second >= options_.RoundLength();
+}
+
+void Courier::OnNote(const NodeId& peer, const Note& note) {
+  const Held held = HeldBy(note);
+  const bool first = held_.insert_or_assign(peer, held).second;
+  const bool sparse = keeper_.content().sparse;
+  if (!note.report) return;
+  // The first notes on a link cross, and neither sender knows yet what the other lacks.
+  const bool lags = note.consensus->cluster == keeper_.applied().cluster &&
+                    note.consensus->committed < keeper_.applied().stamp;
+  // The peer goes on sending differences from a forgotten content until it hears of another.
+  const bool skipped = note.commit != nullptr && note.consensus->commit == nullptr &&
+                       note.consensus->committed > keeper_.agreement().state().committed->stamp;
+  if (held.wants_whole || skipped || (sparse && first && lags)) keeper_.agreement().Tell(peer);
+  if (asked_ && asked_->first == peer && !note.withholds) asked_.reset();
+  if (asked_ && now_ - asked_->second < options_.RoundLength()) return;
+  asked_.reset();
+  if (!note.withholds || !NeedsWhole(note)) return;
+  asked_ = {peer, now_};
+  request_sent_ = false;
+  keeper_.agreement().Tell(peer);
+}
+
+// --- Sending -------------------------------------------------------------------------------------
+
+DifferencePtr Courier::DifferenceOf(const VersionPtr& version, const Content& base) {
+  for (const DifferencePtr& made : differences_) {
+    if (made->base == base.mark && made->changed.stamp == version->stamp) return made;
+  }
+  if (differences_.size() == kMostDifferences) differences_.pop_back();
+  return differences_.emplace_front(std::make_shared<Difference>(Subtract(*version, base)));
+}
+
+void Courier::Pack(Note& note, const NodeId& peer, const Note* stranger) {
+  const Consensus::State& state = keeper_.agreement().state();
+  note.holds_committed = state.committed->content->mark;
+  if (state.accepted->content->mark != note.holds_committed)
+    note.holds_accepted = state.accepted->content->mark;
+  note.wants_whole = asked_ && asked_->first == peer && !std::exchange(request_sent_, true);
+  Held held;
+  const auto known = held_.find(peer);
+  if (stranger != nullptr) {
+    held = HeldBy(*stranger);
+    held.wants_whole = true;  // This node keeps no state about it, and so hears no request.
+  } else if (known != held_.end()) {
+    held = known->second;
+  }
+  const Content* base = Find(held.accepted);
+  if (base == nullptr) base = Find(held.committed);
+  bool sent_whole = false;
+  const auto pack = [&](VersionPtr& version, DifferencePtr& difference) {
+    if (version == nullptr) return;
+    if (base != nullptr) {
+      difference = DifferenceOf(std::exchange(version, nullptr), *base);
+    } else if (version->content->sparse && (sent_whole || !held.wants_whole)) {
+      version = nullptr;
+      note.withholds = true;
+    } else {
+      sent_whole = true;
+    }
+  };
+  VersionPtr& commit = note.consensus->commit;
+  pack(commit, note.commit);
+  if (commit != nullptr && commit->content->sparse && commit->content->mark != 0)
+    base = commit->content.get();
+  pack(note.consensus->proposal, note.proposal);
+  pack(note.newest, note.newest_changes);
+  if (sent_whole && known != held_.end()) known->second.wants_whole = false;
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,128 @@
+// Keeper holds this node's copy of the record, and the node's own standing in it.
+
+#ifndef CLUSTERKIT_SRC_CORE_RECORD_METADATA_STORE_H_
+#define CLUSTERKIT_SRC_CORE_RECORD_METADATA_STORE_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "absl/functional/function_ref.h"
+#include "base/visits.h"
+#include "clusterkit/record.h"
+#include "core/part.h"
+#include "core/record/agreement.h"
+#include "engine/record/note.h"
+#include "model/shard_index.h"
+
+namespace clusterkit::record {
+
+// A node that may have forgotten a promise draws a new life, with which it is no voter until a
+// commit readmits it. If no majority is left for that commit, the node resumes its former life when
+// all members have told it what they hold. Model: RESTORE in verification/consensus.pml.
+class Keeper : private Part {
+ public:
+  // `agreement` is null unless the node comes from the switch.
+  Keeper(const Platform& platform, Saved saved, std::unique_ptr<Agreement> agreement, bool loaded);
+
+  Agreement& agreement() { return *agreement_; }
+  const Agreement& agreement() const { return *agreement_; }
+  const Seat& seat() const { return agreement_->state().self; }
+  // The newest committed version that the node acts on.
+  const Version& applied() const { return *applied_; }
+  const VersionPtr& shared_applied() const { return applied_; }
+  const Content& content() const { return *applied_->content; }
+  const ShardIndex& index() const { return index_; }  // Of that content.
+  // The newest version that names this node, committed or not. A recovery begins from it.
+  const Version& newest() const {
+    const Version& accepted = *agreement_->state().accepted;
+    return accepted.content->Find(table_.self_id()) != nullptr ? accepted : applied();
+  }
+  // The row in which this node has its place. Null: it is no member, or has given its place up.
+  const Row* own_row() const;
+  // The record names this node with its present life.
+  bool admitted() const { return saved_.admitted; }
+  bool recovering() const { return saved_.former_life != 0; }
+  // The newest version that a peer has shown to this recovering node. Null: none.
+  const Version* shown() const { return recovering() ? newest_.get() : nullptr; }
+  // A node that has resumed its life does not know whom that life has backed, or whether another
+  // process holds its lease.
+  bool MayUseLeases() const { return now_ >= leases_from_; }
+  // What a peer said last. Null: nothing, since this process began.
+  const Report* ReportOf(const NodeId& peer) const;
+  // The Note::serial of that report. REQUIRES: there is one.
+  uint64_t SerialOf(const NodeId& peer) const { return peers_.at(peer).serial; }
+  void ForEachReport(absl::FunctionRef<void(const Report&)> visit) const {
+    CountVisits(peers_.size());
+    for (const auto& [id, peer] : peers_) visit(peer.report);
+  }
+  const absl::btree_set<NodeId>& wishing() const { return wishing_; }  // Their reports have wishes.
+  const absl::btree_set<NodeId>& hosts() const { return hosts_; }  // They offer to host replicas.
+  // The peer is online, and has spoken with that life.
+  bool Reaches(const Seat& peer) const;
+  bool ReachesMajority() const;
+
+  // REQUIRES: the note has a report, and is of this cluster.
+  void OnNote(const NodeId& from, const Note& note);
+  void OnInvited(const NodeId& by);
+  void OnTwin();
+  void Untrack(const NodeId& peer) {
+    peers_.erase(peer);
+    wishing_.erase(peer);
+    hosts_.erase(peer);
+    agreement_->consensus().Untrack(peer);
+  }
+  // Moves on to the newest committed version. Returns whether there is one, or another life.
+  bool Advance();
+  std::optional<JoinWish> Wish() const;
+
+  // Fills in what the note says of consensus, and of the receiver.
+  void Address(Note& note, const NodeId& peer) const;
+  Saved ToSave() const;
+
+ private:
+  struct Peer {
+    uint64_t serial = 0;
+    Report report;
+    uint64_t term = 0;  // The furthest that the peer has come in its present life, with:
+    Stamp accepted;
+    bool informed = false;  // The peer has told this recovering node what it holds.
+  };
+
+  void Recover(const std::string& why);
+  void Resume();
+  void BeginLife(Consensus::State state, uint64_t life);
+  void JudgeStanding();
+
+  const Platform& platform_;
+  Saved saved_;  // Without the state of consensus, which `agreement_` has.
+  std::unique_ptr<Agreement> agreement_;
+  VersionPtr applied_;
+  ShardIndex index_;
+  bool renewed_ = true;  // The node has begun a life since the last Advance().
+  absl::btree_map<NodeId, Peer> peers_;
+  absl::btree_set<NodeId> wishing_, hosts_;
+  std::optional<NodeId> inviter_;  // Its next note tells `invited_as_of_`.
+  Stamp invited_as_of_;            // The version that the last inviter had.
+  // While recovering: since when, and the newest that members hold.
+  Instant recovering_since_ = now_;
+  bool told_wait_ = false;
+  Instant leases_from_ = now_;
+  uint64_t newest_term_ = 0;
+  VersionPtr newest_;
+};
+
+// Never zero or kFoundingLife.
+inline uint64_t DrawLife(Rng& rng) { return rng.Next() | 2; }
+
+// Never zero. A generator of its own leaves the draws of the process as they are.
+inline uint64_t DrawMark(Process& process) {
+  return Rng(process.incarnation + ++process.notes).Next() | 1;
+}
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_CORE_RECORD_METADATA_STORE_H_

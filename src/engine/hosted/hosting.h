@@ -1,0 +1,50 @@
+// What passes between a node and the replicas that its process hosts.
+//
+// A process with many shards is a member of the record without slots of its own. Each of its
+// replicas is a member too, with one row, so the rules for rows, sets and leases hold for each
+// replica alone. A hosted replica has no vote, link or state file: the host's health is its health,
+// and the host's heartbeats carry its wishes and its lease.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_HOSTED_HOSTING_H_
+#define CLUSTERKIT_SRC_ENGINE_HOSTED_HOSTING_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "absl/container/btree_map.h"
+#include "clusterkit/cluster_view.h"
+#include "clusterkit/event.h"
+#include "engine/record/note.h"
+
+namespace clusterkit::record {
+
+// What a node tells its hosted replicas, in RecordStatus. HostReport is their answer. Immutable.
+struct Hosting {
+  struct Lease {
+    std::shared_ptr<const ServeLease> lease;
+    bool began = false;  // The voters have backed it.
+  };
+
+  VersionPtr version;  // Committed, and durable here as far as the hosted replicas are concerned.
+  uint64_t process = 0;
+  bool admitted = false;
+  absl::btree_map<ShardId, Lease> leases;  // Of the shards whose primary is hosted here.
+  std::optional<Departure> departure;      // The node is about to stop, or to leave.
+};
+
+inline bool HasHostedShards(const ClusterView& view) {
+  const Hosting* hosting = view.record() != nullptr ? view.record()->hosting.get() : nullptr;
+  return hosting != nullptr && !hosting->version->content->hosted.empty();
+}
+
+// Whether this is the view of a hosted replica. Its shard has a primary, a log and an in-sync set
+// even before its first slot.
+inline bool IsHosted(const ClusterView& view) {
+  return HasHostedShards(view) &&
+         view.record()->hosting->version->content->IsHosted(view.self().id);
+}
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_ENGINE_HOSTED_HOSTING_H_

@@ -1,0 +1,54 @@
+#include "engine/hosted/progress_watch.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace clusterkit::record {
+
+ProgressWatch::Obstacle ProgressWatch::Find(const Work& work, const Standing& standing,
+                                            Instant now) const {
+  if (work.checks_restart) return Obstacle::kNone;
+  if (!standing.leased && !standing.lease_due && now - elected_ < options_.node_timeout &&
+      !standing.set_waits)
+    return Obstacle::kNone;
+  if (!standing.leased || standing.set_waits) return Obstacle::kVoters;
+  if (!work.leads) return Obstacle::kNotLeading;
+  if (work.synced == synced_ && work.synced_elsewhere > work.synced && !work.throttled)
+    return Obstacle::kDisk;
+  if (work.reached < progressed_ || work.too_few) return Obstacle::kReplicas;
+  return work.split_stands ? Obstacle::kSplit : Obstacle::kNone;
+}
+
+ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& standing,
+                                             Instant now) {
+  // The time in which this process did not run counts against nobody.
+  const absl::Duration passed =
+      std::min(now - std::exchange(judged_, now), absl::Milliseconds(100));
+  if (std::exchange(term_, standing.term) != standing.term) {
+    elected_ = now;
+    progressed_ = now - passed;
+    serves_ = term_;
+    begins_ = true;
+    stalled_ = absl::ZeroDuration();
+  }
+  const Obstacle obstacle = Find(work, standing, now);
+  if (std::exchange(synced_, work.synced) != work.synced) synced_at_ = now;
+  const absl::Duration timeout = options_.StallTimeout();
+  const bool shares_disk =
+      now - work.disk_hung < 2 * timeout && work.disk_hung - synced_at_ >= timeout;
+  if (obstacle == Obstacle::kNone && !shares_disk) {
+    usual_.Add(stalled_, now);
+    begins_ = begins_ && !(work.leads && standing.leased);
+    progressed_ = now;
+    stalled_ = absl::ZeroDuration();
+    serves_ = term_;
+    return obstacle;
+  }
+  stalled_ += passed;
+  const bool too_long = stalled_ >= timeout * (begins_ ? 2 : 1) + 2 * usual_.value();
+  if (!too_long && !shares_disk) return Obstacle::kNone;
+  serves_ = {};
+  return too_long && obstacle != Obstacle::kNone ? obstacle : Obstacle::kNodesDisk;
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,170 @@
+#include "engine/hosted/reports.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <tuple>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "base/overloaded.h"
+#include "base/status_macros.h"
+
+namespace clusterkit::record {
+namespace {
+
+constexpr int kShardsPerNode = 2;
+
+int64_t CountLedBy(const NodeId& host, const Content& content) {
+  return std::ranges::count_if(
+      content.rows, [&](const Row& row) { return row.primary == ReplicaAt(host, row.shard); });
+}
+
+}  // namespace
+
+const ReplicaReport* ReportOf(const Member& replica, HostHeard heard) {
+  const Report* report = heard(HostOf(replica));
+  if (report == nullptr || report->host == nullptr) return nullptr;
+  const std::vector<ReplicaReport>& replicas = report->host->replicas;
+  const auto found = std::ranges::lower_bound(replicas, replica.shard, {}, &ReplicaReport::shard);
+  return found != replicas.end() && found->shard == replica.shard ? &*found : nullptr;
+}
+
+Succession ChooseSuccessor(const Content& content, const Row& row, const std::vector<NodeId>& among,
+                           HostHeard heard) {
+  Succession succession;
+  std::tuple<bool, bool, Epoch, uint64_t, bool, int64_t> greatest;
+  for (const Member& member : content.hosted) {
+    const NodeId& id = member.seat.node;
+    if (member.shard != row.shard || id == row.primary) continue;
+    if (!among.empty() && std::ranges::find(among, id) == among.end()) continue;
+    const ReplicaReport* replica = ReportOf(member, heard);
+    if (replica == nullptr || replica->copy == 0) continue;
+    // A shard without a set has had no safe write, so it may begin anew without data.
+    if (!row.in_sync.open() && !(replica->synced && row.in_sync.Admits({id, replica->copy})))
+      continue;
+    const Report& host = *heard(HostOf(member));
+    succession.final = succession.final && !replica->linked;
+    const std::tuple merit(replica->synced, replica->linked, replica->history, replica->offset,
+                           !member.leaving && WantsPrimaries(host),
+                           -CountLedBy(host.seat.node, content));
+    if (succession.best && merit <= greatest) continue;
+    greatest = merit;
+    succession.best = {ElectWish::Cause::kPrimaryFailed, id, host.process, replica->copy, row.term};
+  }
+  return succession;
+}
+
+std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard heard) {
+  using State = placement::Copy::State;
+  absl::btree_map<ShardId, placement::Shard> shards;
+  for (const Member& member : content.hosted) {
+    const Row& row = *content.Find(member.shard);
+    if (member.leaving || !content.HasData(row)) continue;
+    placement::Shard& shard = shards[row.shard];
+    const NodeId host = HostOf(member);
+    const bool leads = member.seat.node == row.primary;
+    const bool named = !row.in_sync.open() && row.in_sync.AdmitsCopyAt(member.seat.node);
+    const State other = member.filling ? State::kFilling : State::kBehind;
+    shard.copies.push_back({host, leads || named ? State::kInSync : other});
+    if (member.seat.node == row.successor) shard.successor = host;
+    if (host == row.outgoing) shard.outgoing = host;
+    // The primary's size counts. While it is unknown, that of any replica does.
+    const ReplicaReport* report = ReportOf(member, heard);
+    if (report != nullptr && (leads || shard.bytes == 0))
+      shard.bytes = std::min(report->bytes, placement::kMaxShardBytes);
+    if (!leads) continue;
+    shard.id = row.shard;
+    shard.slots = row.slots;
+    shard.primary = host;
+    if (content.IsSplitting(row)) shard.split_from = row.parent;
+  }
+  std::vector<placement::Shard> list;
+  list.reserve(shards.size());
+  for (auto& [id, shard] : shards) list.push_back(std::move(shard));
+  return list;
+}
+
+bool WantsPrimaries(const Report& host) {
+  return !host.departs && !host.unheard && (host.host == nullptr || !host.host->yields);
+}
+
+placement::Policy PolicyOf(const Options& options, absl::Duration replace_after,
+                           const Content& content) {
+  placement::Policy policy;
+  policy.copies = static_cast<int>(content.copies);
+  policy.min_copies = std::min(options.min_copies, policy.copies);
+  if (options.min_copies_rises && policy.min_copies > 0)
+    policy.min_copies =
+        static_cast<int>(std::clamp<uint64_t>(content.most_copies, 1, policy.min_copies));
+  policy.node_timeout = options.node_timeout;
+  policy.replace_after = std::max(replace_after, options.node_timeout);
+  // The record has room for so many replicas, also for those that moves add for a while.
+  policy.shards_per_node = content.hosted.size() <= kMaxHosted * 3 / 4 ? kShardsPerNode : 0;
+  policy.max_moves = kMostMoves;
+  return policy;
+}
+
+absl::StatusOr<std::vector<Draft::HostedShard>> FirstShards(const SlotSet& slots, size_t count,
+                                                            std::vector<placement::Member> nodes,
+                                                            const placement::Policy& policy,
+                                                            Rng& rng) {
+  std::erase_if(nodes, [](const placement::Member& node) { return !node.online || node.witness; });
+  if (nodes.empty()) return std::vector<Draft::HostedShard>();
+  for (placement::Member& node : nodes) {
+    node.since = absl::InfiniteDuration();
+    node.leaving = false;
+    node.free_bytes = UINT64_MAX;  // A shard that begins with one copy would make do with one.
+  }
+  const auto total = static_cast<size_t>(slots.Count());
+  placement::Layout layout{std::move(nodes), std::vector<placement::Shard>(std::min(count, total))};
+  size_t dealt = 0;
+  slots.ForEach(
+      [&](SlotId slot) { layout.shards[dealt++ * layout.shards.size() / total].slots.Add(slot); });
+  size_t turn = 0;
+  for (placement::Shard& shard : layout.shards) {
+    shard.id = ShardId::Random(rng);
+    shard.primary = layout.nodes[turn++ % layout.nodes.size()].id;
+    shard.copies = {{shard.primary}};
+  }
+  CLUSTERKIT_ASSIGN_OR_RETURN(const placement::Forecast rest,
+                              placement::PlanToRest(layout, policy));
+  std::vector<Draft::HostedShard> shards;
+  for (const placement::Shard& shard : rest.layout.shards) {
+    shards.push_back({shard.id, shard.slots, {shard.primary}});
+    for (const placement::Copy& copy : shard.copies) {
+      if (copy.node != shard.primary) shards.back().hosts.push_back(copy.node);
+    }
+  }
+  return shards;
+}
+
+placement::Step Begin(placement::Step step, Draft& draft, Rng& rng) {
+  if (auto* split = std::get_if<placement::Split>(&step.action))
+    split->new_shard = ShardId::Random(rng);
+  const ShardId& shard = step.shard;
+  const Overloaded begin{[&](const placement::AddCopy& add) {
+                           if (draft.content().hosted.size() == kMaxHosted) return;
+                           draft.Host(add.node, shard, /*filling=*/true);
+                           draft.Edit().Find(shard)->outgoing = add.replaces.value_or(NodeId());
+                         },
+                         [&](const placement::RemoveCopy& remove) {
+                           draft.Edit().Find(ReplicaAt(remove.node, shard))->leaving = true;
+                         },
+                         [&](const placement::HandOver& hand_over) {
+                           draft.Edit().Find(shard)->successor = ReplicaAt(hand_over.node, shard);
+                         },
+                         [&](const placement::Split& split) {
+                           if (draft.content().hosted.size() + split.nodes.size() > kMaxHosted)
+                             return;
+                           Draft::HostedShard child{split.new_shard, {}, split.nodes};
+                           for (const SlotRange& range : split.slots) child.slots.Add(range);
+                           draft.Split(shard, child);
+                         }};
+  std::visit(begin, step.action);
+  return step;
+}
+
+}  // namespace clusterkit::record

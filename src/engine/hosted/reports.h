@@ -1,0 +1,59 @@
+// What the controller decides for shards whose replicas are hosted: who succeeds a primary, and
+// what placement makes of the record.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_HOSTED_REPORTS_H_
+#define CLUSTERKIT_SRC_ENGINE_HOSTED_REPORTS_H_
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "clusterkit/options.h"
+#include "clusterkit/placement.h"
+#include "clusterkit/random.h"
+#include "engine/record/proposal.h"
+
+namespace clusterkit::record {
+
+// The latest report of a host that is online with its life in the record, or null.
+using HostHeard = absl::FunctionRef<const Report*(const NodeId& host)>;
+
+// Null: the host is not heard, or has not opened that replica yet.
+const ReplicaReport* ReportOf(const Member& replica, HostHeard heard);
+
+struct Succession {
+  std::optional<ElectWish> best;  // Empty: no replica may lead.
+  bool final = true;              // No candidate still receives records.
+};
+// Of the replicas that may be elected: the freshest, which one that still receives records is, then
+// one that stays, then one whose host leads the fewest shards. `among`: if it is not empty, only
+// these replicas count.
+Succession ChooseSuccessor(const Content& content, const Row& row, const std::vector<NodeId>& among,
+                           HostHeard heard);
+
+// The hosted shards of the record, for placement. Replicas that are leaving are left out.
+std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard heard);
+
+// Whether the host would keep a primary that it is given.
+bool WantsPrimaries(const Report& host);
+
+// What placement goes by at a controller with these options and this `replace_after`.
+placement::Policy PolicyOf(const Options& options, absl::Duration replace_after,
+                           const Content& content);
+
+// Divides `slots` into at most `count` new shards, and places these on `nodes` as placement would
+// in the end. Empty: no node has room.
+absl::StatusOr<std::vector<Draft::HostedShard>> FirstShards(const SlotSet& slots, size_t count,
+                                                            std::vector<placement::Member> nodes,
+                                                            const placement::Policy& policy,
+                                                            Rng& rng);
+
+// Notes a step in the record, where the replicas read what they have to do. Returns the step
+// with the id that a new shard has got.
+placement::Step Begin(placement::Step step, Draft& draft, Rng& rng);
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_ENGINE_HOSTED_REPORTS_H_

@@ -1,0 +1,82 @@
+#include "engine/hosted/vacancies.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+namespace clusterkit::record {
+
+Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, bool failed,
+                                     HostHeard heard, Instant now) {
+  const Member& primary = *content.Find(row.primary);
+  const ReplicaReport* said = ReportOf(primary, heard);
+  const bool gives_up = said != nullptr && said->gives_up == row.term;
+  const bool unelected = said != nullptr && said->serves && row.term == Epoch();
+  if (said != nullptr && !gives_up && !unelected && said->serves.value_or(row.term) == row.term) {
+    vacant_.erase(row.shard);
+    return {};
+  }
+  const bool unopened = said == nullptr && heard(HostOf(primary)) != nullptr;
+  const bool unable = failed || gives_up || (unopened && !row.in_sync.open());
+  const Succession succession =
+      Choose(content, row, gives_up ? said->successors : std::vector<NodeId>(), heard);
+
+  // A new term, a new set, and the return of another copy may each end the standstill.
+  const Vacancy fresh{row.term, row.in_sync.version, now};
+  Vacancy& vacancy = vacant_.try_emplace(row.shard, fresh).first->second;
+  if (vacancy.term != fresh.term || vacancy.set != fresh.set || !succession.best) vacancy = fresh;
+
+  // The time in which this node committed, or did not run, counts against nobody.
+  vacancy.waited += std::min(now - std::exchange(vacancy.judged, now), absl::Milliseconds(150));
+
+  Decision decision{.shuns = gives_up && !said->successors.empty()};
+  // Any candidate has all safe writes. The freshest also has the most fast ones.
+  const absl::Duration for_freshest = succession.final ? absl::ZeroDuration() : options_.RankUnit();
+  if (vacancy.waited < (unable ? for_freshest : Patience(row))) return decision;
+  decision.elect = succession.best;
+  if (unable || !decision.elect) return decision;
+  decision.stalled = decision.shuns = true;
+  std::vector<Loss>& losses = losses_[row.shard];
+  losses.insert(losses.begin(), {HostOf(primary), now});
+  return decision;
+}
+
+absl::Duration Vacancies::Patience(const Row& row) const {
+  // A new shard opens its state machines first, and has no client that waits.
+  if (row.in_sync.open()) return options_.node_timeout;
+  const auto losses = losses_.find(row.shard);
+  const auto of_other = [&](const Loss& loss) {
+    return loss.host != ReplicaAt(row.primary, row.shard);
+  };
+  const int64_t doublings = std::min<int64_t>(
+      losses == losses_.end() ? 0 : std::ranges::count_if(losses->second, of_other), 20);
+  return std::min(options_.StallTimeout() * (1 << doublings), options_.node_timeout);
+}
+
+// A host that only a relay reaches comes after the others, and one that has lost this shard comes
+// last of all.
+Succession Vacancies::Choose(const Content& content, const Row& row,
+                             const std::vector<NodeId>& among, HostHeard heard) const {
+  const auto found = losses_.find(row.shard);
+  std::span<const Loss> barred;
+  if (found != losses_.end()) barred = found->second;
+  for (bool direct = true;;) {
+    const Succession succession = ChooseSuccessor(content, row, among, [&](const NodeId& host) {
+      const Report* report =
+          std::ranges::count(barred, host, &Loss::host) == 0 ? heard(host) : nullptr;
+      return report != nullptr && direct && report->unheard ? nullptr : report;
+    });
+    if (succession.best || (!direct && barred.empty())) return succession;
+    if (!std::exchange(direct, false)) barred = barred.first(barred.size() - 1);
+  }
+}
+
+void Vacancies::Tidy(const Content& content, Instant now) {
+  absl::erase_if(vacant_, [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
+  for (auto& [shard, losses] : losses_)
+    std::erase_if(losses,
+                  [&](const Loss& loss) { return now - loss.at > 4 * options_.node_timeout; });
+  absl::erase_if(losses_, [](const auto& entry) { return entry.second.empty(); });
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,65 @@
+// When a hosted shard gets another primary, and which one.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_HOSTED_VACANCIES_H_
+#define CLUSTERKIT_SRC_ENGINE_HOSTED_VACANCIES_H_
+
+#include <optional>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "clusterkit/options.h"
+#include "engine/hosted/reports.h"
+
+namespace clusterkit::record {
+
+// The rule: a primary keeps its shard only while the controller hears that it makes progress, as
+// ProgressWatch judges. The cause of a standstill does not matter.
+//
+// A primary that is known to be unable is replaced at once. Any other has Options::StallTimeout(),
+// twice as long for each other primary that the shard has lately lost in this way. So a shard that
+// no node can serve changes hands ever more slowly, and tries its copies in turn.
+//
+// Thread-compatible. Keeps at most one vacancy for each shard, and the few primaries that it can
+// lose in four node timeouts.
+class Vacancies {
+ public:
+  explicit Vacancies(const Options& options) : options_(options) {}  // Outlives this.
+
+  struct Decision {
+    std::optional<ElectWish> elect;
+    bool stalled = false;  // The primary is replaced although it would go on.
+    bool shuns = false;    // Its host should get no primaries for a while.
+  };
+  // Call it for each shard in shards(), and for each that news may concern. `failed`: the host of
+  // the primary has.
+  Decision Judge(const Content& content, const Row& row, bool failed, HostHeard heard, Instant now);
+  // This node has become the controller, and has not seen how long any shard has waited.
+  void Restart() { vacant_.clear(); }
+  void Tidy(const Content& content, Instant now);
+
+  struct Vacancy {
+    Epoch term;
+    uint64_t set = 0;  // The version of the in-sync set.
+    Instant judged;
+    absl::Duration waited = {};
+  };
+  const absl::btree_map<ShardId, Vacancy>& shards() const { return vacant_; }
+
+ private:
+  struct Loss {
+    NodeId host;
+    Instant at;
+  };
+
+  Succession Choose(const Content& content, const Row& row, const std::vector<NodeId>& among,
+                    HostHeard heard) const;
+  absl::Duration Patience(const Row& row) const;
+
+  const Options& options_;
+  absl::btree_map<ShardId, Vacancy> vacant_;
+  absl::btree_map<ShardId, std::vector<Loss>> losses_;  // The latest first.
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_ENGINE_HOSTED_VACANCIES_H_

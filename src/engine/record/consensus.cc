@@ -1,0 +1,394 @@
+#include "engine/record/consensus.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <iterator>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "base/check.h"
+#include "base/visits.h"
+
+namespace clusterkit::record {
+namespace {
+
+int64_t RankOf(const Consensus::State& state) {
+  const std::vector<Seat>& voters = state.accepted->voters;
+  return std::ranges::lower_bound(voters, state.self) - voters.begin();
+}
+
+// The voters take the terms in turn. A voter whose state went back in time can vote twice in a
+// term, and two controllers of one term would give one stamp to versions that never become one
+// again.
+uint64_t NextOwnTerm(const Consensus::State& state) {
+  const uint64_t voters = state.accepted->voters.size();
+  const uint64_t next = state.term + 1;
+  return next + (static_cast<uint64_t>(RankOf(state)) + voters - (next - 1) % voters) % voters;
+}
+
+}  // namespace
+
+Consensus::Consensus(const Options& options, State state, Instant now)
+    : options_(&options), state_(std::move(state)), durable_(state_), rests_until_(now) {
+  CLUSTERKIT_CHECK(state_.accepted != nullptr && state_.committed != nullptr);
+  // Voters that start together stand one after the other.
+  rests_until_ = now + options.RankUnit() * RankOf(state_);
+}
+
+// --- What peers say ------------------------------------------------------------------------------
+
+absl::Status Consensus::OnNote(const Note& note, Instant now) {
+  if (note.cluster != state_.accepted->cluster) {
+    return absl::FailedPreconditionError(
+        "the peer belongs to another cluster: reset one of the two nodes");
+  }
+  // The term comes first, because the rest is judged by it.
+  AdoptTerm(note.term);
+  const NodeId& from = note.from.node;
+  Peer& peer = peers_[from];
+  touched_.insert(from);
+  if (peer.seat != note.from) peer = {note.from, {}, {}};
+  peer.accepted = std::max(peer.accepted, note.accepted);
+  peer.committed = std::max(peer.committed, note.committed);
+  peer.asks_pre_vote = note.role == Role::kPreCandidate;
+  if (peer.asks_pre_vote) asking_.insert(from);
+  TakeVersions(note);
+  // A peer that leads or stands repeats its note until it has an answer.
+  const bool waits =
+      note.role == Role::kController ? note.proposal || note.commit : note.role != Role::kFollower;
+  if (waits && role_ == Role::kFollower) peer.due = true;
+  if (note.term != state_.term) return absl::OkStatus();
+
+  if (note.role == Role::kController) {
+    controller_ = from;
+    controller_heard_ = now;
+    lost_rounds_ = 0;
+    Become(Role::kFollower);
+  } else if (controller_ == from) {
+    controller_.reset();  // It has resigned or restarted, and may stand again already.
+  }
+  if (note.role == Role::kCandidate) ConsiderVote(note, now);
+  const bool supports = role_ == Role::kPreCandidate ? note.pre_vote : note.vote == state_.self;
+  if (supports) supporters_.insert(note.from);
+  return absl::OkStatus();
+}
+
+void Consensus::AdoptTerm(uint64_t term) {
+  if (term <= state_.term) return;
+  state_.term = term;
+  state_.vote.reset();
+  unsaved_ = true;
+  controller_.reset();
+  Become(Role::kFollower);
+}
+
+void Consensus::TakeVersions(const Note& note) {
+  const VersionPtr commit =
+      note.committed == state_.accepted->stamp ? state_.accepted : note.commit;
+  if (commit != nullptr && commit->stamp > state_.committed->stamp) {
+    AdoptTerm(commit->stamp.term);
+    if (commit->stamp >= state_.accepted->stamp) Accept(commit);
+    state_.committed = commit;
+    unsaved_ = true;
+  }
+  // A node that the list does not name could not stand with that version, and would refuse its
+  // vote to all nodes that can.
+  const VersionPtr& proposal = note.proposal;
+  if (proposal != nullptr && proposal->stamp.term == state_.term &&
+      proposal->stamp > state_.accepted->stamp && proposal->HasVoter(state_.self)) {
+    Accept(proposal);
+  }
+}
+
+void Consensus::Accept(VersionPtr version) {
+  // The votes of a candidate were asked for by another list.
+  if (version->stamp != state_.accepted->stamp) Become(Role::kFollower);
+  state_.accepted = std::move(version);
+  unsaved_ = true;
+}
+
+// A node votes even if its own list lacks it: the candidate may have a later list.
+void Consensus::ConsiderVote(const Note& note, Instant now) {
+  if (state_.vote || note.accepted < state_.accepted->stamp) return;
+  state_.vote = note.from;
+  unsaved_ = true;
+  Become(Role::kFollower);
+  rests_until_ = now + options_->RoundLength();
+}
+
+void Consensus::OnSaved(State state) {
+  durable_ = std::move(state);
+  if (controller_) Tell(*controller_);
+  if (durable_.vote) Tell(durable_.vote->node);
+  if (role_ == Role::kCandidate) TellAll();
+}
+
+// --- Roles ---------------------------------------------------------------------------------------
+
+Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
+  const auto online = [&](const NodeId& id) {
+    return std::ranges::binary_search(situation.online, id);
+  };
+  FollowOnline(situation);
+  if (controller_ &&
+      (!online(*controller_) || situation.now - controller_heard_ > options_->node_timeout)) {
+    // The voters stand one after the other, in the order of the list.
+    const auto precedes = [&](const Seat& seat) {
+      return seat < state_.self && seat.node != *controller_ && online(seat.node);
+    };
+    const auto rank = std::ranges::count_if(state_.accepted->voters, precedes);
+    rests_until_ = std::max(rests_until_, situation.now + options_->RankUnit() * rank);
+    controller_.reset();
+    absl::erase_if(asking_, [this](const NodeId& id) { return !peers_.at(id).asks_pre_vote; });
+    for (const NodeId& id : asking_) Tell(id);
+  }
+  if (role_ != Role::kController) Campaign(situation, rng);
+  if (role_ == Role::kController) Control(situation.now);
+
+  Decision decision;
+  if (std::exchange(unsaved_, false)) decision.save = state_;
+  WriteNotes(situation, decision);
+  touched_.clear();
+  return decision;
+}
+
+void Consensus::FollowOnline(const Situation& situation) {
+  const auto follow = [&](const NodeId& id) {
+    if (std::ranges::binary_search(situation.online, id)) {
+      peers_.try_emplace(id, Peer{{id}, {}, {}});
+    } else {
+      peers_.erase(id);
+      asking_.erase(id);
+    }
+  };
+  if (situation.changed != nullptr) {
+    for (const NodeId& id : *situation.changed) follow(id);
+    for (const NodeId& id : touched_) follow(id);
+    return;
+  }
+  CountVisits(peers_.size());
+  std::vector<NodeId> changed;
+  auto known = peers_.begin();
+  for (const NodeId& id : situation.online) {
+    for (; known != peers_.end() && known->first < id; ++known) changed.push_back(known->first);
+    if (known != peers_.end() && known->first == id) {
+      ++known;
+    } else {
+      changed.push_back(id);
+    }
+  }
+  for (; known != peers_.end(); ++known) changed.push_back(known->first);
+  for (const NodeId& id : changed) follow(id);
+}
+
+void Consensus::WriteNotes(const Situation& situation, Decision& decision) {
+  const auto write = [&](const NodeId& id, Peer& peer, bool repeats) {
+    const absl::Duration pause = Lags(peer) ? options_->RankUnit() : options_->PingInterval() / 2;
+    const bool news = std::exchange(peer.news, news_) != news_;
+    if (!std::exchange(peer.due, false) && !news && (!repeats || situation.now - peer.told < pause))
+      return;
+    peer.told = situation.now;
+    decision.notes.emplace_back(id, NoteFor(peer));
+  };
+  const bool repeats = role_ != Role::kFollower || !situation.piggybacks;
+  if (!situation.sparse || role_ != Role::kController) wave_.End();
+  if (!situation.sparse) {
+    CountVisits(peers_.size());
+    for (auto& [id, peer] : peers_) write(id, peer, repeats);
+    return;
+  }
+  // A node that this one has answered may stand by a later list of voters.
+  absl::btree_set<NodeId> urgent;
+  if (role_ != Role::kController) urgent = touched_;
+  if (controller_) urgent.insert(*controller_);
+  if (durable_.vote) urgent.insert(durable_.vote->node);
+  for (const Version* version : {state_.accepted.get(), state_.committed.get()}) {
+    for (const Seat& voter : version->voters) urgent.insert(voter.node);
+  }
+  for (const NodeId& id : urgent) {
+    if (const auto peer = peers_.find(id); peer != peers_.end()) write(id, peer->second, repeats);
+  }
+  if (role_ != Role::kController || !situation.wave) return;
+  wave_.Step(peers_,
+             [&](const NodeId& id, Peer& peer) { write(id, peer, /*repeats=*/Lags(peer)); });
+}
+
+void Consensus::Campaign(const Situation& situation, Rng& rng) {
+  if (controller_ || !state_.accepted->HasVoter(state_.self)) return;
+  // A node that cannot dial may still get votes. It would win, give up at once, and win again.
+  if (!IsMajorityOnline()) return Become(Role::kFollower);
+  const Instant now = situation.now;
+  const auto supports = [this](const Seat& seat) {
+    if (seat != state_.self) return supporters_.contains(seat);
+    return role_ == Role::kPreCandidate || durable_.term == state_.term;
+  };
+  // Slow disks make slow votes, so each lost round is followed by a longer one.
+  const absl::Duration round = options_->RoundLength() * (1 << lost_rounds_);
+  if (role_ == Role::kCandidate && now >= round_ends_) {
+    lost_rounds_ = std::min(lost_rounds_ + 1, 3);
+    rests_until_ = now + rng.Between(absl::ZeroDuration(), round);
+    Become(Role::kFollower);
+  }
+  if (role_ == Role::kFollower && now >= rests_until_) Become(Role::kPreCandidate);
+  if (role_ == Role::kPreCandidate && IsMajority(supports)) {
+    AdoptTerm(NextOwnTerm(state_));
+    state_.vote = state_.self;
+    round_ends_ = now + round;
+    Become(Role::kCandidate);
+  }
+  if (role_ != Role::kCandidate || durable_.term != state_.term || !IsMajority(supports)) return;
+  lost_rounds_ = 0;
+  Become(Role::kController);
+  // The first version of a term keeps the list. Its commit voids changes that earlier controllers
+  // have begun.
+  Publish(state_.accepted->voters, state_.accepted->content);
+}
+
+void Consensus::Control(Instant now) {
+  const auto has_accepted = [this](const Seat& seat) {
+    if (seat == state_.self) return durable_.accepted->stamp == state_.accepted->stamp;
+    const auto peer = peers_.find(seat.node);
+    return peer != peers_.end() && peer->second.seat == seat &&
+           peer->second.accepted == state_.accepted->stamp;
+  };
+  if (state_.accepted != state_.committed && IsMajority(has_accepted)) {
+    state_.committed = state_.accepted;
+    unsaved_ = true;
+    TellAll();
+  }
+  const auto but_for_own_disk = [&](const Seat& seat) {
+    return seat == state_.self || has_accepted(seat);
+  };
+  if (state_.accepted == state_.committed) {
+    proposed_at_.reset();
+  } else if (!proposed_at_ || !IsMajority(but_for_own_disk) ||
+             state_.accepted->voters.size() == 1) {
+    proposed_at_ = proposed_at_.value_or(now);
+    others_done_at_ = now;
+  } else if (now - others_done_at_ >=
+                 options_->StallTimeout() + (others_done_at_ - *proposed_at_) &&
+             now - resigned_at_ >= 4 * options_->node_timeout) {
+    // The longer the other disks took, the longer this one may take: all disks may be slow. If no
+    // other voter does better, this one returns soon, and stays.
+    resigned_at_ = now;
+    rests_until_ = now + 2 * options_->RoundLength();
+    return Become(Role::kFollower);
+  }
+  // Voters that still hear this node would otherwise refuse their pre-votes to a better one.
+  if (!IsMajorityOnline()) Become(Role::kFollower);
+}
+
+bool Consensus::IsMajorityOnline() const {
+  return IsMajority(
+      [this](const Seat& seat) { return seat == state_.self || peers_.contains(seat.node); });
+}
+
+void Consensus::Propose(std::vector<Seat> voters, std::shared_ptr<const Content> content) {
+  CLUSTERKIT_CHECK(MayPropose() && std::ranges::is_sorted(voters));
+  CLUSTERKIT_CHECK(std::ranges::binary_search(voters, state_.self));
+  std::vector<Seat> changed;
+  std::ranges::set_symmetric_difference(voters, state_.accepted->voters,
+                                        std::back_inserter(changed));
+  CLUSTERKIT_CHECK(changed.size() <= 1);
+  Publish(std::move(voters), std::move(content));
+}
+
+// The version leaves before it is durable here. A controller that restarts never controls the same
+// term again, so it cannot make another version with this stamp.
+void Consensus::Publish(std::vector<Seat> voters, std::shared_ptr<const Content> content) {
+  const Version& last = *state_.accepted;
+  state_.accepted = std::make_shared<const Version>(Version{
+      last.cluster, {state_.term, last.stamp.number + 1}, std::move(voters), std::move(content)});
+  proposed_at_.reset();
+  unsaved_ = true;
+  TellAll();
+}
+
+void Consensus::Resign(Instant now) {
+  if (role_ != Role::kController) return;
+  rests_until_ = now + options_->node_timeout;
+  Become(Role::kFollower);
+}
+
+void Consensus::Become(Role role) {
+  if (std::exchange(role_, role) == role) return;
+  supporters_.clear();
+  TellAll();
+}
+
+bool Consensus::IsMajority(absl::FunctionRef<bool(const Seat&)> counts) const {
+  const std::vector<Seat>& voters = state_.accepted->voters;
+  return 2 * static_cast<size_t>(std::ranges::count_if(voters, counts)) > voters.size();
+}
+
+// --- What this node says -------------------------------------------------------------------------
+
+Stamp Consensus::AcceptedBy(const Seat& peer) const {
+  const auto found = peers_.find(peer.node);
+  return found != peers_.end() && found->second.seat == peer ? found->second.accepted : Stamp();
+}
+
+std::optional<Seat> Consensus::UpToDate(const NodeId& peer) const {
+  const auto found = peers_.find(peer);
+  if (found == peers_.end() || found->second.accepted < state_.committed->stamp)
+    return std::nullopt;
+  return found->second.seat;
+}
+
+std::optional<Seat> Consensus::Informed(const NodeId& peer) const {
+  const auto found = peers_.find(peer);
+  // While commits follow each other closely, no wave brings the last one in time.
+  constexpr uint64_t kRecent = 64;
+  if (found == peers_.end() || found->second.committed == Stamp() ||
+      found->second.committed.number + kRecent < state_.committed->stamp.number) {
+    return std::nullopt;
+  }
+  return found->second.seat;
+}
+
+bool Consensus::IsBehind() const {
+  return std::ranges::any_of(
+      peers_, [this](const auto& peer) { return peer.second.committed > state_.committed->stamp; });
+}
+
+// Whether this node waits for the peer.
+bool Consensus::Lags(const Peer& peer) const {
+  const bool votes = state_.accepted->HasVoter(peer.seat);
+  if (role_ != Role::kController) return role_ != Role::kFollower && votes;
+  return peer.committed < state_.committed->stamp ||
+         (votes && peer.accepted < state_.accepted->stamp);
+}
+
+Consensus::Note Consensus::NoteTo(const NodeId& peer) const {
+  const auto found = peers_.find(peer);
+  return NoteFor(found != peers_.end() ? found->second : Peer{{peer}, {}, {}});
+}
+
+Consensus::Note Consensus::NoteFor(const Peer& peer) const {
+  Note note;
+  note.cluster = state_.accepted->cluster;
+  note.from = state_.self;
+  note.term = durable_.term;
+  // A role belongs to a term, and counts only once that term is durable.
+  note.role = durable_.term == state_.term ? role_ : Role::kFollower;
+  note.vote = durable_.vote;
+  note.pre_vote = peer.asks_pre_vote && !controller_ && role_ != Role::kController &&
+                  peer.accepted >= state_.accepted->stamp;
+  note.accepted = durable_.accepted->stamp;
+  note.committed = state_.committed->stamp;
+  const bool lacks = state_.accepted->HasVoter(peer.seat) && peer.accepted < state_.accepted->stamp;
+  if (role_ == Role::kController && lacks) note.proposal = state_.accepted;
+  if (peer.committed < note.committed && peer.accepted != note.committed)
+    note.commit = state_.committed;
+  return note;
+}
+
+void Consensus::Tell(const NodeId& peer) {
+  if (const auto found = peers_.find(peer); found != peers_.end()) found->second.due = true;
+}
+
+}  // namespace clusterkit::record

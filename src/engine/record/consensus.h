@@ -1,0 +1,187 @@
+// Agreement on the record: who is the controller, and which versions are committed.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_RECORD_CONSENSUS_H_
+#define CLUSTERKIT_SRC_ENGINE_RECORD_CONSENSUS_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "base/sweep.h"
+#include "clusterkit/options.h"
+#include "clusterkit/random.h"
+#include "clusterkit/time.h"
+#include "model/record_version.h"
+
+namespace clusterkit::record {
+
+// Raft with pre-votes and single changes of voters, in which the log is its newest entry.
+//
+// Nodes exchange one kind of message, a note that describes its sender. Notes may be lost, repeated
+// and reordered. A note tells only of terms, votes and accepted versions that are durable, so no
+// note waits for a disk.
+//
+// Thread-compatible. Model: verification/consensus.pml.
+class Consensus {
+ public:
+  enum class Role : uint8_t { kFollower, kPreCandidate, kCandidate, kController };
+
+  // What has to outlast a restart.
+  struct State {
+    Seat self;
+    uint64_t term = 0;
+    std::optional<Seat> vote;        // In that term.
+    VersionPtr accepted, committed;  // Never null. `accepted` is not the older one.
+  };
+  // The state of a node that founds a cluster with this version, or joins one that has committed
+  // it.
+  static State Join(const Seat& self, const VersionPtr& committed) {
+    return {self, committed->stamp.term, std::nullopt, committed, committed};
+  }
+
+  struct Note {
+    uint64_t cluster = 0;
+    Seat from;
+    uint64_t term = 0;
+    Role role = Role::kFollower;
+    std::optional<Seat> vote;
+    bool pre_vote = false;  // The sender would vote for the receiver in the next term.
+    Stamp accepted, committed;
+    // Whole versions, if the receiver seems to lack them. Only a controller sends a proposal.
+    VersionPtr proposal, commit;
+  };
+
+  // `options` outlives this. `state` is durable.
+  Consensus(const Options& options, State state, Instant now);
+
+  // Makes the node that made the first version the controller of that version's term. REQUIRES: the
+  // node has not run with this cluster id before.
+  void Found() { Become(Role::kController); }
+
+  // FailedPrecondition: the sender belongs to another cluster, and the note has had no effect.
+  absl::Status OnNote(const Note& note, Instant now);
+  // The peer has given up the record.
+  void Untrack(const NodeId& peer) {
+    peers_.erase(peer);
+    asking_.erase(peer);
+    touched_.insert(peer);
+  }
+  // If the peer is the controller, it is to be replaced, though it stays online.
+  void OnResigned(const NodeId& peer) {
+    if (controller_ == peer) controller_heard_ = Instant::InfinitePast();
+  }
+  // A state that Advance() has named is durable. Saves end in the order in which they were named.
+  void OnSaved(State state);
+
+  struct Situation {
+    // The members of the cluster that the failure detector takes for alive, without this node. At
+    // most Options::max_nodes, ascending. What is known of other nodes is dropped.
+    const std::vector<NodeId>& online;
+    Instant now;
+    // The caller sends NoteTo() with each ping, so a follower need not repeat its notes.
+    bool piggybacks = false;
+    // The nodes in which `online` may differ from the call before. Null: any. With both this and
+    // `sparse`, a call does not take longer for more members.
+    const std::vector<NodeId>* changed = nullptr;
+    // Only the controller tells anything unasked to nodes that do not vote, and only in a `wave`.
+    // Each call with `wave` reaches a slice of the nodes: see in_wave().
+    bool sparse = false, wave = false;
+  };
+  struct Decision {
+    std::optional<State> save;  // To be synced.
+    std::vector<std::pair<NodeId, Note>> notes;
+  };
+  // Call it after each of the other calls, and at least once in each Options::RankUnit().
+  Decision Advance(const Situation& situation, Rng& rng);
+
+  Note NoteTo(const NodeId& peer) const;
+
+  // --- The controller --------------------------------------------------------------------------
+  // This node is the controller, and has committed all its versions, also the first of its term.
+  bool MayPropose() const {
+    return role_ == Role::kController && state_.accepted == state_.committed;
+  }
+  // Begins to replicate the next version. REQUIRES: MayPropose(); `voters` is ascending, has this
+  // node, and differs from the present list by at most one seat.
+  void Propose(std::vector<Seat> voters, std::shared_ptr<const Content> content);
+  // Lets another voter take over, as before this node is removed from the list.
+  void Resign(Instant now);
+  // Gives up the office, and stands again at once: a node that hears no majority cannot win.
+  void StepDown() {
+    if (role_ == Role::kController) Become(Role::kFollower);
+  }
+  // The newest version that an online peer has told to have accepted with this seat.
+  Stamp AcceptedBy(const Seat& peer) const;
+  // The seat of an online peer whose notes show that it holds the newest committed version.
+  std::optional<Seat> UpToDate(const NodeId& peer) const;
+  // The same for a peer that has a recent commit, saved or not.
+  std::optional<Seat> Informed(const NodeId& peer) const;
+
+  bool IsBehind() const;                              // An online peer has told of a later commit.
+  bool in_wave() const { return wave_.under_way(); }  // The last wave has not reached all nodes.
+  Role role() const { return role_; }
+  const State& state() const { return state_; }
+  const State& durable() const { return durable_; }
+  std::optional<NodeId> controller() const {
+    return role_ == Role::kController ? std::optional(state_.self.node) : controller_;
+  }
+
+ private:
+  // The latest that a peer has said. Terms and stamps never fall within one life.
+  struct Peer {
+    Seat seat;
+    Stamp accepted, committed;
+    bool asks_pre_vote = false;
+    bool due = true;  // This node has news for the peer.
+    Instant told = Instant::InfinitePast();
+    uint64_t news = 0;  // `news_` at that time.
+  };
+
+  void AdoptTerm(uint64_t term);
+  void TakeVersions(const Note& note);
+  void Accept(VersionPtr version);
+  void ConsiderVote(const Note& note, Instant now);
+  void FollowOnline(const Situation& situation);
+  void WriteNotes(const Situation& situation, Decision& decision);
+  void Campaign(const Situation& situation, Rng& rng);
+  void Control(Instant now);
+  void Publish(std::vector<Seat> voters, std::shared_ptr<const Content> content);
+  void Become(Role role);
+  bool IsMajority(absl::FunctionRef<bool(const Seat&)> counts) const;
+  bool IsMajorityOnline() const;
+  bool Lags(const Peer& peer) const;
+  Note NoteFor(const Peer& peer) const;
+  void TellAll() { ++news_; }
+  void Tell(const NodeId& peer);
+
+  const Options* options_;
+  State state_, durable_;
+  bool unsaved_ = false;
+  Role role_ = Role::kFollower;
+  std::optional<NodeId> controller_;  // Another node, while it seems to control this term.
+  Instant controller_heard_;
+  absl::btree_set<Seat> supporters_;               // Their pre-votes or votes, as the role says.
+  Instant rests_until_;                            // This node does not stand before.
+  Instant resigned_at_ = Instant::InfinitePast();  // For its slow disk.
+  Instant round_ends_;
+  int lost_rounds_ = 0;
+  // Of the controller's version that is not committed: since when, and until when other voters had
+  // their part in the wait.
+  std::optional<Instant> proposed_at_;
+  Instant others_done_at_;
+  absl::btree_map<NodeId, Peer> peers_;
+  absl::btree_set<NodeId> asking_;  // The peers that may have `asks_pre_vote`.
+  uint64_t news_ = 0;               // Counts the news for all peers.
+  Sweep<NodeId> wave_;
+  absl::btree_set<NodeId> touched_;  // Heard or dropped since the last Advance().
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_ENGINE_RECORD_CONSENSUS_H_

@@ -1,0 +1,45 @@
+// A version of the record, told by how it differs from an earlier one.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_RECORD_DIFFERENCE_H_
+#define CLUSTERKIT_SRC_ENGINE_RECORD_DIFFERENCE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <vector>
+
+#include "model/record_content.h"
+#include "model/record_version.h"
+
+namespace clusterkit::record {
+
+struct Difference {
+  uint64_t base = 0;  // Content::mark of the content that it is to be applied to.
+  Version changed;    // Its content has only the members and rows that are new or differ.
+  std::vector<NodeId> members_gone = {}, hosted_gone = {};
+  std::vector<ShardId> rows_gone = {};
+  bool same_departed = false;  // Then `changed` leaves them out.
+};
+using DifferencePtr = std::shared_ptr<const Difference>;
+
+Difference Subtract(const Version& version, const Content& base);
+// Null: the result is not sound. REQUIRES: `base` is sound. For `index`, see IsSound().
+VersionPtr Add(const Content& base, const Difference& difference,
+               const ShardIndex* index = nullptr);
+
+// The latest contents of the record, by their marks. They share what they have in common.
+// Thread-compatible.
+class History {
+ public:
+  // Forgets all but the latest `most`.
+  void Remember(const std::shared_ptr<const Content>& content, size_t most);
+  const Content* Find(uint64_t mark) const;  // Null for zero.
+
+ private:
+  std::deque<std::shared_ptr<const Content>> contents_;  // The latest first.
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_ENGINE_RECORD_DIFFERENCE_H_

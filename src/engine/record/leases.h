@@ -1,0 +1,107 @@
+// Leases under the record: what a voter promises, and what a primary makes of the answers.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_RECORD_LEASES_H_
+#define CLUSTERKIT_SRC_ENGINE_RECORD_LEASES_H_
+
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "absl/functional/function_ref.h"
+#include "absl/time/time.h"
+#include "base/sweep.h"
+#include "clusterkit/cluster_view.h"
+#include "clusterkit/time.h"
+#include "engine/record/note.h"
+
+namespace clusterkit::record {
+
+// How far a voter's answer goes. Each grade includes those before it.
+enum class Grade : uint8_t {
+  kNone,
+  // Safe requests. A rival may still have a lease, but confirms its reads and writes with an
+  // in-sync set that has the primary's copy, and so can finish none.
+  kSafe,
+  kServe,  // No rival has a lease.
+  kReads,  // And none gets one of any grade while this one lasts.
+};
+
+// A voter's half. The voter backs a primary only when no rival can have a lease that the voter has
+// backed. Thread-compatible. Model: verification/record_leases.pml.
+class Promises {
+ public:
+  // A voter that starts does not know whom it has backed: it assumes that it has just backed each
+  // primary of its record, and each node in `saved`.
+  Promises(const Consensus::State& state, const std::vector<Promise>& saved, Instant until);
+
+  // Promises `primary` to back no rival before `until`, as far as both versions allow that.
+  Grade Back(const Report& primary, const Version& durable, const Version& accepted, Instant until,
+             Instant now);
+  // Drops promises that have run out, or of which `void_now` says that no lease rests on them.
+  // Returns whether one of them may have kept a successor waiting. Of more than kFewPromises it
+  // looks only now and then, at a slice in turn, and more often at those that a primary waits for.
+  static constexpr size_t kFewPromises = 8;
+  bool Drop(const Version& accepted, Instant now, absl::FunctionRef<bool(const Promise&)> void_now);
+  // The primaries, with their shards, that have waited for a promise which was dropped since.
+  using Waiters = absl::btree_set<std::pair<NodeId, ShardId>>;
+  Waiters TakeReleased() { return std::exchange(released_, {}); }
+  // The promises that must be saved with `accepted`.
+  std::vector<Promise> Stale(const Version& accepted) const;
+
+ private:
+  struct Held {
+    Promise promise;
+    Instant until;
+    bool confirms_reads = false;  // As the holder said last.
+  };
+  Grade Allows(const Report& primary, const Version& version, Instant now);
+  void Hold(const Held& held);
+
+  absl::btree_map<Seat, Held> held_;
+  // A rival has the same shard, or has been told of too old a version.
+  absl::btree_set<std::pair<ShardId, Seat>> by_shard_;
+  absl::btree_set<std::pair<uint64_t, Seat>> by_told_;
+  absl::btree_map<Seat, Waiters> awaited_;
+  Waiters released_;
+  Sweep<Seat> held_sweep_, awaited_sweep_;
+  Instant next_look_ = Instant::InfinitePast(), next_look_at_all_ = Instant::InfinitePast();
+};
+
+// What a lease is given for.
+struct Office {
+  Seat seat;
+  ShardId shard;
+  uint64_t fenced_at = 0, seized_at = 0;
+  friend bool operator==(const Office&, const Office&) = default;
+};
+
+// A primary's half. Thread-compatible.
+class Backing {
+ public:
+  // Answers by versions before `floor` were about another role, or other slots.
+  void RaiseFloor(Stamp floor) {
+    floor_ = floor;
+    until_.clear();
+  }
+  Stamp floor() const { return floor_; }
+  // `voter` backs this node until then, by its version `stamp`.
+  void OnAnswer(const Seat& voter, Stamp stamp, Instant until, Grade grade = Grade::kReads);
+  // This node has begun to confirm its reads, and the voters will drop what they promised for them.
+  void EndReads();
+  void Untrack(const NodeId& node) { until_.erase(node); }
+  // Until when a majority of `voters` backs this node. InfinitePast: never.
+  ServeLease::Ends Ends(const std::vector<Seat>& voters) const;
+
+ private:
+  Stamp floor_;
+  absl::btree_map<NodeId, std::pair<uint64_t, ServeLease::Ends>> until_;  // With the voter's life.
+};
+
+// Whether no part of `lease` outlasts both `ends` and `now`.
+bool IsWithin(const ServeLease& lease, const ServeLease::Ends& ends, Instant now);
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_ENGINE_RECORD_LEASES_H_

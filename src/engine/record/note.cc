@@ -1,0 +1,435 @@
+#include "engine/record/note.h"
+
+#include <algorithm>
+#include <concepts>
+#include <cstddef>
+#include <cstdint>
+#include <limits>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "clusterkit/placement.h"
+
+namespace clusterkit::record {
+namespace {
+
+constexpr char kFormat = 1;
+constexpr char kProbeFormat = 2;
+constexpr size_t kMostTextBytes = 255;
+// What decoding may allocate, whatever the bytes.
+constexpr size_t kMostMemory = size_t{64} << 20;
+constexpr absl::Duration kLongestLease = absl::Hours(24 * 365);
+
+template <typename T, typename Plain>
+concept Is = std::same_as<std::remove_const_t<T>, Plain>;
+
+// These lists are the format. A later release may append to them, and changes nothing else.
+auto FieldsOf(Is<Epoch> auto& x) { return std::tie(x.value); }
+auto FieldsOf(Is<Endpoint> auto& x) { return std::tie(x.host, x.port); }
+auto FieldsOf(Is<CopyId> auto& x) { return std::tie(x.node, x.number); }
+auto FieldsOf(Is<CopySet> auto& x) { return std::tie(x.term, x.version, x.members, x.tainted); }
+auto FieldsOf(Is<Stamp> auto& x) { return std::tie(x.term, x.number); }
+auto FieldsOf(Is<Seat> auto& x) { return std::tie(x.node, x.life); }
+auto FieldsOf(Is<Member> auto& x) {
+  return std::tie(x.seat, x.shard, x.bus, x.client, x.witness, x.last_order, x.refusal, x.leaving,
+                  x.filling);
+}
+auto FieldsOf(Is<Export> auto& x) { return std::tie(x.to, x.slots); }
+auto FieldsOf(Is<Row> auto& x) {
+  return std::tie(x.shard, x.primary, x.term, x.config_epoch, x.slots, x.in_sync, x.elected_process,
+                  x.elected_copy, x.unclean, x.fenced_at, x.seized_at, x.exports, x.exports_at,
+                  x.called_off_at, x.successor, x.outgoing, x.most_copies, x.parent,
+                  x.unvouched_at);
+}
+auto FieldsOf(Is<Departed> auto& x) { return std::tie(x.id, x.retired); }
+auto FieldsOf(Is<Ballot> auto& x) { return std::tie(x.round, x.cluster); }
+auto FieldsOf(Is<Generation> auto& x) { return std::tie(x.count, x.parent, x.base); }
+auto FieldsOf(Is<Content> auto& x) {
+  return std::tie(x.phase, x.round, x.generation, x.epoch, x.max_voters, x.members, x.rows,
+                  x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies, x.hosted,
+                  x.copies, x.mark, x.sparse, x.paused);
+}
+auto FieldsOf(Is<Version> auto& x) { return std::tie(x.cluster, x.stamp, x.voters, x.content); }
+auto FieldsOf(Is<Difference> auto& x) {
+  return std::tie(x.base, x.changed, x.members_gone, x.hosted_gone, x.rows_gone, x.same_departed);
+}
+auto FieldsOf(Is<NodeDetails> auto& x) { return std::tie(x.hostname, x.name, x.metadata); }
+auto FieldsOf(Is<Profile> auto& x) {
+  return std::tie(x.id, x.bus, x.client, x.voting, x.safe_writes, x.no_failover, x.replica_priority,
+                  x.details);
+}
+auto FieldsOf(Is<Subscription> auto& x) {
+  return std::tie(x.board, x.profiles, x.conditions, x.digest);
+}
+auto FieldsOf(Is<Bulletin> auto& x) {
+  return std::tie(x.board, x.after, x.upto, x.profiles, x.digest, x.conditions, x.members_of,
+                  x.bits);
+}
+auto FieldsOf(Is<Consensus::State> auto& x) {
+  return std::tie(x.self, x.term, x.vote, x.accepted, x.committed);
+}
+auto FieldsOf(Is<Consensus::Note> auto& x) {
+  return std::tie(x.cluster, x.from, x.term, x.role, x.vote, x.pre_vote, x.accepted, x.committed,
+                  x.proposal, x.commit);
+}
+auto FieldsOf(Is<JoinWish> auto& x) {
+  return std::tie(x.replaces, x.shard, x.primary, x.anew, x.slots, x.epoch);
+}
+auto FieldsOf(Is<ElectWish> auto& x) {
+  return std::tie(x.cause, x.candidate, x.process, x.copy, x.rests_on, x.anyway);
+}
+auto FieldsOf(Is<ExportWish> auto& x) { return std::tie(x.term, x.rests_on, x.exports); }
+auto FieldsOf(Is<Order> auto& x) {
+  return std::tie(x.kind, x.slots, x.node, x.number, x.id, x.after);
+}
+auto FieldsOf(Is<Wishes> auto& x) {
+  return std::tie(x.join, x.elect, x.in_sync, x.exports, x.order);
+}
+auto FieldsOf(Is<ReplicaReport> auto& x) {
+  return std::tie(x.shard, x.copy, x.synced, x.linked, x.history, x.offset, x.bytes, x.gives_up,
+                  x.successors, x.elect, x.in_sync, x.taken, x.serves);
+}
+auto FieldsOf(Is<HostReport> auto& x) {
+  return std::tie(x.shards, x.copies, x.weight, x.replace_after, x.paused, x.replicas, x.yields,
+                  x.free_bytes, x.pause);
+}
+auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
+auto FieldsOf(Is<Report> auto& x) {
+  return std::tie(x.seat, x.process, x.told, x.floor, x.covered, x.lease, x.copy, x.max_voters,
+                  x.departs, x.recovering, x.wishes, x.releases, x.host, x.leads, x.applied,
+                  x.leaves, x.read_mode, x.unheard);
+}
+auto FieldsOf(Is<Relayed> auto& x) { return std::tie(x.serial, x.report); }
+auto FieldsOf(Is<HeldSet> auto& x) { return std::tie(x.shard, x.set); }
+auto FieldsOf(Is<Seal> auto& x) {
+  return std::tie(x.epoch, x.config_epoch, x.admitted, x.sets, x.process, x.copy, x.must_have,
+                  x.agreed);
+}
+auto FieldsOf(Is<Note> auto& x) {
+  return std::tie(x.serial, x.knows_receiver, x.consensus, x.ballot, x.ready, x.seal, x.report,
+                  x.backs, x.seen_life, x.seen_term, x.seen_accepted, x.newest_term, x.newest,
+                  x.backed, x.backed_by, x.backs_safe, x.backed_safe, x.read_mode,
+                  x.holds_committed, x.holds_accepted, x.commit, x.proposal, x.newest_changes,
+                  x.withholds, x.wants_whole, x.searches, x.subscription, x.bulletin, x.relayed);
+}
+auto FieldsOf(Is<Probe> auto& x) { return std::tie(x.kind, x.subjects, x.resigns); }
+auto FieldsOf(Is<Promise> auto& x) { return std::tie(x.to, x.shard, x.told, x.stamp); }
+auto FieldsOf(Is<Saved> auto& x) {
+  return std::tie(x.ballot, x.consensus, x.store, x.former_life, x.admitted, x.invited, x.anew,
+                  x.slots, x.twin, x.lease, x.promises);
+}
+
+constexpr auto LastOf(Content::Phase /*any*/) { return Content::Phase::kInForce; }
+constexpr auto LastOf(Consensus::Role /*any*/) { return Consensus::Role::kController; }
+constexpr auto LastOf(ElectWish::Cause /*any*/) { return ElectWish::Cause::kNewHistory; }
+constexpr auto LastOf(Voting /*any*/) { return Voting::kWitness; }
+constexpr auto LastOf(Order::Kind /*any*/) { return Order::Kind::kSalvageSlots; }
+constexpr auto LastOf(Probe::Kind /*any*/) { return Probe::Kind::kBusy; }
+
+template <typename T>
+concept Scalar = std::is_integral_v<T> || std::is_enum_v<T>;
+template <typename T>
+concept Compound = requires(T& value) {
+  FieldsOf(value);
+};
+
+class Writer {
+ public:
+  std::string Take() { return std::move(out_); }
+
+  void Put(Scalar auto scalar) {
+    auto value = static_cast<uint64_t>(scalar);
+    for (; value >= 128; value >>= 7) out_.push_back(static_cast<char>(value | 128));
+    out_.push_back(static_cast<char>(value));
+  }
+  void Put(absl::Duration length) {
+    Put(absl::ToInt64Nanoseconds(std::min(length, kLongestLease)));
+  }
+  void Put(const std::string& text) {
+    Put(std::min(text.size(), kMostTextBytes));
+    out_.append(text, 0, kMostTextBytes);
+  }
+  template <typename Tag>
+  void Put(const RandomId<Tag>& id) {
+    out_.append(reinterpret_cast<const char*>(id.bytes.data()), id.bytes.size());
+  }
+  void Put(const std::map<std::string, std::string>& metadata) {
+    Put(metadata.size());
+    for (const auto& [key, value] : metadata) {
+      Put(key);
+      Put(value.size());
+      out_.append(value);
+    }
+  }
+  void Put(const SlotSet& slots) { Put(SlotRuns(slots)); }
+  void Put(const SlotRuns& slots) {
+    const std::span<const SlotRange> ranges = slots.Ranges();
+    Put(ranges.size());
+    int next = 0;
+    for (const SlotRange& range : ranges) {
+      Put(range.first.value - next);
+      Put(range.last.value - range.first.value);
+      next = range.last.value + 1;
+    }
+  }
+  template <typename T>
+  void Put(const std::vector<T>& items) {
+    Put(items.size());
+    for (const T& item : items) Put(item);
+  }
+  template <typename T>
+  void Put(const SharedList<T>& items) {
+    Put(items.size());
+    for (const T& item : items) Put(item);
+  }
+  template <typename T>
+  void Put(const std::optional<T>& item) {
+    Put(item.has_value());
+    if (item) Put(*item);
+  }
+  template <typename T>
+  void Put(const std::shared_ptr<const T>& item) {
+    Put(item != nullptr);
+    if (item != nullptr) Put(*item);
+  }
+  void Put(const Compound auto& value) {
+    const size_t begin = out_.size();
+    out_.push_back(0);  // Most lengths take one byte.
+    std::apply([&](const auto&... fields) { (this->Put(fields), ...); }, FieldsOf(value));
+    const size_t size = out_.size() - begin - 1;
+    out_[begin] = static_cast<char>(size);
+    if (size < 128) return;
+    Writer length;
+    length.Put(size);
+    out_.replace(begin, 1, length.out_);
+  }
+
+ private:
+  std::string out_;
+};
+
+// After the first error everything reads as zero and empty.
+class Reader {
+ public:
+  explicit Reader(std::string_view bytes) : rest_(bytes) {}
+  bool ok() const { return ok_; }
+
+  template <Scalar T>
+  void Get(T& value) {
+    if constexpr (std::is_enum_v<T>) {
+      value = static_cast<T>(Number(static_cast<uint64_t>(LastOf(value))));
+    } else {
+      value = static_cast<T>(Number(std::numeric_limits<T>::max()));
+    }
+  }
+  void Get(absl::Duration& length) {
+    const auto most = static_cast<uint64_t>(absl::ToInt64Nanoseconds(kLongestLease));
+    length = absl::Nanoseconds(static_cast<int64_t>(Number(most)));
+  }
+  void Get(std::string& text) { text = Cut(Number(kMostTextBytes)); }
+  template <typename Tag>
+  void Get(RandomId<Tag>& id) {
+    std::ranges::copy(Cut(id.bytes.size()), id.bytes.begin());
+  }
+  void Get(std::map<std::string, std::string>& metadata) {
+    for (uint64_t left = Number(NodeDetails::kMaxPairs); left > 0 && ok_; --left) {
+      std::string key;
+      Get(key);
+      Spend(128);
+      metadata[key] = Cut(Number(NodeDetails::kMaxValueBytes));
+    }
+  }
+  void Get(SlotSet& slots) {
+    SlotRuns runs;
+    Get(runs);
+    runs.AddTo(slots);
+  }
+  void Get(SlotRuns& slots) {
+    uint64_t next = 0;
+    for (uint64_t left = Number(kSlotCount); left > 0 && ok_; --left) {
+      const uint64_t first = next + Number(kSlotCount), last = first + Number(kSlotCount);
+      if (last >= kSlotCount) return Fail();
+      slots.Append({SlotId{static_cast<uint16_t>(first)}, SlotId{static_cast<uint16_t>(last)}});
+      next = last + 1;
+    }
+  }
+  template <typename T>
+  void Get(std::vector<T>& items) {
+    items.resize(Number(std::min(rest_.size(), memory_ / sizeof(T))));
+    memory_ -= items.size() * sizeof(T);
+    for (T& item : items) Get(item);
+  }
+  template <typename T>
+  void Get(SharedList<T>& items) {
+    std::optional<std::decay_t<decltype(ListKey(T()))>> last;
+    for (uint64_t left = Number(rest_.size()); left > 0 && ok_; --left) {
+      T item;
+      Get(item);
+      Spend(sizeof(T));
+      if (last >= ListKey(item)) return Fail();
+      last = ListKey(item);
+      items.Insert(std::move(item));
+    }
+    items.ShrinkToFit();
+  }
+  template <typename T>
+  void Get(std::optional<T>& item) {
+    if (Number(1) == 1) Get(item.emplace(T()));
+  }
+  template <typename T>
+  void Get(std::shared_ptr<const T>& item) {
+    if (Number(1) == 0) return;
+    auto read = std::make_shared<T>();
+    Get(*read);
+    item = std::move(read);
+  }
+  // Missing fields keep their defaults, and further ones are skipped.
+  void Get(Compound auto& value) {
+    const std::string_view own = Cut(Number(SIZE_MAX));
+    const std::string_view after = std::exchange(rest_, own);
+    std::apply([&](auto&... fields) { ((rest_.empty() ? void() : this->Get(fields)), ...); },
+               FieldsOf(value));
+    if (ok_) rest_ = after;
+  }
+
+ private:
+  uint64_t Number(uint64_t most) {
+    uint64_t value = 0;
+    for (int shift = 0; shift < 64 && !rest_.empty(); shift += 7) {
+      const auto byte = static_cast<uint8_t>(rest_.front());
+      rest_.remove_prefix(1);
+      value |= static_cast<uint64_t>(byte & 127) << shift;
+      if (byte >= 128) continue;
+      if (value <= most) return value;
+      break;
+    }
+    Fail();
+    return 0;
+  }
+  std::string_view Cut(uint64_t size) {
+    if (size > rest_.size()) Fail();
+    const std::string_view bytes = rest_.substr(0, size);
+    rest_.remove_prefix(bytes.size());
+    return bytes;
+  }
+  void Spend(size_t bytes) {
+    if (bytes > memory_) return Fail();
+    memory_ -= bytes;
+  }
+  void Fail() {
+    ok_ = false;
+    rest_ = {};
+  }
+
+  std::string_view rest_;
+  size_t memory_ = kMostMemory;
+  bool ok_ = true;
+};
+
+template <typename T>
+std::string Write(const T& value, char format = kFormat) {
+  Writer out;
+  out.Put(static_cast<uint8_t>(format));
+  out.Put(value);
+  return out.Take();
+}
+
+template <typename T>
+std::optional<T> Read(std::string_view bytes, char format = kFormat) {
+  if (!bytes.starts_with(format)) return std::nullopt;
+  std::optional<T> value(std::in_place);
+  Reader in(bytes.substr(1));
+  in.Get(*value);
+  if (!in.ok()) value.reset();
+  return value;
+}
+
+bool Fits(const VersionPtr& version, uint64_t cluster) {
+  return version == nullptr || (IsSound(*version) && version->cluster == cluster);
+}
+
+bool IsSound(const Seal& seal) {
+  const auto sound = [](const HeldSet& held) { return record::IsSound(held.set); };
+  return seal.sets.size() <= kMaxMembers && seal.must_have.size() <= kMaxCopies &&
+         record::IsSound(seal.agreed) && std::ranges::all_of(seal.sets, sound);
+}
+
+bool IsSound(const HostReport& host) {
+  const auto sound = [](const ReplicaReport& replica) {
+    return replica.successors.size() <= placement::kMaxListedCopies &&
+           (!replica.in_sync || record::IsSound(*replica.in_sync));
+  };
+  return host.copies >= 1 && host.copies <= kMaxCopies && host.weight >= 1 &&
+         host.weight <= placement::kMaxWeight && host.replicas.size() <= kMaxHosted &&
+         std::ranges::is_sorted(host.replicas, {}, &ReplicaReport::shard) &&
+         std::ranges::all_of(host.replicas, sound);
+}
+
+bool IsSound(const Report& report) {
+  const Wishes& wishes = report.wishes;
+  return (report.host == nullptr || IsSound(*report.host)) && report.leads.size() <= kMaxHosted &&
+         std::ranges::is_sorted(report.leads, {}, &Lead::shard) &&
+         (!wishes.exports || wishes.exports->exports.size() <= kMaxExports) &&
+         (!wishes.in_sync || record::IsSound(*wishes.in_sync));
+}
+
+}  // namespace
+
+std::string Encode(const Note& note) { return Write(note); }
+
+std::string Encode(Saved saved) {
+  // Most of the time both versions are the same, and one is enough.
+  if (saved.consensus && saved.consensus->accepted->stamp == saved.consensus->committed->stamp) {
+    saved.consensus->accepted = nullptr;
+  }
+  return Write(saved);
+}
+
+std::string Encode(const Probe& probe) { return Write(probe, kProbeFormat); }
+
+bool IsProbe(std::string_view bytes) { return bytes.starts_with(kProbeFormat); }
+
+std::optional<Probe> DecodeProbe(std::string_view bytes) {
+  std::optional<Probe> probe = Read<Probe>(bytes, kProbeFormat);
+  if (probe && probe->subjects.size() > kMaxMembers) probe.reset();
+  return probe;
+}
+
+std::optional<Note> DecodeNote(std::string_view bytes) {
+  std::optional<Note> note = Read<Note>(bytes);
+  if (!note) return note;
+  const Consensus::Note said = note->consensus.value_or(Consensus::Note());
+  const bool sound =
+      Fits(said.proposal, said.cluster) && Fits(said.commit, said.cluster) &&
+      Fits(note->newest, said.cluster) && (!note->seal || IsSound(*note->seal)) &&
+      (!note->report || (note->consensus && IsSound(*note->report))) &&
+      (said.commit == nullptr || said.commit->stamp == said.committed) &&
+      note->relayed.size() <= kMostRelayed &&
+      std::ranges::all_of(note->relayed, [](const Relayed& one) { return IsSound(one.report); });
+  const auto is_sound = [](const Profile& profile) { return record::IsSound(profile); };
+  if (!sound || (note->bulletin && !std::ranges::all_of(note->bulletin->profiles, is_sound)))
+    note.reset();
+  return note;
+}
+
+std::optional<Saved> DecodeSaved(std::string_view bytes) {
+  std::optional<Saved> saved = Read<Saved>(bytes);
+  if (!saved || !saved->consensus) return saved;
+  Consensus::State& state = *saved->consensus;
+  if (state.committed == nullptr) return std::nullopt;
+  if (state.accepted == nullptr) state.accepted = state.committed;
+  const bool sound = IsSound(*state.committed) && Fits(state.accepted, state.committed->cluster) &&
+                     state.accepted->stamp >= state.committed->stamp;
+  if (!sound) saved.reset();
+  return saved;
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,272 @@
+// What nodes tell each other about the record, and what they save of it.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_RECORD_NOTE_H_
+#define CLUSTERKIT_SRC_ENGINE_RECORD_NOTE_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/time/time.h"
+#include "engine/membership/bulletin.h"
+#include "engine/record/consensus.h"
+#include "engine/record/difference.h"
+#include "model/record_content.h"
+
+namespace clusterkit::record {
+
+// A node asks to be a member with its present life.
+struct JoinWish {
+  uint64_t replaces = 0;  // The life that the node has in the record, if it is a member.
+  ShardId shard;
+  bool primary = false;  // A replica waits until its shard has a row.
+  bool anew = false;     // The node was reset, and gives up its former place.
+  SlotSet slots;         // What the node owned before it met this cluster.
+  Epoch epoch;           // The greatest that the node knows.
+  friend bool operator==(const JoinWish&, const JoinWish&) = default;
+};
+
+struct ElectWish {
+  enum class Cause : uint8_t {
+    kPrimaryFailed,
+    kPrimaryAsked,  // The primary lacks its data, or steps down.
+    kForced,        // By an operator.
+    kHandOver,      // Counts only when the paused primary repeats it.
+    kOwnPlace,
+    kNewHistory,  // No election: the primary goes on without its data, under a new config epoch.
+  } cause = Cause::kPrimaryFailed;
+  NodeId candidate;
+  uint64_t process = 0, copy = 0;
+  Epoch rests_on;       // The row's term; with kNewHistory its config epoch.
+  bool anyway = false;  // An operator accepts a copy outside of the in-sync set.
+  friend bool operator==(const ElectWish&, const ElectWish&) = default;
+};
+
+struct ExportWish {
+  Epoch term;             // Of the row.
+  uint64_t rests_on = 0;  // Row::exports_at.
+  std::vector<Export> exports;
+  friend bool operator==(const ExportWish&, const ExportWish&) = default;
+};
+
+// A command. Unlike a wish it must not be carried out twice, so a node has one at a time under way.
+struct Order {
+  enum class Kind : uint8_t {
+    kAddSlots,      // Unowned `slots` go to the sender's shard.
+    kRemoveSlots,   // The sender's `slots` lose their owner.
+    kTakeSlots,     // `slots` go to the shard of `node`, whoever owns them.
+    kFinishImport,  // Exported and unowned `slots` go to the sender's shard.
+    kGiveSlots,     // The sender's `slots` go to the shard of `node`.
+    kReplicate,     // The sender, with the copy `number`, joins the shard of `node`.
+    kForget,        // `node` is no member any more.
+    kWaive,         // `node` leads its shard, of the term `number`, whatever the in-sync set says.
+    kRaiseEpoch,    // The sender's shard gets a config epoch of `number` or more.
+    kSalvageSlots,  // As kTakeSlots, when the data of `slots` is lost.
+  } kind = Kind::kAddSlots;
+  SlotSet slots = {};
+  NodeId node = {};
+  uint64_t number = 0;  // With kFinishImport: the version that the sender had applied.
+  uint64_t id = 0;
+  uint64_t after = 0;  // Member::last_order, as the sender knows it.
+  friend bool operator==(const Order&, const Order&) = default;
+};
+
+// A node repeats its wishes until a version that it applies makes them needless.
+struct Wishes {
+  std::optional<JoinWish> join;
+  std::optional<ElectWish> elect;
+  std::optional<CopySet> in_sync;
+  std::optional<ExportWish> exports;
+  std::optional<Order> order;
+
+  bool any() const { return join || elect || in_sync || exports || order; }
+  friend bool operator==(const Wishes&, const Wishes&) = default;
+};
+
+// What a hosted replica says of itself. The controller fills in ElectWish::process.
+struct ReplicaReport {
+  ShardId shard;
+  uint64_t copy = 0;
+  bool synced = false;
+  bool linked = false;  // Otherwise `history` and `offset` are its progress.
+  Epoch history = {};
+  uint64_t offset = 0;
+  uint64_t bytes = 0;
+  // The term in which this primary lacks its data or steps down, and whom it wants to succeed it.
+  std::optional<Epoch> gives_up = {};
+  std::vector<NodeId> successors = {};
+  std::optional<ElectWish> elect = {};
+  std::optional<CopySet> in_sync = {};
+  // Slots of the parent that are safe in this shard's log. Null: none.
+  std::shared_ptr<const SlotSet> taken = nullptr;
+  // The term in which this primary makes progress, or zero. Empty: a release that does not tell.
+  std::optional<Epoch> serves = {};
+  friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
+};
+
+// So many replicas are filled at a time in a cluster.
+inline constexpr int kMostMoves = 4;
+
+// What a process that hosts replicas says. See PlacementOptions for the settings.
+struct HostReport {
+  uint64_t shards = 1, copies = 1, weight = 1;
+  absl::Duration replace_after;
+  bool paused = false;
+  std::vector<ReplicaReport> replicas;      // Ascending by shard.
+  bool yields = false;                      // The host wants no primaries.
+  std::optional<uint64_t> free_bytes = {};  // See placement::Member. Empty: not known.
+  std::optional<bool> pause = {};           // What Content::paused is to become.
+  friend bool operator==(const HostReport&, const HostReport&) = default;
+};
+
+// A shard whose primary a node hosts, and Report::floor for that primary.
+struct Lead {
+  ShardId shard;
+  Stamp floor;
+  friend bool operator==(const Lead&, const Lead&) = default;
+};
+
+// What a node with a record says of itself, to all peers alike.
+struct Report {
+  Seat seat;
+  uint64_t process = 0;
+  uint64_t told = 0;     // The number of the version that the node has applied.
+  Stamp floor;           // No lease of the node rests on answers from before this version.
+  uint64_t covered = 0;  // Nor on a list of voters from before this version.
+  absl::Duration lease;  // Options::ServeLease().
+  uint64_t copy = 0;     // ReplicationStatus::copy.
+  uint64_t max_voters = 0;
+  bool departs = false;     // The node is about to stop or to leave.
+  bool recovering = false;  // The node may have forgotten promises.
+  Wishes wishes;
+  uint64_t releases = 0;  // Grows when the node, a voter, may back a primary that it has refused.
+  std::shared_ptr<const HostReport> host;  // Null: the node hosts no replicas, and wants none.
+  std::vector<Lead> leads;                 // Ascending by shard.
+  Stamp applied;                           // The floor of all shards that `leads` lacks.
+  bool leaves = false;                     // The node departs for good.
+  // How often Options::confirms_reads has changed in this process, from off. So odd means on.
+  uint64_t read_mode = 0;
+  bool unheard = false;  // The controller does not answer, so the voters are to relay this report.
+
+  bool confirms_reads() const { return read_mode % 2 == 1; }
+};
+
+// The report of another node, with the Note::serial that it came with.
+struct Relayed {
+  uint64_t serial = 0;
+  Report report;
+};
+inline constexpr size_t kMostRelayed = 16;  // In one note.
+
+struct HeldSet {
+  ShardId shard;
+  CopySet set;
+};
+
+// What a sealed node knows of the in-sync sets.
+struct Seal {
+  Epoch epoch, config_epoch;
+  bool admitted = false;      // The node is a voter whose ledger can be trusted.
+  std::vector<HeldSet> sets;  // From its ledger.
+  // A primary that was elected in its present process says for whom it waits.
+  uint64_t process = 0, copy = 0;
+  std::vector<CopyId> must_have;
+  CopySet agreed;
+};
+
+// Travels in Heartbeat::record.
+struct Note {
+  uint64_t serial = 0;  // Orders the notes of one process.
+  bool knows_receiver = false;
+  std::optional<Consensus::Note> consensus;
+
+  // Before the switch.
+  Ballot ballot;       // The greatest that the sender has saved.
+  uint64_t ready = 0;  // The digest of the configuration that the sender would switch with.
+  std::optional<Seal> seal;
+
+  // After it.
+  std::optional<Report> report;
+  std::optional<Stamp> backs;  // A pong backs the receiver's lease, by this durable version.
+  // The furthest that the receiver was heard to have come. A receiver that is behind went back.
+  uint64_t seen_life = 0, seen_term = 0;
+  Stamp seen_accepted;
+  // For a receiver that is recovering: what the sender holds, durable or not.
+  uint64_t newest_term = 0;
+  VersionPtr newest;
+  // As `backs`, for these shards of the receiver's Report::leads.
+  std::vector<ShardId> backed;
+  Stamp backed_by;
+  // As `backs` and `backed`, but for safe requests only.
+  std::optional<Stamp> backs_safe;
+  std::vector<ShardId> backed_safe;
+  uint64_t read_mode = 0;  // That of the receiver, by which this node has backed it.
+
+  // Content::mark of the sender's committed version, and of its accepted one if that is another.
+  uint64_t holds_committed = 0, holds_accepted = 0;
+  // In the place of Consensus::Note::commit and proposal, and of `newest`.
+  DifferencePtr commit, proposal, newest_changes;
+  bool withholds = false;    // The receiver may lack a version, and gets it whole if it asks.
+  bool wants_whole = false;  // The sender asks for that.
+  // In a sparse cluster.
+  bool searches = false;                     // The sender reaches no majority of the voters.
+  std::optional<Subscription> subscription;  // The receiver is to inform the sender.
+  std::shared_ptr<const Bulletin> bulletin;
+
+  std::vector<Relayed> relayed;  // From a voter to the controller.
+};
+
+// Travels in Heartbeat::record instead of a Note. See engine/membership/quick_detector.h.
+struct Probe {
+  enum class Kind : uint8_t {
+    kBeat,      // The receiver is to watch the sender.
+    kLastBeat,  // The receiver is to watch the sender no longer.
+    kAlert,     // To the voters: the beats of `subjects` are overdue.
+    kQuestion,  // A voter asks for a sign of life.
+    kAnswer,
+    kVerdict,  // Between voters: `subjects` have not answered.
+    kBusy,     // The sender lives, and answers nothing until a call of its host has ended.
+  } kind = Kind::kBeat;
+  std::vector<NodeId> subjects = {};  // At most kMaxMembers.
+  bool resigns = false;  // With kBusy: for so long that the voters need another controller.
+  friend bool operator==(const Probe&, const Probe&) = default;
+};
+
+// A voter has backed a primary, and backs no rival for one lease length.
+struct Promise {
+  Seat to;
+  ShardId shard;
+  uint64_t told = 0;  // Report::told of the primary.
+  Stamp stamp;        // Note::backs of the answer.
+};
+
+// Is kept in PersistentState::record.
+struct Saved {
+  Ballot ballot;
+  std::optional<Consensus::State> consensus;
+  uint64_t store = 0;        // StateStore::Identity().
+  uint64_t former_life = 0;  // While the node is recovering.
+  bool admitted = false;     // A version has named the node with its present life.
+  bool invited = false;      // The node may ask to be admitted.
+  bool anew = false;         // See JoinWish, as the next.
+  SlotSet slots;
+  bool twin = false;     // A peer has refused this copy of the state, because the original runs.
+  absl::Duration lease;  // The longest that the node may have promised.
+  std::vector<Promise> promises;  // Those that the accepted version does not imply.
+};
+
+std::string Encode(const Note& note);
+std::string Encode(Saved saved);
+std::string Encode(const Probe& probe);
+bool IsProbe(std::string_view bytes);
+// Empty: the bytes are malformed, or of a later format, or a version in them is not sound.
+std::optional<Note> DecodeNote(std::string_view bytes);
+std::optional<Saved> DecodeSaved(std::string_view bytes);
+std::optional<Probe> DecodeProbe(std::string_view bytes);
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_ENGINE_RECORD_NOTE_H_

@@ -1,0 +1,366 @@
+#include "engine/record/proposal.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "model/slot_sets.h"
+
+namespace clusterkit::record {
+namespace {
+
+using Kind = Order::Kind;
+
+// A node that joins cannot use up the epochs of the cluster.
+constexpr uint64_t kLongestEpochStep = uint64_t{1} << 32;
+
+SlotSet Without(SlotSet slots, const SlotSet& others) {
+  slots.Remove(others);
+  return slots;
+}
+
+SlotSet ExportedTo(const std::vector<Export>& exports, const ShardId& target) {
+  const auto found = std::ranges::find(exports, target, &Export::to);
+  return found == exports.end() ? SlotSet() : found->slots;
+}
+
+void Strike(Row& row, const SlotSet& slots) {
+  row.slots.Remove(slots);
+  for (Export& entry : row.exports) entry.slots.Remove(slots);
+  std::erase_if(row.exports, [](const Export& entry) { return entry.slots.Empty(); });
+}
+
+bool Names(const CopySet& set, const NodeId& node) { return !set.open() && set.AdmitsCopyAt(node); }
+
+}  // namespace
+
+Draft::Draft(const Version& last)
+    : number_(last.stamp.number + 1), voters_(last.voters), last_(last.content), content_(*last_) {
+  content_.mark = 0;
+}
+
+std::shared_ptr<const Content> Draft::Take() {
+  content_.members.ShareWith(last_->members);
+  content_.hosted.ShareWith(last_->hosted);
+  content_.rows.ShareWith(last_->rows);
+  return std::make_shared<Content>(std::move(content_));
+}
+
+// --- Members -------------------------------------------------------------------------------------
+
+void Draft::Join(Member member, const JoinWish& wish, size_t max_members) {
+  const NodeId id = member.seat.node;
+  const Row* wanted = content_.Find(wish.shard);
+  if (content_.IsHosted(id) || (wanted != nullptr && content_.IsHosted(wanted->primary))) return;
+  Member* known = content_.Find(id);
+  if (known != nullptr) {
+    if (known->seat.life != wish.replaces || known->seat == member.seat) return;
+  } else if (content_.members.size() >= std::min(max_members, kMaxMembers) || wish.shard.IsZero() ||
+             (!wish.primary && content_.Find(wish.shard) == nullptr)) {
+    return;
+  }
+  changed_ = true;
+  const uint64_t step = std::max(wish.epoch, content_.epoch).value - content_.epoch.value;
+  content_.epoch.value += std::min(step, kLongestEpochStep);
+  if (known == nullptr) {
+    std::erase_if(content_.departed, [&](const Departed& gone) { return gone.id == id; });
+    known = &content_.members.Insert(std::move(member));
+  } else {
+    Reseat(member.seat);
+    content_.removed_at = number_;  // The former life may hold a lease, and answers no more.
+    if (!wish.anew || wish.shard.IsZero()) {
+      if (RowOf(id).primary == id) Reappoint(RowOf(id));
+      return;
+    }
+    EvictAll(id);
+    LeaveRow(id);
+  }
+  Enter(*known, wish.shard);
+  if (RowOf(id).primary == id && !known->witness && !wish.slots.Empty())
+    Transfer(Without(wish.slots, content_.Owned()), id);
+}
+
+void Draft::Enter(Member& member, const ShardId& shard) {
+  member.shard = shard;
+  if (content_.Find(shard) != nullptr) return;
+  Row row{shard, member.seat.node};
+  row.config_epoch = NextEpoch();
+  row.fenced_at = number_;
+  content_.rows.Insert(std::move(row));
+}
+
+// The successor of a primary is not elected by this: it leads only if its copy is in sync.
+void Draft::LeaveRow(const NodeId& node) {
+  Row& row = RowOf(node);
+  if (row.primary != node) return;
+  const Member* heir = nullptr;
+  for (const Member& other : content_.IsHosted(node) ? content().hosted : content().members) {
+    if (other.shard != row.shard || other.seat.node == node) continue;
+    if (heir == nullptr || Names(row.in_sync, other.seat.node)) heir = &other;
+  }
+  if (heir != nullptr) return Appoint(row, NodeId(heir->seat.node));
+  content_.orphaned.Add(row.slots);
+  content_.rows.Erase(row.shard);
+}
+
+void Draft::Appoint(Row& row, const NodeId& primary) {
+  row.primary = primary;
+  row.successor = {};
+  content_.Find(primary)->leaving = false;
+  row.term = row.config_epoch = NextEpoch();
+  row.elected_process = row.elected_copy = 0;
+  row.unclean = false;
+  row.fenced_at = number_;
+}
+
+// The primary has a new life. Its former life may still run, and waits for no copy at "its" node.
+void Draft::Reappoint(Row& row) {
+  Appoint(row, NodeId(row.primary));
+  row.unvouched_at = number_;
+}
+
+void Draft::Remove(const NodeId& node, bool retired) {
+  changed_ = true;
+  EvictAll(node);
+  LeaveRow(node);
+  content_.members.Erase(node);
+  if (content_.departed.size() == kMaxDeparted) content_.departed.erase(content_.departed.begin());
+  content_.departed.push_back({node, retired});
+}
+
+void Draft::SetVoters(std::vector<Seat> voters) {
+  voters_ = std::move(voters);
+  Edit().voters_at = number_;
+}
+
+bool Draft::Votes(const NodeId& node) const {
+  return std::ranges::binary_search(voters_, node, {}, &Seat::node);
+}
+
+bool Draft::HoldsData(const NodeId& node) const {
+  const Row& row = *content_.RowOf(node);
+  return (row.primary == node && !row.slots.Empty()) || !content_.HostedBy(node).empty() ||
+         (Names(row.in_sync, node) && content_.HasData(row));
+}
+
+// --- Primaries and in-sync sets ------------------------------------------------------------------
+
+void Draft::Elect(const ElectWish& wish) {
+  if (content_.Find(wish.candidate) == nullptr) return;
+  Row& row = RowOf(wish.candidate);
+  const bool own_place = wish.cause >= ElectWish::Cause::kOwnPlace;
+  if (own_place != (row.primary == wish.candidate)) return;
+  if (wish.cause == ElectWish::Cause::kNewHistory) {
+    if (wish.rests_on != row.config_epoch) return;
+    row.config_epoch = NextEpoch();
+    changed_ = true;
+    return;
+  }
+  const bool in_sync = row.in_sync.Admits({wish.candidate, wish.copy});
+  if (wish.rests_on != row.term || (!in_sync && !wish.anyway)) return;
+  changed_ = true;
+  const uint64_t fenced_before = row.fenced_at;
+  Appoint(row, wish.candidate);
+  if (own_place) row.fenced_at = fenced_before;  // The primary keeps its lease.
+  row.elected_process = wish.process;
+  row.elected_copy = wish.copy;
+  row.most_copies = std::max<uint64_t>(row.most_copies, 1);
+  // No former primary of a shard that waits for its first slots has anything to serve.
+  const bool has_served = !row.slots.Empty() || !content_.IsSplitting(row);
+  if (has_served && (!in_sync || row.in_sync.open())) row.unvouched_at = number_;
+  row.in_sync.tainted = row.in_sync.tainted || !in_sync;
+  row.unclean = !in_sync || (row.in_sync.open() && row.in_sync.tainted);
+}
+
+void Draft::Waive(const NodeId& node) {
+  changed_ = true;
+  Row& row = RowOf(node);
+  row.in_sync.members.clear();
+  row.in_sync.tainted = true;
+  Appoint(row, node);
+  row.unvouched_at = number_;
+}
+
+void Draft::OpenIdleSet(const CopyId& primary) {
+  const Row& row = *content().RowOf(primary.node);
+  if (row.primary != primary.node || row.in_sync.Admits(primary) || content_.HasData(row)) return;
+  RowOf(primary.node).in_sync.members.clear();
+  changed_ = true;
+}
+
+void Draft::SetInSync(const Report& sender, const CopySet& set) {
+  Row& row = RowOf(sender.seat.node);
+  if (row.primary != sender.seat.node || row.elected_process != sender.process) return;
+  if (set.term != row.term || CopySet::Compare(set, row.in_sync) <= 0 || !IsSound(set)) return;
+  // A replica that was evicted meanwhile is about to erase its copy.
+  const auto is_hosted = [this](const CopyId& copy) { return content_.IsHosted(copy.node); };
+  if (content_.IsHosted(row.primary) && !std::ranges::all_of(set.members, is_hosted)) return;
+  const bool tainted = !set.open() && (set.tainted || row.in_sync.tainted);
+  row.in_sync = set;
+  row.in_sync.tainted = tainted;
+  content_.most_copies = std::max<uint64_t>(content_.most_copies, set.members.size());
+  row.most_copies = std::max<uint64_t>(row.most_copies, set.members.size());
+  for (const CopyId& copy : set.members) {
+    if (Member* member = content_.Find(copy.node)) member->filling = false;
+  }
+  changed_ = true;
+}
+
+// --- Slots ---------------------------------------------------------------------------------------
+
+void Draft::SetExports(const NodeId& sender, const ExportWish& wish) {
+  Row& row = RowOf(sender);
+  if (row.primary != sender || wish.term != row.term || wish.rests_on != row.exports_at) return;
+  if (wish.exports.size() > kMaxExports) return;
+  for (const Export& entry : row.exports) {
+    const SlotSet kept = Without(entry.slots, ExportedTo(wish.exports, entry.to));
+    if (!kept.Empty()) row.called_off_at = number_;
+  }
+  row.exports.clear();
+  for (const Export& entry : wish.exports) {
+    const SlotSet owned = Common(entry.slots, row.slots);
+    if (!owned.Empty()) row.exports.push_back({entry.to, owned});
+  }
+  row.exports_at = number_;
+  changed_ = true;
+}
+
+void Draft::Transfer(const SlotSet& slots, const NodeId& to, bool without_data) {
+  Row& target = RowOf(to);
+  if (Without(slots, target.slots).Empty() && !without_data) return;
+  changed_ = true;
+  // A primary without slots can have become a witness, though it has replicas.
+  if (content_.Find(target.primary)->witness) Appoint(target, to);
+  bool forced = without_data || slots.Intersects(content_.orphaned);
+  for (const Row& row : content().rows) {
+    if (&row == &target || !row.slots.Intersects(slots)) continue;
+    Row& source = *content_.Find(row.shard);
+    const SlotSet exported = without_data ? SlotSet() : ExportedTo(source.exports, target.shard);
+    if (!Without(Common(slots, source.slots), exported).Empty()) {
+      source.fenced_at = number_;
+      forced = true;
+    }
+    // Whichever node could keep the source from serving the slots keeps the target from it, too.
+    target.seized_at = std::max({target.seized_at, source.seized_at, source.fenced_at});
+    target.unvouched_at = std::max(target.unvouched_at, source.unvouched_at);
+    target.in_sync.tainted = target.in_sync.tainted || source.in_sync.tainted;
+    Strike(source, slots);
+  }
+  if (forced) {
+    target.seized_at = target.unvouched_at = number_;
+    target.in_sync.tainted = true;
+  }
+  // A hosted primary has no wishes for exports, by which it would call off those to a lost shard.
+  if (without_data && content_.IsHosted(to)) Strike(target, slots);
+  content_.orphaned.Remove(slots);
+  target.slots.Add(slots);
+  target.config_epoch = NextEpoch();
+}
+
+void Draft::Release(Row& row, const SlotSet& slots) {
+  if (slots.Empty()) return;
+  Strike(row, slots);
+  content_.orphaned.Add(slots);
+  row.fenced_at = number_;
+}
+
+// A request from before a move was called off must not complete a later move of the same slot.
+SlotSet Draft::Importable(const Row& target, uint64_t told) const {
+  SlotSet slots = content_.orphaned;
+  for (const Row& source : content_.rows) {
+    if (source.called_off_at <= told) slots.Add(ExportedTo(source.exports, target.shard));
+  }
+  return slots;
+}
+
+// --- Orders --------------------------------------------------------------------------------------
+
+bool Draft::IsDue(const NodeId& sender, const Order& order) const {
+  const Member* member = content_.Find(sender);
+  return member != nullptr && member->last_order == order.after && order.id != order.after;
+}
+
+void Draft::Execute(const NodeId& sender, const Order& order) {
+  changed_ = true;
+  const absl::Status result = Carry(sender, order);
+  Member* member = content_.Find(sender);
+  if (member == nullptr) return;  // The sender has left.
+  member->last_order = order.id;
+  member->refusal = std::string(result.message());
+}
+
+absl::Status Draft::Carry(const NodeId& sender, const Order& order) {
+  const bool names_member = content_.Find(order.node) != nullptr;
+  const bool recovers = order.kind == Kind::kWaive || order.kind == Kind::kSalvageSlots;
+  if (content_.IsHosted(order.node) && !recovers) return absl::NotFoundError("it names no node");
+  if (!content_.hosted.empty() && !recovers && !order.slots.Empty())
+    return absl::FailedPreconditionError("this cluster places its slots by itself");
+  if (order.kind == Kind::kForget) {
+    if (Votes(order.node)) return absl::FailedPreconditionError("the node votes");
+    if (!names_member) return absl::OkStatus();
+    // A node that leaves by itself owns no slots, and knows that.
+    if (order.node != sender) content_.removed_at = number_;
+    Remove(order.node, /*retired=*/false);
+    return absl::OkStatus();
+  }
+  if (!names_member) return absl::NotFoundError("the node that it names is no member");
+  if (order.kind == Kind::kRaiseEpoch) {
+    const uint64_t step = std::max(order.number, content_.epoch.value + 1) - content_.epoch.value;
+    content_.epoch.value += std::min(step, kLongestEpochStep);
+    RowOf(sender).config_epoch = content_.epoch;
+    return absl::OkStatus();
+  }
+  if (content_.Find(order.node)->witness)
+    return absl::FailedPreconditionError("it names a witness");
+  if (order.kind == Kind::kReplicate) return Replicate(sender, order);
+  if (order.kind != Kind::kWaive) return ChangeSlots(sender, order);
+  if (RowOf(order.node).term.value != order.number) {
+    return absl::AbortedError("the shard has had an election since");
+  }
+  Waive(order.node);
+  return absl::OkStatus();
+}
+
+absl::Status Draft::ChangeSlots(const NodeId& sender, const Order& order) {
+  Row& own = RowOf(sender);
+  const bool from_anybody = order.kind == Kind::kTakeSlots || order.kind == Kind::kSalvageSlots;
+  if (!from_anybody && own.primary != sender) {
+    return absl::FailedPreconditionError("this node is no primary any more");
+  }
+  SlotSet slots = order.slots;
+  if (order.kind == Kind::kAddSlots && slots.Intersects(content_.Owned())) {
+    return absl::AlreadyExistsError("a slot has an owner");
+  }
+  if (order.kind == Kind::kFinishImport) slots = Common(slots, Importable(own, order.number));
+  if (order.kind == Kind::kGiveSlots) slots = Common(slots, own.slots);
+  if (order.kind == Kind::kRemoveSlots) {
+    Release(own, Common(slots, own.slots));
+  } else {
+    Transfer(slots, order.node, order.kind == Kind::kSalvageSlots);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Draft::Replicate(const NodeId& sender, const Order& order) {
+  const Row& own = RowOf(sender);
+  const ShardId from = own.shard, to = content_.Find(order.node)->shard;
+  if (from == to) return absl::OkStatus();
+  const bool leads = own.primary == sender;
+  if (!own.slots.Empty() && leads) return absl::FailedPreconditionError("this node owns slots");
+  if (!own.slots.Empty() && !own.in_sync.open() && own.in_sync.Admits({sender, order.number})) {
+    return absl::FailedPreconditionError("the copy here is still in the in-sync set");
+  }
+  // A replica never replicates a replica, so the replicas of a primary go with it.
+  content_.Find(sender)->shard = to;
+  if (!leads) return absl::OkStatus();
+  for (const Member& member : content().members) {
+    if (member.shard == from) content_.Find(member.seat.node)->shard = to;
+  }
+  content_.rows.Erase(from);
+  return absl::OkStatus();
+}
+
+}  // namespace clusterkit::record

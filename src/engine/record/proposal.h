@@ -1,0 +1,103 @@
+// The next version of the record, and the rules by which requests change it.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_RECORD_PROPOSAL_H_
+#define CLUSTERKIT_SRC_ENGINE_RECORD_PROPOSAL_H_
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "engine/record/note.h"
+
+namespace clusterkit::record {
+
+// Each request names the state that it rests on, and has no effect if that state has changed. So a
+// request may arrive late, or twice. The controller adds what only it knows: who is alive.
+//
+// Thread-compatible. Models: rows.pml and moves.pml in verification/.
+class Draft {
+ public:
+  explicit Draft(const Version& last);
+
+  bool changed() const { return changed_; }
+  const std::vector<Seat>& voters() const { return voters_; }
+  // A member or row that is found here may not show later changes.
+  const Content& content() const { return content_; }
+  // For changes that need no rule.
+  Content& Edit() {
+    changed_ = true;
+    return content_;
+  }
+  // The content shares with the last version what has not changed.
+  std::shared_ptr<const Content> Take();
+
+  // `member` has its seat, addresses and kind. No effect beyond `max_members`.
+  void Join(Member member, const JoinWish& wish, size_t max_members);
+  void Elect(const ElectWish& wish);
+  void SetInSync(const Report& sender, const CopySet& set);
+  // A shard without data need not wait for the copies that its in-sync set names.
+  void OpenIdleSet(const CopyId& primary);
+  void SetExports(const NodeId& sender, const ExportWish& wish);
+  // Whether the order is the next one of that member.
+  bool IsDue(const NodeId& sender, const Order& order) const;
+  // Carries out or refuses an order that is due, and notes the result for the sender.
+  void Execute(const NodeId& sender, const Order& order);
+
+  void SetVoters(std::vector<Seat> voters);
+  bool changes_voters() const { return content_.voters_at == number_; }
+  bool Votes(const NodeId& node) const;
+  // Whether the slots of a shard depend on the member's copy.
+  bool HoldsData(const NodeId& node) const;
+  // REQUIRES: a member that does not vote.
+  void Remove(const NodeId& node, bool retired);
+  // Makes a member the primary of its shard, and gives up the shard's in-sync set.
+  void Waive(const NodeId& node);
+  // Gives `slots` to the shard of a member. Slots that were not exported to that shard taint it,
+  // and so do all slots `without_data`, and those of a tainted shard.
+  void Transfer(const SlotSet& slots, const NodeId& to, bool without_data = false);
+
+  // --- Hosted replicas: record_draft_hosted.cc ---------------------------------------------------
+  struct HostedShard {
+    ShardId id;
+    SlotSet slots;
+    std::vector<NodeId> hosts;  // Members. The first has the primary.
+  };
+  // Makes new shards of slots that have no data.
+  void Deal(const std::vector<HostedShard>& shards);
+  // Makes a shard without slots, to which `parent` exports those of `child`. No export of a split
+  // is ever called off, so a claim holds however late it comes.
+  void Split(const ShardId& parent, const HostedShard& child);
+  // The shard's log has taken these slots. Those that its parent exports to it become its own.
+  void Claim(const ShardId& shard, const SlotSet& slots);
+  // Adds a replica at a member, or keeps the one that was leaving.
+  void Host(const NodeId& host, const ShardId& shard, bool filling);
+  void Evict(const NodeId& replica);
+  // A member goes on with another life, and so do its replicas.
+  void Reseat(const Seat& host);
+
+ private:
+  void EvictAll(const NodeId& host);
+  absl::Status Carry(const NodeId& sender, const Order& order);
+  absl::Status ChangeSlots(const NodeId& sender, const Order& order);
+  absl::Status Replicate(const NodeId& sender, const Order& order);
+  SlotSet Importable(const Row& target, uint64_t told) const;
+  void Release(Row& row, const SlotSet& slots);
+  void Enter(Member& member, const ShardId& shard);
+  void LeaveRow(const NodeId& node);
+  void Appoint(Row& row, const NodeId& primary);
+  void Reappoint(Row& row);
+  Row& RowOf(const NodeId& member) { return *content_.Find(content_.Find(member)->shard); }
+  Epoch NextEpoch() { return {++content_.epoch.value}; }
+
+  uint64_t number_;
+  std::vector<Seat> voters_;
+  std::shared_ptr<const Content> last_;
+  Content content_;
+  bool changed_ = false;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_ENGINE_RECORD_PROPOSAL_H_

@@ -1,0 +1,79 @@
+// These functions change the replicas that processes host.
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "engine/record/proposal.h"
+#include "model/slot_sets.h"
+
+namespace clusterkit::record {
+
+void Draft::Deal(const std::vector<HostedShard>& shards) {
+  changed_ = true;
+  for (const HostedShard& shard : shards) {
+    bool tainted = false;  // A recovery has given the slots to a node.
+    for (Row& row : content_.rows) {
+      tainted = tainted || (row.in_sync.tainted && row.slots.Intersects(shard.slots));
+      row.slots.Remove(shard.slots);
+    }
+    for (const NodeId& host : shard.hosts) Host(host, shard.id, /*filling=*/false);
+    Row& row = *content_.Find(shard.id);
+    row.slots = shard.slots;
+    row.most_copies = shard.hosts.size();
+    row.in_sync.tainted = tainted;
+  }
+}
+
+void Draft::Split(const ShardId& parent, const HostedShard& child) {
+  for (const NodeId& host : child.hosts) Host(host, child.id, /*filling=*/false);
+  Row& row = *content_.Find(child.id);
+  row.parent = parent;
+  row.most_copies = std::max<uint64_t>(child.hosts.size(), content_.Find(parent)->most_copies);
+  content_.Find(parent)->exports = {{child.id, child.slots}};
+}
+
+void Draft::Claim(const ShardId& shard, const SlotSet& slots) {
+  const Row& row = *content_.Find(shard);
+  if (!content_.IsSplitting(row)) return;
+  Transfer(Common(slots, content_.Find(row.parent)->exports.front().slots), row.primary);
+}
+
+void Draft::Host(const NodeId& host, const ShardId& shard, bool filling) {
+  const NodeId id = ReplicaAt(host, shard);
+  changed_ = true;
+  if (Member* known = content_.Find(id)) {
+    known->leaving = false;
+    return;
+  }
+  Member replica{{id, content_.Find(host)->seat.life}, {}, {}, {}};
+  replica.filling = filling;
+  Enter(content_.hosted.Insert(std::move(replica)), shard);
+}
+
+void Draft::Evict(const NodeId& replica) {
+  changed_ = true;
+  if (Row& row = RowOf(replica); row.successor == replica) row.successor = {};
+  const ShardId shard = RowOf(replica).shard;
+  LeaveRow(replica);
+  if (content().Find(shard) == nullptr) {
+    for (Row& row : content_.rows)
+      std::erase_if(row.exports, [&](const Export& entry) { return entry.to == shard; });
+  }
+  content_.hosted.Erase(replica);
+}
+
+void Draft::EvictAll(const NodeId& host) {
+  for (const NodeId& replica : content_.HostedBy(host)) Evict(replica);
+}
+
+void Draft::Reseat(const Seat& host) {
+  content_.Find(host.node)->seat = host;
+  for (const NodeId& replica : content_.HostedBy(host.node)) {
+    if (std::exchange(content_.Find(replica)->seat.life, host.life) == host.life) continue;
+    if (RowOf(replica).primary == replica) Reappoint(RowOf(replica));
+  }
+}
+
+}  // namespace clusterkit::record

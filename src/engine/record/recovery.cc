@@ -1,0 +1,142 @@
+#include "engine/record/recovery.h"
+
+#include <cstdint>
+#include <memory>
+#include <tuple>
+#include <vector>
+
+#include "engine/record/proposal.h"
+
+namespace clusterkit::record {
+namespace {
+
+bool MayLead(const Row& row, const Survivor& survivor) {
+  const NodeId& id = survivor.seat.node;
+  const bool in_sync =
+      survivor.copy == 0 ? row.in_sync.AdmitsCopyAt(id) : row.in_sync.Admits({id, survivor.copy});
+  return in_sync && (survivor.progress.synced || row.primary == id);
+}
+
+bool IsFresher(const Progress& one, const Progress& other) {
+  return one.synced != other.synced ? one.synced : Progress::Compare(one, other) > 0;
+}
+
+// A survivor of the shard that has the fewest slots, but has some.
+const Survivor* Heir(const Content& content, const Survivors& survivors) {
+  const Survivor* heir = nullptr;
+  int fewest = 0;
+  for (const auto& [id, survivor] : survivors) {
+    const SlotRuns& slots = content.RowOf(id)->slots;
+    const int count = slots.Empty() ? kSlotCount + 1 : slots.Count();
+    if (content.Find(id)->witness || (heir != nullptr && count >= fewest)) continue;
+    heir = &survivor;
+    fewest = count;
+  }
+  return heir;
+}
+
+// The keys that have gone ahead to a lost shard are lost, and their slots stay where they are.
+void GiveUpArrivals(const Row& lost, const Content& content, const Survivors& survivors,
+                    Recovery& recovery) {
+  SlotSet slots;
+  for (const Row& source : content.rows) {
+    for (const Export& entry : source.exports) {
+      const auto holds_source = [&](const auto& survivor) {
+        return content.Find(survivor.first)->shard == source.shard;
+      };
+      // The slots of a source that is lost as well go to the heir.
+      if (entry.to != lost.shard || std::ranges::none_of(survivors, holds_source)) continue;
+      slots.Add(entry.slots);
+      recovery.orders.push_back({Order::Kind::kSalvageSlots, entry.slots, source.primary});
+    }
+  }
+  recovery.plan.shards.push_back({lost.shard, slots, /*all_data=*/false});
+  for (const Member& member : content.members) {
+    if (member.shard == lost.shard)
+      recovery.orders.push_back({Order::Kind::kForget, {}, member.seat.node});
+  }
+}
+
+}  // namespace
+
+Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
+  const Content& content = *version.content;
+  Recovery recovery;
+  RecoveryPlan& plan = recovery.plan;
+  plan.cluster_id = version.cluster;
+  for (const Seat& voter : version.voters) {
+    const auto found = survivors.find(voter.node);
+    if (found == survivors.end() || found->second.seat != voter)
+      plan.lost_voters.push_back(voter.node);
+  }
+  if (2 * plan.lost_voters.size() < version.voters.size()) plan.lost_voters.clear();
+
+  const Survivor* heir = Heir(content, survivors);
+  const auto give_up = [&](const ShardId& shard, const SlotSet& slots) {
+    if (heir == nullptr || slots.Empty()) return;
+    plan.shards.push_back({shard, slots, /*all_data=*/true});
+    recovery.orders.push_back({Order::Kind::kSalvageSlots, slots, heir->seat.node});
+  };
+  give_up(ShardId(), content.orphaned);
+  absl::btree_map<ShardId, std::vector<const Survivor*>> by_shard;
+  for (const auto& [id, survivor] : survivors)
+    by_shard[content.Find(id)->shard].push_back(&survivor);
+  for (const Row& row : content.rows) {
+    const Survivor* freshest = nullptr;
+    bool heals = !content.HasData(row);
+    for (const Survivor* one : by_shard[row.shard]) {
+      const Survivor& survivor = *one;
+      heals = heals || MayLead(row, survivor);
+      if (freshest == nullptr || IsFresher(survivor.progress, freshest->progress))
+        freshest = &survivor;
+    }
+    if (heals) continue;
+    if (freshest == nullptr) {
+      give_up(row.shard, row.slots);
+      if (row.slots.Empty() || content.IsSplitting(row))
+        GiveUpArrivals(row, content, survivors, recovery);
+      continue;
+    }
+    plan.shards.push_back({row.shard, row.slots, !freshest->progress.synced});
+    recovery.orders.push_back({Order::Kind::kWaive, {}, freshest->seat.node, row.term.value});
+  }
+  return recovery;
+}
+
+VersionPtr NextGeneration(const Version& base, const Seat& maker, uint64_t cluster,
+                          const std::vector<Order>& orders) {
+  Draft draft(base);
+  Content& content = draft.Edit();
+  content.phase = Content::Phase::kProvisional;
+  content.generation = {content.generation.count + 1, base.cluster, base.stamp};
+  content.epoch.value += kEpochGap;
+  draft.Reseat(maker);
+  content.removed_at = base.stamp.number + 1;
+  for (Row& row : content.rows) {
+    row.in_sync.tainted = true;
+    row.elected_process = row.elected_copy = 0;
+    row.fenced_at = base.stamp.number + 1;
+  }
+  draft.SetVoters({maker});
+  for (const Order& order : orders) {
+    if (order.kind == Order::Kind::kWaive) draft.Waive(order.node);
+    if (order.kind == Order::Kind::kForget) draft.Remove(order.node, /*retired=*/false);
+    if (order.kind == Order::Kind::kSalvageSlots)
+      draft.Transfer(order.slots, order.node, /*without_data=*/true);
+  }
+  const Stamp stamp{base.stamp.term + 1, base.stamp.number + 1};
+  return std::make_shared<const Version>(Version{cluster, stamp, {maker}, draft.Take()});
+}
+
+bool Outranks(const Version& other, const Version& own) {
+  const Generation& theirs = other.content->generation;
+  const Generation& ours = own.content->generation;
+  if (theirs.parent == own.cluster) return own.stamp <= theirs.base;
+  // Two operators have acted at once. A provisional generation has decided nothing yet.
+  if (theirs.parent != ours.parent || own.content->phase != Content::Phase::kProvisional)
+    return false;
+  return other.content->phase == Content::Phase::kInForce ||
+         std::tie(theirs.base, other.cluster) > std::tie(ours.base, own.cluster);
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,155 @@
+#include "engine/record/switch.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "absl/functional/function_ref.h"
+
+namespace clusterkit::record {
+namespace {
+
+const NodeView* HeadOf(const ShardId& shard, const ClusterView& view) {
+  const NodeView* head = view.PrimaryOf(shard);
+  if (head != nullptr) return head;
+  for (const NodeView* node : view.primaries_without_slots()) {
+    if (node->shard == shard && (head == nullptr || node->term > head->term)) head = node;
+  }
+  return head;
+}
+
+CopySet GreatestSet(const Row& row, const absl::btree_map<NodeId, Seal>& seals) {
+  CopySet greatest;
+  for (const auto& [id, seal] : seals) {
+    for (const HeldSet& held : seal.sets) {
+      if (held.shard == row.shard && CopySet::Compare(held.set, greatest) > 0) greatest = held.set;
+    }
+  }
+  return greatest;
+}
+
+// No copy for which the primary waits can have been elected unknown to the nodes that take part.
+bool Vouches(const Seal& primary, const absl::btree_map<NodeId, Seal>& seals) {
+  const auto takes_part = [&](const CopyId& copy) { return seals.contains(copy.node); };
+  return primary.process != 0 && !primary.agreed.open() &&
+         std::ranges::all_of(primary.must_have, takes_part);
+}
+
+void ProveSet(Row& row, const absl::btree_map<NodeId, Seal>& seals, bool ledgers_suffice) {
+  row.in_sync = GreatestSet(row, seals);
+  const auto primary = seals.find(row.primary);
+  bool proven = ledgers_suffice || (row.term.value == 0 && row.in_sync.open());
+  if (primary != seals.end() && primary->second.process != 0 && row.in_sync.term <= row.term) {
+    const Seal& seal = primary->second;
+    proven = proven || Vouches(seal, seals);
+    if (CopySet::Compare(seal.agreed, row.in_sync) > 0) row.in_sync = seal.agreed;
+    row.elected_process = seal.process;
+    row.elected_copy = seal.copy;
+  }
+  if (proven) return;
+  row.in_sync = UnprovenSet(std::max(row.term, row.in_sync.term));
+  row.elected_process = row.elected_copy = 0;
+}
+
+// A node that is left out may have won an election, or taken slots, that no other node has heard
+// of. What the record says outranks that, so terms and config epochs never go back at that node.
+void OutrankAbsent(Content& content) {
+  const auto absent = [](const Member& member) { return member.seat.life == 0; };
+  if (std::ranges::none_of(content.members, absent)) return;
+  content.epoch.value += kEpochGap;
+  for (Row& row : content.rows) {
+    row.config_epoch = {++content.epoch.value};
+    const auto misses = [&](const Member& member) {
+      return absent(member) && member.shard == row.shard;
+    };
+    if (std::ranges::none_of(content.members, misses)) continue;
+    row.term = row.config_epoch;
+    row.elected_process = row.elected_copy = 0;
+  }
+}
+
+}  // namespace
+
+uint64_t DigestOfConfiguration(const ClusterView& view) {
+  uint64_t digest = 0;
+  const auto mix = [&](uint64_t word) { digest = (digest ^ word ^ digest >> 32) * 0x100000001b3; };
+  for (const NodeId& voter : view.voters()) std::ranges::for_each(voter.bytes, mix);
+  for (const NodeView* owner : view.slot_owners()) {
+    std::ranges::for_each(owner->id.bytes, mix);
+    std::ranges::for_each(owner->shard.bytes, mix);
+    mix(owner->term.value);
+    mix(view.slots().SlotsOf(owner->id).Digest());
+  }
+  return digest | 1;
+}
+
+VersionPtr FirstVersion(const ClusterView& view, const Ballot& ballot,
+                        absl::FunctionRef<bool(const NodeId&)> takes_part) {
+  auto content = std::make_shared<Content>();
+  content->phase = Content::Phase::kSealing;
+  content->round = ballot.round;
+  std::vector<Seat> voters;
+  for (const auto& node : view.nodes()) {
+    const bool present = takes_part(node->id);
+    const NodeView* head = node->shard.IsZero() ? nullptr : HeadOf(node->shard, view);
+    if (head == nullptr && !present && node->slot_count == 0) continue;
+    if (head == nullptr || (head != node.get() && node->slot_count > 0)) return nullptr;
+    const Seat seat{node->id, present ? kFoundingLife : 0};
+    content->members.Insert(
+        {seat, node->shard, node->bus, node->client, node->voting == Voting::kWitness});
+    content->epoch = std::max({content->epoch, node->term, node->config_epoch});
+    if (present && view.IsVoter(node->id)) voters.push_back(seat);
+    if (head != node.get()) continue;
+    content->rows.Insert(
+        {node->shard, node->id, node->term, node->config_epoch, view.slots().SlotsOf(node->id)});
+  }
+  if (static_cast<int>(voters.size()) < view.Quorum()) return nullptr;
+
+  const Version first{ballot.cluster, {1, 1}, std::move(voters), std::move(content)};
+  return IsSound(first) ? std::make_shared<const Version>(first) : nullptr;
+}
+
+bool AgreesWithSelf(const Content& first, const ClusterView& view) {
+  const NodeView& self = view.self();
+  const Row* row = first.RowOf(self.id);
+  if (row == nullptr || row->shard != self.shard || self.term > row->term) return false;
+  if (row->primary != self.id) return self.slot_count == 0;
+  return self.role == Role::kPrimary && self.term == row->term &&
+         view.slots().SlotsOf(self.id) == row->slots;
+}
+
+Content InForce(Content first, const absl::btree_map<NodeId, Seal>& seals, size_t old_voters) {
+  first.phase = Content::Phase::kInForce;
+  first.most_copies =
+      static_cast<uint64_t>(std::ranges::count(first.members, false, &Member::witness));
+  size_t admitted = 0;
+  for (const auto& [id, seal] : seals) {
+    admitted += seal.admitted ? 1 : 0;
+    first.epoch = std::max(first.epoch, seal.epoch);
+  }
+  // Half of the voters meet each majority.
+  for (Row& row : first.rows) {
+    ProveSet(row, seals, /*ledgers_suffice=*/2 * admitted >= old_voters);
+    row.most_copies = row.term.value != 0 ? 1 : 0;
+    first.epoch = std::max(first.epoch, row.in_sync.term);
+  }
+  // A primary may have raised its config epoch unknown to the founder, or share it with another.
+  for (Row& row : first.rows) {
+    const auto primary = seals.find(row.primary);
+    if (primary != seals.end())
+      row.config_epoch = std::max(row.config_epoch, primary->second.config_epoch);
+    first.epoch = std::max(first.epoch, row.config_epoch);
+  }
+  absl::btree_set<Epoch> used;
+  for (Row& row : first.rows) {
+    if (!used.insert(row.config_epoch).second) row.config_epoch = {++first.epoch.value};
+  }
+  OutrankAbsent(first);
+  return first;
+}
+
+}  // namespace clusterkit::record

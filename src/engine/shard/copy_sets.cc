@@ -1,0 +1,362 @@
+#include "engine/shard/copy_sets.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "model/guest.h"
+#include "model/min_copies.h"
+
+namespace clusterkit {
+
+void CopySets::OnNewRole() {
+  term_.reset();
+  copies_by_id_.clear();
+  agreed_.reset();
+  proposed_.reset();
+  outvoted_ = false;
+  before_ = {};
+  begins_at_.reset();
+}
+
+void CopySets::OnElected(Epoch term, const SafeWritesBefore& before) {
+  OnNewRole();
+  term_ = term;
+  before_ = before;
+  last_version_ = 0;
+}
+
+void CopySets::OnAnswer(const NodeId& voter, uint64_t counts, const CopiesAnswer& answer) {
+  if (!proposed_ || answer.term != proposed_->term || answer.version != proposed_->version) return;
+  if (answer.refusal == CopiesRefusal::kNone) {
+    accepted_by_[voter] = counts;
+    return;
+  }
+  accepted_by_.erase(voter);
+  outvoted_ = outvoted_ || answer.refusal == CopiesRefusal::kVotedLater;
+}
+
+void CopySets::OnCommitted(const CopySet& set) {
+  committed_ = proposed_ && CopySet::Compare(set, *proposed_) == 0;
+}
+
+// The copy is still where it was, and its node still copies from this one.
+bool CopySets::Exists(const Situation& situation, const CopyId& id) const {
+  const NodeView* node = situation.view.Find(id.node);
+  if (node == nullptr || node->primary != situation.view.self().id) return false;
+  const auto& confirmed = situation.replication.confirmed;
+  return std::none_of(confirmed.begin(), confirmed.end(), [&](const ConfirmedCopy& told) {
+    return told.copy.node == id.node && told.copy.number != id.number && told.term == *term_;
+  });
+}
+
+bool CopySets::IsOnline(const Situation& situation, const CopyId& id) {
+  const NodeView* node = situation.view.Find(id.node);
+  return node != nullptr && node->health == Health::kOnline;
+}
+
+// While a safe write waits for a copy, time counts against that copy. While none waits, a copy that
+// does not answer may still be elected, and costs nothing.
+void CopySets::JudgeLag(const Situation& situation, const CopyId& id, Copy& copy,
+                        uint64_t confirmed) {
+  if (copy.lag && confirmed >= copy.lag->offset) {
+    copy.lag.reset();
+    copy.left_behind = false;
+  }
+  const std::optional<uint64_t>& waits = situation.replication.safe_write_waits;
+  if (!copy.lag && waits && confirmed < *waits)
+    copy.lag = Copy::Lag{*waits, situation.now, confirmed, situation.now};
+  if (!copy.lag || copy.left_behind) return;
+  if (!waits) {
+    copy.lag.reset();
+    return;
+  }
+  const auto has_it = [&](const ConfirmedCopy& told) {
+    return told.term == *term_ && told.offset >= copy.lag->offset &&
+           copies_by_id_.contains(told.copy);
+  };
+  // The longer the others took, the longer this copy may take: all disks may be slow.
+  const auto others = std::ranges::count_if(situation.replication.confirmed, has_it);
+  if (std::exchange(copy.lag->confirmed, confirmed) != confirmed ||
+      others + 1 < MinCopies(*options_, situation.view))
+    copy.lag->moved = situation.now;
+  const absl::Duration patience = options_->StallTimeout() + (copy.lag->moved - copy.lag->since);
+  const bool stands_still = situation.drops_early && !options_->copy_timeout &&
+                            situation.now - copy.lag->moved >= patience;
+  if (stands_still) {
+    // Otherwise the copy would count as close enough to enter again, and hold up the next write.
+    offset_before_ = std::max(offset_before_, copy.lag->offset);
+    offset_ = std::max(offset_, offset_before_);
+  }
+  copy.left_behind = !IsOnline(situation, id) || stands_still ||
+                     situation.now - copy.lag->since >= options_->CopyTimeout();
+}
+
+// This node itself holds no set if it had no vote when the others accepted the set.
+bool CopySets::HasSet(const Situation& situation) const {
+  return before_.any || !situation.accepted.open() || (agreed_ && !agreed_->open());
+}
+
+// Safe writes begin when all voters have them switched on, for a voter without them does not learn
+// which sets there are when other voters are lost; and all nodes of the shard, for the copy of a
+// node without them cannot have safe writes. Once a shard has safe writes, only its own primary can
+// end that. A setting that one node lost in a restart must not make the writes of others fast.
+bool CopySets::SwitchedOn(const Situation& situation) {
+  if (!options_->safe_writes) return false;
+  if (HasSet(situation)) return true;
+  const ClusterView& view = situation.view;
+  if (std::exchange(judged_version_, view.version()) != view.version()) {
+    const auto agrees = [&](const NodeView* node) {
+      const bool asked = node->shard == view.self().shard || view.IsVoter(node->id);
+      // With a record, a node that has failed before it spoke here is known to have them.
+      const bool known = view.record() != nullptr && node->health == Health::kFail;
+      return node->safe_writes || !asked || known;
+    };
+    all_agree_ = std::ranges::all_of(view.shard_nodes(), agrees) &&
+                 std::ranges::all_of(view.voters(), agrees,
+                                     [&](const NodeId& voter) { return view.Find(voter); });
+  }
+  return all_agree_;
+}
+
+void CopySets::Follow(const Situation& situation) {
+  const ReplicationStatus& replication = situation.replication;
+  if (situation.now - sampled_at_ >= options_->CopyTimeout()) {
+    offset_before_ = std::exchange(offset_, replication.progress.offset);
+    sampled_at_ = situation.now;
+  }
+  // In an earlier role this node may have had data that had come further.
+  offset_before_ = std::min(offset_before_, replication.progress.offset);
+  const auto stay =
+      std::count_if(copies_by_id_.begin(), copies_by_id_.end(), [&](const auto& entry) {
+        return !situation.leaving(entry.first.node) && IsOnline(situation, entry.first);
+      });
+  // Others will do.
+  const auto may_go = [&](const CopyId& id) {
+    return stay + 1 >= MinCopies(*options_, situation.view) && situation.leaving(id.node);
+  };
+  for (const ConfirmedCopy& told : replication.confirmed) {
+    if (told.term != *term_ || told.copy.number == 0 || copies_by_id_.contains(told.copy)) continue;
+    if (may_go(told.copy)) continue;
+    // A copy that is far behind would only keep safe writes waiting.
+    if (told.offset < offset_before_ || copies_by_id_.size() + 1 >= kMaxCopies) continue;
+    if (Exists(situation, told.copy)) copies_by_id_.emplace(told.copy, Copy());
+  }
+  for (auto& [id, copy] : copies_by_id_) {
+    if (!copy.from && copy.number != 0 && replication.obeys_copies >= copy.number) {
+      copy.from = replication.progress.offset;
+    }
+    uint64_t confirmed = 0;
+    for (const ConfirmedCopy& told : replication.confirmed) {
+      if (told.copy == id && told.term == *term_) confirmed = told.offset;
+    }
+    copy.caught_up = copy.caught_up || (copy.from && confirmed >= *copy.from);
+    JudgeLag(situation, id, copy, confirmed);
+  }
+  absl::erase_if(copies_by_id_, [&](const auto& entry) {
+    const auto& [id, copy] = entry;
+    return !copy.proposed && (copy.left_behind || may_go(id) || !Exists(situation, id));
+  });
+}
+
+std::vector<CopyId> CopySets::Wanted(const Situation& situation, Cause& cause) const {
+  std::vector<CopyId> members{Own(situation)}, leaving;
+  cause = Cause::kCaughtUp;
+  for (const auto& [id, copy] : copies_by_id_) {
+    if (!Exists(situation, id)) {
+      cause = Cause::kGone;
+    } else if (copy.left_behind) {
+      cause = Cause::kLeftBehind;
+    } else if (copy.caught_up) {
+      (situation.leaving(id.node) ? leaving : members).push_back(id);
+    }
+  }
+  // A copy whose node is down is on the list, and does not make up for one that goes.
+  const auto living = std::count_if(members.begin(), members.end(), [&](const CopyId& id) {
+    return id.node == situation.view.self().id || IsOnline(situation, id);
+  });
+  if (living < MinCopies(*options_, situation.view)) {
+    members.insert(members.end(), leaving.begin(), leaving.end());
+  } else if (!leaving.empty()) {
+    cause = Cause::kGone;
+  }
+  if (!agreed_) cause = Cause::kElected;
+  std::sort(members.begin(), members.end());
+  return members;
+}
+
+// An operator, or the end of a shard, can put a guest and its host into one shard.
+size_t CopySets::CountDoubles(const ClusterView& view,
+                              absl::FunctionRef<bool(const NodeId&)> counts) {
+  if (std::exchange(guests_version_, view.version()) != view.version()) {
+    guests_.clear();
+    for (const NodeView* node : view.shard_nodes()) {
+      if (node->shard != view.self().shard || ProcessOf(*node) == node->id) continue;
+      guests_.emplace_back(node->id, ProcessOf(*node));
+    }
+  }
+  return static_cast<size_t>(std::ranges::count_if(
+      guests_, [&](const auto& guest) { return counts(guest.first) && counts(guest.second); }));
+}
+
+void CopySets::Propose(std::vector<CopyId> members, Cause cause, Instant now) {
+  const bool tainted = before_.tainted && !members.empty();
+  proposed_ = CopySet{*term_, ++last_version_, std::move(members), tainted};
+  proposed_for_ = cause;
+  for (const CopyId& id : proposed_->members) {
+    if (const auto copy = copies_by_id_.find(id); copy != copies_by_id_.end()) {
+      copy->second.proposed = true;
+    }
+  }
+  accepted_by_.clear();
+  committed_ = false;
+  next_request_ = now;
+}
+
+bool CopySets::Commit(const Situation& situation) {
+  std::vector<VoterSets::Answer> answers;
+  for (const auto& [voter, counts] : accepted_by_) {
+    if (situation.view.IsVoter(voter)) answers.push_back({voter, counts, situation.now});
+  }
+  if (!committed_ && !situation.voters.MajoritySince(answers)) return false;
+  agreed_ = std::exchange(proposed_, std::nullopt);
+  if (agreed_->open()) before_ = {};
+  absl::erase_if(copies_by_id_, [this](const auto& entry) {
+    return entry.second.proposed &&
+           !std::binary_search(agreed_->members.begin(), agreed_->members.end(), entry.first);
+  });
+  return true;
+}
+
+// Before the voters have agreed to a first set clients wait. They do not wait for ever, nor for
+// copies that the shard does not have.
+CopySets::State CopySets::Beginning(const Situation& situation) {
+  if (!begins_at_) begins_at_ = situation.now;
+  const auto& nodes = situation.view.shard_nodes();
+  const auto there = std::count_if(nodes.begin(), nodes.end(), [&](const auto& node) {
+    return node->shard == situation.view.self().shard && node->health == Health::kOnline;
+  });
+  const bool hopeless = there < MinCopies(*options_, situation.view) ||
+                        situation.now - *begins_at_ >= options_->node_timeout;
+  return hopeless ? State::kTooFew : State::kBeginning;
+}
+
+bool CopySets::LeftOut(const NodeId& replica) const {
+  if (!switched_on_) return true;
+  const auto is_there = [&](const auto& entry) { return entry.first.node == replica; };
+  return agreed_ && !agreed_->open() && !proposed_ && !agreed_->AdmitsCopyAt(replica) &&
+         std::none_of(copies_by_id_.begin(), copies_by_id_.end(), is_there);
+}
+
+CopySets::Decision CopySets::Advance(const Situation& situation) {
+  Decision decision;
+  switched_on_ = SwitchedOn(situation);
+  const uint64_t copy = situation.replication.copy;
+  // Other data than that which was elected.
+  const uint64_t before = std::exchange(own_copy_, copy);
+  if (before != 0 && before != copy) OnNewRole();
+  // Switched off, the shard still has a set, which would keep good copies from being elected.
+  const bool releasing = proposed_ && proposed_->open();
+  const bool release = !options_->safe_writes && (releasing || HasSet(situation));
+  const bool possible = situation.leads && copy != 0 && switched_on_;
+  if (!possible && !(release && situation.leads)) {
+    Publish(situation, State::kOff, std::nullopt, decision);
+    return decision;
+  }
+  decision.stand = !term_ || outvoted_ || situation.voted > *term_;
+  if (!term_) {
+    Publish(situation, Beginning(situation), std::nullopt, decision);
+    return decision;
+  }
+  // An operator has had this node go on without what lost voters knew.
+  before_.tainted = before_.tainted || situation.accepted.tainted;
+  Follow(situation);
+  std::optional<Cause> news;
+  if (proposed_ && Commit(situation)) news = proposed_for_;
+
+  Cause cause = Cause::kCommand;
+  std::vector<CopyId> members;
+  if (!release) members = Wanted(situation, cause);
+  const size_t least = static_cast<size_t>(MinCopies(*options_, situation.view));
+  const size_t doubles = CountDoubles(situation.view, [&](const NodeId& node) {
+    return std::ranges::find(members, node, &CopyId::node) != members.end();
+  });
+  const bool enough = release || members.size() - doubles >= least;
+  const CopySet* last = proposed_ ? &*proposed_ : agreed_ ? &*agreed_ : nullptr;
+  // One that enters can wait for the set before; safe writes wait for one that is to leave.
+  const bool urgent = last != nullptr && !std::includes(members.begin(), members.end(),
+                                                        last->members.begin(), last->members.end());
+  const bool other_members = last == nullptr || last->members != members;
+  const bool newly_tainted = last != nullptr && !release && before_.tainted && !last->tainted;
+  if (newly_tainted) cause = Cause::kCommand;
+  const bool waits = situation.replication.data_unverified && last == nullptr;
+  if (enough && !waits && (other_members || newly_tainted) && (!proposed_ || urgent)) {
+    Propose(std::move(members), cause, situation.now);
+  }
+  if (proposed_ && situation.now >= next_request_) {
+    decision.propose = proposed_;
+    next_request_ = situation.now + options_->RankUnit();
+  }
+
+  // Those that are about to enter will do, too: a safe write can wait for them.
+  size_t following = 1;
+  for (const auto& [id, other] : copies_by_id_) {
+    following += !other.left_behind && Exists(situation, id) ? 1 : 0;
+  }
+  following -= CountDoubles(situation.view, [&](const NodeId& node) {
+    return node == situation.view.self().id ||
+           std::ranges::any_of(copies_by_id_, [&](const auto& entry) {
+             const auto& [id, other] = entry;
+             return id.node == node && !other.left_behind && Exists(situation, id);
+           });
+  });
+  State state = following < least ? State::kTooFew : State::kReady;
+  if (release) {
+    state = State::kOff;
+  } else if (!agreed_ || agreed_->open()) {
+    state = Beginning(situation);
+  }
+  Publish(situation, state, news, decision);
+  return decision;
+}
+
+void CopySets::Publish(const Situation& situation, State state, std::optional<Cause> news,
+                       Decision& decision) {
+  ShardCopies next;
+  next.state = state;
+  next.number = last_number_;
+  const NodeView& self = situation.view.self();
+  const NodeView* primary = self.primary ? situation.view.Find(*self.primary) : &self;
+  // What is confirmed to a primary that was replaced must not look as if its successor had it.
+  if (primary != nullptr && primary->term == self.term) next.term = self.term;
+  if (state != State::kOff) {
+    next.must_have.push_back(Own(situation));
+    for (const auto& [id, copy] : copies_by_id_) next.must_have.push_back(id);
+    std::sort(next.must_have.begin(), next.must_have.end());
+    if (agreed_) next.agreed = *agreed_;
+    next.agreed.tainted = before_.tainted;  // Said at once, even if there will be no set.
+  }
+  const bool fresh = std::any_of(copies_by_id_.begin(), copies_by_id_.end(),
+                                 [](const auto& entry) { return entry.second.number == 0; });
+  if (fresh || next.must_have != copies_->must_have) {
+    next.number = ++last_number_;
+    for (auto& [id, copy] : copies_by_id_) {
+      if (copy.number == 0) copy.number = next.number;
+    }
+  }
+  if (next == *copies_) return;
+  if (!news && next.state != copies_->state) {
+    // Back from too few, or switched.
+    if (next.state == State::kReady) news = Cause::kCaughtUp;
+    if (next.state == State::kOff && copies_->state != State::kBeginning) news = Cause::kCommand;
+    if (next.state == State::kTooFew) news = Cause::kTooFew;
+  }
+  decision.events.push_back(CopiesChanged{news.value_or(Cause::kPending), next.state, next.agreed});
+  copies_ = std::make_shared<ShardCopies>(std::move(next));
+  decision.changed = true;
+}
+
+CopyId CopySets::Own(const Situation& situation) const {
+  return {situation.view.self().id, situation.replication.copy};
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,45 @@
+#include "engine/shard/own_copy.h"
+
+namespace clusterkit {
+
+bool OwnCopy::OnReport(const ReplicationStatus& status, const std::optional<NodeId>& primary,
+                       Instant now) {
+  const bool linked_before = Replicates(primary);
+  const bool progressed = status.progress != status_.progress;
+  status_ = status;
+  if (status.linked_to != LinkUpFlag::kUnnamed) {
+    old_link_up_ = false;
+  } else {
+    status_.linked_to = old_link_up_ ? std::nullopt : primary;
+  }
+  reported_ = true;
+  const bool linked = Replicates(primary);
+  const bool broke = linked_before && !linked;
+  // Also when the host finds more in its buffers after the break.
+  const bool late = !linked && told_final_ && progressed;
+  if (linked || late) told_final_ = false;
+  // Whatever else a host says of its last byte may be about a former primary. And bytes that are
+  // read right after a long sleep may have waited in buffers for as long.
+  const bool awake = now - woke_at_ > options_->HandshakeTimeout();
+  if ((linked || broke) && awake) current_at_ = now - status.since_last_io;
+  // The next link is made after the sleep: nothing old waits in its buffers.
+  if (broke) woke_at_ = Instant::InfinitePast();
+  return broke || late;
+}
+
+void OwnCopy::OnNewRole(bool data_kept) {
+  // Until the link to the new primary is up nobody knows what this copy lacks.
+  old_link_up_ = old_link_up_ || status_.linked_to.has_value();
+  status_.linked_to.reset();
+  if (!data_kept) status_.progress = Progress{};
+  told_final_ = false;
+  current_at_ = Instant::InfinitePast();
+}
+
+bool OwnCopy::OnTelling(bool final) {
+  if (final && told_final_) return false;
+  told_final_ = final;
+  return true;
+}
+
+}  // namespace clusterkit

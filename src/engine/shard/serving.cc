@@ -1,0 +1,73 @@
+#include "engine/shard/serving.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace clusterkit {
+namespace {
+
+// A primary that comes back hears of its replacement in this time, if it was replaced.
+constexpr absl::Duration kAfterRestart = absl::Seconds(2);
+
+}  // namespace
+
+Serving::Serving(const Options& options, bool restarted, Instant now)
+    : options_(&options), started_(now), restarted_(restarted) {}
+
+bool Serving::MayServe(const ClusterView& view, Instant now) const {
+  if (view.self().role != Role::kPrimary || view.self().slot_count == 0) return false;
+  return !view.data_missing() && !HostStalled(now);
+}
+
+// Voters answer all at about the same time, so that no later answer is on its way. Half of a lease
+// bears a network that stands still for a moment.
+bool Serving::NeedsAnswers(const ClusterView& view, Instant now) const {
+  if (view.self().role != Role::kPrimary || view.self().slot_count == 0) return false;
+  if (view.data_missing()) return false;
+  return lease_->until() - now < options_->ServeLease() / 2;
+}
+
+void Serving::Revoke() {
+  lease_->Revoke();
+  lease_ = std::make_shared<ServeLease>();
+}
+
+void Serving::OnElected(Instant asked) {
+  lease_->Extend(asked + std::min(options_->RoundLength(), options_->ServeLease()));
+}
+
+bool Serving::HostStalled(Instant now) const {
+  if (silent_) return true;
+  const absl::Duration limit = options_->HostStallTimeout();
+  return host_alive_ && limit > absl::ZeroDuration() && now - *host_alive_ > limit;
+}
+
+bool Serving::Evaluate(const ClusterView& view, Instant now) {
+  const bool primary = view.self().role == Role::kPrimary;
+  ClusterState state = ClusterState::kOk;
+  DownReason reason = DownReason::kNone;
+  const bool uncovered = view.failed_owner_count() > 0 || view.slots().AssignedCount() < kSlotCount;
+  if (options_->require_full_coverage && uncovered) {
+    state = ClusterState::kFail;
+    reason = DownReason::kSlotUncovered;
+  }
+  if (std::cmp_less(view.online_voter_count(), view.Quorum())) {
+    state = ClusterState::kFail;
+    reason = DownReason::kMinority;
+    minority_since_ = now;
+  } else if (state == ClusterState::kOk && state_ == ClusterState::kFail && primary) {
+    if (minority_since_ && now - *minority_since_ < options_->RejoinDelay()) {
+      state = ClusterState::kFail;
+      reason = DownReason::kMinority;
+    } else if (restarted_ && now - started_ < kAfterRestart) {
+      state = ClusterState::kFail;
+      reason = DownReason::kStarting;
+    }
+  }
+  const bool changed = state != state_ || reason != reason_;
+  state_ = state;
+  reason_ = reason;
+  return changed;
+}
+
+}  // namespace clusterkit

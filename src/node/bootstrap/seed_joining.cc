@@ -1,0 +1,250 @@
+#include "node/bootstrap/seed_joining.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "base/overloaded.h"
+#include "clusterkit/describe.h"
+#include "engine/hosted/hosting.h"
+
+namespace clusterkit {
+namespace {
+
+// Nodes that start together know each other within this time.
+constexpr absl::Duration kIntroductions = absl::Seconds(3);
+// Peers hear of whole seconds only. A ban that they took over could leave them too few founders.
+constexpr absl::Duration kUntoldBan = absl::Milliseconds(999);
+constexpr absl::Duration kNeverRetired = absl::Hours(24 * 365 * 10);
+
+}  // namespace
+
+absl::StatusOr<Service::Seeds> CheckedSeeds(Service::Seeds seeds) {
+  using Seeds = Service::Seeds;
+  const auto refuse = [](const auto&... why) {
+    return absl::InvalidArgumentError(absl::StrCat(why...));
+  };
+  std::vector<Endpoint>& buses = seeds.buses;
+  for (Endpoint& bus : buses) {
+    const auto is_odd = [](unsigned char c) { return !absl::ascii_isgraph(c) || c == ','; };
+    if (bus.host.empty() || bus.host.size() > NodeDetails::kMaxHostnameBytes || bus.port == 0 ||
+        std::ranges::any_of(bus.host, is_odd)) {
+      return refuse("a seed needs a port, and a host of 1 to ", NodeDetails::kMaxHostnameBytes,
+                    " printable characters without spaces and commas");
+    }
+  }
+  const auto key = [](const Endpoint& bus) {
+    return std::pair(absl::AsciiStrToLower(bus.host), bus.port);
+  };
+  std::ranges::sort(buses, {}, key);
+  const auto same = [&](const Endpoint& a, const Endpoint& b) { return key(a) == key(b); };
+  buses.erase(std::unique(buses.begin(), buses.end(), same), buses.end());
+  if (buses.empty() || buses.size() > Seeds::kMaxSeeds) {
+    return refuse(buses.size(), " seeds: name 1 to ", Seeds::kMaxSeeds,
+                  " of the nodes, which tell of all others");
+  }
+  if (seeds.expect < 0 || seeds.expect > Seeds::kMaxExpect) {
+    return refuse("expect is ", seeds.expect, ": a founding can wait for 1 to ", Seeds::kMaxExpect,
+                  " nodes");
+  }
+  if (seeds.copies < 1) return refuse("copies is ", seeds.copies, ": a shard needs 1 or more");
+  if (seeds.expect == 0) seeds.expect = static_cast<int>(buses.size());
+  return seeds;
+}
+
+SeedJoining::SeedJoining(ServiceHost& host, const Service::Seeds& seeds)
+    : host_(host), dialer_(host, seeds), began_(host.Now()) {
+  told_.expect = seeds.expect;
+  told_.copies = seeds.copies;
+}
+
+absl::Status SeedJoining::Start() {
+  Options options = host_.node().options();
+  if (!options.allow_record) {
+    return absl::FailedPreconditionError(
+        "a cluster with seeds keeps a record: set Options::allow_record, or name founders instead");
+  }
+  if (options.voting == Voting::kWithSlots) {
+    return absl::FailedPreconditionError(
+        "each founder must vote, or the new cluster would not survive the loss of a primary: start "
+        "the node with Voting::kAlways or kWitness");
+  }
+  options.min_copies = std::min(options.min_copies, told_.copies);
+  options.min_copies_rises = true;
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  founding_ = !KnowsCluster(*view);
+  told_.host = view->self().bus.host;
+  // The longest tag has to fit, too.
+  NodeDetails details = options.details;
+  details.metadata[Service::kSeeking] =
+      SeedTag{told_.expect, told_.copies, UINT64_MAX, view->self().id, told_.host}.ToText();
+  if (const absl::Status room = details.Validate(); !room.ok()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("seeds need room for one more pair of metadata: ", room.message()));
+  }
+  return Configure(std::move(options));
+}
+
+// Until the record begins, the node must not leave a silent founder out of it, because that founder
+// may belong to another founding. Nor may a founder that loses its slots to another follow that.
+absl::Status SeedJoining::Configure(Options options) {
+  if (founding_) {
+    if (!usual_) {
+      usual_ = Usual{options.retire_after, options.forget_ban, options.allow_replica_migration};
+    }
+    options.retire_after = kNeverRetired;
+    options.forget_ban = kUntoldBan;
+    options.allow_replica_migration = false;
+  } else if (const std::optional<Usual> usual = std::exchange(usual_, std::nullopt)) {
+    options.retire_after = usual->retire_after;
+    options.forget_ban = usual->forget_ban;
+    options.allow_replica_migration = usual->allow_replica_migration;
+  }
+  options.details.metadata[Service::kSeeking] = told_.ToText();
+  if (placed_) options.details.metadata.erase(Service::kSeeking);
+  return host_.node().Reconfigure(options);
+}
+
+void SeedJoining::Tick(bool has_data) {
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const Instant now = host_.Now();
+  dialer_.Tick(*view);
+  WatchPrimary(*view, has_data);
+  WatchRemoval(*view);
+  if (placed_) return;
+  const bool was_founding = std::exchange(founding_, !KnowsCluster(*view));
+  if (was_founding != founding_) next_command_ = now;
+  const bool admitted = !founding_ && (view->record() == nullptr || view->record()->member);
+  if (admitted && !admitted_at_) admitted_at_ = now;
+  told_.host = view->self().bus.host;
+  const bool patient = now - admitted_at_.value_or(now) < kIntroductions;
+  SeedDecision decision =
+      NextSeedStep({told_, dialer_.Listens(), dialer_.is_seed(), patient}, *view);
+  // A cluster with many shards in a process places its members itself.
+  if (admitted && record::HasHostedShards(*view)) decision.step = HasItsPlace();
+  told_ = decision.tell;
+  placed_ = std::holds_alternative<HasItsPlace>(decision.step);
+  const Options& options = host_.node().options();
+  const auto tag = options.details.metadata.find(Service::kSeeking);
+  // The host may have set options of its own meanwhile.
+  if (placed_ || was_founding != founding_ || tag == options.details.metadata.end() ||
+      tag->second != told_.ToText()) {
+    if (const absl::Status set = Configure(options); !set.ok()) return host_.Say(set);
+  }
+  Carry(decision.step, *view);
+}
+
+void SeedJoining::Carry(const SeedStep& step, const ClusterView& view) {
+  Node& node = host_.node();
+  const Instant now = host_.Now();
+  if (!std::holds_alternative<MeetNodes>(step)) disagreed_since_.reset();
+  const Overloaded carry{[&](const WaitForOthers& wait) { Explain(wait.why); },
+                         [&](const MeetNodes& meet) {
+                           Explain(meet.why);
+                           if (!disagreed_since_) disagreed_since_ = now;
+                           // The others may only be listening still.
+                           if (now - *disagreed_since_ < 2 * node.options().HandshakeTimeout())
+                             return;
+                           disagreed_since_ = now;
+                           for (const Endpoint& bus : meet.buses) node.Meet(bus).IgnoreError();
+                         },
+                         [&](const ForgetNodes& forget) { Forget(forget, view); },
+                         [&](const TakeSlots& take) { node.AddSlots(take.slots).IgnoreError(); },
+                         [&](const FollowPrimary& follow) {
+                           if (now < next_command_) return;
+                           next_command_ = now + node.options().RoundLength();
+                           node.Replicate(follow.primary).IgnoreError();
+                         },
+                         [](const HasItsPlace&) {}};
+  std::visit(carry, step);
+}
+
+void SeedJoining::Explain(const std::string& why) {
+  if (why.empty() || host_.Now() - began_ < kIntroductions) return;
+  host_.Say(absl::UnavailableError(founding_ ? why + dialer_.Trouble() : why));
+}
+
+// A node that has sealed a founding keeps commands for the cluster that may come of it, where they
+// would remove members. It shows that by keeping a command that is otherwise always refused.
+void SeedJoining::Forget(const ForgetNodes& forget, const ClusterView& view) {
+  Node& node = host_.node();
+  const bool view_lags = node.Measure().now.record_version != 0;
+  if (view_lags) return;
+  if (host_.Now() < next_command_) {
+    return Explain(
+        "this node has sealed a founding, and waits until a majority of its founders has completed "
+        "or abandoned it: start them, or if they are lost, delete this node's files");
+  }
+  if (!absl::IsInvalidArgument(node.Forget(view.self().id))) {
+    next_command_ = host_.Now() + 4 * node.options().HandshakeTimeout();
+    return;
+  }
+  for (const NodeId& id : forget.nodes) node.Forget(id).IgnoreError();
+}
+
+// If a founder is lost before any replica has copied its empty shard, no replica stands for
+// election. This one then stands with a copy that no in-sync set names, so the voters elect it only
+// if the shard has never had a set, and thus no safe write.
+void SeedJoining::WatchPrimary(const ClusterView& view, bool has_data) {
+  const NodeView* primary = view.self().primary ? view.Find(*view.self().primary) : nullptr;
+  if (has_data || view.record() == nullptr || primary == nullptr ||
+      primary->health != Health::kFail || primary->slot_count == 0) {
+    return rescue_.reset();
+  }
+  Node& node = host_.node();
+  const Instant now = host_.Now();
+  // Replicas that have data go first.
+  if (!rescue_ || rescue_->term != primary->term) {
+    rescue_ = Rescue{primary->term, host_.Draw(), now + node.options().node_timeout};
+  }
+  if (now < rescue_->next_try || rescue_->refused || node.options().no_failover) return;
+  rescue_->stands = true;
+  rescue_->next_try = now + node.options().manual_failover_timeout;
+  node.ReportReplication(*StandIn());
+  node.Failover(FailoverMode::kForce).IgnoreError();
+}
+
+// A member that has this node among its seeds invites it again within moments.
+void SeedJoining::WatchRemoval(const ClusterView& view) {
+  const record::Hosting* hosting =
+      view.record() != nullptr ? view.record()->hosting.get() : nullptr;
+  const record::Departed* departed =
+      hosting != nullptr ? hosting->version->content->FindDeparted(view.self().id) : nullptr;
+  if (departed == nullptr || departed->retired) {
+    removal_ = absl::OkStatus();
+    return removed_at_.reset();
+  }
+  removed_at_ = removed_at_.value_or(host_.Now());
+  if (host_.Now() - *removed_at_ < 2 * host_.node().options().HandshakeTimeout()) return;
+  removal_ = absl::FailedPreconditionError(
+      "an operator has removed this node from its cluster: to add it again, move its state file "
+      "and its data aside, and start it");
+  host_.Say(removal_);
+}
+
+void SeedJoining::OnEvent(const Event& event) {
+  dialer_.OnEvent(event);
+  const auto* ended = std::get_if<ElectionEnded>(&event);
+  if (rescue_ && ended != nullptr && ended->how == ElectionEnded::How::kNotInSync) {
+    rescue_->refused = true;
+  }
+}
+
+std::optional<ReplicationStatus> SeedJoining::StandIn() const {
+  // A node that names no copy is not elected, so it serves nothing that a founding could undo.
+  if (founding_) return ReplicationStatus();
+  if (!rescue_ || !rescue_->stands || rescue_->refused) return std::nullopt;
+  ReplicationStatus empty;
+  empty.progress.synced = true;
+  empty.copy = rescue_->copy;
+  return empty;
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,44 @@
+#include "service/context.h"
+
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+
+#include "absl/strings/str_cat.h"
+#include "model/guest.h"
+#include "model/record_content.h"
+#include "service/wall_time.h"
+
+namespace clusterkit {
+
+std::string ServiceHost::TooManyWait() const {
+  return absl::StrCat("too many requests wait: the limit is ", options_.max_waiting,
+                      " of them, or ", options_.max_waiting_bytes,
+                      " bytes (ServiceOptions::max_waiting, max_waiting_bytes)");
+}
+
+void ServiceHost::HearTime(const NodeId& copy, uint64_t time) {
+  if (time == 0 || !ports_.wall_clock) return;
+  // A process has one clock, however many copies it holds.
+  NodeId peer = copy;
+  if (hosted_) {
+    peer = record::ReplicaAt(copy, *hosted_);
+  } else if (const auto view = View(); view->Find(copy) != nullptr) {
+    peer = ProcessOf(*view->Find(copy));
+  }
+  process_->clock.Hear(peer, TimeOf(time), OwnWallTime(), Now());
+}
+
+void ServiceHost::Say(const absl::Status& notice) {
+  constexpr absl::Duration kNewAfter = absl::Minutes(1);
+  constexpr size_t kMostRemembered = 64;
+  if (!options_.on_notice) return;
+  const Instant now = Now();
+  std::erase_if(said_, [&](const auto& said) { return now - said.second > kNewAfter; });
+  std::string text(notice.message());
+  if (said_.size() >= kMostRemembered && !said_.contains(text)) return;
+  if (said_.insert_or_assign(std::move(text), now).second) options_.on_notice(notice);
+}
+
+}  // namespace clusterkit

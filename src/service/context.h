@@ -1,0 +1,118 @@
+// What the parts of a service need of their process: the node, the clock, and a log.
+
+#ifndef CLUSTERKIT_SRC_SERVICE_CONTEXT_H_
+#define CLUSTERKIT_SRC_SERVICE_CONTEXT_H_
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "base/check.h"
+#include "clusterkit/random.h"
+#include "clusterkit/service/service.h"
+#include "service/agreed_clock.h"
+#include "service/replication/shard_control.h"
+#include "service/turn.h"
+
+namespace clusterkit {
+
+class ServiceHost {
+ public:
+  ServiceHost(ServiceOptions options, Service::Ports ports)
+      : options_(std::move(options)), ports_(std::move(ports)), rng_(ports_.seed) {}
+
+  // Both outlive this object.
+  void Start(Node* node, ShardControl* control) {
+    node_ = node;
+    control_ = control;
+    silence_ = std::clamp(node->options().node_timeout, absl::Seconds(1), absl::Seconds(5));
+  }
+  bool started() const { return node_ != nullptr; }
+  Node& node() const {
+    CLUSTERKIT_CHECK(started());
+    return *node_;
+  }
+  ShardControl& control() const {
+    CLUSTERKIT_CHECK(started());
+    return *control_;
+  }
+  std::shared_ptr<const ClusterView> View() const { return control().view(); }
+  // Of each snapshot that a leader sends, in bytes a second. Zero: no limit.
+  void LimitSnapshots(uint64_t rate) { snapshot_rate_ = rate; }
+  uint64_t snapshot_rate() const { return snapshot_rate_; }
+
+  const ServiceOptions& options() const { return options_; }
+  const Service::Ports& ports() const { return ports_; }
+  // A link that is silent for this long is closed.
+  absl::Duration silence() const { return silence_; }
+  Instant Now() const { return ports_.now(); }
+  absl::Time OwnWallTime() const {
+    return ports_.wall_clock ? ports_.wall_clock() : absl::UnixEpoch();
+  }
+  // As agreed with the peers.
+  absl::Time WallTime() const { return WallTime(Now()); }
+  absl::Time WallTime(Instant now) const {
+    return ports_.wall_clock ? process_->clock.Time(ports_.wall_clock(), now) : absl::UnixEpoch();
+  }
+  // `copy` has told the time of its wall clock, in microseconds.
+  void HearTime(const NodeId& copy, uint64_t time);
+  // A call of the state machine may take so long without the node being replaced.
+  static absl::Duration LongestCall(const Options& node) {
+    return std::max(node.node_timeout, absl::Seconds(5));
+  }
+  Turn NewTurn() const { return Turn(&ports_.now); }
+  uint64_t Draw() { return rng_.Next() | 1; }
+
+  // A read would do better with a lease.
+  enum class LeaseWish : uint8_t { kNone, kSilentCopy, kFastRead };
+  // What the hosts of all copies in a process share. Shards may execute requests at the same time,
+  // and then change only the atomic parts.
+  struct Process {
+    std::atomic<LeaseWish> lease_wish = LeaseWish::kNone;
+    std::atomic<size_t> waiting_bytes = 0;      // Roughly; see RequestQueue.
+    std::atomic<size_t> uncommitted_bytes = 0;  // See Leader::HasRoom().
+    size_t copies = 1;                          // Among which the limits in bytes are shared out.
+    AgreedClock clock;
+    bool low_on_space = false;
+    Instant disk_hung = Instant::InfinitePast();  // See ProgressWatch.
+  };
+  Process& process() const { return *process_; }
+  // This host is that of a guest, or of the replica of `shard`, in the process of `other`.
+  void JoinProcess(ServiceHost& other, const std::optional<ShardId>& shard = std::nullopt) {
+    process_ = other.process_;
+    hosted_ = shard;
+  }
+  void WishLease(LeaseWish wish) const {
+    LeaseWish known = process_->lease_wish;
+    while (known < wish && !process_->lease_wish.compare_exchange_weak(known, wish)) {
+    }
+  }
+  LeaseWish TakeLeaseWish() { return process_->lease_wish.exchange(LeaseWish::kNone); }
+
+  // Why a request is refused that would have to wait.
+  std::string TooManyWait() const;
+  // Tells the program of a trouble, unless the same was told a short while ago.
+  void Say(const absl::Status& notice);
+
+ private:
+  const ServiceOptions options_;
+  const Service::Ports ports_;
+  Rng rng_;
+  Node* node_ = nullptr;
+  ShardControl* control_ = nullptr;
+  uint64_t snapshot_rate_ = 0;
+  absl::Duration silence_;
+  std::shared_ptr<Process> process_ = std::make_shared<Process>();
+  std::optional<ShardId> hosted_;
+  std::map<std::string, Instant> said_;  // Notices, and when each was last due.
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVICE_CONTEXT_H_

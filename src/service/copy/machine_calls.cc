@@ -1,0 +1,66 @@
+#include "service/copy/machine_calls.h"
+
+#include <string>
+#include <utility>
+
+#include "base/guarded.h"
+#include "base/status_macros.h"
+
+namespace clusterkit {
+namespace {
+
+constexpr std::string_view kNoRequest = "\xff no request";  // A wake-up has an empty one.
+
+}  // namespace
+
+template <typename Call>
+auto MachineCalls::Watched(SlotId slot, std::string_view request, Call call) {
+  constexpr absl::Duration kSlow = absl::Milliseconds(250);
+  if (watch_ != nullptr) watch_->Begin();
+  auto result = Guarded(call);
+  const absl::Duration took = watch_ != nullptr ? watch_->End() : absl::ZeroDuration();
+  if (took >= (slow_ ? slow_->took : kSlow)) slow_ = {slot, HashOf(request), took};
+  return result;
+}
+
+absl::StatusOr<std::string> MachineCalls::Execute(RecordHeader::Form form,
+                                                  const StateMachine::Change& change) {
+  return Watched(change.slot, change.data, [&]() -> absl::StatusOr<std::string> {
+    if (form == RecordHeader::Form::kQuery) return machine_->Read(change.slot, change.data);
+    if (form != RecordHeader::Form::kWake) return machine_->Apply(change);
+    CLUSTERKIT_RETURN_IF_ERROR(machine_->Wake(change));
+    return std::string();
+  });
+}
+
+bool MachineCalls::Frees(const StateMachine::Change& record) {
+  const auto ask = [&]() -> absl::StatusOr<bool> { return machine_->Frees(record); };
+  return Watched(record.slot, record.data, ask).value_or(false);
+}
+
+absl::StatusOr<absl::Time> MachineCalls::NextWake(SlotId slot) {
+  const auto ask = [&]() -> absl::StatusOr<absl::Time> { return machine_->NextWake(slot); };
+  return Watched(slot, kNoRequest, ask);
+}
+
+StateMachine::Pieces MachineCalls::Copy(SlotId slot) {
+  absl::StatusOr<StateMachine::Pieces> pieces =
+      Watched(slot, kNoRequest,
+              [&]() -> absl::StatusOr<StateMachine::Pieces> { return machine_->Copy(slot); });
+  if (pieces.ok()) return *std::move(pieces);
+  return [error = pieces.status()]() -> absl::StatusOr<std::string> { return error; };
+}
+
+absl::Status MachineCalls::Restore(const StateMachine::Change& piece, bool first) {
+  return Watched(piece.slot, kNoRequest, [&] { return machine_->Restore(piece, first); });
+}
+
+StateMachine::Wait MachineCalls::Sync(std::string_view bookmark) {
+  absl::StatusOr<StateMachine::Wait> wait =
+      Guarded([&]() -> absl::StatusOr<StateMachine::Wait> { return machine_->Sync(bookmark); });
+  if (!wait.ok()) return [error = wait.status()] { return error; };
+  if (!*wait) return nullptr;
+  return [wait = *std::move(wait)]() mutable { return Guarded(wait); };
+}
+
+}  // namespace clusterkit

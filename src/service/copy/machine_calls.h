@@ -1,0 +1,56 @@
+// The calls of a copy to its state machine: no exception passes, and slow calls are noticed.
+
+#ifndef CLUSTERKIT_SRC_SERVICE_COPY_MACHINE_CALLS_H_
+#define CLUSTERKIT_SRC_SERVICE_COPY_MACHINE_CALLS_H_
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "clusterkit/service/service.h"
+#include "service/copy/record.h"
+
+namespace clusterkit {
+
+// Thread-compatible.
+class MachineCalls {
+ public:
+  explicit MachineCalls(StateMachine* machine) : machine_(machine) {}  // `machine` outlives this.
+  void Watch(Service::CallWatch* watch) { watch_ = watch; }
+
+  // Apply(), Wake() or Read(), as the form says.
+  absl::StatusOr<std::string> Execute(RecordHeader::Form form, const StateMachine::Change& change);
+  bool Frees(const StateMachine::Change& record);
+  absl::StatusOr<absl::Time> NextWake(SlotId slot);
+  StateMachine::Pieces Copy(SlotId slot);
+  absl::Status Restore(const StateMachine::Change& piece, bool first);
+  StateMachine::Wait Sync(std::string_view bookmark);
+  // For the calls that only hand out what the state machine holds.
+  StateMachine* operator->() const { return machine_; }
+
+  struct Slow {
+    SlotId slot;
+    size_t request = 0;  // The hash of its bytes.
+    absl::Duration took;
+  };
+  static size_t HashOf(std::string_view request) { return std::hash<std::string_view>()(request); }
+  // The slowest call since the last time, if it took 250 ms or more.
+  std::optional<Slow> TakeSlow() { return std::exchange(slow_, std::nullopt); }
+  const std::optional<Slow>& slow() const { return slow_; }
+
+ private:
+  template <typename Call>
+  auto Watched(SlotId slot, std::string_view request, Call call);
+
+  StateMachine* machine_;
+  Service::CallWatch* watch_ = nullptr;
+  std::optional<Slow> slow_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVICE_COPY_MACHINE_CALLS_H_

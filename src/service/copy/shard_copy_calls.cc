@@ -1,0 +1,114 @@
+// How a change or a piece reaches the state machine of a copy, and its table of requests.
+
+#include <algorithm>
+#include <list>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "service/copy/shard_copy.h"
+#include "service/wall_time.h"
+
+namespace clusterkit {
+namespace {
+
+// A snapshot in the list of its copy.
+class Loan {
+ public:
+  Loan(const std::shared_ptr<std::list<SlotPieces>>& lent, SlotPieces pieces)
+      : lent_(lent), pieces_(lent->insert(lent->end(), std::move(pieces))) {}
+  Loan(const Loan&) = delete;
+  Loan& operator=(const Loan&) = delete;
+  ~Loan() {
+    if (const auto lent = lent_.lock()) lent->erase(pieces_);
+  }
+
+  absl::StatusOr<std::string> Next() {
+    if (lent_.expired()) return absl::AbortedError("the copy of this slot has left the node");
+    CLUSTERKIT_ASSIGN_OR_RETURN(SlotPiece piece, pieces_->Next());
+    if (piece.data.size() > kMostPieceBytes) {
+      return absl::OutOfRangeError(absl::StrCat(
+          "StateMachine::Copy has given a piece of ", piece.data.size(), " bytes, and ",
+          kMostPieceBytes, " can be restored at most: have it give smaller pieces"));
+    }
+    if (!piece.data.empty()) piece.data += piece.of_requests ? kEndsRequests : kEndsData;
+    return std::move(piece.data);
+  }
+
+ private:
+  const std::weak_ptr<std::list<SlotPieces>> lent_;
+  const std::list<SlotPieces>::iterator pieces_;
+};
+
+}  // namespace
+
+StateMachine::Pieces ShardCopy::Lend(SlotId slot) {
+  return [loan = std::make_unique<Loan>(lent_, Copy(slot))] { return loan->Next(); };
+}
+
+void ShardCopy::CountCall(SlotId slot, size_t bytes) {
+  constexpr size_t kBytesOfCall = 32;
+  unsynced_ += bytes + kBytesOfCall;
+  unasked_.Add(slot);
+}
+
+bool ShardCopy::Carry(SlotId slot, const Call& call, uint32_t complete) {
+  if (call.kind == Call::Kind::kApply)
+    return CarryChange(slot, call.data, call.header, complete, nullptr);
+  CountCall(slot, call.data.size());
+  Remember(CarryPiece(slot, call, complete));
+  return health_.ok();
+}
+
+bool ShardCopy::CarryChange(SlotId slot, std::string_view data, const RecordHeader& header,
+                            uint32_t complete, Answer* answer) {
+  CountCall(slot, data.size());
+  const RequestKey& key = header.request;
+  const bool has_id = key.client != 0, changes = header.form != RecordHeader::Form::kQuery;
+  requests_.Expect(key);
+  const std::string bookmark =
+      on_disk_ ? Bookmark(complete, has_id ? 1 : 0, header.failed && changes) : std::string();
+  Answer text = machine_.Execute(header.form, {slot, data, bookmark, TimeOf(header.time)});
+  if (!text.ok()) {
+    if (answer != nullptr) {
+      *answer = text.status();
+    } else if (!header.failed) {
+      Remember(text.status());
+    }
+    return health_.ok();
+  }
+  if (header.failed) failed_.OnSucceeded();
+  if (header.failed && changes) failed_.Doubt(slot, failed_.last_marked());
+  if (has_id) {
+    requests_.Add(slot, key, *text);
+    if (journal_.keeps()) journal_.Append(slot, RequestTable::PieceOf(key, *text));
+    journal_.Rewrite(requests_);
+  }
+  if (answer != nullptr) *answer = std::move(text);
+  return health_.ok();
+}
+
+absl::Status ShardCopy::CarryPiece(SlotId slot, const Call& call, uint32_t complete) {
+  const bool first = call.kind == Call::Kind::kReplace;
+  const bool of_requests = call.header.form == RecordHeader::Form::kRequests;
+  if (first) {
+    requests_.Clear(slot);
+    journal_.Clear(slot);
+  }
+  if (of_requests) {
+    // Whatever a malformed piece has held is as good as forgotten.
+    if (!requests_.Restore(slot, call.data)) {
+      requests_.Lose(std::min(requests_.marks().time + kMostLeadMicros, kLatestTime));
+    } else if (requests_.Has(slot)) {
+      journal_.Append(slot, call.data);
+      journal_.Rewrite(requests_);
+    }
+    if (!first) return absl::OkStatus();
+  }
+  const std::string bookmark = Bookmark(complete);
+  return machine_.Restore({slot, of_requests ? std::string_view() : call.data, bookmark}, first);
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,108 @@
+#include "service/hosted/hosted_shard.h"
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+
+namespace clusterkit {
+namespace {
+
+// The notices of a replica name its shard.
+ServiceOptions OptionsFor(ServiceHost& process, const ShardId& shard) {
+  ServiceOptions options = process.options();
+  options.on_notice = [&process, name = shard.ToHex().substr(0, 8)](const absl::Status& notice) {
+    process.Say(absl::Status(notice.code(), absl::StrCat("shard ", name, ": ", notice.message())));
+  };
+  return options;
+}
+
+}  // namespace
+
+HostedShard::HostedShard(ServiceHost& process, SharedLinks& links, JointBatches& batches,
+                         const ShardId& shard, std::shared_ptr<StateMachine> machine,
+                         const std::shared_ptr<const ClusterView>& view,
+                         std::function<void()> on_report)
+    : node_(process.node()),
+      on_report_(std::move(on_report)),
+      machine_(std::move(machine)),
+      port_(links, shard),
+      replica_(node_.options(), shard, view),
+      host_(OptionsFor(process, shard), PortsFor(process, batches)),
+      service_(host_, machine_.get(), &batches) {
+  host_.JoinProcess(process, shard);
+  host_.LimitSnapshots(process.options().placement.bytes_per_second / record::kMostMoves);
+}
+
+Service::Ports HostedShard::PortsFor(ServiceHost& process, JointBatches& batches) {
+  Service::Ports ports = process.ports();
+  ports.transport = &port_;
+  ports.seed = process.Draw();
+  if (!ports.run_aside) return ports;
+  // The replica may be closed while its state machine syncs.
+  ports.run_aside = [this, &batches](auto work, auto then) {
+    batches.AwaitDisk(
+        [machine = machine_, work = std::move(work)]() mutable { std::exchange(work, nullptr)(); },
+        [machine = machine_, then = std::move(then)]() mutable { then(); });
+  };
+  return ports;
+}
+
+absl::Status HostedShard::Start() { return service_.Start(&node_, this, Endpoint()); }
+
+void HostedShard::OnView(std::shared_ptr<const ClusterView> view) {
+  replica_.OnView(std::move(view));
+  Advance();
+}
+
+void HostedShard::Measure() {
+  replica_.OnSize(machine_->Bytes());
+  PlanSplit();
+}
+
+void HostedShard::PlanSplit() {
+  const std::shared_ptr<const ClusterView> shown = view();
+  for (const OpenSlots::Group& group : shown->open_slots().Groups()) {
+    // What is refused now is tried again.
+    service_.Move([&](MoveCommands& moves) { return moves.MoveRest(group.slots, group.mark.peer); })
+        .IgnoreError();
+  }
+}
+
+void HostedShard::FinishImport(const SlotSet& slots) {
+  replica_.OnTaken(slots);
+  Advance();
+}
+
+void HostedShard::Advance() {
+  const uint64_t version = replica_.view()->version();
+  for (const Event& event : replica_.Advance(host_.Now())) service_.OnEvent(event);
+  if (replica_.view()->version() != version) service_.Wake();
+  if (replica_.report() == told_) return;
+  told_ = replica_.report();
+  on_report_();
+}
+
+void HostedShard::ReportReplication(const ReplicationStatus& status) {
+  replica_.OnReplication(status);
+  Advance();
+}
+
+void HostedShard::StepDown(const std::optional<std::vector<NodeId>>& successors) {
+  replica_.OnStepDown(successors);
+  Advance();
+}
+
+CoreStatus HostedShard::Status() const {
+  CoreStatus status = node_.Status();
+  for (NodeStatus& node : status.nodes) {
+    node.view.id = record::ReplicaAt(node.view.id, report().shard);
+    node.progress.synced = true;  // The controller knows whether that replica may lead.
+  }
+  return status;
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,70 @@
+// One replica in a process with many shards: its state machine, its role, and its data plane.
+
+#ifndef CLUSTERKIT_SRC_SERVICE_HOSTED_HOSTED_SHARD_H_
+#define CLUSTERKIT_SRC_SERVICE_HOSTED_HOSTED_SHARD_H_
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "service/hosted/hosted_replica.h"
+#include "service/hosted/joint_batches.h"
+#include "service/hosted/shared_links.h"
+#include "service/replication/shard_service.h"
+
+namespace clusterkit {
+
+class HostedShard final : private ShardControl {
+ public:
+  // `process`, `links` and `batches` outlive this. `on_report` hears that report() has changed,
+  // perhaps within any call. REQUIRES: the record in `view` has a replica of `shard` at this node.
+  HostedShard(ServiceHost& process, SharedLinks& links, JointBatches& batches, const ShardId& shard,
+              std::shared_ptr<StateMachine> machine, const std::shared_ptr<const ClusterView>& view,
+              std::function<void()> on_report);
+
+  absl::Status Start();
+  // REQUIRES: as above.
+  void OnView(std::shared_ptr<const ClusterView> view);
+  // Call it once a second.
+  void Measure();
+
+  ShardService& service() { return service_; }
+  const record::ReplicaReport& report() const { return replica_.report(); }
+
+ private:
+  Service::Ports PortsFor(ServiceHost& process, JointBatches& batches);
+  void Advance();
+  void PlanSplit();
+
+  std::shared_ptr<const ClusterView> view() const override { return replica_.view(); }
+  void Refresh(std::shared_ptr<const ClusterView>& held) const override {
+    if (held != replica_.view()) held = replica_.view();
+  }
+  void ReportReplication(const ReplicationStatus& status) override;
+  void ReportHostAlive() override {}                    // HostedShards speaks for all replicas.
+  void ReportDataPresent(bool /*present*/) override {}  // The number of the copy tells that.
+  void StepDown(const std::optional<std::vector<NodeId>>& successors) override;
+  record::ProgressWatch::Obstacle ReportWork(const record::ProgressWatch::Work& work) override {
+    return replica_.OnWork(work, host_.Now());  // The tick's report of replication follows.
+  }
+  CoreStatus Status() const override;
+  // The controller exports the slots of a split, and only a recovery ends that.
+  void BeginExport(const SlotSet& /*slots*/, const NodeId& /*to*/) override {}
+  void EndMigration(const SlotSet& /*slots*/) override {}
+  void CompleteImport(const SlotSet& /*slots*/) override {}
+  void FinishImport(const SlotSet& slots) override;
+
+  Node& node_;
+  const std::function<void()> on_report_;
+  const std::shared_ptr<StateMachine> machine_;
+  SharedLinks::Port port_;
+  record::HostedReplica replica_;
+  record::ReplicaReport told_;
+  ServiceHost host_;
+  ShardService service_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVICE_HOSTED_HOSTED_SHARD_H_

@@ -1,0 +1,385 @@
+#include "service/hosted/hosted_shards.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <iterator>
+#include <memory>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "base/status_macros.h"
+#include "clusterkit/describe.h"
+#include "engine/hosted/reports.h"
+#include "model/disk_space.h"
+#include "service/reporting.h"
+
+namespace clusterkit {
+namespace {
+
+constexpr absl::Duration kBetweenMeasures = absl::Seconds(1);
+
+absl::Status CheckRange(const char* name, int value, int most) {
+  if (value >= 1 && value <= most) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat(name, " is ", value, ": 1 to ", most, " are allowed"));
+}
+
+}  // namespace
+
+absl::Status HostedShards::CheckCopies(int copies) {
+  return CheckRange("copies", copies, static_cast<int>(kMaxCopies));
+}
+
+absl::Status HostedShards::Start(Node* node, ShardControl* control, const Endpoint& listen) {
+  const PlacementOptions& options = host_.options().placement;
+  CLUSTERKIT_RETURN_IF_ERROR(CheckRange("shards", options.shards, PlacementOptions::kMaxShards));
+  CLUSTERKIT_RETURN_IF_ERROR(CheckRange("weight", options.weight, placement::kMaxWeight));
+  if (options.replace_after <= absl::ZeroDuration())
+    return absl::InvalidArgumentError("replace_after must be longer than zero");
+  CLUSTERKIT_RETURN_IF_ERROR(stores_.Start());
+  // The node itself owns no slots.
+  Options own = node->options();
+  wanted_coverage_ = std::exchange(own.require_full_coverage, false);
+  CLUSTERKIT_RETURN_IF_ERROR(host_.ports().transport->Listen(listen, &links_));
+  CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(own));
+  host_.Start(node, control);
+  node->WatchViews([this, alive = std::weak_ptr<bool>(alive_)] {
+    if (!alive.expired()) UpdateSoon();
+  });
+  return absl::OkStatus();
+}
+
+void HostedShards::Offer(int copies) {
+  const PlacementOptions& options = host_.options().placement;
+  report_ = {static_cast<uint64_t>(options.shards),
+             static_cast<uint64_t>(copies),
+             static_cast<uint64_t>(options.weight),
+             options.replace_after,
+             paused_,
+             {},
+             yields_};
+  host_.node().ReportHosting(std::make_shared<record::HostReport>(*report_));
+  UpdateSoon();
+}
+
+void HostedShards::Pause(bool paused) {
+  paused_ = paused;
+  if (host_.started()) UpdateSoon();
+}
+
+// Until the record has the pause this node keeps it, also under a controller of release 0.2. A wish
+// lapses, because that of a node which was cut off would undo what an operator has said since.
+void HostedShards::PauseCluster(bool paused) {
+  if (host_.started())
+    pause_wish_ = {paused, host_.Now() + host_.node().options().HandshakeTimeout()};
+  Pause(paused);
+}
+
+// Each new figure is news for the controller, so small changes are not told.
+void HostedShards::OnSpace(const std::optional<StateMachines::Space>& space) {
+  if (!space) return;
+  const uint64_t room = RoomForCopies(space->free, space->total);
+  if (!free_bytes_ || room < *free_bytes_ || room - room / 4 > *free_bytes_)
+    free_bytes_ = room - room / 8;
+}
+
+void HostedShards::Yield(bool yields) {
+  yields_ = yields;
+  if (host_.started()) UpdateSoon();
+}
+
+void HostedShards::Tick() {
+  links_.Tick();
+  const bool measures = host_.Now() - measured_at_ >= kBetweenMeasures;
+  if (measures) measured_at_ = host_.Now();
+  for (const auto& [shard, replica] : replicas_) {
+    if (measures) replica->Measure();
+    replica->service().Tick();
+  }
+  Update();
+  RetryHeld();
+  // A process whose data is of no use falls silent, and is replaced.
+  if (status().health.ok()) host_.node().ReportHostAlive();
+  if (content() != nullptr) stores_.Sweep(*view_, *content());
+}
+
+bool HostedShards::IsOutOfPlace() const {
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  if (view->record() != nullptr) {
+    const record::Hosting* hosting = view->record()->hosting.get();
+    return hosting != nullptr && hosting->version->content->HasOneShardEach();
+  }
+  return std::ranges::any_of(view->nodes(), [](const auto& node) { return node->term.value != 0; });
+}
+
+void HostedShards::GiveWay(Transport::Handler* handler) {
+  links_.Bypass(handler);
+  report_.reset();
+  host_.node().WatchViews(nullptr);
+  host_.node().ReportHosting(nullptr);
+  Options options = host_.node().options();
+  options.require_full_coverage = wanted_coverage_;
+  host_.node().Reconfigure(options).IgnoreError();
+  FailRequests("this node has just found its cluster: ask again");
+}
+
+// --- Replicas ------------------------------------------------------------------------------------
+
+const record::Content* HostedShards::content() const {
+  const RecordStatus* status = view_ != nullptr ? view_->record() : nullptr;
+  if (status == nullptr || status->hosting == nullptr) return nullptr;
+  return status->hosting->version->content.get();
+}
+
+void HostedShards::UpdateSoon() {
+  if (std::exchange(update_posted_, true)) return;
+  host_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
+    if (alive.expired()) return;
+    update_posted_ = false;
+    Update();
+  });
+}
+
+void HostedShards::Update() {
+  const size_t before = replicas_.size();
+  std::vector<std::unique_ptr<HostedShard>> closed;
+  const bool news = std::exchange(view_, host_.View()) != host_.View();
+  for (auto next = replicas_.begin(); news && next != replicas_.end();) {
+    const auto replica = next++;
+    const NodeId id = record::ReplicaAt(view_->self().id, replica->first);
+    if (content() != nullptr && content()->IsHosted(id)) {
+      replica->second->OnView(view_);
+    } else {
+      closed.push_back(std::move(replicas_.extract(replica).mapped()));
+    }
+  }
+  OpenReplicas();
+  if (pause_wish_ && content() != nullptr && content()->paused == pause_wish_->first) {
+    pause_wish_.reset();
+    paused_ = false;
+  } else if (pause_wish_ && !paused_ && host_.Now() >= pause_wish_->second) {
+    pause_wish_.reset();  // A late resume must not end a later pause.
+  }
+  const bool changed = news || replicas_.size() != before;
+  if (changed) FindRoutes();
+  // Reports and answers come last, because an observer or a callback may call the service.
+  Report();
+  if (!changed) return;
+  for (const auto& replica : closed) replica->service().FailRequests("the shard has moved");
+  RetryHeld();
+}
+
+void HostedShards::OpenReplicas() {
+  if (content() == nullptr || !health_.ok()) return;
+  const record::VersionPtr& version = view_->record()->hosting->version;
+  if (std::exchange(wanted_by_, version) != version) {
+    wanted_ = content()->HostedBy(view_->self().id);
+    host_.process().copies = std::max<size_t>(wanted_.size(), 1);
+    std::vector<ShardId> shards;
+    shards.reserve(wanted_.size());
+    for (const NodeId& id : wanted_) shards.push_back(content()->Find(id)->shard);
+    stores_.Expect(std::move(shards));
+  }
+  for (const NodeId& id : wanted_) {
+    const record::Member& member = *content()->Find(id);
+    if (replicas_.contains(member.shard)) continue;
+    std::shared_ptr<StateMachine> machine = stores_.Open(member.shard);
+    if (machine == nullptr) continue;
+    auto replica = std::make_unique<HostedShard>(
+        host_, links_, batches_, member.shard, std::move(machine), view_, [this] { UpdateSoon(); });
+    health_ = replica->Start();
+    if (!health_.ok()) return host_.Say(health_);
+    replicas_.emplace(member.shard, std::move(replica));
+  }
+}
+
+void HostedShards::OnDiskFree() {
+  for (const auto& [shard, replica] : replicas_) replica->service().OnDiskFree();
+}
+
+void HostedShards::Report() {
+  if (!report_) return;
+  std::vector<record::ReplicaReport> reports;
+  reports.reserve(replicas_.size());
+  for (const auto& [shard, replica] : replicas_) reports.push_back(replica->report());
+  const std::optional<bool> pause = pause_wish_ ? std::optional(pause_wish_->first) : std::nullopt;
+  if (std::tie(reports, paused_, yields_, free_bytes_, pause) ==
+      std::tie(report_->replicas, report_->paused, report_->yields, report_->free_bytes,
+               report_->pause))
+    return;
+  report_->free_bytes = free_bytes_;
+  report_->pause = pause;
+  report_->replicas = std::move(reports);
+  report_->paused = paused_;
+  report_->yields = yields_;
+  host_.node().ReportHosting(std::make_shared<record::HostReport>(*report_));
+}
+
+// --- Requests ------------------------------------------------------------------------------------
+
+void HostedShards::FindRoutes() {
+  routes_.clear();
+  std::ranges::fill(route_of_, kNoRoute);
+  if (content() == nullptr) return;
+  for (const record::Row& row : content()->rows) {
+    if (!content()->IsHosted(row.primary)) continue;
+    for (const SlotRange& range : row.slots.Ranges()) {
+      std::fill(route_of_.begin() + range.first.value, route_of_.begin() + range.last.value + 1,
+                static_cast<uint16_t>(routes_.size()));
+    }
+    Route& route = routes_.emplace_back();
+    const auto replica = replicas_.find(row.shard);
+    if (replica != replicas_.end()) route.replica = replica->second.get();
+    const NodeView* host = view_->Find(record::ReplicaAt(row.primary, row.shard));
+    if (host != nullptr && host != &view_->self() && host->health != Health::kFail)
+      route.primary = host->client;
+  }
+}
+
+const HostedShards::Route* HostedShards::RouteOf(SlotId slot) const {
+  const uint16_t index = slot.value < kSlotCount ? route_of_[slot.value] : kNoRoute;
+  return index != kNoRoute && routes_[index].served() ? &routes_[index] : nullptr;
+}
+
+void HostedShards::Forward(Request&& request, const Route& route, Instant now) {
+  if (route.replica != nullptr) return route.replica->service().Submit(std::move(request), now);
+  replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", route.primary.value_or(Endpoint())});
+}
+
+void HostedShards::Submit(Request&& request, Instant now) {
+  const ServiceOptions& options = host_.options();
+  const Route* route = RouteOf(request.slot);
+  // A client may send a request before the last one was answered, and none overtakes another.
+  if (route != nullptr && !held_slots_.contains(request.slot)) {
+    Forward(std::move(request), *route, now);
+  } else if (held_.size() >= options.max_waiting ||
+             held_bytes_ + request.data.size() > options.max_waiting_bytes) {
+    replies_.Add(request.done, {Outcome::Kind::kRefused, host_.TooManyWait(), {}});
+  } else {
+    request.until = now + options.patience;
+    Hold(std::move(request));
+  }
+  replies_.Deliver();
+}
+
+void HostedShards::Hold(Request request) {
+  held_slots_.insert(request.slot);
+  held_bytes_ += request.data.size();
+  held_.push_back(std::move(request));
+}
+
+// A request that a callback makes meanwhile is held behind those of its slot, until the next call.
+void HostedShards::RetryHeld() {
+  std::deque<Request> waiting;
+  for (Request& request : std::exchange(held_, {})) {
+    if (const Route* route = RouteOf(request.slot)) {
+      Forward(std::move(request), *route, host_.Now());
+    } else if (host_.Now() < request.until) {
+      waiting.push_back(std::move(request));
+    } else {
+      replies_.Add(request.done,
+                   {Outcome::Kind::kRefused, "nobody serves this slot at present", {}});
+    }
+  }
+  std::ranges::move(std::exchange(held_, {}), std::back_inserter(waiting));
+  held_slots_.clear();
+  held_bytes_ = 0;
+  for (Request& request : waiting) Hold(std::move(request));
+  replies_.Deliver();
+}
+
+void HostedShards::FailRequests(const char* why) {
+  for (const auto& [shard, replica] : replicas_) replica->service().FailRequests(why);
+  held_bytes_ = 0;
+  for (Request& request : std::exchange(held_, {}))
+    replies_.Add(request.done, {Outcome::Kind::kRefused, why, {}});
+  replies_.Deliver();
+}
+
+// --- Questions -----------------------------------------------------------------------------------
+
+Service::Status HostedShards::status() const {
+  Service::Status status;
+  status.health = health_.ok() ? stores_.health() : health_;
+  status.waiting = held_.size();
+  status.ready = !routes_.empty() && view_->record()->member &&
+                 view_->record()->failures_survived >= 0 &&
+                 std::ranges::all_of(routes_, &Route::served);
+  for (const auto& [shard, replica] : replicas_) {
+    const Service::Status own = replica->service().status();
+    status.health.Update(own.health);
+    status.agreement.Update(own.agreement);
+    // A replica that is being filled keeps no client from the others.
+    const record::Member* member = content()->Find(record::ReplicaAt(view_->self().id, shard));
+    status.ready = status.ready && (own.ready || (member != nullptr && member->filling));
+    status.leads = status.leads || own.leads;
+    status.waiting += own.waiting;
+  }
+  status.ready = status.ready && status.health.ok();
+  return status;
+}
+
+std::vector<placement::Shard> HostedShards::shards() const {
+  if (content() == nullptr) return {};
+  record::Report own;
+  if (report_) own.host = std::make_shared<record::HostReport>(*report_);
+  return record::ShardsToPlace(
+      *content(), [&](const NodeId& host) { return host == view_->self().id ? &own : nullptr; });
+}
+
+void HostedShards::AddTo(ServiceReport& report) const {
+  report.many_shards = true;
+  report.yields = yields_;
+  if (content() != nullptr) {
+    const PlacementOptions& options = host_.options().placement;
+    report.policy = record::PolicyOf(host_.node().options(), options.replace_after, *content());
+    report.policy.bytes_per_second = options.bytes_per_second;
+  }
+  report.policy.paused = paused_ || (content() != nullptr && content()->paused);
+  if (report_) report.copies = static_cast<int>(report_->copies);
+  for (placement::Shard& placed : shards()) {
+    ServiceReport::Shard& shard = report.shards.emplace_back();
+    shard.tainted = content()->Find(placed.id)->in_sync.tainted;
+    shard.placed = std::move(placed);
+    const auto replica = replicas_.find(shard.placed.id);
+    if (replica == replicas_.end()) continue;
+    const CopySet& set = content()->Find(shard.placed.id)->in_sync;
+    const CopyId own{record::ReplicaAt(view_->self().id, shard.placed.id),
+                     replica->second->report().copy};
+    shard.lost_here = !set.open() && set.AdmitsCopyAt(own.node) && !set.Admits(own);
+    Service::Status status = replica->second->service().status();
+    for (Service::Status::Replica& follower : status.replicas)
+      follower.node = record::ReplicaAt(follower.node, shard.placed.id);
+    AddLead(status, shard);
+  }
+}
+
+std::string HostedShards::Describe() const {
+  constexpr std::array<const char*, 3> kStates = {"in-sync", "behind", "filling"};
+  std::string line;
+  for (const placement::Shard& shard : shards()) {
+    const auto range = [](std::string* out, const SlotRange& slots) {
+      absl::StrAppend(out, slots.first.value, "-", slots.last.value);
+    };
+    absl::StrAppend(&line, line.empty() ? "" : "; ", shard.id.ToHex().substr(0, 8), " ",
+                    absl::StrJoin(shard.slots.Ranges(), ",", range));
+    for (const placement::Copy& copy : shard.copies) {
+      const NodeView* node = view_->Find(copy.node);
+      if (node == nullptr) continue;
+      absl::StrAppend(
+          &line, " ", clusterkit::Describe(node->client), "=",
+          copy.node == shard.primary ? "primary" : kStates[static_cast<size_t>(copy.state)],
+          node->health == Health::kOnline ? "" : ",away");
+    }
+  }
+  return line;
+}
+
+}  // namespace clusterkit

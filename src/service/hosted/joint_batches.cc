@@ -1,0 +1,69 @@
+#include "service/hosted/joint_batches.h"
+
+#include <cstddef>
+#include <memory>
+#include <utility>
+#include <vector>
+
+namespace clusterkit {
+
+void JointBatches::Add(std::weak_ptr<ShardService> shard) {
+  due_.push_back(std::move(shard));
+  if (due_.size() > 1) return;
+  host_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
+    if (!alive.expired()) Run();
+  });
+}
+
+void JointBatches::Run() {
+  const std::vector<std::weak_ptr<ShardService>> shards = std::exchange(due_, {});
+  const auto for_each = [&shards](void (ShardService::*step)()) {
+    for (const std::weak_ptr<ShardService>& shard : shards) {
+      if (ShardService* service = shard.lock().get()) (service->*step)();
+    }
+  };
+  links_.SendAfter([&] {
+    for_each(&ShardService::BeginBatch);
+    if (parallel_) Execute(shards);
+    for_each(&ShardService::EndBatch);
+  });
+  StartSyncs();
+  for_each(&ShardService::Answer);
+}
+
+void JointBatches::Execute(const std::vector<std::weak_ptr<ShardService>>& shards) {
+  std::vector<ShardService*> busy;
+  for (const std::weak_ptr<ShardService>& shard : shards) {
+    ShardService* service = shard.lock().get();
+    if (service != nullptr && service->MustExecute()) busy.push_back(service);
+  }
+  if (busy.size() > 1 && host_.ports().run_together) {
+    return host_.ports().run_together(busy.size(), [&busy](size_t i) { busy[i]->Execute(); });
+  }
+  for (ShardService* service : busy) service->Execute();
+}
+
+void JointBatches::AwaitDisk(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then) {
+  if (!share_syncs_) return host_.ports().run_aside(std::move(work), std::move(then));
+  syncs_.push_back({std::move(work), std::move(then)});
+}
+
+void JointBatches::StartSyncs() {
+  if (syncs_.empty()) return;
+  disk_busy_ = true;
+  auto syncs = std::make_shared<std::vector<Sync>>(std::exchange(syncs_, {}));
+  host_.ports().run_aside(
+      [syncs] {
+        for (Sync& sync : *syncs) sync.work();
+      },
+      [this, alive = std::weak_ptr<bool>(alive_), syncs] {
+        if (alive.expired()) return;
+        disk_busy_ = false;
+        links_.SendAfter([&syncs] {
+          for (Sync& sync : std::exchange(*syncs, {})) sync.then();
+        });
+        on_disk_free_();
+      });
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,160 @@
+#include "service/moves/move_commands.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <variant>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "clusterkit/routing.h"
+#include "engine/hosted/hosting.h"
+#include "model/min_copies.h"
+
+namespace clusterkit {
+
+absl::Status MoveCommands::CheckMayMove() const {
+  if (!moves()) return absl::FailedPreconditionError("this node does not lead its shard");
+  if (!shard_.paused()) return absl::OkStatus();
+  return absl::FailedPreconditionError("another node is about to lead this shard: ask that one");
+}
+
+absl::Status MoveCommands::MoveSlots(const SlotSet& slots, const NodeId& to) {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const NodeView* target = view->Find(to);
+  if (target == nullptr) return absl::NotFoundError("unknown node");
+  if (target->role != Role::kPrimary || target->shard == view->self().shard) {
+    return absl::InvalidArgumentError("the target must be the primary of another shard");
+  }
+  const int copies = CountCopies(*view, target->shard),
+            least = MinCopies(host_.node().options(), *view);
+  if (copies < least) {
+    return absl::FailedPreconditionError(absl::StrCat("the target's shard has ", copies,
+                                                      " nodes, and safe writes need ", least,
+                                                      ": give it replicas first"));
+  }
+  SlotSet foreign = slots;
+  foreign.Remove(view->slots().SlotsOf(view->self().id));
+  if (!foreign.Empty()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("slot ", foreign.Ranges().front().first.value, " is not here"));
+  }
+  copy_.Write(Record::Kind::kPlan, {}, EncodePlan(slots, target->shard));
+
+  return absl::OkStatus();
+}
+
+absl::Status MoveCommands::MoveRest(SlotSet slots, const NodeId& to) {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const NodeView* target = view->Find(to);
+  slots.Remove(copy_.ledger().away());
+  for (const SlotId slot : copy_.ledger().leaving()) {
+    const std::optional<SlotLedger::Entry> entry = copy_.ledger().Find(slot);
+    if (target != nullptr && entry && entry->peer == target->shard) slots.Remove(slot);
+  }
+  return slots.Empty() ? absl::OkStatus() : MoveSlots(slots, to);
+}
+
+absl::Status MoveCommands::CancelMove() {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
+  SlotSet stay;
+  for (const SlotId slot : copy_.ledger().leaving()) stay.Add(slot);
+  copy_.Write(Record::Kind::kPlan, {}, EncodePlan(stay, ShardId()));
+  host_.control().EndMigration(stay);  // Some of the slots may be marked as migrating.
+
+  return absl::OkStatus();
+}
+
+absl::StatusOr<SlotSet> MoveCommands::TakeBackSlots() {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  // A node that is cut off may have a stale view of the other shard.
+  if (!MayAcknowledge(*view, host_.Now())) {
+    return absl::FailedPreconditionError("this node does not reach a majority of the voters");
+  }
+  const SlotSet back = moves()->departures.TakeBack(*view);
+  if (back.Empty()) {
+    return absl::FailedPreconditionError(
+        "no slot waits for a shard whose nodes have all failed or were forgotten");
+  }
+
+  return back;
+}
+
+// A shard that has given away all its slots has no leader that could hear that they were taken.
+int MoveCommands::CountSlotsToMove() const {
+  const SlotLedger& ledger = copy_.ledger();
+  if (!host_.started()) return 0;
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const auto waits = [&](SlotId slot) {
+    const NodeView* owner = view->OwnerOf(slot);
+    return owner == nullptr || owner->shard == view->self().shard;
+  };
+  const auto handed_off =
+      std::count_if(ledger.handed_off().begin(), ledger.handed_off().end(), waits);
+  return static_cast<int>(ledger.leaving().size()) + static_cast<int>(handed_off);
+}
+
+bool MoveCommands::OnMessage(LinkId link, const CopyMessage& message) {
+  if (const auto* offer = std::get_if<OfferMessage>(&message)) {
+    OnOffer(link, *offer);
+  } else if (const auto* parts = std::get_if<PartsMessage>(&message)) {
+    if (!moves() || shard_.paused())
+      return false;  // On a new link the source asks again which parts are here.
+    moves()->arrivals.OnParts(link, *parts, *host_.View(), host_.Now());
+  } else if (const auto* confirm = std::get_if<ConfirmMessage>(&message)) {
+    if (moves()) moves()->departures.OnConfirm(link, *confirm, host_.Now());
+  } else if (const auto* has = std::get_if<HasMessage>(&message)) {
+    if (moves()) moves()->departures.OnHas(link, *has);
+  } else if (const auto* taken = std::get_if<TakenMessage>(&message)) {
+    if (moves() && !shard_.paused())
+      moves()->departures.OnTaken(link, *taken);  // The target repeats it.
+  } else {
+    return false;
+  }
+  return true;
+}
+
+// A shard without slots has no log, so it takes an empty slot first.
+void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
+  links_.KeepForNow(link);
+  if (shard_.paused()) return;  // The source repeats the offer.
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  if (moves()) {
+    return moves()->arrivals.OnOffer(link, offer, *view, MayAcknowledge(*view, host_.Now()),
+                                     host_.Now());
+  }
+  const NodeView self = view->self();
+  if (self.role != Role::kPrimary || self.slot_count > 0 || record::IsHosted(*view)) return;
+  const auto known = copy_.ledger().Find(offer.slot);
+  const uint64_t number = known ? known->number : 0;
+  if (offer.stage == OfferMessage::Stage::kLost) {
+    return links_.Send(link, HasMessage{offer.slot, number, offer.at});
+  }
+  if (offer.stage != OfferMessage::Stage::kEmpty || number >= offer.number) return;
+  copy_.Raise(offer.marks);  // For PrimaryRole::Origin().
+  SlotSet first;
+  first.Add(offer.slot);
+  host_.control().FinishImport(first);  // The source repeats the offer.
+}
+
+void MoveCommands::CarryOut() {
+  if (moves() == nullptr || !moves()->has_effects()) return;
+  MoveEffects effects = moves()->Take();
+  for (const LinkId link : effects.hang_up) links_.Close(link);
+  for (const MoveEffects::Dial& dial : effects.dial) links_.Dial(dial.link, dial.to);
+  for (const auto& [link, message] : effects.send) links_.Send(link, message);
+  // The node refuses these calls if, say, it is no longer a primary or does not own the slots.
+  for (const auto& [slots, to] : effects.mark) host_.control().BeginExport(slots, to);
+  for (const SlotId slot : effects.unmark) host_.control().EndMigration(SlotSet::Of({slot, slot}));
+  // The claim is not synced at once: the log records the owner, and a lost claim is made again.
+  if (effects.claim) host_.control().FinishImport(*effects.claim);
+  for (const SlotId slot : effects.seize) host_.control().CompleteImport(SlotSet::Of({slot, slot}));
+}
+
+}  // namespace clusterkit

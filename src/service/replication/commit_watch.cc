@@ -1,0 +1,110 @@
+#include "service/replication/commit_watch.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "clusterkit/service/service.h"
+
+namespace clusterkit {
+namespace {
+
+// Each attempt that did not help doubles the wait for the next one, so many times at most.
+constexpr int kMostDoublings = 6;
+
+}  // namespace
+
+void CommitWatch::OnElected(Instant now) {
+  elected_ = judged_ = now;
+  contacts_.clear();
+  disk_lag_ = unleased_ = refused_ = absl::ZeroDuration();
+}
+
+void CommitWatch::OnHeard(const NodeId& replica, Instant when) {
+  Contact& contact = contacts_[replica];
+  if (when > contact.heard) contact = {when, absl::ZeroDuration()};
+}
+
+Instant CommitWatch::LastHeard(const NodeId& replica) const {
+  const auto contact = contacts_.find(replica);
+  return contact == contacts_.end() ? elected_ : std::max(elected_, contact->second.heard);
+}
+
+bool CommitWatch::Misses(const NodeId& replica, absl::Duration node_timeout, Instant now) const {
+  return now - LastHeard(replica) > node_timeout / 16 + Service::kTick;
+}
+
+void CommitWatch::Judge(const Situation& situation) {
+  // The time in which this process did not run counts against nobody.
+  const absl::Duration passed =
+      std::min(situation.now - std::exchange(judged_, situation.now), 2 * Service::kTick);
+  if (trouble_) {
+    const bool over = trouble_->kind == Trouble::Kind::kDiskHangs
+                          ? situation.synced != trouble_->synced
+                          : situation.now >= trouble_->until;
+    if (over) trouble_.reset();
+    return;
+  }
+  JudgeDisk(situation, passed);
+  if (!trouble_) JudgeLinks(situation, passed);
+  if (!trouble_) JudgeLease(situation, passed);
+}
+
+// The lease of a predecessor may keep this one waiting for most of a node timeout.
+void CommitWatch::JudgeLease(const Situation& situation, absl::Duration passed) {
+  unleased_ = situation.leased ? absl::ZeroDuration() : unleased_ + passed;
+  refused_ = LacksLease() && situation.voters_linked ? refused_ + passed : absl::ZeroDuration();
+  const absl::Duration timeout = situation.node_timeout;
+  if (refused_ < timeout * 3 / 2 * (1 << std::min(attempts_, kMostDoublings))) return;
+  std::vector<NodeId> successors;
+  for (const Replica& replica : situation.replicas) {
+    const bool alive =
+        replica.health == Health::kOnline || situation.now - LastHeard(replica.id) < timeout;
+    if (replica.may_succeed && alive) successors.push_back(replica.id);
+  }
+  if (successors.empty()) return;
+  ++attempts_;
+  refused_ = absl::ZeroDuration();
+  trouble_ = {Trouble::Kind::kNoLease, std::move(successors), situation.now + 3 * timeout};
+}
+
+void CommitWatch::JudgeDisk(const Situation& situation, absl::Duration passed) {
+  std::vector<NodeId> ahead;
+  for (const Replica& replica : situation.replicas) {
+    const bool able = replica.may_succeed && replica.health == Health::kOnline;
+    if (able && replica.confirmed > situation.synced) ahead.push_back(replica.id);
+  }
+  const bool advanced = std::exchange(synced_, situation.synced) != situation.synced;
+  const bool lags = !advanced && !situation.throttled && !ahead.empty();
+  disk_lag_ = lags ? disk_lag_ + passed : absl::ZeroDuration();
+  if (disk_lag_ < situation.node_timeout * 2 / 3) return;
+  trouble_ = {Trouble::Kind::kDiskHangs, std::move(ahead), Instant::InfiniteFuture(), synced_};
+}
+
+void CommitWatch::JudgeLinks(const Situation& situation, absl::Duration passed) {
+  const absl::Duration timeout = situation.node_timeout;
+  const absl::Duration silence = timeout / 2 * (1 << std::min(attempts_, kMostDoublings));
+  int reached = 0;
+  bool evidence = false;
+  std::vector<NodeId> successors;
+  for (const Replica& replica : situation.replicas) {
+    const Instant heard = LastHeard(replica.id);
+    const bool silent = situation.now - heard >= silence;
+    reached += silent ? 0 : 1;
+    if (!replica.may_succeed || replica.health == Health::kFail) continue;
+    successors.push_back(replica.id);
+    // A replica that the bus does not reach either is alive if no other voter misses it. Their
+    // reports take up to half a node timeout.
+    const bool online = replica.health == Health::kOnline;
+    const bool alive = online ? replica.answered > heard + timeout / 16
+                              : replica.failure_reports == 0 && situation.leased;
+    absl::Duration& alive_for = contacts_[replica.id].alive_for;
+    alive_for = alive ? alive_for + passed : absl::ZeroDuration();
+    evidence = evidence || (silent && alive_for >= (online ? timeout / 4 : timeout * 3 / 4));
+  }
+  if (reached >= situation.needed || !evidence) return;
+  ++attempts_;
+  // That is time enough for the voters to find a silent node failed, and to elect another.
+  trouble_ = {Trouble::Kind::kCutOff, std::move(successors), situation.now + 3 * timeout};
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,329 @@
+#include "service/replication/copy_feed.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace clusterkit {
+namespace {
+
+// Of one message, but for the last record or slot in it.
+constexpr size_t kFeedBytes = 64 << 10;
+constexpr size_t kMostRecords = 1024;
+// Slots are looked at in one go, though they may all be empty.
+constexpr int kMostSlots = 1024;
+// Messages that a replica has not confirmed yet. Those of a snapshot have a window of their own,
+// so that neither they nor the records can starve the others.
+constexpr size_t kFeedWindow = 32;
+constexpr size_t kCopyWindow = 4;
+constexpr size_t kFeedWindowBytes = size_t{2} << 20;
+constexpr size_t kMostReplicas = 64;
+
+}  // namespace
+
+void CopyFeed::Send(LinkId link, Replica& replica, CopyMessage message, size_t bytes) {
+  ++replica.sent;
+  if (auto* records = std::get_if<RecordsMessage>(&message))
+    records->time = std::exchange(replica.time_due, 0);
+  const bool slots = std::holds_alternative<SlotsMessage>(message);
+  replica.under_way.push_back({bytes, slots, round_});
+  replica.round_sent = round_;
+  replica.bytes_under_way += bytes;
+  replica.slots_under_way += slots ? 1 : 0;
+  outgoing_.emplace_back(link, std::move(message));
+}
+
+bool CopyFeed::HasRoom(const Replica& replica) {
+  return replica.under_way.size() - replica.slots_under_way < kFeedWindow &&
+         replica.bytes_under_way < kFeedWindowBytes;
+}
+
+// A slot that begins would have changes in it that are still to be sent.
+bool CopyFeed::MaySendSlots(const Replica& replica) const {
+  return replica.copied < kSlotCount && replica.slots_under_way < kCopyWindow &&
+         (rate_ == 0 || replica.debt <= 0) &&
+         (replica.pieces || replica.next > copy_->log().end().offset) && copy_->health().ok();
+}
+
+bool CopyFeed::HasWork() const {
+  return std::any_of(replicas_.begin(), replicas_.end(),
+                     [this](const auto& replica) { return MaySendSlots(replica.second); });
+}
+
+bool CopyFeed::Holds(SlotId slot) const {
+  return std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& entry) {
+    const Replica& replica = entry.second;
+    return (replica.deferred_bytes > most_deferred_bytes_ && replica.copied == slot.value) ||
+           (replica.draining && replica.draining->first == slot);
+  });
+}
+
+SlotSet CopyFeed::SlotsToSend(const FollowMessage& follow) const {
+  const std::optional<Position> shared = copy_->history().LastShared(follow.history);
+  if (!shared || shared->offset < follow.recent_from) return SlotsFrom(0);
+  SlotSet slots = copy_->changes().After(shared->offset).value_or(SlotsFrom(0));
+  if (*shared != follow.history.end()) slots.Add(follow.recent);
+  slots.Add(follow.missing);
+  return slots;
+}
+
+// A replica cannot be elected from the beginning of its snapshot until the voters know its new
+// copy. If all were in that state at once, the safe writes would be here alone. But neither a
+// snapshot that stands still nor a longer one keeps the shard from getting its second copy back.
+bool CopyFeed::MustWaitForOthers(int slots, Instant now) const {
+  return std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& entry) {
+    const Replica& other = entry.second;
+    const CopyId id{other.node, other.confirmed.copy};
+    const bool known = !in_sync_ || std::binary_search(in_sync_->begin(), in_sync_->end(), id);
+    const bool finished = other.confirmed.offset > 0 && known;
+    return !finished && now - other.advanced <= patience_ && other.missing.Count() <= slots;
+  });
+}
+
+void CopyFeed::HangUp(LinkId link) {
+  replicas_.erase(link);
+  outgoing_.emplace_back(link, std::nullopt);
+}
+
+void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
+  std::vector<LinkId> former;
+  for (const auto& [other, replica] : replicas_) {
+    if (replica.node == follow.node || other == link) former.push_back(other);
+  }
+  for (const LinkId other : former) {
+    if (other == link) return HangUp(link);  // It asks twice.
+    HangUp(other);
+  }
+  if (replicas_.size() >= kMostReplicas) return HangUp(link);
+  std::optional<Position> shared = copy_->log().LastShared(follow.ends);
+  if (shared && follow.version < 2 && shared->offset < copy_->failed().last_marked())
+    shared.reset();
+  const SlotSet slots = shared ? SlotSet() : SlotsToSend(follow);
+  const bool has_data = !follow.ends.empty() && follow.ends.front() != Position();
+  if (!shared && has_data && MustWaitForOthers(slots.Count(), now)) {
+    return HangUp(link);  // The replica keeps its data for now, and asks again.
+  }
+  Replica& replica = replicas_[link];
+  replica.node = follow.node;
+  replica.version = std::min(follow.version, kStreamVersion);
+  replica.heard = replica.advanced = now;
+  const Position end = copy_->log().end();
+  if (shared) {
+    replica.next = shared->offset + 1;
+    Send(link, replica, ResumeMessage{term_, shared->offset, replica.version, end.offset});
+  } else {
+    replica.next = end.offset + 1;
+    replica.missing = slots;
+    replica.copied = NextSlotOf(slots, 0);
+    Send(link, replica,
+         ReplaceMessage{term_, end, copy_->ledger().Encode(), replica.version, copy_->history(),
+                        slots, copy_->loading()});
+  }
+}
+
+void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now) {
+  const auto found = replicas_.find(link);
+  if (found == replicas_.end()) return;
+  Replica& replica = found->second;
+  if (confirm.taken > replica.sent || confirm.offset >= replica.next) return HangUp(link);
+  while (replica.sent - replica.under_way.size() < confirm.taken) {
+    const Sent& sent = replica.under_way.front();
+    replica.bytes_under_way -= sent.bytes;
+    replica.round_taken = sent.round;
+    if (sent.slots) {
+      --replica.slots_under_way;
+      replica.advanced = now;
+    }
+    replica.under_way.pop_front();
+  }
+  if (replica.draining && confirm.taken >= replica.draining->second) replica.draining.reset();
+  replica.confirmed = confirm;
+  replica.heard = now;
+}
+
+void CopyFeed::Feed(const Turn& turn) {
+  for (auto next = replicas_.begin(); next != replicas_.end();) {
+    const auto replica = next++;  // It may be given up.
+    FeedOne(replica->first, replica->second, turn);
+  }
+}
+
+void CopyFeed::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
+  const ShardLog& log = copy_->log();
+  while (copy_->health().ok()) {
+    if (replica.next <= log.before().offset) return HangUp(link);
+    // A replica of version 0 would drop records that come in the middle of their slot.
+    const bool takes_records = replica.version > 0 || !replica.pieces;
+    if (replica.next <= log.end().offset && takes_records && HasRoom(replica)) {
+      SendRecords(link, replica);
+    } else if (MaySendSlots(replica) && !turn.Over()) {
+      SendSlots(link, replica, turn);
+    } else if (replica.round_sent < round_ && IsCurrent(replica)) {
+      Send(link, replica, RecordsMessage{term_, safe_, {}});
+    } else {
+      return;
+    }
+  }
+}
+
+void CopyFeed::SendRecords(LinkId link, Replica& replica) {
+  const ShardLog& log = copy_->log();
+  const uint64_t first = replica.next, last = std::min(log.end().offset, first + kMostRecords - 1);
+  size_t bytes = 0;
+  for (; replica.next <= last && bytes < kFeedBytes; ++replica.next) {
+    if (bytes >= kFeedBytes / 4 && log.BeginsBlock(replica.next)) break;  // That spares a copy.
+    bytes += log.DataBytesAt(replica.next);
+    if (!replica.pieces) continue;
+    const RecordView record = log.At(replica.next);
+    if (record.slot.value == replica.copied) replica.deferred_bytes += record.Bytes();
+  }
+  Send(link, replica, RecordsMessage{term_, safe_, log.From(first, replica.next - first)}, bytes);
+}
+
+void CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
+  SlotsMessage message;
+  size_t bytes = 0;
+  for (int looked = 0; looked < kMostSlots && bytes < kFeedBytes; ++looked) {
+    if (replica.copied == kSlotCount || (looked > 0 && turn.Over())) break;
+    const SlotId slot{static_cast<uint16_t>(replica.copied)};
+    if (!replica.pieces) {
+      // The next one would have changes in it that are still to be sent.
+      if (replica.next <= copy_->log().end().offset) break;
+      replica.pieces = copy_->Copy(slot);
+    }
+    if (replica.piece.data.empty()) {
+      absl::StatusOr<SlotPiece> piece = copy_->NextOf(*replica.pieces);
+      if (!piece.ok()) return;
+      replica.piece = *std::move(piece);
+      replica.piece_sent = 0;
+    }
+    if (replica.piece.data.empty()) {  // There are no more.
+      replica.pieces.reset();
+      // The replica takes no new records meanwhile, and must not fall behind the log again.
+      if (std::exchange(replica.deferred_bytes, 0) > most_deferred_bytes_ / 8) {
+        replica.draining = {slot, replica.sent + 1};
+      }
+      replica.missing.Remove(slot);
+      replica.copied = NextSlotOf(replica.missing, replica.copied);
+      continue;
+    }
+    std::string part = replica.piece.data.substr(replica.piece_sent, kFeedBytes - bytes);
+    bytes += part.size();
+    replica.piece_sent += part.size();
+    const bool last = replica.piece_sent == replica.piece.data.size();
+    message.parts.push_back({slot, std::move(part), last, replica.piece.of_requests});
+    if (last) replica.piece = SlotPiece();  // It may have been long.
+  }
+  message.complete = replica.copied;
+  replica.debt += static_cast<double>(bytes);
+  Send(link, replica, std::move(message), bytes);
+}
+
+bool CopyFeed::IsCurrent(const Replica& replica) const {
+  return replica.copied == kSlotCount && replica.next > copy_->log().end().offset &&
+         HasRoom(replica);
+}
+
+std::optional<LinkId> CopyFeed::NextToCompare() const {
+  const bool copying = std::any_of(replicas_.begin(), replicas_.end(), [](const auto& replica) {
+    return replica.second.copied < kSlotCount;
+  });
+  if (replicas_.empty() || copying) return std::nullopt;
+  const auto next = std::next(replicas_.begin(), compared_ % replicas_.size());
+  if (!IsCurrent(next->second)) return std::nullopt;
+  return next->first;
+}
+
+SlotDigests CopyFeed::NextDigests() {
+  if (copy_->comparing()) return copy_->GoOnComparing().value_or(SlotDigests());
+  compares_ = NextToCompare();
+  if (!compares_) return {};
+  // A state machine that makes copies differ shows it where the last write was. What was damaged
+  // otherwise shows when it is its turn.
+  const ShardLog& log = copy_->log();
+  const uint64_t end = log.end().offset;
+  if (std::exchange(compare_written_, !compare_written_) && log.before().offset < end &&
+      std::exchange(compared_write_, end) != end) {
+    return copy_->Digests(log.At(end).slot);
+  }
+  SlotDigests digests = copy_->Digests(compare_next_);
+  const size_t next = compare_next_.value + digests.digests.size() + (digests.more ? 1 : 0);
+  compare_next_.value = next % kSlotCount;
+  if (next >= kSlotCount) ++compared_;
+  return digests;
+}
+
+void CopyFeed::Tick(Instant now, uint64_t time) {
+  const absl::Duration passed = std::min(now - std::exchange(ticked_at_, now), absl::Seconds(1));
+  // What a tick allows is not saved up for later ones.
+  for (auto& [link, replica] : replicas_) {
+    if (replica.version >= 2) replica.time_due = time;
+    replica.debt = std::max(replica.debt, 0.0) - rate_ * absl::ToDoubleSeconds(passed);
+  }
+  Feed(Turn::Spent());
+  const SlotDigests digests = NextDigests();
+  std::vector<LinkId> silent;
+  for (auto& [link, replica] : replicas_) {
+    if (now - replica.advanced > patience_) replica.draining.reset();
+    const bool blocks_writes = replica.deferred_bytes > most_deferred_bytes_;
+    if (now - (blocks_writes ? replica.advanced : replica.heard) > patience_) {
+      silent.push_back(link);
+    } else if (!digests.Empty() && link == compares_) {
+      Send(link, replica, RecordsMessage{term_, safe_, {}, digests});
+    } else if (replica.under_way.empty() && !replica.pieces) {
+      Send(link, replica, RecordsMessage{term_, safe_, {}});
+    }
+  }
+  for (const LinkId link : silent) HangUp(link);
+}
+
+std::vector<ConfirmedCopy> CopyFeed::Confirmed() const {
+  std::vector<ConfirmedCopy> confirmed;
+  confirmed.reserve(replicas_.size());
+  for (const auto& [link, replica] : replicas_) {
+    const ConfirmMessage& told = replica.confirmed;
+    if (told.copy == 0 || confirmed.size() + 1 >= kMaxCopies) continue;
+    confirmed.push_back({{replica.node, told.copy}, told.term, told.offset});
+  }
+  return confirmed;
+}
+
+const NodeId* CopyFeed::NodeAt(LinkId link) const {
+  const auto found = replicas_.find(link);
+  return found == replicas_.end() ? nullptr : &found->second.node;
+}
+
+bool CopyFeed::TakesFailedRecords() const {
+  return std::ranges::all_of(replicas_,
+                             [](const auto& entry) { return entry.second.version >= 2; });
+}
+
+int CopyFeed::CountLowOnSpace(const std::vector<CopyId>& copies) const {
+  return static_cast<int>(std::ranges::count_if(replicas_, [&](const auto& entry) {
+    const Replica& replica = entry.second;
+    return replica.confirmed.low_on_space &&
+           std::ranges::count(copies, replica.node, &CopyId::node) > 0;
+  }));
+}
+
+uint64_t CopyFeed::ConfirmedRound(const std::vector<CopyId>& copies, const NodeId& self) const {
+  uint64_t round = round_;
+  for (const CopyId& copy : copies) {
+    if (copy.node == self) continue;
+    const auto found = std::ranges::find_if(replicas_, [&](const auto& entry) {
+      const ConfirmMessage& told = entry.second.confirmed;
+      return CopyId{entry.second.node, told.copy} == copy && told.term == term_;
+    });
+    round = std::min(round, found == replicas_.end() ? 0 : found->second.round_taken);
+  }
+  return round;
+}
+
+std::vector<CopyFeed::Progress> CopyFeed::ProgressOfAll() const {
+  std::vector<Progress> all;
+  for (const auto& [link, replica] : replicas_) {
+    all.push_back({link, replica.node, replica.confirmed.offset, replica.copied, replica.heard});
+  }
+  return all;
+}
+
+}  // namespace clusterkit

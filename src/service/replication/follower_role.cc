@@ -1,0 +1,151 @@
+#include "service/replication/follower_role.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "service/moves/slot_departures.h"
+#include "service/wall_time.h"
+
+namespace clusterkit {
+namespace {
+
+// A diverged follower waits this long between requests, as each request begins a futile snapshot.
+constexpr absl::Duration kAfterDivergence = absl::Seconds(5);
+
+// A follower whose data differs from the leader's replaces the data at most once in this time.
+constexpr absl::Duration kBetweenReplacements = absl::Hours(1);
+
+}  // namespace
+
+void FollowerRole::Advance(const ClusterView& view) {
+  const auto& id = view.self().primary;
+  if (std::exchange(view_version_, view.version()) != view.version()) {
+    const NodeView* leader = id ? view.Find(*id) : nullptr;
+    leader_address_ = leader == nullptr ? Endpoint() : CopiesEndpoint(*leader);
+  }
+  const Endpoint& to = leader_address_;
+  const bool silent = host_.Now() - std::max(last_io_, last_try_) > host_.silence() &&
+                      !(upstream_ && upstream_->intake.behind());
+  if (upstream_ &&
+      (silent || !copy_.health().ok() || id != upstream_->leader || to != upstream_->address)) {
+    links_.HangUp(upstream_->link);
+  }
+  if (upstream_) {
+    // The leader waits for a confirmation under its term.
+    const Epoch term = upstream_->intake.Confirmation().term;
+    if (term != confirmed_term_ && term == view.copies().term) Confirm();
+    return;
+  }
+  if (to.host.empty() || !copy_.health().ok() || copy_.clearing()) return;
+  // A leader that has just refused this follower may not know yet that it leads.
+  if (id == tried_ &&
+      host_.Now() - last_try_ < (trust_.diverged ? kAfterDivergence : Service::kTick))
+    return;
+  tried_ = id;
+  last_try_ = host_.Now();
+  upstream_.emplace(
+      Upstream{links_.NewId(), *id, to, CopyIntake(&copy_, [this] { return host_.Draw(); })});
+  links_.Dial(upstream_->link, to);
+}
+
+// A follower that is behind confirms at each tick, so that the leader knows that it is alive.
+void FollowerRole::Tick() {
+  time_due_ = true;
+  if (!upstream_) return;
+  if (confirm_due_ || upstream_->intake.behind()) Confirm();
+}
+
+void FollowerRole::OnLinkUp() {
+  CLUSTERKIT_CHECK(upstream_);
+  time_due_ = true;
+  links_.Send(upstream_->link, upstream_->intake.Request(host_.View()->self().id));
+}
+
+void FollowerRole::OnLinkDown() {
+  CLUSTERKIT_CHECK(upstream_);
+  // The last messages of a dead leader may hold records that no other replica has.
+  if (upstream_->intake.begun()) (void)upstream_->intake.Work(host_.NewTurn());
+  upstream_.reset();
+}
+
+void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
+  if (const auto* records = std::get_if<RecordsMessage>(&message))
+    host_.HearTime(upstream_->leader, records->time);
+  if (!upstream_->intake.Queue(std::move(message), bytes).ok())
+    return links_.HangUp(upstream_->link);
+  last_io_ = host_.Now();
+}
+
+void FollowerRole::TakeIn(const Turn& turn) {
+  if (upstream_ && !upstream_->taken) upstream_->taken = upstream_->intake.Work(turn);
+}
+
+void FollowerRole::Work(const Turn& turn) {
+  if (!upstream_) return;
+  TakeIn(turn);
+  if (const absl::Status taken = *std::exchange(upstream_->taken, std::nullopt); !taken.ok()) {
+    if (absl::IsDataLoss(taken) && copy_.health().ok()) {
+      trust_.diverged = true;
+      trust_.agreement = taken;
+      host_.Say(taken);
+    }
+    return links_.HangUp(upstream_->link);
+  }
+  if (upstream_->intake.begun() && std::exchange(trust_.diverged, false))
+    trust_.agreement = absl::OkStatus();
+  last_io_ = host_.Now();
+  if (Disagrees()) return links_.HangUp(upstream_->link);  // The next link begins with a snapshot.
+  confirm_due_ = true;
+  if (copy_.whole() && std::exchange(trust_.lost, false)) host_.control().ReportDataPresent(true);
+}
+
+// A snapshot repairs local damage. A snapshot does not repair a state machine that makes replicas
+// differ again and again, and the shard has one replica fewer during the install.
+bool FollowerRole::Disagrees() {
+  const auto difference = copy_.TakeDifference();
+  if (!difference) return false;
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const bool again = host_.Now() - trust_.distrusted_at < kBetweenReplacements;
+  // With only two replicas, either may be the right one, and a replacement would leave just one.
+  const bool others = CountCopies(*view, view->self().shard) > 2;
+  const bool first = trust_.agreement.ok();
+  trust_.agreement = absl::DataLossError(absl::StrCat(
+      "slot ", difference->slot.value, " was other than the leader's after record ",
+      difference->offset, ": ",
+      again    ? "Apply() or Copy() does not depend on the records alone, and must be mended"
+      : others ? "this copy is replaced; if that happens again, mend Apply() or Copy()"
+               : "there are only two copies, so this one stays: find out which one is right"));
+  if (first) host_.Say(trust_.agreement);
+  if (again || !others) return false;
+  trust_.distrusted_at = host_.Now();
+  copy_.Distrust();
+  return true;
+}
+
+// The voters know a shard's replicas by the term in which they follow, so a follower confirms a
+// term only after its own node has heard of that term.
+void FollowerRole::Confirm() {
+  if (!upstream_) return;
+  ConfirmMessage confirm = upstream_->intake.Confirmation();
+  if (confirm.term != host_.View()->copies().term) confirm.term = Epoch{};
+  confirmed_term_ = confirm.term;
+  confirm.low_on_space = host_.process().low_on_space;
+  if (std::exchange(time_due_, false)) confirm.time = MicrosOf(host_.OwnWallTime());
+  confirm_due_ = false;
+  links_.Send(upstream_->link, confirm);
+}
+
+void FollowerRole::Describe(ReplicationStatus& status) const {
+  status.since_last_io = host_.Now() - last_io_;
+  if (!upstream_ || !upstream_->intake.begun()) return;
+  // The link to a silent leader lingers, and the choice of a successor would wait for its end.
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const NodeView* leader = view->record() != nullptr ? view->Find(upstream_->leader) : nullptr;
+  if (leader == nullptr || leader->health != Health::kFail) status.linked_to = upstream_->leader;
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,80 @@
+// FollowerRole keeps a follower's link to the leader, and confirms the records that arrive.
+
+#ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_FOLLOWER_ROLE_H_
+#define CLUSTERKIT_SRC_SERVICE_REPLICATION_FOLLOWER_ROLE_H_
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "service/copy/shard_copy.h"
+#include "service/replication/copy_intake.h"
+#include "service/replication/copy_trust.h"
+#include "service/replication/peer_links.h"
+
+namespace clusterkit {
+
+class FollowerRole {
+ public:
+  // All arguments must outlive this object.
+  FollowerRole(ServiceHost& host, PeerLinks& links, ShardCopy& copy, CopyTrust& trust)
+      : host_(host), links_(links), copy_(copy), trust_(trust), last_io_(host.Now()) {}
+
+  // Dials the leader, or gives up a link that is of no use.
+  void Advance(const ClusterView& view);
+  // Carries out what the leader has sent, until the turn is over.
+  void Work(const Turn& turn);
+  // Does ahead of the next Work() the part of it that changes nothing but the copy.
+  void TakeIn(const Turn& turn);
+  bool HasWork() const { return upstream_ && (upstream_->taken || upstream_->intake.HasWork()); }
+  void Tick();
+  void ConfirmIfDue() {
+    if (confirm_due_) Confirm();
+  }
+  void Confirm();
+  void OnNewPrimary() { last_io_ = host_.Now(); }
+  void HangUp() {
+    if (upstream_) links_.HangUp(upstream_->link);
+  }
+  // Ends the link, and drops what has come on it.
+  void Abandon() {
+    if (upstream_) links_.Close(std::exchange(upstream_, std::nullopt)->link);
+  }
+
+  bool Owns(LinkId link) const { return upstream_ && upstream_->link == link; }
+  // These three are for the link that the follower owns.
+  void OnLinkUp();
+  void OnLinkDown();
+  void OnMessage(CopyMessage message, size_t bytes);
+
+  void Describe(ReplicationStatus& status) const;
+
+ private:
+  struct Upstream {
+    LinkId link;
+    NodeId leader;
+    Endpoint address;
+    CopyIntake intake;
+    std::optional<absl::Status> taken = std::nullopt;  // By TakeIn(), for Work().
+  };
+
+  // Returns true if this follower's data must be replaced by a snapshot.
+  bool Disagrees();
+
+  ServiceHost& host_;
+  PeerLinks& links_;
+  ShardCopy& copy_;
+  CopyTrust& trust_;
+
+  std::optional<Upstream> upstream_;
+  std::optional<uint64_t> view_version_;  // In which the address was looked up.
+  Endpoint leader_address_;
+  std::optional<NodeId> tried_;
+  Instant last_io_, last_try_ = Instant::InfinitePast();
+  Epoch confirmed_term_;
+  bool confirm_due_ = false, time_due_ = false;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVICE_REPLICATION_FOLLOWER_ROLE_H_

@@ -1,0 +1,309 @@
+#include "service/replication/leader.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "model/min_copies.h"
+#include "model/slot_sets.h"
+#include "service/wall_time.h"
+
+namespace clusterkit {
+namespace {
+
+constexpr absl::Duration kWakeRest = absl::Seconds(10);  // Of a slot whose wake-up has failed.
+
+}  // namespace
+
+Leader::Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy,
+               CopyTrust& trust, Epoch term)
+    : host_(host),
+      links_(links),
+      replies_(replies),
+      copy_(copy),
+      trust_(trust),
+      feed_(&copy, term, host.silence()),
+      moves_(
+          &copy, [&links] { return links.NewId(); }, host.node().options().min_copies,
+          host.node().options().CopyTimeout()) {
+  feed_.OnInSync({});
+  feed_.LimitSnapshots(host.snapshot_rate());
+  moves_.departures.LimitRate(host.snapshot_rate());
+}
+
+// A sole founder and a restored shard may lead before their cluster has its record.
+bool Leader::WritesHeaders(const ClusterView& view) const {
+  return view.record() != nullptr || copy_.requests().marks().time > 0 ||
+         (view.node_count() == 1 && host_.node().options().allow_record);
+}
+
+// The time of records never goes back. Were it to stand still until the clock reaches a mark that
+// is far ahead, no data would end meanwhile. So it goes on from that mark.
+uint64_t Leader::Time(const ClusterView& view, Instant now) {
+  constexpr absl::Duration kLongestStandstill = absl::Seconds(5);
+  if (!WritesHeaders(view)) return 0;
+  const uint64_t mark = copy_.requests().marks().time;
+  if (!host_.ports().wall_clock) return mark;
+  absl::Time time = host_.WallTime(now);
+  if (ahead_) time = std::max(time, ahead_->first + (now - ahead_->second));
+  if (TimeOf(mark) - time > kLongestStandstill && !AwaitsClocks(view)) {
+    ahead_ = {TimeOf(mark), now};
+    remark_ = absl::OutOfRangeError(
+        absl::StrCat("a wrong clock has put the time of this shard ",
+                     absl::FormatDuration(absl::Trunc(TimeOf(mark) - time, absl::Seconds(1))),
+                     " ahead. The time goes on from there, so new data still ends after its span"));
+  }
+  return std::max(MicrosOf(time), mark);
+}
+
+// A replica leaves the in-sync set when it keeps a record waiting, so a slow round gets a record.
+// If no replica can be spared, reads go on by lease instead.
+void Leader::WatchRounds(const ClusterView& view) {
+  // A lease would hold up the successor that a deaf leader is about to get.
+  constexpr int kTicksBeforeLease = 10, kTicksIfAllAreOnline = 50;
+  const uint64_t round = replies_.awaited_round();
+  const bool slow = std::exchange(round_at_tick_, round) == round && round > confirmed_round_;
+  slow_ticks_ = slow ? slow_ticks_ + 1 : 0;
+  if (slow_ticks_ < 2 || !copy_.health().ok()) return;
+  const std::vector<CopyId>& copies = view.copies().must_have;
+  const auto answers = [&](const CopyId& copy) {
+    return feed_.ConfirmedRound({copy}, view.self().id) >= round;
+  };
+  if (commit_index_ == copy_.log().end().offset) {
+    if (std::ranges::count_if(copies, answers) < MinCopies(host_.node().options(), view)) {
+      const auto has_failed = [&](const CopyId& copy) {
+        const NodeView* node = view.Find(copy.node);
+        return node == nullptr || node->health == Health::kFail;
+      };
+      if (slow_ticks_ >=
+          (std::ranges::any_of(copies, has_failed) ? kTicksBeforeLease : kTicksIfAllAreOnline))
+        host_.WishLease(ServiceHost::LeaseWish::kSilentCopy);
+      return;
+    }
+    copy_.Write(Record::Kind::kTerm, {}, "");
+  }
+  held_up_ = copy_.log().end().offset;
+}
+
+// Each shard may use a part of its log for records that the in-sync copies lack, and more while the
+// other shards do not. Longer queues would make commits so slow that copies seem to stand still.
+bool Leader::HasRoom() const {
+  if (copy_.backlogged()) return false;
+  const size_t unsent = UnsentWeight();
+  return !commits_ || alone_ || uncommitted_bytes_ + unsent <= copy_.max_log_bytes() / 8 ||
+         host_.process().uncommitted_bytes + unsent <= host_.options().max_log_bytes / 32;
+}
+
+void Leader::CountRecord(size_t bytes) {
+  ++unsent_records_;
+  unsent_bytes_ += bytes;
+}
+
+void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
+  const Instant now = host_.Now();
+  feed_.OnConfirm(link, confirm, now);
+  const NodeId* replica = feed_.NodeAt(link);
+  if (replica == nullptr) return;
+  host_.HearTime(*replica, confirm.time);
+  copy_.Remember(copy_.failed().Judge(confirm.succeeded));
+}
+
+void Leader::Remark(Instant now) {
+  constexpr absl::Duration kBetweenRemarks = absl::Seconds(10);
+  if (remark_.ok() || (commits_ && commit_index_ < remark_after_) || !copy_.health().ok()) return;
+  const absl::Status remark = std::exchange(remark_, absl::OkStatus());
+  if (now - remarked_at_ < kBetweenRemarks) return;
+  remarked_at_ = now;
+  host_.Say(remark);
+}
+
+bool Leader::IsDue(SlotId slot, uint64_t time) {
+  if (time == 0 || !copy_.health().ok()) return false;
+  if (copy_.unasked().Contains(slot)) {
+    const absl::StatusOr<absl::Time> next = copy_.NextWake(slot);
+    const auto rest = resting_.find(slot);
+    wakes_.Set(slot, std::max(next.value_or(TimeOf(time) + kWakeRest),
+                              rest != resting_.end() ? rest->second : absl::InfinitePast()));
+    if (!next.ok()) Note(slot, "NextWake", next.status());
+  }
+  return !wakes_.empty() && wakes_.IsDue(slot, TimeOf(time));
+}
+
+void Leader::Rest(SlotId slot, uint64_t time) {
+  copy_.NextWake(slot).IgnoreError();
+  wakes_.Set(slot, resting_[slot] = TimeOf(time) + kWakeRest);
+}
+
+void Leader::Wake(SlotId slot, uint64_t time, const ClusterView& view) {
+  constexpr absl::Duration kLongestAtOneDeadline = absl::Minutes(1);
+  const Instant now = host_.Now();
+  if (trust_.WasOverlong(slot, {}, now)) return Rest(slot, time);
+  const absl::Status woken = copy_.Execute(slot, "", {RecordHeader::Form::kWake, time}).status();
+  CountRecord(0);
+
+  woken_ = copy_.log().end().offset;
+  if (!copy_.health().ok()) return;
+  if (!woken.ok()) {
+    OnFailed(slot, "Wake", woken, /*changes=*/true, view);
+    return Rest(slot, time);
+  }
+  if (!IsDue(slot, time)) {
+    unfinished_.erase(slot);
+    return;
+  }
+  const absl::Time deadline = wakes_.Of(slot);
+  auto& [last, since] = unfinished_.try_emplace(slot, deadline, now).first->second;
+  if (std::exchange(last, deadline) != deadline) since = now;
+  if (now - since < kLongestAtOneDeadline) return;
+  Note(slot, "Wake", absl::InternalError("NextWake has told the same past time for a minute"));
+  Rest(slot, time);
+}
+
+void Leader::QueueWake(SlotId slot) {
+  if (queued_.Contains(slot)) return;
+  queued_.Add(slot);
+  to_wake_.push_back(slot);
+}
+
+// A process that has just started must not stamp a time that no other clock has vouched for.
+bool Leader::AwaitsClocks(const ClusterView& view) const {
+  return view.copies().state == ShardCopies::State::kBeginning && host_.ports().wall_clock &&
+         !host_.process().clock.has_peers();
+}
+
+void Leader::Tick(const ClusterView& view) {
+  const Instant now = host_.Now();
+  // Patience does not add up for one record, or a dead follower could hold that record for ever.
+  constexpr absl::Duration kHeld = absl::Milliseconds(250);
+  const absl::Duration held = now - std::exchange(ticked_at_, now);
+  if (held >= kHeld && commit_index_ >= patient_for_) {
+    patient_for_ = copy_.log().end().offset;
+    patient_until_ = now + std::min(held, ServiceHost::LongestCall(host_.node().options())) + kHeld;
+  }
+  Remark(now);
+  const uint64_t time = Time(view, now);
+  if (time == 0 || copy_.loading().backup != 0) return;
+  for (const SlotId slot : wakes_.Due(TimeOf(time))) QueueWake(slot);
+  Common(copy_.unasked(), owned_.In(view)).ForEach([this](SlotId slot) { QueueWake(slot); });
+}
+
+void Leader::Work(const ClusterView& view, const Turn& turn) {
+  if (load_.HasWork()) load_.Work(owned_.In(view), turn);
+  // Records that cannot be committed would only pile up.
+  const bool commits =
+      view.copies().state == ShardCopies::State::kReady && host_.Now() < view.safe_until();
+  if (!commits) {
+    to_wake_.clear();
+    queued_ = SlotSet();
+  }
+  // Wake-ups go at the pace of commits, so requests never wait behind more than one turn of them.
+  if (woken_ > commit_index_) return;
+  const uint64_t time = Time(view, host_.Now());
+  for (Turn::Steps steps(turn); !to_wake_.empty();) {
+    const SlotId slot = to_wake_.front();
+    to_wake_.pop_front();
+    queued_.Remove(slot);
+    // A slot that has left is asked, too, and has no more time once its data is dropped.
+    const bool serves = owned_.In(view).Contains(slot) && copy_.ledger().Serves(slot);
+    const bool wakes = IsDue(slot, time) && serves && TakesWrites(slot);
+    if (wakes) Wake(slot, time, view);
+    if (wakes && IsDue(slot, time)) QueueWake(slot);
+    if (steps.Over() || (wakes && !HasRoom())) return;
+  }
+}
+
+std::optional<uint64_t> Leader::awaited() const {
+  if (held_up_ > commit_index_) return held_up_;
+  if (!HasRoom() && !uncommitted_.empty() && uncommitted_.front().first > commit_index_)
+    return uncommitted_.front().first;
+  if (woken_ > commit_index_) return woken_;
+  return moves_.awaited() > 0 ? moves_.awaited() : load_.awaited();
+}
+
+void Leader::SendRecords() {
+  feed_.Drain([this](const CopyFeed::Outgoing& out) {
+    if (out.message) {
+      links_.Send(out.link, *out.message);
+    } else {
+      links_.Close(out.link);
+    }
+  });
+  if (unsent_records_ > 0 && commits_ && copy_.log().end().offset > commit_index_) {
+    const size_t bytes = UnsentWeight();
+    host_.process().uncommitted_bytes += bytes;
+    uncommitted_.emplace_back(copy_.log().end().offset, bytes);
+    uncommitted_bytes_ += bytes;
+  }
+  unsent_records_ = unsent_bytes_ = 0;
+}
+
+// The followers then work on the beginning of a long batch while this node executes the rest. A
+// message and its confirmation cost as much as dozens of records, so short batches stay whole. On
+// disk the followers would only sync more often.
+void Leader::SendEarly() {
+  constexpr size_t kLeastRecords = 64, kEnoughRecords = 256, kEnoughBytes = 16 << 10;
+  const bool enough = unsent_records_ >= kEnoughRecords || unsent_bytes_ >= kEnoughBytes;
+  if (!enough || unsent_records_ < kLeastRecords || copy_.on_disk()) return;
+  feed_.Feed(Turn::Spent());
+  SendRecords();
+}
+
+// The first in-sync set of a term does not wait for a replica that is a moment late, but the log
+// does.
+bool Leader::ExpectsFollower(const ClusterView& view) const {
+  if (ticked_at_ - began_ >= absl::Milliseconds(500)) return false;
+  const auto is_online = [&](const NodeView* node) {
+    return node->primary == view.self().id && node->health == Health::kOnline;
+  };
+  return std::ssize(feed_.Confirmed()) < std::ranges::count_if(view.shard_nodes(), is_online);
+}
+
+bool Leader::AdvanceCommitIndex(const ClusterView& view) {
+  const uint64_t before = commit_index_;
+  const ShardCopies& copies = view.copies();
+  alone_ = IsAlone(view);
+  if (alone_) copy_.Remember(copy_.failed().JudgeAlone());
+  const bool ready = copies.state == ShardCopies::State::kReady && copies.term == feed_.term();
+  commits_ = ready || copies.state == ShardCopies::State::kBeginning;
+  if (ready && copy_.health().ok()) {
+    const auto safe = copies.SafeUpTo(view.self().id, copy_.kept(), feed_.Confirmed()).value_or(0);
+    commit_index_ = std::max(commit_index_, safe);
+    copy_.Commit(commit_index_);
+    copy_.failed().OnCommit(commit_index_);
+    feed_.OnSafe(commit_index_);
+    feed_.OnInSync(copies.agreed.members);
+    confirmed_round_ =
+        std::max(confirmed_round_, feed_.ConfirmedRound(copies.must_have, view.self().id));
+  }
+  const uint64_t retained = !commits_ ? UINT64_MAX : ExpectsFollower(view) ? 0 : commit_index_;
+  copy_.Retain(retained);
+  while (!uncommitted_.empty() && uncommitted_.front().first <= retained) {
+    uncommitted_bytes_ -= uncommitted_.front().second;
+    host_.process().uncommitted_bytes -= uncommitted_.front().second;
+    uncommitted_.pop_front();
+  }
+  const int low = feed_.CountLowOnSpace(copies.must_have) + (host_.process().low_on_space ? 1 : 0);
+  low_on_space_ = low > 0 && std::ssize(copies.must_have) - low <
+                                 std::max(MinCopies(host_.node().options(), view), 1);
+  // A lease that holds now shows as well that no successor has acknowledged a write.
+  if (replies_.awaited_round() > confirmed_round_ && host_.Now() < view.reads_until())
+    confirmed_round_ = feed_.round();
+  replies_.OnCommit(commit_index_, confirmed_round_);
+  load_.OnCommit(commit_index_);
+  if (copies.state == ShardCopies::State::kTooFew)
+    replies_.FailAll("too few copies of the data are there");
+  if (commit_index_ > before) wakes_for_requests_ = 0;
+  return commit_index_ > before;
+}
+
+void Leader::Stop() {
+  for (const CopyFeed::Progress& replica : feed_.ProgressOfAll()) links_.Close(replica.link);
+  for (const LinkId link : moves_.departures.links()) links_.Close(link);
+  replies_.FailAll("another node has taken over");
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,176 @@
+// How a leader executes a request, and what it answers.
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/printable.h"
+#include "service/replication/leader.h"
+#include "service/wall_time.h"
+
+namespace clusterkit {
+
+bool Leader::Execute(Request& request, const ClusterView& view, bool paused, Instant now) {
+  const SlotId slot = request.slot;
+  // A slot that was handed off waits for its new owner.
+  if (!copy_.ledger().Serves(slot)) return false;
+  const uint64_t time = Time(view, now);
+  const auto may_write = [&] { return !paused && TakesWrites(slot) && !AwaitsClocks(view); };
+  if (IsDue(slot, time)) {
+    constexpr int kMostWakesForRequests = 16;
+    if (!may_write()) return false;
+    // Work() goes on with a slot that one wake-up has not finished.
+    if (!unfinished_.contains(slot) &&
+        (!commits_ || ++wakes_for_requests_ <= kMostWakesForRequests))
+      Wake(slot, time, view);
+    if (IsDue(slot, time)) return QueueWake(slot), false;
+  }
+  if (request.pieces != nullptr) {
+    *request.pieces = copy_.Lend(slot);
+    AnswerRead(request, std::string(), view, now);
+    return true;
+  }
+  if (!request.write) return Refuses(request, time, now) || Read(request, view, may_write(), now);
+  if (!may_write()) return false;
+  if (request.id.client != 0 && AnswersRepeat(request, time)) return true;
+  if (!Refuses(request, time, now)) Write(request, view, time);
+  return true;
+}
+
+bool Leader::AnswersRepeat(Request& request, uint64_t time) {
+  using Kind = RequestTable::Verdict::Kind;
+  const RequestTable::Verdict verdict = copy_.requests().Judge(request.slot, request.id);
+  if (verdict.kind == Kind::kRepeat) {
+    // The first attempt may not be committed yet, so its answer waits as a new one would.
+    Answer(request, std::string(verdict.answer));
+    return true;
+  }
+  if (verdict.kind == Kind::kAnswered) {
+    replies_.Add(request.done, {Outcome::Kind::kUnknown, "the client has given this write up", {}});
+    return true;
+  }
+  // A write from the far future would take the horizon there when it is forgotten.
+  const uint64_t fresh = std::max(time, copy_.requests().marks().horizon + 1);
+  const bool early = request.id.since > std::max(fresh, time + kMostLeadMicros);
+  if (verdict.kind == Kind::kNew && !early) return false;
+  *request.use_since = TimeOf(fresh);
+  replies_.Add(request.done, {Outcome::Kind::kRefused,
+                              early ? "the write's time is more than a minute ahead of the shard's"
+                                    : "the write is too old to tell whether it was executed",
+                              {}});
+  return true;
+}
+
+bool Leader::Refuses(Request& request, uint64_t time, Instant now) {
+  const auto refuse = [&](absl::StatusCode code, std::string why) {
+    replies_.Add(request.done, {Outcome::Kind::kRefused, std::move(why), {}, code});
+    return true;
+  };
+  // Its client repeats a request that has cost this node its place, and would do so for ever.
+  if (trust_.WasOverlong(request.slot, request.data, now)) {
+    return refuse(
+        absl::StatusCode::kDeadlineExceeded,
+        absl::StrCat("the same request has just held this node for ",
+                     absl::ToInt64Seconds(trust_.overlong.took), " s: split it into shorter ones"));
+  }
+  if (!request.write || !low_on_space_ ||
+      copy_.machine().Frees({request.slot, request.data, {}, TimeOf(time)})) {
+    return false;
+  }
+  return refuse(
+      absl::StatusCode::kResourceExhausted,
+      "the disks of this shard are nearly full: delete data, add a node, or enlarge them");
+}
+
+void Leader::Write(Request& request, const ClusterView& view, uint64_t time) {
+  const bool timed = time > 0 || request.id.client != 0;
+  absl::StatusOr<std::string> answer = copy_.Execute(
+      request.slot, request.data,
+      {timed ? RecordHeader::Form::kTimed : RecordHeader::Form::kPlain, time, request.id});
+  CountRecord(request.data.size());
+  if (!answer.ok() && copy_.health().ok()) {
+    OnFailed(request.slot, "Apply", answer.status(), /*changes=*/true, view);
+    if (!IsAlone(view)) request.safety = Safety::kSafe;
+  }
+  Answer(request, std::move(answer));
+}
+
+bool Leader::Read(Request& request, const ClusterView& view, bool may_write, Instant began) {
+  absl::StatusOr<std::string> answer = copy_.Read(request.slot, request.data);
+  if (!answer.ok() && copy_.health().ok()) {
+    if (IsAlone(view) || !feed_.TakesFailedRecords()) {
+      if (!FailedCalls::BlamesRequest(answer.status())) copy_.Remember(answer.status());
+    } else {
+      request.safety = Safety::kSafe;
+      if (!may_write) return false;
+      if (!copy_.failed().IsUsual(answer.status(), began)) {
+        copy_.Refer(request.slot, request.data);
+        CountRecord(request.data.size());
+        OnFailed(request.slot, "Read", answer.status(), /*changes=*/false, view);
+      }
+    }
+  }
+  AnswerRead(request, std::move(answer), view, began);
+  return true;
+}
+
+bool Leader::IsAlone(const ClusterView& view) {
+  const ShardCopies& copies = view.copies();
+  return copies.state == ShardCopies::State::kOff ||
+         (copies.state == ShardCopies::State::kReady && copies.must_have.size() <= 1);
+}
+
+void Leader::OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
+                      const ClusterView& view) {
+  // A follower of release 0.2 would take the record for the failure of its own copy.
+  if (!feed_.TakesFailedRecords()) return copy_.Remember(error);
+  FailedCalls& failed = copy_.failed();
+  failed.OnFailed(copy_.log().end().offset, error);
+  if (changes) failed.Doubt(slot, copy_.log().end().offset);
+  if (IsAlone(view)) copy_.Remember(failed.JudgeAlone());
+  // For a query, an error may be an everyday answer.
+  if (changes || absl::IsInternal(error)) Note(slot, call, error);
+}
+
+void Leader::Note(SlotId slot, const char* call, const absl::Status& error) {
+  constexpr size_t kMostQuoted = 256;
+  if (!remark_.ok()) return;
+  remark_after_ = copy_.log().end().offset;
+  remark_ = absl::Status(
+      error.code(),
+      absl::StrCat("StateMachine::", call, " has failed a call for slot ", slot.value,
+                   ", and the shard goes on without that call: ",
+                   PrintableAscii(std::string(error.message().substr(0, kMostQuoted)))));
+}
+
+// The clock is read after the data, so a lease that still holds has covered the read. If the lease
+// has ended since the read `began`, a round shows that no successor had taken over by then.
+void Leader::AnswerRead(Request& request, absl::StatusOr<std::string> answer,
+                        const ClusterView& view, Instant began) {
+  const bool may_be_stale =
+      request.safety == Safety::kFast && host_.options().reads == ReadMode::kConfirmed;
+  if (may_be_stale || host_.Now() < view.reads_until()) return Answer(request, std::move(answer));
+  if (view.copies().state == ShardCopies::State::kOff || began >= view.safe_until())
+    return replies_.Add(request.done,
+                        {Outcome::Kind::kRefused, "another node may have taken over", {}});
+  request.safety = Safety::kSafe;
+  Answer(request, std::move(answer), feed_.BeginRound());
+}
+
+void Leader::Answer(Request& request, absl::StatusOr<std::string> answer, uint64_t round) {
+  if (!copy_.health().ok())
+    return replies_.Fail(request.done, request.write, "the data of this node is damaged");
+  // The request waits for the other copies, and has not waited while it ran.
+  if (const auto& slow = copy_.machine().slow()) request.until = request.until + slow->took;
+  constexpr size_t kMostErrorBytes = 4096;
+  const absl::StatusCode error = answer.status().code();
+  replies_.Add(request.done,
+               answer.ok() ? *std::move(answer)
+                           : std::string(answer.status().message().substr(0, kMostErrorBytes)),
+               {copy_.applied().offset, request.write, request.until, round, error}, request.safety,
+               commit_index_);
+}
+
+}  // namespace clusterkit

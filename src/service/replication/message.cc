@@ -1,0 +1,261 @@
+#include "service/replication/message.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "service/bytes.h"
+#include "service/copy/changed_slots.h"
+
+namespace clusterkit {
+namespace {
+
+constexpr uint64_t kLastPart = 1, kPartOfRequests = 2;
+
+struct WriteBody {
+  BytesWriter& out;
+
+  void operator()(const FollowMessage& message) const {
+    out.Id(message.node);
+    out.Number(message.ends.size());
+    for (const Position& end : message.ends) out.At(end);
+    if (message.version == 0) return;
+    out.Number(message.version);
+    out.Number(message.least_version);
+    out.Number(message.copy);
+    out.At(message.committed);
+    message.history.Write(out);
+    out.Number(message.recent_from);
+    out.Bytes(EncodeSlots(message.recent));
+    out.Bytes(EncodeSlots(message.missing));
+  }
+  void operator()(const ConfirmMessage& message) const {
+    out.Number(message.taken);
+    out.Number(message.copy);
+    out.At({message.term, message.offset});
+    if (message.succeeded == 0 && !message.low_on_space && message.time == 0) return;
+    out.Number(message.succeeded);
+    out.Number(message.low_on_space ? 1 : 0);
+    out.Number(message.time);
+  }
+  void operator()(const ResumeMessage& message) const {
+    out.At({message.term, message.offset});
+    if (message.version == 0) return;
+    out.Number(message.version);
+    out.Number(message.end);
+  }
+  void operator()(const ReplaceMessage& message) const {
+    out.Number(message.term.value);
+    out.At(message.at);
+    out.Bytes(message.ledger);
+    if (message.version == 0) return;
+    out.Number(message.version);
+    message.history.Write(out);
+    out.Bytes(EncodeSlots(message.slots));
+    if (message.loading.backup == 0) return;
+    out.Number(message.loading.backup);
+    out.Number(message.loading.next.value);
+  }
+  void operator()(const SlotsMessage& message) const {
+    out.Number(message.complete);
+    out.Number(message.parts.size());
+    for (const SlotsMessage::Part& part : message.parts) {
+      out.Number(part.slot.value);
+      out.Number((part.last ? kLastPart : 0) | (part.of_requests ? kPartOfRequests : 0));
+      out.Bytes(part.data);
+    }
+  }
+  void operator()(const RecordsMessage& message) const {
+    constexpr size_t kRoomForNumbers = 32;
+    out.Reserve(kRoomForNumbers + message.records.bytes.size());
+    out.At({message.term, message.safe});
+    out.Number(message.records.count);
+    out.Raw(message.records.bytes);
+    if (message.digests.Empty() && message.time == 0) return;
+    out.Number(message.digests.first.value);
+    out.Number(message.digests.more ? 1 : 0);
+    out.Number(message.digests.offset);
+    out.Number(message.digests.digests.size());
+    for (const uint64_t digest : message.digests.digests) out.Number(digest);
+    if (message.time != 0) out.Number(message.time);
+  }
+  void operator()(const OfferMessage& message) const {
+    out.Number(message.slot.value);
+    out.Number(message.number);
+    out.Number(static_cast<uint64_t>(message.stage));
+    out.At(message.at);
+    if (message.marks != Watermarks()) out.Marks(message.marks);
+  }
+  void operator()(const HasMessage& message) const {
+    out.Number(message.slot.value);
+    out.Number(message.number);
+    out.At(message.at);
+  }
+  void operator()(const TakenMessage& message) const {
+    out.Number(message.slot.value);
+    out.Number(message.number);
+  }
+  void operator()(const PartsMessage& message) const {
+    out.Number(message.parts.size());
+    for (const PartsMessage::Part& part : message.parts) {
+      out.Number(part.slot.value);
+      out.Number(part.number);
+      out.Number(part.piece);
+      out.At(part.after);
+      out.At(part.at);
+      out.Bytes(part.data);
+    }
+    const auto is_plain = [](const auto& part) { return part.header == RecordHeader(); };
+    if (std::ranges::all_of(message.parts, is_plain)) return;
+    for (const PartsMessage::Part& part : message.parts) out.Header(part.header);
+  }
+};
+
+// The fields of version 1 follow unless the result is zero.
+uint64_t ReadVersion(BytesReader& in) { return in.rest().empty() ? 0 : in.Number(); }
+
+SlotSet ReadSlots(BytesReader& in) {
+  const std::optional<SlotSet> slots = DecodeSlots(in.Bytes());
+  if (!slots) in.Fail();
+  return slots.value_or(SlotSet());
+}
+
+void Read(BytesReader& in, FollowMessage& message) {
+  in.Id(message.node);
+  for (uint64_t left = in.Count(); left > 0 && in.ok(); --left) message.ends.push_back(in.At());
+  message.version = ReadVersion(in);
+  if (message.version == 0) return;
+  message.least_version = in.Number();
+  if (message.least_version > kStreamVersion) return;  // The rest may have another form.
+  message.copy = in.Number();
+  message.committed = in.At();
+  message.history = TermHistory::Read(in);
+  message.recent_from = in.Number();
+  message.recent = ReadSlots(in);
+  message.missing = ReadSlots(in);
+}
+void Read(BytesReader& in, ConfirmMessage& message) {
+  message.taken = in.Number();
+  message.copy = in.Number();
+  const Position at = in.At();
+  message.term = at.term;
+  message.offset = at.offset;
+  if (in.rest().empty()) return;
+  message.succeeded = in.Number();
+  message.low_on_space = in.Number() != 0;
+  message.time = in.Number(kLatestTime);
+}
+void Read(BytesReader& in, ResumeMessage& message) {
+  const Position at = in.At();
+  message.term = at.term;
+  message.offset = at.offset;
+  message.version = ReadVersion(in);
+  if (message.version > 0) message.end = in.Number();
+}
+void Read(BytesReader& in, ReplaceMessage& message) {
+  message.term.value = in.Number();
+  message.at = in.At();
+  message.ledger = in.Bytes();
+  message.version = ReadVersion(in);
+  if (message.version == 0) return;
+  message.history = TermHistory::Read(in);
+  message.slots = ReadSlots(in);
+  if (in.rest().empty()) return;
+  message.loading.backup = in.Number();
+  message.loading.next = in.Slot();
+}
+void Read(BytesReader& in, SlotsMessage& message) {
+  message.complete = static_cast<uint32_t>(in.Number(kSlotCount));
+  for (uint64_t left = in.Count(); left > 0 && in.ok(); --left) {
+    SlotsMessage::Part part;
+    part.slot = in.Slot();
+    const uint64_t flags = in.Number();
+    part.last = (flags & kLastPart) != 0;
+    part.of_requests = (flags & kPartOfRequests) != 0;
+    part.data = in.Bytes();
+    message.parts.push_back(std::move(part));
+  }
+}
+void Read(BytesReader& in, RecordsMessage& message) {
+  const Position head = in.At();
+  message.term = head.term;
+  message.safe = head.offset;
+  const size_t count = in.Count();
+  const std::string_view records = in.rest();
+  for (size_t left = count; left > 0 && in.ok(); --left) in.WholeRecord();
+  message.records =
+      EncodedRecords::Of(count, std::string(records.substr(0, records.size() - in.rest().size())));
+  if (in.rest().empty()) return;
+  message.digests.first = in.Slot();
+  message.digests.more = in.Number() != 0;
+  message.digests.offset = in.Number();
+  for (uint64_t left = in.Count(); left > 0 && in.ok(); --left) {
+    message.digests.digests.push_back(in.Number());
+  }
+  if (!in.rest().empty()) message.time = in.Number(kLatestTime);
+}
+
+void Read(BytesReader& in, OfferMessage& message) {
+  message.slot = in.Slot();
+  message.number = in.Number();
+  message.stage = static_cast<OfferMessage::Stage>(
+      in.Number(static_cast<uint64_t>(OfferMessage::Stage::kLost)));
+  message.at = in.At();
+  if (!in.rest().empty()) message.marks = in.Marks();
+}
+void Read(BytesReader& in, HasMessage& message) {
+  message.slot = in.Slot();
+  message.number = in.Number();
+  message.at = in.At();
+}
+void Read(BytesReader& in, TakenMessage& message) {
+  message.slot = in.Slot();
+  message.number = in.Number();
+}
+void Read(BytesReader& in, PartsMessage& message) {
+  for (uint64_t left = in.Count(); left > 0 && in.ok(); --left) {
+    PartsMessage::Part part;
+    part.slot = in.Slot();
+    part.number = in.Number();
+    part.piece = in.Number();
+    part.after = in.At();
+    part.at = in.At();
+    part.data = in.Bytes();
+    message.parts.push_back(std::move(part));
+  }
+  if (in.rest().empty()) return;
+  for (PartsMessage::Part& part : message.parts) part.header = in.Header();
+}
+
+// The kind of a message is its place in the variant.
+template <size_t kKind = 0>
+absl::StatusOr<CopyMessage> ReadKind(uint64_t kind, BytesReader& in) {
+  if constexpr (kKind == std::variant_size_v<CopyMessage>) {
+    return absl::UnimplementedError(absl::StrCat("copy message of unknown kind ", kind));
+  } else {
+    if (kind != kKind) return ReadKind<kKind + 1>(kind, in);
+    std::variant_alternative_t<kKind, CopyMessage> message;
+    Read(in, message);
+    if (!in.ok()) return absl::InvalidArgumentError(absl::StrCat("copy message ", kind, " is cut"));
+    return CopyMessage(std::move(message));
+  }
+}
+
+}  // namespace
+
+std::string EncodeCopyMessage(const CopyMessage& message, std::string before) {
+  BytesWriter out(std::move(before));
+  out.Number(message.index());
+  std::visit(WriteBody{out}, message);
+  return out.Take();
+}
+
+absl::StatusOr<CopyMessage> DecodeCopyMessage(std::string_view bytes) {
+  BytesReader in(bytes);
+  const uint64_t kind = in.Number();
+  if (!in.ok()) return absl::InvalidArgumentError("copy message without a kind");
+  return ReadKind(kind, in);
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,164 @@
+// What the copies of a shard tell each other.
+//
+//   replica -> leader   Follow, once; then Confirm, for each message that it took
+//   leader -> replica   Resume or Replace, once; then Records, and Slots while it copies
+//
+// And the leaders of two shards:
+//
+//   source -> target    Offer, until it is answered; then Parts of slots
+//   target -> source    Has or Taken; and Confirm, when all copies of its shard have the parts
+
+#ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_MESSAGE_H_
+#define CLUSTERKIT_SRC_SERVICE_REPLICATION_MESSAGE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "clusterkit/slot.h"
+#include "clusterkit/types.h"
+#include "service/copy/record.h"
+#include "service/copy/slot_digests.h"
+#include "service/copy/term_history.h"
+
+namespace clusterkit {
+
+// The version of the replication stream. Version 0, that of release 0.1, has no mark. A replica
+// names its version in Follow, and the leader answers in the lower one of the two. From version 1
+// on a snapshot may leave slots out, and records may come between the pieces of a slot. From
+// version 2 on a record may be RecordHeader::failed.
+inline constexpr uint64_t kStreamVersion = 2;
+
+struct FollowMessage {
+  NodeId node;
+  std::vector<Position> ends;  // See ShardCopy::Ends().
+  uint64_t version = 0;
+  // From version 1 on:
+  uint64_t least_version = 0;  // The replica speaks no lower one.
+  uint64_t copy = 0;           // See CopyId.
+  Position committed = {};
+  TermHistory history = {};  // Empty: the replica needs all slots.
+  uint64_t recent_from = 0;
+  SlotSet recent = {};   // The records after `recent_from` have changed these slots, and no others.
+  SlotSet missing = {};  // An unfinished snapshot has not brought these.
+  friend bool operator==(const FollowMessage&, const FollowMessage&) = default;
+};
+struct ConfirmMessage {
+  uint64_t taken = 0;  // Messages, on this link.
+  // The copy has everything up to `offset` that the leader of `term` has. Zero while it lacks a
+  // part.
+  uint64_t copy = 0;
+  Epoch term;
+  uint64_t offset = 0;
+  uint64_t succeeded = 0;  // The last record that has failed at a leader, and not here.
+  bool low_on_space = false;
+  uint64_t time = 0;  // Of the sender's own wall clock. Zero: not told.
+  friend bool operator==(const ConfirmMessage&, const ConfirmMessage&) = default;
+};
+
+// What the replica has is right up to `offset`, and goes on from there.
+struct ResumeMessage {
+  Epoch term;
+  uint64_t offset = 0;
+  uint64_t version = 0;
+  uint64_t end = 0;  // From version 1 on: of the leader's log.
+  friend bool operator==(const ResumeMessage&, const ResumeMessage&) = default;
+};
+// A snapshot begins. The replica is at `at` when `slots` have come; its other slots are so already.
+struct ReplaceMessage {
+  Epoch term;
+  Position at;
+  std::string ledger;  // See SlotLedger::Encode().
+  uint64_t version = 0;
+  // From version 1 on:
+  TermHistory history = {};  // Of the leader. It ends at `at`.
+  SlotSet slots = SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}});
+  Loading loading = {};  // At `at`.
+  friend bool operator==(const ReplaceMessage&, const ReplaceMessage&) = default;
+};
+// Each slot as it was at the last record that was sent before the slot's first part.
+struct SlotsMessage {
+  struct Part {
+    SlotId slot;
+    std::string data;
+    bool last = true;  // Of this piece; see StateMachine::Copy().
+    bool of_requests = false;  // See SlotPiece.
+    friend bool operator==(const Part&, const Part&) = default;
+  };
+  std::vector<Part> parts;  // Ascending.
+  // All slots below were sent. Those of which nothing was sent are empty.
+  uint32_t complete = 0;
+  friend bool operator==(const SlotsMessage&, const SlotsMessage&) = default;
+};
+struct RecordsMessage {
+  Epoch term;         // Of the leader. That of a record may be lower.
+  uint64_t safe = 0;  // No failover takes back the records up to here.
+  EncodedRecords records;
+  SlotDigests digests = {};  // After the last record that was sent. Mostly empty.
+  uint64_t time = 0;         // As in ConfirmMessage.
+};
+
+// What does the target have of a slot that is to move, or was handed off?
+struct OfferMessage {
+  SlotId slot;
+  uint64_t number = 0;  // Of the move.
+  enum class Stage : uint8_t {
+    kPlanned = 0,    // The source serves the slot.
+    kHandedOff = 1,  // No failover can take that back.
+    kComplete = 2,   // The target has it as it was at `at`, and that is all: it takes the slot.
+    kEmpty = 3,      // It takes the slot, in which there is nothing.
+    kLost = 4,       // The shard that it was handed off to is lost. Who owns it now?
+  } stage = Stage::kPlanned;
+  // kLost: names the question, in its term, and has no offset.
+  Position at = {};
+  Watermarks marks = {};  // Of kEmpty, since no piece brings them.
+  friend bool operator==(const OfferMessage&, const OfferMessage&) = default;
+};
+struct HasMessage {
+  SlotId slot;
+  uint64_t number = 0;  // Of the last move of this slot that the target took part in.
+  // The target has the slot as it was then, by the move that was asked for. Zero: it does not.
+  // After kLost: that of the question.
+  Position at = {};
+  friend bool operator==(const HasMessage&, const HasMessage&) = default;
+};
+// The target owns the slot, or has owned it since that move.
+struct TakenMessage {
+  SlotId slot;
+  uint64_t number = 0;
+  friend bool operator==(const TakenMessage&, const TakenMessage&) = default;
+};
+struct PartsMessage {
+  struct Part {
+    SlotId slot;
+    uint64_t number = 0;  // Of the move.
+    // The first piece is 1, and an empty one follows the last. Zero: a change, after what the
+    // target has as of `after`.
+    uint64_t piece = 0;
+    Position after = {};
+    Position at = {};
+    std::string data;
+    RecordHeader header = {};
+    friend bool operator==(const Part&, const Part&) = default;
+  };
+  std::vector<Part> parts;
+  friend bool operator==(const PartsMessage&, const PartsMessage&) = default;
+};
+
+using CopyMessage =
+    std::variant<FollowMessage, ConfirmMessage, ResumeMessage, ReplaceMessage, SlotsMessage,
+                 RecordsMessage, OfferMessage, HasMessage, TakenMessage, PartsMessage>;
+
+// Returns `before`, and behind it the message.
+std::string EncodeCopyMessage(const CopyMessage& message, std::string before = {});
+// InvalidArgument: malformed. Unimplemented: the kind of the message is that of a later version.
+// What a later version adds at the end of a message is skipped.
+absl::StatusOr<CopyMessage> DecodeCopyMessage(std::string_view bytes);
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVICE_REPLICATION_MESSAGE_H_

@@ -1,0 +1,314 @@
+#include "service/replication/primary_role.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "clusterkit/routing.h"
+#include "engine/hosted/hosting.h"
+#include "model/min_copies.h"
+#include "service/wall_time.h"
+
+namespace clusterkit {
+namespace {
+
+std::string PositionText(const Position& at) {
+  return absl::StrCat("record ", at.offset, " of term ", at.term.value);
+}
+
+std::vector<NodeId> OnlineReplicas(const ClusterView& view) {
+  std::vector<NodeId> replicas;
+  for (const NodeView* node : view.shard_nodes()) {
+    const bool ours = node->primary == view.self().id;
+    if (ours && node->health == Health::kOnline) replicas.push_back(node->id);
+  }
+  return replicas;
+}
+
+bool IsLinkedToMajority(const ClusterView& view, const CoreStatus& bus) {
+  const auto is_linked = [&](const NodeId& voter) {
+    return voter == view.self().id || std::ranges::count(bus.links, voter, &LinkStatus::node) > 0;
+  };
+  return std::ranges::count_if(view.voters(), is_linked) >= view.Quorum();
+}
+
+absl::Status Explain(const CommitWatch::Trouble& trouble) {
+  if (trouble.kind == CommitWatch::Trouble::Kind::kDiskHangs) {
+    return absl::UnavailableError(
+        "this node steps down, because a sync of its data does not end while a replica has synced "
+        "the same records: check this node's disk");
+  }
+  if (trouble.kind == CommitWatch::Trouble::Kind::kNoLease) {
+    return absl::UnavailableError(
+        "this node steps down, because the voters reach it and it gets no lease: check that it can "
+        "open connections to their bus ports");
+  }
+  return absl::UnavailableError(
+      "this node steps down, because its in-sync replicas are alive and do not reach it: check the "
+      "network and the firewall before this node's port for copies");
+}
+
+}  // namespace
+
+void PrimaryRole::OnElected(const ElectionEnded& election) {
+  won_ = election.epoch;
+  if (!election_) since_ = host_.Now();
+  election_ = election;
+  watch_.OnElected(host_.Now());
+  if (election.unclean) watch_.Forget();
+}
+
+void PrimaryRole::Advance(const ClusterView& view, bool paused) {
+  const NodeView& self = view.self();
+  const bool has_log = self.slot_count > 0 || record::IsHosted(view);
+  if (record::IsHosted(view) && view.data_missing() && !successors_ &&
+      host_.Now() - began_ >= 2 * host_.node().options().node_timeout) {
+    host_.Say(absl::DataLossError(
+        "the data here is gone, and no other copy has taken over: start a node that has one, or "
+        "give the data up with clusterkit-ctl recover"));
+  }
+  if (!has_log || !FitToLead(view) || view.data_missing() || copy_.clearing()) {
+    return StopLeading();
+  }
+  if (!copy_.whole()) {
+    // This node gets a lease only if no other node has the data, or if an operator has decided.
+    if (host_.Now() >= view.serve_until()) return;
+    // No in-sync set may name this copy while the node has to be restarted with the right backup.
+    if (const absl::Status begins = Origin(view).status(); !begins.ok()) return host_.Say(begins);
+    copy_.Adopt();
+    if (std::exchange(trust_.lost, false)) host_.control().ReportDataPresent(true);
+  }
+  if (won_ && election_ && self.term == *won_ && (!leader_ || leader_->feed().term() != *won_)) {
+    const absl::StatusOr<ShardOrigin> origin = Origin(view);
+    if (!origin.ok()) return host_.Say(origin.status());
+    if (!copy_.Lead(*won_, election_->unclean, *origin)) return StopLeading();
+    trust_.diverged = false;
+    if (leader_) {
+      leader_->feed().OnTerm(*won_);
+    } else {
+      leader_.emplace(host_, links_, replies_, copy_, trust_, *won_);
+      for (const auto& [link, follow] : std::exchange(followers_, {})) {
+        leader_->feed().OnFollow(link, follow, host_.Now());
+      }
+    }
+  }
+  if (!leader_) return;
+  if (leader_->AdvanceCommitIndex(view)) watch_.OnCommit();
+  // A successor that is about to be elected must have all records, and outbid all claims.
+  if (paused || copy_.loading().backup != 0) return;
+  leader_->moves().Advance(view, leader_->commit_index(), MayAcknowledge(view, host_.Now()),
+                           host_.Now());
+}
+
+absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ClusterView& view) const {
+  if (copy_.log().end() != Position()) return ShardOrigin();
+  // A founding gives each shard so many slots at least. A shard that is added later begins with one
+  // slot from each shard that moves slots to it, and a split with none.
+  constexpr int kFewestFoundingSlots = kSlotCount / Service::Seeds::kMaxExpect;
+  const int slots = view.self().slot_count;
+  if (slots >= kFewestFoundingSlots) {
+    // An empty log wins a clean election only if the shard has never had a committed record.
+    const bool unclean = election_ && (election_->unclean || election_->in_sync.tainted);
+    if (unclean || view.copies().agreed.tainted) return ShardOrigin();
+    CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t backup, InitialLoad::BackupOfFounding(host_));
+    return ShardOrigin{backup};
+  }
+  if (slots == 0 || view.record() == nullptr) return ShardOrigin();
+  // Those slots are served before their records kTake. If the node that got their offers has
+  // failed since, only the clock can tell which writes their former shards may have executed.
+  const Watermarks& offered = copy_.requests().marks();
+  const uint64_t now = MicrosOf(host_.WallTime());
+  if (offered != Watermarks() || now == 0) return ShardOrigin{0, offered};
+  return ShardOrigin{0, {now, std::min(now + 2 * kMostLeadMicros, kLatestTime)}};
+}
+
+void PrimaryRole::StopLeading() {
+  if (leader_) leader_->Stop();
+  leader_.reset();
+}
+
+void PrimaryRole::End() {
+  StopLeading();
+  for (const auto& [link, follow] : followers_) links_.Close(link);
+  if (successors_) host_.control().StepDown(std::nullopt);
+}
+
+void PrimaryRole::OnFollow(LinkId link, const FollowMessage& follow) {
+  if (follow.least_version > kStreamVersion) return links_.RefuseNewer(link);
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const NodeView& self = view->self();
+  const NodeView* replica = view->Find(follow.node);
+  const bool ours =
+      replica != nullptr && replica->role == Role::kReplica && replica->shard == self.shard;
+  if (self.role != Role::kPrimary || !ours) return links_.HangUp(link);  // The peer tries again.
+  links_.Keep(link);
+  watch_.OnHeard(follow.node, host_.Now());
+  if (leader_) return leader_->feed().OnFollow(link, follow, host_.Now());
+  check_.OnFollow(follow);
+  std::erase_if(followers_, [&](const auto& former) {
+    if (former.second.node != follow.node) return false;
+    if (former.first != link) links_.Close(former.first);
+    return true;
+  });
+  followers_[link] = follow;
+}
+
+void PrimaryRole::OnLinkDown(LinkId link) {
+  followers_.erase(link);
+  if (!leader_) return;
+  leader_->feed().OnLinkDown(link);
+  leader_->moves().departures.OnLinkDown(link);
+  leader_->moves().arrivals.OnLinkDown(link);
+}
+
+bool PrimaryRole::ChecksRestart() const {
+  return election_ && !election_->unclean && copy_.MayHaveGoneBack(election_->in_sync.term);
+}
+
+bool PrimaryRole::FitToLead(const ClusterView& view) {
+  if (!copy_.health().ok()) return StepDown(OnlineReplicas(view));
+  if (const auto& trouble = watch_.trouble()) {
+    host_.Say(Explain(*trouble));
+    return StepDown(trouble->successors);
+  }
+  using Kind = RestartCheck::Decision::Kind;
+  RestartCheck::Decision decision{Kind::kLead};
+  if (ChecksRestart()) {
+    const Options& options = host_.node().options();
+    const bool waited = host_.Now() - since_ >= options.ReportValidity();
+    decision = check_.Judge({view, election_->in_sync, copy_.log().end(), MinCopies(options, view),
+                             waited, trust_.yields > (successors_ ? 1 : 0)});
+    if (decision.kind == Kind::kWait && waited) {
+      host_.Say(absl::UnavailableError(
+          "this node has restarted, and serves when another in-sync replica has shown that the "
+          "data here is current: start the other nodes of its shard, or add a replica"));
+    }
+  }
+  if (decision.kind == Kind::kDamaged) {
+    host_.Say(absl::DataLossError(absl::StrCat(
+        "the data of this node went back in time, by damage or a restored snapshot: it ends at ",
+        PositionText(copy_.log().end()), ", and a replica has committed records beyond that. This ",
+        "node steps down, and catches up from its successor")));
+  } else if (decision.kind == Kind::kBehind) {
+    host_.Say(absl::UnavailableError(absl::StrCat(
+        "this node steps down, because it has restarted with data up to ",
+        PositionText(copy_.log().end()), ", and a replica has ", PositionText(decision.furthest))));
+  } else if (decision.kind == Kind::kLeadUnproven) {
+    host_.Say(absl::UnavailableError(
+        "this node leads after its restart without word from the other in-sync replicas; if its "
+        "data went back in time, they will refuse to follow it"));
+  }
+  if (decision.kind == Kind::kDamaged || decision.kind == Kind::kBehind) {
+    trust_.yields += successors_ ? 0 : 1;
+    return StepDown(decision.successors);
+  }
+  if (std::exchange(successors_, std::nullopt)) host_.control().StepDown(std::nullopt);
+  return decision.kind != Kind::kWait;
+}
+
+bool PrimaryRole::StepDown(std::vector<NodeId> successors) {
+  StopLeading();
+  if (successors_ == successors) return false;
+  if (!successors_) {
+    stepped_down_ = host_.Now();
+    won_.reset();
+  }
+  successors_ = std::move(successors);
+  host_.control().StepDown(std::vector(*successors_));
+  return false;
+}
+
+bool PrimaryRole::ReportWork(const ClusterView& view) {
+  const Options& options = host_.node().options();
+  record::ProgressWatch::Work work{
+      .leads = leader_.has_value(), .throttled = copy_.throttled(), .synced = copy_.kept()};
+  work.checks_restart = !leader_ && !successors_ && ChecksRestart() &&
+                        host_.Now() - since_ < options.ReportValidity();
+  work.disk_hung = host_.process().disk_hung;
+  std::vector<Instant> heard = {host_.Now()};
+  if (leader_) {
+    work.too_few = view.copies().state == ShardCopies::State::kTooFew;
+    work.split_stands = leader_->moves().departures.TakeStandstill(view, host_.Now());
+    for (const CopyFeed::Progress& replica : leader_->feed().ProgressOfAll()) {
+      heard.push_back(leader_->patient() ? host_.Now() : replica.heard);
+      work.synced_elsewhere = std::max(work.synced_elsewhere, replica.confirmed);
+    }
+  }
+  std::ranges::sort(heard, std::greater());
+  if (const auto needed = static_cast<size_t>(std::max(MinCopies(options, view), 1));
+      needed <= heard.size())
+    work.reached = heard[needed - 1];
+
+  using Obstacle = record::ProgressWatch::Obstacle;
+  const Obstacle obstacle = host_.control().ReportWork(work);
+  if (obstacle == Obstacle::kDisk) {
+    host_.process().disk_hung = host_.Now();
+    host_.Say(absl::UnavailableError(
+        "this node is about to lose the shard, because a sync of its data does not end while a "
+        "replica has synced the same records: check this node's disk"));
+  } else if (obstacle == Obstacle::kReplicas && !OnlineReplicas(view).empty()) {
+    host_.Say(absl::UnavailableError(
+        "this node may lose the shard, because its replicas do not reach it: check the network and "
+        "the firewall before this node's port for copies"));
+  }
+  return obstacle == Obstacle::kNone;
+}
+
+void PrimaryRole::WatchCommits() {
+  // A controller of release 0.2 replaces only a primary that steps down. A later one is quicker.
+  if (const auto view = host_.View();
+      record::IsHosted(*view) && ReportWork(*view) && !watch_.trouble())
+    return watch_.Rest(host_.Now());
+  if (!election_ || (!leader_ && !ChecksRestart() && !watch_.trouble())) return;
+  if (successors_ && !watch_.trouble()) return;
+  const std::shared_ptr<const ClusterView> view = host_.View();
+  const Options& options = host_.node().options();
+  const Instant now = host_.Now();
+  const CopySet& agreed = view->copies().agreed;
+  const CopySet& in_sync = agreed.open() ? election_->in_sync : agreed;
+  // Before a restarted primary may lead, a majority of the in-sync set must vouch for its data.
+  const int witnesses = leader_ ? 0 : static_cast<int>(in_sync.members.size() / 2);
+  CommitWatch::Situation situation{options.node_timeout,
+                                   {},
+                                   std::max(MinCopies(options, *view) - 1, witnesses),
+                                   copy_.kept(),
+                                   copy_.throttled(),
+                                   now < view->safe_until(),
+                                   now};
+  const std::vector<CopyFeed::Progress> fed =
+      leader_ ? leader_->feed().ProgressOfAll() : std::vector<CopyFeed::Progress>();
+  std::optional<CoreStatus> bus;
+  for (const NodeView* node : view->shard_nodes()) {
+    if (node->primary != view->self().id) continue;
+    CommitWatch::Replica replica{node->id, in_sync.AdmitsCopyAt(node->id) && !node->no_failover,
+                                 node->health};
+    if (!leader_ && check_.Heard(node->id)) watch_.OnHeard(node->id, now);
+    for (const CopyFeed::Progress& progress : fed) {
+      if (progress.node != node->id) continue;
+      watch_.OnHeard(node->id, progress.heard);
+      replica.confirmed = progress.confirmed;
+    }
+    const bool matters = replica.may_succeed && node->health != Health::kFail;
+    if (matters && watch_.Misses(node->id, options.node_timeout, now)) {
+      if (!bus) bus = host_.control().Status();
+      for (const NodeStatus& status : bus->nodes) {
+        if (status.view.id != node->id) continue;
+        replica.may_succeed = status.progress.synced;
+        if (status.pong_age) replica.answered = now - *status.pong_age;
+        replica.failure_reports = status.failure_reports;
+      }
+    }
+    situation.replicas.push_back(replica);
+  }
+  if (watch_.LacksLease() && view->record() != nullptr)
+    situation.voters_linked = IsLinkedToMajority(*view, bus ? *bus : host_.control().Status());
+  watch_.Judge(situation);
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,74 @@
+// PrimaryRole decides whether a primary is fit to lead, and accepts its followers.
+
+#ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_PRIMARY_ROLE_H_
+#define CLUSTERKIT_SRC_SERVICE_REPLICATION_PRIMARY_ROLE_H_
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "service/replication/commit_watch.h"
+#include "service/replication/copy_trust.h"
+#include "service/replication/leader.h"
+#include "service/replication/restart_check.h"
+
+namespace clusterkit {
+
+// A primary leads once it has won an election and passed RestartCheck, and until CommitWatch or a
+// failed state machine has it step down. A hosted primary tells ProgressWatch instead of
+// CommitWatch.
+class PrimaryRole {
+ public:
+  // All arguments must outlive this object.
+  PrimaryRole(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy,
+              CopyTrust& trust)
+      : host_(host), links_(links), replies_(replies), copy_(copy), trust_(trust) {}
+
+  void OnElected(const ElectionEnded& election);
+  // Starts or stops leading as needed, and advances the commit index.
+  void Advance(const ClusterView& view, bool paused);
+  void WatchCommits();
+  void StopLeading();
+  // The node is no primary of this shard any more. This is the last call.
+  void End();
+
+  void OnFollow(LinkId link, const FollowMessage& follow);
+  void OnLinkDown(LinkId link);
+
+  Leader* leader() { return leader_ ? &*leader_ : nullptr; }
+  const Leader* leader() const { return leader_ ? &*leader_ : nullptr; }
+  bool ChecksRestart() const;
+  // A successor is elected within moments, but a hung disk keeps this node from learning of it.
+  bool HasSteppedDown() const {
+    return successors_ && host_.Now() - stepped_down_ > host_.node().options().RoundLength();
+  }
+
+ private:
+  bool FitToLead(const ClusterView& view);
+  bool ReportWork(const ClusterView& view);  // Returns whether the shard makes progress.
+  // An error: the shard must not begin yet.
+  absl::StatusOr<ShardOrigin> Origin(const ClusterView& view) const;
+  // Always returns false, for FitToLead() to pass on.
+  bool StepDown(std::vector<NodeId> successors);
+
+  ServiceHost& host_;
+  PeerLinks& links_;
+  Replies& replies_;
+  ShardCopy& copy_;
+  CopyTrust& trust_;
+  const Instant began_ = host_.Now();
+
+  std::optional<ElectionEnded> election_;  // The last one that this primary has won.
+  std::optional<Epoch> won_;               // Its epoch, unless this node has stepped down since.
+  Instant since_;                          // When this primary won its first election.
+  RestartCheck check_;
+  CommitWatch watch_;
+  std::map<LinkId, FollowMessage> followers_;      // They wait until this node leads.
+  std::optional<std::vector<NodeId>> successors_;  // While this node steps down.
+  Instant stepped_down_;
+  std::optional<Leader> leader_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVICE_REPLICATION_PRIMARY_ROLE_H_

@@ -1,0 +1,88 @@
+// This node's replica of one shard: its copy of the data, as a primary or as a follower.
+
+#ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_REPLICA_H_
+#define CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_REPLICA_H_
+
+#include <cstdint>
+#include <memory>
+#include <variant>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "service/copy/shard_copy.h"
+#include "service/replication/copy_trust.h"
+#include "service/replication/follower_role.h"
+#include "service/replication/primary_role.h"
+
+namespace clusterkit {
+
+// ShardReplica takes the role that the view names, and reports its progress to the node.
+class ShardReplica {
+ public:
+  // All references and `machine` must outlive this object.
+  ShardReplica(ServiceHost& host, PeerLinks& links, Replies& replies, StateMachine* machine)
+      : host_(host),
+        links_(links),
+        replies_(replies),
+        copy_(machine, host.Draw(), host.options().max_log_bytes,
+              host.options().max_remembered_bytes) {
+    copy_.machine().Watch(host.ports().calls);
+  }
+
+  // Whether the data may be used with this node.
+  absl::Status CheckData(const ClusterView& view) const;
+  void Start();
+  // Only records the event, which may arrive within any call to the node. Advance() acts on it.
+  void OnEvent(const Event& event);
+  void Tick();
+  // Takes the role that the view names, and goes on in it. Returns that view.
+  std::shared_ptr<const ClusterView> Advance();
+  // Goes on for one turn with what takes long: clearing, catching up, snapshots, wake-ups.
+  void Work();
+  bool HasWork() const;
+
+  void OnLinkUp(LinkId link);
+  void OnLinkDown(LinkId link);
+  // Returns true if the message was for this replica alone. `message` has then been moved from.
+  bool Take(LinkId link, CopyMessage& message, size_t bytes);
+
+  void Report();
+  // Elections, handovers and new copies wait for some reports. The others can wait for a tick.
+  bool HasNews(const ClusterView& view) const;
+
+  ShardCopy& copy() { return copy_; }
+  FollowerRole* follower() { return std::get_if<FollowerRole>(&role_); }
+  Leader* leader() { return primary() != nullptr ? primary()->leader() : nullptr; }
+  const Leader* leader() const { return primary() != nullptr ? primary()->leader() : nullptr; }
+  // No record may be written.
+  bool paused() const { return pause_ != 0; }
+  bool HasSteppedDown() const { return primary() != nullptr && primary()->HasSteppedDown(); }
+  // Whether this node is healthy and has the data of its shard.
+  bool IsReady() const;
+  void Describe(Service::Status& status) const;
+
+ private:
+  PrimaryRole* primary() { return std::get_if<PrimaryRole>(&role_); }
+  const PrimaryRole* primary() const { return std::get_if<PrimaryRole>(&role_); }
+  void Apply(const Event& event);
+  void NoteSlowCall();
+  void EndRole();
+  void TakeRole(Role role);
+  Progress OwnProgress() const;
+  ReplicationStatus Replication(const ClusterView& view) const;
+
+  ServiceHost& host_;
+  PeerLinks& links_;
+  Replies& replies_;
+  ShardCopy copy_;
+  CopyTrust trust_;
+  std::variant<std::monostate, PrimaryRole, FollowerRole> role_;
+  std::vector<Event> events_;  // For the next Advance().
+  uint64_t pause_ = 0;         // Not 0: the node wants no writes.
+  bool awaited_ = false;       // This node is to take over as soon as it has everything.
+  ReplicationStatus reported_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_REPLICA_H_

@@ -1,0 +1,159 @@
+#include "service/replication/shard_service.h"
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "base/status_macros.h"
+#include "service/hosted/joint_batches.h"
+
+namespace clusterkit {
+
+absl::Status ShardService::Start(Node* node, ShardControl* control,
+                                 const std::optional<Endpoint>& listen) {
+  CLUSTERKIT_RETURN_IF_ERROR(shard_.CheckData(*control->view()));
+  if (listen) CLUSTERKIT_RETURN_IF_ERROR(host_.ports().transport->Listen(*listen, &links_));
+  host_.Start(node, control);
+  shard_.Start();
+  return absl::OkStatus();
+}
+
+void ShardService::Tick() {
+  shard_.Tick();
+  links_.EndStrangers();
+  Advance();
+  requests_.RetryHeld();
+  replies_.FailLate();
+  requests_.RefuseLate();
+  shard_.Report();
+  Flush();
+}
+
+void ShardService::OnEvent(const Event& event) {
+  shard_.OnEvent(event);
+  Wake();
+}
+
+void ShardService::Wake() {
+  if (!host_.started()) return;
+  news_ = true;
+  ScheduleBatch();
+}
+
+void ShardService::FailRequests(const char* why) {
+  replies_.FailAll(why);
+  requests_.RefuseAll();
+  replies_.Deliver();
+}
+
+void ShardService::Submit(Request&& request, Instant now) {
+  const bool leads = shard_.leader() != nullptr;
+  if (joint_ != nullptr && joint_->parallel() && (leads || requests_.has_gathered())) {
+    requests_.Gather(std::move(request), now);
+  } else {
+    requests_.Submit(std::move(request), now);
+  }
+  if (leads && !scheduled_) ScheduleBatch();
+  if (leads && joint_ == nullptr) shard_.leader()->SendEarly();
+  replies_.Deliver();
+}
+
+void ShardService::OnMessage(LinkId link, CopyMessage message, size_t bytes) {
+  if (!shard_.Take(link, message, bytes) && !moves_.OnMessage(link, message))
+    return links_.HangUp(link);
+  ScheduleBatch();
+}
+
+void ShardService::Advance() {
+  news_ = false;
+  const std::shared_ptr<const ClusterView> view = shard_.Advance();
+  // A held request is retried as soon as the view or the leader's state changes, not at a tick.
+  const bool writable =
+      shard_.leader() != nullptr && !shard_.paused() && shard_.leader()->HasRoom();
+  const auto situation = std::make_pair(view->version(), writable);
+  // Requests may have used up the room, and a commit may have made more, since the last look.
+  const bool room_again = writable && requests_.lacked_room();
+  if (std::exchange(tried_, situation) != situation || room_again) requests_.RetryHeld();
+  if (Leader* leader = shard_.leader()) leader->feed().Feed(Turn::Spent());
+  if (shard_.copy().MustSync() || shard_.HasWork()) ScheduleBatch();
+  if (shard_.HasNews(*view)) shard_.Report();
+}
+
+void ShardService::Send() {
+  moves_.CarryOut();
+  if (Leader* leader = shard_.leader()) leader->SendRecords();
+}
+
+void ShardService::ScheduleBatch() {
+  if (std::exchange(scheduled_, true)) return;
+  if (joint_ != nullptr) return joint_->Add(std::shared_ptr<ShardService>(alive_, this));
+  host_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
+    if (alive.expired()) return;
+    BeginBatch();
+    EndBatch();
+    Answer();
+  });
+}
+
+void ShardService::BeginBatch() {
+  scheduled_ = false;
+  if (news_) Advance();  // A role that has ended does no more work.
+}
+
+bool ShardService::MustExecute() {
+  return requests_.has_gathered() || (shard_.follower() != nullptr && shard_.follower()->HasWork());
+}
+
+void ShardService::Execute() {
+  requests_.ExecuteGathered();
+  FollowerRole* follower = shard_.follower();
+  if (follower != nullptr && follower->HasWork()) follower->TakeIn(host_.NewTurn());
+}
+
+void ShardService::EndBatch() {
+  const ShardCopy& copy = shard_.copy();
+  shard_.Work();
+  const uint64_t kept = copy.kept();
+  // The sync that Advance() asks for begins right below, and needs no batch of its own.
+  const bool posted = std::exchange(scheduled_, true);
+  Advance();
+  scheduled_ = posted;
+  Send();                                  // The followers work while this copy syncs.
+  if (!host_.ports().run_aside) Answer();  // The sync holds this thread.
+  Sync();
+  // A follower confirms after the sync, but a snapshot should not wait for each sync.
+  const bool synced = copy.kept() == copy.log().end().offset;
+  if (shard_.follower() != nullptr && (synced || !copy.whole())) shard_.follower()->ConfirmIfDue();
+  if (news_ || shard_.HasWork() || requests_.has_gathered()) ScheduleBatch();
+  if (copy.kept() == kept && copy.health().ok()) return;
+  Advance();
+  Send();
+}
+
+// With Ports::run_aside, the loop goes on serving peers and clients during the sync.
+void ShardService::Sync() {
+  if (joint_ != nullptr && joint_->disk_busy()) return;
+  StateMachine::Wait wait = shard_.copy().BeginSync();
+  if (!wait) return;
+  if (!host_.ports().run_aside) return shard_.copy().EndSync(wait());
+  auto result = std::make_shared<absl::Status>();
+  host_.ports().run_aside([wait = std::move(wait), result]() mutable { *result = wait(); },
+                          [this, alive = std::weak_ptr<bool>(alive_), result] {
+                            if (alive.expired()) return;
+                            shard_.copy().EndSync(*result);
+                            if (shard_.follower() != nullptr) shard_.follower()->Confirm();
+                            ScheduleBatch();  // The next batch syncs newer records.
+                          });
+}
+
+Service::Status ShardService::status() const {
+  Service::Status status;
+  shard_.Describe(status);
+  status.ready = host_.started() && shard_.IsReady();
+  status.slots_to_move = moves_.CountSlotsToMove();
+  status.waiting = requests_.held() + replies_.waiting();
+  return status;
+}
+
+}  // namespace clusterkit

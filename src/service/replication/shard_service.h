@@ -1,0 +1,105 @@
+// The data plane of one replica: its requests, its links, and when it works.
+
+#ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_SERVICE_H_
+#define CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_SERVICE_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "service/context.h"
+#include "service/moves/move_commands.h"
+#include "service/replication/peer_links.h"
+#include "service/replication/shard_replica.h"
+#include "service/requests/replies.h"
+#include "service/requests/request_queue.h"
+
+namespace clusterkit {
+
+class JointBatches;
+
+// A write passes RequestQueue, Leader::Execute, CopyFeed and PeerLinks, and its confirmation passes
+// Leader::AdvanceCommitIndex and Replies. This class wires the parts and schedules them.
+class ShardService final : public PeerLinks::Receiver {
+ public:
+  // All arguments must outlive this object. Without `joint` the shard runs its batches itself.
+  ShardService(ServiceHost& host, StateMachine* machine, JointBatches* joint = nullptr)
+      : host_(host), joint_(joint), shard_(host_, links_, replies_, machine) {}
+
+  // Starts the host, too. The errors of Service::Start. Without `listen` the caller passes on to
+  // links() what the transport says.
+  absl::Status Start(Node* node, ShardControl* control, const std::optional<Endpoint>& listen);
+  Transport::Handler* links() { return &links_; }
+  void Tick();
+  void OnEvent(const Event& event);
+  // The view has changed without an event.
+  void Wake();
+  void Submit(Request&& request, Instant now);
+  // Answers all requests that wait.
+  void FailRequests(const char* why);
+  // Runs a command of MoveCommands, and what follows from it.
+  template <typename Call>
+  auto Move(Call call) {
+    auto result = call(moves_);
+    if (result.ok()) {
+      Advance();
+      Flush();
+    }
+    return result;
+  }
+  void Report() { shard_.Report(); }
+  bool has_data() { return shard_.copy().whole(); }
+  Service::Status status() const;
+
+  void OnLinkUp(LinkId link) override { shard_.OnLinkUp(link); }
+  void OnLinkDown(LinkId link) override { shard_.OnLinkDown(link); }
+  void OnMessage(LinkId link, CopyMessage message, size_t bytes) override;
+
+  // --- For JointBatches: the four steps of a batch -----------------------------------------------
+  void BeginBatch();
+  // This step may be left out. It executes requests or records, runs no callback, and changes
+  // nothing outside this shard. So it may run on another thread while the loop's thread waits.
+  void Execute();
+  bool MustExecute();
+  void EndBatch();
+  // Callbacks take long if they write to sockets, so the followers and the disk start before them.
+  void Answer() { replies_.Deliver(); }
+  // A sync that had to wait for that of other shards may begin.
+  void OnDiskFree() {
+    if (shard_.copy().MustSync()) ScheduleBatch();
+  }
+
+ private:
+  // Brings the replica and the held requests up to date with the view.
+  void Advance();
+  // Sends the queued messages.
+  void Send();
+  void Flush() {
+    Send();
+    Answer();
+  }
+  // Schedules a batch for when the loop has read all pending input. So requests that arrive
+  // together share one message to each follower and one sync.
+  void ScheduleBatch();
+  void Sync();
+
+  ServiceHost& host_;
+  JointBatches* const joint_;
+  PeerLinks links_{host_, *this};
+  Replies replies_{host_};
+  ShardReplica shard_;
+  RequestQueue requests_{host_, shard_, replies_};
+  MoveCommands moves_{host_, links_, shard_};
+
+  // The version of the view, and whether writes were executed, when held requests were last tried.
+  std::pair<uint64_t, bool> tried_ = {0, false};
+  bool scheduled_ = false;
+  bool news_ = false;  // An event has come since Advance() last began.
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_SERVICE_H_

@@ -1,0 +1,259 @@
+#include "clusterkit/service/client_gateway.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "service/copy/request_table.h"
+
+namespace clusterkit {
+namespace {
+
+using AnswerKind = client::Answer::Kind;
+
+// So many bytes of answers leave at once, and then count towards the limits of unread bytes.
+constexpr size_t kAnswerBatchBytes = size_t{64} << 10;
+static_assert(kAnswerBatchBytes / client::kEnvelopeBytes <= client::kMaxBatch);
+
+constexpr size_t kShortAnswerBytes = 256;
+constexpr char kBytesUnread[] =
+    " bytes of answers are unread (a quarter of Options::max_link_queue_bytes)";
+
+size_t BytesOfAnswer(const client::Answer& answer) {
+  return answer.text.size() + answer.to.host.size() + client::kEnvelopeBytes;
+}
+
+AnswerKind KindOfReceipt(const Receipt& receipt) {
+  switch (receipt.outcome.kind) {
+    case Outcome::Kind::kDone:
+      return AnswerKind::kDone;
+    case Outcome::Kind::kElsewhere:
+      return AnswerKind::kElsewhere;
+    case Outcome::Kind::kRefused:
+      if (receipt.outcome.error != absl::StatusCode::kOk) return AnswerKind::kInvalid;
+      return receipt.use_since ? AnswerKind::kUntimely : AnswerKind::kRefused;
+    case Outcome::Kind::kUnknown:
+      break;
+  }
+  return AnswerKind::kUnknown;
+}
+
+client::Table SlotTableOf(const Service& service, const ClusterView& view) {
+  client::Table table;
+  std::map<NodeId, uint32_t> living;
+  for (const auto& node : view.nodes()) {
+    if (node->client.port == 0 || table.nodes.size() == client::kMaxTableNodes) continue;
+    if (node->health != Health::kFail) living[node->id] = static_cast<uint32_t>(table.nodes.size());
+    table.nodes.push_back(node->client);
+  }
+  // What a node in the minority knows would lead clients back to leaders that were replaced.
+  if (view.down_reason() == DownReason::kMinority) return table;
+  const auto add = [&](const NodeId& leader, const SlotSet& slots) {
+    const auto index = living.find(leader);
+    if (index == living.end()) return;
+    for (const SlotRange& range : slots.Ranges()) table.runs.push_back({range, index->second});
+  };
+  for (const placement::Shard& shard : service.shards()) add(shard.primary, shard.slots);
+  if (table.runs.empty()) {
+    for (const NodeView* owner : view.slot_owners())
+      add(owner->id, view.slots().SlotsOf(owner->id));
+  }
+  std::ranges::sort(table.runs, {}, &client::Table::Run::slots);
+  return table;
+}
+
+}  // namespace
+
+ClientGateway::ClientGateway(Service* service, Node* node, const Limits& limits, Ports ports)
+    : service_(*service), node_(*node), limits_(limits), ports_(std::move(ports)) {}
+
+void ClientGateway::OnOpen(LinkId link) { FlushSoon(link, peers_[link]); }
+
+void ClientGateway::OnRequests(LinkId link, client::Requests requests) {
+  const auto found = peers_.find(link);
+  if (found == peers_.end()) return;
+  Peer& peer = found->second;
+  peer.table_due = peer.table_due || requests.wants_table;
+  if (requests.wants_table || requests.ping) FlushSoon(link, peer);
+  const Instant now = ports_.now();
+  for (client::Request& request : requests.requests) {
+    if (request.since && (!request.write || requests.client == 0 || request.number == 0 ||
+                          request.number < requests.answered_below)) {
+      Add(link, peer,
+          {request.number, AnswerKind::kInvalid,
+           "`once` needs a write, a client and a number that are not zero, and a number that is "
+           "not below answered_below"});
+    } else if (std::optional<client::Answer> refusal = Refusal(link, peer, request, now)) {
+      Add(link, peer, *std::move(refusal));
+    } else {
+      ++peer.open_requests;
+      CountOpen(link, peer, peer.open_bytes + request.data.size());
+      Execute(link, requests, request);
+    }
+  }
+}
+
+void ClientGateway::CountOpen(LinkId link, Peer& peer, size_t bytes) {
+  const bool reads = bytes < kMaxOpenBytes;
+  if ((std::exchange(peer.open_bytes, bytes) < kMaxOpenBytes) != reads && ports_.set_reading)
+    ports_.set_reading(link, reads);
+}
+
+void ClientGateway::Tick() {
+  const std::shared_ptr<const ClusterView> view = node_.view();
+  bool nodes_changed = false;
+  if (!peers_.empty() && std::exchange(view_version_, view->version()) != view->version()) {
+    const auto address = [](const auto& node) -> const Endpoint& { return node->client; };
+    if (!std::ranges::equal(addresses_, view->nodes(), {}, {}, address)) {
+      nodes_changed = !addresses_.empty();
+      addresses_.clear();
+      for (const auto& node : view->nodes()) addresses_.push_back(node->client);
+    }
+  }
+  const bool pings = ports_.now() - pinged_at_ >= absl::Seconds(1);
+  if (pings) pinged_at_ = ports_.now();
+  if (!pings && !nodes_changed) return;
+  for (auto& [link, peer] : peers_) {
+    peer.table_due = peer.table_due || nodes_changed;
+    // The pings of a connection that is not read go unanswered.
+    if (nodes_changed || peer.open_bytes >= kMaxOpenBytes) FlushSoon(link, peer);
+  }
+}
+
+void ClientGateway::ReportBusy() {
+  for (const auto& [link, peer] : peers_) {
+    if (peer.hello_due || peer.open_requests == 0) continue;
+    ports_.send(link, {.time = service_.time(), .lacks_once = !node_.options().allow_record});
+  }
+}
+
+std::optional<client::Answer> ClientGateway::Refusal(LinkId link, Peer& peer,
+                                                     const client::Request& request, Instant now) {
+  const auto refuse = [&](AnswerKind kind, const auto&... why) {
+    return client::Answer{request.number, kind, absl::StrCat(why...)};
+  };
+  if (request.data.size() > limits_.max_request_bytes) {
+    return refuse(AnswerKind::kInvalid, "a request of ", request.data.size(),
+                  " bytes, the limit is ", limits_.max_request_bytes,
+                  " (ServiceOptions::max_request_bytes)");
+  }
+  if (peer.open_requests >= kMaxOpenRequests) {
+    return refuse(AnswerKind::kLimited, "a connection may have ", kMaxOpenRequests,
+                  " requests open: wait for answers");
+  }
+  if (IsBehind(link, peer)) {
+    return refuse(AnswerKind::kRefused, limits_.max_unread_bytes, kBytesUnread);
+  }
+  if (limits_.max_requests_per_second == 0) return std::nullopt;
+  // Each request uses up its share of a second, and no more than one second is saved up.
+  const Instant used_until = std::max(peer.rate_used_until, now - absl::Seconds(1)) +
+                             absl::Seconds(1) / limits_.max_requests_per_second;
+  if (used_until > now) {
+    return refuse(AnswerKind::kLimited, "a connection may make ", limits_.max_requests_per_second,
+                  " requests a second (ServerOptions::max_client_rate)");
+  }
+  peer.rate_used_until = used_until;
+  return std::nullopt;
+}
+
+void ClientGateway::Execute(LinkId link, const client::Requests& from, client::Request& request) {
+  const Safety safety = request.fast ? Safety::kFast : Safety::kSafe;
+  const uint64_t number = request.number;
+  const size_t bytes = request.data.size();
+  if (request.since) {
+    return service_.WriteOnce(request.slot, std::move(request.data), safety,
+                              {from.client, number, from.answered_below, *request.since},
+                              [this, link, number, bytes](Receipt receipt) {
+                                OnReceipt(link, number, Call::kWriteOnce, bytes,
+                                          std::move(receipt));
+                              });
+  }
+  Service::Done done = [this, link, number, bytes,
+                        call = request.write ? Call::kWrite : Call::kRead](Outcome outcome) {
+    OnReceipt(link, number, call, bytes, {std::move(outcome)});
+  };
+  if (request.write) {
+    service_.Write(request.slot, std::move(request.data), safety, std::move(done));
+  } else {
+    service_.Read(request.slot, std::move(request.data), safety, std::move(done));
+  }
+}
+
+void ClientGateway::OnReceipt(LinkId link, uint64_t number, Call call, size_t bytes,
+                              Receipt receipt) {
+  const auto found = peers_.find(link);
+  if (found == peers_.end()) return;
+  Peer& peer = found->second;
+  --peer.open_requests;
+  CountOpen(link, peer, peer.open_bytes - bytes);
+  client::Answer answer{number,
+                        KindOfReceipt(receipt),
+                        std::move(receipt.outcome.text),
+                        std::move(receipt.outcome.to),
+                        receipt.use_since.value_or(absl::Time()),
+                        receipt.outcome.error};
+  if (answer.kind == AnswerKind::kDone && answer.text.size() > limits_.max_answer_bytes) {
+    answer.kind = AnswerKind::kTooLong;
+    answer.text = absl::StrCat("it was executed, but its answer has ", answer.text.size(),
+                               " bytes, and the limit is ", limits_.max_answer_bytes);
+  } else if (answer.kind == AnswerKind::kDone && call == Call::kRead && IsBehind(link, peer)) {
+    answer.kind = AnswerKind::kRefused;
+    answer.text = absl::StrCat(limits_.max_unread_bytes, kBytesUnread);
+  } else if (answer.kind == AnswerKind::kDone && call == Call::kWriteOnce && IsBehind(link, peer) &&
+             answer.text.size() > kShortAnswerBytes &&
+             answer.text.size() <= RequestTable::kMostAnswerBytes) {
+    // The repeat fetches the answer, which the shard remembers.
+    answer.kind = AnswerKind::kUnknown;
+    answer.text = absl::StrCat(limits_.max_unread_bytes, kBytesUnread);
+  }
+  Add(link, peer, std::move(answer));
+}
+
+bool ClientGateway::IsBehind(LinkId link, const Peer& peer) const {
+  return peer.answer_bytes + ports_.unread_bytes(link) >= limits_.max_unread_bytes;
+}
+
+void ClientGateway::Add(LinkId link, Peer& peer, client::Answer answer) {
+  peer.answer_bytes += BytesOfAnswer(answer);
+  peer.answers.push_back(std::move(answer));
+  FlushSoon(link, peer);
+  if (peer.answer_bytes >= kAnswerBatchBytes) SendFrame(link, peer);
+}
+
+void ClientGateway::FlushSoon(LinkId link, Peer& peer) {
+  if (std::exchange(peer.flush_due, true)) return;
+  to_flush_.push_back(link);
+  if (to_flush_.size() == 1) ports_.post([this] { Flush(); });
+}
+
+void ClientGateway::Flush() {
+  for (const LinkId link : std::exchange(to_flush_, {})) {
+    const auto found = peers_.find(link);
+    if (found == peers_.end()) continue;
+    found->second.flush_due = false;
+    SendFrame(link, found->second);
+  }
+  table_.reset();
+}
+
+void ClientGateway::SendFrame(LinkId link, Peer& peer) {
+  const std::shared_ptr<const ClusterView> view = node_.view();
+  client::Answers frame{.answers = std::exchange(peer.answers, {}),
+                        .time = service_.time(),
+                        .lacks_once = !node_.options().allow_record};
+  peer.answer_bytes = 0;
+  if (std::exchange(peer.hello_due, false)) {
+    const size_t fits =
+        limits_.max_frame_bytes - std::min(limits_.max_frame_bytes, 2 * client::kEnvelopeBytes);
+    frame.hello = {node_.options().cluster_name, std::min(limits_.max_request_bytes, fits),
+                   limits_.max_frame_bytes};
+  }
+  if (std::exchange(peer.table_due, false)) {
+    if (!table_) table_ = SlotTableOf(service_, *view);
+    frame.table = table_;
+  }
+  ports_.send(link, std::move(frame));
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,68 @@
+// Requests of clients until they are executed: limits, routing, and waiting for a leader.
+
+#ifndef CLUSTERKIT_SRC_SERVICE_REQUESTS_REQUEST_QUEUE_H_
+#define CLUSTERKIT_SRC_SERVICE_REQUESTS_REQUEST_QUEUE_H_
+
+#include <deque>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "service/context.h"
+#include "service/replication/shard_replica.h"
+#include "service/requests/replies.h"
+
+namespace clusterkit {
+
+class RequestQueue {
+ public:
+  // All arguments must outlive this object.
+  RequestQueue(const ServiceHost& host, ShardReplica& shard, Replies& replies)
+      : host_(host), shard_(shard), replies_(replies) {}
+
+  ~RequestQueue() { host_.process().waiting_bytes -= shared_bytes_; }
+
+  void Submit(Request&& request, Instant now);
+  // Leaves the request to ExecuteGathered(), unless that would exceed the limits.
+  void Gather(Request&& request, Instant now);
+  // Submits the gathered requests in their order. Like Submit() it runs no callback, and changes
+  // nothing outside this shard.
+  void ExecuteGathered();
+  bool has_gathered() const { return !gathered_.empty(); }
+  void RetryHeld();
+  void RefuseLate();
+  // Redirects the held requests that another node serves, and refuses the others.
+  void RefuseAll();
+  // A held request has found the leader without room for writes.
+  bool lacked_room() const { return lacked_room_; }
+  size_t held() const { return held_.size() + gathered_.size(); }
+
+ private:
+  // Returns false if the request has to wait.
+  bool Try(Request& request, Instant now);
+  bool IsFull(const Request& request);
+  // Returns the bytes that wait in this shard, and has the process count them.
+  size_t ShareBytes();
+  // A client may send a request before the last one was answered. So no request overtakes another
+  // one for the same slot.
+  void Hold(Request request);
+  void Release(SlotId slot, size_t bytes);
+  void Refuse(Request& request, std::string why);
+
+  const ServiceHost& host_;
+  ShardReplica& shard_;
+  Replies& replies_;
+  std::shared_ptr<const ClusterView> view_;  // Of the last request.
+  std::vector<Request> gathered_;            // Later than all that are held.
+  size_t gathered_bytes_ = 0;
+  std::deque<Request> held_;
+  size_t held_bytes_ = 0;
+  size_t shared_bytes_ = 0;  // This shard's part of ServiceHost::Process::waiting_bytes.
+  bool lacked_room_ = false;
+  absl::btree_map<SlotId, int> held_slots_;  // How many requests are held for each.
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVICE_REQUESTS_REQUEST_QUEUE_H_

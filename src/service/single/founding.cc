@@ -1,0 +1,222 @@
+#include "service/single/founding.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <map>
+#include <tuple>
+#include <utility>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "clusterkit/describe.h"
+#include "clusterkit/service/service.h"
+#include "model/guest.h"
+
+namespace clusterkit {
+namespace {
+
+const NodeView* FindByBus(const ClusterView& view, const Endpoint& bus) {
+  for (const auto& node : view.nodes()) {
+    if (node->bus == bus) return node.get();
+  }
+  return nullptr;
+}
+
+SlotSet ShareOf(size_t index, size_t shards) {
+  const auto begin = [&](size_t i) { return static_cast<uint16_t>(kSlotCount * i / shards); };
+  return SlotSet::Of({SlotId{begin(index)}, SlotId{static_cast<uint16_t>(begin(index + 1) - 1)}});
+}
+
+bool SomebodyOwns(const ClusterView& view, const SlotSet& slots) {
+  bool owned = false;
+  slots.ForEach([&](SlotId slot) { owned = owned || view.OwnerOf(slot) != nullptr; });
+  return owned;
+}
+
+// Of the primaries with the fewest replicas the one with the smallest id. A guest counts as a copy
+// that is missing. REQUIRES: one owns slots.
+const NodeView* Neediest(const ClusterView& view) {
+  std::map<NodeId, int> replicas;
+  for (const auto& node : view.nodes()) {
+    // A node that has lost its disk is still known by its former id.
+    if (node->primary && node->health == Health::kOnline && node->linked && !IsGuest(*node))
+      ++replicas[*node->primary];
+    if (!node->primary && IsGuest(*node)) --replicas[node->id];
+  }
+  const std::vector<const NodeView*>& owners = view.slot_owners();
+  return *std::min_element(owners.begin(), owners.end(), [&](auto* a, auto* b) {
+    return std::pair(replicas[a->id], a->id) < std::pair(replicas[b->id], b->id);
+  });
+}
+
+// The founders that a node knows so far.
+struct Roll {
+  std::vector<const NodeView*> founders;  // In their order, if they are complete.
+  bool complete = false;
+  std::vector<Endpoint> strangers;  // No known node names itself so.
+  std::string trouble;              // Why the founders are not complete.
+};
+
+// A node that gossip has named, or that is still starting, may have a tag that is unknown here.
+bool HasSpoken(const NodeView& node) {
+  const auto port = node.details.metadata.find(Service::kCopiesPort);
+  const bool starts = port != node.details.metadata.end() && port->second == "0";
+  return node.linked && !node.shard.IsZero() && !starts;
+}
+
+// A founder's place in its own list, and the length of that list.
+std::optional<std::pair<size_t, size_t>> TagOf(const NodeView& node) {
+  const auto tag = node.details.metadata.find(Service::kFounder);
+  if (tag == node.details.metadata.end()) return std::nullopt;
+  const std::pair<std::string, std::string> parts = absl::StrSplit(tag->second, '/');
+  std::pair<size_t, size_t> place;
+  if (!absl::SimpleAtoi(parts.first, &place.first)) return std::nullopt;
+  if (!absl::SimpleAtoi(parts.second, &place.second)) return std::nullopt;
+  return place;
+}
+
+Roll CallRoll(const std::vector<Endpoint>& list, const Endpoint& self, const ClusterView& view) {
+  Roll roll;
+  for (const Endpoint& bus : list) {
+    if (bus != self && FindByBus(view, bus) == nullptr) roll.strangers.push_back(bus);
+  }
+  std::vector<std::pair<size_t, const NodeView*>> places;
+  bool spoken = true;
+  for (const auto& node : view.nodes()) {
+    const bool own = node->id == view.self().id;
+    const auto listed = std::find(list.begin(), list.end(), own ? self : node->bus);
+    const auto tag = TagOf(*node);
+    if (!tag && listed == list.end()) continue;
+    if (tag && tag->second != list.size()) {
+      roll.trouble = absl::StrCat("the founder ", Describe(node->client), " was given ",
+                                  tag->second, " founders, and this node ", list.size(),
+                                  ": start all founders with the same list");
+      return roll;
+    }
+    spoken = spoken && (own || HasSpoken(*node));
+    // A founder of release 0.1 has no tag, and was given the same order.
+    places.emplace_back(tag ? tag->first : static_cast<size_t>(listed - list.begin()), node.get());
+  }
+  roll.complete = spoken && places.size() == list.size();
+  std::sort(places.begin(), places.end(),
+            [](const auto& a, const auto& b) { return a.first < b.first; });
+  bool fit = true;
+  for (const auto& [place, node] : places) {
+    fit = fit && place == roll.founders.size();
+    roll.founders.push_back(node);
+  }
+  if (!fit) {
+    std::sort(roll.founders.begin(), roll.founders.end(),
+              [](auto* a, auto* b) { return std::tie(a->bus, a->id) < std::tie(b->bus, b->id); });
+  }
+  if (places.size() > list.size()) {
+    roll.trouble = absl::StrCat(places.size(),
+                                " nodes take themselves for founders, and the list "
+                                "has ",
+                                list.size(), ": start all founders with the same list");
+  } else if (!roll.strangers.empty()) {
+    const auto name = [](std::string* out, const Endpoint& bus) { *out += Describe(bus); };
+    roll.trouble = absl::StrCat("this node waits for the founders whose buses are at ",
+                                absl::StrJoin(roll.strangers, ", ", name),
+                                ": start them, or correct the list");
+  }
+  return roll;
+}
+
+size_t CountNodes(const ClusterView& view, const ShardId& shard) {
+  const auto in_shard = [&](const auto& node) { return node->shard == shard && !IsGuest(*node); };
+  return static_cast<size_t>(std::count_if(view.nodes().begin(), view.nodes().end(), in_shard));
+}
+
+}  // namespace
+
+std::optional<std::string> FounderTag(const Founding& founding, const Endpoint& self) {
+  const std::vector<Endpoint>& list = founding.founders;
+  const auto found = std::find(list.begin(), list.end(), self);
+  if (found == list.end()) return std::nullopt;
+  return absl::StrCat(found - list.begin(), "/", list.size());
+}
+
+std::vector<Endpoint> FoundersToMeetAgain(const Founding& founding, const ClusterView& view) {
+  const auto reached = [&](const NodeId& id) { return view.Find(id)->linked; };
+  if (std::count_if(view.voters().begin(), view.voters().end(), reached) >= view.Quorum())
+    return {};
+  std::vector<Endpoint> buses;
+  for (const Endpoint& bus : founding.founders) {
+    const NodeView* node = FindByBus(view, bus);
+    if (node == nullptr || !node->linked) buses.push_back(bus);
+  }
+  return buses;
+}
+
+void NoteMissingFounders(const Founding& founding, const ClusterView& view,
+                         std::set<Endpoint>& missing) {
+  for (const Endpoint& bus : founding.founders) {
+    const auto answers = [&](const auto& node) { return node->bus == bus && node->linked; };
+    const NodeView* known = FindByBus(view, bus);
+    if (std::ranges::any_of(view.nodes(), answers)) {
+      missing.erase(bus);
+    } else if (known != nullptr) {
+      missing.insert(bus);
+    }
+  }
+}
+
+std::optional<NodeId> FormerSelf(const Founding& founding, const ClusterView& view) {
+  if (view.record() != nullptr || !TagOf(view.self())) return std::nullopt;
+  // Founders that have only swapped their addresses are no more than the list has.
+  const std::vector<Endpoint>& list = founding.founders;
+  if (CallRoll(list, view.self().bus, view).founders.size() <= list.size()) return std::nullopt;
+  for (const auto& node : view.nodes()) {
+    if (node->bus == view.self().bus && node->health == Health::kFail && node->slot_count == 0)
+      return node->id;
+  }
+  return std::nullopt;
+}
+
+FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
+                              const ClusterView& view) {
+  if (view.self().role == Role::kReplica || view.self().slot_count > 0) {
+    return HasItsPlace();
+  }
+  const Roll roll = CallRoll(founding.founders, self, view);
+  // Who has met one node of a cluster knows all of them soon.
+  if (view.node_count() == 1 && !roll.strangers.empty()) {
+    return MeetNodes{roll.strangers, roll.trouble};
+  }
+  const bool covered = view.slots().AssignedCount() == kSlotCount;
+  if (!FounderTag(founding, self)) {
+    if (covered) return FollowPrimary{Neediest(view)->id};
+    return WaitForOthers{
+        "this node is no founder, and waits until the founders have shared out the slots: if it "
+        "is meant to be one, list its own address among them"};
+  }
+  if (!roll.complete) {
+    if (covered && !founding.patient) return FollowPrimary{Neediest(view)->id};
+    if (!roll.strangers.empty()) return MeetNodes{roll.strangers, roll.trouble};
+    return WaitForOthers{roll.trouble};
+  }
+  const std::vector<const NodeView*>& founders = roll.founders;
+  const size_t shards =
+      std::max<size_t>(1, founders.size() / static_cast<size_t>(std::max(1, founding.copies)));
+  const auto index = static_cast<size_t>(std::find(founders.begin(), founders.end(), &view.self()) -
+                                         founders.begin());
+  if (index < shards) {
+    const SlotSet share = ShareOf(index, shards);
+    if (!SomebodyOwns(view, share)) {
+      return founding.listens ? FoundingStep(WaitForOthers()) : TakeSlots{share};
+    }
+  } else if (const NodeView* primary = founders[(index + index / shards) % shards];
+             primary->slot_count > 0) {
+    // Founders that all looked for the fewest copies at once would all find the same shard.
+    const bool has_room = CountNodes(view, primary->shard) * shards < founders.size();
+    if (has_room || !covered) return FollowPrimary{primary->id};
+  }
+  // If the slots all have owners, this cluster is older than the node.
+  if (covered) return FollowPrimary{Neediest(view)->id};
+  return WaitForOthers();
+}
+
+}  // namespace clusterkit
