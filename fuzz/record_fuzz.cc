@@ -24,17 +24,18 @@ void CheckRoundTrip(const Value& value, std::optional<Value> (*decode)(std::stri
 void Grant(const Version& version, const Report& report) {
   // The controller drops a version with an epoch this high.
   if (version.content->epoch.value > uint64_t{1} << 61) return;
-  Draft draft(version);
+  Proposal proposal(version);
   const Wishes& wishes = report.wishes;
   const NodeId& sender = report.seat.node;
-  if (wishes.join) draft.Join({report.seat, {}, {}, {}}, *wishes.join, kMaxMembers);
-  if (draft.content().Find(sender) != nullptr) {
-    if (wishes.in_sync) draft.SetInSync(report, *wishes.in_sync);
-    if (wishes.exports) draft.SetExports(sender, *wishes.exports);
-    if (wishes.elect) draft.Elect(*wishes.elect);
-    if (wishes.order) draft.Execute(sender, *wishes.order);
+  if (wishes.join) proposal.Join({report.seat, {}, {}, {}}, *wishes.join, kMaxMembers);
+  if (proposal.content().Find(sender) != nullptr) {
+    if (wishes.in_sync) proposal.SetInSync(report, *wishes.in_sync);
+    if (wishes.exports) proposal.SetExports(sender, *wishes.exports);
+    if (wishes.elect) proposal.Elect(*wishes.elect);
+    if (wishes.order) proposal.Execute(sender, *wishes.order);
   }
-  if (!IsSound(Version{version.cluster, version.stamp, draft.voters(), draft.Take()})) std::abort();
+  if (!IsSound(Version{version.cluster, version.stamp, proposal.voters(), proposal.Take()}))
+    std::abort();
 }
 
 void Check(std::string_view bytes) {

@@ -75,7 +75,7 @@ absl::Status ServerCore::Tick() {
 }
 
 void ServerCore::ReportBusy(absl::Duration held) {
-  if (node_ == nullptr || held > ServiceHost::LongestCall(node_->options())) return;
+  if (node_ == nullptr || held > ServiceContext::LongestCall(node_->options())) return;
   node_->ReportBusy(held);
   if (clients_) clients_->gateway().ReportBusy();
 }

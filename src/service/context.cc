@@ -12,13 +12,13 @@
 
 namespace clusterkit {
 
-std::string ServiceHost::TooManyWait() const {
+std::string ServiceContext::TooManyWait() const {
   return absl::StrCat("too many requests wait: the limit is ", options_.max_waiting,
                       " of them, or ", options_.max_waiting_bytes,
                       " bytes (ServiceOptions::max_waiting, max_waiting_bytes)");
 }
 
-void ServiceHost::HearTime(const NodeId& copy, uint64_t time) {
+void ServiceContext::HearTime(const NodeId& copy, uint64_t time) {
   if (time == 0 || !ports_.wall_clock) return;
   // A process has one clock, however many copies it holds.
   NodeId peer = copy;
@@ -30,7 +30,7 @@ void ServiceHost::HearTime(const NodeId& copy, uint64_t time) {
   process_->clock.Hear(peer, TimeOf(time), OwnWallTime(), Now());
 }
 
-void ServiceHost::Say(const absl::Status& notice) {
+void ServiceContext::Say(const absl::Status& notice) {
   constexpr absl::Duration kNewAfter = absl::Minutes(1);
   constexpr size_t kMostRemembered = 64;
   if (!options_.on_notice) return;

@@ -22,9 +22,9 @@
 
 namespace clusterkit {
 
-class ServiceHost {
+class ServiceContext {
  public:
-  ServiceHost(ServiceOptions options, Service::Ports ports)
+  ServiceContext(ServiceOptions options, Service::Ports ports)
       : options_(std::move(options)), ports_(std::move(ports)), rng_(ports_.seed) {}
 
   // Both outlive this object.
@@ -84,7 +84,7 @@ class ServiceHost {
   };
   Process& process() const { return *process_; }
   // This host is that of a guest, or of the replica of `shard`, in the process of `other`.
-  void JoinProcess(ServiceHost& other, const std::optional<ShardId>& shard = std::nullopt) {
+  void JoinProcess(ServiceContext& other, const std::optional<ShardId>& shard = std::nullopt) {
     process_ = other.process_;
     hosted_ = shard;
   }

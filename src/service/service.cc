@@ -32,12 +32,12 @@ namespace clusterkit {
 class Service::Impl final : private NodeControl {
  public:
   Impl(const ServiceOptions& options, StateMachine* machine, Ports ports)
-      : host_(options, std::move(ports)) {
-    one_.emplace(host_, machine);
+      : context_(options, std::move(ports)) {
+    one_.emplace(context_, machine);
   }
   Impl(const ServiceOptions& options, StateMachines& machines, Ports ports)
-      : host_(options, std::move(ports)), machines_(&machines) {
-    many_.emplace(host_, machines);
+      : context_(options, std::move(ports)), machines_(&machines) {
+    many_.emplace(context_, machines);
   }
 
   absl::Status Start(Node* node, const Endpoint& listen);
@@ -46,7 +46,7 @@ class Service::Impl final : private NodeControl {
   void Tick();
   void OnEvent(const Event& event);
   void Submit(Request&& request) {
-    const Instant now = request.done.begun = host_.Now();
+    const Instant now = request.done.begun = context_.Now();
     if (one_ && keeper_ && keeper_->Take(request)) return;
     one_ ? one_->Submit(std::move(request), now) : many_->Submit(std::move(request), now);
   }
@@ -62,7 +62,7 @@ class Service::Impl final : private NodeControl {
   Service::Status status() const;
   ServiceReport Report() const;
   ServiceReport::Requests* counts(bool write) { return write ? &write_counts_ : &read_counts_; }
-  absl::Time time() const { return host_.WallTime(); }
+  absl::Time time() const { return context_.WallTime(); }
   HostedShards* many() { return one_ ? nullptr : &*many_; }
 
  private:
@@ -76,9 +76,9 @@ class Service::Impl final : private NodeControl {
   }
   ShardService* guest() const { return keeper_ ? keeper_->service() : nullptr; }
 
-  ServiceHost host_;
+  ServiceContext context_;
   ServiceReport::Requests read_counts_, write_counts_;
-  ReadPolicy reads_{host_};
+  ReadPolicy reads_{context_};
   StateMachines* machines_ = nullptr;
   std::unique_ptr<StateMachine> machine_;  // From `machines_`, for `one_`.
   absl::Status opened_;
@@ -95,7 +95,7 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
   if (!node->options().safe_writes) {
     return absl::InvalidArgumentError("a Service needs Options::safe_writes");
   }
-  if (const uint64_t backup = host_.options().initial_data.id; backup != 0) {
+  if (const uint64_t backup = context_.options().initial_data.id; backup != 0) {
     if (!node->options().allow_record)
       return absl::InvalidArgumentError("initial data needs Options::allow_record");
     Options options = node->options();
@@ -111,26 +111,26 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
 
 void Service::Impl::Join(Founding founding) {
   if (!one_) {
-    return host_.Say(absl::InvalidArgumentError(
+    return context_.Say(absl::InvalidArgumentError(
         "a service with many shards finds its cluster by seeds, and not by founders"));
   }
   if (seeded_) return;
-  if (!keeper_) keeper_.emplace(host_, founding.copies);
-  joining_.emplace(host_, std::move(founding));
+  if (!keeper_) keeper_.emplace(context_, founding.copies);
+  joining_.emplace(context_, std::move(founding));
 }
 
 absl::Status Service::Impl::Join(Seeds seeds) {
-  if (!host_.started() || joining_ || seeded_) {
+  if (!context_.started() || joining_ || seeded_) {
     return absl::FailedPreconditionError("call Join() once, after Start()");
   }
   CLUSTERKIT_ASSIGN_OR_RETURN(seeds, CheckedSeeds(std::move(seeds)));
   if (!one_) CLUSTERKIT_RETURN_IF_ERROR(HostedShards::CheckCopies(seeds.copies));
-  absl::Status started = seeded_.emplace(host_, seeds).Start();
+  absl::Status started = seeded_.emplace(context_, seeds).Start();
   if (!started.ok()) {
     seeded_.reset();
     return started;
   }
-  keeper_.emplace(host_, seeds.copies);
+  keeper_.emplace(context_, seeds.copies);
   one_ ? one_->Report() : many_->Offer(seeds.copies);
   return absl::OkStatus();
 }
@@ -142,18 +142,18 @@ void Service::Impl::TakeOneShard() {
                                                 : machine.status();
   if (opened_.ok()) {
     machine_ = *std::move(machine);
-    opened_ = one_.emplace(host_, machine_.get()).Start(node_, this, std::nullopt);
+    opened_ = one_.emplace(context_, machine_.get()).Start(node_, this, std::nullopt);
   }
   if (opened_.ok()) return many_->GiveWay(one_->links());
   one_.reset();
-  host_.Say(opened_);
+  context_.Say(opened_);
 }
 
 void Service::Impl::WatchClock() {
-  AgreedClock& clock = host_.process().clock;
-  clock.Tick(host_.OwnWallTime(), host_.Now());
+  AgreedClock& clock = context_.process().clock;
+  clock.Tick(context_.OwnWallTime(), context_.Now());
   if (clock.error() == absl::ZeroDuration()) return;
-  host_.Say(absl::OutOfRangeError(
+  context_.Say(absl::OutOfRangeError(
       absl::StrCat("the wall clock of this machine is ",
                    clock.error() > absl::ZeroDuration() ? "ahead of" : "behind",
                    " those of the other nodes, whose time counts instead: set the clock")));
@@ -163,9 +163,9 @@ void Service::Impl::WatchSpace() {
   if (machines_ != nullptr) space_ = machines_->space();
   if (!one_) many_->OnSpace(space_);
   const bool low = space_ && space_->free < DiskReserve(space_->total);
-  host_.process().low_on_space = low;
+  context_.process().low_on_space = low;
   if (!space_ || space_->free >= DiskMargin(space_->total)) return;
-  host_.Say(absl::ResourceExhaustedError(absl::StrCat(
+  context_.Say(absl::ResourceExhaustedError(absl::StrCat(
       low ? "the disk of this node is down to its reserve, and a shard without enough copies "
             "elsewhere takes only writes that free space"
           : "the disk of this node is nearly full, and gets only small copies",
@@ -173,7 +173,7 @@ void Service::Impl::WatchSpace() {
 }
 
 void Service::Impl::Tick() {
-  if (!host_.started()) return;
+  if (!context_.started()) return;
   WatchClock();
   WatchSpace();
   if (!left_) reads_.Tick();
@@ -194,7 +194,7 @@ void Service::Impl::OnEvent(const Event& event) {
   left_ = left_ || std::holds_alternative<Halted>(event);
   if (one_) one_->OnEvent(event);
   if (seeded_) seeded_->OnEvent(event);
-  if (!host_.started() || !left_ || departed == nullptr) return;
+  if (!context_.started() || !left_ || departed == nullptr) return;
   // The host may end its loop now, so the answers cannot wait for the next batch.
   constexpr char kWhy[] = "this node has stopped";
   one_ ? one_->FailRequests(kWhy) : many_->FailRequests(kWhy);
@@ -216,8 +216,8 @@ ServiceReport Service::Impl::Report() const {
   report.reads = read_counts_;
   report.writes = write_counts_;
   report.space = space_;
-  report.clock_error = host_.process().clock.error();
-  if (!host_.started()) return report;
+  report.clock_error = context_.process().clock.error();
+  if (!context_.started()) return report;
   one_ ? AddShardsOfNodes(*node_, one_->status(), report) : many_->AddTo(report);
   if (keeper_) keeper_->AddTo(report);
   report.leaving = IsLeaving(*view());

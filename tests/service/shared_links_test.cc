@@ -105,7 +105,7 @@ TEST_CASE("only the first frame after a link is up is short, whatever was sent b
   Deployed fleet({.nodes = 1});
   Node& node = fleet.cluster.node("n0");
   FrameSizes frames;
-  ServiceHost host({}, {&frames, nullptr, nullptr});
+  ServiceContext host({}, {&frames, nullptr, nullptr});
   host.Start(&node, nullptr);
   PeerLinks links(host, frames);
   const LinkId link = links.NewId();

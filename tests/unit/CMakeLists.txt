@@ -60,7 +60,7 @@ clusterkit_test(unit_test LABEL unit
     voter_admission_test.cc
     voter_choice_test.cc
     record_difference_test.cc
-    record_draft_test.cc
+    record_proposal_test.cc
     quick_detector_test.cc
     record_leases_test.cc
     record_note_test.cc

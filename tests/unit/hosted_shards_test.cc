@@ -18,10 +18,10 @@ namespace {
 // Nodes 1 to 3 host shard 16, whose primary is at node 1, and whose set lacks the copy at node 3.
 struct Fixture {
   Fixture() {
-    version = After(TwoShards(), [](Draft& draft) {
-      draft.Deal({{Shard(16), Slots(0, 199), {Node(1), Node(2), Node(3)}}});
-      draft.Elect({ElectWish::Cause::kOwnPlace, Replica(1), 1, 1, {}});
-      draft.SetInSync(Primary(), {draft.content().Find(Shard(16))->term, 1, Copies({1, 2})});
+    version = After(TwoShards(), [](Proposal& proposal) {
+      proposal.Assign({{Shard(16), Slots(0, 199), {Node(1), Node(2), Node(3)}}});
+      proposal.Elect({ElectWish::Cause::kOwnPlace, Replica(1), 1, 1, {}});
+      proposal.SetInSync(Primary(), {proposal.content().Find(Shard(16))->term, 1, Copies({1, 2})});
     });
     for (uint8_t n = 1; n <= 3; ++n) Say(n, {.shard = Shard(16), .copy = n, .synced = true});
   }
@@ -62,8 +62,9 @@ TEST_CASE("only a hosted copy of the in-sync set succeeds its primary, and the f
   Fixture f;
   f.Say(3, {.shard = Shard(16), .copy = 3, .synced = true, .offset = 9});
   CHECK(f.Successor() == Fixture::Replica(2));
-  f.Change([&](Draft& draft) {
-    draft.SetInSync(Fixture::Primary(), {RowOf(f.version, 16).term, 2, Fixture::Copies({1, 2, 3})});
+  f.Change([&](Proposal& proposal) {
+    proposal.SetInSync(Fixture::Primary(),
+                       {RowOf(f.version, 16).term, 2, Fixture::Copies({1, 2, 3})});
   });
   CHECK(f.Successor() == Fixture::Replica(3));
   f.Say(2, {.shard = Shard(16), .copy = 2, .synced = true, .linked = true});
@@ -75,8 +76,8 @@ TEST_CASE("only a hosted copy of the in-sync set succeeds its primary, and the f
 // All three copies are in sync, and none of them makes progress as a primary.
 struct Standstill : Fixture {
   Standstill() {
-    Change([&](Draft& draft) {
-      draft.SetInSync(Primary(), {RowOf(version, 16).term, 2, Copies({1, 2, 3})});
+    Change([&](Proposal& proposal) {
+      proposal.SetInSync(Primary(), {RowOf(version, 16).term, 2, Copies({1, 2, 3})});
     });
     for (uint8_t n = 1; n <= 3; ++n)
       Say(n, {.shard = Shard(16), .copy = n, .synced = true, .serves = Epoch()});
@@ -90,7 +91,7 @@ struct Standstill : Fixture {
       const auto elect =
           vacancies.Judge(*version.content, RowOf(version, 16), false, heard, now).elect;
       if (!elect) continue;
-      Change([&](Draft& draft) { draft.Elect(*elect); });
+      Change([&](Proposal& proposal) { proposal.Elect(*elect); });
       return now - began;
     }
     return most;
@@ -181,9 +182,9 @@ TEST_CASE("a note relays a limited number of reports") {
 
 TEST_CASE("no in-sync set names a replica that was evicted") {
   Fixture f;
-  f.Change([&](Draft& draft) {
-    draft.Evict(Fixture::Replica(3));
-    draft.SetInSync(Fixture::Primary(), {RowOf(f.version, 16).term, 2, Fixture::Copies({1, 3})});
+  f.Change([&](Proposal& proposal) {
+    proposal.Evict(Fixture::Replica(3));
+    proposal.SetInSync(Fixture::Primary(), {RowOf(f.version, 16).term, 2, Fixture::Copies({1, 3})});
   });
   CHECK(RowOf(f.version, 16).in_sync.members == Fixture::Copies({1, 2}));
 }
@@ -191,44 +192,45 @@ TEST_CASE("no in-sync set names a replica that was evicted") {
 TEST_CASE("replicas follow their host into a new life, and out of the cluster") {
   Fixture f;
   const Epoch term = RowOf(f.version, 16).term;
-  f.Change([](Draft& draft) { draft.Reseat({Node(1), 99}); });
+  f.Change([](Proposal& proposal) { proposal.Reassign({Node(1), 99}); });
   CHECK(f.version.content->Find(Fixture::Replica(1))->seat.life == 99);
   CHECK(RowOf(f.version, 16).term > term);
-  f.Change([](Draft& draft) {
-    CHECK(draft.HoldsData(Node(3)));
-    draft.Remove(Node(3), /*retired=*/false);
+  f.Change([](Proposal& proposal) {
+    CHECK(proposal.HoldsData(Node(3)));
+    proposal.Remove(Node(3), /*retired=*/false);
   });
   CHECK(f.version.content->hosted.size() == 2);
 }
 
 TEST_CASE("a new shard takes only the slots that its parent exports, without a taint") {
   Fixture f;
-  f.Change([](Draft& draft) {
-    draft.Split(Shard(16), {Shard(32), Slots(100, 199), {Node(2)}});
-    draft.Claim(Shard(32), Slots(50, 149));
+  f.Change([](Proposal& proposal) {
+    proposal.Split(Shard(16), {Shard(32), Slots(100, 199), {Node(2)}});
+    proposal.Claim(Shard(32), Slots(50, 149));
   });
   CHECK(RowOf(f.version, 32).slots == Slots(100, 149));
   CHECK(f.version.content->IsSplitting(RowOf(f.version, 32)));
-  f.Change([](Draft& draft) { draft.Claim(Shard(32), Slots(150, 199)); });
+  f.Change([](Proposal& proposal) { proposal.Claim(Shard(32), Slots(150, 199)); });
   CHECK_FALSE(f.version.content->IsSplitting(RowOf(f.version, 32)));
   CHECK_FALSE(RowOf(f.version, 32).in_sync.tainted);
 }
 
 TEST_CASE("a record holds at most 2048 hosted replicas") {
   Fixture f;
-  Draft draft(f.version);
+  Proposal proposal(f.version);
   Rng rng(1);
   const auto is_sound = [&] {
-    return IsSound(Version{7, {}, draft.voters(), std::make_shared<Content>(draft.content())});
+    return IsSound(
+        Version{7, {}, proposal.voters(), std::make_shared<Content>(proposal.content())});
   };
-  while (draft.content().hosted.size() < kMaxHosted) {
+  while (proposal.content().hosted.size() < kMaxHosted) {
     const ShardId shard = ShardId::Random(rng);
-    for (uint8_t n = 1; n <= 4 && draft.content().hosted.size() < kMaxHosted; ++n)
-      draft.Host(Node(n), shard, /*filling=*/false);
+    for (uint8_t n = 1; n <= 4 && proposal.content().hosted.size() < kMaxHosted; ++n)
+      proposal.Host(Node(n), shard, /*filling=*/false);
   }
-  Begin({Shard(16), placement::AddCopy{Node(4)}}, draft, rng);
+  Begin({Shard(16), placement::AddCopy{Node(4)}}, proposal, rng);
   CHECK(is_sound());
-  draft.Host(Node(4), Shard(16), /*filling=*/true);
+  proposal.Host(Node(4), Shard(16), /*filling=*/true);
   CHECK_FALSE(is_sound());
 }
 

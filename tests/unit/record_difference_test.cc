@@ -103,7 +103,7 @@ TEST_CASE("a record of the most members fits into a frame, with host names of 12
 TEST_CASE("a difference carries what has changed, and costs about as much to apply") {
   const Version base = ManyShards(2000);
   const NodeId heir = base.content->rows.At(5).in_sync.members.back().node;
-  const Version next = After(base, [&](Draft& draft) { draft.Waive(heir); });
+  const Version next = After(base, [&](Proposal& proposal) { proposal.Waive(heir); });
   Note note;
   note.commit = std::make_shared<Difference>(Subtract(next, *base.content));
   const std::string bytes = Encode(note);
@@ -123,8 +123,8 @@ TEST_CASE("a difference is refused just when the whole version would be") {
   ShardIndex index;
   int refused = 0;
   for (int i = 0; i < 3000; ++i) {
-    const Version next = After(base, [&](Draft& draft) {
-      Content& content = draft.Edit();
+    const Version next = After(base, [&](Proposal& proposal) {
+      Content& content = proposal.Edit();
       const Member& other = content.members.At(rng.Below(content.members.size()));
       Member& member =
           *content.Find(content.members.At(rng.Below(content.members.size())).seat.node);
@@ -141,16 +141,16 @@ TEST_CASE("a difference is refused just when the whole version would be") {
           [&] { content.epoch.value += rng.Below(3) - 1; },
           [&] { content.members.Erase(member.seat.node); },
           [&] { content.rows.Erase(row.shard); },
-          [&] { draft.Host(NodeId(member.seat.node), ShardId::Random(rng), false); },
+          [&] { proposal.Host(NodeId(member.seat.node), ShardId::Random(rng), false); },
           [&] { ++member.seat.life; },
           [&] {
-            draft.Reseat({member.seat.node, rng.Next()});
+            proposal.Reassign({member.seat.node, rng.Next()});
           },
           [&] {
             if (!content.hosted.empty()) content.hosted.Erase(content.hosted.At(0).seat.node);
           },
           [&] {
-            if (!content.hosted.empty()) draft.Evict(NodeId(content.hosted.At(0).seat.node));
+            if (!content.hosted.empty()) proposal.Evict(NodeId(content.hosted.At(0).seat.node));
           }};
       changes[rng.Below(changes.size())]();
     });

@@ -27,7 +27,7 @@ struct Voter {
   }
 
   const Version before = TwoShards();
-  const Version elected = After(before, [](Draft& draft) { draft.Elect(Elect(2)); });
+  const Version elected = After(before, [](Proposal& proposal) { proposal.Elect(Elect(2)); });
   Promises promises{StateOf(before), {}, At(1)};
 };
 
@@ -64,15 +64,15 @@ TEST_CASE("a successor waits for the whole lease if its predecessor does not wai
     voter.promises = Promises(StateOf(voter.before), {}, At(10));
   }
   SECTION("the successor is not in sync") {
-    next = After(voter.before, [](Draft& draft) {
+    next = After(voter.before, [](Proposal& proposal) {
       ElectWish wish = Elect(2);
       wish.copy = 99;
       wish.anyway = true;
-      draft.Elect(wish);
+      proposal.Elect(wish);
     });
   }
   SECTION("the successor was appointed, and not elected") {
-    next = After(voter.before, [](Draft& draft) { draft.Waive(Node(2)); });
+    next = After(voter.before, [](Proposal& proposal) { proposal.Waive(Node(2)); });
   }
   REQUIRE(RowOf(next, 1).primary == Node(2));
   CHECK(voter.GradeOf(Confirming(2, 11), next, 4) == Grade::kNone);
@@ -81,10 +81,10 @@ TEST_CASE("a successor waits for the whole lease if its predecessor does not wai
 TEST_CASE("a shard that takes slots from a new primary goes on with safe requests") {
   Voter voter(Confirming(1, 10));
   const bool exported = GENERATE(true, false);
-  const Version moved = After(voter.elected, [&](Draft& draft) {
+  const Version moved = After(voter.elected, [&](Proposal& proposal) {
     if (exported)
-      draft.Edit().Find(Shard(1))->exports = {{RowOf(voter.elected, 4).shard, Slots(0, 0)}};
-    draft.Transfer(Slots(0, 0), Node(4));
+      proposal.Edit().Find(Shard(1))->exports = {{RowOf(voter.elected, 4).shard, Slots(0, 0)}};
+    proposal.Transfer(Slots(0, 0), Node(4));
   });
   CHECK(voter.GradeOf(Confirming(4, 12), moved, 3) == (exported ? Grade::kSafe : Grade::kNone));
 }
@@ -114,7 +114,7 @@ TEST_CASE("while a version is being saved, the voter backs neither primary") {
 
 TEST_CASE("a shard that has taken slots by force waits for their former owner") {
   Voter voter;
-  const Version seized = After(voter.before, [](Draft& d) { d.Transfer(Slots(0, 0), Node(4)); });
+  const Version seized = After(voter.before, [](Proposal& d) { d.Transfer(Slots(0, 0), Node(4)); });
   CHECK_FALSE(voter.Backs(ReportOf(4, 11), seized, 3));
   CHECK(voter.Backs(ReportOf(1, 11), seized, 3));
   CHECK(voter.Backs(ReportOf(4, 11), seized, 3));
@@ -130,7 +130,9 @@ TEST_CASE("a promise outlasts a restart") {
 
 TEST_CASE("a primary that goes by a former list of voters is not backed") {
   Voter voter;
-  const Version fewer = After(voter.before, [](Draft& d) { d.SetVoters({SeatOf(2), SeatOf(4)}); });
+  const Version fewer = After(voter.before, [](Proposal& d) {
+    d.SetVoters({SeatOf(2), SeatOf(4)});
+  });
   CHECK_FALSE(voter.Backs(ReportOf(1, 10), fewer, 3));
   CHECK(voter.Backs(ReportOf(1, 11), fewer, 3));
 }

@@ -74,10 +74,10 @@ TEST_CASE("damaged bytes are refused, or make a sound version") {
 TEST_CASE("a version in which two shards own a slot, or a voter is no member, is not sound") {
   CHECK(IsSound(TwoShards()));
   CHECK_FALSE(IsSound(
-      After(TwoShards(), [](Draft& d) { d.Edit().Find(Shard(4))->slots.Add(Slots(0, 0)); })));
-  CHECK_FALSE(IsSound(After(TwoShards(), [](Draft& d) { d.SetVoters({SeatOf(9)}); })));
+      After(TwoShards(), [](Proposal& d) { d.Edit().Find(Shard(4))->slots.Add(Slots(0, 0)); })));
+  CHECK_FALSE(IsSound(After(TwoShards(), [](Proposal& d) { d.SetVoters({SeatOf(9)}); })));
   CHECK_FALSE(
-      IsSound(After(TwoShards(), [](Draft& d) { d.Edit().Find(Shard(4))->primary = Node(1); })));
+      IsSound(After(TwoShards(), [](Proposal& d) { d.Edit().Find(Shard(4))->primary = Node(1); })));
 }
 
 }  // namespace

@@ -82,11 +82,11 @@ TEST_CASE("a generation outranks its parent only as long as the parent has not g
   const VersionPtr sibling = NextGeneration(TwoShards(), SeatOf(4), 9, {});
   CHECK(Outranks(*child, TwoShards()));
   CHECK_FALSE(Outranks(TwoShards(), *child));
-  CHECK_FALSE(Outranks(*child, After(TwoShards(), [](Draft&) {})));
+  CHECK_FALSE(Outranks(*child, After(TwoShards(), [](Proposal&) {})));
   CHECK(Outranks(*sibling, *child));
   CHECK_FALSE(Outranks(*child, *sibling));
   const Version in_force =
-      After(*child, [](Draft& d) { d.Edit().phase = Content::Phase::kInForce; });
+      After(*child, [](Proposal& d) { d.Edit().phase = Content::Phase::kInForce; });
   CHECK_FALSE(Outranks(*sibling, in_force));
 }
 

@@ -38,13 +38,13 @@ inline Version TwoShards() {
   return {7, {1, 10}, {SeatOf(1), SeatOf(2), SeatOf(4)}, content};
 }
 
-// The version after `last`, with the changes that `change` makes to a draft.
+// The version after `last`, with the changes that `change` makes to a proposal.
 template <typename Change>
 Version After(const Version& last, Change change) {
-  Draft draft(last);
-  change(draft);
-  Version next{last.cluster, {last.stamp.term, last.stamp.number + 1}, draft.voters(), nullptr};
-  next.content = draft.Take();
+  Proposal proposal(last);
+  change(proposal);
+  Version next{last.cluster, {last.stamp.term, last.stamp.number + 1}, proposal.voters(), nullptr};
+  next.content = proposal.Take();
   return next;
 }
 

@@ -22,12 +22,12 @@ ElectionStarted::Cause CauseForHost(Cause cause) {
 
 }  // namespace
 
-Candidacy::Candidacy(const Platform& platform, Keeper& keeper)
+Candidacy::Candidacy(const Platform& platform, MetadataStore& metadata)
     : Part(platform),
       process_(platform.process),
       shard_(platform.shard),
       effects_(platform.effects),
-      keeper_(keeper) {}
+      metadata_(metadata) {}
 
 void Candidacy::OnNewRole() {
   takeover_ = false;
@@ -39,7 +39,7 @@ void Candidacy::OnNewRole() {
 }
 
 std::optional<ElectWish> Candidacy::Advance(bool own_place) {
-  const Row* row = keeper_.admitted() ? keeper_.own_row() : nullptr;
+  const Row* row = metadata_.admitted() ? metadata_.own_row() : nullptr;
   std::optional<ElectWish> wish;
   if (row != nullptr) wish = IsPrimary() ? AsPrimary(*row, own_place) : AsReplica(*row);
   if (process_.gone || HostIsStalled()) wish.reset();  // This node could not serve after a win.
@@ -51,7 +51,7 @@ void Candidacy::Announce(const std::optional<ElectWish>& wish) {
   const bool stands =
       wish && wish->candidate == table_.self_id() && wish->cause != Cause::kNewHistory;
   const int needed = View().Quorum();
-  const Epoch next{keeper_.content().epoch.value + 1};
+  const Epoch next{metadata_.content().epoch.value + 1};
   if (standing_ && (!stands || wish->rests_on != *standing_)) {
     const bool same_term = self().term == *standing_;
     Emit(
@@ -147,7 +147,7 @@ bool Candidacy::MayStand(const Row& row, Cause cause, bool anyway) {
 int Candidacy::Rank(const Row& row) {
   const auto precedes = [&](const NodeView* mate) {
     const KnownNode* node =
-        keeper_.content().RowOf(mate->id) == &row ? table_.Find(mate->id) : nullptr;
+        metadata_.content().RowOf(mate->id) == &row ? table_.Find(mate->id) : nullptr;
     if (node == nullptr || node == &self() || node->id == row.primary) return false;
     const Progress& theirs = table_.facts(node->id).progress;
     if (node->health != Health::kOnline || node->no_failover || !theirs.synced) return false;

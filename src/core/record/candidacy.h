@@ -14,7 +14,7 @@ namespace clusterkit::record {
 
 class Candidacy : private Part {
  public:
-  Candidacy(const Platform& platform, Keeper& keeper);
+  Candidacy(const Platform& platform, MetadataStore& metadata);
 
   // --- At a replica ----------------------------------------------------------------------------
   void Failover(FailoverMode mode, const NodeId& primary);
@@ -50,7 +50,7 @@ class Candidacy : private Part {
   Process& process_;
   OwnShard& shard_;
   EffectRunner& effects_;
-  Keeper& keeper_;
+  MetadataStore& metadata_;
   std::optional<Handover::Candidacy> command_;
   bool takeover_ = false;
   Instant asked_until_ = Instant::InfinitePast();  // By a primary without its data.

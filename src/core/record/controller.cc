@@ -15,20 +15,20 @@
 
 namespace clusterkit::record {
 
-Controller::Controller(const Platform& platform, Keeper& keeper, const Absences& absences,
+Controller::Controller(const Platform& platform, MetadataStore& metadata, const Absences& absences,
                        const Relay& relay)
     : Part(platform),
       process_(platform.process),
       detector_(platform.detector),
       heartbeats_(platform.heartbeats),
       shard_(platform.shard),
-      keeper_(keeper),
+      metadata_(metadata),
       absences_(absences),
       relay_(relay),
-      placer_(platform, keeper, absences, relay) {}
+      placer_(platform, metadata, absences, relay) {}
 
 void Controller::OnApplied() {
-  const Content& content = keeper_.content();
+  const Content& content = metadata_.content();
   if (voters_changed_.first != content.voters_at) voters_changed_ = {content.voters_at, now_};
   if (removed_.first != content.removed_at) removed_ = {content.removed_at, now_};
   applied_at_ = now_;
@@ -36,7 +36,7 @@ void Controller::OnApplied() {
 }
 
 void Controller::OnReport(const Report* before, const Report& report) {
-  if (keeper_.agreement().consensus().role() != Consensus::Role::kController) return;
+  if (metadata_.agreement().consensus().role() != Consensus::Role::kController) return;
   const auto state = [](const Report& of) {
     return std::tuple(of.process, of.departs, of.leaves, of.host != nullptr);
   };
@@ -50,66 +50,66 @@ void Controller::OnReport(const Report* before, const Report& report) {
 
 void Controller::Advance(const Report& own) {
   put_off_ = false;
-  Consensus& consensus = keeper_.agreement().consensus();
-  if (!consensus.MayPropose() || !keeper_.agreement().durable() || !keeper_.admitted()) return;
-  if (consensus.state().committed->stamp != keeper_.applied().stamp) return;
+  Consensus& consensus = metadata_.agreement().consensus();
+  if (!consensus.MayPropose() || !metadata_.agreement().durable() || !metadata_.admitted()) return;
+  if (consensus.state().committed->stamp != metadata_.applied().stamp) return;
   own_ = &own;
   // No wish tells that the host of a primary has failed.
-  if (!keeper_.content().hosted.empty() &&
+  if (!metadata_.content().hosted.empty() &&
       std::exchange(view_version_, View().version()) != View().version())
     Wake();
   if (now_ < rests_until_) {
-    put_off_ = awake_ || own.wishes.any() || !keeper_.wishing().empty();
+    put_off_ = awake_ || own.wishes.any() || !metadata_.wishing().empty();
     return;
   }
   const std::vector<const Report*> wishing = Wishing();
   if (!std::exchange(awake_, false) && wishing.empty()) return;
-  rests_until_ = now_ + DraftPause(keeper_.content());
-  // What this node has drafted in an earlier term may never have been committed.
+  rests_until_ = now_ + ProposalPause(metadata_.content());
+  // What this node has proposed in an earlier term may never have been committed.
   if (std::exchange(term_, consensus.state().term) != consensus.state().term) {
     edits_.reset();
-    keeper_.ForEachReport([this](const Report& report) { renewed_.insert(report.seat.node); });
+    metadata_.ForEachReport([this](const Report& report) { renewed_.insert(report.seat.node); });
     placer_.LookAnew();
   }
-  Draft draft(keeper_.applied());
-  if (keeper_.content().phase == Content::Phase::kProvisional) {
-    if (LeasesAreOver(voters_changed_.second)) draft.Edit().phase = Content::Phase::kInForce;
+  Proposal proposal(metadata_.applied());
+  if (metadata_.content().phase == Content::Phase::kProvisional) {
+    if (LeasesAreOver(voters_changed_.second)) proposal.Edit().phase = Content::Phase::kInForce;
   } else {
     must_go_ = own.departs;
     // Once slots are on their way to a shard, its set stays as it is.
     renewed_.insert(table_.self_id());
     for (const NodeId& id : std::exchange(renewed_, {})) {
-      const Member* member = draft.content().members.Find(id);
+      const Member* member = proposal.content().members.Find(id);
       if (member == nullptr) continue;
-      OpenIdleSet(*member, draft);
+      OpenIdleSet(*member, proposal);
       // A node that has restarted speaks before it counts as online, or is readmitted.
       if (Heard(*member) == nullptr) renewed_.insert(id);
     }
-    Grant(wishing, draft);
+    Grant(wishing, proposal);
     const auto heard = [&](const NodeId& host) -> const Report* {
-      const Member* member = draft.content().Find(host);
+      const Member* member = proposal.content().Find(host);
       if (member == nullptr) return nullptr;
       const Report* relayed = relay_.ReportOf(host);
       return relayed != nullptr && relayed->seat == member->seat ? relayed : Heard(*member);
     };
-    placer_.Advance(heard, draft);
-    if (!draft.changes_voters() && !PassVoteOn(draft)) ChooseVoters(draft);
-    Tidy(draft);
+    placer_.Advance(heard, proposal);
+    if (!proposal.changes_voters() && !PassVoteOn(proposal)) ChooseVoters(proposal);
+    Tidy(proposal);
   }
-  keeper_.agreement().Wake();
-  if (!draft.changed() || !consensus.MayPropose()) return;
-  NoteAddresses(draft);
-  draft.Edit().mark = DrawMark(process_);
-  const Version next{keeper_.applied().cluster, keeper_.applied().stamp, draft.voters(),
-                     draft.Take()};
+  metadata_.agreement().Wake();
+  if (!proposal.changed() || !consensus.MayPropose()) return;
+  NoteAddresses(proposal);
+  proposal.Edit().mark = DrawMark(process_);
+  const Version next{metadata_.applied().cluster, metadata_.applied().stamp, proposal.voters(),
+                     proposal.Take()};
   // Only a false peer can have brought an epoch so far that no node would read this version.
-  if (IsSound(next, keeper_.content(), &keeper_.index()))
+  if (IsSound(next, metadata_.content(), &metadata_.index()))
     consensus.Propose(next.voters, next.content);
 }
 
 const Report* Controller::Heard(const Member& member) const {
-  if (!keeper_.Reaches(member.seat)) return nullptr;
-  return member.seat.node == table_.self_id() ? own_ : keeper_.ReportOf(member.seat.node);
+  if (!metadata_.Reaches(member.seat)) return nullptr;
+  return member.seat.node == table_.self_id() ? own_ : metadata_.ReportOf(member.seat.node);
 }
 
 // --- Requests ------------------------------------------------------------------------------------
@@ -117,17 +117,17 @@ const Report* Controller::Heard(const Member& member) const {
 std::vector<const Report*> Controller::Wishing() const {
   std::vector<const Report*> wishing = relay_.Wishing();
   if (own_->wishes.any()) wishing.push_back(own_);
-  for (const NodeId& peer : keeper_.wishing()) {
-    const Report* report = keeper_.ReportOf(peer);
-    if (keeper_.Reaches(report->seat) && relay_.ReportOf(peer) == nullptr)
+  for (const NodeId& peer : metadata_.wishing()) {
+    const Report* report = metadata_.ReportOf(peer);
+    if (metadata_.Reaches(report->seat) && relay_.ReportOf(peer) == nullptr)
       wishing.push_back(report);
   }
   return wishing;
 }
 
-void Controller::Grant(const std::vector<const Report*>& wishing, Draft& draft) {
+void Controller::Grant(const std::vector<const Report*>& wishing, Proposal& proposal) {
   const auto admitted = [&](const Report* report) {
-    const Member* member = draft.content().Find(report->seat.node);
+    const Member* member = proposal.content().Find(report->seat.node);
     return member != nullptr && member->seat == report->seat;
   };
   // Exports and sets come first, because orders and elections are judged by them.
@@ -135,21 +135,22 @@ void Controller::Grant(const std::vector<const Report*>& wishing, Draft& draft) 
     const Wishes& wishes = report->wishes;
     if (wishes.join) {
       const KnownNode& node = *table_.Find(report->seat.node);
-      draft.Join({report->seat, {}, node.bus, node.client, node.voting == Voting::kWitness},
-                 *wishes.join, options_.max_nodes);
+      proposal.Join({report->seat, {}, node.bus, node.client, node.voting == Voting::kWitness},
+                    *wishes.join, options_.max_nodes);
     }
     if (!admitted(report)) continue;
-    if (wishes.in_sync) draft.SetInSync(*report, *wishes.in_sync);
-    if (wishes.exports) draft.SetExports(report->seat.node, *wishes.exports);
+    if (wishes.in_sync) proposal.SetInSync(*report, *wishes.in_sync);
+    if (wishes.exports) proposal.SetExports(report->seat.node, *wishes.exports);
   }
   for (const Report* report : wishing) {
     const Wishes& wishes = report->wishes;
     if (!admitted(report)) continue;
-    if (wishes.elect && MayElect(*report, *wishes.elect, draft.content()))
-      draft.Elect(*wishes.elect);
-    if (!wishes.order || !draft.IsDue(report->seat.node, *wishes.order)) continue;
-    if (wishes.order->kind == Order::Kind::kForget && !Unseat(wishes.order->node, draft)) continue;
-    draft.Execute(report->seat.node, *wishes.order);
+    if (wishes.elect && MayElect(*report, *wishes.elect, proposal.content()))
+      proposal.Elect(*wishes.elect);
+    if (!wishes.order || !proposal.IsDue(report->seat.node, *wishes.order)) continue;
+    if (wishes.order->kind == Order::Kind::kForget && !Unseat(wishes.order->node, proposal))
+      continue;
+    proposal.Execute(report->seat.node, *wishes.order);
   }
 }
 
@@ -173,65 +174,66 @@ bool Controller::MayElect(const Report& sender, const ElectWish& wish, const Con
 bool Controller::LeasesAreOver(Instant since) const {
   absl::Duration longest = options_.ServeLease();
   if (now_ < since + SurelyOver(longest)) return false;
-  keeper_.ForEachReport([&](const Report& report) { longest = std::max(longest, report.lease); });
+  metadata_.ForEachReport([&](const Report& report) { longest = std::max(longest, report.lease); });
   return now_ >= since + SurelyOver(longest);
 }
 
 // Two changes apart, lists may have majorities without a common voter. So a list changes only when
 // no lease rests on the list before it.
-bool Controller::MayChangeVoters(const Draft& draft) const {
-  if (draft.changes_voters()) return false;
+bool Controller::MayChangeVoters(const Proposal& proposal) const {
+  if (proposal.changes_voters()) return false;
   if (LeasesAreOver(voters_changed_.second)) return true;
   const auto covered = [this](const Member& member) {
     const Report* report = Heard(member);
     if (report != nullptr) return report->covered >= voters_changed_.first;
     return detector_.ProcessGone(member.seat.node);
   };
-  return LeasesAreOver(removed_.second) && std::ranges::all_of(keeper_.content().members, covered);
+  return LeasesAreOver(removed_.second) &&
+         std::ranges::all_of(metadata_.content().members, covered);
 }
 
-bool Controller::Unseat(const NodeId& node, Draft& draft) {
-  if (!draft.Votes(node)) return true;
+bool Controller::Unseat(const NodeId& node, Proposal& proposal) {
+  if (!proposal.Votes(node)) return true;
   must_go_ = must_go_ || node == table_.self_id();
-  if (node == table_.self_id() || !MayChangeVoters(draft)) return false;
-  std::vector<Seat> rest = draft.voters();
+  if (node == table_.self_id() || !MayChangeVoters(proposal)) return false;
+  std::vector<Seat> rest = proposal.voters();
   std::erase_if(rest, [&](const Seat& voter) { return voter.node == node; });
-  return ChangeVoters(std::move(rest), draft);
+  return ChangeVoters(std::move(rest), proposal);
 }
 
 // A list without a living majority would commit nothing, not even its own repair. A voter may have
 // died unnoticed, so a majority of the new list first has to accept a version that changes nothing.
 // Other nodes pass commits on, but no proposals, so that majority also has to answer a ping.
-bool Controller::ChangeVoters(std::vector<Seat> voters, Draft& draft) {
+bool Controller::ChangeVoters(std::vector<Seat> voters, Proposal& proposal) {
   const auto majority = [&](auto counts) {
     return 2 * static_cast<size_t>(std::ranges::count_if(voters, counts)) > voters.size();
   };
-  if (!majority([this](const Seat& voter) { return keeper_.Reaches(voter); })) return false;
+  if (!majority([this](const Seat& voter) { return metadata_.Reaches(voter); })) return false;
   if (!probe_ || now_ - probe_->second > options_.node_timeout) {
-    probe_ = {keeper_.applied().stamp.number + 1, now_};
-    draft.Edit();
+    probe_ = {metadata_.applied().stamp.number + 1, now_};
+    proposal.Edit();
     for (const Seat& voter : voters) heartbeats_.Ping(voter.node);
   }
   const auto answered = [this](const Seat& voter) {
-    return voter == keeper_.seat() ||
-           (keeper_.Reaches(voter) &&
-            keeper_.agreement().consensus().AcceptedBy(voter).number >= probe_->first &&
+    return voter == metadata_.seat() ||
+           (metadata_.Reaches(voter) &&
+            metadata_.agreement().consensus().AcceptedBy(voter).number >= probe_->first &&
             table_.facts(voter.node).answered_ping_of >= probe_->second);
   };
-  if (keeper_.applied().stamp.number < probe_->first || !majority(answered)) return false;
+  if (metadata_.applied().stamp.number < probe_->first || !majority(answered)) return false;
   probe_.reset();
-  draft.SetVoters(std::move(voters));
+  proposal.SetVoters(std::move(voters));
   return true;
 }
 
 bool Controller::IsReady(const Member& member) const {
-  if (member.seat == keeper_.seat()) return true;
+  if (member.seat == metadata_.seat()) return true;
   const Report* report = Heard(member);
-  const Consensus& consensus = keeper_.agreement().consensus();
+  const Consensus& consensus = metadata_.agreement().consensus();
   // In a sparse cluster a node is in no hurry to save a version, until it votes.
   const NodeId& id = member.seat.node;
-  return report != nullptr && (keeper_.content().sparse ? consensus.Informed(id)
-                                                        : consensus.UpToDate(id)) == member.seat;
+  return report != nullptr && (metadata_.content().sparse ? consensus.Informed(id)
+                                                          : consensus.UpToDate(id)) == member.seat;
 }
 
 bool Controller::MayVote(const Member& member) const {
@@ -246,15 +248,15 @@ bool Controller::IsGone(const Member& member) const {
 
 // Whoever stops a node may stop the next one soon, so its vote does not wait for its return.
 bool Controller::HasStopped(const Member& member) const {
-  const Report* last = keeper_.ReportOf(member.seat.node);
+  const Report* last = metadata_.ReportOf(member.seat.node);
   return last != nullptr && last->departs && table_.Find(member.seat.node)->health == Health::kFail;
 }
 
 // The controller cannot remove itself, so it resigns. If it is the only voter, it first adds its
 // successor. Of two nodes the primary votes, so that the cluster survives the loss of the replica.
 // Returns whether the list is left alone for that.
-bool Controller::PassVoteOn(Draft& draft) {
-  const Content& content = draft.content();
+bool Controller::PassVoteOn(Proposal& proposal) {
+  const Content& content = proposal.content();
   const auto serves = [&](const NodeId& id) {
     const Row* row = content.RowOf(id);
     return row != nullptr && row->primary == id && !row->slots.Empty();
@@ -264,36 +266,37 @@ bool Controller::PassVoteOn(Draft& draft) {
   };
   const bool lone = content.max_voters < 3 || std::ranges::none_of(content.members, is_third);
   if (!must_go_ && (!lone || serves(table_.self_id()))) return false;
-  if (!MayChangeVoters(draft)) return true;
+  if (!MayChangeVoters(proposal)) return true;
   const Member* heir = nullptr;
   for (const Member& member : content.members) {
     const Report* report = Heard(member);
     if (report == nullptr || report == own_ || report->departs || !MayVote(member)) continue;
     if (!must_go_ && !serves(member.seat.node)) continue;
-    if (heir == nullptr || std::ranges::binary_search(draft.voters(), member.seat)) heir = &member;
+    if (heir == nullptr || std::ranges::binary_search(proposal.voters(), member.seat))
+      heir = &member;
   }
   if (heir == nullptr) return false;
-  std::vector<Seat> voters = draft.voters();
+  std::vector<Seat> voters = proposal.voters();
   if (std::ranges::binary_search(voters, heir->seat)) {
     // Requests that were granted above are committed first.
-    if (!draft.changed()) keeper_.agreement().consensus().Resign(now_);
+    if (!proposal.changed()) metadata_.agreement().consensus().Resign(now_);
   } else if (voters.size() > 1) {
     return false;
   } else if (IsReady(*heir)) {
     voters.insert(std::ranges::lower_bound(voters, heir->seat), heir->seat);
-    ChangeVoters(std::move(voters), draft);
+    ChangeVoters(std::move(voters), proposal);
   }
   return true;
 }
 
 // Of many members a slice stands beside the voters, and the next one when that has none to offer.
-void Controller::ChooseVoters(Draft& draft) {
-  const std::vector<Seat>& voters = draft.voters();
-  const SharedList<Member>& members = draft.content().members;
+void Controller::ChooseVoters(Proposal& proposal) {
+  const std::vector<Seat>& voters = proposal.voters();
+  const SharedList<Member>& members = proposal.content().members;
   std::vector<Contender> contenders;
   const auto contend = [&](const Member& member) {
     if (!MayVote(member)) return;
-    const bool votes = draft.Votes(member.seat.node);
+    const bool votes = proposal.Votes(member.seat.node);
     // One of only three voters stays until its successor has come.
     const bool stopped = HasStopped(member);
     if ((stopped || IsGone(member)) && (!votes || voters.size() > 3)) return;
@@ -311,67 +314,68 @@ void Controller::ChooseVoters(Draft& draft) {
     contender.zone = ZoneKey(node->details);
   };
   for (const Seat& voter : voters) contend(*members.Find(voter.node));
-  const uint64_t most = draft.content().max_voters;
+  const uint64_t most = proposal.content().max_voters;
   size_t looked_at = 0;
   for (; looked_at < members.size() && contenders.size() < std::min(most, kMaxMembers) + kSlice;
        ++looked_at) {
     const Member& member = members.At((first_spare_ + looked_at) % members.size());
-    if (!draft.Votes(member.seat.node)) contend(member);
+    if (!proposal.Votes(member.seat.node)) contend(member);
   }
-  const auto next = NextVoters(voters, contenders, keeper_.seat(), most);
+  const auto next = NextVoters(voters, contenders, metadata_.seat(), most);
   if (!next) {
     first_spare_ += looked_at;
-  } else if (MayChangeVoters(draft)) {
-    ChangeVoters(*next, draft);
+  } else if (MayChangeVoters(proposal)) {
+    ChangeVoters(*next, proposal);
   }
 }
 
 // --- Members and settings ------------------------------------------------------------------------
 
-void Controller::NoteAddresses(Draft& draft) {
+void Controller::NoteAddresses(Proposal& proposal) {
   const std::optional<uint64_t> since = std::exchange(edits_, table_.edits());
   std::optional<std::vector<NodeId>> edited = since ? table_.EditedSince(*since) : std::nullopt;
   for (const NodeId& id : edited ? *std::move(edited) : table_.Ids()) {
     const KnownNode* node = table_.Find(id);
-    const Member* noted = draft.content().members.Find(id);
+    const Member* noted = proposal.content().members.Find(id);
     if (node == nullptr || noted == nullptr) continue;
     const bool witness = node->voting == Voting::kWitness;
     if (noted->bus == node->bus && noted->client == node->client && noted->witness == witness)
       continue;
-    Member& member = *draft.Edit().members.Find(id);
+    Member& member = *proposal.Edit().members.Find(id);
     member.bus = node->bus;
     member.client = node->client;
     member.witness = witness;
   }
 }
 
-void Controller::OpenIdleSet(const Member& member, Draft& draft) const {
+void Controller::OpenIdleSet(const Member& member, Proposal& proposal) const {
   const Report* report = Heard(member);
-  if (report != nullptr && report->copy != 0) draft.OpenIdleSet({member.seat.node, report->copy});
+  if (report != nullptr && report->copy != 0)
+    proposal.OpenIdleSet({member.seat.node, report->copy});
 }
 
-// These changes are not urgent, so each draft looks at a slice of the members.
-void Controller::Tidy(Draft& draft) {
-  const SharedList<Member>& members = draft.content().members;
+// These changes are not urgent, so each proposal looks at a slice of the members.
+void Controller::Tidy(Proposal& proposal) {
+  const SharedList<Member>& members = proposal.content().members;
   std::vector<NodeId> gone;
   for (size_t left = std::min(members.size(), kSlice); left > 0; --left) {
     const Member& member = members.At(next_tidied_++ % members.size());
     if (IsGone(member)) gone.push_back(member.seat.node);
-    OpenIdleSet(member, draft);
+    OpenIdleSet(member, proposal);
   }
   std::ranges::sort(gone);
   for (const NodeId& node : gone) {
-    if (!draft.Votes(node) && !draft.HoldsData(node)) draft.Remove(node, /*retired=*/true);
+    if (!proposal.Votes(node) && !proposal.HoldsData(node)) proposal.Remove(node, /*retired=*/true);
   }
   const auto agrees = [this](const Member& member) {
     const Report* report = Heard(member);
     return report == nullptr || report->max_voters == own_->max_voters;
   };
-  if (draft.content().max_voters != own_->max_voters && std::ranges::all_of(members, agrees))
-    draft.Edit().max_voters = own_->max_voters;
-  const bool sparse = draft.content().sparse;
+  if (proposal.content().max_voters != own_->max_voters && std::ranges::all_of(members, agrees))
+    proposal.Edit().max_voters = own_->max_voters;
+  const bool sparse = proposal.content().sparse;
   const size_t most = options_.max_mesh_nodes - (sparse ? options_.max_mesh_nodes / 4 : 0);
-  if (sparse != (draft.content().members.size() > most)) draft.Edit().sparse = !sparse;
+  if (sparse != (proposal.content().members.size() > most)) proposal.Edit().sparse = !sparse;
 }
 
 }  // namespace clusterkit::record

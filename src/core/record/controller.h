@@ -17,10 +17,10 @@
 
 namespace clusterkit::record {
 
-// Draft has the rules of each change. This class adds those that depend on health and on time.
+// Proposal has the rules of each change. This class adds those that depend on health and on time.
 class Controller : private Part {
  public:
-  Controller(const Platform& platform, Keeper& keeper, const Absences& absences,
+  Controller(const Platform& platform, MetadataStore& metadata, const Absences& absences,
              const Relay& relay);
 
   // Call it at each node, with each new version.
@@ -33,41 +33,42 @@ class Controller : private Part {
   bool settling() const { return now_ - applied_at_ < options_.RoundLength(); }
   // No decision of this node waits for time to pass.
   bool AtRest() const {
-    return !settling() && (keeper_.agreement().consensus().role() != Consensus::Role::kController ||
-                           placer_.AtRest());
+    return !settling() &&
+           (metadata_.agreement().consensus().role() != Consensus::Role::kController ||
+            placer_.AtRest());
   }
   // `own`: what this node says of itself.
   void Advance(const Report& own);
-  Instant NextDraft() const { return put_off_ ? rests_until_ : Instant::InfiniteFuture(); }
+  Instant NextProposal() const { return put_off_ ? rests_until_ : Instant::InfiniteFuture(); }
 
  private:
   // Null: the member has not spoken with its life in the record, or is not online.
   const Report* Heard(const Member& member) const;
   std::vector<const Report*> Wishing() const;
-  void Grant(const std::vector<const Report*>& wishing, Draft& draft);
+  void Grant(const std::vector<const Report*>& wishing, Proposal& proposal);
   bool MayElect(const Report& sender, const ElectWish& wish, const Content& content);
   // Returns whether the node that is to be forgotten does not vote any more.
-  bool Unseat(const NodeId& node, Draft& draft);
+  bool Unseat(const NodeId& node, Proposal& proposal);
   // Returns false if the change has to wait.
-  bool ChangeVoters(std::vector<Seat> voters, Draft& draft);
+  bool ChangeVoters(std::vector<Seat> voters, Proposal& proposal);
   bool LeasesAreOver(Instant since) const;
-  bool MayChangeVoters(const Draft& draft) const;
+  bool MayChangeVoters(const Proposal& proposal) const;
   bool IsReady(const Member& member) const;
   // A guest does not, because it fails together with its host.
   bool MayVote(const Member& member) const;
   bool IsGone(const Member& member) const;
   bool HasStopped(const Member& member) const;
-  bool PassVoteOn(Draft& draft);
-  void ChooseVoters(Draft& draft);
-  void OpenIdleSet(const Member& member, Draft& draft) const;
-  void Tidy(Draft& draft);
-  void NoteAddresses(Draft& draft);
+  bool PassVoteOn(Proposal& proposal);
+  void ChooseVoters(Proposal& proposal);
+  void OpenIdleSet(const Member& member, Proposal& proposal) const;
+  void Tidy(Proposal& proposal);
+  void NoteAddresses(Proposal& proposal);
 
   Process& process_;
   FailureDetector& detector_;
   Heartbeats& heartbeats_;
   OwnShard& shard_;
-  Keeper& keeper_;
+  MetadataStore& metadata_;
   const Absences& absences_;
   const Relay& relay_;
   Placer placer_;
@@ -80,11 +81,12 @@ class Controller : private Part {
   std::optional<std::pair<uint64_t, Instant>> probe_;  // See ChangeVoters().
   Instant applied_at_ = now_;
   Instant rests_until_ = now_;
-  absl::btree_set<NodeId> renewed_;  // Members that have told of another copy since the last draft.
-  uint64_t term_ = 0;                // Of the last draft.
-  std::optional<uint64_t> edits_;    // NodeTable::edits() whose addresses the record has.
+  absl::btree_set<NodeId>
+      renewed_;        // Members that have told of another copy since the last proposal.
+  uint64_t term_ = 0;  // Of the last proposal.
+  std::optional<uint64_t> edits_;             // NodeTable::edits() whose addresses the record has.
   size_t first_spare_ = 0, next_tidied_ = 0;  // Where among the members to go on.
-  bool put_off_ = false;                      // A draft waits for that time.
+  bool put_off_ = false;                      // A proposal waits for that time.
 };
 
 }  // namespace clusterkit::record

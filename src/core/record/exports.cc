@@ -10,8 +10,8 @@
 
 namespace clusterkit::record {
 
-Exports::Exports(const Platform& platform, const Keeper& keeper)
-    : Part(platform), shard_(platform.shard), outbox_(platform.outbox), keeper_(keeper) {}
+Exports::Exports(const Platform& platform, const MetadataStore& metadata)
+    : Part(platform), shard_(platform.shard), outbox_(platform.outbox), metadata_(metadata) {}
 
 bool Exports::FollowSave() {
   if (!saving_ || !outbox_.saves().IsDurable(saving_->first)) return false;
@@ -21,12 +21,12 @@ bool Exports::FollowSave() {
 }
 
 void Exports::Advance() {
-  const std::tuple now(shard_.slot_marks.version(), keeper_.applied().stamp,
+  const std::tuple now(shard_.slot_marks.version(), metadata_.applied().stamp,
                        shard_.data_guard.active());
   const bool saved = FollowSave();
   if (std::exchange(compared_, now) == now && !saved) return;
-  const Row* row = keeper_.own_row();
-  const bool leads = row != nullptr && keeper_.admitted() && IsPrimary();
+  const Row* row = metadata_.own_row();
+  const bool leads = row != nullptr && metadata_.admitted() && IsPrimary();
   if (asked_ && (!leads || asked_->term != row->term || asked_->rests_on != row->exports_at))
     asked_.reset();
   wish_.reset();

@@ -19,7 +19,7 @@ namespace clusterkit::record {
 // verification/moves.pml.
 class Exports : private Part {
  public:
-  Exports(const Platform& platform, const Keeper& keeper);
+  Exports(const Platform& platform, const MetadataStore& metadata);
 
   void Advance();
   const std::optional<ExportWish>& wish() const { return wish_; }
@@ -36,7 +36,7 @@ class Exports : private Part {
 
   OwnShard& shard_;
   Outbox& outbox_;
-  const Keeper& keeper_;
+  const MetadataStore& metadata_;
   SlotSet durable_;                                     // Marked slots.
   std::optional<std::pair<uint64_t, SlotSet>> saving_;  // With the number of the save.
   // A wish that was made on this state of the row may still be granted, and names these slots.

@@ -13,21 +13,21 @@ constexpr absl::Duration kShortestWavePause = absl::Milliseconds(20);
 
 }  // namespace
 
-void Informer::OnNote(const NodeId& peer, const Note& note) {
+void HealthPublisher::OnNote(const NodeId& peer, const Note& note) {
   if (!note.subscription || !board_) return Untrack(peer);
   const Subscription& held = subscribers_[peer] = *note.subscription;
   if (!board_->HasNewsFor(held)) return;
   // A node that begins, or is in the midst of the profiles, waits for no wave.
-  const bool has_members = note.consensus->committed >= keeper_.applied().stamp;
+  const bool has_members = note.consensus->committed >= metadata_.applied().stamp;
   if (has_members && (!board_->HasTaken(held) || held.digest == 0)) {
-    keeper_.agreement().Tell(peer);
+    metadata_.agreement().Tell(peer);
   } else {
     lagging_ = true;
   }
 }
 
-void Informer::Follow() {
-  const Content& content = keeper_.content();
+void HealthPublisher::Follow() {
+  const Content& content = metadata_.content();
   auto since = table_.EditedSince(std::exchange(edits_, table_.edits()));
   std::vector<NodeId> edited = since ? *std::move(since) : table_.Ids();
   if (posted_.get() != &content) {
@@ -37,7 +37,7 @@ void Informer::Follow() {
       if (was != nullptr) board_->Remove(was->seat.node);
       if (is != nullptr) edited.push_back(is->seat.node);
     });
-    posted_ = keeper_.applied().content;
+    posted_ = metadata_.applied().content;
   }
   for (const NodeId& id : edited) {
     const KnownNode* node = table_.Find(id);
@@ -46,7 +46,7 @@ void Informer::Follow() {
   }
 }
 
-void Informer::Advance(bool informs) {
+void HealthPublisher::Advance(bool informs) {
   if (informs != board_.has_value()) {
     edits_ = table_.edits();
     wave_.End();
@@ -66,29 +66,29 @@ void Informer::Advance(bool informs) {
   sliced_at_ = now_;
   wave_.Step(subscribers_, [this](const NodeId& peer, const Subscription& held) {
     if (board_->HasNewsFor(held) && !table_.troubled().contains(peer))
-      keeper_.agreement().Tell(peer);
+      metadata_.agreement().Tell(peer);
   });
 }
 
-Instant Informer::NextWave() const {
+Instant HealthPublisher::NextWave() const {
   if (wave_.under_way()) return sliced_at_ + kSlicePause;
   if (subscribers_.empty() || (waved_ == board_->changes() && !lagging_))
     return Instant::InfiniteFuture();
-  return waved_at_ + std::max(WavePause(keeper_.content()), kShortestWavePause);
+  return waved_at_ + std::max(WavePause(metadata_.content()), kShortestWavePause);
 }
 
-void Informer::Complete(Note& note, const NodeId& peer) {
+void HealthPublisher::Complete(Note& note, const NodeId& peer) {
   const auto subscriber = subscribers_.find(peer);
   if (subscriber == subscribers_.end() || !board_->HasNewsFor(subscriber->second)) return;
   // A whole version may fill most of the frame. While a version is being applied, the board still
   // goes by the members of the one before.
   const Consensus::Note& said = *note.consensus;
-  if (said.commit || said.proposal || note.newest || posted_ != keeper_.applied().content) {
+  if (said.commit || said.proposal || note.newest || posted_ != metadata_.applied().content) {
     lagging_ = true;
     return;
   }
   note.bulletin = std::make_shared<Bulletin>(
-      board_->Write(subscriber->second, table_, keeper_.applied(), options_.max_frame_bytes / 8));
+      board_->Write(subscriber->second, table_, metadata_.applied(), options_.max_frame_bytes / 8));
 }
 
 }  // namespace clusterkit::record

@@ -16,12 +16,12 @@
 
 namespace clusterkit::record {
 
-// Informer is a voter's half of the bulletins: it tells the nodes that subscribe what it knows of
-// the members.
-class Informer : private Part {
+// HealthPublisher is a voter's half of the bulletins: it tells the nodes that subscribe what it
+// knows of the members.
+class HealthPublisher : private Part {
  public:
-  Informer(const Platform& platform, Keeper& keeper)
-      : Part(platform), process_(platform.process), keeper_(keeper) {}
+  HealthPublisher(const Platform& platform, MetadataStore& metadata)
+      : Part(platform), process_(platform.process), metadata_(metadata) {}
 
   void OnNote(const NodeId& peer, const Note& note);
   void Untrack(const NodeId& peer) { subscribers_.erase(peer); }
@@ -34,7 +34,7 @@ class Informer : private Part {
   void Follow();
 
   Process& process_;
-  Keeper& keeper_;
+  MetadataStore& metadata_;
   std::optional<BulletinBoard> board_;
   std::shared_ptr<const Content> posted_;  // Whose members the board has.
   absl::btree_map<NodeId, Subscription> subscribers_;

@@ -9,35 +9,35 @@
 
 namespace clusterkit::record {
 
-void Hearsay::OnNote(const NodeId& peer, const Note& note) {
+void HealthSubscriber::OnNote(const NodeId& peer, const Note& note) {
   if (peer == informant_) unread_ = note.bulletin;
 }
 
-void Hearsay::Complete(Note& note, const NodeId& peer) const {
+void HealthSubscriber::Complete(Note& note, const NodeId& peer) const {
   if (peer == informant_) note.subscription = held_;
 }
 
-std::optional<NodeId> Hearsay::ChooseInformant() {
-  const std::optional<NodeId> controller = keeper_.agreement().consensus().controller();
-  if (!keeper_.content().sparse || controller == table_.self_id()) return std::nullopt;
+std::optional<NodeId> HealthSubscriber::ChooseInformant() {
+  const std::optional<NodeId> controller = metadata_.agreement().consensus().controller();
+  if (!metadata_.content().sparse || controller == table_.self_id()) return std::nullopt;
   // A node that is no member is a stranger to the voters, and gets no bulletins.
-  if (keeper_.content().Find(table_.self_id()) == nullptr) return std::nullopt;
+  if (metadata_.content().Find(table_.self_id()) == nullptr) return std::nullopt;
   const auto is_reached = [this](const NodeId& id) {
     const KnownNode* node = table_.Find(id);
     return node != nullptr && node != &self() && !node->far && node->health == Health::kOnline;
   };
   if (controller && is_reached(*controller)) return controller;
-  for (const Seat& voter : keeper_.applied().voters) {
+  for (const Seat& voter : metadata_.applied().voters) {
     if (is_reached(voter.node) && table_.Find(voter.node)->linked) return voter.node;
   }
   return std::nullopt;
 }
 
-void Hearsay::Advance() {
+void HealthSubscriber::Advance() {
   const std::optional<NodeId> informant = ChooseInformant();
   if (std::exchange(informant_, informant) != informant) {
     unread_ = nullptr;
-    if (informant) keeper_.agreement().Tell(*informant);
+    if (informant) metadata_.agreement().Tell(*informant);
   }
   if (!informant && std::exchange(informed_, false)) {
     unwell_.clear();
@@ -52,13 +52,13 @@ void Hearsay::Advance() {
   if (std::exchange(review_due_, false)) Review();
 }
 
-void Hearsay::Read(const Bulletin& bulletin) {
+void HealthSubscriber::Read(const Bulletin& bulletin) {
   // A bulletin may name members of a version that has not arrived here.
-  const bool applied = bulletin.members_of <= keeper_.applied().stamp;
+  const bool applied = bulletin.members_of <= metadata_.applied().stamp;
   if (held_.board != bulletin.board) held_ = {bulletin.board, 0, 0, held_.digest};
-  if (bulletin.conditions > held_.conditions && bulletin.members_of == keeper_.applied().stamp) {
+  if (bulletin.conditions > held_.conditions && bulletin.members_of == metadata_.applied().stamp) {
     held_.conditions = bulletin.conditions;
-    ReadConditions(UnpackConditions(bulletin.bits, keeper_.content().members));
+    ReadConditions(UnpackConditions(bulletin.bits, metadata_.content().members));
   }
   if (!applied || bulletin.after > held_.profiles || bulletin.upto < held_.profiles) return;
   for (const Profile& profile : bulletin.profiles) {
@@ -70,10 +70,10 @@ void Hearsay::Read(const Bulletin& bulletin) {
   }
   held_.profiles = bulletin.upto;
   held_.digest = bulletin.digest;
-  if (held_.digest == 0) keeper_.agreement().Tell(*informant_);
+  if (held_.digest == 0) metadata_.agreement().Tell(*informant_);
 }
 
-void Hearsay::ReadConditions(Unwell unwell) {
+void HealthSubscriber::ReadConditions(Unwell unwell) {
   told_by_ = *informant_;
   const Unwell before = std::exchange(unwell_, std::move(unwell));
   if (!std::exchange(informed_, true)) {
@@ -86,18 +86,18 @@ void Hearsay::ReadConditions(Unwell unwell) {
     placed_.push_back(id);
     // The failure of a voter concerns all nodes, and so comes by no notice.
     const KnownNode* node = table_.Find(id);
-    const bool votes = std::ranges::count(keeper_.applied().voters, id, &Seat::node) > 0;
+    const bool votes = std::ranges::count(metadata_.applied().voters, id, &Seat::node) > 0;
     if (votes && node != nullptr && node != &self() && ConditionOf(id) == Condition::kFail)
       health_.OnTold(id, Health::kFail, told_by_);
   }
 }
 
-Condition Hearsay::ConditionOf(const NodeId& id) const {
+Condition HealthSubscriber::ConditionOf(const NodeId& id) const {
   const auto found = unwell_.find(id);
   return found == unwell_.end() ? Condition::kWell : found->second;
 }
 
-void Hearsay::Show(const NodeId& id) {
+void HealthSubscriber::Show(const NodeId& id) {
   const KnownNode* node = table_.Find(id);
   if (node == nullptr || !node->far) return;
   const Condition condition = ConditionOf(id);
@@ -110,7 +110,7 @@ void Hearsay::Show(const NodeId& id) {
 }
 
 // Makes up for a lost FailNotice, and for what a near member could not say itself.
-void Hearsay::Review() {
+void HealthSubscriber::Review() {
   absl::erase_if(put_aside_, [this](const auto& entry) { return Take(entry.second); });
   std::vector<NodeId> failed;
   for (const NodeId& id : table_.troubled()) {
@@ -121,7 +121,7 @@ void Hearsay::Review() {
   for (const NodeId& id : failed) health_.OnTold(id, Health::kFail, told_by_);
 }
 
-bool Hearsay::Take(const Profile& profile) {
+bool HealthSubscriber::Take(const Profile& profile) {
   const KnownNode* known = table_.Find(profile.id);
   if (known == nullptr || known == &self()) return true;
   if (known->described && ProfileOf(*known) == profile) return true;

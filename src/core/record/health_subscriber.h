@@ -17,18 +17,18 @@
 
 namespace clusterkit::record {
 
-// Hearsay shows what a voter's bulletins say of the far members.
+// HealthSubscriber shows what a voter's bulletins say of the far members.
 //
 // That voter, the informant, is the controller. While there is none, it is the first voter within
 // reach. Of a near member this node knows better, as long as it reaches that member.
-class Hearsay : private Part {
+class HealthSubscriber : private Part {
  public:
-  Hearsay(const Platform& platform, Keeper& keeper)
+  HealthSubscriber(const Platform& platform, MetadataStore& metadata)
       : Part(platform),
         addresses_(platform.addresses),
         health_(platform.health),
         outbox_(platform.outbox),
-        keeper_(keeper) {}
+        metadata_(metadata) {}
 
   void OnNote(const NodeId& peer, const Note& note);
   // The node was added, or has become near or far.
@@ -56,7 +56,7 @@ class Hearsay : private Part {
   Addresses& addresses_;
   HealthMonitor& health_;
   Outbox& outbox_;
-  Keeper& keeper_;
+  MetadataStore& metadata_;
   std::optional<NodeId> informant_;
   NodeId told_by_;  // The informant that sent `unwell_`.
   Subscription held_;

@@ -11,23 +11,23 @@
 namespace clusterkit::record {
 
 bool HostedLeases::OnApplied() {
-  const Content& content = keeper_.content();
+  const Content& content = metadata_.content();
   absl::btree_map<ShardId, Term> before = std::exchange(terms_, {});
   absl::btree_map<ShardId, Epoch> followed;
   bool changed = false;
   leads_.clear();
-  for (const ShardId& shard : keeper_.index().HostedBy(table_.self_id())) {
+  for (const ShardId& shard : metadata_.index().HostedBy(table_.self_id())) {
     const NodeId id = ReplicaAt(table_.self_id(), shard);
     const Row& row = *content.RowOf(id);
     followed[row.shard] = row.term;
-    if (row.primary != id || !keeper_.admitted()) continue;
+    if (row.primary != id || !metadata_.admitted()) continue;
     const Office office{content.Find(id)->seat, row.shard, row.fenced_at, row.seized_at};
     const auto former = before.find(row.shard);
     if (former != before.end() && former->second.office == office) {
       terms_.insert(before.extract(former));
     } else {
       terms_.emplace(row.shard, Term{office})
-          .first->second.backing.RaiseFloor(keeper_.applied().stamp);
+          .first->second.backing.RaiseFloor(metadata_.applied().stamp);
       changed = true;
     }
   }
@@ -64,10 +64,10 @@ void HostedLeases::Untrack(const NodeId& voter) {
 void HostedLeases::Advance() {
   if (hosting_ != nullptr && hosting_->departure != OwnDeparture()) Publish();
   if (!std::exchange(answered_, false)) return;
-  const bool may_serve = keeper_.MayUseLeases() && !HostIsStalled() && !process_.gone;
+  const bool may_serve = metadata_.MayUseLeases() && !HostIsStalled() && !process_.gone;
   bool news = false;
   for (auto& [shard, term] : terms_) {
-    term.ends = term.backing.Ends(keeper_.applied().voters);
+    term.ends = term.backing.Ends(metadata_.applied().voters);
     if (!may_serve || term.ends.safe <= now_) continue;
     term.lease->ExtendEach(term.ends);
     news = !std::exchange(term.began, true) || news;
@@ -100,7 +100,7 @@ std::optional<Departure> HostedLeases::OwnDeparture() const {
 
 void HostedLeases::Publish() {
   auto next = std::make_shared<Hosting>(
-      Hosting{keeper_.shared_applied(), process_.incarnation, keeper_.admitted(), {}, {}});
+      Hosting{metadata_.shared_applied(), process_.incarnation, metadata_.admitted(), {}, {}});
   next->departure = OwnDeparture();
   for (const auto& [shard, term] : terms_) next->leases[shard] = {term.lease, term.began};
   hosting_ = std::move(next);

@@ -20,12 +20,12 @@ namespace clusterkit::record {
 // shard ends that shard's lease at once, and no other.
 class HostedLeases : private Part {
  public:
-  HostedLeases(const Platform& platform, const Keeper& keeper)
+  HostedLeases(const Platform& platform, const MetadataStore& metadata)
       : Part(platform),
         process_(platform.process),
         shard_(platform.shard),
         outbox_(platform.outbox),
-        keeper_(keeper) {}
+        metadata_(metadata) {}
   ~HostedLeases() { RevokeAll(); }
 
   // Returns whether a lease has begun or ended.
@@ -58,7 +58,7 @@ class HostedLeases : private Part {
   const Process& process_;
   const OwnShard& shard_;
   Outbox& outbox_;
-  const Keeper& keeper_;
+  const MetadataStore& metadata_;
   absl::btree_map<ShardId, Term> terms_;
   std::vector<Lead> leads_;
   absl::btree_map<ShardId, Epoch> followed_;  // The term of each hosted replica.

@@ -12,19 +12,19 @@
 
 namespace clusterkit::record {
 
-InSync::InSync(const Platform& platform, Keeper& keeper, Candidacy& candidacy,
+InSync::InSync(const Platform& platform, MetadataStore& metadata, Candidacy& candidacy,
                const Absences& absences)
     : Part(platform),
       shard_(platform.shard),
       outbox_(platform.outbox),
       heartbeats_(platform.heartbeats),
       effects_(platform.effects),
-      keeper_(keeper),
+      metadata_(metadata),
       candidacy_(candidacy),
       absences_(absences) {}
 
 const CopySet& InSync::recorded() const {
-  const Row* row = keeper_.own_row();
+  const Row* row = metadata_.own_row();
   return row == nullptr ? no_set_ : row->in_sync;
 }
 

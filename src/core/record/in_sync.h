@@ -15,7 +15,8 @@ namespace clusterkit::record {
 
 class InSync : private Part {
  public:
-  InSync(const Platform& platform, Keeper& keeper, Candidacy& candidacy, const Absences& absences);
+  InSync(const Platform& platform, MetadataStore& metadata, Candidacy& candidacy,
+         const Absences& absences);
 
   // The set of this node's shard in the applied record.
   const CopySet& recorded() const;
@@ -31,7 +32,7 @@ class InSync : private Part {
   Outbox& outbox_;
   Heartbeats& heartbeats_;
   EffectRunner& effects_;
-  Keeper& keeper_;
+  MetadataStore& metadata_;
   Candidacy& candidacy_;
   const Absences& absences_;
   const VoterSets no_voters_;  // No voter answers by itself.

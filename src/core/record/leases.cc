@@ -11,43 +11,43 @@
 
 namespace clusterkit::record {
 
-Leases::Leases(const Platform& platform, Keeper& keeper, const Saved& saved, bool loaded)
+Leases::Leases(const Platform& platform, MetadataStore& metadata, const Saved& saved, bool loaded)
     : Part(platform),
       shard_(platform.shard),
       detector_(platform.detector),
       outbox_(platform.outbox),
       heartbeats_(platform.heartbeats),
-      keeper_(keeper),
-      promises_(keeper.agreement().state(), saved.promises,
+      metadata_(metadata),
+      promises_(metadata.agreement().state(), saved.promises,
                 now_ + SurelyOver(std::max(saved.lease, options_.ServeLease()))),
-      hosted_(platform, keeper),
+      hosted_(platform, metadata),
       listens_until_(loaded ? now_ + 2 * options_.RankUnit() : now_),
       longest_(options_.ServeLease()),
       office_(Office{{table_.self_id(), kFoundingLife}, self().shard}) {}
 
 std::optional<Office> Leases::OfficeNow() const {
-  const Row* row = keeper_.admitted() ? keeper_.own_row() : nullptr;
+  const Row* row = metadata_.admitted() ? metadata_.own_row() : nullptr;
   if (row == nullptr || row->primary != table_.self_id()) return std::nullopt;
-  return Office{keeper_.seat(), row->shard, row->fenced_at, row->seized_at};
+  return Office{metadata_.seat(), row->shard, row->fenced_at, row->seized_at};
 }
 
 void Leases::OnApplied() {
   const std::optional<Office> office = OfficeNow();
   const bool other_voters =
-      std::exchange(voters_at_, keeper_.content().voters_at) != keeper_.content().voters_at;
+      std::exchange(voters_at_, metadata_.content().voters_at) != metadata_.content().voters_at;
   const bool other_leads = hosted_.OnApplied();
-  applied_ = keeper_.applied().stamp;
+  applied_ = metadata_.applied().stamp;
   own_answer_due_ = true;
   // A promise from before that version would keep a successor waiting.
-  uint64_t unvouched = office ? keeper_.own_row()->unvouched_at : 0;
+  uint64_t unvouched = office ? metadata_.own_row()->unvouched_at : 0;
   for (const Lead& lead : hosted_.leads())
-    unvouched = std::max(unvouched, keeper_.content().Find(lead.shard)->unvouched_at);
+    unvouched = std::max(unvouched, metadata_.content().Find(lead.shard)->unvouched_at);
   if (std::exchange(unvouched_at_, unvouched) < unvouched && options_.confirms_reads)
     heartbeats_.AnnounceToVoters();
   if ((other_leads || other_voters) && !hosted_.leads().empty()) heartbeats_.AnnounceToVoters();
   if (std::exchange(office_, office) != office) {
     shard_.serving.Revoke();
-    backing_.RaiseFloor(keeper_.applied().stamp);
+    backing_.RaiseFloor(metadata_.applied().stamp);
   } else if (!other_voters) {
     return;
   }
@@ -57,16 +57,17 @@ void Leases::OnApplied() {
 bool Leases::MayBack() const {
   // Only the other voters can tell this one that its state file went back in time.
   const auto heard = [this](const Seat& voter) {
-    return voter.node == table_.self_id() || keeper_.ReportOf(voter.node) != nullptr;
+    return voter.node == table_.self_id() || metadata_.ReportOf(voter.node) != nullptr;
   };
-  if (now_ < listens_until_ && !std::ranges::all_of(keeper_.applied().voters, heard)) return false;
-  const Agreement& agreement = keeper_.agreement();
-  return agreement.durable() && keeper_.MayUseLeases() &&
-         agreement.consensus().durable().accepted->HasVoter(keeper_.seat());
+  if (now_ < listens_until_ && !std::ranges::all_of(metadata_.applied().voters, heard))
+    return false;
+  const Agreement& agreement = metadata_.agreement();
+  return agreement.durable() && metadata_.MayUseLeases() &&
+         agreement.consensus().durable().accepted->HasVoter(metadata_.seat());
 }
 
 Grade Leases::PromiseTo(const Report& primary) {
-  const Agreement& agreement = keeper_.agreement();
+  const Agreement& agreement = metadata_.agreement();
   longest_ = std::max(longest_, options_.ServeLease());
   return promises_.Back(primary, *agreement.consensus().durable().accepted,
                         *agreement.state().accepted, now_ + SurelyOver(options_.ServeLease()),
@@ -85,12 +86,12 @@ void Leases::BackOwnShard(const Report& peer, Note& answer) {
   const Grade grade = PromiseTo(peer);
   if (grade == Grade::kNone) return;
   (grade == Grade::kSafe ? answer.backs_safe : answer.backs) =
-      keeper_.agreement().consensus().durable().accepted->stamp;
+      metadata_.agreement().consensus().durable().accepted->stamp;
 }
 
 void Leases::BackHosted(const Report& peer, Note& answer) {
   if (peer.leads.empty()) return;
-  answer.backed_by = keeper_.agreement().consensus().durable().accepted->stamp;
+  answer.backed_by = metadata_.agreement().consensus().durable().accepted->stamp;
   Report primary;
   primary.told = peer.told;
   primary.read_mode = peer.read_mode;
@@ -140,42 +141,42 @@ bool Leases::IsVoid(const Promise& promise) const {
   };
   if (holder.node == table_.self_id()) {
     const Stamp floor = hosted ? floor_of(hosted_.leads(), applied_) : backing_.floor();
-    return holder == keeper_.seat() && floor > promise.stamp;
+    return holder == metadata_.seat() && floor > promise.stamp;
   }
   if (detector_.ProcessGone(holder.node)) return true;
-  const Report* said = keeper_.ReportOf(holder.node);
+  const Report* said = metadata_.ReportOf(holder.node);
   return said != nullptr && said->seat == holder &&
          (hosted ? floor_of(said->leads, said->applied) : said->floor) > promise.stamp;
 }
 
 void Leases::DropPromises() {
   const auto is_void = [this](const Promise& promise) { return IsVoid(promise); };
-  if (!promises_.Drop(*keeper_.agreement().state().accepted, now_, is_void)) return;
+  if (!promises_.Drop(*metadata_.agreement().state().accepted, now_, is_void)) return;
   outbox_.SaveLater();
   ++releases_;
   own_answer_due_ = true;
   const Promises::Waiters released = promises_.TakeReleased();
-  if (keeper_.content().sparse) {
+  if (metadata_.content().sparse) {
     for (const auto& [primary, shard] : released)
-      keeper_.agreement().Tell(keeper_.content().IsHosted(primary) ? ReplicaAt(primary, shard)
-                                                                   : primary);
+      metadata_.agreement().Tell(metadata_.content().IsHosted(primary) ? ReplicaAt(primary, shard)
+                                                                       : primary);
     return;
   }
-  for (const NodeView* owner : View().slot_owners()) keeper_.agreement().Tell(owner->id);
-  for (const Row& row : keeper_.content().rows) {
-    if (keeper_.content().IsHosted(row.primary))
-      keeper_.agreement().Tell(ReplicaAt(row.primary, row.shard));
+  for (const NodeView* owner : View().slot_owners()) metadata_.agreement().Tell(owner->id);
+  for (const Row& row : metadata_.content().rows) {
+    if (metadata_.content().IsHosted(row.primary))
+      metadata_.agreement().Tell(ReplicaAt(row.primary, row.shard));
   }
 }
 
 void Leases::Advance() {
   FollowReadMode();
   DropPromises();
-  const bool leads = office_ && keeper_.MayUseLeases();
+  const bool leads = office_ && metadata_.MayUseLeases();
   const bool hosts = std::exchange(own_answer_due_, false) && !hosted_.leads().empty();
   if ((leads || hosts) && MayBack()) {
     Report own;
-    own.seat = keeper_.seat();
+    own.seat = metadata_.seat();
     Describe(own);
     Note answer;
     answer.read_mode = read_mode_;
@@ -183,7 +184,7 @@ void Leases::Advance() {
     if (hosts) BackHosted(own, answer);
     Take(own.seat, answer, now_ + options_.ServeLease());
   }
-  ends_ = leads ? backing_.Ends(keeper_.applied().voters) : ServeLease::Ends();
+  ends_ = leads ? backing_.Ends(metadata_.applied().voters) : ServeLease::Ends();
   hosted_.Advance();
   if (covered_ == voters_at_ || !hosted_.RestOnPresentVoters()) return;
   if (IsWithin(*shard_.serving.lease(), ends_, now_)) covered_ = voters_at_;
@@ -199,7 +200,7 @@ bool Leases::NeedsAnswers() const {
 }
 
 void Leases::Describe(Report& report) const {
-  report.told = keeper_.applied().stamp.number;
+  report.told = metadata_.applied().stamp.number;
   report.floor = backing_.floor();
   report.leads = hosted_.leads();
   report.applied = applied_;
@@ -211,7 +212,7 @@ void Leases::Describe(Report& report) const {
 
 void Leases::Save(Saved& saved) const {
   saved.lease = std::max(longest_, options_.ServeLease());
-  saved.promises = promises_.Stale(*keeper_.agreement().state().accepted);
+  saved.promises = promises_.Stale(*metadata_.agreement().state().accepted);
 }
 
 }  // namespace clusterkit::record

@@ -17,7 +17,7 @@ namespace clusterkit::record {
 class Leases : private Part {
  public:
   // `loaded`: the state comes from the disk.
-  Leases(const Platform& platform, Keeper& keeper, const Saved& saved, bool loaded);
+  Leases(const Platform& platform, MetadataStore& metadata, const Saved& saved, bool loaded);
 
   // Call it with each new version, before the version changes the node's role.
   void OnApplied();
@@ -57,7 +57,7 @@ class Leases : private Part {
   FailureDetector& detector_;
   Outbox& outbox_;
   Heartbeats& heartbeats_;
-  Keeper& keeper_;
+  MetadataStore& metadata_;
   Promises promises_;
   Backing backing_;
   HostedLeases hosted_;

@@ -10,8 +10,8 @@ constexpr size_t kMostDifferences = 8;
 
 }  // namespace
 
-void Courier::Remember() {
-  const Consensus::State& state = keeper_.agreement().state();
+void MetadataReplication::Remember() {
+  const Consensus::State& state = metadata_.agreement().state();
   const std::pair stamps(state.committed->stamp, state.accepted->stamp);
   if (std::exchange(remembered_, stamps) == stamps) return;
   size_t most = state.committed->content->sparse ? kKeptIfSparse : kKeptInMesh;
@@ -21,9 +21,9 @@ void Courier::Remember() {
   differences_.clear();
 }
 
-const Content* Courier::Find(uint64_t mark) const {
+const Content* MetadataReplication::Find(uint64_t mark) const {
   if (mark == 0) return nullptr;
-  const Consensus::State& state = keeper_.agreement().state();
+  const Consensus::State& state = metadata_.agreement().state();
   for (const Content* own : {state.committed->content.get(), state.accepted->content.get()}) {
     if (own->mark == mark) return own;
   }
@@ -32,8 +32,8 @@ const Content* Courier::Find(uint64_t mark) const {
 
 // --- Receiving -----------------------------------------------------------------------------------
 
-bool Courier::Unpack(Note& note) {
-  const Consensus::State& state = keeper_.agreement().state();
+bool MetadataReplication::Unpack(Note& note) {
+  const Consensus::State& state = metadata_.agreement().state();
   if (!note.consensus || note.consensus->cluster != state.committed->cluster) return true;
   Consensus::Note& said = *note.consensus;
   const auto unpack = [&](const DifferencePtr& difference, VersionPtr& version) {
@@ -50,7 +50,7 @@ bool Courier::Unpack(Note& note) {
       version = own;
       return true;
     }
-    version = Add(*base, *difference, &keeper_.index());
+    version = Add(*base, *difference, &metadata_.index());
     return version != nullptr && version->cluster == said.cluster;
   };
   return unpack(note.commit, said.commit) && unpack(note.proposal, said.proposal) &&
@@ -58,21 +58,21 @@ bool Courier::Unpack(Note& note) {
          (said.commit == nullptr || said.commit->stamp == said.committed);
 }
 
-Courier::Held Courier::HeldBy(const Note& note) const {
+MetadataReplication::Held MetadataReplication::HeldBy(const Note& note) const {
   // A node without a record cannot ask.
   if (!note.report) return {0, 0, note.knows_receiver};
-  if (note.consensus->cluster != keeper_.applied().cluster) return {0, 0, note.wants_whole};
+  if (note.consensus->cluster != metadata_.applied().cluster) return {0, 0, note.wants_whole};
   return {note.holds_committed, note.holds_accepted, note.wants_whole};
 }
 
-bool Courier::NeedsWhole(const Note& note) {
+bool MetadataReplication::NeedsWhole(const Note& note) {
   const Consensus::Note& said = *note.consensus;
-  const Consensus::State& state = keeper_.agreement().state();
+  const Consensus::State& state = metadata_.agreement().state();
   if (said.cluster != state.committed->cluster) {
     const Generation& generation = state.committed->content->generation;
     return said.cluster != generation.parent || said.committed > generation.base;
   }
-  if (keeper_.recovering() && note.newest == nullptr) return true;
+  if (metadata_.recovering() && note.newest == nullptr) return true;
   const bool behind = said.committed > state.committed->stamp && said.commit == nullptr;
   if (said.role == Consensus::Role::kController)
     return behind || said.accepted > std::max(state.accepted->stamp, said.committed);
@@ -83,30 +83,30 @@ bool Courier::NeedsWhole(const Note& note) {
   return now_ - behind_->second >= options_.RoundLength();
 }
 
-void Courier::OnNote(const NodeId& peer, const Note& note) {
+void MetadataReplication::OnNote(const NodeId& peer, const Note& note) {
   const Held held = HeldBy(note);
   const bool first = held_.insert_or_assign(peer, held).second;
-  const bool sparse = keeper_.content().sparse;
+  const bool sparse = metadata_.content().sparse;
   if (!note.report) return;
   // The first notes on a link cross, and neither sender knows yet what the other lacks.
-  const bool lags = note.consensus->cluster == keeper_.applied().cluster &&
-                    note.consensus->committed < keeper_.applied().stamp;
+  const bool lags = note.consensus->cluster == metadata_.applied().cluster &&
+                    note.consensus->committed < metadata_.applied().stamp;
   // The peer goes on sending differences from a forgotten content until it hears of another.
   const bool skipped = note.commit != nullptr && note.consensus->commit == nullptr &&
-                       note.consensus->committed > keeper_.agreement().state().committed->stamp;
-  if (held.wants_whole || skipped || (sparse && first && lags)) keeper_.agreement().Tell(peer);
+                       note.consensus->committed > metadata_.agreement().state().committed->stamp;
+  if (held.wants_whole || skipped || (sparse && first && lags)) metadata_.agreement().Tell(peer);
   if (asked_ && asked_->first == peer && !note.withholds) asked_.reset();
   if (asked_ && now_ - asked_->second < options_.RoundLength()) return;
   asked_.reset();
   if (!note.withholds || !NeedsWhole(note)) return;
   asked_ = {peer, now_};
   request_sent_ = false;
-  keeper_.agreement().Tell(peer);
+  metadata_.agreement().Tell(peer);
 }
 
 // --- Sending -------------------------------------------------------------------------------------
 
-DifferencePtr Courier::DifferenceOf(const VersionPtr& version, const Content& base) {
+DifferencePtr MetadataReplication::DifferenceOf(const VersionPtr& version, const Content& base) {
   for (const DifferencePtr& made : differences_) {
     if (made->base == base.mark && made->changed.stamp == version->stamp) return made;
   }
@@ -114,8 +114,8 @@ DifferencePtr Courier::DifferenceOf(const VersionPtr& version, const Content& ba
   return differences_.emplace_front(std::make_shared<Difference>(Subtract(*version, base)));
 }
 
-void Courier::Pack(Note& note, const NodeId& peer, const Note* stranger) {
-  const Consensus::State& state = keeper_.agreement().state();
+void MetadataReplication::Pack(Note& note, const NodeId& peer, const Note* stranger) {
+  const Consensus::State& state = metadata_.agreement().state();
   note.holds_committed = state.committed->content->mark;
   if (state.accepted->content->mark != note.holds_committed)
     note.holds_accepted = state.accepted->content->mark;

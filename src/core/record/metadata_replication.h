@@ -17,18 +17,19 @@
 
 namespace clusterkit::record {
 
-// Courier decides in which form versions of the record travel.
+// MetadataReplication decides in which form versions of the record travel.
 //
 // A version goes as its difference from a content that the receiver has named, if this node
 // remembers that content. Otherwise it goes whole. A whole version of a sparse cluster is large, so
 // it is withheld until the receiver asks, and a node asks one peer at a time.
-class Courier : private Part {
+class MetadataReplication : private Part {
  public:
   // How many contents a node remembers. A peer that is further behind needs the whole version.
   static constexpr size_t kKeptByVoter = 128;
   static constexpr size_t kKeptInMesh = 8, kKeptIfSparse = 2;
 
-  Courier(const Platform& platform, Keeper& keeper) : Part(platform), keeper_(keeper) {}
+  MetadataReplication(const Platform& platform, MetadataStore& metadata)
+      : Part(platform), metadata_(metadata) {}
 
   // Puts versions in the place of the note's differences, where this node has their base. Returns
   // false if a difference is not sound.
@@ -53,7 +54,7 @@ class Courier : private Part {
   bool NeedsWhole(const Note& note);
   DifferencePtr DifferenceOf(const VersionPtr& version, const Content& base);
 
-  Keeper& keeper_;
+  MetadataStore& metadata_;
   History history_;
   std::pair<Stamp, Stamp> remembered_;  // Committed and accepted.
   absl::btree_map<NodeId, Held> held_;

@@ -13,8 +13,8 @@
 
 namespace clusterkit::record {
 
-Keeper::Keeper(const Platform& platform, Saved saved, std::unique_ptr<Agreement> agreement,
-               bool loaded)
+MetadataStore::MetadataStore(const Platform& platform, Saved saved,
+                             std::unique_ptr<Agreement> agreement, bool loaded)
     : Part(platform),
       platform_(platform),
       saved_(std::move(saved)),
@@ -27,33 +27,33 @@ Keeper::Keeper(const Platform& platform, Saved saved, std::unique_ptr<Agreement>
   index_.Follow(applied_->content);
 }
 
-const Row* Keeper::own_row() const {
+const Row* MetadataStore::own_row() const {
   const Row* row = saved_.anew ? nullptr : content().RowOf(table_.self_id());
   if (row == nullptr || self().voting != Voting::kWitness) return row;
   // The node may have become a witness while a request for slots was under way.
   return row->primary == table_.self_id() && row->slots.Empty() ? row : nullptr;
 }
 
-const Report* Keeper::ReportOf(const NodeId& peer) const {
+const Report* MetadataStore::ReportOf(const NodeId& peer) const {
   const auto found = peers_.find(peer);
   return found == peers_.end() ? nullptr : &found->second.report;
 }
 
-bool Keeper::Reaches(const Seat& peer) const {
+bool MetadataStore::Reaches(const Seat& peer) const {
   if (peer.node == table_.self_id()) return peer == seat();
   const Report* report = ReportOf(peer.node);
   return report != nullptr && report->seat == peer &&
          table_.Find(peer.node)->health == Health::kOnline;
 }
 
-bool Keeper::ReachesMajority() const {
+bool MetadataStore::ReachesMajority() const {
   const auto reached = [this](const Seat& voter) { return Reaches(voter); };
   // A list counts from when it is accepted, even if it is never committed.
   const std::vector<Seat>& voters = agreement_->state().accepted->voters;
   return 2 * static_cast<size_t>(std::ranges::count_if(voters, reached)) > voters.size();
 }
 
-void Keeper::OnNote(const NodeId& from, const Note& note) {
+void MetadataStore::OnNote(const NodeId& from, const Note& note) {
   const Consensus::State& own = agreement_->state();
   const bool went_back = note.seen_term > own.term || note.seen_accepted > own.accepted->stamp;
   if (note.seen_life == own.self.life && went_back) {
@@ -97,19 +97,19 @@ void Keeper::OnNote(const NodeId& from, const Note& note) {
   agreement_->OnNote(*note.consensus);
 }
 
-void Keeper::OnInvited(const NodeId& by) {
+void MetadataStore::OnInvited(const NodeId& by) {
   inviter_ = by;
   if (!admitted() && !std::exchange(saved_.invited, true)) platform_.outbox.SaveLater();
 }
 
 // Only a copy notes the refusal: the original may be refused after a long pause.
-void Keeper::OnTwin() {
+void MetadataStore::OnTwin() {
   if (!recovering()) return;
   saved_.twin = true;
   platform_.outbox.SaveFirst();
 }
 
-void Keeper::Recover(const std::string& why) {
+void MetadataStore::Recover(const std::string& why) {
   if (saved_.admitted) saved_.former_life = seat().life;
   saved_.invited = saved_.invited || saved_.admitted;
   recovering_since_ = now_;
@@ -118,7 +118,7 @@ void Keeper::Recover(const std::string& why) {
       {RecordEvent::Kind::kReadmitting, why + ": it does not vote until it is readmitted"});
 }
 
-void Keeper::BeginLife(Consensus::State state, uint64_t life) {
+void MetadataStore::BeginLife(Consensus::State state, uint64_t life) {
   state.self.life = life;
   agreement_ = std::make_unique<Agreement>(platform_, std::move(state), /*loaded=*/false);
   saved_.admitted = false;
@@ -126,7 +126,7 @@ void Keeper::BeginLife(Consensus::State state, uint64_t life) {
   for (auto& [id, peer] : peers_) peer.informed = false;
 }
 
-void Keeper::Resume() {
+void MetadataStore::Resume() {
   Consensus::State state = agreement_->state();
   const VersionPtr newest =
       newest_ != nullptr && newest_->stamp > state.accepted->stamp ? newest_ : state.accepted;
@@ -153,7 +153,7 @@ void Keeper::Resume() {
   BeginLife(std::move(state), std::exchange(saved_.former_life, 0));
 }
 
-bool Keeper::Advance() {
+bool MetadataStore::Advance() {
   const uint64_t store = *platform_.process.store;
   if (std::exchange(saved_.store, store) != store) Recover("the state of this node is a copy");
   if (recovering()) Resume();
@@ -167,7 +167,7 @@ bool Keeper::Advance() {
   return true;
 }
 
-void Keeper::JudgeStanding() {
+void MetadataStore::JudgeStanding() {
   const Member* member = content().Find(table_.self_id());
   if (member != nullptr && member->seat == seat()) {
     saved_.admitted = true;
@@ -185,7 +185,7 @@ void Keeper::JudgeStanding() {
   BeginLife(agreement_->state(), DrawLife(platform_.process.rng));
 }
 
-std::optional<JoinWish> Keeper::Wish() const {
+std::optional<JoinWish> MetadataStore::Wish() const {
   if (admitted() || !saved_.invited || !agreement_->durable()) return std::nullopt;
   // To resume the former life changes no voter. A twin is refused in this time.
   if (recovering() && now_ - recovering_since_ < options_.RoundLength()) return std::nullopt;
@@ -198,7 +198,7 @@ std::optional<JoinWish> Keeper::Wish() const {
                   epoch_.value()};
 }
 
-void Keeper::Address(Note& note, const NodeId& peer) const {
+void MetadataStore::Address(Note& note, const NodeId& peer) const {
   note.consensus = agreement_->NoteTo(peer);
   const auto found = peers_.find(peer);
   if (found == peers_.end()) return;
@@ -210,7 +210,7 @@ void Keeper::Address(Note& note, const NodeId& peer) const {
   note.newest = agreement_->state().accepted;
 }
 
-Saved Keeper::ToSave() const {
+Saved MetadataStore::ToSave() const {
   Saved saved = saved_;
   saved.consensus = agreement_->state();
   return saved;

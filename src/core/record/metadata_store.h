@@ -1,4 +1,4 @@
-// Keeper holds this node's copy of the record, and the node's own standing in it.
+// MetadataStore holds this node's copy of the record, and the node's own standing in it.
 
 #ifndef CLUSTERKIT_SRC_CORE_RECORD_METADATA_STORE_H_
 #define CLUSTERKIT_SRC_CORE_RECORD_METADATA_STORE_H_
@@ -23,10 +23,11 @@ namespace clusterkit::record {
 // A node that may have forgotten a promise draws a new life, with which it is no voter until a
 // commit readmits it. If no majority is left for that commit, the node resumes its former life when
 // all members have told it what they hold. Model: RESTORE in verification/consensus.pml.
-class Keeper : private Part {
+class MetadataStore : private Part {
  public:
   // `agreement` is null unless the node comes from the switch.
-  Keeper(const Platform& platform, Saved saved, std::unique_ptr<Agreement> agreement, bool loaded);
+  MetadataStore(const Platform& platform, Saved saved, std::unique_ptr<Agreement> agreement,
+                bool loaded);
 
   Agreement& agreement() { return *agreement_; }
   const Agreement& agreement() const { return *agreement_; }

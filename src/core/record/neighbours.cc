@@ -15,25 +15,26 @@
 
 namespace clusterkit::record {
 
-Neighbours::Neighbours(const Platform& platform, const Keeper& keeper)
-    : Part(platform), platform_(platform), keeper_(keeper) {
+Neighbours::Neighbours(const Platform& platform, const MetadataStore& metadata)
+    : Part(platform), platform_(platform), metadata_(metadata) {
   OnApplied();
 }
 
 bool Neighbours::IsFar(const NodeId& node) const {
-  return !all_ && !needed_.contains(node) && keeper_.content().members.Find(node) != nullptr;
+  return !all_ && !needed_.contains(node) && metadata_.content().members.Find(node) != nullptr;
 }
 
 std::vector<NodeId> Neighbours::Concerned(const NodeId& node) const {
-  if (!keeper_.content().sparse) return {};
+  if (!metadata_.content().sparse) return {};
   std::vector<NodeId> nodes;
-  std::ranges::set_union(keeper_.index().Around(node), voters_, std::back_inserter(nodes));
+  std::ranges::set_union(metadata_.index().Around(node), voters_, std::back_inserter(nodes));
   return nodes;
 }
 
 std::vector<NodeId> Neighbours::OnApplied() {
-  const Content& content = keeper_.content();
-  const std::shared_ptr<const Content> before = std::exchange(followed_, keeper_.applied().content);
+  const Content& content = metadata_.content();
+  const std::shared_ptr<const Content> before =
+      std::exchange(followed_, metadata_.applied().content);
   Choose();
   std::vector<NodeId> concerned;
   if (!content.sparse || !votes_) return concerned;
@@ -44,21 +45,22 @@ std::vector<NodeId> Neighbours::OnApplied() {
     concerned.push_back(HostOf(is != nullptr ? *is : *was));
   });
   content.rows.ForEachChange(before->rows, [&](const Row* was, const Row* is) {
-    const std::vector<NodeId> nodes = keeper_.index().NodesOf(ListKey(is != nullptr ? *is : *was));
+    const std::vector<NodeId> nodes =
+        metadata_.index().NodesOf(ListKey(is != nullptr ? *is : *was));
     concerned.insert(concerned.end(), nodes.begin(), nodes.end());
   });
   return concerned;
 }
 
 void Neighbours::Choose() {
-  const Content& content = keeper_.content();
+  const Content& content = metadata_.content();
   const NodeId& own = table_.self_id();
   must_choose_ = false;
   must_relink_ = true;
   // A node that has lost its life may get it back, so voters count by their ids alone.
   absl::btree_set<NodeId> voters;
-  const Version* accepted = keeper_.agreement().state().accepted.get();
-  for (const Version* version : {&keeper_.applied(), accepted, keeper_.shown()}) {
+  const Version* accepted = metadata_.agreement().state().accepted.get();
+  for (const Version* version : {&metadata_.applied(), accepted, metadata_.shown()}) {
     if (version == nullptr) continue;
     for (const Seat& voter : version->voters) voters.insert(voter.node);
   }
@@ -69,8 +71,8 @@ void Neighbours::Choose() {
   all_ = !content.sparse || votes_ || now_ < surveys_until_;
   platform_.heartbeats.SetSparse(content.sparse);
   // To replace one of three voters, the controller waits until a spare has saved the last version.
-  const auto reached = [this](const Seat& voter) { return keeper_.Reaches(voter); };
-  const std::vector<Seat>& seats = keeper_.applied().voters;
+  const auto reached = [this](const Seat& voter) { return metadata_.Reaches(voter); };
+  const std::vector<Seat>& seats = metadata_.applied().voters;
   const bool needs_spare = seats.size() == 3 && std::ranges::count_if(seats, reached) == 2;
   const absl::Duration usual = SavePause(content.sparse ? content.members.size() : 0, options_);
   platform_.outbox.SetSavePause(needs_spare ? std::min(WavePause(content), usual) : usual);
@@ -78,9 +80,9 @@ void Neighbours::Choose() {
   platform_.connections.SetCrowded(voters_, DialSpread(content) * share / 256);
   needed_ = std::move(voters);
   if (all_) return;
-  for (const NodeId& id : keeper_.index().Around(own)) needed_.insert(id);
+  for (const NodeId& id : metadata_.index().Around(own)) needed_.insert(id);
   // A node that is no member goes on following its shard.
-  for (const NodeId& id : keeper_.index().NodesOf(self().shard)) needed_.insert(id);
+  for (const NodeId& id : metadata_.index().NodesOf(self().shard)) needed_.insert(id);
   if (self().primary) needed_.insert(*self().primary);
   if (const std::optional<NodeId> host = HostOfGuest(self().details)) needed_.insert(*host);
   const OpenSlots& open = *platform_.shard.slot_marks.open();
@@ -108,7 +110,7 @@ void Neighbours::Contact(const NodeId& member) {
 }
 
 bool Neighbours::Survey() {
-  if (!keeper_.content().sparse) return true;
+  if (!metadata_.content().sparse) return true;
   // Between two questions an operator's tool may wait for seconds for nodes that are lost.
   surveys_until_ = now_ + std::max(4 * options_.node_timeout, absl::Seconds(15));
   if (!all_) {
@@ -122,12 +124,12 @@ bool Neighbours::Survey() {
     return table_.Find(id)->health == Health::kOnline ? table_.facts(id).heard : judged;
   };
   return std::ranges::all_of(table_.Near(), is_known) &&
-         !keeper_.agreement().consensus().IsBehind();
+         !metadata_.agreement().consensus().IsBehind();
 }
 
 // The voters that this node knows may have moved, or have been replaced, while it was away.
 void Neighbours::Search() {
-  searches_ = keeper_.content().sparse && !keeper_.ReachesMajority();
+  searches_ = metadata_.content().sparse && !metadata_.ReachesMajority();
   if (!searches_) {
     next_search_ = now_ + options_.RoundLength();
     must_choose_ = must_choose_ || !searched_.empty();
@@ -136,7 +138,7 @@ void Neighbours::Search() {
   if (now_ < next_search_ || all_) return;
   next_search_ = now_ + std::max(options_.node_timeout / 2, options_.RoundLength());
   searched_.clear();
-  const SharedList<Member>& members = keeper_.content().members;
+  const SharedList<Member>& members = metadata_.content().members;
   for (int i = 0; i < kSearched; ++i)
     searched_.push_back(members.At(platform_.process.rng.Below(members.size())).seat.node);
   must_choose_ = true;
@@ -154,8 +156,8 @@ void Neighbours::OnCron() {
 }
 
 std::vector<NodeId> Neighbours::Advance() {
-  const Version* shown = keeper_.shown();
-  const std::tuple by(keeper_.agreement().state().accepted->stamp,
+  const Version* shown = metadata_.shown();
+  const std::tuple by(metadata_.agreement().state().accepted->stamp,
                       shown != nullptr ? shown->stamp : Stamp(),
                       platform_.shard.slot_marks.version(), self().details_digest);
   if (std::exchange(chosen_by_, by) != by || must_choose_) Choose();

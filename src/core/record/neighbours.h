@@ -25,7 +25,7 @@ class Neighbours : private Part {
   static constexpr int kSearched = 3;  // So many members at a time, while no majority is in reach.
   static constexpr size_t kMostGossip = 128;
 
-  Neighbours(const Platform& platform, const Keeper& keeper);
+  Neighbours(const Platform& platform, const MetadataStore& metadata);
 
   bool IsFar(const NodeId& node) const;
   // See Decider::WhomItConcerns().
@@ -56,7 +56,7 @@ class Neighbours : private Part {
   void Search();
 
   const Platform& platform_;
-  const Keeper& keeper_;
+  const MetadataStore& metadata_;
   std::shared_ptr<const Content> followed_ = std::make_shared<Content>();  // By OnApplied().
   std::vector<NodeId> voters_;  // Of the applied and of the accepted version. Ascending.
   bool votes_ = false;

@@ -37,13 +37,13 @@ bool Imports(const OpenSlots& open) {
 
 }  // namespace
 
-Orders::Orders(const Platform& platform, Keeper& keeper)
+Orders::Orders(const Platform& platform, MetadataStore& metadata)
     : Part(platform),
       process_(platform.process),
       shard_(platform.shard),
       role_(platform.role),
       moves_(platform.moves),
-      keeper_(keeper) {}
+      metadata_(metadata) {}
 
 absl::Status Orders::Add(Order order, From from) {
   if (order.node.IsZero()) order.node = table_.self_id();
@@ -99,8 +99,8 @@ absl::Status Orders::CompleteImport(const SlotSet& slots) {
 
 absl::Status Orders::FinishImport(const SlotSet& slots) {
   CLUSTERKIT_RETURN_IF_ERROR(role_.CheckMayOwnSlots());
-  SlotSet open = keeper_.content().orphaned;
-  for (const Row& source : keeper_.content().rows) {
+  SlotSet open = metadata_.content().orphaned;
+  for (const Row& source : metadata_.content().rows) {
     for (const Export& entry : source.exports) {
       if (entry.to == self().shard) open.Add(entry.slots);
     }
@@ -110,7 +110,7 @@ absl::Status Orders::FinishImport(const SlotSet& slots) {
     if (waiting.order.kind == Kind::kFinishImport) open.Remove(waiting.order.slots);
   }
   if (open.Empty()) return absl::OkStatus();
-  return Add({Kind::kFinishImport, open, {}, keeper_.applied().stamp.number}, From::kNode);
+  return Add({Kind::kFinishImport, open, {}, metadata_.applied().stamp.number}, From::kNode);
 }
 
 absl::Status Orders::BindSlots(const SlotSet& slots, const NodeId& owner) {
@@ -146,7 +146,7 @@ void Orders::OnCron() {
 
 // A shard that has lost its last slot follows the shard that took the slot, as in Redis.
 void Orders::FollowHeir() {
-  const Row* row = keeper_.own_row();
+  const Row* row = metadata_.own_row();
   const KnownNode* heir = table_.Find(*heir_);
   if (row == nullptr || !row->slots.Empty() || heir == nullptr || heir->shard == row->shard ||
       !options_.allow_replica_migration) {
@@ -158,7 +158,7 @@ void Orders::FollowHeir() {
 }
 
 void Orders::EndFinished() {
-  const Member* member = keeper_.content().Find(table_.self_id());
+  const Member* member = metadata_.content().Find(table_.self_id());
   while (!waiting_.empty()) {
     const Waiting& first = waiting_.front();
     const bool done = member != nullptr && member->last_order == first.order.id;
@@ -178,12 +178,12 @@ void Orders::EndFinished() {
 std::optional<Order> Orders::Advance() {
   EndFinished();
   if (heir_) FollowHeir();
-  if (waiting_.empty() || !keeper_.admitted()) return std::nullopt;
+  if (waiting_.empty() || !metadata_.admitted()) return std::nullopt;
   Order first = waiting_.front().order;
   // A node that was just introduced is about to become a member.
-  if (table_.Find(first.node) != nullptr && keeper_.content().Find(first.node) == nullptr)
+  if (table_.Find(first.node) != nullptr && metadata_.content().Find(first.node) == nullptr)
     return std::nullopt;
-  first.after = keeper_.content().Find(table_.self_id())->last_order;
+  first.after = metadata_.content().Find(table_.self_id())->last_order;
   return first;
 }
 

@@ -18,7 +18,7 @@ class Orders : private Part {
  public:
   static constexpr size_t kMostWaiting = 1024;
 
-  Orders(const Platform& platform, Keeper& keeper);
+  Orders(const Platform& platform, MetadataStore& metadata);
 
   enum class From : uint8_t { kOperator, kNode };  // Nobody waits for an order of the node itself.
   // ResourceExhausted: kMostWaiting. An order that is waiting already is not added again.
@@ -70,7 +70,7 @@ class Orders : private Part {
   OwnShard& shard_;
   OwnRole& role_;
   SlotTransfers& moves_;
-  Keeper& keeper_;
+  MetadataStore& metadata_;
   std::deque<Waiting> waiting_;
   SlotSet unbound_;  // An operator has removed these slots, so AddSlots may take them.
   RoleChanged::Cause move_cause_ = RoleChanged::Cause::kPrimaryReplaced;

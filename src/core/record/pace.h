@@ -24,7 +24,7 @@ inline absl::Duration WavePause(const Content& content) {
 }
 
 // Between two drafts of the next version.
-inline absl::Duration DraftPause(const Content& content) {
+inline absl::Duration ProposalPause(const Content& content) {
   return ForEachMember(absl::Microseconds(10), content);
 }
 

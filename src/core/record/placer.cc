@@ -24,7 +24,7 @@ constexpr absl::Duration kBetweenPlans = absl::Milliseconds(100);
 std::vector<ShardId> Placer::ShardsToLookAt(const Content& content) {
   absl::btree_set<ShardId> shards;
   const auto edited = table_.EditedSince(std::exchange(edits_, table_.edits()));
-  const auto seen = std::exchange(seen_, keeper_.applied().content);
+  const auto seen = std::exchange(seen_, metadata_.applied().content);
   absl::btree_set<NodeId> hosts = std::exchange(reported_, {});
   const size_t rows = content.rows.size();
   const bool all = seen == nullptr || !edited;
@@ -34,7 +34,7 @@ std::vector<ShardId> Placer::ShardsToLookAt(const Content& content) {
     hosts.insert(edited->begin(), edited->end());
     hosts.insert(table_.self_id());
     for (const NodeId& host : hosts) {
-      for (const ShardId& shard : keeper_.index().HostedBy(host)) shards.insert(shard);
+      for (const ShardId& shard : metadata_.index().HostedBy(host)) shards.insert(shard);
     }
     const auto add = [&](const auto* was, const auto* is) {
       shards.insert((is != nullptr ? is : was)->shard);
@@ -51,42 +51,43 @@ std::vector<ShardId> Placer::ShardsToLookAt(const Content& content) {
   return hosted;
 }
 
-void Placer::Advance(HostHeard reached, Draft& draft) {
+void Placer::Advance(HostHeard reached, Proposal& proposal) {
   // The settings of this node, or else of any host.
   const Report* report = reached(table_.self_id());
-  for (auto host = keeper_.hosts().begin(); report == nullptr || report->host == nullptr; ++host) {
-    if (host == keeper_.hosts().end()) return reported_.clear();
+  for (auto host = metadata_.hosts().begin(); report == nullptr || report->host == nullptr;
+       ++host) {
+    if (host == metadata_.hosts().end()) return reported_.clear();
     report = reached(*host);
   }
   const HostReport* own = report->host.get();
   const auto heard = [&](const NodeId& host) { return HasFailed(host) ? nullptr : reached(host); };
-  const std::vector<ShardId> shards = ShardsToLookAt(draft.content());
+  const std::vector<ShardId> shards = ShardsToLookAt(proposal.content());
   for (const ShardId& shard : shards) {
-    Grant(shard, heard, draft);
-    FailOver(shard, heard, draft);
-    WatchHandOver(shard, heard, draft);
+    Grant(shard, heard, proposal);
+    FailOver(shard, heard, proposal);
+    WatchHandOver(shard, heard, proposal);
   }
-  EvictLeavers(shards, heard, draft);
-  if (now_ - placed_at_ < std::max(kBetweenPlans, PlanPause(draft.content()))) return;
+  EvictLeavers(shards, heard, proposal);
+  if (now_ - placed_at_ < std::max(kBetweenPlans, PlanPause(proposal.content()))) return;
   placed_at_ = now_;
-  AgreeOnCopies(*own, heard, draft);
-  FollowPause(heard, draft);
-  Found(*own, heard, draft);
-  if (!draft.content().hosted.empty()) Place(*own, heard, draft);
+  AgreeOnCopies(*own, heard, proposal);
+  FollowPause(heard, proposal);
+  Found(*own, heard, proposal);
+  if (!proposal.content().hosted.empty()) Place(*own, heard, proposal);
 }
 
 // --- Primaries and in-sync sets ------------------------------------------------------------------
 
-void Placer::Grant(const ShardId& shard, HostHeard heard, Draft& draft) {
-  const Content& content = draft.content();
+void Placer::Grant(const ShardId& shard, HostHeard heard, Proposal& proposal) {
+  const Content& content = proposal.content();
   const Member& primary = *content.Find(content.Find(shard)->primary);
   const ReplicaReport* replica = ReportOf(primary, heard);
   if (replica == nullptr) return;
   Report sender;
   sender.seat = primary.seat;
   sender.process = heard(HostOf(primary))->process;
-  if (replica->in_sync) draft.SetInSync(sender, *replica->in_sync);
-  if (replica->taken != nullptr) draft.Claim(shard, *replica->taken);
+  if (replica->in_sync) proposal.SetInSync(sender, *replica->in_sync);
+  if (replica->taken != nullptr) proposal.Claim(shard, *replica->taken);
   if (!replica->elect) return;
   // Either the primary's own place, or its consent to a successor.
   ElectWish wish = *replica->elect;
@@ -98,17 +99,17 @@ void Placer::Grant(const ShardId& shard, HostHeard heard, Draft& draft) {
   wish.anyway = false;
   const Row& row = *content.Find(shard);
   if (wish.candidate == row.primary && wish.rests_on == row.term && !row.successor.IsZero())
-    Shun(ReplicaAt(row.successor, shard));
-  draft.Elect(wish);
+    BackOff(ReplicaAt(row.successor, shard));
+  proposal.Elect(wish);
 }
 
 // Otherwise placement would give the host its share of primaries back at once, again and again.
-void Placer::Shun(const NodeId& host) {
+void Placer::BackOff(const NodeId& host) {
   Doubt& doubt = doubts_[host];
-  if (now_ < doubt.shunned_until) return;
-  const bool again = now_ - doubt.shunned_until < 16 * options_.node_timeout;
-  doubt.shunned = again ? std::min(doubt.shunned + 1, 4) : 1;
-  doubt.shunned_until = now_ + options_.node_timeout * (1 << doubt.shunned);
+  if (now_ < doubt.backoff_until) return;
+  const bool again = now_ - doubt.backoff_until < 16 * options_.node_timeout;
+  doubt.backoffs = again ? std::min(doubt.backoffs + 1, 4) : 1;
+  doubt.backoff_until = now_ + options_.node_timeout * (1 << doubt.backoffs);
 }
 
 bool Placer::HasFailed(const NodeId& host) {
@@ -119,23 +120,23 @@ bool Placer::HasFailed(const NodeId& host) {
          static_cast<int>(detector_.Reporters(View(), host, now_).size()) >= View().Quorum();
 }
 
-void Placer::FailOver(const ShardId& shard, HostHeard heard, Draft& draft) {
-  const Row& row = *draft.content().Find(shard);
+void Placer::FailOver(const ShardId& shard, HostHeard heard, Proposal& proposal) {
+  const Row& row = *proposal.content().Find(shard);
   const NodeId host = ReplicaAt(row.primary, shard);
   const Vacancies::Decision decision =
-      vacancies_.Judge(draft.content(), row, HasFailed(host), heard, now_);
-  if (decision.shuns) Shun(host);
+      vacancies_.Judge(proposal.content(), row, HasFailed(host), heard, now_);
+  if (decision.backs_off) BackOff(host);
   if (!decision.elect) return;
   if (decision.stalled) {
     journal_.Tell({RecordEvent::Kind::kMisplaced,
                    absl::StrCat("shard ", shard.ToHex().substr(0, 8), " makes no progress at node ",
                                 host.ToHex().substr(0, 8), ", and gets another primary")});
   }
-  draft.Elect(*decision.elect);
+  proposal.Elect(*decision.elect);
 }
 
-void Placer::WatchHandOver(const ShardId& shard, HostHeard heard, Draft& draft) {
-  const Content& content = draft.content();
+void Placer::WatchHandOver(const ShardId& shard, HostHeard heard, Proposal& proposal) {
+  const Content& content = proposal.content();
   const Row& row = *content.Find(shard);
   const auto stays = [&](const NodeId& replica) {
     const Report* host = heard(HostOf(*content.Find(replica)));
@@ -143,7 +144,7 @@ void Placer::WatchHandOver(const ShardId& shard, HostHeard heard, Draft& draft) 
   };
   if (!row.successor.IsZero()) {
     if (!stays(row.successor) || !row.in_sync.AdmitsCopyAt(row.successor))
-      draft.Edit().Find(shard)->successor = {};
+      proposal.Edit().Find(shard)->successor = {};
     return;
   }
   const Report* host = heard(HostOf(*content.Find(row.primary)));
@@ -155,19 +156,19 @@ void Placer::WatchHandOver(const ShardId& shard, HostHeard heard, Draft& draft) 
   // Two hosts that yield must not pass a primary back and forth.
   const Member& heir = *content.Find(best->candidate);
   if (stops ? stays(best->candidate) : !heir.leaving && WantsPrimaries(*heard(HostOf(heir))))
-    draft.Edit().Find(shard)->successor = best->candidate;
+    proposal.Edit().Find(shard)->successor = best->candidate;
 }
 
 // --- Replicas ------------------------------------------------------------------------------------
 
 // A replica goes when no in-sync set needs it. A shard loses its slots only by a recovery.
-void Placer::EvictLeavers(const std::vector<ShardId>& shards, HostHeard heard, Draft& draft) {
-  const Content& content = draft.content();
+void Placer::EvictLeavers(const std::vector<ShardId>& shards, HostHeard heard, Proposal& proposal) {
+  const Content& content = proposal.content();
   absl::btree_set<NodeId> leavers;
   for (const ShardId& shard : shards) {
     const Row& row = *content.Find(shard);
     const bool has_data = content.HasData(row);
-    for (const NodeId& host : keeper_.index().NodesOf(shard)) {
+    for (const NodeId& host : metadata_.index().NodesOf(shard)) {
       const Member* member = content.hosted.Find(ReplicaAt(host, shard));
       if (member == nullptr) continue;
       const bool needed = !row.in_sync.open() && row.in_sync.AdmitsCopyAt(member->seat.node);
@@ -175,33 +176,33 @@ void Placer::EvictLeavers(const std::vector<ShardId>& shards, HostHeard heard, D
       if (!has_data || (led && !needed)) leavers.insert(member->seat.node);
     }
   }
-  for (const NodeId& replica : leavers) draft.Evict(replica);
+  for (const NodeId& replica : leavers) proposal.Evict(replica);
 }
 
-void Placer::AgreeOnCopies(const HostReport& own, HostHeard heard, Draft& draft) {
+void Placer::AgreeOnCopies(const HostReport& own, HostHeard heard, Proposal& proposal) {
   const auto agrees = [&](const Member& member) {
     const Report* report = heard(member.seat.node);
     return report == nullptr || report->host == nullptr || report->host->copies == own.copies;
   };
-  const Content& content = draft.content();
+  const Content& content = proposal.content();
   if (content.copies == own.copies) return;
   if (content.copies == 0 || std::ranges::all_of(content.members, agrees))
-    draft.Edit().copies = own.copies;
+    proposal.Edit().copies = own.copies;
 }
 
-void Placer::FollowPause(HostHeard heard, Draft& draft) {
-  const bool other = !draft.content().paused;
+void Placer::FollowPause(HostHeard heard, Proposal& proposal) {
+  const bool other = !proposal.content().paused;
   const auto asks = [&](const Member& member) {
     const Report* report = heard(member.seat.node);
     return report != nullptr && report->host != nullptr && report->host->pause == other;
   };
-  if (std::ranges::any_of(draft.content().members, asks)) draft.Edit().paused = other;
+  if (std::ranges::any_of(proposal.content().members, asks)) proposal.Edit().paused = other;
 }
 
 // The founders take the slots as any nodes do. No data is served before an election, for which a
 // host of replicas never stands, so these slots can be dealt out anew.
-void Placer::Found(const HostReport& own, HostHeard heard, Draft& draft) {
-  const Content& content = draft.content();
+void Placer::Found(const HostReport& own, HostHeard heard, Proposal& proposal) {
+  const Content& content = proposal.content();
   if (content.HasOneShardEach()) return;
   SlotSet slots;
   for (const Row& row : content.rows) {
@@ -221,7 +222,7 @@ void Placer::Found(const HostReport& own, HostHeard heard, Draft& draft) {
       FirstShards(slots, std::min<size_t>(own.shards, room), Nodes(content, heard), policy, rng_);
   if (!shards.ok()) return Warn({absl::StrCat("no shards: ", shards.status().message())});
   if (shards->empty()) return;
-  draft.Deal(*shards);
+  proposal.Assign(*shards);
   journal_.Tell({RecordEvent::Kind::kPlaced,
                  absl::StrCat("the slots are divided into ", shards->size(), " shards")});
   const auto differs = [&](const Member& member) {
@@ -264,14 +265,14 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard h
     node.leaving = report->leaves;
     node.free_bytes = report->host->free_bytes.value_or(node.free_bytes);
     const bool settled =
-        WantsPrimaries(*report) && !doubt.away_since && now_ >= doubt.shunned_until;
+        WantsPrimaries(*report) && !doubt.away_since && now_ >= doubt.backoff_until;
     node.since = settled ? absences_.PresentFor(id) : absl::ZeroDuration();
   }
   return nodes;
 }
 
-void Placer::Place(const HostReport& own, HostHeard heard, Draft& draft) {
-  const Content& content = draft.content();
+void Placer::Place(const HostReport& own, HostHeard heard, Proposal& proposal) {
+  const Content& content = proposal.content();
   vacancies_.Tidy(content, now_);
   placement::Policy policy = PolicyOf(options_, own.replace_after, content);
   policy.paused = content.paused || std::ranges::any_of(content.members, [&](const Member& member) {
@@ -282,7 +283,7 @@ void Placer::Place(const HostReport& own, HostHeard heard, Draft& draft) {
       placement::NextSteps({Nodes(content, heard), ShardsToPlace(content, heard)}, policy);
   if (!plan.ok()) return Warn({absl::StrCat("no placement: ", plan.status().message())});
   for (const placement::Step& step : plan->steps) {
-    journal_.Tell({RecordEvent::Kind::kPlaced, placement::Describe(Begin(step, draft, rng_))});
+    journal_.Tell({RecordEvent::Kind::kPlaced, placement::Describe(Begin(step, proposal, rng_))});
   }
   // While replicas move, most findings pass by themselves.
   if (!plan->steps.empty() || plan->moves > 0) return;

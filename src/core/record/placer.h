@@ -23,12 +23,12 @@ namespace clusterkit::record {
 // Hosted replicas do not stand for election. Their hosts report them, and the controller chooses.
 class Placer : private Part {
  public:
-  Placer(const Platform& platform, const Keeper& keeper, const Absences& absences,
+  Placer(const Platform& platform, const MetadataStore& metadata, const Absences& absences,
          const Relay& relay)
       : Part(platform),
         rng_(platform.process.rng),
         detector_(platform.detector),
-        keeper_(keeper),
+        metadata_(metadata),
         absences_(absences),
         relay_(relay) {}
 
@@ -39,7 +39,7 @@ class Placer : private Part {
     vacancies_.Restart();
   }
   bool AtRest() const { return vacancies_.shards().empty(); }
-  void Advance(HostHeard reached, Draft& draft);
+  void Advance(HostHeard reached, Proposal& proposal);
 
  private:
   // What keeps placement from trusting a host that is online.
@@ -47,28 +47,28 @@ class Placer : private Part {
     std::optional<Instant> away_since;  // Short returns do not end an absence.
     Instant away_at = Instant::InfinitePast();
     // Its primaries have stepped down, or it has not taken one over.
-    Instant shunned_until = Instant::InfinitePast();
-    int shunned = 0;
+    Instant backoff_until = Instant::InfinitePast();
+    int backoffs = 0;
   };
 
   std::vector<ShardId> ShardsToLookAt(const Content& content);
-  void Shun(const NodeId& host);
-  void Grant(const ShardId& shard, HostHeard heard, Draft& draft);
-  void FailOver(const ShardId& shard, HostHeard heard, Draft& draft);
-  void WatchHandOver(const ShardId& shard, HostHeard heard, Draft& draft);
+  void BackOff(const NodeId& host);
+  void Grant(const ShardId& shard, HostHeard heard, Proposal& proposal);
+  void FailOver(const ShardId& shard, HostHeard heard, Proposal& proposal);
+  void WatchHandOver(const ShardId& shard, HostHeard heard, Proposal& proposal);
   bool HasFailed(const NodeId& host);
-  void EvictLeavers(const std::vector<ShardId>& shards, HostHeard heard, Draft& draft);
-  void FollowPause(HostHeard heard, Draft& draft);
-  void AgreeOnCopies(const HostReport& own, HostHeard heard, Draft& draft);
-  void Found(const HostReport& own, HostHeard heard, Draft& draft);
-  void Place(const HostReport& own, HostHeard heard, Draft& draft);
+  void EvictLeavers(const std::vector<ShardId>& shards, HostHeard heard, Proposal& proposal);
+  void FollowPause(HostHeard heard, Proposal& proposal);
+  void AgreeOnCopies(const HostReport& own, HostHeard heard, Proposal& proposal);
+  void Found(const HostReport& own, HostHeard heard, Proposal& proposal);
+  void Place(const HostReport& own, HostHeard heard, Proposal& proposal);
   std::vector<placement::Member> Nodes(const Content& content, HostHeard heard);
   // Tells each line that was not among those of the last call.
   void Warn(absl::btree_set<std::string> lines);
 
   Rng& rng_;
   FailureDetector& detector_;
-  const Keeper& keeper_;
+  const MetadataStore& metadata_;
   const Absences& absences_;
   const Relay& relay_;
   // The content and NodeTable::edits() at the last Advance(), and the hosts that have reported

@@ -26,7 +26,7 @@ constexpr size_t kWatchers = 2;
 
 }  // namespace
 
-Probing::Probing(const Platform& platform, Keeper& keeper)
+Probing::Probing(const Platform& platform, MetadataStore& metadata)
     : Part(platform),
       process_(platform.process),
       detector_(platform.detector),
@@ -34,14 +34,14 @@ Probing::Probing(const Platform& platform, Keeper& keeper)
       outbox_(platform.outbox),
       heartbeats_(platform.heartbeats),
       health_(platform.health),
-      keeper_(keeper),
+      metadata_(metadata),
       quick_(table_.self_id()) {}
 
 void Probing::OnProbe(const Link& link, std::string_view bytes) {
   const NodeId from = *link.peer;
   std::optional<Probe> probe = DecodeProbe(bytes);
   // A probe of a later release is passed over, and so is one from outside of this cluster.
-  if (!probe || keeper_.ReportOf(from) == nullptr) return;
+  if (!probe || metadata_.ReportOf(from) == nullptr) return;
   std::erase_if(probe->subjects, [this](const NodeId& subject) {
     const KnownNode* node = table_.Find(subject);
     return node == nullptr || node->health == Health::kFail;
@@ -49,8 +49,8 @@ void Probing::OnProbe(const Link& link, std::string_view bytes) {
   Carry(quick_.OnProbe(from, *probe, now_));
   if (probe->kind == Probe::Kind::kBusy) detector_.OnHeard(from, now_);
   if (probe->resigns) {
-    keeper_.agreement().consensus().OnResigned(from);
-    keeper_.agreement().Wake();
+    metadata_.agreement().consensus().OnResigned(from);
+    metadata_.agreement().Wake();
   }
   // Only the answer to a ping ends a failure.
   const bool failed = table_.Find(from)->health == Health::kFail;
@@ -61,9 +61,9 @@ void Probing::Advance() {
   // A large cluster may change with each input, so the detector follows at its own pace.
   if (now_ - followed_at_ >= QuickDetector::kBeatInterval / 4) FollowView();
   Carry(quick_.Advance(now_));
-  if (keeper_.agreement().consensus().role() != Consensus::Role::kController) return;
+  if (metadata_.agreement().consensus().role() != Consensus::Role::kController) return;
   // A voter that cannot dial sends no beats, and is heard only when it is asked.
-  for (const Seat& voter : keeper_.agreement().state().accepted->voters) {
+  for (const Seat& voter : metadata_.agreement().state().accepted->voters) {
     if (!quick_.Misses(voter.node) || detector_.PingOutstandingSince(voter.node)) continue;
     const Instant heard = detector_.LastHeard(voter.node).value_or(now_);
     if (now_ - heard >= options_.StallTimeout() / 4 && !HostIsStalled())
@@ -72,14 +72,14 @@ void Probing::Advance() {
 }
 
 bool Probing::ControlsDeaf() const {
-  if (keeper_.agreement().consensus().role() != Consensus::Role::kController) return false;
+  if (metadata_.agreement().consensus().role() != Consensus::Role::kController) return false;
   const auto is_heard = [this](const Seat& voter) {
     const KnownNode* node = table_.Find(voter.node);
     if (node == nullptr || node->health != Health::kOnline) return false;
     return !quick_.Misses(voter.node) ||
            now_ - detector_.LastHeard(voter.node).value_or(now_) < options_.StallTimeout();
   };
-  const std::vector<Seat>& voters = keeper_.agreement().state().accepted->voters;
+  const std::vector<Seat>& voters = metadata_.agreement().state().accepted->voters;
   const auto is_missed = [this](const Seat& voter) { return quick_.Misses(voter.node); };
   return std::ranges::any_of(voters, is_missed) &&
          2 * static_cast<size_t>(std::ranges::count_if(voters, is_heard)) <= voters.size();
@@ -89,7 +89,7 @@ void Probing::FollowView() {
   const ClusterView& view = View();
   // To replace a primary early gains nothing if the successor has to wait for its lease.
   const bool waits = !options_.confirms_reads && !options_.quick_detection && Leads();
-  const bool on = options_.QuickDetection() && keeper_.admitted() && !waits;
+  const bool on = options_.QuickDetection() && metadata_.admitted() && !waits;
   const bool switched = std::exchange(on_, on) != on;
   if (std::exchange(view_version_, view.version()) == view.version() && !switched) return;
   followed_at_ = now_;
@@ -108,9 +108,9 @@ bool Probing::Leads() const {
 }
 
 std::vector<NodeId> Probing::Siblings() const {
-  std::vector<NodeId> siblings = keeper_.index().NodesOf(self().shard);
-  for (const ShardId& shard : keeper_.index().HostedBy(table_.self_id()))
-    std::ranges::copy(keeper_.index().NodesOf(shard), std::back_inserter(siblings));
+  std::vector<NodeId> siblings = metadata_.index().NodesOf(self().shard);
+  for (const ShardId& shard : metadata_.index().HostedBy(table_.self_id()))
+    std::ranges::copy(metadata_.index().NodesOf(shard), std::back_inserter(siblings));
   std::ranges::sort(siblings);
   siblings.erase(std::unique(siblings.begin(), siblings.end()), siblings.end());
   return siblings;

@@ -16,7 +16,7 @@ namespace clusterkit::record {
 
 class Probing : private Part {
  public:
-  Probing(const Platform& platform, Keeper& keeper);
+  Probing(const Platform& platform, MetadataStore& metadata);
 
   void OnProbe(const Link& link, std::string_view bytes);
   void OnRoundTrip(const NodeId& peer, absl::Duration length) { quick_.OnRoundTrip(peer, length); }
@@ -41,7 +41,7 @@ class Probing : private Part {
   Outbox& outbox_;
   Heartbeats& heartbeats_;
   HealthMonitor& health_;
-  Keeper& keeper_;
+  MetadataStore& metadata_;
   QuickDetector quick_;
   uint64_t view_version_ = 0;
   Instant followed_at_ = Instant::InfinitePast();

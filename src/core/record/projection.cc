@@ -18,7 +18,7 @@
 
 namespace clusterkit::record {
 
-Projection::Projection(const Platform& platform, Keeper& keeper)
+Projection::Projection(const Platform& platform, MetadataStore& metadata)
     : Part(platform),
       process_(platform.process),
       shard_(platform.shard),
@@ -29,10 +29,10 @@ Projection::Projection(const Platform& platform, Keeper& keeper)
       peers_(platform.peers),
       role_(platform.role),
       moves_(platform.moves),
-      keeper_(keeper) {}
+      metadata_(metadata) {}
 
 Projection::Changes Projection::FindChanges() {
-  const Content& content = keeper_.content();
+  const Content& content = metadata_.content();
   Changes changes;
   // Which row is this node's own decides which slots are bound.
   const Member* own = content.Find(table_.self_id());
@@ -58,14 +58,14 @@ Projection::Changes Projection::FindChanges() {
     if (before != nullptr) before->slots.AddTo(changes.freed);
     if (row == nullptr) return;
     changes.rows.push_back(row);
-    for (const NodeId& id : keeper_.index().NodesOf(row->shard)) members.insert(id);
+    for (const NodeId& id : metadata_.index().NodesOf(row->shard)) members.insert(id);
   });
   for (const NodeId& id : members) changes.members.push_back(content.Find(id));
   return changes;
 }
 
 Projection::Outcome Projection::Apply(const Asked& asked) {
-  const Content& content = keeper_.content();
+  const Content& content = metadata_.content();
   const std::optional<NodeId> head = topology_.ShardHead();
   const SlotSet own_before = table_.OwnSlots();
   epoch_.Adopt(content.epoch);
@@ -79,7 +79,7 @@ Projection::Outcome Projection::Apply(const Asked& asked) {
 
   Outcome outcome;
   outcome.elected = PlaceSelf(asked);
-  const Row* row = keeper_.own_row();
+  const Row* row = metadata_.own_row();
   for (const SlotRebind& change : rebound.changes) {
     if (row != nullptr && row->slots.Empty() && head && change.from == head)
       outcome.heir = change.to;
@@ -92,7 +92,7 @@ Projection::Outcome Projection::Apply(const Asked& asked) {
                                            SlotMigrationChanged::Cause::kOwnerMoved));
   }
   RemoveDeparted(changes);
-  shown_ = keeper_.applied().content;
+  shown_ = metadata_.applied().content;
   outbox_.SaveLater();
   return outcome;
 }
@@ -121,7 +121,7 @@ void Projection::AddMembers(const Changes& changes) {
 void Projection::PlacePeer(const Member& member) {
   const KnownNode* known = table_.Find(member.seat.node);
   if (known == nullptr || known == &self()) return;
-  const Row& row = *keeper_.content().Find(member.shard);
+  const Row& row = *metadata_.content().Find(member.shard);
   const bool leads = row.primary == known->id;
   const std::optional<NodeId> primary = leads ? std::nullopt : std::optional(row.primary);
   const Epoch config_epoch = leads ? row.config_epoch : Epoch{};
@@ -142,7 +142,7 @@ void Projection::PlacePeer(const Member& member) {
 }
 
 void Projection::RemoveDeparted(const Changes& changes) {
-  const Content& content = keeper_.content();
+  const Content& content = metadata_.content();
   // A member that has not seen a departure yet cannot tell it from a later return.
   const auto departed = [&](const NodeId& id) {
     if (content.Find(id) != nullptr) return false;
@@ -159,7 +159,7 @@ void Projection::RemoveDeparted(const Changes& changes) {
     if (Link* link = HostIsStalled() ? nullptr : connections_.Any(id)) {
       heartbeats_.Send(*link, Heartbeat::Kind::kPong, 0);
     }
-    Drop(id, keeper_.agreement().consensus().controller());
+    Drop(id, metadata_.agreement().consensus().controller());
   }
 }
 
@@ -185,7 +185,7 @@ SlotsRebound Projection::BindSlots(const Changes& changes) {
   for (const Row* row : rows) {
     const bool own = row->primary == table_.self_id();
     if (table_.Find(row->primary) == nullptr) continue;
-    if (own && keeper_.own_row() != row) continue;
+    if (own && metadata_.own_row() != row) continue;
     const SlotSet slots = row->slots;
     unbound.Remove(slots);
     if (table_.slots().HoldsExactly(row->primary, slots)) continue;
@@ -211,13 +211,13 @@ SlotsRebound Projection::BindSlots(const Changes& changes) {
 
 bool Projection::PlaceSelf(const Asked& asked) {
   if (self().voter_turn != 1) table_.Edit(table_.self_id()).voter_turn = 1;
-  const Row* row = keeper_.own_row();
+  const Row* row = metadata_.own_row();
   if (row != nullptr && row->primary == table_.self_id()) return Lead(*row, asked.new_history);
   shard_.copy_sets.OnNewRole();
   // A node that is no member keeps its data, and goes on following its shard.
   if (row == nullptr && self().voting != Voting::kWitness)
-    row = keeper_.content().Find(self().shard);
-  if (row == nullptr && self().primary) row = keeper_.content().RowOf(*self().primary);
+    row = metadata_.content().Find(self().shard);
+  if (row == nullptr && self().primary) row = metadata_.content().RowOf(*self().primary);
   if (row != nullptr && row->primary != table_.self_id()) Follow(*row, asked.move);
   return false;
 }
@@ -238,12 +238,12 @@ void Projection::Follow(const Row& row, RoleChanged::Cause move) {
 
 bool Projection::Lead(const Row& row, bool new_history) {
   const bool holds = row.elected_process == process_.incarnation &&
-                     row.elected_copy == shard_.copy.status().copy && keeper_.admitted();
+                     row.elected_copy == shard_.copy.status().copy && metadata_.admitted();
   const bool elected = holds && row.term > self().term;
   const Epoch from = self().config_epoch;
   const bool promoted = !IsPrimary() || self().shard != row.shard;
   if (elected) {
-    const int quorum = static_cast<int>(keeper_.applied().voters.size()) / 2 + 1;
+    const int quorum = static_cast<int>(metadata_.applied().voters.size()) / 2 + 1;
     Emit(ElectionEnded{ElectionEnded::How::kWon, row.term, quorum, quorum, row.in_sync,
                        row.unclean});
   }

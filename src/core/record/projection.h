@@ -15,7 +15,7 @@ namespace clusterkit::record {
 class Projection : private Part {
  public:
   // `index` follows the applied version.
-  Projection(const Platform& platform, Keeper& keeper);
+  Projection(const Platform& platform, MetadataStore& metadata);
 
   struct Outcome {
     bool elected = false;  // This process has won an election.
@@ -62,7 +62,7 @@ class Projection : private Part {
   Peers& peers_;
   OwnRole& role_;
   SlotTransfers& moves_;
-  Keeper& keeper_;
+  MetadataStore& metadata_;
   bool doubted_ = true;
   std::shared_ptr<const Content> shown_;  // What the table shows. Null at first.
 };

@@ -30,7 +30,7 @@ absl::Status RecordDecider::Execute(const Command& command) {
       [&](const command::Reset& reset) { return Reset(reset.mode); },
       [&](const command::Failover& failover) {
         candidacy_.Failover(failover.mode, failover.primary);
-        if (candidacy_.takes_over() && !keeper_.ReachesMajority()) {
+        if (candidacy_.takes_over() && !metadata_.ReachesMajority()) {
           neighbours_.Survey();
           journal_.Tell({RecordEvent::Kind::kRefused,
                          "a takeover needs a majority of the voters: if the others are gone for "
@@ -52,17 +52,17 @@ absl::Status RecordDecider::Execute(const Command& command) {
 absl::Status RecordDecider::Forget(const NodeId& node) {
   if (node == table_.self_id()) return absl::InvalidArgumentError("cannot forget myself");
   // A host of replicas follows a primary only as a remnant of the founding, and has no data of it.
-  if (self().primary == node && keeper_.content().hosted.empty()) {
+  if (self().primary == node && metadata_.content().hosted.empty()) {
     return absl::FailedPreconditionError(absl::StrCat("node ", node.ToHex(), " is our primary"));
   }
-  if (keeper_.content().Find(node) != nullptr) {
-    forgets_lost_ = !keeper_.ReachesMajority();
+  if (metadata_.content().Find(node) != nullptr) {
+    forgets_lost_ = !metadata_.ReachesMajority();
     if (forgets_lost_) neighbours_.Survey();
     return orders_.Add({Order::Kind::kForget, {}, node});
   }
   if (table_.Find(node) != nullptr) {
     projection_.Drop(node, std::nullopt);
-  } else if (keeper_.content().FindDeparted(node) == nullptr) {
+  } else if (metadata_.content().FindDeparted(node) == nullptr) {
     return absl::NotFoundError(absl::StrCat("unknown node ", node.ToHex()));
   }
   return absl::OkStatus();
@@ -92,7 +92,7 @@ absl::Status RecordDecider::Overrule() {
   // The takeover, or an overrule at another node, may have done everything already.
   if (!prepared && !shard_.data_guard.active() && in_sync_.recorded().tainted)
     return absl::OkStatus();
-  if (!prepared || keeper_.own_row() == nullptr) return shard_.data_guard.Overrule();
+  if (!prepared || metadata_.own_row() == nullptr) return shard_.data_guard.Overrule();
   Recovery recovery = AssessLosses();
   if (recovery.plan.lost_voters.empty()) {
     return candidacy_.takes_over() ? absl::OkStatus() : shard_.data_guard.Overrule();
@@ -108,29 +108,29 @@ absl::Status RecordDecider::Overrule() {
 
 Recovery RecordDecider::AssessLosses() const {
   Survivors survivors;
-  for (const Member& member : keeper_.newest().content->members) {
+  for (const Member& member : metadata_.newest().content->members) {
     const KnownNode* node = table_.Find(member.seat.node);
     if (node == nullptr) continue;
-    if (node->health != Health::kOnline && (!node->far || hearsay_.informed())) continue;
+    if (node->health != Health::kOnline && (!node->far || health_subscriber_.informed())) continue;
     // A member that has not spoken yet may have everything.
     Survivor survivor{member.seat, 0, {{}, 0, /*synced=*/true}};
     if (node == &self()) {
-      survivor = {keeper_.seat(), shard_.copy.status().copy, shard_.copy.progress()};
-    } else if (const Report* report = node->far ? nullptr : keeper_.ReportOf(node->id)) {
+      survivor = {metadata_.seat(), shard_.copy.status().copy, shard_.copy.progress()};
+    } else if (const Report* report = node->far ? nullptr : metadata_.ReportOf(node->id)) {
       survivor = {report->seat, report->copy, table_.facts(node->id).progress};
     }
     survivors.emplace(node->id, survivor);
   }
-  for (const Member& member : keeper_.newest().content->hosted) {
+  for (const Member& member : metadata_.newest().content->hosted) {
     const auto host = survivors.find(HostOf(member));
     if (host == survivors.end()) continue;
     // A replica outside the in-sync set may be so new that its node has never opened it.
     const bool in_sync =
-        keeper_.newest().content->Find(member.shard)->in_sync.AdmitsCopyAt(member.seat.node);
+        metadata_.newest().content->Find(member.shard)->in_sync.AdmitsCopyAt(member.seat.node);
     Survivor survivor{{member.seat.node, host->second.seat.life}, 0, {{}, 0, in_sync}};
     const auto heard = [this](const NodeId& id) {
       if (id == table_.self_id()) return &report_;
-      return table_.Find(id)->far ? nullptr : keeper_.ReportOf(id);
+      return table_.Find(id)->far ? nullptr : metadata_.ReportOf(id);
     };
     if (const ReplicaReport* report = ReportOf(member, heard)) {
       survivor.copy = report->copy;
@@ -138,18 +138,18 @@ Recovery RecordDecider::AssessLosses() const {
     }
     survivors.emplace(member.seat.node, survivor);
   }
-  return record::PlanRecovery(keeper_.newest(), survivors);
+  return record::PlanRecovery(metadata_.newest(), survivors);
 }
 
 absl::StatusOr<RecoveryPlan> RecordDecider::PlanRecovery() {
-  if (keeper_.own_row() == nullptr) {
+  if (metadata_.own_row() == nullptr) {
     return absl::FailedPreconditionError("this node is no member: ask a member of the cluster");
   }
   RecoveryPlan plan = AssessLosses().plan;
   // A version that takes this node's vote away does not come here before it is committed.
-  const Consensus& consensus = keeper_.agreement().consensus();
+  const Consensus& consensus = metadata_.agreement().consensus();
   if (!plan.lost_voters.empty() || consensus.controller()) return plan;
-  for (const Seat& voter : keeper_.newest().voters) {
+  for (const Seat& voter : metadata_.newest().voters) {
     if (consensus.AcceptedBy(voter) <= consensus.state().accepted->stamp) continue;
     return absl::FailedPreconditionError(
         absl::StrCat("there is no controller, and node ", voter.node.ToHex(),
@@ -162,7 +162,7 @@ absl::StatusOr<RecoveryPlan> RecordDecider::PlanRecovery() {
 absl::Status RecordDecider::Survey() {
   if (neighbours_.Survey()) return absl::OkStatus();
   return absl::UnavailableError(absl::StrCat(
-      "this node is asking all ", keeper_.content().members.size(),
+      "this node is asking all ", metadata_.content().members.size(),
       " members what they hold: try again in ", absl::FormatDuration(options_.node_timeout)));
 }
 
@@ -182,16 +182,16 @@ absl::Status RecordDecider::Recover(const RecoveryPlan& plan) {
 }
 
 void RecordDecider::MakeGeneration(const std::vector<Order>& orders) {
-  EnterGeneration(
-      NextGeneration(keeper_.newest(), keeper_.seat(), platform_.process.rng.Next() | 1, orders),
-      Entrance::From::kMaker);
+  EnterGeneration(NextGeneration(metadata_.newest(), metadata_.seat(),
+                                 platform_.process.rng.Next() | 1, orders),
+                  Entrance::From::kMaker);
 }
 
 void RecordDecider::EnterGeneration(const VersionPtr& first, Entrance::From from) {
-  Saved saved = keeper_.ToSave();
+  Saved saved = metadata_.ToSave();
   leases_.Save(saved);
-  saved.consensus = Consensus::Join(keeper_.seat(), first);
-  if (from == Entrance::From::kMaker) saved.consensus->vote = keeper_.seat();
+  saved.consensus = Consensus::Join(metadata_.seat(), first);
+  if (from == Entrance::From::kMaker) saved.consensus->vote = metadata_.seat();
   shard_.serving.Revoke();
   next_generation_ = Entrance{from, std::move(saved), ledger_};
 }

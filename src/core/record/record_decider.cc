@@ -32,14 +32,14 @@ RecordDecider::RecordDecider(const Platform& platform, Entrance entrance)
       platform_(platform),
       shard_(platform.shard),
       ledger_(std::move(entrance.ledger)),
-      keeper_(platform, entrance.saved, std::move(entrance.agreement),
-              entrance.from == Entrance::From::kDisk),
-      leases_(platform, keeper_, entrance.saved, entrance.from == Entrance::From::kDisk),
-      status_(platform, keeper_, entrance.from != Entrance::From::kDisk),
+      metadata_(platform, entrance.saved, std::move(entrance.agreement),
+                entrance.from == Entrance::From::kDisk),
+      leases_(platform, metadata_, entrance.saved, entrance.from == Entrance::From::kDisk),
+      status_(platform, metadata_, entrance.from != Entrance::From::kDisk),
       deferred_(std::move(entrance.deferred)) {
   if (!ledger_) ledger_.emplace();
   platform.membership.LiftBans();  // From now on the record says who is a member.
-  if (entrance.from == Entrance::From::kMaker) keeper_.agreement().consensus().Found();
+  if (entrance.from == Entrance::From::kMaker) metadata_.agreement().consensus().Found();
 }
 
 // --- What peers say ------------------------------------------------------------------------------
@@ -60,25 +60,26 @@ bool RecordDecider::Hears(Link& link, const Message& message) {
   if (!note_ ||
       (note_->report &&
        (note_->report->seat.node != sender || note_->consensus->from != note_->report->seat)) ||
-      !courier_.Unpack(*note_)) {
+      !replication_.Unpack(*note_)) {
     return refusals_.Add(link, Goodbye::Reason::kProtocol, "a malformed note about the record");
   }
-  courier_.OnNote(sender, *note_);
+  replication_.OnNote(sender, *note_);
   // A member that was reset still answers pings, and has to be replaced all the same.
   if (!note_->report) {
-    if (!note_->consensus) keeper_.Untrack(sender);
+    if (!note_->consensus) metadata_.Untrack(sender);
     return note_->knows_receiver;
   }
-  return note_->consensus->cluster == keeper_.applied().cluster || HearsOtherCluster(link, *note_);
+  return note_->consensus->cluster == metadata_.applied().cluster ||
+         HearsOtherCluster(link, *note_);
 }
 
 bool RecordDecider::HearsOtherCluster(Link& link, const Note& note) {
   const Consensus::Note& said = *note.consensus;
-  const Version& own = keeper_.applied();
-  const Generation& generation = keeper_.content().generation;
+  const Version& own = metadata_.applied();
+  const Generation& generation = metadata_.content().generation;
   const bool offered = said.commit != nullptr && said.commit->content->decides();
-  const bool provisional = keeper_.content().phase == Content::Phase::kProvisional;
-  if (offered && Outranks(*said.commit, own) && (provisional || !keeper_.ReachesMajority())) {
+  const bool provisional = metadata_.content().phase == Content::Phase::kProvisional;
+  if (offered && Outranks(*said.commit, own) && (provisional || !metadata_.ReachesMajority())) {
     // A node that has just started may be about to reach its voters.
     if (provisional || now_ - began_ >= options_.node_timeout)
       EnterGeneration(said.commit, Entrance::From::kPeer);
@@ -95,26 +96,26 @@ void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool curren
   const Header& header = message.header;
   const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
   if (heartbeat != nullptr && heartbeat->kind == Heartbeat::Kind::kMeet &&
-      keeper_.content().Find(header.sender) != nullptr) {
-    keeper_.OnInvited(header.sender);
+      metadata_.content().Find(header.sender) != nullptr) {
+    metadata_.OnInvited(header.sender);
   }
   if (note_ && note_->report) {
-    const Report* before = keeper_.ReportOf(header.sender);
+    const Report* before = metadata_.ReportOf(header.sender);
     const bool released = before != nullptr && note_->report->releases > before->releases;
     controller_.OnReport(before, *note_->report);
-    keeper_.OnNote(header.sender, *note_);
+    metadata_.OnNote(header.sender, *note_);
     relay_.OnNote(header.sender, *note_, [this](const Report* former, const Report& relayed) {
       controller_.OnReport(former, relayed);
       controller_.Wake();
     });
-    informer_.OnNote(header.sender, *note_);
-    hearsay_.OnNote(header.sender, *note_);
+    health_publisher_.OnNote(header.sender, *note_);
+    health_subscriber_.OnNote(header.sender, *note_);
     if (released && (leases_.NeedsAnswers() || leases_.HostedNeedAnswers()) && !HostIsStalled())
       platform_.heartbeats.Ping(header.sender);
     const std::optional<ElectWish>& wish = note_->report->wishes.elect;
     if (wish) candidacy_.OnSuccessorWish(header, *wish);
     // In a sparse cluster the cron does for the notes of all other nodes.
-    if (controller_.settling() && (!keeper_.content().sparse || View().IsVoter(header.sender)))
+    if (controller_.settling() && (!metadata_.content().sparse || View().IsVoter(header.sender)))
       controller_.Wake();
   }
   if (!current) return;
@@ -125,7 +126,7 @@ void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool curren
   const KnownNode& sender = *table_.Find(header.sender);
   if (!sender.described && sender.details_digest == header.details_digest) {
     table_.Edit(sender.id).described = true;
-    hearsay_.OnPlaced(sender.id);
+    health_subscriber_.OnPlaced(sender.id);
   }
   if (HostOfGuest(sender.details) == table_.self_id()) neighbours_.Contact(sender.id);
   if (self().primary != header.sender) return;
@@ -171,45 +172,46 @@ void RecordDecider::OnLinked(const NodeId& peer) {
   // An operator has introduced this node to the peer.
   if (table_.Find(peer) == nullptr) return;
   if (!table_.Find(peer)->far && neighbours_.IsFar(peer)) neighbours_.Contact(peer);
-  if (std::exchange(table_.facts(peer).met, std::nullopt) >= began_) keeper_.OnInvited(peer);
+  if (std::exchange(table_.facts(peer).met, std::nullopt) >= began_) metadata_.OnInvited(peer);
 }
 
 void RecordDecider::OnNodeRemoved(const NodeId& node) {
-  keeper_.Untrack(node);
+  metadata_.Untrack(node);
   leases_.Untrack(node);
-  courier_.Untrack(node);
-  informer_.Untrack(node);
-  hearsay_.Untrack(node);
+  replication_.Untrack(node);
+  health_publisher_.Untrack(node);
+  health_subscriber_.Untrack(node);
   probing_.Untrack(node);
   relay_.Untrack(node);
 }
 
 bool RecordDecider::OnSaved() {
-  keeper_.agreement().OnSaved();
+  metadata_.agreement().OnSaved();
   leases_.Wake();
   return true;
 }
 
 void RecordDecider::OnCron() {
   absences_.Update();
-  keeper_.agreement().Wake();
+  metadata_.agreement().Wake();
   controller_.Wake();
   leases_.Wake();
   orders_.OnCron();
   neighbours_.OnCron();
-  hearsay_.OnCron();
+  health_subscriber_.OnCron();
   if (report_.wishes.any() || HostedWish()) {
-    keeper_.agreement().TellVoters();
+    metadata_.agreement().TellVoters();
     relay_.AskController();
   }
-  const bool strangers = table_.size() > keeper_.content().members.size() || !keeper_.admitted();
+  const bool strangers =
+      table_.size() > metadata_.content().members.size() || !metadata_.admitted();
   if (!strangers) return;
   const std::vector<NodeId>& voters = View().voters();
   std::vector<NodeId> peers;  // Only a peer in trouble can have failed.
   std::ranges::set_union(table_.troubled(), voters, std::back_inserter(peers));
   for (const NodeId& peer : peers) {
     if (peer == table_.self_id() || table_.Find(peer)->far) continue;
-    if (keeper_.content().Find(peer) == nullptr) {
+    if (metadata_.content().Find(peer) == nullptr) {
       if (absences_.Failed(peer)) projection_.Drop(peer, std::nullopt);
     } else if (report_.wishes.join && View().IsVoter(peer) && !HostIsStalled()) {
       // The voters hear wishes only from nodes that they know.
@@ -222,46 +224,47 @@ void RecordDecider::OnCron() {
 void RecordDecider::Decide() {
   if (reset_ || next_generation_) return;
   for (const NodeId& peer : refusals_.Carry()) {
-    const bool stranger = table_.Find(peer) != nullptr && keeper_.content().Find(peer) == nullptr;
+    const bool stranger = table_.Find(peer) != nullptr && metadata_.content().Find(peer) == nullptr;
     if (stranger) projection_.Drop(peer, std::nullopt);
   }
   probing_.Advance();
   if (probing_.ControlsDeaf()) {
-    keeper_.agreement().consensus().StepDown();
-    keeper_.agreement().Wake();
+    metadata_.agreement().consensus().StepDown();
+    metadata_.agreement().Wake();
   }
   const bool unhides = orders_.EndHiding();
   if (unhides) projection_.Doubt();
-  if (keeper_.Advance() || unhides) Apply();
+  if (metadata_.Advance() || unhides) Apply();
   Relink();
-  hearsay_.Advance();
+  health_subscriber_.Advance();
   leases_.Advance();
   Wishes wishes;
   DecideOwnPart(wishes);
   UpdateReport(std::move(wishes));
   controller_.Advance(report_);
-  keeper_.agreement().Advance();
+  metadata_.agreement().Advance();
   PublishStatus();
-  courier_.Remember();
-  informer_.Advance(keeper_.content().sparse && neighbours_.votes());
-  keeper_.agreement().Flush();
+  replication_.Remember();
+  health_publisher_.Advance(metadata_.content().sparse && neighbours_.votes());
+  metadata_.agreement().Flush();
 }
 
 // Hosts take a controller for the sign that the health of far members is up to date.
 void RecordDecider::PublishStatus() {
-  std::optional<NodeId> controller = keeper_.agreement().consensus().controller();
-  const bool subscribes = keeper_.content().sparse && !neighbours_.votes() && keeper_.admitted();
-  if (controller && subscribes && !hearsay_.InformedBy(*controller)) controller.reset();
+  std::optional<NodeId> controller = metadata_.agreement().consensus().controller();
+  const bool subscribes =
+      metadata_.content().sparse && !neighbours_.votes() && metadata_.admitted();
+  if (controller && subscribes && !health_subscriber_.InformedBy(*controller)) controller.reset();
   status_.Publish(controller, exports_.exporting(), leases_.hosted().hosting());
 }
 
 void RecordDecider::Relink() {
   for (const NodeId& peer : neighbours_.Advance()) {
-    hearsay_.OnPlaced(peer);
+    health_subscriber_.OnPlaced(peer);
     // What a peer said before it became far is out of date when it is near again.
     if (platform_.connections.Any(peer) != nullptr) continue;
-    keeper_.Untrack(peer);
-    courier_.Untrack(peer);
+    metadata_.Untrack(peer);
+    replication_.Untrack(peer);
   }
 }
 
@@ -274,8 +277,8 @@ void RecordDecider::Apply() {
   leases_.OnApplied();
   const std::vector<NodeId> concerned = neighbours_.OnApplied();
   // The other nodes hear of the commit in the next wave.
-  if (keeper_.agreement().consensus().role() == Consensus::Role::kController) {
-    for (const NodeId& node : concerned) keeper_.agreement().Tell(node);
+  if (metadata_.agreement().consensus().role() == Consensus::Role::kController) {
+    for (const NodeId& node : concerned) metadata_.agreement().Tell(node);
   }
   const Projection::Outcome outcome =
       projection_.Apply({candidacy_.begins_history(), orders_.move_cause()});
@@ -284,10 +287,10 @@ void RecordDecider::Apply() {
   controller_.OnApplied();
   relay_.OnApplied();
   PublishStatus();
-  const Departed* departed = keeper_.content().FindDeparted(table_.self_id());
-  if (was_member && !keeper_.admitted()) orders_.Clear();
+  const Departed* departed = metadata_.content().FindDeparted(table_.self_id());
+  if (was_member && !metadata_.admitted()) orders_.Clear();
   if (was_member && departed != nullptr && !departed->retired && !shard_.handover.leaving()) {
-    Emit(ForgottenByPeer{keeper_.applied().voters.front().node, options_.forget_ban});
+    Emit(ForgottenByPeer{metadata_.applied().voters.front().node, options_.forget_ban});
   }
   for (const Command& command : std::exchange(deferred_, {})) {
     const absl::Status status = Execute(command);
@@ -303,8 +306,8 @@ void RecordDecider::DecideOwnPart(Wishes& wishes) {
   // A slot that moved without its data would lose safe writes, and nothing would say so.
   if (!shard_.data_guard.active()) platform_.moves.Advance(Confirmed());
   wishes.elect = candidacy_.Advance(/*own_place=*/in_sync_.Advance());
-  wishes.join = keeper_.Wish();
-  if (keeper_.admitted()) wishes.in_sync = shard_.copy_sets.proposed();
+  wishes.join = metadata_.Wish();
+  if (metadata_.admitted()) wishes.in_sync = shard_.copy_sets.proposed();
   exports_.Advance();
   wishes.exports = exports_.wish();
   // A slot that an operator gives away right after its export must not count as seized.
@@ -321,12 +324,12 @@ bool RecordDecider::HostedWish() const {
 }
 
 bool RecordDecider::HostedMayHandOver() const {
-  const Content& content = keeper_.content();
+  const Content& content = metadata_.content();
   return std::ranges::any_of(content.hosted, [&](const Member& other) {
     const Row& row = *content.Find(other.shard);
-    const Report* host = keeper_.ReportOf(HostOf(other));
+    const Report* host = metadata_.ReportOf(HostOf(other));
     return row.primary == ReplicaAt(table_.self_id(), row.shard) && host != nullptr &&
-           !host->departs && keeper_.Reaches(host->seat) && !row.in_sync.open() &&
+           !host->departs && metadata_.Reaches(host->seat) && !row.in_sync.open() &&
            row.in_sync.AdmitsCopyAt(other.seat.node);
   });
 }
@@ -336,23 +339,23 @@ bool RecordDecider::HostedMayHandOver() const {
 bool RecordDecider::WaitsForGuest() {
   return std::ranges::any_of(View().nodes(), [this](const auto& node) {
     if (node->linked && HostOfGuest(node->details) == table_.self_id()) return true;
-    const Row* row = keeper_.content().RowOf(node->id);
+    const Row* row = metadata_.content().RowOf(node->id);
     return shard_.handover.leaving() && !node->linked && MayBeGuestOf(*node, View().self()) &&
            row != nullptr && !row->in_sync.open() && row->in_sync.AdmitsCopyAt(node->id);
   });
 }
 
 void RecordDecider::AdvanceDeparture() {
-  const Content& content = keeper_.content();
+  const Content& content = metadata_.content();
   const bool member = content.Find(table_.self_id()) != nullptr;
   const bool has_guest = shard_.handover.goes() && WaitsForGuest();
   const bool hosts = shard_.handover.leaving() &&
-                     (has_guest || !keeper_.index().HostedBy(table_.self_id()).empty());
+                     (has_guest || !metadata_.index().HostedBy(table_.self_id()).empty());
   bool held = false;
-  if (shard_.handover.goes() && member && keeper_.ReachesMajority()) {
+  if (shard_.handover.goes() && member && metadata_.ReachesMajority()) {
     const bool another_stays = std::ranges::any_of(content.members, [this](const Member& other) {
-      const Report* report = keeper_.ReportOf(other.seat.node);
-      return report != nullptr && !report->departs && keeper_.Reaches(other.seat) &&
+      const Report* report = metadata_.ReportOf(other.seat.node);
+      return report != nullptr && !report->departs && metadata_.Reaches(other.seat) &&
              HostOfGuest(table_.Find(other.seat.node)->details) != table_.self_id();
     });
     const bool leaves = shard_.handover.leaving() && !table_.OwnsSlots() && !hosts &&
@@ -360,16 +363,16 @@ void RecordDecider::AdvanceDeparture() {
     if (leaves && another_stays)
       orders_.Add({Order::Kind::kForget}, Orders::From::kNode).IgnoreError();
     // One of two voters, or the only one, takes the majority with it.
-    const Version& newest = *keeper_.agreement().state().accepted;
+    const Version& newest = *metadata_.agreement().state().accepted;
     const auto needs_vote = [this](const Version& version) {
-      return version.HasVoter(keeper_.seat()) && version.voters.size() <= 2;
+      return version.HasVoter(metadata_.seat()) && version.voters.size() <= 2;
     };
-    held = another_stays && (leaves || needs_vote(newest) || needs_vote(keeper_.applied()));
+    held = another_stays && (leaves || needs_vote(newest) || needs_vote(metadata_.applied()));
     held = held || has_guest || HostedMayHandOver();
   }
   // A voter that left all the same would count against the majority for good.
   const bool votes =
-      member && content.members.size() > 1 && keeper_.newest().HasVoter(keeper_.seat());
+      member && content.members.size() > 1 && metadata_.newest().HasVoter(metadata_.seat());
   const bool leaving = shard_.handover.leaving();
   platform_.role.AdvanceDeparture({held, /*copy_released=*/!member, votes, hosts});
   if (leaving && !shard_.handover.leaving()) orders_.Withdraw(Order::Kind::kForget);
@@ -382,21 +385,21 @@ void RecordDecider::UpdateReport(Wishes wishes) {
   };
   const auto before = urgent(report_);
   leases_.Describe(report_);
-  report_.seat = keeper_.seat();
+  report_.seat = metadata_.seat();
   report_.process = platform_.process.incarnation;
   report_.copy = shard_.copy.status().copy;
   report_.max_voters = static_cast<uint64_t>(options_.max_voters);
   report_.departs = shard_.handover.goes();
   report_.leaves = shard_.handover.leaving();
   report_.host = platform_.process.host;
-  report_.recovering = keeper_.recovering();
+  report_.recovering = metadata_.recovering();
   report_.unheard = relay_.Advance(report_.host != nullptr || wishes.any());
   if (wishes == report_.wishes && urgent(report_) == before) return;
   report_.wishes = std::move(wishes);
   controller_.Wake();
-  keeper_.agreement().TellVoters();
+  metadata_.agreement().TellVoters();
   if (report_.host != nullptr) relay_.AskController();
-  if (report_.wishes.elect && self().primary) keeper_.agreement().Tell(*self().primary);
+  if (report_.wishes.elect && self().primary) metadata_.agreement().Tell(*self().primary);
 }
 
 std::unique_ptr<Decider> RecordDecider::TakeSuccessor() {
@@ -418,14 +421,14 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
   Note note;
   note.serial = ++platform_.process.notes;
   note.report = report_;
-  note.report->seat = keeper_.seat();
-  keeper_.Address(note, peer);
+  note.report->seat = metadata_.seat();
+  metadata_.Address(note, peer);
   note.searches = neighbours_.searches();
   std::optional<Note> theirs;
   if (const KnownNode* node = table_.Find(peer)) {
     note.knows_receiver = true;
     heartbeat.known_claim_digest = table_.facts(node->id).claim_digest;
-    const Report* report = keeper_.ReportOf(peer);
+    const Report* report = metadata_.ReportOf(peer);
     if (asked != nullptr && report != nullptr) leases_.Back(*report, note);
   } else {
     // Of the nodes that this one does not know, only former members get the record.
@@ -433,14 +436,14 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
     const Consensus::Note* said = theirs && theirs->consensus ? &*theirs->consensus : nullptr;
     const bool lags = said != nullptr && said->committed < note.consensus->committed &&
                       (said->cluster == note.consensus->cluster ||
-                       said->cluster == keeper_.content().generation.parent);
+                       said->cluster == metadata_.content().generation.parent);
     if (!lags) note.consensus->commit = nullptr;
   }
-  courier_.Pack(note, peer, theirs ? &*theirs : nullptr);
-  informer_.Complete(note, peer);
-  hearsay_.Complete(note, peer);
+  replication_.Pack(note, peer, theirs ? &*theirs : nullptr);
+  health_publisher_.Complete(note, peer);
+  health_subscriber_.Complete(note, peer);
   relay_.Complete(note, peer);
-  if (keeper_.content().sparse && heartbeat.stamp != 0 && note.knows_receiver) {
+  if (metadata_.content().sparse && heartbeat.stamp != 0 && note.knows_receiver) {
     heartbeat.gossip = neighbours_.GossipFor(peer, asked != nullptr && note_ && note_->searches);
   }
   heartbeat.withholds_lease = heartbeat.kind == Heartbeat::Kind::kPong && !note.backs;
@@ -454,7 +457,7 @@ Decider::Questions RecordDecider::WhomToHear() const {
 // --- Questions -----------------------------------------------------------------------------------
 
 bool RecordDecider::AtRest() const {
-  return keeper_.agreement().AtRest() && keeper_.admitted() && !report_.wishes.any() &&
+  return metadata_.agreement().AtRest() && metadata_.admitted() && !report_.wishes.any() &&
          candidacy_.AtRest() && controller_.AtRest() && !orders_.Awaited() && !HostedWish() &&
          !leases_.HostedNeedAnswers();
 }
@@ -464,7 +467,8 @@ Instant RecordDecider::NextDeadline() const {
 }
 
 Instant RecordDecider::NextPacedWork() const {
-  return std::min({keeper_.agreement().NextWave(), controller_.NextDraft(), informer_.NextWave()});
+  return std::min(
+      {metadata_.agreement().NextWave(), controller_.NextProposal(), health_publisher_.NextWave()});
 }
 
 bool RecordDecider::OnlyProbe() {
@@ -479,7 +483,7 @@ bool RecordDecider::AwaitsCommit() const {
 }
 
 void RecordDecider::Save(PersistentState& state) const {
-  Saved saved = keeper_.ToSave();
+  Saved saved = metadata_.ToSave();
   leases_.Save(saved);
   state.ledger = ledger_;
   state.record = Encode(std::move(saved));
@@ -487,7 +491,7 @@ void RecordDecider::Save(PersistentState& state) const {
 
 void RecordDecider::Measure(Metrics::Gauges& gauges) const {
   gauges.campaigning = report_.wishes.elect.has_value();
-  gauges.abstaining = keeper_.recovering();
+  gauges.abstaining = metadata_.recovering();
   const RecordStatus* status = topology_.record().get();
   if (status == nullptr) return;
   gauges.record_version = status->version;
@@ -497,8 +501,8 @@ void RecordDecider::Measure(Metrics::Gauges& gauges) const {
 }
 
 void RecordDecider::CheckThoroughly(absl::FunctionRef<bool(const NodeId&)> known) {
-  CLUSTERKIT_CHECK(IsSound(*keeper_.agreement().state().accepted));
-  keeper_.ForEachReport([&](const Report& report) { CLUSTERKIT_CHECK(known(report.seat.node)); });
+  CLUSTERKIT_CHECK(IsSound(*metadata_.agreement().state().accepted));
+  metadata_.ForEachReport([&](const Report& report) { CLUSTERKIT_CHECK(known(report.seat.node)); });
 }
 
 }  // namespace clusterkit::record

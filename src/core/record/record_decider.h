@@ -60,12 +60,12 @@ class RecordDecider final : public Decider, private Part {
   void OnProbe(Link& link, std::string_view bytes) override { probing_.OnProbe(link, bytes); }
   absl::Status Execute(const Command& command) override;
   void OnLinked(const NodeId& peer) override;
-  void OnNodeAdded(const NodeId& node) override { hearsay_.OnPlaced(node); }
+  void OnNodeAdded(const NodeId& node) override { health_subscriber_.OnPlaced(node); }
   void OnNodeRemoved(const NodeId& node) override;
   void OnNewRole() override { candidacy_.OnNewRole(); }
   void OnReplicationReported() override {}
   bool OnSaved() override;
-  void OnTwin() override { keeper_.OnTwin(); }
+  void OnTwin() override { metadata_.OnTwin(); }
   void EndAuthority() override { leases_.hosted().RevokeAll(); }
   void OnCron() override;
   bool OnlyProbe() override;
@@ -125,20 +125,20 @@ class RecordDecider final : public Decider, private Part {
   std::optional<VoteLedgerState> ledger_;
   Absences absences_{platform_};
   Refusals refusals_{platform_};
-  Keeper keeper_;
+  MetadataStore metadata_;
   Leases leases_;
-  Courier courier_{platform_, keeper_};
-  Neighbours neighbours_{platform_, keeper_};
-  Informer informer_{platform_, keeper_};
-  Hearsay hearsay_{platform_, keeper_};
-  Projection projection_{platform_, keeper_};
-  Candidacy candidacy_{platform_, keeper_};
-  InSync in_sync_{platform_, keeper_, candidacy_, absences_};
-  Exports exports_{platform_, keeper_};
-  Orders orders_{platform_, keeper_};
-  Relay relay_{platform_, keeper_};
-  Controller controller_{platform_, keeper_, absences_, relay_};
-  Probing probing_{platform_, keeper_};
+  MetadataReplication replication_{platform_, metadata_};
+  Neighbours neighbours_{platform_, metadata_};
+  HealthPublisher health_publisher_{platform_, metadata_};
+  HealthSubscriber health_subscriber_{platform_, metadata_};
+  Projection projection_{platform_, metadata_};
+  Candidacy candidacy_{platform_, metadata_};
+  InSync in_sync_{platform_, metadata_, candidacy_, absences_};
+  Exports exports_{platform_, metadata_};
+  Orders orders_{platform_, metadata_};
+  Relay relay_{platform_, metadata_};
+  Controller controller_{platform_, metadata_, absences_, relay_};
+  Probing probing_{platform_, metadata_};
   Status status_;
 
   Report report_;             // What this node says of itself.

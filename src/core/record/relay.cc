@@ -9,17 +9,17 @@
 namespace clusterkit::record {
 
 absl::Duration Relay::RepeatPause() const {
-  return std::max(options_.StallTimeout() / 2, 4 * WavePause(keeper_.content()));
+  return std::max(options_.StallTimeout() / 2, 4 * WavePause(metadata_.content()));
 }
 
 void Relay::AskController() {
-  const std::optional<NodeId> controller = keeper_.agreement().consensus().controller();
+  const std::optional<NodeId> controller = metadata_.agreement().consensus().controller();
   if (!controller || controller == table_.self_id() || HostIsStalled()) return;
   if (!detector_.PingOutstandingSince(*controller)) heartbeats_.Ping(*controller);
 }
 
 bool Relay::Advance(bool hosts_or_wishes) {
-  const std::optional<NodeId> controller = keeper_.agreement().consensus().controller();
+  const std::optional<NodeId> controller = metadata_.agreement().consensus().controller();
   if (controller) controller_known_ = now_;
   const Instant waits_since =
       controller ? detector_.PingOutstandingSince(*controller).value_or(now_) : controller_known_;
@@ -31,14 +31,14 @@ bool Relay::Advance(bool hosts_or_wishes) {
   if (!hosts_or_wishes || now_ - waits_since < RepeatPause() + 2 * round_trip) return false;
   if (now_ - repeated_at_ >= RepeatPause()) {
     repeated_at_ = now_;
-    keeper_.agreement().TellVoters();
+    metadata_.agreement().TellVoters();
   }
   return true;
 }
 
 void Relay::OnNote(const NodeId& peer, const Note& note,
                    absl::FunctionRef<void(const Report* before, const Report&)> on_relayed) {
-  Agreement& agreement = keeper_.agreement();
+  Agreement& agreement = metadata_.agreement();
   const std::optional<NodeId> controller = agreement.consensus().controller();
   const bool controls = controller == table_.self_id();
   if (const auto held = held_.find(peer); held != held_.end()) {
@@ -50,7 +50,7 @@ void Relay::OnNote(const NodeId& peer, const Note& note,
     unheard_.erase(peer);
   } else {
     unheard_.insert(peer);
-    if (note.consensus->committed < keeper_.applied().stamp) agreement.Tell(peer);
+    if (note.consensus->committed < metadata_.applied().stamp) agreement.Tell(peer);
     if (controller && !controls && controller != peer) {
       to_relay_.insert(peer);
       agreement.Tell(*controller);
@@ -60,12 +60,12 @@ void Relay::OnNote(const NodeId& peer, const Note& note,
   for (const Relayed& relayed : note.relayed) {
     const NodeId& node = relayed.report.seat.node;
     if (node == table_.self_id() || table_.Find(node) == nullptr) continue;
-    const Report* direct = keeper_.ReportOf(node);
+    const Report* direct = metadata_.ReportOf(node);
     const auto held = held_.find(node);
     const auto is_later = [&](const Report& known, uint64_t serial) {
       return known.process == relayed.report.process && serial >= relayed.serial;
     };
-    if (direct != nullptr && is_later(*direct, keeper_.SerialOf(node))) continue;
+    if (direct != nullptr && is_later(*direct, metadata_.SerialOf(node))) continue;
     if (held != held_.end() && is_later(held->second.last.report, held->second.last.serial))
       continue;
     on_relayed(ReportOf(node), relayed.report);
@@ -75,23 +75,23 @@ void Relay::OnNote(const NodeId& peer, const Note& note,
 
 void Relay::OnApplied() {
   // In a sparse cluster they may be many, and hear of it when they repeat their reports.
-  if (!keeper_.content().sparse) {
-    for (const NodeId& peer : unheard_) keeper_.agreement().Tell(peer);
+  if (!metadata_.content().sparse) {
+    for (const NodeId& peer : unheard_) metadata_.agreement().Tell(peer);
   }
   absl::erase_if(held_, [this](const auto& entry) { return !IsFresh(entry.second); });
 }
 
 // A node repeats its report, so what finds no room in this note goes with a later one.
 void Relay::Complete(Note& note, const NodeId& peer) {
-  if (to_relay_.empty() || keeper_.agreement().consensus().controller() != peer) return;
+  if (to_relay_.empty() || metadata_.agreement().consensus().controller() != peer) return;
   constexpr size_t kBytesOfReplica = 256;  // With its lead and its wishes.
   for (size_t bytes = 0; !to_relay_.empty() && note.relayed.size() < kMostRelayed &&
                          bytes < options_.max_frame_bytes / 8;) {
     const NodeId node = to_relay_.extract(to_relay_.begin()).value();
-    const Report* report = keeper_.ReportOf(node);
+    const Report* report = metadata_.ReportOf(node);
     if (report == nullptr) continue;
     bytes += kBytesOfReplica * (1 + (report->host != nullptr ? report->host->replicas.size() : 0));
-    note.relayed.push_back({keeper_.SerialOf(node), *report});
+    note.relayed.push_back({metadata_.SerialOf(node), *report});
   }
 }
 

@@ -22,11 +22,11 @@ namespace clusterkit::record {
 // map has at most one entry for each peer.
 class Relay : private Part {
  public:
-  Relay(const Platform& platform, Keeper& keeper)
+  Relay(const Platform& platform, MetadataStore& metadata)
       : Part(platform),
         detector_(platform.detector),
         heartbeats_(platform.heartbeats),
-        keeper_(keeper) {}
+        metadata_(metadata) {}
 
   // --- At any node -------------------------------------------------------------------------------
 
@@ -37,7 +37,7 @@ class Relay : private Part {
 
   // --- At a voter --------------------------------------------------------------------------------
 
-  // Call it after the keeper has had the note, which has a report. `on_relayed` hears each report
+  // Call it after the store has had the note, which has a report. `on_relayed` hears each report
   // that the note relays, and what its node has said before, or null.
   void OnNote(const NodeId& peer, const Note& note,
               absl::FunctionRef<void(const Report* before, const Report&)> on_relayed);
@@ -62,7 +62,7 @@ class Relay : private Part {
 
   FailureDetector& detector_;
   Heartbeats& heartbeats_;
-  Keeper& keeper_;
+  MetadataStore& metadata_;
   Instant controller_known_ = now_, repeated_at_ = now_;
   absl::btree_set<NodeId> unheard_;   // The peers whose last reports say so.
   absl::btree_set<NodeId> to_relay_;  // Those among them whose last reports are not passed on yet.

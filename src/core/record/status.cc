@@ -29,13 +29,13 @@ std::string Tolerance(const RecordStatus& status) {
 
 void Status::Publish(const std::optional<NodeId>& controller, const SlotSet& exporting,
                      std::shared_ptr<const Hosting> hosting) {
-  const Version& version = keeper_.applied();
+  const Version& version = metadata_.applied();
   RecordStatus status{version.cluster, version.content->generation.count, version.stamp.number};
   status.controller = controller;
   status.failures_survived = FailuresSurvived(version);
-  if (const int next = FailuresSurvived(keeper_.newest()); next < 0)
+  if (const int next = FailuresSurvived(metadata_.newest()); next < 0)
     status.failures_survived = next;
-  status.member = keeper_.admitted();
+  status.member = metadata_.admitted();
   status.exporting = exporting;
   status.hosting = std::move(hosting);
   status.min_copies = options_.min_copies;
@@ -67,8 +67,8 @@ void Status::Publish(const std::optional<NodeId>& controller, const SlotSet& exp
 
 int Status::FailuresSurvived(const Version& version) const {
   const auto counts = [this](const Seat& seat) {
-    if (seat.node == table_.self_id() || keeper_.ReportOf(seat.node) != nullptr)
-      return keeper_.Reaches(seat);
+    if (seat.node == table_.self_id() || metadata_.ReportOf(seat.node) != nullptr)
+      return metadata_.Reaches(seat);
     // Until a member has spoken, it is taken to have the life that the record names.
     const KnownNode* node = table_.Find(seat.node);
     return node != nullptr && node->health == Health::kOnline;

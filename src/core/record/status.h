@@ -15,8 +15,11 @@ namespace clusterkit::record {
 class Status : private Part {
  public:
   // `adopts`: the node has not gone by this record before.
-  Status(const Platform& platform, const Keeper& keeper, bool adopts)
-      : Part(platform), detector_(platform.detector), keeper_(keeper), announce_adoption_(adopts) {}
+  Status(const Platform& platform, const MetadataStore& metadata, bool adopts)
+      : Part(platform),
+        detector_(platform.detector),
+        metadata_(metadata),
+        announce_adoption_(adopts) {}
 
   // REQUIRES: the table follows the applied version.
   void Publish(const std::optional<NodeId>& controller, const SlotSet& exporting,
@@ -27,7 +30,7 @@ class Status : private Part {
   int FailuresSurvived(const Version& version) const;
 
   FailureDetector& detector_;
-  const Keeper& keeper_;
+  const MetadataStore& metadata_;
   std::shared_ptr<const RecordStatus> status_;
   bool announce_adoption_;
 };

@@ -107,12 +107,12 @@ placement::Policy PolicyOf(const Options& options, absl::Duration replace_after,
   return policy;
 }
 
-absl::StatusOr<std::vector<Draft::HostedShard>> FirstShards(const SlotSet& slots, size_t count,
-                                                            std::vector<placement::Member> nodes,
-                                                            const placement::Policy& policy,
-                                                            Rng& rng) {
+absl::StatusOr<std::vector<Proposal::HostedShard>> FirstShards(const SlotSet& slots, size_t count,
+                                                               std::vector<placement::Member> nodes,
+                                                               const placement::Policy& policy,
+                                                               Rng& rng) {
   std::erase_if(nodes, [](const placement::Member& node) { return !node.online || node.witness; });
-  if (nodes.empty()) return std::vector<Draft::HostedShard>();
+  if (nodes.empty()) return std::vector<Proposal::HostedShard>();
   for (placement::Member& node : nodes) {
     node.since = absl::InfiniteDuration();
     node.leaving = false;
@@ -131,7 +131,7 @@ absl::StatusOr<std::vector<Draft::HostedShard>> FirstShards(const SlotSet& slots
   }
   CLUSTERKIT_ASSIGN_OR_RETURN(const placement::Forecast rest,
                               placement::PlanToRest(layout, policy));
-  std::vector<Draft::HostedShard> shards;
+  std::vector<Proposal::HostedShard> shards;
   for (const placement::Shard& shard : rest.layout.shards) {
     shards.push_back({shard.id, shard.slots, {shard.primary}});
     for (const placement::Copy& copy : shard.copies) {
@@ -141,27 +141,28 @@ absl::StatusOr<std::vector<Draft::HostedShard>> FirstShards(const SlotSet& slots
   return shards;
 }
 
-placement::Step Begin(placement::Step step, Draft& draft, Rng& rng) {
+placement::Step Begin(placement::Step step, Proposal& proposal, Rng& rng) {
   if (auto* split = std::get_if<placement::Split>(&step.action))
     split->new_shard = ShardId::Random(rng);
   const ShardId& shard = step.shard;
   const Overloaded begin{[&](const placement::AddCopy& add) {
-                           if (draft.content().hosted.size() == kMaxHosted) return;
-                           draft.Host(add.node, shard, /*filling=*/true);
-                           draft.Edit().Find(shard)->outgoing = add.replaces.value_or(NodeId());
+                           if (proposal.content().hosted.size() == kMaxHosted) return;
+                           proposal.Host(add.node, shard, /*filling=*/true);
+                           proposal.Edit().Find(shard)->outgoing = add.replaces.value_or(NodeId());
                          },
                          [&](const placement::RemoveCopy& remove) {
-                           draft.Edit().Find(ReplicaAt(remove.node, shard))->leaving = true;
+                           proposal.Edit().Find(ReplicaAt(remove.node, shard))->leaving = true;
                          },
                          [&](const placement::HandOver& hand_over) {
-                           draft.Edit().Find(shard)->successor = ReplicaAt(hand_over.node, shard);
+                           proposal.Edit().Find(shard)->successor =
+                               ReplicaAt(hand_over.node, shard);
                          },
                          [&](const placement::Split& split) {
-                           if (draft.content().hosted.size() + split.nodes.size() > kMaxHosted)
+                           if (proposal.content().hosted.size() + split.nodes.size() > kMaxHosted)
                              return;
-                           Draft::HostedShard child{split.new_shard, {}, split.nodes};
+                           Proposal::HostedShard child{split.new_shard, {}, split.nodes};
                            for (const SlotRange& range : split.slots) child.slots.Add(range);
-                           draft.Split(shard, child);
+                           proposal.Split(shard, child);
                          }};
   std::visit(begin, step.action);
   return step;

@@ -45,14 +45,14 @@ placement::Policy PolicyOf(const Options& options, absl::Duration replace_after,
 
 // Divides `slots` into at most `count` new shards, and places these on `nodes` as placement would
 // in the end. Empty: no node has room.
-absl::StatusOr<std::vector<Draft::HostedShard>> FirstShards(const SlotSet& slots, size_t count,
-                                                            std::vector<placement::Member> nodes,
-                                                            const placement::Policy& policy,
-                                                            Rng& rng);
+absl::StatusOr<std::vector<Proposal::HostedShard>> FirstShards(const SlotSet& slots, size_t count,
+                                                               std::vector<placement::Member> nodes,
+                                                               const placement::Policy& policy,
+                                                               Rng& rng);
 
 // Notes a step in the record, where the replicas read what they have to do. Returns the step
 // with the id that a new shard has got.
-placement::Step Begin(placement::Step step, Draft& draft, Rng& rng);
+placement::Step Begin(placement::Step step, Proposal& proposal, Rng& rng);
 
 }  // namespace clusterkit::record
 

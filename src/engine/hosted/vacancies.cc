@@ -29,13 +29,13 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
   // The time in which this node committed, or did not run, counts against nobody.
   vacancy.waited += std::min(now - std::exchange(vacancy.judged, now), absl::Milliseconds(150));
 
-  Decision decision{.shuns = gives_up && !said->successors.empty()};
+  Decision decision{.backs_off = gives_up && !said->successors.empty()};
   // Any candidate has all safe writes. The freshest also has the most fast ones.
   const absl::Duration for_freshest = succession.final ? absl::ZeroDuration() : options_.RankUnit();
   if (vacancy.waited < (unable ? for_freshest : Patience(row))) return decision;
   decision.elect = succession.best;
   if (unable || !decision.elect) return decision;
-  decision.stalled = decision.shuns = true;
+  decision.stalled = decision.backs_off = true;
   std::vector<Loss>& losses = losses_[row.shard];
   losses.insert(losses.begin(), {HostOf(primary), now});
   return decision;

@@ -27,8 +27,8 @@ class Vacancies {
 
   struct Decision {
     std::optional<ElectWish> elect;
-    bool stalled = false;  // The primary is replaced although it would go on.
-    bool shuns = false;    // Its host should get no primaries for a while.
+    bool stalled = false;    // The primary is replaced although it would go on.
+    bool backs_off = false;  // Its host should get no primaries for a while.
   };
   // Call it for each shard in shards(), and for each that news may concern. `failed`: the host of
   // the primary has.

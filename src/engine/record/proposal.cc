@@ -37,12 +37,12 @@ bool Names(const CopySet& set, const NodeId& node) { return !set.open() && set.A
 
 }  // namespace
 
-Draft::Draft(const Version& last)
+Proposal::Proposal(const Version& last)
     : number_(last.stamp.number + 1), voters_(last.voters), last_(last.content), content_(*last_) {
   content_.mark = 0;
 }
 
-std::shared_ptr<const Content> Draft::Take() {
+std::shared_ptr<const Content> Proposal::Take() {
   content_.members.ShareWith(last_->members);
   content_.hosted.ShareWith(last_->hosted);
   content_.rows.ShareWith(last_->rows);
@@ -51,7 +51,7 @@ std::shared_ptr<const Content> Draft::Take() {
 
 // --- Members -------------------------------------------------------------------------------------
 
-void Draft::Join(Member member, const JoinWish& wish, size_t max_members) {
+void Proposal::Join(Member member, const JoinWish& wish, size_t max_members) {
   const NodeId id = member.seat.node;
   const Row* wanted = content_.Find(wish.shard);
   if (content_.IsHosted(id) || (wanted != nullptr && content_.IsHosted(wanted->primary))) return;
@@ -69,7 +69,7 @@ void Draft::Join(Member member, const JoinWish& wish, size_t max_members) {
     std::erase_if(content_.departed, [&](const Departed& gone) { return gone.id == id; });
     known = &content_.members.Insert(std::move(member));
   } else {
-    Reseat(member.seat);
+    Reassign(member.seat);
     content_.removed_at = number_;  // The former life may hold a lease, and answers no more.
     if (!wish.anew || wish.shard.IsZero()) {
       if (RowOf(id).primary == id) Reappoint(RowOf(id));
@@ -83,7 +83,7 @@ void Draft::Join(Member member, const JoinWish& wish, size_t max_members) {
     Transfer(Without(wish.slots, content_.Owned()), id);
 }
 
-void Draft::Enter(Member& member, const ShardId& shard) {
+void Proposal::Enter(Member& member, const ShardId& shard) {
   member.shard = shard;
   if (content_.Find(shard) != nullptr) return;
   Row row{shard, member.seat.node};
@@ -93,7 +93,7 @@ void Draft::Enter(Member& member, const ShardId& shard) {
 }
 
 // The successor of a primary is not elected by this: it leads only if its copy is in sync.
-void Draft::LeaveRow(const NodeId& node) {
+void Proposal::LeaveRow(const NodeId& node) {
   Row& row = RowOf(node);
   if (row.primary != node) return;
   const Member* heir = nullptr;
@@ -106,7 +106,7 @@ void Draft::LeaveRow(const NodeId& node) {
   content_.rows.Erase(row.shard);
 }
 
-void Draft::Appoint(Row& row, const NodeId& primary) {
+void Proposal::Appoint(Row& row, const NodeId& primary) {
   row.primary = primary;
   row.successor = {};
   content_.Find(primary)->leaving = false;
@@ -117,12 +117,12 @@ void Draft::Appoint(Row& row, const NodeId& primary) {
 }
 
 // The primary has a new life. Its former life may still run, and waits for no copy at "its" node.
-void Draft::Reappoint(Row& row) {
+void Proposal::Reappoint(Row& row) {
   Appoint(row, NodeId(row.primary));
   row.unvouched_at = number_;
 }
 
-void Draft::Remove(const NodeId& node, bool retired) {
+void Proposal::Remove(const NodeId& node, bool retired) {
   changed_ = true;
   EvictAll(node);
   LeaveRow(node);
@@ -131,16 +131,16 @@ void Draft::Remove(const NodeId& node, bool retired) {
   content_.departed.push_back({node, retired});
 }
 
-void Draft::SetVoters(std::vector<Seat> voters) {
+void Proposal::SetVoters(std::vector<Seat> voters) {
   voters_ = std::move(voters);
   Edit().voters_at = number_;
 }
 
-bool Draft::Votes(const NodeId& node) const {
+bool Proposal::Votes(const NodeId& node) const {
   return std::ranges::binary_search(voters_, node, {}, &Seat::node);
 }
 
-bool Draft::HoldsData(const NodeId& node) const {
+bool Proposal::HoldsData(const NodeId& node) const {
   const Row& row = *content_.RowOf(node);
   return (row.primary == node && !row.slots.Empty()) || !content_.HostedBy(node).empty() ||
          (Names(row.in_sync, node) && content_.HasData(row));
@@ -148,7 +148,7 @@ bool Draft::HoldsData(const NodeId& node) const {
 
 // --- Primaries and in-sync sets ------------------------------------------------------------------
 
-void Draft::Elect(const ElectWish& wish) {
+void Proposal::Elect(const ElectWish& wish) {
   if (content_.Find(wish.candidate) == nullptr) return;
   Row& row = RowOf(wish.candidate);
   const bool own_place = wish.cause >= ElectWish::Cause::kOwnPlace;
@@ -175,7 +175,7 @@ void Draft::Elect(const ElectWish& wish) {
   row.unclean = !in_sync || (row.in_sync.open() && row.in_sync.tainted);
 }
 
-void Draft::Waive(const NodeId& node) {
+void Proposal::Waive(const NodeId& node) {
   changed_ = true;
   Row& row = RowOf(node);
   row.in_sync.members.clear();
@@ -184,14 +184,14 @@ void Draft::Waive(const NodeId& node) {
   row.unvouched_at = number_;
 }
 
-void Draft::OpenIdleSet(const CopyId& primary) {
+void Proposal::OpenIdleSet(const CopyId& primary) {
   const Row& row = *content().RowOf(primary.node);
   if (row.primary != primary.node || row.in_sync.Admits(primary) || content_.HasData(row)) return;
   RowOf(primary.node).in_sync.members.clear();
   changed_ = true;
 }
 
-void Draft::SetInSync(const Report& sender, const CopySet& set) {
+void Proposal::SetInSync(const Report& sender, const CopySet& set) {
   Row& row = RowOf(sender.seat.node);
   if (row.primary != sender.seat.node || row.elected_process != sender.process) return;
   if (set.term != row.term || CopySet::Compare(set, row.in_sync) <= 0 || !IsSound(set)) return;
@@ -211,7 +211,7 @@ void Draft::SetInSync(const Report& sender, const CopySet& set) {
 
 // --- Slots ---------------------------------------------------------------------------------------
 
-void Draft::SetExports(const NodeId& sender, const ExportWish& wish) {
+void Proposal::SetExports(const NodeId& sender, const ExportWish& wish) {
   Row& row = RowOf(sender);
   if (row.primary != sender || wish.term != row.term || wish.rests_on != row.exports_at) return;
   if (wish.exports.size() > kMaxExports) return;
@@ -228,7 +228,7 @@ void Draft::SetExports(const NodeId& sender, const ExportWish& wish) {
   changed_ = true;
 }
 
-void Draft::Transfer(const SlotSet& slots, const NodeId& to, bool without_data) {
+void Proposal::Transfer(const SlotSet& slots, const NodeId& to, bool without_data) {
   Row& target = RowOf(to);
   if (Without(slots, target.slots).Empty() && !without_data) return;
   changed_ = true;
@@ -260,7 +260,7 @@ void Draft::Transfer(const SlotSet& slots, const NodeId& to, bool without_data) 
   target.config_epoch = NextEpoch();
 }
 
-void Draft::Release(Row& row, const SlotSet& slots) {
+void Proposal::Release(Row& row, const SlotSet& slots) {
   if (slots.Empty()) return;
   Strike(row, slots);
   content_.orphaned.Add(slots);
@@ -268,7 +268,7 @@ void Draft::Release(Row& row, const SlotSet& slots) {
 }
 
 // A request from before a move was called off must not complete a later move of the same slot.
-SlotSet Draft::Importable(const Row& target, uint64_t told) const {
+SlotSet Proposal::Importable(const Row& target, uint64_t told) const {
   SlotSet slots = content_.orphaned;
   for (const Row& source : content_.rows) {
     if (source.called_off_at <= told) slots.Add(ExportedTo(source.exports, target.shard));
@@ -278,12 +278,12 @@ SlotSet Draft::Importable(const Row& target, uint64_t told) const {
 
 // --- Orders --------------------------------------------------------------------------------------
 
-bool Draft::IsDue(const NodeId& sender, const Order& order) const {
+bool Proposal::IsDue(const NodeId& sender, const Order& order) const {
   const Member* member = content_.Find(sender);
   return member != nullptr && member->last_order == order.after && order.id != order.after;
 }
 
-void Draft::Execute(const NodeId& sender, const Order& order) {
+void Proposal::Execute(const NodeId& sender, const Order& order) {
   changed_ = true;
   const absl::Status result = Carry(sender, order);
   Member* member = content_.Find(sender);
@@ -292,7 +292,7 @@ void Draft::Execute(const NodeId& sender, const Order& order) {
   member->refusal = std::string(result.message());
 }
 
-absl::Status Draft::Carry(const NodeId& sender, const Order& order) {
+absl::Status Proposal::Carry(const NodeId& sender, const Order& order) {
   const bool names_member = content_.Find(order.node) != nullptr;
   const bool recovers = order.kind == Kind::kWaive || order.kind == Kind::kSalvageSlots;
   if (content_.IsHosted(order.node) && !recovers) return absl::NotFoundError("it names no node");
@@ -324,7 +324,7 @@ absl::Status Draft::Carry(const NodeId& sender, const Order& order) {
   return absl::OkStatus();
 }
 
-absl::Status Draft::ChangeSlots(const NodeId& sender, const Order& order) {
+absl::Status Proposal::ChangeSlots(const NodeId& sender, const Order& order) {
   Row& own = RowOf(sender);
   const bool from_anybody = order.kind == Kind::kTakeSlots || order.kind == Kind::kSalvageSlots;
   if (!from_anybody && own.primary != sender) {
@@ -344,7 +344,7 @@ absl::Status Draft::ChangeSlots(const NodeId& sender, const Order& order) {
   return absl::OkStatus();
 }
 
-absl::Status Draft::Replicate(const NodeId& sender, const Order& order) {
+absl::Status Proposal::Replicate(const NodeId& sender, const Order& order) {
   const Row& own = RowOf(sender);
   const ShardId from = own.shard, to = content_.Find(order.node)->shard;
   if (from == to) return absl::OkStatus();

@@ -17,9 +17,9 @@ namespace clusterkit::record {
 // request may arrive late, or twice. The controller adds what only it knows: who is alive.
 //
 // Thread-compatible. Models: rows.pml and moves.pml in verification/.
-class Draft {
+class Proposal {
  public:
-  explicit Draft(const Version& last);
+  explicit Proposal(const Version& last);
 
   bool changed() const { return changed_; }
   const std::vector<Seat>& voters() const { return voters_; }
@@ -65,7 +65,7 @@ class Draft {
     std::vector<NodeId> hosts;  // Members. The first has the primary.
   };
   // Makes new shards of slots that have no data.
-  void Deal(const std::vector<HostedShard>& shards);
+  void Assign(const std::vector<HostedShard>& shards);
   // Makes a shard without slots, to which `parent` exports those of `child`. No export of a split
   // is ever called off, so a claim holds however late it comes.
   void Split(const ShardId& parent, const HostedShard& child);
@@ -75,7 +75,7 @@ class Draft {
   void Host(const NodeId& host, const ShardId& shard, bool filling);
   void Evict(const NodeId& replica);
   // A member goes on with another life, and so do its replicas.
-  void Reseat(const Seat& host);
+  void Reassign(const Seat& host);
 
  private:
   void EvictAll(const NodeId& host);

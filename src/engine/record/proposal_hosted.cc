@@ -10,7 +10,7 @@
 
 namespace clusterkit::record {
 
-void Draft::Deal(const std::vector<HostedShard>& shards) {
+void Proposal::Assign(const std::vector<HostedShard>& shards) {
   changed_ = true;
   for (const HostedShard& shard : shards) {
     bool tainted = false;  // A recovery has given the slots to a node.
@@ -26,7 +26,7 @@ void Draft::Deal(const std::vector<HostedShard>& shards) {
   }
 }
 
-void Draft::Split(const ShardId& parent, const HostedShard& child) {
+void Proposal::Split(const ShardId& parent, const HostedShard& child) {
   for (const NodeId& host : child.hosts) Host(host, child.id, /*filling=*/false);
   Row& row = *content_.Find(child.id);
   row.parent = parent;
@@ -34,13 +34,13 @@ void Draft::Split(const ShardId& parent, const HostedShard& child) {
   content_.Find(parent)->exports = {{child.id, child.slots}};
 }
 
-void Draft::Claim(const ShardId& shard, const SlotSet& slots) {
+void Proposal::Claim(const ShardId& shard, const SlotSet& slots) {
   const Row& row = *content_.Find(shard);
   if (!content_.IsSplitting(row)) return;
   Transfer(Common(slots, content_.Find(row.parent)->exports.front().slots), row.primary);
 }
 
-void Draft::Host(const NodeId& host, const ShardId& shard, bool filling) {
+void Proposal::Host(const NodeId& host, const ShardId& shard, bool filling) {
   const NodeId id = ReplicaAt(host, shard);
   changed_ = true;
   if (Member* known = content_.Find(id)) {
@@ -52,7 +52,7 @@ void Draft::Host(const NodeId& host, const ShardId& shard, bool filling) {
   Enter(content_.hosted.Insert(std::move(replica)), shard);
 }
 
-void Draft::Evict(const NodeId& replica) {
+void Proposal::Evict(const NodeId& replica) {
   changed_ = true;
   if (Row& row = RowOf(replica); row.successor == replica) row.successor = {};
   const ShardId shard = RowOf(replica).shard;
@@ -64,11 +64,11 @@ void Draft::Evict(const NodeId& replica) {
   content_.hosted.Erase(replica);
 }
 
-void Draft::EvictAll(const NodeId& host) {
+void Proposal::EvictAll(const NodeId& host) {
   for (const NodeId& replica : content_.HostedBy(host)) Evict(replica);
 }
 
-void Draft::Reseat(const Seat& host) {
+void Proposal::Reassign(const Seat& host) {
   content_.Find(host.node)->seat = host;
   for (const NodeId& replica : content_.HostedBy(host.node)) {
     if (std::exchange(content_.Find(replica)->seat.life, host.life) == host.life) continue;

@@ -105,27 +105,27 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
 
 VersionPtr NextGeneration(const Version& base, const Seat& maker, uint64_t cluster,
                           const std::vector<Order>& orders) {
-  Draft draft(base);
-  Content& content = draft.Edit();
+  Proposal proposal(base);
+  Content& content = proposal.Edit();
   content.phase = Content::Phase::kProvisional;
   content.generation = {content.generation.count + 1, base.cluster, base.stamp};
   content.epoch.value += kEpochGap;
-  draft.Reseat(maker);
+  proposal.Reassign(maker);
   content.removed_at = base.stamp.number + 1;
   for (Row& row : content.rows) {
     row.in_sync.tainted = true;
     row.elected_process = row.elected_copy = 0;
     row.fenced_at = base.stamp.number + 1;
   }
-  draft.SetVoters({maker});
+  proposal.SetVoters({maker});
   for (const Order& order : orders) {
-    if (order.kind == Order::Kind::kWaive) draft.Waive(order.node);
-    if (order.kind == Order::Kind::kForget) draft.Remove(order.node, /*retired=*/false);
+    if (order.kind == Order::Kind::kWaive) proposal.Waive(order.node);
+    if (order.kind == Order::Kind::kForget) proposal.Remove(order.node, /*retired=*/false);
     if (order.kind == Order::Kind::kSalvageSlots)
-      draft.Transfer(order.slots, order.node, /*without_data=*/true);
+      proposal.Transfer(order.slots, order.node, /*without_data=*/true);
   }
   const Stamp stamp{base.stamp.term + 1, base.stamp.number + 1};
-  return std::make_shared<const Version>(Version{cluster, stamp, {maker}, draft.Take()});
+  return std::make_shared<const Version>(Version{cluster, stamp, {maker}, proposal.Take()});
 }
 
 bool Outranks(const Version& other, const Version& own) {

@@ -42,17 +42,18 @@ bool ReachesVoters(const ClusterView& view) {
 
 }  // namespace
 
-SeedDialer::SeedDialer(ServiceHost& host, const Service::Seeds& seeds)
-    : host_(host), look_up_(seeds.look_up), began_(host.Now()) {
+SeedDialer::SeedDialer(ServiceContext& context, const Service::Seeds& seeds)
+    : context_(context), look_up_(seeds.look_up), began_(context.Now()) {
   for (const Endpoint& bus : seeds.buses) seeds_.push_back({bus, std::nullopt});
 }
 
 void SeedDialer::Tick(const ClusterView& view) {
   const bool searches = !KnowsCluster(view) || !ReachesVoters(view);
-  if (!searches && !pace_.Due(view.node_count(), host_.Now())) return;
+  if (!searches && !pace_.Due(view.node_count(), context_.Now())) return;
   // A member learns a new address while the node there still listens.
   const absl::Duration interval =
-      searches ? kBetweenTries : std::max(kBetweenTries, host_.node().options().node_timeout / 2);
+      searches ? kBetweenTries
+               : std::max(kBetweenTries, context_.node().options().node_timeout / 2);
   for (size_t i = 0; i < seeds_.size(); ++i) LookUp(i, interval);
   const std::vector<Endpoint> lost = LostMembers(view);
   Review(lost, view);
@@ -67,7 +68,7 @@ void SeedDialer::Tick(const ClusterView& view) {
 
 void SeedDialer::LookUp(size_t index, absl::Duration interval) {
   Seed& seed = seeds_[index];
-  if (seed.looking || host_.Now() - seed.looked_at < interval) return;
+  if (seed.looking || context_.Now() - seed.looked_at < interval) return;
   if (!look_up_) return OnFound(seed, {seed.name});
   seed.looking = true;
   look_up_(seed.name, [this, index, alive = std::weak_ptr<bool>(alive_)](auto found) {
@@ -77,10 +78,10 @@ void SeedDialer::LookUp(size_t index, absl::Duration interval) {
 
 void SeedDialer::OnFound(Seed& seed, std::vector<Endpoint> found) {
   seed.looking = false;
-  seed.looked_at = host_.Now();
+  seed.looked_at = context_.Now();
   // The former addresses outlast a failure of the resolver.
   if (found.empty() && seed.addresses) return;
-  is_seed_ = is_seed_ || std::ranges::count(found, host_.View()->self().bus) > 0;
+  is_seed_ = is_seed_ || std::ranges::count(found, context_.View()->self().bus) > 0;
   // All nodes keep the same addresses of a long list, so that they meet there.
   std::ranges::sort(found);
   found.erase(std::unique(found.begin(), found.end()), found.end());
@@ -90,7 +91,7 @@ void SeedDialer::OnFound(Seed& seed, std::vector<Endpoint> found) {
 
 void SeedDialer::Review(const std::vector<Endpoint>& lost, const ClusterView& view) {
   using State = Address::State;
-  const Instant now = host_.Now();
+  const Instant now = context_.Now();
   std::set<Endpoint> wanted(lost.begin(), lost.end());
   for (const Seed& seed : seeds_) {
     if (seed.addresses) wanted.insert(seed.addresses->begin(), seed.addresses->end());
@@ -98,7 +99,7 @@ void SeedDialer::Review(const std::vector<Endpoint>& lost, const ClusterView& vi
   std::erase_if(addresses_, [&](const auto& entry) { return !wanted.contains(entry.first); });
   // The node dials known peers by itself, and a Meet at the same time could break both links. A
   // node that has taken a peer's address listens for twice as long.
-  const absl::Duration timeout = host_.node().options().HandshakeTimeout();
+  const absl::Duration timeout = context_.node().options().HandshakeTimeout();
   const Instant own_dial_ends = now + std::min(timeout / 2, kLongestOwnDial);
   for (const Endpoint& bus : wanted) {
     const bool may_be_known = view.node_count() > 1;
@@ -132,11 +133,11 @@ void SeedDialer::Meet(const Endpoint& bus, bool again) {
   Address& address = addresses_.at(bus);
   const bool due =
       address.state == Address::State::kNew || (again && address.state == Address::State::kSilent);
-  if (!due || host_.Now() < address.not_before) return;
-  address.met_at = host_.Now();
+  if (!due || context_.Now() < address.not_before) return;
+  address.met_at = context_.Now();
   address.not_before = address.met_at + kBetweenTries;
   address.state = Address::State::kAsked;
-  if (!host_.node().Meet(bus).ok()) address.state = Address::State::kSilent;
+  if (!context_.node().Meet(bus).ok()) address.state = Address::State::kSilent;
 }
 
 void SeedDialer::OnEvent(const Event& event) {
@@ -159,7 +160,7 @@ void SeedDialer::OnEvent(const Event& event) {
 }
 
 bool SeedDialer::Listens() const {
-  const Instant long_ago = host_.Now() - host_.node().options().HandshakeTimeout();
+  const Instant long_ago = context_.Now() - context_.node().options().HandshakeTimeout();
   const auto is_open = [&](const auto& entry) {
     return entry.second.state != Address::State::kNamed && entry.second.since > long_ago;
   };

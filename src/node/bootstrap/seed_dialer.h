@@ -22,8 +22,8 @@ namespace clusterkit {
 // the link to a known node and causes an event, so an address that has answered is left alone.
 class SeedDialer {
  public:
-  // `host` must outlive this object. `seeds.buses` has no duplicates.
-  SeedDialer(ServiceHost& host, const Service::Seeds& seeds);
+  // `context` must outlive this object. `seeds.buses` has no duplicates.
+  SeedDialer(ServiceContext& context, const Service::Seeds& seeds);
 
   void Tick(const ClusterView& view);
   // Only records the event, which may arrive within any call to the node.
@@ -57,7 +57,7 @@ class SeedDialer {
   bool Answers(const Seed& seed) const;
   void Meet(const Endpoint& bus, bool again);
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   const decltype(Service::Seeds::look_up) look_up_;
   const Instant began_;
   std::vector<Seed> seeds_;

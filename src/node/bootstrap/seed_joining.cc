@@ -59,14 +59,14 @@ absl::StatusOr<Service::Seeds> CheckedSeeds(Service::Seeds seeds) {
   return seeds;
 }
 
-SeedJoining::SeedJoining(ServiceHost& host, const Service::Seeds& seeds)
-    : host_(host), dialer_(host, seeds), began_(host.Now()) {
+SeedJoining::SeedJoining(ServiceContext& context, const Service::Seeds& seeds)
+    : context_(context), dialer_(context, seeds), began_(context.Now()) {
   told_.expect = seeds.expect;
   told_.copies = seeds.copies;
 }
 
 absl::Status SeedJoining::Start() {
-  Options options = host_.node().options();
+  Options options = context_.node().options();
   if (!options.allow_record) {
     return absl::FailedPreconditionError(
         "a cluster with seeds keeps a record: set Options::allow_record, or name founders instead");
@@ -78,7 +78,7 @@ absl::Status SeedJoining::Start() {
   }
   options.min_copies = std::min(options.min_copies, told_.copies);
   options.min_copies_rises = true;
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  const std::shared_ptr<const ClusterView> view = context_.View();
   founding_ = !KnowsCluster(*view);
   told_.host = view->self().bus.host;
   // The longest tag has to fit, too.
@@ -109,12 +109,12 @@ absl::Status SeedJoining::Configure(Options options) {
   }
   options.details.metadata[Service::kSeeking] = told_.ToText();
   if (placed_) options.details.metadata.erase(Service::kSeeking);
-  return host_.node().Reconfigure(options);
+  return context_.node().Reconfigure(options);
 }
 
 void SeedJoining::Tick(bool has_data) {
-  const std::shared_ptr<const ClusterView> view = host_.View();
-  const Instant now = host_.Now();
+  const std::shared_ptr<const ClusterView> view = context_.View();
+  const Instant now = context_.Now();
   dialer_.Tick(*view);
   WatchPrimary(*view, has_data);
   WatchRemoval(*view);
@@ -131,19 +131,19 @@ void SeedJoining::Tick(bool has_data) {
   if (admitted && record::HasHostedShards(*view)) decision.step = HasItsPlace();
   told_ = decision.tell;
   placed_ = std::holds_alternative<HasItsPlace>(decision.step);
-  const Options& options = host_.node().options();
+  const Options& options = context_.node().options();
   const auto tag = options.details.metadata.find(Service::kSeeking);
   // The host may have set options of its own meanwhile.
   if (placed_ || was_founding != founding_ || tag == options.details.metadata.end() ||
       tag->second != told_.ToText()) {
-    if (const absl::Status set = Configure(options); !set.ok()) return host_.Say(set);
+    if (const absl::Status set = Configure(options); !set.ok()) return context_.Say(set);
   }
   Carry(decision.step, *view);
 }
 
 void SeedJoining::Carry(const SeedStep& step, const ClusterView& view) {
-  Node& node = host_.node();
-  const Instant now = host_.Now();
+  Node& node = context_.node();
+  const Instant now = context_.Now();
   if (!std::holds_alternative<MeetNodes>(step)) disagreed_since_.reset();
   const Overloaded carry{[&](const WaitForOthers& wait) { Explain(wait.why); },
                          [&](const MeetNodes& meet) {
@@ -167,23 +167,23 @@ void SeedJoining::Carry(const SeedStep& step, const ClusterView& view) {
 }
 
 void SeedJoining::Explain(const std::string& why) {
-  if (why.empty() || host_.Now() - began_ < kIntroductions) return;
-  host_.Say(absl::UnavailableError(founding_ ? why + dialer_.Trouble() : why));
+  if (why.empty() || context_.Now() - began_ < kIntroductions) return;
+  context_.Say(absl::UnavailableError(founding_ ? why + dialer_.Trouble() : why));
 }
 
 // A node that has sealed a founding keeps commands for the cluster that may come of it, where they
 // would remove members. It shows that by keeping a command that is otherwise always refused.
 void SeedJoining::Forget(const ForgetNodes& forget, const ClusterView& view) {
-  Node& node = host_.node();
+  Node& node = context_.node();
   const bool view_lags = node.Measure().now.record_version != 0;
   if (view_lags) return;
-  if (host_.Now() < next_command_) {
+  if (context_.Now() < next_command_) {
     return Explain(
         "this node has sealed a founding, and waits until a majority of its founders has completed "
         "or abandoned it: start them, or if they are lost, delete this node's files");
   }
   if (!absl::IsInvalidArgument(node.Forget(view.self().id))) {
-    next_command_ = host_.Now() + 4 * node.options().HandshakeTimeout();
+    next_command_ = context_.Now() + 4 * node.options().HandshakeTimeout();
     return;
   }
   for (const NodeId& id : forget.nodes) node.Forget(id).IgnoreError();
@@ -198,11 +198,11 @@ void SeedJoining::WatchPrimary(const ClusterView& view, bool has_data) {
       primary->health != Health::kFail || primary->slot_count == 0) {
     return rescue_.reset();
   }
-  Node& node = host_.node();
-  const Instant now = host_.Now();
+  Node& node = context_.node();
+  const Instant now = context_.Now();
   // Replicas that have data go first.
   if (!rescue_ || rescue_->term != primary->term) {
-    rescue_ = Rescue{primary->term, host_.Draw(), now + node.options().node_timeout};
+    rescue_ = Rescue{primary->term, context_.Draw(), now + node.options().node_timeout};
   }
   if (now < rescue_->next_try || rescue_->refused || node.options().no_failover) return;
   rescue_->stands = true;
@@ -221,12 +221,12 @@ void SeedJoining::WatchRemoval(const ClusterView& view) {
     removal_ = absl::OkStatus();
     return removed_at_.reset();
   }
-  removed_at_ = removed_at_.value_or(host_.Now());
-  if (host_.Now() - *removed_at_ < 2 * host_.node().options().HandshakeTimeout()) return;
+  removed_at_ = removed_at_.value_or(context_.Now());
+  if (context_.Now() - *removed_at_ < 2 * context_.node().options().HandshakeTimeout()) return;
   removal_ = absl::FailedPreconditionError(
       "an operator has removed this node from its cluster: to add it again, move its state file "
       "and its data aside, and start it");
-  host_.Say(removal_);
+  context_.Say(removal_);
 }
 
 void SeedJoining::OnEvent(const Event& event) {

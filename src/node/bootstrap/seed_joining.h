@@ -21,8 +21,8 @@ absl::StatusOr<Service::Seeds> CheckedSeeds(Service::Seeds seeds);
 
 class SeedJoining {
  public:
-  // `host` has started, and must outlive this object. `seeds` come from CheckedSeeds().
-  SeedJoining(ServiceHost& host, const Service::Seeds& seeds);
+  // `context` has started, and must outlive this object. `seeds` come from CheckedSeeds().
+  SeedJoining(ServiceContext& context, const Service::Seeds& seeds);
 
   // Gives the node the options of a cluster with seeds. The errors of Service::Join.
   absl::Status Start();
@@ -59,7 +59,7 @@ class SeedJoining {
   void Forget(const ForgetNodes& forget, const ClusterView& view);
   void WatchPrimary(const ClusterView& view, bool has_data);
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   SeedDialer dialer_;
   SeedTag told_;
   const Instant began_;

@@ -12,7 +12,7 @@ namespace clusterkit {
 namespace {
 
 // The notices of a replica name its shard.
-ServiceOptions OptionsFor(ServiceHost& process, const ShardId& shard) {
+ServiceOptions OptionsFor(ServiceContext& process, const ShardId& shard) {
   ServiceOptions options = process.options();
   options.on_notice = [&process, name = shard.ToHex().substr(0, 8)](const absl::Status& notice) {
     process.Say(absl::Status(notice.code(), absl::StrCat("shard ", name, ": ", notice.message())));
@@ -22,7 +22,7 @@ ServiceOptions OptionsFor(ServiceHost& process, const ShardId& shard) {
 
 }  // namespace
 
-HostedShard::HostedShard(ServiceHost& process, SharedLinks& links, JointBatches& batches,
+HostedShard::HostedShard(ServiceContext& process, SharedLinks& links, JointBatches& batches,
                          const ShardId& shard, std::shared_ptr<StateMachine> machine,
                          const std::shared_ptr<const ClusterView>& view,
                          std::function<void()> on_report)
@@ -31,13 +31,13 @@ HostedShard::HostedShard(ServiceHost& process, SharedLinks& links, JointBatches&
       machine_(std::move(machine)),
       port_(links, shard),
       replica_(node_.options(), shard, view),
-      host_(OptionsFor(process, shard), PortsFor(process, batches)),
-      service_(host_, machine_.get(), &batches) {
-  host_.JoinProcess(process, shard);
-  host_.LimitSnapshots(process.options().placement.bytes_per_second / record::kMostMoves);
+      context_(OptionsFor(process, shard), PortsFor(process, batches)),
+      service_(context_, machine_.get(), &batches) {
+  context_.JoinProcess(process, shard);
+  context_.LimitSnapshots(process.options().placement.bytes_per_second / record::kMostMoves);
 }
 
-Service::Ports HostedShard::PortsFor(ServiceHost& process, JointBatches& batches) {
+Service::Ports HostedShard::PortsFor(ServiceContext& process, JointBatches& batches) {
   Service::Ports ports = process.ports();
   ports.transport = &port_;
   ports.seed = process.Draw();
@@ -79,7 +79,7 @@ void HostedShard::FinishImport(const SlotSet& slots) {
 
 void HostedShard::Advance() {
   const uint64_t version = replica_.view()->version();
-  for (const Event& event : replica_.Advance(host_.Now())) service_.OnEvent(event);
+  for (const Event& event : replica_.Advance(context_.Now())) service_.OnEvent(event);
   if (replica_.view()->version() != version) service_.Wake();
   if (replica_.report() == told_) return;
   told_ = replica_.report();

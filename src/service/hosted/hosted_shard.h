@@ -19,9 +19,9 @@ class HostedShard final : private ShardControl {
  public:
   // `process`, `links` and `batches` outlive this. `on_report` hears that report() has changed,
   // perhaps within any call. REQUIRES: the record in `view` has a replica of `shard` at this node.
-  HostedShard(ServiceHost& process, SharedLinks& links, JointBatches& batches, const ShardId& shard,
-              std::shared_ptr<StateMachine> machine, const std::shared_ptr<const ClusterView>& view,
-              std::function<void()> on_report);
+  HostedShard(ServiceContext& process, SharedLinks& links, JointBatches& batches,
+              const ShardId& shard, std::shared_ptr<StateMachine> machine,
+              const std::shared_ptr<const ClusterView>& view, std::function<void()> on_report);
 
   absl::Status Start();
   // REQUIRES: as above.
@@ -33,7 +33,7 @@ class HostedShard final : private ShardControl {
   const record::ReplicaReport& report() const { return replica_.report(); }
 
  private:
-  Service::Ports PortsFor(ServiceHost& process, JointBatches& batches);
+  Service::Ports PortsFor(ServiceContext& process, JointBatches& batches);
   void Advance();
   void PlanSplit();
 
@@ -46,7 +46,7 @@ class HostedShard final : private ShardControl {
   void ReportDataPresent(bool /*present*/) override {}  // The number of the copy tells that.
   void StepDown(const std::optional<std::vector<NodeId>>& successors) override;
   record::ProgressWatch::Obstacle ReportWork(const record::ProgressWatch::Work& work) override {
-    return replica_.OnWork(work, host_.Now());  // The tick's report of replication follows.
+    return replica_.OnWork(work, context_.Now());  // The tick's report of replication follows.
   }
   CoreStatus Status() const override;
   // The controller exports the slots of a split, and only a recovery ends that.
@@ -61,7 +61,7 @@ class HostedShard final : private ShardControl {
   SharedLinks::Port port_;
   record::HostedReplica replica_;
   record::ReplicaReport told_;
-  ServiceHost host_;
+  ServiceContext context_;
   ShardService service_;
 };
 

@@ -38,7 +38,7 @@ absl::Status HostedShards::CheckCopies(int copies) {
 }
 
 absl::Status HostedShards::Start(Node* node, ShardControl* control, const Endpoint& listen) {
-  const PlacementOptions& options = host_.options().placement;
+  const PlacementOptions& options = context_.options().placement;
   CLUSTERKIT_RETURN_IF_ERROR(CheckRange("shards", options.shards, PlacementOptions::kMaxShards));
   CLUSTERKIT_RETURN_IF_ERROR(CheckRange("weight", options.weight, placement::kMaxWeight));
   if (options.replace_after <= absl::ZeroDuration())
@@ -47,9 +47,9 @@ absl::Status HostedShards::Start(Node* node, ShardControl* control, const Endpoi
   // The node itself owns no slots.
   Options own = node->options();
   wanted_coverage_ = std::exchange(own.require_full_coverage, false);
-  CLUSTERKIT_RETURN_IF_ERROR(host_.ports().transport->Listen(listen, &links_));
+  CLUSTERKIT_RETURN_IF_ERROR(context_.ports().transport->Listen(listen, &links_));
   CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(own));
-  host_.Start(node, control);
+  context_.Start(node, control);
   node->WatchViews([this, alive = std::weak_ptr<bool>(alive_)] {
     if (!alive.expired()) UpdateSoon();
   });
@@ -57,7 +57,7 @@ absl::Status HostedShards::Start(Node* node, ShardControl* control, const Endpoi
 }
 
 void HostedShards::Offer(int copies) {
-  const PlacementOptions& options = host_.options().placement;
+  const PlacementOptions& options = context_.options().placement;
   report_ = {static_cast<uint64_t>(options.shards),
              static_cast<uint64_t>(copies),
              static_cast<uint64_t>(options.weight),
@@ -65,20 +65,20 @@ void HostedShards::Offer(int copies) {
              paused_,
              {},
              yields_};
-  host_.node().ReportHosting(std::make_shared<record::HostReport>(*report_));
+  context_.node().ReportHosting(std::make_shared<record::HostReport>(*report_));
   UpdateSoon();
 }
 
 void HostedShards::Pause(bool paused) {
   paused_ = paused;
-  if (host_.started()) UpdateSoon();
+  if (context_.started()) UpdateSoon();
 }
 
 // Until the record has the pause this node keeps it, also under a controller of release 0.2. A wish
 // lapses, because that of a node which was cut off would undo what an operator has said since.
 void HostedShards::PauseCluster(bool paused) {
-  if (host_.started())
-    pause_wish_ = {paused, host_.Now() + host_.node().options().HandshakeTimeout()};
+  if (context_.started())
+    pause_wish_ = {paused, context_.Now() + context_.node().options().HandshakeTimeout()};
   Pause(paused);
 }
 
@@ -92,13 +92,13 @@ void HostedShards::OnSpace(const std::optional<StateMachines::Space>& space) {
 
 void HostedShards::Yield(bool yields) {
   yields_ = yields;
-  if (host_.started()) UpdateSoon();
+  if (context_.started()) UpdateSoon();
 }
 
 void HostedShards::Tick() {
   links_.Tick();
-  const bool measures = host_.Now() - measured_at_ >= kBetweenMeasures;
-  if (measures) measured_at_ = host_.Now();
+  const bool measures = context_.Now() - measured_at_ >= kBetweenMeasures;
+  if (measures) measured_at_ = context_.Now();
   for (const auto& [shard, replica] : replicas_) {
     if (measures) replica->Measure();
     replica->service().Tick();
@@ -106,12 +106,12 @@ void HostedShards::Tick() {
   Update();
   RetryHeld();
   // A process whose data is of no use falls silent, and is replaced.
-  if (status().health.ok()) host_.node().ReportHostAlive();
+  if (status().health.ok()) context_.node().ReportHostAlive();
   if (content() != nullptr) stores_.Sweep(*view_, *content());
 }
 
 bool HostedShards::IsOutOfPlace() const {
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  const std::shared_ptr<const ClusterView> view = context_.View();
   if (view->record() != nullptr) {
     const record::Hosting* hosting = view->record()->hosting.get();
     return hosting != nullptr && hosting->version->content->HasOneShardEach();
@@ -122,11 +122,11 @@ bool HostedShards::IsOutOfPlace() const {
 void HostedShards::GiveWay(Transport::Handler* handler) {
   links_.Bypass(handler);
   report_.reset();
-  host_.node().WatchViews(nullptr);
-  host_.node().ReportHosting(nullptr);
-  Options options = host_.node().options();
+  context_.node().WatchViews(nullptr);
+  context_.node().ReportHosting(nullptr);
+  Options options = context_.node().options();
   options.require_full_coverage = wanted_coverage_;
-  host_.node().Reconfigure(options).IgnoreError();
+  context_.node().Reconfigure(options).IgnoreError();
   FailRequests("this node has just found its cluster: ask again");
 }
 
@@ -140,7 +140,7 @@ const record::Content* HostedShards::content() const {
 
 void HostedShards::UpdateSoon() {
   if (std::exchange(update_posted_, true)) return;
-  host_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
+  context_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
     if (alive.expired()) return;
     update_posted_ = false;
     Update();
@@ -150,7 +150,7 @@ void HostedShards::UpdateSoon() {
 void HostedShards::Update() {
   const size_t before = replicas_.size();
   std::vector<std::unique_ptr<HostedShard>> closed;
-  const bool news = std::exchange(view_, host_.View()) != host_.View();
+  const bool news = std::exchange(view_, context_.View()) != context_.View();
   for (auto next = replicas_.begin(); news && next != replicas_.end();) {
     const auto replica = next++;
     const NodeId id = record::ReplicaAt(view_->self().id, replica->first);
@@ -164,7 +164,7 @@ void HostedShards::Update() {
   if (pause_wish_ && content() != nullptr && content()->paused == pause_wish_->first) {
     pause_wish_.reset();
     paused_ = false;
-  } else if (pause_wish_ && !paused_ && host_.Now() >= pause_wish_->second) {
+  } else if (pause_wish_ && !paused_ && context_.Now() >= pause_wish_->second) {
     pause_wish_.reset();  // A late resume must not end a later pause.
   }
   const bool changed = news || replicas_.size() != before;
@@ -181,7 +181,7 @@ void HostedShards::OpenReplicas() {
   const record::VersionPtr& version = view_->record()->hosting->version;
   if (std::exchange(wanted_by_, version) != version) {
     wanted_ = content()->HostedBy(view_->self().id);
-    host_.process().copies = std::max<size_t>(wanted_.size(), 1);
+    context_.process().copies = std::max<size_t>(wanted_.size(), 1);
     std::vector<ShardId> shards;
     shards.reserve(wanted_.size());
     for (const NodeId& id : wanted_) shards.push_back(content()->Find(id)->shard);
@@ -192,10 +192,11 @@ void HostedShards::OpenReplicas() {
     if (replicas_.contains(member.shard)) continue;
     std::shared_ptr<StateMachine> machine = stores_.Open(member.shard);
     if (machine == nullptr) continue;
-    auto replica = std::make_unique<HostedShard>(
-        host_, links_, batches_, member.shard, std::move(machine), view_, [this] { UpdateSoon(); });
+    auto replica =
+        std::make_unique<HostedShard>(context_, links_, batches_, member.shard, std::move(machine),
+                                      view_, [this] { UpdateSoon(); });
     health_ = replica->Start();
-    if (!health_.ok()) return host_.Say(health_);
+    if (!health_.ok()) return context_.Say(health_);
     replicas_.emplace(member.shard, std::move(replica));
   }
 }
@@ -219,7 +220,7 @@ void HostedShards::Report() {
   report_->replicas = std::move(reports);
   report_->paused = paused_;
   report_->yields = yields_;
-  host_.node().ReportHosting(std::make_shared<record::HostReport>(*report_));
+  context_.node().ReportHosting(std::make_shared<record::HostReport>(*report_));
 }
 
 // --- Requests ------------------------------------------------------------------------------------
@@ -254,14 +255,14 @@ void HostedShards::Forward(Request&& request, const Route& route, Instant now) {
 }
 
 void HostedShards::Submit(Request&& request, Instant now) {
-  const ServiceOptions& options = host_.options();
+  const ServiceOptions& options = context_.options();
   const Route* route = RouteOf(request.slot);
   // A client may send a request before the last one was answered, and none overtakes another.
   if (route != nullptr && !held_slots_.contains(request.slot)) {
     Forward(std::move(request), *route, now);
   } else if (held_.size() >= options.max_waiting ||
              held_bytes_ + request.data.size() > options.max_waiting_bytes) {
-    replies_.Add(request.done, {Outcome::Kind::kRefused, host_.TooManyWait(), {}});
+    replies_.Add(request.done, {Outcome::Kind::kRefused, context_.TooManyWait(), {}});
   } else {
     request.until = now + options.patience;
     Hold(std::move(request));
@@ -280,8 +281,8 @@ void HostedShards::RetryHeld() {
   std::deque<Request> waiting;
   for (Request& request : std::exchange(held_, {})) {
     if (const Route* route = RouteOf(request.slot)) {
-      Forward(std::move(request), *route, host_.Now());
-    } else if (host_.Now() < request.until) {
+      Forward(std::move(request), *route, context_.Now());
+    } else if (context_.Now() < request.until) {
       waiting.push_back(std::move(request));
     } else {
       replies_.Add(request.done,
@@ -338,8 +339,8 @@ void HostedShards::AddTo(ServiceReport& report) const {
   report.many_shards = true;
   report.yields = yields_;
   if (content() != nullptr) {
-    const PlacementOptions& options = host_.options().placement;
-    report.policy = record::PolicyOf(host_.node().options(), options.replace_after, *content());
+    const PlacementOptions& options = context_.options().placement;
+    report.policy = record::PolicyOf(context_.node().options(), options.replace_after, *content());
     report.policy.bytes_per_second = options.bytes_per_second;
   }
   report.policy.paused = paused_ || (content() != nullptr && content()->paused);

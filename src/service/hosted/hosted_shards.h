@@ -24,10 +24,10 @@ namespace clusterkit {
 class HostedShards {
  public:
   // Both arguments must outlive this object.
-  HostedShards(ServiceHost& host, StateMachines& machines)
-      : host_(host),
-        batches_(host, links_, machines, [this] { OnDiskFree(); }),
-        stores_(host, machines, [this] { UpdateSoon(); }) {}
+  HostedShards(ServiceContext& context, StateMachines& machines)
+      : context_(context),
+        batches_(context, links_, machines, [this] { OnDiskFree(); }),
+        stores_(context, machines, [this] { UpdateSoon(); }) {}
   ~HostedShards() { links_.StopSending(); }
 
   static absl::Status CheckCopies(int copies);
@@ -72,11 +72,11 @@ class HostedShards {
   void Hold(Request request);
   void RetryHeld();
 
-  ServiceHost& host_;
-  SharedLinks links_{host_};
+  ServiceContext& context_;
+  SharedLinks links_{context_};
   JointBatches batches_;
   ShardStores stores_;
-  Replies replies_{host_};
+  Replies replies_{context_};
   std::shared_ptr<const ClusterView> view_;  // That the replicas go by.
   std::map<ShardId, std::unique_ptr<HostedShard>> replicas_;
   std::vector<NodeId> wanted_;  // The replicas that this node is to host, by that version:

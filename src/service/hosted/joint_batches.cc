@@ -10,7 +10,7 @@ namespace clusterkit {
 void JointBatches::Add(std::weak_ptr<ShardService> shard) {
   due_.push_back(std::move(shard));
   if (due_.size() > 1) return;
-  host_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
+  context_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
     if (!alive.expired()) Run();
   });
 }
@@ -37,14 +37,14 @@ void JointBatches::Execute(const std::vector<std::weak_ptr<ShardService>>& shard
     ShardService* service = shard.lock().get();
     if (service != nullptr && service->MustExecute()) busy.push_back(service);
   }
-  if (busy.size() > 1 && host_.ports().run_together) {
-    return host_.ports().run_together(busy.size(), [&busy](size_t i) { busy[i]->Execute(); });
+  if (busy.size() > 1 && context_.ports().run_together) {
+    return context_.ports().run_together(busy.size(), [&busy](size_t i) { busy[i]->Execute(); });
   }
   for (ShardService* service : busy) service->Execute();
 }
 
 void JointBatches::AwaitDisk(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then) {
-  if (!share_syncs_) return host_.ports().run_aside(std::move(work), std::move(then));
+  if (!share_syncs_) return context_.ports().run_aside(std::move(work), std::move(then));
   syncs_.push_back({std::move(work), std::move(then)});
 }
 
@@ -52,7 +52,7 @@ void JointBatches::StartSyncs() {
   if (syncs_.empty()) return;
   disk_busy_ = true;
   auto syncs = std::make_shared<std::vector<Sync>>(std::exchange(syncs_, {}));
-  host_.ports().run_aside(
+  context_.ports().run_aside(
       [syncs] {
         for (Sync& sync : *syncs) sync.work();
       },

@@ -25,10 +25,10 @@ namespace clusterkit {
 // maximum, so it needs no lock, and no result depends on which thread was first.
 class JointBatches {
  public:
-  // `host` and `links` outlive this. `on_disk_free` hears that disk_busy() has become false.
-  JointBatches(ServiceHost& host, SharedLinks& links, const StateMachines& machines,
+  // `context` and `links` outlive this. `on_disk_free` hears that disk_busy() has become false.
+  JointBatches(ServiceContext& context, SharedLinks& links, const StateMachines& machines,
                std::function<void()> on_disk_free)
-      : host_(host),
+      : context_(context),
         links_(links),
         parallel_(machines.ApplyThreads() > 1),
         share_syncs_(machines.SyncThreads() <= 1),
@@ -52,7 +52,7 @@ class JointBatches {
   void Execute(const std::vector<std::weak_ptr<ShardService>>& shards);
   void StartSyncs();
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   SharedLinks& links_;
   const bool parallel_, share_syncs_;
   const std::function<void()> on_disk_free_;

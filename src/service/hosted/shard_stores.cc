@@ -15,7 +15,7 @@ namespace clusterkit {
 absl::Status ShardStores::Start() {
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored,
                               Guarded([this] { return machines_.Stored(); }));
-  for (const ShardId& shard : stored) stores_[shard].needed_at = host_.Now();
+  for (const ShardId& shard : stored) stores_[shard].needed_at = context_.Now();
   return absl::OkStatus();
 }
 
@@ -27,19 +27,20 @@ void ShardStores::Run(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()
     then();
     on_done_();
   };
-  if (host_.ports().run_aside) return host_.ports().run_aside(std::move(work), std::move(done));
+  if (context_.ports().run_aside)
+    return context_.ports().run_aside(std::move(work), std::move(done));
   work();
   done();
 }
 
 std::shared_ptr<StateMachine> ShardStores::Open(const ShardId& shard) {
   Store& store = stores_[shard];
-  store.needed_at = host_.Now();
+  store.needed_at = context_.Now();
   if (store.opened != nullptr) return std::move(store.opened);
   if (busy_ || !store.in_use.expired() || !health_.ok()) return nullptr;
   auto result = std::make_shared<absl::StatusOr<std::unique_ptr<StateMachine>>>();
   // What is prepared may be stored, and has to be erased like any other data.
-  for (const ShardId& expected : expected_) stores_[expected].needed_at = host_.Now();
+  for (const ShardId& expected : expected_) stores_[expected].needed_at = context_.Now();
   Run(
       [result, shard, expected = std::exchange(expected_, {}), &machines = machines_] {
         *result = Guarded([&] {
@@ -53,7 +54,7 @@ std::shared_ptr<StateMachine> ShardStores::Open(const ShardId& shard) {
           health_ = absl::Status(result->status().code(),
                                  absl::StrCat("cannot open the state machine of shard ",
                                               shard.ToHex(), ": ", result->status().message()));
-          return host_.Say(health_);
+          return context_.Say(health_);
         }
         Store& opened = stores_[shard];
         opened.opened = std::move(**result);
@@ -68,7 +69,7 @@ bool ShardStores::MayErase(const ShardId& shard, const ClusterView& view,
                            const record::Content& content) {
   const record::Row* row = content.Find(shard);
   if (row == nullptr) {
-    host_.Say(absl::FailedPreconditionError(
+    context_.Say(absl::FailedPreconditionError(
         absl::StrCat("this node keeps data of shard ", shard.ToHex(),
                      ", which its cluster does not have: delete that data if it is of no use")));
     return false;
@@ -88,23 +89,23 @@ void ShardStores::Sweep(const ClusterView& view, const record::Content& content)
       view.record()->member && view.record()->controller && !content.hosted.empty();
   for (auto& [shard, store] : stores_) {
     if (!current || content.IsHosted(record::ReplicaAt(view.self().id, shard))) {
-      store.needed_at = host_.Now();
+      store.needed_at = context_.Now();
       continue;
     }
     store.opened = nullptr;
-    const bool due = host_.Now() - store.needed_at >= host_.node().options().node_timeout;
+    const bool due = context_.Now() - store.needed_at >= context_.node().options().node_timeout;
     if (!due || busy_ || !store.in_use.expired() || !MayErase(shard, view, content)) continue;
     auto result = std::make_shared<absl::Status>();
     const ShardId id = shard;
     return Run([result, id,
                 &machines = machines_] { *result = Guarded([&] { return machines.Erase(id); }); },
                [this, result, id] {
-                 stores_[id].needed_at = host_.Now();
+                 stores_[id].needed_at = context_.Now();
                  if (result->ok()) {
                    stores_.erase(id);
                    return;
                  }
-                 host_.Say(absl::Status(
+                 context_.Say(absl::Status(
                      result->code(), absl::StrCat("cannot erase shard ", id.ToHex(),
                                                   ", which has moved away: ", result->message())));
                });

@@ -19,8 +19,8 @@ namespace clusterkit {
 class ShardStores {
  public:
   // The references outlive this. `on_done` hears of the end of each job.
-  ShardStores(ServiceHost& host, StateMachines& machines, std::function<void()> on_done)
-      : host_(host), machines_(machines), on_done_(std::move(on_done)) {}
+  ShardStores(ServiceContext& context, StateMachines& machines, std::function<void()> on_done)
+      : context_(context), machines_(machines), on_done_(std::move(on_done)) {}
 
   // Finds the data of earlier processes.
   absl::Status Start();
@@ -43,7 +43,7 @@ class ShardStores {
   bool MayErase(const ShardId& shard, const ClusterView& view, const record::Content& content);
   void Run(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then);
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   StateMachines& machines_;
   const std::function<void()> on_done_;
   std::map<ShardId, Store> stores_;

@@ -44,7 +44,7 @@ void SharedLinks::Port::Dial(LinkId link, const Endpoint& replica) {
   auto found = std::ranges::find_if(all, [&](const auto& one) { return one.second.dialled == to; });
   if (found == all.end()) {
     const LinkId id{links_.next_link_++};
-    found = all.emplace(id, Connection{to, {}, true, false, links_.host_.Now()}).first;
+    found = all.emplace(id, Connection{to, {}, true, false, links_.context_.Now()}).first;
     links_.transport_.Dial(id, to);
   }
   Connection& connection = found->second;
@@ -96,14 +96,14 @@ void SharedLinks::SendAfter(absl::FunctionRef<void()> work) {
 
 void SharedLinks::FlushSoon() {
   if (std::exchange(flush_posted_, true)) return;
-  host_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
+  context_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
     if (!alive.expired()) Flush();
   });
 }
 
 // Each channel has a window of its own, and all of them together may exceed the transport's queue.
 void SharedLinks::Flush() {
-  const Options& options = host_.node().options();
+  const Options& options = context_.node().options();
   for (auto& [id, connection] : connections_) {
     if (!connection.up) continue;
     for (const uint64_t number : std::exchange(connection.opening, {})) {
@@ -127,12 +127,12 @@ void SharedLinks::Flush() {
 }
 
 void SharedLinks::Tick() {
-  const size_t window = 4 * host_.node().options().max_link_queue_bytes;
+  const size_t window = 4 * context_.node().options().max_link_queue_bytes;
   std::vector<LinkId> ended;
   for (const auto& [id, connection] : connections_) {
     // A peer that reads nothing may still open and close channels.
     const bool deaf = connection.out.size() > window * (connection.channels.size() + 1);
-    if (deaf || !connection.welcome || host_.Now() - connection.heard > host_.silence())
+    if (deaf || !connection.welcome || context_.Now() - connection.heard > context_.silence())
       ended.push_back(id);
     if (!connection.out.empty()) FlushSoon();
   }
@@ -153,10 +153,10 @@ void SharedLinks::OnBadFrame(LinkId link, const absl::Status& error) {
 LinkId SharedLinks::OnAccept(const std::string& peer_host) {
   if (bypass_ != nullptr) return bypass_->OnAccept(peer_host);
   const bool trusted =
-      transport_.ProvesPeers() || host_.node().options().open_bus || IsLoopback(peer_host);
+      transport_.ProvesPeers() || context_.node().options().open_bus || IsLoopback(peer_host);
   const bool welcome = trusted && connections_.size() < kMaxConnections;
   const LinkId id{next_link_++};
-  connections_.emplace(id, Connection{std::nullopt, peer_host, welcome, false, host_.Now()});
+  connections_.emplace(id, Connection{std::nullopt, peer_host, welcome, false, context_.Now()});
   return id;
 }
 
@@ -190,7 +190,7 @@ void SharedLinks::OnFrame(LinkId link, std::string_view frame) {
   const auto found = connections_.find(link);
   if (found == connections_.end()) return;
   Connection& connection = found->second;
-  connection.heard = host_.Now();
+  connection.heard = context_.Now();
   if (!connection.up) {
     if (!connection.welcome || frame != kGreeting) return HangUp(link);
     connection.up = true;
@@ -206,7 +206,7 @@ void SharedLinks::OnFrame(LinkId link, std::string_view frame) {
     if (!Take(link, connection, kind, channel, bytes)) return HangUp(link);
     frame = in.rest();
   }
-  if (frame.size() > host_.node().options().max_frame_bytes + kLongestHead) return HangUp(link);
+  if (frame.size() > context_.node().options().max_frame_bytes + kLongestHead) return HangUp(link);
   connection.in = frame;
   if (!connection.out.empty()) FlushSoon();
 }

@@ -53,8 +53,9 @@ class SharedLinks final : public Transport::Handler {
     std::map<LinkId, std::pair<LinkId, uint64_t>> channels_;  // The connection, and the number.
   };
 
-  // `host` outlives this.
-  explicit SharedLinks(ServiceHost& host) : host_(host), transport_(*host.ports().transport) {}
+  // `context` outlives this.
+  explicit SharedLinks(ServiceContext& context)
+      : context_(context), transport_(*context.ports().transport) {}
 
   // Call it before the ports are destroyed with their process: the loop may take no more work.
   void StopSending() { flush_posted_ = true; }
@@ -97,7 +98,7 @@ class SharedLinks final : public Transport::Handler {
             std::string_view bytes);
   void HangUp(LinkId link);
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   Transport& transport_;
   std::map<ShardId, Port*> ports_;
   std::map<LinkId, Connection> connections_;

@@ -24,14 +24,14 @@ absl::Status MoveCommands::CheckMayMove() const {
 
 absl::Status MoveCommands::MoveSlots(const SlotSet& slots, const NodeId& to) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  const std::shared_ptr<const ClusterView> view = context_.View();
   const NodeView* target = view->Find(to);
   if (target == nullptr) return absl::NotFoundError("unknown node");
   if (target->role != Role::kPrimary || target->shard == view->self().shard) {
     return absl::InvalidArgumentError("the target must be the primary of another shard");
   }
   const int copies = CountCopies(*view, target->shard),
-            least = MinCopies(host_.node().options(), *view);
+            least = MinCopies(context_.node().options(), *view);
   if (copies < least) {
     return absl::FailedPreconditionError(absl::StrCat("the target's shard has ", copies,
                                                       " nodes, and safe writes need ", least,
@@ -50,7 +50,7 @@ absl::Status MoveCommands::MoveSlots(const SlotSet& slots, const NodeId& to) {
 
 absl::Status MoveCommands::MoveRest(SlotSet slots, const NodeId& to) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  const std::shared_ptr<const ClusterView> view = context_.View();
   const NodeView* target = view->Find(to);
   slots.Remove(copy_.ledger().away());
   for (const SlotId slot : copy_.ledger().leaving()) {
@@ -65,16 +65,16 @@ absl::Status MoveCommands::CancelMove() {
   SlotSet stay;
   for (const SlotId slot : copy_.ledger().leaving()) stay.Add(slot);
   copy_.Write(Record::Kind::kPlan, {}, EncodePlan(stay, ShardId()));
-  host_.control().EndMigration(stay);  // Some of the slots may be marked as migrating.
+  context_.control().EndMigration(stay);  // Some of the slots may be marked as migrating.
 
   return absl::OkStatus();
 }
 
 absl::StatusOr<SlotSet> MoveCommands::TakeBackSlots() {
   CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  const std::shared_ptr<const ClusterView> view = context_.View();
   // A node that is cut off may have a stale view of the other shard.
-  if (!MayAcknowledge(*view, host_.Now())) {
+  if (!MayAcknowledge(*view, context_.Now())) {
     return absl::FailedPreconditionError("this node does not reach a majority of the voters");
   }
   const SlotSet back = moves()->departures.TakeBack(*view);
@@ -89,8 +89,8 @@ absl::StatusOr<SlotSet> MoveCommands::TakeBackSlots() {
 // A shard that has given away all its slots has no leader that could hear that they were taken.
 int MoveCommands::CountSlotsToMove() const {
   const SlotLedger& ledger = copy_.ledger();
-  if (!host_.started()) return 0;
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  if (!context_.started()) return 0;
+  const std::shared_ptr<const ClusterView> view = context_.View();
   const auto waits = [&](SlotId slot) {
     const NodeView* owner = view->OwnerOf(slot);
     return owner == nullptr || owner->shard == view->self().shard;
@@ -106,9 +106,9 @@ bool MoveCommands::OnMessage(LinkId link, const CopyMessage& message) {
   } else if (const auto* parts = std::get_if<PartsMessage>(&message)) {
     if (!moves() || shard_.paused())
       return false;  // On a new link the source asks again which parts are here.
-    moves()->arrivals.OnParts(link, *parts, *host_.View(), host_.Now());
+    moves()->arrivals.OnParts(link, *parts, *context_.View(), context_.Now());
   } else if (const auto* confirm = std::get_if<ConfirmMessage>(&message)) {
-    if (moves()) moves()->departures.OnConfirm(link, *confirm, host_.Now());
+    if (moves()) moves()->departures.OnConfirm(link, *confirm, context_.Now());
   } else if (const auto* has = std::get_if<HasMessage>(&message)) {
     if (moves()) moves()->departures.OnHas(link, *has);
   } else if (const auto* taken = std::get_if<TakenMessage>(&message)) {
@@ -124,10 +124,10 @@ bool MoveCommands::OnMessage(LinkId link, const CopyMessage& message) {
 void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
   links_.KeepForNow(link);
   if (shard_.paused()) return;  // The source repeats the offer.
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  const std::shared_ptr<const ClusterView> view = context_.View();
   if (moves()) {
-    return moves()->arrivals.OnOffer(link, offer, *view, MayAcknowledge(*view, host_.Now()),
-                                     host_.Now());
+    return moves()->arrivals.OnOffer(link, offer, *view, MayAcknowledge(*view, context_.Now()),
+                                     context_.Now());
   }
   const NodeView self = view->self();
   if (self.role != Role::kPrimary || self.slot_count > 0 || record::IsHosted(*view)) return;
@@ -140,7 +140,7 @@ void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
   copy_.Raise(offer.marks);  // For PrimaryRole::Origin().
   SlotSet first;
   first.Add(offer.slot);
-  host_.control().FinishImport(first);  // The source repeats the offer.
+  context_.control().FinishImport(first);  // The source repeats the offer.
 }
 
 void MoveCommands::CarryOut() {
@@ -150,11 +150,13 @@ void MoveCommands::CarryOut() {
   for (const MoveEffects::Dial& dial : effects.dial) links_.Dial(dial.link, dial.to);
   for (const auto& [link, message] : effects.send) links_.Send(link, message);
   // The node refuses these calls if, say, it is no longer a primary or does not own the slots.
-  for (const auto& [slots, to] : effects.mark) host_.control().BeginExport(slots, to);
-  for (const SlotId slot : effects.unmark) host_.control().EndMigration(SlotSet::Of({slot, slot}));
+  for (const auto& [slots, to] : effects.mark) context_.control().BeginExport(slots, to);
+  for (const SlotId slot : effects.unmark)
+    context_.control().EndMigration(SlotSet::Of({slot, slot}));
   // The claim is not synced at once: the log records the owner, and a lost claim is made again.
-  if (effects.claim) host_.control().FinishImport(*effects.claim);
-  for (const SlotId slot : effects.seize) host_.control().CompleteImport(SlotSet::Of({slot, slot}));
+  if (effects.claim) context_.control().FinishImport(*effects.claim);
+  for (const SlotId slot : effects.seize)
+    context_.control().CompleteImport(SlotSet::Of({slot, slot}));
 }
 
 }  // namespace clusterkit

@@ -14,8 +14,8 @@ namespace clusterkit {
 class MoveCommands {
  public:
   // All arguments must outlive this object.
-  MoveCommands(ServiceHost& host, PeerLinks& links, ShardReplica& shard)
-      : host_(host), links_(links), shard_(shard), copy_(shard.copy()) {}
+  MoveCommands(ServiceContext& context, PeerLinks& links, ShardReplica& shard)
+      : context_(context), links_(links), shard_(shard), copy_(shard.copy()) {}
 
   // See Service for these three.
   absl::Status MoveSlots(const SlotSet& slots, const NodeId& to);
@@ -36,7 +36,7 @@ class MoveCommands {
   absl::Status CheckMayMove() const;
   void OnOffer(LinkId link, const OfferMessage& offer);
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   PeerLinks& links_;
   ShardReplica& shard_;
   ShardCopy& copy_;

@@ -28,7 +28,7 @@ void FollowerRole::Advance(const ClusterView& view) {
     leader_address_ = leader == nullptr ? Endpoint() : CopiesEndpoint(*leader);
   }
   const Endpoint& to = leader_address_;
-  const bool silent = host_.Now() - std::max(last_io_, last_try_) > host_.silence() &&
+  const bool silent = context_.Now() - std::max(last_io_, last_try_) > context_.silence() &&
                       !(upstream_ && upstream_->intake.behind());
   if (upstream_ &&
       (silent || !copy_.health().ok() || id != upstream_->leader || to != upstream_->address)) {
@@ -43,12 +43,12 @@ void FollowerRole::Advance(const ClusterView& view) {
   if (to.host.empty() || !copy_.health().ok() || copy_.clearing()) return;
   // A leader that has just refused this follower may not know yet that it leads.
   if (id == tried_ &&
-      host_.Now() - last_try_ < (trust_.diverged ? kAfterDivergence : Service::kTick))
+      context_.Now() - last_try_ < (trust_.diverged ? kAfterDivergence : Service::kTick))
     return;
   tried_ = id;
-  last_try_ = host_.Now();
+  last_try_ = context_.Now();
   upstream_.emplace(
-      Upstream{links_.NewId(), *id, to, CopyIntake(&copy_, [this] { return host_.Draw(); })});
+      Upstream{links_.NewId(), *id, to, CopyIntake(&copy_, [this] { return context_.Draw(); })});
   links_.Dial(upstream_->link, to);
 }
 
@@ -62,22 +62,22 @@ void FollowerRole::Tick() {
 void FollowerRole::OnLinkUp() {
   CLUSTERKIT_CHECK(upstream_);
   time_due_ = true;
-  links_.Send(upstream_->link, upstream_->intake.Request(host_.View()->self().id));
+  links_.Send(upstream_->link, upstream_->intake.Request(context_.View()->self().id));
 }
 
 void FollowerRole::OnLinkDown() {
   CLUSTERKIT_CHECK(upstream_);
   // The last messages of a dead leader may hold records that no other replica has.
-  if (upstream_->intake.begun()) (void)upstream_->intake.Work(host_.NewTurn());
+  if (upstream_->intake.begun()) (void)upstream_->intake.Work(context_.NewTurn());
   upstream_.reset();
 }
 
 void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
   if (const auto* records = std::get_if<RecordsMessage>(&message))
-    host_.HearTime(upstream_->leader, records->time);
+    context_.HearTime(upstream_->leader, records->time);
   if (!upstream_->intake.Queue(std::move(message), bytes).ok())
     return links_.HangUp(upstream_->link);
-  last_io_ = host_.Now();
+  last_io_ = context_.Now();
 }
 
 void FollowerRole::TakeIn(const Turn& turn) {
@@ -91,16 +91,17 @@ void FollowerRole::Work(const Turn& turn) {
     if (absl::IsDataLoss(taken) && copy_.health().ok()) {
       trust_.diverged = true;
       trust_.agreement = taken;
-      host_.Say(taken);
+      context_.Say(taken);
     }
     return links_.HangUp(upstream_->link);
   }
   if (upstream_->intake.begun() && std::exchange(trust_.diverged, false))
     trust_.agreement = absl::OkStatus();
-  last_io_ = host_.Now();
+  last_io_ = context_.Now();
   if (Disagrees()) return links_.HangUp(upstream_->link);  // The next link begins with a snapshot.
   confirm_due_ = true;
-  if (copy_.whole() && std::exchange(trust_.lost, false)) host_.control().ReportDataPresent(true);
+  if (copy_.whole() && std::exchange(trust_.lost, false))
+    context_.control().ReportDataPresent(true);
 }
 
 // A snapshot repairs local damage. A snapshot does not repair a state machine that makes replicas
@@ -108,8 +109,8 @@ void FollowerRole::Work(const Turn& turn) {
 bool FollowerRole::Disagrees() {
   const auto difference = copy_.TakeDifference();
   if (!difference) return false;
-  const std::shared_ptr<const ClusterView> view = host_.View();
-  const bool again = host_.Now() - trust_.distrusted_at < kBetweenReplacements;
+  const std::shared_ptr<const ClusterView> view = context_.View();
+  const bool again = context_.Now() - trust_.distrusted_at < kBetweenReplacements;
   // With only two replicas, either may be the right one, and a replacement would leave just one.
   const bool others = CountCopies(*view, view->self().shard) > 2;
   const bool first = trust_.agreement.ok();
@@ -119,9 +120,9 @@ bool FollowerRole::Disagrees() {
       again    ? "Apply() or Copy() does not depend on the records alone, and must be mended"
       : others ? "this copy is replaced; if that happens again, mend Apply() or Copy()"
                : "there are only two copies, so this one stays: find out which one is right"));
-  if (first) host_.Say(trust_.agreement);
+  if (first) context_.Say(trust_.agreement);
   if (again || !others) return false;
-  trust_.distrusted_at = host_.Now();
+  trust_.distrusted_at = context_.Now();
   copy_.Distrust();
   return true;
 }
@@ -131,19 +132,19 @@ bool FollowerRole::Disagrees() {
 void FollowerRole::Confirm() {
   if (!upstream_) return;
   ConfirmMessage confirm = upstream_->intake.Confirmation();
-  if (confirm.term != host_.View()->copies().term) confirm.term = Epoch{};
+  if (confirm.term != context_.View()->copies().term) confirm.term = Epoch{};
   confirmed_term_ = confirm.term;
-  confirm.low_on_space = host_.process().low_on_space;
-  if (std::exchange(time_due_, false)) confirm.time = MicrosOf(host_.OwnWallTime());
+  confirm.low_on_space = context_.process().low_on_space;
+  if (std::exchange(time_due_, false)) confirm.time = MicrosOf(context_.OwnWallTime());
   confirm_due_ = false;
   links_.Send(upstream_->link, confirm);
 }
 
 void FollowerRole::Describe(ReplicationStatus& status) const {
-  status.since_last_io = host_.Now() - last_io_;
+  status.since_last_io = context_.Now() - last_io_;
   if (!upstream_ || !upstream_->intake.begun()) return;
   // The link to a silent leader lingers, and the choice of a successor would wait for its end.
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  const std::shared_ptr<const ClusterView> view = context_.View();
   const NodeView* leader = view->record() != nullptr ? view->Find(upstream_->leader) : nullptr;
   if (leader == nullptr || leader->health != Health::kFail) status.linked_to = upstream_->leader;
 }

@@ -17,8 +17,8 @@ namespace clusterkit {
 class FollowerRole {
  public:
   // All arguments must outlive this object.
-  FollowerRole(ServiceHost& host, PeerLinks& links, ShardCopy& copy, CopyTrust& trust)
-      : host_(host), links_(links), copy_(copy), trust_(trust), last_io_(host.Now()) {}
+  FollowerRole(ServiceContext& context, PeerLinks& links, ShardCopy& copy, CopyTrust& trust)
+      : context_(context), links_(links), copy_(copy), trust_(trust), last_io_(context.Now()) {}
 
   // Dials the leader, or gives up a link that is of no use.
   void Advance(const ClusterView& view);
@@ -32,7 +32,7 @@ class FollowerRole {
     if (confirm_due_) Confirm();
   }
   void Confirm();
-  void OnNewPrimary() { last_io_ = host_.Now(); }
+  void OnNewPrimary() { last_io_ = context_.Now(); }
   void HangUp() {
     if (upstream_) links_.HangUp(upstream_->link);
   }
@@ -61,7 +61,7 @@ class FollowerRole {
   // Returns true if this follower's data must be replaced by a snapshot.
   bool Disagrees();
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   PeerLinks& links_;
   ShardCopy& copy_;
   CopyTrust& trust_;

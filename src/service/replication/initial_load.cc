@@ -18,10 +18,10 @@ constexpr size_t kMostUncommittedBytes = size_t{2} << 20;
 
 }  // namespace
 
-absl::StatusOr<uint64_t> InitialLoad::BackupOfFounding(const ServiceHost& host) {
-  CLUSTERKIT_RETURN_IF_ERROR(host.options().initial_data.status);
-  const uint64_t own = host.options().initial_data.id;
-  const std::shared_ptr<const ClusterView> view = host.node().view();
+absl::StatusOr<uint64_t> InitialLoad::BackupOfFounding(const ServiceContext& context) {
+  CLUSTERKIT_RETURN_IF_ERROR(context.options().initial_data.status);
+  const uint64_t own = context.options().initial_data.id;
+  const std::shared_ptr<const ClusterView> view = context.node().view();
   for (const auto& node : view->nodes()) {
     const auto theirs = node->details.metadata.find(Service::kInitialData);
     const bool agrees = theirs == node->details.metadata.end()
@@ -48,15 +48,15 @@ std::optional<uint64_t> InitialLoad::awaited() const {
 
 bool InitialLoad::HasWork() const {
   return copy_.loading().backup != 0 && uncommitted_bytes_ < kMostUncommittedBytes &&
-         !copy_.backlogged() && copy_.health().ok() && host_.Now() >= again_;
+         !copy_.backlogged() && copy_.health().ok() && context_.Now() >= again_;
 }
 
 void InitialLoad::Work(const SlotSet& owned, const Turn& turn) {
   while (HasWork()) {
     if (const absl::Status stepped = Step(owned); !stepped.ok()) {
       pieces_ = nullptr;
-      again_ = host_.Now() + absl::Seconds(1);
-      host_.Say(
+      again_ = context_.Now() + absl::Seconds(1);
+      context_.Say(
           absl::Status(stepped.code(), absl::StrCat("the restore waits: ", stepped.message())));
     }
     if (turn.Over()) return;
@@ -64,7 +64,7 @@ void InitialLoad::Work(const SlotSet& owned, const Turn& turn) {
 }
 
 absl::Status InitialLoad::Step(const SlotSet& owned) {
-  const InitialData& data = host_.options().initial_data;
+  const InitialData& data = context_.options().initial_data;
   if (data.id != copy_.loading().backup || !data.pieces) {
     return absl::FailedPreconditionError(
         "this node leads a shard that is not complete yet, and lacks its backup: start the node "

@@ -24,10 +24,10 @@ class InitialLoad {
  public:
   // The backup that the first leader of a founding's shard is to begin with, or zero. An error:
   // other nodes have other initial data, so that the cluster would get only a part of either.
-  static absl::StatusOr<uint64_t> BackupOfFounding(const ServiceHost& host);
+  static absl::StatusOr<uint64_t> BackupOfFounding(const ServiceContext& context);
 
   // Both outlive this object, and `copy` leads.
-  InitialLoad(ServiceHost& host, ShardCopy& copy) : host_(host), copy_(copy) {}
+  InitialLoad(ServiceContext& context, ShardCopy& copy) : context_(context), copy_(copy) {}
 
   void OnCommit(uint64_t commit_index);
   bool HasWork() const;
@@ -39,7 +39,7 @@ class InitialLoad {
   absl::Status Step(const SlotSet& owned);
   void Write(Record::Kind kind, SlotId slot, const SlotPiece& piece);
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   ShardCopy& copy_;
   uint32_t slot_ = copy_.loading().next.value;
   StateMachine::Pieces pieces_;  // Of `slot_`. Null: that slot has not begun.

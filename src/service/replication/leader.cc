@@ -19,26 +19,26 @@ constexpr absl::Duration kWakeRest = absl::Seconds(10);  // Of a slot whose wake
 
 }  // namespace
 
-Leader::Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy,
+Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, ShardCopy& copy,
                CopyTrust& trust, Epoch term)
-    : host_(host),
+    : context_(context),
       links_(links),
       replies_(replies),
       copy_(copy),
       trust_(trust),
-      feed_(&copy, term, host.silence()),
+      feed_(&copy, term, context.silence()),
       moves_(
-          &copy, [&links] { return links.NewId(); }, host.node().options().min_copies,
-          host.node().options().CopyTimeout()) {
+          &copy, [&links] { return links.NewId(); }, context.node().options().min_copies,
+          context.node().options().CopyTimeout()) {
   feed_.OnInSync({});
-  feed_.LimitSnapshots(host.snapshot_rate());
-  moves_.departures.LimitRate(host.snapshot_rate());
+  feed_.LimitSnapshots(context.snapshot_rate());
+  moves_.departures.LimitRate(context.snapshot_rate());
 }
 
 // A sole founder and a restored shard may lead before their cluster has its record.
 bool Leader::WritesHeaders(const ClusterView& view) const {
   return view.record() != nullptr || copy_.requests().marks().time > 0 ||
-         (view.node_count() == 1 && host_.node().options().allow_record);
+         (view.node_count() == 1 && context_.node().options().allow_record);
 }
 
 // The time of records never goes back. Were it to stand still until the clock reaches a mark that
@@ -47,8 +47,8 @@ uint64_t Leader::Time(const ClusterView& view, Instant now) {
   constexpr absl::Duration kLongestStandstill = absl::Seconds(5);
   if (!WritesHeaders(view)) return 0;
   const uint64_t mark = copy_.requests().marks().time;
-  if (!host_.ports().wall_clock) return mark;
-  absl::Time time = host_.WallTime(now);
+  if (!context_.ports().wall_clock) return mark;
+  absl::Time time = context_.WallTime(now);
   if (ahead_) time = std::max(time, ahead_->first + (now - ahead_->second));
   if (TimeOf(mark) - time > kLongestStandstill && !AwaitsClocks(view)) {
     ahead_ = {TimeOf(mark), now};
@@ -74,14 +74,14 @@ void Leader::WatchRounds(const ClusterView& view) {
     return feed_.ConfirmedRound({copy}, view.self().id) >= round;
   };
   if (commit_index_ == copy_.log().end().offset) {
-    if (std::ranges::count_if(copies, answers) < MinCopies(host_.node().options(), view)) {
+    if (std::ranges::count_if(copies, answers) < MinCopies(context_.node().options(), view)) {
       const auto has_failed = [&](const CopyId& copy) {
         const NodeView* node = view.Find(copy.node);
         return node == nullptr || node->health == Health::kFail;
       };
       if (slow_ticks_ >=
           (std::ranges::any_of(copies, has_failed) ? kTicksBeforeLease : kTicksIfAllAreOnline))
-        host_.WishLease(ServiceHost::LeaseWish::kSilentCopy);
+        context_.WishLease(ServiceContext::LeaseWish::kSilentCopy);
       return;
     }
     copy_.Write(Record::Kind::kTerm, {}, "");
@@ -95,7 +95,7 @@ bool Leader::HasRoom() const {
   if (copy_.backlogged()) return false;
   const size_t unsent = UnsentWeight();
   return !commits_ || alone_ || uncommitted_bytes_ + unsent <= copy_.max_log_bytes() / 8 ||
-         host_.process().uncommitted_bytes + unsent <= host_.options().max_log_bytes / 32;
+         context_.process().uncommitted_bytes + unsent <= context_.options().max_log_bytes / 32;
 }
 
 void Leader::CountRecord(size_t bytes) {
@@ -104,11 +104,11 @@ void Leader::CountRecord(size_t bytes) {
 }
 
 void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
-  const Instant now = host_.Now();
+  const Instant now = context_.Now();
   feed_.OnConfirm(link, confirm, now);
   const NodeId* replica = feed_.NodeAt(link);
   if (replica == nullptr) return;
-  host_.HearTime(*replica, confirm.time);
+  context_.HearTime(*replica, confirm.time);
   copy_.Remember(copy_.failed().Judge(confirm.succeeded));
 }
 
@@ -118,7 +118,7 @@ void Leader::Remark(Instant now) {
   const absl::Status remark = std::exchange(remark_, absl::OkStatus());
   if (now - remarked_at_ < kBetweenRemarks) return;
   remarked_at_ = now;
-  host_.Say(remark);
+  context_.Say(remark);
 }
 
 bool Leader::IsDue(SlotId slot, uint64_t time) {
@@ -140,7 +140,7 @@ void Leader::Rest(SlotId slot, uint64_t time) {
 
 void Leader::Wake(SlotId slot, uint64_t time, const ClusterView& view) {
   constexpr absl::Duration kLongestAtOneDeadline = absl::Minutes(1);
-  const Instant now = host_.Now();
+  const Instant now = context_.Now();
   if (trust_.WasOverlong(slot, {}, now)) return Rest(slot, time);
   const absl::Status woken = copy_.Execute(slot, "", {RecordHeader::Form::kWake, time}).status();
   CountRecord(0);
@@ -171,18 +171,19 @@ void Leader::QueueWake(SlotId slot) {
 
 // A process that has just started must not stamp a time that no other clock has vouched for.
 bool Leader::AwaitsClocks(const ClusterView& view) const {
-  return view.copies().state == ShardCopies::State::kBeginning && host_.ports().wall_clock &&
-         !host_.process().clock.has_peers();
+  return view.copies().state == ShardCopies::State::kBeginning && context_.ports().wall_clock &&
+         !context_.process().clock.has_peers();
 }
 
 void Leader::Tick(const ClusterView& view) {
-  const Instant now = host_.Now();
+  const Instant now = context_.Now();
   // Patience does not add up for one record, or a dead follower could hold that record for ever.
   constexpr absl::Duration kHeld = absl::Milliseconds(250);
   const absl::Duration held = now - std::exchange(ticked_at_, now);
   if (held >= kHeld && commit_index_ >= patient_for_) {
     patient_for_ = copy_.log().end().offset;
-    patient_until_ = now + std::min(held, ServiceHost::LongestCall(host_.node().options())) + kHeld;
+    patient_until_ =
+        now + std::min(held, ServiceContext::LongestCall(context_.node().options())) + kHeld;
   }
   Remark(now);
   const uint64_t time = Time(view, now);
@@ -195,14 +196,14 @@ void Leader::Work(const ClusterView& view, const Turn& turn) {
   if (load_.HasWork()) load_.Work(owned_.In(view), turn);
   // Records that cannot be committed would only pile up.
   const bool commits =
-      view.copies().state == ShardCopies::State::kReady && host_.Now() < view.safe_until();
+      view.copies().state == ShardCopies::State::kReady && context_.Now() < view.safe_until();
   if (!commits) {
     to_wake_.clear();
     queued_ = SlotSet();
   }
   // Wake-ups go at the pace of commits, so requests never wait behind more than one turn of them.
   if (woken_ > commit_index_) return;
-  const uint64_t time = Time(view, host_.Now());
+  const uint64_t time = Time(view, context_.Now());
   for (Turn::Steps steps(turn); !to_wake_.empty();) {
     const SlotId slot = to_wake_.front();
     to_wake_.pop_front();
@@ -234,7 +235,7 @@ void Leader::SendRecords() {
   });
   if (unsent_records_ > 0 && commits_ && copy_.log().end().offset > commit_index_) {
     const size_t bytes = UnsentWeight();
-    host_.process().uncommitted_bytes += bytes;
+    context_.process().uncommitted_bytes += bytes;
     uncommitted_.emplace_back(copy_.log().end().offset, bytes);
     uncommitted_bytes_ += bytes;
   }
@@ -283,14 +284,15 @@ bool Leader::AdvanceCommitIndex(const ClusterView& view) {
   copy_.Retain(retained);
   while (!uncommitted_.empty() && uncommitted_.front().first <= retained) {
     uncommitted_bytes_ -= uncommitted_.front().second;
-    host_.process().uncommitted_bytes -= uncommitted_.front().second;
+    context_.process().uncommitted_bytes -= uncommitted_.front().second;
     uncommitted_.pop_front();
   }
-  const int low = feed_.CountLowOnSpace(copies.must_have) + (host_.process().low_on_space ? 1 : 0);
+  const int low =
+      feed_.CountLowOnSpace(copies.must_have) + (context_.process().low_on_space ? 1 : 0);
   low_on_space_ = low > 0 && std::ssize(copies.must_have) - low <
-                                 std::max(MinCopies(host_.node().options(), view), 1);
+                                 std::max(MinCopies(context_.node().options(), view), 1);
   // A lease that holds now shows as well that no successor has acknowledged a write.
-  if (replies_.awaited_round() > confirmed_round_ && host_.Now() < view.reads_until())
+  if (replies_.awaited_round() > confirmed_round_ && context_.Now() < view.reads_until())
     confirmed_round_ = feed_.round();
   replies_.OnCommit(commit_index_, confirmed_round_);
   load_.OnCommit(commit_index_);

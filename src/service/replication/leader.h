@@ -49,12 +49,12 @@ struct Request {
 class Leader {
  public:
   // All references must outlive this object. `copy` has written the first record of `term`.
-  Leader(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy, CopyTrust& trust,
-         Epoch term);
+  Leader(ServiceContext& context, PeerLinks& links, Replies& replies, ShardCopy& copy,
+         CopyTrust& trust, Epoch term);
 
   ~Leader() {
     copy_.Retain(UINT64_MAX);
-    host_.process().uncommitted_bytes -= uncommitted_bytes_;
+    context_.process().uncommitted_bytes -= uncommitted_bytes_;
   }
 
   // Returns false if the request has to wait. `paused`: no record may be written. `now` is not
@@ -124,14 +124,14 @@ class Leader {
   void AnswerRead(Request& request, absl::StatusOr<std::string> answer, const ClusterView& view,
                   Instant began);
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   PeerLinks& links_;
   Replies& replies_;
   ShardCopy& copy_;
   CopyTrust& trust_;
   CopyFeed feed_;
   SlotMoves moves_;
-  InitialLoad load_{host_, copy_};
+  InitialLoad load_{context_, copy_};
   OwnedSlots owned_;
   WakeSchedule wakes_;
   std::map<SlotId, absl::Time> resting_;  // Until when, after their last failed wake-up.
@@ -150,7 +150,7 @@ class Leader {
   bool low_on_space_ = false;   // Fewer copies have space than a safe write needs.
   uint64_t woken_ = 0;          // The record of the last wake-up.
   int wakes_for_requests_ = 0;  // Since the last commit.
-  const Instant began_ = host_.Now();
+  const Instant began_ = context_.Now();
   Instant ticked_at_ = began_, patient_until_ = Instant::InfinitePast();
   uint64_t patient_for_ = 0;  // The end of the log when that patience began.
   // A mark of time that is ahead of the clock, and when this leader found it so.

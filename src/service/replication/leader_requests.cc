@@ -150,8 +150,9 @@ void Leader::Note(SlotId slot, const char* call, const absl::Status& error) {
 void Leader::AnswerRead(Request& request, absl::StatusOr<std::string> answer,
                         const ClusterView& view, Instant began) {
   const bool may_be_stale =
-      request.safety == Safety::kFast && host_.options().reads == ReadMode::kConfirmed;
-  if (may_be_stale || host_.Now() < view.reads_until()) return Answer(request, std::move(answer));
+      request.safety == Safety::kFast && context_.options().reads == ReadMode::kConfirmed;
+  if (may_be_stale || context_.Now() < view.reads_until())
+    return Answer(request, std::move(answer));
   if (view.copies().state == ShardCopies::State::kOff || began >= view.safe_until())
     return replies_.Add(request.done,
                         {Outcome::Kind::kRefused, "another node may have taken over", {}});

@@ -26,8 +26,8 @@ constexpr size_t kMostMessageBytes = size_t{32} << 20;
 LinkId PeerLinks::OnAccept(const std::string& peer_host) {
   const LinkId link = NewId();
   const bool welcome =
-      transport_.ProvesPeers() || host_.node().options().open_bus || IsLoopback(peer_host);
-  strangers_[link] = welcome ? host_.Now() : Instant::InfinitePast();
+      transport_.ProvesPeers() || context_.node().options().open_bus || IsLoopback(peer_host);
+  strangers_[link] = welcome ? context_.Now() : Instant::InfinitePast();
   return link;
 }
 
@@ -67,7 +67,7 @@ void PeerLinks::OnFrame(LinkId link, std::string_view frame) {
 }
 
 void PeerLinks::Send(LinkId link, const CopyMessage& message) {
-  const Options& options = host_.node().options();
+  const Options& options = context_.node().options();
   const bool first = unspoken_.erase(link) > 0;
   size_t most = (first ? options.max_first_frame_bytes : options.max_frame_bytes) - 1;
   std::string bytes = EncodeCopyMessage(message, std::string(1, kLastPiece));
@@ -91,7 +91,7 @@ void PeerLinks::HangUp(LinkId link) {
 }
 
 void PeerLinks::RefuseNewer(LinkId link) {
-  host_.Say(absl::FailedPreconditionError(
+  context_.Say(absl::FailedPreconditionError(
       absl::StrCat("a peer needs a later version of the replication stream than ", kStreamVersion,
                    ", and is refused: upgrade this node")));
   HangUp(link);
@@ -99,13 +99,13 @@ void PeerLinks::RefuseNewer(LinkId link) {
 
 void PeerLinks::KeepForNow(LinkId link) {
   if (const auto stranger = strangers_.find(link); stranger != strangers_.end())
-    stranger->second = host_.Now();
+    stranger->second = context_.Now();
 }
 
 void PeerLinks::EndStrangers() {
   std::vector<LinkId> late;
   for (const auto& [link, since] : strangers_) {
-    if (host_.Now() - since > host_.silence() || strangers_.size() > kMostStrangers)
+    if (context_.Now() - since > context_.silence() || strangers_.size() > kMostStrangers)
       late.push_back(link);
   }
   for (const LinkId link : late) HangUp(link);

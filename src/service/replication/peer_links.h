@@ -28,8 +28,8 @@ class PeerLinks final : public Transport::Handler {
   };
 
   // Both arguments must outlive this object.
-  PeerLinks(ServiceHost& host, Receiver& receiver)
-      : host_(host), transport_(*host.ports().transport), receiver_(receiver) {}
+  PeerLinks(ServiceContext& context, Receiver& receiver)
+      : context_(context), transport_(*context.ports().transport), receiver_(receiver) {}
 
   LinkId NewId() { return LinkId{next_id_++}; }
   void Dial(LinkId link, const Endpoint& to) { transport_.Dial(link, to); }
@@ -57,7 +57,7 @@ class PeerLinks final : public Transport::Handler {
  private:
   void Forget(LinkId link);
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   Transport& transport_;
   Receiver& receiver_;
   uint64_t next_id_ = 1;

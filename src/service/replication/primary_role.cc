@@ -58,9 +58,9 @@ absl::Status Explain(const CommitWatch::Trouble& trouble) {
 
 void PrimaryRole::OnElected(const ElectionEnded& election) {
   won_ = election.epoch;
-  if (!election_) since_ = host_.Now();
+  if (!election_) since_ = context_.Now();
   election_ = election;
-  watch_.OnElected(host_.Now());
+  watch_.OnElected(context_.Now());
   if (election.unclean) watch_.Forget();
 }
 
@@ -68,8 +68,8 @@ void PrimaryRole::Advance(const ClusterView& view, bool paused) {
   const NodeView& self = view.self();
   const bool has_log = self.slot_count > 0 || record::IsHosted(view);
   if (record::IsHosted(view) && view.data_missing() && !successors_ &&
-      host_.Now() - began_ >= 2 * host_.node().options().node_timeout) {
-    host_.Say(absl::DataLossError(
+      context_.Now() - began_ >= 2 * context_.node().options().node_timeout) {
+    context_.Say(absl::DataLossError(
         "the data here is gone, and no other copy has taken over: start a node that has one, or "
         "give the data up with clusterkit-ctl recover"));
   }
@@ -78,23 +78,24 @@ void PrimaryRole::Advance(const ClusterView& view, bool paused) {
   }
   if (!copy_.whole()) {
     // This node gets a lease only if no other node has the data, or if an operator has decided.
-    if (host_.Now() >= view.serve_until()) return;
+    if (context_.Now() >= view.serve_until()) return;
     // No in-sync set may name this copy while the node has to be restarted with the right backup.
-    if (const absl::Status begins = Origin(view).status(); !begins.ok()) return host_.Say(begins);
+    if (const absl::Status begins = Origin(view).status(); !begins.ok())
+      return context_.Say(begins);
     copy_.Adopt();
-    if (std::exchange(trust_.lost, false)) host_.control().ReportDataPresent(true);
+    if (std::exchange(trust_.lost, false)) context_.control().ReportDataPresent(true);
   }
   if (won_ && election_ && self.term == *won_ && (!leader_ || leader_->feed().term() != *won_)) {
     const absl::StatusOr<ShardOrigin> origin = Origin(view);
-    if (!origin.ok()) return host_.Say(origin.status());
+    if (!origin.ok()) return context_.Say(origin.status());
     if (!copy_.Lead(*won_, election_->unclean, *origin)) return StopLeading();
     trust_.diverged = false;
     if (leader_) {
       leader_->feed().OnTerm(*won_);
     } else {
-      leader_.emplace(host_, links_, replies_, copy_, trust_, *won_);
+      leader_.emplace(context_, links_, replies_, copy_, trust_, *won_);
       for (const auto& [link, follow] : std::exchange(followers_, {})) {
-        leader_->feed().OnFollow(link, follow, host_.Now());
+        leader_->feed().OnFollow(link, follow, context_.Now());
       }
     }
   }
@@ -102,8 +103,8 @@ void PrimaryRole::Advance(const ClusterView& view, bool paused) {
   if (leader_->AdvanceCommitIndex(view)) watch_.OnCommit();
   // A successor that is about to be elected must have all records, and outbid all claims.
   if (paused || copy_.loading().backup != 0) return;
-  leader_->moves().Advance(view, leader_->commit_index(), MayAcknowledge(view, host_.Now()),
-                           host_.Now());
+  leader_->moves().Advance(view, leader_->commit_index(), MayAcknowledge(view, context_.Now()),
+                           context_.Now());
 }
 
 absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ClusterView& view) const {
@@ -116,14 +117,14 @@ absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ClusterView& view) const {
     // An empty log wins a clean election only if the shard has never had a committed record.
     const bool unclean = election_ && (election_->unclean || election_->in_sync.tainted);
     if (unclean || view.copies().agreed.tainted) return ShardOrigin();
-    CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t backup, InitialLoad::BackupOfFounding(host_));
+    CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t backup, InitialLoad::BackupOfFounding(context_));
     return ShardOrigin{backup};
   }
   if (slots == 0 || view.record() == nullptr) return ShardOrigin();
   // Those slots are served before their records kTake. If the node that got their offers has
   // failed since, only the clock can tell which writes their former shards may have executed.
   const Watermarks& offered = copy_.requests().marks();
-  const uint64_t now = MicrosOf(host_.WallTime());
+  const uint64_t now = MicrosOf(context_.WallTime());
   if (offered != Watermarks() || now == 0) return ShardOrigin{0, offered};
   return ShardOrigin{0, {now, std::min(now + 2 * kMostLeadMicros, kLatestTime)}};
 }
@@ -136,20 +137,20 @@ void PrimaryRole::StopLeading() {
 void PrimaryRole::End() {
   StopLeading();
   for (const auto& [link, follow] : followers_) links_.Close(link);
-  if (successors_) host_.control().StepDown(std::nullopt);
+  if (successors_) context_.control().StepDown(std::nullopt);
 }
 
 void PrimaryRole::OnFollow(LinkId link, const FollowMessage& follow) {
   if (follow.least_version > kStreamVersion) return links_.RefuseNewer(link);
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  const std::shared_ptr<const ClusterView> view = context_.View();
   const NodeView& self = view->self();
   const NodeView* replica = view->Find(follow.node);
   const bool ours =
       replica != nullptr && replica->role == Role::kReplica && replica->shard == self.shard;
   if (self.role != Role::kPrimary || !ours) return links_.HangUp(link);  // The peer tries again.
   links_.Keep(link);
-  watch_.OnHeard(follow.node, host_.Now());
-  if (leader_) return leader_->feed().OnFollow(link, follow, host_.Now());
+  watch_.OnHeard(follow.node, context_.Now());
+  if (leader_) return leader_->feed().OnFollow(link, follow, context_.Now());
   check_.OnFollow(follow);
   std::erase_if(followers_, [&](const auto& former) {
     if (former.second.node != follow.node) return false;
@@ -174,33 +175,33 @@ bool PrimaryRole::ChecksRestart() const {
 bool PrimaryRole::FitToLead(const ClusterView& view) {
   if (!copy_.health().ok()) return StepDown(OnlineReplicas(view));
   if (const auto& trouble = watch_.trouble()) {
-    host_.Say(Explain(*trouble));
+    context_.Say(Explain(*trouble));
     return StepDown(trouble->successors);
   }
   using Kind = RestartCheck::Decision::Kind;
   RestartCheck::Decision decision{Kind::kLead};
   if (ChecksRestart()) {
-    const Options& options = host_.node().options();
-    const bool waited = host_.Now() - since_ >= options.ReportValidity();
+    const Options& options = context_.node().options();
+    const bool waited = context_.Now() - since_ >= options.ReportValidity();
     decision = check_.Judge({view, election_->in_sync, copy_.log().end(), MinCopies(options, view),
                              waited, trust_.yields > (successors_ ? 1 : 0)});
     if (decision.kind == Kind::kWait && waited) {
-      host_.Say(absl::UnavailableError(
+      context_.Say(absl::UnavailableError(
           "this node has restarted, and serves when another in-sync replica has shown that the "
           "data here is current: start the other nodes of its shard, or add a replica"));
     }
   }
   if (decision.kind == Kind::kDamaged) {
-    host_.Say(absl::DataLossError(absl::StrCat(
+    context_.Say(absl::DataLossError(absl::StrCat(
         "the data of this node went back in time, by damage or a restored snapshot: it ends at ",
         PositionText(copy_.log().end()), ", and a replica has committed records beyond that. This ",
         "node steps down, and catches up from its successor")));
   } else if (decision.kind == Kind::kBehind) {
-    host_.Say(absl::UnavailableError(absl::StrCat(
+    context_.Say(absl::UnavailableError(absl::StrCat(
         "this node steps down, because it has restarted with data up to ",
         PositionText(copy_.log().end()), ", and a replica has ", PositionText(decision.furthest))));
   } else if (decision.kind == Kind::kLeadUnproven) {
-    host_.Say(absl::UnavailableError(
+    context_.Say(absl::UnavailableError(
         "this node leads after its restart without word from the other in-sync replicas; if its "
         "data went back in time, they will refuse to follow it"));
   }
@@ -208,7 +209,7 @@ bool PrimaryRole::FitToLead(const ClusterView& view) {
     trust_.yields += successors_ ? 0 : 1;
     return StepDown(decision.successors);
   }
-  if (std::exchange(successors_, std::nullopt)) host_.control().StepDown(std::nullopt);
+  if (std::exchange(successors_, std::nullopt)) context_.control().StepDown(std::nullopt);
   return decision.kind != Kind::kWait;
 }
 
@@ -216,27 +217,27 @@ bool PrimaryRole::StepDown(std::vector<NodeId> successors) {
   StopLeading();
   if (successors_ == successors) return false;
   if (!successors_) {
-    stepped_down_ = host_.Now();
+    stepped_down_ = context_.Now();
     won_.reset();
   }
   successors_ = std::move(successors);
-  host_.control().StepDown(std::vector(*successors_));
+  context_.control().StepDown(std::vector(*successors_));
   return false;
 }
 
 bool PrimaryRole::ReportWork(const ClusterView& view) {
-  const Options& options = host_.node().options();
+  const Options& options = context_.node().options();
   record::ProgressWatch::Work work{
       .leads = leader_.has_value(), .throttled = copy_.throttled(), .synced = copy_.kept()};
   work.checks_restart = !leader_ && !successors_ && ChecksRestart() &&
-                        host_.Now() - since_ < options.ReportValidity();
-  work.disk_hung = host_.process().disk_hung;
-  std::vector<Instant> heard = {host_.Now()};
+                        context_.Now() - since_ < options.ReportValidity();
+  work.disk_hung = context_.process().disk_hung;
+  std::vector<Instant> heard = {context_.Now()};
   if (leader_) {
     work.too_few = view.copies().state == ShardCopies::State::kTooFew;
-    work.split_stands = leader_->moves().departures.TakeStandstill(view, host_.Now());
+    work.split_stands = leader_->moves().departures.TakeStandstill(view, context_.Now());
     for (const CopyFeed::Progress& replica : leader_->feed().ProgressOfAll()) {
-      heard.push_back(leader_->patient() ? host_.Now() : replica.heard);
+      heard.push_back(leader_->patient() ? context_.Now() : replica.heard);
       work.synced_elsewhere = std::max(work.synced_elsewhere, replica.confirmed);
     }
   }
@@ -246,14 +247,14 @@ bool PrimaryRole::ReportWork(const ClusterView& view) {
     work.reached = heard[needed - 1];
 
   using Obstacle = record::ProgressWatch::Obstacle;
-  const Obstacle obstacle = host_.control().ReportWork(work);
+  const Obstacle obstacle = context_.control().ReportWork(work);
   if (obstacle == Obstacle::kDisk) {
-    host_.process().disk_hung = host_.Now();
-    host_.Say(absl::UnavailableError(
+    context_.process().disk_hung = context_.Now();
+    context_.Say(absl::UnavailableError(
         "this node is about to lose the shard, because a sync of its data does not end while a "
         "replica has synced the same records: check this node's disk"));
   } else if (obstacle == Obstacle::kReplicas && !OnlineReplicas(view).empty()) {
-    host_.Say(absl::UnavailableError(
+    context_.Say(absl::UnavailableError(
         "this node may lose the shard, because its replicas do not reach it: check the network and "
         "the firewall before this node's port for copies"));
   }
@@ -262,14 +263,14 @@ bool PrimaryRole::ReportWork(const ClusterView& view) {
 
 void PrimaryRole::WatchCommits() {
   // A controller of release 0.2 replaces only a primary that steps down. A later one is quicker.
-  if (const auto view = host_.View();
+  if (const auto view = context_.View();
       record::IsHosted(*view) && ReportWork(*view) && !watch_.trouble())
-    return watch_.Rest(host_.Now());
+    return watch_.Rest(context_.Now());
   if (!election_ || (!leader_ && !ChecksRestart() && !watch_.trouble())) return;
   if (successors_ && !watch_.trouble()) return;
-  const std::shared_ptr<const ClusterView> view = host_.View();
-  const Options& options = host_.node().options();
-  const Instant now = host_.Now();
+  const std::shared_ptr<const ClusterView> view = context_.View();
+  const Options& options = context_.node().options();
+  const Instant now = context_.Now();
   const CopySet& agreed = view->copies().agreed;
   const CopySet& in_sync = agreed.open() ? election_->in_sync : agreed;
   // Before a restarted primary may lead, a majority of the in-sync set must vouch for its data.
@@ -296,7 +297,7 @@ void PrimaryRole::WatchCommits() {
     }
     const bool matters = replica.may_succeed && node->health != Health::kFail;
     if (matters && watch_.Misses(node->id, options.node_timeout, now)) {
-      if (!bus) bus = host_.control().Status();
+      if (!bus) bus = context_.control().Status();
       for (const NodeStatus& status : bus->nodes) {
         if (status.view.id != node->id) continue;
         replica.may_succeed = status.progress.synced;
@@ -307,7 +308,7 @@ void PrimaryRole::WatchCommits() {
     situation.replicas.push_back(replica);
   }
   if (watch_.LacksLease() && view->record() != nullptr)
-    situation.voters_linked = IsLinkedToMajority(*view, bus ? *bus : host_.control().Status());
+    situation.voters_linked = IsLinkedToMajority(*view, bus ? *bus : context_.control().Status());
   watch_.Judge(situation);
 }
 

@@ -20,9 +20,9 @@ namespace clusterkit {
 class PrimaryRole {
  public:
   // All arguments must outlive this object.
-  PrimaryRole(ServiceHost& host, PeerLinks& links, Replies& replies, ShardCopy& copy,
+  PrimaryRole(ServiceContext& context, PeerLinks& links, Replies& replies, ShardCopy& copy,
               CopyTrust& trust)
-      : host_(host), links_(links), replies_(replies), copy_(copy), trust_(trust) {}
+      : context_(context), links_(links), replies_(replies), copy_(copy), trust_(trust) {}
 
   void OnElected(const ElectionEnded& election);
   // Starts or stops leading as needed, and advances the commit index.
@@ -40,7 +40,7 @@ class PrimaryRole {
   bool ChecksRestart() const;
   // A successor is elected within moments, but a hung disk keeps this node from learning of it.
   bool HasSteppedDown() const {
-    return successors_ && host_.Now() - stepped_down_ > host_.node().options().RoundLength();
+    return successors_ && context_.Now() - stepped_down_ > context_.node().options().RoundLength();
   }
 
  private:
@@ -51,12 +51,12 @@ class PrimaryRole {
   // Always returns false, for FitToLead() to pass on.
   bool StepDown(std::vector<NodeId> successors);
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   PeerLinks& links_;
   Replies& replies_;
   ShardCopy& copy_;
   CopyTrust& trust_;
-  const Instant began_ = host_.Now();
+  const Instant began_ = context_.Now();
 
   std::optional<ElectionEnded> election_;  // The last one that this primary has won.
   std::optional<Epoch> won_;               // Its epoch, unless this node has stepped down since.

@@ -24,17 +24,17 @@ absl::Status ShardReplica::CheckData(const ClusterView& view) const {
 }
 
 void ShardReplica::Start() {
-  const NodeView self = host_.View()->self();
+  const NodeView self = context_.View()->self();
   if (!copy_.bookmark_status().ok()) {
     copy_.Ascribe(self.shard);
-    host_.Say(absl::DataLossError(
+    context_.Say(absl::DataLossError(
         "the bookmark of this node's data is malformed, so nobody knows which records the data "
         "has: it counts as lost, and stays until a snapshot of another copy replaces it"));
   }
-  if (!copy_.IsOf(self.shard)) copy_.Clear(self.shard, host_.Draw(), host_.NewTurn());
+  if (!copy_.IsOf(self.shard)) copy_.Clear(self.shard, context_.Draw(), context_.NewTurn());
   // If another replica has the data, that replica must take over.
   trust_.lost = self.slot_count > 0 && !copy_.whole();
-  if (trust_.lost) host_.control().ReportDataPresent(false);
+  if (trust_.lost) context_.control().ReportDataPresent(false);
   Report();
 }
 
@@ -48,8 +48,9 @@ void ShardReplica::OnEvent(const Event& event) {
   // A win without votes is an operator's takeover, and another takeover may exist elsewhere.
   const bool elected =
       ended != nullptr && ended->how == ElectionEnded::How::kWon && ended->needed > 0;
-  const bool own_role = role != nullptr && host_.started() && role->id == host_.View()->self().id;
-  if (elected && !host_.started()) events_.clear();
+  const bool own_role =
+      role != nullptr && context_.started() && role->id == context_.View()->self().id;
+  if (elected && !context_.started()) events_.clear();
   if (elected || own_role) events_.push_back(event);
   if (own_role) awaited_ = false;
   if (const auto* failover = std::get_if<FailoverProgress>(&event)) {
@@ -77,22 +78,22 @@ void ShardReplica::EndRole() {
 void ShardReplica::TakeRole(Role role) {
   EndRole();
   if (role == Role::kPrimary) {
-    role_.emplace<PrimaryRole>(host_, links_, replies_, copy_, trust_);
+    role_.emplace<PrimaryRole>(context_, links_, replies_, copy_, trust_);
   } else {
-    role_.emplace<FollowerRole>(host_, links_, copy_, trust_);
+    role_.emplace<FollowerRole>(context_, links_, copy_, trust_);
   }
 }
 
 void ShardReplica::NoteSlowCall() {
   const std::optional<MachineCalls::Slow> slow = copy_.machine().TakeSlow();
   if (!slow) return;
-  if (slow->took >= ServiceHost::LongestCall(host_.node().options())) {
+  if (slow->took >= ServiceContext::LongestCall(context_.node().options())) {
     trust_.overlong = *slow;
     // No client gives a wake-up up.
     const bool of_client = slow->request != MachineCalls::HashOf({});
-    trust_.overlong_until = host_.Now() + absl::Minutes(of_client ? 1 : 60);
+    trust_.overlong_until = context_.Now() + absl::Minutes(of_client ? 1 : 60);
   }
-  host_.Say(absl::DeadlineExceededError(absl::StrCat(
+  context_.Say(absl::DeadlineExceededError(absl::StrCat(
       "a call of the state machine for slot ", slow->slot.value, " has held this node for ",
       absl::FormatDuration(absl::Trunc(slow->took, absl::Milliseconds(100))),
       ", and all its shards have waited: make such calls shorter")));
@@ -101,17 +102,17 @@ void ShardReplica::NoteSlowCall() {
 void ShardReplica::Tick() {
   copy_.CheckInvariants();
   NoteSlowCall();
-  const size_t copies = host_.process().copies;
-  copy_.SetLimits(host_.options().max_log_bytes / copies,
-                  host_.options().max_remembered_bytes / copies);
+  const size_t copies = context_.process().copies;
+  copy_.SetLimits(context_.options().max_log_bytes / copies,
+                  context_.options().max_remembered_bytes / copies);
   // A node whose data is of no use falls silent, and is replaced.
-  if (copy_.health().ok()) host_.control().ReportHostAlive();
-  const absl::Time time = std::max(host_.WallTime(), TimeOf(copy_.requests().marks().time));
-  copy_.ExpireRequests(MicrosOf(time - host_.options().remember_writes));
+  if (copy_.health().ok()) context_.control().ReportHostAlive();
+  const absl::Time time = std::max(context_.WallTime(), TimeOf(copy_.requests().marks().time));
+  copy_.ExpireRequests(MicrosOf(time - context_.options().remember_writes));
   if (leader() != nullptr) {
-    if (!paused()) leader()->WatchRounds(*host_.View());
-    leader()->Tick(*host_.View());
-    leader()->feed().Tick(host_.Now(), MicrosOf(host_.OwnWallTime()));
+    if (!paused()) leader()->WatchRounds(*context_.View());
+    leader()->Tick(*context_.View());
+    leader()->feed().Tick(context_.Now(), MicrosOf(context_.OwnWallTime()));
   } else {
     (void)copy_.GoOnComparing();
   }
@@ -123,18 +124,18 @@ std::shared_ptr<const ClusterView> ShardReplica::Advance() {
   while (!events_.empty()) {
     for (const Event& event : std::exchange(events_, {})) Apply(event);
   }
-  std::shared_ptr<const ClusterView> shared = host_.View();
+  std::shared_ptr<const ClusterView> shared = context_.View();
   const ClusterView& view = *shared;
   if (!copy_.IsOf(view.self().shard)) {
     // The position that this follower has reported to its leader is no longer valid.
     if (follower() != nullptr) follower()->Abandon();
     EndRole();
-    copy_.Clear(view.self().shard, host_.Draw(), host_.NewTurn());
+    copy_.Clear(view.self().shard, context_.Draw(), context_.NewTurn());
     trust_.diverged = false;
     return Advance();  // The node may have answered with another view.
   }
   if (!copy_.health().ok()) {
-    host_.Say(
+    context_.Say(
         absl::Status(copy_.health().code(),
                      absl::StrCat("the state machine has failed with an error, and this node gives "
                                   "up its part until the cause is mended and the node restarted: ",
@@ -152,12 +153,12 @@ std::shared_ptr<const ClusterView> ShardReplica::Advance() {
 
 void ShardReplica::Work() {
   if (!HasWork()) return;
-  const Turn turn = host_.NewTurn();
+  const Turn turn = context_.NewTurn();
   copy_.GoOnClearing(turn);
   if (follower() != nullptr) follower()->Work(turn);
   if (leader() == nullptr) return;
   leader()->feed().Feed(turn);
-  if (!paused() && leader()->HasWork()) leader()->Work(*host_.View(), turn);
+  if (!paused() && leader()->HasWork()) leader()->Work(*context_.View(), turn);
 }
 
 bool ShardReplica::HasWork() const {
@@ -249,14 +250,14 @@ bool ShardReplica::HasNews(const ClusterView& view) const {
 }
 
 void ShardReplica::Report() {
-  reported_ = Replication(*host_.View());
-  host_.control().ReportReplication(reported_);
+  reported_ = Replication(*context_.View());
+  context_.control().ReportReplication(reported_);
 }
 
 bool ShardReplica::IsReady() const {
   if (trust_.diverged || !copy_.health().ok() || copy_.loading().backup != 0) return false;
 
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  const std::shared_ptr<const ClusterView> view = context_.View();
   if (view->state() != ClusterState::kOk || view->data_missing()) return false;
   const NodeView* owner = view->PrimaryOf(view->self().shard);
   if (owner == nullptr) return true;  // The shard has no slots, and so no data.
@@ -267,7 +268,7 @@ bool ShardReplica::IsReady() const {
 void ShardReplica::Describe(Service::Status& status) const {
   status.health = copy_.health();
   status.agreement = trust_.agreement;
-  status.leads = leader() != nullptr && host_.Now() < host_.View()->safe_until();
+  status.leads = leader() != nullptr && context_.Now() < context_.View()->safe_until();
   status.restoring = copy_.loading().backup != 0;
   status.progress = OwnProgress();
   status.safe = leader() != nullptr ? leader()->commit_index() : copy_.applied().offset;

@@ -20,13 +20,13 @@ namespace clusterkit {
 class ShardReplica {
  public:
   // All references and `machine` must outlive this object.
-  ShardReplica(ServiceHost& host, PeerLinks& links, Replies& replies, StateMachine* machine)
-      : host_(host),
+  ShardReplica(ServiceContext& context, PeerLinks& links, Replies& replies, StateMachine* machine)
+      : context_(context),
         links_(links),
         replies_(replies),
-        copy_(machine, host.Draw(), host.options().max_log_bytes,
-              host.options().max_remembered_bytes) {
-    copy_.machine().Watch(host.ports().calls);
+        copy_(machine, context.Draw(), context.options().max_log_bytes,
+              context.options().max_remembered_bytes) {
+    copy_.machine().Watch(context.ports().calls);
   }
 
   // Whether the data may be used with this node.
@@ -71,7 +71,7 @@ class ShardReplica {
   Progress OwnProgress() const;
   ReplicationStatus Replication(const ClusterView& view) const;
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   PeerLinks& links_;
   Replies& replies_;
   ShardCopy copy_;

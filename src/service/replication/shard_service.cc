@@ -13,8 +13,8 @@ namespace clusterkit {
 absl::Status ShardService::Start(Node* node, ShardControl* control,
                                  const std::optional<Endpoint>& listen) {
   CLUSTERKIT_RETURN_IF_ERROR(shard_.CheckData(*control->view()));
-  if (listen) CLUSTERKIT_RETURN_IF_ERROR(host_.ports().transport->Listen(*listen, &links_));
-  host_.Start(node, control);
+  if (listen) CLUSTERKIT_RETURN_IF_ERROR(context_.ports().transport->Listen(*listen, &links_));
+  context_.Start(node, control);
   shard_.Start();
   return absl::OkStatus();
 }
@@ -36,7 +36,7 @@ void ShardService::OnEvent(const Event& event) {
 }
 
 void ShardService::Wake() {
-  if (!host_.started()) return;
+  if (!context_.started()) return;
   news_ = true;
   ScheduleBatch();
 }
@@ -88,7 +88,7 @@ void ShardService::Send() {
 void ShardService::ScheduleBatch() {
   if (std::exchange(scheduled_, true)) return;
   if (joint_ != nullptr) return joint_->Add(std::shared_ptr<ShardService>(alive_, this));
-  host_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
+  context_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
     if (alive.expired()) return;
     BeginBatch();
     EndBatch();
@@ -108,7 +108,7 @@ bool ShardService::MustExecute() {
 void ShardService::Execute() {
   requests_.ExecuteGathered();
   FollowerRole* follower = shard_.follower();
-  if (follower != nullptr && follower->HasWork()) follower->TakeIn(host_.NewTurn());
+  if (follower != nullptr && follower->HasWork()) follower->TakeIn(context_.NewTurn());
 }
 
 void ShardService::EndBatch() {
@@ -119,8 +119,8 @@ void ShardService::EndBatch() {
   const bool posted = std::exchange(scheduled_, true);
   Advance();
   scheduled_ = posted;
-  Send();                                  // The followers work while this copy syncs.
-  if (!host_.ports().run_aside) Answer();  // The sync holds this thread.
+  Send();                                     // The followers work while this copy syncs.
+  if (!context_.ports().run_aside) Answer();  // The sync holds this thread.
   Sync();
   // A follower confirms after the sync, but a snapshot should not wait for each sync.
   const bool synced = copy.kept() == copy.log().end().offset;
@@ -136,21 +136,21 @@ void ShardService::Sync() {
   if (joint_ != nullptr && joint_->disk_busy()) return;
   StateMachine::Wait wait = shard_.copy().BeginSync();
   if (!wait) return;
-  if (!host_.ports().run_aside) return shard_.copy().EndSync(wait());
+  if (!context_.ports().run_aside) return shard_.copy().EndSync(wait());
   auto result = std::make_shared<absl::Status>();
-  host_.ports().run_aside([wait = std::move(wait), result]() mutable { *result = wait(); },
-                          [this, alive = std::weak_ptr<bool>(alive_), result] {
-                            if (alive.expired()) return;
-                            shard_.copy().EndSync(*result);
-                            if (shard_.follower() != nullptr) shard_.follower()->Confirm();
-                            ScheduleBatch();  // The next batch syncs newer records.
-                          });
+  context_.ports().run_aside([wait = std::move(wait), result]() mutable { *result = wait(); },
+                             [this, alive = std::weak_ptr<bool>(alive_), result] {
+                               if (alive.expired()) return;
+                               shard_.copy().EndSync(*result);
+                               if (shard_.follower() != nullptr) shard_.follower()->Confirm();
+                               ScheduleBatch();  // The next batch syncs newer records.
+                             });
 }
 
 Service::Status ShardService::status() const {
   Service::Status status;
   shard_.Describe(status);
-  status.ready = host_.started() && shard_.IsReady();
+  status.ready = context_.started() && shard_.IsReady();
   status.slots_to_move = moves_.CountSlotsToMove();
   status.waiting = requests_.held() + replies_.waiting();
   return status;

@@ -25,8 +25,8 @@ class JointBatches;
 class ShardService final : public PeerLinks::Receiver {
  public:
   // All arguments must outlive this object. Without `joint` the shard runs its batches itself.
-  ShardService(ServiceHost& host, StateMachine* machine, JointBatches* joint = nullptr)
-      : host_(host), joint_(joint), shard_(host_, links_, replies_, machine) {}
+  ShardService(ServiceContext& context, StateMachine* machine, JointBatches* joint = nullptr)
+      : context_(context), joint_(joint), shard_(context_, links_, replies_, machine) {}
 
   // Starts the host, too. The errors of Service::Start. Without `listen` the caller passes on to
   // links() what the transport says.
@@ -85,13 +85,13 @@ class ShardService final : public PeerLinks::Receiver {
   void ScheduleBatch();
   void Sync();
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   JointBatches* const joint_;
-  PeerLinks links_{host_, *this};
-  Replies replies_{host_};
+  PeerLinks links_{context_, *this};
+  Replies replies_{context_};
   ShardReplica shard_;
-  RequestQueue requests_{host_, shard_, replies_};
-  MoveCommands moves_{host_, links_, shard_};
+  RequestQueue requests_{context_, shard_, replies_};
+  MoveCommands moves_{context_, links_, shard_};
 
   // The version of the view, and whether writes were executed, when held requests were last tried.
   std::pair<uint64_t, bool> tried_ = {0, false};

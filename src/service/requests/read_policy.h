@@ -12,13 +12,14 @@ namespace clusterkit {
 // keeps in step with what the voters have promised.
 class ReadPolicy {
  public:
-  explicit ReadPolicy(ServiceHost& host) : host_(host) {}  // `host` must outlive this object.
+  explicit ReadPolicy(ServiceContext& context)
+      : context_(context) {}  // `context` must outlive this object.
 
   // Sets Options::confirms_reads. REQUIRES: the host has started.
   void Tick();
 
  private:
-  ServiceHost& host_;
+  ServiceContext& context_;
   Instant by_lease_until_ = Instant::InfinitePast();
 };
 

@@ -56,7 +56,8 @@ void Replies::Add(Callback& done, std::string&& answer, const Pending& pending, 
 // read, because any successor was still a follower after the read had come.
 void Replies::CheckLease(Reply& reply, bool committed) {
   if (committed && (reply.write || reply.round > 0)) return;
-  if (!MayAcknowledge(*host_.View(), host_.Now())) Spoil(reply, "another node may have taken over");
+  if (!MayAcknowledge(*context_.View(), context_.Now()))
+    Spoil(reply, "another node may have taken over");
 }
 
 void Replies::Fail(Callback& done, bool write, const char* why) {
@@ -84,7 +85,7 @@ void Replies::FailAll(const char* why) {
 }
 
 void Replies::FailLate() {
-  const Instant now = host_.Now();
+  const Instant now = context_.Now();
   std::erase_if(waiting_, [&](Reply* reply) {
     if (reply->until > now) return false;
     Spoil(*due_.emplace_back(reply), "other copies do not answer");
@@ -99,7 +100,7 @@ void Replies::FailLate() {
 void Replies::DeliverDue() {
   delivering_ = true;
   while (!due_.empty()) {
-    const Instant now = host_.Now();
+    const Instant now = context_.Now();
     for (size_t left = due_.size(); left > 0; --left) {
       Reply& reply = *due_.front();
       bytes_ -= reply.text.size();

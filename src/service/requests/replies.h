@@ -28,7 +28,8 @@ class Replies {
         absl::StatusCode::kOk;  // Of the state machine. The answer is its text.
   };
 
-  explicit Replies(const ServiceHost& host) : host_(host) {}  // `host` must outlive this object.
+  explicit Replies(const ServiceContext& context)
+      : context_(context) {}  // `context` must outlive this object.
 
   void Add(Callback& done, Outcome&& outcome);
   void Add(Callback& done, std::string&& answer, const Pending& pending, Safety safety,
@@ -70,7 +71,7 @@ class Replies {
   void Spoil(Reply& reply, const char* why);
   void DeliverDue();
 
-  const ServiceHost& host_;
+  const ServiceContext& context_;
   // A reply is too large to be moved from queue to queue. While requests keep coming, its memory
   // serves the next one.
   Queue waiting_;  // Ascending by offset.

@@ -17,16 +17,16 @@ size_t RequestQueue::ShareBytes() {
   constexpr size_t kStep = 16 << 10;  // Small requests rarely touch what threads share.
   const size_t bytes = held_bytes_ + gathered_bytes_ + replies_.bytes();
   if (const size_t rounded = bytes / kStep * kStep; rounded != shared_bytes_)
-    host_.process().waiting_bytes += rounded - std::exchange(shared_bytes_, rounded);
+    context_.process().waiting_bytes += rounded - std::exchange(shared_bytes_, rounded);
   return bytes;
 }
 
 // Each shard may always use its share, so that one without a leader does not stop the others.
 bool RequestQueue::IsFull(const Request& request) {
-  const size_t own = ShareBytes(), most = host_.options().max_waiting_bytes;
-  const ServiceHost::Process& process = host_.process();
+  const size_t own = ShareBytes(), most = context_.options().max_waiting_bytes;
+  const ServiceContext::Process& process = context_.process();
   const size_t others = process.waiting_bytes - shared_bytes_, wanted = own + request.data.size();
-  return held() + replies_.waiting() >= host_.options().max_waiting ||
+  return held() + replies_.waiting() >= context_.options().max_waiting ||
          (others + wanted > most && wanted > most / process.copies);
 }
 
@@ -41,18 +41,18 @@ void RequestQueue::Gather(Request&& request, Instant now) {
 
 void RequestQueue::ExecuteGathered() {
   gathered_bytes_ = 0;
-  for (Request& request : std::exchange(gathered_, {})) Submit(std::move(request), host_.Now());
+  for (Request& request : std::exchange(gathered_, {})) Submit(std::move(request), context_.Now());
 }
 
 void RequestQueue::Submit(Request&& request, Instant now) {
-  request.until = now + host_.options().patience;
+  request.until = now + context_.options().patience;
   const bool full = IsFull(request);
-  if (request.data.size() > host_.options().max_request_bytes) {
-    Refuse(request, absl::StrCat("longer than ", host_.options().max_request_bytes, " bytes"));
+  if (request.data.size() > context_.options().max_request_bytes) {
+    Refuse(request, absl::StrCat("longer than ", context_.options().max_request_bytes, " bytes"));
   } else if ((full && request.safety == Safety::kSafe) || held_slots_.contains(request.slot) ||
              !Try(request, now)) {
     if (full) {
-      Refuse(request, host_.TooManyWait());
+      Refuse(request, context_.TooManyWait());
     } else {
       Hold(std::move(request));
     }
@@ -60,8 +60,8 @@ void RequestQueue::Submit(Request&& request, Instant now) {
 }
 
 bool RequestQueue::Try(Request& request, Instant now) {
-  if (!host_.started()) return false;
-  host_.control().Refresh(view_);
+  if (!context_.started()) return false;
+  context_.control().Refresh(view_);
   const ClusterView* view = view_.get();
   RouteQuery query;
   query.slots = {&request.slot, 1};
@@ -89,15 +89,15 @@ bool RequestQueue::Try(Request& request, Instant now) {
     return true;
   }
   // An answer may be much longer than its request.
-  const size_t answers = replies_.bytes(), most = host_.options().max_waiting_bytes;
-  if (answers >= most / host_.process().copies &&
-      answers + (host_.process().waiting_bytes - shared_bytes_) >= most)
+  const size_t answers = replies_.bytes(), most = context_.options().max_waiting_bytes;
+  if (answers >= most / context_.process().copies &&
+      answers + (context_.process().waiting_bytes - shared_bytes_) >= most)
     return false;
   // A predecessor may still answer fast requests. A fast read also waits for ReadPolicy.
   const bool fast_read = !request.write && request.safety == Safety::kFast;
-  if (fast_read) host_.WishLease(ServiceHost::LeaseWish::kFastRead);
+  if (fast_read) context_.WishLease(ServiceContext::LeaseWish::kFastRead);
   const bool unleased =
-      fast_read && now >= view->reads_until() && host_.options().reads != ReadMode::kConfirmed;
+      fast_read && now >= view->reads_until() && context_.options().reads != ReadMode::kConfirmed;
   if (request.safety == Safety::kFast && (unleased || !MayAcknowledge(*view, now))) {
     if (view->copies().state != ShardCopies::State::kReady) return false;
     request.safety = Safety::kSafe;
@@ -136,7 +136,7 @@ void RequestQueue::RetryHeld() {
     Request request = std::move(held_.front());
     held_.pop_front();
     const size_t bytes = request.data.size();
-    if (!blocked.Contains(request.slot) && Try(request, host_.Now())) {
+    if (!blocked.Contains(request.slot) && Try(request, context_.Now())) {
       Release(request.slot, bytes);
       continue;
     }
@@ -149,7 +149,7 @@ void RequestQueue::RetryHeld() {
 }
 
 void RequestQueue::RefuseAll() {
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  const std::shared_ptr<const ClusterView> view = context_.View();
   for (Request& request : std::exchange(gathered_, {})) held_.push_back(std::move(request));
   held_slots_.clear();
   held_bytes_ = gathered_bytes_ = 0;
@@ -165,7 +165,7 @@ void RequestQueue::RefuseAll() {
 
 void RequestQueue::RefuseLate() {
   view_.reset();  // An idle shard would keep an old one alive.
-  const Instant now = host_.Now();
+  const Instant now = context_.Now();
   std::erase_if(held_, [&](Request& request) {
     if (request.until > now) return false;
     Release(request.slot, request.data.size());

@@ -18,10 +18,10 @@ namespace clusterkit {
 class RequestQueue {
  public:
   // All arguments must outlive this object.
-  RequestQueue(const ServiceHost& host, ShardReplica& shard, Replies& replies)
-      : host_(host), shard_(shard), replies_(replies) {}
+  RequestQueue(const ServiceContext& context, ShardReplica& shard, Replies& replies)
+      : context_(context), shard_(shard), replies_(replies) {}
 
-  ~RequestQueue() { host_.process().waiting_bytes -= shared_bytes_; }
+  ~RequestQueue() { context_.process().waiting_bytes -= shared_bytes_; }
 
   void Submit(Request&& request, Instant now);
   // Leaves the request to ExecuteGathered(), unless that would exceed the limits.
@@ -50,7 +50,7 @@ class RequestQueue {
   void Release(SlotId slot, size_t bytes);
   void Refuse(Request& request, std::string why);
 
-  const ServiceHost& host_;
+  const ServiceContext& context_;
   ShardReplica& shard_;
   Replies& replies_;
   std::shared_ptr<const ClusterView> view_;  // Of the last request.
@@ -58,7 +58,7 @@ class RequestQueue {
   size_t gathered_bytes_ = 0;
   std::deque<Request> held_;
   size_t held_bytes_ = 0;
-  size_t shared_bytes_ = 0;  // This shard's part of ServiceHost::Process::waiting_bytes.
+  size_t shared_bytes_ = 0;  // This shard's part of ServiceContext::Process::waiting_bytes.
   bool lacked_room_ = false;
   absl::btree_map<SlotId, int> held_slots_;  // How many requests are held for each.
 };

@@ -24,7 +24,7 @@ constexpr int kGuestPriority = 1000000;
 // is not going to.
 constexpr int kTimeoutsToArrive = 10;
 
-ServiceOptions GuestServiceOptions(ServiceHost& process) {
+ServiceOptions GuestServiceOptions(ServiceContext& process) {
   ServiceOptions options = process.options();
   options.on_notice = [&process](const absl::Status& notice) {
     process.Say(absl::Status(notice.code(), absl::StrCat("guest: ", notice.message())));
@@ -42,7 +42,7 @@ std::optional<Departure> DepartureIn(const ClusterView& view) {
 
 }  // namespace
 
-Guest::Guest(ServiceHost& process, std::unique_ptr<GuestPorts::Wiring> wiring,
+Guest::Guest(ServiceContext& process, std::unique_ptr<GuestPorts::Wiring> wiring,
              std::shared_ptr<StateMachine> machine, const std::optional<ShardId>& shard)
     : process_(process),
       wiring_(std::move(wiring)),
@@ -52,8 +52,8 @@ Guest::Guest(ServiceHost& process, std::unique_ptr<GuestPorts::Wiring> wiring,
       needed_at_(began_),
       at_home_at_(began_),
       healthy_at_(began_),
-      host_(GuestServiceOptions(process), OwnPorts()) {
-  host_.JoinProcess(process);
+      context_(GuestServiceOptions(process), OwnPorts()) {
+  context_.JoinProcess(process);
 }
 
 Service::Ports Guest::OwnPorts() {
@@ -109,7 +109,7 @@ void Guest::FollowOptions() {
   Options options = OwnOptions();
   if (shared(options) == shared(node_->options())) return;
   options.seed = node_->options().seed;
-  if (const absl::Status set = node_->Reconfigure(options); !set.ok()) host_.Say(set);
+  if (const absl::Status set = node_->Reconfigure(options); !set.ok()) context_.Say(set);
 }
 
 void Guest::Tick(int copies) {
@@ -119,8 +119,8 @@ void Guest::Tick(int copies) {
   const std::shared_ptr<const ClusterView> own = view(), hosts = process_.View();
   const Options& options = node_->options();
   if (service_.status().health.ok()) {
-    healthy_at_ = host_.Now();
-  } else if (own->self().slot_count == 0 || host_.Now() - healthy_at_ > options.node_timeout) {
+    healthy_at_ = context_.Now();
+  } else if (own->self().slot_count == 0 || context_.Now() - healthy_at_ > options.node_timeout) {
     end_ = End::kFailed;
     return;
   }
@@ -140,11 +140,11 @@ void Guest::FindCluster(const ClusterView& own, const ClusterView& hosts) {
   const RecordStatus* ours = own.record();
   const RecordStatus* theirs = hosts.record();
   if (theirs == nullptr || (ours == nullptr && !to_join_)) return;
-  const Instant now = host_.Now();
+  const Instant now = context_.Now();
   const absl::Duration timeout = node_->options().HandshakeTimeout();
   if (ours == nullptr || ours->cluster_id == theirs->cluster_id) at_home_at_ = now;
   if (now - at_home_at_ > kTimeoutsToArrive * timeout) {
-    return host_.Say(absl::FailedPreconditionError(
+    return context_.Say(absl::FailedPreconditionError(
         "its files belong to another cluster than those of this node: if that cluster is gone, "
         "stop this node and delete them"));
   }
@@ -160,7 +160,7 @@ void Guest::FindCluster(const ClusterView& own, const ClusterView& hosts) {
 }
 
 bool Guest::JoinShard(const ClusterView& own) {
-  const Instant now = host_.Now();
+  const Instant now = context_.Now();
   const bool late = now - began_ > kTimeoutsToArrive * node_->options().HandshakeTimeout();
   if (late || own.self().shard == to_join_) to_join_.reset();
   if (!to_join_) return false;
@@ -180,9 +180,9 @@ void Guest::LeaveIfSurplus(const ClusterView& own, int copies) {
   // Without a majority the view may be outdated. Without a record the guest has never had data.
   const bool informed = own.record() == nullptr || own.record()->failures_survived >= 0;
   if (!informed || !IsSurplus(own, row != nullptr ? row->in_sync : CopySet(), copies)) {
-    needed_at_ = host_.Now();
+    needed_at_ = context_.Now();
   }
-  if (host_.Now() - needed_at_ >= node_->options().node_timeout) Leave();
+  if (context_.Now() - needed_at_ >= node_->options().node_timeout) Leave();
 }
 
 // The node refuses, at once or in the end, if safe writes still depend on its copy.
@@ -198,7 +198,7 @@ void Guest::Leave() {
 void Guest::OnEvent(const Event& event, Instant /*now*/) {
   service_.OnEvent(event);
   if (const auto* halted = std::get_if<Halted>(&event)) {
-    host_.Say(halted->cause);
+    context_.Say(halted->cause);
     end_ = End::kFailed;
   }
   const auto* departed = std::get_if<Departed>(&event);
@@ -208,7 +208,7 @@ void Guest::OnEvent(const Event& event, Instant /*now*/) {
   if (departed->kind == Departure::kLeave && departed->status.ok()) end_ = End::kLeft;
 }
 
-void Guest::OnWarning(std::string_view text) { host_.Say(absl::UnavailableError(Av(text))); }
+void Guest::OnWarning(std::string_view text) { context_.Say(absl::UnavailableError(Av(text))); }
 
 // The host tells of all that concerns the cluster as a whole.
 void Guest::OnRecordEvent(const RecordEvent& event, Instant /*now*/) {

@@ -24,7 +24,7 @@ class Guest final : private Observer, private NodeControl {
   };
 
   // `process` outlives this. `shard` is the one to join, and empty for a guest that resumes.
-  Guest(ServiceHost& process, std::unique_ptr<GuestPorts::Wiring> wiring,
+  Guest(ServiceContext& process, std::unique_ptr<GuestPorts::Wiring> wiring,
         std::shared_ptr<StateMachine> machine, const std::optional<ShardId>& shard);
 
   // The errors of Node::Start and Service::Start.
@@ -51,7 +51,7 @@ class Guest final : private Observer, private NodeControl {
   void LeaveIfSurplus(const ClusterView& own, int copies);
   void Leave();
 
-  ServiceHost& process_;
+  ServiceContext& process_;
   const std::unique_ptr<GuestPorts::Wiring> wiring_;
   const std::shared_ptr<StateMachine> machine_;
   std::optional<ShardId> to_join_;
@@ -60,8 +60,8 @@ class Guest final : private Observer, private NodeControl {
   Instant needed_at_, at_home_at_, healthy_at_;  // When that was last so.
   std::optional<Departure> departing_;
   std::optional<End> end_;
-  ServiceHost host_;
-  ShardService service_{host_, machine_.get()};
+  ServiceContext context_;
+  ShardService service_{context_, machine_.get()};
   std::unique_ptr<Node> own_node_;
 };
 

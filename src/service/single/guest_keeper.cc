@@ -26,26 +26,26 @@ bool IsGuestHere(const NodeView& node, const ClusterView& view) {
 
 }  // namespace
 
-GuestKeeper::GuestKeeper(ServiceHost& host, int copies)
-    : host_(host),
-      ports_(host.ports().guest),
+GuestKeeper::GuestKeeper(ServiceContext& context, int copies)
+    : context_(context),
+      ports_(context.ports().guest),
       copies_(copies),
       files_(ports_ != nullptr && ports_->HasState() ? Files::kNeeded : Files::kNone) {}
 
 GuestPolicy GuestKeeper::Policy(const ClusterView& view) const {
-  const Options& options = host_.node().options();
+  const Options& options = context_.node().options();
   const int min_copies = MinCopies(options, view);
   return {std::max(copies_, min_copies), min_copies, options.node_timeout,
-          host_.options().placement.replace_after};
+          context_.options().placement.replace_after};
 }
 
 void GuestKeeper::Tick() {
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  const std::shared_ptr<const ClusterView> view = context_.View();
   const RecordStatus* record = view->record();
   const GuestPolicy policy = Policy(*view);
   GuestPlan::Decision decision;
   if (record != nullptr && record->member && record->failures_survived >= 0) {
-    decision = plan_.Advance(*view, policy, host_.Now());
+    decision = plan_.Advance(*view, policy, context_.Now());
   } else {
     plan_.Reset();
   }
@@ -59,7 +59,7 @@ void GuestKeeper::Tick() {
     guest_->Tick(policy.copies);
     if (guest_->end()) Close();
   }
-  if (guest_ != nullptr || busy_ || !in_use_.expired() || host_.Now() < not_before_) return;
+  if (guest_ != nullptr || busy_ || !in_use_.expired() || context_.Now() < not_before_) return;
   if (files_ == Files::kObsolete) return Erase();
   // A guest could draw a host that has lost its state into a cluster that is no more. It does not
   // wait for the host's admission, which may need a word from each member.
@@ -70,7 +70,7 @@ void GuestKeeper::Tick() {
 }
 
 void GuestKeeper::Explain(int copies, const GuestPolicy& policy) {
-  host_.Say(absl::UnavailableError(
+  context_.Say(absl::UnavailableError(
       absl::StrCat("the shard of this node has ", copies, " of its ", policy.copies, " copies",
                    copies < policy.min_copies ? " and takes no safe writes" : "",
                    ", and no process of another shard has room for one: start another node",
@@ -86,18 +86,19 @@ void GuestKeeper::RunAside(absl::AnyInvocable<void()> work, absl::AnyInvocable<v
     busy_ = false;
     then();
   };
-  if (host_.ports().run_aside) return host_.ports().run_aside(std::move(work), std::move(done));
+  if (context_.ports().run_aside)
+    return context_.ports().run_aside(std::move(work), std::move(done));
   work();
   done();
 }
 
 void GuestKeeper::Rest() {
-  not_before_ = host_.Now() + kTurnsOfRest * GuestPlan::TurnLength(Policy(*host_.View()));
+  not_before_ = context_.Now() + kTurnsOfRest * GuestPlan::TurnLength(Policy(*context_.View()));
 }
 
 void GuestKeeper::Fail(const char* what, const absl::Status& error) {
   Rest();
-  host_.Say(absl::Status(error.code(), absl::StrCat(what, error.message())));
+  context_.Say(absl::Status(error.code(), absl::StrCat(what, error.message())));
 }
 
 void GuestKeeper::Open(const std::optional<ShardId>& shard) {
@@ -122,11 +123,11 @@ absl::Status GuestKeeper::Start(std::unique_ptr<StateMachine> opened,
   const bool is_new = std::exchange(files_, Files::kNeeded) == Files::kNone;
   CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<GuestPorts::Wiring> wiring, ports_->Wire());
   auto guest =
-      std::make_unique<Guest>(host_, std::move(wiring), machine, is_new ? shard : std::nullopt);
+      std::make_unique<Guest>(context_, std::move(wiring), machine, is_new ? shard : std::nullopt);
   CLUSTERKIT_RETURN_IF_ERROR(guest->Start());
   guest_ = std::move(guest);
   if (is_new && shard) {
-    host_.Say(absl::UnavailableError(
+    context_.Say(absl::UnavailableError(
         absl::StrCat("shard ", shard->ToHex().substr(0, 8),
                      " is short of nodes, so this process keeps a copy of it as a guest: start "
                      "another node to relieve it")));
@@ -158,18 +159,18 @@ void GuestKeeper::Erase() {
 
 bool GuestKeeper::Take(Request& request) {
   if ((files_ == Files::kNone && !listed_) || request.slot.value >= kSlotCount) return false;
-  const std::shared_ptr<const ClusterView> view = host_.View();
+  const std::shared_ptr<const ClusterView> view = context_.View();
   const NodeView* owner = view->OwnerOf(request.slot);
   if (owner == nullptr) return false;
   const std::shared_ptr<const ClusterView> guests = guest_ != nullptr ? guest_->view() : nullptr;
   const bool leads = guests != nullptr && owner->id == guests->self().id;
   if (!leads && IsGuestHere(*owner, *view)) {
     // A redirection would lead back to this process.
-    host_.ports().post([this, alive = std::weak_ptr<bool>(alive_),
-                        refused = std::make_shared<Request>(std::move(request))] {
+    context_.ports().post([this, alive = std::weak_ptr<bool>(alive_),
+                           refused = std::make_shared<Request>(std::move(request))] {
       if (alive.expired()) return;
       refused->done({Outcome::Kind::kRefused, "nobody serves this slot at present", {}},
-                    host_.Now());
+                    context_.Now());
     });
     return true;
   }
@@ -177,7 +178,7 @@ bool GuestKeeper::Take(Request& request) {
   const bool follows = guests != nullptr && owner->shard == guests->self().shard &&
                        owner->shard != view->self().shard;
   if (!leads && !follows) return false;
-  guest_->service().Submit(std::move(request), host_.Now());
+  guest_->service().Submit(std::move(request), context_.Now());
   return true;
 }
 

@@ -19,8 +19,8 @@ namespace clusterkit {
 // A process without Service::Ports::guest runs no guest, and only tells of its shard's shortage.
 class GuestKeeper {
  public:
-  // `host` outlives this. `copies`: that each shard is to have.
-  GuestKeeper(ServiceHost& host, int copies);
+  // `context` outlives this. `copies`: that each shard is to have.
+  GuestKeeper(ServiceContext& context, int copies);
 
   void Tick();
   // Returns true if the request is for the guest's shard. It has then been moved from.
@@ -43,7 +43,7 @@ class GuestKeeper {
   void Rest();
   void Fail(const char* what, const absl::Status& error);
 
-  ServiceHost& host_;
+  ServiceContext& context_;
   GuestPorts* const ports_;
   const int copies_;
   GuestPlan plan_;

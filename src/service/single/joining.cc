@@ -20,27 +20,27 @@ constexpr absl::Duration kLongestListening = absl::Seconds(2);
 
 }  // namespace
 
-Joining::Joining(ServiceHost& host, Founding founding)
-    : host_(host), founding_(std::move(founding)), began_(host.Now()) {
-  if (!host_.started()) return;
-  const std::optional<std::string> tag = FounderTag(founding_, host_.node().options().bus);
+Joining::Joining(ServiceContext& context, Founding founding)
+    : context_(context), founding_(std::move(founding)), began_(context.Now()) {
+  if (!context_.started()) return;
+  const std::optional<std::string> tag = FounderTag(founding_, context_.node().options().bus);
   if (!tag) return;
-  Options options = host_.node().options();
+  Options options = context_.node().options();
   options.details.metadata[Service::kFounder] = *tag;
   // If the metadata has no room, the other founders go by the order of their own lists.
-  (void)host_.node().Reconfigure(options);
+  (void)context_.node().Reconfigure(options);
 }
 
 void Joining::Tick() {
-  const std::shared_ptr<const ClusterView> view = host_.View();
-  const Instant now = host_.Now();
+  const std::shared_ptr<const ClusterView> view = context_.View();
+  const Instant now = context_.Now();
   const auto meet = [&](const std::vector<Endpoint>& buses) {
-    if (buses.empty() || now - met_at_ < host_.node().options().HandshakeTimeout()) return;
+    if (buses.empty() || now - met_at_ < context_.node().options().HandshakeTimeout()) return;
     met_at_ = now;
-    for (const Endpoint& bus : buses) (void)host_.node().Meet(bus);
+    for (const Endpoint& bus : buses) (void)context_.node().Meet(bus);
   };
   const auto explain = [&](const std::string& why) {
-    if (!why.empty() && now - began_ > kAcquaintance) host_.Say(absl::UnavailableError(why));
+    if (!why.empty() && now - began_ > kAcquaintance) context_.Say(absl::UnavailableError(why));
   };
   if (view->node_count() > 1 && now - began_ > kFirstDials && pace_.Due(view->node_count(), now)) {
     meet(FoundersToMeetAgain(founding_, *view));
@@ -48,8 +48,8 @@ void Joining::Tick() {
       NoteMissingFounders(founding_, *view, missing_);
     meet({missing_.begin(), missing_.end()});
     if (const auto former = FormerSelf(founding_, *view);
-        former && host_.node().options().allow_record)
-      (void)host_.node().Forget(*former);
+        former && context_.node().options().allow_record)
+      (void)context_.node().Forget(*former);
   }
   if (placed_) return;
   if (!slots_owned_since_ && view->slots().AssignedCount() == kSlotCount) {
@@ -58,19 +58,19 @@ void Joining::Tick() {
   founding_.patient = now - slots_owned_since_.value_or(now) < kAcquaintance;
   founding_.listens =
       founding_.founders.size() == 1 &&
-      now - began_ < std::min(host_.node().options().node_timeout, kLongestListening);
+      now - began_ < std::min(context_.node().options().node_timeout, kLongestListening);
   if (now < asked_until_ && view->self().role == Role::kPrimary) return;
-  const FoundingStep step = NextFoundingStep(founding_, host_.node().options().bus, *view);
+  const FoundingStep step = NextFoundingStep(founding_, context_.node().options().bus, *view);
   if (const auto* nodes = std::get_if<MeetNodes>(&step)) {
     meet(nodes->buses);
     explain(nodes->why);
   } else if (const auto* wait = std::get_if<WaitForOthers>(&step)) {
     explain(wait->why);
   } else if (const auto* take = std::get_if<TakeSlots>(&step)) {
-    (void)host_.node().AddSlots(take->slots);
+    (void)context_.node().AddSlots(take->slots);
   } else if (const auto* follow = std::get_if<FollowPrimary>(&step)) {
-    (void)host_.node().Replicate(follow->primary);
-    if (view->record() != nullptr) asked_until_ = now + host_.node().options().RoundLength();
+    (void)context_.node().Replicate(follow->primary);
+    if (view->record() != nullptr) asked_until_ = now + context_.node().options().RoundLength();
   } else {
     placed_ = true;
   }

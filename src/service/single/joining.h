@@ -14,15 +14,15 @@ namespace clusterkit {
 
 class Joining {
  public:
-  // `host` must outlive this object.
-  Joining(ServiceHost& host, Founding founding);
+  // `context` must outlive this object.
+  Joining(ServiceContext& context, Founding founding);
 
   // What the node refuses now is tried again at the next tick.
   void Tick();
   bool placed() const { return placed_; }
 
  private:
-  ServiceHost& host_;
+  ServiceContext& context_;
   Founding founding_;
   Instant began_;
   bool placed_ = false;

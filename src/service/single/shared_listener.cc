@@ -19,7 +19,7 @@ SharedListener::Traffic TrafficOf(std::string_view frame) {
 // --- The host ------------------------------------------------------------------------------------
 
 absl::Status SharedListener::Listen(const Endpoint& at, Transport::Handler* handler) {
-  host_ = handler;
+  context_ = handler;
   return transport_.Listen(at, this);
 }
 
@@ -77,27 +77,27 @@ void SharedListener::Side::Shutdown() {
 // --- The network ---------------------------------------------------------------------------------
 
 LinkId SharedListener::OnAccept(const std::string& peer_host) {
-  const LinkId link = host_->OnAccept(peer_host);
+  const LinkId link = context_->OnAccept(peer_host);
   silent_[link] = peer_host;
   return link;
 }
 
 void SharedListener::OnLinkUp(LinkId link) {
   const auto found = to_guest_.find(link);
-  found == to_guest_.end() ? host_->OnLinkUp(link) : guest_->OnLinkUp(found->second);
+  found == to_guest_.end() ? context_->OnLinkUp(link) : guest_->OnLinkUp(found->second);
 }
 
 void SharedListener::OnLinkDown(LinkId link, LinkDownCause cause, const absl::Status& detail) {
   silent_.erase(link);
   const auto ended = to_guest_.extract(link);
-  if (ended.empty()) return host_->OnLinkDown(link, cause, detail);
+  if (ended.empty()) return context_->OnLinkDown(link, cause, detail);
   from_guest_.erase(ended.mapped());
   guest_->OnLinkDown(ended.mapped(), cause, detail);
 }
 
 void SharedListener::OnBadFrame(LinkId link, const absl::Status& error) {
   const auto found = to_guest_.find(link);
-  if (found == to_guest_.end()) return host_->OnBadFrame(link, error);
+  if (found == to_guest_.end()) return context_->OnBadFrame(link, error);
   guest_->OnBadFrame(found->second, error);
 }
 
@@ -109,7 +109,7 @@ void SharedListener::OnFrame(LinkId link, std::string_view frame) {
   if (const auto found = to_guest_.find(link); found != to_guest_.end()) {
     guest_->OnFrame(found->second, frame);
   } else if (!passes) {
-    host_->OnFrame(link, frame);
+    context_->OnFrame(link, frame);
   }
 }
 
@@ -121,7 +121,7 @@ void SharedListener::PassOn(LinkId link, const std::string& peer_host) {
     to_guest_[link] = accepted;
     from_guest_[accepted] = link;
   }
-  host_->OnLinkDown(link, LinkDownCause::kLocal, absl::OkStatus());
+  context_->OnLinkDown(link, LinkDownCause::kLocal, absl::OkStatus());
 }
 
 }  // namespace clusterkit

@@ -65,13 +65,13 @@ class SharedListener final : public Transport, private Transport::Handler {
   void OnFrame(LinkId link, std::string_view frame) override;
   void OnBadFrame(LinkId link, const absl::Status& error) override;
   void OnStranger(const std::string& peer_host, const absl::Status& why) override {
-    host_->OnStranger(peer_host, why);
+    context_->OnStranger(peer_host, why);
   }
   void PassOn(LinkId link, const std::string& peer_host);
 
   Transport& transport_;
   const Traffic hosts_;
-  Transport::Handler* host_ = nullptr;
+  Transport::Handler* context_ = nullptr;
   Transport::Handler* guest_ = nullptr;
   bool expected_ = false;
   std::map<LinkId, std::string> silent_;  // Accepted links without a frame, and their peers.

@@ -12,25 +12,25 @@ using Kind = Order::Kind;
 
 Version Exported(const Version& last, const SlotSet& slots) {
   const Row& row = RowOf(last, 1);
-  return After(last, [&](Draft& draft) {
-    draft.SetExports(Node(1), {row.term, row.exports_at, {{Shard(4), slots}}});
+  return After(last, [&](Proposal& proposal) {
+    proposal.SetExports(Node(1), {row.term, row.exports_at, {{Shard(4), slots}}});
   });
 }
 
 Version Ordered(const Version& last, uint8_t sender, const Order& order) {
-  Version next = After(last, [&](Draft& draft) { draft.Execute(Node(sender), order); });
+  Version next = After(last, [&](Proposal& proposal) { proposal.Execute(Node(sender), order); });
   CHECK(IsSound(next));
   return next;
 }
 
 TEST_CASE("only an in-sync copy is elected, and only in the term that it knows") {
-  Draft draft(TwoShards());
+  Proposal proposal(TwoShards());
   ElectWish other_copy = Elect(2);
   other_copy.copy = 9;
-  for (const ElectWish& wish : {Elect(3), Elect(2, 3), other_copy, Elect(1)}) draft.Elect(wish);
-  CHECK_FALSE(draft.changed());
+  for (const ElectWish& wish : {Elect(3), Elect(2, 3), other_copy, Elect(1)}) proposal.Elect(wish);
+  CHECK_FALSE(proposal.changed());
 
-  const Version next = After(TwoShards(), [](Draft& d) { d.Elect(Elect(2)); });
+  const Version next = After(TwoShards(), [](Proposal& d) { d.Elect(Elect(2)); });
   const Row& row = RowOf(next, 1);
   CHECK(row.primary == Node(2));
   CHECK(row.term == Epoch{6});
@@ -39,21 +39,21 @@ TEST_CASE("only an in-sync copy is elected, and only in the term that it knows")
 
   ElectWish anyway = Elect(3);
   anyway.anyway = true;
-  CHECK(RowOf(After(TwoShards(), [&](Draft& d) { d.Elect(anyway); }), 1).in_sync.tainted);
+  CHECK(RowOf(After(TwoShards(), [&](Proposal& d) { d.Elect(anyway); }), 1).in_sync.tainted);
 }
 
 TEST_CASE("only the elected process changes the in-sync set, and only to a later one") {
   const CopySet later{{4}, 3, {CopyOf(1), CopyOf(3)}};
   Report restarted = ReportOf(1);
   restarted.process = 99;
-  Draft draft(TwoShards());
-  draft.SetInSync(ReportOf(2), later);
-  draft.SetInSync(restarted, later);
-  draft.SetInSync(ReportOf(1), {{4}, 1, {CopyOf(1)}});
-  draft.SetInSync(ReportOf(1), {{5}, 1, {CopyOf(1)}});
-  CHECK_FALSE(draft.changed());
-  draft.SetInSync(ReportOf(1), later);
-  CHECK(draft.content().Find(Shard(1))->in_sync == later);
+  Proposal proposal(TwoShards());
+  proposal.SetInSync(ReportOf(2), later);
+  proposal.SetInSync(restarted, later);
+  proposal.SetInSync(ReportOf(1), {{4}, 1, {CopyOf(1)}});
+  proposal.SetInSync(ReportOf(1), {{5}, 1, {CopyOf(1)}});
+  CHECK_FALSE(proposal.changed());
+  proposal.SetInSync(ReportOf(1), later);
+  CHECK(proposal.content().Find(Shard(1))->in_sync == later);
 }
 
 TEST_CASE("exported slots move without a taint, and all others with one") {
@@ -80,9 +80,9 @@ TEST_CASE("exported slots move without a taint, and all others with one") {
 }
 
 TEST_CASE("slots that are salvaged for the replica of a witness make that replica the primary") {
-  const Version witnessed = After(TwoShards(), [](Draft& draft) {
-    draft.Execute(Node(1), {Kind::kRemoveSlots, Slots(0, 99), Node(1)});
-    draft.Edit().Find(Node(1))->witness = true;
+  const Version witnessed = After(TwoShards(), [](Proposal& proposal) {
+    proposal.Execute(Node(1), {Kind::kRemoveSlots, Slots(0, 99), Node(1)});
+    proposal.Edit().Find(Node(1))->witness = true;
   });
   const Version next = Ordered(witnessed, 2, {Kind::kSalvageSlots, Slots(0, 99), Node(2)});
   CHECK(RowOf(next, 1).slots == Slots(0, 99));
@@ -99,10 +99,10 @@ TEST_CASE("a move that was called off is not finished, not even when the slot mo
 
 TEST_CASE("an order is carried out once, and its sender reads the refusal") {
   const Order order{Kind::kAddSlots, Slots(0, 0), Node(4), 0, /*id=*/5, /*after=*/0};
-  CHECK(Draft(TwoShards()).IsDue(Node(4), order));
+  CHECK(Proposal(TwoShards()).IsDue(Node(4), order));
   const Version refused = Ordered(TwoShards(), 4, order);
   CHECK(refused.content->Find(Node(4))->refusal == "a slot has an owner");
-  CHECK_FALSE(Draft(refused).IsDue(Node(4), order));
+  CHECK_FALSE(Proposal(refused).IsDue(Node(4), order));
 }
 
 TEST_CASE("an in-sync replica does not change its shard") {
@@ -117,33 +117,33 @@ TEST_CASE("an in-sync replica does not change its shard") {
 
 TEST_CASE("a removed primary leaves its shard to an in-sync replica, or its slots to nobody") {
   const auto without = [](uint8_t node) {
-    return After(TwoShards(), [&](Draft& draft) {
-      draft.SetVoters({SeatOf(2)});
-      draft.Remove(Node(node), /*retired=*/false);
+    return After(TwoShards(), [&](Proposal& proposal) {
+      proposal.SetVoters({SeatOf(2)});
+      proposal.Remove(Node(node), /*retired=*/false);
     });
   };
   CHECK(RowOf(without(1), 1).primary == Node(2));
   CHECK(RowOf(without(1), 1).elected_process == 0);
   CHECK(without(4).content->orphaned == Slots(100, 199));
   CHECK(IsSound(without(4)));
-  CHECK(Draft(TwoShards()).HoldsData(Node(2)));
-  CHECK_FALSE(Draft(TwoShards()).HoldsData(Node(3)));
+  CHECK(Proposal(TwoShards()).HoldsData(Node(2)));
+  CHECK_FALSE(Proposal(TwoShards()).HoldsData(Node(3)));
 }
 
 TEST_CASE("members and former members have limits") {
-  Draft draft(TwoShards());
+  Proposal proposal(TwoShards());
   JoinWish wish;
   wish.shard = Shard(1);
-  draft.Join({SeatOf(5), {}, {}, {}}, wish, /*max_members=*/4);
-  CHECK_FALSE(draft.changed());
+  proposal.Join({SeatOf(5), {}, {}, {}}, wish, /*max_members=*/4);
+  CHECK_FALSE(proposal.changed());
   for (size_t i = 0; i <= kMaxDeparted; ++i) {
     NodeId id = Node(5);
     id.bytes[0] = static_cast<uint8_t>(i);
     id.bytes[1] = static_cast<uint8_t>(i >> 8);
-    draft.Join({{id, 1}, {}, {}, {}}, wish, /*max_members=*/5);
-    draft.Remove(id, /*retired=*/true);
+    proposal.Join({{id, 1}, {}, {}, {}}, wish, /*max_members=*/5);
+    proposal.Remove(id, /*retired=*/true);
   }
-  CHECK(draft.content().departed.size() == kMaxDeparted);
+  CHECK(proposal.content().departed.size() == kMaxDeparted);
 }
 
 }  // namespace
