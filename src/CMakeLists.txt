@@ -71,6 +71,7 @@ clusterkit_library(core
     engine/shard/data_guard.cc
     engine/shard/empty_shard.cc
     engine/shard/handover.cc
+    engine/shard/members.cc
     engine/shard/own_copy.cc
     engine/shard/replica_migration.cc
     engine/shard/serving.cc

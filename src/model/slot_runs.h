@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_MODEL_SLOT_RUNS_H_
 #define CLUSTERKIT_MODEL_SLOT_RUNS_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -37,6 +38,10 @@ class SlotRuns {
   }
   // Maximal runs, ascending.
   std::span<const SlotRange> Ranges() const { return {runs_.data(), runs_.size()}; }
+  bool Contains(SlotId slot) const {
+    const auto run = std::ranges::lower_bound(runs_, slot, {}, &SlotRange::last);
+    return run != runs_.end() && run->first <= slot;
+  }
   bool Intersects(const SlotSet& other) const {
     for (const SlotRange& run : runs_) {
       const size_t first = run.first.value / 64, last = run.last.value / 64;

@@ -1,7 +1,11 @@
 # A member of a cluster on ports the host supplies.
 clusterkit_library(node
   HEADERS ${node_headers}
+  INTERNAL_API node/bootstrap/seed_joining.h
   SOURCES
+    bootstrap/seed_dialer.cc
+    bootstrap/seed_joining.cc
+    bootstrap/seeding.cc
     node.cc
     promises.cc
     pump.cc

@@ -11,7 +11,7 @@
 #include "base/loopback.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
-#include "node/bootstrap/seed_joining.h"
+#include "node/bootstrap/seeds.h"
 #include "server/founders.h"
 #include "uv/address.h"
 
@@ -68,7 +68,8 @@ absl::Status CheckSeedOptions(const ServerOptions& options) {
         "a cluster with seeds keeps a record: leave out --no-record, or name founders instead");
   }
   for (const Endpoint& seed : options.seeds) CLUSTERKIT_RETURN_IF_ERROR(CheckPort(seed.port));
-  return CheckedSeeds(SeedsOf(options)).status();
+  const Service::Seeds seeds = SeedsOf(options);
+  return CheckedSeeds({seeds.buses, seeds.expect, seeds.copies}).status();
 }
 
 absl::StatusOr<Service::Seeds> SeedBuses(const ServerOptions& options) {

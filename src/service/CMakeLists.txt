@@ -1,10 +1,7 @@
 # The data plane of a replicated service, on top of a node.
 clusterkit_library(service
-  INTERNAL_API service/copy/bookmark.h node/bootstrap/seed_joining.h service/single/shared_listener.h
+  INTERNAL_API service/copy/bookmark.h service/single/shared_listener.h
   SOURCES
-    ../node/bootstrap/seed_dialer.cc
-    ../node/bootstrap/seed_joining.cc
-    ../node/bootstrap/seeding.cc
     agreed_clock.cc
     context.cc
     copy/bookmark.cc
@@ -24,6 +21,7 @@ clusterkit_library(service
     hosted/hosted_shard.cc
     hosted/hosted_shards.cc
     hosted/joint_batches.cc
+    hosted/row_assignment.cc
     hosted/shard_stores.cc
     hosted/shared_links.cc
     moves/move_commands.cc
@@ -46,6 +44,7 @@ clusterkit_library(service
     replication/shard_service.cc
     reporting.cc
     requests/client_gateway.cc
+    requests/held_requests.cc
     requests/read_policy.cc
     requests/replies.cc
     requests/request_queue.cc
@@ -55,5 +54,7 @@ clusterkit_library(service
     single/guest_keeper.cc
     single/guest_plan.cc
     single/joining.cc
+    single/node_control.cc
     single/shared_listener.cc
+    single/single_shard.cc
   PUBLIC clusterkit_node)

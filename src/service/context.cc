@@ -6,8 +6,6 @@
 #include "absl/status/status.h"
 
 #include "absl/strings/str_cat.h"
-#include "model/guest.h"
-#include "model/record_content.h"
 #include "service/wall_time.h"
 
 namespace clusterkit {
@@ -21,13 +19,9 @@ std::string ServiceContext::TooManyWait() const {
 void ServiceContext::HearTime(const NodeId& copy, uint64_t time) {
   if (time == 0 || !ports_.wall_clock) return;
   // A process has one clock, however many copies it holds.
-  NodeId peer = copy;
-  if (hosted_) {
-    peer = record::ReplicaAt(copy, *hosted_);
-  } else if (const auto view = View(); view->Find(copy) != nullptr) {
-    peer = ProcessOf(*view->Find(copy));
-  }
-  process_->clock.Hear(peer, TimeOf(time), OwnWallTime(), Now());
+  const ShardMembers::Replica* replica = control().assignment()->Find(copy);
+  if (replica != nullptr)
+    process_->clock.Hear(replica->process, TimeOf(time), OwnWallTime(), Now());
 }
 
 void ServiceContext::Say(const absl::Status& notice) {

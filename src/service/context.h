@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "base/check.h"
+#include "clusterkit/node.h"
 #include "clusterkit/random.h"
 #include "clusterkit/service/service.h"
 #include "service/agreed_clock.h"
@@ -27,8 +28,8 @@ class ServiceContext {
   ServiceContext(ServiceOptions options, Service::Ports ports)
       : options_(std::move(options)), ports_(std::move(ports)), rng_(ports_.seed) {}
 
-  // Both outlive this object.
-  void Start(Node* node, ShardControl* control) {
+  // Both outlive this object. Only the context of a replica has a `control`.
+  void Start(Node* node, ShardControl* control = nullptr) {
     node_ = node;
     control_ = control;
     silence_ = std::clamp(node->options().node_timeout, absl::Seconds(1), absl::Seconds(5));
@@ -39,10 +40,11 @@ class ServiceContext {
     return *node_;
   }
   ShardControl& control() const {
-    CLUSTERKIT_CHECK(started());
+    CLUSTERKIT_CHECK(control_ != nullptr);
     return *control_;
   }
-  std::shared_ptr<const ClusterView> View() const { return control().view(); }
+  std::shared_ptr<const ClusterView> View() const { return node().view(); }
+  std::shared_ptr<const ShardAssignment> Assignment() const { return control().assignment(); }
   // Of each snapshot that a leader sends, in bytes a second. Zero: no limit.
   void LimitSnapshots(uint64_t rate) { snapshot_rate_ = rate; }
   uint64_t snapshot_rate() const { return snapshot_rate_; }
@@ -71,8 +73,8 @@ class ServiceContext {
 
   // A read would do better with a lease.
   enum class LeaseWish : uint8_t { kNone, kSilentCopy, kFastRead };
-  // What the hosts of all copies in a process share. Shards may execute requests at the same time,
-  // and then change only the atomic parts.
+  // What the contexts of all copies in a process share. Shards may execute requests at the same
+  // time, and then change only the atomic parts.
   struct Process {
     std::atomic<LeaseWish> lease_wish = LeaseWish::kNone;
     std::atomic<size_t> waiting_bytes = 0;      // Roughly; see RequestQueue.
@@ -83,11 +85,8 @@ class ServiceContext {
     Instant disk_hung = Instant::InfinitePast();  // See ProgressWatch.
   };
   Process& process() const { return *process_; }
-  // This host is that of a guest, or of the replica of `shard`, in the process of `other`.
-  void JoinProcess(ServiceContext& other, const std::optional<ShardId>& shard = std::nullopt) {
-    process_ = other.process_;
-    hosted_ = shard;
-  }
+  // This is the context of a guest, or of a hosted replica, in the process of `other`.
+  void JoinProcess(ServiceContext& other) { process_ = other.process_; }
   void WishLease(LeaseWish wish) const {
     LeaseWish known = process_->lease_wish;
     while (known < wish && !process_->lease_wish.compare_exchange_weak(known, wish)) {
@@ -109,7 +108,7 @@ class ServiceContext {
   uint64_t snapshot_rate_ = 0;
   absl::Duration silence_;
   std::shared_ptr<Process> process_ = std::make_shared<Process>();
-  std::optional<ShardId> hosted_;
+
   std::map<std::string, Instant> said_;  // Notices, and when each was last due.
 };
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <type_traits>
+#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -18,76 +18,63 @@
 #include "node/bootstrap/seed_joining.h"
 #include "service/context.h"
 #include "service/hosted/hosted_shards.h"
-#include "service/replication/shard_service.h"
 #include "service/reporting.h"
 #include "service/requests/read_policy.h"
-#include "service/single/guest_keeper.h"
-#include "service/single/joining.h"
-#include "service/single/node_control.h"
+#include "service/single/single_shard.h"
 #include "service/wall_time.h"
 
 namespace clusterkit {
 
-// Finds the node's place in a cluster, and hands all else to its one shard or to its many.
-class Service::Impl final : private NodeControl {
+static_assert(std::string_view(Service::kCopiesPort) == kCopiesPortKey &&
+              std::string_view(Service::kSeeking) == kSeekingKey);
+static_assert(Service::Seeds::kMaxSeeds == SeedOptions::kMaxSeeds &&
+              Service::Seeds::kMaxAddresses == SeedOptions::kMaxAddresses &&
+              Service::Seeds::kMaxExpect == SeedOptions::kMaxExpect);
+
+// Finds the node's place in a cluster, watches clock and disk, and hands all else to a DataPlane.
+class Service::Impl {
  public:
   Impl(const ServiceOptions& options, StateMachine* machine, Ports ports)
-      : context_(options, std::move(ports)) {
-    one_.emplace(context_, machine);
-  }
+      : context_(options, std::move(ports)), plane_(&single_.emplace(context_, machine, seeded_)) {}
   Impl(const ServiceOptions& options, StateMachines& machines, Ports ports)
-      : context_(options, std::move(ports)), machines_(&machines) {
-    many_.emplace(context_, machines);
-  }
+      : context_(options, std::move(ports)),
+        machines_(&machines),
+        plane_(&hosted_.emplace(context_, machines)) {}
 
   absl::Status Start(Node* node, const Endpoint& listen);
-  void Join(Founding founding);
+  void Join(std::vector<Endpoint> founders, int copies) {
+    if (plane_->JoinFounders(std::move(founders), copies)) copies_ = copies;
+  }
   absl::Status Join(Seeds seeds);
   void Tick();
   void OnEvent(const Event& event);
   void Submit(Request&& request) {
     const Instant now = request.done.begun = context_.Now();
-    if (one_ && keeper_ && keeper_->Take(request)) return;
-    one_ ? one_->Submit(std::move(request), now) : many_->Submit(std::move(request), now);
-  }
-  template <typename Call>
-  std::invoke_result_t<Call, MoveCommands&> Move(Call call) {
-    if (guest() != nullptr && guest()->status().leads) {
-      return EitherMove(one_->Move(call), guest()->Move(call));
-    }
-    if (one_) return one_->Move(call);
-    return absl::FailedPreconditionError(
-        "a service with many shards moves whole shards, by itself");
+    plane_->Submit(std::move(request), now);
   }
   Service::Status status() const;
   ServiceReport Report() const;
   ServiceReport::Requests* counts(bool write) { return write ? &write_counts_ : &read_counts_; }
   absl::Time time() const { return context_.WallTime(); }
-  HostedShards* many() { return one_ ? nullptr : &*many_; }
+  DataPlane& plane() const { return *plane_; }
 
  private:
-  void TakeOneShard();
+  absl::Status TakeOneShard();
   void WatchClock();
   void WatchSpace();
-
-  // The node is the control of its one shard.
-  void ReportReplication(const ReplicationStatus& status) override {
-    node_->ReportReplication(seeded_ ? seeded_->StandIn().value_or(status) : status);
-  }
-  ShardService* guest() const { return keeper_ ? keeper_->service() : nullptr; }
 
   ServiceContext context_;
   ServiceReport::Requests read_counts_, write_counts_;
   ReadPolicy reads_{context_};
   StateMachines* machines_ = nullptr;
-  std::unique_ptr<StateMachine> machine_;  // From `machines_`, for `one_`.
+  std::unique_ptr<StateMachine> machine_;  // From `machines_`, for `single_`.
   absl::Status opened_;
   std::optional<StateMachines::Space> space_;
-  std::optional<ShardService> one_;
-  std::optional<HostedShards> many_;
-  std::optional<Joining> joining_;
+  std::optional<int> copies_;  // From Join() on.
   std::optional<SeedJoining> seeded_;
-  std::optional<GuestKeeper> keeper_;  // From Join() on. It acts only with one shard.
+  std::optional<SingleShard> single_;
+  std::optional<HostedShards> hosted_;  // It keeps the listener if it gives way to `single_`.
+  DataPlane* plane_;
   bool left_ = false;  // This node has stopped, or has left the cluster.
 };
 
@@ -102,51 +89,44 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
     options.details.metadata[kInitialData] = absl::StrCat(backup);
     CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(options));
   }
-  node_ = node;
-  CLUSTERKIT_RETURN_IF_ERROR(one_ ? one_->Start(node, this, listen)
-                                  : many_->Start(node, this, listen));
+  CLUSTERKIT_RETURN_IF_ERROR(plane_->Start(node, listen));
   Tick();
   return absl::OkStatus();
 }
 
-void Service::Impl::Join(Founding founding) {
-  if (!one_) {
-    return context_.Say(absl::InvalidArgumentError(
-        "a service with many shards finds its cluster by seeds, and not by founders"));
-  }
-  if (seeded_) return;
-  if (!keeper_) keeper_.emplace(context_, founding.copies);
-  joining_.emplace(context_, std::move(founding));
-}
-
 absl::Status Service::Impl::Join(Seeds seeds) {
-  if (!context_.started() || joining_ || seeded_) {
+  if (!context_.started() || copies_) {
     return absl::FailedPreconditionError("call Join() once, after Start()");
   }
-  CLUSTERKIT_ASSIGN_OR_RETURN(seeds, CheckedSeeds(std::move(seeds)));
-  if (!one_) CLUSTERKIT_RETURN_IF_ERROR(HostedShards::CheckCopies(seeds.copies));
-  absl::Status started = seeded_.emplace(context_, seeds).Start();
+  CLUSTERKIT_ASSIGN_OR_RETURN(
+      const SeedOptions checked,
+      CheckedSeeds({std::move(seeds.buses), seeds.expect, seeds.copies, std::move(seeds.look_up)}));
+  CLUSTERKIT_RETURN_IF_ERROR(plane_->CheckCopies(checked.copies));
+  const SeedPorts ports{context_.node(), [this] { return context_.Now(); },
+                        [this](const absl::Status& notice) { context_.Say(notice); }};
+  absl::Status started = seeded_.emplace(ports, checked).Start();
   if (!started.ok()) {
     seeded_.reset();
     return started;
   }
-  keeper_.emplace(context_, seeds.copies);
-  one_ ? one_->Report() : many_->Offer(seeds.copies);
+  copies_ = checked.copies;
+  plane_->OnSeeds(checked.copies);
   return absl::OkStatus();
 }
 
-void Service::Impl::TakeOneShard() {
-  absl::StatusOr<std::unique_ptr<StateMachine>> machine =
-      Guarded([this] { return machines_->Open(ShardId()); });
-  opened_ = machine.ok() && *machine == nullptr ? absl::InternalError("there is no state machine")
-                                                : machine.status();
-  if (opened_.ok()) {
-    machine_ = *std::move(machine);
-    opened_ = one_.emplace(context_, machine_.get()).Start(node_, this, std::nullopt);
+absl::Status Service::Impl::TakeOneShard() {
+  CLUSTERKIT_ASSIGN_OR_RETURN(machine_, Guarded([this] { return machines_->Open(ShardId()); }));
+  if (machine_ == nullptr) return absl::InternalError("there is no state machine");
+  plane_ = &single_.emplace(context_, machine_.get(), seeded_);
+  const absl::StatusOr<Transport::Handler*> links = single_->TakeOver();
+  if (!links.ok()) {
+    plane_ = &*hosted_;
+    single_.reset();
+    return links.status();
   }
-  if (opened_.ok()) return many_->GiveWay(one_->links());
-  one_.reset();
-  context_.Say(opened_);
+  hosted_->GiveWay(*links);
+  if (copies_) single_->OnSeeds(*copies_);
+  return absl::OkStatus();
 }
 
 void Service::Impl::WatchClock() {
@@ -161,7 +141,7 @@ void Service::Impl::WatchClock() {
 
 void Service::Impl::WatchSpace() {
   if (machines_ != nullptr) space_ = machines_->space();
-  if (!one_) many_->OnSpace(space_);
+  if (space_) plane_->OnSpace(*space_);
   const bool low = space_ && space_->free < DiskReserve(space_->total);
   context_.process().low_on_space = low;
   if (!space_ || space_->free >= DiskMargin(space_->total)) return;
@@ -177,12 +157,13 @@ void Service::Impl::Tick() {
   WatchClock();
   WatchSpace();
   if (!left_) reads_.Tick();
-  if (!one_ && opened_.ok() && many_->IsOutOfPlace()) TakeOneShard();
+  if (!single_ && opened_.ok() && hosted_->IsOutOfPlace()) {
+    opened_ = TakeOneShard();
+    if (!opened_.ok()) context_.Say(opened_);
+  }
   if (!opened_.ok()) return;
-  if (joining_ && !left_) joining_->Tick();
-  if (seeded_ && !left_) seeded_->Tick(!one_ || one_->has_data());
-  one_ ? one_->Tick() : many_->Tick();
-  if (one_ && keeper_ && !left_) keeper_->Tick();
+  if (seeded_ && !left_) seeded_->Tick();
+  plane_->Tick(left_);
 }
 
 void Service::Impl::OnEvent(const Event& event) {
@@ -192,21 +173,18 @@ void Service::Impl::OnEvent(const Event& event) {
             (departed->kind == Departure::kLeave && departed->status.ok());
   }
   left_ = left_ || std::holds_alternative<Halted>(event);
-  if (one_) one_->OnEvent(event);
+  plane_->OnEvent(event);
   if (seeded_) seeded_->OnEvent(event);
   if (!context_.started() || !left_ || departed == nullptr) return;
   // The host may end its loop now, so the answers cannot wait for the next batch.
-  constexpr char kWhy[] = "this node has stopped";
-  one_ ? one_->FailRequests(kWhy) : many_->FailRequests(kWhy);
-  if (guest() != nullptr) guest()->FailRequests(kWhy);
+  plane_->FailRequests("this node has stopped");
 }
 
 Service::Status Service::Impl::status() const {
-  Service::Status status = one_ ? one_->status() : many_->status();
-  const bool placed = (!joining_ || joining_->placed()) && (!seeded_ || seeded_->placed());
+  Service::Status status = plane_->status();
+  const bool placed = !seeded_ || seeded_->placed();
   status.health.Update(opened_);
   if (seeded_) status.health.Update(seeded_->removal());
-  if (keeper_) keeper_->AddTo(status);
   status.ready = status.ready && !left_ && placed && opened_.ok();
   return status;
 }
@@ -218,9 +196,8 @@ ServiceReport Service::Impl::Report() const {
   report.space = space_;
   report.clock_error = context_.process().clock.error();
   if (!context_.started()) return report;
-  one_ ? AddShardsOfNodes(*node_, one_->status(), report) : many_->AddTo(report);
-  if (keeper_) keeper_->AddTo(report);
-  report.leaving = IsLeaving(*view());
+  plane_->AddTo(report);
+  report.leaving = IsLeaving(*context_.View());
   return report;
 }
 
@@ -234,36 +211,20 @@ absl::Status Service::Start(Node* node, const Endpoint& listen) {
   return impl_->Start(node, listen);
 }
 void Service::Join(std::vector<Endpoint> founders, int copies) {
-  impl_->Join(Founding{std::move(founders), copies});
+  impl_->Join(std::move(founders), copies);
 }
 absl::Status Service::Join(Seeds seeds) { return impl_->Join(std::move(seeds)); }
 absl::Status Service::MoveSlots(const SlotSet& slots, const NodeId& to) {
-  return impl_->Move([&](MoveCommands& moves) { return moves.MoveSlots(slots, to); });
+  return impl_->plane().MoveSlots(slots, to);
 }
-absl::Status Service::CancelMove() {
-  return impl_->Move([](MoveCommands& moves) { return moves.CancelMove(); });
-}
-absl::StatusOr<SlotSet> Service::TakeBackSlots() {
-  return impl_->Move([](MoveCommands& moves) { return moves.TakeBackSlots(); });
-}
-void Service::PausePlacement(bool paused) {
-  if (HostedShards* many = impl_->many()) many->Pause(paused);
-}
-void Service::PauseCluster(bool paused) {
-  if (HostedShards* many = impl_->many()) many->PauseCluster(paused);
-}
-void Service::YieldPrimaries(bool yields) {
-  if (HostedShards* many = impl_->many()) many->Yield(yields);
-}
+absl::Status Service::CancelMove() { return impl_->plane().CancelMove(); }
+absl::StatusOr<SlotSet> Service::TakeBackSlots() { return impl_->plane().TakeBackSlots(); }
+void Service::PausePlacement(bool paused) { impl_->plane().PausePlacement(paused); }
+void Service::PauseCluster(bool paused) { impl_->plane().PauseCluster(paused); }
+void Service::YieldPrimaries(bool yields) { impl_->plane().YieldPrimaries(yields); }
 ServiceReport Service::Report() const { return impl_->Report(); }
-std::vector<placement::Shard> Service::shards() const {
-  const HostedShards* many = impl_->many();
-  return many != nullptr ? many->shards() : std::vector<placement::Shard>();
-}
-std::string Service::DescribeShards() const {
-  const HostedShards* many = impl_->many();
-  return many != nullptr ? many->Describe() : "";
-}
+std::vector<placement::Shard> Service::shards() const { return impl_->plane().shards(); }
+std::string Service::DescribeShards() const { return impl_->plane().DescribeShards(); }
 void Service::Tick() { impl_->Tick(); }
 void Service::OnEvent(const Event& event, Instant) { impl_->OnEvent(event); }
 void Service::Write(SlotId slot, std::string record, Safety safety, Done done) {

@@ -25,7 +25,12 @@ struct Fixture {
     check.OnFollow(follow);
   }
   RestartCheck::Decision Judge(bool waited = false) const {
-    return check.Judge({*nodes.As(1), in_sync, {Epoch{3}, 100}, /*min_copies=*/2, waited, yielded});
+    return check.Judge({ShardMembers::Of(*nodes.As(1)),
+                        in_sync,
+                        {Epoch{3}, 100},
+                        /*min_copies=*/2,
+                        waited,
+                        yielded});
   }
   bool yielded = false;
 };

@@ -232,8 +232,8 @@ TEST_CASE("A leader that was replaced does not disturb the copy of its successor
   REQUIRE(f.RunUntil([&] { return !f.source.serves(); }));
   const Position old{Epoch{1}, 1};
   const auto view = f.nodes.As(2);
-  f.target.moves->arrivals.OnParts(LinkId{1001}, {{{kSlot, 1, 1, {}, old, "old"}}}, *view,
-                                   At(f.now));
+  f.target.moves->arrivals.OnParts(LinkId{1001}, {{{kSlot, 1, 1, {}, old, "old"}}},
+                                   NodeAssignment(view), At(f.now));
   CHECK(f.target.text() == "data");
 }
 

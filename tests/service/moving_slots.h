@@ -17,6 +17,7 @@
 #include "service/copy/shard_copy.h"
 #include "service/copy/slot_ledger.h"
 #include "service/moves/slot_moves.h"
+#include "service/single/node_control.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
@@ -91,7 +92,8 @@ struct MovingSlots {
     for (TestLeader& leader : leaders) {
       const auto view = nodes.As(leader.name);
       if (view->self().health == Health::kFail) continue;
-      leader.moves->Advance(*view, leader.safe.value_or(leader.end()), /*leased=*/true, At(now));
+      leader.moves->Advance(NodeAssignment(view), leader.safe.value_or(leader.end()),
+                            /*leased=*/true, At(now));
       MoveEffects effects = leader.moves->Take();
       for (const LinkId link : effects.hang_up) HangUp(link);
       for (const MoveEffects::Dial& dial : effects.dial) {
@@ -116,9 +118,9 @@ struct MovingSlots {
     if (view->self().health == Health::kFail || lost(message)) return;
     const CopyMessage arrived = DecodeCopyMessage(EncodeCopyMessage(message)).value();
     if (const auto* offer = std::get_if<OfferMessage>(&arrived)) {
-      to.arrivals.OnOffer(link, *offer, *view, /*leased=*/true, At(now));
+      to.arrivals.OnOffer(link, *offer, NodeAssignment(view), /*leased=*/true, At(now));
     } else if (const auto* parts = std::get_if<PartsMessage>(&arrived)) {
-      to.arrivals.OnParts(link, *parts, *view, At(now));
+      to.arrivals.OnParts(link, *parts, NodeAssignment(view), At(now));
     } else if (const auto* has = std::get_if<HasMessage>(&arrived)) {
       to.departures.OnHas(link, *has);
     } else if (const auto* confirm = std::get_if<ConfirmMessage>(&arrived)) {

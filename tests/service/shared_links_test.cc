@@ -105,9 +105,9 @@ TEST_CASE("only the first frame after a link is up is short, whatever was sent b
   Deployed fleet({.nodes = 1});
   Node& node = fleet.cluster.node("n0");
   FrameSizes frames;
-  ServiceContext host({}, {&frames, nullptr, nullptr});
-  host.Start(&node, nullptr);
-  PeerLinks links(host, frames);
+  ServiceContext context({}, {&frames, nullptr, nullptr});
+  context.Start(&node);
+  PeerLinks links(context, frames);
   const LinkId link = links.NewId();
   const SlotsMessage message{{{SlotId{1}, std::string(10000, 'x')}}};
   links.Dial(link, {});

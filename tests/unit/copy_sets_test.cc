@@ -37,7 +37,8 @@ struct Fixture {
 
   CopySets::Decision Advance(absl::Duration later = {}) {
     now += later;
-    return sets.Advance({*nodes.As(1), voters, replication, voted, accepted,
+    return sets.Advance(*nodes.As(1),
+                        {voters, replication, voted, accepted,
                          [this](const NodeId& id) { return id == leaving; }, leads, At(now)});
   }
   // A replica has everything up to there.
@@ -249,7 +250,8 @@ TEST_CASE("a replica confirms nothing to a primary of an earlier term than it kn
   Fixture f;
   f.nodes[8].term = Epoch{5};
   const auto term = [&f] {
-    f.sets.Advance({*f.nodes.As(8), f.voters, f.replication, f.voted, f.accepted,
+    f.sets.Advance(*f.nodes.As(8),
+                   {f.voters, f.replication, f.voted, f.accepted,
                     [](const NodeId&) { return false; }, /*leads=*/false, At(f.now)});
     return f.sets.copies()->term;
   };

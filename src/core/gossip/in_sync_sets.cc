@@ -34,8 +34,8 @@ void InSyncSets::Advance() {
     return table_.Find(id) != nullptr && table_.facts(id).leaves_shard;
   };
   const CopySets::Decision decision = shard_.copy_sets.Advance(
-      {*view, voters_.sets(), shard_.copy.status(), voters_.ledger().VotedIn(shard),
-       voters_.ledger().CopiesOf(shard), leaving, leads, now_});
+      *view, {voters_.sets(), shard_.copy.status(), voters_.ledger().VotedIn(shard),
+              voters_.ledger().CopiesOf(shard), leaving, leads, now_});
   effects_.Carry(decision);
   // The voters now know this node's data. The operator's override applied to the earlier data.
   const CopySet& agreed = shard_.copy_sets.copies()->agreed;

@@ -81,7 +81,7 @@ bool InSync::Advance() {
   const auto leaving = [&](const NodeId& id) { return asks_to_leave(id) || absences_.Gone(id); };
   sets.OnCommitted(recorded());
   const CopySets::Decision decision = sets.Advance(
-      {*view, no_voters_, shard_.copy.status(), self().term, recorded(), leaving, leads, now_});
+      *view, {no_voters_, shard_.copy.status(), self().term, recorded(), leaving, leads, now_});
   effects_.Carry(decision);
   if (!decision.changed) return decision.stand;
   // The record now names this node's data. The operator's override applied to the earlier data.

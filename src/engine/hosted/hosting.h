@@ -38,13 +38,6 @@ inline bool HasHostedShards(const ClusterView& view) {
   return hosting != nullptr && !hosting->version->content->hosted.empty();
 }
 
-// Whether this is the view of a hosted replica. Its shard has a primary, a log and an in-sync set
-// even before its first slot.
-inline bool IsHosted(const ClusterView& view) {
-  return HasHostedShards(view) &&
-         view.record()->hosting->version->content->IsHosted(view.self().id);
-}
-
 }  // namespace clusterkit::record
 
 #endif  // CLUSTERKIT_SRC_ENGINE_HOSTED_HOSTING_H_

@@ -58,7 +58,7 @@ class Proposal {
   // and so do all slots `without_data`, and those of a tainted shard.
   void Transfer(const SlotSet& slots, const NodeId& to, bool without_data = false);
 
-  // --- Hosted replicas: record_draft_hosted.cc ---------------------------------------------------
+  // --- Hosted replicas: proposal_hosted.cc -------------------------------------------------------
   struct HostedShard {
     ShardId id;
     SlotSet slots;

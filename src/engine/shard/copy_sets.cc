@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "model/guest.h"
-#include "model/min_copies.h"
 
 namespace clusterkit {
 
@@ -41,16 +39,16 @@ void CopySets::OnCommitted(const CopySet& set) {
 
 // The copy is still where it was, and its node still copies from this one.
 bool CopySets::Exists(const Situation& situation, const CopyId& id) const {
-  const NodeView* node = situation.view.Find(id.node);
-  if (node == nullptr || node->primary != situation.view.self().id) return false;
+  const ShardMembers::Replica* node = members_->Find(id.node);
+  if (node == nullptr || node->primary != members_->self.id) return false;
   const auto& confirmed = situation.replication.confirmed;
   return std::none_of(confirmed.begin(), confirmed.end(), [&](const ConfirmedCopy& told) {
     return told.copy.node == id.node && told.copy.number != id.number && told.term == *term_;
   });
 }
 
-bool CopySets::IsOnline(const Situation& situation, const CopyId& id) {
-  const NodeView* node = situation.view.Find(id.node);
+bool CopySets::IsOnline(const CopyId& id) const {
+  const ShardMembers::Replica* node = members_->Find(id.node);
   return node != nullptr && node->health == Health::kOnline;
 }
 
@@ -77,7 +75,7 @@ void CopySets::JudgeLag(const Situation& situation, const CopyId& id, Copy& copy
   // The longer the others took, the longer this copy may take: all disks may be slow.
   const auto others = std::ranges::count_if(situation.replication.confirmed, has_it);
   if (std::exchange(copy.lag->confirmed, confirmed) != confirmed ||
-      others + 1 < MinCopies(*options_, situation.view))
+      others + 1 < members_->MinCopies(*options_))
     copy.lag->moved = situation.now;
   const absl::Duration patience = options_->StallTimeout() + (copy.lag->moved - copy.lag->since);
   const bool stands_still = situation.drops_early && !options_->copy_timeout &&
@@ -87,8 +85,8 @@ void CopySets::JudgeLag(const Situation& situation, const CopyId& id, Copy& copy
     offset_before_ = std::max(offset_before_, copy.lag->offset);
     offset_ = std::max(offset_, offset_before_);
   }
-  copy.left_behind = !IsOnline(situation, id) || stands_still ||
-                     situation.now - copy.lag->since >= options_->CopyTimeout();
+  copy.left_behind =
+      !IsOnline(id) || stands_still || situation.now - copy.lag->since >= options_->CopyTimeout();
 }
 
 // This node itself holds no set if it had no vote when the others accepted the set.
@@ -100,22 +98,16 @@ bool CopySets::HasSet(const Situation& situation) const {
 // which sets there are when other voters are lost; and all nodes of the shard, for the copy of a
 // node without them cannot have safe writes. Once a shard has safe writes, only its own primary can
 // end that. A setting that one node lost in a restart must not make the writes of others fast.
-bool CopySets::SwitchedOn(const Situation& situation) {
-  if (!options_->safe_writes) return false;
-  if (HasSet(situation)) return true;
-  const ClusterView& view = situation.view;
-  if (std::exchange(judged_version_, view.version()) != view.version()) {
-    const auto agrees = [&](const NodeView* node) {
-      const bool asked = node->shard == view.self().shard || view.IsVoter(node->id);
-      // With a record, a node that has failed before it spoke here is known to have them.
-      const bool known = view.record() != nullptr && node->health == Health::kFail;
-      return node->safe_writes || !asked || known;
-    };
-    all_agree_ = std::ranges::all_of(view.shard_nodes(), agrees) &&
-                 std::ranges::all_of(view.voters(), agrees,
-                                     [&](const NodeId& voter) { return view.Find(voter); });
-  }
-  return all_agree_;
+bool CopySets::AllHaveSafeWrites(const ClusterView& view) {
+  const auto agrees = [&](const NodeView* node) {
+    const bool asked = node->shard == view.self().shard || view.IsVoter(node->id);
+    // With a record, a node that has failed before it spoke here is known to have them.
+    const bool known = view.record() != nullptr && node->health == Health::kFail;
+    return node->safe_writes || !asked || known;
+  };
+  return std::ranges::all_of(view.shard_nodes(), agrees) &&
+         std::ranges::all_of(view.voters(), agrees,
+                             [&](const NodeId& voter) { return view.Find(voter); });
 }
 
 void CopySets::Follow(const Situation& situation) {
@@ -128,11 +120,11 @@ void CopySets::Follow(const Situation& situation) {
   offset_before_ = std::min(offset_before_, replication.progress.offset);
   const auto stay =
       std::count_if(copies_by_id_.begin(), copies_by_id_.end(), [&](const auto& entry) {
-        return !situation.leaving(entry.first.node) && IsOnline(situation, entry.first);
+        return !situation.leaving(entry.first.node) && IsOnline(entry.first);
       });
   // Others will do.
   const auto may_go = [&](const CopyId& id) {
-    return stay + 1 >= MinCopies(*options_, situation.view) && situation.leaving(id.node);
+    return stay + 1 >= members_->MinCopies(*options_) && situation.leaving(id.node);
   };
   for (const ConfirmedCopy& told : replication.confirmed) {
     if (told.term != *term_ || told.copy.number == 0 || copies_by_id_.contains(told.copy)) continue;
@@ -172,9 +164,9 @@ std::vector<CopyId> CopySets::Wanted(const Situation& situation, Cause& cause) c
   }
   // A copy whose node is down is on the list, and does not make up for one that goes.
   const auto living = std::count_if(members.begin(), members.end(), [&](const CopyId& id) {
-    return id.node == situation.view.self().id || IsOnline(situation, id);
+    return id.node == members_->self.id || IsOnline(id);
   });
-  if (living < MinCopies(*options_, situation.view)) {
+  if (living < members_->MinCopies(*options_)) {
     members.insert(members.end(), leaving.begin(), leaving.end());
   } else if (!leaving.empty()) {
     cause = Cause::kGone;
@@ -185,17 +177,11 @@ std::vector<CopyId> CopySets::Wanted(const Situation& situation, Cause& cause) c
 }
 
 // An operator, or the end of a shard, can put a guest and its host into one shard.
-size_t CopySets::CountDoubles(const ClusterView& view,
-                              absl::FunctionRef<bool(const NodeId&)> counts) {
-  if (std::exchange(guests_version_, view.version()) != view.version()) {
-    guests_.clear();
-    for (const NodeView* node : view.shard_nodes()) {
-      if (node->shard != view.self().shard || ProcessOf(*node) == node->id) continue;
-      guests_.emplace_back(node->id, ProcessOf(*node));
-    }
-  }
-  return static_cast<size_t>(std::ranges::count_if(
-      guests_, [&](const auto& guest) { return counts(guest.first) && counts(guest.second); }));
+size_t CopySets::CountDoubles(absl::FunctionRef<bool(const NodeId&)> counts) const {
+  return static_cast<size_t>(std::ranges::count_if(members_->replicas, [&](const auto& replica) {
+    return replica.shard == members_->self.shard && replica.process != replica.id &&
+           counts(replica.id) && counts(replica.process);
+  }));
 }
 
 void CopySets::Propose(std::vector<CopyId> members, Cause cause, Instant now) {
@@ -215,7 +201,7 @@ void CopySets::Propose(std::vector<CopyId> members, Cause cause, Instant now) {
 bool CopySets::Commit(const Situation& situation) {
   std::vector<VoterSets::Answer> answers;
   for (const auto& [voter, counts] : accepted_by_) {
-    if (situation.view.IsVoter(voter)) answers.push_back({voter, counts, situation.now});
+    answers.push_back({voter, counts, situation.now});
   }
   if (!committed_ && !situation.voters.MajoritySince(answers)) return false;
   agreed_ = std::exchange(proposed_, std::nullopt);
@@ -231,11 +217,7 @@ bool CopySets::Commit(const Situation& situation) {
 // copies that the shard does not have.
 CopySets::State CopySets::Beginning(const Situation& situation) {
   if (!begins_at_) begins_at_ = situation.now;
-  const auto& nodes = situation.view.shard_nodes();
-  const auto there = std::count_if(nodes.begin(), nodes.end(), [&](const auto& node) {
-    return node->shard == situation.view.self().shard && node->health == Health::kOnline;
-  });
-  const bool hopeless = there < MinCopies(*options_, situation.view) ||
+  const bool hopeless = members_->CountOnline() < members_->MinCopies(*options_) ||
                         situation.now - *begins_at_ >= options_->node_timeout;
   return hopeless ? State::kTooFew : State::kBeginning;
 }
@@ -247,9 +229,26 @@ bool CopySets::LeftOut(const NodeId& replica) const {
          std::none_of(copies_by_id_.begin(), copies_by_id_.end(), is_there);
 }
 
-CopySets::Decision CopySets::Advance(const Situation& situation) {
+CopySets::Decision CopySets::Advance(const ClusterView& view, const Situation& situation) {
+  if (std::exchange(view_version_, view.version()) != view.version()) {
+    viewed_ = ShardMembers::Of(view);
+    all_agree_.reset();
+  }
+  members_ = &viewed_;
+  absl::erase_if(accepted_by_, [&](const auto& answer) { return !view.IsVoter(answer.first); });
+  if (!all_agree_ && options_->safe_writes && !HasSet(situation))
+    all_agree_ = AllHaveSafeWrites(view);
+  return Decide(situation, all_agree_.value_or(false));
+}
+
+CopySets::Decision CopySets::Advance(const ShardMembers& members, const Situation& situation) {
+  members_ = &members;
+  return Decide(situation, /*all_agree=*/true);
+}
+
+CopySets::Decision CopySets::Decide(const Situation& situation, bool all_agree) {
   Decision decision;
-  switched_on_ = SwitchedOn(situation);
+  switched_on_ = options_->safe_writes && (HasSet(situation) || all_agree);
   const uint64_t copy = situation.replication.copy;
   // Other data than that which was elected.
   const uint64_t before = std::exchange(own_copy_, copy);
@@ -276,8 +275,8 @@ CopySets::Decision CopySets::Advance(const Situation& situation) {
   Cause cause = Cause::kCommand;
   std::vector<CopyId> members;
   if (!release) members = Wanted(situation, cause);
-  const size_t least = static_cast<size_t>(MinCopies(*options_, situation.view));
-  const size_t doubles = CountDoubles(situation.view, [&](const NodeId& node) {
+  const size_t least = static_cast<size_t>(members_->MinCopies(*options_));
+  const size_t doubles = CountDoubles([&](const NodeId& node) {
     return std::ranges::find(members, node, &CopyId::node) != members.end();
   });
   const bool enough = release || members.size() - doubles >= least;
@@ -302,9 +301,8 @@ CopySets::Decision CopySets::Advance(const Situation& situation) {
   for (const auto& [id, other] : copies_by_id_) {
     following += !other.left_behind && Exists(situation, id) ? 1 : 0;
   }
-  following -= CountDoubles(situation.view, [&](const NodeId& node) {
-    return node == situation.view.self().id ||
-           std::ranges::any_of(copies_by_id_, [&](const auto& entry) {
+  following -= CountDoubles([&](const NodeId& node) {
+    return node == members_->self.id || std::ranges::any_of(copies_by_id_, [&](const auto& entry) {
              const auto& [id, other] = entry;
              return id.node == node && !other.left_behind && Exists(situation, id);
            });
@@ -324,8 +322,8 @@ void CopySets::Publish(const Situation& situation, State state, std::optional<Ca
   ShardCopies next;
   next.state = state;
   next.number = last_number_;
-  const NodeView& self = situation.view.self();
-  const NodeView* primary = self.primary ? situation.view.Find(*self.primary) : &self;
+  const ShardMembers::Replica& self = members_->self;
+  const auto* primary = self.primary ? members_->Find(*self.primary) : &self;
   // What is confirmed to a primary that was replaced must not look as if its successor had it.
   if (primary != nullptr && primary->term == self.term) next.term = self.term;
   if (state != State::kOff) {
@@ -356,7 +354,7 @@ void CopySets::Publish(const Situation& situation, State state, std::optional<Ca
 }
 
 CopyId CopySets::Own(const Situation& situation) const {
-  return {situation.view.self().id, situation.replication.copy};
+  return {members_->self.id, situation.replication.copy};
 }
 
 }  // namespace clusterkit

@@ -23,6 +23,7 @@
 #include "clusterkit/types.h"
 #include "clusterkit/voter_sets.h"
 #include "engine/effects.h"
+#include "engine/shard/members.h"
 
 namespace clusterkit {
 
@@ -55,7 +56,6 @@ class CopySets {
   const std::optional<CopySet>& proposed() const { return proposed_; }
 
   struct Situation {
-    const ClusterView& view;
     const VoterSets& voters;
     const ReplicationStatus& replication;  // As the host reported last.
     Epoch voted;       // The greatest epoch in which this node itself voted for its shard.
@@ -74,7 +74,9 @@ class CopySets {
     bool changed = false;  // copies() is another value.
   };
   // Call it when anything has changed, and from time to time.
-  Decision Advance(const Situation& situation);
+  Decision Advance(const ClusterView& view, const Situation& situation);
+  // The same for a hosted replica, all of whose peers have safe writes.
+  Decision Advance(const ShardMembers& members, const Situation& situation);
 
   const std::shared_ptr<const ShardCopies>& copies() const { return copies_; }
   // No safe write depends on a copy at that replica.
@@ -100,15 +102,16 @@ class CopySets {
 
   // Voters hold a set of this shard that leaves copies out, as far as this node knows.
   bool HasSet(const Situation& situation) const;
-  bool SwitchedOn(const Situation& situation);
+  static bool AllHaveSafeWrites(const ClusterView& view);
+  Decision Decide(const Situation& situation, bool all_agree);
   void Follow(const Situation& situation);
   void JudgeLag(const Situation& situation, const CopyId& id, Copy& copy, uint64_t confirmed);
   bool Exists(const Situation& situation, const CopyId& id) const;
-  static bool IsOnline(const Situation& situation, const CopyId& id);
+  bool IsOnline(const CopyId& id) const;
   // The members that the next set should have, and why they differ from those of the last one.
   std::vector<CopyId> Wanted(const Situation& situation, Cause& cause) const;
   // How many of the nodes that `counts` accepts are guests of another such node.
-  size_t CountDoubles(const ClusterView& view, absl::FunctionRef<bool(const NodeId&)> counts);
+  size_t CountDoubles(absl::FunctionRef<bool(const NodeId&)> counts) const;
   void Propose(std::vector<CopyId> members, Cause cause, Instant now);
   bool Commit(const Situation& situation);
   State Beginning(const Situation& situation);
@@ -133,11 +136,12 @@ class CopySets {
   // How far the data here had come a while ago, and since.
   uint64_t offset_before_ = 0, offset_ = 0;
   Instant sampled_at_ = Instant::InfinitePast();
-  uint64_t judged_version_ = 0;  // Of the view that `all_agree_` was found for.
-  bool all_agree_ = false;       // See SwitchedOn().
-  bool switched_on_ = false;     // As found last.
-  std::vector<std::pair<NodeId, NodeId>> guests_;  // Of this shard, each with its host.
-  uint64_t guests_version_ = 0;                    // Of the view that they were found in.
+  const ShardMembers* members_ = nullptr;  // During Advance().
+  // Of the last view, and what it has said.
+  std::optional<uint64_t> view_version_;
+  ShardMembers viewed_;
+  std::optional<bool> all_agree_;  // See AllHaveSafeWrites().
+  bool switched_on_ = false;       // As found last.
   std::shared_ptr<const ShardCopies> copies_ = std::make_shared<ShardCopies>();
 };
 

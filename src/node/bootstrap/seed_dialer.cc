@@ -18,7 +18,7 @@ namespace clusterkit {
 namespace {
 
 // Between two lookups of a name, and two meetings at an address, at least.
-constexpr absl::Duration kBetweenTries = absl::Seconds(1);
+constexpr absl::Duration kBetweenDials = absl::Seconds(1);
 constexpr absl::Duration kLongestOwnDial = absl::Seconds(2);
 // A voter dials so many lost members. The others need to find the cluster by their seeds.
 constexpr size_t kMostLost = 64;
@@ -42,18 +42,17 @@ bool ReachesVoters(const ClusterView& view) {
 
 }  // namespace
 
-SeedDialer::SeedDialer(ServiceContext& context, const Service::Seeds& seeds)
-    : context_(context), look_up_(seeds.look_up), began_(context.Now()) {
+SeedDialer::SeedDialer(const SeedPorts& ports, const SeedOptions& seeds)
+    : ports_(ports), look_up_(seeds.look_up), began_(ports.now()) {
   for (const Endpoint& bus : seeds.buses) seeds_.push_back({bus, std::nullopt});
 }
 
 void SeedDialer::Tick(const ClusterView& view) {
   const bool searches = !KnowsCluster(view) || !ReachesVoters(view);
-  if (!searches && !pace_.Due(view.node_count(), context_.Now())) return;
+  if (!searches && !pace_.Due(view.node_count(), ports_.now())) return;
   // A member learns a new address while the node there still listens.
   const absl::Duration interval =
-      searches ? kBetweenTries
-               : std::max(kBetweenTries, context_.node().options().node_timeout / 2);
+      searches ? kBetweenDials : std::max(kBetweenDials, ports_.node.options().node_timeout / 2);
   for (size_t i = 0; i < seeds_.size(); ++i) LookUp(i, interval);
   const std::vector<Endpoint> lost = LostMembers(view);
   Review(lost, view);
@@ -68,7 +67,7 @@ void SeedDialer::Tick(const ClusterView& view) {
 
 void SeedDialer::LookUp(size_t index, absl::Duration interval) {
   Seed& seed = seeds_[index];
-  if (seed.looking || context_.Now() - seed.looked_at < interval) return;
+  if (seed.looking || ports_.now() - seed.looked_at < interval) return;
   if (!look_up_) return OnFound(seed, {seed.name});
   seed.looking = true;
   look_up_(seed.name, [this, index, alive = std::weak_ptr<bool>(alive_)](auto found) {
@@ -78,20 +77,20 @@ void SeedDialer::LookUp(size_t index, absl::Duration interval) {
 
 void SeedDialer::OnFound(Seed& seed, std::vector<Endpoint> found) {
   seed.looking = false;
-  seed.looked_at = context_.Now();
+  seed.looked_at = ports_.now();
   // The former addresses outlast a failure of the resolver.
   if (found.empty() && seed.addresses) return;
-  is_seed_ = is_seed_ || std::ranges::count(found, context_.View()->self().bus) > 0;
+  is_seed_ = is_seed_ || std::ranges::count(found, ports_.node.view()->self().bus) > 0;
   // All nodes keep the same addresses of a long list, so that they meet there.
   std::ranges::sort(found);
   found.erase(std::unique(found.begin(), found.end()), found.end());
-  found.resize(std::min(found.size(), Service::Seeds::kMaxAddresses));
+  found.resize(std::min(found.size(), SeedOptions::kMaxAddresses));
   seed.addresses = std::move(found);
 }
 
 void SeedDialer::Review(const std::vector<Endpoint>& lost, const ClusterView& view) {
   using State = Address::State;
-  const Instant now = context_.Now();
+  const Instant now = ports_.now();
   std::set<Endpoint> wanted(lost.begin(), lost.end());
   for (const Seed& seed : seeds_) {
     if (seed.addresses) wanted.insert(seed.addresses->begin(), seed.addresses->end());
@@ -99,14 +98,14 @@ void SeedDialer::Review(const std::vector<Endpoint>& lost, const ClusterView& vi
   std::erase_if(addresses_, [&](const auto& entry) { return !wanted.contains(entry.first); });
   // The node dials known peers by itself, and a Meet at the same time could break both links. A
   // node that has taken a peer's address listens for twice as long.
-  const absl::Duration timeout = context_.node().options().HandshakeTimeout();
+  const absl::Duration timeout = ports_.node.options().HandshakeTimeout();
   const Instant own_dial_ends = now + std::min(timeout / 2, kLongestOwnDial);
   for (const Endpoint& bus : wanted) {
     const bool may_be_known = view.node_count() > 1;
     addresses_.try_emplace(bus, Address{State::kNew, now, may_be_known ? own_dial_ends : now});
   }
   // No event names the address of a Meet that has succeeded, but one names that of each failure.
-  const absl::Duration verdict = timeout + kBetweenTries;
+  const absl::Duration verdict = timeout + kBetweenDials;
   for (auto& [bus, address] : addresses_) {
     if (address.state == State::kNamed) address.state = State::kSilent;
     if (address.state == State::kAsked && now - address.met_at > verdict) {
@@ -133,11 +132,11 @@ void SeedDialer::Meet(const Endpoint& bus, bool again) {
   Address& address = addresses_.at(bus);
   const bool due =
       address.state == Address::State::kNew || (again && address.state == Address::State::kSilent);
-  if (!due || context_.Now() < address.not_before) return;
-  address.met_at = context_.Now();
-  address.not_before = address.met_at + kBetweenTries;
+  if (!due || ports_.now() < address.not_before) return;
+  address.met_at = ports_.now();
+  address.not_before = address.met_at + kBetweenDials;
   address.state = Address::State::kAsked;
-  if (!context_.node().Meet(bus).ok()) address.state = Address::State::kSilent;
+  if (!ports_.node.Meet(bus).ok()) address.state = Address::State::kSilent;
 }
 
 void SeedDialer::OnEvent(const Event& event) {
@@ -160,7 +159,7 @@ void SeedDialer::OnEvent(const Event& event) {
 }
 
 bool SeedDialer::Listens() const {
-  const Instant long_ago = context_.Now() - context_.node().options().HandshakeTimeout();
+  const Instant long_ago = ports_.now() - ports_.node.options().HandshakeTimeout();
   const auto is_open = [&](const auto& entry) {
     return entry.second.state != Address::State::kNamed && entry.second.since > long_ago;
   };

@@ -13,8 +13,7 @@
 #include "base/pass_pace.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/event.h"
-#include "clusterkit/service/service.h"
-#include "service/context.h"
+#include "node/bootstrap/seeds.h"
 
 namespace clusterkit {
 
@@ -22,8 +21,8 @@ namespace clusterkit {
 // the link to a known node and causes an event, so an address that has answered is left alone.
 class SeedDialer {
  public:
-  // `context` must outlive this object. `seeds.buses` has no duplicates.
-  SeedDialer(ServiceContext& context, const Service::Seeds& seeds);
+  // `ports` must outlive this object. `seeds.buses` has no duplicates.
+  SeedDialer(const SeedPorts& ports, const SeedOptions& seeds);
 
   void Tick(const ClusterView& view);
   // Only records the event, which may arrive within any call to the node.
@@ -57,8 +56,8 @@ class SeedDialer {
   bool Answers(const Seed& seed) const;
   void Meet(const Endpoint& bus, bool again);
 
-  ServiceContext& context_;
-  const decltype(Service::Seeds::look_up) look_up_;
+  const SeedPorts& ports_;
+  const decltype(SeedOptions::look_up) look_up_;
   const Instant began_;
   std::vector<Seed> seeds_;
   std::map<Endpoint, Address> addresses_;

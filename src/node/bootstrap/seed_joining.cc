@@ -26,8 +26,7 @@ constexpr absl::Duration kNeverRetired = absl::Hours(24 * 365 * 10);
 
 }  // namespace
 
-absl::StatusOr<Service::Seeds> CheckedSeeds(Service::Seeds seeds) {
-  using Seeds = Service::Seeds;
+absl::StatusOr<SeedOptions> CheckedSeeds(SeedOptions seeds) {
   const auto refuse = [](const auto&... why) {
     return absl::InvalidArgumentError(absl::StrCat(why...));
   };
@@ -46,27 +45,27 @@ absl::StatusOr<Service::Seeds> CheckedSeeds(Service::Seeds seeds) {
   std::ranges::sort(buses, {}, key);
   const auto same = [&](const Endpoint& a, const Endpoint& b) { return key(a) == key(b); };
   buses.erase(std::unique(buses.begin(), buses.end(), same), buses.end());
-  if (buses.empty() || buses.size() > Seeds::kMaxSeeds) {
-    return refuse(buses.size(), " seeds: name 1 to ", Seeds::kMaxSeeds,
+  if (buses.empty() || buses.size() > SeedOptions::kMaxSeeds) {
+    return refuse(buses.size(), " seeds: name 1 to ", SeedOptions::kMaxSeeds,
                   " of the nodes, which tell of all others");
   }
-  if (seeds.expect < 0 || seeds.expect > Seeds::kMaxExpect) {
-    return refuse("expect is ", seeds.expect, ": a founding can wait for 1 to ", Seeds::kMaxExpect,
-                  " nodes");
+  if (seeds.expect < 0 || seeds.expect > SeedOptions::kMaxExpect) {
+    return refuse("expect is ", seeds.expect, ": a founding can wait for 1 to ",
+                  SeedOptions::kMaxExpect, " nodes");
   }
   if (seeds.copies < 1) return refuse("copies is ", seeds.copies, ": a shard needs 1 or more");
   if (seeds.expect == 0) seeds.expect = static_cast<int>(buses.size());
   return seeds;
 }
 
-SeedJoining::SeedJoining(ServiceContext& context, const Service::Seeds& seeds)
-    : context_(context), dialer_(context, seeds), began_(context.Now()) {
+SeedJoining::SeedJoining(const SeedPorts& ports, const SeedOptions& seeds)
+    : ports_(ports), dialer_(ports_, seeds), began_(ports.now()) {
   told_.expect = seeds.expect;
   told_.copies = seeds.copies;
 }
 
 absl::Status SeedJoining::Start() {
-  Options options = context_.node().options();
+  Options options = ports_.node.options();
   if (!options.allow_record) {
     return absl::FailedPreconditionError(
         "a cluster with seeds keeps a record: set Options::allow_record, or name founders instead");
@@ -78,12 +77,12 @@ absl::Status SeedJoining::Start() {
   }
   options.min_copies = std::min(options.min_copies, told_.copies);
   options.min_copies_rises = true;
-  const std::shared_ptr<const ClusterView> view = context_.View();
+  const std::shared_ptr<const ClusterView> view = ports_.node.view();
   founding_ = !KnowsCluster(*view);
   told_.host = view->self().bus.host;
   // The longest tag has to fit, too.
   NodeDetails details = options.details;
-  details.metadata[Service::kSeeking] =
+  details.metadata[kSeekingKey] =
       SeedTag{told_.expect, told_.copies, UINT64_MAX, view->self().id, told_.host}.ToText();
   if (const absl::Status room = details.Validate(); !room.ok()) {
     return absl::InvalidArgumentError(
@@ -107,16 +106,15 @@ absl::Status SeedJoining::Configure(Options options) {
     options.forget_ban = usual->forget_ban;
     options.allow_replica_migration = usual->allow_replica_migration;
   }
-  options.details.metadata[Service::kSeeking] = told_.ToText();
-  if (placed_) options.details.metadata.erase(Service::kSeeking);
-  return context_.node().Reconfigure(options);
+  options.details.metadata[kSeekingKey] = told_.ToText();
+  if (placed_) options.details.metadata.erase(kSeekingKey);
+  return ports_.node.Reconfigure(options);
 }
 
-void SeedJoining::Tick(bool has_data) {
-  const std::shared_ptr<const ClusterView> view = context_.View();
-  const Instant now = context_.Now();
+void SeedJoining::Tick() {
+  const std::shared_ptr<const ClusterView> view = ports_.node.view();
+  const Instant now = ports_.now();
   dialer_.Tick(*view);
-  WatchPrimary(*view, has_data);
   WatchRemoval(*view);
   if (placed_) return;
   const bool was_founding = std::exchange(founding_, !KnowsCluster(*view));
@@ -131,19 +129,19 @@ void SeedJoining::Tick(bool has_data) {
   if (admitted && record::HasHostedShards(*view)) decision.step = HasItsPlace();
   told_ = decision.tell;
   placed_ = std::holds_alternative<HasItsPlace>(decision.step);
-  const Options& options = context_.node().options();
-  const auto tag = options.details.metadata.find(Service::kSeeking);
+  const Options& options = ports_.node.options();
+  const auto tag = options.details.metadata.find(kSeekingKey);
   // The host may have set options of its own meanwhile.
   if (placed_ || was_founding != founding_ || tag == options.details.metadata.end() ||
       tag->second != told_.ToText()) {
-    if (const absl::Status set = Configure(options); !set.ok()) return context_.Say(set);
+    if (const absl::Status set = Configure(options); !set.ok()) return ports_.say(set);
   }
   Carry(decision.step, *view);
 }
 
 void SeedJoining::Carry(const SeedStep& step, const ClusterView& view) {
-  Node& node = context_.node();
-  const Instant now = context_.Now();
+  Node& node = ports_.node;
+  const Instant now = ports_.now();
   if (!std::holds_alternative<MeetNodes>(step)) disagreed_since_.reset();
   const Overloaded carry{[&](const WaitForOthers& wait) { Explain(wait.why); },
                          [&](const MeetNodes& meet) {
@@ -167,48 +165,26 @@ void SeedJoining::Carry(const SeedStep& step, const ClusterView& view) {
 }
 
 void SeedJoining::Explain(const std::string& why) {
-  if (why.empty() || context_.Now() - began_ < kIntroductions) return;
-  context_.Say(absl::UnavailableError(founding_ ? why + dialer_.Trouble() : why));
+  if (why.empty() || ports_.now() - began_ < kIntroductions) return;
+  ports_.say(absl::UnavailableError(founding_ ? why + dialer_.Trouble() : why));
 }
 
 // A node that has sealed a founding keeps commands for the cluster that may come of it, where they
 // would remove members. It shows that by keeping a command that is otherwise always refused.
 void SeedJoining::Forget(const ForgetNodes& forget, const ClusterView& view) {
-  Node& node = context_.node();
+  Node& node = ports_.node;
   const bool view_lags = node.Measure().now.record_version != 0;
   if (view_lags) return;
-  if (context_.Now() < next_command_) {
+  if (ports_.now() < next_command_) {
     return Explain(
         "this node has sealed a founding, and waits until a majority of its founders has completed "
         "or abandoned it: start them, or if they are lost, delete this node's files");
   }
   if (!absl::IsInvalidArgument(node.Forget(view.self().id))) {
-    next_command_ = context_.Now() + 4 * node.options().HandshakeTimeout();
+    next_command_ = ports_.now() + 4 * node.options().HandshakeTimeout();
     return;
   }
   for (const NodeId& id : forget.nodes) node.Forget(id).IgnoreError();
-}
-
-// If a founder is lost before any replica has copied its empty shard, no replica stands for
-// election. This one then stands with a copy that no in-sync set names, so the voters elect it only
-// if the shard has never had a set, and thus no safe write.
-void SeedJoining::WatchPrimary(const ClusterView& view, bool has_data) {
-  const NodeView* primary = view.self().primary ? view.Find(*view.self().primary) : nullptr;
-  if (has_data || view.record() == nullptr || primary == nullptr ||
-      primary->health != Health::kFail || primary->slot_count == 0) {
-    return rescue_.reset();
-  }
-  Node& node = context_.node();
-  const Instant now = context_.Now();
-  // Replicas that have data go first.
-  if (!rescue_ || rescue_->term != primary->term) {
-    rescue_ = Rescue{primary->term, context_.Draw(), now + node.options().node_timeout};
-  }
-  if (now < rescue_->next_try || rescue_->refused || node.options().no_failover) return;
-  rescue_->stands = true;
-  rescue_->next_try = now + node.options().manual_failover_timeout;
-  node.ReportReplication(*StandIn());
-  node.Failover(FailoverMode::kForce).IgnoreError();
 }
 
 // A member that has this node among its seeds invites it again within moments.
@@ -221,30 +197,12 @@ void SeedJoining::WatchRemoval(const ClusterView& view) {
     removal_ = absl::OkStatus();
     return removed_at_.reset();
   }
-  removed_at_ = removed_at_.value_or(context_.Now());
-  if (context_.Now() - *removed_at_ < 2 * context_.node().options().HandshakeTimeout()) return;
+  removed_at_ = removed_at_.value_or(ports_.now());
+  if (ports_.now() - *removed_at_ < 2 * ports_.node.options().HandshakeTimeout()) return;
   removal_ = absl::FailedPreconditionError(
       "an operator has removed this node from its cluster: to add it again, move its state file "
       "and its data aside, and start it");
-  context_.Say(removal_);
-}
-
-void SeedJoining::OnEvent(const Event& event) {
-  dialer_.OnEvent(event);
-  const auto* ended = std::get_if<ElectionEnded>(&event);
-  if (rescue_ && ended != nullptr && ended->how == ElectionEnded::How::kNotInSync) {
-    rescue_->refused = true;
-  }
-}
-
-std::optional<ReplicationStatus> SeedJoining::StandIn() const {
-  // A node that names no copy is not elected, so it serves nothing that a founding could undo.
-  if (founding_) return ReplicationStatus();
-  if (!rescue_ || !rescue_->stands || rescue_->refused) return std::nullopt;
-  ReplicationStatus empty;
-  empty.progress.synced = true;
-  empty.copy = rescue_->copy;
-  return empty;
+  ports_.say(removal_);
 }
 
 }  // namespace clusterkit

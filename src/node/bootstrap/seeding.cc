@@ -13,9 +13,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "clusterkit/describe.h"
-#include "clusterkit/service/service.h"
 #include "model/guest.h"
 #include "model/zone.h"
+#include "node/bootstrap/seeds.h"
 
 namespace clusterkit {
 namespace {
@@ -270,7 +270,7 @@ std::string SeedTag::ToText() const {
 }
 
 std::optional<SeedTag> SeedTag::Of(const NodeView& node) {
-  const auto text = node.details.metadata.find(Service::kSeeking);
+  const auto text = node.details.metadata.find(kSeekingKey);
   if (text == node.details.metadata.end()) return std::nullopt;
   // A later release may add words.
   const std::vector<std::string> words = absl::StrSplit(text->second, ' ');

@@ -16,11 +16,11 @@
 
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/types.h"
-#include "service/single/founding.h"
+#include "node/bootstrap/steps.h"
 
 namespace clusterkit {
 
-// What a node without a place tells the others, as the value of Service::kSeeking.
+// What a node without a place tells the others, as the value of kSeekingKey.
 struct SeedTag {
   int expect = 1;
   int copies = 1;

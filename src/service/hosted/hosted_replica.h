@@ -6,32 +6,30 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <utility>
 #include <vector>
 
 #include "clusterkit/cluster_view.h"
-#include "clusterkit/event.h"
 #include "clusterkit/options.h"
 #include "clusterkit/replication_status.h"
 #include "clusterkit/voter_sets.h"
 #include "engine/hosted/hosting.h"
 #include "engine/hosted/progress_watch.h"
 #include "engine/shard/copy_sets.h"
+#include "service/replication/assignment.h"
 
 namespace clusterkit::record {
 
-// Gives the replica's data plane what a Node gives a process with one shard: events, and a view in
-// which the only nodes are the replicas of the shard, of its parent, and of its children.
+// Decides what a Node decides for a process with one shard: the in-sync set, and handovers.
 //
 // Thread-compatible. Call Advance() after the inputs, and from time to time.
 class HostedReplica {
  public:
-  // `options` outlives this. REQUIRES: the record in `host` has a replica of `shard` at that node.
+  // `options` outlives this. REQUIRES: the record in `view` has a replica of `shard` at that node.
   HostedReplica(const Options& options, const ShardId& shard,
-                std::shared_ptr<const ClusterView> host);
+                std::shared_ptr<const ClusterView> view);
 
   // REQUIRES: as above.
-  void OnView(std::shared_ptr<const ClusterView> host);
+  void OnView(std::shared_ptr<const ClusterView> view);
   void OnReplication(const ReplicationStatus& status) { status_ = status; }
   // See Node::StepDown. Empty: Node::CancelStepDown.
   void OnStepDown(std::optional<std::vector<NodeId>> successors);
@@ -41,10 +39,10 @@ class HostedReplica {
   // See Node::FinishImport.
   void OnTaken(const SlotSet& slots);
 
-  // Returns the events for the data plane.
-  std::vector<Event> Advance(Instant now);
+  void Advance(Instant now);
 
-  const std::shared_ptr<const ClusterView>& view() const { return view_; }
+  const std::shared_ptr<const ShardAssignment>& assignment() const { return assignment_; }
+  const Row& row() const { return *content().Find(shard_); }
   const ReplicaReport& report() const { return report_; }
 
  private:
@@ -56,38 +54,33 @@ class HostedReplica {
     bool failed = false;
   };
 
-  const Hosting& hosting() const { return *host_->record()->hosting; }
+  const Hosting& hosting() const { return *view_->record()->hosting; }
   const Content& content() const { return *hosting().version->content; }
-  const Row& row() const { return *content().Find(shard_); }
   bool leads() const { return row().primary == id_; }
   bool MissesData() const;
-  void FollowRow(std::vector<Event>& events);
-  void AdvanceHandOver(Instant now, std::vector<Event>& events);
-  void EndHandOver(std::vector<Event>& events);
+  void FollowRow();
+  void AdvanceHandOver(Instant now);
+  void EndHandOver();
   void UpdateReport(bool stands);
-  void UpdateView();
-  ClusterView::Nodes Nodes(const std::vector<const Row*>& rows) const;
-  std::shared_ptr<const OpenSlots> Marks();
+  void UpdateAssignment();
 
   const Options& options_;
   const ShardId shard_;
   const NodeId id_;
-  std::shared_ptr<const ClusterView> host_;
-  bool host_changed_ = true;
+  std::shared_ptr<const ClusterView> view_;
+  bool view_changed_ = true;
   ReplicationStatus status_;
   std::optional<std::vector<NodeId>> successors_;
-  NodeId primary_;  // As the events have told, with:
+  NodeId primary_;  // As `tenure_` knows it, with:
   Epoch term_;
+  Tenure tenure_;
   CopySets sets_{options_};
   ProgressWatch progress_{options_};
   const VoterSets no_voters_;
   std::optional<HandOver> hand_over_;
   uint64_t pauses_ = 0;
   ReplicaReport report_;
-  std::shared_ptr<const SlotMap> slots_;
-  std::vector<std::pair<NodeId, SlotSet>> marked_;  // What `marks_` was made of.
-  std::shared_ptr<const OpenSlots> marks_;
-  std::shared_ptr<const ClusterView> view_;
+  std::shared_ptr<const ShardAssignment> assignment_;
 };
 
 }  // namespace clusterkit::record

@@ -33,7 +33,7 @@ HostedShard::HostedShard(ServiceContext& process, SharedLinks& links, JointBatch
       replica_(node_.options(), shard, view),
       context_(OptionsFor(process, shard), PortsFor(process, batches)),
       service_(context_, machine_.get(), &batches) {
-  context_.JoinProcess(process, shard);
+  context_.JoinProcess(process);
   context_.LimitSnapshots(process.options().placement.bytes_per_second / record::kMostMoves);
 }
 
@@ -64,10 +64,10 @@ void HostedShard::Measure() {
 }
 
 void HostedShard::PlanSplit() {
-  const std::shared_ptr<const ClusterView> shown = view();
-  for (const OpenSlots::Group& group : shown->open_slots().Groups()) {
+  const std::shared_ptr<const ShardAssignment> assigned = assignment();  // Keeps the row alive.
+  for (const record::Export& entry : replica_.row().exports) {
     // What is refused now is tried again.
-    service_.Move([&](MoveCommands& moves) { return moves.MoveRest(group.slots, group.mark.peer); })
+    service_.Move([&](MoveCommands& moves) { return moves.MoveRest(entry.slots, entry.to); })
         .IgnoreError();
   }
 }
@@ -78,9 +78,9 @@ void HostedShard::FinishImport(const SlotSet& slots) {
 }
 
 void HostedShard::Advance() {
-  const uint64_t version = replica_.view()->version();
-  for (const Event& event : replica_.Advance(context_.Now())) service_.OnEvent(event);
-  if (replica_.view()->version() != version) service_.Wake();
+  const std::shared_ptr<const ShardAssignment> before = assignment();
+  replica_.Advance(context_.Now());
+  if (assignment() != before) service_.OnAssignment();
   if (replica_.report() == told_) return;
   told_ = replica_.report();
   on_report_();
@@ -96,13 +96,14 @@ void HostedShard::StepDown(const std::optional<std::vector<NodeId>>& successors)
   Advance();
 }
 
-CoreStatus HostedShard::Status() const {
-  CoreStatus status = node_.Status();
-  for (NodeStatus& node : status.nodes) {
-    node.view.id = record::ReplicaAt(node.view.id, report().shard);
-    node.progress.synced = true;  // The controller knows whether that replica may lead.
+ShardControl::BusReport HostedShard::AskBus() const {
+  BusReport bus;
+  for (const NodeStatus& node : node_.Status().nodes) {
+    // The controller knows whether a replica may lead.
+    bus.contacts.push_back({record::ReplicaAt(node.view.id, report().shard), /*synced=*/true,
+                            node.pong_age, node.failure_reports});
   }
-  return status;
+  return bus;
 }
 
 }  // namespace clusterkit

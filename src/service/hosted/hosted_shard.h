@@ -37,22 +37,16 @@ class HostedShard final : private ShardControl {
   void Advance();
   void PlanSplit();
 
-  std::shared_ptr<const ClusterView> view() const override { return replica_.view(); }
-  void Refresh(std::shared_ptr<const ClusterView>& held) const override {
-    if (held != replica_.view()) held = replica_.view();
+  const std::shared_ptr<const ShardAssignment>& assignment() override {
+    return replica_.assignment();
   }
   void ReportReplication(const ReplicationStatus& status) override;
-  void ReportHostAlive() override {}                    // HostedShards speaks for all replicas.
-  void ReportDataPresent(bool /*present*/) override {}  // The number of the copy tells that.
   void StepDown(const std::optional<std::vector<NodeId>>& successors) override;
-  record::ProgressWatch::Obstacle ReportWork(const record::ProgressWatch::Work& work) override {
+  std::optional<record::ProgressWatch::Obstacle> ReportWork(
+      const record::ProgressWatch::Work& work) override {
     return replica_.OnWork(work, context_.Now());  // The tick's report of replication follows.
   }
-  CoreStatus Status() const override;
-  // The controller exports the slots of a split, and only a recovery ends that.
-  void BeginExport(const SlotSet& /*slots*/, const NodeId& /*to*/) override {}
-  void EndMigration(const SlotSet& /*slots*/) override {}
-  void CompleteImport(const SlotSet& /*slots*/) override {}
+  BusReport AskBus() const override;
   void FinishImport(const SlotSet& slots) override;
 
   Node& node_;

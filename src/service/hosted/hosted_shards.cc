@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <deque>
-#include <iterator>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,11 +31,17 @@ absl::Status CheckRange(const char* name, int value, int most) {
 
 }  // namespace
 
-absl::Status HostedShards::CheckCopies(int copies) {
+absl::Status HostedShards::CheckCopies(int copies) const {
   return CheckRange("copies", copies, static_cast<int>(kMaxCopies));
 }
 
-absl::Status HostedShards::Start(Node* node, ShardControl* control, const Endpoint& listen) {
+bool HostedShards::JoinFounders(std::vector<Endpoint> /*founders*/, int /*copies*/) {
+  context_.Say(absl::InvalidArgumentError(
+      "a service with many shards finds its cluster by seeds, and not by founders"));
+  return false;
+}
+
+absl::Status HostedShards::Start(Node* node, const Endpoint& listen) {
   const PlacementOptions& options = context_.options().placement;
   CLUSTERKIT_RETURN_IF_ERROR(CheckRange("shards", options.shards, PlacementOptions::kMaxShards));
   CLUSTERKIT_RETURN_IF_ERROR(CheckRange("weight", options.weight, placement::kMaxWeight));
@@ -49,14 +53,14 @@ absl::Status HostedShards::Start(Node* node, ShardControl* control, const Endpoi
   wanted_coverage_ = std::exchange(own.require_full_coverage, false);
   CLUSTERKIT_RETURN_IF_ERROR(context_.ports().transport->Listen(listen, &links_));
   CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(own));
-  context_.Start(node, control);
+  context_.Start(node);
   node->WatchViews([this, alive = std::weak_ptr<bool>(alive_)] {
     if (!alive.expired()) UpdateSoon();
   });
   return absl::OkStatus();
 }
 
-void HostedShards::Offer(int copies) {
+void HostedShards::OnSeeds(int copies) {
   const PlacementOptions& options = context_.options().placement;
   report_ = {static_cast<uint64_t>(options.shards),
              static_cast<uint64_t>(copies),
@@ -69,7 +73,7 @@ void HostedShards::Offer(int copies) {
   UpdateSoon();
 }
 
-void HostedShards::Pause(bool paused) {
+void HostedShards::PausePlacement(bool paused) {
   paused_ = paused;
   if (context_.started()) UpdateSoon();
 }
@@ -79,23 +83,22 @@ void HostedShards::Pause(bool paused) {
 void HostedShards::PauseCluster(bool paused) {
   if (context_.started())
     pause_wish_ = {paused, context_.Now() + context_.node().options().HandshakeTimeout()};
-  Pause(paused);
+  PausePlacement(paused);
 }
 
 // Each new figure is news for the controller, so small changes are not told.
-void HostedShards::OnSpace(const std::optional<StateMachines::Space>& space) {
-  if (!space) return;
-  const uint64_t room = RoomForCopies(space->free, space->total);
+void HostedShards::OnSpace(const StateMachines::Space& space) {
+  const uint64_t room = RoomForCopies(space.free, space.total);
   if (!free_bytes_ || room < *free_bytes_ || room - room / 4 > *free_bytes_)
     free_bytes_ = room - room / 8;
 }
 
-void HostedShards::Yield(bool yields) {
+void HostedShards::YieldPrimaries(bool yields) {
   yields_ = yields;
   if (context_.started()) UpdateSoon();
 }
 
-void HostedShards::Tick() {
+void HostedShards::Tick(bool /*left*/) {
   links_.Tick();
   const bool measures = context_.Now() - measured_at_ >= kBetweenMeasures;
   if (measures) measured_at_ = context_.Now();
@@ -258,50 +261,37 @@ void HostedShards::Submit(Request&& request, Instant now) {
   const ServiceOptions& options = context_.options();
   const Route* route = RouteOf(request.slot);
   // A client may send a request before the last one was answered, and none overtakes another.
-  if (route != nullptr && !held_slots_.contains(request.slot)) {
+  if (route != nullptr && !held_.Has(request.slot)) {
     Forward(std::move(request), *route, now);
   } else if (held_.size() >= options.max_waiting ||
-             held_bytes_ + request.data.size() > options.max_waiting_bytes) {
+             held_.bytes() + request.data.size() > options.max_waiting_bytes) {
     replies_.Add(request.done, {Outcome::Kind::kRefused, context_.TooManyWait(), {}});
   } else {
     request.until = now + options.patience;
-    Hold(std::move(request));
+    held_.Add(std::move(request));
   }
   replies_.Deliver();
 }
 
-void HostedShards::Hold(Request request) {
-  held_slots_.insert(request.slot);
-  held_bytes_ += request.data.size();
-  held_.push_back(std::move(request));
+void HostedShards::RetryHeld() {
+  const auto forward = [this](Request& request) {
+    const Route* route = RouteOf(request.slot);
+    if (route != nullptr) Forward(std::move(request), *route, context_.Now());
+    return route != nullptr;
+  };
+  held_.Retry(forward, [] { return false; });
+  RefuseHeld(context_.Now(), "nobody serves this slot at present");
 }
 
-// A request that a callback makes meanwhile is held behind those of its slot, until the next call.
-void HostedShards::RetryHeld() {
-  std::deque<Request> waiting;
-  for (Request& request : std::exchange(held_, {})) {
-    if (const Route* route = RouteOf(request.slot)) {
-      Forward(std::move(request), *route, context_.Now());
-    } else if (context_.Now() < request.until) {
-      waiting.push_back(std::move(request));
-    } else {
-      replies_.Add(request.done,
-                   {Outcome::Kind::kRefused, "nobody serves this slot at present", {}});
-    }
-  }
-  std::ranges::move(std::exchange(held_, {}), std::back_inserter(waiting));
-  held_slots_.clear();
-  held_bytes_ = 0;
-  for (Request& request : waiting) Hold(std::move(request));
+void HostedShards::RefuseHeld(Instant due, const char* why) {
+  for (Request& request : held_.TakeDue(due))
+    replies_.Add(request.done, {Outcome::Kind::kRefused, why, {}});
   replies_.Deliver();
 }
 
 void HostedShards::FailRequests(const char* why) {
   for (const auto& [shard, replica] : replicas_) replica->service().FailRequests(why);
-  held_bytes_ = 0;
-  for (Request& request : std::exchange(held_, {}))
-    replies_.Add(request.done, {Outcome::Kind::kRefused, why, {}});
-  replies_.Deliver();
+  RefuseHeld(Instant::InfiniteFuture(), why);
 }
 
 // --- Questions -----------------------------------------------------------------------------------
@@ -362,7 +352,7 @@ void HostedShards::AddTo(ServiceReport& report) const {
   }
 }
 
-std::string HostedShards::Describe() const {
+std::string HostedShards::DescribeShards() const {
   constexpr std::array<const char*, 3> kStates = {"in-sync", "behind", "filling"};
   std::string line;
   for (const placement::Shard& shard : shards()) {

@@ -4,53 +4,53 @@
 #define CLUSTERKIT_SRC_SERVICE_HOSTED_HOSTED_SHARDS_H_
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "clusterkit/service/report.h"
+#include "service/data_plane.h"
 #include "service/hosted/hosted_shard.h"
 #include "service/hosted/shard_stores.h"
+#include "service/requests/held_requests.h"
 
 namespace clusterkit {
 
 // Runs the replicas that the record places at this node, reports them to the node, and hands each
 // request to the replica of its slot. See engine/hosted/hosting.h.
-class HostedShards {
+class HostedShards final : public DataPlane {
  public:
   // Both arguments must outlive this object.
   HostedShards(ServiceContext& context, StateMachines& machines)
       : context_(context),
         batches_(context, links_, machines, [this] { OnDiskFree(); }),
         stores_(context, machines, [this] { UpdateSoon(); }) {}
-  ~HostedShards() { links_.StopSending(); }
+  ~HostedShards() override { links_.StopSending(); }
 
-  static absl::Status CheckCopies(int copies);
-  // Starts the host, too. The errors of Service::Start.
-  absl::Status Start(Node* node, ShardControl* control, const Endpoint& listen);
+  absl::Status Start(Node* node, const Endpoint& listen) override;
+  bool JoinFounders(std::vector<Endpoint> founders, int copies) override;
+  absl::Status CheckCopies(int copies) const override;
   // Tells the cluster that this node takes replicas, of shards with so many copies.
-  void Offer(int copies);
-  void Pause(bool paused);
-  void PauseCluster(bool paused);
-  void OnSpace(const std::optional<StateMachines::Space>& space);
-  void Yield(bool yields);
-  void Tick();
+  void OnSeeds(int copies) override;
+  void Tick(bool left) override;
+  void OnSpace(const StateMachines::Space& space) override;
+  void Submit(Request&& request, Instant now) override;
+  void FailRequests(const char* why) override;
+  void PausePlacement(bool paused) override;
+  void PauseCluster(bool paused) override;
+  void YieldPrimaries(bool yields) override;
+  Service::Status status() const override;
+  void AddTo(ServiceReport& report) const override;
+  std::vector<placement::Shard> shards() const override;
+  std::string DescribeShards() const override;
+
   // The cluster has one shard in each process. GiveWay() then ends this object's part, and hands
   // the links to that shard.
   bool IsOutOfPlace() const;
   void GiveWay(Transport::Handler* handler);
-  void Submit(Request&& request, Instant now);
-  void FailRequests(const char* why);
-
-  Service::Status status() const;
-  std::vector<placement::Shard> shards() const;
-  std::string Describe() const;
-  void AddTo(ServiceReport& report) const;
 
  private:
   struct Route {
@@ -69,8 +69,9 @@ class HostedShards {
   void Report();
   const Route* RouteOf(SlotId slot) const;  // Null: requests have to wait.
   void Forward(Request&& request, const Route& route, Instant now);
-  void Hold(Request request);
+
   void RetryHeld();
+  void RefuseHeld(Instant due, const char* why);
 
   ServiceContext& context_;
   SharedLinks links_{context_};
@@ -83,10 +84,8 @@ class HostedShards {
   record::VersionPtr wanted_by_;
   std::vector<Route> routes_;
   std::vector<uint16_t> route_of_ = std::vector<uint16_t>(kSlotCount, kNoRoute);  // By slot.
-  std::deque<Request> held_;
-  std::set<SlotId> held_slots_;
-  size_t held_bytes_ = 0;
-  std::optional<record::HostReport> report_;  // As the node has it. Empty: before Offer().
+  HeldRequests held_;  // For shards that have no replica here, and no living primary.
+  std::optional<record::HostReport> report_;  // As the node has it. Empty: before OnSeeds().
   bool paused_ = false, yields_ = false, update_posted_ = false;
   // What the record is to say of a pause, and until when this node asks for that.
   std::optional<std::pair<bool, Instant>> pause_wish_;

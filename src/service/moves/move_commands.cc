@@ -10,9 +10,6 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "clusterkit/routing.h"
-#include "engine/hosted/hosting.h"
-#include "model/min_copies.h"
 
 namespace clusterkit {
 
@@ -24,40 +21,43 @@ absl::Status MoveCommands::CheckMayMove() const {
 
 absl::Status MoveCommands::MoveSlots(const SlotSet& slots, const NodeId& to) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
-  const std::shared_ptr<const ClusterView> view = context_.View();
-  const NodeView* target = view->Find(to);
+  const std::shared_ptr<const ClusterView> nodes = context_.node().view();
+  const NodeView* target = nodes->Find(to);
   if (target == nullptr) return absl::NotFoundError("unknown node");
-  if (target->role != Role::kPrimary || target->shard == view->self().shard) {
+  if (target->role != Role::kPrimary || target->shard == nodes->self().shard) {
     return absl::InvalidArgumentError("the target must be the primary of another shard");
   }
-  const int copies = CountCopies(*view, target->shard),
-            least = MinCopies(context_.node().options(), *view);
+  return Plan(slots, target->shard);
+}
+
+absl::Status MoveCommands::Plan(const SlotSet& slots, const ShardId& to) {
+  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
+  const int copies = assigned->CensusOf(to).online,
+            least = assigned->MinCopies(context_.node().options());
   if (copies < least) {
     return absl::FailedPreconditionError(absl::StrCat("the target's shard has ", copies,
                                                       " nodes, and safe writes need ", least,
                                                       ": give it replicas first"));
   }
   SlotSet foreign = slots;
-  foreign.Remove(view->slots().SlotsOf(view->self().id));
+  foreign.Remove(assigned->slots);
   if (!foreign.Empty()) {
     return absl::FailedPreconditionError(
         absl::StrCat("slot ", foreign.Ranges().front().first.value, " is not here"));
   }
-  copy_.Write(Record::Kind::kPlan, {}, EncodePlan(slots, target->shard));
+  copy_.Write(Record::Kind::kPlan, {}, EncodePlan(slots, to));
 
   return absl::OkStatus();
 }
 
-absl::Status MoveCommands::MoveRest(SlotSet slots, const NodeId& to) {
+absl::Status MoveCommands::MoveRest(SlotSet slots, const ShardId& to) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
-  const std::shared_ptr<const ClusterView> view = context_.View();
-  const NodeView* target = view->Find(to);
   slots.Remove(copy_.ledger().away());
   for (const SlotId slot : copy_.ledger().leaving()) {
     const std::optional<SlotLedger::Entry> entry = copy_.ledger().Find(slot);
-    if (target != nullptr && entry && entry->peer == target->shard) slots.Remove(slot);
+    if (entry && entry->peer == to) slots.Remove(slot);
   }
-  return slots.Empty() ? absl::OkStatus() : MoveSlots(slots, to);
+  return slots.Empty() ? absl::OkStatus() : Plan(slots, to);
 }
 
 absl::Status MoveCommands::CancelMove() {
@@ -72,12 +72,12 @@ absl::Status MoveCommands::CancelMove() {
 
 absl::StatusOr<SlotSet> MoveCommands::TakeBackSlots() {
   CLUSTERKIT_RETURN_IF_ERROR(CheckMayMove());
-  const std::shared_ptr<const ClusterView> view = context_.View();
+  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
   // A node that is cut off may have a stale view of the other shard.
-  if (!MayAcknowledge(*view, context_.Now())) {
+  if (context_.Now() >= assigned->serve_until()) {
     return absl::FailedPreconditionError("this node does not reach a majority of the voters");
   }
-  const SlotSet back = moves()->departures.TakeBack(*view);
+  const SlotSet back = moves()->departures.TakeBack(*assigned);
   if (back.Empty()) {
     return absl::FailedPreconditionError(
         "no slot waits for a shard whose nodes have all failed or were forgotten");
@@ -90,10 +90,9 @@ absl::StatusOr<SlotSet> MoveCommands::TakeBackSlots() {
 int MoveCommands::CountSlotsToMove() const {
   const SlotLedger& ledger = copy_.ledger();
   if (!context_.started()) return 0;
-  const std::shared_ptr<const ClusterView> view = context_.View();
+  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
   const auto waits = [&](SlotId slot) {
-    const NodeView* owner = view->OwnerOf(slot);
-    return owner == nullptr || owner->shard == view->self().shard;
+    return assigned->ShardOf(slot).value_or(assigned->self.shard) == assigned->self.shard;
   };
   const auto handed_off =
       std::count_if(ledger.handed_off().begin(), ledger.handed_off().end(), waits);
@@ -106,7 +105,7 @@ bool MoveCommands::OnMessage(LinkId link, const CopyMessage& message) {
   } else if (const auto* parts = std::get_if<PartsMessage>(&message)) {
     if (!moves() || shard_.paused())
       return false;  // On a new link the source asks again which parts are here.
-    moves()->arrivals.OnParts(link, *parts, *context_.View(), context_.Now());
+    moves()->arrivals.OnParts(link, *parts, *context_.Assignment(), context_.Now());
   } else if (const auto* confirm = std::get_if<ConfirmMessage>(&message)) {
     if (moves()) moves()->departures.OnConfirm(link, *confirm, context_.Now());
   } else if (const auto* has = std::get_if<HasMessage>(&message)) {
@@ -124,13 +123,13 @@ bool MoveCommands::OnMessage(LinkId link, const CopyMessage& message) {
 void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
   links_.KeepForNow(link);
   if (shard_.paused()) return;  // The source repeats the offer.
-  const std::shared_ptr<const ClusterView> view = context_.View();
+  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
   if (moves()) {
-    return moves()->arrivals.OnOffer(link, offer, *view, MayAcknowledge(*view, context_.Now()),
-                                     context_.Now());
+    return moves()->arrivals.OnOffer(link, offer, *assigned,
+                                     context_.Now() < assigned->serve_until(), context_.Now());
   }
-  const NodeView self = view->self();
-  if (self.role != Role::kPrimary || self.slot_count > 0 || record::IsHosted(*view)) return;
+  if (assigned->self.role != Role::kPrimary || assigned->slot_count > 0 || assigned->permanent)
+    return;
   const auto known = copy_.ledger().Find(offer.slot);
   const uint64_t number = known ? known->number : 0;
   if (offer.stage == OfferMessage::Stage::kLost) {

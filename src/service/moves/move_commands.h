@@ -22,7 +22,7 @@ class MoveCommands {
   absl::Status CancelMove();
   absl::StatusOr<SlotSet> TakeBackSlots();
   // As MoveSlots, for those of the slots that are not on their way yet.
-  absl::Status MoveRest(SlotSet slots, const NodeId& to);
+  absl::Status MoveRest(SlotSet slots, const ShardId& to);
   int CountSlotsToMove() const;
 
   // Returns false if this node has no use for the message. The caller then closes the link.
@@ -34,6 +34,7 @@ class MoveCommands {
     return shard_.leader() != nullptr ? &shard_.leader()->moves() : nullptr;
   }
   absl::Status CheckMayMove() const;
+  absl::Status Plan(const SlotSet& slots, const ShardId& to);
   void OnOffer(LinkId link, const OfferMessage& offer);
 
   ServiceContext& context_;

@@ -24,17 +24,17 @@ constexpr size_t kMostArriving = 1000;
 
 }  // namespace
 
-void SlotArrivals::Advance(const ClusterView& view, bool leased, Instant now) {
+void SlotArrivals::Advance(const ShardAssignment& assigned, bool leased, Instant now) {
   Confirm();
   // A copy of this shard that hangs is left out even if the source does not wait for that.
   if (!copy_->ledger().arriving().empty()) (void)records_->IsSafe(copied_);
-  Forget(view, now);
+  Forget(assigned, now);
   for (const auto& [slot, asked] : std::exchange(fenced_, {}))
-    OnOffer(asked.first, asked.second, view, leased, now);
+    OnOffer(asked.first, asked.second, assigned, leased, now);
   // The controller takes a claim only from a hosted shard's present primary, so a successor need
   // not outwait the lease of its predecessor while nobody serves these slots.
-  if (leased || (record::IsHosted(view) && now < view.safe_until())) Claim(view, now);
-  if (leased && view.record() != nullptr && view.copies().agreed.tainted) Inherit(view);
+  if (leased || (assigned.permanent && now < assigned.safe_until())) Claim(assigned, now);
+  if (leased && assigned.recorded() && assigned.copies->agreed.tainted) Inherit(assigned);
 }
 
 void SlotArrivals::HangUp(LinkId link) {
@@ -49,20 +49,20 @@ void SlotArrivals::OnLinkDown(LinkId link) {
 }
 
 // While this shard waits to hear that a slot was taken elsewhere, it has the only safe data.
-bool SlotArrivals::MayCome(SlotId slot, uint64_t number, const ClusterView& view) const {
+bool SlotArrivals::MayCome(SlotId slot, uint64_t number, const ShardAssignment& assigned) const {
   const SlotLedger& ledger = copy_->ledger();
   if (const auto entry = ledger.Find(slot)) {
     return entry->state == State::kGone && entry->number < number;
   }
-  const NodeView* owner = view.OwnerOf(slot);
-  return owner == nullptr || owner->id != view.self().id;
+  return !assigned.slots.Contains(slot);
 }
 
-bool SlotArrivals::Fits(const PartsMessage::Part& part, const ClusterView& view) const {
+bool SlotArrivals::Fits(const PartsMessage::Part& part, const ShardAssignment& assigned) const {
   const auto& arriving = copy_->ledger().arriving();
   const auto found = arriving.find(part.slot);
   if (part.piece == 1) {
-    if (!MayCome(part.slot, part.number, view) || !Stays(copy_->ledger(), view)) return false;
+    if (!MayCome(part.slot, part.number, assigned) || !Stays(copy_->ledger(), assigned))
+      return false;
     if (found == arriving.end()) return arriving.size() < kMostArriving;
     // A leader that was replaced, and does not know it, is no match for its successor.
     return std::tie(part.number, part.at) >= std::tie(found->second.number, found->second.at);
@@ -73,10 +73,10 @@ bool SlotArrivals::Fits(const PartsMessage::Part& part, const ClusterView& view)
   return here.pieces == part.piece - 1 && here.at == part.at;
 }
 
-void SlotArrivals::OnParts(LinkId link, const PartsMessage& parts, const ClusterView& view,
+void SlotArrivals::OnParts(LinkId link, const PartsMessage& parts, const ShardAssignment& assigned,
                            Instant now) {
   for (const PartsMessage::Part& part : parts.parts) {
-    if (!Fits(part, view)) return HangUp(link);  // The source begins anew.
+    if (!Fits(part, assigned)) return HangUp(link);  // The source begins anew.
     heard_[part.slot] = now;
     copied_ = copy_->Write(Record::Kind::kCopy, part.slot,
                            EncodeCopy({part.number, part.piece, part.at}, part.data), part.header);
@@ -102,23 +102,23 @@ void SlotArrivals::Confirm() {
 // An earlier move of the slot may have been called off, although this log has taken the slot, or is
 // about to. The source exports the slot anew only after an answer, and by then no earlier move can
 // bring the slot here. So this shard never claims old data.
-bool SlotArrivals::FenceEarlierMoves(const OfferMessage& offer, const ClusterView& view) {
+bool SlotArrivals::FenceEarlierMoves(const OfferMessage& offer, const ShardAssignment& assigned) {
   const SlotLedger& ledger = copy_->ledger();
   if (ledger.handed_off().contains(offer.slot)) return false;
   if (ledger.Find(offer.slot).value_or(SlotLedger::Entry()).number + 1 < offer.number) {
-    const NodeView* owner = view.OwnerOf(offer.slot);
-    if (owner == nullptr || owner->shard == view.self().shard) return false;
+    if (assigned.ShardOf(offer.slot).value_or(assigned.self.shard) == assigned.self.shard)
+      return false;
     records_->Write(Record::Kind::kDrop, offer.slot, EncodeFence(offer.number - 1));
   }
   return records_->IsSafe(offer.slot);
 }
 
-void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const ClusterView& view,
+void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const ShardAssignment& assigned,
                            bool leased, Instant now) {
   const SlotLedger& ledger = copy_->ledger();
   const SlotId slot = offer.slot;
-  if (view.record() != nullptr && offer.stage == Stage::kPlanned &&
-      !FenceEarlierMoves(offer, view)) {
+  if (assigned.recorded() && offer.stage == Stage::kPlanned &&
+      !FenceEarlierMoves(offer, assigned)) {
     // The answer follows as soon as the fence is safe.
     if (!records_->IsSafe(slot) && fenced_.size() < kMostQuestions)
       fenced_.emplace(slot, std::pair(link, offer));
@@ -140,7 +140,7 @@ void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const Cluster
     at = offer.at;
     taken = entry ? entry->state == State::kOwned || entry->state == State::kLeaving ||
                         (entry->state == State::kHandedOff && number > offer.number)
-                  : !MayCome(slot, offer.number, view);
+                  : !MayCome(slot, offer.number, assigned);
   } else if (!taken && (offer.stage == Stage::kEmpty ||
                         (offer.stage == Stage::kComplete && at != Position() && at == offer.at))) {
     records_->Write(Record::Kind::kTake, slot,
@@ -149,7 +149,7 @@ void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const Cluster
   } else if (!taken && offer.stage == Stage::kComplete) {
     return HangUp(link);  // The source begins anew.
   } else if (!taken && number < offer.number &&
-             (!MayCome(slot, offer.number, view) || !Stays(ledger, view))) {
+             (!MayCome(slot, offer.number, assigned) || !Stays(ledger, assigned))) {
     return;  // Not yet.
   }
   if (!taken) {
@@ -160,14 +160,14 @@ void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const Cluster
 }
 
 // After that the source hears that the slot was taken.
-void SlotArrivals::Claim(const ClusterView& view, Instant now) {
+void SlotArrivals::Claim(const ShardAssignment& assigned, Instant now) {
   const SlotLedger& ledger = copy_->ledger();
   if ((!ledger.has_entries() || ledger.taken().Empty()) && questions_.empty()) return;
-  if (std::exchange(seen_, view.version()) != view.version()) {
-    if (view.record() != nullptr) claimed_ = {};  // The record may allow the claim by now.
+  if (std::exchange(seen_, assigned.version) != assigned.version) {
+    if (assigned.recorded()) claimed_ = {};  // The record may allow the claim by now.
   }
   SlotSet unclaimed = copy_->ledger().taken(), missing;
-  unclaimed.Remove(owned_.In(view));
+  unclaimed.Remove(assigned.slots);
   unclaimed.ForEach([&](SlotId slot) {
     if (records_->IsSafe(slot)) missing.Add(slot);
   });
@@ -192,12 +192,12 @@ void SlotArrivals::Claim(const ClusterView& view, Instant now) {
 }
 
 // A recovery may give this shard slots that it once gave away. They begin without data.
-void SlotArrivals::Inherit(const ClusterView& view) {
+void SlotArrivals::Inherit(const ShardAssignment& assigned) {
   // The first slot of a shard comes with an offer.
-  if (std::exchange(inherited_, view.version()) == view.version() || view.self().slot_count < 2)
+  if (std::exchange(inherited_, assigned.version) == assigned.version || assigned.slot_count < 2)
     return;
-  SlotSet back = Common(view.slots().SlotsOf(view.self().id), copy_->ledger().away());
-  back.Remove(view.record()->exporting);
+  SlotSet back = Common(assigned.slots, copy_->ledger().away());
+  back.Remove(assigned.exporting);
   back.ForEach([this](SlotId slot) {
     const SlotLedger::Entry entry = *copy_->ledger().Find(slot);
     if (entry.state != State::kGone) return;
@@ -206,13 +206,11 @@ void SlotArrivals::Inherit(const ClusterView& view) {
 }
 
 // A move may be called off, and an operator may decide that the slot is of this shard.
-void SlotArrivals::Forget(const ClusterView& view, Instant now) {
+void SlotArrivals::Forget(const ShardAssignment& assigned, Instant now) {
   std::vector<SlotId> lost;
   for (const auto& [slot, arrival] : copy_->ledger().arriving()) {
     const Instant heard = heard_.try_emplace(slot, now).first->second;
-    const NodeView* owner = view.OwnerOf(slot);
-    const bool ours =
-        !copy_->ledger().Find(slot) && owner != nullptr && owner->id == view.self().id;
+    const bool ours = !copy_->ledger().Find(slot) && assigned.slots.Contains(slot);
     if (now - heard > kForget || ours) lost.push_back(slot);
   }
   for (const SlotId slot : lost) {

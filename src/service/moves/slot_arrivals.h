@@ -10,15 +10,13 @@
 #include <utility>
 #include <vector>
 
-#include "clusterkit/cluster_view.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
-#include "engine/hosted/hosting.h"
 #include "service/copy/shard_copy.h"
 #include "service/moves/move_effects.h"
 #include "service/moves/move_records.h"
-#include "service/moves/owned_slots.h"
+#include "service/replication/assignment.h"
 #include "service/replication/message.h"
 
 namespace clusterkit {
@@ -34,10 +32,11 @@ class SlotArrivals {
       : copy_(copy), records_(records), effects_(effects) {}
 
   // See SlotMoves.
-  void Advance(const ClusterView& view, bool leased, Instant now);
-  void OnOffer(LinkId link, const OfferMessage& offer, const ClusterView& view, bool leased,
+  void Advance(const ShardAssignment& assigned, bool leased, Instant now);
+  void OnOffer(LinkId link, const OfferMessage& offer, const ShardAssignment& assigned, bool leased,
                Instant now);
-  void OnParts(LinkId link, const PartsMessage& parts, const ClusterView& view, Instant now);
+  void OnParts(LinkId link, const PartsMessage& parts, const ShardAssignment& assigned,
+               Instant now);
   void OnLinkDown(LinkId link);
 
  private:
@@ -51,18 +50,18 @@ class SlotArrivals {
     uint64_t number = 0;
   };
 
-  bool MayCome(SlotId slot, uint64_t number, const ClusterView& view) const;
+  bool MayCome(SlotId slot, uint64_t number, const ShardAssignment& assigned) const;
   // A shard that has given away its last slot is about to have no log.
-  bool Stays(const SlotLedger& ledger, const ClusterView& view) const {
-    return record::IsHosted(view) || ledger.HasOneOf(owned_.In(view));
+  bool Stays(const SlotLedger& ledger, const ShardAssignment& assigned) const {
+    return assigned.permanent || ledger.HasOneOf(assigned.slots);
   }
-  bool Fits(const PartsMessage::Part& part, const ClusterView& view) const;
+  bool Fits(const PartsMessage::Part& part, const ShardAssignment& assigned) const;
   // Returns whether the offer may be answered.
-  bool FenceEarlierMoves(const OfferMessage& offer, const ClusterView& view);
-  void Inherit(const ClusterView& view);
+  bool FenceEarlierMoves(const OfferMessage& offer, const ShardAssignment& assigned);
+  void Inherit(const ShardAssignment& assigned);
   void Confirm();
-  void Claim(const ClusterView& view, Instant now);
-  void Forget(const ClusterView& view, Instant now);
+  void Claim(const ShardAssignment& assigned, Instant now);
+  void Forget(const ShardAssignment& assigned, Instant now);
   void HangUp(LinkId link);
 
   ShardCopy* copy_;
@@ -72,10 +71,9 @@ class SlotArrivals {
   std::map<SlotId, Instant> heard_;  // Of slots that arrive.
   uint64_t copied_ = 0;              // The last record with a part.
   std::vector<Question> questions_;  // "Was it taken?"
-  uint64_t seen_ = 0;                // Version of the view.
-  mutable OwnedSlots owned_;
+  uint64_t seen_ = 0;                // Version of the assignment.
   std::map<SlotId, std::pair<LinkId, OfferMessage>> fenced_;  // Offers that wait for their fences.
-  uint64_t inherited_ = 0;                                    // Version of the view.
+  uint64_t inherited_ = 0;                                    // Version of the assignment.
   Instant claimed_at_ = Instant::InfinitePast();
   SlotSet claimed_;
   std::optional<Instant> gathers_since_;  // Some of the unclaimed slots are safe, and some are not.

@@ -2,10 +2,7 @@
 
 #include <algorithm>
 
-#include "absl/strings/numbers.h"
 #include "clusterkit/service/service.h"
-#include "engine/hosted/hosting.h"
-#include "service/hosted/shared_links.h"
 
 namespace clusterkit {
 namespace {
@@ -22,53 +19,20 @@ constexpr size_t kMostBytesWaiting = size_t{64} << 20;
 // Slots that are looked into at a time.
 constexpr size_t kMostLooks = 100;
 
-// The node of a shard that owns slots, or is about to receive its first one.
-const NodeView* LeaderOf(const ClusterView& view, const ShardId& shard) {
-  if (const NodeView* owner = view.PrimaryOf(shard)) return owner;
-  for (const NodeView* node : view.primaries_without_slots()) {
-    if (node->shard == shard) return node;
-  }
-  return nullptr;
-}
-
-bool IsAlive(const ClusterView& view, const ShardId& shard) {
-  return std::any_of(view.nodes().begin(), view.nodes().end(), [&](const auto& node) {
-    return node->shard == shard && node->health != Health::kFail;
-  });
-}
-
 }  // namespace
 
-int CountCopies(const ClusterView& view, const ShardId& shard) {
-  const auto& nodes = view.nodes();
-  return static_cast<int>(std::count_if(nodes.begin(), nodes.end(), [&](const auto& node) {
-    return node->shard == shard && node->health == Health::kOnline;
-  }));
-}
-
-Endpoint CopiesEndpoint(const NodeView& node) {
-  const auto port = node.details.metadata.find(Service::kCopiesPort);
-  uint32_t number = 0;
-  if (port == node.details.metadata.end() || !absl::SimpleAtoi(port->second, &number) ||
-      number > UINT16_MAX) {
-    return node.client;
-  }
-  if (number == 0) return {};  // It is not open yet.
-  return {node.bus.host, static_cast<uint16_t>(number)};
-}
-
-SlotDepartures::Peer* SlotDepartures::Reach(const ClusterView& view, const ShardId& shard,
+SlotDepartures::Peer* SlotDepartures::Reach(const ShardAssignment& assigned, const ShardId& shard,
                                             Instant now) {
   const auto found = peers_.find(shard);
   const bool up = found != peers_.end() && found->second.state == Peer::State::kUp;
-  if (up && found->second.looked_up == view.version()) return &found->second;
-  const NodeView* leader = LeaderOf(view, shard);
-  const Endpoint to = leader == nullptr ? Endpoint() : CopiesEndpoint(*leader);
+  if (up && found->second.looked_up == assigned.version) return &found->second;
+  const std::optional<ShardAssignment::Primary> leader = assigned.PrimaryOf(shard);
+  const Endpoint to = leader ? leader->address : Endpoint();
   if (found != peers_.end()) {
     Peer& peer = found->second;
-    const bool same = leader != nullptr && peer.node == leader->id && peer.address == to;
+    const bool same = leader && peer.node == leader->id && peer.address == to;
     if (same && up) {
-      peer.looked_up = view.version();
+      peer.looked_up = assigned.version;
       return &peer;
     }
     if (same && (peer.state == Peer::State::kDialling || now - peer.since < kRepeat)) {
@@ -78,13 +42,13 @@ SlotDepartures::Peer* SlotDepartures::Reach(const ClusterView& view, const Shard
     Lose(shard, peer, now);
     peers_.erase(found);
   }
-  if (leader == nullptr || to.host.empty()) return nullptr;
+  if (!leader || to.host.empty()) return nullptr;
   Peer& peer = peers_[shard];
   peer.link = new_link_();
   peer.node = leader->id;
   peer.address = to;
   peer.since = now;
-  effects_->dial.push_back({peer.link, record::IsHosted(view) ? ReplicaAddress(shard, to) : to});
+  effects_->dial.push_back({peer.link, to});
   return nullptr;
 }
 
@@ -126,19 +90,19 @@ std::vector<LinkId> SlotDepartures::links() const {
   return links;
 }
 
-bool SlotDepartures::TakeStandstill(const ClusterView& view, Instant now) {
+bool SlotDepartures::TakeStandstill(const ShardAssignment& assigned, Instant now) {
   const SlotLedger& ledger = copy_->ledger();
   const Instant failed_since = std::exchange(target_failed_since_, std::nullopt).value_or(now);
   if (std::exchange(answered_, false)) return false;
   // The target may have claimed some of the slots before it fell silent.
   return std::ranges::any_of(ledger.handed_off(), [&](SlotId slot) {
-    if (view.OwnerOf(slot) != &view.self()) return false;
+    if (!assigned.slots.Contains(slot)) return false;
     const ShardId shard = ledger.Find(slot)->peer;
-    const NodeView* target = LeaderOf(view, shard);
-    if (target == nullptr || target->health != Health::kFail) return target != nullptr;
+    const std::optional<ShardAssignment::Primary> target = assigned.PrimaryOf(shard);
+    if (!target || target->health != Health::kFail) return target.has_value();
     // A target that has failed gets a successor at once, unless only this node does not hear it.
     target_failed_since_ = failed_since;
-    return now - failed_since >= patience_ && Judge(view, shard).lives;
+    return now - failed_since >= patience_ && Judge(assigned, shard).lives;
   });
 }
 
@@ -163,20 +127,20 @@ size_t SlotDepartures::bytes_waiting() const {
   return bytes;
 }
 
-void SlotDepartures::Advance(const ClusterView& view, bool leased, Instant now) {
-  recorded_ = view.record() != nullptr;
-  if (recorded_) DropTaken(view);
+void SlotDepartures::Advance(const ShardAssignment& assigned, bool leased, Instant now) {
+  recorded_ = assigned.recorded();
+  if (recorded_) DropTaken(assigned);
   NoteChanges();
   BoundChanges(now);
   GiveUpSilent(now);
   PayDebt(now);
-  Choose(view, now);
+  Choose(assigned, now);
   // Changes come first, as their slots are about to leave.
   for (const bool changes : {true, false}) {
     for (auto& [slot, departure] : departures_) {
       if (departure.step == Departure::Step::kAsks) continue;
       if (changes != (departure.step == Departure::Step::kFollows)) continue;
-      Peer* peer = Reach(view, departure.to, now);
+      Peer* peer = Reach(assigned, departure.to, now);
       if (peer == nullptr) continue;
       if (changes) {
         SendChanges(slot, departure, *peer);
@@ -186,11 +150,11 @@ void SlotDepartures::Advance(const ClusterView& view, bool leased, Instant now) 
     }
   }
   for (auto& [shard, peer] : peers_) Flush(peer);
-  for (auto& [slot, departure] : departures_) Offer(slot, departure, view, now);
-  HandOff(view, now);
+  for (auto& [slot, departure] : departures_) Offer(slot, departure, assigned, now);
+  HandOff(assigned, now);
   if (!leased) return;
-  if (recorded_) CallOff(view);
-  Ask(view, now);
+  if (recorded_) CallOff(assigned);
+  Ask(assigned, now);
 }
 
 // --- What is copied ------------------------------------------------------------------------------
@@ -236,12 +200,12 @@ void SlotDepartures::BoundChanges(Instant now) {
   }
 }
 
-void SlotDepartures::Choose(const ClusterView& view, Instant now) {
+void SlotDepartures::Choose(const ShardAssignment& assigned, Instant now) {
   const SlotLedger& ledger = copy_->ledger();
   std::erase_if(departures_, [&](const auto& departure) {
     const auto entry = ledger.Find(departure.first);
     return !entry || entry->peer != departure.second.to ||
-           (entry->state == SlotLedger::State::kLeaving && !Judge(view, entry->peer).has_slots);
+           (entry->state == SlotLedger::State::kLeaving && !Judge(assigned, entry->peer).has_slots);
   });
   if (std::exchange(lost_link_, false)) PutOffExcess();
   for (const SlotId slot : ledger.handed_off()) {
@@ -251,23 +215,23 @@ void SlotDepartures::Choose(const ClusterView& view, Instant now) {
     found->second.to = entry.peer;
     found->second.number = entry.number;
     // The first slot of a shard goes without pieces, and so without its requests.
-    const NodeView* owner = view.OwnerOf(slot);
     const bool first =
-        !Judge(view, entry.peer).has_slots || (owner != nullptr && owner->shard == entry.peer);
+        !Judge(assigned, entry.peer).has_slots || assigned.ShardOf(slot) == entry.peer;
     found->second.empty = IsEmpty(slot) && (first || !copy_->requests().Has(slot));
   }
   // Those that wait for a lost shard may be many, so they are not looked at each time.
   const auto before = std::make_pair(departures_.size(), ledger.leaving().size());
   if (before == chose_ && now - chose_at_ < Service::kTick) return;
   chose_at_ = now;
-  const auto awaited = std::ranges::count_if(
-      ledger.handed_off(), [&](SlotId slot) { return Judge(view, ledger.Find(slot)->peer).lives; });
+  const auto awaited = std::ranges::count_if(ledger.handed_off(), [&](SlotId slot) {
+    return Judge(assigned, ledger.Find(slot)->peer).lives;
+  });
   size_t room =
       window_.Room(departures_.size() - ledger.handed_off().size(), static_cast<size_t>(awaited));
   for (const SlotId slot : ledger.leaving()) {
     if (room == 0) break;
     const SlotLedger::Entry entry = *ledger.Find(slot);
-    if (!Judge(view, entry.peer).has_slots) continue;
+    if (!Judge(assigned, entry.peer).has_slots) continue;
     const auto [found, added] = departures_.try_emplace(slot);
     if (!added) continue;
     found->second.to = entry.peer;
@@ -276,7 +240,7 @@ void SlotDepartures::Choose(const ClusterView& view, Instant now) {
     --room;
   }
   chose_ = {departures_.size(), ledger.leaving().size()};
-  BeginShard(view, now);
+  BeginShard(assigned, now);
 }
 
 // A target with too many arrivals hangs up. It has the first slots already, so those get through
@@ -290,34 +254,36 @@ void SlotDepartures::PutOffExcess() {
   });
 }
 
-const SlotDepartures::Target& SlotDepartures::Judge(const ClusterView& view, const ShardId& shard) {
-  if (std::exchange(judged_, view.version()) != view.version()) targets_.clear();
+const SlotDepartures::Target& SlotDepartures::Judge(const ShardAssignment& assigned,
+                                                    const ShardId& shard) {
+  if (std::exchange(judged_, assigned.version) != assigned.version) targets_.clear();
   const auto [found, first] = targets_.try_emplace(shard);
   if (first) {
-    const bool lives = IsAlive(view, shard);
-    const bool has_log = view.PrimaryOf(shard) != nullptr || record::IsHosted(view);
-    found->second = {lives, lives && has_log, CountCopies(view, shard)};
+    const ShardAssignment::Census census = assigned.CensusOf(shard);
+    const std::optional<ShardAssignment::Primary> primary = assigned.PrimaryOf(shard);
+    const bool has_log = assigned.permanent || (primary && primary->has_slots);
+    found->second = {census.lives, census.lives && has_log, census.online};
   }
   return found->second;
 }
 
 // A shard without slots has no log yet that could take anything. It begins with a slot in which
 // there is nothing to lose.
-void SlotDepartures::BeginShard(const ClusterView& view, Instant now) {
-  const auto slot = NextEmpty(view, now);
-  if (!slot || !MayLeave(view, *slot)) return;
-  const Peer* peer = Reach(view, copy_->ledger().Find(*slot)->peer, now);
-  if (peer == nullptr || !IsMarked(view, *slot, peer->node, now)) return;
+void SlotDepartures::BeginShard(const ShardAssignment& assigned, Instant now) {
+  const auto slot = NextEmpty(assigned, now);
+  if (!slot || !MayLeave(assigned, *slot)) return;
+  const Peer* peer = Reach(assigned, copy_->ledger().Find(*slot)->peer, now);
+  if (peer == nullptr || !IsMarked(assigned, *slot, peer->node, now)) return;
   records_->Write(Record::Kind::kHandOff, *slot, EncodeMove(0));
 }
 
-bool SlotDepartures::MayBegin(const ClusterView& view, const ShardId& to, Instant now) {
-  const Target& target = Judge(view, to);
-  if (!target.lives || target.has_slots || target.copies < LeastCopies(view)) return false;
+bool SlotDepartures::MayBegin(const ShardAssignment& assigned, const ShardId& to, Instant now) {
+  const Target& target = Judge(assigned, to);
+  if (!target.lives || target.has_slots || target.copies < LeastCopies(assigned)) return false;
   const bool begins = std::any_of(departures_.begin(), departures_.end(), [&](const auto& other) {
     return other.second.to == to && other.second.empty;
   });
-  return !begins && Reach(view, to, now) != nullptr;
+  return !begins && Reach(assigned, to, now) != nullptr;
 }
 
 bool SlotDepartures::IsEmpty(SlotId slot) {
@@ -327,7 +293,7 @@ bool SlotDepartures::IsEmpty(SlotId slot) {
 }
 
 // Only a copy shows whether a slot is empty, so this looks into a few, and goes on later.
-std::optional<SlotId> SlotDepartures::NextEmpty(const ClusterView& view, Instant now) {
+std::optional<SlotId> SlotDepartures::NextEmpty(const ShardAssignment& assigned, Instant now) {
   if (now - looked_at_ < Service::kTick) return std::nullopt;
   looked_at_ = now;
   const SlotLedger& ledger = copy_->ledger();
@@ -335,7 +301,7 @@ std::optional<SlotId> SlotDepartures::NextEmpty(const ClusterView& view, Instant
     auto slot = ledger.leaving().lower_bound(look_from_);
     if (slot == ledger.leaving().end()) slot = ledger.leaving().begin();
     look_from_ = *slot;
-    if (MayBegin(view, ledger.Find(*slot)->peer, now) && IsEmpty(*slot)) return *slot;
+    if (MayBegin(assigned, ledger.Find(*slot)->peer, now) && IsEmpty(*slot)) return *slot;
     ++look_from_.value;
   }
   return std::nullopt;
@@ -367,10 +333,9 @@ void SlotDepartures::OnConfirm(LinkId link, const ConfirmMessage& confirm, Insta
 
 // --- What is said of it --------------------------------------------------------------------------
 
-bool SlotDepartures::IsMarked(const ClusterView& view, SlotId slot, const NodeId& target,
+bool SlotDepartures::IsMarked(const ShardAssignment& assigned, SlotId slot, const NodeId& target,
                               Instant now) {
-  const OpenSlots::Mark* mark = view.open_slots().Find(slot);
-  if (mark != nullptr && mark->peer == target) return true;
+  if (assigned.PeerOf(slot) == target) return true;
   const auto [asked, first] = marked_at_.try_emplace(slot, now);
   if (!first && now - asked->second < kRepeat) return false;
   asked->second = now;
@@ -381,7 +346,7 @@ bool SlotDepartures::IsMarked(const ClusterView& view, SlotId slot, const NodeId
   return false;
 }
 
-void SlotDepartures::Offer(SlotId slot, Departure& departure, const ClusterView& view,
+void SlotDepartures::Offer(SlotId slot, Departure& departure, const ShardAssignment& assigned,
                            Instant now) {
   Stage stage = Stage::kPlanned;
   if (copy_->ledger().handed_off().contains(slot) && records_->IsSafe(slot)) {
@@ -390,16 +355,15 @@ void SlotDepartures::Offer(SlotId slot, Departure& departure, const ClusterView&
   }
   const bool complete = stage == Stage::kEmpty || stage == Stage::kComplete;
   if (now < departure.again && (!complete || departure.complete)) return;
-  Peer* peer = Reach(view, departure.to, now);
+  Peer* peer = Reach(assigned, departure.to, now);
   // Only an owner can mark a slot. If the target has claimed it already, its answer was lost.
-  const NodeView* owner = view.OwnerOf(slot);
-  const bool ours = owner != nullptr && owner->id == view.self().id;
-  if (peer == nullptr || (recorded_ && !Judge(view, departure.to).lives)) return;
+  const bool ours = assigned.slots.Contains(slot);
+  if (peer == nullptr || (recorded_ && !Judge(assigned, departure.to).lives)) return;
   // The offer makes the target give up the move before, so a failover must not bring that back.
   if (recorded_ && stage == Stage::kPlanned && departure.number > 1 && !records_->IsSafe(slot))
     return;
   const bool needs_mark = ours && (!recorded_ || copy_->ledger().handed_off().contains(slot));
-  if (needs_mark && !IsMarked(view, slot, peer->node, now)) return;
+  if (needs_mark && !IsMarked(assigned, slot, peer->node, now)) return;
   departure.again = now + kRepeat;
   departure.complete = complete;
   peer->asked = true;
@@ -445,12 +409,12 @@ bool SlotDepartures::Resume(SlotId slot, Departure& departure, const Position& a
   return true;
 }
 
-bool SlotDepartures::MayLeave(const ClusterView& view, SlotId slot) const {
+bool SlotDepartures::MayLeave(const ShardAssignment& assigned, SlotId slot) const {
   // The record would not become safe, and nobody would serve the slot.
-  if (view.copies().state == ShardCopies::State::kTooFew) return false;
+  if (assigned.copies->state == ShardCopies::State::kTooFew) return false;
   const SlotLedger& ledger = copy_->ledger();
   // Without a slot this shard has no log for those that are on their way here.
-  SlotSet others = owned_.In(view), unclaimed = ledger.taken();
+  SlotSet others = assigned.slots, unclaimed = ledger.taken();
   unclaimed.Remove(others);
   others.Remove(slot);
   return (ledger.arriving().empty() && unclaimed.Empty()) || ledger.HasOneOf(others);
@@ -499,8 +463,8 @@ std::map<ShardId, SlotDepartures::Batch> SlotDepartures::Batches(Instant now) co
   return batches;
 }
 
-void SlotDepartures::HandOff(const ClusterView& view, Instant now) {
-  if (view.copies().state == ShardCopies::State::kTooFew) return ServeAgain();
+void SlotDepartures::HandOff(const ShardAssignment& assigned, Instant now) {
+  if (assigned.copies->state == ShardCopies::State::kTooFew) return ServeAgain();
   const SlotLedger& ledger = copy_->ledger();
   std::map<ShardId, Batch> batches = Batches(now);
   for (auto& [slot, departure] : departures_) {
@@ -511,7 +475,7 @@ void SlotDepartures::HandOff(const ClusterView& view, Instant now) {
     // With a record, the mark lets the target take the slot; see SlotArrivals::FenceEarlierMoves.
     if (recorded_ && departure.step == Departure::Step::kAsks) continue;
     const Peer& peer = found->second;
-    const bool marked = IsMarked(view, slot, peer.node, now);
+    const bool marked = IsMarked(assigned, slot, peer.node, now);
     const uint64_t confirmed = peer.sent - peer.under_way.size();
     const bool whole = HasWhole(peer, departure);
     const bool nearly = whole && departure.changes.size() <= kFewChanges &&
@@ -520,7 +484,8 @@ void SlotDepartures::HandOff(const ClusterView& view, Instant now) {
     const bool begun = confirmed >= departure.begun_with;
     if (!marked || !(nearly || (begun && departure.change_bytes > kMostChangeBytes))) continue;
     if (batch.copies || batch.weight + WeightOf(departure) > MoveWindow::kMostWeight) continue;
-    if (Judge(view, departure.to).copies < LeastCopies(view) || !MayLeave(view, slot)) continue;
+    if (Judge(assigned, departure.to).copies < LeastCopies(assigned) || !MayLeave(assigned, slot))
+      continue;
     batch.weight += WeightOf(departure);
     records_->Write(Record::Kind::kHandOff, slot, EncodeMove(departure.number));
   }

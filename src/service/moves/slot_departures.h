@@ -13,7 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include "clusterkit/cluster_view.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
@@ -21,7 +20,7 @@
 #include "service/moves/move_effects.h"
 #include "service/moves/move_records.h"
 #include "service/moves/move_window.h"
-#include "service/moves/owned_slots.h"
+#include "service/replication/assignment.h"
 #include "service/replication/message.h"
 
 namespace clusterkit {
@@ -46,7 +45,7 @@ class SlotDepartures {
 
   // In bytes a second, for the pieces of slots that are still served. Zero: no limit.
   void LimitRate(uint64_t rate) { rate_ = rate; }
-  void Advance(const ClusterView& view, bool leased, Instant now);
+  void Advance(const ShardAssignment& assigned, bool leased, Instant now);
   void OnLinkUp(LinkId link);
   void OnLinkDown(LinkId link);
   void OnHas(LinkId link, const HasMessage& has);
@@ -54,11 +53,11 @@ class SlotDepartures {
   void OnTaken(LinkId link, const TakenMessage& taken);
   // Asks all other shards whether they have the slots that were handed off to a shard without a
   // living node, and keeps those that nobody has. Returns the slots that it asks for.
-  SlotSet TakeBack(const ClusterView& view);
+  SlotSet TakeBack(const ShardAssignment& assigned);
 
   // Whether slots that were handed off wait for a living target that has said nothing since the
   // last call.
-  bool TakeStandstill(const ClusterView& view, Instant now);
+  bool TakeStandstill(const ShardAssignment& assigned, Instant now);
 
   std::vector<LinkId> links() const;
   // Of slots that have not been taken yet.
@@ -76,7 +75,7 @@ class SlotDepartures {
     Endpoint address;
     enum class State : uint8_t { kDialling, kUp, kDown } state = State::kDialling;
     Instant since = {};
-    uint64_t looked_up = 0;  // The version of the view in which this was the leader.
+    uint64_t looked_up = 0;  // The version of the assignment in which this was the leader.
     PartsMessage next = {};  // That is about to be sent.
     size_t next_bytes = 0;
     uint64_t sent = 0;                  // Messages with parts.
@@ -107,7 +106,7 @@ class SlotDepartures {
     Instant again = Instant::InfinitePast();  // When the next offer is due.
     bool complete = false;                    // The target was told so.
   };
-  // What a view says of a shard that slots are to go to.
+  // What an assignment says of a shard that slots are to go to.
   struct Target {
     bool lives = false;
     bool has_slots = false;  // So it has a log that can take more.
@@ -123,22 +122,22 @@ class SlotDepartures {
   };
 
   // The leader of the other shard, and the link to it. Null: it is not known, or not up yet.
-  Peer* Reach(const ClusterView& view, const ShardId& shard, Instant now);
+  Peer* Reach(const ShardAssignment& assigned, const ShardId& shard, Instant now);
   void Lose(const ShardId& shard, Peer& peer, Instant since);
   Peer* Find(LinkId link, ShardId* shard = nullptr);
   void GiveUpSilent(Instant now);
-  bool IsMarked(const ClusterView& view, SlotId slot, const NodeId& target, Instant now);
-  const Target& Judge(const ClusterView& view, const ShardId& shard);
+  bool IsMarked(const ShardAssignment& assigned, SlotId slot, const NodeId& target, Instant now);
+  const Target& Judge(const ShardAssignment& assigned, const ShardId& shard);
 
   // Changes of the slots that are copied.
   void NoteChanges();
   void BoundChanges(Instant now);
-  void Choose(const ClusterView& view, Instant now);
+  void Choose(const ShardAssignment& assigned, Instant now);
   void PutOffExcess();
-  void BeginShard(const ClusterView& view, Instant now);
-  bool MayBegin(const ClusterView& view, const ShardId& to, Instant now);
+  void BeginShard(const ShardAssignment& assigned, Instant now);
+  bool MayBegin(const ShardAssignment& assigned, const ShardId& to, Instant now);
   // Of the slots that are to go to shards without slots, one without data.
-  std::optional<SlotId> NextEmpty(const ClusterView& view, Instant now);
+  std::optional<SlotId> NextEmpty(const ShardAssignment& assigned, Instant now);
   // Whether the state machine has nothing in the slot.
   bool IsEmpty(SlotId slot);
   // slot_departures_parts.cc
@@ -149,8 +148,8 @@ class SlotDepartures {
   void Add(Peer& peer, PartsMessage::Part part);
   void Flush(Peer& peer);
   static bool HasRoom(const Peer& peer);
-  void Offer(SlotId slot, Departure& departure, const ClusterView& view, Instant now);
-  void HandOff(const ClusterView& view, Instant now);
+  void Offer(SlotId slot, Departure& departure, const ShardAssignment& assigned, Instant now);
+  void HandOff(const ShardAssignment& assigned, Instant now);
   static bool HasWhole(const Peer& peer, const Departure& departure);
   static size_t WeightOf(const Departure& departure);
   // What keeps the slots for one shard from being marked or handed off.
@@ -159,26 +158,26 @@ class SlotDepartures {
     size_t weight = 0;                  // Of those that were handed off.
   };
   std::map<ShardId, Batch> Batches(Instant now) const;
-  bool MayLeave(const ClusterView& view, SlotId slot) const;
-  int LeastCopies(const ClusterView& view) const {
-    return view.record() != nullptr ? view.record()->min_copies : min_copies_;
+  bool MayLeave(const ShardAssignment& assigned, SlotId slot) const;
+  int LeastCopies(const ShardAssignment& assigned) const {
+    return assigned.recorded_min_copies.value_or(min_copies_);
   }
   void ServeAgain();
   // Serves a slot again that was handed off, and plans its move anew.
   void BeginAnew(SlotId slot);
   void Drop(SlotId slot, uint64_t number);
-  void DropTaken(const ClusterView& view);
-  void CallOff(const ClusterView& view);
+  void DropTaken(const ShardAssignment& assigned);
+  void CallOff(const ShardAssignment& assigned);
   void Stay(SlotId slot);
   // From the last record of the slot that the target has.
   bool Resume(SlotId slot, Departure& departure, const Position& at);
   static void Restart(Departure& departure);
-  void Ask(const ClusterView& view, Instant now);
+  void Ask(const ShardAssignment& assigned, Instant now);
   void AskAnew(Recall& recall);
   void OnAnswer(const ShardId& shard, const HasMessage& has);
   // Or nothing is to be decided any more.
   bool IsDecided(SlotId slot, Recall& recall, const std::set<ShardId>& others,
-                 const ClusterView& view, Instant now);
+                 const ShardAssignment& assigned, Instant now);
 
   ShardCopy* copy_;
   MoveRecords* records_;
@@ -188,7 +187,7 @@ class SlotDepartures {
   const absl::Duration patience_;  // For a target that answers nothing.
   uint64_t noted_;                 // The last record that was looked at for changes.
   std::map<SlotId, Instant> marked_at_;
-  uint64_t judged_ = 0;  // Version of the view, and what it says.
+  uint64_t judged_ = 0;  // Version of the assignment, and what it says.
   std::map<ShardId, Target> targets_;
   // When slots were chosen last, how many were copied then, and how many were to leave.
   Instant chose_at_ = Instant::InfinitePast();
@@ -197,7 +196,7 @@ class SlotDepartures {
   Instant looked_at_ = Instant::InfinitePast();
   std::map<ShardId, Peer> peers_;
   std::map<SlotId, Departure> departures_;
-  mutable OwnedSlots owned_;
+
   MoveWindow window_;
   uint64_t rate_ = 0;
   double debt_ = 0;  // Bytes that were sent ahead of the rate.
@@ -211,12 +210,6 @@ class SlotDepartures {
   std::map<SlotId, uint64_t>
       taken_;  // By the word of their targets, in the moves of these numbers.
 };
-
-// Nodes of the shard that are there.
-int CountCopies(const ClusterView& view, const ShardId& shard);
-
-// Where the other copies of a shard, and other shards, reach this node's service.
-Endpoint CopiesEndpoint(const NodeView& node);
 
 }  // namespace clusterkit
 

@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "clusterkit/cluster_view.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
@@ -17,6 +16,7 @@
 #include "service/moves/move_records.h"
 #include "service/moves/slot_arrivals.h"
 #include "service/moves/slot_departures.h"
+#include "service/replication/assignment.h"
 #include "service/replication/message.h"
 
 namespace clusterkit {
@@ -42,10 +42,10 @@ class SlotMoves {
 
   // Call it after each input. `safe`: no failover takes back the records up to here. `leased`: a
   // majority of the voters takes this node for the owner of its slots.
-  void Advance(const ClusterView& view, uint64_t safe, bool leased, Instant now) {
+  void Advance(const ShardAssignment& assigned, uint64_t safe, bool leased, Instant now) {
     records_.OnSafe(safe);
-    departures.Advance(view, leased, now);
-    arrivals.Advance(view, leased, now);
+    departures.Advance(assigned, leased, now);
+    arrivals.Advance(assigned, leased, now);
   }
   // The last record that must be safe before the moves go on. Zero: there is none.
   uint64_t awaited() const { return records_.awaited(); }

@@ -10,44 +10,45 @@ namespace clusterkit {
 namespace {
 
 // The record still gives the slot to this shard, so the move can be called off.
-bool EndsByRecord(const ClusterView& view, SlotId slot) {
-  return view.record() != nullptr && view.OwnerOf(slot) == &view.self();
+bool EndsByRecord(const ShardAssignment& assigned, SlotId slot) {
+  return assigned.recorded() && assigned.slots.Contains(slot);
 }
 
 }  // namespace
 
 // The target's word alone does not make this shard drop the data.
-void SlotDepartures::DropTaken(const ClusterView& view) {
+void SlotDepartures::DropTaken(const ShardAssignment& assigned) {
   std::erase_if(taken_, [&](const auto& taken) {
     const auto [slot, number] = taken;
     if (!copy_->ledger().handed_off().contains(slot)) return true;
-    if (EndsByRecord(view, slot)) return false;
+    if (EndsByRecord(assigned, slot)) return false;
     Drop(slot, number);
     return true;
   });
 }
 
 // The slot is served again once the record no longer exports it, and moves when its target is back.
-void SlotDepartures::CallOff(const ClusterView& view) {
+void SlotDepartures::CallOff(const ShardAssignment& assigned) {
   std::vector<SlotId> called_off;
   for (const SlotId slot : copy_->ledger().handed_off()) {
-    if (Judge(view, copy_->ledger().Find(slot)->peer).lives || !EndsByRecord(view, slot)) continue;
-    // A request for the mark may not show in the view yet.
-    if (marked_at_.erase(slot) > 0 || view.open_slots().Find(slot) != nullptr) {
+    if (Judge(assigned, copy_->ledger().Find(slot)->peer).lives || !EndsByRecord(assigned, slot))
+      continue;
+    // A request for the mark may not show in the assignment yet.
+    if (marked_at_.erase(slot) > 0 || assigned.PeerOf(slot)) {
       effects_->unmark.push_back(slot);
-    } else if (!view.record()->exporting.Contains(slot)) {
+    } else if (!assigned.exporting.Contains(slot)) {
       called_off.push_back(slot);
     }
   }
   for (const SlotId slot : called_off) BeginAnew(slot);
 }
 
-SlotSet SlotDepartures::TakeBack(const ClusterView& view) {
+SlotSet SlotDepartures::TakeBack(const ShardAssignment& assigned) {
   SlotSet back;
   for (const SlotId slot : copy_->ledger().handed_off()) {
     const SlotLedger::Entry entry = *copy_->ledger().Find(slot);
-    if (Judge(view, entry.peer).lives) continue;
-    if (!EndsByRecord(view, slot)) recalls_.try_emplace(slot, Recall{entry.number});
+    if (Judge(assigned, entry.peer).lives) continue;
+    if (!EndsByRecord(assigned, slot)) recalls_.try_emplace(slot, Recall{entry.number});
     back.Add(slot);
   }
   return back;
@@ -72,25 +73,21 @@ void SlotDepartures::OnAnswer(const ShardId& shard, const HasMessage& has) {
 }
 
 // The lost shard may have passed a slot on, and the next one, too.
-void SlotDepartures::Ask(const ClusterView& view, Instant now) {
-  // A view shows a controller only when it also shows that controller's word on far nodes.
-  if (recalls_.empty() || (view.record() != nullptr && !view.record()->controller)) return;
-  std::set<ShardId> others;
-  for (const auto& node : view.nodes()) {
-    const bool has_data = node->voting != Voting::kWitness && node->shard != view.self().shard;
-    if (has_data && node->health != Health::kFail) others.insert(node->shard);
-  }
+void SlotDepartures::Ask(const ShardAssignment& assigned, Instant now) {
+  if (recalls_.empty()) return;
+  const std::optional<std::set<ShardId>> others = assigned.LivingShards();
+  if (!others) return;
   for (auto next = recalls_.begin(); next != recalls_.end();) {
     const auto recall = next++;
-    if (IsDecided(recall->first, recall->second, others, view, now)) recalls_.erase(recall);
+    if (IsDecided(recall->first, recall->second, *others, assigned, now)) recalls_.erase(recall);
   }
 }
 
 bool SlotDepartures::IsDecided(SlotId slot, Recall& recall, const std::set<ShardId>& others,
-                               const ClusterView& view, Instant now) {
+                               const ShardAssignment& assigned, Instant now) {
   const auto entry = copy_->ledger().Find(slot);
   if (!entry || entry->state != SlotLedger::State::kHandedOff || others.contains(entry->peer) ||
-      EndsByRecord(view, slot)) {
+      EndsByRecord(assigned, slot)) {
     return true;
   }
   // Who has died since may have passed it on to a shard that was asked before.
@@ -101,7 +98,7 @@ bool SlotDepartures::IsDecided(SlotId slot, Recall& recall, const std::set<Shard
   for (const ShardId& shard : others) {
     if (recall.asked.contains(shard)) continue;
     all = false;
-    Peer* peer = again ? Reach(view, shard, now) : nullptr;
+    Peer* peer = again ? Reach(assigned, shard, now) : nullptr;
     if (peer == nullptr) continue;
     peer->asked = true;
     const Position question{Epoch{recall.round}, 0};
@@ -111,7 +108,7 @@ bool SlotDepartures::IsDecided(SlotId slot, Recall& recall, const std::set<Shard
   if (!all) return false;
   records_->Write(Record::Kind::kKeep, slot, EncodeMove(recall.number + 1));
   effects_->unmark.push_back(slot);
-  if (view.record() != nullptr) effects_->seize.push_back(slot);
+  if (assigned.recorded()) effects_->seize.push_back(slot);
   return true;
 }
 

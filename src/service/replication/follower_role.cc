@@ -7,7 +7,6 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
-#include "service/moves/slot_departures.h"
 #include "service/wall_time.h"
 
 namespace clusterkit {
@@ -21,13 +20,11 @@ constexpr absl::Duration kBetweenReplacements = absl::Hours(1);
 
 }  // namespace
 
-void FollowerRole::Advance(const ClusterView& view) {
-  const auto& id = view.self().primary;
-  if (std::exchange(view_version_, view.version()) != view.version()) {
-    const NodeView* leader = id ? view.Find(*id) : nullptr;
-    leader_address_ = leader == nullptr ? Endpoint() : CopiesEndpoint(*leader);
-  }
-  const Endpoint& to = leader_address_;
+void FollowerRole::Advance(const ShardAssignment& assigned) {
+  const auto& id = assigned.self.primary;
+  const ShardMembers::Replica* leader = id ? assigned.Find(*id) : nullptr;
+  const Endpoint unknown;
+  const Endpoint& to = leader != nullptr ? leader->address : unknown;
   const bool silent = context_.Now() - std::max(last_io_, last_try_) > context_.silence() &&
                       !(upstream_ && upstream_->intake.behind());
   if (upstream_ &&
@@ -37,7 +34,7 @@ void FollowerRole::Advance(const ClusterView& view) {
   if (upstream_) {
     // The leader waits for a confirmation under its term.
     const Epoch term = upstream_->intake.Confirmation().term;
-    if (term != confirmed_term_ && term == view.copies().term) Confirm();
+    if (term != confirmed_term_ && term == assigned.copies->term) Confirm();
     return;
   }
   if (to.host.empty() || !copy_.health().ok() || copy_.clearing()) return;
@@ -62,7 +59,7 @@ void FollowerRole::Tick() {
 void FollowerRole::OnLinkUp() {
   CLUSTERKIT_CHECK(upstream_);
   time_due_ = true;
-  links_.Send(upstream_->link, upstream_->intake.Request(context_.View()->self().id));
+  links_.Send(upstream_->link, upstream_->intake.Request(context_.Assignment()->self.id));
 }
 
 void FollowerRole::OnLinkDown() {
@@ -109,10 +106,9 @@ void FollowerRole::Work(const Turn& turn) {
 bool FollowerRole::Disagrees() {
   const auto difference = copy_.TakeDifference();
   if (!difference) return false;
-  const std::shared_ptr<const ClusterView> view = context_.View();
   const bool again = context_.Now() - trust_.distrusted_at < kBetweenReplacements;
   // With only two replicas, either may be the right one, and a replacement would leave just one.
-  const bool others = CountCopies(*view, view->self().shard) > 2;
+  const bool others = context_.Assignment()->CountOnline() > 2;
   const bool first = trust_.agreement.ok();
   trust_.agreement = absl::DataLossError(absl::StrCat(
       "slot ", difference->slot.value, " was other than the leader's after record ",
@@ -132,7 +128,7 @@ bool FollowerRole::Disagrees() {
 void FollowerRole::Confirm() {
   if (!upstream_) return;
   ConfirmMessage confirm = upstream_->intake.Confirmation();
-  if (confirm.term != context_.View()->copies().term) confirm.term = Epoch{};
+  if (confirm.term != context_.Assignment()->copies->term) confirm.term = Epoch{};
   confirmed_term_ = confirm.term;
   confirm.low_on_space = context_.process().low_on_space;
   if (std::exchange(time_due_, false)) confirm.time = MicrosOf(context_.OwnWallTime());
@@ -144,8 +140,8 @@ void FollowerRole::Describe(ReplicationStatus& status) const {
   status.since_last_io = context_.Now() - last_io_;
   if (!upstream_ || !upstream_->intake.begun()) return;
   // The link to a silent leader lingers, and the choice of a successor would wait for its end.
-  const std::shared_ptr<const ClusterView> view = context_.View();
-  const NodeView* leader = view->record() != nullptr ? view->Find(upstream_->leader) : nullptr;
+  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
+  const auto* leader = assigned->recorded() ? assigned->Find(upstream_->leader) : nullptr;
   if (leader == nullptr || leader->health != Health::kFail) status.linked_to = upstream_->leader;
 }
 

@@ -21,7 +21,7 @@ class FollowerRole {
       : context_(context), links_(links), copy_(copy), trust_(trust), last_io_(context.Now()) {}
 
   // Dials the leader, or gives up a link that is of no use.
-  void Advance(const ClusterView& view);
+  void Advance(const ShardAssignment& assigned);
   // Carries out what the leader has sent, until the turn is over.
   void Work(const Turn& turn);
   // Does ahead of the next Work() the part of it that changes nothing but the copy.
@@ -67,8 +67,6 @@ class FollowerRole {
   CopyTrust& trust_;
 
   std::optional<Upstream> upstream_;
-  std::optional<uint64_t> view_version_;  // In which the address was looked up.
-  Endpoint leader_address_;
   std::optional<NodeId> tried_;
   Instant last_io_, last_try_ = Instant::InfinitePast();
   Epoch confirmed_term_;

@@ -8,7 +8,6 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "model/min_copies.h"
 #include "model/slot_sets.h"
 #include "service/wall_time.h"
 
@@ -36,21 +35,21 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
 }
 
 // A sole founder and a restored shard may lead before their cluster has its record.
-bool Leader::WritesHeaders(const ClusterView& view) const {
-  return view.record() != nullptr || copy_.requests().marks().time > 0 ||
-         (view.node_count() == 1 && context_.node().options().allow_record);
+bool Leader::WritesHeaders(const ShardAssignment& assigned) const {
+  return assigned.recorded() || copy_.requests().marks().time > 0 ||
+         (assigned.alone && context_.node().options().allow_record);
 }
 
 // The time of records never goes back. Were it to stand still until the clock reaches a mark that
 // is far ahead, no data would end meanwhile. So it goes on from that mark.
-uint64_t Leader::Time(const ClusterView& view, Instant now) {
+uint64_t Leader::Time(const ShardAssignment& assigned, Instant now) {
   constexpr absl::Duration kLongestStandstill = absl::Seconds(5);
-  if (!WritesHeaders(view)) return 0;
+  if (!WritesHeaders(assigned)) return 0;
   const uint64_t mark = copy_.requests().marks().time;
   if (!context_.ports().wall_clock) return mark;
   absl::Time time = context_.WallTime(now);
   if (ahead_) time = std::max(time, ahead_->first + (now - ahead_->second));
-  if (TimeOf(mark) - time > kLongestStandstill && !AwaitsClocks(view)) {
+  if (TimeOf(mark) - time > kLongestStandstill && !AwaitsClocks(assigned)) {
     ahead_ = {TimeOf(mark), now};
     remark_ = absl::OutOfRangeError(
         absl::StrCat("a wrong clock has put the time of this shard ",
@@ -62,21 +61,21 @@ uint64_t Leader::Time(const ClusterView& view, Instant now) {
 
 // A replica leaves the in-sync set when it keeps a record waiting, so a slow round gets a record.
 // If no replica can be spared, reads go on by lease instead.
-void Leader::WatchRounds(const ClusterView& view) {
+void Leader::WatchRounds(const ShardAssignment& assigned) {
   // A lease would hold up the successor that a deaf leader is about to get.
   constexpr int kTicksBeforeLease = 10, kTicksIfAllAreOnline = 50;
   const uint64_t round = replies_.awaited_round();
   const bool slow = std::exchange(round_at_tick_, round) == round && round > confirmed_round_;
   slow_ticks_ = slow ? slow_ticks_ + 1 : 0;
   if (slow_ticks_ < 2 || !copy_.health().ok()) return;
-  const std::vector<CopyId>& copies = view.copies().must_have;
+  const std::vector<CopyId>& copies = assigned.copies->must_have;
   const auto answers = [&](const CopyId& copy) {
-    return feed_.ConfirmedRound({copy}, view.self().id) >= round;
+    return feed_.ConfirmedRound({copy}, assigned.self.id) >= round;
   };
   if (commit_index_ == copy_.log().end().offset) {
-    if (std::ranges::count_if(copies, answers) < MinCopies(context_.node().options(), view)) {
+    if (std::ranges::count_if(copies, answers) < assigned.MinCopies(context_.node().options())) {
       const auto has_failed = [&](const CopyId& copy) {
-        const NodeView* node = view.Find(copy.node);
+        const ShardMembers::Replica* node = assigned.Find(copy.node);
         return node == nullptr || node->health == Health::kFail;
       };
       if (slow_ticks_ >=
@@ -138,7 +137,7 @@ void Leader::Rest(SlotId slot, uint64_t time) {
   wakes_.Set(slot, resting_[slot] = TimeOf(time) + kWakeRest);
 }
 
-void Leader::Wake(SlotId slot, uint64_t time, const ClusterView& view) {
+void Leader::Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned) {
   constexpr absl::Duration kLongestAtOneDeadline = absl::Minutes(1);
   const Instant now = context_.Now();
   if (trust_.WasOverlong(slot, {}, now)) return Rest(slot, time);
@@ -148,7 +147,7 @@ void Leader::Wake(SlotId slot, uint64_t time, const ClusterView& view) {
   woken_ = copy_.log().end().offset;
   if (!copy_.health().ok()) return;
   if (!woken.ok()) {
-    OnFailed(slot, "Wake", woken, /*changes=*/true, view);
+    OnFailed(slot, "Wake", woken, /*changes=*/true, assigned);
     return Rest(slot, time);
   }
   if (!IsDue(slot, time)) {
@@ -170,12 +169,12 @@ void Leader::QueueWake(SlotId slot) {
 }
 
 // A process that has just started must not stamp a time that no other clock has vouched for.
-bool Leader::AwaitsClocks(const ClusterView& view) const {
-  return view.copies().state == ShardCopies::State::kBeginning && context_.ports().wall_clock &&
+bool Leader::AwaitsClocks(const ShardAssignment& assigned) const {
+  return assigned.copies->state == ShardCopies::State::kBeginning && context_.ports().wall_clock &&
          !context_.process().clock.has_peers();
 }
 
-void Leader::Tick(const ClusterView& view) {
+void Leader::Tick(const ShardAssignment& assigned) {
   const Instant now = context_.Now();
   // Patience does not add up for one record, or a dead follower could hold that record for ever.
   constexpr absl::Duration kHeld = absl::Milliseconds(250);
@@ -186,32 +185,32 @@ void Leader::Tick(const ClusterView& view) {
         now + std::min(held, ServiceContext::LongestCall(context_.node().options())) + kHeld;
   }
   Remark(now);
-  const uint64_t time = Time(view, now);
+  const uint64_t time = Time(assigned, now);
   if (time == 0 || copy_.loading().backup != 0) return;
   for (const SlotId slot : wakes_.Due(TimeOf(time))) QueueWake(slot);
-  Common(copy_.unasked(), owned_.In(view)).ForEach([this](SlotId slot) { QueueWake(slot); });
+  Common(copy_.unasked(), assigned.slots).ForEach([this](SlotId slot) { QueueWake(slot); });
 }
 
-void Leader::Work(const ClusterView& view, const Turn& turn) {
-  if (load_.HasWork()) load_.Work(owned_.In(view), turn);
+void Leader::Work(const ShardAssignment& assigned, const Turn& turn) {
+  if (load_.HasWork()) load_.Work(assigned.slots, turn);
   // Records that cannot be committed would only pile up.
-  const bool commits =
-      view.copies().state == ShardCopies::State::kReady && context_.Now() < view.safe_until();
+  const bool commits = assigned.copies->state == ShardCopies::State::kReady &&
+                       context_.Now() < assigned.safe_until();
   if (!commits) {
     to_wake_.clear();
     queued_ = SlotSet();
   }
   // Wake-ups go at the pace of commits, so requests never wait behind more than one turn of them.
   if (woken_ > commit_index_) return;
-  const uint64_t time = Time(view, context_.Now());
+  const uint64_t time = Time(assigned, context_.Now());
   for (Turn::Steps steps(turn); !to_wake_.empty();) {
     const SlotId slot = to_wake_.front();
     to_wake_.pop_front();
     queued_.Remove(slot);
     // A slot that has left is asked, too, and has no more time once its data is dropped.
-    const bool serves = owned_.In(view).Contains(slot) && copy_.ledger().Serves(slot);
+    const bool serves = assigned.slots.Contains(slot) && copy_.ledger().Serves(slot);
     const bool wakes = IsDue(slot, time) && serves && TakesWrites(slot);
-    if (wakes) Wake(slot, time, view);
+    if (wakes) Wake(slot, time, assigned);
     if (wakes && IsDue(slot, time)) QueueWake(slot);
     if (steps.Over() || (wakes && !HasRoom())) return;
   }
@@ -255,32 +254,33 @@ void Leader::SendEarly() {
 
 // The first in-sync set of a term does not wait for a replica that is a moment late, but the log
 // does.
-bool Leader::ExpectsFollower(const ClusterView& view) const {
+bool Leader::ExpectsFollower(const ShardAssignment& assigned) const {
   if (ticked_at_ - began_ >= absl::Milliseconds(500)) return false;
-  const auto is_online = [&](const NodeView* node) {
-    return node->primary == view.self().id && node->health == Health::kOnline;
+  const auto is_online = [&](const ShardMembers::Replica& replica) {
+    return replica.primary == assigned.self.id && replica.health == Health::kOnline;
   };
-  return std::ssize(feed_.Confirmed()) < std::ranges::count_if(view.shard_nodes(), is_online);
+  return std::ssize(feed_.Confirmed()) < std::ranges::count_if(assigned.replicas, is_online);
 }
 
-bool Leader::AdvanceCommitIndex(const ClusterView& view) {
+bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
   const uint64_t before = commit_index_;
-  const ShardCopies& copies = view.copies();
-  alone_ = IsAlone(view);
+  const ShardCopies& copies = *assigned.copies;
+  alone_ = IsAlone(assigned);
   if (alone_) copy_.Remember(copy_.failed().JudgeAlone());
   const bool ready = copies.state == ShardCopies::State::kReady && copies.term == feed_.term();
   commits_ = ready || copies.state == ShardCopies::State::kBeginning;
   if (ready && copy_.health().ok()) {
-    const auto safe = copies.SafeUpTo(view.self().id, copy_.kept(), feed_.Confirmed()).value_or(0);
+    const auto safe =
+        copies.SafeUpTo(assigned.self.id, copy_.kept(), feed_.Confirmed()).value_or(0);
     commit_index_ = std::max(commit_index_, safe);
     copy_.Commit(commit_index_);
     copy_.failed().OnCommit(commit_index_);
     feed_.OnSafe(commit_index_);
     feed_.OnInSync(copies.agreed.members);
     confirmed_round_ =
-        std::max(confirmed_round_, feed_.ConfirmedRound(copies.must_have, view.self().id));
+        std::max(confirmed_round_, feed_.ConfirmedRound(copies.must_have, assigned.self.id));
   }
-  const uint64_t retained = !commits_ ? UINT64_MAX : ExpectsFollower(view) ? 0 : commit_index_;
+  const uint64_t retained = !commits_ ? UINT64_MAX : ExpectsFollower(assigned) ? 0 : commit_index_;
   copy_.Retain(retained);
   while (!uncommitted_.empty() && uncommitted_.front().first <= retained) {
     uncommitted_bytes_ -= uncommitted_.front().second;
@@ -290,9 +290,9 @@ bool Leader::AdvanceCommitIndex(const ClusterView& view) {
   const int low =
       feed_.CountLowOnSpace(copies.must_have) + (context_.process().low_on_space ? 1 : 0);
   low_on_space_ = low > 0 && std::ssize(copies.must_have) - low <
-                                 std::max(MinCopies(context_.node().options(), view), 1);
+                                 std::max(assigned.MinCopies(context_.node().options()), 1);
   // A lease that holds now shows as well that no successor has acknowledged a write.
-  if (replies_.awaited_round() > confirmed_round_ && context_.Now() < view.reads_until())
+  if (replies_.awaited_round() > confirmed_round_ && context_.Now() < assigned.reads_until())
     confirmed_round_ = feed_.round();
   replies_.OnCommit(commit_index_, confirmed_round_);
   load_.OnCommit(commit_index_);

@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "service/copy/shard_copy.h"
-#include "service/moves/owned_slots.h"
 #include "service/moves/slot_moves.h"
 #include "service/replication/copy_feed.h"
 #include "service/replication/copy_trust.h"
@@ -21,30 +20,9 @@
 #include "service/replication/peer_links.h"
 #include "service/replication/wake_schedule.h"
 #include "service/requests/replies.h"
+#include "service/requests/request.h"
 
 namespace clusterkit {
-
-struct Request {
-  // An aggregate would be zeroed as a whole first, which is slow for its size.
-  Request(bool writes, SlotId of, std::string&& bytes, Safety how, Service::Done&& then,
-          ServiceReport::Requests* counts)
-      : write(writes), slot(of), data(std::move(bytes)), safety(how) {
-    done.done = std::move(then);
-    done.counts = counts;
-  }
-
-  bool write;
-  SlotId slot;
-  std::string data;
-  Safety safety;
-  Callback done;
-  Instant until;
-  // Of Service::WriteOnce, and where Receipt::use_since goes. `done` owns that place.
-  RequestKey id = {};
-  std::optional<absl::Time>* use_since = nullptr;
-  // Of Service::Snapshot: where the pieces go. `done` owns that place.
-  StateMachine::Pieces* pieces = nullptr;
-};
 
 class Leader {
  public:
@@ -59,23 +37,23 @@ class Leader {
 
   // Returns false if the request has to wait. `paused`: no record may be written. `now` is not
   // before the request came.
-  bool Execute(Request& request, const ClusterView& view, bool paused, Instant now);
+  bool Execute(Request& request, const ShardAssignment& assigned, bool paused, Instant now);
   void OnConfirm(LinkId link, const ConfirmMessage& confirm);
   // Whether neither the disk nor the followers are so far behind that writes have to wait.
   bool HasRoom() const;
   // Keeps reads from waiting for a silent replica. Call it regularly, unless writes pause.
-  void WatchRounds(const ClusterView& view);
+  void WatchRounds(const ShardAssignment& assigned);
   // Finds the slots that are to be woken. Call it regularly.
-  void Tick(const ClusterView& view);
+  void Tick(const ShardAssignment& assigned);
   // Goes on for one turn with the records that no client asks for: wake-ups and initial data.
-  void Work(const ClusterView& view, const Turn& turn);
+  void Work(const ShardAssignment& assigned, const Turn& turn);
   bool HasWork() const { return (!to_wake_.empty() && woken_ <= commit_index_) || load_.HasWork(); }
   // Whether records may have a header, which nodes of release 0.1 cannot read.
-  bool WritesHeaders(const ClusterView& view) const;
+  bool WritesHeaders(const ShardAssignment& assigned) const;
   // The record that must be committed before a read, a move or the initial load goes on.
   std::optional<uint64_t> awaited() const;
   // Commits what all in-sync replicas have, and answers. True if the commit index has advanced.
-  bool AdvanceCommitIndex(const ClusterView& view);
+  bool AdvanceCommitIndex(const ShardAssignment& assigned);
   uint64_t commit_index() const { return commit_index_; }
   // A call has held this node, and the followers get as long for the same call.
   bool patient() const { return ticked_at_ < patient_until_; }
@@ -94,11 +72,11 @@ class Leader {
  private:
   bool TakesWrites(SlotId slot) const { return HasRoom() && !feed_.Holds(slot); }
   // The time of the next record. Zero: records have none.
-  uint64_t Time(const ClusterView& view, Instant now);
-  bool AwaitsClocks(const ClusterView& view) const;
-  bool ExpectsFollower(const ClusterView& view) const;
+  uint64_t Time(const ShardAssignment& assigned, Instant now);
+  bool AwaitsClocks(const ShardAssignment& assigned) const;
+  bool ExpectsFollower(const ShardAssignment& assigned) const;
   bool IsDue(SlotId slot, uint64_t time);
-  void Wake(SlotId slot, uint64_t time, const ClusterView& view);
+  void Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned);
   void Rest(SlotId slot, uint64_t time);
   void QueueWake(SlotId slot);
   void CountRecord(size_t bytes);
@@ -114,15 +92,15 @@ class Leader {
   bool AnswersRepeat(Request& request, uint64_t time);
   // The same for a request that would harm the node.
   bool Refuses(Request& request, uint64_t time, Instant now);
-  bool Read(Request& request, const ClusterView& view, bool may_write, Instant began);
-  void Write(Request& request, const ClusterView& view, uint64_t time);
+  bool Read(Request& request, const ShardAssignment& assigned, bool may_write, Instant began);
+  void Write(Request& request, const ShardAssignment& assigned, uint64_t time);
   // The state machine has failed the last record.
   void OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
-                const ClusterView& view);
-  static bool IsAlone(const ClusterView& view);
+                const ShardAssignment& assigned);
+  static bool IsAlone(const ShardAssignment& assigned);
   void Answer(Request& request, absl::StatusOr<std::string> answer, uint64_t round = 0);
-  void AnswerRead(Request& request, absl::StatusOr<std::string> answer, const ClusterView& view,
-                  Instant began);
+  void AnswerRead(Request& request, absl::StatusOr<std::string> answer,
+                  const ShardAssignment& assigned, Instant began);
 
   ServiceContext& context_;
   PeerLinks& links_;
@@ -132,7 +110,7 @@ class Leader {
   CopyFeed feed_;
   SlotMoves moves_;
   InitialLoad load_{context_, copy_};
-  OwnedSlots owned_;
+
   WakeSchedule wakes_;
   std::map<SlotId, absl::Time> resting_;  // Until when, after their last failed wake-up.
   std::deque<SlotId> to_wake_;            // Perhaps.

@@ -12,30 +12,31 @@
 
 namespace clusterkit {
 
-bool Leader::Execute(Request& request, const ClusterView& view, bool paused, Instant now) {
+bool Leader::Execute(Request& request, const ShardAssignment& assigned, bool paused, Instant now) {
   const SlotId slot = request.slot;
   // A slot that was handed off waits for its new owner.
   if (!copy_.ledger().Serves(slot)) return false;
-  const uint64_t time = Time(view, now);
-  const auto may_write = [&] { return !paused && TakesWrites(slot) && !AwaitsClocks(view); };
+  const uint64_t time = Time(assigned, now);
+  const auto may_write = [&] { return !paused && TakesWrites(slot) && !AwaitsClocks(assigned); };
   if (IsDue(slot, time)) {
     constexpr int kMostWakesForRequests = 16;
     if (!may_write()) return false;
     // Work() goes on with a slot that one wake-up has not finished.
     if (!unfinished_.contains(slot) &&
         (!commits_ || ++wakes_for_requests_ <= kMostWakesForRequests))
-      Wake(slot, time, view);
+      Wake(slot, time, assigned);
     if (IsDue(slot, time)) return QueueWake(slot), false;
   }
   if (request.pieces != nullptr) {
     *request.pieces = copy_.Lend(slot);
-    AnswerRead(request, std::string(), view, now);
+    AnswerRead(request, std::string(), assigned, now);
     return true;
   }
-  if (!request.write) return Refuses(request, time, now) || Read(request, view, may_write(), now);
+  if (!request.write)
+    return Refuses(request, time, now) || Read(request, assigned, may_write(), now);
   if (!may_write()) return false;
   if (request.id.client != 0 && AnswersRepeat(request, time)) return true;
-  if (!Refuses(request, time, now)) Write(request, view, time);
+  if (!Refuses(request, time, now)) Write(request, assigned, time);
   return true;
 }
 
@@ -84,23 +85,24 @@ bool Leader::Refuses(Request& request, uint64_t time, Instant now) {
       "the disks of this shard are nearly full: delete data, add a node, or enlarge them");
 }
 
-void Leader::Write(Request& request, const ClusterView& view, uint64_t time) {
+void Leader::Write(Request& request, const ShardAssignment& assigned, uint64_t time) {
   const bool timed = time > 0 || request.id.client != 0;
   absl::StatusOr<std::string> answer = copy_.Execute(
       request.slot, request.data,
       {timed ? RecordHeader::Form::kTimed : RecordHeader::Form::kPlain, time, request.id});
   CountRecord(request.data.size());
   if (!answer.ok() && copy_.health().ok()) {
-    OnFailed(request.slot, "Apply", answer.status(), /*changes=*/true, view);
-    if (!IsAlone(view)) request.safety = Safety::kSafe;
+    OnFailed(request.slot, "Apply", answer.status(), /*changes=*/true, assigned);
+    if (!IsAlone(assigned)) request.safety = Safety::kSafe;
   }
   Answer(request, std::move(answer));
 }
 
-bool Leader::Read(Request& request, const ClusterView& view, bool may_write, Instant began) {
+bool Leader::Read(Request& request, const ShardAssignment& assigned, bool may_write,
+                  Instant began) {
   absl::StatusOr<std::string> answer = copy_.Read(request.slot, request.data);
   if (!answer.ok() && copy_.health().ok()) {
-    if (IsAlone(view) || !feed_.TakesFailedRecords()) {
+    if (IsAlone(assigned) || !feed_.TakesFailedRecords()) {
       if (!FailedCalls::BlamesRequest(answer.status())) copy_.Remember(answer.status());
     } else {
       request.safety = Safety::kSafe;
@@ -108,28 +110,28 @@ bool Leader::Read(Request& request, const ClusterView& view, bool may_write, Ins
       if (!copy_.failed().IsUsual(answer.status(), began)) {
         copy_.Refer(request.slot, request.data);
         CountRecord(request.data.size());
-        OnFailed(request.slot, "Read", answer.status(), /*changes=*/false, view);
+        OnFailed(request.slot, "Read", answer.status(), /*changes=*/false, assigned);
       }
     }
   }
-  AnswerRead(request, std::move(answer), view, began);
+  AnswerRead(request, std::move(answer), assigned, began);
   return true;
 }
 
-bool Leader::IsAlone(const ClusterView& view) {
-  const ShardCopies& copies = view.copies();
+bool Leader::IsAlone(const ShardAssignment& assigned) {
+  const ShardCopies& copies = *assigned.copies;
   return copies.state == ShardCopies::State::kOff ||
          (copies.state == ShardCopies::State::kReady && copies.must_have.size() <= 1);
 }
 
 void Leader::OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
-                      const ClusterView& view) {
+                      const ShardAssignment& assigned) {
   // A follower of release 0.2 would take the record for the failure of its own copy.
   if (!feed_.TakesFailedRecords()) return copy_.Remember(error);
   FailedCalls& failed = copy_.failed();
   failed.OnFailed(copy_.log().end().offset, error);
   if (changes) failed.Doubt(slot, copy_.log().end().offset);
-  if (IsAlone(view)) copy_.Remember(failed.JudgeAlone());
+  if (IsAlone(assigned)) copy_.Remember(failed.JudgeAlone());
   // For a query, an error may be an everyday answer.
   if (changes || absl::IsInternal(error)) Note(slot, call, error);
 }
@@ -148,12 +150,12 @@ void Leader::Note(SlotId slot, const char* call, const absl::Status& error) {
 // The clock is read after the data, so a lease that still holds has covered the read. If the lease
 // has ended since the read `began`, a round shows that no successor had taken over by then.
 void Leader::AnswerRead(Request& request, absl::StatusOr<std::string> answer,
-                        const ClusterView& view, Instant began) {
+                        const ShardAssignment& assigned, Instant began) {
   const bool may_be_stale =
       request.safety == Safety::kFast && context_.options().reads == ReadMode::kConfirmed;
-  if (may_be_stale || context_.Now() < view.reads_until())
+  if (may_be_stale || context_.Now() < assigned.reads_until())
     return Answer(request, std::move(answer));
-  if (view.copies().state == ShardCopies::State::kOff || began >= view.safe_until())
+  if (assigned.copies->state == ShardCopies::State::kOff || began >= assigned.safe_until())
     return replies_.Add(request.done,
                         {Outcome::Kind::kRefused, "another node may have taken over", {}});
   request.safety = Safety::kSafe;

@@ -10,9 +10,6 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "clusterkit/routing.h"
-#include "engine/hosted/hosting.h"
-#include "model/min_copies.h"
 #include "service/wall_time.h"
 
 namespace clusterkit {
@@ -22,20 +19,13 @@ std::string PositionText(const Position& at) {
   return absl::StrCat("record ", at.offset, " of term ", at.term.value);
 }
 
-std::vector<NodeId> OnlineReplicas(const ClusterView& view) {
+std::vector<NodeId> OnlineReplicas(const ShardAssignment& assigned) {
   std::vector<NodeId> replicas;
-  for (const NodeView* node : view.shard_nodes()) {
-    const bool ours = node->primary == view.self().id;
-    if (ours && node->health == Health::kOnline) replicas.push_back(node->id);
+  for (const ShardMembers::Replica& replica : assigned.replicas) {
+    if (replica.primary == assigned.self.id && replica.health == Health::kOnline)
+      replicas.push_back(replica.id);
   }
   return replicas;
-}
-
-bool IsLinkedToMajority(const ClusterView& view, const CoreStatus& bus) {
-  const auto is_linked = [&](const NodeId& voter) {
-    return voter == view.self().id || std::ranges::count(bus.links, voter, &LinkStatus::node) > 0;
-  };
-  return std::ranges::count_if(view.voters(), is_linked) >= view.Quorum();
 }
 
 absl::Status Explain(const CommitWatch::Trouble& trouble) {
@@ -56,37 +46,37 @@ absl::Status Explain(const CommitWatch::Trouble& trouble) {
 
 }  // namespace
 
-void PrimaryRole::OnElected(const ElectionEnded& election) {
-  won_ = election.epoch;
+void PrimaryRole::OnElected(const Tenure::Election& election) {
+  won_ = election.term;
   if (!election_) since_ = context_.Now();
   election_ = election;
   watch_.OnElected(context_.Now());
   if (election.unclean) watch_.Forget();
 }
 
-void PrimaryRole::Advance(const ClusterView& view, bool paused) {
-  const NodeView& self = view.self();
-  const bool has_log = self.slot_count > 0 || record::IsHosted(view);
-  if (record::IsHosted(view) && view.data_missing() && !successors_ &&
+void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
+  const bool has_log = assigned.slot_count > 0 || assigned.permanent;
+  if (assigned.permanent && assigned.data_missing && !successors_ &&
       context_.Now() - began_ >= 2 * context_.node().options().node_timeout) {
     context_.Say(absl::DataLossError(
         "the data here is gone, and no other copy has taken over: start a node that has one, or "
         "give the data up with clusterkit-ctl recover"));
   }
-  if (!has_log || !FitToLead(view) || view.data_missing() || copy_.clearing()) {
+  if (!has_log || !FitToLead(assigned) || assigned.data_missing || copy_.clearing()) {
     return StopLeading();
   }
   if (!copy_.whole()) {
     // This node gets a lease only if no other node has the data, or if an operator has decided.
-    if (context_.Now() >= view.serve_until()) return;
+    if (context_.Now() >= assigned.serve_until()) return;
     // No in-sync set may name this copy while the node has to be restarted with the right backup.
-    if (const absl::Status begins = Origin(view).status(); !begins.ok())
+    if (const absl::Status begins = Origin(assigned).status(); !begins.ok())
       return context_.Say(begins);
     copy_.Adopt();
     if (std::exchange(trust_.lost, false)) context_.control().ReportDataPresent(true);
   }
-  if (won_ && election_ && self.term == *won_ && (!leader_ || leader_->feed().term() != *won_)) {
-    const absl::StatusOr<ShardOrigin> origin = Origin(view);
+  if (won_ && election_ && assigned.self.term == *won_ &&
+      (!leader_ || leader_->feed().term() != *won_)) {
+    const absl::StatusOr<ShardOrigin> origin = Origin(assigned);
     if (!origin.ok()) return context_.Say(origin.status());
     if (!copy_.Lead(*won_, election_->unclean, *origin)) return StopLeading();
     trust_.diverged = false;
@@ -100,27 +90,27 @@ void PrimaryRole::Advance(const ClusterView& view, bool paused) {
     }
   }
   if (!leader_) return;
-  if (leader_->AdvanceCommitIndex(view)) watch_.OnCommit();
+  if (leader_->AdvanceCommitIndex(assigned)) watch_.OnCommit();
   // A successor that is about to be elected must have all records, and outbid all claims.
   if (paused || copy_.loading().backup != 0) return;
-  leader_->moves().Advance(view, leader_->commit_index(), MayAcknowledge(view, context_.Now()),
-                           context_.Now());
+  leader_->moves().Advance(assigned, leader_->commit_index(),
+                           context_.Now() < assigned.serve_until(), context_.Now());
 }
 
-absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ClusterView& view) const {
+absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ShardAssignment& assigned) const {
   if (copy_.log().end() != Position()) return ShardOrigin();
   // A founding gives each shard so many slots at least. A shard that is added later begins with one
   // slot from each shard that moves slots to it, and a split with none.
   constexpr int kFewestFoundingSlots = kSlotCount / Service::Seeds::kMaxExpect;
-  const int slots = view.self().slot_count;
+  const int slots = assigned.slot_count;
   if (slots >= kFewestFoundingSlots) {
     // An empty log wins a clean election only if the shard has never had a committed record.
     const bool unclean = election_ && (election_->unclean || election_->in_sync.tainted);
-    if (unclean || view.copies().agreed.tainted) return ShardOrigin();
+    if (unclean || assigned.copies->agreed.tainted) return ShardOrigin();
     CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t backup, InitialLoad::BackupOfFounding(context_));
     return ShardOrigin{backup};
   }
-  if (slots == 0 || view.record() == nullptr) return ShardOrigin();
+  if (slots == 0 || !assigned.recorded()) return ShardOrigin();
   // Those slots are served before their records kTake. If the node that got their offers has
   // failed since, only the clock can tell which writes their former shards may have executed.
   const Watermarks& offered = copy_.requests().marks();
@@ -142,9 +132,9 @@ void PrimaryRole::End() {
 
 void PrimaryRole::OnFollow(LinkId link, const FollowMessage& follow) {
   if (follow.least_version > kStreamVersion) return links_.RefuseNewer(link);
-  const std::shared_ptr<const ClusterView> view = context_.View();
-  const NodeView& self = view->self();
-  const NodeView* replica = view->Find(follow.node);
+  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
+  const ShardMembers::Replica& self = assigned->self;
+  const ShardMembers::Replica* replica = assigned->Find(follow.node);
   const bool ours =
       replica != nullptr && replica->role == Role::kReplica && replica->shard == self.shard;
   if (self.role != Role::kPrimary || !ours) return links_.HangUp(link);  // The peer tries again.
@@ -172,8 +162,8 @@ bool PrimaryRole::ChecksRestart() const {
   return election_ && !election_->unclean && copy_.MayHaveGoneBack(election_->in_sync.term);
 }
 
-bool PrimaryRole::FitToLead(const ClusterView& view) {
-  if (!copy_.health().ok()) return StepDown(OnlineReplicas(view));
+bool PrimaryRole::FitToLead(const ShardAssignment& assigned) {
+  if (!copy_.health().ok()) return StepDown(OnlineReplicas(assigned));
   if (const auto& trouble = watch_.trouble()) {
     context_.Say(Explain(*trouble));
     return StepDown(trouble->successors);
@@ -183,8 +173,9 @@ bool PrimaryRole::FitToLead(const ClusterView& view) {
   if (ChecksRestart()) {
     const Options& options = context_.node().options();
     const bool waited = context_.Now() - since_ >= options.ReportValidity();
-    decision = check_.Judge({view, election_->in_sync, copy_.log().end(), MinCopies(options, view),
-                             waited, trust_.yields > (successors_ ? 1 : 0)});
+    decision =
+        check_.Judge({assigned, election_->in_sync, copy_.log().end(), assigned.MinCopies(options),
+                      waited, trust_.yields > (successors_ ? 1 : 0)});
     if (decision.kind == Kind::kWait && waited) {
       context_.Say(absl::UnavailableError(
           "this node has restarted, and serves when another in-sync replica has shown that the "
@@ -225,7 +216,7 @@ bool PrimaryRole::StepDown(std::vector<NodeId> successors) {
   return false;
 }
 
-bool PrimaryRole::ReportWork(const ClusterView& view) {
+bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
   const Options& options = context_.node().options();
   record::ProgressWatch::Work work{
       .leads = leader_.has_value(), .throttled = copy_.throttled(), .synced = copy_.kept()};
@@ -234,26 +225,26 @@ bool PrimaryRole::ReportWork(const ClusterView& view) {
   work.disk_hung = context_.process().disk_hung;
   std::vector<Instant> heard = {context_.Now()};
   if (leader_) {
-    work.too_few = view.copies().state == ShardCopies::State::kTooFew;
-    work.split_stands = leader_->moves().departures.TakeStandstill(view, context_.Now());
+    work.too_few = assigned.copies->state == ShardCopies::State::kTooFew;
+    work.split_stands = leader_->moves().departures.TakeStandstill(assigned, context_.Now());
     for (const CopyFeed::Progress& replica : leader_->feed().ProgressOfAll()) {
       heard.push_back(leader_->patient() ? context_.Now() : replica.heard);
       work.synced_elsewhere = std::max(work.synced_elsewhere, replica.confirmed);
     }
   }
   std::ranges::sort(heard, std::greater());
-  if (const auto needed = static_cast<size_t>(std::max(MinCopies(options, view), 1));
+  if (const auto needed = static_cast<size_t>(std::max(assigned.MinCopies(options), 1));
       needed <= heard.size())
     work.reached = heard[needed - 1];
 
   using Obstacle = record::ProgressWatch::Obstacle;
-  const Obstacle obstacle = context_.control().ReportWork(work);
+  const std::optional<Obstacle> obstacle = context_.control().ReportWork(work);
   if (obstacle == Obstacle::kDisk) {
     context_.process().disk_hung = context_.Now();
     context_.Say(absl::UnavailableError(
         "this node is about to lose the shard, because a sync of its data does not end while a "
         "replica has synced the same records: check this node's disk"));
-  } else if (obstacle == Obstacle::kReplicas && !OnlineReplicas(view).empty()) {
+  } else if (obstacle == Obstacle::kReplicas && !OnlineReplicas(assigned).empty()) {
     context_.Say(absl::UnavailableError(
         "this node may lose the shard, because its replicas do not reach it: check the network and "
         "the firewall before this node's port for copies"));
@@ -263,52 +254,50 @@ bool PrimaryRole::ReportWork(const ClusterView& view) {
 
 void PrimaryRole::WatchCommits() {
   // A controller of release 0.2 replaces only a primary that steps down. A later one is quicker.
-  if (const auto view = context_.View();
-      record::IsHosted(*view) && ReportWork(*view) && !watch_.trouble())
-    return watch_.Rest(context_.Now());
+  if (ReportWork(*context_.Assignment()) && !watch_.trouble()) return watch_.Rest(context_.Now());
   if (!election_ || (!leader_ && !ChecksRestart() && !watch_.trouble())) return;
   if (successors_ && !watch_.trouble()) return;
-  const std::shared_ptr<const ClusterView> view = context_.View();
+  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
   const Options& options = context_.node().options();
   const Instant now = context_.Now();
-  const CopySet& agreed = view->copies().agreed;
+  const CopySet& agreed = assigned->copies->agreed;
   const CopySet& in_sync = agreed.open() ? election_->in_sync : agreed;
   // Before a restarted primary may lead, a majority of the in-sync set must vouch for its data.
   const int witnesses = leader_ ? 0 : static_cast<int>(in_sync.members.size() / 2);
   CommitWatch::Situation situation{options.node_timeout,
                                    {},
-                                   std::max(MinCopies(options, *view) - 1, witnesses),
+                                   std::max(assigned->MinCopies(options) - 1, witnesses),
                                    copy_.kept(),
                                    copy_.throttled(),
-                                   now < view->safe_until(),
+                                   now < assigned->safe_until(),
                                    now};
   const std::vector<CopyFeed::Progress> fed =
       leader_ ? leader_->feed().ProgressOfAll() : std::vector<CopyFeed::Progress>();
-  std::optional<CoreStatus> bus;
-  for (const NodeView* node : view->shard_nodes()) {
-    if (node->primary != view->self().id) continue;
-    CommitWatch::Replica replica{node->id, in_sync.AdmitsCopyAt(node->id) && !node->no_failover,
-                                 node->health};
-    if (!leader_ && check_.Heard(node->id)) watch_.OnHeard(node->id, now);
+  std::optional<ShardControl::BusReport> bus;
+  for (const ShardMembers::Replica& member : assigned->replicas) {
+    if (member.primary != assigned->self.id) continue;
+    CommitWatch::Replica replica{member.id, in_sync.AdmitsCopyAt(member.id) && !member.no_failover,
+                                 member.health};
+    if (!leader_ && check_.Heard(member.id)) watch_.OnHeard(member.id, now);
     for (const CopyFeed::Progress& progress : fed) {
-      if (progress.node != node->id) continue;
-      watch_.OnHeard(node->id, progress.heard);
+      if (progress.node != member.id) continue;
+      watch_.OnHeard(member.id, progress.heard);
       replica.confirmed = progress.confirmed;
     }
-    const bool matters = replica.may_succeed && node->health != Health::kFail;
-    if (matters && watch_.Misses(node->id, options.node_timeout, now)) {
-      if (!bus) bus = context_.control().Status();
-      for (const NodeStatus& status : bus->nodes) {
-        if (status.view.id != node->id) continue;
-        replica.may_succeed = status.progress.synced;
-        if (status.pong_age) replica.answered = now - *status.pong_age;
-        replica.failure_reports = status.failure_reports;
+    const bool matters = replica.may_succeed && member.health != Health::kFail;
+    if (matters && watch_.Misses(member.id, options.node_timeout, now)) {
+      if (!bus) bus = context_.control().AskBus();
+      for (const ShardControl::BusReport::Contact& contact : bus->contacts) {
+        if (contact.replica != member.id) continue;
+        replica.may_succeed = contact.synced;
+        if (contact.pong_age) replica.answered = now - *contact.pong_age;
+        replica.failure_reports = contact.failure_reports;
       }
     }
     situation.replicas.push_back(replica);
   }
-  if (watch_.LacksLease() && view->record() != nullptr)
-    situation.voters_linked = IsLinkedToMajority(*view, bus ? *bus : context_.control().Status());
+  if (watch_.LacksLease() && assigned->recorded())
+    situation.voters_linked = (bus ? *bus : context_.control().AskBus()).voters_linked;
   watch_.Judge(situation);
 }
 

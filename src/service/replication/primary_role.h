@@ -24,9 +24,9 @@ class PrimaryRole {
               CopyTrust& trust)
       : context_(context), links_(links), replies_(replies), copy_(copy), trust_(trust) {}
 
-  void OnElected(const ElectionEnded& election);
+  void OnElected(const Tenure::Election& election);
   // Starts or stops leading as needed, and advances the commit index.
-  void Advance(const ClusterView& view, bool paused);
+  void Advance(const ShardAssignment& assigned, bool paused);
   void WatchCommits();
   void StopLeading();
   // The node is no primary of this shard any more. This is the last call.
@@ -44,10 +44,10 @@ class PrimaryRole {
   }
 
  private:
-  bool FitToLead(const ClusterView& view);
-  bool ReportWork(const ClusterView& view);  // Returns whether the shard makes progress.
+  bool FitToLead(const ShardAssignment& assigned);
+  bool ReportWork(const ShardAssignment& assigned);  // True: the controller hears of progress.
   // An error: the shard must not begin yet.
-  absl::StatusOr<ShardOrigin> Origin(const ClusterView& view) const;
+  absl::StatusOr<ShardOrigin> Origin(const ShardAssignment& assigned) const;
   // Always returns false, for FitToLead() to pass on.
   bool StepDown(std::vector<NodeId> successors);
 
@@ -58,9 +58,9 @@ class PrimaryRole {
   CopyTrust& trust_;
   const Instant began_ = context_.Now();
 
-  std::optional<ElectionEnded> election_;  // The last one that this primary has won.
-  std::optional<Epoch> won_;               // Its epoch, unless this node has stepped down since.
-  Instant since_;                          // When this primary won its first election.
+  std::optional<Tenure::Election> election_;  // The last one that this primary has won.
+  std::optional<Epoch> won_;                  // Its epoch, unless this node has stepped down since.
+  Instant since_;                             // When this primary won its first election.
   RestartCheck check_;
   CommitWatch watch_;
   std::map<LinkId, FollowMessage> followers_;      // They wait until this node leads.

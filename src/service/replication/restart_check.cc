@@ -13,21 +13,21 @@ void RestartCheck::OnFollow(const FollowMessage& follow) {
 
 RestartCheck::Decision RestartCheck::Judge(const Situation& situation) const {
   using Kind = Decision::Kind;
-  const NodeView& self = situation.view.self();
+  const ShardMembers::Replica& self = situation.members.self;
   Decision yield{Kind::kBehind};
   size_t members = 1, witnesses = 1, followers = 0;
   bool awaited = false;        // A node that may be alive has not told yet.
   bool member_silent = false;  // An in-sync replica has not told, whether it is alive or not.
   bool member_online = false;  // One of these answers on the bus.
   bool further = false, member_further = false;
-  for (const auto& node : situation.view.nodes()) {
-    if (node->id == self.id || node->shard != self.shard) continue;
-    const bool member = situation.in_sync.AdmitsCopyAt(node->id);
-    const bool online = node->health == Health::kOnline;
+  for (const ShardMembers::Replica& node : situation.members.replicas) {
+    if (node.id == self.id || node.shard != self.shard) continue;
+    const bool member = situation.in_sync.AdmitsCopyAt(node.id);
+    const bool online = node.health == Health::kOnline;
     members += member ? 1 : 0;
-    const auto found = told_.find(node->id);
+    const auto found = told_.find(node.id);
     if (found == told_.end()) {
-      awaited = awaited || node->health != Health::kFail;
+      awaited = awaited || node.health != Health::kFail;
       member_silent = member_silent || member;
       member_online = member_online || (member && online);
       continue;
@@ -39,9 +39,9 @@ RestartCheck::Decision RestartCheck::Judge(const Situation& situation) const {
     if (told.end && *told.end > situation.own) {
       further = true;
       // After a snapshot the node has another copy than the one that the voters would elect.
-      const bool known = told.copy == 0 ? member : situation.in_sync.Admits({node->id, told.copy});
-      member_further = member_further || (known && online && !node->no_failover);
-      if (online) yield.successors.push_back(node->id);
+      const bool known = told.copy == 0 ? member : situation.in_sync.Admits({node.id, told.copy});
+      member_further = member_further || (known && online && !node.no_failover);
+      if (online) yield.successors.push_back(node.id);
     } else if (told.end && member) {
       ++witnesses;
     }

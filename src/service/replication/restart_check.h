@@ -8,9 +8,9 @@
 #include <optional>
 #include <vector>
 
-#include "clusterkit/cluster_view.h"
 #include "clusterkit/copy_set.h"
 #include "clusterkit/types.h"
+#include "engine/shard/members.h"
 #include "service/copy/record.h"
 #include "service/replication/message.h"
 
@@ -33,7 +33,7 @@ class RestartCheck {
   bool Heard(const NodeId& node) const { return told_.contains(node); }
 
   struct Situation {
-    const ClusterView& view;
+    const ShardMembers& members;
     const CopySet& in_sync;  // As the voters held it.
     Position own;            // The end of the log here.
     int min_copies = 1;

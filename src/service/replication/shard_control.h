@@ -1,4 +1,4 @@
-// Who tells a replica its role: the node itself, or HostedShards in a process with many shards.
+// Who gives a replica its part: a node with one shard, or the controller by way of HostedShard.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_CONTROL_H_
 #define CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_CONTROL_H_
@@ -7,33 +7,50 @@
 #include <optional>
 #include <vector>
 
-#include "clusterkit/node.h"
+#include "clusterkit/replication_status.h"
 #include "engine/hosted/progress_watch.h"
+#include "service/replication/assignment.h"
 
 namespace clusterkit {
 
-// See Node for each function.
 class ShardControl {
  public:
   virtual ~ShardControl() = default;
 
-  virtual std::shared_ptr<const ClusterView> view() const = 0;
-  // Makes `held`, which may be null, that view. This is cheaper than view() if it is so already.
-  virtual void Refresh(std::shared_ptr<const ClusterView>& held) const = 0;
+  // Any other call may replace the value, so a caller that makes one keeps a copy of the pointer.
+  virtual const std::shared_ptr<const ShardAssignment>& assignment() = 0;
+
+  // See Node for these.
   virtual void ReportReplication(const ReplicationStatus& status) = 0;
-  virtual void ReportHostAlive() = 0;
-  virtual void ReportDataPresent(bool present) = 0;
+  virtual void ReportHostAlive() {}
+  virtual void ReportDataPresent(bool /*present*/) {}
   // Without a value: Node::CancelStepDown.
   virtual void StepDown(const std::optional<std::vector<NodeId>>& successors) = 0;
-  // Only a hosted primary calls this, at each tick. Returns what has long kept it from progress.
-  virtual record::ProgressWatch::Obstacle ReportWork(const record::ProgressWatch::Work& /*work*/) {
-    return record::ProgressWatch::Obstacle::kNone;
-  }
-  virtual CoreStatus Status() const = 0;
-  virtual void BeginExport(const SlotSet& slots, const NodeId& to) = 0;
-  virtual void EndMigration(const SlotSet& slots) = 0;
   virtual void FinishImport(const SlotSet& slots) = 0;
-  virtual void CompleteImport(const SlotSet& slots) = 0;
+  // A controller exports the slots of a split itself, and only a recovery ends that.
+  virtual void BeginExport(const SlotSet& /*slots*/, const NodeId& /*to*/) {}
+  virtual void EndMigration(const SlotSet& /*slots*/) {}
+  virtual void CompleteImport(const SlotSet& /*slots*/) {}
+
+  // A primary calls this at each tick. Returns what has long kept the primary from progress. Empty:
+  // nobody else judges that.
+  virtual std::optional<record::ProgressWatch::Obstacle> ReportWork(
+      const record::ProgressWatch::Work& /*work*/) {
+    return std::nullopt;
+  }
+
+  // What the bus knows of the replicas. It takes longer in a larger cluster.
+  struct BusReport {
+    struct Contact {
+      NodeId replica;
+      bool synced = false;
+      std::optional<absl::Duration> pong_age;
+      int failure_reports = 0;
+    };
+    std::vector<Contact> contacts;
+    bool voters_linked = false;  // See CommitWatch::Situation.
+  };
+  virtual BusReport AskBus() const = 0;
 };
 
 }  // namespace clusterkit

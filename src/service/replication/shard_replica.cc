@@ -12,10 +12,10 @@
 
 namespace clusterkit {
 
-absl::Status ShardReplica::CheckData(const ClusterView& view) const {
+absl::Status ShardReplica::CheckData(const ShardAssignment& assigned) const {
   if (absl::IsFailedPrecondition(copy_.bookmark_status())) return copy_.bookmark_status();
   // Replicas may have lost their state files, too, so this may be the only data there is.
-  if (copy_.whole() && !copy_.IsOf(view.self().shard) && view.node_count() == 1) {
+  if (copy_.whole() && !copy_.IsOf(assigned.self.shard) && assigned.alone) {
     return absl::FailedPreconditionError(
         "the state machine has data of a cluster that this node does not know: bring back the "
         "node's state file, or delete the data and have it copied from the others");
@@ -24,7 +24,8 @@ absl::Status ShardReplica::CheckData(const ClusterView& view) const {
 }
 
 void ShardReplica::Start() {
-  const NodeView self = context_.View()->self();
+  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
+  const ShardMembers::Replica& self = assigned->self;
   if (!copy_.bookmark_status().ok()) {
     copy_.Ascribe(self.shard);
     context_.Say(absl::DataLossError(
@@ -33,40 +34,24 @@ void ShardReplica::Start() {
   }
   if (!copy_.IsOf(self.shard)) copy_.Clear(self.shard, context_.Draw(), context_.NewTurn());
   // If another replica has the data, that replica must take over.
-  trust_.lost = self.slot_count > 0 && !copy_.whole();
+  trust_.lost = assigned->slot_count > 0 && !copy_.whole();
   if (trust_.lost) context_.control().ReportDataPresent(false);
   Report();
 }
 
-void ShardReplica::OnEvent(const Event& event) {
-  if (const auto* pause = std::get_if<WritePauseChanged>(&event)) {
-    pause_ = pause->number;
-    return;
+// Returns false if there was no news. The calls may bring another assignment.
+bool ShardReplica::FollowTenure() {
+  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
+  const Tenure& tenure = assigned->tenure;
+  if (std::exchange(followings_, tenure.followings) != tenure.followings) {
+    follower() != nullptr ? follower()->OnNewPrimary() : EndRole();
+    return true;
   }
-  const auto* role = std::get_if<RoleChanged>(&event);
-  const auto* ended = std::get_if<ElectionEnded>(&event);
-  // A win without votes is an operator's takeover, and another takeover may exist elsewhere.
-  const bool elected =
-      ended != nullptr && ended->how == ElectionEnded::How::kWon && ended->needed > 0;
-  const bool own_role =
-      role != nullptr && context_.started() && role->id == context_.View()->self().id;
-  if (elected && !context_.started()) events_.clear();
-  if (elected || own_role) events_.push_back(event);
-  if (own_role) awaited_ = false;
-  if (const auto* failover = std::get_if<FailoverProgress>(&event)) {
-    awaited_ = failover->step != FailoverProgress::Step::kTimedOut;
-  }
-}
-
-void ShardReplica::Apply(const Event& event) {
-  if (const auto* election = std::get_if<ElectionEnded>(&event)) {
-    if (primary() == nullptr) TakeRole(Role::kPrimary);
-    primary()->OnElected(*election);
-  } else if (follower() != nullptr) {
-    follower()->OnNewPrimary();
-  } else if (std::get<RoleChanged>(event).to == Role::kReplica) {
-    EndRole();
-  }
+  if (!tenure.election || std::exchange(won_, tenure.election->term) == tenure.election->term)
+    return false;
+  if (primary() == nullptr) TakeRole(Role::kPrimary);
+  primary()->OnElected(*tenure.election);
+  return true;
 }
 
 void ShardReplica::EndRole() {
@@ -110,8 +95,8 @@ void ShardReplica::Tick() {
   const absl::Time time = std::max(context_.WallTime(), TimeOf(copy_.requests().marks().time));
   copy_.ExpireRequests(MicrosOf(time - context_.options().remember_writes));
   if (leader() != nullptr) {
-    if (!paused()) leader()->WatchRounds(*context_.View());
-    leader()->Tick(*context_.View());
+    if (!paused()) leader()->WatchRounds(*context_.Assignment());
+    leader()->Tick(*context_.Assignment());
     leader()->feed().Tick(context_.Now(), MicrosOf(context_.OwnWallTime()));
   } else {
     (void)copy_.GoOnComparing();
@@ -120,19 +105,18 @@ void ShardReplica::Tick() {
   if (primary() != nullptr) primary()->WatchCommits();
 }
 
-std::shared_ptr<const ClusterView> ShardReplica::Advance() {
-  while (!events_.empty()) {
-    for (const Event& event : std::exchange(events_, {})) Apply(event);
+std::shared_ptr<const ShardAssignment> ShardReplica::Advance() {
+  while (FollowTenure()) {
   }
-  std::shared_ptr<const ClusterView> shared = context_.View();
-  const ClusterView& view = *shared;
-  if (!copy_.IsOf(view.self().shard)) {
+  std::shared_ptr<const ShardAssignment> shared = context_.Assignment();
+  const ShardAssignment& assigned = *shared;
+  if (!copy_.IsOf(assigned.self.shard)) {
     // The position that this follower has reported to its leader is no longer valid.
     if (follower() != nullptr) follower()->Abandon();
     EndRole();
-    copy_.Clear(view.self().shard, context_.Draw(), context_.NewTurn());
+    copy_.Clear(assigned.self.shard, context_.Draw(), context_.NewTurn());
     trust_.diverged = false;
-    return Advance();  // The node may have answered with another view.
+    return Advance();  // The control may have answered with another assignment.
   }
   if (!copy_.health().ok()) {
     context_.Say(
@@ -141,12 +125,12 @@ std::shared_ptr<const ClusterView> ShardReplica::Advance() {
                                   "up its part until the cause is mended and the node restarted: ",
                                   copy_.health().message())));
   }
-  if (view.self().role == Role::kPrimary) {
+  if (assigned.self.role == Role::kPrimary) {
     if (primary() == nullptr) TakeRole(Role::kPrimary);
-    primary()->Advance(view, paused());
+    primary()->Advance(assigned, paused());
   } else {
     if (follower() == nullptr) TakeRole(Role::kReplica);
-    follower()->Advance(view);
+    follower()->Advance(assigned);
   }
   return shared;
 }
@@ -158,7 +142,7 @@ void ShardReplica::Work() {
   if (follower() != nullptr) follower()->Work(turn);
   if (leader() == nullptr) return;
   leader()->feed().Feed(turn);
-  if (!paused() && leader()->HasWork()) leader()->Work(*context_.View(), turn);
+  if (!paused() && leader()->HasWork()) leader()->Work(*context_.Assignment(), turn);
 }
 
 bool ShardReplica::HasWork() const {
@@ -208,17 +192,17 @@ Progress ShardReplica::OwnProgress() const {
   return {end.term, end.offset, copy_.whole() && copy_.health().ok()};
 }
 
-ReplicationStatus ShardReplica::Replication(const ClusterView& view) const {
+ReplicationStatus ShardReplica::Replication(const ShardAssignment& assigned) const {
   ReplicationStatus status;
   status.progress = OwnProgress();
   status.copy = copy_.number();
-  status.data_unverified = leader() == nullptr && copy_.MayHaveGoneBack(view.self().term);
-  if (view.self().role == Role::kReplica) {
+  status.data_unverified = leader() == nullptr && copy_.MayHaveGoneBack(assigned.self.term);
+  if (assigned.self.role == Role::kReplica) {
     if (const auto* follower = std::get_if<FollowerRole>(&role_)) follower->Describe(status);
     return status;
   }
-  status.obeys_pause = pause_;
-  status.obeys_copies = view.copies().number;
+  status.obeys_pause = assigned.tenure.pause;
+  status.obeys_copies = assigned.copies->number;
   if (leader() == nullptr) return status;
   status.confirmed = leader()->feed().Confirmed();
   status.safe_write_waits = replies_.awaited();
@@ -232,17 +216,17 @@ ReplicationStatus ShardReplica::Replication(const ClusterView& view) const {
   return status;
 }
 
-bool ShardReplica::HasNews(const ClusterView& view) const {
-  const ReplicationStatus status = Replication(view);
+bool ShardReplica::HasNews(const ShardAssignment& assigned) const {
+  const ReplicationStatus status = Replication(assigned);
   const ReplicationStatus& told = reported_;
   if (status.copy != told.copy || status.linked_to != told.linked_to ||
       status.progress.synced != told.progress.synced || status.obeys_pause != told.obeys_pause ||
       status.obeys_copies != told.obeys_copies || status.data_unverified != told.data_unverified) {
     return true;
   }
-  if (awaited_ && status.progress != told.progress) return true;
+  if (assigned.tenure.awaited && status.progress != told.progress) return true;
   if (paused() && status != told) return true;
-  const ShardCopies& copies = view.copies();
+  const ShardCopies& copies = *assigned.copies;
   const bool settled = copies.state == ShardCopies::State::kReady &&
                        copies.agreed.members == copies.must_have &&
                        copies.must_have.size() == status.confirmed.size() + 1;
@@ -250,25 +234,25 @@ bool ShardReplica::HasNews(const ClusterView& view) const {
 }
 
 void ShardReplica::Report() {
-  reported_ = Replication(*context_.View());
+  reported_ = Replication(*context_.Assignment());
   context_.control().ReportReplication(reported_);
 }
 
 bool ShardReplica::IsReady() const {
   if (trust_.diverged || !copy_.health().ok() || copy_.loading().backup != 0) return false;
 
-  const std::shared_ptr<const ClusterView> view = context_.View();
-  if (view->state() != ClusterState::kOk || view->data_missing()) return false;
-  const NodeView* owner = view->PrimaryOf(view->self().shard);
-  if (owner == nullptr) return true;  // The shard has no slots, and so no data.
+  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
+  if (assigned->access != ShardAssignment::Access::kAll || assigned->data_missing) return false;
+  const std::optional<ShardAssignment::Primary> owner = assigned->PrimaryOf(assigned->self.shard);
+  if (!owner || !owner->has_slots) return true;  // A shard without slots has no data.
   return copy_.whole() &&
-         (owner->id != view->self().id || (primary() != nullptr && !primary()->ChecksRestart()));
+         (owner->id != assigned->self.id || (primary() != nullptr && !primary()->ChecksRestart()));
 }
 
 void ShardReplica::Describe(Service::Status& status) const {
   status.health = copy_.health();
   status.agreement = trust_.agreement;
-  status.leads = leader() != nullptr && context_.Now() < context_.View()->safe_until();
+  status.leads = leader() != nullptr && context_.Now() < context_.Assignment()->safe_until();
   status.restoring = copy_.loading().backup != 0;
   status.progress = OwnProgress();
   status.safe = leader() != nullptr ? leader()->commit_index() : copy_.applied().offset;

@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <memory>
 #include <variant>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "service/copy/shard_copy.h"
@@ -16,7 +15,7 @@
 
 namespace clusterkit {
 
-// ShardReplica takes the role that the view names, and reports its progress to the node.
+// ShardReplica takes the role that it is assigned, and reports its progress to its control.
 class ShardReplica {
  public:
   // All references and `machine` must outlive this object.
@@ -30,13 +29,11 @@ class ShardReplica {
   }
 
   // Whether the data may be used with this node.
-  absl::Status CheckData(const ClusterView& view) const;
+  absl::Status CheckData(const ShardAssignment& assigned) const;
   void Start();
-  // Only records the event, which may arrive within any call to the node. Advance() acts on it.
-  void OnEvent(const Event& event);
   void Tick();
-  // Takes the role that the view names, and goes on in it. Returns that view.
-  std::shared_ptr<const ClusterView> Advance();
+  // Takes the role that is assigned now, and goes on in it. Returns that assignment.
+  std::shared_ptr<const ShardAssignment> Advance();
   // Goes on for one turn with what takes long: clearing, catching up, snapshots, wake-ups.
   void Work();
   bool HasWork() const;
@@ -48,14 +45,16 @@ class ShardReplica {
 
   void Report();
   // Elections, handovers and new copies wait for some reports. The others can wait for a tick.
-  bool HasNews(const ClusterView& view) const;
+  bool HasNews(const ShardAssignment& assigned) const;
 
   ShardCopy& copy() { return copy_; }
   FollowerRole* follower() { return std::get_if<FollowerRole>(&role_); }
   Leader* leader() { return primary() != nullptr ? primary()->leader() : nullptr; }
   const Leader* leader() const { return primary() != nullptr ? primary()->leader() : nullptr; }
   // No record may be written.
-  bool paused() const { return pause_ != 0; }
+  bool paused() const {
+    return context_.started() && context_.control().assignment()->tenure.pause != 0;
+  }
   bool HasSteppedDown() const { return primary() != nullptr && primary()->HasSteppedDown(); }
   // Whether this node is healthy and has the data of its shard.
   bool IsReady() const;
@@ -64,12 +63,12 @@ class ShardReplica {
  private:
   PrimaryRole* primary() { return std::get_if<PrimaryRole>(&role_); }
   const PrimaryRole* primary() const { return std::get_if<PrimaryRole>(&role_); }
-  void Apply(const Event& event);
+  bool FollowTenure();
   void NoteSlowCall();
   void EndRole();
   void TakeRole(Role role);
   Progress OwnProgress() const;
-  ReplicationStatus Replication(const ClusterView& view) const;
+  ReplicationStatus Replication(const ShardAssignment& assigned) const;
 
   ServiceContext& context_;
   PeerLinks& links_;
@@ -77,9 +76,8 @@ class ShardReplica {
   ShardCopy copy_;
   CopyTrust trust_;
   std::variant<std::monostate, PrimaryRole, FollowerRole> role_;
-  std::vector<Event> events_;  // For the next Advance().
-  uint64_t pause_ = 0;         // Not 0: the node wants no writes.
-  bool awaited_ = false;       // This node is to take over as soon as it has everything.
+  uint64_t followings_ = 0;  // Of the tenure that the role goes by, with:
+  std::optional<Epoch> won_;
   ReplicationStatus reported_;
 };
 

@@ -12,7 +12,7 @@ namespace clusterkit {
 
 absl::Status ShardService::Start(Node* node, ShardControl* control,
                                  const std::optional<Endpoint>& listen) {
-  CLUSTERKIT_RETURN_IF_ERROR(shard_.CheckData(*control->view()));
+  CLUSTERKIT_RETURN_IF_ERROR(shard_.CheckData(*control->assignment()));
   if (listen) CLUSTERKIT_RETURN_IF_ERROR(context_.ports().transport->Listen(*listen, &links_));
   context_.Start(node, control);
   shard_.Start();
@@ -30,12 +30,7 @@ void ShardService::Tick() {
   Flush();
 }
 
-void ShardService::OnEvent(const Event& event) {
-  shard_.OnEvent(event);
-  Wake();
-}
-
-void ShardService::Wake() {
+void ShardService::OnAssignment() {
   if (!context_.started()) return;
   news_ = true;
   ScheduleBatch();
@@ -67,17 +62,18 @@ void ShardService::OnMessage(LinkId link, CopyMessage message, size_t bytes) {
 
 void ShardService::Advance() {
   news_ = false;
-  const std::shared_ptr<const ClusterView> view = shard_.Advance();
-  // A held request is retried as soon as the view or the leader's state changes, not at a tick.
+  const std::shared_ptr<const ShardAssignment> assigned = shard_.Advance();
+  // A held request is retried as soon as the assignment or the leader's state changes, not at a
+  // tick.
   const bool writable =
       shard_.leader() != nullptr && !shard_.paused() && shard_.leader()->HasRoom();
-  const auto situation = std::make_pair(view->version(), writable);
+  const auto situation = std::make_pair(assigned->version, writable);
   // Requests may have used up the room, and a commit may have made more, since the last look.
   const bool room_again = writable && requests_.lacked_room();
   if (std::exchange(tried_, situation) != situation || room_again) requests_.RetryHeld();
   if (Leader* leader = shard_.leader()) leader->feed().Feed(Turn::Spent());
   if (shard_.copy().MustSync() || shard_.HasWork()) ScheduleBatch();
-  if (shard_.HasNews(*view)) shard_.Report();
+  if (shard_.HasNews(*assigned)) shard_.Report();
 }
 
 void ShardService::Send() {

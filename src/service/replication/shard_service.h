@@ -28,14 +28,13 @@ class ShardService final : public PeerLinks::Receiver {
   ShardService(ServiceContext& context, StateMachine* machine, JointBatches* joint = nullptr)
       : context_(context), joint_(joint), shard_(context_, links_, replies_, machine) {}
 
-  // Starts the host, too. The errors of Service::Start. Without `listen` the caller passes on to
+  // Starts the context, too. The errors of Service::Start. Without `listen` the caller passes on to
   // links() what the transport says.
   absl::Status Start(Node* node, ShardControl* control, const std::optional<Endpoint>& listen);
   Transport::Handler* links() { return &links_; }
   void Tick();
-  void OnEvent(const Event& event);
-  // The view has changed without an event.
-  void Wake();
+  // The assignment may have changed. This may be called within any call to the control.
+  void OnAssignment();
   void Submit(Request&& request, Instant now);
   // Answers all requests that wait.
   void FailRequests(const char* why);
@@ -72,7 +71,7 @@ class ShardService final : public PeerLinks::Receiver {
   }
 
  private:
-  // Brings the replica and the held requests up to date with the view.
+  // Brings the replica and the held requests up to date with the assignment.
   void Advance();
   // Sends the queued messages.
   void Send();
@@ -93,10 +92,11 @@ class ShardService final : public PeerLinks::Receiver {
   RequestQueue requests_{context_, shard_, replies_};
   MoveCommands moves_{context_, links_, shard_};
 
-  // The version of the view, and whether writes were executed, when held requests were last tried.
+  // The version of the assignment, and whether writes were executed, when held requests were last
+  // tried.
   std::pair<uint64_t, bool> tried_ = {0, false};
   bool scheduled_ = false;
-  bool news_ = false;  // An event has come since Advance() last began.
+  bool news_ = false;  // OnAssignment() was called since Advance() last began.
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

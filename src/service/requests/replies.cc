@@ -4,8 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "clusterkit/routing.h"
-
 namespace clusterkit {
 namespace {
 
@@ -56,7 +54,7 @@ void Replies::Add(Callback& done, std::string&& answer, const Pending& pending, 
 // read, because any successor was still a follower after the read had come.
 void Replies::CheckLease(Reply& reply, bool committed) {
   if (committed && (reply.write || reply.round > 0)) return;
-  if (!MayAcknowledge(*context_.View(), context_.Now()))
+  if (context_.Now() >= context_.Assignment()->serve_until())
     Spoil(reply, "another node may have taken over");
 }
 

@@ -1,21 +1,19 @@
 #include "service/requests/request_queue.h"
 
 #include <algorithm>
-#include <iterator>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "clusterkit/routing.h"
 
 namespace clusterkit {
 
 size_t RequestQueue::ShareBytes() {
   constexpr size_t kStep = 16 << 10;  // Small requests rarely touch what threads share.
-  const size_t bytes = held_bytes_ + gathered_bytes_ + replies_.bytes();
+  const size_t bytes = held_.bytes() + gathered_bytes_ + replies_.bytes();
   if (const size_t rounded = bytes / kStep * kStep; rounded != shared_bytes_)
     context_.process().waiting_bytes += rounded - std::exchange(shared_bytes_, rounded);
   return bytes;
@@ -47,29 +45,31 @@ void RequestQueue::ExecuteGathered() {
 void RequestQueue::Submit(Request&& request, Instant now) {
   request.until = now + context_.options().patience;
   const bool full = IsFull(request);
-  if (request.data.size() > context_.options().max_request_bytes) {
+  if (request.slot.value >= kSlotCount) {
+    Refuse(request, absl::StrCat("there is no slot ", request.slot.value));
+  } else if (request.data.size() > context_.options().max_request_bytes) {
     Refuse(request, absl::StrCat("longer than ", context_.options().max_request_bytes, " bytes"));
-  } else if ((full && request.safety == Safety::kSafe) || held_slots_.contains(request.slot) ||
+  } else if ((full && request.safety == Safety::kSafe) || held_.Has(request.slot) ||
              !Try(request, now)) {
     if (full) {
       Refuse(request, context_.TooManyWait());
     } else {
-      Hold(std::move(request));
+      held_.Add(std::move(request));
     }
   }
 }
 
 bool RequestQueue::Try(Request& request, Instant now) {
   if (!context_.started()) return false;
-  context_.control().Refresh(view_);
-  const ClusterView* view = view_.get();
-  RouteQuery query;
-  query.slots = {&request.slot, 1};
-  query.write = request.write;
-  query.confirmed = true;
-  const RouteDecision decision = Route(*view, query, now);
-  if (const auto* moved = std::get_if<Moved>(&decision)) {
-    replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", moved->to});
+  if (const auto& latest = context_.control().assignment(); latest != assigned_) assigned_ = latest;
+  const ShardAssignment* assigned = assigned_.get();
+  using Access = ShardAssignment::Access;
+  const bool stale = assigned->access == Access::kStaleReads && !request.write;
+  const bool open = assigned->access == Access::kAll || stale;
+  const bool owned = assigned->slots.Contains(request.slot);
+  if (std::optional<Endpoint> owner =
+          open && !owned ? assigned->ServerOf(request.slot) : std::nullopt) {
+    replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", *std::move(owner)});
     return true;
   }
   if (shard_.HasSteppedDown()) {
@@ -77,12 +77,13 @@ bool RequestQueue::Try(Request& request, Instant now) {
     return true;
   }
   Leader* leader = shard_.leader();
-  if (!std::holds_alternative<Serve>(decision) || leader == nullptr) return false;
+  if (leader == nullptr || !open || !owned || assigned->data_missing) return false;
+  if (!stale && now >= assigned->safe_until()) return false;
   if (shard_.copy().loading().backup != 0) {
     Refuse(request, "the shard is being restored from a backup");
     return true;
   }
-  if (request.id.client != 0 && !leader->WritesHeaders(*view)) {
+  if (request.id.client != 0 && !leader->WritesHeaders(*assigned)) {
     Refuse(request,
            "a write counts once only in a cluster with a record: upgrade all nodes, and start them "
            "without --no-record");
@@ -96,17 +97,17 @@ bool RequestQueue::Try(Request& request, Instant now) {
   // A predecessor may still answer fast requests. A fast read also waits for ReadPolicy.
   const bool fast_read = !request.write && request.safety == Safety::kFast;
   if (fast_read) context_.WishLease(ServiceContext::LeaseWish::kFastRead);
-  const bool unleased =
-      fast_read && now >= view->reads_until() && context_.options().reads != ReadMode::kConfirmed;
-  if (request.safety == Safety::kFast && (unleased || !MayAcknowledge(*view, now))) {
-    if (view->copies().state != ShardCopies::State::kReady) return false;
+  const bool unleased = fast_read && now >= assigned->reads_until() &&
+                        context_.options().reads != ReadMode::kConfirmed;
+  if (request.safety == Safety::kFast && (unleased || now >= assigned->serve_until())) {
+    if (assigned->copies->state != ShardCopies::State::kReady) return false;
     request.safety = Safety::kSafe;
   }
-  if (request.safety == Safety::kSafe && view->copies().state == ShardCopies::State::kTooFew) {
+  if (request.safety == Safety::kSafe && assigned->copies->state == ShardCopies::State::kTooFew) {
     Refuse(request, "too few copies of the data are there");
     return true;
   }
-  if (leader->Execute(request, *view, shard_.paused(), now)) return true;
+  if (leader->Execute(request, *assigned, shard_.paused(), now)) return true;
   lacked_room_ = lacked_room_ || shard_.paused() || !leader->HasRoom();
   return false;
 }
@@ -115,64 +116,36 @@ void RequestQueue::Refuse(Request& request, std::string why) {
   replies_.Add(request.done, {Outcome::Kind::kRefused, std::move(why), {}});
 }
 
-void RequestQueue::Hold(Request request) {
-  ++held_slots_[request.slot];
-  held_bytes_ += request.data.size();
-  held_.push_back(std::move(request));
-}
-
-void RequestQueue::Release(SlotId slot, size_t bytes) {
-  held_bytes_ -= bytes;
-  if (--held_slots_[slot] == 0) held_slots_.erase(slot);
-}
-
 // Under overload this ends with the first write that finds no room, however many wait behind it.
 void RequestQueue::RetryHeld() {
   lacked_room_ = false;
-  if (held_.empty()) return;
-  std::vector<Request> waiting;
-  SlotSet blocked;
-  while (!held_.empty()) {
-    Request request = std::move(held_.front());
-    held_.pop_front();
-    const size_t bytes = request.data.size();
-    if (!blocked.Contains(request.slot) && Try(request, context_.Now())) {
-      Release(request.slot, bytes);
-      continue;
-    }
-    blocked.Add(request.slot);
-    waiting.push_back(std::move(request));
-    if (lacked_room_ && shard_.leader() != nullptr && !shard_.leader()->HasRoom()) break;
-  }
-  std::move(waiting.rbegin(), waiting.rend(), std::front_inserter(held_));
+  if (held_.size() == 0) return;
+  held_.Retry(
+      [this](Request& request) { return Try(request, context_.Now()); },
+      [this] { return lacked_room_ && shard_.leader() != nullptr && !shard_.leader()->HasRoom(); });
   ShareBytes();
 }
 
 void RequestQueue::RefuseAll() {
-  const std::shared_ptr<const ClusterView> view = context_.View();
-  for (Request& request : std::exchange(gathered_, {})) held_.push_back(std::move(request));
-  held_slots_.clear();
-  held_bytes_ = gathered_bytes_ = 0;
-  for (Request& request : std::exchange(held_, {})) {
-    const NodeView* owner = view->OwnerOf(request.slot);
-    if (owner == nullptr || owner == &view->self()) {
+  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
+  for (Request& request : std::exchange(gathered_, {})) held_.Add(std::move(request));
+  gathered_bytes_ = 0;
+  for (Request& request : held_.TakeDue(Instant::InfiniteFuture())) {
+    const std::optional<Endpoint> owner = assigned->ServerOf(request.slot);
+    if (!owner || assigned->slots.Contains(request.slot)) {
       Refuse(request, "this node has stopped");
     } else {
-      replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", owner->client});
+      replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", *owner});
     }
   }
 }
 
 void RequestQueue::RefuseLate() {
-  view_.reset();  // An idle shard would keep an old one alive.
-  const Instant now = context_.Now();
-  std::erase_if(held_, [&](Request& request) {
-    if (request.until > now) return false;
-    Release(request.slot, request.data.size());
+  assigned_.reset();  // An idle shard would keep an old one alive.
+  for (Request& request : held_.TakeDue(context_.Now())) {
     Refuse(request,
            lacked_room_ ? "the shard is overloaded" : "nobody serves this slot at present");
-    return true;
-  });
+  }
   ShareBytes();
 }
 

@@ -3,14 +3,13 @@
 #ifndef CLUSTERKIT_SRC_SERVICE_REQUESTS_REQUEST_QUEUE_H_
 #define CLUSTERKIT_SRC_SERVICE_REQUESTS_REQUEST_QUEUE_H_
 
-#include <deque>
 #include <memory>
 #include <string>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "service/context.h"
 #include "service/replication/shard_replica.h"
+#include "service/requests/held_requests.h"
 #include "service/requests/replies.h"
 
 namespace clusterkit {
@@ -44,23 +43,17 @@ class RequestQueue {
   bool IsFull(const Request& request);
   // Returns the bytes that wait in this shard, and has the process count them.
   size_t ShareBytes();
-  // A client may send a request before the last one was answered. So no request overtakes another
-  // one for the same slot.
-  void Hold(Request request);
-  void Release(SlotId slot, size_t bytes);
   void Refuse(Request& request, std::string why);
 
   const ServiceContext& context_;
   ShardReplica& shard_;
   Replies& replies_;
-  std::shared_ptr<const ClusterView> view_;  // Of the last request.
-  std::vector<Request> gathered_;            // Later than all that are held.
+  std::shared_ptr<const ShardAssignment> assigned_;  // Of the last request.
+  std::vector<Request> gathered_;                    // Later than all that are held.
   size_t gathered_bytes_ = 0;
-  std::deque<Request> held_;
-  size_t held_bytes_ = 0;
+  HeldRequests held_;
   size_t shared_bytes_ = 0;  // This shard's part of ServiceContext::Process::waiting_bytes.
   bool lacked_room_ = false;
-  absl::btree_map<SlotId, int> held_slots_;  // How many requests are held for each.
 };
 
 }  // namespace clusterkit

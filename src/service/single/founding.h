@@ -12,6 +12,7 @@
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
+#include "node/bootstrap/steps.h"
 
 namespace clusterkit {
 
@@ -31,20 +32,6 @@ struct Founding {
   bool listens = false;
 };
 
-struct WaitForOthers {
-  std::string why = {};  // For an operator, if the wait lasts. May be empty.
-};
-struct MeetNodes {
-  std::vector<Endpoint> buses;
-  std::string why = {};  // As above.
-};
-struct TakeSlots {
-  SlotSet slots;
-};
-struct FollowPrimary {
-  NodeId primary;
-};
-struct HasItsPlace {};
 using FoundingStep = std::variant<WaitForOthers, MeetNodes, TakeSlots, FollowPrimary, HasItsPlace>;
 
 // The value of Service::kFounder for the node with this bus. Empty: the node is no founder.

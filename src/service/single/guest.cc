@@ -196,7 +196,8 @@ void Guest::Leave() {
 }
 
 void Guest::OnEvent(const Event& event, Instant /*now*/) {
-  service_.OnEvent(event);
+  Follow(event);
+  service_.OnAssignment();
   if (const auto* halted = std::get_if<Halted>(&event)) {
     context_.Say(halted->cause);
     end_ = End::kFailed;

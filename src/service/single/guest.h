@@ -32,7 +32,7 @@ class Guest final : private Observer, private NodeControl {
   // `copies`: as in GuestPolicy.
   void Tick(int copies);
 
-  using NodeControl::view;
+  std::shared_ptr<const ClusterView> view() const { return node_->view(); }
   ShardService& service() { return service_; }
   // Destroy the guest when this has a value.
   const std::optional<End>& end() const { return end_; }

@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "clusterkit/node.h"
@@ -12,12 +13,32 @@
 
 namespace clusterkit {
 
+class NodeAssignment final : public ShardAssignment {
+ public:
+  // `before` may be null, and saves a look at all slots.
+  explicit NodeAssignment(std::shared_ptr<const ClusterView> view, Tenure so_far = {},
+                          const NodeAssignment* before = nullptr);
+
+  Instant serve_until() const override { return view_->serve_until(); }
+  Instant safe_until() const override { return view_->safe_until(); }
+  Instant reads_until() const override { return view_->reads_until(); }
+  std::optional<Primary> PrimaryOf(const ShardId& shard) const override;
+  Census CensusOf(const ShardId& shard) const override;
+  std::optional<std::set<ShardId>> LivingShards() const override;
+  std::optional<ShardId> ShardOf(SlotId slot) const override;
+  std::optional<Endpoint> ServerOf(SlotId slot) const override;
+  std::optional<NodeId> PeerOf(SlotId slot) const override;
+
+ private:
+  const std::shared_ptr<const ClusterView> view_;
+};
+
 class NodeControl : public ShardControl {
  public:
-  std::shared_ptr<const ClusterView> view() const override { return node_->view(); }
-  void Refresh(std::shared_ptr<const ClusterView>& held) const override {
-    if (held == nullptr || held->version() != node_->views().version()) held = node_->view();
-  }
+  // Each event of the node, also before `node_` is set.
+  void Follow(const Event& event);
+
+  const std::shared_ptr<const ShardAssignment>& assignment() override;
   void ReportReplication(const ReplicationStatus& status) override {
     node_->ReportReplication(status);
   }
@@ -26,16 +47,21 @@ class NodeControl : public ShardControl {
   void StepDown(const std::optional<std::vector<NodeId>>& successors) override {
     successors ? node_->StepDown(*successors) : node_->CancelStepDown();
   }
-  CoreStatus Status() const override { return node_->Status(); }
   void BeginExport(const SlotSet& slots, const NodeId& to) override {
     node_->BeginExport(slots, to).IgnoreError();
   }
   void EndMigration(const SlotSet& slots) override { node_->EndMigration(slots).IgnoreError(); }
   void FinishImport(const SlotSet& slots) override { node_->FinishImport(slots).IgnoreError(); }
   void CompleteImport(const SlotSet& slots) override { node_->CompleteImport(slots).IgnoreError(); }
+  BusReport AskBus() const override;
 
  protected:
-  Node* node_ = nullptr;  // Set before any of the calls above.
+  Node* node_ = nullptr;  // Set before any of the calls of ShardControl.
+
+ private:
+  Tenure tenure_;
+  bool tenure_changed_ = true;
+  std::shared_ptr<const ShardAssignment> assignment_;  // A NodeAssignment.
 };
 
 }  // namespace clusterkit

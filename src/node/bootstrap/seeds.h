@@ -1,0 +1,43 @@
+// What a node needs to find its cluster, or to bootstrap one, by seeds.
+
+#ifndef CLUSTERKIT_SRC_NODE_BOOTSTRAP_SEEDS_H_
+#define CLUSTERKIT_SRC_NODE_BOOTSTRAP_SEEDS_H_
+
+#include <cstddef>
+#include <functional>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "clusterkit/node.h"
+
+namespace clusterkit {
+
+// The key of a node's metadata that has its SeedTag; public as Service::kSeeking.
+inline constexpr char kSeekingKey[] = "seeking";
+
+// See Service::Seeds.
+struct SeedOptions {
+  static constexpr size_t kMaxSeeds = 64, kMaxAddresses = 64;
+  static constexpr int kMaxExpect = 1024;
+
+  std::vector<Endpoint> buses;
+  int expect = 0;
+  int copies = 3;
+  std::function<void(const Endpoint& seed, std::function<void(std::vector<Endpoint>)> found)>
+      look_up = {};
+};
+
+// Returns the seeds without duplicates, and with `expect` set. The errors of Service::Join.
+absl::StatusOr<SeedOptions> CheckedSeeds(SeedOptions seeds);
+
+// All of it is used on the thread of the node's loop.
+struct SeedPorts {
+  Node& node;
+  std::function<Instant()> now;
+  std::function<void(const absl::Status&)> say;  // Hears the same trouble again and again.
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_NODE_BOOTSTRAP_SEEDS_H_

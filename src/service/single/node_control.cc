@@ -1,0 +1,123 @@
+#include "service/single/node_control.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+namespace clusterkit {
+
+NodeAssignment::NodeAssignment(std::shared_ptr<const ClusterView> view, Tenure so_far,
+                               const NodeAssignment* before)
+    : view_(std::move(view)) {
+  static_cast<ShardMembers&>(*this) = Of(*view_);
+  version = view_->version();
+  tenure = std::move(so_far);
+  copies = {view_, &view_->copies()};
+  slot_count = view_->self().slot_count;
+  if (before != nullptr && &before->view_->slots() == &view_->slots() &&
+      before->self.id == self.id) {
+    slots = before->slots;
+  } else if (slot_count > 0) {
+    slots = view_->slots().SlotsOf(self.id);
+  }
+  if (view_->record() != nullptr) exporting = view_->record()->exporting;
+  alone = view_->node_count() == 1;
+  data_missing = view_->data_missing();
+  if (view_->allow_reads_when_down()) access = Access::kStaleReads;
+  if (view_->state() == ClusterState::kOk) access = Access::kAll;
+}
+
+std::optional<ShardAssignment::Primary> NodeAssignment::PrimaryOf(const ShardId& shard) const {
+  const auto primary_of = [](const NodeView& node) {
+    return Primary{node.id, CopiesEndpoint(node), node.health, node.slot_count > 0};
+  };
+  if (const NodeView* owner = view_->PrimaryOf(shard)) return primary_of(*owner);
+  for (const NodeView* node : view_->primaries_without_slots()) {
+    if (node->shard == shard) return primary_of(*node);
+  }
+  return std::nullopt;
+}
+
+ShardAssignment::Census NodeAssignment::CensusOf(const ShardId& shard) const {
+  Census census;
+  for (const auto& node : view_->nodes()) {
+    if (node->shard != shard) continue;
+    census.lives = census.lives || node->health != Health::kFail;
+    census.online += node->health == Health::kOnline ? 1 : 0;
+  }
+  return census;
+}
+
+std::optional<std::set<ShardId>> NodeAssignment::LivingShards() const {
+  // A view shows a controller only when it also shows that controller's word on far nodes.
+  if (view_->record() != nullptr && !view_->record()->controller) return std::nullopt;
+  std::set<ShardId> others;
+  for (const auto& node : view_->nodes()) {
+    const bool has_data = node->voting != Voting::kWitness && node->shard != self.shard;
+    if (has_data && node->health != Health::kFail) others.insert(node->shard);
+  }
+  return others;
+}
+
+std::optional<ShardId> NodeAssignment::ShardOf(SlotId slot) const {
+  const NodeView* owner = view_->OwnerOf(slot);
+  return owner != nullptr ? std::optional(owner->shard) : std::nullopt;
+}
+
+std::optional<Endpoint> NodeAssignment::ServerOf(SlotId slot) const {
+  const NodeView* owner = view_->OwnerOf(slot);
+  return owner != nullptr ? std::optional(owner->client) : std::nullopt;
+}
+
+std::optional<NodeId> NodeAssignment::PeerOf(SlotId slot) const {
+  const OpenSlots::Mark* mark = view_->open_slots().Find(slot);
+  return mark != nullptr ? std::optional(mark->peer) : std::nullopt;
+}
+
+void NodeControl::Follow(const Event& event) {
+  if (const auto* pause = std::get_if<WritePauseChanged>(&event)) {
+    tenure_.pause = pause->number;
+  } else if (const auto* ended = std::get_if<ElectionEnded>(&event)) {
+    // A win without votes is an operator's takeover, and another takeover may exist elsewhere.
+    if (ended->how != ElectionEnded::How::kWon || ended->needed == 0) return;
+    tenure_.election = {ended->epoch, ended->in_sync, ended->unclean};
+  } else if (const auto* role = std::get_if<RoleChanged>(&event)) {
+    if (node_ == nullptr || role->id != node_->view()->self().id) return;
+    tenure_.awaited = false;
+    if (role->to == Role::kReplica) {
+      ++tenure_.followings;
+      tenure_.election.reset();
+    }
+  } else if (const auto* failover = std::get_if<FailoverProgress>(&event)) {
+    tenure_.awaited = failover->step != FailoverProgress::Step::kTimedOut;
+  } else {
+    return;
+  }
+  tenure_changed_ = true;
+}
+
+const std::shared_ptr<const ShardAssignment>& NodeControl::assignment() {
+  if (std::exchange(tenure_changed_, false) || assignment_->version != node_->views().version()) {
+    assignment_ = std::make_shared<NodeAssignment>(
+        node_->view(), tenure_, static_cast<const NodeAssignment*>(assignment_.get()));
+  }
+  return assignment_;
+}
+
+ShardControl::BusReport NodeControl::AskBus() const {
+  const std::shared_ptr<const ClusterView> view = node_->view();
+  const CoreStatus bus = node_->Status();
+  BusReport report;
+  for (const NodeStatus& node : bus.nodes) {
+    if (node.view.primary != view->self().id) continue;
+    report.contacts.push_back(
+        {node.view.id, node.progress.synced, node.pong_age, node.failure_reports});
+  }
+  const auto is_linked = [&](const NodeId& voter) {
+    return voter == view->self().id || std::ranges::count(bus.links, voter, &LinkStatus::node) > 0;
+  };
+  report.voters_linked = std::ranges::count_if(view->voters(), is_linked) >= view->Quorum();
+  return report;
+}
+
+}  // namespace clusterkit
