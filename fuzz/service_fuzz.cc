@@ -48,7 +48,7 @@ void Run(std::string_view input) {
   leader.Adopt();
   CLUSTERKIT_CHECK(leader.Lead(Epoch{1}) && leader.Execute(SlotId{1}, "x").ok());
   CopyFeed feed(&leader, Epoch{1}, absl::Seconds(1));
-  bool follows = !replica.clearing();
+  bool follows = !replica.snapshot().clearing();
   while (!input.empty()) {
     const absl::StatusOr<CopyMessage> message = DecodeCopyMessage(TakeText(input));
     if (!message.ok()) continue;
@@ -57,8 +57,8 @@ void Run(std::string_view input) {
     replica.CheckInvariants();
   }
   // Whatever a copy has taken, it can read its own bookmark.
-  if (StateMachine::Wait wait = replica.BeginSync()) {
-    replica.EndSync(wait());
+  if (StateMachine::Wait wait = replica.disk().BeginSync()) {
+    replica.disk().EndSync(wait());
     CLUSTERKIT_CHECK(ShardCopy(&disk, 4, kLogBytes).bookmark_status().ok());
   }
 }

@@ -6,16 +6,19 @@ clusterkit_library(service
     context.cc
     copy/bookmark.cc
     copy/changed_slots.cc
+    copy/copy_comparison.cc
+    copy/copy_disk.cc
+    copy/copy_log.cc
+    copy/copy_machine.cc
     copy/failed_calls.cc
     copy/machine_calls.cc
     copy/request_journal.cc
     copy/request_table.cc
     copy/shard_copy.cc
-    copy/shard_copy_calls.cc
-    copy/shard_copy_disk.cc
-    copy/shard_copy_snapshot.cc
     copy/shard_log.cc
+    copy/slot_entries.cc
     copy/slot_ledger.cc
+    copy/snapshot_install.cc
     copy/term_history.cc
     hosted/hosted_replica.cc
     hosted/hosted_shard.cc

@@ -14,7 +14,7 @@ void FillAndCommit(TestCopy& leader, TestCopy& replica) {
   leader.Lead(1);
   for (uint16_t slot = 0; slot < 100; ++slot) leader.Write(slot, "old");
   Follow(replica, leader);
-  leader.copy.Commit(leader.end());
+  leader.copy.log().Commit(leader.end());
   MakeSafe(leader, replica, leader.end());
   replica.machine.restored = leader.machine.restored = 0;
 }
@@ -73,7 +73,7 @@ TEST_CASE("A snapshot that was interrupted goes on where it stopped") {
   for (uint16_t slot = 0; slot < 40; ++slot) leader.Write(slot, std::string(50000, 'x'));
   Connect(replica, leader);
   TalkOnce(leader, replica);
-  while (replica.copy.replaced() < 20) TalkOnce(leader, replica);
+  while (replica.copy.snapshot().replaced() < 20) TalkOnce(leader, replica);
   REQUIRE_FALSE(replica.copy.whole());
   leader.feed->OnLinkDown(replica.link());
   if (GENERATE(false, true)) replica.Restart();
@@ -127,14 +127,14 @@ TEST_CASE("A replica of the first stream version gets all slots, and no record w
   leader.Lead(1);
   for (int i = 0; i < 30; ++i) leader.Write(5, std::string(50000, 'x'));
   leader.feed.reset();
-  leader.copy.BeginReplacement(1, leader.copy.history(), SlotLedger(), SlotSet());
+  leader.copy.BeginReplacement(1, leader.copy.log().history(), SlotLedger(), SlotSet());
   leader.Lead(2);
   replica.version = 0;
   Connect(replica, leader);
   while (!replica.copy.whole()) {
     leader.Write(5, "y");
     TalkOnce(leader, replica);
-    REQUIRE(replica.copy.deferred_bytes() == 0);
+    REQUIRE(replica.copy.snapshot().deferred_bytes() == 0);
   }
   MakeSafe(leader, replica, leader.end());
   CHECK(replica.machine.texts == leader.machine.texts);
@@ -176,7 +176,7 @@ TEST_CASE("Snapshots and clearing stop when their turn is over") {
 
   leader.copy.Clear(TestShard(2), 5, Turn(&clock));
   CHECK(leader.machine.restored <= 21);
-  CHECK(leader.copy.clearing());
+  CHECK(leader.copy.snapshot().clearing());
   leader.copy.GoOnClearing(Turn());
   CHECK(leader.machine.texts.empty());
 }

@@ -45,7 +45,7 @@ TEST_CASE("A copy on disk that was cut off in the middle is of no use after a re
   for (uint16_t slot = 0; slot < 10; ++slot) leader.Write(slot, std::string(100000, 'x'));
   Connect(replica, leader);
   Talk(leader, replica, /*most=*/4);
-  REQUIRE(replica.copy.replaced() < kSlotCount);
+  REQUIRE(replica.copy.snapshot().replaced() < kSlotCount);
   leader.feed->OnLinkDown(replica.link());
   replica.Restart();
   CHECK_FALSE(replica.copy.whole());
@@ -72,9 +72,9 @@ TEST_CASE("A leader on disk counts itself for what is synced") {
   DiskCopy leader(1);
   leader.Lead(1);
   leader.Write(1, "a");
-  CHECK(leader.copy.kept() == 0);
+  CHECK(leader.copy.disk().kept() == 0);
   Sync(leader.copy);
-  CHECK(leader.copy.kept() == 2);
+  CHECK(leader.copy.disk().kept() == 2);
   leader.Restart();
   CHECK(leader.copy.log().end() == Position{Epoch{1}, 2});
 }
@@ -84,9 +84,9 @@ TEST_CASE("What a copy finds after a restart counts only when it is synced") {
   copy.Lead(1);
   copy.Write(1, "a");
   copy.Restart();
-  CHECK(copy.copy.kept() == 0);
+  CHECK(copy.copy.disk().kept() == 0);
   Sync(copy.copy);
-  CHECK(copy.copy.kept() == 2);
+  CHECK(copy.copy.disk().kept() == 2);
 }
 
 TEST_CASE("Replicas that have data are replaced one after the other") {
@@ -96,7 +96,7 @@ TEST_CASE("Replicas that have data are replaced one after the other") {
   Follow(first, leader);
   Follow(second, leader);
   leader.Write(1, "b");
-  leader.copy.Commit(leader.end());
+  leader.copy.log().Commit(leader.end());
   Sync(leader.copy);
   leader.Restart();  // Its log is gone, so neither replica can go on.
   leader.Lead(2);
@@ -116,15 +116,15 @@ TEST_CASE("A sync counts for what was there when it began, and the next one wait
   DiskCopy leader(1);
   leader.Lead(1);
   leader.Write(1, "a");
-  StateMachine::Wait wait = leader.copy.BeginSync();
+  StateMachine::Wait wait = leader.copy.disk().BeginSync();
   REQUIRE(wait);
   leader.Write(1, "b");
-  CHECK_FALSE(leader.copy.BeginSync());
-  CHECK_FALSE(leader.copy.MustSync());
-  leader.copy.EndSync(wait());
-  CHECK(leader.copy.kept() == 2);
-  CHECK(leader.copy.MustSync());
-  CHECK(leader.copy.BeginSync());
+  CHECK_FALSE(leader.copy.disk().BeginSync());
+  CHECK_FALSE(leader.copy.disk().MustSync());
+  leader.copy.disk().EndSync(wait());
+  CHECK(leader.copy.disk().kept() == 2);
+  CHECK(leader.copy.disk().MustSync());
+  CHECK(leader.copy.disk().BeginSync());
 }
 
 TEST_CASE("A sync of data that was replaced meanwhile counts for nothing") {
@@ -132,16 +132,16 @@ TEST_CASE("A sync of data that was replaced meanwhile counts for nothing") {
   DiskCopy replica(2);
   replica.Lead(1);
   replica.Write(1, "old");
-  StateMachine::Wait wait = replica.copy.BeginSync();
+  StateMachine::Wait wait = replica.copy.disk().BeginSync();
   leader.Lead(2);
   leader.Write(1, "new");
   Connect(replica, leader);
   Talk(leader, replica);
   REQUIRE(replica.copy.whole());
-  replica.copy.EndSync(wait());
-  CHECK(replica.copy.kept() == 0);
+  replica.copy.disk().EndSync(wait());
+  CHECK(replica.copy.disk().kept() == 0);
   Sync(replica.copy);
-  CHECK(replica.copy.kept() == replica.end());
+  CHECK(replica.copy.disk().kept() == replica.end());
 }
 
 TEST_CASE("The beginning of a term that nobody else knows costs no copy") {

@@ -206,17 +206,17 @@ TEST_CASE("A copy with other data than its leader notices, and is copied anew") 
   Follow(replica, leader);
   absl::Duration now;
   CompareAll(leader, replica, now);
-  CHECK_FALSE(replica.copy.TakeDifference());
+  CHECK_FALSE(replica.copy.comparison().TakeDifference());
 
   replica.machine.texts[9000] = "date";
   CompareAll(leader, replica, now);
-  const auto difference = replica.copy.TakeDifference();
+  const auto difference = replica.copy.comparison().TakeDifference();
   REQUIRE(difference);
   CHECK(difference->slot == SlotId{9000});
   CHECK(difference->offset == leader.end());
 
   const uint64_t number = replica.copy.number();
-  replica.copy.Distrust();
+  replica.copy.comparison().Distrust();
   CHECK(replica.copy.whole());  // If the leader dies now, this copy is better than none.
   leader.feed->OnLinkDown(replica.link());
   Follow(replica, leader);
@@ -237,7 +237,7 @@ TEST_CASE("Copies are compared as they are after the same record") {
   leader.feed->OnSafe(leader.end());
   Talk(leader, replica);
   CHECK(replica.machine.texts[3] == "abc");
-  CHECK_FALSE(replica.copy.TakeDifference());
+  CHECK_FALSE(replica.copy.comparison().TakeDifference());
 }
 
 TEST_CASE("What a former leader had is not compared with what its successor has") {
@@ -253,7 +253,7 @@ TEST_CASE("What a former leader had is not compared with what its successor has"
   second.Write(1, "b");
   MakeSafe(second, third, second.end());
   CHECK(third.machine.texts[1] == "b");
-  CHECK_FALSE(third.copy.TakeDifference());
+  CHECK_FALSE(third.copy.comparison().TakeDifference());
 }
 
 TEST_CASE("A record that has another effect at each copy shows at once") {
@@ -263,7 +263,7 @@ TEST_CASE("A record that has another effect at each copy shows at once") {
   leader.Write(9000, "noon");
   leader.machine.texts[9000] = "five past noon";
   MakeSafe(leader, replica, leader.end());
-  const auto difference = replica.copy.TakeDifference();
+  const auto difference = replica.copy.comparison().TakeDifference();
   REQUIRE(difference);
   CHECK(difference->slot == SlotId{9000});
 }
@@ -281,16 +281,16 @@ TEST_CASE("A long slot is compared a little at a time, as it was after one recor
       leader.machine.given = replica.machine.given = 0;
       leader.feed->Tick(At(now += absl::Milliseconds(50)));
       Talk(leader, replica, 100000, now);
-      (void)replica.copy.GoOnComparing();
+      (void)replica.copy.comparison().GoOn();
       CHECK(leader.machine.given <= 200000);
       CHECK(replica.machine.given <= 300000);
     }
   };
   compare();
-  CHECK_FALSE(replica.copy.TakeDifference());
+  CHECK_FALSE(replica.copy.comparison().TakeDifference());
   replica.machine.texts[0][1400000] = 'y';
   compare();
-  const auto difference = replica.copy.TakeDifference();
+  const auto difference = replica.copy.comparison().TakeDifference();
   REQUIRE(difference);
   CHECK(difference->slot == SlotId{0});
 }
@@ -309,7 +309,8 @@ TEST_CASE("A state machine that fails takes nothing more, and confirms nothing m
   CHECK(replica.copy.health() == replica.broken);
   leader.machine.broken = true;
   CHECK_FALSE(leader.copy.Execute(SlotId{1}, "b").ok());
-  leader.copy.Remember(absl::ResourceExhaustedError("a follower has executed that record"));
+  leader.copy.machine().Remember(
+      absl::ResourceExhaustedError("a follower has executed that record"));
   leader.machine.broken = false;
   CHECK_FALSE(leader.copy.Execute(SlotId{1}, "c").ok());
 }
@@ -354,15 +355,15 @@ TEST_CASE("A message without the digest of the slot that is compared changes not
   leader.Write(7, std::string(1000000, 'x'));
   Follow(replica, leader);
   const SlotId slot{7};
-  replica.copy.Compare({slot, {}, /*more=*/true});
+  replica.copy.comparison().Compare({slot, {}, /*more=*/true});
   replica.copy.ApplyUpTo(replica.end());
-  REQUIRE(replica.copy.comparing());
-  replica.copy.Compare({slot, {}, /*more=*/true, replica.end()});
-  replica.copy.Compare({slot, {1, 2}, /*more=*/false, replica.end()});
-  while (replica.copy.comparing()) replica.copy.GoOnComparing();
-  CHECK_FALSE(replica.copy.TakeDifference());
-  replica.copy.Compare({slot, {1}, /*more=*/false, replica.end()});
-  CHECK(replica.copy.TakeDifference());
+  REQUIRE(replica.copy.comparison().under_way());
+  replica.copy.comparison().Compare({slot, {}, /*more=*/true, replica.end()});
+  replica.copy.comparison().Compare({slot, {1, 2}, /*more=*/false, replica.end()});
+  while (replica.copy.comparison().under_way()) replica.copy.comparison().GoOn();
+  CHECK_FALSE(replica.copy.comparison().TakeDifference());
+  replica.copy.comparison().Compare({slot, {1}, /*more=*/false, replica.end()});
+  CHECK(replica.copy.comparison().TakeDifference());
 }
 
 }  // namespace

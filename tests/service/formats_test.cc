@@ -20,7 +20,7 @@ TEST_CASE("A bookmark without a version opens with its copy's number and positio
   CHECK(copy.copy.IsOf(TestShard(2)));
   CHECK(copy.copy.whole());
   CHECK(copy.copy.number() == 77);
-  CHECK(copy.copy.applied() == Position{Epoch{3}, 300});
+  CHECK(copy.copy.log().applied() == Position{Epoch{3}, 300});
 }
 
 TEST_CASE("The bookmark of version 1 has these bytes") {
@@ -33,9 +33,9 @@ TEST_CASE("The bookmark of version 1 has these bytes") {
   DiskCopy copy(1);
   copy.machine.bookmark = text;
   copy.Restart();
-  CHECK(copy.copy.history() == history);
-  CHECK(copy.copy.committed() == Position{Epoch{3}, 11});
-  CHECK(copy.copy.changes().After(11) == SlotSet::Of({SlotId{258}, SlotId{258}}));
+  CHECK(copy.copy.log().history() == history);
+  CHECK(copy.copy.log().committed() == Position{Epoch{3}, 11});
+  CHECK(copy.copy.log().changes().After(11) == SlotSet::Of({SlotId{258}, SlotId{258}}));
 }
 
 TEST_CASE("A later bookmark is refused by its version, and a damaged one is named as such") {
@@ -48,7 +48,7 @@ TEST_CASE("A later bookmark is refused by its version, and a damaged one is name
     copy.Restart();
     copy.copy.CheckInvariants();
     CHECK_FALSE(copy.copy.whole());
-    CHECK_FALSE(copy.copy.clearing());
+    CHECK_FALSE(copy.copy.snapshot().clearing());
     return copy.copy.bookmark_status();
   };
   const absl::Status later = open("\x00\x00\x04\x00\x00 anything"s);
@@ -80,8 +80,8 @@ TEST_CASE("A snapshot in the bytes of release 0.1 replaces all slots") {
   leader.Lead(1);
   Connect(replica, leader);
   REQUIRE(Take(replica, DecodeCopyMessage("\x03\x03\x03\x01\x01\x00"s).value()).ok());
-  CHECK(replica.copy.missing().Count() == kSlotCount);
-  CHECK(replica.copy.applied() == Position{Epoch{3}, 1});
+  CHECK(replica.copy.snapshot().missing().Count() == kSlotCount);
+  CHECK(replica.copy.log().applied() == Position{Epoch{3}, 1});
 }
 
 TEST_CASE("A later stream is told from a damaged one") {

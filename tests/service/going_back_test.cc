@@ -110,15 +110,15 @@ TEST_CASE("A restarted replica is trusted when it has caught up with the leader 
   DiskCopy replica(2);
   leader.Lead(3);
   Follow(replica, leader);
-  CHECK_FALSE(replica.copy.MayHaveGoneBack(Epoch{3}));
+  CHECK_FALSE(replica.copy.log().MayHaveGoneBack(Epoch{3}));
   replica.Restart();
   leader.Write(1, "a");
   Connect(replica, leader);
   REQUIRE(Take(replica, *leader.feed->Take().back().message).ok());
-  CHECK(replica.copy.MayHaveGoneBack(Epoch{3}));
+  CHECK(replica.copy.log().MayHaveGoneBack(Epoch{3}));
   Talk(leader, replica);
-  CHECK_FALSE(replica.copy.MayHaveGoneBack(Epoch{3}));
-  CHECK(replica.copy.MayHaveGoneBack(Epoch{4}));
+  CHECK_FALSE(replica.copy.log().MayHaveGoneBack(Epoch{3}));
+  CHECK(replica.copy.log().MayHaveGoneBack(Epoch{4}));
 }
 
 TEST_CASE("A replica keeps committed records that its leader lacks, but for an unclean election") {

@@ -25,7 +25,7 @@ std::string WriteOnce(ShardCopy& copy, SlotId slot, const RequestKey& key) {
 }
 
 Known Knows(const ShardCopy& copy, SlotId slot, const RequestKey& key) {
-  return copy.requests().Judge(slot, key).kind;
+  return copy.machine().requests().Judge(slot, key).kind;
 }
 
 TEST_CASE("A write is known by its slot, client and number, until its client has the answer") {
@@ -70,12 +70,12 @@ TEST_CASE("A snapshot brings the writes and the horizon, and the state machine s
   leader.Lead(1);
   WriteOnce(leader.copy, SlotId{9}, KeyOf(1));
   for (uint64_t number = 2; number < 8000; ++number) WriteOnce(leader.copy, kAsked, KeyOf(number));
-  leader.copy.ExpireRequests(KeyOf(2).since);
+  leader.copy.machine().ExpireRequests(KeyOf(2).since);
   Follow(replica, leader);
   CHECK(replica.machine.texts == leader.machine.texts);
-  CHECK(replica.copy.requests().marks() == leader.copy.requests().marks());
+  CHECK(replica.copy.machine().requests().marks() == leader.copy.machine().requests().marks());
   CHECK(Knows(replica.copy, SlotId{9}, KeyOf(1)) == Known::kTooOld);
-  CHECK(replica.copy.requests().Judge(kAsked, KeyOf(3)).answer == "xx");
+  CHECK(replica.copy.machine().requests().Judge(kAsked, KeyOf(3)).answer == "xx");
   CHECK(Knows(replica.copy, kAsked, KeyOf(7999)) == Known::kRepeat);
 }
 
@@ -104,18 +104,19 @@ TEST_CASE("A moved slot takes its writes and its time along") {
   for (int i = 0; i < 5; ++i) f.Round();
   REQUIRE(f.target.copy.ledger().taken().Contains(kSlot));
   for (uint64_t number = 1; number <= writes; ++number)
-    CHECK(f.target.copy.requests().Judge(kSlot, KeyOf(number)).answer.size() == 4 + number);
-  CHECK(f.target.copy.requests().marks().time == KeyOf(writes).since);
+    CHECK(f.target.copy.machine().requests().Judge(kSlot, KeyOf(number)).answer.size() ==
+          4 + number);
+  CHECK(f.target.copy.machine().requests().marks().time == KeyOf(writes).since);
 }
 
 TEST_CASE("An empty slot takes the horizon along") {
   MovingSlots f;
   const SlotId empty{151};
-  f.source.copy.Raise({50, 40});
+  f.source.copy.machine().Raise({50, 40});
   f.Plan(empty);
   for (int i = 0; i < 8; ++i) f.Round();
   REQUIRE(f.target.copy.ledger().taken().Contains(empty));
-  CHECK(f.target.copy.requests().marks() == Watermarks{50, 40});
+  CHECK(f.target.copy.machine().requests().marks() == Watermarks{50, 40});
 }
 
 TEST_CASE("The first slot of a shard is offered as empty also by the source's next leader") {
@@ -138,7 +139,7 @@ TEST_CASE("A follower has the watermarks of its shard from the first record on")
   leader.feed.emplace(&leader.copy, Epoch{1}, kPatience);
   Follow(replica, leader);
   replica.Lead(2);
-  CHECK(replica.copy.requests().marks() == Watermarks{50, 40});
+  CHECK(replica.copy.machine().requests().marks() == Watermarks{50, 40});
 }
 
 TEST_CASE("The journal stays small if no process lives for a round") {
@@ -172,7 +173,7 @@ TEST_CASE("After a restart a write is a repeat, or too old if the store lacks it
             (fault == "none" ? Known::kRepeat : Known::kTooOld));
     }
     CHECK(Knows(copy.copy, kAsked, KeyOf(4)) == Known::kNew);
-    CHECK(copy.copy.requests().marks().time == KeyOf(3).since);
+    CHECK(copy.copy.machine().requests().marks().time == KeyOf(3).since);
     copy.Lead(2 + restart);
     Sync(copy.copy);
   }

@@ -97,9 +97,9 @@ TEST_CASE("A new copy clears each slot, unless its state machine says that it is
   copy.Clear(shard, 7);
   CHECK(machine.restored == (has_data ? kSlotCount : 1));
   CHECK(machine.texts.empty());
-  CHECK((copy.on_disk() && !copy.clearing() && !copy.whole()));
+  CHECK((copy.disk().on_disk() && !copy.snapshot().clearing() && !copy.whole()));
   const ShardCopy restarted(&machine, 8, 1000);
-  CHECK((restarted.IsOf(shard) && !restarted.clearing()));
+  CHECK((restarted.IsOf(shard) && !restarted.snapshot().clearing()));
 }
 
 TEST_CASE("Data on disk is not dropped because the node has lost its state") {

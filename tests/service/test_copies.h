@@ -67,7 +67,7 @@ struct DiskCopy : TestCopy {
 };
 
 inline void Sync(ShardCopy& copy) {
-  if (StateMachine::Wait wait = copy.BeginSync()) copy.EndSync(wait());
+  if (StateMachine::Wait wait = copy.disk().BeginSync()) copy.disk().EndSync(wait());
 }
 
 inline CopyMessage OverTheWire(const CopyMessage& message) {

@@ -168,7 +168,7 @@ void SlotDepartures::Restart(Departure& departure) {
 }
 
 void SlotDepartures::NoteChanges() {
-  const ShardLog& log = copy_->log();
+  const CopyLog& log = copy_->log();
   const uint64_t end = log.end().offset;
   if (noted_ < log.before().offset) {  // The log has forgotten some.
     for (auto& [slot, departure] : departures_) Restart(departure);
@@ -217,7 +217,7 @@ void SlotDepartures::Choose(const ShardAssignment& assigned, Instant now) {
     // The first slot of a shard goes without pieces, and so without its requests.
     const bool first =
         !Judge(assigned, entry.peer).has_slots || assigned.ShardOf(slot) == entry.peer;
-    found->second.empty = IsEmpty(slot) && (first || !copy_->requests().Has(slot));
+    found->second.empty = IsEmpty(slot) && (first || !copy_->machine().requests().Has(slot));
   }
   // Those that wait for a lost shard may be many, so they are not looked at each time.
   const auto before = std::make_pair(departures_.size(), ledger.leaving().size());
@@ -287,8 +287,8 @@ bool SlotDepartures::MayBegin(const ShardAssignment& assigned, const ShardId& to
 }
 
 bool SlotDepartures::IsEmpty(SlotId slot) {
-  SlotPieces pieces = copy_->Copy(slot);
-  const absl::StatusOr<SlotPiece> first = copy_->NextOf(pieces);
+  SlotPieces pieces = copy_->machine().Copy(slot);
+  const absl::StatusOr<SlotPiece> first = copy_->machine().NextOf(pieces);
   return first.ok() && (first->data.empty() || first->of_requests);
 }
 
@@ -369,7 +369,7 @@ void SlotDepartures::Offer(SlotId slot, Departure& departure, const ShardAssignm
   peer->asked = true;
   const Position at = stage == Stage::kComplete ? departure.at : Position();
   const Watermarks marks =
-      stage == Stage::kEmpty ? copy_->requests().MarksCovering(slot) : Watermarks();
+      stage == Stage::kEmpty ? copy_->machine().requests().MarksCovering(slot) : Watermarks();
   effects_->send.emplace_back(peer->link, OfferMessage{slot, departure.number, stage, at, marks});
 }
 
@@ -394,9 +394,9 @@ void SlotDepartures::OnHas(LinkId link, const HasMessage& has) {
 }
 
 bool SlotDepartures::Resume(SlotId slot, Departure& departure, const Position& at) {
-  const ShardLog& log = copy_->log();
+  const CopyLog& log = copy_->log();
   // A record that has failed at an earlier leader may have succeeded here.
-  if (!log.Has(at) || copy_->failed().succeeded() > at.offset) return false;
+  if (!log.Has(at) || copy_->machine().failed().succeeded() > at.offset) return false;
   for (uint64_t offset = at.offset + 1; offset <= noted_; ++offset) {
     const RecordView record = log.At(offset);
     if (record.kind != Record::Kind::kChange || record.header.failed || record.slot != slot)

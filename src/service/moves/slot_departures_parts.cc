@@ -65,10 +65,10 @@ void SlotDepartures::SendPieces(SlotId slot, Departure& departure, Peer& peer) {
     if (!MaySendPiece(slot, peer)) return;
     departure.at = copy_->log().end();
     departure.begun_with = peer.sent + 1;
-    departure.pieces = copy_->Copy(slot);
+    departure.pieces = copy_->machine().Copy(slot);
   }
   while (departure.pieces && MaySendPiece(slot, peer)) {
-    absl::StatusOr<SlotPiece> piece = copy_->NextOf(*departure.pieces);
+    absl::StatusOr<SlotPiece> piece = copy_->machine().NextOf(*departure.pieces);
     if (!piece.ok()) return;
     if (piece->data.empty()) {
       departure.pieces.reset();

@@ -58,9 +58,9 @@ bool CopyFeed::Holds(SlotId slot) const {
 }
 
 SlotSet CopyFeed::SlotsToSend(const FollowMessage& follow) const {
-  const std::optional<Position> shared = copy_->history().LastShared(follow.history);
+  const std::optional<Position> shared = copy_->log().history().LastShared(follow.history);
   if (!shared || shared->offset < follow.recent_from) return SlotsFrom(0);
-  SlotSet slots = copy_->changes().After(shared->offset).value_or(SlotsFrom(0));
+  SlotSet slots = copy_->log().changes().After(shared->offset).value_or(SlotsFrom(0));
   if (*shared != follow.history.end()) slots.Add(follow.recent);
   slots.Add(follow.missing);
   return slots;
@@ -95,7 +95,7 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
   }
   if (replicas_.size() >= kMostReplicas) return HangUp(link);
   std::optional<Position> shared = copy_->log().LastShared(follow.ends);
-  if (shared && follow.version < 2 && shared->offset < copy_->failed().last_marked())
+  if (shared && follow.version < 2 && shared->offset < copy_->machine().failed().last_marked())
     shared.reset();
   const SlotSet slots = shared ? SlotSet() : SlotsToSend(follow);
   const bool has_data = !follow.ends.empty() && follow.ends.front() != Position();
@@ -115,8 +115,8 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
     replica.missing = slots;
     replica.copied = NextSlotOf(slots, 0);
     Send(link, replica,
-         ReplaceMessage{term_, end, copy_->ledger().Encode(), replica.version, copy_->history(),
-                        slots, copy_->loading()});
+         ReplaceMessage{term_, end, copy_->ledger().Encode(), replica.version,
+                        copy_->log().history(), slots, copy_->loading()});
   }
 }
 
@@ -148,7 +148,7 @@ void CopyFeed::Feed(const Turn& turn) {
 }
 
 void CopyFeed::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
-  const ShardLog& log = copy_->log();
+  const CopyLog& log = copy_->log();
   while (copy_->health().ok()) {
     if (replica.next <= log.before().offset) return HangUp(link);
     // A replica of version 0 would drop records that come in the middle of their slot.
@@ -166,7 +166,7 @@ void CopyFeed::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
 }
 
 void CopyFeed::SendRecords(LinkId link, Replica& replica) {
-  const ShardLog& log = copy_->log();
+  const CopyLog& log = copy_->log();
   const uint64_t first = replica.next, last = std::min(log.end().offset, first + kMostRecords - 1);
   size_t bytes = 0;
   for (; replica.next <= last && bytes < kFeedBytes; ++replica.next) {
@@ -188,10 +188,10 @@ void CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
     if (!replica.pieces) {
       // The next one would have changes in it that are still to be sent.
       if (replica.next <= copy_->log().end().offset) break;
-      replica.pieces = copy_->Copy(slot);
+      replica.pieces = copy_->machine().Copy(slot);
     }
     if (replica.piece.data.empty()) {
-      absl::StatusOr<SlotPiece> piece = copy_->NextOf(*replica.pieces);
+      absl::StatusOr<SlotPiece> piece = copy_->machine().NextOf(*replica.pieces);
       if (!piece.ok()) return;
       replica.piece = *std::move(piece);
       replica.piece_sent = 0;
@@ -234,18 +234,18 @@ std::optional<LinkId> CopyFeed::NextToCompare() const {
 }
 
 SlotDigests CopyFeed::NextDigests() {
-  if (copy_->comparing()) return copy_->GoOnComparing().value_or(SlotDigests());
+  if (copy_->comparison().under_way()) return copy_->comparison().GoOn().value_or(SlotDigests());
   compares_ = NextToCompare();
   if (!compares_) return {};
   // A state machine that makes copies differ shows it where the last write was. What was damaged
   // otherwise shows when it is its turn.
-  const ShardLog& log = copy_->log();
+  const CopyLog& log = copy_->log();
   const uint64_t end = log.end().offset;
   if (std::exchange(compare_written_, !compare_written_) && log.before().offset < end &&
       std::exchange(compared_write_, end) != end) {
-    return copy_->Digests(log.At(end).slot);
+    return copy_->comparison().Digests(log.At(end).slot);
   }
-  SlotDigests digests = copy_->Digests(compare_next_);
+  SlotDigests digests = copy_->comparison().Digests(compare_next_);
   const size_t next = compare_next_.value + digests.digests.size() + (digests.more ? 1 : 0);
   compare_next_.value = next % kSlotCount;
   if (next >= kSlotCount) ++compared_;

@@ -23,13 +23,13 @@ constexpr size_t kMostInboxBytes = size_t{128} << 20;
 FollowMessage CopyIntake::Request(const NodeId& node) const {
   FollowMessage follow{node, copy_->Ends(), kStreamVersion};
   follow.copy = copy_->number();
-  follow.committed = copy_->committed();
-  if (copy_->distrusted()) return follow;
-  follow.history = copy_->history();
-  follow.recent_from = copy_->changes().recent_from();
-  follow.recent = copy_->changes().After(follow.recent_from).value_or(SlotsFrom(0));
-  follow.missing = copy_->missing();
-  follow.missing.Add(copy_->failed().doubted());
+  follow.committed = copy_->log().committed();
+  if (copy_->comparison().distrusted()) return follow;
+  follow.history = copy_->log().history();
+  follow.recent_from = copy_->log().changes().recent_from();
+  follow.recent = copy_->log().changes().After(follow.recent_from).value_or(SlotsFrom(0));
+  follow.missing = copy_->snapshot().missing();
+  follow.missing.Add(copy_->machine().failed().doubted());
   return follow;
 }
 
@@ -46,14 +46,14 @@ absl::Status CopyIntake::Queue(CopyMessage message, size_t bytes) {
 }
 
 bool CopyIntake::HasWork() const {
-  return copy_->health().ok() && (MustApply() || (!inbox_.empty() && !copy_->backlogged()));
+  return copy_->health().ok() && (MustApply() || (!inbox_.empty() && !copy_->disk().backlogged()));
 }
 
 absl::Status CopyIntake::Work(const Turn& turn) {
   Turn::Steps steps(turn);
   while (copy_->health().ok()) {
     if (MustApply()) {
-      copy_->ApplyUpTo(copy_->applied().offset + 1);
+      copy_->ApplyUpTo(copy_->log().applied().offset + 1);
     } else if (!HasWork()) {
       break;
     } else if (const absl::Status stepped = Step(); !stepped.ok()) {
@@ -63,9 +63,9 @@ absl::Status CopyIntake::Work(const Turn& turn) {
     }
     if (steps.Over()) break;
   }
-  copy_->Commit(safe_);
+  copy_->log().Commit(safe_);
   if (verified_at_ && copy_->whole() && copy_->log().end().offset >= *verified_at_) {
-    copy_->Verify(term_);
+    copy_->log().Verify(term_);
   }
   return copy_->health();
 }
@@ -89,11 +89,12 @@ absl::Status CopyIntake::Step() {
 
 ConfirmMessage CopyIntake::Confirmation() const {
   if (!begun_ || !copy_->whole()) return {taken_, 0, Epoch{}, 0};
-  return {taken_, copy_->number(), term_, copy_->kept(), copy_->failed().succeeded()};
+  return {taken_, copy_->number(), term_, copy_->disk().kept(),
+          copy_->machine().failed().succeeded()};
 }
 
 absl::Status CopyIntake::Follow(Epoch term) {
-  if (!copy_->Follow(term)) {
+  if (!copy_->log().Follow(term)) {
     return absl::FailedPreconditionError(
         absl::StrCat("the leader of term ", term.value, " was replaced"));
   }
@@ -116,13 +117,14 @@ absl::StatusOr<bool> CopyIntake::On(const ReplaceMessage& replace) {
   SlotLedger ledger;
   if (!ledger.Decode(replace.ledger)) return absl::InvalidArgumentError("malformed slot ledger");
   TermHistory history = replace.version > 0 ? replace.history : TermHistory::EndingAt(replace.at);
-  SlotSet left_out = copy_->missing();
+  SlotSet left_out = copy_->snapshot().missing();
   left_out.Remove(replace.slots);
   if (history.end() != replace.at || replace.at.offset == 0 || replace.at.offset > kMostOffset ||
       !left_out.Empty()) {
     return absl::InvalidArgumentError("the snapshot would not make this copy complete");
   }
-  if (const Position& committed = copy_->committed(); copy_->whole() && history.Lacks(committed)) {
+  if (const Position& committed = copy_->log().committed();
+      copy_->whole() && history.Lacks(committed)) {
     return absl::DataLossError(absl::StrCat(
         "the primary lacks record ", committed.offset, " of term ", committed.term.value,
         ", which this copy knows to be committed: the primary's data went back in time while this "
@@ -137,13 +139,13 @@ absl::StatusOr<bool> CopyIntake::On(const ReplaceMessage& replace) {
 absl::StatusOr<bool> CopyIntake::On(SlotsMessage& slots) {
   if (!begun_) return absl::InvalidArgumentError("slots before the beginning");
   if (done_ == slots.parts.size()) {
-    if (!part_.empty() || copy_->replaced() >= slots.complete) return true;
+    if (!part_.empty() || copy_->snapshot().replaced() >= slots.complete) return true;
     copy_->EndSlot();
     return false;
   }
   const SlotsMessage::Part& part = slots.parts[done_];
-  const bool current = part.slot.value == copy_->replaced();
-  if (!copy_->missing().Contains(part.slot) || (!part_.empty() && !current)) {
+  const bool current = part.slot.value == copy_->snapshot().replaced();
+  if (!copy_->snapshot().missing().Contains(part.slot) || (!part_.empty() && !current)) {
     return absl::InvalidArgumentError(absl::StrCat("slot ", part.slot.value, " out of turn"));
   }
   if (!current) {
@@ -154,7 +156,7 @@ absl::StatusOr<bool> CopyIntake::On(SlotsMessage& slots) {
     return absl::ResourceExhaustedError(
         absl::StrCat("a piece of slot ", part.slot.value, " is too large"));
   }
-  copy_->BeginSlot();
+  copy_->snapshot().BeginSlot();
   part_ += part.data;
   if (part.last) copy_->ReplaceNext({std::exchange(part_, {}), part.of_requests});
   ++done_;
@@ -170,7 +172,7 @@ absl::Status CopyIntake::AppendSome(std::string_view records) {
   if (!in.ok()) return absl::InvalidArgumentError("a record is malformed");
   const std::string_view encoded = records.substr(done_, records.size() - done_ - in.rest().size());
   done_ += encoded.size();
-  if (copy_->deferred_bytes() > kMostDeferredBytes) {
+  if (copy_->snapshot().deferred_bytes() > kMostDeferredBytes) {
     return absl::ResourceExhaustedError("too many records wait for the end of their slot");
   }
   if (copy_->Append(record, encoded)) return absl::OkStatus();
@@ -184,7 +186,7 @@ absl::StatusOr<bool> CopyIntake::On(RecordsMessage& records) {
 
   // A leader that has failed a change writes records that do not fit a copy which has executed it.
   // That leader gives up when it hears so, unless it has not waited for this copy.
-  if (copy_->failed().doubts()) {
+  if (copy_->machine().failed().doubts()) {
     const Position end = copy_->log().end();
     if (copy_->whole() && end.term == records.term && end.offset > records.safe) return true;
     return absl::AbortedError("this copy has executed what its leader has failed");
@@ -194,8 +196,8 @@ absl::StatusOr<bool> CopyIntake::On(RecordsMessage& records) {
     return false;
   }
   if (!records.digests.Empty()) {
-    copy_->Compare(std::move(records.digests));
-    copy_->ApplyUpTo(copy_->applied().offset);
+    copy_->comparison().Compare(std::move(records.digests));
+    copy_->ApplyUpTo(copy_->log().applied().offset);
   }
   safe_ = std::max(safe_, records.safe);
   // A leader of version 0 does not tell where its log ends.

@@ -63,7 +63,7 @@ class CopyIntake {
   absl::Status AppendSome(std::string_view records);
   absl::Status Step();
   bool MustApply() const {
-    return copy_->applied().offset < std::min(safe_, copy_->log().end().offset);
+    return copy_->log().applied().offset < std::min(safe_, copy_->log().end().offset);
   }
   absl::Status Follow(Epoch term);
 

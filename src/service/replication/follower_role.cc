@@ -37,7 +37,7 @@ void FollowerRole::Advance(const ShardAssignment& assigned) {
     if (term != confirmed_term_ && term == assigned.copies->term) Confirm();
     return;
   }
-  if (to.host.empty() || !copy_.health().ok() || copy_.clearing()) return;
+  if (to.host.empty() || !copy_.health().ok() || copy_.snapshot().clearing()) return;
   // A leader that has just refused this follower may not know yet that it leads.
   if (id == tried_ &&
       context_.Now() - last_try_ < (trust_.diverged ? kAfterDivergence : Service::kTick))
@@ -104,7 +104,7 @@ void FollowerRole::Work(const Turn& turn) {
 // A snapshot repairs local damage. A snapshot does not repair a state machine that makes replicas
 // differ again and again, and the shard has one replica fewer during the install.
 bool FollowerRole::Disagrees() {
-  const auto difference = copy_.TakeDifference();
+  const auto difference = copy_.comparison().TakeDifference();
   if (!difference) return false;
   const bool again = context_.Now() - trust_.distrusted_at < kBetweenReplacements;
   // With only two replicas, either may be the right one, and a replacement would leave just one.
@@ -119,7 +119,7 @@ bool FollowerRole::Disagrees() {
   if (first) context_.Say(trust_.agreement);
   if (again || !others) return false;
   trust_.distrusted_at = context_.Now();
-  copy_.Distrust();
+  copy_.comparison().Distrust();
   return true;
 }
 

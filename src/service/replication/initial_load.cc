@@ -48,7 +48,7 @@ std::optional<uint64_t> InitialLoad::awaited() const {
 
 bool InitialLoad::HasWork() const {
   return copy_.loading().backup != 0 && uncommitted_bytes_ < kMostUncommittedBytes &&
-         !copy_.backlogged() && copy_.health().ok() && context_.Now() >= again_;
+         !copy_.disk().backlogged() && copy_.health().ok() && context_.Now() >= again_;
 }
 
 void InitialLoad::Work(const SlotSet& owned, const Turn& turn) {

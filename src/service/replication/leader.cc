@@ -36,7 +36,7 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
 
 // A sole founder and a restored shard may lead before their cluster has its record.
 bool Leader::WritesHeaders(const ShardAssignment& assigned) const {
-  return assigned.recorded() || copy_.requests().marks().time > 0 ||
+  return assigned.recorded() || copy_.machine().requests().marks().time > 0 ||
          (assigned.alone && context_.node().options().allow_record);
 }
 
@@ -45,7 +45,7 @@ bool Leader::WritesHeaders(const ShardAssignment& assigned) const {
 uint64_t Leader::Time(const ShardAssignment& assigned, Instant now) {
   constexpr absl::Duration kLongestStandstill = absl::Seconds(5);
   if (!WritesHeaders(assigned)) return 0;
-  const uint64_t mark = copy_.requests().marks().time;
+  const uint64_t mark = copy_.machine().requests().marks().time;
   if (!context_.ports().wall_clock) return mark;
   absl::Time time = context_.WallTime(now);
   if (ahead_) time = std::max(time, ahead_->first + (now - ahead_->second));
@@ -91,9 +91,9 @@ void Leader::WatchRounds(const ShardAssignment& assigned) {
 // Each shard may use a part of its log for records that the in-sync copies lack, and more while the
 // other shards do not. Longer queues would make commits so slow that copies seem to stand still.
 bool Leader::HasRoom() const {
-  if (copy_.backlogged()) return false;
+  if (copy_.disk().backlogged()) return false;
   const size_t unsent = UnsentWeight();
-  return !commits_ || alone_ || uncommitted_bytes_ + unsent <= copy_.max_log_bytes() / 8 ||
+  return !commits_ || alone_ || uncommitted_bytes_ + unsent <= copy_.log().max_bytes() / 8 ||
          context_.process().uncommitted_bytes + unsent <= context_.options().max_log_bytes / 32;
 }
 
@@ -108,7 +108,7 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
   const NodeId* replica = feed_.NodeAt(link);
   if (replica == nullptr) return;
   context_.HearTime(*replica, confirm.time);
-  copy_.Remember(copy_.failed().Judge(confirm.succeeded));
+  copy_.machine().Remember(copy_.machine().failed().Judge(confirm.succeeded));
 }
 
 void Leader::Remark(Instant now) {
@@ -122,8 +122,8 @@ void Leader::Remark(Instant now) {
 
 bool Leader::IsDue(SlotId slot, uint64_t time) {
   if (time == 0 || !copy_.health().ok()) return false;
-  if (copy_.unasked().Contains(slot)) {
-    const absl::StatusOr<absl::Time> next = copy_.NextWake(slot);
+  if (copy_.machine().unasked().Contains(slot)) {
+    const absl::StatusOr<absl::Time> next = copy_.machine().NextWake(slot);
     const auto rest = resting_.find(slot);
     wakes_.Set(slot, std::max(next.value_or(TimeOf(time) + kWakeRest),
                               rest != resting_.end() ? rest->second : absl::InfinitePast()));
@@ -133,7 +133,7 @@ bool Leader::IsDue(SlotId slot, uint64_t time) {
 }
 
 void Leader::Rest(SlotId slot, uint64_t time) {
-  copy_.NextWake(slot).IgnoreError();
+  copy_.machine().NextWake(slot).IgnoreError();
   wakes_.Set(slot, resting_[slot] = TimeOf(time) + kWakeRest);
 }
 
@@ -188,7 +188,9 @@ void Leader::Tick(const ShardAssignment& assigned) {
   const uint64_t time = Time(assigned, now);
   if (time == 0 || copy_.loading().backup != 0) return;
   for (const SlotId slot : wakes_.Due(TimeOf(time))) QueueWake(slot);
-  Common(copy_.unasked(), assigned.slots).ForEach([this](SlotId slot) { QueueWake(slot); });
+  Common(copy_.machine().unasked(), assigned.slots).ForEach([this](SlotId slot) {
+    QueueWake(slot);
+  });
 }
 
 void Leader::Work(const ShardAssignment& assigned, const Turn& turn) {
@@ -247,7 +249,7 @@ void Leader::SendRecords() {
 void Leader::SendEarly() {
   constexpr size_t kLeastRecords = 64, kEnoughRecords = 256, kEnoughBytes = 16 << 10;
   const bool enough = unsent_records_ >= kEnoughRecords || unsent_bytes_ >= kEnoughBytes;
-  if (!enough || unsent_records_ < kLeastRecords || copy_.on_disk()) return;
+  if (!enough || unsent_records_ < kLeastRecords || copy_.disk().on_disk()) return;
   feed_.Feed(Turn::Spent());
   SendRecords();
 }
@@ -266,22 +268,22 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
   const uint64_t before = commit_index_;
   const ShardCopies& copies = *assigned.copies;
   alone_ = IsAlone(assigned);
-  if (alone_) copy_.Remember(copy_.failed().JudgeAlone());
+  if (alone_) copy_.machine().Remember(copy_.machine().failed().JudgeAlone());
   const bool ready = copies.state == ShardCopies::State::kReady && copies.term == feed_.term();
   commits_ = ready || copies.state == ShardCopies::State::kBeginning;
   if (ready && copy_.health().ok()) {
     const auto safe =
-        copies.SafeUpTo(assigned.self.id, copy_.kept(), feed_.Confirmed()).value_or(0);
+        copies.SafeUpTo(assigned.self.id, copy_.disk().kept(), feed_.Confirmed()).value_or(0);
     commit_index_ = std::max(commit_index_, safe);
-    copy_.Commit(commit_index_);
-    copy_.failed().OnCommit(commit_index_);
+    copy_.log().Commit(commit_index_);
+    copy_.machine().failed().OnCommit(commit_index_);
     feed_.OnSafe(commit_index_);
     feed_.OnInSync(copies.agreed.members);
     confirmed_round_ =
         std::max(confirmed_round_, feed_.ConfirmedRound(copies.must_have, assigned.self.id));
   }
   const uint64_t retained = !commits_ ? UINT64_MAX : ExpectsFollower(assigned) ? 0 : commit_index_;
-  copy_.Retain(retained);
+  copy_.log().Retain(retained);
   while (!uncommitted_.empty() && uncommitted_.front().first <= retained) {
     uncommitted_bytes_ -= uncommitted_.front().second;
     context_.process().uncommitted_bytes -= uncommitted_.front().second;

@@ -31,7 +31,7 @@ class Leader {
          CopyTrust& trust, Epoch term);
 
   ~Leader() {
-    copy_.Retain(UINT64_MAX);
+    copy_.log().Retain(UINT64_MAX);
     context_.process().uncommitted_bytes -= uncommitted_bytes_;
   }
 
@@ -82,7 +82,7 @@ class Leader {
   void CountRecord(size_t bytes);
   // On disk, a record takes as long as 2 KiB of data do.
   size_t UnsentWeight() const {
-    return unsent_bytes_ + unsent_records_ * (copy_.on_disk() ? 2048 : sizeof(Record));
+    return unsent_bytes_ + unsent_records_ * (copy_.disk().on_disk() ? 2048 : sizeof(Record));
   }
   void Note(SlotId slot, const char* call, const absl::Status& error);
   void Remark(Instant now);

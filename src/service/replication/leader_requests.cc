@@ -28,7 +28,7 @@ bool Leader::Execute(Request& request, const ShardAssignment& assigned, bool pau
     if (IsDue(slot, time)) return QueueWake(slot), false;
   }
   if (request.pieces != nullptr) {
-    *request.pieces = copy_.Lend(slot);
+    *request.pieces = copy_.machine().Lend(slot);
     AnswerRead(request, std::string(), assigned, now);
     return true;
   }
@@ -42,7 +42,7 @@ bool Leader::Execute(Request& request, const ShardAssignment& assigned, bool pau
 
 bool Leader::AnswersRepeat(Request& request, uint64_t time) {
   using Kind = RequestTable::Verdict::Kind;
-  const RequestTable::Verdict verdict = copy_.requests().Judge(request.slot, request.id);
+  const RequestTable::Verdict verdict = copy_.machine().requests().Judge(request.slot, request.id);
   if (verdict.kind == Kind::kRepeat) {
     // The first attempt may not be committed yet, so its answer waits as a new one would.
     Answer(request, std::string(verdict.answer));
@@ -53,7 +53,7 @@ bool Leader::AnswersRepeat(Request& request, uint64_t time) {
     return true;
   }
   // A write from the far future would take the horizon there when it is forgotten.
-  const uint64_t fresh = std::max(time, copy_.requests().marks().horizon + 1);
+  const uint64_t fresh = std::max(time, copy_.machine().requests().marks().horizon + 1);
   const bool early = request.id.since > std::max(fresh, time + kMostLeadMicros);
   if (verdict.kind == Kind::kNew && !early) return false;
   *request.use_since = TimeOf(fresh);
@@ -77,7 +77,7 @@ bool Leader::Refuses(Request& request, uint64_t time, Instant now) {
                      absl::ToInt64Seconds(trust_.overlong.took), " s: split it into shorter ones"));
   }
   if (!request.write || !low_on_space_ ||
-      copy_.machine().Frees({request.slot, request.data, {}, TimeOf(time)})) {
+      copy_.machine().calls().Frees({request.slot, request.data, {}, TimeOf(time)})) {
     return false;
   }
   return refuse(
@@ -100,14 +100,14 @@ void Leader::Write(Request& request, const ShardAssignment& assigned, uint64_t t
 
 bool Leader::Read(Request& request, const ShardAssignment& assigned, bool may_write,
                   Instant began) {
-  absl::StatusOr<std::string> answer = copy_.Read(request.slot, request.data);
+  absl::StatusOr<std::string> answer = copy_.machine().Read(request.slot, request.data);
   if (!answer.ok() && copy_.health().ok()) {
     if (IsAlone(assigned) || !feed_.TakesFailedRecords()) {
-      if (!FailedCalls::BlamesRequest(answer.status())) copy_.Remember(answer.status());
+      if (!FailedCalls::BlamesRequest(answer.status())) copy_.machine().Remember(answer.status());
     } else {
       request.safety = Safety::kSafe;
       if (!may_write) return false;
-      if (!copy_.failed().IsUsual(answer.status(), began)) {
+      if (!copy_.machine().failed().IsUsual(answer.status(), began)) {
         copy_.Refer(request.slot, request.data);
         CountRecord(request.data.size());
         OnFailed(request.slot, "Read", answer.status(), /*changes=*/false, assigned);
@@ -127,11 +127,11 @@ bool Leader::IsAlone(const ShardAssignment& assigned) {
 void Leader::OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
                       const ShardAssignment& assigned) {
   // A follower of release 0.2 would take the record for the failure of its own copy.
-  if (!feed_.TakesFailedRecords()) return copy_.Remember(error);
-  FailedCalls& failed = copy_.failed();
+  if (!feed_.TakesFailedRecords()) return copy_.machine().Remember(error);
+  FailedCalls& failed = copy_.machine().failed();
   failed.OnFailed(copy_.log().end().offset, error);
   if (changes) failed.Doubt(slot, copy_.log().end().offset);
-  if (IsAlone(assigned)) copy_.Remember(failed.JudgeAlone());
+  if (IsAlone(assigned)) copy_.machine().Remember(failed.JudgeAlone());
   // For a query, an error may be an everyday answer.
   if (changes || absl::IsInternal(error)) Note(slot, call, error);
 }
@@ -166,14 +166,14 @@ void Leader::Answer(Request& request, absl::StatusOr<std::string> answer, uint64
   if (!copy_.health().ok())
     return replies_.Fail(request.done, request.write, "the data of this node is damaged");
   // The request waits for the other copies, and has not waited while it ran.
-  if (const auto& slow = copy_.machine().slow()) request.until = request.until + slow->took;
+  if (const auto& slow = copy_.machine().calls().slow()) request.until = request.until + slow->took;
   constexpr size_t kMostErrorBytes = 4096;
   const absl::StatusCode error = answer.status().code();
   replies_.Add(request.done,
                answer.ok() ? *std::move(answer)
                            : std::string(answer.status().message().substr(0, kMostErrorBytes)),
-               {copy_.applied().offset, request.write, request.until, round, error}, request.safety,
-               commit_index_);
+               {copy_.log().applied().offset, request.write, request.until, round, error},
+               request.safety, commit_index_);
 }
 
 }  // namespace clusterkit

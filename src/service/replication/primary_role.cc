@@ -62,7 +62,7 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
         "the data here is gone, and no other copy has taken over: start a node that has one, or "
         "give the data up with clusterkit-ctl recover"));
   }
-  if (!has_log || !FitToLead(assigned) || assigned.data_missing || copy_.clearing()) {
+  if (!has_log || !FitToLead(assigned) || assigned.data_missing || copy_.snapshot().clearing()) {
     return StopLeading();
   }
   if (!copy_.whole()) {
@@ -113,7 +113,7 @@ absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ShardAssignment& assigned)
   if (slots == 0 || !assigned.recorded()) return ShardOrigin();
   // Those slots are served before their records kTake. If the node that got their offers has
   // failed since, only the clock can tell which writes their former shards may have executed.
-  const Watermarks& offered = copy_.requests().marks();
+  const Watermarks& offered = copy_.machine().requests().marks();
   const uint64_t now = MicrosOf(context_.WallTime());
   if (offered != Watermarks() || now == 0) return ShardOrigin{0, offered};
   return ShardOrigin{0, {now, std::min(now + 2 * kMostLeadMicros, kLatestTime)}};
@@ -159,7 +159,7 @@ void PrimaryRole::OnLinkDown(LinkId link) {
 }
 
 bool PrimaryRole::ChecksRestart() const {
-  return election_ && !election_->unclean && copy_.MayHaveGoneBack(election_->in_sync.term);
+  return election_ && !election_->unclean && copy_.log().MayHaveGoneBack(election_->in_sync.term);
 }
 
 bool PrimaryRole::FitToLead(const ShardAssignment& assigned) {
@@ -218,8 +218,9 @@ bool PrimaryRole::StepDown(std::vector<NodeId> successors) {
 
 bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
   const Options& options = context_.node().options();
-  record::ProgressWatch::Work work{
-      .leads = leader_.has_value(), .throttled = copy_.throttled(), .synced = copy_.kept()};
+  record::ProgressWatch::Work work{.leads = leader_.has_value(),
+                                   .throttled = copy_.machine().throttled(),
+                                   .synced = copy_.disk().kept()};
   work.checks_restart = !leader_ && !successors_ && ChecksRestart() &&
                         context_.Now() - since_ < options.ReportValidity();
   work.disk_hung = context_.process().disk_hung;
@@ -267,8 +268,8 @@ void PrimaryRole::WatchCommits() {
   CommitWatch::Situation situation{options.node_timeout,
                                    {},
                                    std::max(assigned->MinCopies(options) - 1, witnesses),
-                                   copy_.kept(),
-                                   copy_.throttled(),
+                                   copy_.disk().kept(),
+                                   copy_.machine().throttled(),
                                    now < assigned->safe_until(),
                                    now};
   const std::vector<CopyFeed::Progress> fed =

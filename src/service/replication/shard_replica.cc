@@ -70,7 +70,7 @@ void ShardReplica::TakeRole(Role role) {
 }
 
 void ShardReplica::NoteSlowCall() {
-  const std::optional<MachineCalls::Slow> slow = copy_.machine().TakeSlow();
+  const std::optional<MachineCalls::Slow> slow = copy_.machine().calls().TakeSlow();
   if (!slow) return;
   if (slow->took >= ServiceContext::LongestCall(context_.node().options())) {
     trust_.overlong = *slow;
@@ -88,18 +88,19 @@ void ShardReplica::Tick() {
   copy_.CheckInvariants();
   NoteSlowCall();
   const size_t copies = context_.process().copies;
-  copy_.SetLimits(context_.options().max_log_bytes / copies,
-                  context_.options().max_remembered_bytes / copies);
+  copy_.log().SetLimit(context_.options().max_log_bytes / copies);
+  copy_.machine().LimitRequests(context_.options().max_remembered_bytes / copies);
   // A node whose data is of no use falls silent, and is replaced.
   if (copy_.health().ok()) context_.control().ReportHostAlive();
-  const absl::Time time = std::max(context_.WallTime(), TimeOf(copy_.requests().marks().time));
-  copy_.ExpireRequests(MicrosOf(time - context_.options().remember_writes));
+  const absl::Time time =
+      std::max(context_.WallTime(), TimeOf(copy_.machine().requests().marks().time));
+  copy_.machine().ExpireRequests(MicrosOf(time - context_.options().remember_writes));
   if (leader() != nullptr) {
     if (!paused()) leader()->WatchRounds(*context_.Assignment());
     leader()->Tick(*context_.Assignment());
     leader()->feed().Tick(context_.Now(), MicrosOf(context_.OwnWallTime()));
   } else {
-    (void)copy_.GoOnComparing();
+    (void)copy_.comparison().GoOn();
   }
   if (follower() != nullptr) follower()->Tick();
   if (primary() != nullptr) primary()->WatchCommits();
@@ -147,7 +148,7 @@ void ShardReplica::Work() {
 
 bool ShardReplica::HasWork() const {
   const auto* follower = std::get_if<FollowerRole>(&role_);
-  return (copy_.clearing() && copy_.health().ok()) ||
+  return (copy_.snapshot().clearing() && copy_.health().ok()) ||
          (follower != nullptr && follower->HasWork()) ||
          (leader() != nullptr &&
           (leader()->feed().HasWork() || (!paused() && leader()->HasWork())));
@@ -196,7 +197,7 @@ ReplicationStatus ShardReplica::Replication(const ShardAssignment& assigned) con
   ReplicationStatus status;
   status.progress = OwnProgress();
   status.copy = copy_.number();
-  status.data_unverified = leader() == nullptr && copy_.MayHaveGoneBack(assigned.self.term);
+  status.data_unverified = leader() == nullptr && copy_.log().MayHaveGoneBack(assigned.self.term);
   if (assigned.self.role == Role::kReplica) {
     if (const auto* follower = std::get_if<FollowerRole>(&role_)) follower->Describe(status);
     return status;
@@ -255,7 +256,7 @@ void ShardReplica::Describe(Service::Status& status) const {
   status.leads = leader() != nullptr && context_.Now() < context_.Assignment()->safe_until();
   status.restoring = copy_.loading().backup != 0;
   status.progress = OwnProgress();
-  status.safe = leader() != nullptr ? leader()->commit_index() : copy_.applied().offset;
+  status.safe = leader() != nullptr ? leader()->commit_index() : copy_.log().applied().offset;
   if (leader() == nullptr) return;
   status.bytes_copied = leader()->moves().departures.bytes_copied();
   for (const CopyFeed::Progress& replica : leader()->feed().ProgressOfAll()) {

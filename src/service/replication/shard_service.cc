@@ -72,7 +72,7 @@ void ShardService::Advance() {
   const bool room_again = writable && requests_.lacked_room();
   if (std::exchange(tried_, situation) != situation || room_again) requests_.RetryHeld();
   if (Leader* leader = shard_.leader()) leader->feed().Feed(Turn::Spent());
-  if (shard_.copy().MustSync() || shard_.HasWork()) ScheduleBatch();
+  if (shard_.copy().disk().MustSync() || shard_.HasWork()) ScheduleBatch();
   if (shard_.HasNews(*assigned)) shard_.Report();
 }
 
@@ -108,9 +108,9 @@ void ShardService::Execute() {
 }
 
 void ShardService::EndBatch() {
-  const ShardCopy& copy = shard_.copy();
+  ShardCopy& copy = shard_.copy();
   shard_.Work();
-  const uint64_t kept = copy.kept();
+  const uint64_t kept = copy.disk().kept();
   // The sync that Advance() asks for begins right below, and needs no batch of its own.
   const bool posted = std::exchange(scheduled_, true);
   Advance();
@@ -119,10 +119,10 @@ void ShardService::EndBatch() {
   if (!context_.ports().run_aside) Answer();  // The sync holds this thread.
   Sync();
   // A follower confirms after the sync, but a snapshot should not wait for each sync.
-  const bool synced = copy.kept() == copy.log().end().offset;
+  const bool synced = copy.disk().kept() == copy.log().end().offset;
   if (shard_.follower() != nullptr && (synced || !copy.whole())) shard_.follower()->ConfirmIfDue();
   if (news_ || shard_.HasWork() || requests_.has_gathered()) ScheduleBatch();
-  if (copy.kept() == kept && copy.health().ok()) return;
+  if (copy.disk().kept() == kept && copy.health().ok()) return;
   Advance();
   Send();
 }
@@ -130,14 +130,14 @@ void ShardService::EndBatch() {
 // With Ports::run_aside, the loop goes on serving peers and clients during the sync.
 void ShardService::Sync() {
   if (joint_ != nullptr && joint_->disk_busy()) return;
-  StateMachine::Wait wait = shard_.copy().BeginSync();
+  StateMachine::Wait wait = shard_.copy().disk().BeginSync();
   if (!wait) return;
-  if (!context_.ports().run_aside) return shard_.copy().EndSync(wait());
+  if (!context_.ports().run_aside) return shard_.copy().disk().EndSync(wait());
   auto result = std::make_shared<absl::Status>();
   context_.ports().run_aside([wait = std::move(wait), result]() mutable { *result = wait(); },
                              [this, alive = std::weak_ptr<bool>(alive_), result] {
                                if (alive.expired()) return;
-                               shard_.copy().EndSync(*result);
+                               shard_.copy().disk().EndSync(*result);
                                if (shard_.follower() != nullptr) shard_.follower()->Confirm();
                                ScheduleBatch();  // The next batch syncs newer records.
                              });

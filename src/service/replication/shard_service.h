@@ -67,7 +67,7 @@ class ShardService final : public PeerLinks::Receiver {
   void Answer() { replies_.Deliver(); }
   // A sync that had to wait for that of other shards may begin.
   void OnDiskFree() {
-    if (shard_.copy().MustSync()) ScheduleBatch();
+    if (shard_.copy().disk().MustSync()) ScheduleBatch();
   }
 
  private:

@@ -1,14 +1,10 @@
-// How a change or a piece reaches the state machine of a copy, and its table of requests.
+#include "service/copy/copy_machine.h"
 
 #include <algorithm>
-#include <list>
-#include <memory>
-#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "service/copy/shard_copy.h"
 #include "service/wall_time.h"
 
 namespace clusterkit {
@@ -44,40 +40,44 @@ class Loan {
 
 }  // namespace
 
-StateMachine::Pieces ShardCopy::Lend(SlotId slot) {
+CopyMachine::Answer CopyMachine::Read(SlotId slot, std::string_view query) {
+  if (!health_.ok()) return health_;
+  return calls_.Execute(RecordHeader::Form::kQuery, {slot, query, {}});
+}
+
+absl::StatusOr<SlotPiece> CopyMachine::NextOf(SlotPieces& pieces) {
+  if (!health_.ok()) return health_;
+  absl::StatusOr<SlotPiece> piece = pieces.Next();
+  Remember(piece.status());
+  return piece;
+}
+
+StateMachine::Pieces CopyMachine::Lend(SlotId slot) {
   return [loan = std::make_unique<Loan>(lent_, Copy(slot))] { return loan->Next(); };
 }
 
-void ShardCopy::CountCall(SlotId slot, size_t bytes) {
-  constexpr size_t kBytesOfCall = 32;
-  unsynced_ += bytes + kBytesOfCall;
+void CopyMachine::Carry(SlotId slot, const MachineCall& call, MakeBookmark bookmark,
+                        Answer* answer) {
   unasked_.Add(slot);
+  if (call.kind == MachineCall::Kind::kApply) return CarryChange(slot, call, bookmark, answer);
+  Remember(CarryPiece(slot, call, bookmark));
 }
 
-bool ShardCopy::Carry(SlotId slot, const Call& call, uint32_t complete) {
-  if (call.kind == Call::Kind::kApply)
-    return CarryChange(slot, call.data, call.header, complete, nullptr);
-  CountCall(slot, call.data.size());
-  Remember(CarryPiece(slot, call, complete));
-  return health_.ok();
-}
-
-bool ShardCopy::CarryChange(SlotId slot, std::string_view data, const RecordHeader& header,
-                            uint32_t complete, Answer* answer) {
-  CountCall(slot, data.size());
+void CopyMachine::CarryChange(SlotId slot, const MachineCall& call, MakeBookmark bookmark,
+                              Answer* answer) {
+  const RecordHeader& header = call.header;
   const RequestKey& key = header.request;
   const bool has_id = key.client != 0, changes = header.form != RecordHeader::Form::kQuery;
   requests_.Expect(key);
-  const std::string bookmark =
-      on_disk_ ? Bookmark(complete, has_id ? 1 : 0, header.failed && changes) : std::string();
-  Answer text = machine_.Execute(header.form, {slot, data, bookmark, TimeOf(header.time)});
+  const std::string saved = bookmark(has_id ? 1 : 0, header.failed && changes);
+  Answer text = calls_.Execute(header.form, {slot, call.data, saved, TimeOf(header.time)});
   if (!text.ok()) {
     if (answer != nullptr) {
       *answer = text.status();
     } else if (!header.failed) {
       Remember(text.status());
     }
-    return health_.ok();
+    return;
   }
   if (header.failed) failed_.OnSucceeded();
   if (header.failed && changes) failed_.Doubt(slot, failed_.last_marked());
@@ -87,11 +87,10 @@ bool ShardCopy::CarryChange(SlotId slot, std::string_view data, const RecordHead
     journal_.Rewrite(requests_);
   }
   if (answer != nullptr) *answer = std::move(text);
-  return health_.ok();
 }
 
-absl::Status ShardCopy::CarryPiece(SlotId slot, const Call& call, uint32_t complete) {
-  const bool first = call.kind == Call::Kind::kReplace;
+absl::Status CopyMachine::CarryPiece(SlotId slot, const MachineCall& call, MakeBookmark bookmark) {
+  const bool first = call.kind == MachineCall::Kind::kReplace;
   const bool of_requests = call.header.form == RecordHeader::Form::kRequests;
   if (first) {
     requests_.Clear(slot);
@@ -107,8 +106,8 @@ absl::Status ShardCopy::CarryPiece(SlotId slot, const Call& call, uint32_t compl
     }
     if (!first) return absl::OkStatus();
   }
-  const std::string bookmark = Bookmark(complete);
-  return machine_.Restore({slot, of_requests ? std::string_view() : call.data, bookmark}, first);
+  const std::string saved = bookmark(0, false);
+  return calls_.Restore({slot, of_requests ? std::string_view() : call.data, saved}, first);
 }
 
 }  // namespace clusterkit

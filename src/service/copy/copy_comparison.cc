@@ -1,0 +1,90 @@
+#include "service/copy/copy_comparison.h"
+
+#include <cstddef>
+
+namespace clusterkit {
+namespace {
+
+// Of slots that are compared at a time.
+constexpr size_t kMostDigests = 16;
+constexpr size_t kMostBytesCompared = 64 << 10;
+
+}  // namespace
+
+SlotDigests CopyComparison::Digests(SlotId first) {
+  long_.reset();
+  SlotDigests all{first, {}};
+  size_t left = kMostBytesCompared;
+  for (SlotId slot = first;
+       slot.value < kSlotCount && all.digests.size() < kMostDigests && left > 0; ++slot.value) {
+    SlotDigester digester(machine_.calls().Copy(slot));
+    const absl::StatusOr<bool> done = digester.Work(left);
+    machine_.Remember(done.status());
+    if (!machine_.health().ok()) return {};
+    if (*done) {
+      all.digests.push_back(digester.digest());
+    } else {
+      long_ = {slot, log_.applied().offset, std::move(digester), false, std::nullopt};
+      all.more = true;
+      break;
+    }
+  }
+  return all;
+}
+
+std::optional<SlotDigests> CopyComparison::GoOn() {
+  if (!long_ || long_->done || !machine_.health().ok()) return std::nullopt;
+  size_t left = kMostBytesCompared;
+  const absl::StatusOr<bool> done = long_->digester.Work(left);
+  machine_.Remember(done.status());
+  if (!done.ok() || !*done) return std::nullopt;
+  long_->done = true;
+  SlotDigests digest{long_->slot, {long_->digester.digest()}, false, long_->offset};
+  CompareLong();
+  return digest;
+}
+
+void CopyComparison::Stop() {
+  theirs_ = SlotDigests();
+  long_.reset();
+}
+
+void CopyComparison::Compare(SlotDigests theirs) {
+  if (theirs.offset > 0) {  // Of a slot that this copy looks at, too, or has not come to yet.
+    if (!long_ || long_->slot != theirs.first || long_->offset != theirs.offset) return;
+    if (theirs.digests.size() != 1) return;  // Malformed.
+    long_->theirs = theirs.digests.front();
+    return CompareLong();
+  }
+  const bool busy = !theirs_.Empty() || (long_ && long_->theirs);
+  if (busy || snapshot_.active()) return;
+  long_.reset();
+  theirs_ = std::move(theirs);
+  compare_at_ = log_.end().offset;
+}
+
+void CopyComparison::CompareNow() {
+  const SlotDigests theirs = std::exchange(theirs_, {});
+  SlotId slot = theirs.first;
+  for (const uint64_t digest : theirs.digests) {
+    SlotDigester digester(machine_.calls().Copy(slot));
+    size_t left = 2 * kMostBytesCompared;  // More than the leader's.
+    const absl::StatusOr<bool> done = digester.Work(left);
+    machine_.Remember(done.status());
+    if (!machine_.health().ok()) return;
+    if (!*done || !SlotDigester::Agree(digester.digest(), digest))
+      difference_ = {slot, compare_at_};
+    if (++slot.value == kSlotCount) return;
+  }
+  if (theirs.more)
+    long_ = {slot, compare_at_, SlotDigester(machine_.calls().Copy(slot)), false, std::nullopt};
+}
+
+void CopyComparison::CompareLong() {
+  if (!long_->done || !long_->theirs) return;
+  if (!SlotDigester::Agree(long_->digester.digest(), *long_->theirs))
+    difference_ = {long_->slot, long_->offset};
+  long_.reset();
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,91 @@
+// What of a copy is durable: its bookmarks, its stored log, and its syncs.
+
+#ifndef CLUSTERKIT_SRC_SERVICE_COPY_COPY_DISK_H_
+#define CLUSTERKIT_SRC_SERVICE_COPY_COPY_DISK_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "service/copy/copy_log.h"
+#include "service/copy/copy_machine.h"
+#include "service/copy/slot_ledger.h"
+#include "service/copy/snapshot_install.h"
+
+namespace clusterkit {
+
+// What a bookmark says of a copy beside its log and its requests.
+struct CopyLabel {
+  uint64_t shard = 0;   // The first eight bytes of its id.
+  uint64_t number = 0;  // See CopyId.
+  SlotLedger ledger = {};
+  Loading loading = {};
+};
+uint64_t LabelOf(const ShardId& shard);
+
+// Thread-compatible. For a state machine in memory it does nothing.
+class CopyDisk {
+ public:
+  // All arguments outlive this.
+  CopyDisk(const CopyLabel& label, const CopyLog& log, const SnapshotInstall& snapshot,
+           CopyMachine& machine)
+      : label_(label), log_(log), snapshot_(snapshot), machine_(machine) {}
+
+  // The data outlives the process.
+  bool on_disk() const { return on_disk_; }
+  // The entries up to here are lost only with the whole copy.
+  uint64_t kept() const { return on_disk_ ? synced_ : log_.end().offset; }
+  bool MustSync() const {
+    return on_disk_ && !syncing_ && machine_.health().ok() &&
+           (synced_ != log_.applied().offset || unsynced_ > 0);
+  }
+  // Begins to make kept() all entries. The result takes its time, on any thread, and EndSync() is
+  // owed what it returns. Null: there is nothing to wait for, or the last sync has not ended.
+  StateMachine::Wait BeginSync();
+  void EndSync(const absl::Status& status);
+  // So much waits for the disk that no more changes should come for now.
+  bool backlogged() const { return on_disk_ && unsynced_ + syncing_bytes_ > kMostUnsyncedBytes; }
+
+  void CheckInvariants() const;
+
+ private:
+  friend class ShardCopy;
+  static constexpr size_t kMostUnsyncedBytes = size_t{16} << 20;
+
+  // Whether the data is on disk shows when the state machine has got a bookmark.
+  void OfferBookmarks() { on_disk_ = true; }
+  void Attach(bool on_disk);
+  // `complete`: see BookmarkFields. `ahead`: see RequestJournal::Bookmark. `marked`: of a change
+  // that has failed at the leader.
+  std::string Bookmark(uint32_t complete, uint64_t ahead, bool marked) const;
+  void Store(const RecordView& entry, Epoch previous);
+  void CountCall(size_t bytes) { unsynced_ += bytes + 32; }
+  // The stored entries that lead up to the applied one without a gap, the latest first. `before`
+  // becomes the position before them.
+  std::vector<Record> LoadEntries(Position& before) const;
+  void DropEntries();
+  void OnTruncated(uint64_t offset);
+  // What is on disk, or soon will be, has no position that counts.
+  void ForgetSync() {
+    synced_ = 0;
+    synced_soon_.reset();
+  }
+
+  const CopyLabel& label_;
+  const CopyLog& log_;
+  const SnapshotInstall& snapshot_;
+  CopyMachine& machine_;
+  bool on_disk_ = false;
+  LogStore* log_store_ = nullptr;  // Null: the log is in memory only.
+  uint64_t synced_ = 0;
+  bool syncing_ = false;
+  std::optional<uint64_t> synced_soon_;
+  // Bytes of changes, roughly: since the last sync began, and in the sync that is under way.
+  size_t unsynced_ = 0, syncing_bytes_ = 0;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVICE_COPY_COPY_DISK_H_
