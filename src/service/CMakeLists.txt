@@ -28,10 +28,11 @@ clusterkit_library(service
     hosted/shard_stores.cc
     hosted/shared_links.cc
     moves/move_commands.cc
+    moves/move_targets.cc
     moves/slot_arrivals.cc
     moves/slot_departures.cc
-    moves/slot_departures_parts.cc
     moves/slot_recalls.cc
+    moves/slot_streams.cc
     replication/commit_watch.cc
     replication/copy_feed.cc
     replication/copy_intake.cc

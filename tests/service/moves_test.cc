@@ -301,8 +301,8 @@ TEST_CASE("Changes that wait for all slots that leave are bounded in total") {
   const std::string large(size_t{25} << 20, 'x');
   for (const SlotId slot : slots) f.source.Write(large, slot);
   f.Round();
-  CHECK(f.source.moves->departures.bytes_waiting() > large.size());
-  CHECK(f.source.moves->departures.bytes_waiting() < size_t{64} << 20);
+  CHECK(f.source.moves->departures.streams().bytes_waiting() > large.size());
+  CHECK(f.source.moves->departures.streams().bytes_waiting() < size_t{64} << 20);
   f.source.safe.reset();
   f.target.safe.reset();
   CHECK(f.RunUntilGone());

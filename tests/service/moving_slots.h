@@ -82,7 +82,7 @@ struct MovingSlots {
   void HangUp(LinkId link) {
     const auto [from, to] = ends.at(link);
     for (const int end : {from, to}) {
-      leaders[end].moves->departures.OnLinkDown(link);
+      leaders[end].moves->departures.targets().OnLinkDown(link);
       leaders[end].moves->arrivals.OnLinkDown(link);
     }
   }
@@ -99,7 +99,7 @@ struct MovingSlots {
       for (const MoveEffects::Dial& dial : effects.dial) {
         ends[dial.link] = {leader.name - 1, dial.to.port - 1};
         if (nodes[static_cast<uint8_t>(dial.to.port)].health == Health::kOnline) {
-          leader.moves->departures.OnLinkUp(dial.link);
+          leader.moves->departures.targets().OnLinkUp(dial.link);
         }
       }
       for (const auto& [slots, to] : effects.mark) {

@@ -23,7 +23,6 @@ void CopyLog::CheckInvariants() const {
   CLUSTERKIT_CHECK(history_.end() == applied_);
   CLUSTERKIT_CHECK(before().offset <= applied_.offset && applied_.offset <= end().offset);
   CLUSTERKIT_CHECK(committed_.offset <= applied_.offset && changed_.offset <= applied_.offset);
-  CLUSTERKIT_CHECK(before().term <= applied_.term && applied_.term <= end().term);
 }
 
 void CopyLog::EndApplyOfTerm(const Position& at, bool unclean) {

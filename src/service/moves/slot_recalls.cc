@@ -1,66 +1,28 @@
-// These functions get back the slots that were handed off to a shard that is lost.
+#include "service/moves/slot_recalls.h"
 
-#include <set>
+#include <optional>
 #include <utility>
-#include <vector>
-
-#include "service/moves/slot_departures.h"
 
 namespace clusterkit {
-namespace {
 
-// The record still gives the slot to this shard, so the move can be called off.
-bool EndsByRecord(const ShardAssignment& assigned, SlotId slot) {
-  return assigned.recorded() && assigned.slots.Contains(slot);
-}
-
-}  // namespace
-
-// The target's word alone does not make this shard drop the data.
-void SlotDepartures::DropTaken(const ShardAssignment& assigned) {
-  std::erase_if(taken_, [&](const auto& taken) {
-    const auto [slot, number] = taken;
-    if (!copy_->ledger().handed_off().contains(slot)) return true;
-    if (EndsByRecord(assigned, slot)) return false;
-    Drop(slot, number);
-    return true;
-  });
-}
-
-// The slot is served again once the record no longer exports it, and moves when its target is back.
-void SlotDepartures::CallOff(const ShardAssignment& assigned) {
-  std::vector<SlotId> called_off;
-  for (const SlotId slot : copy_->ledger().handed_off()) {
-    if (Judge(assigned, copy_->ledger().Find(slot)->peer).lives || !EndsByRecord(assigned, slot))
-      continue;
-    // A request for the mark may not show in the assignment yet.
-    if (marked_at_.erase(slot) > 0 || assigned.PeerOf(slot)) {
-      effects_->unmark.push_back(slot);
-    } else if (!assigned.exporting.Contains(slot)) {
-      called_off.push_back(slot);
-    }
-  }
-  for (const SlotId slot : called_off) BeginAnew(slot);
-}
-
-SlotSet SlotDepartures::TakeBack(const ShardAssignment& assigned) {
+SlotSet SlotRecalls::TakeBack(const ShardAssignment& assigned) {
   SlotSet back;
   for (const SlotId slot : copy_->ledger().handed_off()) {
     const SlotLedger::Entry entry = *copy_->ledger().Find(slot);
-    if (Judge(assigned, entry.peer).lives) continue;
+    if (targets_->Judge(assigned, entry.peer).lives) continue;
     if (!EndsByRecord(assigned, slot)) recalls_.try_emplace(slot, Recall{entry.number});
     back.Add(slot);
   }
   return back;
 }
 
-void SlotDepartures::AskAnew(Recall& recall) {
+void SlotRecalls::AskAnew(Recall& recall) {
   recall.asked.clear();
   recall.round = ++rounds_;
   recall.again = Instant::InfinitePast();
 }
 
-void SlotDepartures::OnAnswer(const ShardId& shard, const HasMessage& has) {
+void SlotRecalls::OnAnswer(const ShardId& shard, const HasMessage& has) {
   const auto recall = recalls_.find(has.slot);
   if (recall == recalls_.end() || recall->second.round != has.at.term.value) return;
   if (has.number <= recall->second.number) {
@@ -73,7 +35,7 @@ void SlotDepartures::OnAnswer(const ShardId& shard, const HasMessage& has) {
 }
 
 // The lost shard may have passed a slot on, and the next one, too.
-void SlotDepartures::Ask(const ShardAssignment& assigned, Instant now) {
+void SlotRecalls::Ask(const ShardAssignment& assigned, Instant now) {
   if (recalls_.empty()) return;
   const std::optional<std::set<ShardId>> others = assigned.LivingShards();
   if (!others) return;
@@ -83,8 +45,8 @@ void SlotDepartures::Ask(const ShardAssignment& assigned, Instant now) {
   }
 }
 
-bool SlotDepartures::IsDecided(SlotId slot, Recall& recall, const std::set<ShardId>& others,
-                               const ShardAssignment& assigned, Instant now) {
+bool SlotRecalls::IsDecided(SlotId slot, Recall& recall, const std::set<ShardId>& others,
+                            const ShardAssignment& assigned, Instant now) {
   const auto entry = copy_->ledger().Find(slot);
   if (!entry || entry->state != SlotLedger::State::kHandedOff || others.contains(entry->peer) ||
       EndsByRecord(assigned, slot)) {
@@ -93,12 +55,12 @@ bool SlotDepartures::IsDecided(SlotId slot, Recall& recall, const std::set<Shard
   // Who has died since may have passed it on to a shard that was asked before.
   if (std::exchange(recall.living, others) != others) AskAnew(recall);
   const bool again = now >= recall.again;
-  if (again) recall.again = now + kRepeat;
+  if (again) recall.again = now + MoveTargets::kRepeat;
   bool all = true;
   for (const ShardId& shard : others) {
     if (recall.asked.contains(shard)) continue;
     all = false;
-    Peer* peer = again ? Reach(assigned, shard, now) : nullptr;
+    MoveTargets::Peer* peer = again ? targets_->Reach(assigned, shard, now) : nullptr;
     if (peer == nullptr) continue;
     peer->asked = true;
     const Position question{Epoch{recall.round}, 0};

@@ -31,7 +31,7 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
           context.node().options().CopyTimeout()) {
   feed_.OnInSync({});
   feed_.LimitSnapshots(context.snapshot_rate());
-  moves_.departures.LimitRate(context.snapshot_rate());
+  moves_.departures.streams().LimitRate(context.snapshot_rate());
 }
 
 // A sole founder and a restored shard may lead before their cluster has its record.
@@ -306,7 +306,7 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
 
 void Leader::Stop() {
   for (const CopyFeed::Progress& replica : feed_.ProgressOfAll()) links_.Close(replica.link);
-  for (const LinkId link : moves_.departures.links()) links_.Close(link);
+  for (const LinkId link : moves_.departures.targets().links()) links_.Close(link);
   replies_.FailAll("another node has taken over");
 }
 

@@ -154,7 +154,7 @@ void PrimaryRole::OnLinkDown(LinkId link) {
   followers_.erase(link);
   if (!leader_) return;
   leader_->feed().OnLinkDown(link);
-  leader_->moves().departures.OnLinkDown(link);
+  leader_->moves().departures.targets().OnLinkDown(link);
   leader_->moves().arrivals.OnLinkDown(link);
 }
 

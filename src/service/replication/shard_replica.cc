@@ -157,7 +157,7 @@ bool ShardReplica::HasWork() const {
 // --- Other nodes ---------------------------------------------------------------------------------
 
 void ShardReplica::OnLinkUp(LinkId link) {
-  if (leader() != nullptr) leader()->moves().departures.OnLinkUp(link);
+  if (leader() != nullptr) leader()->moves().departures.targets().OnLinkUp(link);
   if (follower() != nullptr && follower()->Owns(link)) follower()->OnLinkUp();
 }
 
@@ -258,7 +258,7 @@ void ShardReplica::Describe(Service::Status& status) const {
   status.progress = OwnProgress();
   status.safe = leader() != nullptr ? leader()->commit_index() : copy_.log().applied().offset;
   if (leader() == nullptr) return;
-  status.bytes_copied = leader()->moves().departures.bytes_copied();
+  status.bytes_copied = leader()->moves().departures.streams().bytes_copied();
   for (const CopyFeed::Progress& replica : leader()->feed().ProgressOfAll()) {
     status.replicas.push_back({replica.node, replica.confirmed, static_cast<int>(replica.slots)});
   }

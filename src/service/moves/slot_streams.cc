@@ -1,0 +1,186 @@
+#include "service/moves/slot_streams.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "clusterkit/service/service.h"
+
+namespace clusterkit {
+namespace {
+
+// Of the changes of all slots together.
+constexpr size_t kMostBytesWaiting = size_t{64} << 20;
+
+}  // namespace
+
+void SlotStream::Restart() {
+  SlotStream next;
+  next.to = to;
+  next.number = number;
+  next.empty = empty;
+  *this = std::move(next);
+}
+
+void SlotStreams::RestartAllFor(const ShardId& shard) {
+  for (auto& [slot, departure] : departures_) {
+    if (departure.to == shard) departure.Restart();
+  }
+}
+
+void SlotStreams::Gather(Instant now) {
+  NoteChanges();
+  BoundChanges(now);
+  PayDebt(now);
+}
+
+void SlotStreams::Send(const ShardAssignment& assigned, Instant now) {
+  // Changes come first, as their slots are about to leave.
+  for (const bool changes : {true, false}) {
+    for (auto& [slot, departure] : departures_) {
+      if (departure.step == SlotStream::Step::kAsks) continue;
+      if (changes != (departure.step == SlotStream::Step::kFollows)) continue;
+      Peer* peer = targets_->Reach(assigned, departure.to, now);
+      if (peer == nullptr) continue;
+      if (changes) {
+        SendChanges(slot, departure, *peer);
+      } else {
+        SendPieces(slot, departure, *peer);
+      }
+    }
+  }
+  targets_->FlushAll();
+}
+
+uint64_t SlotStreams::bytes_copied() const {
+  uint64_t bytes = 0;
+  for (const auto& [slot, departure] : departures_) bytes += departure.bytes;
+  return bytes;
+}
+
+size_t SlotStreams::bytes_waiting() const {
+  size_t bytes = 0;
+  for (const auto& [slot, departure] : departures_) bytes += departure.change_bytes;
+  return bytes;
+}
+
+void SlotStreams::NoteChanges() {
+  const CopyLog& log = copy_->log();
+  const uint64_t end = log.end().offset;
+  if (noted_ < log.before().offset) {  // The log has forgotten some.
+    for (auto& [slot, departure] : departures_) departure.Restart();
+    noted_ = end;
+  }
+  if (departures_.empty()) noted_ = end;
+  while (noted_ < end) {
+    const RecordView record = log.At(++noted_);
+    if (record.kind != Record::Kind::kChange || record.header.failed) continue;
+    const auto found = departures_.find(record.slot);
+    if (found == departures_.end() || found->second.at == Position()) continue;
+    ++found->second.changed;
+    found->second.changes.push_back(record.Copy());
+    found->second.change_bytes += record.Bytes();
+  }
+}
+
+// If there are too many, the last slots begin anew, and later. So the first ones get through.
+void SlotStreams::BoundChanges(Instant now) {
+  size_t bytes = bytes_waiting();
+  for (auto last = departures_.rbegin(); bytes > kMostBytesWaiting && last != departures_.rend();
+       ++last) {
+    auto& [slot, departure] = *last;
+    // Clients wait for those that were handed off, and these do not change any more.
+    if (departure.change_bytes == 0 || !copy_->ledger().leaving().contains(slot)) continue;
+    bytes -= departure.change_bytes;
+    departure.Restart();
+    departure.again = now + targets_->patience();
+  }
+}
+
+bool SlotStreams::Resume(SlotId slot, SlotStream& departure, const Position& at) {
+  const CopyLog& log = copy_->log();
+  // A record that has failed at an earlier leader may have succeeded here.
+  if (!log.Has(at) || copy_->machine().failed().succeeded() > at.offset) return false;
+  for (uint64_t offset = at.offset + 1; offset <= noted_; ++offset) {
+    const RecordView record = log.At(offset);
+    if (record.kind != Record::Kind::kChange || record.header.failed || record.slot != slot)
+      continue;
+    departure.changes.push_back(record.Copy());
+    departure.change_bytes += record.Bytes();
+  }
+  departure.at = at;
+  departure.step = SlotStream::Step::kFollows;
+  return true;
+}
+
+void SlotStreams::Stay(SlotId slot) {
+  SlotSet stays;
+  stays.Add(slot);
+  copy_->Write(Record::Kind::kPlan, slot, EncodePlan(stays, ShardId()));
+  effects_->unmark.push_back(slot);
+}
+
+// What a tick allows is not saved up for later ones.
+void SlotStreams::PayDebt(Instant now) {
+  if (now - paid_at_ < Service::kTick / 2) return;
+  const absl::Duration passed = std::min(now - std::exchange(paid_at_, now), absl::Seconds(1));
+  debt_ = std::max(debt_, 0.0) - static_cast<double>(rate_) * absl::ToDoubleSeconds(passed);
+}
+
+// Clients wait for a slot that was handed off, so no rate holds for it.
+bool SlotStreams::MaySendPiece(SlotId slot, const Peer& peer) const {
+  return peer.HasRoom() &&
+         (rate_ == 0 || debt_ <= 0 || copy_->ledger().handed_off().contains(slot));
+}
+
+void SlotStreams::SendChanges(SlotId slot, SlotStream& departure, Peer& peer) {
+  while (!departure.changes.empty() && peer.HasRoom()) {
+    const Record& change = departure.changes.front();
+    if (!records_->IsSafe(change.at.offset)) return;
+    CLUSTERKIT_CHECK(change.Bytes() <= departure.change_bytes);
+    targets_->Add(peer,
+                  {slot, departure.number, 0, departure.at, change.at, change.data, change.header});
+    departure.at = change.at;
+    departure.bytes += change.data.size();
+    departure.change_bytes -= change.Bytes();
+    departure.changes.pop_front();
+  }
+}
+
+void SlotStreams::SendPieces(SlotId slot, SlotStream& departure, Peer& peer) {
+  if (departure.at == Position()) {
+    if (!MaySendPiece(slot, peer)) return;
+    departure.at = copy_->log().end();
+    departure.begun_with = peer.sent + 1;
+    departure.pieces = copy_->machine().Copy(slot);
+  }
+  while (departure.pieces && MaySendPiece(slot, peer)) {
+    absl::StatusOr<SlotPiece> piece = copy_->machine().NextOf(*departure.pieces);
+    if (!piece.ok()) return;
+    if (piece->data.empty()) {
+      departure.pieces.reset();
+      departure.measured = true;
+      window_->OnCopied(departure.bytes);
+    } else if (piece->data.size() > kMostPieceBytes && copy_->ledger().leaving().contains(slot)) {
+      return Stay(slot);
+    } else {
+      departure.bytes += piece->data.size();
+      debt_ += static_cast<double>(piece->data.size());
+      targets_->Add(peer, {slot,
+                           departure.number,
+                           ++departure.sent,
+                           {},
+                           departure.at,
+                           std::move(piece->data),
+                           piece->header()});
+    }
+  }
+  if (departure.pieces || !peer.HasRoom()) return;
+  // The copy may have changes in it that a failover takes back.
+  if (!records_->IsSafe(departure.at.offset)) return;
+  departure.step = SlotStream::Step::kFollows;
+  departure.whole_with = peer.sent + 1;
+  targets_->Add(peer, {slot, departure.number, departure.sent + 1, {}, departure.at, ""});
+}
+
+}  // namespace clusterkit
