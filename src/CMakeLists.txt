@@ -130,6 +130,7 @@ clusterkit_library(core
     core/record/record_commands.cc
     core/record/record_decider.cc
     core/record/status.cc
+    core/record/succession.cc
     core/record/switching_decider.cc
   PUBLIC absl::status absl::statusor absl::strings absl::time absl::span
          absl::function_ref absl::any_invocable absl::btree)

@@ -7,6 +7,7 @@
 
 #include "core/effect_runner.h"
 #include "core/own_shard.h"
+#include "engine/shard/successor_rank.h"
 
 namespace clusterkit::record {
 namespace {
@@ -145,6 +146,12 @@ bool Candidacy::MayStand(const Row& row, Cause cause, bool anyway) {
 
 // How many siblings go first: by their data, then by the operator's wish, then by their ids.
 int Candidacy::Rank(const Row& row) {
+  const auto rank_of = [](const KnownNode& node, const Progress& progress) {
+    return SuccessorRank{.history = progress.history,
+                         .offset = progress.offset,
+                         .priority = node.replica_priority,
+                         .id = node.id};
+  };
   const auto precedes = [&](const NodeView* mate) {
     const KnownNode* node =
         metadata_.content().RowOf(mate->id) == &row ? table_.Find(mate->id) : nullptr;
@@ -152,10 +159,7 @@ int Candidacy::Rank(const Row& row) {
     const Progress& theirs = table_.facts(node->id).progress;
     if (node->health != Health::kOnline || node->no_failover || !theirs.synced) return false;
     if (!row.in_sync.AdmitsCopyAt(node->id)) return false;
-    const auto order = Progress::Compare(theirs, shard_.copy.progress());
-    if (order != 0) return order > 0;
-    return std::tie(node->replica_priority, node->id) <
-           std::tie(self().replica_priority, self().id);
+    return rank_of(*node, theirs).Precedes(rank_of(self(), shard_.copy.progress()));
   };
   return static_cast<int>(std::ranges::count_if(View().shard_nodes(), precedes));
 }

@@ -25,7 +25,8 @@ Controller::Controller(const Platform& platform, MetadataStore& metadata, const 
       metadata_(metadata),
       absences_(absences),
       relay_(relay),
-      placer_(platform, metadata, absences, relay) {}
+      succession_(platform, metadata, relay),
+      placer_(platform, metadata, absences, succession_) {}
 
 void Controller::OnApplied() {
   const Content& content = metadata_.content();
@@ -44,7 +45,7 @@ void Controller::OnReport(const Report* before, const Report& report) {
   if (!same || before->copy != report.copy) renewed_.insert(report.seat.node);
   const bool hosts = report.host != nullptr || (before != nullptr && before->host != nullptr);
   if (!hosts || (same && *before->host == *report.host)) return;
-  placer_.OnReport(report.seat.node);
+  succession_.OnReport(report.seat.node);
   Wake();
 }
 
@@ -69,7 +70,7 @@ void Controller::Advance(const Report& own) {
   if (std::exchange(term_, consensus.state().term) != consensus.state().term) {
     edits_.reset();
     metadata_.ForEachReport([this](const Report& report) { renewed_.insert(report.seat.node); });
-    placer_.LookAnew();
+    succession_.LookAnew();
   }
   Proposal proposal(metadata_.applied());
   if (metadata_.content().phase == Content::Phase::kProvisional) {
@@ -86,13 +87,7 @@ void Controller::Advance(const Report& own) {
       if (Heard(*member) == nullptr) renewed_.insert(id);
     }
     Grant(wishing, proposal);
-    const auto heard = [&](const NodeId& host) -> const Report* {
-      const Member* member = proposal.content().Find(host);
-      if (member == nullptr) return nullptr;
-      const Report* relayed = relay_.ReportOf(host);
-      return relayed != nullptr && relayed->seat == member->seat ? relayed : Heard(*member);
-    };
-    placer_.Advance(heard, proposal);
+    SteerHosted(proposal);
     if (!proposal.changes_voters() && !PassVoteOn(proposal)) ChooseVoters(proposal);
     Tidy(proposal);
   }
@@ -105,6 +100,21 @@ void Controller::Advance(const Report& own) {
   // Only a false peer can have brought an epoch so far that no node would read this version.
   if (IsSound(next, metadata_.content(), &metadata_.index()))
     consensus.Propose(next.voters, next.content);
+}
+
+void Controller::SteerHosted(Proposal& proposal) {
+  const auto reached = [&](const NodeId& host) -> const Report* {
+    const Member* member = proposal.content().Find(host);
+    if (member == nullptr) return nullptr;
+    const Report* relayed = relay_.ReportOf(host);
+    return relayed != nullptr && relayed->seat == member->seat ? relayed : Heard(*member);
+  };
+  const HostReport* settings = placer_.Settings(reached);
+  if (settings == nullptr) return;
+  const auto heard = [&](const NodeId& host) {
+    return succession_.HasFailed(host) ? nullptr : reached(host);
+  };
+  placer_.Advance(*settings, succession_.Advance(heard, proposal), heard, proposal);
 }
 
 const Report* Controller::Heard(const Member& member) const {

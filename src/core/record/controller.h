@@ -35,7 +35,7 @@ class Controller : private Part {
   bool AtRest() const {
     return !settling() &&
            (metadata_.agreement().consensus().role() != Consensus::Role::kController ||
-            placer_.AtRest());
+            succession_.AtRest());
   }
   // `own`: what this node says of itself.
   void Advance(const Report& own);
@@ -46,6 +46,7 @@ class Controller : private Part {
   const Report* Heard(const Member& member) const;
   std::vector<const Report*> Wishing() const;
   void Grant(const std::vector<const Report*>& wishing, Proposal& proposal);
+  void SteerHosted(Proposal& proposal);
   bool MayElect(const Report& sender, const ElectWish& wish, const Content& content);
   // Returns whether the node that is to be forgotten does not vote any more.
   bool Unseat(const NodeId& node, Proposal& proposal);
@@ -71,6 +72,7 @@ class Controller : private Part {
   MetadataStore& metadata_;
   const Absences& absences_;
   const Relay& relay_;
+  Succession succession_;
   Placer placer_;
   uint64_t view_version_ = 0;    // At the last Advance().
   const Report* own_ = nullptr;  // During Advance().

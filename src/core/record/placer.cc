@@ -8,8 +8,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "base/sweep.h"
-#include "clusterkit/failure_detector.h"
 #include "core/record/pace.h"
 
 namespace clusterkit::record {
@@ -20,143 +18,25 @@ constexpr absl::Duration kBetweenPlans = absl::Milliseconds(100);
 
 }  // namespace
 
-// Those that news may concern, and a slice of the others: not all that counts comes as news.
-std::vector<ShardId> Placer::ShardsToLookAt(const Content& content) {
-  absl::btree_set<ShardId> shards;
-  const auto edited = table_.EditedSince(std::exchange(edits_, table_.edits()));
-  const auto seen = std::exchange(seen_, metadata_.applied().content);
-  absl::btree_set<NodeId> hosts = std::exchange(reported_, {});
-  const size_t rows = content.rows.size();
-  const bool all = seen == nullptr || !edited;
-  for (size_t left = all ? rows : std::min(rows, kSlice); left > 0; --left)
-    shards.insert(content.rows.At(next_row_++ % rows).shard);
-  if (shards.size() < rows) {
-    hosts.insert(edited->begin(), edited->end());
-    hosts.insert(table_.self_id());
-    for (const NodeId& host : hosts) {
-      for (const ShardId& shard : metadata_.index().HostedBy(host)) shards.insert(shard);
-    }
-    const auto add = [&](const auto* was, const auto* is) {
-      shards.insert((is != nullptr ? is : was)->shard);
-    };
-    content.rows.ForEachChange(seen->rows, add);
-    content.hosted.ForEachChange(seen->hosted, add);
-    for (const auto& [shard, vacancy] : vacancies_.shards()) shards.insert(shard);
-  }
-  std::vector<ShardId> hosted;
-  for (const ShardId& shard : shards) {
-    const Row* row = content.Find(shard);
-    if (row != nullptr && content.IsHosted(row->primary)) hosted.push_back(shard);
-  }
-  return hosted;
-}
-
-void Placer::Advance(HostHeard reached, Proposal& proposal) {
-  // The settings of this node, or else of any host.
+const HostReport* Placer::Settings(HostHeard reached) const {
   const Report* report = reached(table_.self_id());
   for (auto host = metadata_.hosts().begin(); report == nullptr || report->host == nullptr;
        ++host) {
-    if (host == metadata_.hosts().end()) return reported_.clear();
+    if (host == metadata_.hosts().end()) return nullptr;
     report = reached(*host);
   }
-  const HostReport* own = report->host.get();
-  const auto heard = [&](const NodeId& host) { return HasFailed(host) ? nullptr : reached(host); };
-  const std::vector<ShardId> shards = ShardsToLookAt(proposal.content());
-  for (const ShardId& shard : shards) {
-    Grant(shard, heard, proposal);
-    FailOver(shard, heard, proposal);
-    WatchHandOver(shard, heard, proposal);
-  }
+  return report->host.get();
+}
+
+void Placer::Advance(const HostReport& own, const std::vector<ShardId>& shards, HostHeard heard,
+                     Proposal& proposal) {
   EvictLeavers(shards, heard, proposal);
   if (now_ - placed_at_ < std::max(kBetweenPlans, PlanPause(proposal.content()))) return;
   placed_at_ = now_;
-  AgreeOnCopies(*own, heard, proposal);
+  AgreeOnCopies(own, heard, proposal);
   FollowPause(heard, proposal);
-  Found(*own, heard, proposal);
-  if (!proposal.content().hosted.empty()) Place(*own, heard, proposal);
-}
-
-// --- Primaries and in-sync sets ------------------------------------------------------------------
-
-void Placer::Grant(const ShardId& shard, HostHeard heard, Proposal& proposal) {
-  const Content& content = proposal.content();
-  const Member& primary = *content.Find(content.Find(shard)->primary);
-  const ReplicaReport* replica = ReportOf(primary, heard);
-  if (replica == nullptr) return;
-  Report sender;
-  sender.seat = primary.seat;
-  sender.process = heard(HostOf(primary))->process;
-  if (replica->in_sync) proposal.SetInSync(sender, *replica->in_sync);
-  if (replica->taken != nullptr) proposal.Claim(shard, *replica->taken);
-  if (!replica->elect) return;
-  // Either the primary's own place, or its consent to a successor.
-  ElectWish wish = *replica->elect;
-  const Member* candidate = content.Find(wish.candidate);
-  if (!content.IsHosted(wish.candidate) || candidate->shard != shard) return;
-  const Report* host = heard(HostOf(*candidate));
-  if (host == nullptr) return;
-  wish.process = host->process;
-  wish.anyway = false;
-  const Row& row = *content.Find(shard);
-  if (wish.candidate == row.primary && wish.rests_on == row.term && !row.successor.IsZero())
-    BackOff(ReplicaAt(row.successor, shard));
-  proposal.Elect(wish);
-}
-
-// Otherwise placement would give the host its share of primaries back at once, again and again.
-void Placer::BackOff(const NodeId& host) {
-  Doubt& doubt = doubts_[host];
-  if (now_ < doubt.backoff_until) return;
-  const bool again = now_ - doubt.backoff_until < 16 * options_.node_timeout;
-  doubt.backoffs = again ? std::min(doubt.backoffs + 1, 4) : 1;
-  doubt.backoff_until = now_ + options_.node_timeout * (1 << doubt.backoffs);
-}
-
-bool Placer::HasFailed(const NodeId& host) {
-  const KnownNode* node = table_.Find(host);
-  if (node == nullptr || node == &self() || relay_.ReportOf(host) != nullptr) return false;
-  // A host that only this node still hears gets no lease.
-  return node->health == Health::kFail ||
-         static_cast<int>(detector_.Reporters(View(), host, now_).size()) >= View().Quorum();
-}
-
-void Placer::FailOver(const ShardId& shard, HostHeard heard, Proposal& proposal) {
-  const Row& row = *proposal.content().Find(shard);
-  const NodeId host = ReplicaAt(row.primary, shard);
-  const Vacancies::Decision decision =
-      vacancies_.Judge(proposal.content(), row, HasFailed(host), heard, now_);
-  if (decision.backs_off) BackOff(host);
-  if (!decision.elect) return;
-  if (decision.stalled) {
-    journal_.Tell({RecordEvent::Kind::kMisplaced,
-                   absl::StrCat("shard ", shard.ToHex().substr(0, 8), " makes no progress at node ",
-                                host.ToHex().substr(0, 8), ", and gets another primary")});
-  }
-  proposal.Elect(*decision.elect);
-}
-
-void Placer::WatchHandOver(const ShardId& shard, HostHeard heard, Proposal& proposal) {
-  const Content& content = proposal.content();
-  const Row& row = *content.Find(shard);
-  const auto stays = [&](const NodeId& replica) {
-    const Report* host = heard(HostOf(*content.Find(replica)));
-    return host != nullptr && !(host->departs && !host->leaves);
-  };
-  if (!row.successor.IsZero()) {
-    if (!stays(row.successor) || !row.in_sync.AdmitsCopyAt(row.successor))
-      proposal.Edit().Find(shard)->successor = {};
-    return;
-  }
-  const Report* host = heard(HostOf(*content.Find(row.primary)));
-  if (host == nullptr || row.in_sync.open()) return;
-  const bool stops = !stays(row.primary);
-  if (!stops && (host->host == nullptr || !host->host->yields)) return;
-  const std::optional<ElectWish> best = ChooseSuccessor(content, row, {}, heard).best;
-  if (!best) return;
-  // Two hosts that yield must not pass a primary back and forth.
-  const Member& heir = *content.Find(best->candidate);
-  if (stops ? stays(best->candidate) : !heir.leaving && WantsPrimaries(*heard(HostOf(heir))))
-    proposal.Edit().Find(shard)->successor = best->candidate;
+  Found(own, heard, proposal);
+  if (!proposal.content().hosted.empty()) Place(own, heard, proposal);
 }
 
 // --- Replicas ------------------------------------------------------------------------------------
@@ -264,8 +144,7 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard h
     node.weight = static_cast<int>(report->host->weight);
     node.leaving = report->leaves;
     node.free_bytes = report->host->free_bytes.value_or(node.free_bytes);
-    const bool settled =
-        WantsPrimaries(*report) && !doubt.away_since && now_ >= doubt.backoff_until;
+    const bool settled = WantsPrimaries(*report) && !doubt.away_since && !succession_.BacksOff(id);
     node.since = settled ? absences_.PresentFor(id) : absl::ZeroDuration();
   }
   return nodes;
@@ -273,7 +152,7 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard h
 
 void Placer::Place(const HostReport& own, HostHeard heard, Proposal& proposal) {
   const Content& content = proposal.content();
-  vacancies_.Tidy(content, now_);
+  succession_.Tidy(content);
   placement::Policy policy = PolicyOf(options_, own.replace_after, content);
   policy.paused = content.paused || std::ranges::any_of(content.members, [&](const Member& member) {
                     const Report* report = heard(member.seat.node);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
-#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -11,6 +10,7 @@
 #include "absl/container/btree_map.h"
 #include "base/overloaded.h"
 #include "base/status_macros.h"
+#include "engine/shard/successor_rank.h"
 
 namespace clusterkit::record {
 namespace {
@@ -32,10 +32,10 @@ const ReplicaReport* ReportOf(const Member& replica, HostHeard heard) {
   return found != replicas.end() && found->shard == replica.shard ? &*found : nullptr;
 }
 
-Succession ChooseSuccessor(const Content& content, const Row& row, const std::vector<NodeId>& among,
-                           HostHeard heard) {
-  Succession succession;
-  std::tuple<bool, bool, Epoch, uint64_t, bool, int64_t> greatest;
+Successor ChooseSuccessor(const Content& content, const Row& row, const std::vector<NodeId>& among,
+                          HostHeard heard) {
+  Successor successor;
+  SuccessorRank first;
   for (const Member& member : content.hosted) {
     const NodeId& id = member.seat.node;
     if (member.shard != row.shard || id == row.primary) continue;
@@ -46,15 +46,19 @@ Succession ChooseSuccessor(const Content& content, const Row& row, const std::ve
     if (!row.in_sync.open() && !(replica->synced && row.in_sync.Admits({id, replica->copy})))
       continue;
     const Report& host = *heard(HostOf(member));
-    succession.final = succession.final && !replica->linked;
-    const std::tuple merit(replica->synced, replica->linked, replica->history, replica->offset,
-                           !member.leaving && WantsPrimaries(host),
-                           -CountLedBy(host.seat.node, content));
-    if (succession.best && merit <= greatest) continue;
-    greatest = merit;
-    succession.best = {ElectWish::Cause::kPrimaryFailed, id, host.process, replica->copy, row.term};
+    successor.final = successor.final && !replica->linked;
+    const SuccessorRank rank{.synced = replica->synced,
+                             .receives = replica->linked,
+                             .history = replica->history,
+                             .offset = replica->offset,
+                             .stays = !member.leaving && WantsPrimaries(host),
+                             .primaries = CountLedBy(host.seat.node, content),
+                             .id = id};
+    if (successor.best && !rank.Precedes(first)) continue;
+    first = rank;
+    successor.best = {ElectWish::Cause::kPrimaryFailed, id, host.process, replica->copy, row.term};
   }
-  return succession;
+  return successor;
 }
 
 std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard heard) {

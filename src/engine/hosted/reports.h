@@ -23,15 +23,14 @@ using HostHeard = absl::FunctionRef<const Report*(const NodeId& host)>;
 // Null: the host is not heard, or has not opened that replica yet.
 const ReplicaReport* ReportOf(const Member& replica, HostHeard heard);
 
-struct Succession {
+struct Successor {
   std::optional<ElectWish> best;  // Empty: no replica may lead.
   bool final = true;              // No candidate still receives records.
 };
-// Of the replicas that may be elected: the freshest, which one that still receives records is, then
-// one that stays, then one whose host leads the fewest shards. `among`: if it is not empty, only
-// these replicas count.
-Succession ChooseSuccessor(const Content& content, const Row& row, const std::vector<NodeId>& among,
-                           HostHeard heard);
+// Chooses by SuccessorRank among the replicas that may be elected. If `among` is not empty, only
+// those replicas count.
+Successor ChooseSuccessor(const Content& content, const Row& row, const std::vector<NodeId>& among,
+                          HostHeard heard);
 
 // The hosted shards of the record, for placement. Replicas that are leaving are left out.
 std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard heard);

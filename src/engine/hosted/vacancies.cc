@@ -18,22 +18,22 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
   }
   const bool unopened = said == nullptr && heard(HostOf(primary)) != nullptr;
   const bool unable = failed || gives_up || (unopened && !row.in_sync.open());
-  const Succession succession =
+  const Successor successor =
       Choose(content, row, gives_up ? said->successors : std::vector<NodeId>(), heard);
 
   // A new term, a new set, and the return of another copy may each end the standstill.
   const Vacancy fresh{row.term, row.in_sync.version, now};
   Vacancy& vacancy = vacant_.try_emplace(row.shard, fresh).first->second;
-  if (vacancy.term != fresh.term || vacancy.set != fresh.set || !succession.best) vacancy = fresh;
+  if (vacancy.term != fresh.term || vacancy.set != fresh.set || !successor.best) vacancy = fresh;
 
   // The time in which this node committed, or did not run, counts against nobody.
   vacancy.waited += std::min(now - std::exchange(vacancy.judged, now), absl::Milliseconds(150));
 
   Decision decision{.backs_off = gives_up && !said->successors.empty()};
   // Any candidate has all safe writes. The freshest also has the most fast ones.
-  const absl::Duration for_freshest = succession.final ? absl::ZeroDuration() : options_.RankUnit();
+  const absl::Duration for_freshest = successor.final ? absl::ZeroDuration() : options_.RankUnit();
   if (vacancy.waited < (unable ? for_freshest : Patience(row))) return decision;
-  decision.elect = succession.best;
+  decision.elect = successor.best;
   if (unable || !decision.elect) return decision;
   decision.stalled = decision.backs_off = true;
   std::vector<Loss>& losses = losses_[row.shard];
@@ -55,18 +55,18 @@ absl::Duration Vacancies::Patience(const Row& row) const {
 
 // A host that only a relay reaches comes after the others, and one that has lost this shard comes
 // last of all.
-Succession Vacancies::Choose(const Content& content, const Row& row,
-                             const std::vector<NodeId>& among, HostHeard heard) const {
+Successor Vacancies::Choose(const Content& content, const Row& row,
+                            const std::vector<NodeId>& among, HostHeard heard) const {
   const auto found = losses_.find(row.shard);
   std::span<const Loss> barred;
   if (found != losses_.end()) barred = found->second;
   for (bool direct = true;;) {
-    const Succession succession = ChooseSuccessor(content, row, among, [&](const NodeId& host) {
+    const Successor successor = ChooseSuccessor(content, row, among, [&](const NodeId& host) {
       const Report* report =
           std::ranges::count(barred, host, &Loss::host) == 0 ? heard(host) : nullptr;
       return report != nullptr && direct && report->unheard ? nullptr : report;
     });
-    if (succession.best || (!direct && barred.empty())) return succession;
+    if (successor.best || (!direct && barred.empty())) return successor;
     if (!std::exchange(direct, false)) barred = barred.first(barred.size() - 1);
   }
 }

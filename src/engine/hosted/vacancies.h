@@ -51,8 +51,8 @@ class Vacancies {
     Instant at;
   };
 
-  Succession Choose(const Content& content, const Row& row, const std::vector<NodeId>& among,
-                    HostHeard heard) const;
+  Successor Choose(const Content& content, const Row& row, const std::vector<NodeId>& among,
+                   HostHeard heard) const;
   absl::Duration Patience(const Row& row) const;
 
   const Options& options_;

@@ -1,0 +1,146 @@
+#include "core/record/succession.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/sweep.h"
+#include "clusterkit/failure_detector.h"
+
+namespace clusterkit::record {
+
+std::vector<ShardId> Succession::Advance(HostHeard heard, Proposal& proposal) {
+  std::vector<ShardId> shards = ShardsToLookAt(proposal.content());
+  for (const ShardId& shard : shards) {
+    Grant(shard, heard, proposal);
+    FailOver(shard, heard, proposal);
+    WatchHandOver(shard, heard, proposal);
+  }
+  return shards;
+}
+
+// Those that news may concern, and a slice of the others: not all that counts comes as news.
+std::vector<ShardId> Succession::ShardsToLookAt(const Content& content) {
+  absl::btree_set<ShardId> shards;
+  const auto edited = table_.EditedSince(std::exchange(edits_, table_.edits()));
+  const auto seen = std::exchange(seen_, metadata_.applied().content);
+  absl::btree_set<NodeId> hosts = std::exchange(reported_, {});
+  const size_t rows = content.rows.size();
+  const bool all = seen == nullptr || !edited;
+  for (size_t left = all ? rows : std::min(rows, kSlice); left > 0; --left)
+    shards.insert(content.rows.At(next_row_++ % rows).shard);
+  if (shards.size() < rows) {
+    hosts.insert(edited->begin(), edited->end());
+    hosts.insert(table_.self_id());
+    for (const NodeId& host : hosts) {
+      for (const ShardId& shard : metadata_.index().HostedBy(host)) shards.insert(shard);
+    }
+    const auto add = [&](const auto* was, const auto* is) {
+      shards.insert((is != nullptr ? is : was)->shard);
+    };
+    content.rows.ForEachChange(seen->rows, add);
+    content.hosted.ForEachChange(seen->hosted, add);
+    for (const auto& [shard, vacancy] : vacancies_.shards()) shards.insert(shard);
+  }
+  std::vector<ShardId> hosted;
+  for (const ShardId& shard : shards) {
+    const Row* row = content.Find(shard);
+    if (row != nullptr && content.IsHosted(row->primary)) hosted.push_back(shard);
+  }
+  return hosted;
+}
+
+void Succession::Grant(const ShardId& shard, HostHeard heard, Proposal& proposal) {
+  const Content& content = proposal.content();
+  const Member& primary = *content.Find(content.Find(shard)->primary);
+  const ReplicaReport* replica = ReportOf(primary, heard);
+  if (replica == nullptr) return;
+  Report sender;
+  sender.seat = primary.seat;
+  sender.process = heard(HostOf(primary))->process;
+  if (replica->in_sync) proposal.SetInSync(sender, *replica->in_sync);
+  if (replica->taken != nullptr) proposal.Claim(shard, *replica->taken);
+  if (!replica->elect) return;
+  // Either the primary's own place, or its consent to a successor.
+  ElectWish wish = *replica->elect;
+  const Member* candidate = content.Find(wish.candidate);
+  if (!content.IsHosted(wish.candidate) || candidate->shard != shard) return;
+  const Report* host = heard(HostOf(*candidate));
+  if (host == nullptr) return;
+  wish.process = host->process;
+  wish.anyway = false;
+  const Row& row = *content.Find(shard);
+  if (wish.candidate == row.primary && wish.rests_on == row.term && !row.successor.IsZero())
+    BackOff(ReplicaAt(row.successor, shard));
+  proposal.Elect(wish);
+}
+
+// Otherwise placement would give the host its share of primaries back at once, again and again.
+void Succession::BackOff(const NodeId& host) {
+  Backoff& backoff = backoffs_[host];
+  if (now_ < backoff.until) return;
+  const bool again = now_ - backoff.until < 16 * options_.node_timeout;
+  backoff.doublings = again ? std::min(backoff.doublings + 1, 4) : 1;
+  backoff.until = now_ + options_.node_timeout * (1 << backoff.doublings);
+}
+
+bool Succession::HasFailed(const NodeId& host) {
+  const KnownNode* node = table_.Find(host);
+  if (node == nullptr || node == &self() || relay_.ReportOf(host) != nullptr) return false;
+  // A host that only this node still hears gets no lease.
+  return node->health == Health::kFail ||
+         static_cast<int>(detector_.Reporters(View(), host, now_).size()) >= View().Quorum();
+}
+
+void Succession::FailOver(const ShardId& shard, HostHeard heard, Proposal& proposal) {
+  const Row& row = *proposal.content().Find(shard);
+  const NodeId host = ReplicaAt(row.primary, shard);
+  const Vacancies::Decision decision =
+      vacancies_.Judge(proposal.content(), row, HasFailed(host), heard, now_);
+  if (decision.backs_off) BackOff(host);
+  if (!decision.elect) return;
+  if (decision.stalled) {
+    journal_.Tell({RecordEvent::Kind::kMisplaced,
+                   absl::StrCat("shard ", shard.ToHex().substr(0, 8), " makes no progress at node ",
+                                host.ToHex().substr(0, 8), ", and gets another primary")});
+  }
+  proposal.Elect(*decision.elect);
+}
+
+void Succession::WatchHandOver(const ShardId& shard, HostHeard heard, Proposal& proposal) {
+  const Content& content = proposal.content();
+  const Row& row = *content.Find(shard);
+  const auto stays = [&](const NodeId& replica) {
+    const Report* host = heard(HostOf(*content.Find(replica)));
+    return host != nullptr && !(host->departs && !host->leaves);
+  };
+  if (!row.successor.IsZero()) {
+    if (!stays(row.successor) || !row.in_sync.AdmitsCopyAt(row.successor))
+      proposal.Edit().Find(shard)->successor = {};
+    return;
+  }
+  const Report* host = heard(HostOf(*content.Find(row.primary)));
+  if (host == nullptr || row.in_sync.open()) return;
+  const bool stops = !stays(row.primary);
+  if (!stops && (host->host == nullptr || !host->host->yields)) return;
+  const std::optional<ElectWish> best = ChooseSuccessor(content, row, {}, heard).best;
+  if (!best) return;
+  // Two hosts that yield must not pass a primary back and forth.
+  const Member& heir = *content.Find(best->candidate);
+  if (stops ? stays(best->candidate) : !heir.leaving && WantsPrimaries(*heard(HostOf(heir))))
+    proposal.Edit().Find(shard)->successor = best->candidate;
+}
+
+bool Succession::BacksOff(const NodeId& host) const {
+  const auto found = backoffs_.find(host);
+  return found != backoffs_.end() && now_ < found->second.until;
+}
+
+void Succession::Tidy(const Content& content) {
+  vacancies_.Tidy(content, now_);
+  absl::erase_if(backoffs_,
+                 [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,68 @@
+// Succession is the controller's part that fails hosted primaries over, and hands them over.
+
+#ifndef CLUSTERKIT_SRC_CORE_RECORD_SUCCESSION_H_
+#define CLUSTERKIT_SRC_CORE_RECORD_SUCCESSION_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "core/part.h"
+#include "core/record/metadata_store.h"
+#include "core/record/relay.h"
+#include "engine/hosted/reports.h"
+#include "engine/hosted/vacancies.h"
+
+namespace clusterkit::record {
+
+// Hosted replicas do not stand for election. Their nodes report them, and the controller chooses.
+class Succession : private Part {
+ public:
+  Succession(const Platform& platform, const MetadataStore& metadata, const Relay& relay)
+      : Part(platform), detector_(platform.detector), metadata_(metadata), relay_(relay) {}
+
+  void OnReport(const NodeId& host) { reported_.insert(host); }
+  // The next Advance() looks at all shards.
+  void LookAnew() {
+    seen_ = nullptr;
+    vacancies_.Restart();
+  }
+  bool AtRest() const { return vacancies_.shards().empty(); }
+  bool HasFailed(const NodeId& host);
+  // Grants what primaries ask for, and elects successors. Returns the shards that it has looked at.
+  std::vector<ShardId> Advance(HostHeard heard, Proposal& proposal);
+  // The node has lost a primary, or has not taken one over, and should get none for now.
+  bool BacksOff(const NodeId& host) const;
+  void Tidy(const Content& content);
+
+ private:
+  struct Backoff {
+    Instant until = Instant::InfinitePast();
+    int doublings = 0;
+  };
+
+  std::vector<ShardId> ShardsToLookAt(const Content& content);
+  void BackOff(const NodeId& host);
+  void Grant(const ShardId& shard, HostHeard heard, Proposal& proposal);
+  void FailOver(const ShardId& shard, HostHeard heard, Proposal& proposal);
+  void WatchHandOver(const ShardId& shard, HostHeard heard, Proposal& proposal);
+
+  FailureDetector& detector_;
+  const MetadataStore& metadata_;
+  const Relay& relay_;
+  // The content and NodeTable::edits() at the last Advance(), and the nodes that have reported
+  // since.
+  std::shared_ptr<const Content> seen_;
+  uint64_t edits_ = 0;
+  absl::btree_set<NodeId> reported_;
+  size_t next_row_ = 0;
+  Vacancies vacancies_{options_};
+  absl::btree_map<NodeId, Backoff> backoffs_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_CORE_RECORD_SUCCESSION_H_

@@ -1,0 +1,36 @@
+// The order in which the replicas of a shard succeed its primary.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_SHARD_SUCCESSOR_RANK_H_
+#define CLUSTERKIT_SRC_ENGINE_SHARD_SUCCESSOR_RANK_H_
+
+#include <cstdint>
+#include <tuple>
+
+#include "clusterkit/types.h"
+
+namespace clusterkit {
+
+// The controller ranks hosted replicas by this, and a node with one shard its siblings. Each leaves
+// alone the fields that it cannot know. An earlier field outweighs all later ones.
+struct SuccessorRank {
+  bool synced = true;
+  bool receives = false;  // Log entries still arrive, so no other replica is fresher.
+  Epoch history = {};     // See Progress, with:
+  uint64_t offset = 0;
+  bool stays = true;      // Its node would keep a primary.
+  int64_t primaries = 0;  // That its node has. Fewer come first, as do a lower priority and id.
+  int priority = 0;
+  NodeId id = {};
+
+  bool Precedes(const SuccessorRank& other) const {
+    const auto merit = [](const SuccessorRank& of, const SuccessorRank& rival) {
+      return std::tie(of.synced, of.receives, of.history, of.offset, of.stays, rival.primaries,
+                      rival.priority, rival.id);
+    };
+    return merit(*this, other) > merit(other, *this);
+  }
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_ENGINE_SHARD_SUCCESSOR_RANK_H_
