@@ -24,6 +24,7 @@ clusterkit_library(service
     hosted/hosted_shard.cc
     hosted/hosted_shards.cc
     hosted/joint_batches.cc
+    hosted/node_report.cc
     hosted/row_assignment.cc
     hosted/shard_stores.cc
     hosted/shared_links.cc
@@ -39,6 +40,7 @@ clusterkit_library(service
     replication/follower_role.cc
     replication/initial_load.cc
     replication/leader.cc
+    replication/leader_notices.cc
     replication/leader_requests.cc
     replication/message.cc
     replication/peer_links.cc
@@ -46,6 +48,7 @@ clusterkit_library(service
     replication/restart_check.cc
     replication/shard_replica.cc
     replication/shard_service.cc
+    replication/wake_ups.cc
     reporting.cc
     requests/client_gateway.cc
     requests/held_requests.cc

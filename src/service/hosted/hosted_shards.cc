@@ -6,7 +6,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -15,7 +14,6 @@
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
 #include "engine/hosted/reports.h"
-#include "model/disk_space.h"
 #include "service/reporting.h"
 
 namespace clusterkit {
@@ -61,41 +59,23 @@ absl::Status HostedShards::Start(Node* node, const Endpoint& listen) {
 }
 
 void HostedShards::OnSeeds(int copies) {
-  const PlacementOptions& options = context_.options().placement;
-  report_ = {static_cast<uint64_t>(options.shards),
-             static_cast<uint64_t>(copies),
-             static_cast<uint64_t>(options.weight),
-             options.replace_after,
-             paused_,
-             {},
-             yields_};
-  context_.node().ReportHosting(std::make_shared<record::HostReport>(*report_));
+  report_.Offer(copies);
   UpdateSoon();
 }
 
 void HostedShards::PausePlacement(bool paused) {
-  paused_ = paused;
-  if (context_.started()) UpdateSoon();
+  report_.Pause(paused);
+  UpdateSoon();
 }
 
-// Until the record has the pause this node keeps it, also under a controller of release 0.2. A wish
-// lapses, because that of a node which was cut off would undo what an operator has said since.
 void HostedShards::PauseCluster(bool paused) {
-  if (context_.started())
-    pause_wish_ = {paused, context_.Now() + context_.node().options().HandshakeTimeout()};
-  PausePlacement(paused);
-}
-
-// Each new figure is news for the controller, so small changes are not told.
-void HostedShards::OnSpace(const StateMachines::Space& space) {
-  const uint64_t room = RoomForCopies(space.free, space.total);
-  if (!free_bytes_ || room < *free_bytes_ || room - room / 4 > *free_bytes_)
-    free_bytes_ = room - room / 8;
+  report_.PauseCluster(paused);
+  UpdateSoon();
 }
 
 void HostedShards::YieldPrimaries(bool yields) {
-  yields_ = yields;
-  if (context_.started()) UpdateSoon();
+  report_.Yield(yields);
+  UpdateSoon();
 }
 
 void HostedShards::Tick(bool /*left*/) {
@@ -124,9 +104,8 @@ bool HostedShards::IsOutOfPlace() const {
 
 void HostedShards::GiveWay(Transport::Handler* handler) {
   links_.Bypass(handler);
-  report_.reset();
   context_.node().WatchViews(nullptr);
-  context_.node().ReportHosting(nullptr);
+  report_.Withdraw();
   Options options = context_.node().options();
   options.require_full_coverage = wanted_coverage_;
   context_.node().Reconfigure(options).IgnoreError();
@@ -142,7 +121,7 @@ const record::Content* HostedShards::content() const {
 }
 
 void HostedShards::UpdateSoon() {
-  if (std::exchange(update_posted_, true)) return;
+  if (!context_.started() || std::exchange(update_posted_, true)) return;
   context_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
     if (alive.expired()) return;
     update_posted_ = false;
@@ -164,12 +143,7 @@ void HostedShards::Update() {
     }
   }
   OpenReplicas();
-  if (pause_wish_ && content() != nullptr && content()->paused == pause_wish_->first) {
-    pause_wish_.reset();
-    paused_ = false;
-  } else if (pause_wish_ && !paused_ && context_.Now() >= pause_wish_->second) {
-    pause_wish_.reset();  // A late resume must not end a later pause.
-  }
+  report_.FollowPause(content());
   const bool changed = news || replicas_.size() != before;
   if (changed) FindRoutes();
   // Reports and answers come last, because an observer or a callback may call the service.
@@ -209,21 +183,10 @@ void HostedShards::OnDiskFree() {
 }
 
 void HostedShards::Report() {
-  if (!report_) return;
   std::vector<record::ReplicaReport> reports;
   reports.reserve(replicas_.size());
   for (const auto& [shard, replica] : replicas_) reports.push_back(replica->report());
-  const std::optional<bool> pause = pause_wish_ ? std::optional(pause_wish_->first) : std::nullopt;
-  if (std::tie(reports, paused_, yields_, free_bytes_, pause) ==
-      std::tie(report_->replicas, report_->paused, report_->yields, report_->free_bytes,
-               report_->pause))
-    return;
-  report_->free_bytes = free_bytes_;
-  report_->pause = pause;
-  report_->replicas = std::move(reports);
-  report_->paused = paused_;
-  report_->yields = yields_;
-  context_.node().ReportHosting(std::make_shared<record::HostReport>(*report_));
+  report_.Send(std::move(reports));
 }
 
 // --- Requests ------------------------------------------------------------------------------------
@@ -320,21 +283,21 @@ Service::Status HostedShards::status() const {
 std::vector<placement::Shard> HostedShards::shards() const {
   if (content() == nullptr) return {};
   record::Report own;
-  if (report_) own.host = std::make_shared<record::HostReport>(*report_);
+  if (report_.sent()) own.host = std::make_shared<record::HostReport>(*report_.sent());
   return record::ShardsToPlace(
       *content(), [&](const NodeId& host) { return host == view_->self().id ? &own : nullptr; });
 }
 
 void HostedShards::AddTo(ServiceReport& report) const {
   report.many_shards = true;
-  report.yields = yields_;
+  report.yields = report_.yields();
   if (content() != nullptr) {
     const PlacementOptions& options = context_.options().placement;
     report.policy = record::PolicyOf(context_.node().options(), options.replace_after, *content());
     report.policy.bytes_per_second = options.bytes_per_second;
   }
-  report.policy.paused = paused_ || (content() != nullptr && content()->paused);
-  if (report_) report.copies = static_cast<int>(report_->copies);
+  report.policy.paused = report_.paused() || (content() != nullptr && content()->paused);
+  if (report_.sent()) report.copies = static_cast<int>(report_.sent()->copies);
   for (placement::Shard& placed : shards()) {
     ServiceReport::Shard& shard = report.shards.emplace_back();
     shard.tainted = content()->Find(placed.id)->in_sync.tainted;

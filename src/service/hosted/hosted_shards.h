@@ -14,6 +14,7 @@
 #include "clusterkit/service/report.h"
 #include "service/data_plane.h"
 #include "service/hosted/hosted_shard.h"
+#include "service/hosted/node_report.h"
 #include "service/hosted/shard_stores.h"
 #include "service/requests/held_requests.h"
 
@@ -36,7 +37,7 @@ class HostedShards final : public DataPlane {
   // Tells the cluster that this node takes replicas, of shards with so many copies.
   void OnSeeds(int copies) override;
   void Tick(bool left) override;
-  void OnSpace(const StateMachines::Space& space) override;
+  void OnSpace(const StateMachines::Space& space) override { report_.OnSpace(space); }
   void Submit(Request&& request, Instant now) override;
   void FailRequests(const char* why) override;
   void PausePlacement(bool paused) override;
@@ -85,11 +86,8 @@ class HostedShards final : public DataPlane {
   std::vector<Route> routes_;
   std::vector<uint16_t> route_of_ = std::vector<uint16_t>(kSlotCount, kNoRoute);  // By slot.
   HeldRequests held_;  // For shards that have no replica here, and no living primary.
-  std::optional<record::HostReport> report_;  // As the node has it. Empty: before OnSeeds().
-  bool paused_ = false, yields_ = false, update_posted_ = false;
-  // What the record is to say of a pause, and until when this node asks for that.
-  std::optional<std::pair<bool, Instant>> pause_wish_;
-  std::optional<uint64_t> free_bytes_;
+  NodeReport report_{context_};
+  bool update_posted_ = false;
   bool wanted_coverage_ = true;  // Options::require_full_coverage before Start().
   Instant measured_at_ = Instant::InfinitePast();
   absl::Status health_;  // Of a replica that could not start.

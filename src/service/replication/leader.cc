@@ -8,15 +8,9 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "model/slot_sets.h"
 #include "service/wall_time.h"
 
 namespace clusterkit {
-namespace {
-
-constexpr absl::Duration kWakeRest = absl::Seconds(10);  // Of a slot whose wake-up has failed.
-
-}  // namespace
 
 Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, ShardCopy& copy,
                CopyTrust& trust, Epoch term)
@@ -51,10 +45,10 @@ uint64_t Leader::Time(const ShardAssignment& assigned, Instant now) {
   if (ahead_) time = std::max(time, ahead_->first + (now - ahead_->second));
   if (TimeOf(mark) - time > kLongestStandstill && !AwaitsClocks(assigned)) {
     ahead_ = {TimeOf(mark), now};
-    remark_ = absl::OutOfRangeError(
-        absl::StrCat("a wrong clock has put the time of this shard ",
-                     absl::FormatDuration(absl::Trunc(TimeOf(mark) - time, absl::Seconds(1))),
-                     " ahead. The time goes on from there, so new data still ends after its span"));
+    notices_.Set(absl::OutOfRangeError(absl::StrCat(
+        "a wrong clock has put the time of this shard ",
+        absl::FormatDuration(absl::Trunc(TimeOf(mark) - time, absl::Seconds(1))),
+        " ahead. The time goes on from there, so new data still ends after its span")));
   }
   return std::max(MicrosOf(time), mark);
 }
@@ -65,9 +59,10 @@ void Leader::WatchRounds(const ShardAssignment& assigned) {
   // A lease would hold up the successor that a deaf leader is about to get.
   constexpr int kTicksBeforeLease = 10, kTicksIfAllAreOnline = 50;
   const uint64_t round = replies_.awaited_round();
-  const bool slow = std::exchange(round_at_tick_, round) == round && round > confirmed_round_;
-  slow_ticks_ = slow ? slow_ticks_ + 1 : 0;
-  if (slow_ticks_ < 2 || !copy_.health().ok()) return;
+  const bool slow =
+      std::exchange(rounds_.awaited_at_tick, round) == round && round > rounds_.confirmed;
+  rounds_.slow_ticks = slow ? rounds_.slow_ticks + 1 : 0;
+  if (rounds_.slow_ticks < 2 || !copy_.health().ok()) return;
   const std::vector<CopyId>& copies = assigned.copies->must_have;
   const auto answers = [&](const CopyId& copy) {
     return feed_.ConfirmedRound({copy}, assigned.self.id) >= round;
@@ -78,28 +73,18 @@ void Leader::WatchRounds(const ShardAssignment& assigned) {
         const ShardMembers::Replica* node = assigned.Find(copy.node);
         return node == nullptr || node->health == Health::kFail;
       };
-      if (slow_ticks_ >=
+      if (rounds_.slow_ticks >=
           (std::ranges::any_of(copies, has_failed) ? kTicksBeforeLease : kTicksIfAllAreOnline))
         context_.WishLease(ServiceContext::LeaseWish::kSilentCopy);
       return;
     }
     copy_.Write(Record::Kind::kTerm, {}, "");
   }
-  held_up_ = copy_.log().end().offset;
+  rounds_.held_up = copy_.log().end().offset;
 }
 
-// Each shard may use a part of its log for records that the in-sync copies lack, and more while the
-// other shards do not. Longer queues would make commits so slow that copies seem to stand still.
 bool Leader::HasRoom() const {
-  if (copy_.disk().backlogged()) return false;
-  const size_t unsent = UnsentWeight();
-  return !commits_ || alone_ || uncommitted_bytes_ + unsent <= copy_.log().max_bytes() / 8 ||
-         context_.process().uncommitted_bytes + unsent <= context_.options().max_log_bytes / 32;
-}
-
-void Leader::CountRecord(size_t bytes) {
-  ++unsent_records_;
-  unsent_bytes_ += bytes;
+  return !copy_.disk().backlogged() && (!commits_ || alone_ || window_.HasRoom());
 }
 
 void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
@@ -111,61 +96,19 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
   copy_.machine().Remember(copy_.machine().failed().Judge(confirm.succeeded));
 }
 
-void Leader::Remark(Instant now) {
-  constexpr absl::Duration kBetweenRemarks = absl::Seconds(10);
-  if (remark_.ok() || (commits_ && commit_index_ < remark_after_) || !copy_.health().ok()) return;
-  const absl::Status remark = std::exchange(remark_, absl::OkStatus());
-  if (now - remarked_at_ < kBetweenRemarks) return;
-  remarked_at_ = now;
-  context_.Say(remark);
-}
-
-bool Leader::IsDue(SlotId slot, uint64_t time) {
-  if (time == 0 || !copy_.health().ok()) return false;
-  if (copy_.machine().unasked().Contains(slot)) {
-    const absl::StatusOr<absl::Time> next = copy_.machine().NextWake(slot);
-    const auto rest = resting_.find(slot);
-    wakes_.Set(slot, std::max(next.value_or(TimeOf(time) + kWakeRest),
-                              rest != resting_.end() ? rest->second : absl::InfinitePast()));
-    if (!next.ok()) Note(slot, "NextWake", next.status());
-  }
-  return !wakes_.empty() && wakes_.IsDue(slot, TimeOf(time));
-}
-
-void Leader::Rest(SlotId slot, uint64_t time) {
-  copy_.machine().NextWake(slot).IgnoreError();
-  wakes_.Set(slot, resting_[slot] = TimeOf(time) + kWakeRest);
-}
-
 void Leader::Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned) {
-  constexpr absl::Duration kLongestAtOneDeadline = absl::Minutes(1);
   const Instant now = context_.Now();
-  if (trust_.WasOverlong(slot, {}, now)) return Rest(slot, time);
+  if (trust_.WasOverlong(slot, {}, now)) return wakes_.Rest(slot, time);
   const absl::Status woken = copy_.Execute(slot, "", {RecordHeader::Form::kWake, time}).status();
-  CountRecord(0);
+  window_.OnWritten(0);
 
   woken_ = copy_.log().end().offset;
   if (!copy_.health().ok()) return;
   if (!woken.ok()) {
     OnFailed(slot, "Wake", woken, /*changes=*/true, assigned);
-    return Rest(slot, time);
+    return wakes_.Rest(slot, time);
   }
-  if (!IsDue(slot, time)) {
-    unfinished_.erase(slot);
-    return;
-  }
-  const absl::Time deadline = wakes_.Of(slot);
-  auto& [last, since] = unfinished_.try_emplace(slot, deadline, now).first->second;
-  if (std::exchange(last, deadline) != deadline) since = now;
-  if (now - since < kLongestAtOneDeadline) return;
-  Note(slot, "Wake", absl::InternalError("NextWake has told the same past time for a minute"));
-  Rest(slot, time);
-}
-
-void Leader::QueueWake(SlotId slot) {
-  if (queued_.Contains(slot)) return;
-  queued_.Add(slot);
-  to_wake_.push_back(slot);
+  wakes_.OnWoken(slot, time, now);
 }
 
 // A process that has just started must not stamp a time that no other clock has vouched for.
@@ -178,19 +121,16 @@ void Leader::Tick(const ShardAssignment& assigned) {
   const Instant now = context_.Now();
   // Patience does not add up for one record, or a dead follower could hold that record for ever.
   constexpr absl::Duration kHeld = absl::Milliseconds(250);
-  const absl::Duration held = now - std::exchange(ticked_at_, now);
-  if (held >= kHeld && commit_index_ >= patient_for_) {
-    patient_for_ = copy_.log().end().offset;
-    patient_until_ =
+  const absl::Duration held = now - std::exchange(patience_.ticked_at, now);
+  if (held >= kHeld && commit_index_ >= patience_.end) {
+    patience_.end = copy_.log().end().offset;
+    patience_.until =
         now + std::min(held, ServiceContext::LongestCall(context_.node().options())) + kHeld;
   }
-  Remark(now);
+  notices_.Tell(commits_ ? commit_index_ : UINT64_MAX, now);
   const uint64_t time = Time(assigned, now);
   if (time == 0 || copy_.loading().backup != 0) return;
-  for (const SlotId slot : wakes_.Due(TimeOf(time))) QueueWake(slot);
-  Common(copy_.machine().unasked(), assigned.slots).ForEach([this](SlotId slot) {
-    QueueWake(slot);
-  });
+  wakes_.QueueDue(assigned.slots, time);
 }
 
 void Leader::Work(const ShardAssignment& assigned, const Turn& turn) {
@@ -198,30 +138,24 @@ void Leader::Work(const ShardAssignment& assigned, const Turn& turn) {
   // Records that cannot be committed would only pile up.
   const bool commits = assigned.copies->state == ShardCopies::State::kReady &&
                        context_.Now() < assigned.safe_until();
-  if (!commits) {
-    to_wake_.clear();
-    queued_ = SlotSet();
-  }
+  if (!commits) wakes_.ClearQueue();
   // Wake-ups go at the pace of commits, so requests never wait behind more than one turn of them.
   if (woken_ > commit_index_) return;
   const uint64_t time = Time(assigned, context_.Now());
-  for (Turn::Steps steps(turn); !to_wake_.empty();) {
-    const SlotId slot = to_wake_.front();
-    to_wake_.pop_front();
-    queued_.Remove(slot);
+  for (Turn::Steps steps(turn); wakes_.has_queued();) {
+    const SlotId slot = wakes_.Next();
     // A slot that has left is asked, too, and has no more time once its data is dropped.
     const bool serves = assigned.slots.Contains(slot) && copy_.ledger().Serves(slot);
-    const bool wakes = IsDue(slot, time) && serves && TakesWrites(slot);
+    const bool wakes = wakes_.IsDue(slot, time) && serves && TakesWrites(slot);
     if (wakes) Wake(slot, time, assigned);
-    if (wakes && IsDue(slot, time)) QueueWake(slot);
+    if (wakes && wakes_.IsDue(slot, time)) wakes_.Queue(slot);
     if (steps.Over() || (wakes && !HasRoom())) return;
   }
 }
 
 std::optional<uint64_t> Leader::awaited() const {
-  if (held_up_ > commit_index_) return held_up_;
-  if (!HasRoom() && !uncommitted_.empty() && uncommitted_.front().first > commit_index_)
-    return uncommitted_.front().first;
+  if (rounds_.held_up > commit_index_) return rounds_.held_up;
+  if (!HasRoom() && window_.oldest() > commit_index_) return window_.oldest();
   if (woken_ > commit_index_) return woken_;
   return moves_.awaited() > 0 ? moves_.awaited() : load_.awaited();
 }
@@ -234,22 +168,13 @@ void Leader::SendRecords() {
       links_.Close(out.link);
     }
   });
-  if (unsent_records_ > 0 && commits_ && copy_.log().end().offset > commit_index_) {
-    const size_t bytes = UnsentWeight();
-    context_.process().uncommitted_bytes += bytes;
-    uncommitted_.emplace_back(copy_.log().end().offset, bytes);
-    uncommitted_bytes_ += bytes;
-  }
-  unsent_records_ = unsent_bytes_ = 0;
+  window_.OnSent(commits_ && copy_.log().end().offset > commit_index_);
 }
 
-// The followers then work on the beginning of a long batch while this node executes the rest. A
-// message and its confirmation cost as much as dozens of records, so short batches stay whole. On
-// disk the followers would only sync more often.
+// The followers then work on the beginning of a long batch while this node executes the rest. On
+// disk they would only sync more often.
 void Leader::SendEarly() {
-  constexpr size_t kLeastRecords = 64, kEnoughRecords = 256, kEnoughBytes = 16 << 10;
-  const bool enough = unsent_records_ >= kEnoughRecords || unsent_bytes_ >= kEnoughBytes;
-  if (!enough || unsent_records_ < kLeastRecords || copy_.disk().on_disk()) return;
+  if (!window_.FillsMessage() || copy_.disk().on_disk()) return;
   feed_.Feed(Turn::Spent());
   SendRecords();
 }
@@ -257,7 +182,7 @@ void Leader::SendEarly() {
 // The first in-sync set of a term does not wait for a replica that is a moment late, but the log
 // does.
 bool Leader::ExpectsFollower(const ShardAssignment& assigned) const {
-  if (ticked_at_ - began_ >= absl::Milliseconds(500)) return false;
+  if (patience_.ticked_at - began_ >= absl::Milliseconds(500)) return false;
   const auto is_online = [&](const ShardMembers::Replica& replica) {
     return replica.primary == assigned.self.id && replica.health == Health::kOnline;
   };
@@ -279,28 +204,24 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
     copy_.machine().failed().OnCommit(commit_index_);
     feed_.OnSafe(commit_index_);
     feed_.OnInSync(copies.agreed.members);
-    confirmed_round_ =
-        std::max(confirmed_round_, feed_.ConfirmedRound(copies.must_have, assigned.self.id));
+    rounds_.confirmed =
+        std::max(rounds_.confirmed, feed_.ConfirmedRound(copies.must_have, assigned.self.id));
   }
   const uint64_t retained = !commits_ ? UINT64_MAX : ExpectsFollower(assigned) ? 0 : commit_index_;
   copy_.log().Retain(retained);
-  while (!uncommitted_.empty() && uncommitted_.front().first <= retained) {
-    uncommitted_bytes_ -= uncommitted_.front().second;
-    context_.process().uncommitted_bytes -= uncommitted_.front().second;
-    uncommitted_.pop_front();
-  }
+  window_.Release(retained);
   const int low =
       feed_.CountLowOnSpace(copies.must_have) + (context_.process().low_on_space ? 1 : 0);
   low_on_space_ = low > 0 && std::ssize(copies.must_have) - low <
                                  std::max(assigned.MinCopies(context_.node().options()), 1);
   // A lease that holds now shows as well that no successor has acknowledged a write.
-  if (replies_.awaited_round() > confirmed_round_ && context_.Now() < assigned.reads_until())
-    confirmed_round_ = feed_.round();
-  replies_.OnCommit(commit_index_, confirmed_round_);
+  if (replies_.awaited_round() > rounds_.confirmed && context_.Now() < assigned.reads_until())
+    rounds_.confirmed = feed_.round();
+  replies_.OnCommit(commit_index_, rounds_.confirmed);
   load_.OnCommit(commit_index_);
   if (copies.state == ShardCopies::State::kTooFew)
     replies_.FailAll("too few copies of the data are there");
-  if (commit_index_ > before) wakes_for_requests_ = 0;
+  if (commit_index_ > before) wakes_.OnCommit();
   return commit_index_ > before;
 }
 

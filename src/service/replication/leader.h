@@ -5,12 +5,9 @@
 #define CLUSTERKIT_SRC_SERVICE_REPLICATION_LEADER_H_
 
 #include <cstdint>
-#include <deque>
-#include <map>
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "service/copy/shard_copy.h"
 #include "service/moves/slot_moves.h"
@@ -18,7 +15,8 @@
 #include "service/replication/copy_trust.h"
 #include "service/replication/initial_load.h"
 #include "service/replication/peer_links.h"
-#include "service/replication/wake_schedule.h"
+#include "service/replication/wake_ups.h"
+#include "service/replication/write_window.h"
 #include "service/requests/replies.h"
 #include "service/requests/request.h"
 
@@ -30,10 +28,7 @@ class Leader {
   Leader(ServiceContext& context, PeerLinks& links, Replies& replies, ShardCopy& copy,
          CopyTrust& trust, Epoch term);
 
-  ~Leader() {
-    copy_.log().Retain(UINT64_MAX);
-    context_.process().uncommitted_bytes -= uncommitted_bytes_;
-  }
+  ~Leader() { copy_.log().Retain(UINT64_MAX); }
 
   // Returns false if the request has to wait. `paused`: no record may be written. `now` is not
   // before the request came.
@@ -47,7 +42,9 @@ class Leader {
   void Tick(const ShardAssignment& assigned);
   // Goes on for one turn with the records that no client asks for: wake-ups and initial data.
   void Work(const ShardAssignment& assigned, const Turn& turn);
-  bool HasWork() const { return (!to_wake_.empty() && woken_ <= commit_index_) || load_.HasWork(); }
+  bool HasWork() const {
+    return (wakes_.has_queued() && woken_ <= commit_index_) || load_.HasWork();
+  }
   // Whether records may have a header, which nodes of release 0.1 cannot read.
   bool WritesHeaders(const ShardAssignment& assigned) const;
   // The record that must be committed before a read, a move or the initial load goes on.
@@ -56,7 +53,7 @@ class Leader {
   bool AdvanceCommitIndex(const ShardAssignment& assigned);
   uint64_t commit_index() const { return commit_index_; }
   // A call has held this node, and the followers get as long for the same call.
-  bool patient() const { return ticked_at_ < patient_until_; }
+  bool patient() const { return patience_.ticked_at < patience_.until; }
   // Sends the messages that the feed has queued for the followers.
   void SendRecords();
   // Sends the writes so far, if they are enough to be worth messages of their own.
@@ -75,17 +72,7 @@ class Leader {
   uint64_t Time(const ShardAssignment& assigned, Instant now);
   bool AwaitsClocks(const ShardAssignment& assigned) const;
   bool ExpectsFollower(const ShardAssignment& assigned) const;
-  bool IsDue(SlotId slot, uint64_t time);
   void Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned);
-  void Rest(SlotId slot, uint64_t time);
-  void QueueWake(SlotId slot);
-  void CountRecord(size_t bytes);
-  // On disk, a record takes as long as 2 KiB of data do.
-  size_t UnsentWeight() const {
-    return unsent_bytes_ + unsent_records_ * (copy_.disk().on_disk() ? 2048 : sizeof(Record));
-  }
-  void Note(SlotId slot, const char* call, const absl::Status& error);
-  void Remark(Instant now);
 
   // leader_requests.cc
   // Answers the request, and returns true, unless it is a write that is to be executed.
@@ -110,36 +97,28 @@ class Leader {
   CopyFeed feed_;
   SlotMoves moves_;
   InitialLoad load_{context_, copy_};
-
-  WakeSchedule wakes_;
-  std::map<SlotId, absl::Time> resting_;  // Until when, after their last failed wake-up.
-  std::deque<SlotId> to_wake_;            // Perhaps.
-  SlotSet queued_;                        // The same slots.
-  // Of slots that are due after a wake-up: the deadline, and since when it has been the same.
-  std::map<SlotId, std::pair<absl::Time, Instant>> unfinished_;
+  LeaderNotices notices_{context_, copy_};
+  WakeUps wakes_{copy_, notices_};
+  WriteWindow window_{context_, copy_};
   uint64_t commit_index_ = 0;
-  size_t unsent_records_ = 0, unsent_bytes_ = 0;  // Of writes, since SendRecords().
-  // The weight of the records that were sent and are not committed, by the last offset of each
-  // batch.
-  std::deque<std::pair<uint64_t, size_t>> uncommitted_;
-  size_t uncommitted_bytes_ = 0;
   bool commits_ = false;  // Now or soon. Without an in-sync set, no record waits for a commit.
   bool alone_ = false;
-  bool low_on_space_ = false;   // Fewer copies have space than a safe write needs.
-  uint64_t woken_ = 0;          // The record of the last wake-up.
-  int wakes_for_requests_ = 0;  // Since the last commit.
+  bool low_on_space_ = false;  // Fewer copies have space than a safe write needs.
+  uint64_t woken_ = 0;         // The record of the last wake-up.
   const Instant began_ = context_.Now();
-  Instant ticked_at_ = began_, patient_until_ = Instant::InfinitePast();
-  uint64_t patient_for_ = 0;  // The end of the log when that patience began.
+  struct {
+    Instant ticked_at, until = Instant::InfinitePast();
+    uint64_t end = 0;  // Of the log, when the patience began.
+  } patience_{began_};
   // A mark of time that is ahead of the clock, and when this leader found it so.
   std::optional<std::pair<absl::Time, Instant>> ahead_;
-  absl::Status remark_;        // For the next tick, because requests may run on other threads.
-  uint64_t remark_after_ = 0;  // Until this commit, the copy itself may be at fault.
-  Instant remarked_at_ = Instant::InfinitePast();
-  uint64_t confirmed_round_ = 0;
-  uint64_t round_at_tick_ = 0;  // That the oldest answer waited for.
-  int slow_ticks_ = 0;          // For which that round has lasted.
-  uint64_t held_up_ = 0;        // The record by which a slow round makes a replica lag.
+  // Of the rounds that confirm reads.
+  struct {
+    uint64_t confirmed = 0;
+    uint64_t awaited_at_tick = 0;  // By the oldest answer.
+    int slow_ticks = 0;            // For which that round has lasted.
+    uint64_t held_up = 0;          // The entry by which a slow round makes a replica lag.
+  } rounds_;
 };
 
 }  // namespace clusterkit

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "base/printable.h"
 #include "service/replication/leader.h"
 #include "service/wall_time.h"
 
@@ -18,14 +17,12 @@ bool Leader::Execute(Request& request, const ShardAssignment& assigned, bool pau
   if (!copy_.ledger().Serves(slot)) return false;
   const uint64_t time = Time(assigned, now);
   const auto may_write = [&] { return !paused && TakesWrites(slot) && !AwaitsClocks(assigned); };
-  if (IsDue(slot, time)) {
-    constexpr int kMostWakesForRequests = 16;
+  if (wakes_.IsDue(slot, time)) {
     if (!may_write()) return false;
     // Work() goes on with a slot that one wake-up has not finished.
-    if (!unfinished_.contains(slot) &&
-        (!commits_ || ++wakes_for_requests_ <= kMostWakesForRequests))
+    if (!wakes_.IsUnfinished(slot) && (!commits_ || wakes_.CountForRequest()))
       Wake(slot, time, assigned);
-    if (IsDue(slot, time)) return QueueWake(slot), false;
+    if (wakes_.IsDue(slot, time)) return wakes_.Queue(slot), false;
   }
   if (request.pieces != nullptr) {
     *request.pieces = copy_.machine().Lend(slot);
@@ -90,7 +87,7 @@ void Leader::Write(Request& request, const ShardAssignment& assigned, uint64_t t
   absl::StatusOr<std::string> answer = copy_.Execute(
       request.slot, request.data,
       {timed ? RecordHeader::Form::kTimed : RecordHeader::Form::kPlain, time, request.id});
-  CountRecord(request.data.size());
+  window_.OnWritten(request.data.size());
   if (!answer.ok() && copy_.health().ok()) {
     OnFailed(request.slot, "Apply", answer.status(), /*changes=*/true, assigned);
     if (!IsAlone(assigned)) request.safety = Safety::kSafe;
@@ -109,7 +106,7 @@ bool Leader::Read(Request& request, const ShardAssignment& assigned, bool may_wr
       if (!may_write) return false;
       if (!copy_.machine().failed().IsUsual(answer.status(), began)) {
         copy_.Refer(request.slot, request.data);
-        CountRecord(request.data.size());
+        window_.OnWritten(request.data.size());
         OnFailed(request.slot, "Read", answer.status(), /*changes=*/false, assigned);
       }
     }
@@ -133,18 +130,7 @@ void Leader::OnFailed(SlotId slot, const char* call, const absl::Status& error, 
   if (changes) failed.Doubt(slot, copy_.log().end().offset);
   if (IsAlone(assigned)) copy_.machine().Remember(failed.JudgeAlone());
   // For a query, an error may be an everyday answer.
-  if (changes || absl::IsInternal(error)) Note(slot, call, error);
-}
-
-void Leader::Note(SlotId slot, const char* call, const absl::Status& error) {
-  constexpr size_t kMostQuoted = 256;
-  if (!remark_.ok()) return;
-  remark_after_ = copy_.log().end().offset;
-  remark_ = absl::Status(
-      error.code(),
-      absl::StrCat("StateMachine::", call, " has failed a call for slot ", slot.value,
-                   ", and the shard goes on without that call: ",
-                   PrintableAscii(std::string(error.message().substr(0, kMostQuoted)))));
+  if (changes || absl::IsInternal(error)) notices_.NoteFailure(slot, call, error);
 }
 
 // The clock is read after the data, so a lease that still holds has covered the read. If the lease

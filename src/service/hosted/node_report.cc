@@ -1,0 +1,65 @@
+#include "service/hosted/node_report.h"
+
+#include <memory>
+#include <tuple>
+
+#include "model/disk_space.h"
+
+namespace clusterkit {
+
+void NodeReport::Offer(int copies) {
+  const PlacementOptions& options = context_.options().placement;
+  sent_ = {static_cast<uint64_t>(options.shards),
+           static_cast<uint64_t>(copies),
+           static_cast<uint64_t>(options.weight),
+           options.replace_after,
+           paused_,
+           {},
+           yields_};
+  context_.node().ReportHosting(std::make_shared<record::HostReport>(*sent_));
+}
+
+void NodeReport::Withdraw() {
+  sent_.reset();
+  context_.node().ReportHosting(nullptr);
+}
+
+// Until the record has the pause this node keeps it, also under a controller of release 0.2. A wish
+// lapses, because that of a node which was cut off would undo what an operator has said since.
+void NodeReport::PauseCluster(bool paused) {
+  if (context_.started())
+    pause_wish_ = {paused, context_.Now() + context_.node().options().HandshakeTimeout()};
+  paused_ = paused;
+}
+
+void NodeReport::FollowPause(const record::Content* content) {
+  if (pause_wish_ && content != nullptr && content->paused == pause_wish_->first) {
+    pause_wish_.reset();
+    paused_ = false;
+  } else if (pause_wish_ && !paused_ && context_.Now() >= pause_wish_->second) {
+    pause_wish_.reset();  // A late resume must not end a later pause.
+  }
+}
+
+// Each new figure is news for the controller, so small changes are not told.
+void NodeReport::OnSpace(const StateMachines::Space& space) {
+  const uint64_t room = RoomForCopies(space.free, space.total);
+  if (!free_bytes_ || room < *free_bytes_ || room - room / 4 > *free_bytes_)
+    free_bytes_ = room - room / 8;
+}
+
+void NodeReport::Send(std::vector<record::ReplicaReport> replicas) {
+  if (!sent_) return;
+  const std::optional<bool> pause = pause_wish_ ? std::optional(pause_wish_->first) : std::nullopt;
+  if (std::tie(replicas, paused_, yields_, free_bytes_, pause) ==
+      std::tie(sent_->replicas, sent_->paused, sent_->yields, sent_->free_bytes, sent_->pause))
+    return;
+  sent_->free_bytes = free_bytes_;
+  sent_->pause = pause;
+  sent_->replicas = std::move(replicas);
+  sent_->paused = paused_;
+  sent_->yields = yields_;
+  context_.node().ReportHosting(std::make_shared<record::HostReport>(*sent_));
+}
+
+}  // namespace clusterkit

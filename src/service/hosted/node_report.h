@@ -1,0 +1,49 @@
+// What a process with many shards tells the controller of itself and of its replicas.
+
+#ifndef CLUSTERKIT_SRC_SERVICE_HOSTED_NODE_REPORT_H_
+#define CLUSTERKIT_SRC_SERVICE_HOSTED_NODE_REPORT_H_
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "engine/record/note.h"
+#include "service/context.h"
+
+namespace clusterkit {
+
+// Thread-compatible. Nothing reaches the node before Send().
+class NodeReport {
+ public:
+  explicit NodeReport(const ServiceContext& context) : context_(context) {}  // Outlives this.
+
+  // Tells at once that this node takes replicas, of shards with so many copies.
+  void Offer(int copies);
+  void Withdraw();
+  void Pause(bool paused) { paused_ = paused; }
+  void PauseCluster(bool paused);
+  // Call it regularly. `content`: of the record, or null.
+  void FollowPause(const record::Content* content);
+  void Yield(bool yields) { yields_ = yields; }
+  void OnSpace(const StateMachines::Space& space);
+  // Tells the node, if there is news.
+  void Send(std::vector<record::ReplicaReport> replicas);
+
+  // As the node has it. Empty: before Offer().
+  const std::optional<record::HostReport>& sent() const { return sent_; }
+  bool paused() const { return paused_; }
+  bool yields() const { return yields_; }
+
+ private:
+  const ServiceContext& context_;
+  std::optional<record::HostReport> sent_;
+  bool paused_ = false, yields_ = false;
+  // What the record is to say of a pause, and until when this node asks for that.
+  std::optional<std::pair<bool, Instant>> pause_wish_;
+  std::optional<uint64_t> free_bytes_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVICE_HOSTED_NODE_REPORT_H_
