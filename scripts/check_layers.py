@@ -99,6 +99,15 @@ ENGINE_MAY_USE = {"copy_sets": {"failover_coordinator"},
                   "failover_coordinator": {"vote_ledger", "voter_admission"},
                   "voter_admission": {"voter_hearing"}}
 
+# The older modes get mends and no features. Only these files may include them from outside.
+FENCES: Dict[Tuple[str, ...], Set[str]] = {
+    ("src/core/gossip/", "src/engine/gossip/"): {
+        "src/core/state_io.cc", "src/core/record/switching_decider.h"},
+    ("src/service/single/",): {
+        "src/service/service.cc", "src/server/guest_room.h", "src/server_core/server_core.cc",
+        "src/sim/servers/guest_room.h", "src/sim/servers/rest.cc"},
+}
+
 # Headers that bring a clock, a thread, a lock, a file, a socket or foreign randomness.
 OUTSIDE = re.compile(
     r"^(chrono|condition_variable|ctime|filesystem|fstream|future|iostream|mutex|random|"
@@ -201,6 +210,9 @@ class Checker:
             elif target_layer != layer and target_layer not in ALLOWED[layer]:
                 self.report(path, line,
                             f"layer {layer} must not include {header} of layer {target_layer}")
+            for folders, gates in FENCES.items():
+                if target.startswith(folders) and not (path.startswith(folders) or path in gates):
+                    self.report(path, line, f"the main road must not include the fenced {header}")
         if layer == "engine":
             self.check_engine(file, path)
 
@@ -323,6 +335,9 @@ PLANTED = [
     ("src/uv/x.cc", "#include <openssl/ssl.h>\n", "for src/tls only"),
     ("include/clusterkit/tls/tls.h", "#include <openssl/ssl.h>\n", "for src/tls only"),
     ("src/tls/x.cc", '#include "clusterkit/uv/uv.h"\n', "layer tls must not include"),
+    ("src/service/hosted/x.cc", '#include "service/single/guest.h"\n', "the fenced"),
+    ("src/core/record/x.cc", '#include "engine/gossip/lease_quorum.h"\n', "the fenced"),
+    ("src/node/bootstrap/x.cc", '#include "service/context.h"\n', "layer node must not include"),
     ("src/core/x.cc", '#include "links.h"\n', "no header of ours"),
     ("examples/kvserver/x.cc", '#include "base/check.h"\n', "public headers only"),
     ("examples/kvserver/x.cc", '#include "clusterkit/v1/bus.pb.h"\n', "does not see protobuf"),
