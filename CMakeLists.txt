@@ -11,7 +11,7 @@ option(CLUSTERKIT_BUILD_TOOLS "Build clusterkit-ctl and clusterkit-top" ${PROJEC
 option(CLUSTERKIT_BUILD_BENCH "Build the measurements" ${PROJECT_IS_TOP_LEVEL})
 option(CLUSTERKIT_FUZZ "Build the libFuzzer targets (clang)" OFF)
 option(CLUSTERKIT_WERROR "Treat warnings as errors" ${PROJECT_IS_TOP_LEVEL})
-option(CLUSTERKIT_UNITY "Compile sources in batches: two to three times as fast from scratch" OFF)
+option(CLUSTERKIT_UNITY "Compile sources in batches: two to three times as fast from scratch" ON)
 set(clusterkit_all_components core wire node file uv tls http service client server redis sim)
 set(CLUSTERKIT_COMPONENTS ${clusterkit_all_components} CACHE STRING
   "Libraries to build; what they need is built too. Without wire no protobuf, without uv no libuv, without tls no OpenSSL")

@@ -23,7 +23,7 @@ micromamba list --prefix "$prefix" |
 inside() { micromamba run --prefix "$prefix" "$@"; }
 # Without optimisation, which halves the time.
 inside cmake -S . -B build/newest -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS=-O0 \
-  -DCMAKE_CXX_FLAGS_DEBUG= -DCMAKE_PREFIX_PATH="$prefix" -DCLUSTERKIT_UNITY=ON \
+  -DCMAKE_CXX_FLAGS_DEBUG= -DCMAKE_PREFIX_PATH="$prefix" \
   -DCLUSTERKIT_BUILD_BENCH=OFF
 inside cmake --build build/newest --parallel "$(nproc)" "$@"
 inside ctest --test-dir build/newest --parallel "$(nproc)" --output-on-failure --timeout 600 \

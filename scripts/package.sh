@@ -21,7 +21,7 @@ export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
 
 # Libraries of a package go where the architecture's are, which CMake knows for this prefix only.
 cmake --preset release -B "$build" -DCMAKE_INSTALL_PREFIX=/usr -DBUILD_SHARED_LIBS=ON \
-  -DCLUSTERKIT_UNITY=ON -DCLUSTERKIT_BUILD_EXAMPLES=OFF -DCLUSTERKIT_BUILD_BENCH=OFF "$@" >/dev/null
+  -DCLUSTERKIT_BUILD_EXAMPLES=OFF -DCLUSTERKIT_BUILD_BENCH=OFF "$@" >/dev/null
 cmake --build "$build" --target libraries
 rm -rf "$build/deb"
 (cd "$build" && cpack)

@@ -23,7 +23,7 @@ step "archive" tar -C "$root" -czf "$archive" --transform 's,^,clusterkit/,' \
 
 use() {  # use <how> <source>
   step "configure: $1" configure parts "$work/build" \
-    -DCLUSTERKIT="$1" -DCLUSTERKIT_SOURCE="$2" -DCLUSTERKIT_UNITY=ON \
+    -DCLUSTERKIT="$1" -DCLUSTERKIT_SOURCE="$2" \
     -DCMAKE_CXX_COMPILER="$compiler" \
     -DCMAKE_CXX_FLAGS="-fno-exceptions -fno-rtti -fmacro-prefix-map=$work/=" \
     -DCMAKE_DISABLE_FIND_PACKAGE_{Protobuf,PkgConfig,OpenSSL}=ON
