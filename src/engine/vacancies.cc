@@ -48,8 +48,11 @@ absl::Duration Vacancies::Patience(const Row& row) const {
   const auto of_other = [&](const Loss& loss) {
     return loss.host != ReplicaAt(row.primary, row.shard);
   };
-  const int64_t doublings = std::min<int64_t>(
-      losses == losses_.end() ? 0 : std::ranges::count_if(losses->second, of_other), 20);
+  // A host that placement tries again has earned no patience by its own last failures.
+  std::span<const Loss> lost;
+  if (losses != losses_.end()) lost = losses->second;
+  const int64_t doublings =
+      std::min<int64_t>(lost.end() - std::ranges::find_if(lost, of_other), 20);
   return std::min(options_.StallTimeout() * (1 << doublings), options_.node_timeout);
 }
 
