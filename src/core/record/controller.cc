@@ -173,6 +173,9 @@ bool Controller::MayElect(const Report& sender, const ElectWish& wish, const Con
   const KnownNode* primary = table_.Find(row.primary);
   if (wish.cause > ElectWish::Cause::kPrimaryAsked || primary == nullptr) return true;
   if (primary == &self()) return shard_.data_guard.active();
+  // This node cannot check the word of a replica whose primary it does not hear.
+  if (wish.cause == ElectWish::Cause::kPrimaryAsked && primary->health != Health::kOnline)
+    return true;
   // A primary that only this node still hears gets no lease.
   const auto reporters = static_cast<int>(detector_.Reporters(View(), row.primary, now_).size());
   return primary->health == Health::kFail || reporters >= View().Quorum() ||
