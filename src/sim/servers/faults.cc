@@ -59,8 +59,10 @@ void Faults::Strike(const Command& step) {
 
 // Data in memory ends with its process.
 bool Faults::MayEnd(const Name& name) {
-  if (all_.on_disk() || !all_.Serves(name) || all_.cluster.node(name).view()->record() == nullptr)
-    return true;
+  if (all_.on_disk() || !all_.Serves(name)) return true;
+  // Founders take writes before their record, and seeds do not.
+  if (all_.cluster.node(name).view()->record() == nullptr)
+    return all_.site(name).options.founders.empty();
   if (!allowance_.Steady() || !allowance_.MayLose()) return false;
   allowance_.OnHiddenLoss();
   return true;

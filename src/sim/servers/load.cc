@@ -93,11 +93,10 @@ void Load::CallService(const Done& done) {
 
 void Load::CallCount(SlotId slot, bool write, const Done& done) {
   if (filled_.Contains(slot)) return done();
-  const auto known = counts_.find(slot);
-  const uint64_t least = known == counts_.end() ? 0 : known->second.least;
+  const Start start = StartOf(slot);
   if (write) ++counts_[slot].most;
   Call({slot, write, false, WithBallast::Record(1, calls_)},
-       [this, slot, write, least, done](const ClientCore::Result& result) {
+       [this, slot, write, start, done](const ClientCore::Result& result) {
          // Otherwise only a write that is too old for its shard to remember may fail.
          if (write && full_disks_ && absl::IsResourceExhausted(result.status())) {
            --counts_[slot].most;
@@ -105,16 +104,22 @@ void Load::CallCount(SlotId slot, bool write, const Done& done) {
            violations_.push_back(
                {"serves", absl::StrCat("slot ", slot.value, ": ", result.status().ToString())});
          } else if (result.ok()) {
-           Count(slot, least, write, *result, write ? "a write" : "a read");
+           Count(slot, start, write, *result, write ? "a write" : "a read");
            if (write) CallWithin(slot);
          }
          done();
        });
 }
 
-void Load::Count(SlotId slot, uint64_t least, bool write, const std::string& answer,
+Load::Start Load::StartOf(SlotId slot) const {
+  const auto known = counts_.find(slot);
+  return {known == counts_.end() ? 0 : known->second.least, all_.cluster.now()};
+}
+
+void Load::Count(SlotId slot, Start start, bool write, const std::string& answer,
                  const std::string& what) {
-  Judge(slot, least + (write ? 1 : 0), answer, what);
+  start.least += write ? 1 : 0;
+  Judge(slot, start, answer, what);
   uint64_t value = 0;
   if (!absl::SimpleAtoi(answer, &value) || value == 0) return;
   counts_[slot].least = std::max(counts_[slot].least, value);
@@ -130,16 +135,16 @@ void Load::CallWithin(SlotId slot) {
   const Name& name = names[rng_.Below(names.size())];
   if (all_.cluster.Paused(name)) return;
   all_.service(name).Read(slot, WithBallast::Record(0, 0), inner_safety_,
-                          [this, slot, name, least = counts_[slot].least](const Outcome& outcome) {
+                          [this, slot, name, start = StartOf(slot)](const Outcome& outcome) {
                             if (outcome.kind == Outcome::Kind::kDone)
-                              Judge(slot, least, outcome.text, "a read within " + name);
+                              Judge(slot, start, outcome.text, "a read within " + name);
                           });
   if (!think_ || !rng_.Chance(200)) return;
   ++counts_[slot].most;
   all_.service(name).Write(slot, WithBallast::Record(1, ++calls_), Safety::kSafe,
-                           [this, slot, name, least = counts_[slot].least](const Outcome& outcome) {
+                           [this, slot, name, start = StartOf(slot)](const Outcome& outcome) {
                              if (outcome.kind == Outcome::Kind::kDone) {
-                               Count(slot, least, /*write=*/true, outcome.text,
+                               Count(slot, start, /*write=*/true, outcome.text,
                                      "a write within " + name);
                              } else if (outcome.kind != Outcome::Kind::kUnknown) {
                                --counts_[slot].most;
@@ -147,12 +152,14 @@ void Load::CallWithin(SlotId slot) {
                            });
 }
 
-void Load::Judge(SlotId slot, uint64_t least, const std::string& answer, const std::string& what) {
+void Load::Judge(SlotId slot, Start start, const std::string& answer, const std::string& what) {
   const auto known = counts_.find(slot);
   const uint64_t most = known == counts_.end() ? 0 : known->second.most;
   // A call from before a recovery may be answered after it.
-  if (given_up_.Contains(slot))
-    least = std::min(least, known == counts_.end() ? 0 : known->second.least);
+  const auto lost = floors_.find(slot);
+  const uint64_t least = lost != floors_.end() && start.at <= lost->second.at
+                             ? std::min(start.least, lost->second.least)
+                             : start.least;
   if (uint64_t value = 0; absl::SimpleAtoi(answer, &value) && value >= least && value <= most)
     return;
   violations_.push_back(
@@ -244,6 +251,7 @@ void Load::GiveUp(const SlotSet& slots, const Counts& kept, bool all_data) {
     count.least =
         all_data || before == kept.end() ? 0 : std::min(count.least, before->second.least);
     count.answers.clear();
+    floors_[slot] = StartOf(slot);
   }
 }
 

@@ -77,10 +77,15 @@ class Load {
   void CallService(const Done& done);
   void CallCount(SlotId slot, bool write, const Done& done);
   void CallWithin(SlotId slot);
-  // Judges an answer, and notes it. `least`: the count when the call began.
-  void Count(SlotId slot, uint64_t least, bool write, const std::string& answer,
+  struct Start {
+    uint64_t least = 0;  // The count when the call began.
+    Instant at;
+  };
+  Start StartOf(SlotId slot) const;
+  // Judges an answer, and notes it.
+  void Count(SlotId slot, Start start, bool write, const std::string& answer,
              const std::string& what);
-  void Judge(SlotId slot, uint64_t least, const std::string& answer, const std::string& what);
+  void Judge(SlotId slot, Start start, const std::string& answer, const std::string& what);
 
   Deployment& all_;
   const RecordWatch& record_;
@@ -99,6 +104,7 @@ class Load {
   Counts counts_;
   std::map<SlotId, History> histories_;
   SlotSet filled_, given_up_;
+  std::map<SlotId, Start> floors_;  // What a recovery has left of each count at least, and when.
 };
 
 }  // namespace clusterkit::sim
