@@ -10,7 +10,7 @@
 #include "clusterkit/node.h"
 #include "clusterkit/sim/checkers.h"
 #include "clusterkit/wire/protobuf_codec.h"
-#include "engine/own_copy.h"
+#include "engine/shard/own_copy.h"
 #include "support/catch.h"
 #include "support/core_with_peers.h"
 

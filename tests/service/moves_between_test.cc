@@ -22,10 +22,10 @@ TEST_CASE("A slot that waits for a shard without a living node is taken back if 
   REQUIRE(f.RunUntil([&] { return !f.source.serves(); }));
   f.nodes[2].health = Health::kFail;
   f.nodes[9].health = Health::kPfail;  // Perhaps it lives.
-  CHECK(f.source.moves->departures.TakeBack(*f.nodes.As(1)).Empty());
+  CHECK(f.source.moves->departures.TakeBack(NodeAssignment(f.nodes.As(1))).Empty());
 
   f.nodes[9].health = Health::kFail;
-  CHECK(f.source.moves->departures.TakeBack(*f.nodes.As(1)) == Only(kSlot));
+  CHECK(f.source.moves->departures.TakeBack(NodeAssignment(f.nodes.As(1))) == Only(kSlot));
   CHECK_FALSE(f.source.serves());  // The third shard is asked first.
   CHECK(f.RunUntil([&] { return f.source.serves(); }));
   // A late answer drops nothing.
@@ -42,7 +42,7 @@ TEST_CASE("A slot that was taken back is claimed when no failover can hand it of
   REQUIRE(f.RunUntil([&] { return f.nodes.As(1)->OwnerOf(kSlot)->id == TestNode(2); }));
   f.nodes[2].health = Health::kFail;
   f.source.safe = f.source.end();
-  f.source.moves->departures.TakeBack(*f.nodes.As(1));
+  f.source.moves->departures.TakeBack(NodeAssignment(f.nodes.As(1)));
   CHECK(f.RunUntil([&] { return f.source.serves(); }));
   for (int i = 0; i < 5; ++i) f.Round();
   CHECK(f.nodes.As(1)->OwnerOf(kSlot)->id == TestNode(2));
@@ -65,7 +65,7 @@ TEST_CASE("A slot that the lost shard has passed on is not taken back") {
   f.nodes[2].health = Health::kFail;
   // The source has not heard of the new owner.
   f.nodes.slots().Bind(Only(kSlot), TestNode(2));
-  CHECK(f.source.moves->departures.TakeBack(*f.nodes.As(1)) == Only(kSlot));
+  CHECK(f.source.moves->departures.TakeBack(NodeAssignment(f.nodes.As(1))) == Only(kSlot));
   CHECK(f.RunUntilGone());
   CHECK(f.third.text() == "data!");
   CHECK(f.Owns(f.third));
@@ -77,7 +77,7 @@ TEST_CASE("A slot is not taken back while a living shard has not answered") {
   REQUIRE(f.RunUntil([&] { return !f.source.serves(); }));
   f.nodes[2].health = Health::kFail;
   f.lost = [&](const CopyMessage& message) { return std::holds_alternative<HasMessage>(message); };
-  CHECK(f.source.moves->departures.TakeBack(*f.nodes.As(1)) == Only(kSlot));
+  CHECK(f.source.moves->departures.TakeBack(NodeAssignment(f.nodes.As(1))) == Only(kSlot));
   for (int i = 0; i < 10; ++i) f.Round();
   CHECK_FALSE(f.source.serves());
 }
@@ -92,7 +92,7 @@ struct Recall : Fixture {
       if (const auto* has = std::get_if<HasMessage>(&message)) answer = *has;
       return std::holds_alternative<HasMessage>(message);
     };
-    CHECK(source.moves->departures.TakeBack(*nodes.As(1)) == Only(kSlot));
+    CHECK(source.moves->departures.TakeBack(NodeAssignment(nodes.As(1))) == Only(kSlot));
     Round();
     Round();
   }
@@ -143,7 +143,7 @@ TEST_CASE("A witness is not asked for a slot that is to come back") {
   f.Plan();
   REQUIRE(f.RunUntil([&] { return !f.source.serves(); }));
   f.nodes[2].health = Health::kFail;
-  CHECK(f.source.moves->departures.TakeBack(*f.nodes.As(1)) == Only(kSlot));
+  CHECK(f.source.moves->departures.TakeBack(NodeAssignment(f.nodes.As(1))) == Only(kSlot));
   CHECK(f.RunUntil([&] { return f.source.serves(); }));
 }
 
@@ -205,8 +205,8 @@ TEST_CASE("Nothing is copied to a shard that has handed off its last slot") {
   CHECK(f.source.serves());
   CHECK(f.target.copy.ledger().arriving().empty());
   const Position at{Epoch{1}, 1};
-  f.target.moves->arrivals.OnParts(LinkId{1001}, {{{kSlot, 1, 1, {}, at, "data"}}}, *f.nodes.As(2),
-                                   At(f.now));
+  f.target.moves->arrivals.OnParts(LinkId{1001}, {{{kSlot, 1, 1, {}, at, "data"}}},
+                                   NodeAssignment(f.nodes.As(2)), At(f.now));
   CHECK(f.target.copy.ledger().arriving().empty());
 }
 
@@ -263,7 +263,7 @@ TEST_CASE("A new shard keeps what was written to its first slot before its log t
   Fixture f;
   f.target.Write("new");
   const OfferMessage offer{kSlot, 1, OfferMessage::Stage::kEmpty, {}};
-  f.target.moves->arrivals.OnOffer(LinkId{9}, offer, *f.nodes.As(2), true, At({}));
+  f.target.moves->arrivals.OnOffer(LinkId{9}, offer, NodeAssignment(f.nodes.As(2)), true, At({}));
   CHECK(f.target.text() == "new");
   CHECK(f.target.entry()->number == 1);
 }

@@ -88,13 +88,14 @@ TEST_CASE("Small slots get through to a target that has room for only a part of 
 TEST_CASE("Many slots that were taken together are claimed together, unless that takes long") {
   MovingSlots f;
   const auto claim = [&](uint64_t safe, int64_t ms) {
-    f.target.moves->Advance(*f.nodes.As(2), safe, /*leased=*/true, At(absl::Milliseconds(ms)));
+    f.target.moves->Advance(NodeAssignment(f.nodes.As(2)), safe, /*leased=*/true,
+                            At(absl::Milliseconds(ms)));
     return f.target.moves->Take().claim.value_or(SlotSet()).Count();
   };
   const int count = GENERATE(16, 17);
   for (SlotId slot{110}; slot.value < 110 + count; ++slot.value) {
     const OfferMessage offer{slot, 1, OfferMessage::Stage::kEmpty, {}};
-    f.target.moves->arrivals.OnOffer(LinkId{9}, offer, *f.nodes.As(2), true, At({}));
+    f.target.moves->arrivals.OnOffer(LinkId{9}, offer, NodeAssignment(f.nodes.As(2)), true, At({}));
   }
   CHECK(claim(f.target.end() - 1, 0) == (count == 16 ? 15 : 0));
   SECTION("in time") { CHECK(claim(f.target.end(), 1) == count); }

@@ -255,7 +255,8 @@ TEST_CASE("A slot that waits to hear that it was taken is not replaced") {
 
 TEST_CASE("A slot whose changes outrun the copy is handed off before it is complete") {
   Fixture f;
-  f.source.copy = ShardCopy(&f.source.machine, 1, size_t{100} << 20);
+  std::destroy_at(&f.source.copy);
+  std::construct_at(&f.source.copy, &f.source.machine, 1, size_t{100} << 20);
   f.source.copy.Adopt();
   f.source.Lead(1);
   f.source.machine.texts[kSlot.value] = std::string(10000000, 'x');
@@ -272,7 +273,8 @@ TEST_CASE("A slot whose changes outrun the copy is handed off before it is compl
 
 TEST_CASE("A slot is handed off only when the other shard has confirmed a part of it") {
   Fixture f;
-  f.source.copy = ShardCopy(&f.source.machine, 1, size_t{100} << 20);
+  std::destroy_at(&f.source.copy);
+  std::construct_at(&f.source.copy, &f.source.machine, 1, size_t{100} << 20);
   f.source.copy.Adopt();
   f.source.Lead(1);
   f.target.safe = f.target.end();
@@ -290,7 +292,8 @@ TEST_CASE("A slot is handed off only when the other shard has confirmed a part o
 
 TEST_CASE("Changes that wait for all slots that leave are bounded in total") {
   Fixture f;
-  f.source.copy = ShardCopy(&f.source.machine, 1, size_t{100} << 20);
+  std::destroy_at(&f.source.copy);
+  std::construct_at(&f.source.copy, &f.source.machine, 1, size_t{100} << 20);
   f.source.copy.Adopt();
   f.source.Lead(1);
   const SlotId slots[] = {SlotId{110}, SlotId{120}, kSlot};

@@ -11,6 +11,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "node/bootstrap/seed_joining.h"
 #include "service/deployed.h"
 #include "support/catch.h"
 #include "support/seeds.h"
@@ -426,6 +427,40 @@ class RandomFounding {
   Rng& rng_ = nodes_.rng;
   int expect_, wipes_;
 };
+
+TEST_CASE("Bare nodes find each other by seeds, and agree on a record and on the owners of slots") {
+  sim::Cluster cluster(/*seed=*/1, Options());
+  const auto with_record = [](Options& options) {
+    options.use_record = true;
+    options.voting = Voting::kAlways;
+  };
+  SeedOptions seeds{.buses = {}, .expect = 3, .copies = 1};
+  for (const Name& name : kThree) {
+    REQUIRE(cluster.AddNode(name, {.adjust = with_record, .disk = {}}).ok());
+    seeds.buses.push_back(cluster.BusOf(name));
+  }
+  std::map<Name, SeedJoining> joining;
+  cluster.AddEventSink([&](const auto& traced) {
+    if (joining.contains(traced.node)) joining.at(traced.node).OnEvent(traced.event);
+  });
+  for (const Name& name : kThree) {
+    const SeedPorts ports{cluster.node(name), [&cluster, name] { return cluster.LocalNow(name); },
+                          [](const absl::Status& /*notice*/) {}};
+    REQUIRE(joining.try_emplace(name, ports, seeds).first->second.Start().ok());
+  }
+  for (int tick = 0; tick < 200; ++tick) {
+    for (auto& [name, one] : joining) one.Tick();
+    cluster.Advance(Milliseconds(50));
+  }
+  for (const Name& name : kThree) {
+    const auto view = cluster.node(name).view();
+    CHECK(joining.at(name).placed());
+    REQUIRE(view->record() != nullptr);
+    CHECK(view->record()->voters.size() == 3);
+    CHECK(view->slots().AssignedCount() == kSlotCount);
+    CHECK(view->self().slot_count >= kSlotCount / 3);
+  }
+}
 
 TEST_CASE("Nodes with seeds make one cluster under delays, crashes, lost disks and partitions") {
   const SeedRange seeds = SeedsToRun(11);

@@ -174,7 +174,8 @@ TEST_CASE("A command line names seeds, with three copies unless it says otherwis
   REQUIRE(options.ok());
   CHECK(options->seeds == std::vector<Endpoint>{{"127.0.0.1", 7002}, {"db", 7001}, {"DB", 7001}});
   CHECK((options->zone == "b" && options->cluster_name == "shop" && options->copies == 3));
-  CHECK(CheckedSeeds(*SeedBuses(*options))->expect == 2);
+  const Service::Seeds named = *SeedBuses(*options);
+  CHECK(CheckedSeeds({named.buses, named.expect, named.copies})->expect == 2);
   const auto two = SeedBuses(*FromWords({"7001", "--copies=2", "--seeds=7001", "--expect=5"}));
   CHECK((two->copies == 2 && two->expect == 5));
   CHECK(FromWords({"7001", "7001"})->copies == 2);

@@ -62,7 +62,8 @@ struct DiskCopy : TestCopy {
   void Restart() {
     feed.reset();
     intake.reset();
-    copy = ShardCopy(&machine, 999, 1000);
+    std::destroy_at(&copy);
+    std::construct_at(&copy, &machine, 999, 1000);
   }
 };
 

@@ -316,7 +316,7 @@ TEST_CASE("a node that has forgotten the base of a difference says at once what 
     return f.Within(limit, [&] { return f.VersionAt(at) == f.VersionAt(mate); });
   };
   f.cluster.SetFaults(controller, at, {.stalled = true});
-  for (size_t i = 0; i <= record::Courier::kKeptIfSparse; ++i) {
+  for (size_t i = 0; i <= record::MetadataReplication::kKeptIfSparse; ++i) {
     commit();
     f.cluster.ResetLinks(at, mate);  // The first notes on a new link bring the commit.
     REQUIRE(catches_up(moment));
@@ -416,7 +416,7 @@ TEST_CASE("commits travel as differences, but for a node that is too far behind"
   const std::shared_ptr<int> whole = f.CountWholeVersions();
   const uint64_t held = f.View(away)->record()->version;
   f.cluster.Pause(away);
-  const size_t behind = record::Courier::kKeptByVoter - GENERATE(1, 0);
+  const size_t behind = record::MetadataReplication::kKeptByVoter - GENERATE(1, 0);
   f.Wait(absl::Seconds(5));
   while (f.View(busy)->record()->version < held + behind) f.Commit(busy, 1);
   // What was sent to the paused node is lost with its process.
@@ -426,7 +426,7 @@ TEST_CASE("commits travel as differences, but for a node that is too far behind"
   REQUIRE(f.cluster.AdvanceUntil([&] { return f.View(away)->record()->version >= held + behind; },
                                  absl::Seconds(10)));
   f.cluster.Advance(absl::Seconds(5));
-  CHECK(*whole == (behind < record::Courier::kKeptByVoter ? 0 : 1));
+  CHECK(*whole == (behind < record::MetadataReplication::kKeptByVoter ? 0 : 1));
 }
 
 TEST_CASE("a lost zone is replaced, and its return causes no storm of dials") {
