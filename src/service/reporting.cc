@@ -35,7 +35,8 @@ ShardReports ShardsOfRecord(const record::Content& content) {
   return shards;
 }
 
-// Without a record only a primary knows its in-sync set. Others go by what each replica says.
+// Without cluster metadata only a primary knows its in-sync set. Others go by what each replica
+// says.
 ShardReports ShardsOfGossip(const ClusterView& view, const CoreStatus& status) {
   ShardReports shards;
   for (const NodeStatus& node : status.nodes) {

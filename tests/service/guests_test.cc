@@ -312,5 +312,19 @@ TEST_CASE("slots move from and to a shard that a guest leads") {
   CHECK(f.Check() == kFine);
 }
 
+TEST_CASE("A primary that was reset leads again when it wins the same term number") {
+  Deployed::Setup setup{.nodes = 1, .founder_copies = 1};
+  setup.node.allow_record = false;
+  Deployed nodes(setup);
+  REQUIRE(nodes.TakesWrites());
+  const Epoch term = nodes.View("n0")->self().term;
+  Node& node = nodes.cluster.node("n0");
+  REQUIRE(node.Reset(ResetMode::kHard).ok());
+  nodes.cluster.Advance(absl::Seconds(1));
+  REQUIRE(node.AddSlots(SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}})).ok());
+  CHECK(nodes.TakesWrites());
+  CHECK(nodes.View("n0")->self().term == term);
+}
+
 }  // namespace
 }  // namespace clusterkit::deployment_test

@@ -39,6 +39,13 @@ TEST_CASE("Before a service has started requests wait, and beyond the limit they
   CHECK(f.service.status().waiting == 2);
 }
 
+TEST_CASE("A request for a slot that does not exist is refused at once") {
+  Fixture f({});
+  std::optional<Outcome> outcome;
+  f.service.Write(SlotId{kSlotCount}, "x", Safety::kSafe, [&](Outcome got) { outcome = got; });
+  CHECK((outcome.has_value() && outcome->kind == Outcome::Kind::kRefused));
+}
+
 TEST_CASE("Requests that wait are bounded by their bytes, too") {
   Fixture f({.max_waiting_bytes = 10});
   std::vector<Outcome> outcomes;

@@ -50,7 +50,7 @@ struct DecodedBookmark {
 // release wrote the bookmark. DataLoss: it is malformed.
 absl::StatusOr<DecodedBookmark> DecodeBookmark(std::string_view text);
 
-// An entry of a LogStore: a record, and the term of the record before it.
+// What a LogStore keeps: a log entry, and the term of the entry before it.
 struct LogEntry {
   Epoch previous_term;
   Record record;

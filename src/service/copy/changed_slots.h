@@ -1,4 +1,4 @@
-// Which slots have changed since a given record, without the records themselves.
+// Which slots have changed since a given entry, without the entries themselves.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_COPY_CHANGED_SLOTS_H_
 #define CLUSTERKIT_SRC_SERVICE_COPY_CHANGED_SLOTS_H_
@@ -13,7 +13,7 @@
 
 namespace clusterkit {
 
-// Two copies with a common record differ only in the slots that either has changed since. So a
+// Two copies with a common entry differ only in the slots that either has changed since. So a
 // snapshot between them needs those slots alone.
 //
 // For one thread at a time.
@@ -21,13 +21,13 @@ class ChangedSlots {
  public:
   // Forgets all changes. Those after `floor` will be noted.
   void Restart(uint64_t floor);
-  // The record at `offset`, which is above all noted before, has changed `slot`.
+  // The entry at `offset`, which is above all noted before, has changed `slot`.
   void Note(SlotId slot, uint64_t offset);
   // Empty: changes that long ago are not known.
   std::optional<SlotSet> After(uint64_t offset) const;
 
   // --- The recent changes: those that a failover may take back ---------------------------------
-  // The records up to `offset` are committed.
+  // The entries up to `offset` are committed.
   void Commit(uint64_t offset);
   // The changes after this offset are the recent ones.
   uint64_t recent_from() const { return recent_from_; }

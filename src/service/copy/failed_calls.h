@@ -18,7 +18,7 @@ namespace clusterkit {
 //
 // Copies with the same log may thus differ in the slot of a marked change. The leader that has
 // failed the change is in doubt, and so is a follower that has executed it. A doubt ends when the
-// copy commits that record as a leader. Otherwise the copy takes those slots anew from a leader.
+// copy commits that entry as a leader. Otherwise the copy takes those slots anew from a leader.
 //
 // Thread-compatible.
 class FailedCalls {
@@ -28,7 +28,7 @@ class FailedCalls {
 
   bool doubts() const { return doubted_to_ > 0; }
   const SlotSet& doubted() const { return doubted_; }
-  // The record at `offset`, or an earlier one, may have left this slot unlike that of other copies.
+  // The entry at `offset`, or an earlier one, may have left this slot unlike that of other copies.
   void Doubt(SlotId slot, uint64_t offset);
   uint64_t last_marked() const { return last_marked_; }
   void OnMarked(uint64_t offset) { last_marked_ = offset; }
@@ -37,7 +37,7 @@ class FailedCalls {
   // Whether a query has gone to the followers with this code within a second. If not, one does now.
   bool IsUsual(const absl::Status& error, Instant now);
   void OnFailed(uint64_t offset, absl::Status error);
-  // The error that this copy is to blame for, if a follower has succeeded with that record.
+  // The error that this copy is to blame for, if a follower has succeeded with that entry.
   absl::Status Judge(uint64_t succeeded) const;
   // The same if there is no follower.
   const absl::Status& JudgeAlone() const { return suspicious_; }

@@ -16,7 +16,7 @@
 
 namespace clusterkit {
 
-// Of a piece that travels as one record: in a move, or from a backup.
+// Of a piece that travels as one entry: in a move, or from a backup.
 inline constexpr size_t kMostPieceBytes = size_t{8} << 20;
 
 struct SlotPiece {

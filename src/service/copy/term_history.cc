@@ -28,7 +28,7 @@ bool TermHistory::Lacks(const Position& committed) const {
   });
 }
 
-// Only the winner of a term writes its records, so both have the same ones up to the shorter end.
+// Only the winner of a term writes its entries, so both have the same ones up to the shorter end.
 // Term zero has no winner: each copy that an operator adopted in part begins with it.
 std::optional<Position> TermHistory::LastShared(const TermHistory& other) const {
   for (auto own = ends.rbegin(); own != ends.rend() && own->term.value != 0; ++own) {

@@ -1,4 +1,4 @@
-// Which records a copy has applied, told by where their terms end.
+// Which entries a copy has applied, told by where their terms end.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_COPY_TERM_HISTORY_H_
 #define CLUSTERKIT_SRC_SERVICE_COPY_TERM_HISTORY_H_
@@ -21,25 +21,25 @@ inline constexpr uint64_t kMostOffset = uint64_t{1} << 62;
 struct TermHistory {
   static constexpr size_t kMostTerms = 16;
 
-  // The last position of each of the latest terms, ascending. Empty: the copy has no record.
+  // The last position of each of the latest terms, ascending. Empty: the copy has no entry.
   std::vector<Position> ends;
-  // The term of the last unclean election, in which an operator gave up committed records.
+  // The term of the last unclean election, in which an operator gave up committed entries.
   Epoch unclean;
   friend bool operator==(const TermHistory&, const TermHistory&) = default;
 
   // A history of which only the end is known.
   static TermHistory EndingAt(const Position& end);
   Position end() const { return ends.empty() ? Position() : ends.back(); }
-  // The record at `at` comes next.
+  // The entry at `at` comes next.
   void Extend(const Position& at) {
     if (ends.empty() || ends.back().term != at.term) return BeginTerm(at);
     ends.back().offset = at.offset;
   }
   void BeginTerm(const Position& at);
-  // Forgets the records after `at`, which is a position of this history.
+  // Forgets the entries after `at`, which is a position of this history.
   void GoBack(const Position& at);
 
-  // Whether a record that was committed is surely not part of this history. Records from before an
+  // Whether an entry that was committed is surely not part of this history. Entries from before an
   // unclean election, and from terms that the history no longer names, are not missed.
   bool Lacks(const Position& committed) const;
   // The latest position that both histories have. Empty: they name no common term.

@@ -94,6 +94,7 @@ void HostedReplica::FollowRow() {
       const CopySet& set = now.in_sync;
       sets_.OnElected(now.term, {!set.open(), set.tainted || now.unclean, set, now.unclean});
       tenure_.election = {now.term, set, now.unclean};
+      ++tenure_.elections;
     }
   }
   if (!holds && sets_.elected()) sets_.OnNewRole();
@@ -134,7 +135,7 @@ void HostedReplica::UpdateReport(bool stands) {
   const Progress& progress = status_.progress;
   report_.copy = status_.copy;
   report_.synced = progress.synced;
-  // The progress of a replica that receives records would be news with each of them.
+  // The progress of a replica that receives entries would be news with each of them.
   report_.linked = leads() || status_.linked_to.has_value();
   report_.history = report_.linked ? Epoch() : progress.history;
   report_.offset = report_.linked ? 0 : progress.offset;

@@ -24,7 +24,8 @@ namespace clusterkit::record {
 // Thread-compatible. Call Advance() after the inputs, and from time to time.
 class HostedReplica {
  public:
-  // `options` outlives this. REQUIRES: the record in `view` has a replica of `shard` at that node.
+  // `options` outlives this. REQUIRES: the metadata in `view` has a replica of `shard` at that
+  // node.
   HostedReplica(const Options& options, const ShardId& shard,
                 std::shared_ptr<const ClusterView> view);
 

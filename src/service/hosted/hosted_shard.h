@@ -18,7 +18,8 @@ namespace clusterkit {
 class HostedShard final : private ShardControl {
  public:
   // `process`, `links` and `batches` outlive this. `on_report` hears that report() has changed,
-  // perhaps within any call. REQUIRES: the record in `view` has a replica of `shard` at this node.
+  // perhaps within any call. REQUIRES: the metadata in `view` has a replica of `shard` at this
+  // node.
   HostedShard(ServiceContext& process, SharedLinks& links, JointBatches& batches,
               const ShardId& shard, std::shared_ptr<StateMachine> machine,
               const std::shared_ptr<const ClusterView>& view, std::function<void()> on_report);

@@ -20,7 +20,7 @@
 
 namespace clusterkit {
 
-// Runs the replicas that the record places at this node, reports them to the node, and hands each
+// Runs the replicas that the metadata places at this node, reports them to the node, and hands each
 // request to the replica of its slot. See engine/hosted/hosting.h.
 class HostedShards final : public DataPlane {
  public:
@@ -61,7 +61,7 @@ class HostedShards final : public DataPlane {
   };
   static constexpr uint16_t kNoRoute = UINT16_MAX;
 
-  const record::Content* content() const;  // Of `view_`. Null: there is no record.
+  const record::Content* content() const;  // Of `view_`. Null: there is no cluster metadata.
   void UpdateSoon();
   void Update();
   void OpenReplicas();

@@ -40,7 +40,7 @@ class JointBatches {
 
   // As Service::Ports::run_aside, for a sync that begins within a batch.
   void AwaitDisk(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then);
-  // A sync that began now would wait for the running one, and miss the records that come meanwhile.
+  // A sync that began now would wait for the running one, and miss the entries that come meanwhile.
   bool disk_busy() const { return disk_busy_; }
 
  private:

@@ -24,8 +24,8 @@ void NodeReport::Withdraw() {
   context_.node().ReportHosting(nullptr);
 }
 
-// Until the record has the pause this node keeps it, also under a controller of release 0.2. A wish
-// lapses, because that of a node which was cut off would undo what an operator has said since.
+// Until the metadata has the pause this node keeps it, also under a controller of release 0.2. A
+// wish lapses, because that of a node which was cut off would undo what an operator has said since.
 void NodeReport::PauseCluster(bool paused) {
   if (context_.started())
     pause_wish_ = {paused, context_.Now() + context_.node().options().HandshakeTimeout()};

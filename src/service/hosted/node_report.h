@@ -23,7 +23,7 @@ class NodeReport {
   void Withdraw();
   void Pause(bool paused) { paused_ = paused; }
   void PauseCluster(bool paused);
-  // Call it regularly. `content`: of the record, or null.
+  // Call it regularly. `content`: of the metadata, or null.
   void FollowPause(const record::Content* content);
   void Yield(bool yields) { yields_ = yields; }
   void OnSpace(const StateMachines::Space& space);
@@ -39,7 +39,7 @@ class NodeReport {
   const ServiceContext& context_;
   std::optional<record::HostReport> sent_;
   bool paused_ = false, yields_ = false;
-  // What the record is to say of a pause, and until when this node asks for that.
+  // What the metadata is to say of a pause, and until when this node asks for that.
   std::optional<std::pair<bool, Instant>> pause_wish_;
   std::optional<uint64_t> free_bytes_;
 };

@@ -1,4 +1,4 @@
-// The part of a hosted replica, as its shard's row in the record has it.
+// The part of a hosted replica, as its shard's row in the metadata has it.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_HOSTED_ROW_ASSIGNMENT_H_
 #define CLUSTERKIT_SRC_SERVICE_HOSTED_ROW_ASSIGNMENT_H_
@@ -18,7 +18,7 @@ namespace clusterkit {
 // sets `version`, `tenure` and `copies`.
 class RowAssignment final : public ShardAssignment {
  public:
-  // `view` is the node's. REQUIRES: its record has a replica of `shard` at that node.
+  // `view` is the node's. REQUIRES: its metadata has a replica of `shard` at that node.
   RowAssignment(std::shared_ptr<const ClusterView> view, const ShardId& shard, int min_copies,
                 bool misses_data);
 

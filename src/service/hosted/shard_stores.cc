@@ -63,7 +63,7 @@ std::shared_ptr<StateMachine> ShardStores::Open(const ShardId& shard) {
   return nullptr;
 }
 
-// The data here may be all that is left, even if the record does not name it: this node may have
+// The data here may be all that is left, even if the metadata does not name it: this node may have
 // lost its state file, or an operator may have given the shard up.
 bool ShardStores::MayErase(const ShardId& shard, const ClusterView& view,
                            const record::Content& content) {
@@ -84,7 +84,7 @@ bool ShardStores::MayErase(const ShardId& shard, const ClusterView& view,
 }
 
 void ShardStores::Sweep(const ClusterView& view, const record::Content& content) {
-  // A record that the controller has not corrected for a while is no outdated one.
+  // Metadata that the controller has not corrected for a while is not outdated.
   const bool current =
       view.record()->member && view.record()->controller && !content.hosted.empty();
   for (auto& [shard, store] : stores_) {

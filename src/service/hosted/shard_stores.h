@@ -29,7 +29,7 @@ class ShardStores {
   // Returns the state machine of the shard when it is open, and until then null. Ask again after
   // `on_done`.
   std::shared_ptr<StateMachine> Open(const ShardId& shard);
-  // Erases the data of shards that the record has placed elsewhere.
+  // Erases the data of shards that the metadata has placed elsewhere.
   void Sweep(const ClusterView& view, const record::Content& content);
   // The error of StateMachines::Open.
   const absl::Status& health() const { return health_; }

@@ -11,10 +11,10 @@
 
 namespace clusterkit {
 
-// Each batch of slots costs a few syncs, two commits of the record and a few events, however small
-// it is. So small slots go in large batches. Large or busy slots flow through a narrow window,
-// because clients wait for what was handed off. Only a copy shows how large a slot is, so the last
-// ones stand for the next.
+// Each batch of slots costs a few syncs, two commits of the metadata and a few events, however
+// small it is. So small slots go in large batches. Large or busy slots flow through a narrow
+// window, because clients wait for what was handed off. Only a copy shows how large a slot is, so
+// the last ones stand for the next.
 //
 // Thread-compatible.
 class MoveWindow {

@@ -12,7 +12,7 @@
 
 namespace clusterkit {
 
-// The record still gives the slot to this shard, so its move can be called off, and nobody is
+// The metadata still gives the slot to this shard, so its move can be called off, and nobody is
 // asked.
 inline bool EndsByRecord(const ShardAssignment& assigned, SlotId slot) {
   return assigned.recorded() && assigned.slots.Contains(slot);

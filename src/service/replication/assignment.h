@@ -25,14 +25,15 @@ struct Tenure {
   };
 
   std::optional<Election> election;  // The last one that the replica has won as this primary.
-  uint64_t followings = 0;           // Grows whenever the replica is to follow another primary.
-  uint64_t pause = 0;                // Not 0: writes wait for a handover. See WritePauseChanged.
-  bool awaited = false;              // The replica is to take over as soon as it has everything.
+  uint64_t elections = 0;   // Counts them, because a reset node may win a term number again.
+  uint64_t followings = 0;  // Grows whenever the replica is to follow another primary.
+  uint64_t pause = 0;       // Not 0: writes wait for a handover. See WritePauseChanged.
+  bool awaited = false;     // The replica is to take over as soon as it has everything.
   friend bool operator==(const Tenure&, const Tenure&) = default;
 };
 
 // NodeAssignment derives this from the view of a node with one shard, and RowAssignment from the
-// shard's row in the record. Immutable, but for the lease, which grows.
+// shard's row in the metadata. Immutable, but for the lease, which grows.
 class ShardAssignment : public ShardMembers {
  public:
   virtual ~ShardAssignment() = default;
@@ -71,7 +72,7 @@ class ShardAssignment : public ShardMembers {
   std::shared_ptr<const ShardCopies> copies;  // The in-sync set. Never null.
   SlotSet slots;                              // That this replica owns, as the primary.
   int slot_count = 0;
-  SlotSet exporting;  // The record lets other shards claim these.
+  SlotSet exporting;  // The metadata lets other shards claim these.
   // The shard has a primary, a log and an in-sync set even without slots.
   bool permanent = false;
   bool alone = false;  // No other node is known.

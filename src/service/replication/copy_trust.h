@@ -11,7 +11,7 @@ namespace clusterkit {
 
 struct CopyTrust {
   bool lost = false;       // The node was told that the data of its slots is not here.
-  bool diverged = false;   // The leader lacks records that this copy knows to be committed.
+  bool diverged = false;   // The leader lacks entries that this copy knows to be committed.
   int yields = 0;          // How often the restarted copy has given way to a further one.
   absl::Status agreement;  // See Service::Status.
   Instant distrusted_at =

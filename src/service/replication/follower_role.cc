@@ -64,7 +64,7 @@ void FollowerRole::OnLinkUp() {
 
 void FollowerRole::OnLinkDown() {
   CLUSTERKIT_CHECK(upstream_);
-  // The last messages of a dead leader may hold records that no other replica has.
+  // The last messages of a dead leader may hold entries that no other replica has.
   if (upstream_->intake.begun()) (void)upstream_->intake.Work(context_.NewTurn());
   upstream_.reset();
 }

@@ -1,4 +1,4 @@
-// FollowerRole keeps a follower's link to the leader, and confirms the records that arrive.
+// FollowerRole keeps a follower's link to the leader, and confirms the entries that arrive.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_FOLLOWER_ROLE_H_
 #define CLUSTERKIT_SRC_SERVICE_REPLICATION_FOLLOWER_ROLE_H_

@@ -15,7 +15,7 @@
 
 namespace clusterkit {
 
-// The pieces are records, so the followers need no backup of their own, and a successor goes on
+// The pieces are entries, so the followers need no backup of their own, and a successor goes on
 // with the slot at which its predecessor stopped. ShardCopy::loading() tells how far the shard has
 // come.
 //
@@ -32,7 +32,7 @@ class InitialLoad {
   void OnCommit(uint64_t commit_index);
   bool HasWork() const;
   void Work(const SlotSet& owned, const Turn& turn);
-  // The record that must be committed before the load goes on.
+  // The entry that must be committed before the load goes on.
   std::optional<uint64_t> awaited() const;
 
  private:

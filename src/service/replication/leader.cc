@@ -28,13 +28,13 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
   moves_.departures.streams().LimitRate(context.snapshot_rate());
 }
 
-// A sole founder and a restored shard may lead before their cluster has its record.
+// A sole founder and a restored shard may lead before their cluster has its metadata.
 bool Leader::WritesHeaders(const ShardAssignment& assigned) const {
   return assigned.recorded() || copy_.machine().requests().marks().time > 0 ||
          (assigned.alone && context_.node().options().allow_record);
 }
 
-// The time of records never goes back. Were it to stand still until the clock reaches a mark that
+// The time of entries never goes back. Were it to stand still until the clock reaches a mark that
 // is far ahead, no data would end meanwhile. So it goes on from that mark.
 uint64_t Leader::Time(const ShardAssignment& assigned, Instant now) {
   constexpr absl::Duration kLongestStandstill = absl::Seconds(5);
@@ -53,7 +53,7 @@ uint64_t Leader::Time(const ShardAssignment& assigned, Instant now) {
   return std::max(MicrosOf(time), mark);
 }
 
-// A replica leaves the in-sync set when it keeps a record waiting, so a slow round gets a record.
+// A replica leaves the in-sync set when it keeps an entry waiting, so a slow round gets an entry.
 // If no replica can be spared, reads go on by lease instead.
 void Leader::WatchRounds(const ShardAssignment& assigned) {
   // A lease would hold up the successor that a deaf leader is about to get.
@@ -119,7 +119,7 @@ bool Leader::AwaitsClocks(const ShardAssignment& assigned) const {
 
 void Leader::Tick(const ShardAssignment& assigned) {
   const Instant now = context_.Now();
-  // Patience does not add up for one record, or a dead follower could hold that record for ever.
+  // Patience does not add up for one entry, or a dead follower could hold that entry for ever.
   constexpr absl::Duration kHeld = absl::Milliseconds(250);
   const absl::Duration held = now - std::exchange(patience_.ticked_at, now);
   if (held >= kHeld && commit_index_ >= patience_.end) {
@@ -135,7 +135,7 @@ void Leader::Tick(const ShardAssignment& assigned) {
 
 void Leader::Work(const ShardAssignment& assigned, const Turn& turn) {
   if (load_.HasWork()) load_.Work(assigned.slots, turn);
-  // Records that cannot be committed would only pile up.
+  // Entries that cannot be committed would only pile up.
   const bool commits = assigned.copies->state == ShardCopies::State::kReady &&
                        context_.Now() < assigned.safe_until();
   if (!commits) wakes_.ClearQueue();

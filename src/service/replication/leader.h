@@ -24,13 +24,13 @@ namespace clusterkit {
 
 class Leader {
  public:
-  // All references must outlive this object. `copy` has written the first record of `term`.
+  // All references must outlive this object. `copy` has written the first entry of `term`.
   Leader(ServiceContext& context, PeerLinks& links, Replies& replies, ShardCopy& copy,
          CopyTrust& trust, Epoch term);
 
   ~Leader() { copy_.log().Retain(UINT64_MAX); }
 
-  // Returns false if the request has to wait. `paused`: no record may be written. `now` is not
+  // Returns false if the request has to wait. `paused`: no entry may be written. `now` is not
   // before the request came.
   bool Execute(Request& request, const ShardAssignment& assigned, bool paused, Instant now);
   void OnConfirm(LinkId link, const ConfirmMessage& confirm);
@@ -40,14 +40,14 @@ class Leader {
   void WatchRounds(const ShardAssignment& assigned);
   // Finds the slots that are to be woken. Call it regularly.
   void Tick(const ShardAssignment& assigned);
-  // Goes on for one turn with the records that no client asks for: wake-ups and initial data.
+  // Goes on for one turn with the entries that no client asks for: wake-ups and initial data.
   void Work(const ShardAssignment& assigned, const Turn& turn);
   bool HasWork() const {
     return (wakes_.has_queued() && woken_ <= commit_index_) || load_.HasWork();
   }
-  // Whether records may have a header, which nodes of release 0.1 cannot read.
+  // Whether entries may have a header, which nodes of release 0.1 cannot read.
   bool WritesHeaders(const ShardAssignment& assigned) const;
-  // The record that must be committed before a read, a move or the initial load goes on.
+  // The entry that must be committed before a read, a move or the initial load goes on.
   std::optional<uint64_t> awaited() const;
   // Commits what all in-sync replicas have, and answers. True if the commit index has advanced.
   bool AdvanceCommitIndex(const ShardAssignment& assigned);
@@ -68,7 +68,7 @@ class Leader {
 
  private:
   bool TakesWrites(SlotId slot) const { return HasRoom() && !feed_.Holds(slot); }
-  // The time of the next record. Zero: records have none.
+  // The time of the next entry. Zero: entries have none.
   uint64_t Time(const ShardAssignment& assigned, Instant now);
   bool AwaitsClocks(const ShardAssignment& assigned) const;
   bool ExpectsFollower(const ShardAssignment& assigned) const;
@@ -81,7 +81,7 @@ class Leader {
   bool Refuses(Request& request, uint64_t time, Instant now);
   bool Read(Request& request, const ShardAssignment& assigned, bool may_write, Instant began);
   void Write(Request& request, const ShardAssignment& assigned, uint64_t time);
-  // The state machine has failed the last record.
+  // The state machine has failed the last entry.
   void OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
                 const ShardAssignment& assigned);
   static bool IsAlone(const ShardAssignment& assigned);
@@ -101,10 +101,10 @@ class Leader {
   WakeUps wakes_{copy_, notices_};
   WriteWindow window_{context_, copy_};
   uint64_t commit_index_ = 0;
-  bool commits_ = false;  // Now or soon. Without an in-sync set, no record waits for a commit.
+  bool commits_ = false;  // Now or soon. Without an in-sync set, no entry waits for a commit.
   bool alone_ = false;
   bool low_on_space_ = false;  // Fewer copies have space than a safe write needs.
-  uint64_t woken_ = 0;         // The record of the last wake-up.
+  uint64_t woken_ = 0;         // The entry of the last wake-up.
   const Instant began_ = context_.Now();
   struct {
     Instant ticked_at, until = Instant::InfinitePast();

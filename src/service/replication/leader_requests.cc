@@ -123,7 +123,7 @@ bool Leader::IsAlone(const ShardAssignment& assigned) {
 
 void Leader::OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
                       const ShardAssignment& assigned) {
-  // A follower of release 0.2 would take the record for the failure of its own copy.
+  // A follower of release 0.2 would take the entry for the failure of its own copy.
   if (!feed_.TakesFailedRecords()) return copy_.machine().Remember(error);
   FailedCalls& failed = copy_.machine().failed();
   failed.OnFailed(copy_.log().end().offset, error);

@@ -91,7 +91,7 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
   }
   if (!leader_) return;
   if (leader_->AdvanceCommitIndex(assigned)) watch_.OnCommit();
-  // A successor that is about to be elected must have all records, and outbid all claims.
+  // A successor that is about to be elected must have all entries, and outbid all claims.
   if (paused || copy_.loading().backup != 0) return;
   leader_->moves().Advance(assigned, leader_->commit_index(),
                            context_.Now() < assigned.serve_until(), context_.Now());
@@ -104,14 +104,14 @@ absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ShardAssignment& assigned)
   constexpr int kFewestFoundingSlots = kSlotCount / Service::Seeds::kMaxExpect;
   const int slots = assigned.slot_count;
   if (slots >= kFewestFoundingSlots) {
-    // An empty log wins a clean election only if the shard has never had a committed record.
+    // An empty log wins a clean election only if the shard has never had a committed entry.
     const bool unclean = election_ && (election_->unclean || election_->in_sync.tainted);
     if (unclean || assigned.copies->agreed.tainted) return ShardOrigin();
     CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t backup, InitialLoad::BackupOfFounding(context_));
     return ShardOrigin{backup};
   }
   if (slots == 0 || !assigned.recorded()) return ShardOrigin();
-  // Those slots are served before their records kTake. If the node that got their offers has
+  // Those slots are served before their entries kTake. If the node that got their offers has
   // failed since, only the clock can tell which writes their former shards may have executed.
   const Watermarks& offered = copy_.machine().requests().marks();
   const uint64_t now = MicrosOf(context_.WallTime());

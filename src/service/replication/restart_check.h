@@ -18,12 +18,12 @@ namespace clusterkit {
 
 // The voters know an in-sync replica by its number, and a disk that goes back in time keeps that
 // number. So the winner compares positions with the other nodes of its shard before it writes
-// anything, and the copy that has come furthest leads. A first record of the new term would make
+// anything, and the copy that has come furthest leads. A first entry of the new term would make
 // any copy look furthest.
 //
 // A witness is an in-sync replica that has come no further than the winner. If a majority of the
 // in-sync set are witnesses, one of them has not gone back, so the winner has all committed
-// records.
+// entries.
 //
 // Thread-compatible. Model: verification/restart.pml.
 class RestartCheck {
@@ -46,8 +46,8 @@ class RestartCheck {
       kLead,
       kLeadUnproven,  // Too few witnesses came in time, and those that are silent seem dead.
       kWait,
-      kBehind,   // Another copy has come further, perhaps only by uncommitted records.
-      kDamaged,  // Another copy knows a committed record that this one lacks.
+      kBehind,   // Another copy has come further, perhaps only by uncommitted entries.
+      kDamaged,  // Another copy knows a committed entry that this one lacks.
     } kind = Kind::kWait;
     std::vector<NodeId> successors = {};  // With kBehind and kDamaged.
     Position furthest = {};               // Likewise.

@@ -47,7 +47,7 @@ bool ShardReplica::FollowTenure() {
     follower() != nullptr ? follower()->OnNewPrimary() : EndRole();
     return true;
   }
-  if (!tenure.election || std::exchange(won_, tenure.election->term) == tenure.election->term)
+  if (!tenure.election || std::exchange(elections_, tenure.elections) == tenure.elections)
     return false;
   if (primary() == nullptr) TakeRole(Role::kPrimary);
   primary()->OnElected(*tenure.election);

@@ -51,7 +51,7 @@ class ShardReplica {
   FollowerRole* follower() { return std::get_if<FollowerRole>(&role_); }
   Leader* leader() { return primary() != nullptr ? primary()->leader() : nullptr; }
   const Leader* leader() const { return primary() != nullptr ? primary()->leader() : nullptr; }
-  // No record may be written.
+  // No entry may be written.
   bool paused() const {
     return context_.started() && context_.control().assignment()->tenure.pause != 0;
   }
@@ -77,7 +77,7 @@ class ShardReplica {
   CopyTrust trust_;
   std::variant<std::monostate, PrimaryRole, FollowerRole> role_;
   uint64_t followings_ = 0;  // Of the tenure that the role goes by, with:
-  std::optional<Epoch> won_;
+  uint64_t elections_ = 0;
   ReplicationStatus reported_;
 };
 

@@ -139,7 +139,7 @@ void ShardService::Sync() {
                                if (alive.expired()) return;
                                shard_.copy().disk().EndSync(*result);
                                if (shard_.follower() != nullptr) shard_.follower()->Confirm();
-                               ScheduleBatch();  // The next batch syncs newer records.
+                               ScheduleBatch();  // The next batch syncs newer entries.
                              });
 }
 

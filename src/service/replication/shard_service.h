@@ -58,7 +58,7 @@ class ShardService final : public PeerLinks::Receiver {
 
   // --- For JointBatches: the four steps of a batch -----------------------------------------------
   void BeginBatch();
-  // This step may be left out. It executes requests or records, runs no callback, and changes
+  // This step may be left out. It executes requests or entries, runs no callback, and changes
   // nothing outside this shard. So it may run on another thread while the loop's thread waits.
   void Execute();
   bool MustExecute();

@@ -177,7 +177,8 @@ void Guest::LeaveIfSurplus(const ClusterView& own, int copies) {
   const record::Hosting* hosting = HostingIn(own);
   const record::Row* row =
       hosting != nullptr ? hosting->version->content->Find(own.self().shard) : nullptr;
-  // Without a majority the view may be outdated. Without a record the guest has never had data.
+  // Without a majority the view may be outdated. Without cluster metadata the guest has never had
+  // data.
   const bool informed = own.record() == nullptr || own.record()->failures_survived >= 0;
   if (!informed || !IsSurplus(own, row != nullptr ? row->in_sync : CopySet(), copies)) {
     needed_at_ = context_.Now();

@@ -81,6 +81,7 @@ void NodeControl::Follow(const Event& event) {
     // A win without votes is an operator's takeover, and another takeover may exist elsewhere.
     if (ended->how != ElectionEnded::How::kWon || ended->needed == 0) return;
     tenure_.election = {ended->epoch, ended->in_sync, ended->unclean};
+    ++tenure_.elections;
   } else if (const auto* role = std::get_if<RoleChanged>(&event)) {
     if (node_ == nullptr || role->id != node_->view()->self().id) return;
     tenure_.awaited = false;

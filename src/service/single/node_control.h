@@ -56,7 +56,13 @@ class NodeControl : public ShardControl {
   BusReport AskBus() const override;
 
  protected:
-  Node* node_ = nullptr;  // Set before any of the calls of ShardControl.
+  // Call it before any of the calls of ShardControl.
+  void Attach(Node* node) {
+    node_ = node;
+    tenure_changed_ = true;
+  }
+
+  Node* node_ = nullptr;
 
  private:
   Tenure tenure_;

@@ -1,6 +1,6 @@
 // SharedListener lets a guest use a port of its host, so that a firewall needs no further rule.
 //
-// The first frame of a link tells a bus from a stream of records. So the guest has its bus at the
+// The first frame of a link tells a bus from a stream of entries. So the guest has its bus at the
 // host's port for copies, and its port for copies at the host's bus. Peers dial it as any node.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_SINGLE_SHARED_LISTENER_H_

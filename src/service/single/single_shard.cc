@@ -8,7 +8,7 @@
 namespace clusterkit {
 
 absl::StatusOr<Transport::Handler*> SingleShard::TakeOver() {
-  node_ = &context_.node();
+  Attach(&context_.node());
   CLUSTERKIT_RETURN_IF_ERROR(shard_.Start(node_, this, std::nullopt));
   return shard_.links();
 }

@@ -24,7 +24,7 @@ class SingleShard final : public DataPlane, private NodeControl {
       : context_(context), seeds_(seeds), shard_(context, machine) {}
 
   absl::Status Start(Node* node, const Endpoint& listen) override {
-    node_ = node;
+    Attach(node);
     return shard_.Start(node, this, listen);
   }
   // Starts in a process that listens already. The result is to hear what the transport says.
