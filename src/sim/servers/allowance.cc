@@ -1,6 +1,8 @@
 #include "sim/servers/allowance.h"
 
 #include <algorithm>
+#include <memory>
+#include <utility>
 
 #include "sim/servers/rest.h"
 
@@ -104,10 +106,23 @@ bool Allowance::ServesWithout(const record::Version& version, const std::set<Nam
   });
 }
 
-std::set<Name> Allowance::MayStayBroken(std::vector<Name> wanted,
-                                        const std::set<Name>& down) const {
-  if (hidden_loss_ || record_.newest() == nullptr) return {};
-  const std::vector<record::VersionPtr> versions = record_.Possible();
+std::vector<record::VersionPtr> Allowance::WithLateSets(
+    std::vector<record::VersionPtr> versions) const {
+  for (record::VersionPtr& version : versions) {
+    auto content = std::make_shared<record::Content>(*version->content);
+    for (record::Row& row : content->rows) {
+      const record::Row* later = std::as_const(*record_.newest()->content).Find(row.shard);
+      if (later != nullptr && later->in_sync.term == row.term) row.in_sync = later->in_sync;
+    }
+    version = std::make_shared<record::Version>(
+        record::Version{version->cluster, version->stamp, version->voters, std::move(content)});
+  }
+  return versions;
+}
+
+std::set<Name> Allowance::MayStayBroken(std::vector<Name> wanted, const std::set<Name>& down,
+                                        const std::vector<record::VersionPtr>& versions) const {
+  if (hidden_loss_ || versions.empty()) return {};
   std::set<Name> broken;
   for (Name& name : wanted) {
     std::set<Name> more = broken;

@@ -41,7 +41,12 @@ class Allowance {
 
   // As many of `wanted` as may stay broken for ever. The others are a majority of the voters. They
   // hold an in-sync copy of each shard, and either min_copies copies, or the broken nodes are down.
-  std::set<Name> MayStayBroken(std::vector<Name> wanted, const std::set<Name>& down) const;
+  // `versions`: those of RecordWatch::Possible(), or of WithLateSets().
+  std::set<Name> MayStayBroken(std::vector<Name> wanted, const std::set<Name>& down,
+                               const std::vector<record::VersionPtr>& versions) const;
+  // The versions with the in-sync sets that their primaries have got agreed since. Whatever else
+  // the cluster has decided meanwhile excuses nothing.
+  std::vector<record::VersionPtr> WithLateSets(std::vector<record::VersionPtr> versions) const;
 
  private:
   // Empty if the node is lost.

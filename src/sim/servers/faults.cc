@@ -61,8 +61,9 @@ void Faults::Strike(const Command& step) {
 bool Faults::MayEnd(const Name& name) {
   if (all_.on_disk() || !all_.Serves(name)) return true;
   // Founders take writes before their record, and seeds do not.
-  if (all_.cluster.node(name).view()->record() == nullptr)
-    return all_.site(name).options.founders.empty();
+  const std::shared_ptr<const ClusterView> view = all_.cluster.node(name).view();
+  if (view->record() == nullptr)
+    return all_.site(name).options.founders.empty() || view->self().slot_count == 0;
   if (!allowance_.Steady() || !allowance_.MayLose()) return false;
   allowance_.OnHiddenLoss();
   return true;

@@ -282,7 +282,7 @@ void ServerRun::HealMajority(const std::vector<Name>& wanted) {
   std::vector<Name> present = wanted;
   std::erase_if(present,
                 [this](const Name& name) { return !all_.Has(name) || faults_.gone(name); });
-  std::set<Name> broken = allowance_.MayStayBroken(present, faults_.Down());
+  std::set<Name> broken = allowance_.MayStayBroken(present, faults_.Down(), record_.Possible());
   all_.Trace("", "# the faults stay at: " + absl::StrJoin(broken, " "));
   faults_.HealAllBut(broken);
   EndOrders();
@@ -315,8 +315,10 @@ void ServerRun::HealMajority(const std::vector<Name>& wanted) {
 // A smaller in-sync set that a primary has asked for before the healing can be agreed just after
 // it. If calls then stand still, and the healed nodes lack what the promise needs, more are healed.
 void ServerRun::KeepWithinPromise(std::set<Name>& broken) {
+  const std::vector<record::VersionPtr> at_healing = record_.Possible();
   const auto allowed = [&] {
-    return allowance_.MayStayBroken({broken.begin(), broken.end()}, faults_.Down());
+    return allowance_.MayStayBroken({broken.begin(), broken.end()}, faults_.Down(),
+                                    allowance_.WithLateSets(at_healing));
   };
   load_.Stop();
   for (const absl::Duration wait : {absl::Seconds(1), bound_ / 2}) {
