@@ -3,6 +3,7 @@
 #include "clusterkit/sim/servers.h"
 
 #include <memory>
+#include <regex>
 #include <string>
 #include <vector>
 
@@ -124,6 +125,35 @@ TEST_CASE("a mistake in a user's state machine is found, shortened, and replayed
 
   service.machines = [] { return std::make_unique<InMemory<TextMachine>>(); };
   CHECK(FirstBrokenRule(RunServerText(text, &service)).empty());
+}
+
+TEST_CASE("a founder that lost its disk does not take its former slots while their replica lives") {
+  const RunResult result = RunServerText(
+      "servers seed=30003 nodes=6 latency=500us jitter=1000us node-timeout=3000ms replace-after=7s "
+      "rests=on founders=on copies=2 reads=auto\n"
+      "+0s on founding 3ms link $other $node cut\n+5.965s wipe n1 for=319ms\n"
+      "+5.966s pause n3 for=5s\n+15.369s heal\n");
+  CHECK(FirstBrokenRule(result).empty());
+  CHECK_FALSE(
+      std::regex_search(result.trace, std::regex(R"(n1 +config epoch 0 -> \d+ \(election\))")));
+}
+
+TEST_CASE("a disk that has hung for less than the controller's patience moves no primary") {
+  const RunResult result = RunServerText(
+      "servers seed=1 nodes=3 latency=100us jitter=100us sync-threads=32 shards=24\n"
+      "+16s measure\n+20s disk n1 hangs for=700ms\n+26s heal\n");
+  CHECK(FirstBrokenRule(result).empty());
+  CHECK_FALSE(absl::StrContains(result.trace, "makes no progress"));
+}
+
+TEST_CASE("a controller that cannot dial makes room for one that replaces a lost voter") {
+  const RunResult result = RunServerText(
+      "servers seed=1 nodes=4 latency=100us jitter=0us node-timeout=1000ms replace-after=5s\n"
+      "+5s link $controller all blocks out\n+8s lose n0\n+20s heal\n");
+  CHECK(FirstBrokenRule(result).empty());
+  const size_t weak =
+      result.trace.find("survives the failure of 0 more", result.trace.find("# lose"));
+  CHECK(result.trace.find("the voters are", weak) < result.trace.find("# heal"));
 }
 
 }  // namespace

@@ -223,6 +223,17 @@ bool Controller::ChangeVoters(std::vector<Seat> voters, Proposal& proposal) {
   };
   if (!majority([this](const Seat& voter) { return metadata_.Reaches(voter); })) return false;
   if (!probe_ || now_ - probe_->second > options_.node_timeout) {
+    // Pings need this node's own links. If it cannot open them, another voter has to do this.
+    const auto is_mute = [this](const Seat& voter) {
+      return voter != metadata_.seat() && metadata_.Reaches(voter) &&
+             table_.facts(voter.node).answered_ping_of < probe_->second;
+    };
+    if (probe_ &&
+        2 * static_cast<size_t>(std::ranges::count_if(voters, is_mute)) >= voters.size()) {
+      probe_.reset();
+      metadata_.agreement().consensus().Resign(now_);
+      return false;
+    }
     probe_ = {metadata_.applied().stamp.number + 1, now_};
     proposal.Edit();
     for (const Seat& voter : voters) heartbeats_.Ping(voter.node);

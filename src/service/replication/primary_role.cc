@@ -223,6 +223,10 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
                                    .synced = copy_.disk().kept()};
   work.checks_restart = !leader_ && !successors_ && ChecksRestart() &&
                         context_.Now() - since_ < options.ReportValidity();
+  if (hung_at_ && *hung_at_ != work.synced) {
+    hung_at_.reset();
+    context_.process().disk_hung = Instant::InfinitePast();
+  }
   work.disk_hung = context_.process().disk_hung;
   std::vector<Instant> heard = {context_.Now()};
   if (leader_) {
@@ -242,6 +246,7 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
   const std::optional<Obstacle> obstacle = context_.control().ReportWork(work);
   if (obstacle == Obstacle::kDisk) {
     context_.process().disk_hung = context_.Now();
+    hung_at_ = work.synced;
     context_.Say(absl::UnavailableError(
         "this node is about to lose the shard, because a sync of its data does not end while a "
         "replica has synced the same records: check this node's disk"));

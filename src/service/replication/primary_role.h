@@ -66,6 +66,7 @@ class PrimaryRole {
   std::map<LinkId, FollowMessage> followers_;      // They wait until this node leads.
   std::optional<std::vector<NodeId>> successors_;  // While this node steps down.
   Instant stepped_down_;
+  std::optional<uint64_t> hung_at_;  // The offset at which this copy has told that the disk hangs.
   std::optional<Leader> leader_;
 };
 

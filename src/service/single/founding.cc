@@ -166,6 +166,8 @@ void NoteMissingFounders(const Founding& founding, const ClusterView& view,
 
 std::optional<NodeId> FormerSelf(const Founding& founding, const ClusterView& view) {
   if (view.record() != nullptr || !TagOf(view.self())) return std::nullopt;
+  // Gossip tells no slots, so those that have no owner here may be the former self's.
+  if (view.slots().AssignedCount() < kSlotCount) return std::nullopt;
   // Founders that have only swapped their addresses are no more than the list has.
   const std::vector<Endpoint>& list = founding.founders;
   if (CallRoll(list, view.self().bus, view).founders.size() <= list.size()) return std::nullopt;
