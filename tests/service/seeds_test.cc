@@ -429,7 +429,7 @@ class RandomFounding {
 };
 
 TEST_CASE("Bare nodes find each other by seeds, and agree on a record and on the owners of slots") {
-  sim::Cluster cluster(/*seed=*/1, Options());
+  sim::Cluster cluster(/*seed=*/1, Options::Loopback());
   const auto with_record = [](Options& options) {
     options.use_record = true;
     options.voting = Voting::kAlways;
