@@ -108,6 +108,7 @@ bool Allowance::ServesWithout(const record::Version& version, const std::set<Nam
 
 std::vector<record::VersionPtr> Allowance::WithLateSets(
     std::vector<record::VersionPtr> versions) const {
+  if (record_.newest() == nullptr) return versions;
   for (record::VersionPtr& version : versions) {
     auto content = std::make_shared<record::Content>(*version->content);
     for (record::Row& row : content->rows) {
@@ -122,7 +123,7 @@ std::vector<record::VersionPtr> Allowance::WithLateSets(
 
 std::set<Name> Allowance::MayStayBroken(std::vector<Name> wanted, const std::set<Name>& down,
                                         const std::vector<record::VersionPtr>& versions) const {
-  if (hidden_loss_ || versions.empty()) return {};
+  if (hidden_loss_ || record_.newest() == nullptr) return {};
   std::set<Name> broken;
   for (Name& name : wanted) {
     std::set<Name> more = broken;
