@@ -14,6 +14,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "model/slot_sets.h"
+#include "service/copy/changed_slots.h"
 #include "service/copy/failed_calls.h"
 #include "service/copy/machine_calls.h"
 #include "service/copy/request_journal.h"

@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "service/copy/changed_slots.h"
 #include "service/copy/copy_machine.h"
 
 namespace clusterkit {
