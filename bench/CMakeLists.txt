@@ -1,6 +1,7 @@
 # Measurements to be run by hand: see the comments at their beginning. The tests try the command
 # lines of those that are not named here.
-clusterkit_not_quick(client_load digests hot_paths lossy_week placement replication session_load)
+clusterkit_not_quick(client_load digests hot_paths lossy_week ownership placement replication
+  session_load)
 
 add_executable(sim_speed sim_speed.cc)
 target_link_libraries(sim_speed PRIVATE clusterkit::sim absl::str_format)
@@ -40,6 +41,11 @@ if(TARGET clusterkit_server)
   add_executable(session_load session_load.cc)
   target_link_libraries(session_load PRIVATE clusterkit::client)
   clusterkit_warnings(session_load)
+  add_executable(ownership ownership.cc)
+  target_include_directories(ownership PRIVATE ${PROJECT_SOURCE_DIR}/src
+    ${PROJECT_SOURCE_DIR}/tests)
+  target_link_libraries(ownership PRIVATE clusterkit::server)
+  clusterkit_warnings(ownership)
   add_executable(replication replication.cc)
   target_link_libraries(replication PRIVATE clusterkit::server)
   clusterkit_warnings(replication)

@@ -54,6 +54,7 @@ PUBLIC: Dict[str, str] = {
     "event.h": "model",
     "fault_injection.h": "model",
     "first_release.h": "model",
+    "grant.h": "model",
     "message.h": "model",
     "metrics.h": "model",
     "node_details.h": "model",
@@ -87,6 +88,7 @@ PUBLIC: Dict[str, str] = {
     "state_store.h": "port",
     "transport.h": "port",
     "node.h": "node",
+    "ownership.h": "node",
     "view_publisher.h": "node",
 }
 

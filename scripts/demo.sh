@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Shows a failover among six kvservers, and then a service that grows and heals by itself.
+# Shows workers that share their jobs, a service that grows and heals by itself, and a failover
+# among six kvservers.
 #
 #   scripts/demo.sh [--node-timeout MS] [--keys N] [--tls] [--keep]
 #
@@ -11,6 +12,7 @@ cd "$(dirname "$0")/.."
 
 printf 'Dependencies and build\n'
 scripts/install_deps.sh --demo
-scripts/build.sh release kvserver sharded_counter
-python3 -B scripts/demo.py --server build/release/bin/kvserver "$@"
-exec python3 -B scripts/demo_growth.py build/release/bin/sharded_counter
+scripts/build.sh release workers sharded_counter kvserver
+python3 -B scripts/demo_workers.py build/release/bin/workers
+python3 -B scripts/demo_growth.py build/release/bin/sharded_counter
+exec python3 -B scripts/demo.py --server build/release/bin/kvserver "$@"

@@ -11,7 +11,7 @@ case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; es
 
 build=(g++ make cmake ninja-build ccache pkg-config libabsl-dev libprotobuf-dev protobuf-compiler
        libuv1-dev libssl-dev libcpp-httplib-dev libncurses-dev nlohmann-json3-dev python3 openssl)
-demo=(redis-tools)
+demo=(redis-tools libsqlite3-dev)
 test=(catch2 libbenchmark-dev redis-server spin python3-redis python3-yaml iproute2 librocksdb-dev
       curl git)
 # Any node will do that has npm.

@@ -4,8 +4,8 @@
   scripts/mutants.sh                   all mutants of tests/mutants
   scripts/mutants.sh vote lease        those with one of these words in their name
   scripts/mutants.sh --sample 6        six of them; which ones depends on the commit, or on --seed
-  scripts/mutants.sh --by campaign     asks tests of this kind only: unit, scenario, campaign or
-                                       servers; the last tells the runs until it noticed
+  scripts/mutants.sh --by campaign     asks tests of this kind only: unit, scenario, campaign,
+                                       servers or groups; these two tell the first seed that fails
   scripts/mutants.sh --list            tells the mutants, with the rule that each breaks
   scripts/mutants.sh --check           whether each is still about one place in the sources
   scripts/mutants.sh --selftest        proves that --check finds what it is for
@@ -43,6 +43,7 @@ KINDS = {
     "scenario": ["scenario_test", "service_sim_test", "deployment_test", "sim_test"],
     "campaign": ["clusterkit-sim"],
     "servers": ["clusterkit-sim"],
+    "groups": ["clusterkit-sim"],
 }
 SEEDS = "0-299"
 SERVER_SEEDS = "1-500"
@@ -306,8 +307,8 @@ def commands_of(kind: str, faults: str) -> Iterator[Tuple[List[str], str]]:
                 yield [program, "--replay", str(script)], r"^  (?!excused)([a-z-]+: .*?)$"
             yield ([program, "--seeds", SEEDS, "--jobs", "1", "--no-coverage"],
                    r"^seed \d+:\n  (.*?)$")
-        elif kind == "servers":
-            yield ([program, "--servers", "--seeds", SERVER_SEEDS, "--jobs", "1",
+        elif kind in ("servers", "groups"):
+            yield ([program, f"--{kind}", "--seeds", SERVER_SEEDS, "--jobs", "1",
                     *(["--faults", faults] if faults else [])],
                    r"^(seed \d+:\n  .*?)$")
         elif kind == "scenario":

@@ -60,6 +60,8 @@ stage "simulation of upgrades" \
   logged upgrade "$bin/clusterkit-sim" --upgrade --no-large --seeds "$band" --out "$out"
 stage "simulation of servers" \
   logged servers "$bin/clusterkit-sim" --servers --seeds "$band" --out "$out/servers"
+stage "simulation of groups" \
+  logged groups "$bin/clusterkit-sim" --groups --seeds "$band" --out "$out/groups"
 stage "faults against real processes: seed $first" logged nemesis \
   python3 -B tests/process/nemesis/run.py --seed "$first" --bin "$bin" --out "$out"
 

@@ -1,18 +1,19 @@
 # Layers 0 to 3 and the ports: the protocol. Abseil only.
-set(node_headers node.h view_publisher.h)
+set(node_headers node.h ownership.h view_publisher.h)
 file(GLOB core_headers CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}/include/clusterkit
   ${PROJECT_SOURCE_DIR}/include/clusterkit/*.h)
 list(REMOVE_ITEM core_headers ${node_headers})
 
 clusterkit_library(core
   HEADERS ${core_headers}
-  INTERNAL_API engine/hosted/progress_watch.h engine/hosted/reports.h engine/shard/copy_sets.h
-    model/shard_index.h
+  INTERNAL_API engine/group/load_estimate.h engine/hosted/progress_watch.h engine/hosted/reports.h
+    engine/shard/copy_sets.h model/shard_index.h
   SOURCES
     base/crc16.cc
     base/hex.cc
     base/random.cc
     base/utf8.cc
+    model/client_protocol.cc
     model/cluster_view.cc
     model/copy_set.cc
     model/describe.cc
@@ -42,6 +43,9 @@ clusterkit_library(core
     engine/gossip/vote_ledger.cc
     engine/gossip/voter_admission.cc
     engine/gossip/voter_hearing.cc
+    engine/group/load_estimate.cc
+    engine/group/load_shares.cc
+    engine/group/shares.cc
     engine/hosted/progress_watch.cc
     engine/hosted/reports.cc
     engine/hosted/vacancies.cc
@@ -63,6 +67,7 @@ clusterkit_library(core
     engine/record/leases.cc
     engine/record/note.cc
     engine/record/proposal.cc
+    engine/record/proposal_group.cc
     engine/record/proposal_hosted.cc
     engine/record/recovery.cc
     engine/record/switch.cc
@@ -129,6 +134,7 @@ clusterkit_library(core
     core/record/projection.cc
     core/record/record_commands.cc
     core/record/record_decider.cc
+    core/record/slot_assigner.cc
     core/record/status.cc
     core/record/succession.cc
     core/record/switching_decider.cc

@@ -25,7 +25,7 @@ trap 'rm -rf "$work"' EXIT
 # W1 one ballot of the switch comes into force.  W2 no node stays sealed.
 # G1, G2 a forced generation costs no later write, no newer version.  G3 a side ends in one.
 # F1 founders make one cluster.  F2 all founders end in it.  E1 a repeated write counts once.
-# Q1 no read is stale.
+# Q1 no read is stale.  T1 the tokens of a slot grow.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
 election    | -                   | pass    |
@@ -120,6 +120,15 @@ confirmed_reads | IGNORES_READ_MODE   | Q1      | -DIGNORES_READ_MODE
 confirmed_reads | TRUSTS_ANY_ELECTION | Q1      | -DTRUSTS_ANY_ELECTION
 confirmed_reads | KEEPS_READS         | Q1      | -DKEEPS_READS
 confirmed_reads | NO_ECHO             | Q1      | -DNO_ECHO
+groups      | -              | pass    |
+groups      | REACH_MOVE     | reached | -DREACH_MOVE
+groups      | NO_FENCE       | O1      | -DNO_FENCE
+groups      | BACKS_OLD      | O1      | -DBACKS_OLD
+groups      | DRAINS_UNSAVED | O1      | -DDRAINS_UNSAVED
+groups      | KEEPS_LEASE    | O1      | -DKEEPS_LEASE
+groups      | RELEASES_EARLY | O1      | -DRELEASES_EARLY
+groups      | ANY_TERM       | O1      | -DANY_TERM
+groups      | KEEPS_TERM     | T1      | -DKEEPS_TERM
 repeats     | -                     | pass |
 repeats     | FORGETS_SILENTLY      | E1   | -DFORGETS_SILENTLY
 repeats     | RESTART_KEEPS_HORIZON | E1   | -DRESTART_KEEPS_HORIZON

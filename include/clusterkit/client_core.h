@@ -51,6 +51,7 @@ class ClientCore {
     std::string data = {};
     Instant deadline = Instant::InfiniteFuture();  // It is kept to a millisecond.
     Done done = nullptr;
+    bool owner = false;  // Instead of a read. The result is for client::ParseOwner.
   };
 
   // To be carried out in this order.

@@ -6,11 +6,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
@@ -30,6 +33,7 @@ struct Request {
   bool write = false;
   bool fast = false;
   std::optional<absl::Time> since = {};  // Set for a write that counts once.
+  bool owner = false;
   friend bool operator==(const Request&, const Request&) = default;
 };
 
@@ -66,6 +70,7 @@ struct Hello {
   std::string cluster_name = {};
   uint64_t max_request_bytes = 0;
   uint64_t max_frame_bytes = 0;
+  bool names_owners = false;
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 
@@ -89,6 +94,17 @@ struct Answers {
   std::string farewell = {};
   friend bool operator==(const Answers&, const Answers&) = default;
 };
+
+// The answer to Request::owner.
+struct Owner {
+  Endpoint address;  // That the owner was started with.
+  NodeId id;
+  uint64_t token = 0;
+  std::map<std::string, std::string> metadata = {};  // See NodeDetails.
+  friend bool operator==(const Owner&, const Owner&) = default;
+};
+std::string FormatOwner(const Owner& owner);
+absl::StatusOr<Owner> ParseOwner(std::string_view text);  // InvalidArgument: malformed.
 
 }  // namespace clusterkit::client
 

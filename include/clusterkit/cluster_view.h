@@ -5,9 +5,11 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -66,6 +68,8 @@ class ServeLease {
   void EndReads();
   // Control side only. After it Extend has no effect.
   void Revoke();
+  // Control side only. Revoke() calls the last `watcher`, before any peer hears of it.
+  void WhenRevoked(std::function<void()> watcher) const { watcher_ = std::move(watcher); }
 
  private:
   static Instant Load(const std::atomic<int64_t>& ns) {
@@ -74,6 +78,7 @@ class ServeLease {
 
   std::atomic<int64_t> until_ns_{INT64_MIN}, reads_until_ns_{INT64_MIN}, safe_until_ns_{INT64_MIN};
   bool revoked_ = false;
+  mutable std::function<void()> watcher_;
 };
 
 enum class DownReason : uint8_t {
@@ -93,6 +98,7 @@ struct OwnSituation {
   std::shared_ptr<const OpenSlots> open_slots;          // Null: none.
   std::shared_ptr<const ShardCopies> copies = nullptr;  // Null: no safe writes.
   std::shared_ptr<const RecordStatus> record = nullptr;  // Its voters are among the nodes.
+  std::shared_ptr<const ServeLease> grant_lease = nullptr;  // Null: `lease`.
 };
 
 struct ViewedNodes;
@@ -149,6 +155,11 @@ class ClusterView {
   // Until this moment no other node acknowledges a write to this node's slots, so a read needs no
   // confirmation. It is serve_until(), unless Options::confirms_reads is set or was until lately.
   Instant reads_until() const { return own_.lease->reads_until(); }
+  // The lease of this node's grants. Never null. It outlasts serve_until() when a member of a group
+  // releases some of the slots that this view shows.
+  const std::shared_ptr<const ServeLease>& grant_lease() const {
+    return own_.grant_lease != nullptr ? own_.grant_lease : own_.lease;
+  }
 
   // The record names the voters. Without a record, a voter is a primary that owns at least one
   // slot, or a node with Voting::kAlways or kWitness.

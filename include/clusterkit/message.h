@@ -35,6 +35,8 @@ inline constexpr uint64_t kFeatureNodeDetails = uint64_t{1} << 4;
 inline constexpr uint64_t kFeatureVoting = uint64_t{1} << 5;
 inline constexpr uint64_t kSupportedFeatures =
     kFeatureDigestHeartbeat | kFeatureNodeDetails | kFeatureVoting;
+// The sender has Options::group. Both ends of a link must agree in this.
+inline constexpr uint64_t kFeatureGroup = uint64_t{1} << 6;
 
 struct Hello {
   uint32_t min_version = kProtocolVersion, max_version = kProtocolVersion;

@@ -3,8 +3,13 @@
 #ifndef CLUSTERKIT_NODE_H_
 #define CLUSTERKIT_NODE_H_
 
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -19,12 +24,15 @@
 #include "clusterkit/node_core.h"
 #include "clusterkit/observer.h"
 #include "clusterkit/options.h"
+#include "clusterkit/ownership.h"
 #include "clusterkit/state_store.h"
 #include "clusterkit/trace.h"
 #include "clusterkit/transport.h"
 #include "clusterkit/view_publisher.h"
 
 namespace clusterkit {
+
+class TokenTable;
 
 // A NodeCore with its effects carried out. Loop thread only, except where noted. A Node starts
 // no thread and never logs: it reports by Events. Only a broken invariant aborts the process.
@@ -58,6 +66,32 @@ class Node {
   std::shared_ptr<const ClusterView> view() const;
   // For a ViewReader: the cheap way to look at every request.
   const ViewPublisher& views() const;
+  // The token of a slot that this member of a group owns at this moment: see grant.h. It takes no
+  // lock, and reads the loop's clock.
+  std::optional<uint64_t> TokenFor(SlotId slot) const;
+  std::optional<uint64_t> TokenFor(std::string_view key) const { return TokenFor(SlotForKey(key)); }
+  // For a Group, whose TokenFor outlasts its node. Other hosts do not call this.
+  std::shared_ptr<const TokenTable> tokens() const;
+
+  // --- Groups: docs/groups.md --------------------------------------------------------------
+  // Has this node join or found a group, whose members share the slots and hold no data. The host
+  // owes the node no reports, and hears of troubles by Observer::OnWarning. Leave() releases the
+  // slots and the vote, and commands that change slots or roles are refused. Base each Reconfigure
+  // on options(). InvalidArgument: a field is out of range. FailedPrecondition: the node was not
+  // started with Options::ForGroup(), cannot keep a record, or has joined already.
+  absl::Status JoinGroup(Ownership ownership);
+  // Replaces the group's configuration, if it has `if_version`; before the first change that is 0.
+  // After OK, `done` is called once, unless it is null or the node is destroyed: with the new
+  // version, or Aborted if the version was another. After DeadlineExceeded (four node timeouts) and
+  // Unknown, the change may take effect or not. InvalidArgument, ResourceExhausted: the limits of
+  // Ownership. FailedPrecondition: before JoinGroup, or after the node's departure.
+  absl::Status SetConfig(std::string value, std::optional<uint64_t> if_version,
+                         absl::AnyInvocable<void(absl::StatusOr<uint64_t>)> done);
+  // Has the group share the load, and no longer the number of slots. Call it every few seconds with
+  // a rate that is averaged over at least that long. Slots that it omits have no load, and those
+  // of other members are ignored. InvalidArgument: see SlotLoad. FailedPrecondition: before
+  // JoinGroup.
+  absl::Status ReportLoad(std::span<const SlotLoad> loads);
 
   // --- What the host owes the node ---------------------------------------------------------
   // On every change of the replication link and often while data flows (a few times a second).

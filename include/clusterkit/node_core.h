@@ -125,6 +125,7 @@ class NodeCore {
   virtual void ReportStepDown(const std::optional<std::vector<NodeId>>& /*successors*/,
                               Instant /*now*/) {}
   virtual void ReportHosting(std::shared_ptr<const record::HostReport> report, Instant now) = 0;
+  virtual void ReportOwner(std::shared_ptr<const record::OwnerReport> report, Instant now) = 0;
   virtual void ReportSlotsTransferred(uint64_t number, const SlotSet& slots, Instant now) = 0;
 
   // --- Commands: not OK means that nothing changed. See Node for each. -----------------------

@@ -184,12 +184,24 @@ struct Options {
   // this number. The controller's value counts. Can change at run time.
   size_t max_mesh_nodes = 16;
 
+  // --- Grants: docs/groups.md ------------------------------------------------------------------
+
+  // The node is a member of a group: it owns slots and holds no data. Set it by ForGroup(). Members
+  // of a group and other nodes refuse each other. It cannot change at run time.
+  bool group = false;
+  // The tokens of a cluster that this node founds begin above this number, plus the microseconds
+  // since the node's start. At most 2^61. Unset: Node::Start takes the microseconds since 1970, so
+  // that tokens grow even if all state files are lost. Read once, at the start.
+  std::optional<uint64_t> token_floor = std::nullopt;
+
   // The defaults above: one data centre.
   static Options Lan();
   // Lan() with node_timeout 30 s: links with a long or uneven round trip.
   static Options Wan();
   // Lan() with node_timeout 1 s: demos and tests on one machine.
   static Options Loopback();
+  // Lan() for Node::JoinGroup, with node_timeout 2.5 s, and so a lease of 2 s.
+  static Options ForGroup();
 
   // InvalidArgument naming field, value and allowed range.
   absl::Status Validate() const;

@@ -17,10 +17,11 @@
 
 namespace clusterkit {
 
-// What passes between a node and a Service with many shards. Other hosts have no use for these.
+// What passes between a node and the library's other parts. Hosts have no use for these.
 namespace record {
 struct Hosting;
 struct HostReport;
+struct OwnerReport;
 }  // namespace record
 
 // The newest committed version of the record that this node has applied.

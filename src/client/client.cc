@@ -49,13 +49,14 @@ class Client::Impl : private client::Links::Listener {
   }
 
   absl::Status Submit(SlotId slot, bool write, std::string data, Done done,
-                      const CallOptions& options) {
+                      const CallOptions& options, bool owner = false) {
     ClientCore::Call call{slot,
                           write,
                           options.fast,
                           std::move(data),
                           Now() + options.timeout.value_or(timeout_),
-                          std::move(done)};
+                          std::move(done),
+                          owner};
     const std::lock_guard lock(mutex_);
     CLUSTERKIT_RETURN_IF_ERROR(core_->Submit(call));
     // Calls that come until the thread gets to it travel in one frame.
@@ -63,7 +64,8 @@ class Client::Impl : private client::Links::Listener {
     return absl::OkStatus();
   }
 
-  Result Await(SlotId slot, bool write, std::string data, const CallOptions& options) {
+  Result Await(SlotId slot, bool write, std::string data, const CallOptions& options,
+               bool owner = false) {
     if (std::this_thread::get_id() == thread_id_) {
       return absl::FailedPreconditionError(
           "a callback of a Client must not wait for it: use WriteAsync or ReadAsync");
@@ -73,7 +75,8 @@ class Client::Impl : private client::Links::Listener {
     Done done = [promise = std::move(promise)](Result answer) mutable {
       promise.set_value(std::move(answer));
     };
-    CLUSTERKIT_RETURN_IF_ERROR(Submit(slot, write, std::move(data), std::move(done), options));
+    CLUSTERKIT_RETURN_IF_ERROR(
+        Submit(slot, write, std::move(data), std::move(done), options, owner));
     return result.get();
   }
 
@@ -162,6 +165,11 @@ Client::Result Client::Write(Target target, std::string record, const CallOption
 }
 Client::Result Client::Read(Target target, std::string query, const CallOptions& options) {
   return impl_->Await(target.slot, /*write=*/false, std::move(query), options);
+}
+absl::StatusOr<Client::Owner> Client::OwnerOf(Target target, const CallOptions& options) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const std::string text, impl_->Await(target.slot, /*write=*/false, "",
+                                                                   options, /*owner=*/true));
+  return client::ParseOwner(text);
 }
 absl::Status Client::WriteAsync(Target target, std::string record, Done done,
                                 const CallOptions& options) {

@@ -390,6 +390,10 @@ void ClientCore::Impl::Attempt(Calls::iterator entry, KnownNode& node, Instant n
                 absl::StrCat("a request of ", call.data.size(), " bytes, the limit is ", most,
                              " (ServiceOptions::max_request_bytes)"));
   }
+  if (call.owner && !node.hello.value_or(client::Hello()).names_owners) {
+    return Fail(entry, absl::StatusCode::kUnimplemented,
+                client::Quote(node, "this node names no owners: upgrade it to release 0.3"));
+  }
   if (call.write && !open.since && !node.lacks_once) {
     const auto hint = hints_.find(call.slot);
     const bool hinted = hint != hints_.end() && now < hint->second.until;
@@ -399,7 +403,8 @@ void ClientCore::Impl::Attempt(Calls::iterator entry, KnownNode& node, Instant n
   open.at = now;
   SweepBy(now + options_.suspect_after);
   FrameFor(node, call.data.size() + client::kEnvelopeBytes, now)
-      .requests.push_back({entry->first, call.slot, call.data, call.write, call.fast, open.since});
+      .requests.push_back(
+          {entry->first, call.slot, call.data, call.write, call.fast, open.since, call.owner});
 }
 
 // REQUIRES: the node is ready.

@@ -70,6 +70,7 @@ absl::StatusOr<placement::Forecast> ForecastOf(const Overview& overview) {
 absl::StatusOr<Overview> LookAtPlacement(const Session& session) {
   CLUSTERKIT_ASSIGN_OR_RETURN(Overview overview, session.Look());
   if (overview.has_placement()) return overview;
+  if (overview.group()) return ops::NotForGroups();
   return absl::FailedPreconditionError(
       "this cluster has one shard in each process, and so no placement: only its program moves "
       "slots (Service::MoveSlots). A cluster that is founded with --seeds places its shards");

@@ -40,9 +40,11 @@ void SayLosses(const Session& session, const v1::Losses& losses, const Overview&
         "again:");
     for (const std::string& voter : losses.lost_voters())
       session.Say(absl::StrCat("  ", roster.NameOf(voter), " (", ops::ShortId(voter), ")"));
-    session.Say(
-        "Any shard may lose the last writes, if the others took some without the nodes that are "
-        "left.");
+    session.Say(overview.group()
+                    ? "The last changes of the configuration may be lost, if the others made some "
+                      "without the nodes that are left."
+                    : "Any shard may lose the last writes, if the others took some without the "
+                      "nodes that are left.");
   }
   for (const v1::Losses::Shard& shard : losses.shards()) {
     session.Say(absl::StrCat(

@@ -164,9 +164,10 @@ absl::Status NodeCore::Impl::Reconfigure(const Options& options, Instant now) {
       options.max_frame_bytes != process_.options.max_frame_bytes ||
       options.max_link_queue_bytes != process_.options.max_link_queue_bytes ||
       options.redis_peers != process_.options.redis_peers ||
+      options.group != process_.options.group ||
       options.seed != process_.options.seed) {
     return absl::InvalidArgumentError(
-        "name, seed, redis_peers, and limits of nodes, frames and queues are fixed at the "
+        "name, seed, redis_peers, group, and limits of nodes, frames and queues are fixed at the "
         "start");
   }
   if (options.voting == Voting::kWitness &&

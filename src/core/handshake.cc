@@ -114,6 +114,7 @@ void Handshake::SendHello(const Link& link) {
   hello.shard = self().shard;
   hello.incarnation = process_.incarnation;
   hello.receiver_host = link.remote_host;
+  if (options_.group) hello.features |= kFeatureGroup;
   connections_.Say(link.id, std::move(hello));
 }
 
@@ -122,6 +123,10 @@ std::optional<Goodbye> Handshake::ObjectionTo(const Link& link, const Hello& hel
     return Goodbye{Goodbye::Reason::kClusterName,
                    absl::StrCat("cluster name is '", options_.cluster_name, "', not '",
                                 hello.cluster_name, "'")};
+  }
+  if (((hello.features & kFeatureGroup) != 0) != options_.group) {
+    return Goodbye{Goodbye::Reason::kClusterName,
+                   "a group's members and other nodes cannot share a cluster: correct the seeds"};
   }
   if (hello.max_version < kProtocolVersion || hello.min_version > kProtocolVersion) {
     return Goodbye{Goodbye::Reason::kVersion,

@@ -51,6 +51,7 @@ class NodeCore::Impl final : public NodeCore {
   void ReportDataPresent(bool present, Instant now) override;
   void ReportStepDown(const std::optional<std::vector<NodeId>>& successors, Instant now) override;
   void ReportHosting(std::shared_ptr<const record::HostReport> report, Instant now) override;
+  void ReportOwner(std::shared_ptr<const record::OwnerReport> report, Instant now) override;
   void EndAuthority() override {
     shard_.serving.Revoke();
     decider_->EndAuthority();

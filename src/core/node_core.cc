@@ -237,6 +237,12 @@ void NodeCore::Impl::ReportHosting(std::shared_ptr<const record::HostReport> rep
   if (!process_.gone) Settle();
 }
 
+void NodeCore::Impl::ReportOwner(std::shared_ptr<const record::OwnerReport> report, Instant now) {
+  Begin(now);
+  process_.owner = std::move(report);
+  if (!process_.gone) Settle();
+}
+
 Ready NodeCore::Impl::TakeReady() {
   return outbox_.Take([this] { return MakeState(); });
 }

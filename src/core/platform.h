@@ -41,7 +41,10 @@ struct Process {
   bool gone = false;                   // The node has stopped, has left, or has ended as a twin.
   std::optional<uint64_t> store = {};  // StateStore::Identity(). Empty: the node keeps no record.
   uint64_t notes = 0;                  // How many notes about the record this process has made.
-  std::shared_ptr<const record::HostReport> host = nullptr;  // See Node::ReportHosting.
+  std::shared_ptr<const record::HostReport> host = nullptr;    // See Node::ReportHosting.
+  std::shared_ptr<const record::OwnerReport> owner = nullptr;  // Of a member of a group.
+  Instant began = now;
+  uint64_t token_floor = options.token_floor.value_or(0);
 };
 
 // A part keeps only the references that it uses, so its header shows what the part can change.

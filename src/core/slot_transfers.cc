@@ -153,7 +153,7 @@ void SlotTransfers::OnLost(const SlotSet& lost) {
     exported = exported && mark != nullptr && mark->direction == SlotMigration::kExporting;
   });
   if (!exported) {
-    shard_.serving.Revoke();
+    shard_.serving.OnSlotsLost();
     heartbeats_.Announce();  // The new owner announces exported slots itself.
   }
   shard_.slot_marks.OnLost(lost);

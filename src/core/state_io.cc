@@ -64,7 +64,7 @@ absl::Status CheckState(const PersistentState& state, const Options& options) {
   return absl::OkStatus();
 }
 
-absl::Status CheckRecord(const PersistentState& state, bool carried) {
+absl::Status CheckRecord(const PersistentState& state, bool carried, bool group) {
   if (state.record.empty()) return absl::OkStatus();
   const std::optional<record::Saved> saved = record::DecodeSaved(state.record);
   if (!saved || (saved->consensus && saved->consensus->self.node != state.self)) {
@@ -76,6 +76,14 @@ absl::Status CheckRecord(const PersistentState& state, bool carried) {
     return absl::AlreadyExistsError(
         "state: this is a copy of the state of a node that runs, and its peers have refused it. "
         "Remove the copied state and data, and the node joins as a new member");
+  }
+  const record::Content* content =
+      saved->consensus ? saved->consensus->committed->content.get() : nullptr;
+  if (content != nullptr && content->decides() && content->group != group) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "state: the file is of ", group ? "a cluster with data, and this node is of a group"
+                                        : "a group, and this node is not",
+        ". Give this node another directory or port"));
   }
   if (carried) return absl::OkStatus();
   return absl::InvalidArgumentError(
@@ -155,7 +163,8 @@ absl::StatusOr<std::unique_ptr<NodeCore>> NodeCore::Impl::Make(const Options& op
                                   std::move(self), nullptr);
   }
   if (absl::Status status = CheckState(*state, options); !status.ok()) return status;
-  if (absl::Status status = CheckRecord(*state, store && !options.redis_peers); !status.ok())
+  const bool carried = store && !options.redis_peers;
+  if (absl::Status status = CheckRecord(*state, carried, options.group); !status.ok())
     return status;
   Rng draw(seed);
   KnownNode self;

@@ -17,10 +17,10 @@ const std::shared_ptr<const ClusterView>& Topology::View() {
       &view_->copies() == shard_.copy_sets.copies().get() && view_->record() == record_.get();
   if (current) return view_;
   lease_ = serving.lease().get();
-  view_ =
-      table_.BuildView(++version_, {serving.state(), serving.reason(), shard_.data_guard.active(),
-                                    options_.allow_reads_when_down, serving.lease(),
-                                    shard_.slot_marks.open(), shard_.copy_sets.copies(), record_});
+  view_ = table_.BuildView(
+      ++version_, {serving.state(), serving.reason(), shard_.data_guard.active(),
+                   options_.allow_reads_when_down, serving.lease(), shard_.slot_marks.open(),
+                   shard_.copy_sets.copies(), record_, serving.grant_lease()});
   return view_;
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iostream>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -49,18 +50,37 @@ void SayCluster(const Overview& overview, const ops::Roster& roster) {
                    overview.min_copies(), " needed"));
 }
 
+const char* VoteOf(const Overview::Node& node, const Overview& overview) {
+  if (node.id() == overview.record().controller()) return "controller";
+  return node.voter() ? "voter" : "-";
+}
+
 void SayNodes(const Overview& overview, const ops::Roster& roster) {
   Table rows = {{"NODE", "ID", "ZONE", "HEALTH", "PRIMARIES", "COPIES", "DATA", "VOTE"}};
   for (const Overview::Node& node : overview.nodes()) {
     const ops::Roster::Load load = roster.LoadOf(node.id());
-    const bool controls = node.id() == overview.record().controller();
     rows.push_back({roster.NameOf(node.id()), ops::ShortId(node.id()),
                     node.zone().empty() ? "-" : ops::Printable(node.zone()),
                     ops::Word(node.health()), absl::StrCat(load.primaries),
                     absl::StrCat(load.copies), load.bytes == 0 ? "-" : BytesText(load.bytes),
-                    controls       ? "controller"
-                    : node.voter() ? "voter"
-                                   : "-"});
+                    VoteOf(node, overview)});
+  }
+  SayTable(rows);
+}
+
+void SayGroup(const Overview& overview, const ops::Roster& roster) {
+  const std::string& name = overview.cluster_name();
+  Say(absl::StrCat("group ", name.empty() ? "" : name + " ", "as ", roster.NameOf(overview.self()),
+                   " sees it: ", ops::Counted(overview.nodes_size(), "member", "members")));
+  std::map<std::string, int> slots;
+  for (const Overview::Shard& shard : overview.shards())
+    slots[shard.primary()] = ops::SlotsIn(shard.slots()).Count();
+  Table rows = {{"MEMBER", "ID", "ZONE", "HEALTH", "SLOTS", "VOTE"}};
+  for (const Overview::Node& node : overview.nodes()) {
+    rows.push_back({roster.NameOf(node.id()), ops::ShortId(node.id()),
+                    node.zone().empty() ? "-" : ops::Printable(node.zone()),
+                    ops::Word(node.health()), absl::StrCat(slots[node.id()]),
+                    VoteOf(node, overview)});
   }
   SayTable(rows);
 }
@@ -113,9 +133,13 @@ Exit ShowStatus(Session& session, const Arguments& /*arguments*/) {
     std::cout << ops::OverviewJson(*overview, assessment) << "\n";
   } else {
     const ops::Roster roster(*overview);
-    SayCluster(*overview, roster);
-    SayNodes(*overview, roster);
-    SayShards(*overview, roster);
+    if (overview->group()) {
+      SayGroup(*overview, roster);
+    } else {
+      SayCluster(*overview, roster);
+      SayNodes(*overview, roster);
+      SayShards(*overview, roster);
+    }
     if (!assessment.moves.empty()) Say("");
     for (const ops::Assessment::Move& move : assessment.moves)
       Say(move.percent ? absl::StrCat(move.text, ", ", *move.percent, " % done") : move.text);

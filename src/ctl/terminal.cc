@@ -97,6 +97,7 @@ std::unique_ptr<Console> OpenTerminal(SecureChannels* security) {
 
 absl::Status BackUp(const Session& session, const std::string& folder) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview overview, session.Look());
+  if (overview.group()) return ops::NotForGroups();
   std::random_device device;
   const uint64_t id = uint64_t{device()} << 32 | device() | 1;
   const absl::StatusOr<std::unique_ptr<BackupWriter>> writer =

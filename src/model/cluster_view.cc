@@ -69,6 +69,7 @@ void ServeLease::Revoke() {
   EndReads();
   until_ns_.store(INT64_MIN, std::memory_order_release);
   safe_until_ns_.store(INT64_MIN, std::memory_order_release);
+  if (watcher_) watcher_();
 }
 
 const ViewedNodes::Lists& ViewedNodes::lists() const {

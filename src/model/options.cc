@@ -90,6 +90,16 @@ Options Options::Loopback() {
   return options;
 }
 
+Options Options::ForGroup() {
+  Options options;
+  options.group = options.use_record = true;
+  options.node_timeout = absl::Milliseconds(2500);
+  options.quick_detection = true;
+  options.voting = Voting::kAlways;
+  options.require_full_coverage = options.allow_replica_migration = false;
+  return options;
+}
+
 absl::Status Options::Validate() const {
   constexpr uint64_t kAny = std::numeric_limits<uint64_t>::max();
   if (cluster_name.size() > kMaxClusterNameBytes) {
@@ -137,6 +147,10 @@ absl::Status Options::Validate() const {
     return Bad("max_voters", absl::StrCat(max_voters), "1 to 15");
   }
   if (use_record && !allow_record) return Bad("use_record", "true", "false without allow_record");
+  if (group && (!use_record || safe_writes || require_full_coverage || voting != Voting::kAlways))
+    return Bad("group", "true", "set by ForGroup(), whose use_record, safe_writes, voting and "
+                                "require_full_coverage a group needs");
+  CLUSTERKIT_RETURN_IF_ERROR(CheckSize("token_floor", token_floor.value_or(0), 0, 1ULL << 61));
   if (retire_after) {
     CLUSTERKIT_RETURN_IF_ERROR(CheckDuration("retire_after", *retire_after, absl::Milliseconds(1)));
   }

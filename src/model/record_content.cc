@@ -44,12 +44,12 @@ bool HeadIsSound(const Version& version) {
   const auto is_member = [&](const Seat& voter) {
     return content.members.Find(voter.node) != nullptr;
   };
-  return std::max({content.epoch.value, content.round, version.stamp.term, version.stamp.number}) <=
-             kGreatest &&
-         content.max_voters > 0 && content.members.size() <= kMaxMembers &&
-         content.hosted.size() <= kMaxHosted && content.copies <= kMaxCopies &&
-         content.departed.size() <= kMaxDeparted && Ascends(version.voters, &Seat::node) &&
-         std::ranges::all_of(version.voters, is_member);
+  return std::max({content.epoch.value, content.round, version.stamp.term, version.stamp.number,
+                   content.token_base}) <= kGreatest &&
+         content.fences.size() <= kSlotCount && content.max_voters > 0 &&
+         content.members.size() <= kMaxMembers && content.hosted.size() <= kMaxHosted &&
+         content.copies <= kMaxCopies && content.departed.size() <= kMaxDeparted &&
+         Ascends(version.voters, &Seat::node) && std::ranges::all_of(version.voters, is_member);
 }
 
 }  // namespace
@@ -68,6 +68,13 @@ std::vector<NodeId> Content::HostedBy(const NodeId& host) const {
     if (HostOf(replica) == host) replicas.push_back(replica.seat.node);
   }
   return replicas;
+}
+
+std::vector<NodeId> Content::RingAround(const NodeId& member) const {
+  if (!group || members.Find(member) == nullptr) return {};
+  const size_t place = members.IndexOf(member), count = members.size();
+  return {members.At((place + count - 1) % count).seat.node,
+          members.At((place + 1) % count).seat.node};
 }
 
 const Member* Content::Find(const NodeId& id) const {

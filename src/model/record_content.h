@@ -6,12 +6,15 @@
 #include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "clusterkit/copy_set.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
+#include "model/group.h"
 #include "model/record_version.h"
 #include "model/shared_list.h"
 #include "model/slot_runs.h"
@@ -37,6 +40,7 @@ struct Member {
   std::string refusal = {};  // Of that order.
   // Of a hosted replica: it is to go, and no in-sync set has named it yet.
   bool leaving = false, filling = false;
+  std::optional<ConfigAnswer> config_answer = {};  // In a group.
   friend bool operator==(const Member&, const Member&) = default;
 };
 inline const NodeId& ListKey(const Member& member) { return member.seat.node; }
@@ -75,6 +79,7 @@ struct Row {
   // The last change of the slots' primary that no in-sync set stood behind. Earlier primaries do
   // not wait for the new one's confirmations, so only the end of their leases stops them.
   uint64_t unvouched_at = 0;
+  std::optional<Revocation> revocation = {};  // In a group.
   friend bool operator==(const Row&, const Row&) = default;
 };
 inline const ShardId& ListKey(const Row& row) { return row.shard; }
@@ -125,9 +130,18 @@ struct Content {
   bool sparse = false;  // The members are too many for a mesh: see Options::max_mesh_nodes.
   bool paused = false;  // See Service::PauseCluster.
 
+  // The token of a grant is this number plus the config epoch of the row at that time.
+  uint64_t token_base = 0;
+  // Each member has a row of its own, and holds no data: see Options::group.
+  bool group = false;
+  std::vector<Fence> fences;                  // Ascending by version.
+  std::shared_ptr<const GroupConfig> config;  // Null: none was ever set.
+
   bool decides() const { return phase >= Phase::kProvisional; }
   bool IsHosted(const NodeId& id) const;
   std::vector<NodeId> HostedBy(const NodeId& host) const;
+  // In a group: the members before and after this one, which watch it as replicas would.
+  std::vector<NodeId> RingAround(const NodeId& member) const;
   const Member* Find(const NodeId& id) const;  // Among `members` and `hosted`.
   Member* Find(const NodeId& id);
   const Row* Find(const ShardId& shard) const;

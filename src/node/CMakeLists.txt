@@ -1,11 +1,15 @@
 # A member of a cluster on ports the host supplies.
 clusterkit_library(node
   HEADERS ${node_headers}
-  INTERNAL_API node/bootstrap/seed_joining.h
+  INTERNAL_API node/bootstrap/seed_joining.h node/grants/grants.h
   SOURCES
     bootstrap/seed_dialer.cc
     bootstrap/seed_joining.cc
     bootstrap/seeding.cc
+    grants/grant_desk.cc
+    grants/grants.cc
+    grants/group_member.cc
+    grants/shared_config.cc
     node.cc
     promises.cc
     pump.cc

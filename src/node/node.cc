@@ -1,5 +1,6 @@
 #include "clusterkit/node.h"
 
+#include <algorithm>
 #include <array>
 #include <random>
 #include <set>
@@ -8,9 +9,13 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "base/check.h"
 #include "base/loopback.h"
 #include "base/status_macros.h"
+#include "clusterkit/placement.h"
+#include "node/grants/group_member.h"
 #include "node/pump.h"
 
 namespace clusterkit {
@@ -47,6 +52,10 @@ absl::StatusOr<std::optional<PersistentState>> LoadState(StateStore& store) {
   return loaded.status();
 }
 
+absl::Status NoGroup() {
+  return absl::FailedPreconditionError("this node is no member of a group: call JoinGroup first");
+}
+
 // The host of a remembered peer that a closed bus will refuse; empty if there is none.
 std::string PeerOnAnotherMachine(const PersistentState& state) {
   for (const NodeRecord& node : state.nodes) {
@@ -68,6 +77,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     pump_ =
         std::make_shared<Pump>(this, Pump::Ports{deps.loop, deps.transport, deps.dialect,
                                                  deps.store, deps.observer, &views_, deps.trace});
+    if (core_->options().group) tokens_ = std::make_shared<TokenTable>();
   }
   ~Impl() override { pump_->Close(); }
 
@@ -103,6 +113,48 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   }
 
   void ReportBusy(absl::Duration held) { pump_->SendAside(core_->BusyFrames(held)); }
+
+  absl::Status JoinGroup(Node& node, Ownership ownership) {
+    if (tokens_ == nullptr || member_ != nullptr || !deps_.dialect->CarriesRecord() ||
+        !deps_.store->CarriesRecord()) {
+      return absl::FailedPreconditionError(
+          "call JoinGroup once, on a node with Options::ForGroup() whose Dialect and StateStore "
+          "carry a record");
+    }
+    if (ownership.weight < 1 || ownership.weight > placement::kMaxWeight) {
+      return absl::InvalidArgumentError(absl::StrCat("weight is ", ownership.weight, ": 1 to ",
+                                                     placement::kMaxWeight, " are allowed"));
+    }
+    CLUSTERKIT_RETURN_IF_ERROR(CheckHandlers(ownership.grants));
+    CLUSTERKIT_ASSIGN_OR_RETURN(
+        const SeedOptions seeds,
+        CheckedSeeds({ownership.seeds, ownership.expect, /*copies=*/1, ownership.look_up}));
+    GroupMember::Ports ports{
+        node, *deps_.loop,
+        [this](auto report) { core_->ReportOwner(std::move(report), deps_.loop->Now()); },
+        [this](std::string text) { pump_->Warn(std::move(text)); },
+        [loop = deps_.loop, weak = std::weak_ptr(pump_)] {
+          loop->Post([weak] {
+            if (const std::shared_ptr<Pump> pump = weak.lock()) pump->Run();
+          });
+        }};
+    auto member = std::make_unique<GroupMember>(std::move(ownership), seeds, ports, tokens_);
+    CLUSTERKIT_RETURN_IF_ERROR(member->Start());
+    member_ = std::move(member);
+    pump_->RunSoon();
+    return absl::OkStatus();
+  }
+  template <typename Fn>  // absl::Status(GroupMember&)
+  absl::Status AsMember(Fn fn) {
+    if (member_ == nullptr) return NoGroup();
+    pump_->RunSoon();
+    return fn(*member_);
+  }
+  std::optional<uint64_t> TokenFor(SlotId slot) const {
+    if (tokens_ == nullptr) return std::nullopt;
+    return tokens_->Find(slot, [this] { return deps_.loop->Now(); });
+  }
+  const std::shared_ptr<TokenTable>& tokens() const { return tokens_; }
 
   const ViewPublisher& views() const { return views_; }
   void WatchViews(std::function<void()> watcher) { pump_->WatchViews(std::move(watcher)); }
@@ -195,7 +247,17 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   Ready TakeReady() override { return core_->TakeReady(); }
   void OnSaved(uint64_t number, Instant now) override { core_->OnSaved(number, now); }
   void OnTick(Instant now) override { core_->OnTick(now); }
-  Instant NextDeadline() const override { return core_->NextDeadline(); }
+  Instant NextDeadline() const override {
+    return std::min(core_->NextDeadline(),
+                    member_ != nullptr ? member_->NextDeadline() : Instant::InfiniteFuture());
+  }
+  bool OnIdle() override {
+    if (member_ != nullptr) member_->Advance();
+    return member_ != nullptr;
+  }
+  void OnEvent(const Event& event) override {
+    if (member_ != nullptr) member_->OnEvent(event);
+  }
   bool AwaitsCommit() const override { return core_->AwaitsCommit(); }
   void OnStopped() override { core_->EndAuthority(); }
 
@@ -235,6 +297,8 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   const std::unique_ptr<NodeCore> core_;
   ViewPublisher views_;
   std::shared_ptr<Pump> pump_;
+  std::shared_ptr<TokenTable> tokens_;  // Null without Options::group.
+  std::unique_ptr<GroupMember> member_;
   std::set<LinkId> from_elsewhere_;  // Accepted, and not proven.
   std::vector<Frame> heard_;         // From one piece of bytes.
   std::array<Metrics::Traffic, kFrameKinds> received_{};
@@ -251,11 +315,13 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Options& options, const 
   const uint64_t seed = options.seed ? *options.seed : SeedFromSystem();
   const bool carried = deps.dialect->CarriesRecord() && deps.store->CarriesRecord();
   const Instant now = deps.loop->Now();
+  Options own = options;
+  if (!own.token_floor) own.token_floor = std::max<int64_t>(absl::ToUnixMicros(absl::Now()), 0);
   CLUSTERKIT_ASSIGN_OR_RETURN(
       std::unique_ptr<NodeCore> core,
       carried
-          ? NodeCore::CreateWithRecord(options, std::move(state), deps.store->Identity(), seed, now)
-          : NodeCore::Create(options, std::move(state), seed, now));
+          ? NodeCore::CreateWithRecord(own, std::move(state), deps.store->Identity(), seed, now)
+          : NodeCore::Create(own, std::move(state), seed, now));
   core->SetTracing(deps.trace != nullptr);
   core->SetThorough(deps.thorough);
   // The bus of the first release was open. Its operators hear of the change before any peer dials.
@@ -281,6 +347,21 @@ void Node::SaveState(absl::AnyInvocable<void(absl::Status)> done) {
 }
 std::shared_ptr<const ClusterView> Node::view() const { return impl_->views().Latest(); }
 const ViewPublisher& Node::views() const { return impl_->views(); }
+
+std::optional<uint64_t> Node::TokenFor(SlotId slot) const { return impl_->TokenFor(slot); }
+std::shared_ptr<const TokenTable> Node::tokens() const { return impl_->tokens(); }
+absl::Status Node::JoinGroup(Ownership ownership) {
+  return impl_->JoinGroup(*this, std::move(ownership));
+}
+absl::Status Node::SetConfig(std::string value, std::optional<uint64_t> if_version,
+                             absl::AnyInvocable<void(absl::StatusOr<uint64_t>)> done) {
+  return impl_->AsMember([&](GroupMember& member) {
+    return member.SetConfig(std::move(value), if_version, std::move(done));
+  });
+}
+absl::Status Node::ReportLoad(std::span<const SlotLoad> loads) {
+  return impl_->AsMember([&](GroupMember& member) { return member.ReportLoad(loads); });
+}
 
 void Node::ReportReplication(const ReplicationStatus& status) {
   impl_->Report([&](NodeCore& core, Instant now) { core.ReportReplication(status, now); });

@@ -36,7 +36,7 @@ absl::Status Pump::Begin(Ready first) {
 void Pump::Run() {
   if (running_ || Stopped()) return;
   const std::shared_ptr<Pump> self = shared_from_this();
-  running_ = true;
+  running_ = idle_due_ = true;
   while (!Stopped() && Step()) {
   }
   running_ = false;
@@ -98,10 +98,12 @@ bool Pump::Step() {
     held_frames_ -= batch.sends.size();
     held_events_ -= batch.events.size() + batch.record_events.size();
     Release(std::move(batch));
+    idle_due_ = true;
     return true;
   }
   Ready batch = source_->TakeReady();
   if (batch.empty()) {
+    if (std::exchange(idle_due_, false) && source_->OnIdle()) return true;
     if (after_commit_.empty() || source_->AwaitsCommit()) return false;
     urgent_ = next_save_.has_value();
     gate_ = last_save_;
@@ -177,8 +179,9 @@ void Pump::Release(Held batch) {
     if (const std::function<void()> watcher = view_watcher_) watcher();
   }
   for (const StampedEvent& event : batch.events) {
-    if (Stopped() || ports_.observer == nullptr) break;
-    ports_.observer->OnStampedEvent(event, now);
+    if (Stopped()) break;
+    source_->OnEvent(event.event);
+    if (ports_.observer != nullptr) ports_.observer->OnStampedEvent(event, now);
   }
   for (const RecordEvent& event : batch.record_events) {
     if (Stopped() || ports_.observer == nullptr) break;
@@ -269,6 +272,7 @@ void Pump::Halt(const absl::Status& cause) {
   next_save_.reset();
   ports_.loop->WakeAt(Instant::InfiniteFuture(), nullptr);
   source_->OnStopped();
+  source_->OnEvent(Halted{cause});
   ports_.transport->Shutdown();
   if (ports_.observer == nullptr) return;
   const Instant now = ports_.loop->Now();

@@ -51,6 +51,9 @@ class Pump : public std::enable_shared_from_this<Pump> {
     virtual void OnTick(Instant now) = 0;
     virtual Instant NextDeadline() const = 0;
     virtual bool AwaitsCommit() const { return false; }
+    // All effects so far are out. Returns whether the source may have given itself further inputs.
+    virtual bool OnIdle() { return false; }
+    virtual void OnEvent(const Event& /*event*/) {}  // Before the observer hears it.
     // Nothing is carried out any more: halted, or closed.
     virtual void OnStopped() = 0;
   };
@@ -133,6 +136,7 @@ class Pump : public std::enable_shared_from_this<Pump> {
   std::vector<std::string> said_;  // By the dialect, for one frame.
   bool running_ = false;
   bool run_posted_ = false;
+  bool idle_due_ = false;
   std::optional<Instant> armed_;
   Instant tick_at_;  // As the source said when the loop was armed.
   absl::Status halted_;

@@ -40,7 +40,7 @@ class Assessor {
     result_.paused = std::ranges::any_of(overview_.nodes(), [](const Overview::Node& node) {
       return IsOnline(node) && node.own().paused();
     });
-    if (LookAtCluster()) LookAtShards();
+    if (LookAtCluster()) overview_.group() ? LookAtOwners() : LookAtShards();
     for (const Overview::Node& node : overview_.nodes()) LookAt(node);
     LookAtZones();
     LookAtVoters();
@@ -65,8 +65,11 @@ class Assessor {
   // Returns whether there is a cluster.
   bool LookAtCluster() {
     const bool outside = overview_.has_record() && !overview_.record().member();
-    if (overview_.shards().empty() || outside) {
-      Add(State::kDown, outside ? "this node is no member of its cluster" : "no shard exists yet",
+    if ((overview_.shards().empty() && !(overview_.group() && overview_.has_record())) || outside) {
+      Add(State::kDown,
+          outside             ? "this node is no member of its cluster"
+          : overview_.group() ? "no group exists yet"
+                              : "no shard exists yet",
           "wait for the founding or the admission; the node's log says what it waits for");
       return false;
     }
@@ -80,6 +83,18 @@ class Assessor {
       Add(State::kDown, "some slots have no in-sync copy within reach", kWayOut, "recover");
     }
     return true;
+  }
+
+  void LookAtOwners() {
+    int owned = 0;
+    for (const Overview::Shard& shard : overview_.shards()) {
+      const Overview::Node* owner = roster_.Find(shard.primary());
+      if (owner != nullptr && IsOnline(*owner) && (shard.led() || !owner->has_own()))
+        owned += SlotsIn(shard.slots()).Count();
+    }
+    if (owned == kSlotCount) return;
+    Add(State::kDegraded, absl::StrCat(kSlotCount - owned, " slots have no owner just now"),
+        overview_.spare_voters() < 0 ? "" : "wait until a lease has run out");
   }
 
   void LookAtShards() {
@@ -259,6 +274,7 @@ class Assessor {
 
   int CountSurvived() const {
     int survived = overview_.spare_voters();
+    if (overview_.group()) return survived;
     for (const Overview::Shard& shard : overview_.shards()) {
       if (shard.slots().empty()) continue;
       survived = std::min(survived, roster_.CountLiving(shard) - std::max(min_copies(), 1));
@@ -282,7 +298,8 @@ class Assessor {
       for (const Overview::Copy& copy : shard.copies()) {
         if (roster_.Lives(copy)) ++copies[ZoneKey(roster_.Find(copy.node())->zone())];
       }
-      return shard.slots().empty() || at_most(copies, roster_.CountLiving(shard) - min_copies());
+      return shard.slots().empty() || overview_.group() ||
+             at_most(copies, roster_.CountLiving(shard) - min_copies());
     };
     return result_.survives > 0 && at_most(voters, overview_.spare_voters()) &&
            std::ranges::all_of(overview_.shards(), survives);
@@ -352,7 +369,8 @@ absl::Status CheckRemoval(const Overview& overview, const std::string& node) {
   const int64_t others = std::ranges::count_if(overview.nodes(), stays);
   const bool empties = overview.has_placement() && roster.IsOnline(node);
   for (const Overview::Shard& shard : overview.shards()) {
-    if (std::ranges::count(shard.copies(), node, &Overview::Copy::node) == 0) continue;
+    if (overview.group() || std::ranges::count(shard.copies(), node, &Overview::Copy::node) == 0)
+      continue;
     const int64_t living = std::ranges::count_if(shard.copies(), [&](const Overview::Copy& copy) {
       return roster.Lives(copy) && stays(*roster.Find(copy.node()));
     });
@@ -386,7 +404,13 @@ absl::Status CheckRemoval(const Overview& overview, const std::string& node) {
   return absl::OkStatus();
 }
 
+absl::Status NotForGroups() {
+  return Refusal("a group holds no data and shares its slots by itself: its commands are status, ",
+                 "remove and recover");
+}
+
 absl::Status CheckHandOver(const Overview& overview, const std::string& node) {
+  if (overview.group()) return NotForGroups();
   const Roster roster(overview);
   if (overview.spare_voters() < 0) return Refusal("no majority of the voters is within reach");
   const auto may_succeed = [&](const Overview::Copy& copy) {

@@ -52,6 +52,9 @@ absl::Status CheckRemoval(const Overview& overview, const std::string& node);
 // FailedPrecondition: a shard that the node leads has no successor.
 absl::Status CheckHandOver(const Overview& overview, const std::string& node);
 
+// The answer to a command about data or placement, at a group.
+absl::Status NotForGroups();
+
 // "clusterkit-ctl ADDRESS words", with the address of the node whose overview it is.
 std::string CommandLine(const Overview& overview, const std::string& words);
 

@@ -8,12 +8,14 @@ clusterkit_library(server
     event_folder.cc
     founders.cc
     framed_connections.cc
+    group.cc
     guest_room.cc
     line_clients.cc
     restore.cc
     seeds.cc
     server.cc
     server_thread.cc
+    stop_on_signal.cc
   PUBLIC clusterkit_service PkgConfig::LIBUV
   PRIVATE clusterkit_file clusterkit_uv clusterkit_wire Threads::Threads)
 

@@ -115,6 +115,7 @@ const char* TakeOption(absl::string_view name, absl::string_view value, ServerOp
   if (name == "--node-timeout") {
     const bool good = absl::ParseDuration(value, &options.node.node_timeout);
     options.node.quick_detection = options.node.quick_detection.value_or(false);
+    options.default_node_timeout = absl::ZeroDuration();  // Which no node_timeout equals.
     return good ? nullptr : "a time with its unit, such as 2s or 2000ms";
   }
   if (name == "--quick-detection") {

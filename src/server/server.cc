@@ -27,6 +27,7 @@
 #include "server/seeds.h"
 #include "server/watching.h"
 #include "server_core/server_core.h"
+#include "server_core/settings.h"
 
 namespace clusterkit {
 namespace {
@@ -64,10 +65,11 @@ absl::StatusOr<ServerCore::Contacts> PeersOf(const ServerOptions& options) {
 
 // The one shard and a guest do not wait for each other.
 int SyncThreadsOf(const ServerData& data) {
+  if (data.group) return 1;
   return data.one != nullptr ? 4 : data.machines->SyncThreads();
 }
 int ApplyThreadsOf(const ServerData& data) {
-  return data.one != nullptr ? 1 : data.machines->ApplyThreads();
+  return data.one != nullptr || data.group ? 1 : data.machines->ApplyThreads();
 }
 
 }  // namespace
@@ -121,9 +123,9 @@ class Server::Impl : public Observer {
         clients_.Listen({options_.listen_host.value_or(options_.host), options_.port}));
     if (options_.http_port != 0) {
       CLUSTERKIT_ASSIGN_OR_RETURN(
-          watching_, Watching::Start(options_, {loop_, *node_, service(), *core_.operations()}));
+          watching_, Watching::Start(options_, {loop_, *node_, *core_.operations()}));
     }
-    tick_ = std::make_unique<uv::Ticker>(&uv_, Service::kTick, [this] { Tick(); });
+    tick_ = std::make_unique<uv::Ticker>(&uv_, core_.tick_interval(), [this] { Tick(); });
     for (const int number : {SIGTERM, SIGINT}) {
       if (!options_.handle_signals) break;
       auto signal = std::make_unique<Signal>(&uv_, number, [this] { Stop(); });
@@ -164,7 +166,7 @@ class Server::Impl : public Observer {
   }
 
   void set_handler(Server::Handler handler) { clients_.set_handler(std::move(handler)); }
-  Service& service() { return core_.service(); }
+  Service& service() { return *core_.service(); }
   Node& node() { return *node_; }
   uv_loop_t* loop() { return &uv_; }
 
@@ -300,6 +302,19 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerData data,
                               ServerData::Open(machines, stored, peers.seeds.has_value()));
   auto impl = std::make_unique<Impl>(whole, std::move(data));
+  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
+  return std::unique_ptr<Server>(new Server(std::move(impl)));
+}
+
+absl::StatusOr<std::unique_ptr<Server>> Server::StartMember(const ServerOptions& options,
+                                                            Ownership ownership) {
+  if (options.seeds.empty() || !options.restore.empty()) {
+    return absl::InvalidArgumentError(
+        "a group holds no data, and finds its members by seeds: give --seeds, and no --restore");
+  }
+  const ServerOptions own = ForGroup(options);
+  CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(own));
+  auto impl = std::make_unique<Impl>(own, ServerData{.group = std::move(ownership)});
   CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }

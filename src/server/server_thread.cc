@@ -22,14 +22,16 @@ namespace clusterkit {
 
 class ServerThread::Impl {
  public:
-  using Make = std::function<absl::StatusOr<std::unique_ptr<Server>>(const ServerOptions&)>;
-
   ~Impl() {
-    if (thread_.joinable()) {
-      if (stops_ == 0) Stop();
-      thread_.join();
-    }
+    Join();
     if (bell_ >= 0) close(bell_);
+  }
+
+  void Join() {
+    if (!thread_.joinable()) return;
+    if (stops_ == 0) Stop();
+    Wait();  // A handler may ask for the thread's id until then.
+    thread_.join();
   }
 
   absl::Status Start(ServerOptions options, const Make& make, const Setup& setup) {
@@ -47,7 +49,9 @@ class ServerThread::Impl {
       started.set_value(server.status());
       if (server.ok()) Serve(*std::move(server));
     });
-    return status.get();
+    absl::Status result = status.get();
+    if (!result.ok()) thread_.join();
+    return result;
   }
 
   // Only what a signal handler may do.
@@ -145,27 +149,32 @@ class ServerThread::Impl {
   std::thread thread_;
 };
 
+absl::StatusOr<std::unique_ptr<ServerThread>> ServerThread::Launch(const ServerOptions& options,
+                                                                   const Make& make,
+                                                                   const Setup& setup) {
+  auto impl = std::make_unique<Impl>();
+  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(options, make, setup));
+  return std::unique_ptr<ServerThread>(new ServerThread(std::move(impl)));
+}
+
 absl::StatusOr<std::unique_ptr<ServerThread>> ServerThread::Start(const ServerOptions& options,
                                                                   StateMachine* machine,
                                                                   const Setup& setup) {
-  auto impl = std::make_unique<Impl>();
-  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(
-      options, [&](const ServerOptions& own) { return Server::Start(own, machine); }, setup));
-  return std::unique_ptr<ServerThread>(new ServerThread(std::move(impl)));
+  return Launch(
+      options, [&](const ServerOptions& own) { return Server::Start(own, machine); }, setup);
 }
 
 absl::StatusOr<std::unique_ptr<ServerThread>> ServerThread::Start(const ServerOptions& options,
                                                                   StateMachines& machines,
                                                                   const Setup& setup) {
-  auto impl = std::make_unique<Impl>();
-  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(
-      options, [&](const ServerOptions& own) { return Server::Start(own, machines); }, setup));
-  return std::unique_ptr<ServerThread>(new ServerThread(std::move(impl)));
+  return Launch(
+      options, [&](const ServerOptions& own) { return Server::Start(own, machines); }, setup);
 }
 
 ServerThread::ServerThread(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 ServerThread::~ServerThread() = default;
 
+void ServerThread::Join() { impl_->Join(); }
 void ServerThread::Stop() { impl_->Stop(); }
 int ServerThread::Wait() { return impl_->Wait(); }
 absl::Status ServerThread::Post(Task task) { return impl_->Post(std::move(task)); }

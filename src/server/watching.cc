@@ -79,7 +79,7 @@ class HttpWatching final : public Watching {
   std::optional<Copies> Copy() {
     return OnLoop([this] {
       const Node& node = parts_.node;
-      Copies copies{{node.Status(), node.Measure(), node.view()}, parts_.service.Report(), {}};
+      Copies copies{{node.Status(), node.Measure(), node.view()}, parts_.operations.Report(), {}};
       copies.overview = parts_.operations.Look(copies.report);
       return copies;
     });

@@ -19,7 +19,6 @@ class Watching {
   struct Parts {  // All outlive the Watching.
     EventLoop& loop;
     Node& node;
-    const Service& service;
     const Operations& operations;
   };
   // Listens at ServerOptions::http_port. The errors of http::Endpoint::Start.

@@ -27,7 +27,7 @@ FramedClients::FramedClients(const ServerOptions& options, FramedPort* connectio
                              Service* service, Node* node, std::function<Instant()> now,
                              std::function<void(std::function<void()>)> later)
     : connections_(*connections),
-      service_(*service),
+      service_(service),
       gateway_(
           service, node, GatewayLimits(options),
           {[connections](LinkId link, client::Answers answers) {
@@ -46,7 +46,8 @@ void FramedClients::OnFrame(LinkId link, std::string_view frame) {
 }
 
 void FramedClients::OnBadFrame(LinkId link, const absl::Status& why) {
-  const client::Answers last{.time = service_.time(), .farewell = std::string(why.message())};
+  const client::Answers last{.time = service_ != nullptr ? service_->time() : absl::UnixEpoch(),
+                             .farewell = std::string(why.message())};
   connections_.Send(link, client::Encode(last));
   connections_.Close(link);
 }

@@ -28,7 +28,7 @@ class FramedClients : private FrameHandler {
   void OnClosed(LinkId link) override { gateway_.OnClosed(link); }
 
   FramedPort& connections_;
-  const Service& service_;
+  const Service* const service_;  // Null in a group.
   ClientGateway gateway_;
 };
 

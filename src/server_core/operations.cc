@@ -39,14 +39,20 @@ absl::StatusOr<RecoveryPlan> PlanHavingHeardAll(Node& node) {
 
 }  // namespace
 
-Operations::Operations(const ServerOptions& options, Node& node, Service& service,
-                       FramedPort& connections)
-    : options_(options), node_(node), service_(service), connections_(connections) {
+Operations::Operations(const ServerOptions& options, Node& node, Service* service,
+                       std::function<absl::Time()> wall_clock, FramedPort& connections)
+    : options_(options),
+      node_(node),
+      service_(service),
+      wall_clock_(std::move(wall_clock)),
+      connections_(connections) {
+  if (service != nullptr) backups_.emplace(*service);
   connections_.Serve(StreamRole::kOperator, this);
 }
 
 ops::Overview Operations::Look(const ServiceReport& report) const {
-  return OverviewOf(node_, service_.status(), report, options_, departure_, service_.time());
+  const Service::Status status = service_ != nullptr ? service_->status() : StatusOfGroup(node_);
+  return OverviewOf(node_, status, report, options_, departure_, Time());
 }
 
 void Operations::OnEvent(const Event& event) {
@@ -69,8 +75,9 @@ void Operations::OnFrame(LinkId connection, std::string_view frame) {
 
 // The answer may come later, and the next request waits for it.
 void Operations::ReadSlots(LinkId connection, const v1::OperatorRequest::ReadSlots& request) {
+  if (!backups_) return;  // Execute() has refused.
   connections_.SetReading(connection, false);
-  backups_.Read(connection, request, [this, connection](absl::StatusOr<v1::SlotPieces> pieces) {
+  backups_->Read(connection, request, [this, connection](absl::StatusOr<v1::SlotPieces> pieces) {
     v1::OperatorResponse response;
     if (pieces.ok()) {
       const std::shared_ptr<const ClusterView> view = node_.view();
@@ -101,6 +108,9 @@ absl::Status Operations::Execute(const v1::OperatorRequest& request,
   if (!request.node().empty() && request.node() != self) {
     return absl::NotFoundError(absl::StrCat("node ", ops::ShortId(self), " has this address now"));
   }
+  if (service_ == nullptr && (request.has_hand_over() || request.has_take_primaries() ||
+                              request.has_pause() || request.has_read_slots()))
+    return ops::NotForGroups();
   switch (request.command_case()) {
     case Request::kStatus:
       *response.mutable_overview() = Look();
@@ -112,7 +122,7 @@ absl::Status Operations::Execute(const v1::OperatorRequest& request,
     case Request::kHandOver:
       return HandOver(TimeOfRequest(request.hand_over().at_most_ms()));
     case Request::kTakePrimaries:
-      service_.YieldPrimaries(false);
+      service_->YieldPrimaries(false);
       return absl::OkStatus();
     case Request::kPause:
       return Pause(request.pause().paused());
@@ -159,7 +169,7 @@ absl::Status Operations::HandOver(absl::Duration at_most) {
   const ops::Overview overview = Look();
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckHandOver(overview, overview.self()));
   if (overview.has_placement()) {
-    service_.YieldPrimaries(true);
+    service_->YieldPrimaries(true);
   } else {
     CLUSTERKIT_RETURN_IF_ERROR(node_.HandOver(at_most));
   }
@@ -169,13 +179,13 @@ absl::Status Operations::HandOver(absl::Duration at_most) {
 }
 
 absl::Status Operations::Pause(bool paused) {
-  const ServiceReport report = service_.Report();
+  const ServiceReport report = service_->Report();
   if (!report.many_shards) {
     return absl::FailedPreconditionError("this node has one shard, and no placement");
   }
   if (report.policy.paused != paused)
     Tell(paused ? "has paused placement" : "has resumed placement");
-  service_.PauseCluster(paused);
+  service_->PauseCluster(paused);
   return absl::OkStatus();
 }
 

@@ -3,6 +3,8 @@
 #ifndef CLUSTERKIT_SRC_SERVER_CORE_OPERATIONS_H_
 #define CLUSTERKIT_SRC_SERVER_CORE_OPERATIONS_H_
 
+#include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -16,16 +18,24 @@ namespace clusterkit {
 // Loop thread only.
 class Operations final : public FrameHandler {
  public:
-  // All arguments must outlive this object. It serves the operators of `connections`.
-  Operations(const ServerOptions& options, Node& node, Service& service, FramedPort& connections);
+  // All arguments must outlive this object. It serves the operators of `connections`. A member of a
+  // group has no `service`, and goes by `wall_clock`.
+  Operations(const ServerOptions& options, Node& node, Service* service,
+             std::function<absl::Time()> wall_clock, FramedPort& connections);
 
   void OnEvent(const Event& event);
-  ops::Overview Look() const { return Look(service_.Report()); }
+  absl::Time Time() const { return service_ != nullptr ? service_->time() : wall_clock_(); }
+  ServiceReport Report() const {
+    return service_ != nullptr ? service_->Report() : ReportOfGroup(node_);
+  }
+  ops::Overview Look() const { return Look(Report()); }
   ops::Overview Look(const ServiceReport& report) const;
 
  private:
   void OnFrame(LinkId connection, std::string_view frame) override;
-  void OnClosed(LinkId connection) override { backups_.OnClosed(connection); }
+  void OnClosed(LinkId connection) override {
+    if (backups_) backups_->OnClosed(connection);
+  }
   void OnBadFrame(LinkId connection, const absl::Status& why) override;
   void Answer(LinkId connection, const absl::Status& status, v1::OperatorResponse response);
 
@@ -41,10 +51,11 @@ class Operations final : public FrameHandler {
 
   const ServerOptions& options_;
   Node& node_;
-  Service& service_;
+  Service* const service_;
+  const std::function<absl::Time()> wall_clock_;
   FramedPort& connections_;
   DepartureState departure_;
-  BackupSource backups_{service_};
+  std::optional<BackupSource> backups_;  // With a service.
 };
 
 }  // namespace clusterkit

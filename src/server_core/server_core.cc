@@ -36,35 +36,53 @@ absl::StatusOr<ServerData> ServerData::Open(StateMachines& machines,
 }
 
 ServerCore::ServerCore(const ServerOptions& options, const ServerData& data, Ports ports)
-    : options_(options),
-      ports_(std::move(ports)),
-      service_(data.one != nullptr ? Service(options.service, data.one, ports_.service)
-                                   : Service(options.service, *data.machines, ports_.service)) {}
+    : options_(options), ports_(std::move(ports)), group_(data.group) {
+  if (data.one != nullptr) {
+    service_.emplace(options.service, data.one, ports_.service);
+  } else if (!group_) {
+    service_.emplace(options.service, *data.machines, ports_.service);
+  }
+}
+
+absl::Status ServerCore::StartService(Contacts contacts,
+                                      absl::FunctionRef<uint16_t()> copies_port) {
+  CLUSTERKIT_RETURN_IF_ERROR(
+      service_->Start(node_, {options_.listen_host.value_or(options_.host), options_.copies_port}));
+  // Other founders take a node with a port for one that has told whether it is a founder.
+  if (!contacts.founders.empty()) service_->Join(std::move(contacts.founders), options_.copies);
+  if (contacts.seeds) CLUSTERKIT_RETURN_IF_ERROR(service_->Join(*std::move(contacts.seeds)));
+  Options announced = node_->options();
+  announced.details.metadata[Service::kCopiesPort] = absl::StrCat(copies_port());
+  return node_->Reconfigure(announced);
+}
+
+absl::Status ServerCore::JoinGroup(Service::Seeds seeds) {
+  Ownership ownership = group_.value_or(Ownership());
+  ownership.seeds = std::move(seeds.buses);
+  ownership.expect = seeds.expect;
+  ownership.look_up = std::move(seeds.look_up);
+  ownership.weight = options_.service.placement.weight;
+  return node_->JoinGroup(std::move(ownership));
+}
 
 absl::Status ServerCore::Start(Node* node, Contacts contacts,
                                absl::FunctionRef<uint16_t()> copies_port) {
   node_ = node;
-  CLUSTERKIT_RETURN_IF_ERROR(
-      service_.Start(node, {options_.listen_host.value_or(options_.host), options_.copies_port}));
-  // Other founders take a node with a port for one that has told whether it is a founder.
-  if (!contacts.founders.empty()) service_.Join(std::move(contacts.founders), options_.copies);
-  if (contacts.seeds) CLUSTERKIT_RETURN_IF_ERROR(service_.Join(*std::move(contacts.seeds)));
-  Options announced = node->options();
-  announced.details.metadata[Service::kCopiesPort] = absl::StrCat(copies_port());
-  CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(announced));
+  CLUSTERKIT_RETURN_IF_ERROR(group_ ? JoinGroup(contacts.seeds.value_or(Service::Seeds()))
+                                    : StartService(std::move(contacts), copies_port));
   if (options_.serve_clients)
-    clients_.emplace(options_, ports_.clients, &service_, node, ports_.service.now,
+    clients_.emplace(options_, ports_.clients, service(), node, ports_.service.now,
                      ports_.service.post);
-  operations_.emplace(options_, *node, service_, *ports_.clients);
+  operations_.emplace(options_, *node, service(), ports_.service.wall_clock, *ports_.clients);
   return absl::OkStatus();
 }
 
 // A node whose state machine has failed is of no more use. A supervisor may start it anew.
 absl::Status ServerCore::Tick() {
-  service_.Tick();
+  if (service_) service_->Tick();
   if (clients_) clients_->gateway().Tick();
-  certificates_.Tick(service_.time(), ports_.service.now());
-  absl::Status health = service_.status().health;
+  certificates_.Tick(operations_->Time(), ports_.service.now());
+  absl::Status health = service_ ? service_->status().health : absl::OkStatus();
   if (health.ok()) return health;
   const bool known = failed_at_.has_value();
   const Instant now = ports_.service.now();
@@ -82,19 +100,34 @@ void ServerCore::ReportBusy(absl::Duration held) {
 
 // The second signal does not wait for a successor.
 void ServerCore::Stop() {
-  if (std::exchange(stopping_, true) || !node_->Stop(kFarewell).ok()) ports_.exit();
+  const GrantHandlers& grants = group_ ? group_->grants : options_.service.grants;
+  const absl::Duration at_most =
+      kFarewell + (grants.revoked ? grants.release_timeout : absl::ZeroDuration());
+  const bool again = std::exchange(stopping_, true);
+  if (!group_) {
+    if (again || !node_->Stop(at_most).ok()) ports_.exit();
+    return;
+  }
+  // Even a member that cannot wait tells its host of the slots that it loses.
+  const bool leaves = !again && node_->view()->record() != nullptr;
+  if (!(leaves ? node_->Leave(at_most) : node_->Stop(absl::ZeroDuration())).ok() || again)
+    ports_.exit();
 }
 
 void ServerCore::OnEvent(const Event& event, Instant now) {
   if (operations_) operations_->OnEvent(event);
-  service_.OnEvent(event, now);
+  if (service_) service_->OnEvent(event, now);
   halted_ = halted_ || std::holds_alternative<Halted>(event);
   // After HandOver, and after a Leave that was refused, the node is a member as before.
   const auto* departed = std::get_if<Departed>(&event);
   const bool gone =
       departed != nullptr && (departed->kind == Departure::kStop ||
                               (departed->kind == Departure::kLeave && departed->status.ok()));
-  if (halted_ || gone) ports_.exit();
+  if (halted_ || gone) return ports_.exit();
+  if (!group_ || !stopping_ || departed == nullptr || absl::IsCancelled(departed->status)) return;
+  options_.service.on_notice(absl::UnavailableError(
+      absl::StrCat("this member stops without having left: ", departed->status.message())));
+  if (!node_->Stop(absl::ZeroDuration()).ok()) ports_.exit();
 }
 
 }  // namespace clusterkit

@@ -16,7 +16,8 @@
 
 namespace clusterkit {
 
-// The state machine of a process with one shard, or else those of a process with many.
+// The state machine of a process with one shard, or else those of a process with many, or else
+// the handlers of a group's member.
 struct ServerData {
   // Chooses the form by what `machines` has stored, as Server::Start describes.
   static absl::StatusOr<ServerData> Open(StateMachines& machines,
@@ -25,6 +26,7 @@ struct ServerData {
   StateMachine* one = nullptr;
   StateMachines* machines = nullptr;              // Beside `one` these are for a guest.
   std::unique_ptr<StateMachine> owned = nullptr;  // Null, or `one`.
+  std::optional<Ownership> group = std::nullopt;  // Without seeds and weight.
 };
 
 // Connects a service to its node, its clients and its operators, and knows when the process is to
@@ -49,7 +51,9 @@ class ServerCore final {
   // `node` runs with NodeOptionsOf(). `copies_port` tells the port at which the service's transport
   // has begun to listen. The errors of Service::Start and Service::Join.
   absl::Status Start(Node* node, Contacts contacts, absl::FunctionRef<uint16_t()> copies_port);
-  // Call it every Service::kTick. Once it returns the error of a state machine that has failed.
+  // The node of a group keeps its own time, and an idle member should cost little.
+  absl::Duration tick_interval() const { return group_ ? absl::Milliseconds(500) : Service::kTick; }
+  // Call it at that interval. Once it returns the error of a state machine that has failed.
   absl::Status Tick();
   // See Node::ReportBusy. Does nothing once the loop has been held for too long.
   void ReportBusy(absl::Duration held);
@@ -58,16 +62,20 @@ class ServerCore final {
   void OnEvent(const Event& event, Instant now);
 
   bool failed() const { return halted_ || failed_at_; }
-  Service& service() { return service_; }
+  Service* service() { return service_ ? &*service_ : nullptr; }  // Null in a group.
   // Null before Start().
   Operations* operations() { return operations_ ? &*operations_ : nullptr; }
 
  private:
+  absl::Status StartService(Contacts contacts, absl::FunctionRef<uint16_t()> copies_port);
+  absl::Status JoinGroup(Service::Seeds seeds);
+
   const ServerOptions& options_;
   const Ports ports_;
   Node* node_ = nullptr;
   std::optional<FramedClients> clients_;
-  Service service_;
+  const std::optional<Ownership>& group_;
+  std::optional<Service> service_;
   std::optional<Operations> operations_;
   Certificates certificates_{options_};
   std::optional<Instant> failed_at_;  // When the state machine was found to have failed.

@@ -13,14 +13,30 @@ Service::Seeds SeedsOf(const ServerOptions& options) {
   return seeds;
 }
 
+ServerOptions ForGroup(ServerOptions options) {
+  const Options usual = Options::ForGroup();
+  Options& node = options.node;
+  const bool chosen = node.group || node.node_timeout != options.default_node_timeout.value_or(
+                                                             Options().node_timeout);
+  if (!chosen) node.node_timeout = usual.node_timeout;
+  node.quick_detection =
+      node.quick_detection.value_or(!chosen && node.crash_evidence_grace == absl::ZeroDuration());
+  node.group = node.use_record = true;
+  node.safe_writes = node.require_full_coverage = node.allow_replica_migration = false;
+  node.voting = usual.voting;
+  options.serve_clients = true;
+  return options;
+}
+
 Options NodeOptionsOf(const ServerOptions& options) {
   Options node = options.node;
   node.client = {options.host, options.port};
   node.bus = BusOf(node.client);
   node.bus_listen = {options.listen_host.value_or(options.host), node.bus.port};
-  node.details.metadata[Service::kCopiesPort] = std::to_string(0);  // Not known yet.
   if (!options.zone.empty()) node.details.metadata[NodeDetails::kZone] = options.zone;
   if (!options.cluster_name.empty()) node.cluster_name = options.cluster_name;
+  if (node.group) return node;
+  node.details.metadata[Service::kCopiesPort] = std::to_string(0);  // Not known yet.
   node.safe_writes = true;
   if (!node.quick_detection && node.node_timeout == options.default_node_timeout)
     node.quick_detection = node.crash_evidence_grace == absl::ZeroDuration();

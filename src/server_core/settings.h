@@ -22,6 +22,9 @@ Service::Seeds SeedsOf(const ServerOptions& options);
 // For Node::Start.
 Options NodeOptionsOf(const ServerOptions& options);
 
+// The options of a Group's member: those of Options::ForGroup(), but for the program's own choices.
+ServerOptions ForGroup(ServerOptions options);
+
 }  // namespace clusterkit
 
 #endif  // CLUSTERKIT_SRC_SERVER_CORE_SETTINGS_H_

@@ -162,6 +162,34 @@ void SortForReaders(Overview& overview) {
 
 }  // namespace
 
+ServiceReport ReportOfGroup(const Node& node) {
+  const std::shared_ptr<const ClusterView> shared = node.view();
+  const ClusterView& view = *shared;
+  ServiceReport report;
+  if (view.record() == nullptr) return report;
+  for (const NodeView* owner : view.slot_owners()) {
+    ServiceReport::Shard& shard = report.shards.emplace_back();
+    shard.placed = {owner->shard,
+                    view.slots().SlotsOf(owner->id),
+                    0,
+                    owner->id,
+                    {{owner->id, placement::Copy::State::kInSync}}};
+    shard.led_here =
+        owner == &view.self() && node.TokenFor(shard.placed.slots.Ranges().front().first);
+  }
+  return report;
+}
+
+Service::Status StatusOfGroup(const Node& node) {
+  const std::shared_ptr<const ClusterView> view = node.view();
+  const std::vector<SlotRange> own = view->slots().SlotsOf(view->self().id).Ranges();
+  Service::Status status;
+  status.leads = !own.empty() && node.TokenFor(own.front().first);
+  status.ready = view->record() != nullptr && view->record()->member &&
+                 view->record()->failures_survived >= 0 && (own.empty() || status.leads);
+  return status;
+}
+
 Overview OverviewOf(Node& node, const Service::Status& status, const ServiceReport& report,
                     const ServerOptions& options, const DepartureState& departure,
                     absl::Time time) {
@@ -194,6 +222,11 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
   overview.set_spare_voters(voters_online - view->Quorum());
   if (view->record() != nullptr) PutRecord(*view->record(), overview);
   if (report.many_shards) PutPolicy(report.policy, overview);
+  if (node.options().group) {
+    overview.set_group(true);
+    overview.set_copies(1);
+    overview.set_min_copies(1);
+  }
   for (const ServiceReport::Shard& shard : report.shards)
     PutShard(shard, *view, *overview.add_shards());
   if (overview.has_record() &&

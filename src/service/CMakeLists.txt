@@ -40,6 +40,7 @@ clusterkit_library(service
     replication/follower_role.cc
     replication/initial_load.cc
     replication/leader.cc
+    replication/leader_grants.cc
     replication/leader_notices.cc
     replication/leader_requests.cc
     replication/message.cc

@@ -25,14 +25,8 @@ void ServiceContext::HearTime(const NodeId& copy, uint64_t time) {
 }
 
 void ServiceContext::Say(const absl::Status& notice) {
-  constexpr absl::Duration kNewAfter = absl::Minutes(1);
-  constexpr size_t kMostRemembered = 64;
-  if (!options_.on_notice) return;
-  const Instant now = Now();
-  std::erase_if(said_, [&](const auto& said) { return now - said.second > kNewAfter; });
-  std::string text(notice.message());
-  if (said_.size() >= kMostRemembered && !said_.contains(text)) return;
-  if (said_.insert_or_assign(std::move(text), now).second) options_.on_notice(notice);
+  if (options_.on_notice && said_.Passes(std::string(notice.message()), Now()))
+    options_.on_notice(notice);
 }
 
 }  // namespace clusterkit

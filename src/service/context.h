@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,9 +13,11 @@
 
 #include "absl/status/status.h"
 #include "base/check.h"
+#include "base/repeat_filter.h"
 #include "clusterkit/node.h"
 #include "clusterkit/random.h"
 #include "clusterkit/service/service.h"
+#include "node/grants/grant_desk.h"
 #include "service/agreed_clock.h"
 #include "service/replication/shard_control.h"
 #include "service/turn.h"
@@ -83,6 +84,8 @@ class ServiceContext {
     AgreedClock clock;
     bool low_on_space = false;
     Instant disk_hung = Instant::InfinitePast();  // See ProgressWatch.
+    std::optional<GrantDesk> grants;              // From the construction of the Service on.
+    const decltype(ServiceOptions::on_committed)* on_committed = nullptr;  // Outlives all shards.
   };
   Process& process() const { return *process_; }
   // This is the context of a guest, or of a hosted replica, in the process of `other`.
@@ -109,7 +112,7 @@ class ServiceContext {
   absl::Duration silence_;
   std::shared_ptr<Process> process_ = std::make_shared<Process>();
 
-  std::map<std::string, Instant> said_;  // Notices, and when each was last due.
+  RepeatFilter said_;
 };
 
 }  // namespace clusterkit

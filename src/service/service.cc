@@ -57,6 +57,9 @@ class Service::Impl {
   ServiceReport::Requests* counts(bool write) { return write ? &write_counts_ : &read_counts_; }
   absl::Time time() const { return context_.WallTime(); }
   DataPlane& plane() const { return *plane_; }
+  std::optional<uint64_t> TokenFor(SlotId slot) const {
+    return grants_.table()->Find(slot, context_.ports().now);
+  }
 
  private:
   absl::Status TakeOneShard();
@@ -64,6 +67,11 @@ class Service::Impl {
   void WatchSpace();
 
   ServiceContext context_;
+  GrantDesk& grants_ = context_.process().grants.emplace(
+      context_.options().grants,
+      GrantDesk::Ports{context_.ports().now,
+                       [this](const absl::Status& notice) { context_.Say(notice); }},
+      std::make_shared<TokenTable>());
   ServiceReport::Requests read_counts_, write_counts_;
   ReadPolicy reads_{context_};
   StateMachines* machines_ = nullptr;
@@ -82,6 +90,8 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
   if (!node->options().safe_writes) {
     return absl::InvalidArgumentError("a Service needs Options::safe_writes");
   }
+  context_.process().on_committed = &context_.options().on_committed;
+  CLUSTERKIT_RETURN_IF_ERROR(CheckHandlers(grants_.handlers()));
   if (const uint64_t backup = context_.options().initial_data.id; backup != 0) {
     if (!node->options().allow_record)
       return absl::InvalidArgumentError("initial data needs Options::allow_record");
@@ -164,6 +174,7 @@ void Service::Impl::Tick() {
   if (!opened_.ok()) return;
   if (seeded_ && !left_) seeded_->Tick();
   plane_->Tick(left_);
+  grants_.Deliver();  // A shard that has moved away delivers nothing itself.
 }
 
 void Service::Impl::OnEvent(const Event& event) {
@@ -175,6 +186,10 @@ void Service::Impl::OnEvent(const Event& event) {
   left_ = left_ || std::holds_alternative<Halted>(event);
   plane_->OnEvent(event);
   if (seeded_) seeded_->OnEvent(event);
+  if (left_) {
+    grants_.LoseAll();
+    grants_.Deliver();
+  }
   if (!context_.started() || !left_ || departed == nullptr) return;
   // The host may end its loop now, so the answers cannot wait for the next batch.
   plane_->FailRequests("this node has stopped");
@@ -265,6 +280,7 @@ void Service::Snapshot(SlotId slot, absl::AnyInvocable<void(Outcome, StateMachin
   };
   impl_->Submit(std::move(request));
 }
+std::optional<uint64_t> Service::TokenFor(SlotId slot) const { return impl_->TokenFor(slot); }
 absl::Time Service::time() const { return impl_->time(); }
 Service::Status Service::status() const { return impl_->status(); }
 

@@ -60,6 +60,8 @@ clusterkit_library(sim
     servers/draw.cc
     servers/errands.cc
     servers/faults.cc
+    servers/grant_watch.cc
+    servers/group_run.cc
     servers/guest_room.cc
     servers/load.cc
     servers/operator.cc
@@ -69,6 +71,7 @@ clusterkit_library(sim
     servers/run.cc
     servers/server.cc
     servers/setup.cc
+    servers/stage.cc
     servers/volume.cc
     service_client.cc
     service_faults.cc

@@ -18,6 +18,10 @@ void Machine::Process::OnStampedEvent(const StampedEvent& stamped, Instant now) 
   machine->world_->OnEvent(*machine, stamped);
 }
 
+void Machine::Process::OnWarning(std::string_view text) {
+  if (host != nullptr) host->OnWarning(text);
+}
+
 void Machine::Process::OnRecordEvent(const RecordEvent& event, Instant now) {
   if (dead) return;
   if (host != nullptr) host->OnRecordEvent(event, now);
@@ -55,6 +59,8 @@ absl::Status Machine::Start() {
   world_->network->ChangeFaults([this](FaultTable& faults) { faults.SetGone(host_, false); });
   paused_ = false;
   options_.seed = rng_.Next();
+  // The microseconds since the simulation began stand for a wall clock.
+  options_.token_floor = absl::ToInt64Microseconds(world_->scheduler.now().since_origin);
   process_ = std::make_unique<Process>(this, ++processes_);
   process_->transport = NewTransport(world_->tap);
   process_->dialect = world_->MakeDialect(*process_->transport);

@@ -89,6 +89,7 @@ class Machine final : public Scheduler::Target {
     Process(Machine* machine, uint64_t number);
     void OnStampedEvent(const StampedEvent& stamped, Instant now) override;
     void OnRecordEvent(const RecordEvent& event, Instant now) override;
+    void OnWarning(std::string_view text) override;
     void OnTrace(const TraceRecord& record) override;
 
     Machine* machine;

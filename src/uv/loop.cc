@@ -10,19 +10,13 @@
 #include "absl/time/time.h"
 #include "base/check.h"
 #include "clusterkit/uv/uv.h"
+#include "uv/boot_time.h"
 
 namespace clusterkit::uv {
 namespace {
 
 // Of one timer. A later deadline takes several.
 constexpr absl::Duration kLongestTimer = absl::Hours(1);
-
-// CLOCK_BOOTTIME, because libuv's own clock stands still while the machine is suspended.
-Instant BootTime() {
-  timespec ts;
-  CLUSTERKIT_CHECK(clock_gettime(CLOCK_BOOTTIME, &ts) == 0);
-  return {absl::Nanoseconds(int64_t{ts.tv_sec} * 1'000'000'000 + ts.tv_nsec)};
-}
 
 }  // namespace
 

@@ -136,6 +136,7 @@ std::string Encode(Requests requests) {
     added.set_data(std::move(request.data));
     added.set_write(request.write);
     added.set_fast(request.fast);
+    added.set_owner(request.owner);
     added.set_once(request.since.has_value());
     if (request.since) added.set_since(absl::ToUnixNanos(*request.since));
   }
@@ -158,6 +159,7 @@ absl::StatusOr<Requests> DecodeRequests(std::string_view frame) {
     added.data = std::move(*request.mutable_data());
     added.write = request.write();
     added.fast = request.fast();
+    added.owner = request.owner();
     if (request.once()) added.since = absl::FromUnixNanos(request.since());
   }
   return requests;
@@ -185,6 +187,7 @@ std::string Encode(Answers answers) {
     out.mutable_hello()->set_cluster_name(std::move(answers.hello->cluster_name));
     out.mutable_hello()->set_max_request_bytes(answers.hello->max_request_bytes);
     out.mutable_hello()->set_max_frame_bytes(answers.hello->max_frame_bytes);
+    out.mutable_hello()->set_names_owners(answers.hello->names_owners);
   }
   if (answers.table) PutTable(*std::move(answers.table), *out.mutable_table());
   out.set_lacks_once(answers.lacks_once);
@@ -218,7 +221,8 @@ absl::StatusOr<Answers> DecodeAnswers(std::string_view frame) {
   answers.time = absl::FromUnixNanos(in->time());
   if (in->has_hello()) {
     const pb::Hello& hello = in->hello();
-    answers.hello = {hello.cluster_name(), hello.max_request_bytes(), hello.max_frame_bytes()};
+    answers.hello = {hello.cluster_name(), hello.max_request_bytes(), hello.max_frame_bytes(),
+                     hello.names_owners()};
   }
   if (in->has_table()) {
     CLUSTERKIT_ASSIGN_OR_RETURN(answers.table, GetTable(in->table()));

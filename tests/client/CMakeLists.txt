@@ -4,7 +4,7 @@ clusterkit_test(client_sim_test LABEL sim
   LINK clusterkit::sim clusterkit::wire)
 
 clusterkit_test(client_test LABEL contract
-  SOURCES client_test.cc framed_test.cc
+  SOURCES client_test.cc framed_test.cc group_test.cc
   LINK clusterkit::server clusterkit::client clusterkit::tls clusterkit::uv OpenSSL::Crypto)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

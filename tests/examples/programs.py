@@ -45,6 +45,14 @@ class Program:
         for line in self.process.stdout:
             self._arriving.put(line.rstrip("\n"))
 
+    def printed(self) -> List[str]:
+        """All lines so far."""
+        if self.process.poll() is not None:
+            self._reader.join()
+        while not self._arriving.empty():
+            self.lines.append(self._arriving.get())
+        return self.lines
+
     def wait_for(self, pattern: str, seconds: float = 30) -> str:
         """The first line, printed already or to come, in which the pattern is found."""
         for line in self.lines:

@@ -28,7 +28,7 @@ target_link_libraries(mass_failure PRIVATE sim_support)
 clusterkit_warnings(mass_failure)
 
 # Scripts that once broke a rule of the campaign.
-file(GLOB found CONFIGURE_DEPENDS found/*.txt record/*.txt servers/*.txt)
+file(GLOB found CONFIGURE_DEPENDS found/*.txt groups/*.txt record/*.txt servers/*.txt)
 foreach(script ${found})
   cmake_path(GET script STEM name)
   add_test(NAME found_${name} COMMAND clusterkit-sim --replay ${script} --jobs 1)
@@ -57,10 +57,12 @@ if(NOT CLUSTERKIT_SANITIZE)
       --out ${PROJECT_BINARY_DIR}/campaign)
   add_test(NAME campaign_servers
     COMMAND clusterkit-sim --servers --seeds 0-119 --jobs 1 --out ${PROJECT_BINARY_DIR}/campaign)
-  set_tests_properties(campaign_upgrade campaign_servers PROPERTIES
+  add_test(NAME campaign_groups
+    COMMAND clusterkit-sim --groups --seeds 0-299 --jobs 1 --out ${PROJECT_BINARY_DIR}/campaign)
+  set_tests_properties(campaign_upgrade campaign_servers campaign_groups PROPERTIES
     LABELS sim TIMEOUT 900 ${has_a_core})
   clusterkit_slow_tests(campaign_upgrade)
-  clusterkit_slow_tests(campaign_servers)
+  clusterkit_slow_tests(campaign_servers campaign_groups)
   clusterkit_long_tests(campaign_servers)
 endif()
 

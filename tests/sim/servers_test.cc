@@ -50,6 +50,18 @@ TEST_CASE("each drawn script of servers can be read, and the seeds draw each kin
   }
 }
 
+TEST_CASE("each drawn script of a group can be read, and steps of the other kind are refused") {
+  std::string all;
+  for (uint64_t seed = 0; seed < 500; ++seed) {
+    const FaultScript script = DrawGroupScript(seed);
+    REQUIRE(ParseScript(FormatScript(script)).status() == absl::OkStatus());
+    all += script.cluster;
+  }
+  for (const FaultKind& kind : GroupFaultKinds()) CHECK(absl::StrContains(all, kind.name));
+  CHECK_FALSE(ParseScript("servers group=on\n+1s burst\n").ok());
+  CHECK_FALSE(ParseScript("servers\n+1s on voters 1ms leave n0\n").ok());
+}
+
 TEST_CASE("a step of servers that would be misread is refused, with its line") {
   const auto [step, why] = GENERATE(table<std::string, std::string>({
       {"explode n0", "there is no action explode"},

@@ -18,6 +18,7 @@ clusterkit_test(unit_test LABEL unit
     failure_detector_test.cc
     forgetting_test.cc
     gossip_engine_test.cc
+    group_test.cc
     handover_test.cc
     health_test.cc
     host_stall_test.cc

@@ -88,9 +88,14 @@ class Client {
   Result Write(Target target, std::string record, const CallOptions& options = {});
   Result Read(Target target, std::string query, const CallOptions& options = {});
 
-  // The same without waiting. If these return OK, `done` is called once, on the client's thread. It
-  // must not block, and may make further asynchronous calls. It may be null. After an error nothing
-  // was sent, and `done` is not called.
+  // Asks who holds the grant of a slot, in a Group or a service: see grant.h. The owner itself
+  // answers, so the call waits while the slot has none. Unimplemented: a node is of release 0.2.
+  using Owner = client::Owner;
+  absl::StatusOr<Owner> OwnerOf(Target target, const CallOptions& options = {});
+
+  // Write and Read without waiting. If these return OK, `done` is called once, on the client's
+  // thread. It must not block, and may make further asynchronous calls. It may be null. After an
+  // error nothing was sent, and `done` is not called.
   absl::Status WriteAsync(Target target, std::string record, Done done,
                           const CallOptions& options = {});
   absl::Status ReadAsync(Target target, std::string query, Done done,

@@ -172,7 +172,10 @@ class Server {
   uv_loop_s* loop();
 
  private:
+  friend class Group;
   class Impl;
+  static absl::StatusOr<std::unique_ptr<Server>> StartMember(const ServerOptions& options,
+                                                             Ownership ownership);
   explicit Server(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;
 };

@@ -53,8 +53,13 @@ class ServerThread {
   absl::Status Call(Task task);
 
  private:
+  friend class Group;
   class Impl;
+  using Make = std::function<absl::StatusOr<std::unique_ptr<Server>>(const ServerOptions&)>;
+  static absl::StatusOr<std::unique_ptr<ServerThread>> Launch(const ServerOptions& options,
+                                                              const Make& make, const Setup& setup);
   explicit ServerThread(std::unique_ptr<Impl> impl);
+  void Join();  // What the destructor does first.
   const std::unique_ptr<Impl> impl_;
 };
 

@@ -48,7 +48,8 @@ class ClientGateway {
   };
 
   // The service and its node are used only within calls to this, and in what it posts. This must
-  // outlive the service, whose waiting requests point here.
+  // outlive the service, whose waiting requests point here. Without a service the gateway names the
+  // owners of a group, and refuses all else.
   ClientGateway(Service* service, Node* node, const Limits& limits, Ports ports);
   ClientGateway(const ClientGateway&) = delete;
   ClientGateway& operator=(const ClientGateway&) = delete;
@@ -75,6 +76,8 @@ class ClientGateway {
 
   std::optional<client::Answer> Refusal(LinkId link, Peer& peer, const client::Request& request,
                                         Instant now);
+  client::Answer NameOwner(const client::Request& request) const;
+  absl::Time Time() const { return service_ != nullptr ? service_->time() : absl::UnixEpoch(); }
   void Execute(LinkId link, const client::Requests& from, client::Request& request);
   enum class Call : uint8_t { kRead, kWrite, kWriteOnce };
   void OnReceipt(LinkId link, uint64_t number, Call call, size_t bytes, Receipt receipt);
@@ -85,7 +88,7 @@ class ClientGateway {
   void Flush();
   void SendFrame(LinkId link, Peer& peer);
 
-  Service& service_;
+  Service* const service_;
   Node& node_;
   const Limits limits_;
   const Ports ports_;

@@ -14,6 +14,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -21,6 +22,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "clusterkit/grant.h"
 #include "clusterkit/node.h"
 #include "clusterkit/observer.h"
 #include "clusterkit/placement.h"
@@ -121,6 +123,13 @@ enum class ReadMode : uint8_t {
   kByLease,
 };
 
+// A write that no failover takes back. The views last for the call of on_committed.
+struct Committed {
+  SlotId slot;
+  std::string_view record, answer;
+  uint64_t token = 0;  // This leader's for the slot, also while TokenFor does not answer.
+};
+
 struct ServiceOptions {
   // How long a request waits for a leader, or for the other copies.
   absl::Duration patience = absl::Seconds(5);
@@ -149,6 +158,15 @@ struct ServiceOptions {
   InitialData initial_data = {};
   // Nodes may differ in this. A cluster without a record always reads by lease.
   ReadMode reads = ReadMode::kAuto;
+  // Tell of the slots whose shards this node leads. A handover or a move of slots waits for the
+  // release, and the slots take requests meanwhile; with one shard in each process a handover waits
+  // for half of Options::manual_failover_timeout at most. A leader that regains slots which nobody
+  // else has had may get its former token. All nodes must be of release 0.3 or later.
+  GrantHandlers grants = {};
+  // Hears, in order and under the rules of GrantHandlers, of each write that this node has executed
+  // as the leader, once it is committed. A write that commits as its leader fails may be told
+  // nowhere, so note in the data what is left to do, and look for that in `gained`. May be null.
+  std::function<void(const Committed&)> on_committed = {};
 };
 
 struct ServiceReport;  // See report.h.
@@ -283,6 +301,10 @@ class Service : public Observer {
   // without a record, and for an `id` that breaks its rules.
   void WriteOnce(SlotId slot, std::string record, Safety safety, const RequestId& id,
                  absl::AnyInvocable<void(Receipt)> done);
+  // The token of a slot that this node leads at this moment: see grant.h. Any thread may call this,
+  // if it may call Ports::now. It takes no lock.
+  std::optional<uint64_t> TokenFor(SlotId slot) const;
+  std::optional<uint64_t> TokenFor(std::string_view key) const { return TokenFor(SlotForKey(key)); }
   // What Ports::wall_clock says, unless the clocks of the other nodes contradict it. Without a
   // clock, the Unix epoch.
   absl::Time time() const;

@@ -45,6 +45,10 @@ const std::vector<FaultKind>& ServerFaultKinds();
 // `length` of the options count. Even seeds have the default options of a Server.
 FaultScript DrawServerScript(uint64_t seed, const DrawOptions& options = {});
 
+// The same two for the members of a Group.
+const std::vector<FaultKind>& GroupFaultKinds();
+FaultScript DrawGroupScript(uint64_t seed, const DrawOptions& options = {});
+
 // The main() of a program that runs seeds or replays a script against `service`, as
 // `clusterkit-sim --servers` does; --help tells the arguments. It prints to the standard streams,
 // and writes a shortened script and its trace for each failure. Returns 0, or 1 if a rule was

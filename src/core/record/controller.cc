@@ -26,7 +26,8 @@ Controller::Controller(const Platform& platform, MetadataStore& metadata, const 
       absences_(absences),
       relay_(relay),
       succession_(platform, metadata, relay),
-      placer_(platform, metadata, absences, succession_) {}
+      placer_(platform, metadata, absences, succession_),
+      assigner_(platform, metadata, succession_) {}
 
 void Controller::OnApplied() {
   const Content& content = metadata_.content();
@@ -43,6 +44,10 @@ void Controller::OnReport(const Report* before, const Report& report) {
   };
   const bool same = before != nullptr && state(*before) == state(report);
   if (!same || before->copy != report.copy) renewed_.insert(report.seat.node);
+  if (report.owner != nullptr &&
+      (!same || before->owner == nullptr || *before->owner != *report.owner ||
+       before->drained != report.drained))
+    Wake();
   const bool hosts = report.host != nullptr || (before != nullptr && before->host != nullptr);
   if (!hosts || (same && *before->host == *report.host)) return;
   succession_.OnReport(report.seat.node);
@@ -56,7 +61,7 @@ void Controller::Advance(const Report& own) {
   if (consensus.state().committed->stamp != metadata_.applied().stamp) return;
   own_ = &own;
   // No wish tells that the host of a primary has failed.
-  if (!metadata_.content().hosted.empty() &&
+  if ((!metadata_.content().hosted.empty() || metadata_.content().group) &&
       std::exchange(view_version_, View().version()) != View().version())
     Wake();
   if (now_ < rests_until_) {
@@ -71,6 +76,7 @@ void Controller::Advance(const Report& own) {
     edits_.reset();
     metadata_.ForEachReport([this](const Report& report) { renewed_.insert(report.seat.node); });
     succession_.LookAnew();
+    assigner_.Restart();
   }
   Proposal proposal(metadata_.applied());
   if (metadata_.content().phase == Content::Phase::kProvisional) {
@@ -87,7 +93,7 @@ void Controller::Advance(const Report& own) {
       if (Heard(*member) == nullptr) renewed_.insert(id);
     }
     Grant(wishing, proposal);
-    SteerHosted(proposal);
+    Steer(proposal);
     if (!proposal.changes_voters() && !PassVoteOn(proposal)) ChooseVoters(proposal);
     Tidy(proposal);
   }
@@ -102,13 +108,14 @@ void Controller::Advance(const Report& own) {
     consensus.Propose(next.voters, next.content);
 }
 
-void Controller::SteerHosted(Proposal& proposal) {
+void Controller::Steer(Proposal& proposal) {
   const auto reached = [&](const NodeId& host) -> const Report* {
     const Member* member = proposal.content().Find(host);
     if (member == nullptr) return nullptr;
     const Report* relayed = relay_.ReportOf(host);
     return relayed != nullptr && relayed->seat == member->seat ? relayed : Heard(*member);
   };
+  if (proposal.content().group) return assigner_.Advance(reached, proposal);
   const HostReport* settings = placer_.Settings(reached);
   if (settings == nullptr) return;
   const auto heard = [&](const NodeId& host) {
@@ -276,6 +283,13 @@ bool Controller::HasStopped(const Member& member) const {
   return last != nullptr && last->departs && table_.Find(member.seat.node)->health == Health::kFail;
 }
 
+bool Controller::LacksSpare(const Proposal& proposal) const {
+  return std::ranges::none_of(proposal.content().members, [&](const Member& member) {
+    const Report* report = Heard(member);
+    return report != nullptr && !report->departs && !proposal.Votes(member.seat.node);
+  });
+}
+
 // The controller cannot remove itself, so it resigns. If it is the only voter, it first adds its
 // successor. Of two nodes the primary votes, so that the cluster survives the loss of the replica.
 // Returns whether the list is left alone for that.
@@ -317,6 +331,10 @@ bool Controller::PassVoteOn(Proposal& proposal) {
 void Controller::ChooseVoters(Proposal& proposal) {
   const std::vector<Seat>& voters = proposal.voters();
   const SharedList<Member>& members = proposal.content().members;
+  const bool one_departs = std::ranges::any_of(voters, [&](const Seat& voter) {
+    const Report* report = Heard(*members.Find(voter.node));
+    return report != nullptr && report->departs;
+  });
   std::vector<Contender> contenders;
   const auto contend = [&](const Member& member) {
     if (!MayVote(member)) return;
@@ -324,6 +342,9 @@ void Controller::ChooseVoters(Proposal& proposal) {
     // One of only three voters stays until its successor has come.
     const bool stopped = HasStopped(member);
     if ((stopped || IsGone(member)) && (!votes || voters.size() > 3)) return;
+    // A worker may never have a successor, and its seat must not keep another voter from leaving.
+    const bool dead = IsGone(member) || (one_departs && absences_.Failed(member.seat.node));
+    if (proposal.content().group && dead && LacksSpare(proposal)) return;
     const KnownNode* node = table_.Find(member.seat.node);
     const Report* report = Heard(member);
     using Standing = Contender::Standing;

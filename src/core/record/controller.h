@@ -12,6 +12,7 @@
 #include "core/record/metadata_store.h"
 #include "core/record/placer.h"
 #include "core/record/relay.h"
+#include "core/record/slot_assigner.h"
 #include "engine/record/proposal.h"
 #include "engine/record/voter_choice.h"
 
@@ -46,7 +47,7 @@ class Controller : private Part {
   const Report* Heard(const Member& member) const;
   std::vector<const Report*> Wishing() const;
   void Grant(const std::vector<const Report*>& wishing, Proposal& proposal);
-  void SteerHosted(Proposal& proposal);
+  void Steer(Proposal& proposal);
   bool MayElect(const Report& sender, const ElectWish& wish, const Content& content);
   // Returns whether the node that is to be forgotten does not vote any more.
   bool Unseat(const NodeId& node, Proposal& proposal);
@@ -59,6 +60,7 @@ class Controller : private Part {
   bool MayVote(const Member& member) const;
   bool IsGone(const Member& member) const;
   bool HasStopped(const Member& member) const;
+  bool LacksSpare(const Proposal& proposal) const;
   bool PassVoteOn(Proposal& proposal);
   void ChooseVoters(Proposal& proposal);
   void OpenIdleSet(const Member& member, Proposal& proposal) const;
@@ -74,6 +76,7 @@ class Controller : private Part {
   const Relay& relay_;
   Succession succession_;
   Placer placer_;
+  SlotAssigner assigner_;
   uint64_t view_version_ = 0;    // At the last Advance().
   const Report* own_ = nullptr;  // During Advance().
   bool awake_ = false;

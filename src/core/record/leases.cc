@@ -169,9 +169,29 @@ void Leases::DropPromises() {
   }
 }
 
+// With a fence on its disk, a voter never again backs a lease from before that fence.
+void Leases::DrainFences() {
+  const std::vector<Fence>& fences = metadata_.content().fences;
+  if (fences.empty()) return drained_.clear();
+  if (now_ < drains_at_ || !MayBack() ||
+      metadata_.agreement().consensus().durable().accepted->stamp < metadata_.applied().stamp)
+    return;
+  drains_at_ = now_ + absl::Milliseconds(fences.size() / 16);
+  absl::btree_map<uint64_t, bool> upheld;
+  for (const Fence& fence : fences) {
+    upheld[fence.at] |=
+        promises_.Upholds(fence, now_, [this](const Promise& promise) { return IsVoid(promise); });
+  }
+  drained_.clear();
+  for (const auto& [at, holds] : upheld) {
+    if (!holds) drained_.push_back(at);
+  }
+}
+
 void Leases::Advance() {
   FollowReadMode();
   DropPromises();
+  DrainFences();
   const bool leads = office_ && metadata_.MayUseLeases();
   const bool hosts = std::exchange(own_answer_due_, false) && !hosted_.leads().empty();
   if ((leads || hosts) && MayBack()) {
@@ -187,7 +207,9 @@ void Leases::Advance() {
   ends_ = leads ? backing_.Ends(metadata_.applied().voters) : ServeLease::Ends();
   hosted_.Advance();
   if (covered_ == voters_at_ || !hosted_.RestOnPresentVoters()) return;
-  if (IsWithin(*shard_.serving.lease(), ends_, now_)) covered_ = voters_at_;
+  const Serving& serving = shard_.serving;
+  if (IsWithin(options_.group ? *serving.grant_lease() : *serving.lease(), ends_, now_))
+    covered_ = voters_at_;
 }
 
 bool Leases::HostedNeedAnswers() const {
@@ -208,6 +230,7 @@ void Leases::Describe(Report& report) const {
   report.releases = releases_;
   report.read_mode = read_mode_;
   report.lease = options_.ServeLease();
+  report.drained = drained_;
 }
 
 void Leases::Save(Saved& saved) const {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "clusterkit/message.h"
 #include "core/part.h"
@@ -52,6 +53,7 @@ class Leases : private Part {
   void BackHosted(const Report& peer, Note& answer);
   void Take(const Seat& voter, const Note& answer, Instant until);
   void FollowReadMode();
+  void DrainFences();
 
   OwnShard& shard_;
   FailureDetector& detector_;
@@ -72,6 +74,8 @@ class Leases : private Part {
   uint64_t unvouched_at_ = 0;  // The latest of the rows that this node leads.
   uint64_t read_mode_ = 0;     // See Report.
   ServeLease::Ends ends_;
+  std::vector<uint64_t> drained_;  // See Report.
+  Instant drains_at_ = now_;
 };
 
 }  // namespace clusterkit::record

@@ -25,7 +25,8 @@ bool Neighbours::IsFar(const NodeId& node) const {
 }
 
 std::vector<NodeId> Neighbours::Concerned(const NodeId& node) const {
-  if (!metadata_.content().sparse) return {};
+  // No replica waits for the news of a failed member, but the voters do.
+  if (!metadata_.content().sparse) return options_.group ? table_.Near() : std::vector<NodeId>();
   std::vector<NodeId> nodes;
   std::ranges::set_union(metadata_.index().Around(node), voters_, std::back_inserter(nodes));
   return nodes;
@@ -81,6 +82,7 @@ void Neighbours::Choose() {
   needed_ = std::move(voters);
   if (all_) return;
   for (const NodeId& id : metadata_.index().Around(own)) needed_.insert(id);
+  for (const NodeId& id : content.RingAround(own)) needed_.insert(id);
   // A node that is no member goes on following its shard.
   for (const NodeId& id : metadata_.index().NodesOf(self().shard)) needed_.insert(id);
   if (self().primary) needed_.insert(*self().primary);

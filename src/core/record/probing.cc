@@ -109,6 +109,7 @@ bool Probing::Leads() const {
 
 std::vector<NodeId> Probing::Siblings() const {
   std::vector<NodeId> siblings = metadata_.index().NodesOf(self().shard);
+  std::ranges::copy(metadata_.content().RingAround(table_.self_id()), std::back_inserter(siblings));
   for (const ShardId& shard : metadata_.index().HostedBy(table_.self_id()))
     std::ranges::copy(metadata_.index().NodesOf(shard), std::back_inserter(siblings));
   std::ranges::sort(siblings);

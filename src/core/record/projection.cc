@@ -175,6 +175,19 @@ void Projection::Drop(const NodeId& node, std::optional<NodeId> told_by) {
 
 // --- Slots ---------------------------------------------------------------------------------------
 
+bool Projection::TakeReleases() {
+  if (process_.owner == nullptr) return false;
+  const std::pair hidden(process_.owner->hides_revocation, process_.owner->hides_term);
+  return std::exchange(hidden_, hidden) != hidden;
+}
+
+SlotSet Projection::Unreleased(const Row& own) const {
+  if (hidden_.second == own.term) return {};
+  SlotSet slots = own.slots;
+  if (own.revocation && own.revocation->at == hidden_.first) slots.Remove(own.revocation->slots);
+  return slots;
+}
+
 SlotsRebound Projection::BindSlots(const Changes& changes) {
   SlotsRebound rebound;
   SlotSet unbound = changes.freed;
@@ -186,7 +199,7 @@ SlotsRebound Projection::BindSlots(const Changes& changes) {
     const bool own = row->primary == table_.self_id();
     if (table_.Find(row->primary) == nullptr) continue;
     if (own && metadata_.own_row() != row) continue;
-    const SlotSet slots = row->slots;
+    const SlotSet slots = own ? Unreleased(*row) : SlotSet(row->slots);
     unbound.Remove(slots);
     if (table_.slots().HoldsExactly(row->primary, slots)) continue;
     slots.ForEach([&](SlotId slot) {
@@ -238,7 +251,8 @@ void Projection::Follow(const Row& row, RoleChanged::Cause move) {
 
 bool Projection::Lead(const Row& row, bool new_history) {
   const bool holds = row.elected_process == process_.incarnation &&
-                     row.elected_copy == shard_.copy.status().copy && metadata_.admitted();
+                     row.elected_copy == shard_.copy.status().copy && metadata_.admitted() &&
+                     !options_.group;
   const bool elected = holds && row.term > self().term;
   const Epoch from = self().config_epoch;
   const bool promoted = !IsPrimary() || self().shard != row.shard;

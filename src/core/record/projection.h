@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "core/part.h"
@@ -30,6 +31,8 @@ class Projection : private Part {
   Outcome Apply(const Asked& asked);
   // The table has been changed by other means, so the next Apply() looks at all members and rows.
   void Doubt() { doubted_ = true; }
+  // Returns whether this member of a group has released slots since the last call.
+  bool TakeReleases();
   // Removes a node that is no member.
   void Drop(const NodeId& node, std::optional<NodeId> told_by);
 
@@ -46,6 +49,7 @@ class Projection : private Part {
   Changes FindChanges();
   void AddMembers(const Changes& changes);
   void PlacePeer(const Member& member);
+  SlotSet Unreleased(const Row& own) const;
   SlotsRebound BindSlots(const Changes& changes);
   bool PlaceSelf(const Asked& asked);
   void Follow(const Row& row, RoleChanged::Cause move);
@@ -64,7 +68,8 @@ class Projection : private Part {
   SlotTransfers& moves_;
   MetadataStore& metadata_;
   bool doubted_ = true;
-  std::shared_ptr<const Content> shown_;  // What the table shows. Null at first.
+  std::pair<uint64_t, std::optional<Epoch>> hidden_;  // See OwnerReport::hides_revocation.
+  std::shared_ptr<const Content> shown_;              // What the table shows. Null at first.
 };
 
 }  // namespace clusterkit::record

@@ -1,5 +1,6 @@
 // These functions carry out a host's commands in a cluster with a record.
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -16,6 +17,10 @@
 namespace clusterkit::record {
 
 absl::Status RecordDecider::Execute(const Command& command) {
+  const bool concerns_members = std::holds_alternative<command::Forget>(command) ||
+                                std::holds_alternative<command::Recover>(command);
+  if (options_.group && !concerns_members)
+    return absl::FailedPreconditionError("a group shares its slots by itself");
   const Overloaded execute{
       [&](const command::AddSlots& add) { return orders_.AddSlots(add.slots); },
       [&](const command::RemoveSlots& remove) { return orders_.RemoveSlots(remove.slots); },
@@ -179,6 +184,32 @@ absl::Status RecordDecider::Recover(const RecoveryPlan& plan) {
   }
   for (const Order& order : orders) CLUSTERKIT_RETURN_IF_ERROR(orders_.Add(order));
   return absl::OkStatus();
+}
+
+// A group has no data that a recovery could lose, so only the voters' silence needs an operator's
+// word. New nodes at the addresses of all silent members give that word.
+void RecordDecider::RecoverIfReplaced() {
+  const Content& content = metadata_.content();
+  const auto is_replaced = [&](const Seat& seat) {
+    return table_.Find(seat.node) != nullptr && absences_.Replaced(seat.node) &&
+           absences_.AwayFor(seat.node) >= 2 * options_.node_timeout &&
+           content.Find(table_.facts(seat.node).stranger.value_or(seat.node)) == nullptr;
+  };
+  const std::vector<Seat>& voters = metadata_.newest().voters;
+  if (!metadata_.admitted() ||
+      2 * static_cast<size_t>(std::ranges::count_if(voters, is_replaced)) < voters.size())
+    return;
+  if (!neighbours_.Survey() || metadata_.agreement().consensus().IsBehind()) return;
+  for (const Member& member : content.members) {
+    // The living member with the least id acts.
+    if (!is_replaced(member.seat) &&
+        (member.seat < metadata_.seat() || !metadata_.Reaches(member.seat)))
+      return;
+  }
+  journal_.Tell({RecordEvent::Kind::kWeaker,
+                 "new nodes have the addresses of most voters, so this member begins a new "
+                 "generation of the group"});
+  MakeGeneration({});
 }
 
 void RecordDecider::MakeGeneration(const std::vector<Order>& orders) {

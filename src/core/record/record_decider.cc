@@ -199,6 +199,7 @@ void RecordDecider::OnCron() {
   orders_.OnCron();
   neighbours_.OnCron();
   health_subscriber_.OnCron();
+  if (options_.group) RecoverIfReplaced();
   if (report_.wishes.any() || HostedWish()) {
     metadata_.agreement().TellVoters();
     relay_.AskController();
@@ -232,7 +233,8 @@ void RecordDecider::Decide() {
     metadata_.agreement().consensus().StepDown();
     metadata_.agreement().Wake();
   }
-  const bool unhides = orders_.EndHiding();
+  const bool released = projection_.TakeReleases();
+  const bool unhides = orders_.EndHiding() || released;
   if (unhides) projection_.Doubt();
   if (metadata_.Advance() || unhides) Apply();
   Relink();
@@ -306,7 +308,7 @@ void RecordDecider::DecideOwnPart(Wishes& wishes) {
   // A slot that moved without its data would lose safe writes, and nothing would say so.
   if (!shard_.data_guard.active()) platform_.moves.Advance(Confirmed());
   wishes.elect = candidacy_.Advance(/*own_place=*/in_sync_.Advance());
-  wishes.join = metadata_.Wish();
+  if (!options_.group || !shard_.handover.goes()) wishes.join = metadata_.Wish();
   if (metadata_.admitted()) wishes.in_sync = shard_.copy_sets.proposed();
   exports_.Advance();
   wishes.exports = exports_.wish();
@@ -358,7 +360,9 @@ void RecordDecider::AdvanceDeparture() {
       return report != nullptr && !report->departs && metadata_.Reaches(other.seat) &&
              HostOfGuest(table_.Find(other.seat.node)->details) != table_.self_id();
     });
-    const bool leaves = shard_.handover.leaving() && !table_.OwnsSlots() && !hosts &&
+    // The view of a member hides released slots before the controller has freed them.
+    const bool releases = content.group && !content.RowOf(table_.self_id())->slots.Empty();
+    const bool leaves = shard_.handover.leaving() && !table_.OwnsSlots() && !releases && !hosts &&
                         (IsPrimary() || platform_.role.MayDropCopy());
     if (leaves && another_stays)
       orders_.Add({Order::Kind::kForget}, Orders::From::kNode).IgnoreError();
@@ -367,12 +371,14 @@ void RecordDecider::AdvanceDeparture() {
     const auto needs_vote = [this](const Version& version) {
       return version.HasVoter(metadata_.seat()) && version.voters.size() <= 2;
     };
-    held = another_stays && (leaves || needs_vote(newest) || needs_vote(metadata_.applied()));
+    held = another_stays &&
+           (leaves || releases || needs_vote(newest) || needs_vote(metadata_.applied()));
     held = held || has_guest || HostedMayHandOver();
   }
-  // A voter that left all the same would count against the majority for good.
-  const bool votes =
-      member && content.members.size() > 1 && metadata_.newest().HasVoter(metadata_.seat());
+  // A voter that left all the same would count against the majority for good. The last members of a
+  // group have nobody to pass their votes to, and stop as members.
+  const bool votes = (held || !content.group) && member && content.members.size() > 1 &&
+                     metadata_.newest().HasVoter(metadata_.seat());
   const bool leaving = shard_.handover.leaving();
   platform_.role.AdvanceDeparture({held, /*copy_released=*/!member, votes, hosts});
   if (leaving && !shard_.handover.leaving()) orders_.Withdraw(Order::Kind::kForget);
@@ -381,7 +387,7 @@ void RecordDecider::AdvanceDeparture() {
 void RecordDecider::UpdateReport(Wishes wishes) {
   const auto urgent = [](const Report& report) {
     return std::make_tuple(report.seat, report.floor, report.covered, report.departs, report.leaves,
-                           report.leads, report.host, report.unheard);
+                           report.leads, report.host, report.unheard, report.owner, report.drained);
   };
   const auto before = urgent(report_);
   leases_.Describe(report_);
@@ -393,12 +399,14 @@ void RecordDecider::UpdateReport(Wishes wishes) {
   report_.leaves = shard_.handover.leaving();
   report_.host = platform_.process.host;
   report_.recovering = metadata_.recovering();
-  report_.unheard = relay_.Advance(report_.host != nullptr || wishes.any());
+  report_.owner = platform_.process.owner;
+  const bool steered = report_.host != nullptr || report_.owner != nullptr;
+  report_.unheard = relay_.Advance(steered || wishes.any());
   if (wishes == report_.wishes && urgent(report_) == before) return;
   report_.wishes = std::move(wishes);
   controller_.Wake();
   metadata_.agreement().TellVoters();
-  if (report_.host != nullptr) relay_.AskController();
+  if (steered) relay_.AskController();
   if (report_.wishes.elect && self().primary) metadata_.agreement().Tell(*self().primary);
 }
 
@@ -451,7 +459,8 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
 }
 
 Decider::Questions RecordDecider::WhomToHear() const {
-  return {(leases_.NeedsAnswers() && table_.OwnsSlots()) || leases_.HostedNeedAnswers()};
+  return {(leases_.NeedsAnswers() && (table_.OwnsSlots() || options_.group)) ||
+          leases_.HostedNeedAnswers()};
 }
 
 // --- Questions -----------------------------------------------------------------------------------

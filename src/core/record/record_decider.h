@@ -117,6 +117,7 @@ class RecordDecider final : public Decider, private Part {
   // Unavailable until this node has heard all members that it can reach.
   absl::Status Survey();
   absl::Status Recover(const RecoveryPlan& plan);
+  void RecoverIfReplaced();
   void MakeGeneration(const std::vector<Order>& orders);
   void EnterGeneration(const VersionPtr& first, Entrance::From from);
 

@@ -91,6 +91,7 @@ void Relay::Complete(Note& note, const NodeId& peer) {
     const Report* report = metadata_.ReportOf(node);
     if (report == nullptr) continue;
     bytes += kBytesOfReplica * (1 + (report->host != nullptr ? report->host->replicas.size() : 0));
+    if (report->owner != nullptr && report->owner->config) bytes += kMaxConfigBytes;
     note.relayed.push_back({metadata_.SerialOf(node), *report});
   }
 }

@@ -36,6 +36,7 @@ class Succession : private Part {
   std::vector<ShardId> Advance(HostHeard heard, Proposal& proposal);
   // The node has lost a primary, or has not taken one over, and should get none for now.
   bool BacksOff(const NodeId& host) const;
+  void BackOff(const NodeId& host);
   void Tidy(const Content& content);
 
  private:
@@ -45,7 +46,6 @@ class Succession : private Part {
   };
 
   std::vector<ShardId> ShardsToLookAt(const Content& content);
-  void BackOff(const NodeId& host);
   void Grant(const ShardId& shard, HostHeard heard, Proposal& proposal);
   void FailOver(const ShardId& shard, HostHeard heard, Proposal& proposal);
   void WatchHandOver(const ShardId& shard, HostHeard heard, Proposal& proposal);

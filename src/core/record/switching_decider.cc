@@ -290,6 +290,10 @@ void SwitchingDecider::Control() {
   if (!all && now_ - sealed_at_ < patience) return;
   Content next = all ? InForce(*first.content, seals, View().voters().size()) : *first.content;
   next.max_voters = static_cast<uint64_t>(options_.max_voters);
+  next.group = options_.group;
+  next.token_base =
+      platform_.process.token_floor +
+      static_cast<uint64_t>(absl::ToInt64Microseconds(now_ - platform_.process.began));
   if (!all || !IsSound(Version{first.cluster, {}, first.voters, std::make_shared<Content>(next)})) {
     next = *first.content;
     next.phase = Content::Phase::kAbandoned;

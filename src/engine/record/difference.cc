@@ -37,6 +37,10 @@ Difference Subtract(const Version& version, const Content& base) {
   KeepChanges(content->rows, base.rows, difference.rows_gone);
   difference.same_departed = content->departed == base.departed;
   if (difference.same_departed) content->departed.clear();
+  difference.same_config = content->config != nullptr && base.config != nullptr &&
+                           content->config->version == base.config->version &&
+                           content->config->value == base.config->value;
+  if (difference.same_config) content->config = nullptr;
   difference.changed.content = std::move(content);
   return difference;
 }
@@ -48,6 +52,7 @@ VersionPtr Add(const Content& base, const Difference& difference, const ShardInd
   FillUp(content->hosted, base.hosted, difference.hosted_gone);
   FillUp(content->rows, base.rows, difference.rows_gone);
   if (difference.same_departed) content->departed = base.departed;
+  if (difference.same_config) content->config = base.config;
   auto version = std::make_shared<Version>(difference.changed);
   version->content = std::move(content);
   return IsSound(*version, base, index) ? version : nullptr;

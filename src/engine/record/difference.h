@@ -19,7 +19,7 @@ struct Difference {
   Version changed;    // Its content has only the members and rows that are new or differ.
   std::vector<NodeId> members_gone = {}, hosted_gone = {};
   std::vector<ShardId> rows_gone = {};
-  bool same_departed = false;  // Then `changed` leaves them out.
+  bool same_departed = false, same_config = false;  // Then `changed` leaves them out.
 };
 using DifferencePtr = std::shared_ptr<const Difference>;
 

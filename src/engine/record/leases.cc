@@ -66,7 +66,8 @@ Grade Promises::Allows(const Report& primary, const Version& version, Instant no
     return Grade::kNone;
   Grade grade = primary.confirms_reads() ? Grade::kServe : Grade::kReads;
   absl::InlinedVector<Seat, 4> rivals;
-  auto of_shard = by_shard_.lower_bound({row->shard, {}});
+  // The row of a member is never another's, and a fence keeps the slots of its former life away.
+  auto of_shard = content.group ? by_shard_.end() : by_shard_.lower_bound({row->shard, {}});
   for (; of_shard != by_shard_.end() && of_shard->first == row->shard; ++of_shard)
     rivals.push_back(of_shard->second);
   for (auto old = by_told_.begin(); old != by_told_.end() && old->first < row->seized_at; ++old)
@@ -126,6 +127,16 @@ bool Promises::Drop(const Version& accepted, Instant now,
     if (auto waiters = awaited_.extract(seat)) released_.merge(waiters.mapped());
   }
   return stale;
+}
+
+bool Promises::Upholds(const Fence& fence, Instant now,
+                       absl::FunctionRef<bool(const Promise&)> void_now) const {
+  auto life = held_.lower_bound({fence.from, 0});
+  for (; life != held_.end() && life->first.node == fence.from; ++life) {
+    const Held& held = life->second;
+    if (held.promise.told < fence.at && now < held.until && !void_now(held.promise)) return true;
+  }
+  return false;
 }
 
 std::vector<Promise> Promises::Stale(const Version& accepted) const {

@@ -47,6 +47,9 @@ class Promises {
   // The primaries, with their shards, that have waited for a promise which was dropped since.
   using Waiters = absl::btree_set<std::pair<NodeId, ShardId>>;
   Waiters TakeReleased() { return std::exchange(released_, {}); }
+  // Whether a lease that the fence's member got before the fence may still rest on this voter.
+  bool Upholds(const Fence& fence, Instant now,
+               absl::FunctionRef<bool(const Promise&)> void_now) const;
   // The promises that must be saved with `accepted`.
   std::vector<Promise> Stale(const Version& accepted) const;
 

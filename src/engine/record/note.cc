@@ -1,6 +1,8 @@
 #include "engine/record/note.h"
 
 #include <algorithm>
+#include <bit>
+#include <cmath>
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
@@ -38,16 +40,20 @@ auto FieldsOf(Is<CopyId> auto& x) { return std::tie(x.node, x.number); }
 auto FieldsOf(Is<CopySet> auto& x) { return std::tie(x.term, x.version, x.members, x.tainted); }
 auto FieldsOf(Is<Stamp> auto& x) { return std::tie(x.term, x.number); }
 auto FieldsOf(Is<Seat> auto& x) { return std::tie(x.node, x.life); }
+auto FieldsOf(Is<Fence> auto& x) { return std::tie(x.at, x.from, x.slots); }
+auto FieldsOf(Is<Revocation> auto& x) { return std::tie(x.at, x.slots); }
+auto FieldsOf(Is<GroupConfig> auto& x) { return std::tie(x.version, x.value); }
+auto FieldsOf(Is<ConfigAnswer> auto& x) { return std::tie(x.id, x.version); }
 auto FieldsOf(Is<Member> auto& x) {
   return std::tie(x.seat, x.shard, x.bus, x.client, x.witness, x.last_order, x.refusal, x.leaving,
-                  x.filling);
+                  x.filling, x.config_answer);
 }
 auto FieldsOf(Is<Export> auto& x) { return std::tie(x.to, x.slots); }
 auto FieldsOf(Is<Row> auto& x) {
   return std::tie(x.shard, x.primary, x.term, x.config_epoch, x.slots, x.in_sync, x.elected_process,
                   x.elected_copy, x.unclean, x.fenced_at, x.seized_at, x.exports, x.exports_at,
-                  x.called_off_at, x.successor, x.outgoing, x.most_copies, x.parent,
-                  x.unvouched_at);
+                  x.called_off_at, x.successor, x.outgoing, x.most_copies, x.parent, x.unvouched_at,
+                  x.revocation);
 }
 auto FieldsOf(Is<Departed> auto& x) { return std::tie(x.id, x.retired); }
 auto FieldsOf(Is<Ballot> auto& x) { return std::tie(x.round, x.cluster); }
@@ -55,11 +61,12 @@ auto FieldsOf(Is<Generation> auto& x) { return std::tie(x.count, x.parent, x.bas
 auto FieldsOf(Is<Content> auto& x) {
   return std::tie(x.phase, x.round, x.generation, x.epoch, x.max_voters, x.members, x.rows,
                   x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies, x.hosted,
-                  x.copies, x.mark, x.sparse, x.paused);
+                  x.copies, x.mark, x.sparse, x.paused, x.token_base, x.group, x.fences, x.config);
 }
 auto FieldsOf(Is<Version> auto& x) { return std::tie(x.cluster, x.stamp, x.voters, x.content); }
 auto FieldsOf(Is<Difference> auto& x) {
-  return std::tie(x.base, x.changed, x.members_gone, x.hosted_gone, x.rows_gone, x.same_departed);
+  return std::tie(x.base, x.changed, x.members_gone, x.hosted_gone, x.rows_gone, x.same_departed,
+                  x.same_config);
 }
 auto FieldsOf(Is<NodeDetails> auto& x) { return std::tie(x.hostname, x.name, x.metadata); }
 auto FieldsOf(Is<Profile> auto& x) {
@@ -101,11 +108,18 @@ auto FieldsOf(Is<HostReport> auto& x) {
   return std::tie(x.shards, x.copies, x.weight, x.replace_after, x.paused, x.replicas, x.yields,
                   x.free_bytes, x.pause);
 }
+auto FieldsOf(Is<LoadPiece> auto& x) { return std::tie(x.last.value, x.load); }
+auto FieldsOf(Is<LoadReport> auto& x) { return std::tie(x.measured_in, x.pieces); }
+auto FieldsOf(Is<ConfigWish> auto& x) { return std::tie(x.id, x.after, x.if_version, x.value); }
+auto FieldsOf(Is<OwnerReport> auto& x) {
+  return std::tie(x.state, x.term, x.config_epoch, x.released, x.weight, x.release_timeout,
+                  x.waits_for_leases, x.load, x.config);
+}
 auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
 auto FieldsOf(Is<Report> auto& x) {
   return std::tie(x.seat, x.process, x.told, x.floor, x.covered, x.lease, x.copy, x.max_voters,
                   x.departs, x.recovering, x.wishes, x.releases, x.host, x.leads, x.applied,
-                  x.leaves, x.read_mode, x.unheard);
+                  x.leaves, x.read_mode, x.unheard, x.owner, x.drained);
 }
 auto FieldsOf(Is<Relayed> auto& x) { return std::tie(x.serial, x.report); }
 auto FieldsOf(Is<HeldSet> auto& x) { return std::tie(x.shard, x.set); }
@@ -132,6 +146,7 @@ constexpr auto LastOf(Consensus::Role /*any*/) { return Consensus::Role::kContro
 constexpr auto LastOf(ElectWish::Cause /*any*/) { return ElectWish::Cause::kNewHistory; }
 constexpr auto LastOf(Voting /*any*/) { return Voting::kWitness; }
 constexpr auto LastOf(Order::Kind /*any*/) { return Order::Kind::kSalvageSlots; }
+constexpr auto LastOf(OwnerReport::State /*any*/) { return OwnerReport::State::kResigned; }
 constexpr auto LastOf(Probe::Kind /*any*/) { return Probe::Kind::kBusy; }
 
 template <typename T>
@@ -152,6 +167,11 @@ class Writer {
   }
   void Put(absl::Duration length) {
     Put(absl::ToInt64Nanoseconds(std::min(length, kLongestLease)));
+  }
+  void Put(float number) { Put(std::bit_cast<uint32_t>(number)); }
+  void Put(const ConfigValue& value) {
+    Put(value.bytes.size());
+    out_.append(value.bytes);
   }
   void Put(const std::string& text) {
     Put(std::min(text.size(), kMostTextBytes));
@@ -234,6 +254,11 @@ class Reader {
     const auto most = static_cast<uint64_t>(absl::ToInt64Nanoseconds(kLongestLease));
     length = absl::Nanoseconds(static_cast<int64_t>(Number(most)));
   }
+  void Get(float& number) {
+    number = std::bit_cast<float>(static_cast<uint32_t>(Number(UINT32_MAX)));
+    if (!std::isfinite(number) || number < 0) Fail();
+  }
+  void Get(ConfigValue& value) { value.bytes = Cut(Number(kMaxConfigBytes)); }
   void Get(std::string& text) { text = Cut(Number(kMostTextBytes)); }
   template <typename Tag>
   void Get(RandomId<Tag>& id) {
@@ -373,9 +398,16 @@ bool IsSound(const HostReport& host) {
          std::ranges::all_of(host.replicas, sound);
 }
 
+bool IsSound(const OwnerReport& owner) {
+  return owner.weight >= 1 && owner.weight <= placement::kMaxWeight &&
+         (!owner.load || owner.load->pieces.size() <= kMostLoadPieces);
+}
+
 bool IsSound(const Report& report) {
   const Wishes& wishes = report.wishes;
-  return (report.host == nullptr || IsSound(*report.host)) && report.leads.size() <= kMaxHosted &&
+  return (report.owner == nullptr || IsSound(*report.owner)) &&
+         report.drained.size() <= kSlotCount && (report.host == nullptr || IsSound(*report.host)) &&
+         report.leads.size() <= kMaxHosted &&
          std::ranges::is_sorted(report.leads, {}, &Lead::shard) &&
          (!wishes.exports || wishes.exports->exports.size() <= kMaxExports) &&
          (!wishes.in_sync || record::IsSound(*wishes.in_sync));

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/time/time.h"
+#include "engine/group/owner_report.h"
 #include "engine/membership/bulletin.h"
 #include "engine/record/consensus.h"
 #include "engine/record/difference.h"
@@ -150,6 +151,9 @@ struct Report {
   // How often Options::confirms_reads has changed in this process, from off. So odd means on.
   uint64_t read_mode = 0;
   bool unheard = false;  // The controller does not answer, so the voters are to relay this report.
+  std::shared_ptr<const OwnerReport> owner;  // Of a member of a group.
+  // Fence::at of the fences whose members this voter backs no longer, and never will. Ascending.
+  std::vector<uint64_t> drained;
 
   bool confirms_reads() const { return read_mode % 2 == 1; }
 };

@@ -55,6 +55,7 @@ void Proposal::Join(Member member, const JoinWish& wish, size_t max_members) {
   const NodeId id = member.seat.node;
   const Row* wanted = content_.Find(wish.shard);
   if (content_.IsHosted(id) || (wanted != nullptr && content_.IsHosted(wanted->primary))) return;
+  if (content_.group && wanted != nullptr && wanted->primary != id) return;
   Member* known = content_.Find(id);
   if (known != nullptr) {
     if (known->seat.life != wish.replaces || known->seat == member.seat) return;
@@ -70,6 +71,7 @@ void Proposal::Join(Member member, const JoinWish& wish, size_t max_members) {
     known = &content_.members.Insert(std::move(member));
   } else {
     Reassign(member.seat);
+    if (content_.group) Seize(id);
     content_.removed_at = number_;  // The former life may hold a lease, and answers no more.
     if (!wish.anew || wish.shard.IsZero()) {
       if (RowOf(id).primary == id) Reappoint(RowOf(id));
@@ -79,7 +81,7 @@ void Proposal::Join(Member member, const JoinWish& wish, size_t max_members) {
     LeaveRow(id);
   }
   Enter(*known, wish.shard);
-  if (RowOf(id).primary == id && !known->witness && !wish.slots.Empty())
+  if (RowOf(id).primary == id && !known->witness && !wish.slots.Empty() && !content_.group)
     Transfer(Without(wish.slots, content_.Owned()), id);
 }
 
@@ -124,6 +126,7 @@ void Proposal::Reappoint(Row& row) {
 
 void Proposal::Remove(const NodeId& node, bool retired) {
   changed_ = true;
+  if (content_.group) Seize(node);
   EvictAll(node);
   LeaveRow(node);
   content_.members.Erase(node);
@@ -149,7 +152,7 @@ bool Proposal::HoldsData(const NodeId& node) const {
 // --- Primaries and in-sync sets ------------------------------------------------------------------
 
 void Proposal::Elect(const ElectWish& wish) {
-  if (content_.Find(wish.candidate) == nullptr) return;
+  if (content_.Find(wish.candidate) == nullptr || content_.group) return;
   Row& row = RowOf(wish.candidate);
   const bool own_place = wish.cause >= ElectWish::Cause::kOwnPlace;
   if (own_place != (row.primary == wish.candidate)) return;
@@ -303,9 +306,11 @@ absl::Status Proposal::Carry(const NodeId& sender, const Order& order) {
     if (!names_member) return absl::OkStatus();
     // A node that leaves by itself owns no slots, and knows that.
     if (order.node != sender) content_.removed_at = number_;
-    Remove(order.node, /*retired=*/false);
+    // A worker that is started again is wanted again.
+    Remove(order.node, /*retired=*/content_.group);
     return absl::OkStatus();
   }
+  if (content_.group) return absl::FailedPreconditionError("a group shares its slots by itself");
   if (!names_member) return absl::NotFoundError("the node that it names is no member");
   if (order.kind == Kind::kRaiseEpoch) {
     const uint64_t step = std::max(order.number, content_.epoch.value + 1) - content_.epoch.value;

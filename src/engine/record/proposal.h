@@ -16,7 +16,7 @@ namespace clusterkit::record {
 // Each request names the state that it rests on, and has no effect if that state has changed. So a
 // request may arrive late, or twice. The controller adds what only it knows: who is alive.
 //
-// Thread-compatible. Models: rows.pml and moves.pml in verification/.
+// Thread-compatible. Models: rows.pml, moves.pml and groups.pml in verification/.
 class Proposal {
  public:
   explicit Proposal(const Version& last);
@@ -77,8 +77,21 @@ class Proposal {
   // A member goes on with another life, and so do its replicas.
   void Reassign(const Seat& host);
 
+  // --- Groups: proposal_group.cc -----------------------------------------------------------------
+  // Grants the term, the release and the configuration that a member's report asks for.
+  void Answer(const Report& member);
+  // Asks a member to release slots. REQUIRES: its row has no revocation.
+  void Revoke(const NodeId& member, SlotRuns slots);
+  // Takes all slots from a member, and ends its term and its lease. Unless the slots are `fenced`,
+  // they are free at once.
+  void Seize(const NodeId& member, bool fenced = true);
+  void EndFences(uint64_t at);
+  // REQUIRES: the slots are neither owned nor fenced.
+  void Give(const NodeId& member, const SlotRuns& slots);
+
  private:
   void EvictAll(const NodeId& host);
+  void Configure(const NodeId& member, const ConfigWish& wish);
   absl::Status Carry(const NodeId& sender, const Order& order);
   absl::Status ChangeSlots(const NodeId& sender, const Order& order);
   absl::Status Replicate(const NodeId& sender, const Order& order);

@@ -70,6 +70,7 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
       plan.lost_voters.push_back(voter.node);
   }
   if (2 * plan.lost_voters.size() < version.voters.size()) plan.lost_voters.clear();
+  if (content.group) return recovery;
 
   const Survivor* heir = Heir(content, survivors);
   const auto give_up = [&](const ShardId& shard, const SlotSet& slots) {
@@ -110,6 +111,9 @@ VersionPtr NextGeneration(const Version& base, const Seat& maker, uint64_t clust
   content.phase = Content::Phase::kProvisional;
   content.generation = {content.generation.count + 1, base.cluster, base.stamp};
   content.epoch.value += kEpochGap;
+  if (const std::shared_ptr<const GroupConfig> last = content.config)
+    content.config =
+        std::make_shared<GroupConfig>(GroupConfig{last->version + kEpochGap, last->value});
   proposal.Reassign(maker);
   content.removed_at = base.stamp.number + 1;
   for (Row& row : content.rows) {

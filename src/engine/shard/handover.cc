@@ -182,6 +182,10 @@ Instant Handover::NextDeadline() const {
 absl::Status Handover::CheckMayDepart(Departure kind, const Situation& situation) const {
   const NodeTable& table = situation.table;
   const int slots = table.slots().CountOf(table.self_id());
+  if (options_->group) {
+    if (kind != Departure::kHandOver) return absl::OkStatus();
+    return absl::FailedPreconditionError("a member of a group keeps its share until it stops");
+  }
   if (kind == Departure::kHandOver && slots == 0) {
     return absl::FailedPreconditionError("this node owns no slots");
   }
@@ -305,6 +309,7 @@ Handover::End Handover::AdvancePrimary(const Situation& situation, bool news, bo
     finish(absl::DeadlineExceededError("no replica took over in time"));
     return end;
   }
+  if (options_->group) return end;  // The host is releasing the slots.
   if (departing_->successor) {
     const bool known = table.Find(*departing_->successor) != nullptr;
     if (known && now - departing_->asked < options_->manual_failover_timeout) return end;

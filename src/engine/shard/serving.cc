@@ -14,23 +14,37 @@ constexpr absl::Duration kAfterRestart = absl::Seconds(2);
 Serving::Serving(const Options& options, bool restarted, Instant now)
     : options_(&options), started_(now), restarted_(restarted) {}
 
+// A member of a group shows by its lease that it is fit to get slots.
+bool Serving::WantsLease(const ClusterView& view) const {
+  return view.self().role == Role::kPrimary &&
+         (view.self().slot_count > 0 || (options_->group && view.record() != nullptr));
+}
+
 bool Serving::MayServe(const ClusterView& view, Instant now) const {
-  if (view.self().role != Role::kPrimary || view.self().slot_count == 0) return false;
+  if (!WantsLease(view)) return false;
   return !view.data_missing() && !HostStalled(now);
 }
 
 // Voters answer all at about the same time, so that no later answer is on its way. Half of a lease
 // bears a network that stands still for a moment.
 bool Serving::NeedsAnswers(const ClusterView& view, Instant now) const {
-  if (view.self().role != Role::kPrimary || view.self().slot_count == 0) return false;
+  if (!WantsLease(view)) return false;
   if (view.data_missing()) return false;
   return lease_->until() - now < options_->ServeLease() / 2;
 }
 
-void Serving::Revoke() {
-  lease_->Revoke();
-  lease_ = std::make_shared<ServeLease>();
+void Serving::Extend(const ServeLease::Ends& ends) {
+  lease_->ExtendEach(ends);
+  if (grant_lease_ != nullptr) grant_lease_->ExtendEach(ends);
 }
+
+void Serving::Revoke() {
+  OnSlotsLost();
+  if (grant_lease_ != nullptr)
+    std::exchange(grant_lease_, std::make_shared<ServeLease>())->Revoke();
+}
+
+void Serving::OnSlotsLost() { std::exchange(lease_, std::make_shared<ServeLease>())->Revoke(); }
 
 void Serving::OnElected(Instant asked) {
   lease_->Extend(asked + std::min(options_->RoundLength(), options_->ServeLease()));

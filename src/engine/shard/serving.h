@@ -24,15 +24,18 @@ class Serving {
   // --- Lease ---------------------------------------------------------------------------------
   // Whether a lease may be extended: this node owns slots, has their data, and its host runs.
   bool MayServe(const ClusterView& view, Instant now) const;
-  void Extend(const ServeLease::Ends& ends) { lease_->ExtendEach(ends); }
+  void Extend(const ServeLease::Ends& ends);
   // This node owns slots, and its lease ends soon: ask the voters again.
   bool NeedsAnswers(const ClusterView& view, Instant now) const;
   // Ends the authority of every view given out so far.
   void Revoke();
+  // The same, but a group's member keeps the grants of the slots that it has not released.
+  void OnSlotsLost();
   // This node was elected with votes that it had asked for at `asked`. Until that round is over
   // nobody else can win.
   void OnElected(Instant asked);
   const std::shared_ptr<ServeLease>& lease() const { return lease_; }
+  const std::shared_ptr<ServeLease>& grant_lease() const { return grant_lease_; }  // Of a member.
 
   // --- Cluster state -------------------------------------------------------------------------
   // True if state or reason changed. Spec: "Cluster state", with Redis's delays before a primary
@@ -48,10 +51,14 @@ class Serving {
   bool HostStalled(Instant now) const;
 
  private:
+  bool WantsLease(const ClusterView& view) const;
+
   const Options* options_;
   Instant started_;
   bool restarted_;
   std::shared_ptr<ServeLease> lease_ = std::make_shared<ServeLease>();
+  std::shared_ptr<ServeLease> grant_lease_ =
+      options_->group ? std::make_shared<ServeLease>() : nullptr;
   ClusterState state_ = ClusterState::kFail;
   DownReason reason_ = DownReason::kStarting;
   std::optional<Instant> minority_since_;  // Last moment in a minority.

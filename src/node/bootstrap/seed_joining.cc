@@ -127,6 +127,8 @@ void SeedJoining::Tick() {
       NextSeedStep({told_, dialer_.Listens(), dialer_.is_seed(), patient}, *view);
   // A cluster with many shards in a process places its members itself.
   if (admitted && record::HasHostedShards(*view)) decision.step = HasItsPlace();
+  if (ports_.node.options().group && admitted)
+    decision.step = view->record() != nullptr ? SeedStep(HasItsPlace()) : WaitForOthers();
   told_ = decision.tell;
   placed_ = std::holds_alternative<HasItsPlace>(decision.step);
   const Options& options = ports_.node.options();

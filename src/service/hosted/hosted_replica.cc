@@ -116,6 +116,8 @@ void HostedReplica::AdvanceHandOver(Instant now) {
     return;
   }
   if (row().successor != hand_over_->to && !hand_over_->consent) return EndHandOver();
+  // The pause begins when the host has released its grants, which has a time limit of its own.
+  if (status_.obeys_pause != pauses_) hand_over_->until = now + 2 * options_.CopyTimeout();
   if (row().successor != hand_over_->to || now >= hand_over_->until) hand_over_->failed = true;
   if (hand_over_->failed || status_.obeys_pause != pauses_ || status_.safe_write_waits) return;
   for (const ConfirmedCopy& told : status_.confirmed) {

@@ -33,7 +33,8 @@ RowAssignment::RowAssignment(std::shared_ptr<const ClusterView> view, const Shar
   if (ReplicaOf(own.primary, own).health != Health::kFail) access = Access::kAll;
   const auto& leases = view_->record()->hosting->leases;
   const auto held = leases.find(shard);
-  lease_ =
+  token = content().token_base + own.config_epoch.value;
+  lease =
       held != leases.end() && !data_missing ? held->second.lease : std::make_shared<ServeLease>();
 }
 

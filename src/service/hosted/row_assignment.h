@@ -22,9 +22,9 @@ class RowAssignment final : public ShardAssignment {
   RowAssignment(std::shared_ptr<const ClusterView> view, const ShardId& shard, int min_copies,
                 bool misses_data);
 
-  Instant serve_until() const override { return lease_->until(); }
-  Instant safe_until() const override { return lease_->safe_until(); }
-  Instant reads_until() const override { return lease_->reads_until(); }
+  Instant serve_until() const override { return lease->until(); }
+  Instant safe_until() const override { return lease->safe_until(); }
+  Instant reads_until() const override { return lease->reads_until(); }
   std::optional<Primary> PrimaryOf(const ShardId& shard) const override;
   Census CensusOf(const ShardId& shard) const override;
   std::optional<std::set<ShardId>> LivingShards() const override { return std::nullopt; }
@@ -38,7 +38,6 @@ class RowAssignment final : public ShardAssignment {
   const record::Row* RowWith(SlotId slot) const;
 
   std::shared_ptr<const ClusterView> view_;
-  std::shared_ptr<const ServeLease> lease_;
   std::vector<const record::Row*> kin_;  // With this shard's row.
 };
 

@@ -112,7 +112,7 @@ void SlotDepartures::BeginShard(const ShardAssignment& assigned, Instant now) {
   const auto slot = NextEmpty(assigned, now);
   if (!slot || !MayLeave(assigned, *slot)) return;
   const Peer* peer = targets_.Reach(assigned, copy_->ledger().Find(*slot)->peer, now);
-  if (peer == nullptr || !IsMarked(assigned, *slot, peer->node, now)) return;
+  if (peer == nullptr || !IsMarked(assigned, *slot, peer->node, now) || !released_(*slot)) return;
   records_->Write(Record::Kind::kHandOff, *slot, EncodeMove(0));
 }
 
@@ -276,7 +276,8 @@ void SlotDepartures::HandOff(const ShardAssignment& assigned, Instant now) {
         !MayLeave(assigned, slot))
       continue;
     batch.weight += departure.Weight();
-    records_->Write(Record::Kind::kHandOff, slot, EncodeMove(departure.number));
+    if (released_(slot))
+      records_->Write(Record::Kind::kHandOff, slot, EncodeMove(departure.number));
   }
 }
 

@@ -51,6 +51,8 @@ class SlotDepartures {
   SlotStreams& streams() { return streams_; }
   const SlotStreams& streams() const { return streams_; }
 
+  // From now on a slot is handed off only when `released` says so.
+  void AwaitRelease(std::function<bool(SlotId)> released) { released_ = std::move(released); }
   void Advance(const ShardAssignment& assigned, bool leased, Instant now);
 
   void OnHas(LinkId link, const HasMessage& has);
@@ -102,6 +104,7 @@ class SlotDepartures {
   MoveEffects* effects_;
   const int min_copies_;  // Without a record.
   MoveWindow window_;
+  std::function<bool(SlotId)> released_ = [](SlotId) { return true; };
   MoveTargets targets_;
   SlotStreams streams_{copy_, records_, effects_, &targets_, &window_};
   SlotRecalls recalls_{copy_, records_, effects_, &targets_};

@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 
+#include "clusterkit/cluster_view.h"
 #include "clusterkit/copy_set.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
@@ -28,7 +29,8 @@ struct Tenure {
   uint64_t elections = 0;   // Counts them, because a reset node may win a term number again.
   uint64_t followings = 0;  // Grows whenever the replica is to follow another primary.
   uint64_t pause = 0;       // Not 0: writes wait for a handover. See WritePauseChanged.
-  bool awaited = false;     // The replica is to take over as soon as it has everything.
+  absl::Duration pause_lasts = absl::InfiniteDuration();  // At most.
+  bool awaited = false;  // The replica is to take over as soon as it has everything.
   friend bool operator==(const Tenure&, const Tenure&) = default;
 };
 
@@ -72,7 +74,9 @@ class ShardAssignment : public ShardMembers {
   std::shared_ptr<const ShardCopies> copies;  // The in-sync set. Never null.
   SlotSet slots;                              // That this replica owns, as the primary.
   int slot_count = 0;
-  SlotSet exporting;  // The metadata lets other shards claim these.
+  uint64_t token = 0;                       // For slots that the primary gains now.
+  std::shared_ptr<const ServeLease> lease;  // Behind the three functions above.
+  SlotSet exporting;                        // The metadata lets other shards claim these.
   // The shard has a primary, a log and an in-sync set even without slots.
   bool permanent = false;
   bool alone = false;  // No other node is known.

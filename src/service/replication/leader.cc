@@ -26,6 +26,7 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
   feed_.OnInSync({});
   feed_.LimitSnapshots(context.snapshot_rate());
   moves_.departures.streams().LimitRate(context.snapshot_rate());
+  moves_.departures.AwaitRelease([this](SlotId slot) { return grants_.Release(slot); });
 }
 
 // A sole founder and a restored shard may lead before their cluster has its metadata.
@@ -219,6 +220,7 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
     rounds_.confirmed = feed_.round();
   replies_.OnCommit(commit_index_, rounds_.confirmed);
   load_.OnCommit(commit_index_);
+  grants_.OnCommit(commit_index_);
   if (copies.state == ShardCopies::State::kTooFew)
     replies_.FailAll("too few copies of the data are there");
   if (commit_index_ > before) wakes_.OnCommit();

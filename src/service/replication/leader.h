@@ -14,6 +14,7 @@
 #include "service/replication/copy_feed.h"
 #include "service/replication/copy_trust.h"
 #include "service/replication/initial_load.h"
+#include "service/replication/leader_grants.h"
 #include "service/replication/peer_links.h"
 #include "service/replication/wake_ups.h"
 #include "service/replication/write_window.h"
@@ -65,6 +66,8 @@ class Leader {
   const CopyFeed& feed() const { return feed_; }
   SlotMoves& moves() { return moves_; }
   const SlotMoves& moves() const { return moves_; }
+  LeaderGrants& grants() { return grants_; }
+  const LeaderGrants& grants() const { return grants_; }
 
  private:
   bool TakesWrites(SlotId slot) const { return HasRoom() && !feed_.Holds(slot); }
@@ -96,6 +99,7 @@ class Leader {
   CopyTrust& trust_;
   CopyFeed feed_;
   SlotMoves moves_;
+  LeaderGrants grants_{context_, copy_.ledger()};
   InitialLoad load_{context_, copy_};
   LeaderNotices notices_{context_, copy_};
   WakeUps wakes_{copy_, notices_};

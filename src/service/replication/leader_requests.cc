@@ -88,6 +88,7 @@ void Leader::Write(Request& request, const ShardAssignment& assigned, uint64_t t
       request.slot, request.data,
       {timed ? RecordHeader::Form::kTimed : RecordHeader::Form::kPlain, time, request.id});
   window_.OnWritten(request.data.size());
+  if (answer.ok()) grants_.OnWritten(copy_.log().end().offset, request.slot, request.data, *answer);
   if (!answer.ok() && copy_.health().ok()) {
     OnFailed(request.slot, "Apply", answer.status(), /*changes=*/true, assigned);
     if (!IsAlone(assigned)) request.safety = Safety::kSafe;

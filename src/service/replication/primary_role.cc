@@ -90,11 +90,13 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
     }
   }
   if (!leader_) return;
+  leader_->grants().Advance(assigned);
   if (leader_->AdvanceCommitIndex(assigned)) watch_.OnCommit();
   // A successor that is about to be elected must have all entries, and outbid all claims.
   if (paused || copy_.loading().backup != 0) return;
   leader_->moves().Advance(assigned, leader_->commit_index(),
                            context_.Now() < assigned.serve_until(), context_.Now());
+  if (leader_->grants().changed()) leader_->grants().Advance(assigned);
 }
 
 absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ShardAssignment& assigned) const {

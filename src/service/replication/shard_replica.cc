@@ -202,7 +202,7 @@ ReplicationStatus ShardReplica::Replication(const ShardAssignment& assigned) con
     if (const auto* follower = std::get_if<FollowerRole>(&role_)) follower->Describe(status);
     return status;
   }
-  status.obeys_pause = assigned.tenure.pause;
+  status.obeys_pause = paused() ? assigned.tenure.pause : 0;
   status.obeys_copies = assigned.copies->number;
   if (leader() == nullptr) return status;
   status.confirmed = leader()->feed().Confirmed();

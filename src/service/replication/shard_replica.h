@@ -53,7 +53,8 @@ class ShardReplica {
   const Leader* leader() const { return primary() != nullptr ? primary()->leader() : nullptr; }
   // No entry may be written.
   bool paused() const {
-    return context_.started() && context_.control().assignment()->tenure.pause != 0;
+    return context_.started() && context_.control().assignment()->tenure.pause != 0 &&
+           (leader() == nullptr || !leader()->grants().AwaitsRelease());
   }
   bool HasSteppedDown() const { return primary() != nullptr && primary()->HasSteppedDown(); }
   // Whether this node is healthy and has the data of its shard.

@@ -64,7 +64,11 @@ class ShardService final : public PeerLinks::Receiver {
   bool MustExecute();
   void EndBatch();
   // Callbacks take long if they write to sockets, so the followers and the disk start before them.
-  void Answer() { replies_.Deliver(); }
+  void Answer() {
+    replies_.Deliver();
+    // The host may have released slots.
+    if (context_.process().grants->Deliver() && context_.options().grants.revoked) ScheduleBatch();
+  }
   // A sync that had to wait for that of other shards may begin.
   void OnDiskFree() {
     if (shard_.copy().disk().MustSync()) ScheduleBatch();

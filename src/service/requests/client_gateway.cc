@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "engine/hosted/hosting.h"
 #include "service/copy/request_table.h"
 
 namespace clusterkit {
@@ -39,7 +40,7 @@ AnswerKind KindOfReceipt(const Receipt& receipt) {
   return AnswerKind::kUnknown;
 }
 
-client::Table SlotTableOf(const Service& service, const ClusterView& view) {
+client::Table SlotTableOf(const Service* service, const ClusterView& view) {
   client::Table table;
   std::map<NodeId, uint32_t> living;
   for (const auto& node : view.nodes()) {
@@ -54,7 +55,9 @@ client::Table SlotTableOf(const Service& service, const ClusterView& view) {
     if (index == living.end()) return;
     for (const SlotRange& range : slots.Ranges()) table.runs.push_back({range, index->second});
   };
-  for (const placement::Shard& shard : service.shards()) add(shard.primary, shard.slots);
+  if (service != nullptr) {
+    for (const placement::Shard& shard : service->shards()) add(shard.primary, shard.slots);
+  }
   if (table.runs.empty()) {
     for (const NodeView* owner : view.slot_owners())
       add(owner->id, view.slots().SlotsOf(owner->id));
@@ -66,7 +69,7 @@ client::Table SlotTableOf(const Service& service, const ClusterView& view) {
 }  // namespace
 
 ClientGateway::ClientGateway(Service* service, Node* node, const Limits& limits, Ports ports)
-    : service_(*service), node_(*node), limits_(limits), ports_(std::move(ports)) {}
+    : service_(service), node_(*node), limits_(limits), ports_(std::move(ports)) {}
 
 void ClientGateway::OnOpen(LinkId link) { FlushSoon(link, peers_[link]); }
 
@@ -86,6 +89,8 @@ void ClientGateway::OnRequests(LinkId link, client::Requests requests) {
            "not below answered_below"});
     } else if (std::optional<client::Answer> refusal = Refusal(link, peer, request, now)) {
       Add(link, peer, *std::move(refusal));
+    } else if (request.owner) {
+      Add(link, peer, NameOwner(request));
     } else {
       ++peer.open_requests;
       CountOpen(link, peer, peer.open_bytes + request.data.size());
@@ -124,7 +129,7 @@ void ClientGateway::Tick() {
 void ClientGateway::ReportBusy() {
   for (const auto& [link, peer] : peers_) {
     if (peer.hello_due || peer.open_requests == 0) continue;
-    ports_.send(link, {.time = service_.time(), .lacks_once = !node_.options().allow_record});
+    ports_.send(link, {.time = Time(), .lacks_once = !node_.options().allow_record});
   }
 }
 
@@ -133,6 +138,8 @@ std::optional<client::Answer> ClientGateway::Refusal(LinkId link, Peer& peer,
   const auto refuse = [&](AnswerKind kind, const auto&... why) {
     return client::Answer{request.number, kind, absl::StrCat(why...)};
   };
+  if (service_ == nullptr && !request.owner)
+    return refuse(AnswerKind::kInvalid, "a group holds no data: ask for the owner, and call that");
   if (request.data.size() > limits_.max_request_bytes) {
     return refuse(AnswerKind::kInvalid, "a request of ", request.data.size(),
                   " bytes, the limit is ", limits_.max_request_bytes,
@@ -157,26 +164,47 @@ std::optional<client::Answer> ClientGateway::Refusal(LinkId link, Peer& peer,
   return std::nullopt;
 }
 
+client::Answer ClientGateway::NameOwner(const client::Request& request) const {
+  const std::shared_ptr<const ClusterView> view = node_.view();
+  const NodeView& self = view->self();
+  const SlotId slot = request.slot;
+  if (const auto token = service_ != nullptr ? service_->TokenFor(slot) : node_.TokenFor(slot)) {
+    return {request.number, AnswerKind::kDone,
+            client::FormatOwner({self.client, self.id, *token, self.details.metadata})};
+  }
+  const NodeView* owner = view->OwnerOf(slot);
+  const record::Hosting* hosting =
+      view->record() != nullptr ? view->record()->hosting.get() : nullptr;
+  if (owner == nullptr && record::HasHostedShards(*view)) {
+    for (const record::Row& row : hosting->version->content->rows) {
+      if (row.slots.Contains(slot)) owner = view->Find(record::ReplicaAt(row.primary, row.shard));
+    }
+  }
+  if (owner == nullptr || owner == &self || owner->health == Health::kFail)
+    return {request.number, AnswerKind::kRefused, "the slot has no owner at present"};
+  return {request.number, AnswerKind::kElsewhere, "", owner->client};
+}
+
 void ClientGateway::Execute(LinkId link, const client::Requests& from, client::Request& request) {
   const Safety safety = request.fast ? Safety::kFast : Safety::kSafe;
   const uint64_t number = request.number;
   const size_t bytes = request.data.size();
   if (request.since) {
-    return service_.WriteOnce(request.slot, std::move(request.data), safety,
-                              {from.client, number, from.answered_below, *request.since},
-                              [this, link, number, bytes](Receipt receipt) {
-                                OnReceipt(link, number, Call::kWriteOnce, bytes,
-                                          std::move(receipt));
-                              });
+    return service_->WriteOnce(request.slot, std::move(request.data), safety,
+                               {from.client, number, from.answered_below, *request.since},
+                               [this, link, number, bytes](Receipt receipt) {
+                                 OnReceipt(link, number, Call::kWriteOnce, bytes,
+                                           std::move(receipt));
+                               });
   }
   Service::Done done = [this, link, number, bytes,
                         call = request.write ? Call::kWrite : Call::kRead](Outcome outcome) {
     OnReceipt(link, number, call, bytes, {std::move(outcome)});
   };
   if (request.write) {
-    service_.Write(request.slot, std::move(request.data), safety, std::move(done));
+    service_->Write(request.slot, std::move(request.data), safety, std::move(done));
   } else {
-    service_.Read(request.slot, std::move(request.data), safety, std::move(done));
+    service_->Read(request.slot, std::move(request.data), safety, std::move(done));
   }
 }
 
@@ -240,14 +268,14 @@ void ClientGateway::Flush() {
 void ClientGateway::SendFrame(LinkId link, Peer& peer) {
   const std::shared_ptr<const ClusterView> view = node_.view();
   client::Answers frame{.answers = std::exchange(peer.answers, {}),
-                        .time = service_.time(),
+                        .time = Time(),
                         .lacks_once = !node_.options().allow_record};
   peer.answer_bytes = 0;
   if (std::exchange(peer.hello_due, false)) {
     const size_t fits =
         limits_.max_frame_bytes - std::min(limits_.max_frame_bytes, 2 * client::kEnvelopeBytes);
     frame.hello = {node_.options().cluster_name, std::min(limits_.max_request_bytes, fits),
-                   limits_.max_frame_bytes};
+                   limits_.max_frame_bytes, /*names_owners=*/true};
   }
   if (std::exchange(peer.table_due, false)) {
     if (!table_) table_ = SlotTableOf(service_, *view);

@@ -4,6 +4,8 @@
 #include <utility>
 #include <variant>
 
+#include "engine/hosted/hosting.h"
+
 namespace clusterkit {
 
 NodeAssignment::NodeAssignment(std::shared_ptr<const ClusterView> view, Tenure so_far,
@@ -14,6 +16,10 @@ NodeAssignment::NodeAssignment(std::shared_ptr<const ClusterView> view, Tenure s
   tenure = std::move(so_far);
   copies = {view_, &view_->copies()};
   slot_count = view_->self().slot_count;
+  lease = view_->grant_lease();
+  token = view_->self().config_epoch.value;
+  if (view_->record() != nullptr && view_->record()->hosting != nullptr)
+    token += view_->record()->hosting->version->content->token_base;
   if (before != nullptr && &before->view_->slots() == &view_->slots() &&
       before->self.id == self.id) {
     slots = before->slots;
@@ -77,6 +83,7 @@ std::optional<NodeId> NodeAssignment::PeerOf(SlotId slot) const {
 void NodeControl::Follow(const Event& event) {
   if (const auto* pause = std::get_if<WritePauseChanged>(&event)) {
     tenure_.pause = pause->number;
+    tenure_.pause_lasts = pause->at_most;
   } else if (const auto* ended = std::get_if<ElectionEnded>(&event)) {
     // A win without votes is an operator's takeover, and another takeover may exist elsewhere.
     if (ended->how != ElectionEnded::How::kWon || ended->needed == 0) return;

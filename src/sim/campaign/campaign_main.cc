@@ -61,8 +61,9 @@ arguments or a faulty script. docs/simulation.md tells how to read a failure.
 
 constexpr char kToolUsage[] =
     R"(  --servers          run servers as they are shipped: seeds, many shards, clients, commands
+  --groups           run the members of a group: grants, shares, load and configuration
 
-Without --servers the runs are of bare nodes, and these apply:
+Without these two the runs are of bare nodes, and these apply:
   --nodes N          usual greatest number of nodes (12)
   --no-large         not one seed in twenty with up to 50 shards
   --safe-writes      every cluster has safe writes (otherwise four in ten), and a replica
@@ -82,13 +83,15 @@ struct Arguments {
   std::string out = ".", replay, rule;
   bool trace = false, decisions = false, minimise = true, print = false, coverage = true;
   std::string program = "clusterkit-sim";
-  bool servers = false;
+  bool servers = false, groups = false;  // The second implies the first.
   const SimulatedService* service = nullptr;
 
   const std::vector<FaultKind>& Kinds() const {
+    if (groups) return GroupFaultKinds();
     return servers ? ServerFaultKinds() : FaultKinds();
   }
   FaultScript Draw(uint64_t seed) const {
+    if (groups) return DrawGroupScript(seed, draw);
     return servers ? DrawServerScript(seed, draw) : DrawScript(seed, draw);
   }
 };
@@ -132,11 +135,12 @@ std::vector<std::string> Rules(bool servers) {
                                     "script",        "starts",
                                     "stays-whole",   "writes-kept"};
   if (servers) {
-    rules = {"backup-restores", "comes-to-rest", "controller-stays", "copies-agree",
-             "exact-counts",    "heals",         "history-checked",  "linearizable",
-             "one-chain",       "one-cluster",   "pause-is-short",   "recovers",
-             "script",          "serves",        "commands-work",    "errors-stay",
-             "time-is-agreed",  "data-ends"};
+    rules = {
+        "backup-restores", "comes-to-rest",   "controller-stays", "copies-agree",  "exact-counts",
+        "heals",           "history-checked", "linearizable",     "one-chain",     "one-cluster",
+        "pause-is-short",  "recovers",        "script",           "serves",        "commands-work",
+        "errors-stay",     "time-is-agreed",  "data-ends",        "tokens-grow",   "one-owner",
+        "grants-end-once", "slots-are-owned", "release-first",    "config-agrees", "slots-stay"};
   }
   const Checkers checkers;
   for (const auto* checker : checkers.all()) {
@@ -170,7 +174,7 @@ std::optional<Wrong> ParseArguments(int argc, char** argv, Arguments& arguments)
                            "--sparse", "--use-record", "--decisions"};
     if (arguments.servers && std::ranges::count(of_nodes, flag) > 0)
       return Wrong(flag + " is for runs of bare nodes, and not of servers");
-    if (flag == "--servers") continue;
+    if (flag == "--servers" || (flag == "--groups" && arguments.groups)) continue;
     if (flag == "--chaos") {
       arguments.draw.kinds.clear();
     } else if (flag == "--no-large") {
@@ -421,8 +425,11 @@ class Campaign {
 };
 
 int Main(int argc, char** argv, Arguments arguments) {
-  for (int i = 1; i < argc; ++i)
-    arguments.servers = arguments.servers || argv[i] == std::string("--servers");
+  for (int i = 1; i < argc; ++i) {
+    const std::string flag = argv[i];
+    arguments.groups = arguments.groups || (flag == "--groups" && arguments.service == nullptr);
+    arguments.servers = arguments.servers || arguments.groups || flag == "--servers";
+  }
   for (int i = 1; i < argc; ++i) {
     const std::string flag = argv[i];
     if (flag == "--help" || flag == "-h") {

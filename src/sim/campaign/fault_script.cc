@@ -103,7 +103,7 @@ absl::StatusOr<std::vector<FaultKind>> KindsOf(const FaultScript& script) {
        std::vector<std::string>(absl::StrSplit(named, ',', absl::SkipEmpty()))) {
     std::vector<FaultKind> all = FaultKinds();
     all.insert(all.end(), BadDayKinds().begin(), BadDayKinds().end());
-    if (IsOfServers(script)) all = ServerFaultKinds();
+    if (IsOfServers(script)) all = IsOfGroup(script) ? GroupFaultKinds() : ServerFaultKinds();
     const auto kind =
         std::find_if(all.begin(), all.end(), [&](const FaultKind& k) { return k.name == name; });
     if (kind == all.end()) {

@@ -48,7 +48,7 @@ bool Allowance::SurvivesLoss(const record::Version& version) const {
   const auto kept = [this](const record::Seat& voter) { return !Keeper(voter.node).empty(); };
   if (version.voters.size() < 3 || !std::ranges::all_of(version.voters, kept)) return false;
   return content.decides() && std::ranges::all_of(content.rows, [&](const record::Row& row) {
-           if (!content.HasData(row)) return true;
+           if (content.group || !content.HasData(row)) return true;
            const auto is_kept = [&](const CopyId& copy) { return IsIntact(copy, row, content); };
            // A set that is open has had no safe write, and its first one may be on its way.
            if (row.in_sync.open())
@@ -74,9 +74,9 @@ bool Allowance::ServesWithout(const record::Version& version, const std::set<Nam
   };
   const auto votes = std::ranges::count_if(
       version.voters, [&](const record::Seat& voter) { return healed(voter.node); });
-  if (2 * static_cast<size_t>(votes) <= version.voters.size() ||
-      content.Owned().Count() < kSlotCount)
-    return false;
+  if (2 * static_cast<size_t>(votes) <= version.voters.size()) return false;
+  if (content.group) return true;
+  if (content.Owned().Count() < kSlotCount) return false;
   return std::ranges::all_of(content.rows, [&](const record::Row& row) {
     if (!content.HasData(row)) return true;
     // A shard begins with all of its nodes, or after the failure of those that are missing.

@@ -89,6 +89,11 @@ std::vector<Name> Deployment::Running() const {
 
 Service& Deployment::service(const Name& name) const { return servers_.at(name)->service(); }
 
+std::optional<uint64_t> Deployment::TokenFor(const Name& name, SlotId slot) const {
+  return sites_.at(name).options.node.group ? cluster.node(name).TokenFor(slot)
+                                            : service(name).TokenFor(slot);
+}
+
 Name Deployment::MachineOf(const NodeId& id) const {
   if (Name name = cluster.NameOf(id); Has(name)) return name;
   const auto host = std::ranges::find_if(

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -44,6 +45,7 @@ class Deployment {
   bool Serves(const Name& name) const;
   std::vector<Name> Running() const;         // The machines of which that holds.
   Service& service(const Name& name) const;  // REQUIRES: Serves(name).
+  std::optional<uint64_t> TokenFor(const Name& name, SlotId slot) const;  // Likewise.
   // The machine on which this node or guest has run, or an empty name.
   Name MachineOf(const NodeId& id) const;
   // Founders are named before they are added, as n0, n1 and so on in the order of their adding.
@@ -64,6 +66,8 @@ class Deployment {
   }
 
   std::vector<std::string> left_out;
+  // Gives each process its handlers, before it starts. May be null.
+  std::function<Ownership(const Name&)> make_handlers;
 
   Rng rng;
 

@@ -73,7 +73,39 @@ constexpr ServerKind kServerKinds[] = {
     {"backup", "clusterkit-ctl backup, and a restore", "", 0},
     {"aimed", "a fault at a founding, split, hand-off, handover, election or new copy", "", 2},
     {"disaster", "too many machines are lost, and clusterkit-ctl recover runs", "", 0},
+    {"scale-in", "SIGTERM, and the member never returns", "leave N", 2},
+    {"group-restart", "all members stop or crash, with their files or without", "", 0},
+    {"config", "members change the configuration", "", 0},
+    {"load", "members report a skewed load, or an absurd one", "", 0},
 };
+
+bool Applies(const ServerKind& kind, bool group) {
+  constexpr std::string_view kOfServices[] = {
+      "stranded",  "cut-port",  "client-link", "hung-disk", "failed-disk", "failed-calls",
+      "full-disk", "slow-call", "bad-request", "burst",     "mass-expiry", "fill",
+      "move",      "operator",  "backup",      "clock"};
+  constexpr std::string_view kOfGroups[] = {"scale-in", "group-restart", "config", "load"};
+  return (group ? std::ranges::count(kOfServices, kind.name)
+                : std::ranges::count(kOfGroups, kind.name)) == 0;
+}
+
+// The longest time without an owner that this fault alone may cause in a group, in seconds. A
+// member that still answers pings first has a node timeout to take up its grants.
+double GapOf(std::string_view kind) {
+  if (kind == "crash" || kind == "stop" || kind == "scale-in" || kind == "lost-disk") return 0.5;
+  const bool silent = kind == "power-cut" || kind == "pause" || kind == "suspend" ||
+                      kind == "partition" || kind == "reboot" || kind == "new-address" ||
+                      kind == "lost-machine";
+  return silent ? 3 : 5;
+}
+
+const std::vector<FaultKind>* NewKinds(bool group) {
+  auto* all = new std::vector<FaultKind>;
+  for (const ServerKind& kind : kServerKinds) {
+    if (Applies(kind, group)) all->push_back({kind.name, kind.what});
+  }
+  return all;
+}
 
 const ServerKind& KindNamed(std::string_view name) {
   return *std::ranges::find_if(kServerKinds,
@@ -84,7 +116,7 @@ std::string TimeText(absl::Duration time) { return StrCat(absl::ToInt64Milliseco
 
 class Drawing {
  public:
-  Drawing(uint64_t seed, const DrawOptions& options);
+  Drawing(uint64_t seed, const DrawOptions& options, bool group);
   FaultScript Script();
 
  private:
@@ -98,6 +130,7 @@ class Drawing {
   void Add(absl::Duration at, std::string line) { script_.steps.push_back({at, std::move(line)}); }
 
   void Configure();
+  void ConfigureGroup();
   std::string Fault(const ServerKind& kind, const std::string& victim, bool ends);
   void Other(std::string_view kind, absl::Duration at);
   void Aim(absl::Duration at, const std::string& moment, bool ends);
@@ -106,7 +139,7 @@ class Drawing {
 
   const DrawOptions& options_;
   Rng rng_;
-  const bool defaults_;
+  const bool defaults_, group_, releases_;
   std::vector<const ServerKind*> kinds_;
   FaultScript script_;
   uint64_t nodes_ = 3;
@@ -115,11 +148,16 @@ class Drawing {
   std::vector<std::string> victims_;  // The last one first.
 };
 
-Drawing::Drawing(uint64_t seed, const DrawOptions& options)
-    : options_(options), rng_(seed ^ 0x73657276657273), defaults_(seed % 2 == 0) {
+Drawing::Drawing(uint64_t seed, const DrawOptions& options, bool group)
+    : options_(options),
+      rng_(seed ^ 0x73657276657273),
+      defaults_(seed % 2 == 0),
+      group_(group),
+      releases_(group ? seed % 8 > 1 : seed % 8 > 5) {
   script_.cluster = StrCat("servers seed=", static_cast<int64_t>(seed));
   for (const ServerKind& kind : kServerKinds) {
-    if (std::ranges::count(options.kinds, kind.name) > 0) kinds_.push_back(&kind);
+    if (std::ranges::count(options.kinds, kind.name) > 0 && Applies(kind, group))
+      kinds_.push_back(&kind);
   }
 }
 
@@ -160,6 +198,30 @@ void Drawing::Configure() {
   if (!takes_refusals_) StrAppend(&line, " crash-evidence=off");
 }
 
+void Drawing::ConfigureGroup() {
+  std::string& line = script_.cluster;
+  const auto sometimes = [&](uint32_t per_mille, const auto&... words) {
+    if (rng_.Chance(per_mille)) StrAppend(&line, " ", words...);
+  };
+  nodes_ = OneOf<uint64_t>({3, 3, 3, 4, 4, 5, 6});
+  timeout_ = Options::ForGroup().node_timeout;
+  StrAppend(&line, " group=on nodes=", nodes_, " latency=", OneOf({100, 100, 500, 2000}),
+            "us jitter=", OneOf({0, 100, 1000, 3000}), "us");
+  sometimes(300, "zones=", 2 + rng_.Below(2));
+  sometimes(300, "drift=", rng_.Below(10000));
+  sometimes(300, "weights=on");
+  sometimes(300, "rests=on");
+  if (defaults_) return;
+  if (rng_.Chance(500))
+    StrAppend(&line, " node-timeout=", TimeText(timeout_ = Seconds(1 + rng_.Below(4))));
+  sometimes(200, "quick-detection=off");
+  sometimes(200, "wait-for-leases=off");
+  sometimes(400, "max-mesh=2");
+  sometimes(400, "max-voters=3");
+  takes_refusals_ = rng_.Chance(600);
+  if (!takes_refusals_) StrAppend(&line, " crash-evidence=off");
+}
+
 std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bool ends) {
   const std::string_view name = kind.name;
   std::string other = AnyNode();
@@ -180,15 +242,16 @@ std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bo
   if (name == "clock") StrAppend(&line, " wall=", OneOf({"-1h", "-2m", "-5s", "5s", "2m", "1h"}));
   victims_.insert(victims_.begin(), victim);
   if (name == "reboot") return StrCat(line, " for=", 1 + rng_.Below(600), "ms");
-  if (!ends || name == "move" || name == "lost-machine") return line;
+  if (!ends || name == "move" || name == "lost-machine" || name == "scale-in") return line;
   return StrCat(
       line, " for=",
       TimeText(rng_.Between(Milliseconds(1), OneOf({Seconds(1), Seconds(3), Seconds(8)}))));
 }
 
 void Drawing::Aim(absl::Duration at, const std::string& moment, bool ends) {
-  const ServerKind& kind = KindNamed(OneOf({"crash", "power-cut", "reboot", "pause", "pause",
-                                            "partition", "cut-link", "cut-link", "hung-disk"}));
+  const ServerKind& kind =
+      KindNamed(OneOf({"crash", "power-cut", "reboot", "pause", "pause", "partition", "cut-link",
+                       "cut-link", group_ ? "slow-disk" : "hung-disk"}));
   const absl::Duration delay =
       rng_.Between({}, OneOf({Milliseconds(1), Milliseconds(20), Milliseconds(200)}));
   Add(at, StrCat("on ", moment, " ", TimeText(delay), " ",
@@ -229,6 +292,18 @@ void Drawing::Other(std::string_view kind, absl::Duration at) {
     if (std::ranges::none_of(script_.steps,
                              [](const auto& step) { return step.line.ends_with("backup"); }))
       Add(at, StrCat("ctl ", AnyNode(), " backup"));
+  } else if (kind == "group-restart") {
+    Add(at, StrCat("restart-all ", OneOf({"stop", "stop", "crash", "wipe"})));
+  } else if (kind == "config") {
+    for (uint64_t left = 1 + rng_.Below(4); left > 0; --left)
+      Add(at + rng_.Between({}, Milliseconds(left * left)),
+          StrCat("config ", AnyNode(), OneOf({"", " if"})));
+  } else if (kind == "load") {
+    Add(at, OneOf({"load", "load", "load absurd"}));
+  } else if (kind == "aimed" && group_) {
+    const std::string moment =
+        OneOf({"founding", "revocation", "revocation", "fence", "fence", "voters"});
+    Aim(moment == "founding" ? absl::ZeroDuration() : at, moment, rng_.Chance(800));
   } else if (kind == "aimed") {
     const std::string moment = OneOf({"founding", "split", "handoff", "handoff", "handover",
                                       "election", "election", "copy", "voters"});
@@ -239,8 +314,13 @@ void Drawing::Other(std::string_view kind, absl::Duration at) {
 
 void Drawing::SingleFault(const ServerKind& kind) {
   const absl::Duration at = timeout_ + Seconds(3) + rng_.Between({}, Seconds(1));
-  StrAppend(&script_.cluster, " pause-limit=", kind.pause, "s");
+  StrAppend(&script_.cluster, " pause-limit=", group_ ? GapOf(kind.name) : kind.pause, "s");
   Add(timeout_ + Seconds(1), "measure");
+  if (kind.name == std::string_view("aimed") && group_) {
+    Add(at, "join");
+    Aim(at, "revocation", /*ends=*/false);
+    return Add(at + 2 * timeout_, "heal");
+  }
   if (kind.name == std::string_view("aimed")) {
     // With so few shards the new node makes the cluster split some, once it has been there for a
     // node timeout.
@@ -274,7 +354,8 @@ void Drawing::Storm() {
     const uint64_t first = rng_.Below(nodes_);
     for (uint64_t left = std::max<uint64_t>(nodes_ - 2 - rng_.Below(2), 1); left > 0; --left)
       StrAppend(&lost, " n", (first + left) % nodes_);
-    return Add(end, StrCat("disaster", lost, rng_.Chance(400) ? " isolated" : ""));
+    return Add(end, StrCat("disaster", lost, rng_.Chance(400) ? " isolated" : "",
+                           group_ && rng_.Chance(500) ? " replaced" : ""));
   }
   for (uint64_t node = 0, first = rng_.Below(nodes_); node < nodes_; ++node)
     victims_.push_back(StrCat("n", (first + node) % nodes_));
@@ -286,10 +367,11 @@ void Drawing::Storm() {
 }
 
 FaultScript Drawing::Script() {
-  Configure();
+  group_ ? ConfigureGroup() : Configure();
   const bool measures = defaults_ && kinds_.size() <= 1 && rng_.Chance(500);
   while (kinds_.empty()) {
     for (const ServerKind& kind : kServerKinds) {
+      if (!Applies(kind, group_)) continue;
       const std::string_view name = kind.name;
       const bool likely = name == "aimed" || name == "join" || (name == "move" && founders_);
       const uint32_t chance = name == "disaster"                       ? (nodes_ > 3 ? 150 : 0)
@@ -307,6 +389,8 @@ FaultScript Drawing::Script() {
               *out += kind->name;
             }));
   measures_ = measures && kinds_.front()->pause > 0;
+  // A slow release holds up the calls of a service, and the time for it is the host's choice.
+  if (releases_ && (group_ || !measures_)) StrAppend(&script_.cluster, " releases=on");
   measures_ ? SingleFault(*kinds_.front()) : Storm();
   std::ranges::stable_sort(script_.steps, {}, &FaultScript::Step::at);
   return std::move(script_);
@@ -315,16 +399,21 @@ FaultScript Drawing::Script() {
 }  // namespace
 
 const std::vector<FaultKind>& ServerFaultKinds() {
-  static const auto* const kinds = [] {
-    auto* all = new std::vector<FaultKind>;
-    for (const ServerKind& kind : kServerKinds) all->push_back({kind.name, kind.what});
-    return all;
-  }();
+  static const auto* const kinds = NewKinds(/*group=*/false);
+  return *kinds;
+}
+
+const std::vector<FaultKind>& GroupFaultKinds() {
+  static const auto* const kinds = NewKinds(/*group=*/true);
   return *kinds;
 }
 
 FaultScript DrawServerScript(uint64_t seed, const DrawOptions& options) {
-  return Drawing(seed, options).Script();
+  return Drawing(seed, options, /*group=*/false).Script();
+}
+
+FaultScript DrawGroupScript(uint64_t seed, const DrawOptions& options) {
+  return Drawing(seed, options, /*group=*/true).Script();
 }
 
 }  // namespace clusterkit::sim

@@ -111,7 +111,7 @@ bool Faults::StrikeDisk(const Command& step, const Name& name) {
     data.calls_fail = true;
   }
   data.disk_full = data.disk_full || step.HasWord("full");
-  filled_disks_ = filled_disks_ || data.disk_full;
+  if (data.disk_full) on_full_disk();
   data.sync_hangs = data.sync_hangs || step.HasWord("hangs");
   data.sync_fails = data.sync_fails || step.HasWord("fails");
   disk.fail = disk.fail || step.HasWord("state-fails");

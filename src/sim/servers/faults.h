@@ -35,11 +35,11 @@ class Faults {
   const std::set<Name>& gone() const { return gone_; }
   // At any time of the run so far.
   size_t wrong_clocks() const { return wrong_clocks_.size(); }
-  bool filled_disks() const { return filled_disks_; }
   // Those without a process that can run.
   std::set<Name> Down() const;
   // Called when a disk has gone back in time.
-  std::function<void(const Name&)> on_old_disk;
+  std::function<void(const Name&)> on_old_disk = [](const Name&) {};
+  std::function<void()> on_full_disk = [] {};
 
  private:
   using Pair = std::pair<Name, Name>;
@@ -62,7 +62,7 @@ class Faults {
   std::map<Name, std::optional<PersistentState>> snapshots_;
   std::set<Name> wrong_clocks_;
   std::optional<Name> failing_calls_;
-  bool rolled_back_ = false, filled_disks_ = false;
+  bool rolled_back_ = false;
 };
 
 }  // namespace clusterkit::sim

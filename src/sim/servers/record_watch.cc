@@ -96,6 +96,10 @@ void RecordWatch::FindMoments(const record::Version& before, const record::Versi
           on_moment_(
               {was == nullptr ? "split" : "handoff", primary, machine(parent->primary, *parent)});
         if (was == nullptr) return;
+        if (is->revocation && was->revocation != is->revocation)
+          on_moment_({"revocation", primary, Controller()});
+        if (content.group && was->fenced_at != is->fenced_at)
+          on_moment_({"fence", primary, Controller()});
         if (was->primary != is->primary)
           on_moment_({"election", primary, machine(was->primary, *is)});
         if (was->successor != is->successor && !is->successor.IsZero())

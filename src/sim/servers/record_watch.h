@@ -23,7 +23,8 @@ class RecordWatch {
     std::string name;
     Name node, other;
   };
-  static constexpr char kMoments[] = "founding|split|handoff|handover|election|copy|voters";
+  static constexpr char kMoments[] =
+      "founding|split|handoff|handover|election|copy|voters|revocation|fence";
 
   // `all` is not advanced after this is destroyed. `on_moment` is called within a node's turn.
   RecordWatch(Deployment& all, Violations& violations,
@@ -38,6 +39,8 @@ class RecordWatch {
                          const record::Content& content);
   // Empty if no node that runs takes itself for the controller.
   Name Controller() const;
+  // All machines have lost their disks, so another cluster may be founded.
+  void BeginAnew() { newest_ = nullptr; }
   int terms() const { return terms_; }  // In which a controller has committed a version.
 
  private:

@@ -137,7 +137,7 @@ std::string WhyNotWhole(Deployment& all) {
   if (version == nullptr) return "there is no record";
   const record::Content& content = *version->content;
   for (const Name& name : all.Running()) {
-    if (!all.service(name).status().ready) return name + " is not ready";
+    if (!content.group && !all.service(name).status().ready) return name + " is not ready";
     const std::shared_ptr<const ClusterView> view = all.cluster.node(name).view();
     if (view->record() == nullptr || !view->record()->member) return name + " is no member";
     if (view->record()->version != version->stamp.number)
@@ -146,6 +146,7 @@ std::string WhyNotWhole(Deployment& all) {
   for (const record::Seat& voter : version->voters) {
     if (content.Find(voter.node)->seat != voter) return "a voter has another life";
   }
+  if (content.group) return "";
   for (const record::Member& member : content.hosted.empty() ? content.members : content.hosted) {
     const record::Row& row = *content.Find(member.shard);
     const Name name = RunsAt(all, RecordWatch::HolderOf(member.seat.node, row, content));

@@ -1,8 +1,6 @@
 // One run of servers: any faults, then a healed majority, then the checks of all that has happened.
 
 #include <algorithm>
-#include <deque>
-#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -12,87 +10,57 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_replace.h"
 #include "sim/ballast.h"
 #include "sim/servers/errands.h"
 #include "sim/servers/registers.h"
 #include "sim/servers/rest.h"
+#include "sim/servers/stage.h"
 
 namespace clusterkit::sim {
 namespace {
 
-constexpr absl::Duration kWatchEvery = absl::Milliseconds(100);
 // The longest that a caller waits between its calls: amid faults, and while they stay as they are.
 constexpr absl::Duration kBusyThinking = absl::Milliseconds(400), kIdleThinking = absl::Seconds(3);
 
-class ServerRun {
+class ServerRun final : private Stage {
  public:
   ServerRun(ServerSetup setup, SimulatedService service, bool trace);
   RunResult Judge(const std::vector<FaultScript::Step>& steps);
 
  private:
+  bool Act(const Command& step) override;
+  void Attend(const Command& step) override;
+  void OnWatch() override;
+  void OnStart() override;
+
   std::vector<Name> SeedsOfClients() const;
-  void Join();
-  void Watch();
   void WatchTimes();
-  void OnMoment(const RecordWatch::Moment& moment);
-  void Begin(const std::string& line);
   void MoveSlot(const Name& name);
-  // The steps that advance the cluster themselves.
-  void Attend(const Command& step);
-  void HealMajority(const std::vector<Name>& wanted);
+  void ServeWithMajority(const std::vector<Name>& wanted);
   void KeepWithinPromise(std::set<Name>& broken);
-  void EndAmbushes();
   void EndOrders();
   void HealAll();
   void CheckAtEnd();
   // Each returns false, with a violation, if its time is up or any rule is broken.
   bool AwaitBacklog();
   bool AwaitAnswers(const char* when);
-  bool Await(const char* rule, absl::Duration limit, const std::function<std::string()>& why_not);
   void NotePause();
 
-  const ServerSetup setup_;
   const SimulatedService service_;
-  const absl::Duration bound_ = ServingBound(setup_.options.node);
-  RunResult result_;
-  Violations& violations_ = result_.violations;
   Checkers checkers_;
-  Deployment all_;
-  Cluster& cluster_ = all_.cluster;
-  RecordWatch record_{all_, violations_, [this](const auto& moment) { OnMoment(moment); }};
-  Allowance allowance_{all_, record_};
-  Faults faults_{all_, allowance_};
   Load load_{all_, record_, service_, SeedsOfClients(), violations_};
   Errands errands_{all_, setup_, allowance_, faults_, load_, violations_};
-  std::vector<Ambush> ambushes_;
-  std::deque<Command> waiting_;  // For Attend().
   std::optional<int> terms_at_measure_;
-  bool ends_pause_ = false, healing_ = false;
+  bool ends_pause_ = false;
 };
 
 ServerRun::ServerRun(ServerSetup setup, SimulatedService service, bool trace)
-    : setup_(std::move(setup)),
-      service_(std::move(service)),
-      all_(setup_.seed, service_.machines, setup_.on_disk,
-           trace ? [this](const std::string& line) { result_.trace += line; }
-                 : std::function<void(const std::string&)>()) {
+    : Stage(std::move(setup), service.machines, trace), service_(std::move(service)) {
   checkers_.Attach(cluster_);
-  cluster_.SetThorough(setup_.seed % 8 == 1);
-  cluster_.SetDefaultFaults(setup_.links);
-  cluster_.SetNewClocks([this](const Name& /*name*/) {
-    const auto drift =
-        static_cast<int64_t>(all_.rng.Below(2 * setup_.drift_ppm + 1)) - setup_.drift_ppm;
-    return Cluster::ClockSetting{absl::ZeroDuration(), drift};
-  });
-  cluster_.AddFrameSink([this](const Cluster::TracedFrame& frame) {
-    const auto at = static_cast<uint64_t>(absl::ToInt64Nanoseconds(frame.at.since_origin));
-    result_.digest = (result_.digest ^ at ^ frame.bytes << 44) * 0x100000001b3;
-    return true;
-  });
   faults_.on_old_disk = [this](const Name& name) {
     checkers_.AfterAction(Command::Parse("restore " + name));
   };
+  faults_.on_full_disk = [this] { load_.ExpectFullDisks(); };
   if (setup_.fast_reads) load_.ReadFast();
 }
 
@@ -102,19 +70,7 @@ std::vector<Name> ServerRun::SeedsOfClients() const {
   return seeds;
 }
 
-void ServerRun::Join() {
-  const auto number = static_cast<int>(cluster_.names().size());
-  if (number == 10) return;
-  const absl::Status added =
-      all_.Add(absl::StrCat("n", number), setup_.OptionsOf(number), [this](Site& site) {
-        site.volume.sync_threads = setup_.sync_threads;
-        site.volume.apply_threads = setup_.apply_threads;
-      });
-  if (!added.ok()) violations_.push_back({"script", std::string(added.message())});
-}
-
-void ServerRun::Watch() {
-  all_.After(kWatchEvery, [this] { Watch(); });
+void ServerRun::OnWatch() {
   for (const Name& name : cluster_.names()) {
     const record::Departed* departed =
         record_.newest() ? record_.newest()->content->FindDeparted(cluster_.IdOf(name)) : nullptr;
@@ -136,42 +92,9 @@ void ServerRun::WatchTimes() {
   }
 }
 
-void ServerRun::OnMoment(const RecordWatch::Moment& moment) {
-  const auto ambush = std::ranges::find(ambushes_, moment.name, &Ambush::moment);
-  if (ambush == ambushes_.end() || moment.node.empty() || moment.other.empty()) return;
-  all_.After(ambush->delay,
-             [this, line = absl::StrReplaceAll(
-                        ambush->action, {{"$node", moment.node}, {"$other", moment.other}})] {
-               Begin(line);
-             });
-  ambushes_.erase(ambush);
-}
-
-void ServerRun::Begin(const std::string& line) {
-  if (Command::Parse(line).name() == "on") {
-    all_.Trace("", "# " + line);
-    return ambushes_.push_back(*Ambush::Parse(line));
-  }
-  const Name controller = record_.Controller();
-  const std::string named =
-      absl::StrReplaceAll(line, {{"$controller", controller.empty() ? "n0" : controller}});
-  all_.Trace("", "# " + named);
-  Command step = Command::Parse(named);
+bool ServerRun::Act(const Command& step) {
   const std::string& what = step.name();
-  const auto is_missing = [this](const std::string& word) {
-    return word.size() == 2 && word[0] == 'n' && !all_.Has(word);
-  };
-  if (what != "heal-majority" && std::ranges::any_of(step.words(), is_missing))
-    return all_.LeaveOut(named, "a node has not joined yet");
-  if (what == "ctl" || what == "measure" || what == "disaster" || what == "heal-majority") {
-    if (what == "heal-majority")
-      std::erase_if(waiting_, [](const Command& one) { return one.name() == "ctl"; });
-    waiting_.push_back(std::move(step));
-  } else if (what == "heal") {
-    faults_.HealAllBut({});
-  } else if (what == "join") {
-    Join();
-  } else if (what == "write") {
+  if (what == "write") {
     load_.WriteToAllShards();
   } else if (what == "bad-requests") {
     load_.CallBadly();
@@ -186,12 +109,10 @@ void ServerRun::Begin(const std::string& line) {
     const int64_t most = (int64_t{1} << 26) / std::max(slots.Count(), 1);
     const auto bytes = static_cast<uint64_t>(std::min(step.Number("bytes", 1).value_or(1), most));
     slots.ForEach([&](SlotId slot) { load_.Fill(slot, bytes); });
-  } else if (healing_) {
-    all_.LeaveOut(named, "a majority is healed");
   } else {
-    faults_.Strike(step);
-    if (faults_.filled_disks()) load_.ExpectFullDisks();
+    return false;
   }
+  return true;
 }
 
 // With one shard in each process only the program moves slots. Some of these have counts.
@@ -205,18 +126,6 @@ void ServerRun::MoveSlot(const Name& name) {
   }
   if (!owners.empty())
     all_.service(name).MoveSlots(slots, owners[all_.rng.Below(owners.size())]->id).IgnoreError();
-}
-
-bool ServerRun::Await(const char* rule, absl::Duration limit,
-                      const std::function<std::string()>& why_not) {
-  for (const Instant end = cluster_.now() + limit; violations_.empty();
-       cluster_.Advance(kWatchEvery / 2)) {
-    const std::string why = why_not();
-    if (why.empty()) return true;
-    if (cluster_.now() >= end)
-      violations_.push_back({rule, absl::StrCat(why, ", after ", absl::FormatDuration(limit))});
-  }
-  return false;
 }
 
 // Overload may slow calls down: with a tiny log, a slow replica takes one write in each round trip.
@@ -253,10 +162,11 @@ void ServerRun::NotePause() {
 
 void ServerRun::Attend(const Command& step) {
   ends_pause_ = false;
+  if (step.name() == "ctl" || step.name() == "disaster") grants_.OnFault();
   if (step.name() == "ctl") return errands_.RunCommand(step);
   if (step.name() == "heal-majority") {
     healing_ = true;
-    HealMajority(step.words());
+    ServeWithMajority(step.words());
     healing_ = false;
     return;
   }
@@ -277,14 +187,8 @@ void ServerRun::Attend(const Command& step) {
 
 // The watch outlasts each lease, and each timeout of a link. If pauses are measured, and in one
 // other run of sixteen, it also outlasts the time for which placement shuns a broken node.
-void ServerRun::HealMajority(const std::vector<Name>& wanted) {
-  EndAmbushes();
-  std::vector<Name> present = wanted;
-  std::erase_if(present,
-                [this](const Name& name) { return !all_.Has(name) || faults_.gone(name); });
-  std::set<Name> broken = allowance_.MayStayBroken(present, faults_.Down(), record_.Possible());
-  all_.Trace("", "# the faults stay at: " + absl::StrJoin(broken, " "));
-  faults_.HealAllBut(broken);
+void ServerRun::ServeWithMajority(const std::vector<Name>& wanted) {
+  std::set<Name> broken = HealMajority(wanted);
   EndOrders();
   NotePause();
   load_.WriteToAllShards();
@@ -332,11 +236,6 @@ void ServerRun::KeepWithinPromise(std::set<Name>& broken) {
   load_.BeginMeasure();
 }
 
-void ServerRun::EndAmbushes() {
-  for (const Ambush& ambush : std::exchange(ambushes_, {}))
-    all_.LeaveOut(ambush.action, "its moment has not come");
-}
-
 // A pause of placement holds repairs up for as long as the operator wants.
 void ServerRun::EndOrders() {
   ends_pause_ = true;
@@ -381,33 +280,22 @@ void ServerRun::CheckAtEnd() {
                                         record_.terms() - *terms_at_measure_, " new controllers")});
   Await("copies-agree", bound_,
         [this, slots = load_.UsedSlots()] { return WhyCopiesDiffer(all_, slots); });
+  Await("slots-are-owned", bound_, [this] {
+    const std::optional<SlotId> slot = grants_.Unowned();
+    return slot ? absl::StrCat("no leader has a token for slot ", slot->value) : "";
+  });
   Await("data-ends", bound_,
         [this, slots = load_.UsedSlots()] { return WhySessionsStay(all_, slots); });
 }
 
-RunResult ServerRun::Judge(const std::vector<FaultScript::Step>& steps) {
-  for (int number = 0; number < setup_.nodes; ++number) Join();
-  Watch();
-  // A client that calls all the time while nothing is founded would only cost time.
+// A client that calls all the time while nothing is founded would only cost time.
+void ServerRun::OnStart() {
   all_.After(setup_.options.node.HandshakeTimeout() - absl::Seconds(1),
              [this] { load_.Run(kBusyThinking); });
-  size_t left = steps.size();
-  for (const FaultScript::Step& step : steps) {
-    all_.After(step.at, [&] {
-      --left;
-      Begin(step.line);
-    });
-  }
-  const Instant founded{setup_.options.node.HandshakeTimeout()};
-  while (violations_.empty() && (left > 0 || !waiting_.empty() || cluster_.now() < founded)) {
-    if (waiting_.empty()) {
-      cluster_.Advance(absl::Milliseconds(10));
-      continue;
-    }
-    const Command step = std::move(waiting_.front());
-    waiting_.pop_front();
-    Attend(step);
-  }
+}
+
+RunResult ServerRun::Judge(const std::vector<FaultScript::Step>& steps) {
+  Play(steps);
   if (violations_.empty()) CheckAtEnd();
   load_.CheckHistories();
   for (const Name& name : cluster_.names()) {
@@ -416,16 +304,10 @@ RunResult ServerRun::Judge(const std::vector<FaultScript::Step>& steps) {
       violations_.push_back({"errors-stay", name + " has given up for a bad request"});
   }
   std::ranges::copy(checkers_.violations(), std::back_inserter(violations_));
-  violations_.resize(std::min<size_t>(violations_.size(), 20));
   for (const Checker* checker : checkers_.all())
     result_.excuses.insert(checker->excuses().begin(), checker->excuses().end());
-  result_.left_out = all_.left_out;
   result_.writes.acknowledged = load_.answered();
-  result_.healing_bound = bound_;
-  result_.length = cluster_.now().since_origin;
-  result_.nodes = cluster_.names().size();
-  result_.frames = cluster_.frames_sent();
-  return result_;
+  return Result();
 }
 
 }  // namespace
@@ -443,6 +325,7 @@ RunResult RunServers(const FaultScript& script, const RunOptions& options) {
     refused.violations.push_back({"script", std::string(status.message())});
     return refused;
   }
+  if (setup->group) return RunGroup(*std::move(setup), script.steps, options.trace);
   return std::make_unique<ServerRun>(*std::move(setup), std::move(service), options.trace)
       ->Judge(script.steps);
 }

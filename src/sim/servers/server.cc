@@ -30,6 +30,9 @@ SimulatedServer::SimulatedServer(Deployment& all, const Name& name)
 }
 
 absl::StatusOr<ServerData> SimulatedServer::OpenData() {
+  const Ownership handlers = all_.make_handlers ? all_.make_handlers(name_) : Ownership();
+  if (options_.node.group) return ServerData{.group = handlers};
+  if (all_.make_handlers) options_.service.grants = handlers.grants;
   Volume& volume = site_.volume;
   if (site_.has_room) return ServerData::Open(volume, *volume.Stored(), !options_.seeds.empty());
   ServerData data;
@@ -92,7 +95,7 @@ void SimulatedServer::Start() {
     status = core_->Start(&all_.cluster.node(name_), Contacts(),
                           [this] { return options_.copies_port; });
   started_ = status.ok();
-  if (started_) return After(Service::kTick, [this] { Tick(); });
+  if (started_) return After(core_->tick_interval(), [this] { Tick(); });
   Notice(status);
   Exit();
 }
@@ -100,7 +103,7 @@ void SimulatedServer::Start() {
 void SimulatedServer::Tick() {
   copies_.Tick();
   core_->Tick().IgnoreError();  // The service has given a notice.
-  After(Service::kTick, [this] { Tick(); });
+  After(core_->tick_interval(), [this] { Tick(); });
 }
 
 void SimulatedServer::OnEvent(const Event& event, Instant now) {

@@ -23,7 +23,7 @@ class SimulatedServer final : public Observer {
   void Terminate() { started_ ? core_->Stop() : Exit(); }
   void ReportBusy(absl::Duration held) { core_->ReportBusy(held); }  // REQUIRES: started().
   bool started() const { return started_; }
-  Service& service() { return core_->service(); }  // REQUIRES: started().
+  Service& service() { return *core_->service(); }  // REQUIRES: started(), and no group.
 
   void OnEvent(const Event& event, Instant now) override;
   void OnWarning(std::string_view text) override {

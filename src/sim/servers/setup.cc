@@ -21,7 +21,8 @@ constexpr char kServerKeys[] =
     "seed=NUMBER nodes=COUNT zones=COUNT founders=SWITCH copies=COUNT shards=COUNT on-disk=SWITCH"
     " replace-after=TIME reads=auto|confirmed|lease fast-reads=SWITCH sync-threads=COUNT"
     " apply-threads=COUNT log-bytes=COUNT remembered-bytes=COUNT latency=TIME jitter=TIME"
-    " drift=COUNT rests=SWITCH pause-limit=TIME faults=TEXT";
+    " drift=COUNT rests=SWITCH pause-limit=TIME faults=TEXT group=SWITCH releases=SWITCH"
+    " wait-for-leases=SWITCH weights=SWITCH";
 
 // See syntax.cc of the campaign for the notation.
 const std::map<std::string, std::string>& ServerForms() {
@@ -30,19 +31,22 @@ const std::map<std::string, std::string>& ServerForms() {
       {"burst", ""},
       {"busy", "SERVER for=TIME"},
       {"clock", "SERVER wall=OFFSET for=TIME"},
+      {"config", "SERVER [if]"},
       {"crash", "SERVER... [power] for=TIME"},
       {"ctl", "SERVER backup|handover|pause|rebalance|remove|resume [SERVER...]"},
       {"cut-port", "SERVER for=TIME"},
-      {"disaster", "SERVER... [isolated]"},
+      {"disaster", "SERVER... [isolated] [replaced]"},
       {"disk", "SERVER slow|hangs|fails|state-fails|calls-fail|full sync=TIME for=TIME"},
       {"fill", "SLOTS bytes=COUNT"},
       {"heal", ""},
       {"heal-majority", "[SERVER...]"},
       {"mass-expiry", ""},
       {"join", ""},
+      {"leave", "SERVER"},
       {"link",
        "SERVER PEER cut|stalls|loses|slow|blocks|refuses|refuses-bus [out] [in] [others] "
        "loss=COUNT latency=TIME for=TIME"},
+      {"load", "[absurd]"},
       {"lose", "SERVER"},
       {"measure", ""},
       {"move", "SERVER"},
@@ -50,6 +54,7 @@ const std::map<std::string, std::string>& ServerForms() {
       {"old-disk", "SERVER for=TIME"},
       {"partition", "SERVER... for=TIME"},
       {"pause", "SERVER for=TIME"},
+      {"restart-all", "stop|crash|wipe"},
       {"snapshot", "SERVER"},
       {"stop", "SERVER for=TIME"},
       {"suspend", "SERVER for=TIME"},
@@ -92,6 +97,12 @@ ServerOptions ServerSetup::OptionsOf(int number) const {
   for (int i = 0; i < nodes; ++i)
     (founders ? own.founders : own.seeds).push_back({absl::StrCat("n", i), ClientEndpoint(0).port});
   if (!founders && number >= nodes) own.expect = number + 1;
+  if (group) {
+    // The first members may all leave.
+    own.seeds = {{Deployment::kAll, ClientEndpoint(0).port}};
+    own.expect = std::max(nodes, number + 1);
+  }
+  if (weights) own.service.placement.weight *= 1 + number % 3;
   if (zones > 0) own.zone = absl::StrCat("zone-", number % zones);
   return own;
 }
@@ -120,6 +131,12 @@ absl::StatusOr<ServerSetup> ReadServerSetup(const std::string& line,
   flag("on-disk", setup.on_disk);
   flag("fast-reads", setup.fast_reads);
   flag("rests", setup.rests);
+  flag("group", setup.group);
+  flag("releases", setup.releases);
+  flag("wait-for-leases", setup.waits_for_leases);
+  flag("weights", setup.weights);
+  if (setup.group && setup.founders) return absl::InvalidArgumentError("a group has no founders");
+  if (setup.group) setup.options = ForGroup(setup.options);
   if (const std::string reads = command.Named("reads", ""); !reads.empty()) {
     setup.options.service.reads = reads == "lease"  ? ReadMode::kByLease
                                   : reads == "auto" ? ReadMode::kAuto
@@ -170,6 +187,16 @@ absl::Status CheckServerScript(const FaultScript& script) {
   const int64_t nodes = setup.nodes + count("join");
   for (const FaultScript::Step& step : script.steps) {
     const Command command = Command::Parse(step.line);
+    const auto is_among = [&](std::initializer_list<const char*> actions) {
+      return std::ranges::any_of(
+          actions, [&](const char* one) { return command.name() == one || command.HasWord(one); });
+    };
+    if (setup.group ? is_among({"bad-requests", "burst", "busy", "ctl", "fill", "mass-expiry",
+                                "move", "write"})
+                    : is_among({"config", "leave", "load", "replaced", "restart-all"})) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          setup.group ? "a group has no such step: " : "this step needs group=on: ", step.line));
+    }
     for (const std::string& word : command.words()) {
       if (word.size() == 2 && word[0] == 'n' && word[1] - '0' >= nodes &&
           command.name() != "heal-majority")

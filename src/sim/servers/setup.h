@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "clusterkit/server/server.h"
 #include "clusterkit/sim/command.h"
@@ -17,6 +18,10 @@ struct ServerSetup {
   int nodes = 3;  // At the start.
   int zones = 0;  // Node n is in zone n modulo this. Zero: no node has a zone.
   bool founders = false, on_disk = true, fast_reads = false;
+  bool group = false;     // The processes are members of a Group.
+  bool releases = false;  // The hosts have a handler for revocations, and may take long in it.
+  bool waits_for_leases = true;
+  bool weights = false;   // Node n has n modulo three, plus one, times the usual weight.
   ServerOptions options;  // Without seeds, founders and zone.
   int sync_threads = 1, apply_threads = 1;
   LinkFaults links;
@@ -30,6 +35,11 @@ struct ServerSetup {
 
 inline bool IsOfServers(const FaultScript& script) {
   return Command::Parse(script.cluster).name() == "servers";
+}
+
+inline bool IsOfGroup(const FaultScript& script) {
+  return IsOfServers(script) &&
+         Command::Parse(script.cluster).Switch("group", false).value_or(false);
 }
 
 // Both return InvalidArgument, without the line.
@@ -51,6 +61,8 @@ struct Ambush {
 absl::Duration ServingBound(const Options& options);
 
 RunResult RunServers(const FaultScript& script, const RunOptions& options);
+// REQUIRES: the steps are checked.
+RunResult RunGroup(ServerSetup setup, const std::vector<FaultScript::Step>& steps, bool trace);
 
 }  // namespace clusterkit::sim
 

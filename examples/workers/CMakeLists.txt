@@ -1,0 +1,12 @@
+add_executable(smallest_worker smallest.cc)
+target_link_libraries(smallest_worker PRIVATE clusterkit::server)
+clusterkit_warnings(smallest_worker)
+
+find_package(SQLite3 QUIET)
+if(NOT SQLite3_FOUND)
+  message(STATUS "SQLite was not found (libsqlite3-dev): examples/workers has no scheduler")
+  return()
+endif()
+add_executable(workers jobs.cc main.cc)
+target_link_libraries(workers PRIVATE clusterkit::server SQLite::SQLite3)
+clusterkit_warnings(workers)

@@ -1,0 +1,47 @@
+// What a Node needs to be a member of a group: see Node::JoinGroup.
+
+#ifndef CLUSTERKIT_OWNERSHIP_H_
+#define CLUSTERKIT_OWNERSHIP_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string_view>
+#include <vector>
+
+#include "clusterkit/grant.h"
+#include "clusterkit/types.h"
+
+namespace clusterkit {
+
+struct Ownership {
+  static constexpr size_t kMaxConfigBytes = 16 << 10;
+  static constexpr size_t kMaxConfigRequests = 64;  // That wait at one member.
+
+  // The buses of some members, present or future, 1 to 64. The node joins their group, or founds
+  // one with them. This node may be among them.
+  std::vector<Endpoint> seeds = {};
+  GrantHandlers grants = {};
+  // Hears the group's configuration, under the rules of GrantHandlers. The versions ascend, may
+  // skip numbers, and end with the newest. May be null.
+  std::function<void(uint64_t version, std::string_view value)> on_config = {};
+  int weight = 100;  // This member's share of the slots, beside that of others. 1 to 10,000.
+  // A founding waits for so many nodes, up to 1,024. Make it more than half of the nodes that
+  // start. 0: as many as there are seeds.
+  int expect = 0;
+  // Finds the buses that a seed stands for, as Service::Seeds::look_up does. Null: each seed is one
+  // bus, which the transport finds.
+  std::function<void(const Endpoint& seed, std::function<void(std::vector<Endpoint>)> found)>
+      look_up = {};
+};
+
+struct SlotLoad {
+  static constexpr double kMax = 1e15;
+
+  SlotId slot;
+  double load = 0;  // 0 to kMax, in any unit that all members share.
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_OWNERSHIP_H_

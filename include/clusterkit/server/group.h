@@ -1,0 +1,75 @@
+// Workers that share the slots, with no coordinator beside them. docs/groups.md is the manual.
+//
+//   clusterkit::Group::Options options;
+//   options.server = *clusterkit::ServerOptions::FromCommandLine(argc, argv);
+//   options.grants.gained = [](const clusterkit::Grant& grant) { ... };
+//   auto group = clusterkit::Group::Start(options);
+//   return (*group)->Wait();
+//
+// Whoever has a loop, sockets or files of their own uses Node::JoinGroup instead.
+
+#ifndef CLUSTERKIT_SERVER_GROUP_H_
+#define CLUSTERKIT_SERVER_GROUP_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "clusterkit/grant.h"
+#include "clusterkit/ownership.h"
+#include "clusterkit/server/server.h"
+
+namespace clusterkit {
+
+// One member, on a thread of its own, which runs all handlers. Thread-safe.
+class Group {
+ public:
+  struct Options {
+    // Needs `seeds`. Of `service` only `on_notice` and the placement's weight count. A node timeout
+    // that is still a Server's default becomes that of Options::ForGroup(). Clients may ask for
+    // owners, and hear `node.details.metadata`. With `handle_signals`, SIGTERM and SIGINT call
+    // Stop() on each such Group of the process, until the last one is destroyed.
+    ServerOptions server = {};
+    GrantHandlers grants = {};
+    // See Ownership::on_config.
+    std::function<void(uint64_t version, std::string_view value)> on_config = {};
+  };
+
+  // Returns when the member listens; handlers may run before that. The errors of Server::Start and
+  // Node::JoinGroup.
+  static absl::StatusOr<std::unique_ptr<Group>> Start(Options options);
+  // Stops the member, if nobody has, and waits for it. Not from a handler.
+  ~Group();
+
+  // The token of a slot that this member owns at this moment: see grant.h. It takes no lock.
+  std::optional<uint64_t> TokenFor(SlotId slot) const;
+  std::optional<uint64_t> TokenFor(std::string_view key) const { return TokenFor(SlotForKey(key)); }
+
+  // Waits for the result of Node::SetConfig. FailedPrecondition: called from a handler, or the
+  // member has ended.
+  absl::StatusOr<uint64_t> SetConfig(std::string value, std::optional<uint64_t> if_version = {});
+  // As Node::ReportLoad. FailedPrecondition: the member has ended.
+  absl::Status ReportLoad(std::span<const SlotLoad> loads);
+
+  // Releases the slots, gives up the vote, and leaves. A second call waits for none of that. It
+  // returns at once, and a signal handler may call it.
+  void Stop();
+  // Waits until the member has ended. Returns the status for main(): 0, or 1 if the node has
+  // halted. Not from a handler.
+  int Wait();
+
+ private:
+  class Impl;
+  explicit Group(std::unique_ptr<Impl> impl);
+  const std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SERVER_GROUP_H_

@@ -1,0 +1,181 @@
+#include "core/record/slot_assigner.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "clusterkit/describe.h"
+#include "model/slot_sets.h"
+
+namespace clusterkit::record {
+namespace {
+
+bool HoldsTerm(const Report* report, const Row& row) {
+  return report != nullptr && report->owner->state == OwnerReport::State::kHolds &&
+         report->owner->term == row.term;
+}
+
+}  // namespace
+
+void SlotAssigner::Advance(HostHeard reached, Proposal& proposal) {
+  const Content& content = proposal.content();
+  EndFences(reached, proposal);
+  std::vector<const Report*> heard;
+  SlotSet free = SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}}), coming;
+  for (const Member& member : metadata_.content().members) {
+    const NodeId& id = member.seat.node;
+    if (content.Find(id) == nullptr) continue;
+    const bool failed = succession_.HasFailed(id);
+    const Report* report = failed ? nullptr : reached(id);
+    if (report != nullptr && report->owner == nullptr) report = nullptr;
+    if (report != nullptr) {
+      proposal.Answer(*report);
+      heard.push_back(report);
+    }
+    const Row& row = *content.RowOf(id);
+    if (row.slots.Empty()) {
+      standings_.erase(id);
+    } else if (const char* why = failed ? "has failed" : Complaint(row, report)) {
+      Seize(id, why, reached, proposal);
+    } else if (row.revocation) {
+      row.revocation->slots.AddTo(coming);
+    }
+  }
+  absl::erase_if(standings_,
+                 [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
+  succession_.Tidy(content);
+  for (const Fence& fence : content.fences) fence.slots.AddTo(coming);
+  free.Remove(coming);
+  free.Remove(content.Owned());
+  Takers takers = FindTakers(heard, content);
+  if (takers.shares.empty()) return;
+  if (!free.Empty()) return GiveOut(free, coming, std::move(takers), proposal);
+  // A plan that left out some slots would be undone when they are back.
+  int count = 0;
+  for (const Share& share : takers.shares) count += share.slots.Count();
+  if (count == kSlotCount) Balance(takers, proposal);
+}
+
+// Each lease rests on a majority, and so on one of these voters.
+void SlotAssigner::EndFences(HostHeard reached, Proposal& proposal) const {
+  const std::vector<Seat>& voters = metadata_.applied().voters;
+  absl::btree_map<uint64_t, size_t> drained;
+  for (const Fence& fence : metadata_.content().fences) drained.try_emplace(fence.at);
+  for (auto& [at, count] : drained) {
+    for (const Seat& voter : voters) {
+      const Report* report = reached(voter.node);
+      if (report != nullptr && report->seat == voter &&
+          std::ranges::binary_search(report->drained, at))
+        ++count;
+    }
+    if (2 * count > voters.size()) proposal.EndFences(at);
+  }
+}
+
+// A member may answer pings, and yet get no lease, or wait for its disk.
+const char* SlotAssigner::Complaint(const Row& row, const Report* report) {
+  Standing& standing = standings_[row.primary];
+  if (HoldsTerm(report, row)) {
+    const Epoch told = report->owner->config_epoch;
+    if (std::exchange(standing.confirmed, told) < told || told == row.config_epoch)
+      standing.behind_since.reset();
+  }
+  if (!standing.behind_since && (!HoldsTerm(report, row) || standing.confirmed != row.config_epoch))
+    standing.behind_since = now_;
+  if (!row.revocation || standing.revoked.first != row.revocation->at)
+    standing.revoked = {row.revocation ? row.revocation->at : 0, now_};
+  if (report != nullptr &&
+      now_ - standing.revoked.second > report->owner->release_timeout + options_.node_timeout)
+    return "does not answer a revocation: check its disk";
+  if (now_ - standing.behind_since.value_or(now_) < options_.node_timeout) return nullptr;
+  return "does not take up its grants: check its disk, and that it can dial the voters";
+}
+
+void SlotAssigner::Seize(const NodeId& member, const char* why, HostHeard reached,
+                         Proposal& proposal) {
+  // One member alone cannot give up the promise of one owner for the others.
+  const auto waits = [](const Report* report) {
+    return report == nullptr || report->owner == nullptr || report->owner->waits_for_leases;
+  };
+  const Report* own = reached(table_.self_id());
+  const bool fenced =
+      waits(own) || waits(member == table_.self_id() ? own : metadata_.ReportOf(member));
+  const Content& content = proposal.content();
+  journal_.Tell({RecordEvent::Kind::kMisplaced,
+                 absl::StrCat("the member at ", clusterkit::Describe(content.Find(member)->client),
+                              " loses its ", content.RowOf(member)->slots.Count(),
+                              " slots, because it ", why)});
+  proposal.Seize(member, fenced);
+  standings_.erase(member);
+  succession_.BackOff(member);
+}
+
+SlotAssigner::Takers SlotAssigner::FindTakers(const std::vector<const Report*>& heard,
+                                              const Content& content) const {
+  Takers takers, shunned;
+  for (const Report* report : heard) {
+    const Row& row = *content.RowOf(report->seat.node);
+    if (!HoldsTerm(report, row) || report->departs) continue;
+    Takers& list = row.slots.Empty() && succession_.BacksOff(row.primary) ? shunned : takers;
+    list.reports.push_back(report);
+    list.shares.push_back({report->owner->weight, row.slots});
+    if (row.revocation) list.shares.back().slots.Remove(row.revocation->slots);
+  }
+  return takers.shares.empty() ? shunned : takers;
+}
+
+void SlotAssigner::GiveOut(const SlotSet& free, const SlotSet& coming, Takers takers,
+                           Proposal& proposal) {
+  SlotSet rest = free;
+  for (size_t i = 0; i < takers.reports.size(); ++i) {
+    const auto planned = planned_.find(takers.reports[i]->seat.node);
+    if (planned == planned_.end() || !planned->second.Intersects(rest)) continue;
+    const SlotSet due = Common(planned->second, rest);
+    proposal.Give(planned->first, due);
+    takers.shares[i].slots.Add(due);
+    planned->second.Remove(due);
+    rest.Remove(due);
+  }
+  const std::vector<SlotRuns> dealt = Deal(takers.shares, rest, coming, estimate_.loads());
+  for (size_t i = 0; i < dealt.size(); ++i) {
+    if (!dealt[i].Empty()) proposal.Give(takers.reports[i]->seat.node, dealt[i]);
+  }
+}
+
+void SlotAssigner::Balance(const Takers& takers, Proposal& proposal) {
+  planned_.clear();
+  const auto has_load = [](const Report* report) { return report->owner->load.has_value(); };
+  if (std::ranges::none_of(takers.reports, has_load)) {
+    estimate_ = {};
+  } else if (now_ < next_load_plan_) {
+    return;
+  } else {
+    next_load_plan_ = now_ + options_.node_timeout;
+    for (const Report* report : takers.reports) {
+      const Row& row = *proposal.content().RowOf(report->seat.node);
+      if (const auto& load = report->owner->load) estimate_.Add(row.slots, row.config_epoch, *load);
+    }
+    if (!estimate_.loads().empty()) return BalanceLoad(takers, proposal);
+  }
+  std::vector<SlotRuns> surplus = Surplus(takers.shares);
+  for (size_t i = 0; i < surplus.size(); ++i) {
+    if (!surplus[i].Empty()) proposal.Revoke(takers.reports[i]->seat.node, std::move(surplus[i]));
+  }
+}
+
+void SlotAssigner::BalanceLoad(const Takers& takers, Proposal& proposal) {
+  const LoadPlan plan = EvenOut(takers.shares, estimate_.loads());
+  absl::btree_map<NodeId, SlotRuns> revoked;
+  for (const LoadPlan::Move& move : plan.moves) {
+    revoked[takers.reports[move.from]->seat.node].Add(SlotSet::Of(move.slots));
+    planned_[takers.reports[move.to]->seat.node].Add(SlotSet::Of(move.slots));
+  }
+  for (auto& [member, slots] : revoked) proposal.Revoke(member, std::move(slots));
+  if (std::exchange(too_hot_, plan.too_hot) == plan.too_hot || !plan.too_hot) return;
+  journal_.Tell({RecordEvent::Kind::kMisplaced,
+                 absl::StrCat("slot ", plan.too_hot->value,
+                              " alone has more load than a member's share, and no move can help: "
+                              "spread its work over more keys")});
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,62 @@
+// SlotAssigner is the controller's part that shares the slots of a group.
+
+#ifndef CLUSTERKIT_SRC_CORE_RECORD_SLOT_ASSIGNER_H_
+#define CLUSTERKIT_SRC_CORE_RECORD_SLOT_ASSIGNER_H_
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "core/part.h"
+#include "core/record/metadata_store.h"
+#include "core/record/succession.h"
+#include "engine/group/load_estimate.h"
+#include "engine/group/shares.h"
+
+namespace clusterkit::record {
+
+// A slot goes from one member to the next only by way of being free. It becomes free when its owner
+// has released it, or when a majority of the voters backs that owner no longer.
+class SlotAssigner : private Part {
+ public:
+  SlotAssigner(const Platform& platform, const MetadataStore& metadata, Succession& succession)
+      : Part(platform), metadata_(metadata), succession_(succession) {}
+
+  // This node has just become the controller, and its timers are out of date.
+  void Restart() { standings_.clear(); }
+  void Advance(HostHeard reached, Proposal& proposal);
+
+ private:
+  struct Standing {
+    Epoch confirmed;                       // The config epoch that the member has told last.
+    std::optional<Instant> behind_since;   // It has not confirmed its slots.
+    std::pair<uint64_t, Instant> revoked;  // Revocation::at, and when this node saw that first.
+  };
+  // The members that take slots.
+  struct Takers {
+    std::vector<const Report*> reports;
+    std::vector<Share> shares;
+  };
+
+  void EndFences(HostHeard reached, Proposal& proposal) const;
+  // Why a member that has not failed is to lose its slots. Null: it keeps them.
+  const char* Complaint(const Row& row, const Report* report);
+  void Seize(const NodeId& member, const char* why, HostHeard reached, Proposal& proposal);
+  Takers FindTakers(const std::vector<const Report*>& heard, const Content& content) const;
+  void GiveOut(const SlotSet& free, const SlotSet& coming, Takers takers, Proposal& proposal);
+  void Balance(const Takers& takers, Proposal& proposal);
+  void BalanceLoad(const Takers& takers, Proposal& proposal);
+
+  const MetadataStore& metadata_;
+  Succession& succession_;
+  absl::btree_map<NodeId, Standing> standings_;  // Of the members that have slots.
+  LoadEstimate estimate_;
+  Instant next_load_plan_ = Instant::InfinitePast();
+  absl::btree_map<NodeId, SlotRuns> planned_;  // Who is to get the slots that move for their load.
+  std::optional<SlotId> too_hot_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_CORE_RECORD_SLOT_ASSIGNER_H_

@@ -1,0 +1,64 @@
+// What a member of a group tells the controller.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_GROUP_OWNER_REPORT_H_
+#define CLUSTERKIT_SRC_ENGINE_GROUP_OWNER_REPORT_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "absl/time/time.h"
+#include "clusterkit/slot.h"
+#include "model/group.h"
+
+namespace clusterkit::record {
+
+// The load of the sender's slots after the piece before, up to `last`.
+struct LoadPiece {
+  SlotId last;
+  float load = 0;
+  friend bool operator==(const LoadPiece&, const LoadPiece&) = default;
+};
+inline constexpr size_t kMostLoadPieces = 80;
+
+struct LoadReport {
+  Epoch measured_in;  // The config epoch that the sender's row had all the while. Zero: several.
+  std::vector<LoadPiece> pieces;
+  friend bool operator==(const LoadReport&, const LoadReport&) = default;
+};
+
+struct ConfigWish {
+  uint64_t id = 0;
+  uint64_t after = 0;  // The id in Member::config_answer, so that the wish counts once.
+  std::optional<uint64_t> if_version;
+  ConfigValue value;
+  friend bool operator==(const ConfigWish&, const ConfigWish&) = default;
+};
+
+// `state` and `released` count only while the row has `term`, so a report may come late or twice.
+struct OwnerReport {
+  enum class State : uint8_t {
+    kAsks,      // For a new term, in which this process gets greater tokens than it has had.
+    kUnleased,  // The process has the term, and no lease.
+    kHolds,     // It has told its host of all slots that the row had in `config_epoch`.
+    kResigned,  // It has released all slots, and gains none in this term.
+  } state = State::kAsks;
+  Epoch term = {}, config_epoch = {};
+  uint64_t released = 0;  // Revocation::at.
+  uint64_t weight = 1;
+  absl::Duration release_timeout = {};
+  bool waits_for_leases = true;
+  std::optional<LoadReport> load = {};
+  std::optional<ConfigWish> config = {};
+
+  // These two are not sent. The member's view stops showing its slots before the controller hears
+  // of their release, so that AuthorityFor never answers at two nodes.
+  uint64_t hides_revocation = 0;
+  std::optional<Epoch> hides_term = {};
+  friend bool operator==(const OwnerReport&, const OwnerReport&) = default;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_ENGINE_GROUP_OWNER_REPORT_H_

@@ -1,0 +1,71 @@
+// These functions move the slots of a group, and change its configuration.
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "engine/record/proposal.h"
+
+namespace clusterkit::record {
+
+void Proposal::Answer(const Report& member) {
+  using State = OwnerReport::State;
+  const NodeId& id = member.seat.node;
+  const OwnerReport& owner = *member.owner;
+  if (owner.config) Configure(id, *owner.config);
+  const Row& row = *content().RowOf(id);
+  if (owner.term != row.term) return;
+  if (owner.state == State::kAsks) {
+    // The row keeps its slots: the former process is dead, or is the one that asks.
+    Row& elected = RowOf(id);
+    elected.term = elected.config_epoch = NextEpoch();
+    elected.elected_process = member.process;
+    changed_ = true;
+    return;
+  }
+  const bool resigned = owner.state == State::kResigned && !row.slots.Empty();
+  if (!resigned && (!row.revocation || row.revocation->at != owner.released)) return;
+  Row& freed = RowOf(id);
+  freed.slots.Remove(resigned ? freed.slots : freed.revocation->slots);
+  freed.revocation.reset();
+  freed.config_epoch = NextEpoch();
+  changed_ = true;
+}
+
+void Proposal::Configure(const NodeId& member, const ConfigWish& wish) {
+  const uint64_t last = content().Find(member)->config_answer.value_or(ConfigAnswer()).id;
+  if (wish.after != last || wish.id == last) return;
+  const uint64_t version = content_.config != nullptr ? content_.config->version : 0;
+  const bool holds = wish.if_version.value_or(version) == version;
+  Edit().Find(member)->config_answer = {wish.id, holds ? version + 1 : 0};
+  if (holds) content_.config = std::make_shared<GroupConfig>(GroupConfig{version + 1, wish.value});
+}
+
+void Proposal::Revoke(const NodeId& member, SlotRuns slots) {
+  changed_ = true;
+  RowOf(member).revocation = {number_, std::move(slots)};
+}
+
+void Proposal::Seize(const NodeId& member, bool fenced) {
+  changed_ = true;
+  Row& row = RowOf(member);
+  if (fenced && !row.slots.Empty()) content_.fences.push_back({number_, member, row.slots});
+  row.slots = {};
+  row.revocation.reset();
+  Appoint(row, member);
+}
+
+void Proposal::EndFences(uint64_t at) {
+  std::erase_if(Edit().fences, [at](const Fence& fence) { return fence.at == at; });
+}
+
+// No former owner is left, so the member keeps its lease, and with it the slots that it has.
+void Proposal::Give(const NodeId& member, const SlotRuns& slots) {
+  changed_ = true;
+  Row& row = RowOf(member);
+  row.slots.Add(slots);
+  row.config_epoch = NextEpoch();
+}
+
+}  // namespace clusterkit::record

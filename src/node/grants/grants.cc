@@ -1,0 +1,99 @@
+#include "node/grants/grants.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "model/slot_sets.h"
+
+namespace clusterkit {
+
+Grants::~Grants() {
+  LoseAll();
+  Watch(nullptr);
+  desk_.holders_[holder_] = nullptr;
+}
+
+// The node tells the voters of a revoked lease at once, and its view may wait for the disk.
+void Grants::Watch(std::shared_ptr<const ServeLease> lease) {
+  if (lease_ != nullptr) lease_->WhenRevoked(nullptr);
+  lease_ = std::move(lease);
+  if (lease_ == nullptr) return;
+  lease_->WhenRevoked([this] { desk_.table()->SetLease(holder_, Instant::InfinitePast()); });
+}
+
+bool Grants::Renew(const std::shared_ptr<const ServeLease>& lease, Instant until, Instant now) {
+  const bool lapsed = lease != lease_ || now >= std::min(until, until_);
+  const bool loses = lapsed && !held_.Empty();
+  if (loses) LoseAll();
+  if (lease != lease_) Watch(lease);
+  if (std::exchange(until_, until) != until || lapsed) desk_.table()->SetLease(holder_, until);
+  leased_ = now < until;
+  return !loses;
+}
+
+bool Grants::Collect(Instant now) {
+  return std::erase_if(revocations_, [&](const Revocation& revocation) {
+           const bool released = revocation.release->given();
+           if (!released && now < revocation.deadline) return false;
+           revocation.release->Withdraw(revocation.slots);
+           End(revocation.slots);
+           if (released) return true;
+           desk_.Say(absl::DeadlineExceededError(
+               "the handler revoked has not called release in time, so the slots move on without "
+               "it: call release, or raise GrantHandlers::release_timeout"));
+           return true;
+         }) > 0;
+}
+
+void Grants::Assign(const SlotSet& kept, const SlotSet& leaving, uint64_t token, Instant deadline) {
+  SlotSet gone = held_;
+  gone.Remove(kept);
+  if (desk_.handlers().revoked) gone.Remove(leaving);
+  Lose(gone);
+  for (const Grant& grant : Take(leaving))
+    revocations_.push_back({grant.slots, desk_.Revoked(grant, holder_), deadline});
+  Grant gained{kept, token};
+  gained.slots.Remove(held_);
+  if (!leased_ || gained.slots.Empty()) return;
+  held_.Add(gained.slots);
+  granted_[token].Add(gained.slots);
+  desk_.table()->Set(gained.slots, holder_, token);
+  desk_.Gained(gained);
+}
+
+void Grants::Lose(const SlotSet& slots) {
+  if (!slots.Intersects(held_)) return;
+  for (Revocation& revocation : revocations_) {
+    revocation.slots.Remove(slots);
+    revocation.release->Withdraw(slots);
+  }
+  End(slots);
+  std::erase_if(revocations_, [](const Revocation& one) { return one.slots.Empty(); });
+  for (const Grant& grant : Take(slots)) desk_.Lost(grant);
+}
+
+void Grants::End(const SlotSet& slots) {
+  desk_.table()->Clear(slots, holder_);
+  held_.Remove(slots);
+}
+
+std::vector<Grant> Grants::Take(const SlotSet& slots) {
+  std::vector<Grant> taken;
+  for (auto& [token, granted] : granted_) {
+    if (!granted.Intersects(slots)) continue;
+    taken.push_back({Common(granted, slots), token});
+    granted.Remove(slots);
+  }
+  if (!taken.empty())
+    std::erase_if(granted_, [](const auto& entry) { return entry.second.Empty(); });
+  return taken;
+}
+
+Instant Grants::NextDeadline() const {
+  Instant next = leased_ ? until_ : Instant::InfiniteFuture();
+  for (const Revocation& revocation : revocations_) next = std::min(next, revocation.deadline);
+  return next;
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,162 @@
+#include "node/grants/group_member.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "engine/group/load_estimate.h"
+
+namespace clusterkit {
+namespace {
+
+using OwnerState = record::OwnerReport::State;
+
+constexpr absl::Duration kWhileSeeking = absl::Milliseconds(50),
+                         kOncePlaced = absl::Milliseconds(500);
+
+absl::Status CheckLoads(std::span<const SlotLoad> loads) {
+  for (const auto& [slot, load] : loads) {
+    CLUSTERKIT_RETURN_IF_ERROR(MakeSlotId(slot.value).status());
+    if (load >= 0 && load <= SlotLoad::kMax) continue;
+    return absl::InvalidArgumentError(absl::StrCat("the load of slot ", slot.value, " is ", load,
+                                                   ", so the report is dropped: 0 to ",
+                                                   SlotLoad::kMax, " are allowed"));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+GroupMember::GroupMember(Ownership ownership, const SeedOptions& seeds, Ports ports,
+                         std::shared_ptr<TokenTable> table)
+    : ports_(std::move(ports)),
+      seeds_({ports_.node, [this] { return ports_.loop.Now(); },
+              [this](const absl::Status& notice) { Say(notice); }},
+             seeds),
+      desk_(std::move(ownership.grants),
+            {[this] { return ports_.loop.Now(); },
+             [this](const absl::Status& notice) { Say(notice); }, ports_.wake},
+            std::move(table)),
+      config_(desk_, std::move(ownership.on_config)) {
+  report_.weight = static_cast<uint64_t>(ownership.weight);
+  report_.release_timeout = desk_.handlers().release_timeout;
+  report_.waits_for_leases = desk_.handlers().wait_for_leases;
+}
+
+void GroupMember::Say(const absl::Status& notice) {
+  std::string text(notice.message());
+  if (said_.Passes(text, ports_.loop.Now())) ports_.warn(std::move(text));
+}
+
+void GroupMember::OnEvent(const Event& event) {
+  seeds_.OnEvent(event);
+  const auto* departed = std::get_if<Departed>(&event);
+  const bool gone =
+      departed != nullptr && (departed->kind == Departure::kStop || departed->status.ok());
+  if (!gone && !std::holds_alternative<Halted>(event)) return;
+  ended_ = true;
+  grants_.LoseAll();
+  config_.FailAll(absl::UnknownError("the node has ended, and the change may have taken effect"));
+  desk_.Deliver();
+}
+
+void GroupMember::Advance() {
+  if (ended_) return;
+  Instant now = ports_.loop.Now();
+  if (now >= next_tick_) {
+    seeds_.Tick();
+    next_tick_ = now + (seeds_.placed() ? kOncePlaced : kWhileSeeking);
+  }
+  const std::shared_ptr<const ClusterView> view = ports_.node.view();
+  const record::Hosting* hosting =
+      view->record() != nullptr ? view->record()->hosting.get() : nullptr;
+  // A handler may release at once, or may take long.
+  for (;; now = ports_.loop.Now()) {
+    config_.Advance(hosting, view->self().id, now, report_.config);
+    if (hosting != nullptr) {
+      Follow(*view, *hosting, now);
+    } else {
+      grants_.Renew(nullptr, Instant::InfinitePast(), now);
+    }
+    if (!desk_.Deliver()) break;
+  }
+  if (load_.unsent && now - load_.sent_at >= ports_.node.options().node_timeout / 2) {
+    report_.load = std::exchange(load_.unsent, std::nullopt);
+    load_.sent_at = now;
+  }
+  if (sent_ != nullptr && *sent_ == report_) return;
+  sent_ = std::make_shared<const record::OwnerReport>(report_);
+  ports_.report(sent_);
+}
+
+Instant GroupMember::NextDeadline() const {
+  return ended_ ? Instant::InfiniteFuture() : std::min(next_tick_, grants_.NextDeadline());
+}
+
+void GroupMember::Follow(const ClusterView& view, const record::Hosting& hosting, Instant now) {
+  const bool was_leased = grants_.leased();
+  const bool kept = grants_.Renew(view.grant_lease(), view.grant_lease()->until(), now);
+  if (!kept) spent_term_ = report_.term;
+  const bool released = grants_.Collect(now);
+  const bool news = std::exchange(view_version_, view.version()) != view.version();
+  if (kept && !released && !news && was_leased == grants_.leased()) return;
+
+  const record::Content& content = *hosting.version->content;
+  const record::Row* row = hosting.admitted ? content.RowOf(view.self().id) : nullptr;
+  if (row == nullptr || row->term != report_.term) grants_.LoseAll();
+  report_.state = OwnerState::kAsks;
+  if (row == nullptr) return;
+  report_.term = row->term;
+  report_.config_epoch = row->config_epoch;
+  const Instant deadline = now + desk_.handlers().release_timeout;
+  if (hosting.departure) return Resign(view, *row, deadline);
+  if (row->elected_process != hosting.process || row->term == spent_term_) return grants_.LoseAll();
+  Hold(view, *row, content.token_base + row->config_epoch.value, deadline);
+}
+
+void GroupMember::Hold(const ClusterView& view, const record::Row& row, uint64_t token,
+                       Instant deadline) {
+  const SlotSet leaving = row.revocation ? SlotSet(row.revocation->slots) : SlotSet();
+  SlotSet kept = row.slots;
+  kept.Remove(leaving);
+  grants_.Assign(kept, leaving, token, deadline);
+  report_.state = grants_.leased() ? OwnerState::kHolds : OwnerState::kUnleased;
+  if (!row.revocation || grants_.held().Intersects(leaving)) return;
+  report_.hides_revocation = row.revocation->at;
+  if (!view.slots().SlotsOf(view.self().id).Intersects(leaving))
+    report_.released = row.revocation->at;
+}
+
+// A member that departs needs nobody's word to release its slots.
+void GroupMember::Resign(const ClusterView& view, const record::Row& row, Instant deadline) {
+  grants_.Assign({}, SlotSet(grants_.held()), 0, deadline);
+  report_.state = OwnerState::kHolds;
+  spent_term_ = row.term;
+  if (!grants_.held().Empty()) return;
+  report_.hides_term = row.term;
+  if (view.self().slot_count == 0) report_.state = OwnerState::kResigned;
+}
+
+absl::Status GroupMember::SetConfig(std::string value, std::optional<uint64_t> if_version,
+                                    SharedConfig::Done done) {
+  if (ended_) return absl::FailedPreconditionError("this node has stopped");
+  return config_.Add(std::move(value), if_version, std::move(done),
+                     ports_.loop.Now() + 4 * ports_.node.options().HandshakeTimeout());
+}
+
+absl::Status GroupMember::ReportLoad(std::span<const SlotLoad> loads) {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckLoads(loads));
+  std::vector<float> by_slot(kSlotCount);
+  for (const auto& [slot, load] : loads) by_slot[slot.value] += static_cast<float>(load);
+  const std::shared_ptr<const ClusterView> view = ports_.node.view();
+  const Epoch epoch = view->self().config_epoch;
+  const bool whole = std::exchange(load_.measured_since, epoch).value_or(epoch) == epoch;
+  load_.unsent = {whole ? epoch : Epoch(),
+                  record::Condense(view->slots().SlotsOf(view->self().id), by_slot)};
+  return absl::OkStatus();
+}
+
+}  // namespace clusterkit

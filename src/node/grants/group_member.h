@@ -1,0 +1,74 @@
+// The part of a Node that makes it a member of a group.
+
+#ifndef CLUSTERKIT_SRC_NODE_GRANTS_GROUP_MEMBER_H_
+#define CLUSTERKIT_SRC_NODE_GRANTS_GROUP_MEMBER_H_
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "base/repeat_filter.h"
+#include "clusterkit/ownership.h"
+#include "node/bootstrap/seed_joining.h"
+#include "node/grants/grants.h"
+#include "node/grants/shared_config.h"
+
+namespace clusterkit {
+
+// Finds the group by its seeds, turns the node's row into grants, and tells the controller how far
+// the host has come. Loop thread only. Model: verification/groups.pml.
+class GroupMember {
+ public:
+  struct Ports {
+    Node& node;
+    EventLoop& loop;
+    std::function<void(std::shared_ptr<const record::OwnerReport>)> report;
+    std::function<void(std::string)> warn;
+    std::function<void()> wake;  // Any thread. Has Advance() called.
+  };
+
+  // What `ports` refers to outlives this. `seeds` come from CheckedSeeds().
+  GroupMember(Ownership ownership, const SeedOptions& seeds, Ports ports,
+              std::shared_ptr<TokenTable> table);
+
+  absl::Status Start() { return seeds_.Start(); }
+  // Call it after each input of the node, and at NextDeadline().
+  void Advance();
+  Instant NextDeadline() const;
+  void OnEvent(const Event& event);
+
+  // See Node for these.
+  absl::Status SetConfig(std::string value, std::optional<uint64_t> if_version,
+                         SharedConfig::Done done);
+  absl::Status ReportLoad(std::span<const SlotLoad> loads);
+
+ private:
+  void Follow(const ClusterView& view, const record::Hosting& hosting, Instant now);
+  void Hold(const ClusterView& view, const record::Row& row, uint64_t token, Instant deadline);
+  void Resign(const ClusterView& view, const record::Row& row, Instant deadline);
+  void Say(const absl::Status& notice);
+
+  const Ports ports_;
+  RepeatFilter said_;
+  SeedJoining seeds_;
+  Instant next_tick_ = Instant::InfinitePast();
+  GrantDesk desk_;
+  Grants grants_{desk_};
+  SharedConfig config_;
+  uint64_t view_version_ = 0;  // That the grants go by.
+  Epoch spent_term_;           // Slots have ended in this term, so no more are gained in it.
+  record::OwnerReport report_;
+  std::shared_ptr<const record::OwnerReport> sent_;
+  struct {
+    std::optional<record::LoadReport> unsent;
+    std::optional<Epoch> measured_since;  // The config epoch at the host's last report.
+    Instant sent_at = Instant::InfinitePast();
+  } load_;
+  bool ended_ = false;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_NODE_GRANTS_GROUP_MEMBER_H_

@@ -1,0 +1,54 @@
+// A member's side of the group's configuration.
+
+#ifndef CLUSTERKIT_SRC_NODE_GRANTS_SHARED_CONFIG_H_
+#define CLUSTERKIT_SRC_NODE_GRANTS_SHARED_CONFIG_H_
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "clusterkit/ownership.h"
+#include "engine/hosted/hosting.h"
+#include "node/grants/grant_desk.h"
+
+namespace clusterkit {
+
+// Loop thread only. One request at a time is with the controller.
+class SharedConfig {
+ public:
+  using Done = absl::AnyInvocable<void(absl::StatusOr<uint64_t>)>;
+
+  // `desk` outlives this.
+  SharedConfig(GrantDesk& desk, decltype(Ownership::on_config) on_config)
+      : desk_(desk), on_config_(std::move(on_config)) {}
+
+  // The errors of Node::SetConfig.
+  absl::Status Add(std::string value, std::optional<uint64_t> if_version, Done done,
+                   Instant deadline);
+  // Tells the host what `hosting`, which may be null, has for it. Updates `wish` for the
+  // controller.
+  void Advance(const record::Hosting* hosting, const NodeId& self, Instant now,
+               std::optional<record::ConfigWish>& wish);
+  void FailAll(const absl::Status& why);
+
+ private:
+  struct Request {
+    record::ConfigWish wish;  // Its id is zero until it is sent.
+    Done done;
+    Instant deadline;
+  };
+
+  void Finish(absl::StatusOr<uint64_t> result);
+
+  GrantDesk& desk_;
+  const decltype(Ownership::on_config) on_config_;
+  uint64_t heard_ = 0, sent_ = 0;
+  std::deque<Request> requests_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_NODE_GRANTS_SHARED_CONFIG_H_
