@@ -191,9 +191,13 @@ absl::Status RecordDecider::Recover(const RecoveryPlan& plan) {
 void RecordDecider::RecoverIfReplaced() {
   const Content& content = metadata_.content();
   const auto is_replaced = [&](const Seat& seat) {
-    return table_.Find(seat.node) != nullptr && absences_.Replaced(seat.node) &&
-           absences_.AwayFor(seat.node) >= 2 * options_.node_timeout &&
-           content.Find(table_.facts(seat.node).stranger.value_or(seat.node)) == nullptr;
+    if (table_.Find(seat.node) == nullptr || !absences_.Replaced(seat.node) ||
+        absences_.AwayFor(seat.node) < 2 * options_.node_timeout)
+      return false;
+    // Members that have only swapped their addresses replace nobody.
+    const Member* former = content.Find(seat.node);
+    const Member* next = content.Find(table_.facts(seat.node).stranger.value_or(seat.node));
+    return next == nullptr || (former != nullptr && next->bus == former->bus);
   };
   const std::vector<Seat>& voters = metadata_.newest().voters;
   if (!metadata_.admitted() ||

@@ -87,6 +87,12 @@ const char* SlotAssigner::Complaint(const Row& row, const Report* report) {
   if (report != nullptr &&
       now_ - standing.revoked.second > report->owner->release_timeout + options_.node_timeout)
     return "does not answer a revocation: check its disk";
+  if (standing.term.first != row.term) {
+    const bool is_short = now_ - standing.term.second < 2 * options_.node_timeout;
+    standing.short_terms = is_short ? standing.short_terms + 1 : 0;
+    standing.term = {row.term, now_};
+  }
+  if (standing.short_terms > 3) return "cannot keep a lease: check the round trips to the voters";
   if (now_ - standing.behind_since.value_or(now_) < options_.node_timeout) return nullptr;
   return "does not take up its grants: check its disk, and that it can dial the voters";
 }

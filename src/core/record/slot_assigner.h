@@ -32,6 +32,8 @@ class SlotAssigner : private Part {
     Epoch confirmed;                       // The config epoch that the member has told last.
     std::optional<Instant> behind_since;   // It has not confirmed its slots.
     std::pair<uint64_t, Instant> revoked;  // Revocation::at, and when this node saw that first.
+    std::pair<Epoch, Instant> term;        // The same for its term.
+    int short_terms = 0;                   // In a row.
   };
   // The members that take slots.
   struct Takers {

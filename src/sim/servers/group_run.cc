@@ -160,9 +160,11 @@ void GroupRun::RestartAll(const std::string& how) {
   if (how == "wipe" && !faults_.gone().empty())
     return all_.LeaveOut("restart-all", "too few nodes are left");
   leaving_.clear();
-  const std::vector<Name> members = all_.Running();
-  for (const Name& name : members) {
+  std::vector<Name> members;
+  for (const Name& name : all_.Running()) {
+    const size_t left_out = all_.left_out.size();
     faults_.Strike(Command::Parse(absl::StrCat(how == "stop" ? "stop " : "crash ", name)));
+    if (all_.left_out.size() == left_out) members.push_back(name);
     cluster_.Advance(all_.rng.Between({}, absl::Milliseconds(all_.rng.Chance(500) ? 1 : 300)));
   }
   const auto runs = [this](const Name& name) { return cluster_.Running(name); };
@@ -191,6 +193,13 @@ void GroupRun::Disaster(const Command& step) {
     faults_.Strike(Command::Parse("partition " + absl::StrJoin(lost, " ")));
     cluster_.Advance(absl::Seconds(3));
   }
+  // The operator asks a member, and a node may have left or may not be admitted yet.
+  std::erase_if(left, [this](const Name& name) {
+    if (!cluster_.Running(name) || leaving_.contains(name)) return true;
+    const std::shared_ptr<const ClusterView> view = cluster_.node(name).view();
+    return view->record() == nullptr || !view->record()->member;
+  });
+  if (left.empty()) return all_.LeaveOut("disaster", "no member would be left");
   for (const Name& name : lost) replaced ? all_.Wipe(name) : faults_.Abandon(name);
   faults_.HealAllBut({});
   if (replaced) return;
