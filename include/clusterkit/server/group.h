@@ -1,7 +1,7 @@
 // Workers that share the slots, with no coordinator beside them. docs/groups.md is the manual.
 //
 //   clusterkit::Group::Options options;
-//   options.server = *clusterkit::ServerOptions::FromCommandLine(argc, argv);
+//   options.server = clusterkit::ServerOptions::FromCommandLine(argc, argv).value();
 //   options.grants.gained = [](const clusterkit::Grant& grant) { ... };
 //   auto group = clusterkit::Group::Start(options);
 //   return (*group)->Wait();
