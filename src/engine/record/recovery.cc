@@ -111,6 +111,11 @@ VersionPtr NextGeneration(const Version& base, const Seat& maker, uint64_t clust
   content.phase = Content::Phase::kProvisional;
   content.generation = {content.generation.count + 1, base.cluster, base.stamp};
   content.epoch.value += kEpochGap;
+  // A primary that survives keeps its epoch, while the lost side may have had a successor for it.
+  // The member of a group gets a new epoch with each lease.
+  constexpr uint64_t kGreatestSound = uint64_t{1} << 62;
+  if (!content.group)
+    content.token_base = std::min(content.token_base + content.epoch.value, kGreatestSound);
   if (const std::shared_ptr<const GroupConfig> last = content.config)
     content.config =
         std::make_shared<GroupConfig>(GroupConfig{last->version + kEpochGap, last->value});
