@@ -156,6 +156,8 @@ void Handshake::OnAnswerOfAnother(Link& link, const NodeId& found) {
   const NodeId sought = *link.target;
   const Endpoint bus{link.remote_host, link.remote_port};
   if (table_.Find(sought) == nullptr) return connections_.Close(link.id);
+  // A worker without a disk restarts as another node, often before any dial has been refused.
+  if (options_.group) detector_.OnRefused(sought, now_);
   PeerFacts& facts = table_.facts(sought);
   if (facts.stranger != found) {  // The mismatch is reported once.
     facts.stranger = found;

@@ -46,8 +46,12 @@ absl::Duration Absences::AwayFor(const NodeId& peer) const {
 
 bool Absences::Failed(const NodeId& peer) const { return AwayFor(peer) >= options_.node_timeout; }
 
-bool Absences::Replaced(const NodeId& peer) const {
-  return Failed(peer) && table_.facts(peer).stranger.has_value();
+std::optional<NodeId> Absences::ReplacedBy(const NodeId& peer) const {
+  if (!Failed(peer)) return std::nullopt;
+  // A node that dials its own address gets no answer.
+  const Endpoint& bus = table_.Find(peer)->bus;
+  if (!bus.host.empty() && bus == self().bus) return table_.self_id();
+  return table_.facts(peer).stranger;
 }
 
 bool Absences::Gone(const NodeId& peer) const {

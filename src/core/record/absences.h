@@ -3,6 +3,8 @@
 #ifndef CLUSTERKIT_CORE_RECORD_ABSENCES_H_
 #define CLUSTERKIT_CORE_RECORD_ABSENCES_H_
 
+#include <optional>
+
 #include "absl/container/btree_map.h"
 #include "core/part.h"
 
@@ -19,7 +21,9 @@ class Absences : private Part {
   // The peer has been away for Options::RetireAfter(), or has failed and another node answers at
   // its address.
   bool Gone(const NodeId& peer) const;
-  bool Replaced(const NodeId& peer) const;           // The second of these.
+  // The node that has the address of a peer that has failed.
+  std::optional<NodeId> ReplacedBy(const NodeId& peer) const;
+  bool Replaced(const NodeId& peer) const { return ReplacedBy(peer).has_value(); }
   absl::Duration AwayFor(const NodeId& peer) const;  // Zero while it is online.
   // For how long a node has been online, as far as this process has seen.
   absl::Duration PresentFor(const NodeId& node) const;

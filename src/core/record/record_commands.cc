@@ -1,6 +1,7 @@
 // These functions carry out a host's commands in a cluster with a record.
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -191,12 +192,11 @@ absl::Status RecordDecider::Recover(const RecoveryPlan& plan) {
 void RecordDecider::RecoverIfReplaced() {
   const Content& content = metadata_.content();
   const auto is_replaced = [&](const Seat& seat) {
-    if (table_.Find(seat.node) == nullptr || !absences_.Replaced(seat.node) ||
-        absences_.AwayFor(seat.node) < 2 * options_.node_timeout)
-      return false;
+    const std::optional<NodeId> successor = absences_.ReplacedBy(seat.node);
+    if (!successor || absences_.AwayFor(seat.node) < 2 * options_.node_timeout) return false;
     // Members that have only swapped their addresses replace nobody.
     const Member* former = content.Find(seat.node);
-    const Member* next = content.Find(table_.facts(seat.node).stranger.value_or(seat.node));
+    const Member* next = content.Find(*successor);
     return next == nullptr || (former != nullptr && next->bus == former->bus);
   };
   const std::vector<Seat>& voters = metadata_.newest().voters;

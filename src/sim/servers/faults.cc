@@ -138,8 +138,7 @@ bool Faults::LoseDisk(const Command& step, const Name& name) {
   if (step.name() == "wipe") {
     if (!MayEnd(name)) return false;
     allowance_.OnLost(name);
-    snapshots_.erase(name);
-    all_.Wipe(name);
+    Wipe(name);
     return true;
   }
   if (!snapshots_.contains(name) || !allowance_.Steady() || !calm() || !site.guests.empty())
@@ -227,6 +226,11 @@ void Faults::Abandon(const Name& name) {
   allowance_.OnLost(name);
   machines_.erase(name);
   all_.cluster.Crash(name, /*lose_unsynced=*/true, /*host_gone=*/true);
+}
+
+void Faults::Wipe(const Name& name) {
+  snapshots_.erase(name);
+  all_.Wipe(name);
 }
 
 bool Faults::calm() const { return machines_.empty() && links_.empty(); }

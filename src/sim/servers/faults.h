@@ -29,6 +29,8 @@ class Faults {
   void Supervise();
   // The machine is gone for good.
   void Abandon(const Name& name);
+  // The machine starts with empty disks, and its snapshot is of no use any more.
+  void Wipe(const Name& name);
 
   bool calm() const;
   bool gone(const Name& name) const { return gone_.contains(name); }

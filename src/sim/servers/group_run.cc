@@ -34,6 +34,7 @@ class GroupRun final : private Stage {
   bool AwaitOwners(const char* when);
   bool HealAll();
   void RestartAll(const std::string& how);
+  bool KnowsOnlyPresentAddresses(const Name& name) const;
   void Disaster(const Command& step);
   std::string WhyUneven() const;
   void CheckAtEnd();
@@ -172,11 +173,21 @@ void GroupRun::RestartAll(const std::string& how) {
              [&] { return std::ranges::any_of(members, runs) ? "a member does not stop" : ""; }))
     return;
   if (how == "wipe") {
-    for (const Name& name : cluster_.names()) all_.Wipe(name);
+    for (const Name& name : cluster_.names()) faults_.Wipe(name);
     record_.BeginAnew();
     grants_.ForgetConfigs();
   }
   HealAll();
+}
+
+// A member that was last known at an address which no machine has any more is replaced by nobody.
+bool GroupRun::KnowsOnlyPresentAddresses(const Name& name) const {
+  std::vector<Endpoint> present;
+  for (const Name& other : all_.Running())
+    present.push_back(cluster_.node(other).view()->self().bus);
+  const std::shared_ptr<const ClusterView> view = cluster_.node(name).view();
+  return std::ranges::all_of(
+      view->nodes(), [&](const auto& node) { return std::ranges::count(present, node->bus) > 0; });
 }
 
 // The machines either return with empty disks, which needs no operator, or never.
@@ -200,9 +211,11 @@ void GroupRun::Disaster(const Command& step) {
     return view->record() == nullptr || !view->record()->member;
   });
   if (left.empty()) return all_.LeaveOut("disaster", "no member would be left");
-  for (const Name& name : lost) replaced ? all_.Wipe(name) : faults_.Abandon(name);
+  const auto finds_all = [this](const Name& name) { return KnowsOnlyPresentAddresses(name); };
+  const bool needs_operator = !replaced || !std::ranges::all_of(left, finds_all);
+  for (const Name& name : lost) needs_operator ? faults_.Abandon(name) : faults_.Wipe(name);
   faults_.HealAllBut({});
-  if (replaced) return;
+  if (!needs_operator) return;
   ctl::Session session = operator_.At(left.front());
   if (const absl::Status status = ctl::Recover(session); !status.ok())
     violations_.push_back({"recovers", status.ToString()});
