@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "absl/strings/str_cat.h"
+#include "model/slot_sets.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -12,13 +13,6 @@ uint64_t Missing(const Segment& writes, const Lineage& data) {
   const auto same = std::ranges::find(data, writes.id, &Segment::id);
   if (same == data.end()) return writes.end - writes.start;
   return writes.end - std::clamp(same->end, writes.start, writes.end);
-}
-
-SlotSet Common(SlotSet slots, const SlotSet& others) {
-  SlotSet apart = slots;
-  apart.Remove(others);
-  slots.Remove(apart);
-  return slots;
 }
 
 }  // namespace
