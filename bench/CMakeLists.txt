@@ -1,7 +1,7 @@
 # Measurements to be run by hand: see the comments at their beginning. The tests try the command
 # lines of those that are not named here.
-clusterkit_not_quick(client_load digests hot_paths lossy_week ownership placement replication
-  session_load)
+clusterkit_not_quick(client_load digests etcd_load hot_paths lossy_week ownership placement
+  replication session_load)
 
 add_executable(sim_speed sim_speed.cc)
 target_link_libraries(sim_speed PRIVATE clusterkit::sim absl::str_format)
@@ -35,9 +35,6 @@ if(TARGET clusterkit_server)
   add_executable(slot_moves slot_moves.cc)
   target_link_libraries(slot_moves PRIVATE clusterkit::server)
   clusterkit_warnings(slot_moves)
-  add_executable(client_load client_load.cc)
-  target_link_libraries(client_load PRIVATE clusterkit::client clusterkit::server)
-  clusterkit_warnings(client_load)
   add_executable(session_load session_load.cc)
   target_link_libraries(session_load PRIVATE clusterkit::client)
   clusterkit_warnings(session_load)
@@ -49,6 +46,22 @@ if(TARGET clusterkit_server)
   add_executable(replication replication.cc)
   target_link_libraries(replication PRIVATE clusterkit::server)
   clusterkit_warnings(replication)
+endif()
+
+if(TARGET clusterkit_server AND TARGET clusterkit_rocksdb)
+  add_executable(client_load client_load.cc)
+  target_link_libraries(client_load PRIVATE clusterkit::client clusterkit::rocksdb
+    clusterkit::server)
+  clusterkit_warnings(client_load)
+endif()
+
+# See examples/grpc_service for the condition.
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(BENCH_GRPC QUIET IMPORTED_TARGET grpc++)
+if(BENCH_GRPC_FOUND AND NOT CLUSTERKIT_SANITIZE AND NOT CLUSTERKIT_FUZZ)
+  add_executable(etcd_load etcd_load.cc)
+  target_link_libraries(etcd_load PRIVATE PkgConfig::BENCH_GRPC absl::strings)
+  clusterkit_warnings(etcd_load)
 endif()
 
 add_executable(digests digests.cc)

@@ -40,7 +40,7 @@ def cluster(program: pathlib.Path, many_shards: bool) -> Iterator[tuple[fleet.Fl
 
 
 def start_client(nodes: fleet.Fleet, in_flight: int) -> "subprocess.Popen[str]":
-    arguments = map(str, (nodes.program, "--client", in_flight, SECONDS, *nodes.ports))
+    arguments = map(str, (nodes.program, "put", in_flight, SECONDS, *nodes.ports))
     return subprocess.Popen(list(arguments), stdout=subprocess.PIPE, text=True,
                             preexec_fn=kvtools.die_with_parent)
 

@@ -1,16 +1,18 @@
-// The programs of bench/client.py. All writes are safe, have 256 bytes, and go to one slot after
-// the other of a state machine that does nothing.
+// clusterkit's side of bench/beside_etcd.py and bench/client.py. load.h has the load and the
+// output.
 //
-//   client_load ADDRESS [OPTION]...                    a node
-//   client_load --client IN_FLIGHT SECONDS PORT...     writes through one Client
+//   client_load [--rocksdb] ADDRESS [OPTION]...          a node, whose state machine does nothing,
+//                                                        or keeps the keys in RocksDB, synced
+//   client_load put|get IN_FLIGHT SECONDS ADDRESS...     safe calls through one Client
+//   client_load floor IN_FLIGHT SECONDS                  three bare RocksDB stores, each of which
+//                                                        syncs the same writes, IN_FLIGHT at a time
 //
 // A node answers the line "LOAD IN_FLIGHT SECONDS" by writing from within its own process, which is
-// the cost of replication alone. Both print: writes a second, the median and the 99th percentile of
-// their latency in microseconds, the longest latency in milliseconds, and the number that failed.
+// the cost of replication alone.
 
-#include <algorithm>
-#include <chrono>
-#include <functional>
+#include <rocksdb/db.h>
+
+#include <cstdlib>
 #include <future>
 #include <iostream>
 #include <memory>
@@ -20,76 +22,45 @@
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/client/client.h"
+#include "clusterkit/rocksdb/store.h"
 #include "clusterkit/server/server.h"
 #include "empty_machine.h"
+#include "load.h"
 
-namespace clusterkit {
+namespace clusterkit::bench {
 namespace {
 
-using Clock = std::chrono::steady_clock;
+std::string RecordOf(const std::string& key) { return absl::StrCat(key, " ", Value()); }
 
-// Keeps writes in flight for a time. It lives on the thread on which they end.
-class Load {
- public:
-  // Begins a write, at whose end OnEnd() is called with `began`.
-  using Write = std::function<void(Load&, SlotId, const std::string&, Clock::time_point began)>;
-
-  Load(int seconds, Write write, absl::AnyInvocable<void(std::string)> report)
-      : until_(began_ + std::chrono::seconds(seconds)),
-        write_(std::move(write)),
-        report_(std::move(report)) {}
-
-  void Start(int in_flight) {
-    open_ = in_flight;
-    for (int i = 0; i < in_flight; ++i) Begin(Clock::now());
-  }
-
-  void OnEnd(bool done, Clock::time_point began) {
-    const Clock::time_point now = Clock::now();
-    if (done) micros_.push_back((now - began) / std::chrono::microseconds(1));
-    failed_ += done ? 0 : 1;
-    if (done && now < until_) return Begin(now);
-    if (--open_ == 0) report_(Summary(now));
-  }
-
- private:
-  void Begin(Clock::time_point now) {
-    write_(*this, SlotId{static_cast<uint16_t>(begun_++ % kSlotCount)}, record_, now);
-  }
-
-  std::string Summary(Clock::time_point now) {
-    if (micros_.empty()) return "no write was done";
-    std::ranges::sort(micros_);
-    const double seconds = std::chrono::duration<double>(now - began_).count();
-    return absl::StrCat(static_cast<int64_t>(micros_.size() / seconds), " ",
-                        micros_[micros_.size() / 2], " ", micros_[micros_.size() * 99 / 100], " ",
-                        micros_.back() / 1000, " ", failed_);
-  }
-
-  const std::string record_ = std::string(256, 'x');
-  const Clock::time_point began_ = Clock::now();
-  const Clock::time_point until_;
-  const Write write_;
-  absl::AnyInvocable<void(std::string)> report_;
-  std::vector<int64_t> micros_;
-  uint64_t begun_ = 0;
-  int open_ = 0;
-  int failed_ = 0;
-};
+std::unique_ptr<StateMachines> KeysInRocksDb(const ServerOptions& options) {
+  const auto apply = [](SlotData& data, std::string_view record) {
+    const size_t blank = record.find(' ');
+    data.Put(record.substr(0, blank), record.substr(blank + 1));
+    return std::string("OK");
+  };
+  const auto answer = [](const SlotData& data, std::string_view key) {
+    return data.Get(key).value_or("");
+  };
+  return RocksStore::ForEachShard(
+      {.path = absl::StrCat(options.directory, "/store-", options.port)}, apply, answer);
+}
 
 int RunNode(int argc, char** argv) {
-  auto options = ServerOptions::FromCommandLine(argc, argv);
+  const int rocksdb = argc > 1 && std::string_view(argv[1]) == "--rocksdb" ? 1 : 0;
+  auto options = ServerOptions::FromCommandLine(argc - rocksdb, argv + rocksdb);
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
   options->serve_clients = true;
-  InMemory<EmptyMachine> machines;
+  const std::unique_ptr<StateMachines> machines =
+      rocksdb != 0 ? KeysInRocksDb(*options) : std::make_unique<InMemory<EmptyMachine>>();
   std::vector<std::unique_ptr<Load>> loads;
-  const auto server = Server::Start(*options, machines);
+  const auto server = Server::Start(*options, *machines);
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;
   Service& service = (*server)->service();
-  const auto write = [&](Load& load, SlotId slot, const std::string& record, auto began) {
-    service.Write(slot, record, Safety::kSafe, [&load, began](const Outcome& outcome) {
-      load.OnEnd(outcome.kind == Outcome::Kind::kDone, began);
-    });
+  const auto write = [&](Load& load, const std::string& key, auto began) {
+    service.Write(SlotForKey(key), RecordOf(key), Safety::kSafe,
+                  [&load, began](const Outcome& outcome) {
+                    load.OnEnd(outcome.kind == Outcome::Kind::kDone, began);
+                  });
   };
   (*server)->OnRequest([&](std::string_view line, Service::Done reply) {
     std::istringstream words{std::string(line)};
@@ -97,11 +68,11 @@ int RunNode(int argc, char** argv) {
     int in_flight = 0;
     int seconds = 0;
     if (words >> verb >> in_flight >> seconds && in_flight > 0) {
-      auto report = [reply = std::move(reply)](std::string summary) mutable {
-        reply({Outcome::Kind::kDone, std::move(summary), {}});
-      };
-      loads.emplace_back(std::make_unique<Load>(seconds, write, std::move(report)));
-      return loads.back()->Start(in_flight);
+      const auto later = std::make_shared<Service::Done>(std::move(reply));
+      return loads.emplace_back(std::make_unique<Load>(seconds, write))
+          ->Start(in_flight, [later](std::string summary) {
+            (*later)({Outcome::Kind::kDone, std::move(summary), {}});
+          });
     }
     const bool leads_three = service.status().ready && service.status().leads &&
                              (*server)->node().view()->copies().must_have.size() == 3;
@@ -116,32 +87,68 @@ int RunNode(int argc, char** argv) {
 int RunClient(int argc, char** argv) {
   std::vector<Endpoint> seeds;
   for (int i = 4; i < argc; ++i) {
-    seeds.push_back({"127.0.0.1", static_cast<uint16_t>(std::stoi(argv[i]))});
+    const std::string address = argv[i];
+    const size_t colon = address.rfind(':');
+    seeds.push_back({colon == std::string::npos ? "127.0.0.1" : address.substr(0, colon),
+                     static_cast<uint16_t>(std::stoi(address.substr(colon + 1)))});
   }
   const auto client = Client::Connect(seeds);
   if (!client.ok()) return std::cerr << client.status() << "\n", 1;
-  const auto write = [&](Load& load, SlotId slot, const std::string& record, auto began) {
-    const auto done = [&load, began](const Client::Result& result) {
-      load.OnEnd(result.ok(), began);
+  if (const auto first = (*client)->Read("key", "key"); !first.ok())
+    return std::cerr << first.status() << "\n", 1;
+  const bool put = std::string_view(argv[1]) == "put";
+  Load load(std::stoi(argv[3]), [&](Load& own, const std::string& key, auto began) {
+    const auto done = [&own, began](const Client::Result& result) {
+      own.OnEnd(result.ok(), began);
     };
-    if (!(*client)->WriteAsync(slot, record, done).ok()) load.OnEnd(false, began);
-  };
-  std::promise<std::string> summary;
-  std::unique_ptr<Load> load;
-  const auto start = [&](const Client::Result& /*first*/) {
-    load = std::make_unique<Load>(std::stoi(argv[3]), write,
-                                  [&](std::string text) { summary.set_value(std::move(text)); });
-    load->Start(std::max(1, std::stoi(argv[2])));
-  };
-  if (!(*client)->WriteAsync(SlotId{0}, "", start).ok()) return 1;
-  std::cout << summary.get_future().get() << "\n";
+    const absl::Status taken = put ? (*client)->WriteAsync(key, RecordOf(key), done)
+                                   : (*client)->ReadAsync(key, key, done);
+    if (!taken.ok()) own.OnEnd(false, began);
+  });
+  load.RunAndPrint(argv[2]);
+  std::_Exit(0);  // Open calls refer to the load.
+}
+
+// Returns the writes a second, or zero after an error.
+double FillBareStore(const std::string& path, int in_flight, int seconds) {
+  ::rocksdb::Options options;
+  options.create_if_missing = true;
+#if ROCKSDB_MAJOR >= 10
+  std::unique_ptr<::rocksdb::DB> db;
+  if (!::rocksdb::DB::Open(options, path, &db).ok()) return 0;
+#else
+  ::rocksdb::DB* opened = nullptr;
+  if (!::rocksdb::DB::Open(options, path, &opened).ok()) return 0;
+  const std::unique_ptr<::rocksdb::DB> db(opened);
+#endif
+  ::rocksdb::WriteOptions synced;
+  synced.sync = true;
+  Keys keys;
+  double written = 0;
+  for (const auto end = Load::Clock::now() + std::chrono::seconds(seconds);
+       Load::Clock::now() < end; written += in_flight) {
+    ::rocksdb::WriteBatch batch;
+    for (int i = 0; i < in_flight; ++i) batch.Put(keys.Next(), Value()).PermitUncheckedError();
+    if (!db->Write(synced, &batch).ok()) return 0;
+  }
+  return written / seconds;
+}
+
+int RunFloor(int in_flight, int seconds) {
+  std::vector<std::future<double>> stores;
+  for (const char* path : {"floor-a", "floor-b", "floor-c"})
+    stores.push_back(std::async(std::launch::async, FillBareStore, path, in_flight, seconds));
+  const double rate = std::min({stores[0].get(), stores[1].get(), stores[2].get()});
+  std::cout << static_cast<int64_t>(rate) << " 0 0 0 " << (rate > 0 ? 0 : 1) << "\n";
   return 0;
 }
 
 }  // namespace
-}  // namespace clusterkit
+}  // namespace clusterkit::bench
 
 int main(int argc, char** argv) {
-  const bool is_client = argc > 4 && std::string_view(argv[1]) == "--client";
-  return is_client ? clusterkit::RunClient(argc, argv) : clusterkit::RunNode(argc, argv);
+  namespace bench = clusterkit::bench;
+  const std::string_view mode = argc > 3 ? argv[1] : "";
+  if (mode == "floor") return bench::RunFloor(std::stoi(argv[2]), std::stoi(argv[3]));
+  return mode == "put" || mode == "get" ? bench::RunClient(argc, argv) : bench::RunNode(argc, argv);
 }
