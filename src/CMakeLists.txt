@@ -6,8 +6,8 @@ list(REMOVE_ITEM core_headers ${node_headers})
 
 clusterkit_library(core
   HEADERS ${core_headers}
-  INTERNAL_API engine/group/load_estimate.h engine/hosted/progress_watch.h engine/hosted/reports.h
-    engine/shard/copy_sets.h model/shard_index.h
+  INTERNAL_API engine/group/load_estimate.h engine/hosted/holdups.h engine/hosted/progress_watch.h
+    engine/hosted/reports.h engine/hosted/slow_nodes.h engine/shard/copy_sets.h model/shard_index.h
   SOURCES
     base/crc16.cc
     base/hex.cc
@@ -46,8 +46,10 @@ clusterkit_library(core
     engine/group/load_estimate.cc
     engine/group/load_shares.cc
     engine/group/shares.cc
+    engine/hosted/holdups.cc
     engine/hosted/progress_watch.cc
     engine/hosted/reports.cc
+    engine/hosted/slow_nodes.cc
     engine/hosted/vacancies.cc
     engine/membership/bulletin.cc
     engine/membership/failure_detector.cc
@@ -60,6 +62,7 @@ clusterkit_library(core
     engine/placement/input.cc
     engine/placement/placement.cc
     engine/placement/repair.cc
+    engine/placement/requests.cc
     engine/placement/split.cc
     engine/placement/text.cc
     engine/record/consensus.cc

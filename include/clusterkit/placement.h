@@ -30,6 +30,9 @@ inline constexpr int kMaxWeight = 10000;
 inline constexpr uint64_t kMaxShardBytes = uint64_t{1} << 44;  // 16 TiB.
 // A smaller shard counts as this large, so that shards with little data are spread by number.
 inline constexpr uint64_t kSmallShardBytes = uint64_t{16} << 20;
+// From this Shard::load on, a shard's primary is placed by load instead of by number.
+inline constexpr uint64_t kBusyLoad = 40;
+inline constexpr uint64_t kMaxLoad = uint64_t{1} << 30;
 
 // A node of the cluster.
 struct Member {
@@ -46,6 +49,9 @@ struct Member {
   bool witness = false;  // It gets no copies, and is emptied if it has some.
   // For further copies, and those that are being filled. A copy needs twice its Shard::bytes.
   uint64_t free_bytes = UINT64_MAX;
+  // It is not online, and a majority has found it failed. A shard that is left below
+  // Policy::min_copies then gets another copy without the wait of Policy::node_timeout.
+  bool failed = false;
   friend bool operator==(const Member&, const Member&) = default;
 };
 
@@ -70,6 +76,8 @@ struct Shard {
   std::optional<NodeId> outgoing = {};     // AddCopy::replaces of the latest AddCopy. May be stale.
   std::optional<NodeId> successor = {};    // While a HandOver runs. Has a copy.
   std::optional<ShardId> split_from = {};  // While this shard takes the slots of a Split.
+
+  uint64_t load = 0;  // Requests a second, as they have lasted for a while. At most kMaxLoad.
   friend bool operator==(const Shard&, const Shard&) = default;
 };
 
@@ -137,6 +145,7 @@ enum class Reason : uint8_t {
   kSpread,   // Fewer copies will share a zone or a host.
   kTooFewShards,
   kBalance,
+  kLoad,  // The primaries of a node have more than its share of the requests.
 };
 
 struct Step {

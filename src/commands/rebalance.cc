@@ -25,7 +25,8 @@ Id IdIn(const std::string& hex) {
 placement::Member MemberOf(const Overview::Node& node) {
   placement::Member member{IdIn<NodeId>(node.id()), node.zone(), node.host()};
   member.capacity = static_cast<int>(placement::kMaxShards);
-  member.online = ops::IsOnline(node);
+  member.online = ops::IsOnline(node) && node.slow_ms() == 0;
+  member.failed = node.health() == Overview::Node::FAILED;
   if (!member.online) member.since = absl::Milliseconds(node.away_ms());
   if (node.has_own()) member.weight = static_cast<int>(node.own().weight());
   member.leaving = node.own().leaving();
@@ -45,6 +46,7 @@ placement::Shard PlacedShardOf(const Overview::Shard& shard) {
     placed.copies.push_back({IdIn<NodeId>(copy.node()),
                              copy.state() == Overview::Copy::IN_SYNC ? State::kInSync : other});
   }
+  placed.load = shard.load();
   if (!shard.outgoing().empty()) placed.outgoing = IdIn<NodeId>(shard.outgoing());
   if (!shard.successor().empty()) placed.successor = IdIn<NodeId>(shard.successor());
   if (!shard.split_from().empty()) placed.split_from = IdIn<ShardId>(shard.split_from());
@@ -139,7 +141,8 @@ absl::Status AwaitRest(const Session& session) {
     const bool catches_up =
         std::ranges::any_of(overview.shards(), [&](const Overview::Shard& shard) {
           return std::ranges::any_of(shard.copies(), [&](const Overview::Copy& copy) {
-            return roster.IsOnline(copy.node()) && !roster.Lives(copy);
+            return roster.IsOnline(copy.node()) && !roster.Lives(copy) &&
+                   roster.Find(copy.node())->slow_ms() == 0;
           });
         });
     // Nodes answer at different moments, so one calm look may fall between two steps.

@@ -61,9 +61,9 @@ void SayNodes(const Overview& overview, const ops::Roster& roster) {
     const ops::Roster::Load load = roster.LoadOf(node.id());
     rows.push_back({roster.NameOf(node.id()), ops::ShortId(node.id()),
                     node.zone().empty() ? "-" : ops::Printable(node.zone()),
-                    ops::Word(node.health()), absl::StrCat(load.primaries),
-                    absl::StrCat(load.copies), load.bytes == 0 ? "-" : BytesText(load.bytes),
-                    VoteOf(node, overview)});
+                    node.slow_ms() > 0 && ops::IsOnline(node) ? "slow" : ops::Word(node.health()),
+                    absl::StrCat(load.primaries), absl::StrCat(load.copies),
+                    load.bytes == 0 ? "-" : BytesText(load.bytes), VoteOf(node, overview)});
   }
   SayTable(rows);
 }
@@ -88,6 +88,9 @@ void SayGroup(const Overview& overview, const ops::Roster& roster) {
 void SayShards(const Overview& overview, const ops::Roster& roster) {
   if (overview.shards().empty()) return;
   Table rows = {{"SHARD", "SLOTS", "DATA", "IN-SYNC", "LAG", "PRIMARY", "REPLICAS"}};
+  const auto is_asked = [](const auto& shard) { return shard.requests_per_second() > 0; };
+  const bool traffic = std::ranges::any_of(overview.shards(), is_asked);
+  if (traffic) rows.back().insert(rows.back().end(), {"REQUESTS", "LATENCY"});
   for (const Overview::Shard& shard : overview.shards()) {
     uint64_t lag = 0;
     std::string primary;
@@ -109,6 +112,9 @@ void SayShards(const Overview& overview, const ops::Roster& roster) {
                     shard.bytes() == 0 ? "-" : BytesText(shard.bytes()),
                     absl::StrCat(roster.CountLiving(shard)), shard.led() ? absl::StrCat(lag) : "?",
                     primary, absl::StrJoin(replicas, " ")});
+    if (!is_asked(shard)) continue;
+    rows.back().push_back(absl::StrCat(shard.requests_per_second(), "/s"));
+    rows.back().push_back(absl::FormatDuration(absl::Microseconds(shard.mean_latency_us())));
   }
   SayTable(rows);
 }

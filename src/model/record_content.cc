@@ -46,7 +46,8 @@ bool HeadIsSound(const Version& version) {
   };
   return std::max({content.epoch.value, content.round, version.stamp.term, version.stamp.number,
                    content.token_base}) <= kGreatest &&
-         content.fences.size() <= kSlotCount && content.max_voters > 0 &&
+         content.fences.size() <= kSlotCount && content.slow.size() <= kMaxMembers &&
+         Ascends(content.slow, &SlowNode::node) && content.max_voters > 0 &&
          content.members.size() <= kMaxMembers && content.hosted.size() <= kMaxHosted &&
          content.copies <= kMaxCopies && content.departed.size() <= kMaxDeparted &&
          Ascends(version.voters, &Seat::node) && std::ranges::all_of(version.voters, is_member);
@@ -58,6 +59,11 @@ NodeId ReplicaAt(const NodeId& host, const ShardId& shard) {
   NodeId id;
   std::ranges::transform(host.bytes, shard.bytes, id.bytes.begin(), std::bit_xor<uint8_t>());
   return id;
+}
+
+std::optional<absl::Duration> Content::SlownessOf(const NodeId& node) const {
+  const auto found = std::ranges::lower_bound(slow, node, {}, &SlowNode::node);
+  return found != slow.end() && found->node == node ? found->wait : std::nullopt;
 }
 
 bool Content::IsHosted(const NodeId& id) const { return hosted.Find(id) != nullptr; }

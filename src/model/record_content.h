@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/time/time.h"
 #include "clusterkit/copy_set.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
@@ -90,6 +91,13 @@ struct Departed {
   friend bool operator==(const Departed&, const Departed&) = default;
 };
 
+// A node that is set aside, because it is slow, or lately was. See engine/hosted/slow_nodes.h.
+struct SlowNode {
+  NodeId node;
+  uint64_t times = 0;                  // How often it has lately been set aside.
+  std::optional<absl::Duration> wait;  // For so long it has held a write up. Empty: it is back.
+};
+
 // Orders the attempts to switch a cluster to a record.
 struct Ballot {
   uint64_t round = 0, cluster = 0;
@@ -136,9 +144,15 @@ struct Content {
   bool group = false;
   std::vector<Fence> fences;                  // Ascending by version.
   std::shared_ptr<const GroupConfig> config;  // Null: none was ever set.
+  // Ascending. A controller of release 0.2 drops the list, and each difference carries all of it,
+  // so all nodes agree even then.
+  std::vector<SlowNode> slow;
 
   bool decides() const { return phase >= Phase::kProvisional; }
   bool IsHosted(const NodeId& id) const;
+  // SlowNode::wait, if the node is set aside.
+  std::optional<absl::Duration> SlownessOf(const NodeId& node) const;
+  bool IsSetAside(const NodeId& node) const { return SlownessOf(node).has_value(); }
   std::vector<NodeId> HostedBy(const NodeId& host) const;
   // In a group: the members before and after this one, which watch it as replicas would.
   std::vector<NodeId> RingAround(const NodeId& member) const;

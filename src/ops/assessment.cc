@@ -146,8 +146,7 @@ class Assessor {
                        " are online and in sync, so safe requests are refused"),
           all_here && holders >= min_copies() ? "wait until the copies have caught up"
           : overview_.has_placement() && here >= min_copies() && !result_.paused
-              ? "wait: after a node timeout, other nodes get copies; or start the nodes that are "
-                "away"
+              ? "wait: other nodes get copies; or start the nodes that are away"
               : "start the nodes that are away, or a new node; copies then catch up by themselves");
     }
     if (!unled.empty()) {
@@ -173,6 +172,12 @@ class Assessor {
   void LookAt(const Overview::Node& node) {
     const std::string name = absl::StrCat("node ", roster_.NameOf(node.id()));
     const Overview::Own& own = node.own();
+    if (node.slow_ms() > 0) {
+      Add(State::kDegraded,
+          absl::StrCat(name, " is set aside, because it has held writes up again and again, for ",
+                       "up to ", absl::FormatDuration(absl::Milliseconds(node.slow_ms()))),
+          "check its disk, processor and network; it returns by itself when it keeps up");
+    }
     if (!IsOnline(node)) return LookAtAbsent(node, name);
     if (!node.unanswered().empty()) {
       Add(State::kDegraded,
@@ -416,7 +421,7 @@ absl::Status CheckHandOver(const Overview& overview, const std::string& node) {
   const auto may_succeed = [&](const Overview::Copy& copy) {
     if (copy.node() == node || !roster.Lives(copy)) return false;
     const Overview::Own& own = roster.Find(copy.node())->own();
-    return !own.yields() && !own.leaving();
+    return !own.yields() && !own.leaving() && roster.Find(copy.node())->slow_ms() == 0;
   };
   for (const Overview::Shard& shard : overview.shards()) {
     if (shard.primary() != node) continue;

@@ -26,6 +26,7 @@ Json NodeJson(const Overview::Node& node, const Roster& roster) {
           {"address", roster.NameOf(node.id())},
           {"zone", TextOrNull(node.zone())},
           {"health", Word(node.health())},
+          {"slow_ms", IfKnown(node.slow_ms() > 0, node.slow_ms())},
           {"voter", node.voter()},
           {"primaries", load.primaries},
           {"copies", load.copies},
@@ -38,7 +39,8 @@ Json NodeJson(const Overview::Node& node, const Roster& roster) {
           {"free_bytes", IfKnown(own.disk_bytes() > 0, own.free_bytes())}};
 }
 
-Json ShardJson(const Overview::Shard& shard, const Roster& roster) {
+Json ShardJson(const Overview::Shard& shard, const Roster& roster, bool many_shards) {
+  const bool measured = many_shards && shard.led();
   Json slots = Json::array(), copies = Json::array();
   for (const SlotRange& range : SlotsIn(shard.slots()).Ranges())
     slots.push_back({range.first.value, range.last.value});
@@ -55,6 +57,8 @@ Json ShardJson(const Overview::Shard& shard, const Roster& roster) {
           {"copies", std::move(copies)},
           {"bytes", IfKnown(shard.bytes() > 0, shard.bytes())},
           {"records", IfKnown(shard.led(), shard.records())},
+          {"requests_per_second", IfKnown(measured, shard.requests_per_second())},
+          {"mean_latency_us", IfKnown(measured, shard.mean_latency_us())},
           {"tainted", shard.tainted()}};
 }
 
@@ -78,7 +82,8 @@ std::string OverviewJson(const Overview& overview, const Assessment& assessment)
   Json nodes = Json::array(), shards = Json::array(), moves = Json::array(),
        findings = Json::array();
   for (const Overview::Node& node : overview.nodes()) nodes.push_back(NodeJson(node, roster));
-  for (const Overview::Shard& shard : overview.shards()) shards.push_back(ShardJson(shard, roster));
+  for (const Overview::Shard& shard : overview.shards())
+    shards.push_back(ShardJson(shard, roster, overview.has_placement()));
   for (const Assessment::Move& move : assessment.moves) {
     moves.push_back({{"kind", move.kind},
                      {"shard", move.shard},

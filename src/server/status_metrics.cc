@@ -63,6 +63,30 @@ void AddLedShards(const ops::Overview& overview, const ops::Roster& roster,
        });
 }
 
+void AddTraffic(const ServiceReport& report, http::MetricsPage& page) {
+  const auto each = [&](const char* name, const char* help, const auto& value) {
+    page.Name(name, help, NamedMetric::Type::kCounter);
+    for (const ServiceReport::Shard& shard : report.shards) {
+      if (shard.requests > 0 || (shard.led_here && report.many_shards))
+        page.Sample({{"shard", ops::ShortId(shard.placed.id.ToHex())}}, value(shard));
+    }
+  };
+  each("clusterkit_shard_requests_total", "Requests that this node has done.",
+       [](const auto& shard) { return static_cast<double>(shard.requests); });
+  each("clusterkit_shard_request_seconds_total", "The sum of their latencies.",
+       [](const auto& shard) { return absl::ToDoubleSeconds(shard.waited); });
+}
+
+void AddSlowNodes(const ops::Overview& overview, const ops::Roster& roster,
+                  http::MetricsPage& page) {
+  page.Name("clusterkit_slow_node_seconds",
+            "For so long a node that is set aside has held a write up.", kGauge);
+  for (const ops::Overview::Node& node : overview.nodes()) {
+    if (node.slow_ms() > 0)
+      page.Sample({{"node", roster.NameOf(node.id())}}, static_cast<double>(node.slow_ms()) / 1000);
+  }
+}
+
 void AddCopiesAndMoves(const ops::Overview& overview, const ops::Assessment& assessment,
                        const ops::Roster& roster, http::MetricsPage& page) {
   std::map<std::string, int> copies = {{"in-sync", 0}, {"behind", 0}, {"filling", 0}, {"away", 0}};
@@ -118,6 +142,8 @@ std::string MetricsOf(const Metrics& node, const ServiceReport& report,
   AddRequests(report, page);
   AddCopiesAndMoves(overview, assessment, roster, page);
   AddLedShards(overview, roster, page);
+  AddTraffic(report, page);
+  AddSlowNodes(overview, roster, page);
   page.Add(node);
   return page.Take();
 }

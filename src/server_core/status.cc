@@ -5,6 +5,7 @@
 #include <tuple>
 #include <vector>
 
+#include "engine/hosted/hosting.h"
 #include "model/guest.h"
 #include "server_core/certificates.h"
 
@@ -32,6 +33,10 @@ void PutNode(const NodeStatus& status, const ClusterView& view, Overview::Node& 
   if (zone != known.details.metadata.end()) node.set_zone(zone->second);
   node.set_voter(view.IsVoter(known.id));
   node.set_witness(known.voting == Voting::kWitness);
+  if (record::HasHostedShards(view)) {
+    if (const auto wait = view.record()->hosting->version->content->SlownessOf(known.id))
+      node.set_slow_ms(std::max<uint64_t>(WholeMs(*wait), 1));
+  }
   if (known.health == Health::kOnline) return;
   node.set_health(known.health == Health::kFail ? Overview::Node::FAILED
                                                 : Overview::Node::SUSPECTED);
@@ -96,6 +101,9 @@ void PutShard(const ServiceReport::Shard& report, const ClusterView& view, Overv
   shard.set_restoring(report.restoring);
   shard.set_records(report.records);
   shard.set_slots_to_move(static_cast<uint32_t>(report.slots_to_move));
+  shard.set_requests_per_second(report.requests_per_second);
+  shard.set_mean_latency_us(static_cast<uint64_t>(absl::ToInt64Microseconds(report.mean_latency)));
+  shard.set_load(placed.load);
 }
 
 void PutRecord(const RecordStatus& status, Overview& overview) {

@@ -1,6 +1,7 @@
 # The data plane of a replicated service, on top of a node.
 clusterkit_library(service
-  INTERNAL_API service/copy/bookmark.h service/single/shared_listener.h
+  INTERNAL_API service/copy/bookmark.h service/replication/lag_watch.h service/requests/traffic.h
+    service/single/shared_listener.h
   SOURCES
     agreed_clock.cc
     context.cc
@@ -39,6 +40,7 @@ clusterkit_library(service
     replication/copy_intake.cc
     replication/follower_role.cc
     replication/initial_load.cc
+    replication/lag_watch.cc
     replication/leader.cc
     replication/leader_grants.cc
     replication/leader_notices.cc
@@ -56,6 +58,7 @@ clusterkit_library(service
     requests/read_policy.cc
     requests/replies.cc
     requests/request_queue.cc
+    requests/traffic.cc
     service.cc
     single/founding.cc
     single/guest.cc

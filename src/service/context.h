@@ -17,6 +17,7 @@
 #include "clusterkit/node.h"
 #include "clusterkit/random.h"
 #include "clusterkit/service/service.h"
+#include "engine/hosted/holdups.h"
 #include "node/grants/grant_desk.h"
 #include "service/agreed_clock.h"
 #include "service/replication/shard_control.h"
@@ -84,6 +85,8 @@ class ServiceContext {
     AgreedClock clock;
     bool low_on_space = false;
     Instant disk_hung = Instant::InfinitePast();  // See ProgressWatch.
+    std::optional<record::Holdups> holdups;       // With many shards in each process.
+    std::atomic<int64_t> held_at_ms = INT64_MIN;  // When a long call last ended.
     std::optional<GrantDesk> grants;              // From the construction of the Service on.
     const decltype(ServiceOptions::on_committed)* on_committed = nullptr;  // Outlives all shards.
   };
@@ -94,6 +97,12 @@ class ServiceContext {
     LeaseWish known = process_->lease_wish;
     while (known < wish && !process_->lease_wish.compare_exchange_weak(known, wish)) {
     }
+  }
+  // A call of a state machine has just held the process, as it would have held any other.
+  void NoteHeld() const { process_->held_at_ms = absl::ToInt64Milliseconds(Now().since_origin); }
+  bool WasJustHeld() const {
+    const int64_t at = process_->held_at_ms;
+    return at != INT64_MIN && Now().since_origin - absl::Milliseconds(at) < 2 * Service::kTick;
   }
   LeaseWish TakeLeaseWish() { return process_->lease_wish.exchange(LeaseWish::kNone); }
 

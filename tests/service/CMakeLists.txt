@@ -1,8 +1,9 @@
 # The data plane of a replicated service: its rules, and the whole under the simulator's faults.
 clusterkit_test(service_unit_test LABEL unit
   SOURCES catching_up_test.cc commit_watch_test.cc copies_on_disk_test.cc copies_test.cc
-          formats_test.cc founding_test.cc going_back_test.cc moves_between_test.cc moves_test.cc
-          moves_of_many_test.cc repeats_test.cc service_test.cc shard_log_test.cc
+          formats_test.cc founding_test.cc going_back_test.cc lag_watch_test.cc
+          moves_between_test.cc moves_test.cc moves_of_many_test.cc repeats_test.cc
+          service_test.cc shard_log_test.cc
   LINK clusterkit::service)
 
 clusterkit_test(service_sim_test LABEL sim
@@ -12,7 +13,7 @@ clusterkit_test(service_sim_test LABEL sim
 # Directed tests of whole servers in the simulator.
 clusterkit_test(deployment_test LABEL sim
   SOURCES containment_test.cc exact_counts_test.cc grants_test.cc guest_plan_test.cc
-          guests_test.cc joint_batches_test.cc
+          grey_test.cc guests_test.cc joint_batches_test.cc
           many_shards_test.cc quick_failover_test.cc seeds_test.cc shared_links_test.cc
           shared_listener_test.cc time_and_restore_test.cc ../wire/allocation_meter.cc
   LINK clusterkit::sim clusterkit::wire)

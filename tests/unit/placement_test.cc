@@ -448,5 +448,30 @@ TEST_CASE("a dry run of placement assumes a failover, and sums up in a line") {
   CHECK(Describe(*PlanToRest(cluster, cluster.policy)) == "2 steps move 650 MiB in at least 10s");
 }
 
+TEST_CASE("primaries come to rest under any loads, and no handover is left that would help") {
+  Rng rng(GENERATE(range(0, 30)));
+  PaperCluster cluster = Founded("abcabc");
+  cluster.Settle();
+  for (Shard& shard : cluster.shards) shard.load = rng.Chance(500) ? 0 : rng.Below(5000);
+  cluster.Settle();
+  const auto load_of = [&](const NodeId& node) {
+    uint64_t load = 0;
+    for (const Shard& shard : cluster.shards) {
+      if (shard.primary == node && shard.load >= kBusyLoad) load += shard.load;
+    }
+    return load;
+  };
+  for (const Shard& shard : cluster.shards) {
+    if (shard.load < kBusyLoad) continue;
+    for (const Copy& copy : shard.copies) {
+      const uint64_t other = load_of(copy.node);
+      CHECK(load_of(shard.primary) <= std::max(other * 6 / 5, other + shard.load * 3 / 2) + 1);
+    }
+  }
+  cluster.shards[0].load = kMaxLoad + 1;
+  CHECK(
+      absl::IsInvalidArgument(NextSteps({cluster.nodes, cluster.shards}, cluster.policy).status()));
+}
+
 }  // namespace
 }  // namespace clusterkit::placement::paper

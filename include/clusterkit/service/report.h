@@ -33,6 +33,12 @@ struct ServiceReport {
     bool restoring = false;                          // See Service::Status::restoring.
 
     bool lost_here = false;  // The in-sync set names a copy at this node, whose data is gone.
+
+    // With many shards in each process, of the requests that were done here:
+    uint64_t requests = 0;             // Since this node has opened its copy.
+    absl::Duration waited;             // The sum of their latencies.
+    uint64_t requests_per_second = 0;  // In the last five seconds, as is:
+    absl::Duration mean_latency;
   };
 
   Requests reads, writes;

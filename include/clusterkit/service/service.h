@@ -108,6 +108,10 @@ struct PlacementOptions {
   // At most four copies are filled at a time, and each snapshot that this node sends gets a quarter
   // of this. 0: no limit.
   uint64_t bytes_per_second = uint64_t{256} << 20;
+  // A copy is late for a write that it confirms so much later than three times what the other
+  // copies took. A node whose copies are late again and again is set aside: see
+  // docs/placement.md. At least 1 ms; infinite for never. Each primary goes by its own value.
+  absl::Duration slow_after = absl::Milliseconds(100);
 };
 
 // How a leader knows that no successor has acknowledged a write that a read should show.

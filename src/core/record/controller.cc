@@ -76,6 +76,7 @@ void Controller::Advance(const Report& own) {
     edits_.reset();
     metadata_.ForEachReport([this](const Report& report) { renewed_.insert(report.seat.node); });
     succession_.LookAnew();
+    placer_.Restart();
     assigner_.Restart();
   }
   Proposal proposal(metadata_.applied());
@@ -94,6 +95,7 @@ void Controller::Advance(const Report& own) {
     }
     Grant(wishing, proposal);
     Steer(proposal);
+    if (ResignsAsSlow(proposal)) return metadata_.agreement().Wake();
     if (!proposal.changes_voters() && !PassVoteOn(proposal)) ChooseVoters(proposal);
     Tidy(proposal);
   }
@@ -122,6 +124,22 @@ void Controller::Steer(Proposal& proposal) {
     return succession_.HasFailed(host) ? nullptr : reached(host);
   };
   placer_.Advance(*settings, succession_.Advance(heard, proposal), heard, proposal);
+}
+
+// A slow controller would be slow to commit its own verdict, so its successor does that. A node
+// that is elected again all the same may be the only one that can be, and stays.
+bool Controller::ResignsAsSlow(const Proposal& proposal) {
+  if (!proposal.content().IsSetAside(table_.self_id())) return false;
+  const std::vector<Seat>& voters = metadata_.applied().voters;
+  const auto others = std::ranges::count_if(voters, [this](const Seat& voter) {
+    return voter != metadata_.seat() && metadata_.Reaches(voter);
+  });
+  if (2 * static_cast<size_t>(others) <= voters.size() ||
+      now_ - resigned_at_ < 4 * options_.node_timeout)
+    return false;
+  resigned_at_ = now_;
+  metadata_.agreement().consensus().Resign(now_);
+  return true;
 }
 
 const Report* Controller::Heard(const Member& member) const {

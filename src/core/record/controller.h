@@ -48,6 +48,7 @@ class Controller : private Part {
   std::vector<const Report*> Wishing() const;
   void Grant(const std::vector<const Report*>& wishing, Proposal& proposal);
   void Steer(Proposal& proposal);
+  bool ResignsAsSlow(const Proposal& proposal);
   bool MayElect(const Report& sender, const ElectWish& wish, const Content& content);
   // Returns whether the node that is to be forgotten does not vote any more.
   bool Unseat(const NodeId& node, Proposal& proposal);
@@ -86,6 +87,7 @@ class Controller : private Part {
   std::optional<std::pair<uint64_t, Instant>> probe_;  // See ChangeVoters().
   Instant applied_at_ = now_;
   Instant rests_until_ = now_;
+  Instant resigned_at_ = Instant::InfinitePast();  // See ResignsAsSlow().
   absl::btree_set<NodeId>
       renewed_;        // Members that have told of another copy since the last proposal.
   uint64_t term_ = 0;  // Of the last proposal.

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "clusterkit/describe.h"
 #include "core/record/pace.h"
 
 namespace clusterkit::record {
@@ -36,7 +37,14 @@ void Placer::Advance(const HostReport& own, const std::vector<ShardId>& shards, 
   AgreeOnCopies(own, heard, proposal);
   FollowPause(heard, proposal);
   Found(own, heard, proposal);
-  if (!proposal.content().hosted.empty()) Place(own, heard, proposal);
+  if (proposal.content().hosted.empty()) return;
+  for (const NodeId& node : slow_nodes_.Advance(heard, proposal, now_)) {
+    journal_.Tell(
+        {RecordEvent::Kind::kPlaced,
+         absl::StrCat("node ", clusterkit::Describe(proposal.content().Find(node)->client),
+                      " is no longer slow, and counts for safe writes again")});
+  }
+  Place(own, heard, proposal);
 }
 
 // --- Replicas ------------------------------------------------------------------------------------
@@ -129,7 +137,15 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard h
       if (zone != known->details.metadata.end()) node.zone = zone->second;
     }
     const Report* report = heard(id);
-    node.online = report != nullptr && report->host != nullptr;
+    // A shard that only a slow node can lead must be repaired from there.
+    const auto is_led_there = [&](const Row& row) {
+      return row.primary == ReplicaAt(id, row.shard);
+    };
+    const bool aside = content.IsSetAside(id);
+    node.online = report != nullptr && report->host != nullptr &&
+                  (!aside || std::ranges::any_of(content.rows, is_led_there));
+    node.leaving = report != nullptr && report->leaves && report->host != nullptr;
+    node.failed = report == nullptr && succession_.HasFailed(id);
     Doubt& doubt = doubts_[id];
     if (now_ - doubt.away_at >= options_.node_timeout) doubt.away_since.reset();
     if (!node.online) {
@@ -139,12 +155,13 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard h
       node.since = absences_.Replaced(id)
                        ? absl::InfiniteDuration()
                        : std::max(absences_.AwayFor(id), now_ - *doubt.away_since);
+      if (aside && slow_nodes_.Recovers(id)) node.since = absl::ZeroDuration();
       continue;
     }
     node.weight = static_cast<int>(report->host->weight);
-    node.leaving = report->leaves;
     node.free_bytes = report->host->free_bytes.value_or(node.free_bytes);
-    const bool settled = WantsPrimaries(*report) && !doubt.away_since && !succession_.BacksOff(id);
+    const bool settled =
+        WantsPrimaries(*report, content) && !doubt.away_since && !succession_.BacksOff(id);
     node.since = settled ? absences_.PresentFor(id) : absl::ZeroDuration();
   }
   return nodes;

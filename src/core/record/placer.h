@@ -14,6 +14,7 @@
 #include "core/record/metadata_store.h"
 #include "core/record/succession.h"
 #include "engine/hosted/reports.h"
+#include "engine/hosted/slow_nodes.h"
 
 namespace clusterkit::record {
 
@@ -32,6 +33,8 @@ class Placer : private Part {
   // `shards`: those that news may concern.
   void Advance(const HostReport& own, const std::vector<ShardId>& shards, HostHeard heard,
                Proposal& proposal);
+  // This node has become the controller.
+  void Restart() { slow_nodes_.Restart(); }
 
  private:
   // What keeps placement from trusting a host that is online.
@@ -53,6 +56,7 @@ class Placer : private Part {
   const MetadataStore& metadata_;
   const Absences& absences_;
   Succession& succession_;
+  SlowNodes slow_nodes_{options_};
   absl::btree_map<NodeId, Doubt> doubts_;
   Instant placed_at_ = Instant::InfinitePast();
   absl::btree_set<std::string> warnings_;

@@ -123,12 +123,14 @@ void Succession::WatchHandOver(const ShardId& shard, HostHeard heard, Proposal& 
   const Report* host = heard(HostOf(*content.Find(row.primary)));
   if (host == nullptr || row.in_sync.open()) return;
   const bool stops = !stays(row.primary);
-  if (!stops && (host->host == nullptr || !host->host->yields)) return;
+  const bool yields = host->host != nullptr && host->host->yields;
+  if (!stops && !yields && !content.IsSetAside(host->seat.node)) return;
   const std::optional<ElectWish> best = ChooseSuccessor(content, row, {}, heard).best;
   if (!best) return;
   // Two hosts that yield must not pass a primary back and forth.
   const Member& heir = *content.Find(best->candidate);
-  if (stops ? stays(best->candidate) : !heir.leaving && WantsPrimaries(*heard(HostOf(heir))))
+  if (stops ? stays(best->candidate)
+            : !heir.leaving && WantsPrimaries(*heard(HostOf(heir)), content))
     proposal.Edit().Find(shard)->successor = best->candidate;
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "base/overloaded.h"
 #include "base/status_macros.h"
 #include "engine/shard/successor_rank.h"
@@ -51,7 +52,7 @@ Successor ChooseSuccessor(const Content& content, const Row& row, const std::vec
                              .receives = replica->linked,
                              .history = replica->history,
                              .offset = replica->offset,
-                             .stays = !member.leaving && WantsPrimaries(host),
+                             .stays = !member.leaving && WantsPrimaries(host, content),
                              .primaries = CountLedBy(host.seat.node, content),
                              .id = id};
     if (successor.best && !rank.Precedes(first)) continue;
@@ -64,6 +65,7 @@ Successor ChooseSuccessor(const Content& content, const Row& row, const std::vec
 std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard heard) {
   using State = placement::Copy::State;
   absl::btree_map<ShardId, placement::Shard> shards;
+  absl::btree_set<ShardId> measured;
   for (const Member& member : content.hosted) {
     const Row& row = *content.Find(member.shard);
     if (member.leaving || !content.HasData(row)) continue;
@@ -75,10 +77,14 @@ std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard he
     shard.copies.push_back({host, leads || named ? State::kInSync : other});
     if (member.seat.node == row.successor) shard.successor = host;
     if (host == row.outgoing) shard.outgoing = host;
-    // The primary's size counts. While it is unknown, that of any replica does.
+    // The primary's size and load count. While these are unknown, those of any replica do.
     const ReplicaReport* report = ReportOf(member, heard);
     if (report != nullptr && (leads || shard.bytes == 0))
       shard.bytes = std::min(report->bytes, placement::kMaxShardBytes);
+    if (report != nullptr && report->load && (leads || !measured.contains(row.shard))) {
+      shard.load = std::min(*report->load, placement::kMaxLoad);
+      measured.insert(row.shard);
+    }
     if (!leads) continue;
     shard.id = row.shard;
     shard.slots = row.slots;
@@ -91,8 +97,9 @@ std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard he
   return list;
 }
 
-bool WantsPrimaries(const Report& host) {
-  return !host.departs && !host.unheard && (host.host == nullptr || !host.host->yields);
+bool WantsPrimaries(const Report& host, const Content& content) {
+  return !content.IsSetAside(host.seat.node) && !host.departs && !host.unheard &&
+         (host.host == nullptr || !host.host->yields);
 }
 
 placement::Policy PolicyOf(const Options& options, absl::Duration replace_after,

@@ -36,7 +36,7 @@ Successor ChooseSuccessor(const Content& content, const Row& row, const std::vec
 std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard heard);
 
 // Whether the host would keep a primary that it is given.
-bool WantsPrimaries(const Report& host);
+bool WantsPrimaries(const Report& host, const Content& content);
 
 // What placement goes by at a controller with these options and this `replace_after`.
 placement::Policy PolicyOf(const Options& options, absl::Duration replace_after,

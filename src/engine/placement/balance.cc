@@ -141,18 +141,14 @@ class CopyBalancer {
 
 // Hands primaries from nodes with many to nodes with few. Two such nodes need not share a shard, so
 // it looks for a chain of handovers in which each node between them gives one and takes one.
+// Busy shards count, and stay where BalanceRequests() has put them.
 class PrimaryBalancer {
  public:
   explicit PrimaryBalancer(Board& board)
       : board_(board), led_by_(board.sites.size()), reached_(board.sites.size()) {
     for (RowIndex i = 0; i < board.rows.size(); ++i) {
       const Row& row = board.rows[i];
-      // A new primary would have to begin a move of the shard anew.
-      const bool filling = std::ranges::any_of(row.holders, [&](const Holder& holder) {
-        return holder.state == Copy::State::kFilling && board.sites[holder.site].online;
-      });
-      if (!row.taken && !row.splitting && !filling && board.sites[row.primary].online)
-        led_by_[row.primary].push_back(i);
+      if (board.MayHandOver(row) && !row.busy()) led_by_[row.primary].push_back(i);
     }
   }
 

@@ -196,6 +196,14 @@ bool Board::Idle(const Row& row) const {
          Living(row) == row.kept.size();
 }
 
+bool Board::MayHandOver(const Row& row) const {
+  const auto fills = [this](const Holder& holder) {
+    return holder.state == Copy::State::kFilling && sites[holder.site].online;
+  };
+  return !row.taken && !row.splitting && sites[row.primary].online &&
+         std::ranges::none_of(row.holders, fills);
+}
+
 size_t Board::PlacesFor(const Row& row, size_t most) const {
   size_t places = 0;
   for (const SiteIndex site : open) {

@@ -4,7 +4,7 @@
 // only, so a move counts as done from its beginning. Each step that adds something strictly lowers
 //
 //   (missing copies, pairs of copies in a zone, pairs on a host, missing shards,
-//    sum of load^2 / weight, sum of primaries^2 / weight),
+//    sum of load^2 / weight, sum of requests^2 / weight, sum of primaries^2 / weight),
 //
 // compared from the left, and the other steps clear away what is not kept. So the cluster comes to
 // rest. The one exception is the copy for a shard below min_copies, of which there is at most one
@@ -44,7 +44,7 @@ struct Site {
   size_t host = 0;
   bool online = false;
   bool settled = false;  // Online for a node timeout.
-  bool silent = false;   // Away for a node timeout.
+  bool silent = false;   // Failed, or away for a node timeout.
   bool gone = false;     // Away for replace_after.
   bool leaving = false;  // Asked to leave, or a witness.
   bool refused = false;  // Leaving, but needed.
@@ -90,6 +90,7 @@ struct Row {
 
   const Holder* On(SiteIndex site) const;
   bool Keeps(SiteIndex site) const;
+  bool busy() const { return shard->load >= kBusyLoad; }
 };
 
 int64_t SizeOf(uint64_t bytes);
@@ -121,6 +122,8 @@ class Board {
   bool Healthy(const Row& row) const;
   // No step of the row is under way.
   bool Idle(const Row& row) const;
+  // A new primary would have to begin a move of the shard anew.
+  bool MayHandOver(const Row& row) const;
   // How many open sites, up to `most`, have no copy of the row.
   size_t PlacesFor(const Row& row, size_t most) const;
 
@@ -168,6 +171,7 @@ void ClearAway(Board& board);
 bool SpreadCopies(Board& board);
 bool SplitShards(Board& board);
 void BalanceCopies(Board& board);
+void BalanceRequests(Board& board);
 void BalancePrimaries(Board& board);
 
 std::vector<Finding> FindingsOf(const Board& board);

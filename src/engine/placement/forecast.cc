@@ -61,6 +61,7 @@ class Rehearsal {
     const uint64_t bytes = source.bytes + target.bytes;
     target.bytes = bytes / 2;
     source.bytes = bytes - target.bytes;
+    source.load = target.load = (source.load + target.load) / 2;
   }
 
   void EndStepsUnderWay(Shard& shard) {

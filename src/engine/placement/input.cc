@@ -75,6 +75,10 @@ absl::Status CheckRanges(const Layout& layout, const Policy& policy) {
     if (absl::Status status = CheckMember(node); !status.ok()) return status;
   }
   for (const Shard& shard : layout.shards) {
+    if (shard.load > kMaxLoad) {
+      return Invalid("shard ", shard.id.ToHex(), " has load ", shard.load, ": report at most ",
+                     kMaxLoad);
+    }
     if (shard.bytes > kMaxShardBytes) {
       return Invalid("shard ", shard.id.ToHex(), " has ", shard.bytes, " bytes: report at most ",
                      kMaxShardBytes);
@@ -93,7 +97,7 @@ absl::Status Board::ReadNodes(const Layout& layout) {
     sites.push_back({.member = &node,
                      .online = node.online,
                      .settled = node.online && node.since >= policy_->node_timeout,
-                     .silent = !node.online && node.since >= policy_->node_timeout,
+                     .silent = !node.online && (node.failed || node.since >= policy_->node_timeout),
                      .gone = !node.online && node.since >= policy_->replace_after &&
                              policy_->replace_after != absl::InfiniteDuration(),
                      .leaving = node.leaving || node.witness});

@@ -123,6 +123,8 @@ std::string Describe(Reason reason) {
       return "copies share a zone or a host";
     case Reason::kTooFewShards:
       return "there are too few shards for the nodes";
+    case Reason::kLoad:
+      return "the requests are uneven";
     case Reason::kBalance:
       return "the load is uneven";
   }

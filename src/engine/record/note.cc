@@ -56,12 +56,14 @@ auto FieldsOf(Is<Row> auto& x) {
                   x.revocation);
 }
 auto FieldsOf(Is<Departed> auto& x) { return std::tie(x.id, x.retired); }
+auto FieldsOf(Is<SlowNode> auto& x) { return std::tie(x.node, x.times, x.wait); }
 auto FieldsOf(Is<Ballot> auto& x) { return std::tie(x.round, x.cluster); }
 auto FieldsOf(Is<Generation> auto& x) { return std::tie(x.count, x.parent, x.base); }
 auto FieldsOf(Is<Content> auto& x) {
   return std::tie(x.phase, x.round, x.generation, x.epoch, x.max_voters, x.members, x.rows,
                   x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies, x.hosted,
-                  x.copies, x.mark, x.sparse, x.paused, x.token_base, x.group, x.fences, x.config);
+                  x.copies, x.mark, x.sparse, x.paused, x.token_base, x.group, x.fences, x.config,
+                  x.slow);
 }
 auto FieldsOf(Is<Version> auto& x) { return std::tie(x.cluster, x.stamp, x.voters, x.content); }
 auto FieldsOf(Is<Difference> auto& x) {
@@ -102,11 +104,12 @@ auto FieldsOf(Is<Wishes> auto& x) {
 }
 auto FieldsOf(Is<ReplicaReport> auto& x) {
   return std::tie(x.shard, x.copy, x.synced, x.linked, x.history, x.offset, x.bytes, x.gives_up,
-                  x.successors, x.elect, x.in_sync, x.taken, x.serves);
+                  x.successors, x.elect, x.in_sync, x.taken, x.serves, x.load);
 }
+auto FieldsOf(Is<Holdup> auto& x) { return std::tie(x.node, x.level, x.wait); }
 auto FieldsOf(Is<HostReport> auto& x) {
   return std::tie(x.shards, x.copies, x.weight, x.replace_after, x.paused, x.replicas, x.yields,
-                  x.free_bytes, x.pause);
+                  x.free_bytes, x.pause, x.holdups);
 }
 auto FieldsOf(Is<LoadPiece> auto& x) { return std::tie(x.last.value, x.load); }
 auto FieldsOf(Is<LoadReport> auto& x) { return std::tie(x.measured_in, x.pieces); }
@@ -392,7 +395,9 @@ bool IsSound(const HostReport& host) {
     return replica.successors.size() <= placement::kMaxListedCopies &&
            (!replica.in_sync || record::IsSound(*replica.in_sync));
   };
-  return host.copies >= 1 && host.copies <= kMaxCopies && host.weight >= 1 &&
+  const auto is_level = [](const Holdup& one) { return one.level <= 2 * Holdup::kTooMuch; };
+  return host.holdups.size() <= kMaxMembers && std::ranges::all_of(host.holdups, is_level) &&
+         host.copies >= 1 && host.copies <= kMaxCopies && host.weight >= 1 &&
          host.weight <= placement::kMaxWeight && host.replicas.size() <= kMaxHosted &&
          std::ranges::is_sorted(host.replicas, {}, &ReplicaReport::shard) &&
          std::ranges::all_of(host.replicas, sound);

@@ -105,11 +105,23 @@ struct ReplicaReport {
   std::shared_ptr<const SlotSet> taken = nullptr;
   // The term in which this primary makes progress, or zero. Empty: a release that does not tell.
   std::optional<Epoch> serves = {};
+  // See placement::Shard. Empty: this replica has not lately led the shard for long enough.
+  std::optional<uint64_t> load = {};
   friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
 };
 
 // So many replicas are filled at a time in a cluster.
 inline constexpr int kMostMoves = 4;
+
+// A node whose copies have lately held up the writes of the sender's primaries.
+struct Holdup {
+  static constexpr uint64_t kTooMuch = 6;  // This level proves that some node is slow.
+
+  NodeId node;
+  uint64_t level = 0;   // In proportion to the time lost. 1 to twice kTooMuch.
+  absl::Duration wait;  // The longest.
+  friend bool operator==(const Holdup&, const Holdup&) = default;
+};
 
 // What a process that hosts replicas says. See PlacementOptions for the settings.
 struct HostReport {
@@ -120,6 +132,7 @@ struct HostReport {
   bool yields = false;                      // The host wants no primaries.
   std::optional<uint64_t> free_bytes = {};  // See placement::Member. Empty: not known.
   std::optional<bool> pause = {};           // What Content::paused is to become.
+  std::vector<Holdup> holdups = {};
   friend bool operator==(const HostReport&, const HostReport&) = default;
 };
 

@@ -60,7 +60,7 @@ class CopySets {
     const ReplicationStatus& replication;  // As the host reported last.
     Epoch voted;       // The greatest epoch in which this node itself voted for its shard.
     CopySet accepted;  // The set of its shard that this node holds as a voter.
-    // Whether that replica is to drop its copy, and waits until it is left out.
+    // Whether that replica is to be left out as soon as enough others are in sync.
     absl::FunctionRef<bool(const NodeId&)> leaving;
     bool leads;  // It is a primary with slots, and has their data.
     Instant now;

@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SRC_SERVICE_COPY_MACHINE_CALLS_H_
 
 #include <cstddef>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -20,7 +21,12 @@ namespace clusterkit {
 class MachineCalls {
  public:
   explicit MachineCalls(StateMachine* machine) : machine_(machine) {}  // `machine` outlives this.
-  void Watch(Service::CallWatch* watch) { watch_ = watch; }
+  // `on_long` hears of each call that has held the process noticeably, on the thread of that call.
+  void Watch(
+      Service::CallWatch* watch, std::function<void()> on_long = [] {}) {
+    watch_ = watch;
+    on_long_ = std::move(on_long);
+  }
 
   // Apply(), Wake() or Read(), as the form says.
   absl::StatusOr<std::string> Execute(RecordHeader::Form form, const StateMachine::Change& change);
@@ -48,6 +54,7 @@ class MachineCalls {
 
   StateMachine* machine_;
   Service::CallWatch* watch_ = nullptr;
+  std::function<void()> on_long_;
   std::optional<Slow> slow_;
 };
 

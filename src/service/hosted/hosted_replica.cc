@@ -70,7 +70,7 @@ void HostedReplica::Advance(Instant now) {
   UpdateAssignment();
   const auto leaving = [this](const NodeId& id) {
     const Member* member = content().Find(id);
-    return member != nullptr && member->leaving;
+    return member != nullptr && (member->leaving || content().IsSetAside(HostOf(*member)));
   };
   const CopySet& recorded = row().in_sync;
   sets_.OnCommitted(recorded);

@@ -35,6 +35,7 @@ class HostedReplica {
   // See Node::StepDown. Empty: Node::CancelStepDown.
   void OnStepDown(std::optional<std::vector<NodeId>> successors);
   void OnSize(uint64_t bytes);
+  void OnLoad(std::optional<uint64_t> load) { report_.load = load; }
   // See ProgressWatch::Judge.
   ProgressWatch::Obstacle OnWork(const ProgressWatch::Work& work, Instant now);
   // See Node::FinishImport.

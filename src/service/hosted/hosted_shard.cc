@@ -60,7 +60,16 @@ void HostedShard::OnView(std::shared_ptr<const ClusterView> view) {
 
 void HostedShard::Measure() {
   replica_.OnSize(machine_->Bytes());
+  meter_.Measure(service_.traffic(), assignment()->self.role == Role::kPrimary, context_.Now());
+  replica_.OnLoad(meter_.load());
   PlanSplit();
+}
+
+void HostedShard::AddTrafficTo(ServiceReport::Shard& shard) const {
+  shard.requests = service_.traffic().requests;
+  shard.waited = absl::Seconds(service_.traffic().seconds);
+  shard.requests_per_second = meter_.per_second();
+  shard.mean_latency = meter_.mean_latency();
 }
 
 void HostedShard::PlanSplit() {

@@ -32,6 +32,7 @@ class HostedShard final : private ShardControl {
 
   ShardService& service() { return service_; }
   const record::ReplicaReport& report() const { return replica_.report(); }
+  void AddTrafficTo(ServiceReport::Shard& shard) const;
 
  private:
   Service::Ports PortsFor(ServiceContext& process, JointBatches& batches);
@@ -58,6 +59,7 @@ class HostedShard final : private ShardControl {
   record::ReplicaReport told_;
   ServiceContext context_;
   ShardService service_;
+  TrafficMeter meter_;
 };
 
 }  // namespace clusterkit

@@ -45,6 +45,9 @@ absl::Status HostedShards::Start(Node* node, const Endpoint& listen) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckRange("weight", options.weight, placement::kMaxWeight));
   if (options.replace_after <= absl::ZeroDuration())
     return absl::InvalidArgumentError("replace_after must be longer than zero");
+  if (options.slow_after < absl::Milliseconds(1))
+    return absl::InvalidArgumentError("slow_after must be at least 1 ms, or infinite for never");
+  context_.process().holdups.emplace(options.slow_after);
   CLUSTERKIT_RETURN_IF_ERROR(stores_.Start());
   // The node itself owns no slots.
   Options own = node->options();
@@ -106,6 +109,7 @@ void HostedShards::GiveWay(Transport::Handler* handler) {
   links_.Bypass(handler);
   context_.node().WatchViews(nullptr);
   report_.Withdraw();
+  context_.process().holdups.reset();
   Options options = context_.node().options();
   options.require_full_coverage = wanted_coverage_;
   context_.node().Reconfigure(options).IgnoreError();
@@ -163,6 +167,7 @@ void HostedShards::OpenReplicas() {
     shards.reserve(wanted_.size());
     for (const NodeId& id : wanted_) shards.push_back(content()->Find(id)->shard);
     stores_.Expect(std::move(shards));
+    report_.FollowSlowNodes(*content());
   }
   for (const NodeId& id : wanted_) {
     const record::Member& member = *content()->Find(id);
@@ -312,6 +317,7 @@ void HostedShards::AddTo(ServiceReport& report) const {
     for (Service::Status::Replica& follower : status.replicas)
       follower.node = record::ReplicaAt(follower.node, shard.placed.id);
     AddLead(status, shard);
+    replica->second->AddTrafficTo(shard);
   }
 }
 

@@ -3,6 +3,8 @@
 #include <memory>
 #include <tuple>
 
+#include "absl/strings/str_cat.h"
+#include "clusterkit/describe.h"
 #include "model/disk_space.h"
 
 namespace clusterkit {
@@ -48,12 +50,29 @@ void NodeReport::OnSpace(const StateMachines::Space& space) {
     free_bytes_ = room - room / 8;
 }
 
+void NodeReport::FollowSlowNodes(const record::Content& content) {
+  std::vector<NodeId> aside;
+  for (const record::SlowNode& slow : content.slow) {
+    if (slow.wait && content.Find(slow.node) != nullptr) aside.push_back(slow.node);
+  }
+  for (const NodeId& node : context_.process().holdups->OnSetAside(std::move(aside))) {
+    const record::Member& member = *content.Find(node);
+    context_.Say(absl::UnavailableError(absl::StrCat(
+        "node ", Describe(member.client), " is set aside, because it has held writes up again ",
+        "and again, for up to ", absl::FormatDuration(*content.SlownessOf(node)),
+        ": check its disk, processor and network")));
+  }
+}
+
 void NodeReport::Send(std::vector<record::ReplicaReport> replicas) {
   if (!sent_) return;
   const std::optional<bool> pause = pause_wish_ ? std::optional(pause_wish_->first) : std::nullopt;
-  if (std::tie(replicas, paused_, yields_, free_bytes_, pause) ==
-      std::tie(sent_->replicas, sent_->paused, sent_->yields, sent_->free_bytes, sent_->pause))
+  std::vector<record::Holdup> holdups = context_.process().holdups->Report(context_.Now());
+  if (std::tie(replicas, paused_, yields_, free_bytes_, pause, holdups) ==
+      std::tie(sent_->replicas, sent_->paused, sent_->yields, sent_->free_bytes, sent_->pause,
+               sent_->holdups))
     return;
+  sent_->holdups = std::move(holdups);
   sent_->free_bytes = free_bytes_;
   sent_->pause = pause;
   sent_->replicas = std::move(replicas);

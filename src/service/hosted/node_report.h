@@ -16,7 +16,7 @@ namespace clusterkit {
 // Thread-compatible. Nothing reaches the node before Send().
 class NodeReport {
  public:
-  explicit NodeReport(const ServiceContext& context) : context_(context) {}  // Outlives this.
+  explicit NodeReport(ServiceContext& context) : context_(context) {}  // Outlives this.
 
   // Tells at once that this node takes replicas, of shards with so many copies.
   void Offer(int copies);
@@ -27,6 +27,8 @@ class NodeReport {
   void FollowPause(const record::Content* content);
   void Yield(bool yields) { yields_ = yields; }
   void OnSpace(const StateMachines::Space& space);
+  // Tells the process's Holdups, and the log, which nodes are set aside.
+  void FollowSlowNodes(const record::Content& content);
   // Tells the node, if there is news.
   void Send(std::vector<record::ReplicaReport> replicas);
 
@@ -36,7 +38,7 @@ class NodeReport {
   bool yields() const { return yields_; }
 
  private:
-  const ServiceContext& context_;
+  ServiceContext& context_;
   std::optional<record::HostReport> sent_;
   bool paused_ = false, yields_ = false;
   // What the metadata is to say of a pause, and until when this node asks for that.

@@ -131,6 +131,7 @@ void FollowerRole::Confirm() {
   if (confirm.term != context_.Assignment()->copies->term) confirm.term = Epoch{};
   confirmed_term_ = confirm.term;
   confirm.low_on_space = context_.process().low_on_space;
+  confirm.held = context_.WasJustHeld();
   if (std::exchange(time_due_, false)) confirm.time = MicrosOf(context_.OwnWallTime());
   confirm_due_ = false;
   links_.Send(upstream_->link, confirm);

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "service/wall_time.h"
@@ -94,6 +95,8 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
   const NodeId* replica = feed_.NodeAt(link);
   if (replica == nullptr) return;
   context_.HearTime(*replica, confirm.time);
+  if (auto& holdups = context_.process().holdups; holdups && confirm.held)
+    holdups->Excuse(record::ReplicaAt(*replica, context_.Assignment()->self.shard), now);
   copy_.machine().Remember(copy_.machine().failed().Judge(confirm.succeeded));
 }
 
@@ -190,6 +193,27 @@ bool Leader::ExpectsFollower(const ShardAssignment& assigned) const {
   return std::ssize(feed_.Confirmed()) < std::ranges::count_if(assigned.replicas, is_online);
 }
 
+void Leader::WatchLag(const ShardAssignment& assigned,
+                      const std::vector<ConfirmedCopy>& confirmed) {
+  record::Holdups& holdups = *context_.process().holdups;
+  absl::InlinedVector<LagWatch::Copy, 4> copies;
+  for (const ShardMembers::Replica& replica : assigned.replicas) {
+    const auto is_there = [&](const CopyId& copy) { return copy.node == replica.id; };
+    const auto told = std::ranges::find_if(confirmed, is_there, &ConfirmedCopy::copy);
+    const uint64_t offset = replica.id == assigned.self.id ? copy_.disk().kept()
+                            : told != confirmed.end()      ? told->offset
+                                                           : 0;
+    const bool needed = std::ranges::any_of(assigned.copies->must_have, is_there);
+    // A copy that takes a snapshot has no offset, and is late for a good reason.
+    const bool on_trial = holdups.IsSetAside(replica.process) && offset > 0;
+    copies.push_back({replica.process, offset, needed || on_trial,
+                      needed && std::ranges::none_of(assigned.copies->agreed.members, is_there)});
+  }
+  lag_.Advance({copies, std::max(assigned.MinCopies(context_.node().options()), 2),
+                copy_.log().end().offset, !HasRoom(), context_.Now()},
+               holdups);
+}
+
 bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
   const uint64_t before = commit_index_;
   const ShardCopies& copies = *assigned.copies;
@@ -198,8 +222,9 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
   const bool ready = copies.state == ShardCopies::State::kReady && copies.term == feed_.term();
   commits_ = ready || copies.state == ShardCopies::State::kBeginning;
   if (ready && copy_.health().ok()) {
-    const auto safe =
-        copies.SafeUpTo(assigned.self.id, copy_.disk().kept(), feed_.Confirmed()).value_or(0);
+    const std::vector<ConfirmedCopy> confirmed = feed_.Confirmed();
+    const auto safe = copies.SafeUpTo(assigned.self.id, copy_.disk().kept(), confirmed).value_or(0);
+    if (context_.process().holdups) WatchLag(assigned, confirmed);
     commit_index_ = std::max(commit_index_, safe);
     copy_.log().Commit(commit_index_);
     copy_.machine().failed().OnCommit(commit_index_);

@@ -8,12 +8,14 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "service/copy/shard_copy.h"
 #include "service/moves/slot_moves.h"
 #include "service/replication/copy_feed.h"
 #include "service/replication/copy_trust.h"
 #include "service/replication/initial_load.h"
+#include "service/replication/lag_watch.h"
 #include "service/replication/leader_grants.h"
 #include "service/replication/peer_links.h"
 #include "service/replication/wake_ups.h"
@@ -75,6 +77,7 @@ class Leader {
   uint64_t Time(const ShardAssignment& assigned, Instant now);
   bool AwaitsClocks(const ShardAssignment& assigned) const;
   bool ExpectsFollower(const ShardAssignment& assigned) const;
+  void WatchLag(const ShardAssignment& assigned, const std::vector<ConfirmedCopy>& confirmed);
   void Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned);
 
   // leader_requests.cc
@@ -104,6 +107,7 @@ class Leader {
   LeaderNotices notices_{context_, copy_};
   WakeUps wakes_{copy_, notices_};
   WriteWindow window_{context_, copy_};
+  LagWatch lag_;
   uint64_t commit_index_ = 0;
   bool commits_ = false;  // Now or soon. Without an in-sync set, no entry waits for a commit.
   bool alone_ = false;

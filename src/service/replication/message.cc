@@ -34,10 +34,12 @@ struct WriteBody {
     out.Number(message.taken);
     out.Number(message.copy);
     out.At({message.term, message.offset});
-    if (message.succeeded == 0 && !message.low_on_space && message.time == 0) return;
+    if (message.succeeded == 0 && !message.low_on_space && message.time == 0 && !message.held)
+      return;
     out.Number(message.succeeded);
     out.Number(message.low_on_space ? 1 : 0);
     out.Number(message.time);
+    if (message.held) out.Number(1);
   }
   void operator()(const ResumeMessage& message) const {
     out.At({message.term, message.offset});
@@ -145,6 +147,7 @@ void Read(BytesReader& in, ConfirmMessage& message) {
   message.succeeded = in.Number();
   message.low_on_space = in.Number() != 0;
   message.time = in.Number(kLatestTime);
+  message.held = !in.rest().empty() && in.Number() != 0;
 }
 void Read(BytesReader& in, ResumeMessage& message) {
   const Position at = in.At();

@@ -57,6 +57,7 @@ struct ConfirmMessage {
   uint64_t succeeded = 0;  // The last record that has failed at a leader, and not here.
   bool low_on_space = false;
   uint64_t time = 0;  // Of the sender's own wall clock. Zero: not told.
+  bool held = false;  // A call of a state machine has just held the sender's process.
   friend bool operator==(const ConfirmMessage&, const ConfirmMessage&) = default;
 };
 

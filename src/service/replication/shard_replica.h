@@ -25,7 +25,7 @@ class ShardReplica {
         replies_(replies),
         copy_(machine, context.Draw(), context.options().max_log_bytes,
               context.options().max_remembered_bytes) {
-    copy_.machine().calls().Watch(context.ports().calls);
+    copy_.machine().calls().Watch(context.ports().calls, [&context] { context.NoteHeld(); });
   }
 
   // Whether the data may be used with this node.

@@ -50,6 +50,7 @@ class ShardService final : public PeerLinks::Receiver {
   }
   void Report() { shard_.Report(); }
   bool has_data() { return shard_.copy().whole(); }
+  const Traffic& traffic() const { return replies_.traffic(); }
   Service::Status status() const;
 
   void OnLinkUp(LinkId link) override { shard_.OnLinkUp(link); }

@@ -18,11 +18,13 @@ struct Callback {
   ServiceReport::Requests* counts = nullptr;  // Outlives the call. Null: nothing is counted.
   Instant begun = {};
 
-  void Count(Outcome::Kind kind, Instant now) const {
-    if (counts == nullptr) return;
+  // Returns the latency in nanoseconds.
+  int64_t Count(Outcome::Kind kind, Instant now) const {
+    if (counts == nullptr) return 0;
     ++counts->outcomes[kind];
     const int64_t took = std::max<int64_t>(absl::ToInt64Nanoseconds(now - begun), 0);
     if (kind == Outcome::Kind::kDone) counts->latency.Add(static_cast<uint64_t>(took));
+    return took;
   }
   void operator()(Outcome&& outcome, Instant now) {
     Count(outcome.kind, now);

@@ -102,7 +102,8 @@ void Replies::DeliverDue() {
     for (size_t left = due_.size(); left > 0; --left) {
       Reply& reply = *due_.front();
       bytes_ -= reply.text.size();
-      reply.done.Count(reply.kind, now);
+      const int64_t took = reply.done.Count(reply.kind, now);
+      if (reply.kind == Outcome::Kind::kDone && reply.done.counts != nullptr) traffic_.Add(took);
       reply.done.done({reply.kind, std::move(reply.text),
                        reply.to ? std::move(*reply.to) : Endpoint(), reply.error});
       reply.done.done = nullptr;

@@ -12,6 +12,7 @@
 
 #include "service/context.h"
 #include "service/requests/callback.h"
+#include "service/requests/traffic.h"
 
 namespace clusterkit {
 
@@ -55,6 +56,7 @@ class Replies {
   // The round for which the oldest answer waits. Zero: none.
   uint64_t awaited_round() const { return waiting_.empty() ? 0 : waiting_.front()->round; }
   size_t bytes() const { return bytes_; }
+  const Traffic& traffic() const { return traffic_; }
 
  private:
   struct Reply : Pending {
@@ -80,6 +82,7 @@ class Replies {
   std::vector<std::vector<Reply>> slabs_;  // They own the replies, and never grow.
   size_t bytes_ = 0;                       // Of the texts that wait or are due.
   bool delivering_ = false;
+  Traffic traffic_;
 };
 
 }  // namespace clusterkit

@@ -135,12 +135,33 @@ std::vector<std::string> Rules(bool servers) {
                                     "script",        "starts",
                                     "stays-whole",   "writes-kept"};
   if (servers) {
-    rules = {
-        "backup-restores", "comes-to-rest",   "controller-stays", "copies-agree",  "exact-counts",
-        "heals",           "history-checked", "linearizable",     "one-chain",     "one-cluster",
-        "pause-is-short",  "recovers",        "script",           "serves",        "commands-work",
-        "errors-stay",     "time-is-agreed",  "data-ends",        "tokens-grow",   "one-owner",
-        "grants-end-once", "slots-are-owned", "release-first",    "config-agrees", "slots-stay"};
+    rules = {"backup-restores",
+             "comes-to-rest",
+             "controller-stays",
+             "copies-agree",
+             "exact-counts",
+             "heals",
+             "history-checked",
+             "linearizable",
+             "one-chain",
+             "one-cluster",
+             "pause-is-short",
+             "recovers",
+             "script",
+             "serves",
+             "commands-work",
+             "latency-returns",
+             "only-slow-nodes-go",
+             "errors-stay",
+             "time-is-agreed",
+             "data-ends",
+             "tokens-grow",
+             "one-owner",
+             "grants-end-once",
+             "slots-are-owned",
+             "release-first",
+             "config-agrees",
+             "slots-stay"};
   }
   const Checkers checkers;
   for (const auto* checker : checkers.all()) {

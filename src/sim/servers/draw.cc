@@ -53,6 +53,7 @@ constexpr ServerKind kServerKinds[] = {
     {"latency", "the links of a node are slow", "link N all slow", 2},
     {"client-link", "clients do not reach a node", "link N clients cut", 0},
     {"slow-disk", "the syncs of a node take long", "disk N slow", 2},
+    {"grey", "a node stays slow: by its disk, pauses, latency, loss or a flapping link", "", 8},
     {"hung-disk", "the syncs of a node's data do not end", "disk N hangs", 2},
     {"failed-disk", "the syncs of a node's data fail", "disk N fails", 2},
     {"failed-state", "a node cannot save its state", "disk N state-fails", 2},
@@ -83,7 +84,7 @@ bool Applies(const ServerKind& kind, bool group) {
   constexpr std::string_view kOfServices[] = {
       "stranded",  "cut-port",  "client-link", "hung-disk", "failed-disk", "failed-calls",
       "full-disk", "slow-call", "bad-request", "burst",     "mass-expiry", "fill",
-      "move",      "operator",  "backup",      "clock"};
+      "move",      "operator",  "backup",      "clock",     "grey"};
   constexpr std::string_view kOfGroups[] = {"scale-in", "group-restart", "config", "load"};
   return (group ? std::ranges::count(kOfServices, kind.name)
                 : std::ranges::count(kOfGroups, kind.name)) == 0;
@@ -134,6 +135,8 @@ class Drawing {
   std::string Fault(const ServerKind& kind, const std::string& victim, bool ends);
   void Other(std::string_view kind, absl::Duration at);
   void Aim(absl::Duration at, const std::string& moment, bool ends);
+  // Returns how long the cluster may take to set the victim aside.
+  absl::Duration Grey(absl::Duration at, const std::string& victim, absl::Duration length);
   void SingleFault(const ServerKind& kind);
   void Storm();
 
@@ -259,6 +262,37 @@ void Drawing::Aim(absl::Duration at, const std::string& moment, bool ends) {
   victims_.erase(victims_.begin());
 }
 
+absl::Duration Drawing::Grey(absl::Duration at, const std::string& victim, absl::Duration length) {
+  const auto lasting = [&](const auto&... words) {
+    Add(at, StrCat(words..., " for=", TimeText(length)));
+  };
+  const auto repeated = [&](const char* action, absl::Duration down, absl::Duration up) {
+    for (absl::Duration from; from < length; from += down + up)
+      Add(at + from, StrCat(action, victim, " for=", TimeText(down)));
+  };
+  victims_.insert(victims_.begin(), victim);
+  switch (rng_.Below(6)) {
+    case 0:
+      lasting("disk ", victim, " slow sync=", 200 + rng_.Below(200), "ms");
+      return Seconds(6);
+    case 1:
+      lasting("disk ", victim, " slow sync=", 1000 + rng_.Below(2000), "ms");
+      return Seconds(14);
+    case 2:
+      lasting("link ", victim, " all slow latency=", 100 + rng_.Below(100), "ms");
+      return Seconds(8);
+    case 3:
+      lasting("link ", victim, " all loses loss=", 100 + rng_.Below(100));
+      return Seconds(15);
+    case 4:
+      repeated("pause ", Milliseconds(250 + rng_.Below(150)), Milliseconds(200));
+      return Seconds(10);
+    default:
+      repeated("partition ", Seconds(2), Seconds(4));
+      return Seconds(25);
+  }
+}
+
 void Drawing::Other(std::string_view kind, absl::Duration at) {
   if (kind == "all-restart") {
     for (uint64_t node = 0; node < nodes_; ++node)
@@ -271,6 +305,8 @@ void Drawing::Other(std::string_view kind, absl::Duration at) {
     }
     Add(at, Fault(KindNamed("cut-port"), StrCat("n", victim), /*ends=*/false));
     Add(at + Milliseconds(50), "write");
+  } else if (kind == "grey") {
+    Grey(at, StrCat("n", rng_.Below(nodes_)), rng_.Between(Seconds(2), Seconds(10)));
   } else if (kind == "old-disk") {
     const std::string victim = StrCat("n", rng_.Below(nodes_));
     Add(timeout_ + Seconds(2), "snapshot " + victim);
@@ -316,6 +352,13 @@ void Drawing::SingleFault(const ServerKind& kind) {
   const absl::Duration at = timeout_ + Seconds(3) + rng_.Between({}, Seconds(1));
   StrAppend(&script_.cluster, " pause-limit=", group_ ? GapOf(kind.name) : kind.pause, "s");
   Add(timeout_ + Seconds(1), "measure");
+  if (kind.name == std::string_view("grey")) {
+    const std::string victim = StrCat("n", rng_.Below(nodes_));
+    const absl::Duration settled = at + Grey(at, victim, Seconds(33));
+    Add(settled, StrCat("fast ", victim, " for=7s"));
+    std::erase_if(script_.steps, [&](const auto& step) { return step.at > settled + Seconds(7); });
+    return Add(settled + Seconds(8), "heal");
+  }
   if (kind.name == std::string_view("aimed") && group_) {
     Add(at, "join");
     Aim(at, "revocation", /*ends=*/false);

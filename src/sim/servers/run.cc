@@ -35,6 +35,7 @@ class ServerRun final : private Stage {
 
   std::vector<Name> SeedsOfClients() const;
   void WatchTimes();
+  void ExpectSpeed(const Name& slow, absl::Duration length);
   void MoveSlot(const Name& name);
   void ServeWithMajority(const std::vector<Name>& wanted);
   void KeepWithinPromise(std::set<Name>& broken);
@@ -102,6 +103,8 @@ bool ServerRun::Act(const Command& step) {
     load_.Burst();
   } else if (what == "mass-expiry") {
     load_.OpenSessions();
+  } else if (what == "fast") {
+    ExpectSpeed(step.words()[0], step.Time("for", {}).value_or(absl::ZeroDuration()));
   } else if (what == "move") {
     MoveSlot(step.words()[0]);
   } else if (what == "fill") {
@@ -113,6 +116,23 @@ bool ServerRun::Act(const Command& step) {
     return false;
   }
   return true;
+}
+
+// Although that node stays slow, no call waits for it, and no other node is set aside.
+void ServerRun::ExpectSpeed(const Name& slow, absl::Duration length) {
+  NotePause();
+  all_.After(length, [this, slow] {
+    if (record_.newest() == nullptr) return;
+    for (const Name& name : cluster_.names()) {
+      if (name != slow && record_.newest()->content->IsSetAside(cluster_.IdOf(name)))
+        violations_.push_back({"only-slow-nodes-go", name + " is set aside"});
+    }
+    const auto [longest, slot] = load_.LongestWait();
+    if (longest > setup_.options.service.placement.slow_after)
+      violations_.push_back(
+          {"latency-returns", absl::StrCat("a call for slot ", slot.value, " has waited for ",
+                                           absl::FormatDuration(longest))});
+  });
 }
 
 // With one shard in each process only the program moves slots. Some of these have counts.

@@ -37,6 +37,7 @@ const std::map<std::string, std::string>& ServerForms() {
       {"cut-port", "SERVER for=TIME"},
       {"disaster", "SERVER... [isolated] [replaced]"},
       {"disk", "SERVER slow|hangs|fails|state-fails|calls-fail|full sync=TIME for=TIME"},
+      {"fast", "SERVER for=TIME"},
       {"fill", "SLOTS bytes=COUNT"},
       {"heal", ""},
       {"heal-majority", "[SERVER...]"},
@@ -191,8 +192,8 @@ absl::Status CheckServerScript(const FaultScript& script) {
       return std::ranges::any_of(
           actions, [&](const char* one) { return command.name() == one || command.HasWord(one); });
     };
-    if (setup.group ? is_among({"bad-requests", "burst", "busy", "ctl", "fill", "mass-expiry",
-                                "move", "write"})
+    if (setup.group ? is_among({"bad-requests", "burst", "busy", "ctl", "fast", "fill",
+                                "mass-expiry", "move", "write"})
                     : is_among({"config", "leave", "load", "replaced", "restart-all"})) {
       return absl::InvalidArgumentError(absl::StrCat(
           setup.group ? "a group has no such step: " : "this step needs group=on: ", step.line));

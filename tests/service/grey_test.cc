@@ -1,0 +1,191 @@
+// A node that is slow or busy, and not dead.
+
+#include <algorithm>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "clusterkit/service/report.h"
+#include "engine/hosted/hosting.h"
+#include "service/deployed.h"
+
+namespace clusterkit::deployment_test {
+namespace {
+
+struct GreyNodes : Deployed {
+  explicit GreyNodes(int nodes, absl::Duration replace_after = absl::Minutes(5),
+                     absl::Duration timeout = absl::Seconds(1))
+      : Deployed(SetupOf(nodes, replace_after, timeout)) {
+    REQUIRE(Settle() == kFine);
+  }
+  static Setup SetupOf(int nodes, absl::Duration replace_after, absl::Duration timeout) {
+    Setup setup{.nodes = nodes, .zones = 0};
+    setup.service.placement.replace_after = replace_after;
+    setup.node.node_timeout = timeout;
+    setup.node.quick_detection = true;
+    return setup;
+  }
+
+  void SetSync(const Name& name, int millis) {
+    sim::DiskFaults disk = cluster.DiskFaultsOf(name);
+    disk.sync_latency = absl::Milliseconds(millis);
+    cluster.SetDiskFaults(name, disk);
+  }
+  std::set<Name> Aside() {
+    std::set<Name> aside;
+    for (const auto& node : View(Running().back())->record()->hosting->version->content->slow) {
+      if (node.wait) aside.insert(MachineOf(node.node));
+    }
+    return aside;
+  }
+  void SetAside(const Name& name) {
+    SetSync(name, 300);
+    REQUIRE(
+        Within(absl::Seconds(10), [&] { return Aside() == std::set{name} && Leads(name) == 0; }));
+    cluster.Advance(absl::Seconds(1));
+  }
+  std::vector<placement::Shard> Shards() { return service(Running().back()).shards(); }
+  int64_t Leads(const Name& name) {
+    return std::ranges::count(Shards(), cluster.IdOf(name), &placement::Shard::primary);
+  }
+  int64_t Holds(const Name& name, bool in_sync) {
+    return std::ranges::count_if(Shards(), [&](const placement::Shard& shard) {
+      const auto copy = std::ranges::find(shard.copies, cluster.IdOf(name), &placement::Copy::node);
+      return copy != shard.copies.end() &&
+             (!in_sync || copy->state == placement::Copy::State::kInSync);
+    });
+  }
+  Name Controller() { return MachineOf(View("n0")->record()->controller.value_or(NodeId())); }
+  // The nodes with copies of a shard that `name` has too, the primary first.
+  std::vector<Name> Neighbours(const Name& name) {
+    for (const placement::Shard& shard : Shards()) {
+      std::vector<Name> others = {MachineOf(shard.primary)};
+      for (const placement::Copy& copy : shard.copies) {
+        if (copy.node != shard.primary) others.push_back(MachineOf(copy.node));
+      }
+      if (std::erase(others, name) > 0) return others;
+    }
+    return {};
+  }
+};
+
+TEST_CASE(
+    "a slow node loses its sets, primaries and office, is named, and returns when it is well") {
+  GreyNodes nodes(3);
+  const Name slow = nodes.Controller();
+  nodes.SetAside(slow);
+  nodes.cluster.Advance(absl::Seconds(30));
+  CHECK(nodes.Aside() == std::set{slow});
+  CHECK(nodes.Holds(slow, /*in_sync=*/true) == 0);
+  CHECK(nodes.Controller() != slow);
+  CHECK(nodes.Said("is set aside, because it has held writes up"));
+  nodes.SetSync(slow, 1);
+  CHECK(nodes.Settle() == kFine);
+  CHECK(nodes.Aside().empty());
+  CHECK(nodes.CheckHistories() == kFine);
+}
+
+TEST_CASE("a copy that holds writes up whenever it tries to enter the set is slow, too") {
+  GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
+  nodes.SetSync("n1", 2500);
+  CHECK(nodes.Within(absl::Seconds(12), [&] { return nodes.Aside() == std::set<Name>{"n1"}; }));
+}
+
+TEST_CASE("nobody is set aside if all disks are slow, or if one node pauses once") {
+  GreyNodes nodes(3);
+  nodes.cluster.Pause("n1");
+  nodes.cluster.Advance(absl::Seconds(3));
+  nodes.cluster.Resume("n1");
+  nodes.cluster.Advance(absl::Seconds(3));
+  for (const int millis : {100, 200}) {
+    for (int n = 0; n < 3; ++n) nodes.SetSync(absl::StrCat("n", n), millis + n * millis / 3);
+    nodes.cluster.Advance(absl::Seconds(20));
+  }
+  CHECK(!nodes.Said("is set aside"));
+}
+
+TEST_CASE("a node that is set aside counts again when another copy fails") {
+  GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
+  nodes.SetAside("n0");
+  if (GENERATE(false, true)) {
+    nodes.cluster.Crash("n1");
+  } else {
+    nodes.site("n1").faults.sync_hangs = true;
+  }
+  nodes.cluster.Advance(absl::Seconds(1));
+  CHECK(nodes.TakesWrites(absl::Seconds(10)));
+  CHECK(nodes.CheckHistories() == kFine);
+}
+
+TEST_CASE("a node that stays slow is replaced, and one that recovers in time is not") {
+  GreyNodes nodes(4, absl::Seconds(20), absl::Seconds(15));
+  const int64_t held = nodes.Holds("n0", /*in_sync=*/false);
+  nodes.SetAside("n0");
+  const bool recovers = GENERATE(false, true);
+  if (recovers) nodes.SetSync("n0", 1);
+  const bool replaced =
+      nodes.Within(absl::Seconds(40), [&] { return nodes.Holds("n0", /*in_sync=*/false) < held; });
+  CHECK(replaced != recovers);
+}
+
+TEST_CASE("a shard whose last copy is on a slow node gets further ones") {
+  GreyNodes nodes(5);
+  nodes.SetAside("n4");
+  const std::vector<Name> others = nodes.Neighbours("n4");
+  REQUIRE(others.size() == 2);
+  nodes.service(others[0]).PauseCluster(true);
+  nodes.cluster.Advance(absl::Seconds(2));
+  for (const Name& name : others) {
+    nodes.cluster.Crash(name);
+    nodes.cluster.Advance(absl::Seconds(5));
+  }
+  REQUIRE(nodes.Aside() == std::set<Name>{"n4"});
+  nodes.service("n4").PauseCluster(false);
+  CHECK(nodes.TakesWrites(absl::Seconds(12)));
+}
+
+TEST_CASE("a shard that has lost too many copies gets another without a node timeout") {
+  GreyNodes nodes(5, absl::Minutes(5), absl::Seconds(15));
+  for (const Name& name : nodes.Neighbours("n4")) nodes.cluster.Crash(name);
+  nodes.cluster.Advance(absl::Milliseconds(200));
+  CHECK(nodes.TakesWrites(absl::Seconds(4)));
+}
+
+TEST_CASE("the primaries of busy shards are spread, shown, and come to rest") {
+  GreyNodes nodes(3);
+  nodes.asks = false;
+  std::vector<SlotId> hot;
+  for (const placement::Shard& shard : nodes.Shards()) {
+    if (shard.primary == nodes.cluster.IdOf("n0"))
+      hot.push_back(shard.slots.Ranges().front().first);
+  }
+  REQUIRE(hot.size() == 2);
+  const auto leader = [&](SlotId slot) {
+    for (const placement::Shard& shard : nodes.Shards()) {
+      if (shard.slots.Contains(slot)) return nodes.MachineOf(shard.primary);
+    }
+    return Name();
+  };
+  const auto read = [&](int seconds) {
+    for (int left = 10 * seconds; left > 0; --left) {
+      for (size_t i = 0; i < 20; ++i)
+        nodes.service(leader(hot[i % 2])).Read(hot[i % 2], kCount, Safety::kSafe, [](auto) {});
+      nodes.cluster.Advance(absl::Milliseconds(100));
+    }
+  };
+  read(20);
+  CHECK(leader(hot[0]) != leader(hot[1]));
+  const int steps = nodes.steps;
+  read(40);
+  CHECK(nodes.steps == steps);
+  CHECK(nodes.Leads("n0") == 2);
+  for (const ServiceReport::Shard& shard : nodes.service(leader(hot[0])).Report().shards) {
+    if (!shard.placed.slots.Contains(hot[0])) continue;
+    CHECK((shard.requests_per_second >= 95 && shard.requests_per_second <= 105));
+    CHECK(shard.mean_latency > absl::ZeroDuration());
+  }
+}
+
+}  // namespace
+}  // namespace clusterkit::deployment_test
