@@ -13,7 +13,7 @@ RocksDB and one Client. etcd has one gRPC channel to its leader. bench/load.h de
             which syncs all writes in flight as one batch, with no network and no client.
   grey      100 writes a second while one node is slow: a follower, or the leader. clusterkit's
             "leader" is its controller, and each of its nodes leads a third of the shards.
-  overload  whether a node is set aside while four busy loops and 64 writes in flight share the cores.
+  overload  whether a node is set aside under 64 writes in flight, beside four busy loops.
 
 The nodes run in network namespaces. Needs root, etcd and iproute2; grey also strace and nftables.
 """
@@ -51,7 +51,8 @@ def ours(programs: pathlib.Path, name: str = "clusterkit", *, seeds: bool = True
         asked = subprocess.run([programs / "clusterkit-ctl", f"{host}:7000", "status", "--json"],
                                capture_output=True, check=False)
         status = json.loads(asked.stdout or "{}")
-        return asked.returncode == 0 and status["self"] == (status["record"] or {}).get("controller")
+        controller = (status.get("record") or {}).get("controller")
+        return asked.returncode == 0 and status["self"] == controller
 
     return System(name,
                   lambda host: [str(programs / "client_load"), *(["--rocksdb"] if rocksdb else []),
@@ -106,7 +107,8 @@ def rates(programs: pathlib.Path, namespaces: list[str], seconds: int, rounds: i
     print("call  in flight  system                a second  x etcd  p50 ms  p99 ms  processor us")
     for (call, count, name), (rate, p50, p99, micros) in sorted(
             medians.items(), key=lambda row: LOADS.index(row[0][:2])):
-        print(f"{call:5} {count:9}  {name:20} {rate:9.0f} {rate / medians[call, count, 'etcd'][0]:7.1f}"
+        ratio = rate / medians[call, count, "etcd"][0]
+        print(f"{call:5} {count:9}  {name:20} {rate:9.0f} {ratio:7.1f}"
               f" {p50:7.2f} {p99:7.2f} {micros:13.0f}")
 
 
@@ -203,8 +205,8 @@ def grey(programs: pathlib.Path, namespaces: list[str], seconds: int) -> None:
             for system in (ours(programs), silence.etcd("etcd")):
                 with silence.running(system, namespaces) as cluster:
                     result = grey_trial(programs, cluster, namespaces, kind, at_leader, seconds)
-                print(f"{kind:15} {'leader' if at_leader else 'follower':9} {system.name:11} {result}",
-                      flush=True)
+                place = "leader" if at_leader else "follower"
+                print(f"{kind:15} {place:9} {system.name:11} {result}", flush=True)
 
 
 def overload(programs: pathlib.Path, namespaces: list[str], seconds: int) -> None:

@@ -24,7 +24,7 @@ constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION].
   --expect=N           a founding by seeds waits for so many nodes (the number of seeds)
   --shards=N           a founding by seeds divides the slots into so many shards (12)
   --replace-after=TIME the copies of a node that is away for so long are made anew (5m)
-  --slow-after=TIME    a node that often holds writes up for so long is set aside (100ms; inf: never)
+  --slow-after=TIME    a node that often holds writes up for so long is set aside (100ms, or inf)
   --weight=N           with seeds: this node's share of the data, beside that of others (100)
   --zone=NAME          nodes of one zone may fail together
   --cluster-name=NAME  nodes of different names refuse each other
@@ -62,7 +62,8 @@ absl::Status TakeAddresses(absl::string_view list, std::vector<Endpoint>& addres
 }
 
 bool IsForPlacement(absl::string_view name) {
-  return name == "--shards" || name == "--replace-after" || name == "--weight" || name == "--slow-after";
+  return name == "--shards" || name == "--replace-after" || name == "--weight" ||
+         name == "--slow-after";
 }
 
 const char* TakePlacement(absl::string_view name, absl::string_view value,

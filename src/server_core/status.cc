@@ -5,7 +5,6 @@
 #include <tuple>
 #include <vector>
 
-#include "engine/hosted/hosting.h"
 #include "model/guest.h"
 #include "server_core/certificates.h"
 
@@ -33,10 +32,6 @@ void PutNode(const NodeStatus& status, const ClusterView& view, Overview::Node& 
   if (zone != known.details.metadata.end()) node.set_zone(zone->second);
   node.set_voter(view.IsVoter(known.id));
   node.set_witness(known.voting == Voting::kWitness);
-  if (record::HasHostedShards(view)) {
-    if (const auto wait = view.record()->hosting->version->content->SlownessOf(known.id))
-      node.set_slow_ms(std::max<uint64_t>(WholeMs(*wait), 1));
-  }
   if (known.health == Health::kOnline) return;
   node.set_health(known.health == Health::kFail ? Overview::Node::FAILED
                                                 : Overview::Node::SUSPECTED);
@@ -213,6 +208,8 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
     if (known.handshake || HolderOf(known.view.id, *view) != known.view.id) continue;
     Overview::Node& entry = *overview.add_nodes();
     PutNode(known, *view, entry);
+    if (const auto slow = report.slow_nodes.find(known.view.id); slow != report.slow_nodes.end())
+      entry.set_slow_ms(std::max<uint64_t>(WholeMs(slow->second), 1));
     voters_online += entry.voter() && ops::IsOnline(entry) ? 1 : 0;
     if (!known.self) continue;
     Overview::Own& own = *entry.mutable_own();

@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SERVICE_REPORT_H_
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -54,6 +55,8 @@ struct ServiceReport {
   // By so much this node's wall clock is ahead of the time that it agrees on with its peers, or
   // behind. Zero: by less than 5 s.
   absl::Duration clock_error;
+  // The nodes that are set aside, each with the longest time for which it has held a write up.
+  std::map<NodeId, absl::Duration> slow_nodes;
 };
 
 }  // namespace clusterkit

@@ -121,7 +121,8 @@ void CopySets::Follow(const Situation& situation) {
   const auto stay =
       std::count_if(copies_by_id_.begin(), copies_by_id_.end(), [&](const auto& entry) {
         return !situation.leaving(entry.first.node) && IsOnline(entry.first) &&
-               entry.second.caught_up && !entry.second.left_behind && Exists(situation, entry.first);
+               entry.second.caught_up && !entry.second.left_behind &&
+               Exists(situation, entry.first);
       });
   // Others will do.
   const auto may_go = [&](const CopyId& id) {

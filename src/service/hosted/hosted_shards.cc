@@ -300,6 +300,9 @@ void HostedShards::AddTo(ServiceReport& report) const {
     const PlacementOptions& options = context_.options().placement;
     report.policy = record::PolicyOf(context_.node().options(), options.replace_after, *content());
     report.policy.bytes_per_second = options.bytes_per_second;
+    for (const record::SlowNode& slow : content()->slow) {
+      if (slow.wait) report.slow_nodes[slow.node] = *slow.wait;
+    }
   }
   report.policy.paused = report_.paused() || (content() != nullptr && content()->paused);
   if (report_.sent()) report.copies = static_cast<int>(report_.sent()->copies);
