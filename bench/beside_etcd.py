@@ -90,7 +90,7 @@ def rates(programs: pathlib.Path, namespaces: list[str], seconds: int, rounds: i
     systems = [ours(programs), silence.etcd("etcd"), ours(programs, "one shard", seeds=False),
                ours(programs, "in memory", rocksdb=False),
                ours(programs, "one shard in memory", seeds=False, rocksdb=False)]
-    seen = collections.defaultdict(list)
+    seen: dict[tuple[str, int, str], list[list[float]]] = collections.defaultdict(list)
     for _ in range(rounds):
         for system in systems:
             with silence.running(system, namespaces) as cluster:
@@ -103,7 +103,8 @@ def rates(programs: pathlib.Path, namespaces: list[str], seconds: int, rounds: i
             with tempfile.TemporaryDirectory() as directory:
                 command = [str(programs / "client_load"), "floor", str(count), str(seconds)]
                 seen["put", count, "the floor"].append(measure(command, seconds, (), directory))
-    medians = {key: list(map(statistics.median, zip(*rows))) for key, rows in seen.items()}
+    medians = {key: [float(statistics.median(column)) for column in zip(*rows)]
+               for key, rows in seen.items()}
     print("call  in flight  system                a second  x etcd  p50 ms  p99 ms  processor us")
     for (call, count, name), (rate, p50, p99, micros) in sorted(
             medians.items(), key=lambda row: LOADS.index(row[0][:2])):
