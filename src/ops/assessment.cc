@@ -387,9 +387,17 @@ absl::Status CheckRemoval(const Overview& overview, const std::string& node) {
     // A node that is emptied has its copies made anew before it goes.
     const int64_t left = empties || shard.slots().empty() ? others : living;
     if (left < overview.min_copies()) {
-      return Refusal("shard ", ShortId(shard.id()), " would have ", Counted(left, "copy", "copies"),
-                     ", and safe writes need ", overview.min_copies(),
-                     " (min_copies): start another node first, and let it catch up");
+      // After each change of the primary, its replicas take a moment to confirm.
+      const int64_t listed = std::ranges::count_if(shard.copies(), [&](const Overview::Copy& copy) {
+        return roster.StateOf(copy) == Overview::Copy::IN_SYNC && roster.IsOnline(copy.node()) &&
+               stays(*roster.Find(copy.node()));
+      });
+      return {listed >= overview.min_copies() ? absl::StatusCode::kUnavailable
+                                              : absl::StatusCode::kFailedPrecondition,
+              absl::StrCat("shard ", ShortId(shard.id()), " would have ",
+                           Counted(left, "copy", "copies"), ", and safe writes need ",
+                           overview.min_copies(),
+                           " (min_copies): start another node first, and let it catch up")};
     }
     if (needed && shard.primary() == node) {
       return absl::UnavailableError(absl::StrCat("the node is still the primary of shard ",

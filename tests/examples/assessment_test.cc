@@ -59,6 +59,15 @@ TEST_CASE("the weaker of the voters and the copies says what is survived") {
   CHECK(Assess(overview).survives == 0);
 }
 
+TEST_CASE("a removal waits for an in-sync copy that has yet to confirm to a new primary") {
+  Overview overview = Cluster(3, "abc");
+  Kill('c', overview);
+  overview.mutable_shards(0)->mutable_copies(1)->set_unconfirmed(true);
+  CHECK(absl::IsUnavailable(CheckRemoval(overview, "c")));
+  overview.mutable_shards(0)->mutable_copies(1)->set_state(Overview::Copy::BEHIND);
+  CHECK(absl::IsFailedPrecondition(CheckRemoval(overview, "c")));
+}
+
 TEST_CASE("a copy counts only while it is in sync, and a move is no fault") {
   Overview overview = Cluster(5, "abc");
   Overview::Copy& added = *overview.mutable_shards(0)->add_copies();
