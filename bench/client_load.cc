@@ -96,7 +96,7 @@ int RunClient(int argc, char** argv) {
   if (!client.ok()) return std::cerr << client.status() << "\n", 1;
   if (const auto first = (*client)->Read("key", "key"); !first.ok())
     return std::cerr << first.status() << "\n", 1;
-  const bool put = std::string_view(argv[1]) == "put";
+  const bool put = std::string_view(argv[1]) != "get";
   Load load(std::stoi(argv[3]), [&](Load& own, const std::string& key, auto began) {
     const auto done = [&own, began](const Client::Result& result) {
       own.OnEnd(result.ok(), began);
@@ -150,5 +150,6 @@ int main(int argc, char** argv) {
   namespace bench = clusterkit::bench;
   const std::string_view mode = argc > 3 ? argv[1] : "";
   if (mode == "floor") return bench::RunFloor(std::stoi(argv[2]), std::stoi(argv[3]));
-  return mode == "put" || mode == "get" ? bench::RunClient(argc, argv) : bench::RunNode(argc, argv);
+  const bool calls = mode == "put" || mode == "get" || mode == "--client";  // The last is "put".
+  return calls ? bench::RunClient(argc, argv) : bench::RunNode(argc, argv);
 }
