@@ -16,7 +16,7 @@
 namespace clusterkit {
 namespace {
 
-constexpr int kCalls = 4;
+constexpr int kCalls = 7;
 
 void ReadAsStream(std::string_view bytes) {
   CLUSTERKIT_CHECK(FramedStream::ReadPreface(bytes).bytes <= bytes.size());
@@ -32,7 +32,10 @@ void Run(std::string_view input) {
   ReadAsStream(input);
   const std::unique_ptr<ClientCore> core = ClientCore::Create({{"h", 1}}, {}, 1).value();
   for (int i = 0; i < kCalls; ++i) {
-    ClientCore::Call call{.slot = {static_cast<uint16_t>(i)}, .write = i % 2 == 0};
+    ClientCore::Call call{
+        .slot = {static_cast<uint16_t>(i)}, .write = i < 4 && i % 2 == 0, .page = i == 4};
+    if (i == 5) call.until_not = "";
+    if (i == 6) call.max_age = absl::Seconds(1);
     CLUSTERKIT_CHECK(core->Submit(call).ok());
   }
   Instant now;
@@ -49,6 +52,8 @@ void Run(std::string_view input) {
     if (const auto requests = client::DecodeRequests(frame); requests.ok()) {
       CLUSTERKIT_CHECK(client::DecodeRequests(client::Encode(*requests)).value() == *requests);
     }
+    if (const auto page = client::ParsePage(frame, SlotId()); page.ok())
+      CLUSTERKIT_CHECK(client::FormatPage(*page) == frame);
     now = now + absl::Milliseconds(100);
     poll();
     absl::StatusOr<client::Answers> answers = client::DecodeAnswers(frame);

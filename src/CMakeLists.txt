@@ -145,7 +145,8 @@ clusterkit_library(core
          absl::function_ref absl::any_invocable absl::btree)
 
 # What a client of a service decides. The simulator runs it too, and must build without libuv.
-target_sources(clusterkit_core PRIVATE client_core/client_core.cc client_core/directory.cc)
+target_sources(clusterkit_core PRIVATE
+  client_core/attempts.cc client_core/client_core.cc client_core/directory.cc)
 
 # Framing needs no protobuf. It belongs to the core library, so that a transport can cut its stream
 # into frames whatever the codec.

@@ -34,6 +34,11 @@ struct ClientCoreOptions {
   absl::Duration silence_timeout = absl::Seconds(3);
   // Nodes with another Options::cluster_name are not used. Unset: the name that the first node has.
   std::optional<std::string> cluster_name = {};
+  // Reads that wait are counted apart from `max_calls`, and have `max_call_bytes` of their own.
+  size_t max_waiters = 16384;
+  // Reads that a replica may answer go to a node of this zone (ServerOptions::zone), if one has a
+  // copy. Empty: to any copy.
+  std::string zone = {};
 };
 
 // For one thread at a time. After one or more inputs call Poll(), and do what it returns.
@@ -52,6 +57,11 @@ class ClientCore {
     Instant deadline = Instant::InfiniteFuture();  // It is kept to a millisecond.
     Done done = nullptr;
     bool owner = false;  // Instead of a read. The result is for client::ParseOwner.
+    // A read may have one of these three: see CallOptions in client/client.h. With `page` it reads
+    // `slot` and some that follow, and the result is for client::ParsePage.
+    std::optional<std::string> until_not = {};
+    std::optional<absl::Duration> max_age = {};
+    bool page = false;
   };
 
   // To be carried out in this order.
@@ -85,7 +95,8 @@ class ClientCore {
 
   // If this succeeds, the call is moved from, and comes back once in Effects::finished.
   // ResourceExhausted: it would exceed a limit of the options. InvalidArgument: the slot is out of
-  // range, or the data could never be sent. Cancelled: after Shutdown().
+  // range, the data could never be sent, or the fields contradict each other. Cancelled: after
+  // Shutdown().
   absl::Status Submit(Call& call);
   // These three ignore links that are closed.
   void OnAnswers(LinkId link, client::Answers answers, Instant now);

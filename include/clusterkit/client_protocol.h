@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -22,6 +23,8 @@ namespace clusterkit::client {
 
 inline constexpr size_t kMaxBatch = 4096;  // Requests or answers in one frame.
 inline constexpr size_t kMaxTableNodes = 16384;
+inline constexpr size_t kMaxRunReplicas = 16;
+inline constexpr absl::Duration kLongestWait = absl::Minutes(1);  // Of one attempt.
 // A request, or an answer without an address, takes at most so much beside its data. The rest of a
 // frame of requests takes no more.
 inline constexpr size_t kEnvelopeBytes = 64;
@@ -34,6 +37,10 @@ struct Request {
   bool fast = false;
   std::optional<absl::Time> since = {};  // Set for a write that counts once.
   bool owner = false;
+  std::optional<std::string> until_not = {};  // Set for a read that waits, for so long:
+  absl::Duration wait = {};
+  std::optional<absl::Duration> max_age = {};  // Set if a replica may answer.
+  bool page = false;
   friend bool operator==(const Request&, const Request&) = default;
 };
 
@@ -71,17 +78,20 @@ struct Hello {
   uint64_t max_request_bytes = 0;
   uint64_t max_frame_bytes = 0;
   bool names_owners = false;
+  bool extends_reads = false;
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 
 struct Table {
   struct Run {
     SlotRange slots;
-    uint32_t node = 0;  // An index of `nodes`.
+    uint32_t node = 0;                    // An index of `nodes`.
+    std::vector<uint32_t> replicas = {};  // Likewise.
     friend bool operator==(const Run&, const Run&) = default;
   };
   std::vector<Endpoint> nodes = {};
   std::vector<Run> runs = {};
+  std::vector<std::string> zones = {};  // Of the first nodes. The others have none.
   friend bool operator==(const Table&, const Table&) = default;
 };
 
@@ -105,6 +115,16 @@ struct Owner {
 };
 std::string FormatOwner(const Owner& owner);
 absl::StatusOr<Owner> ParseOwner(std::string_view text);  // InvalidArgument: malformed.
+
+// The answer to Request::page.
+struct Page {
+  std::vector<std::pair<SlotId, std::string>> answers = {};  // Ascending, and none is empty.
+  uint32_t next = 0;                                         // At most kSlotCount.
+  friend bool operator==(const Page&, const Page&) = default;
+};
+std::string FormatPage(const Page& page);
+// InvalidArgument: the text is malformed, or is no page that begins with `first`.
+absl::StatusOr<Page> ParsePage(std::string_view text, SlotId first);
 
 }  // namespace clusterkit::client
 

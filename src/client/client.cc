@@ -48,15 +48,11 @@ class Client::Impl : private client::Links::Listener {
     return core_->contact();
   }
 
-  absl::Status Submit(SlotId slot, bool write, std::string data, Done done,
-                      const CallOptions& options, bool owner = false) {
-    ClientCore::Call call{slot,
-                          write,
-                          options.fast,
-                          std::move(data),
-                          Now() + options.timeout.value_or(timeout_),
-                          std::move(done),
-                          owner};
+  absl::Status Submit(ClientCore::Call call, const CallOptions& options) {
+    call.fast = options.fast;
+    call.deadline = Now() + options.timeout.value_or(timeout_);
+    call.until_not = options.until_not;
+    call.max_age = options.max_age;
     const std::lock_guard lock(mutex_);
     CLUSTERKIT_RETURN_IF_ERROR(core_->Submit(call));
     // Calls that come until the thread gets to it travel in one frame.
@@ -64,19 +60,17 @@ class Client::Impl : private client::Links::Listener {
     return absl::OkStatus();
   }
 
-  Result Await(SlotId slot, bool write, std::string data, const CallOptions& options,
-               bool owner = false) {
+  Result Await(ClientCore::Call call, const CallOptions& options) {
     if (std::this_thread::get_id() == thread_id_) {
       return absl::FailedPreconditionError(
           "a callback of a Client must not wait for it: use WriteAsync or ReadAsync");
     }
     std::promise<Result> promise;
     std::future<Result> result = promise.get_future();
-    Done done = [promise = std::move(promise)](Result answer) mutable {
+    call.done = [promise = std::move(promise)](Result answer) mutable {
       promise.set_value(std::move(answer));
     };
-    CLUSTERKIT_RETURN_IF_ERROR(
-        Submit(slot, write, std::move(data), std::move(done), options, owner));
+    CLUSTERKIT_RETURN_IF_ERROR(Submit(std::move(call), options));
     return result.get();
   }
 
@@ -161,23 +155,42 @@ Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Client::~Client() = default;
 
 Client::Result Client::Write(Target target, std::string record, const CallOptions& options) {
-  return impl_->Await(target.slot, /*write=*/true, std::move(record), options);
+  return impl_->Await({.slot = target.slot, .write = true, .data = std::move(record)}, options);
 }
 Client::Result Client::Read(Target target, std::string query, const CallOptions& options) {
-  return impl_->Await(target.slot, /*write=*/false, std::move(query), options);
+  return impl_->Await({.slot = target.slot, .data = std::move(query)}, options);
+}
+absl::Status Client::ReadAll(const std::string& query,
+                             absl::FunctionRef<bool(SlotId slot, std::string answer)> visit,
+                             const CallOptions& options) {
+  for (uint32_t next = 0; next < kSlotCount;) {
+    const SlotId first{static_cast<uint16_t>(next)};
+    CLUSTERKIT_ASSIGN_OR_RETURN(
+        const std::string text,
+        impl_->Await({.slot = first, .data = query, .page = true}, options));
+    CLUSTERKIT_ASSIGN_OR_RETURN(client::Page page, client::ParsePage(text, first));
+    for (auto& [slot, answer] : page.answers) {
+      if (!visit(slot, std::move(answer))) return absl::OkStatus();
+    }
+    next = page.next;
+  }
+  return absl::OkStatus();
 }
 absl::StatusOr<Client::Owner> Client::OwnerOf(Target target, const CallOptions& options) {
-  CLUSTERKIT_ASSIGN_OR_RETURN(const std::string text, impl_->Await(target.slot, /*write=*/false, "",
-                                                                   options, /*owner=*/true));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const std::string text,
+                              impl_->Await({.slot = target.slot, .owner = true}, options));
   return client::ParseOwner(text);
 }
 absl::Status Client::WriteAsync(Target target, std::string record, Done done,
                                 const CallOptions& options) {
-  return impl_->Submit(target.slot, /*write=*/true, std::move(record), std::move(done), options);
+  return impl_->Submit(
+      {.slot = target.slot, .write = true, .data = std::move(record), .done = std::move(done)},
+      options);
 }
 absl::Status Client::ReadAsync(Target target, std::string query, Done done,
                                const CallOptions& options) {
-  return impl_->Submit(target.slot, /*write=*/false, std::move(query), std::move(done), options);
+  return impl_->Submit({.slot = target.slot, .data = std::move(query), .done = std::move(done)},
+                       options);
 }
 
 }  // namespace clusterkit

@@ -17,8 +17,9 @@ Options TransportOptions(const ClientCoreOptions& core) {
   options.node_timeout = std::min(core.silence_timeout, absl::Hours(1));  // Limits a dial.
   options.max_frame_bytes = 2 * FramedStream::kMaxAnswerBytes;
   // A queue holds more than the open calls only if its node has stopped reading.
-  options.max_link_queue_bytes = options.max_frame_bytes + std::min(core.max_call_bytes, kPlenty) +
-                                 std::min(core.max_calls, kPlenty) * kEnvelopeBytes;
+  const size_t calls = std::min(core.max_calls, kPlenty) + std::min(core.max_waiters, kPlenty);
+  options.max_link_queue_bytes =
+      options.max_frame_bytes + 2 * std::min(core.max_call_bytes, kPlenty) + calls * kEnvelopeBytes;
   return options;
 }
 

@@ -4,7 +4,17 @@
 #include <set>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "base/printable.h"
+#include "clusterkit/describe.h"
+
 namespace clusterkit::client {
+
+std::string Quote(const KnownNode& node, std::string_view words) {
+  constexpr size_t kMaxReasonBytes = 512;
+  return PrintableAscii(
+      absl::StrCat(Describe(node.address), ": ", std::string(words.substr(0, kMaxReasonBytes))));
+}
 
 Directory::Directory(const std::vector<Endpoint>& seeds) : leaders_(kSlotCount) {
   for (const Endpoint& seed : seeds) {
@@ -41,15 +51,33 @@ KnownNode& Directory::NextInTurn() {
   return next->second;
 }
 
+std::span<KnownNode* const> Directory::CopiesOf(SlotId slot) const {
+  const auto run = std::ranges::partition_point(
+      copies_, [slot](const auto& other) { return other.first.last < slot; });
+  if (run == copies_.end() || slot < run->first.first) return {};
+  return run->second;
+}
+
 void Directory::Learn(const Table& table, const KnownNode& teller) {
   std::vector<KnownNode*> listed;
   listed.reserve(table.nodes.size());
   for (const Endpoint& address : table.nodes) listed.push_back(Add(address, &teller));
-  for (const auto& [slots, node] : table.runs) {
+  listed_ = listed.size();
+  for (size_t i = 0; i < listed.size(); ++i) {
+    if (listed[i] != nullptr) listed[i]->zone = i < table.zones.size() ? table.zones[i] : "";
+  }
+  copies_.clear();
+  for (const auto& [slots, node, replicas] : table.runs) {
     if (node >= listed.size() || slots.last < slots.first || slots.last.value >= kSlotCount)
       continue;
     std::fill(leaders_.begin() + slots.first.value, leaders_.begin() + slots.last.value + 1,
               listed[node]);
+    std::vector<KnownNode*> copies = {listed[node]};
+    for (const uint32_t replica : replicas)
+      copies.push_back(replica < listed.size() ? listed[replica] : nullptr);
+    std::erase(copies, nullptr);
+    std::ranges::sort(copies, {}, &KnownNode::address);
+    copies_.emplace_back(slots, std::move(copies));
   }
   if (nodes_.size() > listed.size() + seeds_) ForgetAllBut(listed);
 }

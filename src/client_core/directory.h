@@ -6,7 +6,9 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -19,6 +21,7 @@ struct KnownNode {
   bool ready() const { return hello.has_value(); }
 
   Endpoint address;
+  std::string zone;
   bool seed = false;
   std::optional<LinkId> link;
   std::optional<Hello> hello;  // Of this link. Requests wait for it.
@@ -32,6 +35,9 @@ struct KnownNode {
   Instant dial_at = Instant::InfinitePast();  // Not before.
 };
 
+// The words of a node, with its address, fit for a log.
+std::string Quote(const KnownNode& node, std::string_view words);
+
 // Pointers to nodes are valid until the next Learn().
 class Directory {
  public:
@@ -44,6 +50,9 @@ class Directory {
   KnownNode* LeaderOf(SlotId slot) const { return leaders_[slot.value]; }
   KnownNode* Find(LinkId link) const;
   KnownNode* AnyReady() const;
+  // The leader and its replicas by the last table, in an order that a handover does not change.
+  std::span<KnownNode* const> CopiesOf(SlotId slot) const;
+  size_t listed() const { return listed_; }  // The nodes of the last table.
   // Each call gives another node, in a circle.
   KnownNode& NextInTurn();
   const std::map<LinkId, KnownNode*>& linked() const { return linked_; }
@@ -62,10 +71,11 @@ class Directory {
 
   std::map<Endpoint, KnownNode> nodes_;  // Never empty, since seeds stay.
   std::map<LinkId, KnownNode*> linked_;
-  std::vector<KnownNode*> leaders_;  // By slot.
-  Endpoint turn_;                    // Of the node that NextInTurn() gave last.
+  std::vector<KnownNode*> leaders_;                                    // By slot.
+  std::vector<std::pair<SlotRange, std::vector<KnownNode*>>> copies_;  // Ascending.
+  Endpoint turn_;  // Of the node that NextInTurn() gave last.
   uint64_t links_made_ = 0;
-  size_t seeds_ = 0;
+  size_t seeds_ = 0, listed_ = 0;
 };
 
 }  // namespace clusterkit::client

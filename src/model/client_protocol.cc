@@ -11,6 +11,23 @@
 #include "clusterkit/node_details.h"
 
 namespace clusterkit::client {
+namespace {
+
+constexpr size_t kPageSlotBytes = 2, kPageLengthBytes = 4;
+
+void AppendBigEndian(std::string& text, size_t value, size_t bytes) {
+  while (bytes > 0) text.push_back(static_cast<char>(value >> (8 * --bytes)));
+}
+
+// REQUIRES: `text` has so many bytes.
+uint32_t TakeBigEndian(std::string_view& text, size_t bytes) {
+  uint32_t value = 0;
+  for (const char byte : text.substr(0, bytes)) value = value << 8 | static_cast<uint8_t>(byte);
+  text.remove_prefix(bytes);
+  return value;
+}
+
+}  // namespace
 
 std::string FormatOwner(const Owner& owner) {
   std::string text = absl::StrCat(owner.address.host, "\n", owner.address.port, "\n",
@@ -36,6 +53,35 @@ absl::StatusOr<Owner> ParseOwner(std::string_view text) {
     owner.metadata.insert(
         std::pair<std::string, std::string>(absl::StrSplit(lines[i], absl::MaxSplits('=', 1))));
   return owner;
+}
+
+std::string FormatPage(const Page& page) {
+  std::string text;
+  AppendBigEndian(text, page.next, kPageSlotBytes);
+  for (const auto& [slot, answer] : page.answers) {
+    AppendBigEndian(text, slot.value, kPageSlotBytes);
+    AppendBigEndian(text, answer.size(), kPageLengthBytes);
+    text += answer;
+  }
+  return text;
+}
+
+absl::StatusOr<Page> ParsePage(std::string_view text, SlotId first) {
+  const auto malformed = [] { return absl::InvalidArgumentError("the node's page is malformed"); };
+  if (text.size() < kPageSlotBytes) return malformed();
+  Page page{.next = TakeBigEndian(text, kPageSlotBytes)};
+  if (page.next <= first.value || page.next > kSlotCount) return malformed();
+  for (uint32_t least = first.value; !text.empty();) {
+    if (text.size() < kPageSlotBytes + kPageLengthBytes) return malformed();
+    const uint32_t slot = TakeBigEndian(text, kPageSlotBytes);
+    const uint32_t length = TakeBigEndian(text, kPageLengthBytes);
+    if (slot < least || slot >= page.next || length == 0 || length > text.size())
+      return malformed();
+    page.answers.emplace_back(SlotId{static_cast<uint16_t>(slot)}, text.substr(0, length));
+    text.remove_prefix(length);
+    least = slot + 1;
+  }
+  return page;
 }
 
 }  // namespace clusterkit::client

@@ -49,7 +49,11 @@ class Store final : public RocksStore {
   }
 
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
-    const Data data(this, slot);
+    return ReadAt(slot, query, absl::UnixEpoch());
+  }
+
+  absl::StatusOr<std::string> ReadAt(SlotId slot, std::string_view query, absl::Time now) override {
+    const Data data(this, slot, now);
     std::string answer = program_.answer(data, query);
     CLUSTERKIT_RETURN_IF_ERROR(failure_);
     return answer;

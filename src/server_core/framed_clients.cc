@@ -18,6 +18,8 @@ ClientGateway::Limits GatewayLimits(const ServerOptions& options) {
   limits.max_answer_bytes = std::min(limits.max_answer_bytes, queue / 2);
   limits.max_unread_bytes = queue / 4;
   limits.max_requests_per_second = options.max_client_rate;
+  limits.max_waiters = options.max_waiters;
+  limits.max_waiter_bytes = options.max_waiter_bytes;
   return limits;
 }
 

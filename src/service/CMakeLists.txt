@@ -44,10 +44,12 @@ clusterkit_library(service
     replication/leader.cc
     replication/leader_grants.cc
     replication/leader_notices.cc
+    replication/leader_reads.cc
     replication/leader_requests.cc
     replication/message.cc
     replication/peer_links.cc
     replication/primary_role.cc
+    replication/replica_reads.cc
     replication/restart_check.cc
     replication/shard_replica.cc
     replication/shard_service.cc
@@ -58,7 +60,9 @@ clusterkit_library(service
     requests/read_policy.cc
     requests/replies.cc
     requests/request_queue.cc
+    requests/slot_table.cc
     requests/traffic.cc
+    requests/waiters.cc
     service.cc
     single/founding.cc
     single/guest.cc

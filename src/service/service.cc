@@ -248,6 +248,14 @@ void Service::Write(SlotId slot, std::string record, Safety safety, Done done) {
 void Service::Read(SlotId slot, std::string query, Safety safety, Done done) {
   impl_->Submit({false, slot, std::move(query), safety, std::move(done), impl_->counts(false)});
 }
+void Service::Submit(ClientRead read) {
+  // The time that a read waits for a change is no latency.
+  const bool waits = std::holds_alternative<WaitingRead>(read.kind);
+  Request request(false, read.slot, std::move(read.query), Safety::kSafe, std::move(read.done),
+                  waits ? nullptr : impl_->counts(false));
+  request.kind = std::make_unique<SpecialRead>(std::move(read.kind));
+  impl_->Submit(std::move(request));
+}
 void Service::WriteOnce(SlotId slot, std::string record, Safety safety, const RequestId& id,
                         absl::AnyInvocable<void(Receipt)> done) {
   if (id.client == 0 || id.answered_below > id.number) {

@@ -64,6 +64,7 @@ clusterkit_library(sim
     servers/group_run.cc
     servers/guest_room.cc
     servers/load.cc
+    servers/load_reads.cc
     servers/operator.cc
     servers/record_watch.cc
     servers/registers.cc

@@ -51,9 +51,10 @@ absl::StatusOr<std::string> WithBallast::Apply(const Change& record) {
   return SizeOf(record.slot);
 }
 
-absl::StatusOr<std::string> WithBallast::Read(SlotId slot, std::string_view query) {
+absl::StatusOr<std::string> WithBallast::ReadAt(SlotId slot, std::string_view query,
+                                                absl::Time now) {
   const auto asked = Unmarked(query);
-  if (!asked) return machine_->Read(slot, query);
+  if (!asked) return machine_->ReadAt(slot, query, now);
   if (asked->second == UINT64_MAX) return absl::InvalidArgumentError(kBadRequest);
   if (asked->second != UINT64_MAX - 1) return SizeOf(slot);
   return std::to_string(sessions_.contains(slot) ? sessions_[slot].left : 0);

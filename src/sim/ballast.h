@@ -34,7 +34,10 @@ class WithBallast : public StateMachine {
   static std::string Sessions(uint64_t count) { return Record(count, UINT64_MAX - 1); }
 
   absl::StatusOr<std::string> Apply(const Change& record) override;
-  absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override;
+  absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
+    return ReadAt(slot, query, absl::UnixEpoch());
+  }
+  absl::StatusOr<std::string> ReadAt(SlotId slot, std::string_view query, absl::Time now) override;
   absl::Time NextWake(SlotId slot) override;
   absl::Status Wake(const Change& record) override;
   Pieces Copy(SlotId slot) override;

@@ -71,8 +71,9 @@ absl::Status MachineOnDisk::Wake(const Change& record) {
   return machine_->Wake(record);
 }
 
-absl::StatusOr<std::string> MachineOnDisk::Read(SlotId slot, std::string_view query) {
-  return machine_->Read(slot, query);
+absl::StatusOr<std::string> MachineOnDisk::ReadAt(SlotId slot, std::string_view query,
+                                                  absl::Time now) {
+  return machine_->ReadAt(slot, query, now);
 }
 
 StateMachine::Pieces MachineOnDisk::Copy(SlotId slot) { return machine_->Copy(slot); }

@@ -41,7 +41,10 @@ class MachineOnDisk : public StateMachine {
   bool RollBack();
 
   absl::StatusOr<std::string> Apply(const Change& record) override;
-  absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override;
+  absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
+    return ReadAt(slot, query, absl::UnixEpoch());
+  }
+  absl::StatusOr<std::string> ReadAt(SlotId slot, std::string_view query, absl::Time now) override;
   Pieces Copy(SlotId slot) override;
   absl::Status Restore(const Change& piece, bool first) override;
   // Disks without a log do not tell, so that both ways to begin a copy are simulated.

@@ -49,12 +49,13 @@ void SimulatedPort::Listener::OnLinkDown(LinkId link, LinkDownCause /*cause*/,
 }
 
 SimulatedClient::SimulatedClient(Cluster& cluster, const Name& machine,
-                                 const std::vector<Name>& seeds, uint64_t random, uint16_t number)
+                                 const std::vector<Name>& seeds, uint64_t random, uint16_t number,
+                                 const ClientCoreOptions& options)
     : cluster_(cluster), name_(machine), transport_(cluster.NewTransport(machine)) {
   std::vector<Endpoint> addresses;
   addresses.reserve(seeds.size());
   for (const Name& seed : seeds) addresses.push_back({seed, ClientEndpoint(0).port});
-  auto core = ClientCore::Create(addresses, {}, random);
+  auto core = ClientCore::Create(addresses, options, random);
   CLUSTERKIT_CHECK(core.ok());
   core_ = *std::move(core);
   // A transport dials only once it listens.

@@ -62,7 +62,7 @@ class SimulatedClient : private Transport::Handler {
   // `seeds` are the names of nodes, present or future, and not empty. Clients of one machine differ
   // in `number`. REQUIRES: a process runs on the machine.
   SimulatedClient(Cluster& cluster, const Name& machine, const std::vector<Name>& seeds,
-                  uint64_t random, uint16_t number = 0);
+                  uint64_t random, uint16_t number = 0, const ClientCoreOptions& options = {});
 
   // As ClientCore::Submit(). The deadline is on the machine's clock.
   absl::Status Submit(ClientCore::Call call);

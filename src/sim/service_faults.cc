@@ -22,10 +22,11 @@ absl::StatusOr<std::string> FaultyMachine::Apply(const Change& record) {
   return machine_->Apply(record);
 }
 
-absl::StatusOr<std::string> FaultyMachine::Read(SlotId slot, std::string_view query) {
+absl::StatusOr<std::string> FaultyMachine::ReadAt(SlotId slot, std::string_view query,
+                                                  absl::Time now) {
   Spend();
   if (faults_->calls_fail) return absl::InternalError("input/output error");
-  return machine_->Read(slot, query);
+  return machine_->ReadAt(slot, query, now);
 }
 
 StateMachine::Pieces FaultyMachine::Copy(SlotId slot) {

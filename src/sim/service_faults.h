@@ -41,7 +41,10 @@ class FaultyMachine : public StateMachine {
   absl::Duration longest_busy() const { return longest_busy_; }
 
   absl::StatusOr<std::string> Apply(const Change& record) override;
-  absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override;
+  absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
+    return ReadAt(slot, query, absl::UnixEpoch());
+  }
+  absl::StatusOr<std::string> ReadAt(SlotId slot, std::string_view query, absl::Time now) override;
   Pieces Copy(SlotId slot) override;
   absl::Status Restore(const Change& piece, bool first) override;
   bool IsEmpty() override { return machine_->IsEmpty(); }

@@ -4,6 +4,7 @@
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/wire_format_lite.h>
 
+#include <algorithm>
 #include <climits>
 #include <utility>
 
@@ -19,7 +20,7 @@ using google::protobuf::Arena;
 using google::protobuf::internal::WireFormatLite;
 using google::protobuf::io::CodedInputStream;
 
-constexpr size_t kMaxHostBytes = 255;
+constexpr size_t kMaxHostBytes = 255, kMaxZoneBytes = 512;
 constexpr int kListField = 1;  // Of requests, and of answers.
 static_assert(pb::Requests::kRequestsFieldNumber == kListField &&
               pb::Answers::kAnswersFieldNumber == kListField);
@@ -89,11 +90,14 @@ absl::StatusOr<Endpoint> GetAddress(const pb::Address& in) {
 
 void PutTable(Table table, pb::Table& out) {
   for (Endpoint& node : table.nodes) PutAddress(std::move(node), *out.add_nodes());
+  for (size_t i = 0; i < std::min(table.zones.size(), table.nodes.size()); ++i)
+    out.mutable_nodes(static_cast<int>(i))->set_zone(std::move(table.zones[i]));
   for (const Table::Run& run : table.runs) {
     pb::Run& added = *out.add_runs();
     added.set_first(run.slots.first.value);
     added.set_last(run.slots.last.value);
     added.set_node(run.node);
+    added.mutable_replicas()->Add(run.replicas.begin(), run.replicas.end());
   }
 }
 
@@ -101,17 +105,23 @@ absl::StatusOr<Table> GetTable(const pb::Table& in) {
   Table table;
   for (const pb::Address& node : in.nodes()) {
     CLUSTERKIT_ASSIGN_OR_RETURN(table.nodes.emplace_back(), GetAddress(node));
+    if (node.zone().empty() || node.zone().size() > kMaxZoneBytes) continue;
+    table.zones.resize(table.nodes.size());
+    table.zones.back() = node.zone();
   }
+  const auto is_unlisted = [&](uint32_t node) { return node >= table.nodes.size(); };
   uint32_t next = 0;
   for (const pb::Run& run : in.runs()) {
     if (run.first() < next || run.last() < run.first() || run.last() >= kSlotCount ||
-        run.node() >= table.nodes.size()) {
+        is_unlisted(run.node()) || run.replicas_size() > static_cast<int>(kMaxRunReplicas) ||
+        std::any_of(run.replicas().begin(), run.replicas().end(), is_unlisted)) {
       return absl::InvalidArgumentError("a run of slots is out of order, or out of range");
     }
     next = run.last() + 1;
     table.runs.push_back(
         {{SlotId{static_cast<uint16_t>(run.first())}, SlotId{static_cast<uint16_t>(run.last())}},
-         run.node()});
+         run.node(),
+         {run.replicas().begin(), run.replicas().end()}});
   }
   return table;
 }
@@ -139,6 +149,17 @@ std::string Encode(Requests requests) {
     added.set_owner(request.owner);
     added.set_once(request.since.has_value());
     if (request.since) added.set_since(absl::ToUnixNanos(*request.since));
+    if (request.until_not) {
+      added.set_until_not(*std::move(request.until_not));
+      added.set_wait_ms(static_cast<uint32_t>(
+          std::clamp<int64_t>(absl::ToInt64Milliseconds(request.wait), 1, UINT32_MAX)));
+    }
+    if (request.max_age) {
+      added.set_at_replica(true);
+      added.set_max_age_us(
+          static_cast<uint64_t>(std::max<int64_t>(absl::ToInt64Microseconds(*request.max_age), 0)));
+    }
+    added.set_page(request.page);
   }
   out.set_client(requests.client);
   out.set_answered_below(requests.answered_below);
@@ -161,6 +182,13 @@ absl::StatusOr<Requests> DecodeRequests(std::string_view frame) {
     added.fast = request.fast();
     added.owner = request.owner();
     if (request.once()) added.since = absl::FromUnixNanos(request.since());
+    if (request.wait_ms() != 0) {
+      added.until_not = std::move(*request.mutable_until_not());
+      added.wait = absl::Milliseconds(request.wait_ms());
+    }
+    if (request.at_replica())
+      added.max_age = absl::Microseconds(std::min<uint64_t>(request.max_age_us(), INT64_MAX));
+    added.page = request.page();
   }
   return requests;
 }
@@ -188,6 +216,7 @@ std::string Encode(Answers answers) {
     out.mutable_hello()->set_max_request_bytes(answers.hello->max_request_bytes);
     out.mutable_hello()->set_max_frame_bytes(answers.hello->max_frame_bytes);
     out.mutable_hello()->set_names_owners(answers.hello->names_owners);
+    out.mutable_hello()->set_extends_reads(answers.hello->extends_reads);
   }
   if (answers.table) PutTable(*std::move(answers.table), *out.mutable_table());
   out.set_lacks_once(answers.lacks_once);
@@ -222,7 +251,7 @@ absl::StatusOr<Answers> DecodeAnswers(std::string_view frame) {
   if (in->has_hello()) {
     const pb::Hello& hello = in->hello();
     answers.hello = {hello.cluster_name(), hello.max_request_bytes(), hello.max_frame_bytes(),
-                     hello.names_owners()};
+                     hello.names_owners(), hello.extends_reads()};
   }
   if (in->has_table()) {
     CLUSTERKIT_ASSIGN_OR_RETURN(answers.table, GetTable(in->table()));

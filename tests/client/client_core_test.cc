@@ -34,8 +34,9 @@ struct Fixture {
     uint64_t answered_below;
   };
 
-  explicit Fixture(const ClientCoreOptions& options = {})
-      : core(ClientCore::Create({{"h", 1}, {"h", 2}}, options, 1).value()) {
+  explicit Fixture(const ClientCoreOptions& options = {}, bool new_nodes = true)
+      : core(ClientCore::Create({{"h", 1}, {"h", 2}}, options, 1).value()),
+        extends_reads(new_nodes) {
     Pass(Milliseconds(1));
   }
 
@@ -48,6 +49,11 @@ struct Fixture {
     absl::Status status = core->Submit(call);
     poll_at = now;
     return status;
+  }
+  absl::Status Submit(ClientCore::Call call) {
+    call.done = [this](const ClientCore::Result& result) { results.push_back(result); };
+    poll_at = now;
+    return core->Submit(call);
   }
   void Tell(uint16_t port, Answers answers) {
     answers.time = kNoon + now.since_origin;
@@ -96,7 +102,8 @@ struct Fixture {
       if (dead.contains(to.port)) {
         Kill(to.port);
       } else if (!silent.contains(to.port)) {
-        Tell(to.port, {.hello = Hello{names[to.port], 1000, 2000}, .table = table});
+        Tell(to.port,
+             {.hello = Hello{names[to.port], 1000, 2000, false, extends_reads}, .table = table});
       }
     }
     for (auto& [link, sent] : effects.sends) {
@@ -122,6 +129,7 @@ struct Fixture {
   }
 
   std::unique_ptr<ClientCore> core;
+  bool extends_reads;
   Instant now{Seconds(100)};
   Instant poll_at = now;
   uint16_t leader = 1;
@@ -290,6 +298,65 @@ TEST_CASE("Calls past a limit are refused at once, by its name") {
   f.Reply(Kind::kLimited, {.text = "slow down"});
   CHECK(f.Failed(absl::StatusCode::kResourceExhausted, "slow down"));
   CHECK(f.Submit().ok());
+}
+
+TEST_CASE("Reads that wait take no room from other calls, and keep no answer remembered") {
+  Fixture f({.max_calls = 1, .max_waiters = 2});
+  for (int i = 0; i < 2; ++i)
+    CHECK(f.Submit({.slot = kSlot, .deadline = f.now + Seconds(90), .until_not = "a"}).ok());
+  CHECK(absl::StrContains(f.Submit({.slot = kSlot, .until_not = "a"}).message(), "max_waiters"));
+  CHECK(f.Next().request.wait == kLongestWait);
+  f.Reply(Kind::kDone, {.text = "a"});  // The node's time is up.
+  CHECK(f.Next().request.until_not == "a");
+  CHECK(f.Submit().ok());
+  CHECK(f.Reply(Kind::kDone).answered_below == 3);
+  f.frames = 0;
+  f.Pass(Seconds(10));
+  CHECK(f.frames <= 10 * 2 * 3);  // Two frames a second for each node.
+  CHECK(f.arrivals.empty());
+  f.Pass(Seconds(80));
+  CHECK(f.results.size() == 3);
+  CHECK(f.Failed(absl::StatusCode::kDeadlineExceeded, "no other answer"));
+}
+
+TEST_CASE("A call is refused in words if its options contradict, or the node is too old") {
+  Fixture f({}, /*new_nodes=*/false);
+  CHECK(absl::IsInvalidArgument(f.Submit({.slot = kSlot, .write = true, .until_not = ""})));
+  CHECK(absl::IsInvalidArgument(f.Submit({.slot = kSlot, .fast = true, .max_age = Seconds(1)})));
+  CHECK(absl::IsInvalidArgument(f.Submit({.slot = kSlot, .until_not = "", .page = true})));
+  CHECK(absl::IsInvalidArgument(f.Submit({.slot = kSlot, .max_age = Seconds(-1)})));
+  const bool page = GENERATE(false, true);
+  CHECK(f.Submit(page ? ClientCore::Call{.slot = kSlot, .page = true}
+                      : ClientCore::Call{.slot = kSlot, .until_not = ""})
+            .ok());
+  f.Pass(Milliseconds(100));
+  CHECK(f.Failed(absl::StatusCode::kUnimplemented, "upgrade"));
+  CHECK(f.Submit({.slot = kSlot, .max_age = Seconds(1)}).ok());
+  CHECK(f.Reply(Kind::kDone).port == f.leader);
+}
+
+TEST_CASE("The new kinds of read survive their encoding, and a malformed page is refused") {
+  const Requests requests{{{.number = 1, .slot = kSlot, .until_not = "", .wait = Seconds(2)},
+                           {.number = 2, .slot = kSlot, .max_age = absl::ZeroDuration()},
+                           {.number = 3, .slot = kSlot, .page = true}}};
+  CHECK(DecodeRequests(Encode(requests)).value() == requests);
+  Answers answers{.table = Table{{{"h", 1}, {"h", 2}}, {{{kSlot, kSlot}, 0, {1}}}, {"", "b"}}};
+  CHECK(DecodeAnswers(Encode(answers)).value() == answers);
+  const auto decodes = [](std::vector<uint32_t> replicas) {
+    const Table table{{{"h", 1}}, {{{kSlot, kSlot}, 0, std::move(replicas)}}};
+    return DecodeAnswers(Encode(Answers{.table = table})).ok();
+  };
+  CHECK(decodes(std::vector<uint32_t>(kMaxRunReplicas)));
+  CHECK_FALSE(decodes(std::vector<uint32_t>(kMaxRunReplicas + 1)));
+  CHECK_FALSE(decodes({1}));
+
+  const Page page{{{kSlot, "a"}, {SlotId{300}, std::string(300, '\xff')}}, kSlotCount};
+  const std::string text = FormatPage(page);
+  CHECK(ParsePage(text, kSlot).value() == page);
+  CHECK_FALSE(ParsePage(text, SlotId{8}).ok());
+  CHECK_FALSE(ParsePage(text.substr(0, text.size() - 1), kSlot).ok());
+  CHECK_FALSE(ParsePage(FormatPage({{}, kSlot.value}), kSlot).ok());
+  CHECK_FALSE(ParsePage(FormatPage({{{kSlot, "a"}, {kSlot, "b"}}, 9}), kSlot).ok());
 }
 
 TEST_CASE("A node of another cluster at a known address gets no request") {

@@ -197,6 +197,28 @@ TEST_CASE("A client past the server's rate is refused by name, and nothing is wr
   CHECK(node.Connect()->Read("a", "").value_or("").size() == written);
 }
 
+TEST_CASE("A thread waits for another's write, and ReadAll streams more than an answer may have") {
+  const OneNode node;
+  const auto client = node.Connect();
+  auto waiting =
+      std::async(std::launch::async, [&] { return client->Read("a", "", {.until_not = ""}); });
+  CHECK(IsError(client->Read("a", "", {.timeout = absl::Seconds(1), .until_not = ""}).status(),
+                absl::StatusCode::kDeadlineExceeded, "deadline"));
+  CHECK(client->Write("a", "x").ok());
+  CHECK(waiting.get().value_or("") == "x");
+
+  size_t slots = 0;
+  const auto visit = [&](SlotId slot, const std::string& answer) {
+    return slot.value == slots++ && answer.size() == 1000;
+  };
+  CHECK(client->ReadAll("1000", visit) == absl::OkStatus());
+  CHECK(slots == kSlotCount);
+  slots = 0;
+  CHECK(client->ReadAll("1", visit) == absl::OkStatus());
+  CHECK(slots == 1);
+  CHECK(absl::IsOutOfRange(client->ReadAll("9000000", visit)));
+}
+
 TEST_CASE("A client works in a cluster without a record") {
   ServerOptions options = ForClients();
   options.node.allow_record = false;

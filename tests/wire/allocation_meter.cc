@@ -11,12 +11,13 @@ namespace {
 
 std::atomic<ptrdiff_t> live{0};
 std::atomic<ptrdiff_t> most{0};
-std::atomic<size_t> calls{0};
+std::atomic<size_t> calls{0}, bytes{0};
 
 void* Allocate(size_t size) {
   void* block = std::malloc(size);
   if (block == nullptr) throw std::bad_alloc();
   ++calls;
+  bytes += size;
   const ptrdiff_t now = live += static_cast<ptrdiff_t>(malloc_usable_size(block));
   if (now > most) most = now;
   return block;
@@ -41,11 +42,14 @@ void operator delete[](void* block, size_t) noexcept { Free(block); }
 
 namespace clusterkit::testing {
 
-AllocationMeter::AllocationMeter() : start_(live), calls_before_(calls) { most = start_; }
+AllocationMeter::AllocationMeter() : start_(live), calls_before_(calls), bytes_before_(bytes) {
+  most = start_;
+}
 size_t AllocationMeter::held() const {
   return static_cast<size_t>(std::max<ptrdiff_t>(live - start_, 0));
 }
 size_t AllocationMeter::allocations() const { return calls - calls_before_; }
+size_t AllocationMeter::total() const { return bytes - bytes_before_; }
 size_t AllocationMeter::peak() const { return static_cast<size_t>(most - start_); }
 
 }  // namespace clusterkit::testing

@@ -14,10 +14,11 @@ class AllocationMeter {
   size_t held() const;
   size_t peak() const;
   size_t allocations() const;  // Since construction.
+  size_t total() const;        // Their bytes.
 
  private:
   ptrdiff_t start_;
-  size_t calls_before_;
+  size_t calls_before_, bytes_before_;
 };
 
 }  // namespace clusterkit::testing

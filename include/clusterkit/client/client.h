@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -40,23 +41,34 @@ struct CallOptions {
   std::optional<absl::Duration> timeout = {};
   // As Safety::kFast: the leader answers without the other copies, so a failover may undo a write.
   bool fast = false;
+  // A read may have one of the next two, and is then not `fast`.
+  //
+  // The read waits until its answer differs from this, and otherwise ends with DeadlineExceeded.
+  // The query runs again after each write to its slot and each StateMachine::Wake. A change that is
+  // undone at once may be missed. This text and the query together must fit into a request.
+  std::optional<std::string> until_not = {};
+  // A replica may answer, in ClientCoreOptions::zone if possible. The answer shows committed writes
+  // only: at least those acknowledged so long before the call, and those that this client has made
+  // or seen. Zero or more; may be infinite.
+  std::optional<absl::Duration> max_age = {};
 };
 
 // Thread-safe, and meant to be shared: it has one thread, and one connection to each node in use.
 //
 // A call follows moves and failovers, and is repeated until its timeout; a write still counts once.
-// A call sees all safe writes that had returned when it began. Calls that are open at the same time
-// may take effect in any order, even if one thread made them.
+// Without `max_age`, a call sees all safe writes that had returned when it began. Calls that are
+// open at the same time may take effect in any order, even if one thread made them.
 //
 // Errors:
 //   Unknown             a write may have been executed, or may still be
 // After all others nothing was changed:
 //   DeadlineExceeded    the message says what the last attempt met
-//   InvalidArgument     the request is too large
-//   ResourceExhausted   a limit of rate, here or at the server, or full disks; the message says
+//   InvalidArgument     the request is too large, or its options contradict each other
+//   ResourceExhausted   a limit, here or at the server, or full disks; the message says which
 //   OutOfRange          the answer to a read is too long
 //   Cancelled           the client was destroyed
 //   FailedPrecondition  a blocking call was made from a callback
+//   Unimplemented       the node is of an earlier release, which lacks this kind of call
 //   any code            the state machine has failed the request with it
 class Client {
  public:
@@ -87,6 +99,14 @@ class Client {
   // Has the state machine apply a record, or answer a query, and waits for the result.
   Result Write(Target target, std::string record, const CallOptions& options = {});
   Result Read(Target target, std::string query, const CallOptions& options = {});
+
+  // Runs a query in each slot once, also while slots move, and gives the answers that are not empty
+  // to `visit`: ascending, on the caller's thread, until it returns false. The answers come in
+  // pages of one shard and about 256 KiB. Each page is a safe read with a timeout of its own, so
+  // the whole is no snapshot. After an error the slots before the failed one have been visited.
+  absl::Status ReadAll(const std::string& query,
+                       absl::FunctionRef<bool(SlotId slot, std::string answer)> visit,
+                       const CallOptions& options = {});
 
   // Asks who holds the grant of a slot, in a Group or a service: see grant.h. The owner itself
   // answers, so the call waits while the slot has none. Unimplemented: a node is of release 0.2.

@@ -46,7 +46,7 @@ class SlotData {
       absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const = 0;
   virtual void Put(std::string_view key, std::string_view value) = 0;
   virtual void Delete(std::string_view key) = 0;
-  // Of the record that is executed; see StateMachine::Change::time. The Unix epoch in a query.
+  // Of the record that is executed, or of the query; see StateMachine::Change::time and ReadAt.
   virtual absl::Time time() const { return absl::UnixEpoch(); }
 };
 

@@ -120,6 +120,7 @@ struct ServerOptions {
   // that exists already it has no effect. See docs/backup.md.
   std::string restore = {};
   // Requests a second on each connection of such a client. More are refused. 0: no limit.
+  // Reads that wait have as many of their own, and more of them are only delayed.
   uint32_t max_client_rate = 0;
   // False: SIGTERM and SIGINT are left to the program, which calls Server::Stop().
   bool handle_signals = true;
@@ -129,6 +130,10 @@ struct ServerOptions {
   // FromCommandLine() notes its own choice of Options::node_timeout here. While `node` has that
   // value, the program counts as having chosen none: see Options::quick_detection.
   std::optional<absl::Duration> default_node_timeout = std::nullopt;
+  // Reads that wait (CallOptions::until_not), of all clients together, and the bytes of their
+  // queries and answers. One connection may have half of each, rounded up. More are refused.
+  size_t max_waiters = 100000;
+  size_t max_waiter_bytes = size_t{64} << 20;
 };
 
 // But for StateMachines::ApplyThreads and the waits for disks, everything

@@ -8,7 +8,9 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "clusterkit/client_protocol.h"
@@ -36,6 +38,9 @@ class ClientGateway {
     size_t max_unread_bytes = size_t{4} << 20;
     // Of each connection, which may use those of one second at once. 0: no limit.
     uint32_t max_requests_per_second = 0;
+    // See ServerOptions. Reads that wait do not count as open requests.
+    size_t max_waiters = 100000;
+    size_t max_waiter_bytes = size_t{64} << 20;
   };
 
   // None but the last is null, and none calls the gateway.
@@ -71,7 +76,11 @@ class ClientGateway {
     bool hello_due = true;
     bool table_due = true;
     size_t open_requests = 0, open_bytes = 0;
+    // The numbers of the reads that wait. Shards drop those reads when this is gone.
+    std::shared_ptr<std::set<uint64_t>> waiters = std::make_shared<std::set<uint64_t>>();
+    size_t waiter_bytes = 0;
     Instant rate_used_until = Instant::InfinitePast();
+    Instant rate_of_waiters_used_until = Instant::InfinitePast();
   };
 
   std::optional<client::Answer> Refusal(LinkId link, Peer& peer, const client::Request& request,
@@ -79,8 +88,12 @@ class ClientGateway {
   client::Answer NameOwner(const client::Request& request) const;
   absl::Time Time() const { return service_ != nullptr ? service_->time() : absl::UnixEpoch(); }
   void Execute(LinkId link, const client::Requests& from, client::Request& request);
+  void Wait(LinkId link, Peer& peer, client::Request& request, Instant now);
   enum class Call : uint8_t { kRead, kWrite, kWriteOnce };
   void OnReceipt(LinkId link, uint64_t number, Call call, size_t bytes, Receipt receipt);
+  // What is sent instead of an answer of so many bytes, if anything.
+  std::optional<client::Answer> Substitute(LinkId link, const Peer& peer, uint64_t number,
+                                           Call call, size_t bytes) const;
   void CountOpen(LinkId link, Peer& peer, size_t bytes);
   bool IsBehind(LinkId link, const Peer& peer) const;
   void Add(LinkId link, Peer& peer, client::Answer answer);
@@ -93,6 +106,7 @@ class ClientGateway {
   const Limits limits_;
   const Ports ports_;
   std::map<LinkId, Peer> peers_;
+  size_t waiters_ = 0, waiter_bytes_ = 0;  // Also those of closed links, until shards drop them.
   std::vector<LinkId> to_flush_;
   uint64_t view_version_ = 0;
   std::vector<Endpoint> addresses_;  // Of the nodes in that view.

@@ -402,6 +402,11 @@ class Service : public Observer {
   ServiceReport Report() const;
 
  private:
+  // The reads that only clients make.
+  friend class ClientGateway;
+  struct ClientRead;
+  void Submit(ClientRead read);
+
   class Impl;
   std::unique_ptr<Impl> impl_;
 };

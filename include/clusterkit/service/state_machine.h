@@ -70,6 +70,12 @@ class StateMachine {
 
   // Answers a question without changing anything.
   virtual absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) = 0;
+  // The service calls this instead of Read(). Override it if answers tell the time, such as what is
+  // left of a lease. `now` is by the clock of Change::time, and not before the slot's last record.
+  virtual absl::StatusOr<std::string> ReadAt(SlotId slot, std::string_view query,
+                                             absl::Time /*now*/) {
+    return Read(slot, query);
+  }
 
   // The data of a slot as it is now, for Restore() at another node. Each call gives the next piece,
   // and an empty one after the last. Calls come over seconds while the slot changes: what they give

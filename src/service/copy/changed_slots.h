@@ -25,6 +25,10 @@ class ChangedSlots {
   void Note(SlotId slot, uint64_t offset);
   // Empty: changes that long ago are not known.
   std::optional<SlotSet> After(uint64_t offset) const;
+  // Also true if that is not known.
+  bool HasChanged(SlotId slot, uint64_t after) const {
+    return after < floor_ || (!changed_at_.empty() && changed_at_[slot.value] > after);
+  }
 
   // --- The recent changes: those that a failover may take back ---------------------------------
   // The entries up to `offset` are committed.

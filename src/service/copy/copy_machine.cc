@@ -40,9 +40,9 @@ class Loan {
 
 }  // namespace
 
-CopyMachine::Answer CopyMachine::Read(SlotId slot, std::string_view query) {
+CopyMachine::Answer CopyMachine::Read(SlotId slot, std::string_view query, uint64_t time) {
   if (!health_.ok()) return health_;
-  return calls_.Execute(RecordHeader::Form::kQuery, {slot, query, {}});
+  return calls_.Execute(RecordHeader::Form::kQuery, {slot, query, {}, TimeOf(time)});
 }
 
 absl::StatusOr<SlotPiece> CopyMachine::NextOf(SlotPieces& pieces) {

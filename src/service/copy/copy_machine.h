@@ -53,7 +53,7 @@ class CopyMachine {
   void ExpireRequests(uint64_t before) { requests_.Expire(before); }
   void Raise(const Watermarks& marks) { requests_.Raise(marks); }
 
-  Answer Read(SlotId slot, std::string_view query);
+  Answer Read(SlotId slot, std::string_view query, uint64_t time = 0);
   SlotPieces Copy(SlotId slot) { return {calls_.Copy(slot), requests_.Copy(slot)}; }
   absl::StatusOr<SlotPiece> NextOf(SlotPieces& pieces);
   // See Service::Snapshot. The result may outlive this object.

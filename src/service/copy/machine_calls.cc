@@ -27,7 +27,8 @@ auto MachineCalls::Watched(SlotId slot, std::string_view request, Call call) {
 absl::StatusOr<std::string> MachineCalls::Execute(RecordHeader::Form form,
                                                   const StateMachine::Change& change) {
   return Watched(change.slot, change.data, [&]() -> absl::StatusOr<std::string> {
-    if (form == RecordHeader::Form::kQuery) return machine_->Read(change.slot, change.data);
+    if (form == RecordHeader::Form::kQuery)
+      return machine_->ReadAt(change.slot, change.data, change.time);
     if (form != RecordHeader::Form::kWake) return machine_->Apply(change);
     CLUSTERKIT_RETURN_IF_ERROR(machine_->Wake(change));
     return std::string();

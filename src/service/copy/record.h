@@ -42,7 +42,7 @@ struct RecordHeader {
     kMarks = 4,     // Of the first record of a shard: `time`, and a horizon in `request.since`.
     kQuery = 5,     // For StateMachine::Read(). Always `failed`.
   } form = Form::kPlain;
-  uint64_t time = 0;  // Of kTimed and kWake.
+  uint64_t time = 0;  // Of kTimed, kWake and kQuery.
   RequestKey request = {};
   // The leader's state machine has failed this change, and each follower is to try it at once.
   // Needs version 2 of the stream.

@@ -136,14 +136,15 @@ absl::StatusOr<std::string> ShardCopy::Execute(SlotId slot, std::string_view dat
   return answer;
 }
 
-void ShardCopy::Refer(SlotId slot, std::string_view query) {
+void ShardCopy::Refer(SlotId slot, std::string_view query, uint64_t time) {
   const Position at = log_.Next();
-  const RecordView record{
-      at, Record::Kind::kChange, slot, query, {.form = RecordHeader::Form::kQuery, .failed = true}};
+  const RecordHeader header{.form = RecordHeader::Form::kQuery, .time = time, .failed = true};
+  const RecordView record{at, Record::Kind::kChange, slot, query, header};
   log_.Append(record);
   disk_.Store(record, at.term);
   log_.BeginApply(at);
   log_.EndApply(at);
+  machine_.Raise({time, 0});
   machine_.failed().OnMarked(at.offset);
   TrimLog();
 }

@@ -75,8 +75,8 @@ class ShardCopy {
   // REQUIRES: since Lead() nothing was called of the section below.
   absl::StatusOr<std::string> Execute(SlotId slot, std::string_view data,
                                       const RecordHeader& header = {});
-  // Puts a query that has failed here into the log.
-  void Refer(SlotId slot, std::string_view query);
+  // Puts a query that has failed here at `time` into the log.
+  void Refer(SlotId slot, std::string_view query, uint64_t time = 0);
   // Writes a record of another kind, and returns its offset.
   uint64_t Write(Record::Kind kind, SlotId slot, std::string_view data,
                  const RecordHeader& header = {});

@@ -231,8 +231,8 @@ void HostedShards::Submit(Request&& request, Instant now) {
   // A client may send a request before the last one was answered, and none overtakes another.
   if (route != nullptr && !held_.Has(request.slot)) {
     Forward(std::move(request), *route, now);
-  } else if (held_.size() >= options.max_waiting ||
-             held_.bytes() + request.data.size() > options.max_waiting_bytes) {
+  } else if (held_.size() >= request.ShareOf(options.max_waiting) ||
+             held_.bytes() + request.data.size() > request.ShareOf(options.max_waiting_bytes)) {
     replies_.Add(request.done, {Outcome::Kind::kRefused, context_.TooManyWait(), {}});
   } else {
     request.until = now + options.patience;

@@ -22,8 +22,10 @@ constexpr size_t kMostReplicas = 64;
 
 void CopyFeed::Send(LinkId link, Replica& replica, CopyMessage message, size_t bytes) {
   ++replica.sent;
-  if (auto* records = std::get_if<RecordsMessage>(&message))
+  if (auto* records = std::get_if<RecordsMessage>(&message)) {
     records->time = std::exchange(replica.time_due, 0);
+    records->probe = std::exchange(replica.probe_due, 0);
+  }
   const bool slots = std::holds_alternative<SlotsMessage>(message);
   replica.under_way.push_back({bytes, slots, round_});
   replica.round_sent = round_;
@@ -157,7 +159,7 @@ void CopyFeed::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
       SendRecords(link, replica);
     } else if (MaySendSlots(replica) && !turn.Over()) {
       SendSlots(link, replica, turn);
-    } else if (replica.round_sent < round_ && IsCurrent(replica)) {
+    } else if ((replica.round_sent < round_ || replica.probe_due != 0) && IsCurrent(replica)) {
       Send(link, replica, RecordsMessage{term_, safe_, {}});
     } else {
       return;
@@ -316,6 +318,24 @@ uint64_t CopyFeed::ConfirmedRound(const std::vector<CopyId>& copies, const NodeI
     round = std::min(round, found == replicas_.end() ? 0 : found->second.round_taken);
   }
   return round;
+}
+
+void CopyFeed::OnProbe(LinkId link, uint64_t number, bool leased) {
+  const auto found = replicas_.find(link);
+  if (found != replicas_.end())
+    found->second.probe = {number, leased ? 0 : BeginRound(), copy_->log().end().offset};
+}
+
+bool CopyFeed::has_probes() const {
+  return std::ranges::any_of(replicas_,
+                             [](const auto& entry) { return entry.second.probe.number != 0; });
+}
+
+void CopyFeed::AnswerProbes(uint64_t round) {
+  for (auto& [link, replica] : replicas_) {
+    if (replica.probe.number != 0 && replica.probe.round <= round && replica.probe.offset <= safe_)
+      replica.probe_due = std::exchange(replica.probe, {}).number;
+  }
 }
 
 std::vector<CopyFeed::Progress> CopyFeed::ProgressOfAll() const {

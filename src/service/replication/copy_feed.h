@@ -93,6 +93,13 @@ class CopyFeed {
   // The last round that all of `copies` but the one of `self` have confirmed in this leader's term.
   uint64_t ConfirmedRound(const std::vector<CopyId>& copies, const NodeId& self) const;
 
+  // A replica asks for proof that it has all writes acknowledged so far: see ReplicaReads. Without
+  // a lease, that takes a round.
+  void OnProbe(LinkId link, uint64_t number, bool leased);
+  bool has_probes() const;
+  // This node has still led when `round` began.
+  void AnswerProbes(uint64_t round);
+
   struct Progress {
     LinkId link;
     NodeId node;
@@ -109,6 +116,11 @@ class CopyFeed {
     size_t bytes = 0;  // Roughly.
     bool slots = false;
     uint64_t round = 0;
+  };
+  struct Probe {
+    uint64_t number = 0;  // Zero: there is none.
+    uint64_t round = 0;   // The answer waits for this round,
+    uint64_t offset = 0;  // and for the commit of this entry.
   };
   struct Replica {
     NodeId node;
@@ -128,7 +140,8 @@ class CopyFeed {
     double debt = 0;  // Bytes of its snapshot that were sent ahead of the limit.
     ConfirmMessage confirmed;
     uint64_t round_sent = 0, round_taken = 0;
-    uint64_t time_due = 0;  // For its next RecordsMessage.
+    Probe probe;
+    uint64_t time_due = 0, probe_due = 0;  // For its next RecordsMessage.
     Instant heard;
     Instant advanced;  // When the link began, or its snapshot last came further.
   };

@@ -200,6 +200,10 @@ absl::StatusOr<bool> CopyIntake::On(RecordsMessage& records) {
     copy_->ApplyUpTo(copy_->log().applied().offset);
   }
   safe_ = std::max(safe_, records.safe);
+  if (records.probe != 0) {
+    probe_ = records.probe;
+    probe_offset_ = records.safe;
+  }
   // A leader of version 0 does not tell where its log ends.
   if (!verified_at_ && safe_ > 0) verified_at_ = safe_;
   return true;

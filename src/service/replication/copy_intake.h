@@ -44,6 +44,9 @@ class CopyIntake {
   bool begun() const { return begun_; }
   // To be sent after each message that was taken.
   ConfirmMessage Confirmation() const;
+  uint64_t commit_index() const { return safe_; }
+  // The last probe that the leader has answered, once the entries that it names are applied.
+  uint64_t proven() const { return copy_->log().applied().offset >= probe_offset_ ? probe_ : 0; }
 
  private:
   struct Arrived {
@@ -77,6 +80,7 @@ class CopyIntake {
   size_t inbox_bytes_ = 0;
   size_t done_ = 0;    // Parts of the first message, or bytes of its records.
   uint64_t safe_ = 0;  // The commit index of the leader.
+  uint64_t probe_ = 0, probe_offset_ = 0;
 
   // With this record the copy has all that it may have confirmed before a restart.
   std::optional<uint64_t> verified_at_;

@@ -53,6 +53,7 @@ void FollowerRole::Advance(const ShardAssignment& assigned) {
 void FollowerRole::Tick() {
   time_due_ = true;
   if (!upstream_) return;
+  reads_.Tick();
   if (confirm_due_ || upstream_->intake.behind()) Confirm();
 }
 
@@ -67,6 +68,7 @@ void FollowerRole::OnLinkDown() {
   // The last messages of a dead leader may hold entries that no other replica has.
   if (upstream_->intake.begun()) (void)upstream_->intake.Work(context_.NewTurn());
   upstream_.reset();
+  reads_.Reset();
 }
 
 void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
@@ -99,6 +101,7 @@ void FollowerRole::Work(const Turn& turn) {
   confirm_due_ = true;
   if (copy_.whole() && std::exchange(trust_.lost, false))
     context_.control().ReportDataPresent(true);
+  if (upstream_) reads_.OnProgress(upstream_->intake.proven(), upstream_->intake.commit_index());
 }
 
 // A snapshot repairs local damage. A snapshot does not repair a state machine that makes replicas
@@ -133,7 +136,8 @@ void FollowerRole::Confirm() {
   confirm.low_on_space = context_.process().low_on_space;
   confirm.held = context_.WasJustHeld();
   if (std::exchange(time_due_, false)) confirm.time = MicrosOf(context_.OwnWallTime());
-  confirm_due_ = false;
+  confirm.probe = reads_.BeginProbe();
+  confirm_due_ = confirm_due_ && confirm.probe != 0;  // A probe does not wait for the sync.
   links_.Send(upstream_->link, confirm);
 }
 

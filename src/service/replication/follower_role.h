@@ -11,14 +11,21 @@
 #include "service/replication/copy_intake.h"
 #include "service/replication/copy_trust.h"
 #include "service/replication/peer_links.h"
+#include "service/replication/replica_reads.h"
 
 namespace clusterkit {
 
 class FollowerRole {
  public:
   // All arguments must outlive this object.
-  FollowerRole(ServiceContext& context, PeerLinks& links, ShardCopy& copy, CopyTrust& trust)
-      : context_(context), links_(links), copy_(copy), trust_(trust), last_io_(context.Now()) {}
+  FollowerRole(ServiceContext& context, PeerLinks& links, Replies& replies, ShardCopy& copy,
+               CopyTrust& trust)
+      : context_(context),
+        links_(links),
+        copy_(copy),
+        trust_(trust),
+        reads_(context, replies, copy, trust),
+        last_io_(context.Now()) {}
 
   // Dials the leader, or gives up a link that is of no use.
   void Advance(const ShardAssignment& assigned);
@@ -32,12 +39,19 @@ class FollowerRole {
     if (confirm_due_) Confirm();
   }
   void Confirm();
+  // Returns false if the read has to go to the leader.
+  bool Read(Request& request, Instant now) {
+    return upstream_ && upstream_->intake.begun() &&
+           reads_.Take(request, upstream_->intake.commit_index(), now);
+  }
+  ReplicaReads& reads() { return reads_; }
   void OnNewPrimary() { last_io_ = context_.Now(); }
   void HangUp() {
     if (upstream_) links_.HangUp(upstream_->link);
   }
   // Ends the link, and drops what has come on it.
   void Abandon() {
+    reads_.Reset();
     if (upstream_) links_.Close(std::exchange(upstream_, std::nullopt)->link);
   }
 
@@ -65,6 +79,7 @@ class FollowerRole {
   PeerLinks& links_;
   ShardCopy& copy_;
   CopyTrust& trust_;
+  ReplicaReads reads_;
 
   std::optional<Upstream> upstream_;
   std::optional<NodeId> tried_;

@@ -94,6 +94,8 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
   feed_.OnConfirm(link, confirm, now);
   const NodeId* replica = feed_.NodeAt(link);
   if (replica == nullptr) return;
+  if (confirm.probe != 0)
+    feed_.OnProbe(link, confirm.probe, /*leased=*/now < context_.Assignment()->reads_until());
   context_.HearTime(*replica, confirm.time);
   if (auto& holdups = context_.process().holdups; holdups && confirm.held)
     holdups->Excuse(record::ReplicaAt(*replica, context_.Assignment()->self.shard), now);
@@ -102,6 +104,7 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
 
 void Leader::Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned) {
   const Instant now = context_.Now();
+  waiters_.OnChange(slot);
   if (trust_.WasOverlong(slot, {}, now)) return wakes_.Rest(slot, time);
   const absl::Status woken = copy_.Execute(slot, "", {RecordHeader::Form::kWake, time}).status();
   window_.OnWritten(0);
@@ -132,6 +135,7 @@ void Leader::Tick(const ShardAssignment& assigned) {
         now + std::min(held, ServiceContext::LongestCall(context_.node().options())) + kHeld;
   }
   notices_.Tell(commits_ ? commit_index_ : UINT64_MAX, now);
+  WatchWaiters(assigned, now);
   const uint64_t time = Time(assigned, now);
   if (time == 0 || copy_.loading().backup != 0) return;
   wakes_.QueueDue(assigned.slots, time);
@@ -149,8 +153,7 @@ void Leader::Work(const ShardAssignment& assigned, const Turn& turn) {
   for (Turn::Steps steps(turn); wakes_.has_queued();) {
     const SlotId slot = wakes_.Next();
     // A slot that has left is asked, too, and has no more time once its data is dropped.
-    const bool serves = assigned.slots.Contains(slot) && copy_.ledger().Serves(slot);
-    const bool wakes = wakes_.IsDue(slot, time) && serves && TakesWrites(slot);
+    const bool wakes = wakes_.IsDue(slot, time) && Serves(slot, assigned) && TakesWrites(slot);
     if (wakes) Wake(slot, time, assigned);
     if (wakes && wakes_.IsDue(slot, time)) wakes_.Queue(slot);
     if (steps.Over() || (wakes && !HasRoom())) return;
@@ -244,6 +247,8 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
   if (replies_.awaited_round() > rounds_.confirmed && context_.Now() < assigned.reads_until())
     rounds_.confirmed = feed_.round();
   replies_.OnCommit(commit_index_, rounds_.confirmed);
+  if (feed_.has_probes() && ready && context_.Now() < assigned.safe_until())
+    feed_.AnswerProbes(context_.Now() < assigned.reads_until() ? feed_.round() : rounds_.confirmed);
   load_.OnCommit(commit_index_);
   grants_.OnCommit(commit_index_);
   if (copies.state == ShardCopies::State::kTooFew)
@@ -256,6 +261,7 @@ void Leader::Stop() {
   for (const CopyFeed::Progress& replica : feed_.ProgressOfAll()) links_.Close(replica.link);
   for (const LinkId link : moves_.departures.targets().links()) links_.Close(link);
   replies_.FailAll("another node has taken over");
+  waiters_.RefuseAllBut({}, "another node has taken over");
 }
 
 }  // namespace clusterkit

@@ -22,6 +22,7 @@
 #include "service/replication/write_window.h"
 #include "service/requests/replies.h"
 #include "service/requests/request.h"
+#include "service/requests/waiters.h"
 
 namespace clusterkit {
 
@@ -48,6 +49,8 @@ class Leader {
   bool HasWork() const {
     return (wakes_.has_queued() && woken_ <= commit_index_) || load_.HasWork();
   }
+  // Runs the queries of waiting reads whose slots have changed, for one turn.
+  void ReviewWaiters(const ShardAssignment& assigned);
   // Whether entries may have a header, which nodes of release 0.1 cannot read.
   bool WritesHeaders(const ShardAssignment& assigned) const;
   // The entry that must be committed before a read, a move or the initial load goes on.
@@ -64,6 +67,8 @@ class Leader {
   // Closes the links, and fails the answers that wait.
   void Stop();
 
+  Waiters& waiters() { return waiters_; }
+  const Waiters& waiters() const { return waiters_; }
   CopyFeed& feed() { return feed_; }
   const CopyFeed& feed() const { return feed_; }
   SlotMoves& moves() { return moves_; }
@@ -85,13 +90,23 @@ class Leader {
   bool AnswersRepeat(Request& request, uint64_t time);
   // The same for a request that would harm the node.
   bool Refuses(Request& request, uint64_t time, Instant now);
-  bool Read(Request& request, const ShardAssignment& assigned, bool may_write, Instant began);
   void Write(Request& request, const ShardAssignment& assigned, uint64_t time);
   // The state machine has failed the last entry.
   void OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
                 const ShardAssignment& assigned);
   static bool IsAlone(const ShardAssignment& assigned);
   void Answer(Request& request, absl::StatusOr<std::string> answer, uint64_t round = 0);
+
+  // leader_reads.cc
+  bool Read(Request& request, const ShardAssignment& assigned, bool may_write, uint64_t time,
+            Instant began);
+  // `first` is the answer of the request's own slot.
+  std::string ReadPage(const Request& request, std::string first, const ShardAssignment& assigned,
+                       uint64_t time, Instant began);
+  void WatchWaiters(const ShardAssignment& assigned, Instant now);
+  bool Serves(SlotId slot, const ShardAssignment& assigned) const {
+    return assigned.slots.Contains(slot) && copy_.ledger().Serves(slot);
+  }
   void AnswerRead(Request& request, absl::StatusOr<std::string> answer,
                   const ShardAssignment& assigned, Instant began);
 
@@ -107,6 +122,7 @@ class Leader {
   LeaderNotices notices_{context_, copy_};
   WakeUps wakes_{copy_, notices_};
   WriteWindow window_{context_, copy_};
+  Waiters waiters_{replies_};
   LagWatch lag_;
   uint64_t commit_index_ = 0;
   bool commits_ = false;  // Now or soon. Without an in-sync set, no entry waits for a commit.

@@ -30,7 +30,7 @@ bool Leader::Execute(Request& request, const ShardAssignment& assigned, bool pau
     return true;
   }
   if (!request.write)
-    return Refuses(request, time, now) || Read(request, assigned, may_write(), now);
+    return Refuses(request, time, now) || Read(request, assigned, may_write(), time, now);
   if (!may_write()) return false;
   if (request.id.client != 0 && AnswersRepeat(request, time)) return true;
   if (!Refuses(request, time, now)) Write(request, assigned, time);
@@ -88,32 +88,13 @@ void Leader::Write(Request& request, const ShardAssignment& assigned, uint64_t t
       request.slot, request.data,
       {timed ? RecordHeader::Form::kTimed : RecordHeader::Form::kPlain, time, request.id});
   window_.OnWritten(request.data.size());
+  waiters_.OnChange(request.slot);
   if (answer.ok()) grants_.OnWritten(copy_.log().end().offset, request.slot, request.data, *answer);
   if (!answer.ok() && copy_.health().ok()) {
     OnFailed(request.slot, "Apply", answer.status(), /*changes=*/true, assigned);
     if (!IsAlone(assigned)) request.safety = Safety::kSafe;
   }
   Answer(request, std::move(answer));
-}
-
-bool Leader::Read(Request& request, const ShardAssignment& assigned, bool may_write,
-                  Instant began) {
-  absl::StatusOr<std::string> answer = copy_.machine().Read(request.slot, request.data);
-  if (!answer.ok() && copy_.health().ok()) {
-    if (IsAlone(assigned) || !feed_.TakesFailedRecords()) {
-      if (!FailedCalls::BlamesRequest(answer.status())) copy_.machine().Remember(answer.status());
-    } else {
-      request.safety = Safety::kSafe;
-      if (!may_write) return false;
-      if (!copy_.machine().failed().IsUsual(answer.status(), began)) {
-        copy_.Refer(request.slot, request.data);
-        window_.OnWritten(request.data.size());
-        OnFailed(request.slot, "Read", answer.status(), /*changes=*/false, assigned);
-      }
-    }
-  }
-  AnswerRead(request, std::move(answer), assigned, began);
-  return true;
 }
 
 bool Leader::IsAlone(const ShardAssignment& assigned) {
@@ -132,21 +113,6 @@ void Leader::OnFailed(SlotId slot, const char* call, const absl::Status& error, 
   if (IsAlone(assigned)) copy_.machine().Remember(failed.JudgeAlone());
   // For a query, an error may be an everyday answer.
   if (changes || absl::IsInternal(error)) notices_.NoteFailure(slot, call, error);
-}
-
-// The clock is read after the data, so a lease that still holds has covered the read. If the lease
-// has ended since the read `began`, a round shows that no successor had taken over by then.
-void Leader::AnswerRead(Request& request, absl::StatusOr<std::string> answer,
-                        const ShardAssignment& assigned, Instant began) {
-  const bool may_be_stale =
-      request.safety == Safety::kFast && context_.options().reads == ReadMode::kConfirmed;
-  if (may_be_stale || context_.Now() < assigned.reads_until())
-    return Answer(request, std::move(answer));
-  if (assigned.copies->state == ShardCopies::State::kOff || began >= assigned.safe_until())
-    return replies_.Add(request.done,
-                        {Outcome::Kind::kRefused, "another node may have taken over", {}});
-  request.safety = Safety::kSafe;
-  Answer(request, std::move(answer), feed_.BeginRound());
 }
 
 void Leader::Answer(Request& request, absl::StatusOr<std::string> answer, uint64_t round) {

@@ -34,12 +34,13 @@ struct WriteBody {
     out.Number(message.taken);
     out.Number(message.copy);
     out.At({message.term, message.offset});
-    if (message.succeeded == 0 && !message.low_on_space && message.time == 0 && !message.held)
-      return;
+    const bool longest = message.held || message.probe != 0;
+    if (message.succeeded == 0 && !message.low_on_space && message.time == 0 && !longest) return;
     out.Number(message.succeeded);
     out.Number(message.low_on_space ? 1 : 0);
     out.Number(message.time);
-    if (message.held) out.Number(1);
+    if (longest) out.Number(message.held ? 1 : 0);
+    if (message.probe != 0) out.Number(message.probe);
   }
   void operator()(const ResumeMessage& message) const {
     out.At({message.term, message.offset});
@@ -74,13 +75,14 @@ struct WriteBody {
     out.At({message.term, message.safe});
     out.Number(message.records.count);
     out.Raw(message.records.bytes);
-    if (message.digests.Empty() && message.time == 0) return;
+    if (message.digests.Empty() && message.time == 0 && message.probe == 0) return;
     out.Number(message.digests.first.value);
     out.Number(message.digests.more ? 1 : 0);
     out.Number(message.digests.offset);
     out.Number(message.digests.digests.size());
     for (const uint64_t digest : message.digests.digests) out.Number(digest);
-    if (message.time != 0) out.Number(message.time);
+    if (message.time != 0 || message.probe != 0) out.Number(message.time);
+    if (message.probe != 0) out.Number(message.probe);
   }
   void operator()(const OfferMessage& message) const {
     out.Number(message.slot.value);
@@ -148,6 +150,7 @@ void Read(BytesReader& in, ConfirmMessage& message) {
   message.low_on_space = in.Number() != 0;
   message.time = in.Number(kLatestTime);
   message.held = !in.rest().empty() && in.Number() != 0;
+  if (!in.rest().empty()) message.probe = in.Number();
 }
 void Read(BytesReader& in, ResumeMessage& message) {
   const Position at = in.At();
@@ -197,6 +200,7 @@ void Read(BytesReader& in, RecordsMessage& message) {
     message.digests.digests.push_back(in.Number());
   }
   if (!in.rest().empty()) message.time = in.Number(kLatestTime);
+  if (!in.rest().empty()) message.probe = in.Number();
 }
 
 void Read(BytesReader& in, OfferMessage& message) {

@@ -58,6 +58,7 @@ struct ConfirmMessage {
   bool low_on_space = false;
   uint64_t time = 0;  // Of the sender's own wall clock. Zero: not told.
   bool held = false;  // A call of a state machine has just held the sender's process.
+  uint64_t probe = 0;  // Not zero: a number that the leader is to send back. See ReplicaReads.
   friend bool operator==(const ConfirmMessage&, const ConfirmMessage&) = default;
 };
 
@@ -101,6 +102,7 @@ struct RecordsMessage {
   EncodedRecords records;
   SlotDigests digests = {};  // After the last record that was sent. Mostly empty.
   uint64_t time = 0;         // As in ConfirmMessage.
+  uint64_t probe = 0;  // Not zero: `safe` covers all that was acknowledged when this probe came.
 };
 
 // What does the target have of a slot that is to move, or was handed off?

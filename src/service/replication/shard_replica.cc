@@ -57,7 +57,13 @@ bool ShardReplica::FollowTenure() {
 void ShardReplica::EndRole() {
   if (primary() != nullptr) primary()->End();
   if (follower() != nullptr) follower()->HangUp();
+  FailReads("another node has taken over");
   role_.emplace<std::monostate>();
+}
+
+void ShardReplica::FailReads(const char* why) {
+  if (leader() != nullptr) leader()->waiters().RefuseAllBut({}, why);
+  if (follower() != nullptr) follower()->reads().Reset();
 }
 
 void ShardReplica::TakeRole(Role role) {
@@ -65,7 +71,7 @@ void ShardReplica::TakeRole(Role role) {
   if (role == Role::kPrimary) {
     role_.emplace<PrimaryRole>(context_, links_, replies_, copy_, trust_);
   } else {
-    role_.emplace<FollowerRole>(context_, links_, copy_, trust_);
+    role_.emplace<FollowerRole>(context_, links_, replies_, copy_, trust_);
   }
 }
 
@@ -142,6 +148,7 @@ void ShardReplica::Work() {
   copy_.GoOnClearing(turn);
   if (follower() != nullptr) follower()->Work(turn);
   if (leader() == nullptr) return;
+  leader()->ReviewWaiters(*context_.Assignment());
   leader()->feed().Feed(turn);
   if (!paused() && leader()->HasWork()) leader()->Work(*context_.Assignment(), turn);
 }
@@ -150,8 +157,8 @@ bool ShardReplica::HasWork() const {
   const auto* follower = std::get_if<FollowerRole>(&role_);
   return (copy_.snapshot().clearing() && copy_.health().ok()) ||
          (follower != nullptr && follower->HasWork()) ||
-         (leader() != nullptr &&
-          (leader()->feed().HasWork() || (!paused() && leader()->HasWork())));
+         (leader() != nullptr && (leader()->feed().HasWork() || leader()->waiters().has_stale() ||
+                                  (!paused() && leader()->HasWork())));
 }
 
 // --- Other nodes ---------------------------------------------------------------------------------

@@ -43,6 +43,9 @@ class ShardReplica {
   // Returns true if the message was for this replica alone. `message` has then been moved from.
   bool Take(LinkId link, CopyMessage& message, size_t bytes);
 
+  // Ends the reads that wait in the present role.
+  void FailReads(const char* why);
+
   void Report();
   // Elections, handovers and new copies wait for some reports. The others can wait for a tick.
   bool HasNews(const ShardAssignment& assigned) const;

@@ -38,6 +38,7 @@ void ShardService::OnAssignment() {
 
 void ShardService::FailRequests(const char* why) {
   replies_.FailAll(why);
+  shard_.FailReads(why);
   requests_.RefuseAll();
   replies_.Deliver();
 }
@@ -49,7 +50,7 @@ void ShardService::Submit(Request&& request, Instant now) {
   } else {
     requests_.Submit(std::move(request), now);
   }
-  if (leads && !scheduled_) ScheduleBatch();
+  if (!scheduled_ && (leads || WantsProbe())) ScheduleBatch();
   if (leads && joint_ == nullptr) shard_.leader()->SendEarly();
   replies_.Deliver();
 }
@@ -79,6 +80,7 @@ void ShardService::Advance() {
 void ShardService::Send() {
   moves_.CarryOut();
   if (Leader* leader = shard_.leader()) leader->SendRecords();
+  if (WantsProbe()) shard_.follower()->Confirm();
 }
 
 void ShardService::ScheduleBatch() {

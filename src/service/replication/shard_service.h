@@ -88,6 +88,9 @@ class ShardService final : public PeerLinks::Receiver {
   // together share one message to each follower and one sync.
   void ScheduleBatch();
   void Sync();
+  bool WantsProbe() {
+    return shard_.follower() != nullptr && shard_.follower()->reads().wants_probe();
+  }
 
   ServiceContext& context_;
   JointBatches* const joint_;

@@ -7,6 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "engine/hosted/hosting.h"
 #include "service/copy/request_table.h"
+#include "service/requests/request.h"
+#include "service/requests/slot_table.h"
 
 namespace clusterkit {
 namespace {
@@ -40,30 +42,23 @@ AnswerKind KindOfReceipt(const Receipt& receipt) {
   return AnswerKind::kUnknown;
 }
 
-client::Table SlotTableOf(const Service* service, const ClusterView& view) {
-  client::Table table;
-  std::map<NodeId, uint32_t> living;
-  for (const auto& node : view.nodes()) {
-    if (node->client.port == 0 || table.nodes.size() == client::kMaxTableNodes) continue;
-    if (node->health != Health::kFail) living[node->id] = static_cast<uint32_t>(table.nodes.size());
-    table.nodes.push_back(node->client);
-  }
-  // What a node in the minority knows would lead clients back to leaders that were replaced.
-  if (view.down_reason() == DownReason::kMinority) return table;
-  const auto add = [&](const NodeId& leader, const SlotSet& slots) {
-    const auto index = living.find(leader);
-    if (index == living.end()) return;
-    for (const SlotRange& range : slots.Ranges()) table.runs.push_back({range, index->second});
-  };
-  if (service != nullptr) {
-    for (const placement::Shard& shard : service->shards()) add(shard.primary, shard.slots);
-  }
-  if (table.runs.empty()) {
-    for (const NodeView* owner : view.slot_owners())
-      add(owner->id, view.slots().SlotsOf(owner->id));
-  }
-  std::ranges::sort(table.runs, {}, &client::Table::Run::slots);
-  return table;
+client::Answer AnswerOf(uint64_t number, Receipt receipt) {
+  return {number,
+          KindOfReceipt(receipt),
+          std::move(receipt.outcome.text),
+          std::move(receipt.outcome.to),
+          receipt.use_since.value_or(absl::Time()),
+          receipt.outcome.error};
+}
+
+size_t BytesOfRequest(const client::Request& request) {
+  return request.data.size() + (request.until_not ? request.until_not->size() : 0);
+}
+
+bool IsContradictory(const client::Request& request) {
+  const int kinds =
+      (request.until_not ? 1 : 0) + (request.max_age ? 1 : 0) + (request.page ? 1 : 0);
+  return kinds > (request.write || request.fast || request.owner ? 0 : 1);
 }
 
 }  // namespace
@@ -87,10 +82,18 @@ void ClientGateway::OnRequests(LinkId link, client::Requests requests) {
           {request.number, AnswerKind::kInvalid,
            "`once` needs a write, a client and a number that are not zero, and a number that is "
            "not below answered_below"});
+    } else if (IsContradictory(request)) {
+      Add(link, peer,
+          {request.number, AnswerKind::kInvalid,
+           "only a safe read may have `wait_ms`, `at_replica` or `page`, and only one of them"});
+    } else if (request.until_not && peer.waiters->contains(request.number)) {
+      continue;
     } else if (std::optional<client::Answer> refusal = Refusal(link, peer, request, now)) {
       Add(link, peer, *std::move(refusal));
     } else if (request.owner) {
       Add(link, peer, NameOwner(request));
+    } else if (request.until_not) {
+      Wait(link, peer, request, now);
     } else {
       ++peer.open_requests;
       CountOpen(link, peer, peer.open_bytes + request.data.size());
@@ -128,7 +131,7 @@ void ClientGateway::Tick() {
 
 void ClientGateway::ReportBusy() {
   for (const auto& [link, peer] : peers_) {
-    if (peer.hello_due || peer.open_requests == 0) continue;
+    if (peer.hello_due || (peer.open_requests == 0 && peer.waiters->empty())) continue;
     ports_.send(link, {.time = Time(), .lacks_once = !node_.options().allow_record});
   }
 }
@@ -140,8 +143,8 @@ std::optional<client::Answer> ClientGateway::Refusal(LinkId link, Peer& peer,
   };
   if (service_ == nullptr && !request.owner)
     return refuse(AnswerKind::kInvalid, "a group holds no data: ask for the owner, and call that");
-  if (request.data.size() > limits_.max_request_bytes) {
-    return refuse(AnswerKind::kInvalid, "a request of ", request.data.size(),
+  if (BytesOfRequest(request) > limits_.max_request_bytes) {
+    return refuse(AnswerKind::kInvalid, "a request of ", BytesOfRequest(request),
                   " bytes, the limit is ", limits_.max_request_bytes,
                   " (ServiceOptions::max_request_bytes)");
   }
@@ -154,13 +157,16 @@ std::optional<client::Answer> ClientGateway::Refusal(LinkId link, Peer& peer,
   }
   if (limits_.max_requests_per_second == 0) return std::nullopt;
   // Each request uses up its share of a second, and no more than one second is saved up.
-  const Instant used_until = std::max(peer.rate_used_until, now - absl::Seconds(1)) +
-                             absl::Seconds(1) / limits_.max_requests_per_second;
+  // After a failover all waiters come at once, so they have a rate of their own, and come again.
+  Instant& used = request.until_not ? peer.rate_of_waiters_used_until : peer.rate_used_until;
+  const Instant used_until =
+      std::max(used, now - absl::Seconds(1)) + absl::Seconds(1) / limits_.max_requests_per_second;
   if (used_until > now) {
-    return refuse(AnswerKind::kLimited, "a connection may make ", limits_.max_requests_per_second,
+    return refuse(request.until_not ? AnswerKind::kRefused : AnswerKind::kLimited,
+                  "a connection may make ", limits_.max_requests_per_second,
                   " requests a second (ServerOptions::max_client_rate)");
   }
-  peer.rate_used_until = used_until;
+  used = used_until;
   return std::nullopt;
 }
 
@@ -203,9 +209,51 @@ void ClientGateway::Execute(LinkId link, const client::Requests& from, client::R
   };
   if (request.write) {
     service_->Write(request.slot, std::move(request.data), safety, std::move(done));
+  } else if (request.max_age || request.page) {
+    service_->Submit({request.slot, std::move(request.data),
+                      request.max_age ? SpecialRead(ReplicaRead{*request.max_age})
+                                      : PageRead{limits_.max_answer_bytes},
+                      std::move(done)});
   } else {
     service_->Read(request.slot, std::move(request.data), safety, std::move(done));
   }
+}
+
+void ClientGateway::Wait(LinkId link, Peer& peer, client::Request& request, Instant now) {
+  const uint64_t number = request.number;
+  const size_t bytes = BytesOfRequest(request);
+  const auto half = [](size_t limit) { return limit - limit / 2; };
+  if (waiters_ >= limits_.max_waiters || peer.waiters->size() >= half(limits_.max_waiters) ||
+      waiter_bytes_ + bytes > limits_.max_waiter_bytes ||
+      peer.waiter_bytes + bytes > half(limits_.max_waiter_bytes)) {
+    return Add(link, peer,
+               {number, AnswerKind::kLimited,
+                absl::StrCat("too many reads wait: a node takes ", limits_.max_waiters, " with ",
+                             limits_.max_waiter_bytes,
+                             " bytes, and half of that on one connection "
+                             "(ServerOptions::max_waiters, max_waiter_bytes)")});
+  }
+  ++waiters_;
+  waiter_bytes_ += bytes;
+  peer.waiters->insert(number);
+  peer.waiter_bytes += bytes;
+  const auto done = [this, link, number, bytes](const Outcome& outcome) {
+    --waiters_;
+    waiter_bytes_ -= bytes;
+    const auto found = peers_.find(link);
+    if (found == peers_.end()) return;
+    found->second.waiters->erase(number);
+    found->second.waiter_bytes -= bytes;
+    std::optional<client::Answer> other;
+    if (outcome.kind == Outcome::Kind::kDone)
+      other = Substitute(link, found->second, number, Call::kRead, outcome.text.size());
+    Add(link, found->second, other ? *std::move(other) : AnswerOf(number, {outcome}));
+  };
+  service_->Submit(
+      {request.slot, std::move(request.data),
+       WaitingRead{std::move(request.until_not).value_or(""),
+                   now + std::min(request.wait, client::kLongestWait), peer.waiters, done},
+       done});
 }
 
 void ClientGateway::OnReceipt(LinkId link, uint64_t number, Call call, size_t bytes,
@@ -215,27 +263,26 @@ void ClientGateway::OnReceipt(LinkId link, uint64_t number, Call call, size_t by
   Peer& peer = found->second;
   --peer.open_requests;
   CountOpen(link, peer, peer.open_bytes - bytes);
-  client::Answer answer{number,
-                        KindOfReceipt(receipt),
-                        std::move(receipt.outcome.text),
-                        std::move(receipt.outcome.to),
-                        receipt.use_since.value_or(absl::Time()),
-                        receipt.outcome.error};
-  if (answer.kind == AnswerKind::kDone && answer.text.size() > limits_.max_answer_bytes) {
-    answer.kind = AnswerKind::kTooLong;
-    answer.text = absl::StrCat("it was executed, but its answer has ", answer.text.size(),
-                               " bytes, and the limit is ", limits_.max_answer_bytes);
-  } else if (answer.kind == AnswerKind::kDone && call == Call::kRead && IsBehind(link, peer)) {
-    answer.kind = AnswerKind::kRefused;
-    answer.text = absl::StrCat(limits_.max_unread_bytes, kBytesUnread);
-  } else if (answer.kind == AnswerKind::kDone && call == Call::kWriteOnce && IsBehind(link, peer) &&
-             answer.text.size() > kShortAnswerBytes &&
-             answer.text.size() <= RequestTable::kMostAnswerBytes) {
-    // The repeat fetches the answer, which the shard remembers.
-    answer.kind = AnswerKind::kUnknown;
-    answer.text = absl::StrCat(limits_.max_unread_bytes, kBytesUnread);
+  std::optional<client::Answer> other;
+  if (receipt.outcome.kind == Outcome::Kind::kDone)
+    other = Substitute(link, peer, number, call, receipt.outcome.text.size());
+  Add(link, peer, other ? *std::move(other) : AnswerOf(number, std::move(receipt)));
+}
+
+std::optional<client::Answer> ClientGateway::Substitute(LinkId link, const Peer& peer,
+                                                        uint64_t number, Call call,
+                                                        size_t bytes) const {
+  if (bytes > limits_.max_answer_bytes) {
+    return client::Answer{number, AnswerKind::kTooLong,
+                          absl::StrCat("it was executed, but its answer has ", bytes,
+                                       " bytes, and the limit is ", limits_.max_answer_bytes)};
   }
-  Add(link, peer, std::move(answer));
+  // The repeat of a write fetches the answer, which the shard remembers.
+  const bool remembered = call == Call::kWriteOnce && bytes > kShortAnswerBytes &&
+                          bytes <= RequestTable::kMostAnswerBytes;
+  if ((call != Call::kRead && !remembered) || !IsBehind(link, peer)) return std::nullopt;
+  return client::Answer{number, remembered ? AnswerKind::kUnknown : AnswerKind::kRefused,
+                        absl::StrCat(limits_.max_unread_bytes, kBytesUnread)};
 }
 
 bool ClientGateway::IsBehind(LinkId link, const Peer& peer) const {
@@ -275,7 +322,7 @@ void ClientGateway::SendFrame(LinkId link, Peer& peer) {
     const size_t fits =
         limits_.max_frame_bytes - std::min(limits_.max_frame_bytes, 2 * client::kEnvelopeBytes);
     frame.hello = {node_.options().cluster_name, std::min(limits_.max_request_bytes, fits),
-                   limits_.max_frame_bytes, /*names_owners=*/true};
+                   limits_.max_frame_bytes, /*names_owners=*/true, /*extends_reads=*/true};
   }
   if (std::exchange(peer.table_due, false)) {
     if (!table_) table_ = SlotTableOf(service_, *view);

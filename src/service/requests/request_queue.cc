@@ -21,10 +21,10 @@ size_t RequestQueue::ShareBytes() {
 
 // Each shard may always use its share, so that one without a leader does not stop the others.
 bool RequestQueue::IsFull(const Request& request) {
-  const size_t own = ShareBytes(), most = context_.options().max_waiting_bytes;
+  const size_t own = ShareBytes(), most = request.ShareOf(context_.options().max_waiting_bytes);
   const ServiceContext::Process& process = context_.process();
   const size_t others = process.waiting_bytes - shared_bytes_, wanted = own + request.data.size();
-  return held() + replies_.waiting() >= context_.options().max_waiting ||
+  return held() + replies_.waiting() >= request.ShareOf(context_.options().max_waiting) ||
          (others + wanted > most && wanted > most / process.copies);
 }
 
@@ -67,6 +67,10 @@ bool RequestQueue::Try(Request& request, Instant now) {
   const bool stale = assigned->access == Access::kStaleReads && !request.write;
   const bool open = assigned->access == Access::kAll || stale;
   const bool owned = assigned->slots.Contains(request.slot);
+  if (request.As<ReplicaRead>() != nullptr && open && shard_.follower() != nullptr &&
+      assigned->ShardOf(request.slot) == assigned->self.shard &&
+      shard_.follower()->Read(request, now))
+    return true;
   if (std::optional<Endpoint> owner =
           open && !owned ? assigned->ServerOf(request.slot) : std::nullopt) {
     replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", *std::move(owner)});

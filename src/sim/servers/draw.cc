@@ -158,6 +158,7 @@ Drawing::Drawing(uint64_t seed, const DrawOptions& options, bool group)
       group_(group),
       releases_(group ? seed % 8 > 1 : seed % 8 > 5) {
   script_.cluster = StrCat("servers seed=", static_cast<int64_t>(seed));
+  if (!group && seed % 3 == 2) StrAppend(&script_.cluster, " all-reads=on");
   for (const ServerKind& kind : kServerKinds) {
     if (std::ranges::count(options.kinds, kind.name) > 0 && Applies(kind, group))
       kinds_.push_back(&kind);

@@ -22,9 +22,10 @@ constexpr uint64_t kUsualSlots = 24;
 Load::Load(Deployment& all, const RecordWatch& record, const SimulatedService& service,
            const std::vector<Name>& seeds, Violations& violations)
     : all_(all), record_(record), service_(service), violations_(violations), rng_(all.rng.Next()) {
-  for (uint16_t number = 0; number < 2; ++number)
-    clients_.push_back(std::make_unique<SimulatedClient>(all.cluster, Deployment::kOutside, seeds,
-                                                         rng_.Next(), number));
+  for (uint16_t number = 0; number < kClients; ++number)
+    clients_.push_back(std::make_unique<SimulatedClient>(
+        all.cluster, Deployment::kOutside, seeds, rng_.Next(), number,
+        ClientCoreOptions{.zone = absl::StrCat("zone-", number)}));
 }
 
 void Load::Run(absl::Duration think) {
@@ -58,7 +59,8 @@ SlotId Load::DrawSlot() {
   return {static_cast<uint16_t>(rng_.Below(kUsualSlots) * (kSlotCount / kUsualSlots) + 7)};
 }
 
-void Load::Call(ClientCore::Call call, std::function<void(const ClientCore::Result&)> done) {
+void Load::Call(ClientCore::Call call, std::function<void(const ClientCore::Result&)> done,
+                std::optional<size_t> client) {
   const uint64_t number = ++calls_;
   open_[number] = {all_.cluster.now(), call.slot};
   const auto finish = [this, number, done = std::move(done)](const ClientCore::Result& result) {
@@ -72,7 +74,8 @@ void Load::Call(ClientCore::Call call, std::function<void(const ClientCore::Resu
     done(result);
   };
   call.done = finish;
-  const absl::Status taken = clients_[rng_.Below(clients_.size())]->Submit(std::move(call));
+  const absl::Status taken =
+      clients_[client ? *client : rng_.Below(kClients)]->Submit(std::move(call));
   if (!taken.ok()) finish(taken);
 }
 
@@ -95,20 +98,25 @@ void Load::CallCount(SlotId slot, bool write, const Done& done) {
   if (filled_.Contains(slot)) return done();
   const Start start = StartOf(slot);
   if (write) ++counts_[slot].most;
-  Call({slot, write, false, WithBallast::Record(1, calls_)},
-       [this, slot, write, start, done](const ClientCore::Result& result) {
-         // Otherwise only a write that is too old for its shard to remember may fail.
-         if (write && full_disks_ && absl::IsResourceExhausted(result.status())) {
-           --counts_[slot].most;
-         } else if (!result.ok() && !absl::IsUnknown(result.status())) {
-           violations_.push_back(
-               {"serves", absl::StrCat("slot ", slot.value, ": ", result.status().ToString())});
-         } else if (result.ok()) {
-           Count(slot, start, write, *result, write ? "a write" : "a read");
-           if (write) CallWithin(slot);
-         }
-         done();
-       });
+  const size_t client = rng_.Below(kClients);
+  Call(
+      {slot, write, false, WithBallast::Record(1, calls_)},
+      [this, slot, write, start, client, done](const ClientCore::Result& result) {
+        // Otherwise only a write that is too old for its shard to remember may fail.
+        if (write && full_disks_ && absl::IsResourceExhausted(result.status())) {
+          --counts_[slot].most;
+        } else if (!result.ok() && !absl::IsUnknown(result.status())) {
+          violations_.push_back(
+              {"serves", absl::StrCat("slot ", slot.value, ": ", result.status().ToString())});
+        } else if (result.ok()) {
+          Count(slot, start, write, *result, write ? "a write" : "a read");
+          Hear(client, slot, *result);
+          if (write) CallWithin(slot);
+          if (all_reads_ && think_ && backlog_ == 0) ReadAround(client, slot);
+        }
+        done();
+      },
+      client);
 }
 
 Load::Start Load::StartOf(SlotId slot) const {
@@ -123,6 +131,7 @@ void Load::Count(SlotId slot, Start start, bool write, const std::string& answer
   uint64_t value = 0;
   if (!absl::SimpleAtoi(answer, &value) || value == 0) return;
   counts_[slot].least = std::max(counts_[slot].least, value);
+  if (all_reads_) counts_[slot].least_since[all_.cluster.now()] = counts_[slot].least;
   if (write && !counts_[slot].answers.insert(value).second)
     violations_.push_back({"exact-counts", absl::StrCat("slot ", slot.value,
                                                         ": two writes have counted to ", value)});
@@ -261,7 +270,7 @@ void Load::BeginMeasure() {
 }
 
 std::pair<absl::Duration, SlotId> Load::LongestWait() const {
-  if (open_.empty()) return longest_;
+  if (open_.empty()) return {longest_.first, OverdueWaiter().value_or(longest_.second)};
   const auto& [began, slot] = open_.begin()->second;
   return std::max(longest_, {all_.cluster.now() - std::max(began, measured_from_), slot});
 }

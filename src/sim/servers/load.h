@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SRC_SIM_SERVERS_LOAD_H_
 #define CLUSTERKIT_SRC_SIM_SERVERS_LOAD_H_
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -23,11 +24,14 @@ namespace clusterkit::sim {
 // must count exactly.
 class Load {
  public:
+  static constexpr size_t kClients = 2;
   // What is known of the count of a slot.
   struct Count {
     uint64_t least = 0;  // A client has heard this value.
     uint64_t most = 0;   // So many additions were begun.
     std::set<uint64_t> answers = {};
+    std::map<Instant, uint64_t> least_since = {};
+    std::array<uint64_t, kClients> heard = {};  // The greatest value, by client.
   };
   using Counts = std::map<SlotId, Count>;
 
@@ -40,6 +44,8 @@ class Load {
   void Stop() { think_.reset(); }
   // Also reads within the processes are fast ones.
   void ReadFast() { inner_safety_ = Safety::kFast; }
+  // Clients also wait for changes of the counts, read them at replicas, and read them in pages.
+  void UseAllReads() { all_reads_ = true; }
   // Adds to the first and the last slot of each run of slots in the record, or reads the slots that
   // have a count.
   void WriteToAllShards();
@@ -58,7 +64,8 @@ class Load {
   // A recovery has given up writes to these slots. Each must have at least what `kept` says.
   void GiveUp(const SlotSet& slots, const Counts& kept, bool all_data);
 
-  bool idle() const { return open_.empty(); }
+  // No call is open, but for reads that wait for a count which nobody knows to have changed.
+  bool idle() const { return open_.empty() && !OverdueWaiter(); }
   // Times before now do not count for what follows.
   void BeginMeasure();
   // The longest that a call has waited, whether it is answered or not, and its slot.
@@ -73,7 +80,8 @@ class Load {
 
   void Think(int caller);
   SlotId DrawSlot();
-  void Call(ClientCore::Call call, std::function<void(const ClientCore::Result&)> done);
+  void Call(ClientCore::Call call, std::function<void(const ClientCore::Result&)> done,
+            std::optional<size_t> client = std::nullopt);
   void CallService(const Done& done);
   void CallCount(SlotId slot, bool write, const Done& done);
   void CallWithin(SlotId slot);
@@ -87,6 +95,14 @@ class Load {
              const std::string& what);
   void Judge(SlotId slot, Start start, const std::string& answer, const std::string& what);
 
+  // load_reads.cc
+  void Hear(size_t client, SlotId slot, const std::string& answer);
+  void ReadAround(size_t client, SlotId slot);
+  void Wait(size_t client, SlotId slot);
+  std::optional<SlotId> OverdueWaiter() const;
+  void ReadAtReplica(size_t client, SlotId slot, int times);
+  void ReadPages(SlotId first, int pages);
+
   Deployment& all_;
   const RecordWatch& record_;
   const SimulatedService& service_;
@@ -95,7 +111,8 @@ class Load {
   std::vector<std::unique_ptr<SimulatedClient>> clients_;
   std::optional<absl::Duration> think_;
   int callers_ = 0, backlog_ = 0;
-  bool full_disks_ = false;
+  bool full_disks_ = false, all_reads_ = false;
+  std::map<uint64_t, std::pair<SlotId, uint64_t>> waiters_;  // With the count that they know.
   Safety inner_safety_ = Safety::kSafe;
   std::map<uint64_t, std::pair<Instant, SlotId>> open_;  // In the order of their beginning.
   uint64_t calls_ = 0, answered_ = 0;

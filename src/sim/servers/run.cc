@@ -63,6 +63,7 @@ ServerRun::ServerRun(ServerSetup setup, SimulatedService service, bool trace)
   };
   faults_.on_full_disk = [this] { load_.ExpectFullDisks(); };
   if (setup_.fast_reads) load_.ReadFast();
+  if (setup_.all_reads) load_.UseAllReads();
 }
 
 std::vector<Name> ServerRun::SeedsOfClients() const {

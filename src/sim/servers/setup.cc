@@ -22,7 +22,7 @@ constexpr char kServerKeys[] =
     " replace-after=TIME reads=auto|confirmed|lease fast-reads=SWITCH sync-threads=COUNT"
     " apply-threads=COUNT log-bytes=COUNT remembered-bytes=COUNT latency=TIME jitter=TIME"
     " drift=COUNT rests=SWITCH pause-limit=TIME faults=TEXT group=SWITCH releases=SWITCH"
-    " wait-for-leases=SWITCH weights=SWITCH";
+    " wait-for-leases=SWITCH weights=SWITCH all-reads=SWITCH";
 
 // See syntax.cc of the campaign for the notation.
 const std::map<std::string, std::string>& ServerForms() {
@@ -131,6 +131,7 @@ absl::StatusOr<ServerSetup> ReadServerSetup(const std::string& line,
   flag("founders", setup.founders);
   flag("on-disk", setup.on_disk);
   flag("fast-reads", setup.fast_reads);
+  flag("all-reads", setup.all_reads);
   flag("rests", setup.rests);
   flag("group", setup.group);
   flag("releases", setup.releases);

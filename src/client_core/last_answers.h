@@ -1,0 +1,48 @@
+// How old the data of a replica may be, if a slot is not to go back in time for this client.
+
+#ifndef CLUSTERKIT_SRC_CLIENT_CORE_LAST_ANSWERS_H_
+#define CLUSTERKIT_SRC_CLIENT_CORE_LAST_ANSWERS_H_
+
+#include <algorithm>
+#include <vector>
+
+#include "clusterkit/slot.h"
+#include "clusterkit/time.h"
+#include "clusterkit/types.h"
+
+namespace clusterkit::client {
+
+// Data that is younger than an answer has all that the answer showed, in whichever shard and term.
+// The answers on one link need no such care, since the data of one process only advances.
+class LastAnswers {
+ public:
+  void Note(SlotId slot, LinkId link, Instant now) {
+    if (slots_.empty()) return NoteAll(now);
+    Slot& last = slots_[slot.value];
+    if (last.link != link) last.elsewhere = last.at;
+    last.link = link;
+    last.at = now;
+  }
+  void NoteAll(Instant now) { all_ = now; }
+
+  absl::Duration MaxAge(SlotId slot, LinkId link, Instant now) {
+    slots_.resize(kSlotCount);  // A client that never reads at replicas saves this memory.
+    const Slot& last = slots_[slot.value];
+    // The replica measures the age, and its clock may be slower.
+    return (now - std::max(all_, last.link == link ? last.elsewhere : last.at)) / 2;
+  }
+
+ private:
+  struct Slot {
+    LinkId link;
+    Instant at = Instant::InfinitePast();
+    Instant elsewhere = Instant::InfinitePast();  // The last answer on another link.
+  };
+
+  std::vector<Slot> slots_;
+  Instant all_ = Instant::InfinitePast();
+};
+
+}  // namespace clusterkit::client
+
+#endif  // CLUSTERKIT_SRC_CLIENT_CORE_LAST_ANSWERS_H_

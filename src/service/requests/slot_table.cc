@@ -1,0 +1,55 @@
+#include "service/requests/slot_table.h"
+
+#include <algorithm>
+#include <map>
+#include <vector>
+
+namespace clusterkit {
+
+client::Table SlotTableOf(const Service* service, const ClusterView& view) {
+  client::Table table;
+  std::map<NodeId, uint32_t> living;
+  std::map<NodeId, std::vector<NodeId>> replicas_of;  // With one shard in each process.
+  for (const auto& node : view.nodes()) {
+    if (node->client.port == 0 || table.nodes.size() == client::kMaxTableNodes) continue;
+    if (node->health != Health::kFail) living[node->id] = static_cast<uint32_t>(table.nodes.size());
+    if (node->primary) replicas_of[*node->primary].push_back(node->id);
+    table.nodes.push_back(node->client);
+    const auto zone = node->details.metadata.find(NodeDetails::kZone);
+    if (zone == node->details.metadata.end()) continue;
+    table.zones.resize(table.nodes.size());
+    table.zones.back() = zone->second;
+  }
+  // What a node in the minority knows would lead clients back to leaders that were replaced.
+  if (view.down_reason() == DownReason::kMinority) return table;
+  const auto add = [&](const NodeId& leader, const std::vector<NodeId>& replicas,
+                       const SlotSet& slots) {
+    const auto index = living.find(leader);
+    if (index == living.end()) return;
+    std::vector<uint32_t> listed;
+    for (const NodeId& id : replicas) {
+      const auto replica = living.find(id);
+      if (replica != living.end() && id != leader && listed.size() < client::kMaxRunReplicas)
+        listed.push_back(replica->second);
+    }
+    for (const SlotRange& range : slots.Ranges())
+      table.runs.push_back({range, index->second, listed});
+  };
+  if (service != nullptr) {
+    for (const placement::Shard& shard : service->shards()) {
+      std::vector<NodeId> in_sync;
+      for (const placement::Copy& copy : shard.copies) {
+        if (copy.state == placement::Copy::State::kInSync) in_sync.push_back(copy.node);
+      }
+      add(shard.primary, in_sync, shard.slots);
+    }
+  }
+  if (table.runs.empty()) {
+    for (const NodeView* owner : view.slot_owners())
+      add(owner->id, replicas_of[owner->id], view.slots().SlotsOf(owner->id));
+  }
+  std::ranges::sort(table.runs, {}, &client::Table::Run::slots);
+  return table;
+}
+
+}  // namespace clusterkit
