@@ -15,7 +15,7 @@ from typing import Dict, Iterator, List, NamedTuple
 from check_layers import PURE, layer_of
 
 TOPS = ("include", "src", "proto", "examples", "tests", "fuzz", "bench", "cmake", "scripts",
-        "verification", "docs", ".ci")
+        "python", "verification", "docs", ".ci")
 CPP = {".h", ".cc"}
 CODE = CPP | {".proto", ".py", ".sh", ".cmake", ".pml"}
 PROSE = {".md"}

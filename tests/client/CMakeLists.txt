@@ -24,12 +24,18 @@ if(TARGET clusterkit::rocksdb)
   target_link_libraries(exact_counter
     PRIVATE clusterkit::client clusterkit::rocksdb clusterkit::server)
   clusterkit_warnings(exact_counter)
+  add_executable(conformance conformance.cc)
+  target_link_libraries(conformance
+    PRIVATE clusterkit::client clusterkit::rocksdb clusterkit::server clusterkit::tls)
+  clusterkit_warnings(conformance)
 endif()
 
 clusterkit_client_process_test(exact_counts process exact_counter)
+clusterkit_client_process_test(conformance process conformance)
+clusterkit_client_process_test(python examples lock_service)
 clusterkit_client_process_test(protocol examples sharded_counter)
 clusterkit_client_process_test(session_store examples session_store)
 clusterkit_client_process_test(grpc_service examples grpc_service)
 # A new machine gets gRPC only after the quick tests.
-clusterkit_slow_tests(client_exact_counts client_grpc_service)
-clusterkit_not_quick(exact_counter grpc_call grpc_service)
+clusterkit_slow_tests(client_conformance client_exact_counts client_grpc_service)
+clusterkit_not_quick(conformance exact_counter grpc_call grpc_service)

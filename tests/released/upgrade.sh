@@ -22,9 +22,9 @@ build_release() {  # build_release <commit> <directory>
   cmake -S "$2/sources" -B "$2" -DCMAKE_CXX_FLAGS=-O0 -DCLUSTERKIT_UNITY=ON \
     -DCLUSTERKIT_WERROR=OFF -DCLUSTERKIT_BUILD_TESTS=OFF -DCLUSTERKIT_BUILD_BENCH=OFF >"$2/log"
   local targets=(kvserver)
-  if [[ -x $today/sharded_rocksdb && -d $2/sources/examples/sharded_rocksdb ]]; then
-    targets+=(sharded_rocksdb)
-  fi
+  for example in sharded_rocksdb session_store; do
+    if [[ -x $today/$example && -d $2/sources/examples/$example ]]; then targets+=("$example"); fi
+  done
   cmake --build "$2" --parallel "$(nproc)" --target "${targets[@]}" >>"$2/log"
 }
 
@@ -36,5 +36,8 @@ for stored in "$here"/stored/*/; do
   if [[ -z ${!variable:-} ]]; then build_release "$commit" "$root/build/released/$commit"; fi
   echo "upgrade from $commit"
   python3 -B "$here/upgrade.py" "$programs" "$today" || status=1
+  if [[ $commit == d4cb866 && -x $programs/session_store ]]; then
+    python3 -B "$root/tests/client/beside_release.py" "$programs" "$today" || status=1
+  fi
 done
 exit "$status"

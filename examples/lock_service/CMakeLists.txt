@@ -1,0 +1,5 @@
+if(TARGET clusterkit::rocksdb)
+  add_executable(lock_service main.cc)
+  target_link_libraries(lock_service PRIVATE clusterkit::rocksdb clusterkit::server)
+  clusterkit_warnings(lock_service)
+endif()

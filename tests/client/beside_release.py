@@ -1,0 +1,61 @@
+#!/usr/bin/env python3
+"""Nodes and clients of the release d4cb866 beside new ones. tests/released/upgrade.sh runs this.
+
+  tests/client/beside_release.py OLD_BIN NEW_BIN
+
+Each process of session_store is a node, and has a client for the commands on its input.
+"""
+
+import contextlib
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from built import kvtools
+from with_python import clusterkit
+
+OLD, NEW = (pathlib.Path(word).resolve() / "session_store" for word in sys.argv[1:3])
+KEYS = [f"key{number}" for number in range(40)]
+
+
+class BesideRelease(unittest.TestCase):
+    def start(self, program, port):
+        node = self.enterContext(subprocess.Popen(
+            [program, str(port), "--seeds=" + ",".join(map(str, self.ports))], cwd=self.directory,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        self.addCleanup(node.kill)
+        return node
+
+    def command(self, node, line):
+        print(line, file=node.stdin, flush=True)
+        return node.stdout.readline().strip()
+
+    def test_each_client_is_served_or_refused_in_words(self):
+        self.directory = self.enterContext(tempfile.TemporaryDirectory())
+        self.ports = kvtools.free_ports(3)
+        old, new, _ = map(self.start, (OLD, NEW, NEW), self.ports)
+        for key in KEYS:
+            self.assertEqual(self.command(old, f"put {key} 3600 old"), "OK")
+            self.assertEqual(self.command(new, f"get {key}"), "VALUE old")
+            self.assertEqual(self.command(new, f"put {key} 3600 new"), "OK")
+            self.assertEqual(self.command(old, f"get {key}"), "VALUE new")
+        ends = set()
+        for _ in range(6):  # Each client draws the copies that it reads.
+            client = self.enterContext(contextlib.closing(
+                clusterkit.Client([f"127.0.0.1:{port}" for port in self.ports])))
+            for key in KEYS:
+                self.assertEqual(client.read(key, key, max_age=0), b"VALUE new")
+                try:
+                    ends.add(client.read(key, key, until_not="NONE"))
+                except clusterkit.Error as error:
+                    self.assertRegex(str(error), f"{self.ports[0]}: .*upgrade")
+                    ends.add(error.code)
+        self.assertEqual(ends, {b"VALUE new", clusterkit.Code.UNIMPLEMENTED})
+        with self.assertRaisesRegex(clusterkit.Error, "UNIMPLEMENTED.*upgrade"):
+            list(client.read_all("none"))
+
+
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1])

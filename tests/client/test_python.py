@@ -1,0 +1,154 @@
+#!/usr/bin/env python3
+"""What only the Python client has, and the example that it calls."""
+
+import asyncio
+import contextlib
+import re
+import ssl
+import subprocess
+import sys
+import time
+import unittest
+
+from built import BIN, ROOT, fleet, kvtools
+from with_python import clusterkit
+
+Code = clusterkit.Code
+
+
+class Module(unittest.TestCase):
+    def test_the_messages_are_those_of_the_proto_file(self):
+        text = re.sub(r"//.*", "", (ROOT / "proto/clusterkit/v1/client.proto").read_text())
+        messages = {}
+        for name, body in re.findall(r"^message (\w+) \{(.*?)^\}", text, re.S | re.M):
+            fields = re.findall(r"(repeated )?(\w+) (\w+) = (\d+);", body)
+            self.assertEqual([int(field[3]) for field in fields], list(range(1, len(fields) + 1)))
+            messages[name] = " ".join(f"{key}:{'*' * bool(many)}{kind.replace('Kind', 'int32')}"
+                                      for many, kind, key, _ in fields)
+        self.assertEqual(clusterkit._SCHEMA, messages)
+        for kind, number in re.findall(r"([A-Z_]{4,}) = (\d);", text):
+            self.assertEqual(getattr(clusterkit, "_" + kind), int(number))
+
+    def test_bad_seeds_and_pages_are_refused_in_words(self):
+        for seeds in ([], "host:1", ["host"], ["host:0"], [("host", 65536)]):
+            with self.assertRaisesRegex(clusterkit.Error, "INVALID_ARGUMENT.*seed"):
+                clusterkit.Client(seeds)
+        port, = kvtools.free_ports(1)
+        with self.assertRaisesRegex(clusterkit.Error, f"UNAVAILABLE.*{port}"):
+            clusterkit.Client([f"127.0.0.1:{port}"], connect_timeout=0.2)
+        page = b"\0\x09" + b"\0\x07\0\0\0\x01a"
+        self.assertEqual(clusterkit._parse_page(page, 7), ([(7, b"a")], 9))
+        for text, first in ((page, 8), (page[:-1], 7), (page + page[2:], 7), (b"\0\x07", 7)):
+            self.assertRaises(clusterkit.Error, clusterkit._parse_page, text, first)
+
+
+class BadPeers(unittest.IsolatedAsyncioTestCase):
+    async def client(self, greeting, **options):
+        """Its only node sends that, and nothing else."""
+        async def serve(reader, writer):
+            writer.write(greeting)
+            with contextlib.suppress(OSError):
+                await reader.read()
+            writer.close()
+        server = await asyncio.start_server(serve, "127.0.0.1", 0)
+        self.addCleanup(server.close)
+        client = clusterkit.AsyncClient([server.sockets[0].getsockname()], **options)
+        self.addAsyncCleanup(client.close)
+        return client
+
+    async def test_bytes_before_tls_are_refused(self):
+        client = await self.client(b"clusterkit/1 tls\nplain", tls=ssl.create_default_context())
+        with self.assertRaisesRegex(clusterkit.Error, "before TLS"):
+            await client.connect(60)
+
+    async def test_a_timeout_is_one_with_any_clock_and_in_a_cancelled_task(self):
+        hello = clusterkit._MESSAGES["Answers"](
+            time=2**63 - 1, hello={"max_request_bytes": 9, "max_frame_bytes": 999})
+        frame = hello.SerializeToString()
+        client = await self.client(b"clusterkit/1 plain\n" + len(frame).to_bytes(4) + frame)
+        await client.connect(60)
+
+        async def clean_up():
+            try:
+                await asyncio.Future()
+            finally:
+                await client.write("key", "x", timeout=0.2)
+        task = asyncio.create_task(clean_up())
+        await asyncio.sleep(0)
+        task.cancel()
+        with self.assertRaises(clusterkit.Unknown):
+            await task
+
+
+class Locks(unittest.IsolatedAsyncioTestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.nodes = cls.enterClassContext(fleet.running(BIN / "lock_service", 3))
+        cls.nodes.start(*cls.nodes.ports)
+        cls.seeds = [f"127.0.0.1:{port}" for port in cls.nodes.ports]
+
+    async def asyncSetUp(self):
+        asyncio.get_running_loop().set_debug(False)
+        self.client = clusterkit.AsyncClient(self.seeds, timeout=120)
+        self.addAsyncCleanup(self.client.close)
+
+    def caller(self, *arguments):
+        process = self.enterContext(subprocess.Popen(
+            [sys.executable, "-B", ROOT / "examples/lock_service/locks.py", ",".join(self.seeds),
+             *arguments], stdout=subprocess.PIPE, text=True))
+        self.addCleanup(process.kill)
+        return process
+
+    def test_the_example_has_at_most_100_lines(self):
+        self.assertLessEqual((ROOT / "examples/lock_service/main.cc").read_text().count("\n"), 100)
+
+    async def test_a_lock_has_one_holder_and_tells_its_time(self):
+        write, read = self.client.write, self.client.read
+        self.assertEqual(await write("door", "door ann 600"), b"1 ann")
+        for record in ("door bob 600", "door bob 0", "door nn 0", "door ann 600"):
+            self.assertEqual(await write("door", record), b"1 ann")
+        self.assertTrue(0 < int(await read("door", "door left")) <= 600_000)
+        self.assertIn(b"door 1 ann\n", [lines async for _, lines in self.client.read_all("")])
+        self.assertIn(b"ERROR", await write("door", "door ann"))
+        waiters = asyncio.gather(*(read("door", "door", until_not="1 ann") for _ in range(2000)))
+        self.assertEqual(await read("door", "door"), b"1 ann")
+        self.assertEqual(await write("door", "door ann 0"), b"")
+        self.assertEqual(set(await waiters), {b""})
+        self.assertEqual(await write("door", "door bob 1"), b"2 bob")
+        self.assertEqual(await read("door", "door", until_not="2 bob"), b"")
+
+    async def test_a_loop_that_stood_still_blames_no_node(self):
+        await self.client.write("still", "still ann 600")
+        links = [node.link for node in self.client._cluster.linked()]
+        call = asyncio.create_task(self.client.read("still", "still"))
+        await asyncio.sleep(0)
+        time.sleep(3.5)  # Longer than a node may be silent.
+        self.assertEqual(await call, b"1 ann")
+        self.assertLessEqual(set(links), {node.link for node in self.client._cluster.linked()})
+
+    async def test_calls_are_bounded_and_end_with_their_client(self):
+        await self.client.read("many", "many")
+        calls = [asyncio.create_task(self.client.read("many", "many", until_not=""))
+                 for _ in range(16385)]
+        await asyncio.sleep(0)
+        self.assertEqual(calls.pop().exception().code, Code.RESOURCE_EXHAUSTED)
+        calls.pop().cancel()
+        await self.client.close()
+        errors = await asyncio.gather(*calls, return_exceptions=True)
+        self.assertEqual({error.code for error in errors}, {Code.CANCELLED})
+
+    async def test_the_next_caller_gets_the_lock_of_one_that_died_with_a_node(self):
+        await self.client.write("listed", "listed ann 600")
+        self.assertRegex(self.caller().stdout.read(), r"(?m)^listed \d+ ann$")
+        first = self.caller("job", "600")
+        self.assertEqual(first.stdout.readline(), "job: token 1\n")
+        second = self.caller("job", "0")
+        port = (await self.client.owner_of("job")).address[1]
+        first.kill()
+        self.nodes.kill(port)
+        self.addCleanup(self.nodes.start, port)
+        self.assertGreater(int(second.communicate(timeout=120)[0].split()[-1]), 1)
+
+
+if __name__ == "__main__":
+    unittest.main()
