@@ -4,28 +4,39 @@
 //   client_load [--rocksdb] ADDRESS [OPTION]...          a node, whose state machine does nothing,
 //                                                        or keeps the keys in RocksDB, synced
 //   client_load put|get IN_FLIGHT SECONDS ADDRESS...     safe calls through one Client
-//   client_load floor IN_FLIGHT SECONDS                  three bare RocksDB stores, each of which
+//   client_load wake WAITERS KEYS ADDRESS...             reads that wait: see wakes.h
+//   client_load idle WAITERS KEYS ADDRESS...             the same, until its input ends
+//   client_load fill FIRST END ADDRESS...                writes the keys with these numbers
+//   client_load list 0 0 ADDRESS...                      prints the keys, seconds and KiB of
+//   ReadAll client_load floor IN_FLIGHT SECONDS                  three bare RocksDB stores, each of
+//   which
 //                                                        syncs the same writes, IN_FLIGHT at a time
 //
 // A node answers the line "LOAD IN_FLIGHT SECONDS" by writing from within its own process, which is
 // the cost of replication alone.
 
 #include <rocksdb/db.h>
+#include <sys/resource.h>
 
+#include <atomic>
 #include <cstdlib>
 #include <future>
 #include <iostream>
 #include <memory>
+#include <semaphore>
+#include <set>
 #include <sstream>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "clusterkit/client/client.h"
 #include "clusterkit/rocksdb/store.h"
 #include "clusterkit/server/server.h"
 #include "empty_machine.h"
 #include "load.h"
+#include "wakes.h"
 
 namespace clusterkit::bench {
 namespace {
@@ -39,7 +50,13 @@ std::unique_ptr<StateMachines> KeysInRocksDb(const ServerOptions& options) {
     return std::string("OK");
   };
   const auto answer = [](const SlotData& data, std::string_view key) {
-    return data.Get(key).value_or("");
+    if (!key.empty()) return data.Get(key).value_or("");
+    std::string lines;
+    data.Scan("", [&](std::string_view name, std::string_view value) {
+      lines.append(name).append(" ").append(value).append("\n");
+      return true;
+    });
+    return lines;
   };
   return RocksStore::ForEachShard(
       {.path = absl::StrCat(options.directory, "/store-", options.port)}, apply, answer);
@@ -84,6 +101,67 @@ int RunNode(int argc, char** argv) {
   return (*server)->Run();
 }
 
+void AwaitChanges(Client& client, Wakes& wakes, const std::string& key, const std::string& known) {
+  const auto done = [&client, &wakes, key](const Client::Result& answer) {
+    if (!answer.ok()) return void(std::cerr << answer.status() << "\n");
+    wakes.OnWoken();
+    AwaitChanges(client, wakes, key, *answer);
+  };
+  const absl::Status taken =
+      client.ReadAsync(key, key, done, {.timeout = absl::InfiniteDuration(), .until_not = known});
+  if (!taken.ok()) done(taken);
+}
+
+void RunWaiters(Client& client, bool idle, int waiters, int keys) {
+  Wakes wakes(waiters, keys);
+  std::vector<std::string> known;
+  known.reserve(keys);
+  for (int i = 0; i < keys; ++i)
+    known.push_back(client.Read(wakes.KeyOf(i), wakes.KeyOf(i)).value_or(""));
+  for (int i = 0; i < waiters; ++i) AwaitChanges(client, wakes, wakes.KeyOf(i), known[i % keys]);
+  const auto write = [&](const std::string& key, const std::string& value) {
+    const auto done = [&](const Client::Result& answer) {
+      if (answer.ok()) wakes.OnAcknowledged();
+    };
+    client.WriteAsync(key, absl::StrCat(key, " ", value), done).IgnoreError();
+  };
+  if (idle) (std::cout << "waiting" << std::endl), std::cin.get();
+  std::_Exit(idle || wakes.RunAndPrint(write) ? 0 : 1);  // The reads are open.
+}
+
+int Fill(Client& client, int first, int end) {
+  constexpr int kInFlight = 1024;
+  std::counting_semaphore<kInFlight> room(kInFlight);
+  std::atomic<bool> failed = false;
+  const auto done = [&](const Client::Result& answer) {
+    if (!answer.ok()) failed = true;
+    room.release();
+  };
+  for (int number = first; number < end; ++number) {
+    room.acquire();
+    const std::string key = absl::StrCat("key", number);
+    if (const absl::Status taken = client.WriteAsync(key, RecordOf(key), done); !taken.ok())
+      done(taken);
+  }
+  for (int i = 0; i < kInFlight; ++i) room.acquire();
+  return failed ? 1 : 0;
+}
+
+int List(Client& client) {
+  const absl::Time began = absl::Now();
+  int64_t keys = 0;
+  const absl::Status listed = client.ReadAll("", [&](SlotId /*slot*/, const std::string& lines) {
+    keys += std::ranges::count(lines, '\n');
+    return true;
+  });
+  if (!listed.ok()) return std::cerr << listed << "\n", 1;
+  rusage usage{};
+  getrusage(RUSAGE_SELF, &usage);
+  std::cout << keys << " " << absl::ToDoubleSeconds(absl::Now() - began) << " " << usage.ru_maxrss
+            << "\n";
+  return 0;
+}
+
 int RunClient(int argc, char** argv) {
   std::vector<Endpoint> seeds;
   for (int i = 4; i < argc; ++i) {
@@ -96,7 +174,12 @@ int RunClient(int argc, char** argv) {
   if (!client.ok()) return std::cerr << client.status() << "\n", 1;
   if (const auto first = (*client)->Read("key", "key"); !first.ok())
     return std::cerr << first.status() << "\n", 1;
-  const bool put = std::string_view(argv[1]) != "get";
+  const std::string_view mode = argv[1];
+  if (mode == "wake" || mode == "idle")
+    RunWaiters(**client, mode == "idle", std::stoi(argv[2]), std::stoi(argv[3]));
+  if (mode == "fill") return Fill(**client, std::stoi(argv[2]), std::stoi(argv[3]));
+  if (mode == "list") return List(**client);
+  const bool put = mode != "get";
   Load load(std::stoi(argv[3]), [&](Load& own, const std::string& key, auto began) {
     const auto done = [&own, began](const Client::Result& result) {
       own.OnEnd(result.ok(), began);
@@ -150,6 +233,9 @@ int main(int argc, char** argv) {
   namespace bench = clusterkit::bench;
   const std::string_view mode = argc > 3 ? argv[1] : "";
   if (mode == "floor") return bench::RunFloor(std::stoi(argv[2]), std::stoi(argv[3]));
-  const bool calls = mode == "put" || mode == "get" || mode == "--client";  // The last is "put".
+  // "--client" is "put".
+  const std::set<std::string_view> of_clients = {"put",  "get",  "wake",    "idle",
+                                                 "fill", "list", "--client"};
+  const bool calls = of_clients.contains(mode);
   return calls ? bench::RunClient(argc, argv) : bench::RunNode(argc, argv);
 }
