@@ -26,11 +26,12 @@ KINDS: Dict[str, frozenset] = {
     "conf": frozenset({"from"}),
     "console": frozenset({"shape", "soon"}),
     "json": frozenset(),
+    "python": frozenset({"from"}),
     "sh": frozenset(),
     "text": frozenset({"from", "not"}),
 }
 # Kinds of which each block needs one of its directives.
-NEEDS_DIRECTIVE = {"conf", "text"}
+NEEDS_DIRECTIVE = {"conf", "python", "text"}
 
 FENCE = re.compile(r"^(`{3,})(.*)$")
 DIRECTIVE = re.compile(r"^<!-- test: (.*) -->$")
