@@ -25,7 +25,8 @@ trap 'rm -rf "$work"' EXIT
 # W1 one ballot of the switch comes into force.  W2 no node stays sealed.
 # G1, G2 a forced generation costs no later write, no newer version.  G3 a side ends in one.
 # F1 founders make one cluster.  F2 all founders end in it.  E1 a repeated write counts once.
-# Q1 no read is stale.  T1 the tokens of a slot grow.
+# Q1 no read is stale.  Q2, Q3 a replica's answer is as young as its probe, and committed.
+# T1 the tokens of a slot grow.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
 election    | -                   | pass    |
@@ -120,6 +121,12 @@ confirmed_reads | IGNORES_READ_MODE   | Q1      | -DIGNORES_READ_MODE
 confirmed_reads | TRUSTS_ANY_ELECTION | Q1      | -DTRUSTS_ANY_ELECTION
 confirmed_reads | KEEPS_READS         | Q1      | -DKEEPS_READS
 confirmed_reads | NO_ECHO             | Q1      | -DNO_ECHO
+replica_reads | -                     | pass    |
+replica_reads | REACH_OUT_OF_SYNC     | reached | -DREACH_OUT_OF_SYNC
+replica_reads | PROBE_NEEDS_NO_ROUND  | Q2      | -DPROBE_NEEDS_NO_ROUND
+replica_reads | PROBE_NEEDS_NO_COMMIT | Q2      | -DPROBE_NEEDS_NO_COMMIT
+replica_reads | READS_BEFORE_APPLYING | Q2      | -DREADS_BEFORE_APPLYING
+replica_reads | SHOWS_UNCOMMITTED     | Q3      | -DSHOWS_UNCOMMITTED
 groups      | -              | pass    |
 groups      | REACH_MOVE     | reached | -DREACH_MOVE
 groups      | NO_FENCE       | O1      | -DNO_FENCE
