@@ -164,6 +164,32 @@ TEST_CASE("a frozen member has no token when it thaws, and its successor has wai
   CHECK(group.EvensOut(Seconds(10)));
 }
 
+// Two changes apart, the voters that back a grant need not include one of those that end it.
+TEST_CASE("the voters do not change again while a grant rests on their former list") {
+  BareGroup group(3);
+  sim::Cluster& cluster = group.cluster;
+  const Name controller =
+      cluster.NameOf(cluster.node("n0").view()->record()->controller.value_or(NodeId()));
+  const Name member = controller == "n1" ? "n2" : "n1";  // Not the seed.
+  group.diaries[member].holds_back = true;
+  group.Add();
+  group.Add();
+  for (const Name& other : cluster.names()) {
+    if (other == controller || other == member) continue;
+    cluster.SetFaults(member, other, {.cut = true});
+    cluster.SetFaults(other, member, {.cut = true});
+  }
+  const auto voters = [&] { return cluster.node(controller).view()->voters().size(); };
+  for (int i = 0; i < 100'000 && voters() == 3; ++i) cluster.Advance(absl::Microseconds(100));
+  REQUIRE(voters() == 4);
+  const auto lease = cluster.node(member).view()->grant_lease();
+  REQUIRE(
+      cluster.AdvanceUntil([&] { return !group.diaries[member].releases.empty(); }, Seconds(1)));
+  group.diaries[member].Release();  // That renews the member's own lease, and not its grants.
+  REQUIRE(cluster.AdvanceUntil([&] { return voters() != 4; }, Seconds(20)));
+  CHECK(lease->until() <= cluster.LocalNow(member));
+}
+
 TEST_CASE("a successor waits for the release, or for the time limit, which is told") {
   BareGroup group(3);
   Diary& slow = group.diaries["n0"];
