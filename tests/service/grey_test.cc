@@ -115,6 +115,8 @@ TEST_CASE("a node that is set aside counts again when another copy fails") {
   }
   nodes.cluster.Advance(absl::Seconds(1));
   CHECK(nodes.TakesWrites(absl::Seconds(10)));
+  // No healthy primary has stood still meanwhile.
+  CHECK(nodes.site("n2").notices.find("may lose the shard") == std::string::npos);
   CHECK(nodes.CheckHistories() == kFine);
 }
 
