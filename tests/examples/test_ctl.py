@@ -63,6 +63,8 @@ class ManyShards(OperatedTest):
         first, second, third = self.found(3, "--shards=8")
         self.fill()
         self.assertEqual(self.status(first)["survives"], 1)
+        # On a busy machine, primaries may be uneven just after the founding.
+        self.expect(0, "at rest", first, "rebalance")
         self.expect(0, "no step is to be taken", first, "rebalance", "--dry-run")
         self.expect(0, "paused", first, "pause")
         fourth, = free_ports(1)
