@@ -84,6 +84,7 @@ class Store final : public RocksStore {
       CLUSTERKIT_RETURN_IF_ERROR(cursor->status());
       return piece;
     };
+    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the lambda owns `cursor`.
   }
 
   absl::Status Restore(const Change& piece, bool first) override {

@@ -10,6 +10,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
+#include "clusterkit/service/report.h"
 #include "service/deployed.h"
 #include "sim/service_client.h"
 #include "wire/allocation_meter.h"
@@ -95,7 +96,8 @@ struct Readers : QueryCount, Deployed {
   static Open Begin(sim::SimulatedClient& client, ClientCore::Call call) {
     auto open = std::make_shared<Open::element_type>();
     call.done = [open](ClientCore::Result result) { *open = std::move(result); };
-    REQUIRE(client.Submit(std::move(call)) == absl::OkStatus());
+    const absl::Status taken = client.Submit(std::move(call));
+    REQUIRE(taken == absl::OkStatus());
     return open;
   }
   // The answer, the error, or "open".
