@@ -30,6 +30,7 @@ class BatchedLog final : public LogStore {
   }
 
   void AppendEntry(uint64_t index, std::string_view entry) override {
+    if (next_.entries.empty()) next_.entries.reserve(2 * last_bytes_);
     AppendText(next_.entries, entry);
     first_index_ = std::min(first_index_, index);
     last_index_ = std::max(last_index_, index);
@@ -51,17 +52,20 @@ class BatchedLog final : public LogStore {
 
   // What the next sync is to write.
   LogChanges TakeChanges() {
-    if (!next_.entries.empty()) batches_[next_.number = next_number_++] = last_index_;
+    if (!next_.entries.empty()) batches_.emplace_back(next_.number = next_number_++, last_index_);
     last_index_ = 0;
+    last_bytes_ = std::min(next_.entries.size(), size_t{64} << 10);
     return std::exchange(next_, {});
   }
 
  private:
   LogChanges next_;
   uint64_t next_number_ = 0;
-  uint64_t first_index_ = UINT64_MAX;     // The least one of this process.
-  uint64_t last_index_ = 0;               // The greatest one in `next_`.
-  std::map<uint64_t, uint64_t> batches_;  // The greatest index in each that this process wrote.
+  size_t last_bytes_ = 0;              // A guess at the size of the next batch.
+  uint64_t first_index_ = UINT64_MAX;  // The least one of this process.
+  uint64_t last_index_ = 0;            // The greatest one in `next_`.
+  // The number of each batch that this process wrote, and its greatest index.
+  std::vector<std::pair<uint64_t, uint64_t>> batches_;
   std::vector<uint64_t> found_batches_;
   std::vector<std::string> found_entries_;
 };

@@ -17,7 +17,8 @@ namespace {
 //   ff fc, then a number in eight bytes   the answers of writes that may be repeated
 //   ff fd                                 kLayoutVersion. Folders of 0.1.0 lack it, and open
 //                                         unchanged. A later version is refused.
-//   ff fe, then a number in eight bytes   log entries that are not committed
+//   ff fe, then a number in eight bytes   log entries that are not committed, unless WalEntries
+//                                         keeps them
 //   ff ff                                 the bookmark. A folder with keys and no bookmark is
 //                                         another program's, and is refused.
 constexpr int kLayoutVersion = 1;
@@ -91,6 +92,14 @@ absl::Status Database::LoadLogs(LogKind kind) {
   return Judge(logs->at->status());
 }
 
+std::map<uint64_t, std::string> Database::TakeLogs(LogKind kind) {
+  std::map<uint64_t, std::string> logs = std::move(logs_[kind]);
+  if (kind != kRecordLog || folder_->wal_entries() == nullptr) return logs;
+  if (!logs.empty()) records_end_ = logs.rbegin()->first + 1;
+  logs.merge(folder_->wal_entries()->Take(family_->GetID()));
+  return logs;
+}
+
 uint64_t Database::Bytes() const { return BytesOf(folder_->db(), family_.get()); }
 
 std::string Database::Key(uint32_t slot, std::string_view key) {
@@ -158,6 +167,18 @@ StateMachine::Wait Database::Write(std::shared_ptr<const Changes> changes) {
                             ::rocksdb::WriteBatch& batch) { return self->Fill(*changes, batch); });
 }
 
+// Each key of a log is written once, so a flush drops it together with its tombstone.
+absl::Status Database::FillLog(LogKind kind, const LogChanges& log, ::rocksdb::WriteBatch& batch) {
+  const bool as_keys = kind != kRecordLog || folder_->wal_entries() == nullptr;
+  for (const uint64_t number : log.trimmed) {
+    if (as_keys || number < records_end_)
+      CLUSTERKIT_RETURN_IF_ERROR(Judge(batch.SingleDelete(family_.get(), LogKey(kind, number))));
+  }
+  if (!as_keys) return Judge(WalEntries::Put(family_->GetID(), log, batch));
+  if (log.entries.empty()) return absl::OkStatus();
+  return Judge(batch.Put(family_.get(), LogKey(kind, log.number), log.entries));
+}
+
 absl::Status Database::Fill(const Changes& changes, ::rocksdb::WriteBatch& batch) {
   SlotSet cleared;
   bool clears = false;
@@ -179,15 +200,8 @@ absl::Status Database::Fill(const Changes& changes, ::rocksdb::WriteBatch& batch
     }
   }
   CLUSTERKIT_RETURN_IF_ERROR(NoteDeleted(deleted));
-  // Each log is written once, so a flush drops it together with its tombstone.
-  for (const LogKind kind : {kRecordLog, kRequestLog}) {
-    const LogChanges& log = changes.logs[kind];
-    for (const uint64_t number : log.trimmed)
-      CLUSTERKIT_RETURN_IF_ERROR(Judge(batch.SingleDelete(family_.get(), LogKey(kind, number))));
-    if (log.entries.empty()) continue;
-    CLUSTERKIT_RETURN_IF_ERROR(
-        Judge(batch.Put(family_.get(), LogKey(kind, log.number), log.entries)));
-  }
+  for (const LogKind kind : {kRecordLog, kRequestLog})
+    CLUSTERKIT_RETURN_IF_ERROR(FillLog(kind, changes.logs[kind], batch));
   if (!std::exchange(has_version_, true)) {
     CLUSTERKIT_RETURN_IF_ERROR(
         Judge(batch.Put(family_.get(), kVersionKey, absl::StrCat(kLayoutVersion))));

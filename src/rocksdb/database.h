@@ -23,14 +23,6 @@
 
 namespace clusterkit::rocks {
 
-// The keys of the database:
-//
-//   slot (two bytes, the high one first), key    the data
-//   ff fc, number (eight bytes, high first)      entries of the request store
-//   ff fd                                        the version of this layout; absent in release 0.1
-//   ff fe, number (eight bytes, high first)      log entries
-//   ff ff                                        the bookmark
-//
 // Thread-safe, but for one Write() at a time.
 class Database : public std::enable_shared_from_this<Database> {
  public:
@@ -50,7 +42,7 @@ class Database : public std::enable_shared_from_this<Database> {
 
   // As they were found at the start. The logs by their numbers.
   const std::string& bookmark() const { return bookmark_; }
-  std::map<uint64_t, std::string> TakeLogs(LogKind kind) { return std::move(logs_[kind]); }
+  std::map<uint64_t, std::string> TakeLogs(LogKind kind);
 
   absl::StatusOr<std::optional<std::string>> Get(const std::string& key) const;
   std::unique_ptr<Range> Seek(const std::string& first, std::string end) const;
@@ -66,6 +58,7 @@ class Database : public std::enable_shared_from_this<Database> {
   absl::Status Load();
   absl::Status LoadLogs(LogKind kind);
   absl::Status Fill(const Changes& changes, ::rocksdb::WriteBatch& batch);
+  absl::Status FillLog(LogKind kind, const LogChanges& log, ::rocksdb::WriteBatch& batch);
   absl::Status NoteDeleted(const std::vector<std::string>& keys) const;
   absl::Status DeleteSlots(uint32_t first, uint32_t end, ::rocksdb::WriteBatch& batch) const;
 
@@ -73,6 +66,7 @@ class Database : public std::enable_shared_from_this<Database> {
   const Folder::FamilyPtr family_;
   std::string bookmark_;
   std::array<std::map<uint64_t, std::string>, kLogKinds> logs_;
+  uint64_t records_end_ = 0;  // The batches of log entries that were found as keys lie below.
   bool has_version_ = false;
 };
 

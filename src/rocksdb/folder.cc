@@ -182,6 +182,9 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
     return absl::InvalidArgumentError(
         "RocksOptions::configure must keep the bytewise comparator, and set no prefix extractor");
   }
+  // With one family RocksDB ignores max_total_wal_size, and only full memtables bound its log.
+  if (use == Use::kManyStores && rocks.wal_filter == nullptr)
+    rocks.wal_filter = &folder->wal_entries_;
   rocks.listeners.push_back(folder->stalls_);
   IgnoreErrorsOfOptionsFile(rocks);
   const std::vector<std::string> families = ListFamilies(rocks, options.path);
@@ -274,7 +277,7 @@ void Folder::WriteQueued() {
   std::unique_lock queueing(queueing_);
   const std::vector<std::weak_ptr<Write>> queued = std::exchange(queued_, {});
   queueing.unlock();
-  ::rocksdb::WriteBatch batch;
+  ::rocksdb::WriteBatch batch(/*reserved_bytes=*/2 * batch_bytes_);
   std::vector<std::shared_ptr<Write>> writes;
   absl::Status status = failure_;
   for (const std::weak_ptr<Write>& wanted : queued) {
@@ -283,6 +286,7 @@ void Folder::WriteQueued() {
       writes.push_back(std::move(write));
     }
   }
+  batch_bytes_ = batch.GetDataSize();
   ::rocksdb::WriteOptions options;
   options.sync = sync_;
   // By default each comparison of two keys is counted, for a report that nobody reads here.

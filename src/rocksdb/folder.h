@@ -18,6 +18,7 @@
 #include "absl/status/statusor.h"
 #include "clusterkit/rocksdb/store.h"
 #include "rocksdb/reclaimer.h"
+#include "rocksdb/wal_entries.h"
 
 namespace clusterkit::rocks {
 
@@ -39,6 +40,10 @@ class Folder {
   const std::string& path() const { return path_; }
   ::rocksdb::DB& db() const { return *db_; }
   Reclaimer& reclaimer() { return *reclaimer_; }
+  // Null: log entries are keys. Its Take() is for the thread of Family().
+  WalEntries* wal_entries() {
+    return options_.wal_filter == &wal_entries_ ? &wal_entries_ : nullptr;
+  }
 
   std::vector<std::string> Families() const;
   // Creates the family if there is none of that name.
@@ -73,13 +78,15 @@ class Folder {
   const std::string path_;
   const bool sync_;
   const std::shared_ptr<StallWatch> stalls_;
+  WalEntries wal_entries_;
   ::rocksdb::Options options_;
   std::unique_ptr<::rocksdb::DB> db_;
   std::map<std::string, FamilyPtr> families_;  // Destroyed before the database.
   std::optional<Reclaimer> reclaimer_;
   std::mutex writing_;
-  absl::Status failure_;  // Of a write. Guarded by `writing_`.
-  std::mutex queueing_;   // Is never held for long.
+  absl::Status failure_;    // Of a write. Guarded by `writing_`.
+  size_t batch_bytes_ = 0;  // Of the last write. Likewise.
+  std::mutex queueing_;     // Is never held for long.
   std::vector<std::weak_ptr<Write>> queued_;
 };
 

@@ -346,6 +346,39 @@ TEST_CASE("Shards share a database but no data, and each is found again until it
   CHECK(f.Restart() == std::vector<ShardId>{ShardId(), f.one, f.two});
 }
 
+TEST_CASE("The log entries of shards outlast the process, and take no room beside the data") {
+  Shards f;
+  const auto append = [](StateMachine& store, uint64_t index, const std::string& entry) {
+    store.log_store()->AppendEntry(index, entry);
+    store.log_store()->TrimEntries(index - 2);
+    return store.Sync("synced");
+  };
+  using Entries = std::vector<std::string>;
+  // A program's own filter makes the store keep entries as keys, as release 0.2 does.
+  rocks::WalEntries own;
+  f.stores = RocksStore::ForEachShard(
+      {f.dir.path() + "/store", true, [&](rocksdb::Options& rocks) { rocks.wal_filter = &own; }},
+      SetOrDelete, ListFrom);
+  REQUIRE(append(*f.stores->Open(f.one).value(), 2, "a key")().ok());
+  f.Restart();
+  {
+    const auto one = f.stores->Open(f.one).value(), two = f.stores->Open(f.two).value();
+    CHECK(one->log_store()->LoadEntries() == Entries{"a key"});
+    REQUIRE(append(*one, 3, std::string(5000000, 'x'))().ok());
+    CHECK(one->Bytes() < 1000000);
+    for (const uint64_t index : {4, 5}) {
+      REQUIRE(one->Apply({SlotId{7}, "gone", "applied"}).ok());
+      const StateMachine::Wait joins = append(*one, index, std::to_string(index));
+      REQUIRE(append(*two, index, "other")().ok());
+    }
+  }
+  f.Restart();
+  CHECK(f.stores->Open(f.one).value()->log_store()->LoadEntries() == Entries{"4", "5"});
+  const bool erases = GENERATE(false, true);
+  if (erases) CHECK(f.stores->Erase(f.two).ok());
+  CHECK(f.stores->Open(f.two).value()->log_store()->LoadEntries().size() == (erases ? 0 : 2));
+}
+
 TEST_CASE("The first wait writes for all shards, and a sync that was dropped is not written") {
   Shards f;
   f.Restart();

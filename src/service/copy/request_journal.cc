@@ -64,6 +64,7 @@ void RequestJournal::Open(LogStore* store, const RequestsBookmark& bookmark, Req
 
 void RequestJournal::Write(SlotId slot, bool clears, std::string_view piece) {
   BytesWriter out;
+  out.Reserve(16 + piece.size());
   out.Number(++last_);
   out.Number(slot.value);
   out.Number(clears ? 1 : 0);

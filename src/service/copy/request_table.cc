@@ -113,6 +113,7 @@ std::string RequestTable::PieceOf(const RequestKey& key, std::string_view answer
   if (answer.size() > kMostAnswerBytes) {
     out.Marks({0, key.since});
   } else {
+    out.Reserve(48 + answer.size());
     out.Marks({});
     out.Key(key);
     out.Bytes(answer);
