@@ -355,7 +355,14 @@ void RecordDecider::AdvanceDeparture() {
   const bool hosts = shard_.handover.leaving() &&
                      (has_guest || !metadata_.index().HostedBy(table_.self_id()).empty());
   bool held = false;
-  if (shard_.handover.goes() && member && metadata_.ReachesMajority()) {
+  // The controller may reach a majority that this node does not, and only with this node's vote.
+  const auto may_commit = [this] {
+    const std::optional<NodeId> controller = metadata_.agreement().consensus().controller();
+    const Member* other = controller ? metadata_.content().Find(*controller) : nullptr;
+    return metadata_.ReachesMajority() ||
+           (other != nullptr && other->seat != metadata_.seat() && metadata_.Reaches(other->seat));
+  };
+  if (shard_.handover.goes() && member && may_commit()) {
     const bool another_stays = std::ranges::any_of(content.members, [this](const Member& other) {
       const Report* report = metadata_.ReportOf(other.seat.node);
       return report != nullptr && !report->departs && metadata_.Reaches(other.seat) &&
