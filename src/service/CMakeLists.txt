@@ -38,6 +38,7 @@ clusterkit_library(service
     replication/commit_watch.cc
     replication/copy_feed.cc
     replication/copy_intake.cc
+    replication/entry_clock.cc
     replication/follower_role.cc
     replication/initial_load.cc
     replication/lag_watch.cc

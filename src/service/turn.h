@@ -16,6 +16,7 @@ namespace clusterkit {
 class Turn {
  public:
   static constexpr absl::Duration kLength = absl::Milliseconds(2);
+  static constexpr absl::Duration kForRequests = absl::Milliseconds(10);
 
   // A turn that never ends.
   Turn() = default;

@@ -30,10 +30,12 @@ using absl::StatusCode;
 constexpr SlotId kSlot{7}, kOtherSlot{8};
 
 // Requests "error" and "throw" fail. A record "timers N" sets so many timers, of which each wake-up
-// ends one, or fails if N is -1; with -2 NextWake() throws. The record "time" tells its own, and a
-// query the timers.
+// ends one, or fails if N is -1; with -2 NextWake() throws, and with -3 Copy(). The record "time"
+// tells its own, and a query the timers.
 class Moody : public StateMachine {
  public:
+  static inline std::function<absl::Status()> on_hook;  // Executes the requests "hook...".
+
   absl::StatusOr<std::string> Apply(const Change& record) override {
     if (const absl::Status mood = MoodFor(record.data); !mood.ok()) return mood;
     if (record.data == "time") return absl::StrCat(absl::ToUnixSeconds(record.time));
@@ -47,6 +49,7 @@ class Moody : public StateMachine {
   }
   absl::Time NextWake(SlotId slot) override {
     if (TimersOf(slot) == -2) throw std::invalid_argument("stoi");
+    if (TimersOf(slot) == -3) return absl::InfiniteFuture();
     return TimersOf(slot) != 0 ? absl::InfinitePast() : absl::InfiniteFuture();
   }
   absl::Status Wake(const Change& record) override {
@@ -55,6 +58,7 @@ class Moody : public StateMachine {
     return absl::OkStatus();
   }
   Pieces Copy(SlotId slot) override {
+    if (TimersOf(slot) == -3) throw std::invalid_argument("no UTF-8");
     return [text = TimersOf(slot) == 0 ? "" : absl::StrCat(TimersOf(slot))]() mutable {
       return std::exchange(text, "");
     };
@@ -67,6 +71,7 @@ class Moody : public StateMachine {
 
  private:
   static absl::Status MoodFor(std::string_view request) {
+    if (request.starts_with("hook")) return on_hook();
     if (request == "throw") throw std::invalid_argument("stoi");
     return request == "error" ? absl::DataLossError("no such account") : absl::OkStatus();
   }
@@ -192,6 +197,88 @@ TEST_CASE("a replica that executes what the others have failed takes the slot an
   nodes.cluster.Advance(Seconds(2));
   REQUIRE(nodes.Within(Seconds(20), [&] { return sim::WhyNotAtRest(nodes).empty(); }));
   CHECK(sim::WhyCopiesDiffer(nodes, {kSlot}) == kFine);
+}
+
+TEST_CASE("a query that only the upgraded replicas know ends no node") {
+  MoodyNodes nodes;
+  const StatusCode code = GENERATE(StatusCode::kInvalidArgument, StatusCode::kUnimplemented);
+  absl::Status at_leader(code, "no such query");
+  Moody::on_hook = [&] { return std::exchange(at_leader, absl::OkStatus()); };
+  CHECK(nodes.Ask(false, "hook").error == code);
+  nodes.cluster.Advance(Seconds(5));
+  CHECK(nodes.Running().size() == 3);
+}
+
+TEST_CASE("a slot that no node can copy is named, and travels once its data is mended") {
+  const bool splits = GENERATE(false, true);
+  MoodyNodes nodes([&](auto& setup) {
+    setup.on_disk = false;
+    setup.service.max_log_bytes = 6000;
+  });
+  // A split moves one of the two.
+  std::vector<SlotId> slots;
+  for (const ServiceReport::Shard& shard : nodes.service("n0").Report().shards) {
+    slots.push_back(shard.placed.slots.Ranges().front().first);
+    slots.push_back(shard.placed.slots.Ranges().back().last);
+  }
+  for (const SlotId slot : slots) REQUIRE(nodes.Ask(true, "timers -3", slot).text == "ok");
+  nodes.cluster.Advance(Seconds(1));  // The copies compare the slots.
+  // The log forgets those writes, so a replica without data needs a snapshot.
+  for (int left = 3; left > 0; --left) nodes.Ask(true, std::string(2000, 'x'));
+  for (int left = splits ? 3 : 0; left > 0; --left) nodes.Grow();
+  if (!splits) nodes.Restart(nodes.Leader() == "n0" ? "n1" : "n0");
+  nodes.cluster.Advance(Seconds(8));
+  REQUIRE(nodes.Running().size() == nodes.cluster.names().size());
+  CHECK(nodes.Said("StateMachine::Copy has failed a call for slot"));
+  for (const SlotId slot : slots) {
+    CHECK(nodes.Ask(false, "", slot).text == "-3");
+    CHECK(nodes.Within(Seconds(5), [&] { return nodes.Ask(true, "timers 0", slot).text == "ok"; }));
+  }
+  CHECK(nodes.Within(Seconds(90), [&] { return sim::WhyNotAtRest(nodes).empty(); }));
+}
+
+TEST_CASE("many slow requests take turns with the rest of the loop, and keep their order") {
+  MoodyNodes nodes;
+  const Name leader = nodes.Leader();
+  int executed = 0, at_once = 0, most_at_once = 0;
+  Moody::on_hook = [&] {
+    most_at_once = std::max(most_at_once, ++at_once);
+    nodes.cluster.After(leader, absl::ZeroDuration(), [&] { at_once = 0; });
+    nodes.cluster.SetClock(leader, ++executed * Milliseconds(6), 0);
+    return absl::OkStatus();
+  };
+  std::vector<int> answered;
+  for (int number = 0; number < 20; ++number) {
+    nodes.service(leader).Read(number % 2 == 0 ? kSlot : kOtherSlot, "hook", Safety::kSafe,
+                               [&answered, number](const Outcome& outcome) {
+                                 if (outcome.text == "0") answered.push_back(number);
+                               });
+  }
+  CHECK(nodes.Within(Milliseconds(100), [&] { return answered.size() == 20; }));
+  CHECK(most_at_once == 2);
+  CHECK(std::ranges::is_sorted(answered));
+}
+
+TEST_CASE("requests that take too long in turns are each refused, up to sixteen of them") {
+  struct Watch final : Service::CallWatch {
+    void Begin() override {}
+    absl::Duration End() override { return std::exchange(took, absl::ZeroDuration()); }
+    absl::Duration took;
+  } watch;
+  MoodyNodes nodes(
+      [&](auto& setup) { setup.prepare = [&](sim::Site& site) { site.calls = &watch; }; });
+  Moody::on_hook = [&] {
+    watch.took = Seconds(6);
+    return absl::OkStatus();
+  };
+  const auto ask = [&](int number) {
+    nodes.cluster.Advance(2 * Service::kTick);
+    return nodes.Ask(false, absl::StrCat("hook ", number)).error;
+  };
+  for (int number = 0; number <= 16; ++number) REQUIRE(ask(number) == StatusCode::kOk);
+  for (int number = 1; number <= 16; ++number)
+    REQUIRE(ask(number) == StatusCode::kDeadlineExceeded);
+  CHECK(ask(0) == StatusCode::kOk);
 }
 
 TEST_CASE("bad writes do not hold up the good ones between them") {

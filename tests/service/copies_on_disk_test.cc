@@ -112,6 +112,29 @@ TEST_CASE("Replicas that have data are replaced one after the other") {
   CHECK(second.machine.texts[1] == "ab");
 }
 
+TEST_CASE("No second replica gives its data up for a snapshot that cannot be completed") {
+  DiskCopy leader(1), first(2), second(3);
+  leader.Lead(1);
+  Follow(first, leader);
+  Follow(second, leader);
+  leader.Write(1, "a");
+  leader.copy.log().Commit(leader.end());
+  Sync(leader.copy);
+  leader.Restart();
+  leader.Lead(2);
+  for (const int round : {1, 2, 3}) {
+    leader.machine.uncopyable = round < 3;
+    for (DiskCopy* replica : {&first, &second}) {
+      const absl::Duration now = (2 * round + replica->name) * kPatience;
+      Connect(*replica, leader, now);
+      Talk(leader, *replica, 100, now);
+    }
+    CHECK(second.copy.whole());
+  }
+  CHECK(first.machine.texts[1] == "a");
+  CHECK(second.machine.texts[1] == "a");
+}
+
 TEST_CASE("A sync counts for what was there when it began, and the next one waits for its end") {
   DiskCopy leader(1);
   leader.Lead(1);

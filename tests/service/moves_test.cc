@@ -383,6 +383,21 @@ TEST_CASE("A slot with a piece that is too large to move stays") {
   CHECK(f.source.serves());
 }
 
+TEST_CASE("A slot that cannot be copied harms no copy, also after its hand-off") {
+  Fixture f;
+  f.source.machine.uncopyable = true;
+  f.Plan();
+  const bool handed_off = GENERATE(false, true);
+  if (handed_off) f.source.copy.Write(Record::Kind::kHandOff, kSlot, EncodeMove(1));
+  CHECK_FALSE(f.RunUntilGone());
+  CHECK(f.source.copy.health().ok());
+  CHECK(f.source.serves() == !handed_off);
+  f.source.machine.uncopyable = false;
+  if (!handed_off) f.Plan();
+  CHECK(f.RunUntilGone());
+  CHECK(f.target.text() == "data");
+}
+
 TEST_CASE("A ledger is the same after it was written and read, and refuses what is none") {
   SlotLedger ledger;
   ledger.Plan(SlotSet::Of({SlotId{5}, SlotId{9}}), TestShard(2));

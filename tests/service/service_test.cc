@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -56,6 +57,20 @@ TEST_CASE("Requests that wait are bounded by their bytes, too") {
   REQUIRE(outcomes.size() == 1);
   CHECK(outcomes[0].kind == Outcome::Kind::kRefused);
   CHECK(f.service.status().waiting == 2);
+}
+
+TEST_CASE("A callback that throws is named, and later requests are answered") {
+  std::string said;
+  Fixture f({.on_notice = [&](const absl::Status& notice) { said = notice.ToString(); }});
+  int answers = 0;
+  for (int i = 0; i < 2; ++i) {
+    f.service.Read(SlotId{kSlotCount}, "x", Safety::kFast, [&](const Outcome&) {
+      ++answers;
+      throw std::invalid_argument("stoi");
+    });
+  }
+  CHECK(answers == 2);
+  CHECK(said.find("exception: stoi") != std::string::npos);
 }
 
 TEST_CASE("A callback may ask again, however often") {

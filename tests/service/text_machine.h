@@ -39,7 +39,7 @@ struct TextMachine : StateMachine, LogStore {
   TextLog requests;
   int applied = 0, copied = 0, restored = 0;
   size_t given = 0;  // Bytes, by copies.
-  bool broken = false, tells_if_empty = false;
+  bool broken = false, uncopyable = false, tells_if_empty = false;
   size_t piece_bytes = 60000;
   bool saved = true;  // Nothing has changed since the last Sync().
 
@@ -55,6 +55,8 @@ struct TextMachine : StateMachine, LogStore {
   }
   Pieces Copy(SlotId slot) override {
     ++copied;
+    if (uncopyable)
+      return []() -> absl::StatusOr<std::string> { return absl::OutOfRangeError(""); };
     const auto found = texts.find(slot.value);
     return [this, text = found == texts.end() ? "" : found->second, sent = size_t{0}]() mutable {
       const std::string piece = text.substr(sent, piece_bytes);

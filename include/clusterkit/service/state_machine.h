@@ -44,7 +44,8 @@ class LogStore {
 // An error or an exception of Apply(), Read() or Wake() must leave the slot as it was. The other
 // copies then try the same call. If the call fails there too, the request is at fault, and its
 // caller gets the error. Otherwise, and after an error of any other call, this copy cannot go on:
-// the node gives up its part in the cluster, and another copy takes over. See docs/service.md.
+// the node gives up its part in the cluster, and another copy takes over. docs/service.md names
+// the errors of Read() and Copy() that never count against a copy.
 // A function that cannot return an error must not throw, except NextWake(), Frees(), Copy() and
 // Sync().
 class StateMachine {

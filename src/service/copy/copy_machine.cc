@@ -45,10 +45,14 @@ CopyMachine::Answer CopyMachine::Read(SlotId slot, std::string_view query, uint6
   return calls_.Execute(RecordHeader::Form::kQuery, {slot, query, {}, TimeOf(time)});
 }
 
-absl::StatusOr<SlotPiece> CopyMachine::NextOf(SlotPieces& pieces) {
+absl::StatusOr<SlotPiece> CopyMachine::NextOf(SlotId slot, SlotPieces& pieces) {
   if (!health_.ok()) return health_;
   absl::StatusOr<SlotPiece> piece = pieces.Next();
-  Remember(piece.status());
+  if (!piece.ok() && FailedCalls::BlamesRequest(piece.status())) {
+    uncopied_ = {slot, piece.status()};
+  } else {
+    Remember(piece.status());
+  }
   return piece;
 }
 

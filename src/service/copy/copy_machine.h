@@ -7,8 +7,10 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
@@ -55,7 +57,13 @@ class CopyMachine {
 
   Answer Read(SlotId slot, std::string_view query, uint64_t time = 0);
   SlotPieces Copy(SlotId slot) { return {calls_.Copy(slot), requests_.Copy(slot)}; }
-  absl::StatusOr<SlotPiece> NextOf(SlotPieces& pieces);
+  // After an error `pieces` are of no more use. An error that blames the slot's data leaves this
+  // copy healthy, since each successor would fail on the same data.
+  absl::StatusOr<SlotPiece> NextOf(SlotId slot, SlotPieces& pieces);
+  // The last of those errors, once.
+  std::optional<std::pair<SlotId, absl::Status>> TakeUncopied() {
+    return std::exchange(uncopied_, std::nullopt);
+  }
   // See Service::Snapshot. The result may outlive this object.
   StateMachine::Pieces Lend(SlotId slot);
   absl::StatusOr<absl::Time> NextWake(SlotId slot) {
@@ -88,6 +96,7 @@ class CopyMachine {
   SlotSet unasked_;
   // What Lend() has handed out. It ends with this object, since the state machine may end then.
   std::shared_ptr<std::list<SlotPieces>> lent_ = std::make_shared<std::list<SlotPieces>>();
+  std::optional<std::pair<SlotId, absl::Status>> uncopied_;
   absl::Status health_;
 };
 

@@ -127,7 +127,7 @@ bool SlotDepartures::MayBegin(const ShardAssignment& assigned, const ShardId& to
 
 bool SlotDepartures::IsEmpty(SlotId slot) {
   SlotPieces pieces = copy_->machine().Copy(slot);
-  const absl::StatusOr<SlotPiece> first = copy_->machine().NextOf(pieces);
+  const absl::StatusOr<SlotPiece> first = copy_->machine().NextOf(slot, pieces);
   return first.ok() && (first->data.empty() || first->of_requests);
 }
 

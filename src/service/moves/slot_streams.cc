@@ -45,7 +45,7 @@ void SlotStreams::Send(const ShardAssignment& assigned, Instant now) {
       if (changes) {
         SendChanges(slot, departure, *peer);
       } else {
-        SendPieces(slot, departure, *peer);
+        SendPieces(slot, departure, *peer, now);
       }
     }
   }
@@ -62,6 +62,15 @@ size_t SlotStreams::bytes_waiting() const {
   size_t bytes = 0;
   for (const auto& [slot, departure] : departures_) bytes += departure.change_bytes;
   return bytes;
+}
+
+void SlotStreams::CheckInvariants() const {
+  CLUSTERKIT_CHECK(noted_ <= copy_->log().end().offset);
+  for (const auto& [slot, departure] : departures_) {
+    CLUSTERKIT_CHECK(departure.changes.empty() == (departure.change_bytes == 0));
+    CLUSTERKIT_CHECK(departure.changes.empty() || departure.changes.back().at.offset <= noted_);
+    CLUSTERKIT_CHECK(!departure.pieces || departure.step == SlotStream::Step::kCopies);
+  }
 }
 
 void SlotStreams::NoteChanges() {
@@ -147,7 +156,7 @@ void SlotStreams::SendChanges(SlotId slot, SlotStream& departure, Peer& peer) {
   }
 }
 
-void SlotStreams::SendPieces(SlotId slot, SlotStream& departure, Peer& peer) {
+void SlotStreams::SendPieces(SlotId slot, SlotStream& departure, Peer& peer, Instant now) {
   if (departure.at == Position()) {
     if (!MaySendPiece(slot, peer)) return;
     departure.at = copy_->log().end();
@@ -155,8 +164,13 @@ void SlotStreams::SendPieces(SlotId slot, SlotStream& departure, Peer& peer) {
     departure.pieces = copy_->machine().Copy(slot);
   }
   while (departure.pieces && MaySendPiece(slot, peer)) {
-    absl::StatusOr<SlotPiece> piece = copy_->machine().NextOf(*departure.pieces);
-    if (!piece.ok()) return;
+    absl::StatusOr<SlotPiece> piece = copy_->machine().NextOf(slot, *departure.pieces);
+    if (!piece.ok()) {
+      departure.Restart();
+      departure.again = now + targets_->patience();
+      if (copy_->ledger().leaving().contains(slot)) Stay(slot);
+      return;
+    }
     if (piece->data.empty()) {
       departure.pieces.reset();
       departure.measured = true;

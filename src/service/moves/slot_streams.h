@@ -79,6 +79,7 @@ class SlotStreams {
   uint64_t bytes_copied() const;
   // Of changes that are still to be sent.
   size_t bytes_waiting() const;
+  void CheckInvariants() const;
 
  private:
   using Peer = MoveTargets::Peer;
@@ -88,7 +89,7 @@ class SlotStreams {
   void PayDebt(Instant now);
   bool MaySendPiece(SlotId slot, const Peer& peer) const;
   void SendChanges(SlotId slot, SlotStream& departure, Peer& peer);
-  void SendPieces(SlotId slot, SlotStream& departure, Peer& peer);
+  void SendPieces(SlotId slot, SlotStream& departure, Peer& peer, Instant now);
   void Stay(SlotId slot);
 
   ShardCopy* copy_;

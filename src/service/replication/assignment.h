@@ -67,6 +67,11 @@ class ShardAssignment : public ShardMembers {
   // The primary at the other end, if the cluster shows that the slot moves.
   virtual std::optional<NodeId> PeerOf(SlotId slot) const = 0;
 
+  // No write waits for another copy.
+  bool CommitsAlone() const {
+    return copies->state == ShardCopies::State::kOff ||
+           (copies->state == ShardCopies::State::kReady && copies->must_have.size() <= 1);
+  }
   bool recorded() const { return recorded_min_copies.has_value(); }
 
   uint64_t version = 0;  // Grows with each change of anything but `tenure`.

@@ -81,6 +81,13 @@ bool CopyFeed::MustWaitForOthers(int slots, Instant now) const {
   });
 }
 
+// Only a replica that has nothing to lose tries again, until the slot has changed.
+bool CopyFeed::WouldFail(const SlotSet& slots, bool has_data, Instant now) const {
+  return uncopied_ && slots.Contains(uncopied_->slot) &&
+         (now < uncopied_->again ||
+          (has_data && !copy_->log().changes().HasChanged(uncopied_->slot, uncopied_->offset)));
+}
+
 void CopyFeed::HangUp(LinkId link) {
   replicas_.erase(link);
   outgoing_.emplace_back(link, std::nullopt);
@@ -101,6 +108,7 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
     shared.reset();
   const SlotSet slots = shared ? SlotSet() : SlotsToSend(follow);
   const bool has_data = !follow.ends.empty() && follow.ends.front() != Position();
+  if (WouldFail(slots, has_data, now)) return HangUp(link);
   if (!shared && has_data && MustWaitForOthers(slots.Count(), now)) {
     return HangUp(link);  // The replica keeps its data for now, and asks again.
   }
@@ -158,7 +166,7 @@ void CopyFeed::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
     if (replica.next <= log.end().offset && takes_records && HasRoom(replica)) {
       SendRecords(link, replica);
     } else if (MaySendSlots(replica) && !turn.Over()) {
-      SendSlots(link, replica, turn);
+      if (!SendSlots(link, replica, turn)) return HangUp(link);
     } else if ((replica.round_sent < round_ || replica.probe_due != 0) && IsCurrent(replica)) {
       Send(link, replica, RecordsMessage{term_, safe_, {}});
     } else {
@@ -181,7 +189,7 @@ void CopyFeed::SendRecords(LinkId link, Replica& replica) {
   Send(link, replica, RecordsMessage{term_, safe_, log.From(first, replica.next - first)}, bytes);
 }
 
-void CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
+bool CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
   SlotsMessage message;
   size_t bytes = 0;
   for (int looked = 0; looked < kMostSlots && bytes < kFeedBytes; ++looked) {
@@ -193,13 +201,17 @@ void CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
       replica.pieces = copy_->machine().Copy(slot);
     }
     if (replica.piece.data.empty()) {
-      absl::StatusOr<SlotPiece> piece = copy_->machine().NextOf(*replica.pieces);
-      if (!piece.ok()) return;
+      absl::StatusOr<SlotPiece> piece = copy_->machine().NextOf(slot, *replica.pieces);
+      if (!piece.ok()) {
+        uncopied_ = {slot, copy_->log().end().offset, replica.heard + patience_};
+        return false;
+      }
       replica.piece = *std::move(piece);
       replica.piece_sent = 0;
     }
     if (replica.piece.data.empty()) {  // There are no more.
       replica.pieces.reset();
+      if (uncopied_ && uncopied_->slot == slot) uncopied_.reset();
       // The replica takes no new records meanwhile, and must not fall behind the log again.
       if (std::exchange(replica.deferred_bytes, 0) > most_deferred_bytes_ / 8) {
         replica.draining = {slot, replica.sent + 1};
@@ -218,6 +230,7 @@ void CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
   message.complete = replica.copied;
   replica.debt += static_cast<double>(bytes);
   Send(link, replica, std::move(message), bytes);
+  return true;
 }
 
 bool CopyFeed::IsCurrent(const Replica& replica) const {

@@ -151,7 +151,9 @@ class CopyFeed {
   bool MustWaitForOthers(int slots, Instant now) const;
   void FeedOne(LinkId link, Replica& replica, const Turn& turn);
   void SendRecords(LinkId link, Replica& replica);
-  void SendSlots(LinkId link, Replica& replica, const Turn& turn);
+  bool WouldFail(const SlotSet& slots, bool has_data, Instant now) const;
+  // False: a slot cannot be copied.
+  bool SendSlots(LinkId link, Replica& replica, const Turn& turn);
   void Send(LinkId link, Replica& replica, CopyMessage message, size_t bytes = 0);
   static bool HasRoom(const Replica& replica);
   bool MaySendSlots(const Replica& replica) const;
@@ -177,6 +179,13 @@ class CopyFeed {
   SlotId compare_next_;
   uint32_t compared_ = 0;
   std::optional<LinkId> compares_;  // Who gets the digests.
+  // The slot at which a snapshot has failed, until a snapshot passes that slot.
+  struct Uncopied {
+    SlotId slot;
+    uint64_t offset = 0;  // The end of the log then.
+    Instant again;
+  };
+  std::optional<Uncopied> uncopied_;
   std::map<LinkId, Replica> replicas_;
   std::vector<Outgoing> outgoing_;
 };

@@ -3,6 +3,10 @@
 #ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_TRUST_H_
 #define CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_TRUST_H_
 
+#include <string_view>
+#include <utility>
+#include <vector>
+
 #include "absl/status/status.h"
 #include "clusterkit/time.h"
 #include "service/copy/machine_calls.h"
@@ -16,13 +20,21 @@ struct CopyTrust {
   absl::Status agreement;  // See Service::Status.
   Instant distrusted_at =
       Instant::InfinitePast();  // When the copy was last replaced for differing.
-  // The last call that has taken longer than a node may be busy.
-  MachineCalls::Slow overlong;
-  Instant overlong_until = Instant::InfinitePast();
+  // The last calls that have taken longer than a node may be busy, and until when each is refused.
+  std::vector<std::pair<MachineCalls::Slow, Instant>> overlong;
 
-  bool WasOverlong(SlotId slot, std::string_view request, Instant now) const {
-    return now < overlong_until && overlong.slot == slot &&
-           overlong.request == MachineCalls::HashOf(request);
+  void NoteOverlong(const MachineCalls::Slow& call, Instant until) {
+    constexpr size_t kMost = 16;
+    if (overlong.size() == kMost) overlong.erase(overlong.begin());
+    overlong.emplace_back(call, until);
+  }
+  // Null: the call may be made.
+  const MachineCalls::Slow* WasOverlong(SlotId slot, std::string_view request, Instant now) const {
+    for (const auto& [call, until] : overlong) {
+      if (now < until && call.slot == slot && call.request == MachineCalls::HashOf(request))
+        return &call;
+    }
+    return nullptr;
   }
 };
 

@@ -8,8 +8,6 @@
 
 #include "absl/container/inlined_vector.h"
 #include "absl/status/statusor.h"
-#include "absl/strings/str_cat.h"
-#include "service/wall_time.h"
 
 namespace clusterkit {
 
@@ -28,31 +26,6 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
   feed_.LimitSnapshots(context.snapshot_rate());
   moves_.departures.streams().LimitRate(context.snapshot_rate());
   moves_.departures.AwaitRelease([this](SlotId slot) { return grants_.Release(slot); });
-}
-
-// A sole founder and a restored shard may lead before their cluster has its metadata.
-bool Leader::WritesHeaders(const ShardAssignment& assigned) const {
-  return assigned.recorded() || copy_.machine().requests().marks().time > 0 ||
-         (assigned.alone && context_.node().options().allow_record);
-}
-
-// The time of entries never goes back. Were it to stand still until the clock reaches a mark that
-// is far ahead, no data would end meanwhile. So it goes on from that mark.
-uint64_t Leader::Time(const ShardAssignment& assigned, Instant now) {
-  constexpr absl::Duration kLongestStandstill = absl::Seconds(5);
-  if (!WritesHeaders(assigned)) return 0;
-  const uint64_t mark = copy_.machine().requests().marks().time;
-  if (!context_.ports().wall_clock) return mark;
-  absl::Time time = context_.WallTime(now);
-  if (ahead_) time = std::max(time, ahead_->first + (now - ahead_->second));
-  if (TimeOf(mark) - time > kLongestStandstill && !AwaitsClocks(assigned)) {
-    ahead_ = {TimeOf(mark), now};
-    notices_.Set(absl::OutOfRangeError(absl::StrCat(
-        "a wrong clock has put the time of this shard ",
-        absl::FormatDuration(absl::Trunc(TimeOf(mark) - time, absl::Seconds(1))),
-        " ahead. The time goes on from there, so new data still ends after its span")));
-  }
-  return std::max(MicrosOf(time), mark);
 }
 
 // A replica leaves the in-sync set when it keeps an entry waiting, so a slow round gets an entry.
@@ -85,9 +58,7 @@ void Leader::WatchRounds(const ShardAssignment& assigned) {
   rounds_.held_up = copy_.log().end().offset;
 }
 
-bool Leader::HasRoom() const {
-  return !copy_.disk().backlogged() && (!commits_ || alone_ || window_.HasRoom());
-}
+bool Leader::HasRoom() const { return !copy_.disk().backlogged() && window_.HasRoom(); }
 
 void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
   const Instant now = context_.Now();
@@ -108,20 +79,13 @@ void Leader::Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned) {
   if (trust_.WasOverlong(slot, {}, now)) return wakes_.Rest(slot, time);
   const absl::Status woken = copy_.Execute(slot, "", {RecordHeader::Form::kWake, time}).status();
   window_.OnWritten(0);
-
-  woken_ = copy_.log().end().offset;
+  wakes_.OnWritten();
   if (!copy_.health().ok()) return;
   if (!woken.ok()) {
     OnFailed(slot, "Wake", woken, /*changes=*/true, assigned);
     return wakes_.Rest(slot, time);
   }
   wakes_.OnWoken(slot, time, now);
-}
-
-// A process that has just started must not stamp a time that no other clock has vouched for.
-bool Leader::AwaitsClocks(const ShardAssignment& assigned) const {
-  return assigned.copies->state == ShardCopies::State::kBeginning && context_.ports().wall_clock &&
-         !context_.process().clock.has_peers();
 }
 
 void Leader::Tick(const ShardAssignment& assigned) {
@@ -134,9 +98,12 @@ void Leader::Tick(const ShardAssignment& assigned) {
     patience_.until =
         now + std::min(held, ServiceContext::LongestCall(context_.node().options())) + kHeld;
   }
+  if (const auto uncopied = copy_.machine().TakeUncopied())
+    notices_.NoteFailure(uncopied->first, "Copy", uncopied->second);
+  moves_.departures.streams().CheckInvariants();
   notices_.Tell(commits_ ? commit_index_ : UINT64_MAX, now);
   WatchWaiters(assigned, now);
-  const uint64_t time = Time(assigned, now);
+  const uint64_t time = clock_.Time(assigned, now);
   if (time == 0 || copy_.loading().backup != 0) return;
   wakes_.QueueDue(assigned.slots, time);
 }
@@ -148,8 +115,8 @@ void Leader::Work(const ShardAssignment& assigned, const Turn& turn) {
                        context_.Now() < assigned.safe_until();
   if (!commits) wakes_.ClearQueue();
   // Wake-ups go at the pace of commits, so requests never wait behind more than one turn of them.
-  if (woken_ > commit_index_) return;
-  const uint64_t time = Time(assigned, context_.Now());
+  if (wakes_.last_entry() > commit_index_) return;
+  const uint64_t time = clock_.Time(assigned, context_.Now());
   for (Turn::Steps steps(turn); wakes_.has_queued();) {
     const SlotId slot = wakes_.Next();
     // A slot that has left is asked, too, and has no more time once its data is dropped.
@@ -163,7 +130,7 @@ void Leader::Work(const ShardAssignment& assigned, const Turn& turn) {
 std::optional<uint64_t> Leader::awaited() const {
   if (rounds_.held_up > commit_index_) return rounds_.held_up;
   if (!HasRoom() && window_.oldest() > commit_index_) return window_.oldest();
-  if (woken_ > commit_index_) return woken_;
+  if (wakes_.last_entry() > commit_index_) return wakes_.last_entry();
   return moves_.awaited() > 0 ? moves_.awaited() : load_.awaited();
 }
 
@@ -220,10 +187,10 @@ void Leader::WatchLag(const ShardAssignment& assigned,
 bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
   const uint64_t before = commit_index_;
   const ShardCopies& copies = *assigned.copies;
-  alone_ = IsAlone(assigned);
-  if (alone_) copy_.machine().Remember(copy_.machine().failed().JudgeAlone());
+  if (assigned.CommitsAlone()) copy_.machine().Remember(copy_.machine().failed().JudgeAlone());
   const bool ready = copies.state == ShardCopies::State::kReady && copies.term == feed_.term();
   commits_ = ready || copies.state == ShardCopies::State::kBeginning;
+  window_.Limit(commits_ && !assigned.CommitsAlone());
   if (ready && copy_.health().ok()) {
     const std::vector<ConfirmedCopy> confirmed = feed_.Confirmed();
     const auto safe = copies.SafeUpTo(assigned.self.id, copy_.disk().kept(), confirmed).value_or(0);

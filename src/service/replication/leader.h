@@ -14,6 +14,7 @@
 #include "service/moves/slot_moves.h"
 #include "service/replication/copy_feed.h"
 #include "service/replication/copy_trust.h"
+#include "service/replication/entry_clock.h"
 #include "service/replication/initial_load.h"
 #include "service/replication/lag_watch.h"
 #include "service/replication/leader_grants.h"
@@ -47,12 +48,10 @@ class Leader {
   // Goes on for one turn with the entries that no client asks for: wake-ups and initial data.
   void Work(const ShardAssignment& assigned, const Turn& turn);
   bool HasWork() const {
-    return (wakes_.has_queued() && woken_ <= commit_index_) || load_.HasWork();
+    return (wakes_.has_queued() && wakes_.last_entry() <= commit_index_) || load_.HasWork();
   }
   // Runs the queries of waiting reads whose slots have changed, for one turn.
   void ReviewWaiters(const ShardAssignment& assigned);
-  // Whether entries may have a header, which nodes of release 0.1 cannot read.
-  bool WritesHeaders(const ShardAssignment& assigned) const;
   // The entry that must be committed before a read, a move or the initial load goes on.
   std::optional<uint64_t> awaited() const;
   // Commits what all in-sync replicas have, and answers. True if the commit index has advanced.
@@ -67,6 +66,7 @@ class Leader {
   // Closes the links, and fails the answers that wait.
   void Stop();
 
+  const EntryClock& clock() const { return clock_; }
   Waiters& waiters() { return waiters_; }
   const Waiters& waiters() const { return waiters_; }
   CopyFeed& feed() { return feed_; }
@@ -78,9 +78,6 @@ class Leader {
 
  private:
   bool TakesWrites(SlotId slot) const { return HasRoom() && !feed_.Holds(slot); }
-  // The time of the next entry. Zero: entries have none.
-  uint64_t Time(const ShardAssignment& assigned, Instant now);
-  bool AwaitsClocks(const ShardAssignment& assigned) const;
   bool ExpectsFollower(const ShardAssignment& assigned) const;
   void WatchLag(const ShardAssignment& assigned, const std::vector<ConfirmedCopy>& confirmed);
   void Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned);
@@ -94,7 +91,6 @@ class Leader {
   // The state machine has failed the last entry.
   void OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
                 const ShardAssignment& assigned);
-  static bool IsAlone(const ShardAssignment& assigned);
   void Answer(Request& request, absl::StatusOr<std::string> answer, uint64_t round = 0);
 
   // leader_reads.cc
@@ -120,22 +116,19 @@ class Leader {
   LeaderGrants grants_{context_, copy_.ledger()};
   InitialLoad load_{context_, copy_};
   LeaderNotices notices_{context_, copy_};
+  EntryClock clock_{context_, copy_, notices_};
   WakeUps wakes_{copy_, notices_};
   WriteWindow window_{context_, copy_};
   Waiters waiters_{replies_};
   LagWatch lag_;
   uint64_t commit_index_ = 0;
-  bool commits_ = false;  // Now or soon. Without an in-sync set, no entry waits for a commit.
-  bool alone_ = false;
+  bool commits_ = false;       // Now or soon. Without an in-sync set, no entry waits for a commit.
   bool low_on_space_ = false;  // Fewer copies have space than a safe write needs.
-  uint64_t woken_ = 0;         // The entry of the last wake-up.
   const Instant began_ = context_.Now();
   struct {
     Instant ticked_at, until = Instant::InfinitePast();
     uint64_t end = 0;  // Of the log, when the patience began.
   } patience_{began_};
-  // A mark of time that is ahead of the clock, and when this leader found it so.
-  std::optional<std::pair<absl::Time, Instant>> ahead_;
   // Of the rounds that confirm reads.
   struct {
     uint64_t confirmed = 0;

@@ -21,8 +21,11 @@ bool Leader::Read(Request& request, const ShardAssignment& assigned, bool may_wr
   }
   if (request.As<PageRead>() != nullptr && answer.ok())
     answer = ReadPage(request, *std::move(answer), assigned, time, began);
-  if (!answer.ok() && copy_.health().ok()) {
-    if (IsAlone(assigned) || !feed_.TakesFailedRecords()) {
+  // Amid a rolling upgrade, a follower may know a query that this healthy copy does not.
+  const bool unknown =
+      absl::IsInvalidArgument(answer.status()) || absl::IsUnimplemented(answer.status());
+  if (!answer.ok() && !unknown && copy_.health().ok()) {
+    if (assigned.CommitsAlone() || !feed_.TakesFailedRecords()) {
       if (!FailedCalls::BlamesRequest(answer.status())) copy_.machine().Remember(answer.status());
     } else {
       request.safety = Safety::kSafe;
@@ -43,7 +46,6 @@ bool Leader::Read(Request& request, const ShardAssignment& assigned, bool may_wr
 std::string Leader::ReadPage(const Request& request, std::string first,
                              const ShardAssignment& assigned, uint64_t time, Instant began) {
   constexpr size_t kHeadBytes = 8;  // Of an answer in a page, with that of the page.
-  constexpr absl::Duration kPageTime = absl::Milliseconds(10);
   const size_t most = std::min(request.As<PageRead>()->max_bytes, size_t{256} << 10);
   size_t bytes = first.empty() ? 0 : first.size() + kHeadBytes, last = bytes;
   client::Page page{.next = request.slot.value + 1U};
@@ -52,7 +54,7 @@ std::string Leader::ReadPage(const Request& request, std::string first,
   for (; page.next < kSlotCount && bytes + last <= most; ++page.next) {
     const SlotId slot{static_cast<uint16_t>(page.next)};
     const Instant now = context_.Now();
-    if (now - began >= kPageTime || !Serves(slot, assigned) || wakes_.IsDue(slot, time) ||
+    if (now - began >= Turn::kForRequests || !Serves(slot, assigned) || wakes_.IsDue(slot, time) ||
         trust_.WasOverlong(slot, request.data, now))
       break;
     absl::StatusOr<std::string> answer = copy_.machine().Read(slot, request.data, time);
@@ -72,7 +74,7 @@ void Leader::ReviewWaiters(const ShardAssignment& assigned) {
   if (!waiters_.has_stale()) return;
   const Turn turn = context_.NewTurn();
   const Instant now = context_.Now();
-  const uint64_t time = Time(assigned, now);
+  const uint64_t time = clock_.Time(assigned, now);
   const ServiceOptions& options = context_.options();
   const auto review = [&](SlotId slot, const std::string& query, const std::string& known,
                           Waiters::Group& group) {

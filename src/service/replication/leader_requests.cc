@@ -15,8 +15,10 @@ bool Leader::Execute(Request& request, const ShardAssignment& assigned, bool pau
   const SlotId slot = request.slot;
   // A slot that was handed off waits for its new owner.
   if (!copy_.ledger().Serves(slot)) return false;
-  const uint64_t time = Time(assigned, now);
-  const auto may_write = [&] { return !paused && TakesWrites(slot) && !AwaitsClocks(assigned); };
+  const uint64_t time = clock_.Time(assigned, now);
+  const auto may_write = [&] {
+    return !paused && TakesWrites(slot) && !clock_.AwaitsClocks(assigned);
+  };
   if (wakes_.IsDue(slot, time)) {
     if (!may_write()) return false;
     // Work() goes on with a slot that one wake-up has not finished.
@@ -67,11 +69,10 @@ bool Leader::Refuses(Request& request, uint64_t time, Instant now) {
     return true;
   };
   // Its client repeats a request that has cost this node its place, and would do so for ever.
-  if (trust_.WasOverlong(request.slot, request.data, now)) {
-    return refuse(
-        absl::StatusCode::kDeadlineExceeded,
-        absl::StrCat("the same request has just held this node for ",
-                     absl::ToInt64Seconds(trust_.overlong.took), " s: split it into shorter ones"));
+  if (const MachineCalls::Slow* call = trust_.WasOverlong(request.slot, request.data, now)) {
+    return refuse(absl::StatusCode::kDeadlineExceeded,
+                  absl::StrCat("the same request has just held this node for ",
+                               absl::ToInt64Seconds(call->took), " s: split it into shorter ones"));
   }
   if (!request.write || !low_on_space_ ||
       copy_.machine().calls().Frees({request.slot, request.data, {}, TimeOf(time)})) {
@@ -92,15 +93,9 @@ void Leader::Write(Request& request, const ShardAssignment& assigned, uint64_t t
   if (answer.ok()) grants_.OnWritten(copy_.log().end().offset, request.slot, request.data, *answer);
   if (!answer.ok() && copy_.health().ok()) {
     OnFailed(request.slot, "Apply", answer.status(), /*changes=*/true, assigned);
-    if (!IsAlone(assigned)) request.safety = Safety::kSafe;
+    if (!assigned.CommitsAlone()) request.safety = Safety::kSafe;
   }
   Answer(request, std::move(answer));
-}
-
-bool Leader::IsAlone(const ShardAssignment& assigned) {
-  const ShardCopies& copies = *assigned.copies;
-  return copies.state == ShardCopies::State::kOff ||
-         (copies.state == ShardCopies::State::kReady && copies.must_have.size() <= 1);
 }
 
 void Leader::OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
@@ -110,7 +105,7 @@ void Leader::OnFailed(SlotId slot, const char* call, const absl::Status& error, 
   FailedCalls& failed = copy_.machine().failed();
   failed.OnFailed(copy_.log().end().offset, error);
   if (changes) failed.Doubt(slot, copy_.log().end().offset);
-  if (IsAlone(assigned)) copy_.machine().Remember(failed.JudgeAlone());
+  if (assigned.CommitsAlone()) copy_.machine().Remember(failed.JudgeAlone());
   // For a query, an error may be an everyday answer.
   if (changes || absl::IsInternal(error)) notices_.NoteFailure(slot, call, error);
 }

@@ -72,11 +72,13 @@ void ReplicaReads::OnProgress(uint64_t proven, uint64_t commit_index) {
   proven_ = std::exchange(asked_, std::nullopt);
   wants_probe_ = false;
   held_bytes_ = 0;
+  const Instant turn_ends = context_.Now() + Turn::kForRequests;
   for (Request& request : std::exchange(held_, {})) {
     const Instant now = context_.Now();
-    const bool taken = request.done.begun > sent
-                           ? Take(request, commit_index, now)
-                           : IsSound() && TryAnswer(request, commit_index, now);
+    const bool taken =
+        now < turn_ends &&
+        (request.done.begun > sent ? Take(request, commit_index, now)
+                                   : IsSound() && TryAnswer(request, commit_index, now));
     if (!taken) Redirect(request);
   }
 }

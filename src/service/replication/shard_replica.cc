@@ -79,10 +79,9 @@ void ShardReplica::NoteSlowCall() {
   const std::optional<MachineCalls::Slow> slow = copy_.machine().calls().TakeSlow();
   if (!slow) return;
   if (slow->took >= ServiceContext::LongestCall(context_.node().options())) {
-    trust_.overlong = *slow;
     // No client gives a wake-up up.
     const bool of_client = slow->request != MachineCalls::HashOf({});
-    trust_.overlong_until = context_.Now() + absl::Minutes(of_client ? 1 : 60);
+    trust_.NoteOverlong(*slow, context_.Now() + absl::Minutes(of_client ? 1 : 60));
   }
   context_.Say(absl::DeadlineExceededError(absl::StrCat(
       "a call of the state machine for slot ", slow->slot.value, " has held this node for ",

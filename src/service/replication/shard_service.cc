@@ -50,7 +50,7 @@ void ShardService::Submit(Request&& request, Instant now) {
   } else {
     requests_.Submit(std::move(request), now);
   }
-  if (!scheduled_ && (leads || WantsProbe())) ScheduleBatch();
+  if (!scheduled_ && (leads || WantsProbe() || requests_.awaits_turn())) ScheduleBatch();
   if (leads && joint_ == nullptr) shard_.leader()->SendEarly();
   replies_.Deliver();
 }
@@ -71,7 +71,8 @@ void ShardService::Advance() {
   const auto situation = std::make_pair(assigned->version, writable);
   // Requests may have used up the room, and a commit may have made more, since the last look.
   const bool room_again = writable && requests_.lacked_room();
-  if (std::exchange(tried_, situation) != situation || room_again) requests_.RetryHeld();
+  if (std::exchange(tried_, situation) != situation || room_again || requests_.awaits_turn())
+    requests_.RetryHeld();
   if (Leader* leader = shard_.leader()) leader->feed().Feed(Turn::Spent());
   if (shard_.copy().disk().MustSync() || shard_.HasWork()) ScheduleBatch();
   if (shard_.HasNews(*assigned)) shard_.Report();
@@ -96,11 +97,13 @@ void ShardService::ScheduleBatch() {
 
 void ShardService::BeginBatch() {
   scheduled_ = false;
+  requests_.EndTurn();
   if (news_) Advance();  // A role that has ended does no more work.
 }
 
 bool ShardService::MustExecute() {
-  return requests_.has_gathered() || (shard_.follower() != nullptr && shard_.follower()->HasWork());
+  return requests_.has_gathered() || requests_.awaits_turn() ||
+         (shard_.follower() != nullptr && shard_.follower()->HasWork());
 }
 
 void ShardService::Execute() {

@@ -66,6 +66,8 @@ class ShardService final : public PeerLinks::Receiver {
   void EndBatch();
   // Callbacks take long if they write to sockets, so the followers and the disk start before them.
   void Answer() {
+    requests_.EndTurn();
+    if (requests_.awaits_turn()) ScheduleBatch();
     replies_.Deliver();
     // The host may have released slots.
     if (context_.process().grants->Deliver() && context_.options().grants.revoked) ScheduleBatch();

@@ -22,6 +22,9 @@ class WakeUps {
   bool IsDue(SlotId slot, uint64_t time);
   // The wake-up has failed, or must not be tried, so the slot is not due for a while.
   void Rest(SlotId slot, uint64_t time);
+  // The log ends with a wake-up.
+  void OnWritten() { last_entry_ = copy_.log().end().offset; }
+  uint64_t last_entry() const { return last_entry_; }
   void OnWoken(SlotId slot, uint64_t time, Instant now);
   // One wake-up has left the slot due.
   bool IsUnfinished(SlotId slot) const { return unfinished_.contains(slot); }
@@ -50,6 +53,7 @@ class WakeUps {
   // Of slots that are due after a wake-up: the deadline, and since when it has been the same.
   std::map<SlotId, std::pair<absl::Time, Instant>> unfinished_;
   int for_requests_ = 0;
+  uint64_t last_entry_ = 0;
 };
 
 }  // namespace clusterkit

@@ -26,7 +26,10 @@ class WriteWindow {
   WriteWindow& operator=(const WriteWindow&) = delete;
   ~WriteWindow() { Release(UINT64_MAX); }
 
+  // Only a leader that waits for other copies has a limit.
+  void Limit(bool limited) { limited_ = limited; }
   bool HasRoom() const {
+    if (!limited_) return true;
     const size_t unsent = UnsentWeight();
     return sent_weight_ + unsent <= copy_.log().max_bytes() / 8 ||
            context_.process().uncommitted_bytes + unsent <= context_.options().max_log_bytes / 32;
@@ -71,6 +74,7 @@ class WriteWindow {
   size_t unsent_entries_ = 0, unsent_bytes_ = 0;
   std::deque<std::pair<uint64_t, size_t>> sent_;  // The last offset and the weight of each batch.
   size_t sent_weight_ = 0;
+  bool limited_ = false;
 };
 
 }  // namespace clusterkit

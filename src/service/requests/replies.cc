@@ -4,6 +4,10 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "base/guarded.h"
+#include "base/printable.h"
+
 namespace clusterkit {
 namespace {
 
@@ -104,8 +108,16 @@ void Replies::DeliverDue() {
       bytes_ -= reply.text.size();
       const int64_t took = reply.done.Count(reply.kind, now);
       if (reply.kind == Outcome::Kind::kDone && reply.done.counts != nullptr) traffic_.Add(took);
-      reply.done.done({reply.kind, std::move(reply.text),
-                       reply.to ? std::move(*reply.to) : Endpoint(), reply.error});
+      const absl::Status thrown = Guarded([&reply] {
+        reply.done.done({reply.kind, std::move(reply.text),
+                         reply.to ? std::move(*reply.to) : Endpoint(), reply.error});
+        return absl::OkStatus();
+      });
+      if (!thrown.ok()) {
+        context_.Say(absl::InternalError(absl::StrCat("the callback of a request has ended in an ",
+                                                      PrintableAscii(std::string(thrown.message())),
+                                                      "; its caller may get no answer")));
+      }
       reply.done.done = nullptr;
       spare_.push_back(&reply);
       due_.pop_front();

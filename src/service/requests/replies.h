@@ -29,7 +29,7 @@ class Replies {
         absl::StatusCode::kOk;  // Of the state machine. The answer is its text.
   };
 
-  explicit Replies(const ServiceContext& context)
+  explicit Replies(ServiceContext& context)
       : context_(context) {}  // `context` must outlive this object.
 
   void Add(Callback& done, Outcome&& outcome);
@@ -73,7 +73,7 @@ class Replies {
   void Spoil(Reply& reply, const char* why);
   void DeliverDue();
 
-  const ServiceContext& context_;
+  ServiceContext& context_;
   // A reply is too large to be moved from queue to queue. While requests keep coming, its memory
   // serves the next one.
   Queue waiting_;  // Ascending by offset.

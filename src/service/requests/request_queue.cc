@@ -38,12 +38,18 @@ void RequestQueue::Gather(Request&& request, Instant now) {
 }
 
 void RequestQueue::ExecuteGathered() {
+  if (awaits_turn_) RetryHeld();
   gathered_bytes_ = 0;
   for (Request& request : std::exchange(gathered_, {})) Submit(std::move(request), context_.Now());
 }
 
 void RequestQueue::Submit(Request&& request, Instant now) {
   request.until = now + context_.options().patience;
+  // A program may make any number of fast requests in one go.
+  if (awaits_turn_ && request.safety == Safety::kFast && IsFull(request)) {
+    EndTurn();
+    RetryHeld();
+  }
   const bool full = IsFull(request);
   if (request.slot.value >= kSlotCount) {
     Refuse(request, absl::StrCat("there is no slot ", request.slot.value));
@@ -59,6 +65,16 @@ void RequestQueue::Submit(Request&& request, Instant now) {
   }
 }
 
+bool RequestQueue::HasTurn(Instant now) {
+  awaits_turn_ = awaits_turn_ || (turn_ends_ && now >= *turn_ends_);
+  return !awaits_turn_;
+}
+
+// A turn begins with a request that was taken, so those that have to wait use up no turn.
+void RequestQueue::OnTaken(Instant began) {
+  if (!turn_ends_) turn_ends_ = began + Turn::kForRequests;
+}
+
 bool RequestQueue::Try(Request& request, Instant now) {
   if (!context_.started()) return false;
   if (const auto& latest = context_.control().assignment(); latest != assigned_) assigned_ = latest;
@@ -68,9 +84,10 @@ bool RequestQueue::Try(Request& request, Instant now) {
   const bool open = assigned->access == Access::kAll || stale;
   const bool owned = assigned->slots.Contains(request.slot);
   if (request.As<ReplicaRead>() != nullptr && open && shard_.follower() != nullptr &&
-      assigned->ShardOf(request.slot) == assigned->self.shard &&
-      shard_.follower()->Read(request, now))
-    return true;
+      assigned->ShardOf(request.slot) == assigned->self.shard) {
+    if (!HasTurn(now)) return false;
+    if (shard_.follower()->Read(request, now)) return OnTaken(now), true;
+  }
   if (std::optional<Endpoint> owner =
           open && !owned ? assigned->ServerOf(request.slot) : std::nullopt) {
     replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", *std::move(owner)});
@@ -87,7 +104,7 @@ bool RequestQueue::Try(Request& request, Instant now) {
     Refuse(request, "the shard is being restored from a backup");
     return true;
   }
-  if (request.id.client != 0 && !leader->WritesHeaders(*assigned)) {
+  if (request.id.client != 0 && !leader->clock().WritesHeaders(*assigned)) {
     Refuse(request,
            "a write counts once only in a cluster with a record: upgrade all nodes, and start them "
            "without --no-record");
@@ -111,7 +128,8 @@ bool RequestQueue::Try(Request& request, Instant now) {
     Refuse(request, "too few copies of the data are there");
     return true;
   }
-  if (leader->Execute(request, *assigned, shard_.paused(), now)) return true;
+  if (!HasTurn(now)) return false;
+  if (leader->Execute(request, *assigned, shard_.paused(), now)) return OnTaken(now), true;
   lacked_room_ = lacked_room_ || shard_.paused() || !leader->HasRoom();
   return false;
 }
@@ -122,11 +140,13 @@ void RequestQueue::Refuse(Request& request, std::string why) {
 
 // Under overload this ends with the first write that finds no room, however many wait behind it.
 void RequestQueue::RetryHeld() {
-  lacked_room_ = false;
+  lacked_room_ = awaits_turn_ = false;
   if (held_.size() == 0) return;
-  held_.Retry(
-      [this](Request& request) { return Try(request, context_.Now()); },
-      [this] { return lacked_room_ && shard_.leader() != nullptr && !shard_.leader()->HasRoom(); });
+  held_.Retry([this](Request& request) { return Try(request, context_.Now()); },
+              [this] {
+                return awaits_turn_ ||
+                       (lacked_room_ && shard_.leader() != nullptr && !shard_.leader()->HasRoom());
+              });
   ShareBytes();
 }
 
@@ -147,8 +167,8 @@ void RequestQueue::RefuseAll() {
 void RequestQueue::RefuseLate() {
   assigned_.reset();  // An idle shard would keep an old one alive.
   for (Request& request : held_.TakeDue(context_.Now())) {
-    Refuse(request,
-           lacked_room_ ? "the shard is overloaded" : "nobody serves this slot at present");
+    Refuse(request, lacked_room_ || awaits_turn_ ? "the shard is overloaded"
+                                                 : "nobody serves this slot at present");
   }
   ShareBytes();
 }

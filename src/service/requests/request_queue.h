@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SRC_SERVICE_REQUESTS_REQUEST_QUEUE_H_
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -35,11 +36,17 @@ class RequestQueue {
   void RefuseAll();
   // A held request has found the leader without room for writes.
   bool lacked_room() const { return lacked_room_; }
+  // Requests are executed for Turn::kForRequests at a time, so that many slow ones keep the loop
+  // from neither its peers nor other shards. The others are held for the next turn.
+  bool awaits_turn() const { return awaits_turn_; }
+  void EndTurn() { turn_ends_.reset(); }
   size_t held() const { return held_.size() + gathered_.size(); }
 
  private:
   // Returns false if the request has to wait.
   bool Try(Request& request, Instant now);
+  bool HasTurn(Instant now);
+  void OnTaken(Instant began);
   bool IsFull(const Request& request);
   // Returns the bytes that wait in this shard, and has the process count them.
   size_t ShareBytes();
@@ -54,6 +61,8 @@ class RequestQueue {
   HeldRequests held_;
   size_t shared_bytes_ = 0;  // This shard's part of ServiceContext::Process::waiting_bytes.
   bool lacked_room_ = false;
+  std::optional<Instant> turn_ends_;  // Empty: the next request begins a turn.
+  bool awaits_turn_ = false;
 };
 
 }  // namespace clusterkit

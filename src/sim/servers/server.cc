@@ -55,6 +55,7 @@ Service::Ports SimulatedServer::ServicePorts() {
   ports.wall_clock = [this] { return all_.WallClock() + site_.wall_error; };
   ports.guest = site_.has_room ? &room_ : nullptr;
   ports.run_together = site_.run_together;
+  ports.calls = site_.calls;
   return ports;
 }
 

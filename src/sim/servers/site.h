@@ -27,6 +27,7 @@ struct Site {
   Volume volume;
   std::optional<PersistentState> guest_state;
   decltype(Service::Ports::run_together) run_together;
+  Service::CallWatch* calls = nullptr;
 
   std::set<NodeId> guests;  // All that have run here.
   std::string notices;      // One on each line, with the node's warnings.
