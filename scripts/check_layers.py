@@ -105,8 +105,8 @@ ENGINE_MAY_USE = {"copy_sets": {"failover_coordinator"},
 FENCES: Dict[Tuple[str, ...], Set[str]] = {
     ("src/core/gossip/", "src/engine/gossip/"): {
         "src/core/state_io.cc", "src/core/record/switching_decider.h"},
-    ("src/service/single/",): {
-        "src/service/service.cc", "src/server/guest_room.h", "src/server_core/server_core.cc",
+    ("src/service/single/", "src/server/single/"): {
+        "src/service/service.cc", "src/server/server.cc", "src/server_core/server_core.cc",
         "src/sim/servers/guest_room.h", "src/sim/servers/rest.cc"},
 }
 

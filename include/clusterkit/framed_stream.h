@@ -62,6 +62,8 @@ class FramedStream {
   absl::Status Receive(std::string_view bytes, std::string& wire);
   // As FrameReader::Next(). The view is valid until the next Receive().
   absl::StatusOr<std::optional<std::string_view>> Next() { return frames_.Next(); }
+  // See FrameReader::Trim.
+  size_t Trim() { return frames_.Trim(); }
   // FailedPrecondition: the stream is not ready. InvalidArgument: the frame is empty, or has more
   // than kMaxAnswerBytes. PermissionDenied: the peer is not trusted any more.
   absl::Status Send(std::string_view frame, std::string& wire);

@@ -33,6 +33,9 @@ class FrameReader {
   // the limit was announced, InvalidArgument for one of zero bytes; the stream is then useless.
   // The view is valid until the next Append().
   absl::StatusOr<std::optional<std::string_view>> Next();
+  // Frees the memory of the frames that were handed out, whose views end. Returns the bytes that
+  // are still held.
+  size_t Trim();
 
  private:
   size_t max_bytes_;  // Of the next frame.

@@ -6,15 +6,15 @@ clusterkit_library(server
     command_line.cc
     disk_threads.cc
     event_folder.cc
-    founders.cc
     framed_connections.cc
     group.cc
-    guest_room.cc
     line_clients.cc
     restore.cc
     seeds.cc
     server.cc
     server_thread.cc
+    single/founders.cc
+    single/guest_room.cc
     stop_on_signal.cc
   PUBLIC clusterkit_service PkgConfig::LIBUV
   PRIVATE clusterkit_file clusterkit_uv clusterkit_wire Threads::Threads)

@@ -197,6 +197,11 @@ void FramedConnections::Tick() {
   for (const LinkId link : ended) Drop(link);
 }
 
+size_t FramedConnections::TrimInput(LinkId link) {
+  std::optional<FramedStream>& stream = connections_.at(link).stream;
+  return stream ? stream->Trim() : 0;
+}
+
 std::vector<LinkId> FramedConnections::links() const {
   std::vector<LinkId> links;
   links.reserve(connections_.size());

@@ -56,6 +56,8 @@ class FramedConnections final : public FramedPort {
   void Drop(LinkId link);
   // Ends handshakes that take too long, and completes Close(). Call it regularly.
   void Tick();
+  // See FrameReader::Trim. REQUIRES: the link is one of links().
+  size_t TrimInput(LinkId link);
   size_t size() const { return connections_.size(); }
   std::vector<LinkId> links() const;
 

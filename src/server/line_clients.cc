@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/guarded.h"
 
 namespace clusterkit {
 namespace {
@@ -76,6 +77,7 @@ LinkId LineClients::OnAccept(const std::string& peer_host) {
 }
 
 void LineClients::OnFrame(LinkId link, std::string_view bytes) {
+  CountInput(bytes.size());
   Client* client = Find(link);
   if (client == nullptr) return framed_.OnBytes(link, bytes);
   client->input.Append(bytes);
@@ -119,9 +121,7 @@ void LineClients::Serve(LinkId link) {
                          " bytes at most"));
     } else if (next->has_value()) {
       const std::string line(**next);  // The client may be gone before the handler returns.
-      handler_(line, [this, link, number = Expect(*client)](Outcome outcome) {
-        Reply(link, number, ToLine(std::move(outcome)));
-      });
+      Handle(link, Expect(*client), line);
     } else if (client->ended && !client->input.rest().empty()) {
       // The sender may have died in the middle of the request.
       client->input.SkipLine();
@@ -133,9 +133,21 @@ void LineClients::Serve(LinkId link) {
   }
 }
 
+void LineClients::Handle(LinkId link, uint64_t number, std::string_view line) {
+  const absl::Status handled = Guarded([&] {
+    handler_(line, [this, link, number](Outcome outcome) {
+      Reply(link, number, ToLine(std::move(outcome)));
+    });
+    return absl::OkStatus();
+  });
+  if (!handled.ok()) Reply(link, number, absl::StrCat("UNKNOWN ", handled.message()));
+}
+
 void LineClients::Reply(LinkId link, uint64_t number, std::string line) {
   Client* client = Find(link);
   if (client == nullptr) return;  // It has gone.
+  // A handler that has thrown may answer too, before or after that.
+  if (number < client->sent || client->answers[number - client->sent]) return;
   const size_t longest = options_->node.max_frame_bytes;
   std::replace(line.begin(), line.end(), '\n', ' ');  // One request, one line.
   if (line.size() > longest) line = "UNKNOWN the answer is too long";
@@ -154,34 +166,44 @@ void LineClients::Reply(LinkId link, uint64_t number, std::string line) {
   if (resumes) client->paused = false;
   if (resumes || (client->ended && client->answers.empty())) later_([this, link] { Serve(link); });
   if (client->bytes > options_->node.max_link_queue_bytes) HangUp(link);
-  if (unread_ > options_->max_unread_bytes) BoundUnread();
+  CountUnread(0);
 }
 
 void LineClients::CountUnread(size_t bytes) {
   unread_ += bytes;
-  if (unread_ > options_->max_unread_bytes) BoundUnread();
+  if (unread_ <= options_->max_unread_bytes) return;
+  unread_ = Bound(options_->max_unread_bytes, [this](LinkId link) {
+    const Client* client = Find(link);
+    return (client != nullptr ? client->bytes : 0) + transport_.QueuedBytes(link);
+  });
 }
 
-// Clients read without a word, so what is left is counted when it may be too much. If it is, room
-// is made for some more answers, so that this is seldom.
-void LineClients::BoundUnread() {
+void LineClients::CountInput(size_t bytes) {
+  const size_t most = std::max(options_->max_unread_bytes, 16 * options_->node.max_frame_bytes);
+  if (input_ > most) {
+    // Clients that stall just below the limit must not cause a count for each read.
+    input_ = Bound(most / 8 * 7, [this](LinkId link) {
+      Client* client = Find(link);
+      return client != nullptr ? client->input.Trim() : framed_.TrimInput(link);
+    });
+  }
+  input_ += bytes;
+}
+
+// Buffers drain without a word, so what is left is counted when it may be too much. If it is, room
+// is made for some more, so that this is seldom.
+size_t LineClients::Bound(size_t most, absl::FunctionRef<size_t(LinkId)> bytes_of) {
+  std::vector<LinkId> links = framed_.links();
+  for (const auto& [link, client] : clients_) links.push_back(link);
   std::multimap<size_t, LinkId> by_size;
-  unread_ = 0;
-  for (const auto& [link, client] : clients_) {
-    const size_t bytes = client.bytes + transport_.QueuedBytes(link);
-    by_size.emplace(bytes, link);
-    unread_ += bytes;
+  size_t total = 0;
+  for (const LinkId link : links) total += by_size.emplace(bytes_of(link), link)->first;
+  if (total <= most) return total;
+  for (auto largest = by_size.rbegin(); total > most / 4 * 3; ++largest) {
+    total -= largest->first;
+    HangUp(largest->second);
   }
-  for (const LinkId link : framed_.links()) {
-    by_size.emplace(transport_.QueuedBytes(link), link);
-    unread_ += transport_.QueuedBytes(link);
-  }
-  if (unread_ <= options_->max_unread_bytes) return;
-  for (auto most = by_size.rbegin();
-       most != by_size.rend() && unread_ > options_->max_unread_bytes / 4 * 3; ++most) {
-    unread_ -= most->first;
-    HangUp(most->second);
-  }
+  return total;
 }
 
 void LineClients::Tick() {

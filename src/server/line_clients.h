@@ -15,6 +15,7 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "clusterkit/server/server.h"
 #include "clusterkit/uv/uv.h"
@@ -67,11 +68,14 @@ class LineClients : public Transport::Handler {
   void BeginLines(LinkId link, Client& client);
   // Hands the lines that have arrived to the handler, as far as the client has room for answers.
   void Serve(LinkId link);
+  void Handle(LinkId link, uint64_t number, std::string_view line);
   // Keeps the place of the next answer, and returns its number.
   static uint64_t Expect(Client& client);
   void Reply(LinkId link, uint64_t number, std::string line);
   void CountUnread(size_t bytes);
-  void BoundUnread();
+  void CountInput(size_t bytes);
+  // Returns the bytes that all connections hold afterwards.
+  size_t Bound(size_t most, absl::FunctionRef<size_t(LinkId)> bytes_of);
   void CloseIfDone(LinkId link);
   void HangUp(LinkId link);
   void Forget(LinkId link);
@@ -88,6 +92,7 @@ class LineClients : public Transport::Handler {
   std::deque<std::pair<Instant, LinkId>> prefaces_due_;
   uv_loop_t* const loop_;
   size_t unread_ = 0;  // At most so many bytes of answers are unread.
+  size_t input_ = 0;   // At most so many bytes are in the buffers for requests.
 };
 
 }  // namespace clusterkit

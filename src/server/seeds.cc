@@ -12,7 +12,7 @@
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
 #include "node/bootstrap/seeds.h"
-#include "server/founders.h"
+#include "server_core/settings.h"
 #include "uv/address.h"
 
 namespace clusterkit {
@@ -70,6 +70,12 @@ absl::Status CheckSeedOptions(const ServerOptions& options) {
   for (const Endpoint& seed : options.seeds) CLUSTERKIT_RETURN_IF_ERROR(CheckPort(seed.port));
   const Service::Seeds seeds = SeedsOf(options);
   return CheckedSeeds({seeds.buses, seeds.expect, seeds.copies}).status();
+}
+
+absl::Status CheckPort(uint16_t port) {
+  if (port > 0 && port <= UINT16_MAX - kBusAbove) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("port ", port, ": 1 to ", UINT16_MAX - kBusAbove, " are allowed"));
 }
 
 absl::StatusOr<Service::Seeds> SeedBuses(const ServerOptions& options) {

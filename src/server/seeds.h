@@ -17,6 +17,9 @@
 
 namespace clusterkit {
 
+// InvalidArgument: a node with this port for clients can have no bus.
+absl::Status CheckPort(uint16_t port);
+
 // InvalidArgument: seeds, expect, zone or cluster_name are out of range, or contradict others.
 absl::Status CheckSeedOptions(const ServerOptions& options);
 

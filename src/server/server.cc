@@ -20,8 +20,8 @@
 #include "server/busy_watch.h"
 #include "server/disk_threads.h"
 #include "server/event_folder.h"
-#include "server/founders.h"
-#include "server/guest_room.h"
+#include "server/single/founders.h"
+#include "server/single/guest_room.h"
 #include "server/line_clients.h"
 #include "server/restore.h"
 #include "server/seeds.h"
@@ -241,7 +241,7 @@ class Server::Impl : public Observer {
   };
 
   void Log(const Event& event) {
-    if (!options_.on_event) return;
+    if (!options_.on_event || core_.Misleads(event)) return;
     options_.fold_moves ? folder_.Add(event, loop_.Now()) : options_.on_event(event);
   }
 

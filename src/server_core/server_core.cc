@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "clusterkit/service/report.h"
 #include "service/context.h"
 #include "service/single/guest_ports.h"
 
@@ -112,6 +113,13 @@ void ServerCore::Stop() {
   const bool leaves = !again && node_->view()->record() != nullptr;
   if (!(leaves ? node_->Leave(at_most) : node_->Stop(absl::ZeroDuration())).ok() || again)
     ports_.exit();
+}
+
+bool ServerCore::Misleads(const Event& event) const {
+  const bool of_role = std::holds_alternative<SlotsRebound>(event) ||
+                       std::holds_alternative<RoleChanged>(event) ||
+                       std::holds_alternative<ConfigEpochChanged>(event);
+  return of_role && !options_.seeds.empty() && service_ && service_->Report().many_shards;
 }
 
 void ServerCore::OnEvent(const Event& event, Instant now) {

@@ -60,6 +60,9 @@ class ServerCore final {
   // See Server::Stop.
   void Stop();
   void OnEvent(const Event& event, Instant now);
+  // A node with many shards has a role and slots of its own only for a moment of the bootstrap, and
+  // no later event takes those back.
+  bool Misleads(const Event& event) const;
 
   bool failed() const { return halted_ || failed_at_; }
   Service* service() { return service_ ? &*service_ : nullptr; }  // Null in a group.

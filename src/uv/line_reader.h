@@ -43,6 +43,11 @@ class LineReader {
     consumed_ = end == std::string::npos ? buffer_.size() : end + 1;
     return end != std::string::npos;
   }
+  size_t Trim() {
+    Append({});
+    buffer_.shrink_to_fit();
+    return buffer_.size();
+  }
   // What has arrived and was not handed out.
   std::string_view rest() const { return std::string_view(buffer_).substr(consumed_); }
 

@@ -61,6 +61,12 @@ void FrameReader::Append(std::string_view bytes) {
   buffer_.append(bytes.data(), bytes.size());
 }
 
+size_t FrameReader::Trim() {
+  buffer_.erase(0, consumed_).shrink_to_fit();
+  consumed_ = 0;
+  return buffer_.size();
+}
+
 absl::StatusOr<std::optional<std::string_view>> FrameReader::Next() {
   const std::string_view pending = std::string_view(buffer_).substr(consumed_);
   if (pending.size() < kFramePrefixBytes) return std::nullopt;

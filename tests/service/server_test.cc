@@ -12,6 +12,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -20,6 +21,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "clusterkit/framed_stream.h"
 #include "clusterkit/uv/uv.h"
 #include "contract/raw_socket.h"
 #include "contract/temp_dir.h"
@@ -27,7 +29,7 @@
 #include "server/apply_threads.h"
 #include "server/busy_watch.h"
 #include "server/disk_threads.h"
-#include "server/founders.h"
+#include "server/single/founders.h"
 #include "server/seeds.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
@@ -276,6 +278,72 @@ TEST_CASE("A line that is too long is refused in words, and the next one is serv
   CHECK(f.Hear(client) == "first\n");
   CHECK(f.Hear(client) == "REFUSED a line may have 1048576 bytes at most\n");
   CHECK(f.Hear(client) == "last\n");
+}
+
+TEST_CASE("A line whose handler throws gets one answer, and the next one is served") {
+  TestServer f;
+  Service::Done kept;
+  f.server->OnRequest([&](std::string_view line, Service::Done reply) {
+    if (line == "late") kept({Outcome::Kind::kDone, "too late", {}});
+    if (line == "keep") {
+      kept = std::move(reply);
+    } else {
+      Echo(line, std::move(reply));
+    }
+    if (line != "late") throw std::invalid_argument("stoi");
+  });
+  RawSocket client;
+  client.Connect(f.port);
+  client.Send("keep\nanswer\nlate\n");
+  CHECK(f.Hear(client) == "UNKNOWN exception: stoi\n");
+  CHECK(f.Hear(client) == "answer\n");
+  CHECK(f.Hear(client) == "late\n");
+}
+
+TEST_CASE("Requests that many clients do not finish are bounded in total") {
+  ServerOptions options;
+  options.max_unread_bytes = 20000000;
+  options.serve_clients = true;
+  TestServer f(options);
+  f.server->OnRequest(Echo);
+  std::string text;
+  if (GENERATE(false, true)) {
+    FramedStream::Dial(StreamRole::kClient, nullptr, text);
+    AppendFramePrefix(1000000, text);
+  }
+  text.append(990000, 'x');
+  std::vector<RawSocket> clients(21);
+  const auto is_ended = [](const RawSocket& client) {
+    char c = 0;
+    ssize_t got = 1;
+    while (got > 0) got = recv(client.fd(), &c, 1, MSG_DONTWAIT);
+    return got == 0 || errno == ECONNRESET;
+  };
+  for (RawSocket& client : clients) client.Connect(f.port);
+  for (const RawSocket& client : clients) {
+    REQUIRE(std::ranges::none_of(clients, is_ended));
+    std::string_view rest = text;
+    REQUIRE(f.RunUntil([&] {
+      const ssize_t sent = send(client.fd(), rest.data(), rest.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+      rest.remove_prefix(static_cast<size_t>(std::max<ssize_t>(sent, 0)));
+      return rest.empty() || is_ended(client);
+    }));
+  }
+  CHECK(f.RunUntil([&] { return std::ranges::any_of(clients, is_ended); }));
+  CHECK(std::ranges::count_if(clients, is_ended) < 10);
+}
+
+TEST_CASE("Only a node with one shard tells of slots of its own") {
+  const bool many = GENERATE(false, true);
+  InMemory<TextMachine> machines;
+  ServerOptions options;
+  bool told = false;
+  options.on_event = [&](const Event& event) {
+    told = told || std::holds_alternative<SlotsRebound>(event);
+  };
+  const TestServer f(options, many ? &machines : nullptr);
+  REQUIRE(f.RunUntil([&] { return f.server->service().status().leads; }));
+  CHECK(told == !many);
 }
 
 TEST_CASE("A server runs on after a handover, and ends with 1 when its state machine fails") {

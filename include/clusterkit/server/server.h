@@ -65,7 +65,7 @@ struct ServerOptions {
   // A client that has Options::max_link_queue_bytes of answers to read is hung up on.
   size_t max_clients = 10000;
   // Of answers that all clients together have not read yet. Beyond that those with the most are
-  // hung up on.
+  // hung up on. Unfinished requests may take as much again, and at least 16 of the longest frames.
   size_t max_unread_bytes = size_t{256} << 20;
   // For the state file, nodes-<port>.conf.
   std::string directory = ".";
@@ -79,7 +79,8 @@ struct ServerOptions {
   // Without an `on_notice` of your own the notices, and the node's warnings, go to standard error.
   ServiceOptions service;
   // For a log: hears what happens in the cluster, on the server's thread. Must not block. May be
-  // null.
+  // null. A node with many shards has no role or slots of its own, and tells of none: see
+  // `on_record_event` and ServiceOptions::grants.
   std::function<void(const Event&)> on_event;
   // Called for each RecordEvent of the node, on the loop's thread. May be null. Warnings also go to
   // ServiceOptions::on_notice.
@@ -157,7 +158,7 @@ class Server {
   //   the answer of the state machine, with spaces for line breaks
   //   MOVED host port     ask there
   //   REFUSED reason      nothing was done
-  //   UNKNOWN reason      perhaps it was done
+  //   UNKNOWN reason      perhaps it was done; also if the handler throws
   // A client may end its side of the connection, and still gets its answers. While 1,000 of its
   // requests wait, no more are read. A line longer than Options::max_frame_bytes is refused.
   using Handler = std::function<void(std::string_view line, Service::Done reply)>;

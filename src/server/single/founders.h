@@ -1,7 +1,7 @@
 // The addresses of a Server and of its founders, as people spell them.
 
-#ifndef CLUSTERKIT_SRC_SERVER_FOUNDERS_H_
-#define CLUSTERKIT_SRC_SERVER_FOUNDERS_H_
+#ifndef CLUSTERKIT_SRC_SERVER_SINGLE_FOUNDERS_H_
+#define CLUSTERKIT_SRC_SERVER_SINGLE_FOUNDERS_H_
 
 #include <vector>
 
@@ -12,9 +12,6 @@
 
 namespace clusterkit {
 
-// InvalidArgument: a node with this port for clients can have no bus.
-absl::Status CheckPort(uint16_t port);
-
 // The buses of the founders, for Service::Join. A founder that is this node under another name is
 // spelt as this node spells itself, for which names may be looked up. InvalidArgument: a port is
 // out of range, or a founder is named twice. FailedPrecondition: the bus is closed to a founder.
@@ -22,4 +19,4 @@ absl::StatusOr<std::vector<Endpoint>> FounderBuses(const ServerOptions& options)
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_SRC_SERVER_FOUNDERS_H_
+#endif  // CLUSTERKIT_SRC_SERVER_SINGLE_FOUNDERS_H_

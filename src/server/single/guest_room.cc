@@ -1,4 +1,4 @@
-#include "server/guest_room.h"
+#include "server/single/guest_room.h"
 
 #include <filesystem>
 #include <memory>

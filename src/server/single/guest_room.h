@@ -1,7 +1,7 @@
 // GuestRoom gives the guest of a Server its loop, its state file, and a share of the two listeners.
 
-#ifndef CLUSTERKIT_SERVER_GUEST_ROOM_H_
-#define CLUSTERKIT_SERVER_GUEST_ROOM_H_
+#ifndef CLUSTERKIT_SERVER_SINGLE_GUEST_ROOM_H_
+#define CLUSTERKIT_SERVER_SINGLE_GUEST_ROOM_H_
 
 #include <memory>
 #include <string>
@@ -40,4 +40,4 @@ class GuestRoom final : public GuestPorts {
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_SERVER_GUEST_ROOM_H_
+#endif  // CLUSTERKIT_SERVER_SINGLE_GUEST_ROOM_H_

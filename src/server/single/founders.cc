@@ -1,4 +1,4 @@
-#include "server/founders.h"
+#include "server/single/founders.h"
 
 #include <netdb.h>
 
@@ -13,6 +13,7 @@
 #include "base/loopback.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
+#include "server/seeds.h"
 
 namespace clusterkit {
 namespace {
@@ -48,12 +49,6 @@ bool IsOnThisMachine(const std::string& host) {
 }
 
 }  // namespace
-
-absl::Status CheckPort(uint16_t port) {
-  if (port > 0 && port <= UINT16_MAX - kBusAbove) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("port ", port, ": 1 to ", UINT16_MAX - kBusAbove, " are allowed"));
-}
 
 absl::StatusOr<std::vector<Endpoint>> FounderBuses(const ServerOptions& options) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckPort(options.port));
