@@ -19,10 +19,12 @@ from pathlib import Path
 
 from linting.tools import CannotLint, Job, Result, find, run
 
-BATCH_SIZE = 40  # Sources; headers come on top.
+BATCH_SIZE = 120  # Sources; headers come on top.
 # The analyzer follows the paths of a function for this many steps. Its default of 225,000 costs
 # seconds for each test case.
 ANALYZER_STEPS = 10_000
+# A syntax tree of hundreds of megabytes is walked a tenth faster in huge pages.
+HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)[">]', re.M)
 ENTRY_POINT = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
@@ -100,7 +102,7 @@ class Tidy:
         result = run("clang-tidy",
                      [self.program, "--quiet", f"--config-file={self.root / '.clang-tidy'}",
                       "--header-filter=.*", f"--line-filter={shown}", *options, str(source), "--",
-                      *self.flags, *analyzer], self.root)
+                      *self.flags, *analyzer], self.root, HUGE_PAGES)
         return result._replace(output=NOISE.sub("", result.output))
 
     def check_together(self, names: list[str]) -> list[Result]:

@@ -59,7 +59,8 @@ set_tests_properties(process_nemesis_history PROPERTIES LABELS process TIMEOUT 6
 
 clusterkit_slow_tests(process_handover process_hostile process_load process_migrate
                       process_mixed_cluster process_reshard process_slot_moves process_storm
-                      process_tls_failover process_tls_mixed_cluster process_tls_pubsub)
+                      process_tls_failover process_tls_mixed_cluster process_tls_pubsub
+                      process_redis process_replication process_snapshots process_tls)
 clusterkit_long_tests(process_handover process_hostile process_load process_mixed_cluster
                       process_operator process_redis process_replication process_reshard
                       process_slot_moves process_snapshots process_storm process_tls

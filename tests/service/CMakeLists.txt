@@ -18,6 +18,7 @@ clusterkit_test(deployment_test LABEL sim
           shared_links_test.cc shared_listener_test.cc time_and_restore_test.cc
           ../wire/allocation_meter.cc
   LINK clusterkit::sim clusterkit::wire)
+clusterkit_long_tests(deployment_test)
 
 # With sockets, on ports that are free.
 clusterkit_test(server_test LABEL contract

@@ -20,6 +20,7 @@ clusterkit_test(sim_test LABEL sim
           servers_test.cc slot_steps_test.cc visits_test.cc
   LINK sim_support clusterkit::sim)
 
+clusterkit_slow_tests(sim_test)
 clusterkit_long_tests(sim_test)
 
 # By hand: see the comment at its beginning.
