@@ -13,7 +13,9 @@ namespace clusterkit::record {
 
 // A node that is set aside follows its shards, but leaves each in-sync set that has `min_copies`
 // without it, hands its primaries over, and counts as away for placement. These steps are safe at
-// any time, so a wrong verdict costs a copy's worth of redundancy, and no write.
+// any time, so a wrong verdict costs a copy's worth of redundancy, and no write. A commit by any
+// `min_copies` would hide a slow follower at once. But it would not help against a slow primary,
+// and a failover would need several copies instead of one.
 //
 // Primaries compare the copies of their shards, and report those that hold writes up. Either end of
 // a slow link may be at fault, so a report also counts against its sender, by three quarters: a
