@@ -13,7 +13,7 @@ clusterkit_test(service_sim_test LABEL sim
 # Directed tests of whole servers in the simulator.
 clusterkit_test(deployment_test LABEL sim
   SOURCES containment_test.cc exact_counts_test.cc grants_test.cc guest_plan_test.cc
-          grey_test.cc guests_test.cc joint_batches_test.cc
+          failing_calls_test.cc grey_test.cc guests_test.cc joint_batches_test.cc
           many_shards_test.cc quick_failover_test.cc reads_test.cc seeds_test.cc
           shared_links_test.cc shared_listener_test.cc time_and_restore_test.cc
           ../wire/allocation_meter.cc
@@ -22,7 +22,7 @@ clusterkit_long_tests(deployment_test)
 
 # With sockets, on ports that are free.
 clusterkit_test(server_test LABEL contract
-  SOURCES event_folder_test.cc server_test.cc
+  SOURCES command_line_test.cc event_folder_test.cc server_test.cc
   LINK clusterkit::server)
 
 if(TARGET clusterkit::rocksdb)

@@ -25,12 +25,9 @@
 #include "clusterkit/uv/uv.h"
 #include "contract/raw_socket.h"
 #include "contract/temp_dir.h"
-#include "node/bootstrap/seed_joining.h"
 #include "server/apply_threads.h"
 #include "server/busy_watch.h"
 #include "server/disk_threads.h"
-#include "server/single/founders.h"
-#include "server/seeds.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 
@@ -89,157 +86,6 @@ struct TestServer {
 
 void Echo(std::string_view line, Service::Done reply) {
   reply({Outcome::Kind::kDone, std::string(line), {}});
-}
-
-absl::StatusOr<ServerOptions> FromWords(std::vector<const char*> words) {
-  words.insert(words.begin(), "program");
-  return ServerOptions::FromCommandLine(static_cast<int>(words.size()), words.data());
-}
-
-TEST_CASE("A command line names the node, the founders and options") {
-  const auto options = FromWords({"10.0.0.1:7001", "[::1]:7002", "7003", "--copies=3", "--open-bus",
-                                  "--directory=/d", "--listen=0.0.0.0", "--node-timeout=2s"});
-  REQUIRE(options.ok());
-  CHECK(Endpoint{options->host, options->port} == Endpoint{"10.0.0.1", 7001});
-  CHECK(options->founders == std::vector<Endpoint>{{"::1", 7002}, {"127.0.0.1", 7003}});
-  CHECK(options->copies == 3);
-  CHECK(options->node.open_bus);
-  CHECK(options->directory == "/d");
-  CHECK(options->listen_host == "0.0.0.0");
-  CHECK(options->node.node_timeout == absl::Seconds(2));
-  CHECK(FromWords({"7001", "--copies-port=8001"})->copies_port == 8001);
-  CHECK(FromWords({"7001"})->node.node_timeout == absl::Seconds(1));
-  CHECK(FromWords({"10.0.0.1:7001"})->node.node_timeout == absl::Seconds(15));
-}
-
-TEST_CASE("Quick detection is on unless the command line has a timeout, or says otherwise") {
-  const auto quick = [](const char* first, const char* second) {
-    return FromWords({"10.0.0.1:7001", first, second})->node.QuickDetection();
-  };
-  CHECK(quick("--open-bus", "--reads=auto"));
-  CHECK_FALSE(quick("--open-bus", "--node-timeout=15s"));
-  CHECK_FALSE(quick("--quick-detection", "off"));
-  CHECK(quick("--quick-detection=on", "--node-timeout=2s"));
-  CHECK(quick("--node-timeout=2s", "--quick-detection=on"));
-  CHECK(FromWords({"7001", "--reads=lease"})->service.reads == ReadMode::kByLease);
-  CHECK(FromWords({"7001", "--reads", "confirmed"})->service.reads == ReadMode::kConfirmed);
-}
-
-TEST_CASE("Seeds are read as meant, or refused with the cause") {
-  const std::vector<Endpoint> both{{"a", 7000}, {"b", 7000}};
-  for (const char* list : {"a:7000;b:7000", "a:7000 b:7000", " a:7000 ,\r\nb:7000, "})
-    CHECK(FromWords({"7001", "--seeds", list})->seeds == both);
-  for (const char* list : {"[fd00::10]:7000", "fd00::10:7000"})
-    CHECK(FromWords({"7001", "--seeds", list})->seeds == std::vector<Endpoint>{{"fd00::10", 7000}});
-  const auto refusal = [](const char* list) {
-    return std::string(FromWords({"7001", "--seeds", list}).status().message());
-  };
-  CHECK(absl::StrContains(refusal("tcp://a:7000"), "leave out tcp://"));
-  CHECK(absl::StrContains(refusal("fd00::10"), "[ADDRESS]:PORT"));
-  CHECK(absl::StrContains(refusal("a:7000:7001"), "is no address"));
-  CHECK(absl::StrContains(refusal("a::b::c:7000"), "is no address"));
-  CHECK(FromWords({"7001", ","}).ok());
-  CHECK(absl::StrContains(refusal("\"a:7000"), "is no address"));
-}
-
-TEST_CASE("A bad argument is named") {
-  CHECK_FALSE(FromWords({}).ok());
-  for (const char* bad : {"70000", ":1", "x", "--copies=0", "--listen=", "--node-timeout=1",
-                          "--reads=fast", "--quick-detection=1"}) {
-    CHECK(FromWords({"7001", bad}).status().ToString().find(std::string("bad argument: ") + bad) !=
-          std::string::npos);
-  }
-}
-
-TEST_CASE("A command line may be typed in the usual ways, and a refusal tells the cause") {
-  const auto options = FromWords({"7001", "7001,7002,", "localhost:7003", "--copies", "3"});
-  REQUIRE(options.ok());
-  CHECK(options->founders.size() == 3);
-  CHECK(options->copies == 3);
-  CHECK(absl::IsCancelled(FromWords({"--help"}).status()));
-  CHECK(FromWords({"7001", "--node-timeout=2000"}).status().ToString().find("2000ms") !=
-        std::string::npos);
-  TextMachine machine;
-  const auto twice = Server::Start(*FromWords({"7001", "7002", "7002"}), &machine);
-  CHECK(twice.status().ToString().find("named twice") != std::string::npos);
-}
-
-TEST_CASE("A founder finds itself in the list under another name") {
-  ServerOptions options = *FromWords({"7001", "localhost:7002", "localhost:7001"});
-  CHECK(FounderBuses(options).value() ==
-        std::vector<Endpoint>{{"localhost", 17002}, {"127.0.0.1", 17001}});
-}
-
-TEST_CASE("A command line names seeds, with three copies unless it says otherwise") {
-  const auto options = FromWords({"7001", "--seeds=7002,db:7001", "--seeds", "DB:7001", "--zone=b",
-                                  "--cluster-name", "shop"});
-  REQUIRE(options.ok());
-  CHECK(options->seeds == std::vector<Endpoint>{{"127.0.0.1", 7002}, {"db", 7001}, {"DB", 7001}});
-  CHECK((options->zone == "b" && options->cluster_name == "shop" && options->copies == 3));
-  const Service::Seeds named = *SeedBuses(*options);
-  CHECK(CheckedSeeds({named.buses, named.expect, named.copies})->expect == 2);
-  const auto two = SeedBuses(*FromWords({"7001", "--copies=2", "--seeds=7001", "--expect=5"}));
-  CHECK((two->copies == 2 && two->expect == 5));
-  CHECK(FromWords({"7001", "7001"})->copies == 2);
-  ServerOptions fields;
-  fields.seeds = {{"127.0.0.1", 7001}};
-  CHECK(SeedBuses(fields)->copies == 3);
-  fields.copies = 5;
-  CHECK(SeedBuses(fields)->copies == 5);
-}
-
-TEST_CASE("Seeds that cannot work are refused with the way out") {
-  const auto refusal = [](const std::string& word) {
-    const auto options = FromWords({"7001", "--seeds=7001", word.c_str()});
-    const std::string text(options.status().message());
-    return text.substr(0, text.find('\n'));
-  };
-  std::string most = "--seeds=7001";
-  for (int port = 7002; port <= 7064; ++port) absl::StrAppend(&most, ",", port);
-  const std::vector<std::pair<std::string, std::string>> cases = {
-      {"7002", "leave --seeds out"},
-      {"--no-record", "leave out --no-record"},
-      {"--seeds=", "HOST:PORT"},
-      {"--seeds=,", "HOST:PORT"},
-      {"--seeds=db", "HOST:PORT"},
-      {"--seeds=a b:1", "'a' is no address"},
-      {"--seeds=0", "1 to 55535"},
-      {"--seeds=55536", "1 to 55535"},
-      {most + ",7065", "1 to 64"},
-      {"--expect=0", "1 or more"},
-      {"--expect=1025", "1 to 1024"},
-      {"--zone=", "a name"},
-      {"--zone=a\tb", "control characters"},
-      {"--zone=" + std::string(513, 'z'), "at most 512"},
-      {"--cluster-name=" + std::string(65, 'n'), "at most 64"}};
-  for (const auto& [word, way_out] : cases) CHECK_THAT(refusal(word), Catch::Contains(way_out));
-  for (const std::string& word : {most, std::string("--expect=1024"),
-                                  "--zone=" + std::string(512, 'z'),
-                                  "--cluster-name=" + std::string(64, 'n')}) {
-    CHECK(refusal(word).empty());
-  }
-  CHECK(absl::StrContains(FromWords({"7001", "--expect=3"}).status().message(), "name some with"));
-  CHECK(absl::IsFailedPrecondition(SeedBuses(*FromWords({"7001", "--seeds=10.0.0.2:1"})).status()));
-  ServerOptions twice = *FromWords({"7001", "--zone=a"});
-  twice.node.details.metadata[NodeDetails::kZone] = "b";
-  TextMachine machine;
-  CHECK(absl::IsInvalidArgument(Server::Start(twice, &machine).status()));
-}
-
-TEST_CASE("A lookup does not hold the loop, and spells this node as it spells itself") {
-  uv_loop_t loop;
-  uv_loop_init(&loop);
-  const ServerOptions options = *FromWords({"localhost:7001"});
-  for (const char* host : {"127.0.0.1", "localhost"}) {
-    std::vector<Endpoint> buses;
-    SeedLookups lookups(&loop, options);
-    lookups.LookUp({host, 17001}, [&](std::vector<Endpoint> found) { buses = std::move(found); });
-    CHECK(buses.empty());
-    while (buses.empty() && uv_run(&loop, UV_RUN_ONCE) != 0) continue;
-    CHECK(std::ranges::count(buses, Endpoint{"localhost", 17001}) > 0);
-  }
-  uv_run(&loop, UV_RUN_DEFAULT);
-  CHECK(uv_loop_close(&loop) == 0);
 }
 
 TEST_CASE("A client that sends much at once and ends its side gets all its answers") {
@@ -368,12 +214,6 @@ TEST_CASE("A server runs on after a handover, and ends with 1 when its state mac
   CHECK_FALSE(service.status().ready);
   CHECK(said.find("the disk is full") != std::string::npos);
   CHECK(std::count(events.begin(), events.end(), Event(Halted{service.status().health})) == 1);
-}
-
-TEST_CASE("A server does not wait for founders whose links it would refuse") {
-  TextMachine machine;
-  CHECK(absl::IsFailedPrecondition(
-      Server::Start(*FromWords({"7001", "10.0.0.2:7001"}), &machine).status()));
 }
 
 TEST_CASE("Clients beyond the limit are told so, and have room when others leave") {
@@ -511,22 +351,6 @@ TEST_CASE("Requests wait while the answers of others take all the room") {
   for (int i = 0; i < 9; ++i) service.Read(SlotId{1}, "", Safety::kSafe, count);
   CHECK(f.RunUntil([&] { return answered == 10; }));
   CHECK(room == 7);
-}
-
-TEST_CASE("The options of placement are checked, and need seeds") {
-  const auto parse = [](std::vector<const char*> words) {
-    words.insert(words.begin(), {"program", "7000"});
-    return ServerOptions::FromCommandLine(static_cast<int>(words.size()), words.data());
-  };
-  const auto options = parse({"--seeds=7000", "--shards=512", "--replace-after", "30s"});
-  REQUIRE(options.ok());
-  CHECK(options->service.placement.shards == 512);
-  CHECK(options->service.placement.replace_after == absl::Seconds(30));
-  for (const char* bad :
-       {"--shards=513", "--weight=0", "--replace-after=5", "--replace-after=0s"}) {
-    CHECK(absl::StrContains(parse({"--seeds=7000", bad}).status().message(), bad));
-  }
-  CHECK(absl::StrContains(parse({"--weight=5"}).status().message(), "without --seeds"));
 }
 
 // Apply() tells whether another call of it has been under way at the same time.
