@@ -56,7 +56,8 @@ Dialer::Dialer(uv_loop_t* loop, const Endpoint& to, absl::Duration timeout, Done
 void Dialer::Begin() {
   const int64_t ms = absl::ToInt64Milliseconds(absl::Ceil(timeout_, absl::Milliseconds(1)));
   uv_update_time(loop_);  // libuv counts from its cached time.
-  deadline_ms_ = uv_now(loop_) + static_cast<uint64_t>(std::max<int64_t>(ms, 1));
+  // That time is rounded down, and may be of a clock that lags by another millisecond.
+  deadline_ms_ = uv_now(loop_) + 2 + static_cast<uint64_t>(std::max<int64_t>(ms, 1));
   StartTimer(MsLeft());
   if (!IsPlausibleHost(to_.host) || to_.port == 0) {
     return FailSoon(LinkDownCause::kLocal, InvalidEndpoint("dial", to_, "not an address"));
