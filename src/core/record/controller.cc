@@ -54,36 +54,9 @@ void Controller::OnReport(const Report* before, const Report& report) {
   Wake();
 }
 
-// Only the answer to a ping of its own ends a failure at a node. So a controller that cannot dial a
-// member which has returned would never use that member's copies. Its successor may do no better,
-// which is why the wait doubles.
-void Controller::OnHeard(const NodeId& peer) {
-  const KnownNode* node = table_.Find(peer);
-  if (metadata_.agreement().consensus().role() != Consensus::Role::kController || node == nullptr ||
-      node->health != Health::kFail || metadata_.applied().voters.size() < 3) {
-    missed_.erase(peer);
-    return;
-  }
-  constexpr int kMostDoublings = 6;
-  const absl::Duration timeout = options_.node_timeout;
-  absl::erase_if(missed_, [&](const auto& entry) { return now_ - entry.second.second > timeout; });
-  auto& [since, last] = missed_.try_emplace(peer, now_, now_).first->second;
-  last = now_;
-  misses_member_ =
-      misses_member_ || (now_ - since > timeout * (1 << std::min(misses_, kMostDoublings)) &&
-                         metadata_.content().Find(peer) != nullptr &&
-                         detector_.Reporters(View(), peer, now_).empty());
-}
-
 void Controller::Advance(const Report& own) {
   put_off_ = false;
   Consensus& consensus = metadata_.agreement().consensus();
-  if (std::exchange(misses_member_, false)) {
-    ++misses_;
-    missed_.clear();
-    consensus.Resign(now_);
-    return metadata_.agreement().Wake();
-  }
   if (!consensus.MayPropose() || !metadata_.agreement().durable() || !metadata_.admitted()) return;
   if (consensus.state().committed->stamp != metadata_.applied().stamp) return;
   own_ = &own;

@@ -30,8 +30,6 @@ class Controller : private Part {
   void Wake() { awake_ = true; }
   // `before`: what the peer has said last, or null.
   void OnReport(const Report* before, const Report& report);
-  // The peer itself has sent a report.
-  void OnHeard(const NodeId& peer);
   // The last commit is so recent that the notes of peers may allow the next change of voters.
   bool settling() const { return now_ - applied_at_ < options_.RoundLength(); }
   // No decision of this node waits for time to pass.
@@ -90,10 +88,6 @@ class Controller : private Part {
   Instant applied_at_ = now_;
   Instant rests_until_ = now_;
   Instant resigned_at_ = Instant::InfinitePast();  // See ResignsAsSlow().
-  // The members that speak to this node and have failed in its view: since when, and when last.
-  absl::btree_map<NodeId, std::pair<Instant, Instant>> missed_;
-  bool misses_member_ = false;
-  int misses_ = 0;  // How often this node has resigned for that.
   absl::btree_set<NodeId>
       renewed_;        // Members that have told of another copy since the last proposal.
   uint64_t term_ = 0;  // Of the last proposal.

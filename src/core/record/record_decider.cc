@@ -103,7 +103,6 @@ void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool curren
     const Report* before = metadata_.ReportOf(header.sender);
     const bool released = before != nullptr && note_->report->releases > before->releases;
     controller_.OnReport(before, *note_->report);
-    controller_.OnHeard(header.sender);
     metadata_.OnNote(header.sender, *note_);
     relay_.OnNote(header.sender, *note_, [this](const Report* former, const Report& relayed) {
       controller_.OnReport(former, relayed);

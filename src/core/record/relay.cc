@@ -36,6 +36,19 @@ bool Relay::Advance(bool hosts_or_wishes) {
   return true;
 }
 
+// Only the answer to a ping of its own ends a failure at a node. For a peer that this node cannot
+// dial, the word of the voters has to do. They have had a node timeout to report the peer.
+bool Relay::HasReturned(const NodeId& peer) {
+  if (table_.Find(peer)->health != Health::kFail) {
+    speeches_.erase(peer);
+    return false;
+  }
+  Speech& speech = speeches_.try_emplace(peer, Speech{now_, now_}).first->second;
+  if (now_ - std::exchange(speech.last, now_) > options_.node_timeout) speech.first = now_;
+  return now_ - speech.first > options_.node_timeout &&
+         std::ssize(detector_.Reporters(View(), peer, now_)) + 1 < View().Quorum();
+}
+
 void Relay::OnNote(const NodeId& peer, const Note& note,
                    absl::FunctionRef<void(const Report* before, const Report&)> on_relayed) {
   Agreement& agreement = metadata_.agreement();
@@ -56,6 +69,10 @@ void Relay::OnNote(const NodeId& peer, const Note& note,
       agreement.Tell(*controller);
     }
   }
+  if (HasReturned(peer) && controls) {
+    on_relayed(nullptr, *note.report);
+    held_[peer] = {{note.serial, *note.report}, now_ + options_.node_timeout};
+  }
   if (!controls || !View().IsVoter(peer)) return;
   for (const Relayed& relayed : note.relayed) {
     const NodeId& node = relayed.report.seat.node;
@@ -69,7 +86,7 @@ void Relay::OnNote(const NodeId& peer, const Note& note,
     if (held != held_.end() && is_later(held->second.last.report, held->second.last.serial))
       continue;
     on_relayed(ReportOf(node), relayed.report);
-    held_[node] = {relayed, now_};
+    held_[node] = {relayed, now_ + 4 * RepeatPause()};
   }
 }
 
@@ -100,6 +117,7 @@ void Relay::Untrack(const NodeId& peer) {
   unheard_.erase(peer);
   to_relay_.erase(peer);
   held_.erase(peer);
+  speeches_.erase(peer);
 }
 
 const Report* Relay::ReportOf(const NodeId& node) const {

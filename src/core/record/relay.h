@@ -16,7 +16,8 @@
 namespace clusterkit::record {
 
 // Relay lets the voters pass reports to the controller, and commits back, for a node that the
-// controller does not answer. So one broken link is no reason for another controller.
+// controller does not answer. It also vouches for a member that the controller cannot dial. So one
+// broken link is no reason for another controller.
 //
 // A relayed report is no more than a late one, so no rule of safety depends on this class. Each
 // map has at most one entry for each peer.
@@ -47,18 +48,24 @@ class Relay : private Part {
 
   // --- At the controller -------------------------------------------------------------------------
 
-  // Null: no voter has relayed a report of this node lately, or the node is heard directly.
+  // Null: no voter has relayed a report of this node lately, or the node answers directly.
   const Report* ReportOf(const NodeId& node) const;
   std::vector<const Report*> Wishing() const;
 
  private:
   struct Held {
     Relayed last;
-    Instant at;
+    Instant until;
+  };
+  // A time in which a failed peer has kept sending reports.
+  struct Speech {
+    Instant first, last;
   };
 
   absl::Duration RepeatPause() const;
-  bool IsFresh(const Held& held) const { return now_ - held.at < 4 * RepeatPause(); }
+  bool IsFresh(const Held& held) const { return now_ < held.until; }
+  // Call it for each report of the peer.
+  bool HasReturned(const NodeId& peer);
 
   FailureDetector& detector_;
   Heartbeats& heartbeats_;
@@ -67,6 +74,7 @@ class Relay : private Part {
   absl::btree_set<NodeId> unheard_;   // The peers whose last reports say so.
   absl::btree_set<NodeId> to_relay_;  // Those among them whose last reports are not passed on yet.
   absl::btree_map<NodeId, Held> held_;
+  absl::btree_map<NodeId, Speech> speeches_;
 };
 
 }  // namespace clusterkit::record
