@@ -1,5 +1,5 @@
 // A note about the record, or a saved record, of any content is read or refused. What was read is
-// written the same, and no wish in a note makes a sound version unsound.
+// written the same, and no request in a note makes a sound version unsound.
 
 #include <cstdint>
 #include <cstdlib>
@@ -25,14 +25,14 @@ void Grant(const Version& version, const Report& report) {
   // The controller drops a version with an epoch this high.
   if (version.content->epoch.value > uint64_t{1} << 61) return;
   Proposal proposal(version);
-  const Wishes& wishes = report.wishes;
+  const Requests& requests = report.requests;
   const NodeId& sender = report.seat.node;
-  if (wishes.join) proposal.Join({report.seat, {}, {}, {}}, *wishes.join, kMaxMembers);
+  if (requests.join) proposal.Join({report.seat, {}, {}, {}}, *requests.join, kMaxMembers);
   if (proposal.content().Find(sender) != nullptr) {
-    if (wishes.in_sync) proposal.SetInSync(report, *wishes.in_sync);
-    if (wishes.exports) proposal.SetExports(sender, *wishes.exports);
-    if (wishes.elect) proposal.Elect(*wishes.elect);
-    if (wishes.order) proposal.Execute(sender, *wishes.order);
+    if (requests.in_sync) proposal.SetInSync(report, *requests.in_sync);
+    if (requests.exports) proposal.SetExports(sender, *requests.exports);
+    if (requests.elect) proposal.Elect(*requests.elect);
+    if (requests.command) proposal.Execute(sender, *requests.command);
   }
   if (!IsSound(Version{version.cluster, version.stamp, proposal.voters(), proposal.Take()}))
     std::abort();

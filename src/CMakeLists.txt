@@ -120,6 +120,7 @@ clusterkit_library(core
     core/record/absences.cc
     core/record/agreement.cc
     core/record/candidacy.cc
+    core/record/command_queue.cc
     core/record/controller.cc
     core/record/metadata_replication.cc
     core/record/exports.cc
@@ -130,7 +131,6 @@ clusterkit_library(core
     core/record/metadata_store.cc
     core/record/leases.cc
     core/record/neighbours.cc
-    core/record/orders.cc
     core/record/placer.cc
     core/record/probing.cc
     core/record/relay.cc

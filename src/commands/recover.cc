@@ -10,7 +10,7 @@
 namespace clusterkit::ctl {
 namespace {
 
-// A node with a later version of the record would refuse the new generation.
+// A node with a later version of the metadata would refuse the new generation.
 const Overview::Node& NewestNode(const Overview& overview) {
   const Overview::Node* newest = ops::Roster(overview).Find(overview.self());
   for (const Overview::Node& node : overview.nodes()) {

@@ -42,7 +42,7 @@ class OwnRole : private Part {
   // Carries out a step of a planned stop or leave.
   void OnDeparture(Handover::End end);
   Handover::Situation HandoverSituation();
-  // What a record has to say to a departure.
+  // What metadata has to say to a departure.
   struct Ties {
     bool held;           // The node is not to go before its time is up.
     bool copy_released;  // No in-sync set needs its copy.

@@ -39,8 +39,8 @@ struct Process {
   uint64_t incarnation;                // Never zero, which means "not heard yet".
   Instant now;                         // Of the present input.
   bool gone = false;                   // The node has stopped, has left, or has ended as a twin.
-  std::optional<uint64_t> store = {};  // StateStore::Identity(). Empty: the node keeps no record.
-  uint64_t notes = 0;                  // How many notes about the record this process has made.
+  std::optional<uint64_t> store = {};  // StateStore::Identity(). Empty: the node keeps no metadata.
+  uint64_t notes = 0;                  // How many notes about the metadata this process has made.
   std::shared_ptr<const record::HostReport> host = nullptr;    // See Node::ReportHosting.
   std::shared_ptr<const record::OwnerReport> owner = nullptr;  // Of a member of a group.
   Instant began = now;

@@ -25,7 +25,7 @@ class Topology {
   const NodeTable& table() const { return table_; }
   CurrentEpoch& epoch() { return epoch_; }
   const CurrentEpoch& epoch() const { return epoch_; }
-  // Null: no record. REQUIRES: the table has the voters.
+  // Null: no metadata. REQUIRES: the table has the voters.
   void ShowRecord(std::shared_ptr<const RecordStatus> record) { record_ = std::move(record); }
   const std::shared_ptr<const RecordStatus>& record() const { return record_; }
 

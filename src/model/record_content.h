@@ -1,4 +1,4 @@
-// What the record says of members and shards.
+// What the metadata says of members and shards.
 
 #ifndef CLUSTERKIT_MODEL_RECORD_CONTENT_H_
 #define CLUSTERKIT_MODEL_RECORD_CONTENT_H_
@@ -27,7 +27,7 @@ inline constexpr size_t kMaxMembers = 2048;
 inline constexpr size_t kMaxHosted = 2048;   // Replicas, in all processes together.
 inline constexpr size_t kMaxDeparted = 256;  // The oldest entries go first.
 inline constexpr size_t kMaxExports = 64;    // Targets of one shard.
-// The life of each node that has taken part in the switch to the record.
+// The life of each node that has taken part in the switch to the metadata.
 inline constexpr uint64_t kFoundingLife = 1;
 // Puts new epochs above those that nodes out of reach may have given out unseen.
 inline constexpr uint64_t kEpochGap = uint64_t{1} << 20;
@@ -37,8 +37,8 @@ struct Member {
   ShardId shard;
   Endpoint bus, client;  // For nodes that have not heard the member itself.
   bool witness = false;
-  uint64_t last_order = 0;   // The id of the member's last order that was carried out or refused.
-  std::string refusal = {};  // Of that order.
+  uint64_t last_command = 0;  // The id of the last command that was carried out or refused.
+  std::string refusal = {};   // Of that command.
   // Of a hosted replica: it is to go, and no in-sync set has named it yet.
   bool leaving = false, filling = false;
   std::optional<ConfigAnswer> config_answer = {};  // In a group.
@@ -98,7 +98,7 @@ struct SlowNode {
   std::optional<absl::Duration> wait;  // For so long it has held a write up. Empty: it is back.
 };
 
-// Orders the attempts to switch a cluster to a record.
+// Orders the attempts to switch a cluster to metadata.
 struct Ballot {
   uint64_t round = 0, cluster = 0;
   friend auto operator<=>(const Ballot&, const Ballot&) = default;

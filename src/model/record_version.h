@@ -1,4 +1,4 @@
-// One version of the record that the voters of a cluster agree on.
+// One version of the metadata that the voters of a cluster agree on.
 
 #ifndef CLUSTERKIT_MODEL_RECORD_VERSION_H_
 #define CLUSTERKIT_MODEL_RECORD_VERSION_H_
@@ -20,7 +20,7 @@ struct Stamp {
   friend auto operator<=>(const Stamp&, const Stamp&) = default;
 };
 
-// A node draws its `life` when it begins to keep the record, and again whenever it may have
+// A node draws its `life` when it begins to keep the metadata, and again whenever it may have
 // forgotten a promise. So a node with a lost or restored disk is not the voter that it was.
 struct Seat {
   NodeId node;
@@ -30,7 +30,7 @@ struct Seat {
 
 struct Content;
 
-// There is no log: each version is the whole record. Immutable once it is shared.
+// There is no log: each version is the whole metadata. Immutable once it is shared.
 struct Version {
   uint64_t cluster = 0;  // Drawn at the founding.
   Stamp stamp;

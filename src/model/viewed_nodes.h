@@ -70,7 +70,7 @@ struct ViewedNodes {
     ClusterView::Nodes nodes;
     std::vector<const NodeView*> owners, without_slots;
   };
-  // The voters without a record. Shared for as long as ClusterView::voters_version() stays.
+  // The voters without metadata. Shared for as long as ClusterView::voters_version() stays.
   struct Voters {
     uint64_t since = 0;  // The version of the first view with them. Zero: not known.
     Lazy<std::vector<NodeId>> ids;

@@ -12,8 +12,8 @@ namespace clusterkit {
 // health, addresses, names, and nodes that have no vote.
 bool KeepsPromises(const PersistentState& saved, const PersistentState& now);
 
-// All of `state` that KeepsPromises() looks at, with a digest for the record. Two of these compare
-// as the states do, and take far less room in a large cluster.
+// All of `state` that KeepsPromises() looks at, with a digest for the metadata. Two of these
+// compare as the states do, and take far less room in a large cluster.
 PersistentState PromisesIn(const PersistentState& state);
 
 }  // namespace clusterkit

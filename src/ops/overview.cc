@@ -114,7 +114,7 @@ void Merge(const Overview& theirs, Overview& overview) {
     shard.set_requests_per_second(lead.requests_per_second());
     shard.set_mean_latency_us(lead.mean_latency_us());
     shard.set_load(lead.load());
-    // A record says who is in sync, and only one version of it may count.
+    // Metadata says who is in sync, and only one version of it may count.
     for (Overview::Copy& copy : *shard.mutable_copies()) {
       const auto known = std::ranges::find(lead.copies(), copy.node(), &Overview::Copy::node);
       if (known == lead.copies().end()) continue;

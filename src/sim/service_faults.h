@@ -18,7 +18,7 @@
 
 namespace clusterkit::sim {
 
-// Of a machine, so they outlast its processes.
+// These faults belong to a machine, so they outlast its processes.
 struct ServiceFaults {
   bool sync_hangs = false, sync_fails = false, port_cut = false;
   bool calls_fail = false;  // Apply() and Read(), as after an error of the disk.

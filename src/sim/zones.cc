@@ -40,7 +40,7 @@ absl::Status Zones::Start(int node) {
   return absl::OkStatus();
 }
 
-// A record begins when all slots have an owner, so the first primary takes them all for a moment.
+// Metadata begins when all slots have an owner, so the first primary takes them all for a moment.
 absl::Status Zones::Found() {
   for (int node = 0; node < kZones; ++node) CLUSTERKIT_RETURN_IF_ERROR(Start(node));
   Node& first = *hosts_[0].node;

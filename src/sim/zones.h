@@ -1,4 +1,4 @@
-// A large cluster with a record in three zones, for benchmarks and tests of size.
+// A large cluster with metadata in three zones, for benchmarks and tests of size.
 
 #ifndef CLUSTERKIT_SIM_ZONES_H_
 #define CLUSTERKIT_SIM_ZONES_H_

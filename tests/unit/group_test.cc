@@ -130,7 +130,8 @@ TEST_CASE("the largest group fits into a frame, and a difference leaves its conf
     for (size_t n = 0; n < kMaxMembers / 2; ++n)
       next.Seize(NodeId(next.content().members.At(n).seat.node));
   });
-  const std::string bytes = Encode(NoteOfOwner(version, {.config = ConfigWish{1, 0, {}, value}}));
+  const std::string bytes =
+      Encode(NoteOfOwner(version, {.config = ConfigRequest{1, 0, {}, value}}));
   CHECK(bytes.size() < Options().max_frame_bytes);
   const Note read = DecodeNote(bytes).value_or(Note());
   REQUIRE(read.report);
@@ -151,7 +152,8 @@ TEST_CASE("a member's report that breaks a limit is malformed") {
   CHECK_FALSE(decodes({.load = LoadReport{{}, {{SlotId{1}, NAN}}}}));
   CHECK_FALSE(decodes({.load = LoadReport{{}, {{SlotId{1}, -1}}}}));
   CHECK_FALSE(decodes({.weight = 0}));
-  CHECK_FALSE(decodes({.config = ConfigWish{1, 0, {}, {std::string(kMaxConfigBytes + 1, 'c')}}}));
+  CHECK_FALSE(
+      decodes({.config = ConfigRequest{1, 0, {}, {std::string(kMaxConfigBytes + 1, 'c')}}}));
 }
 
 TEST_CASE("a report counts only in the term that it names, and a change of configuration once") {
@@ -167,7 +169,7 @@ TEST_CASE("a report counts only in the term that it names, and a change of confi
   CHECK(answer({State::kAsks, {4}}).term == Epoch{5});
   CHECK_FALSE(answer({State::kResigned, {4}}).slots.Empty());
   CHECK(answer({State::kResigned, {5}}).slots.Empty());
-  for (int repeat = 0; repeat < 2; ++repeat) answer({.config = ConfigWish{1, 0, {}, {"a"}}});
+  for (int repeat = 0; repeat < 2; ++repeat) answer({.config = ConfigRequest{1, 0, {}, {"a"}}});
   CHECK(version.content->config->version == 1);
 }
 

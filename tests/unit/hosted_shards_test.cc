@@ -20,7 +20,7 @@ struct Fixture {
   Fixture() {
     version = After(TwoShards(), [](Proposal& proposal) {
       proposal.Assign({{Shard(16), Slots(0, 199), {Node(1), Node(2), Node(3)}}});
-      proposal.Elect({ElectWish::Cause::kOwnPlace, Replica(1), 1, 1, {}});
+      proposal.Elect({ElectRequest::Cause::kOwnPlace, Replica(1), 1, 1, {}});
       proposal.SetInSync(Primary(), {proposal.content().Find(Shard(16))->term, 1, Copies({1, 2})});
     });
     for (uint8_t n = 1; n <= 3; ++n) Say(n, {.shard = Shard(16), .copy = n, .synced = true});
@@ -46,7 +46,7 @@ struct Fixture {
   NodeId Successor() const {
     const auto heard = [this](const NodeId& host) { return &reports.at(host); };
     return ChooseSuccessor(*version.content, RowOf(version, 16), {}, heard)
-        .best.value_or(ElectWish())
+        .best.value_or(ElectRequest())
         .candidate;
   }
   void Change(const auto& change) {

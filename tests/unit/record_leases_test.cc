@@ -65,10 +65,10 @@ TEST_CASE("a successor waits for the whole lease if its predecessor does not wai
   }
   SECTION("the successor is not in sync") {
     next = After(voter.before, [](Proposal& proposal) {
-      ElectWish wish = Elect(2);
-      wish.copy = 99;
-      wish.anyway = true;
-      proposal.Elect(wish);
+      ElectRequest request = Elect(2);
+      request.copy = 99;
+      request.anyway = true;
+      proposal.Elect(request);
     });
   }
   SECTION("the successor was appointed, and not elected") {

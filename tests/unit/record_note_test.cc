@@ -21,15 +21,16 @@ Note FullNote() {
   note.consensus->commit = std::make_shared<const Version>(TwoShards());
   note.report = ReportOf(2, 10);
   note.report->lease = absl::Milliseconds(800);
-  note.report->wishes.elect = Elect(2);
-  note.report->wishes.order = Order{Order::Kind::kGiveSlots, Slots(16000, 16383), Node(4), 0, 5};
+  note.report->requests.elect = Elect(2);
+  note.report->requests.command =
+      MetadataCommand{MetadataCommand::Kind::kGiveSlots, Slots(16000, 16383), Node(4), 0, 5};
   return note;
 }
 
 TEST_CASE("a note arrives as it was sent") {
   const std::string bytes = Encode(FullNote());
   const Note note = DecodeNote(bytes).value_or(Note());
-  CHECK(note.report.value_or(Report()).wishes == FullNote().report.value_or(Report()).wishes);
+  CHECK(note.report.value_or(Report()).requests == FullNote().report.value_or(Report()).requests);
   CHECK(Encode(note) == bytes);
 }
 

@@ -8,7 +8,7 @@
 namespace clusterkit::record::test {
 namespace {
 
-using Kind = Order::Kind;
+using Kind = MetadataCommand::Kind;
 
 Version Exported(const Version& last, const SlotSet& slots) {
   const Row& row = RowOf(last, 1);
@@ -17,17 +17,18 @@ Version Exported(const Version& last, const SlotSet& slots) {
   });
 }
 
-Version Ordered(const Version& last, uint8_t sender, const Order& order) {
-  Version next = After(last, [&](Proposal& proposal) { proposal.Execute(Node(sender), order); });
+Version Commanded(const Version& last, uint8_t sender, const MetadataCommand& command) {
+  Version next = After(last, [&](Proposal& proposal) { proposal.Execute(Node(sender), command); });
   CHECK(IsSound(next));
   return next;
 }
 
 TEST_CASE("only an in-sync copy is elected, and only in the term that it knows") {
   Proposal proposal(TwoShards());
-  ElectWish other_copy = Elect(2);
+  ElectRequest other_copy = Elect(2);
   other_copy.copy = 9;
-  for (const ElectWish& wish : {Elect(3), Elect(2, 3), other_copy, Elect(1)}) proposal.Elect(wish);
+  for (const ElectRequest& request : {Elect(3), Elect(2, 3), other_copy, Elect(1)})
+    proposal.Elect(request);
   CHECK_FALSE(proposal.changed());
 
   const Version next = After(TwoShards(), [](Proposal& d) { d.Elect(Elect(2)); });
@@ -37,7 +38,7 @@ TEST_CASE("only an in-sync copy is elected, and only in the term that it knows")
   CHECK(row.fenced_at == next.stamp.number);
   CHECK_FALSE(row.unclean);
 
-  ElectWish anyway = Elect(3);
+  ElectRequest anyway = Elect(3);
   anyway.anyway = true;
   CHECK(RowOf(After(TwoShards(), [&](Proposal& d) { d.Elect(anyway); }), 1).in_sync.tainted);
 }
@@ -58,25 +59,25 @@ TEST_CASE("only the elected process changes the in-sync set, and only to a later
 
 TEST_CASE("exported slots move without a taint, and all others with one") {
   const Version exported = Exported(TwoShards(), Slots(0, 9));
-  const Order finish{Kind::kFinishImport, Slots(0, 19), Node(4), exported.stamp.number};
-  const Version moved = Ordered(exported, 4, finish);
+  const MetadataCommand finish{Kind::kFinishImport, Slots(0, 19), Node(4), exported.stamp.number};
+  const Version moved = Commanded(exported, 4, finish);
   CHECK(RowOf(moved, 1).slots == Slots(10, 99));
   CHECK(RowOf(moved, 1).exports.empty());
   CHECK(RowOf(moved, 1).fenced_at == 0);
   CHECK_FALSE(RowOf(moved, 4).in_sync.tainted);
 
-  const Version seized = Ordered(exported, 4, {Kind::kTakeSlots, Slots(0, 19), Node(4)});
+  const Version seized = Commanded(exported, 4, {Kind::kTakeSlots, Slots(0, 19), Node(4)});
   CHECK(RowOf(seized, 4).in_sync.tainted);
   CHECK(RowOf(seized, 1).fenced_at == seized.stamp.number);
   CHECK(RowOf(seized, 4).seized_at == seized.stamp.number);
 
-  CHECK(
-      RowOf(Ordered(exported, 4, {Kind::kSalvageSlots, Slots(0, 9), Node(4)}), 4).in_sync.tainted);
+  CHECK(RowOf(Commanded(exported, 4, {Kind::kSalvageSlots, Slots(0, 9), Node(4)}), 4)
+            .in_sync.tainted);
 
-  const Version removed = Ordered(TwoShards(), 1, {Kind::kRemoveSlots, Slots(0, 0), Node(1)});
-  CHECK(RowOf(Ordered(removed, 4, {Kind::kAddSlots, Slots(0, 0), Node(4)}), 4).in_sync.tainted);
+  const Version removed = Commanded(TwoShards(), 1, {Kind::kRemoveSlots, Slots(0, 0), Node(1)});
+  CHECK(RowOf(Commanded(removed, 4, {Kind::kAddSlots, Slots(0, 0), Node(4)}), 4).in_sync.tainted);
   CHECK_FALSE(
-      RowOf(Ordered(removed, 4, {Kind::kAddSlots, Slots(500, 501), Node(4)}), 4).in_sync.tainted);
+      RowOf(Commanded(removed, 4, {Kind::kAddSlots, Slots(500, 501), Node(4)}), 4).in_sync.tainted);
 }
 
 TEST_CASE("slots that are salvaged for the replica of a witness make that replica the primary") {
@@ -84,30 +85,30 @@ TEST_CASE("slots that are salvaged for the replica of a witness make that replic
     proposal.Execute(Node(1), {Kind::kRemoveSlots, Slots(0, 99), Node(1)});
     proposal.Edit().Find(Node(1))->witness = true;
   });
-  const Version next = Ordered(witnessed, 2, {Kind::kSalvageSlots, Slots(0, 99), Node(2)});
+  const Version next = Commanded(witnessed, 2, {Kind::kSalvageSlots, Slots(0, 99), Node(2)});
   CHECK(RowOf(next, 1).slots == Slots(0, 99));
   CHECK(RowOf(next, 1).primary == Node(2));
 }
 
 TEST_CASE("a move that was called off is not finished, not even when the slot moves again") {
   const Version exported = Exported(TwoShards(), Slots(0, 0));
-  const Order late{Kind::kFinishImport, Slots(0, 0), Node(4), exported.stamp.number};
+  const MetadataCommand late{Kind::kFinishImport, Slots(0, 0), Node(4), exported.stamp.number};
   const Version called_off = Exported(exported, {});
-  CHECK(RowOf(Ordered(called_off, 4, late), 1).slots == Slots(0, 99));
-  CHECK(RowOf(Ordered(Exported(called_off, Slots(0, 0)), 4, late), 1).slots == Slots(0, 99));
+  CHECK(RowOf(Commanded(called_off, 4, late), 1).slots == Slots(0, 99));
+  CHECK(RowOf(Commanded(Exported(called_off, Slots(0, 0)), 4, late), 1).slots == Slots(0, 99));
 }
 
-TEST_CASE("an order is carried out once, and its sender reads the refusal") {
-  const Order order{Kind::kAddSlots, Slots(0, 0), Node(4), 0, /*id=*/5, /*after=*/0};
-  CHECK(Proposal(TwoShards()).IsDue(Node(4), order));
-  const Version refused = Ordered(TwoShards(), 4, order);
+TEST_CASE("a command is carried out once, and its sender reads the refusal") {
+  const MetadataCommand command{Kind::kAddSlots, Slots(0, 0), Node(4), 0, /*id=*/5, /*after=*/0};
+  CHECK(Proposal(TwoShards()).IsDue(Node(4), command));
+  const Version refused = Commanded(TwoShards(), 4, command);
   CHECK(refused.content->Find(Node(4))->refusal == "a slot has an owner");
-  CHECK_FALSE(Proposal(refused).IsDue(Node(4), order));
+  CHECK_FALSE(Proposal(refused).IsDue(Node(4), command));
 }
 
 TEST_CASE("an in-sync replica does not change its shard") {
   const auto shard_after = [](uint8_t node) {
-    const Version next = Ordered(TwoShards(), node, {Kind::kReplicate, {}, Node(4), node});
+    const Version next = Commanded(TwoShards(), node, {Kind::kReplicate, {}, Node(4), node});
     return next.content->Find(Node(node))->shard;
   };
   CHECK(shard_after(1) == Shard(1));
@@ -132,15 +133,15 @@ TEST_CASE("a removed primary leaves its shard to an in-sync replica, or its slot
 
 TEST_CASE("members and former members have limits") {
   Proposal proposal(TwoShards());
-  JoinWish wish;
-  wish.shard = Shard(1);
-  proposal.Join({SeatOf(5), {}, {}, {}}, wish, /*max_members=*/4);
+  JoinRequest request;
+  request.shard = Shard(1);
+  proposal.Join({SeatOf(5), {}, {}, {}}, request, /*max_members=*/4);
   CHECK_FALSE(proposal.changed());
   for (size_t i = 0; i <= kMaxDeparted; ++i) {
     NodeId id = Node(5);
     id.bytes[0] = static_cast<uint8_t>(i);
     id.bytes[1] = static_cast<uint8_t>(i >> 8);
-    proposal.Join({{id, 1}, {}, {}, {}}, wish, /*max_members=*/5);
+    proposal.Join({{id, 1}, {}, {}, {}}, request, /*max_members=*/5);
     proposal.Remove(id, /*retired=*/true);
   }
   CHECK(proposal.content().departed.size() == kMaxDeparted);

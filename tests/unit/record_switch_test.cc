@@ -71,7 +71,7 @@ TEST_CASE("a recovery names what is lost, and nothing that heals by itself") {
   const Recovery recovery = PlanRecovery(TwoShards(), Only({3, 4}));
   CHECK(recovery.plan.lost_voters == std::vector<NodeId>{Node(1), Node(2)});
   CHECK(recovery.plan.shards == std::vector<RecoveryPlan::Shard>{{Shard(1), Slots(0, 99), false}});
-  const VersionPtr next = NextGeneration(TwoShards(), SeatOf(3), 8, recovery.orders);
+  const VersionPtr next = NextGeneration(TwoShards(), SeatOf(3), 8, recovery.commands);
   CHECK(IsSound(*next));
   CHECK(RowOf(*next, 1).primary == Node(3));
   CHECK(RowOf(*next, 4).in_sync.tainted);

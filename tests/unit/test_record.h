@@ -60,8 +60,8 @@ inline Report ReportOf(uint8_t node, uint64_t told = 0) {
   return report;
 }
 
-inline ElectWish Elect(uint8_t node, uint64_t term = 4) {
-  return {ElectWish::Cause::kPrimaryFailed, Node(node), node, node, {term}};
+inline ElectRequest Elect(uint8_t node, uint64_t term = 4) {
+  return {ElectRequest::Cause::kPrimaryFailed, Node(node), node, node, {term}};
 }
 
 }  // namespace clusterkit::record::test

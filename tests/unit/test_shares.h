@@ -22,8 +22,8 @@ struct Sharing {
   }
 
   int GiveOut(const SlotSet& free) {
-    const std::vector<SlotRuns> dealt = Deal(shares, free, {}, estimate.loads());
-    for (size_t i = 0; i < dealt.size(); ++i) shares[i].slots.Add(dealt[i]);
+    const std::vector<SlotRuns> assigned = AssignFreeSlots(shares, free, {}, estimate.loads());
+    for (size_t i = 0; i < assigned.size(); ++i) shares[i].slots.Add(assigned[i]);
     return free.Count();
   }
   int Balance() {

@@ -222,7 +222,7 @@ bool GossipDecider::OnSaved() {
 }
 
 void GossipDecider::OnCron() {
-  // No record remembers who has taken a slot, so that save is not put off.
+  // No metadata remembers who has taken a slot, so that save is not put off.
   const bool large = table_.size() > kSlice;
   outbox_.SetSavePause(large ? SavePause(table_.size(), options_) : absl::ZeroDuration(),
                        /*soon_too=*/false);

@@ -12,7 +12,7 @@
 namespace clusterkit::record {
 namespace {
 
-using Cause = ElectWish::Cause;
+using Cause = ElectRequest::Cause;
 
 ElectionStarted::Cause CauseForHost(Cause cause) {
   if (cause == Cause::kPrimaryFailed) return ElectionStarted::Cause::kPrimaryFailed;
@@ -39,21 +39,21 @@ void Candidacy::OnNewRole() {
   history_after_.reset();
 }
 
-std::optional<ElectWish> Candidacy::Advance(bool own_place) {
+std::optional<ElectRequest> Candidacy::Advance(bool own_place) {
   const Row* row = metadata_.admitted() ? metadata_.own_row() : nullptr;
-  std::optional<ElectWish> wish;
-  if (row != nullptr) wish = IsPrimary() ? AsPrimary(*row, own_place) : AsReplica(*row);
-  if (process_.gone || HostIsStalled()) wish.reset();  // This node could not serve after a win.
-  Announce(wish);
-  return wish;
+  std::optional<ElectRequest> request;
+  if (row != nullptr) request = IsPrimary() ? AsPrimary(*row, own_place) : AsReplica(*row);
+  if (process_.gone || HostIsStalled()) request.reset();  // This node could not serve after a win.
+  Announce(request);
+  return request;
 }
 
-void Candidacy::Announce(const std::optional<ElectWish>& wish) {
+void Candidacy::Announce(const std::optional<ElectRequest>& request) {
   const bool stands =
-      wish && wish->candidate == table_.self_id() && wish->cause != Cause::kNewHistory;
+      request && request->candidate == table_.self_id() && request->cause != Cause::kNewHistory;
   const int needed = View().Quorum();
   const Epoch next{metadata_.content().epoch.value + 1};
-  if (standing_ && (!stands || wish->rests_on != *standing_)) {
+  if (standing_ && (!stands || request->rests_on != *standing_)) {
     const bool same_term = self().term == *standing_;
     Emit(
         ElectionEnded{same_term ? ElectionEnded::How::kPrimaryBack : ElectionEnded::How::kOvertaken,
@@ -61,11 +61,11 @@ void Candidacy::Announce(const std::optional<ElectWish>& wish) {
     standing_.reset();
   }
   if (!stands || standing_) return;
-  standing_ = wish->rests_on;
-  Emit(ElectionStarted{next, needed, CauseForHost(wish->cause)});
+  standing_ = request->rests_on;
+  Emit(ElectionStarted{next, needed, CauseForHost(request->cause)});
 }
 
-ElectWish Candidacy::Own(Cause cause, Epoch rests_on, bool anyway) const {
+ElectRequest Candidacy::Own(Cause cause, Epoch rests_on, bool anyway) const {
   return {cause, table_.self_id(), process_.incarnation, shard_.copy.status().copy, rests_on,
           anyway};
 }
@@ -96,7 +96,7 @@ void Candidacy::OnPrimaryHeader(const Header& header) {
   }
 }
 
-std::optional<ElectWish> Candidacy::AsReplica(const Row& row) {
+std::optional<ElectRequest> Candidacy::AsReplica(const Row& row) {
   const KnownNode* primary = table_.Find(row.primary);
   const bool failed = primary != nullptr && primary->health == Health::kFail;
   // A primary that fails during a handover will not give its consent.
@@ -144,7 +144,7 @@ bool Candidacy::MayStand(const Row& row, Cause cause, bool anyway) {
   return false;
 }
 
-// How many siblings go first: by their data, then by the operator's wish, then by their ids.
+// How many siblings go first: by their data, then by the operator's priority, then by their ids.
 int Candidacy::Rank(const Row& row) {
   const auto rank_of = [](const KnownNode& node, const Progress& progress) {
     return SuccessorRank{.history = progress.history,
@@ -166,10 +166,10 @@ int Candidacy::Rank(const Row& row) {
 
 // --- At a primary --------------------------------------------------------------------------------
 
-void Candidacy::OnSuccessorWish(const Header& header, const ElectWish& wish) {
-  const bool asks = wish.cause == Cause::kHandOver && wish.candidate == header.sender;
-  if (!asks || !IsPrimary() || wish.rests_on != self().term) return;
-  if (shard_.handover.MayGiveWayTo(header, shard_.copy.status())) gave_way_ = wish;
+void Candidacy::OnSuccessorRequest(const Header& header, const ElectRequest& request) {
+  const bool asks = request.cause == Cause::kHandOver && request.candidate == header.sender;
+  if (!asks || !IsPrimary() || request.rests_on != self().term) return;
+  if (shard_.handover.MayGiveWayTo(header, shard_.copy.status())) gave_way_ = request;
 }
 
 void Candidacy::BeginHistory() {
@@ -177,7 +177,7 @@ void Candidacy::BeginHistory() {
   shard_.serving.Revoke();
 }
 
-std::optional<ElectWish> Candidacy::AsPrimary(const Row& row, bool own_place) {
+std::optional<ElectRequest> Candidacy::AsPrimary(const Row& row, bool own_place) {
   if (history_after_ && row.config_epoch > *history_after_) history_after_.reset();
   if (gave_way_ && gave_way_->rests_on != row.term) gave_way_.reset();
   if (gave_way_ && shard_.handover.Paused(shard_.copy.status())) return gave_way_;

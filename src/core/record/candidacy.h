@@ -26,7 +26,7 @@ class Candidacy : private Part {
 
   // --- At a primary ----------------------------------------------------------------------------
   // A replica for which this node has paused may be asking to be elected.
-  void OnSuccessorWish(const Header& header, const ElectWish& wish);
+  void OnSuccessorRequest(const Header& header, const ElectRequest& request);
   // This primary goes on without all of its data.
   void BeginHistory();
   bool begins_history() const { return history_after_.has_value(); }
@@ -36,16 +36,16 @@ class Candidacy : private Part {
   void OnNewRole();
   void OnWon() { standing_.reset(); }
   // `own_place`: this primary needs an election before it may make in-sync sets.
-  std::optional<ElectWish> Advance(bool own_place);
+  std::optional<ElectRequest> Advance(bool own_place);
   bool AtRest() const { return !standing_ && !command_ && !WithholdsLease(); }
 
  private:
-  std::optional<ElectWish> AsPrimary(const Row& row, bool own_place);
-  std::optional<ElectWish> AsReplica(const Row& row);
-  bool MayStand(const Row& row, ElectWish::Cause cause, bool anyway);
+  std::optional<ElectRequest> AsPrimary(const Row& row, bool own_place);
+  std::optional<ElectRequest> AsReplica(const Row& row);
+  bool MayStand(const Row& row, ElectRequest::Cause cause, bool anyway);
   int Rank(const Row& row);
-  ElectWish Own(ElectWish::Cause cause, Epoch rests_on, bool anyway) const;
-  void Announce(const std::optional<ElectWish>& wish);
+  ElectRequest Own(ElectRequest::Cause cause, Epoch rests_on, bool anyway) const;
+  void Announce(const std::optional<ElectRequest>& request);
 
   Process& process_;
   OwnShard& shard_;
@@ -58,7 +58,7 @@ class Candidacy : private Part {
   Ineligible told_ineligible_ = Ineligible::kNone;
   std::optional<Epoch> told_out_of_sync_;
   std::optional<Epoch> standing_;  // In the term after this one.
-  std::optional<ElectWish> gave_way_;
+  std::optional<ElectRequest> gave_way_;
   std::optional<Epoch> history_after_;  // The config epoch that is to be raised.
 };
 

@@ -60,16 +60,16 @@ void Controller::Advance(const Report& own) {
   if (!consensus.MayPropose() || !metadata_.agreement().durable() || !metadata_.admitted()) return;
   if (consensus.state().committed->stamp != metadata_.applied().stamp) return;
   own_ = &own;
-  // No wish tells that the host of a primary has failed.
+  // No request tells that the host of a primary has failed.
   if ((!metadata_.content().hosted.empty() || metadata_.content().group) &&
       std::exchange(view_version_, View().version()) != View().version())
     Wake();
   if (now_ < rests_until_) {
-    put_off_ = awake_ || own.wishes.any() || !metadata_.wishing().empty();
+    put_off_ = awake_ || own.requests.any() || !metadata_.requesting().empty();
     return;
   }
-  const std::vector<const Report*> wishing = Wishing();
-  if (!std::exchange(awake_, false) && wishing.empty()) return;
+  const std::vector<const Report*> requesting = Requesting();
+  if (!std::exchange(awake_, false) && requesting.empty()) return;
   rests_until_ = now_ + ProposalPause(metadata_.content());
   // What this node has proposed in an earlier term may never have been committed.
   if (std::exchange(term_, consensus.state().term) != consensus.state().term) {
@@ -93,7 +93,7 @@ void Controller::Advance(const Report& own) {
       // A node that has restarted speaks before it counts as online, or is readmitted.
       if (Heard(*member) == nullptr) renewed_.insert(id);
     }
-    Grant(wishing, proposal);
+    Grant(requesting, proposal);
     Steer(proposal);
     if (ResignsAsSlow(proposal)) return metadata_.agreement().Wake();
     if (!proposal.changes_voters() && !PassVoteOn(proposal)) ChooseVoters(proposal);
@@ -149,57 +149,59 @@ const Report* Controller::Heard(const Member& member) const {
 
 // --- Requests ------------------------------------------------------------------------------------
 
-std::vector<const Report*> Controller::Wishing() const {
-  std::vector<const Report*> wishing = relay_.Wishing();
-  if (own_->wishes.any()) wishing.push_back(own_);
-  for (const NodeId& peer : metadata_.wishing()) {
+std::vector<const Report*> Controller::Requesting() const {
+  std::vector<const Report*> requesting = relay_.Requesting();
+  if (own_->requests.any()) requesting.push_back(own_);
+  for (const NodeId& peer : metadata_.requesting()) {
     const Report* report = metadata_.ReportOf(peer);
     if (metadata_.Reaches(report->seat) && relay_.ReportOf(peer) == nullptr)
-      wishing.push_back(report);
+      requesting.push_back(report);
   }
-  return wishing;
+  return requesting;
 }
 
-void Controller::Grant(const std::vector<const Report*>& wishing, Proposal& proposal) {
+void Controller::Grant(const std::vector<const Report*>& requesting, Proposal& proposal) {
   const auto admitted = [&](const Report* report) {
     const Member* member = proposal.content().Find(report->seat.node);
     return member != nullptr && member->seat == report->seat;
   };
-  // Exports and sets come first, because orders and elections are judged by them.
-  for (const Report* report : wishing) {
-    const Wishes& wishes = report->wishes;
-    if (wishes.join) {
+  // Exports and sets come first, because commands and elections are judged by them.
+  for (const Report* report : requesting) {
+    const Requests& requests = report->requests;
+    if (requests.join) {
       const KnownNode& node = *table_.Find(report->seat.node);
       proposal.Join({report->seat, {}, node.bus, node.client, node.voting == Voting::kWitness},
-                    *wishes.join, options_.max_nodes);
+                    *requests.join, options_.max_nodes);
     }
     if (!admitted(report)) continue;
-    if (wishes.in_sync) proposal.SetInSync(*report, *wishes.in_sync);
-    if (wishes.exports) proposal.SetExports(report->seat.node, *wishes.exports);
+    if (requests.in_sync) proposal.SetInSync(*report, *requests.in_sync);
+    if (requests.exports) proposal.SetExports(report->seat.node, *requests.exports);
   }
-  for (const Report* report : wishing) {
-    const Wishes& wishes = report->wishes;
+  for (const Report* report : requesting) {
+    const Requests& requests = report->requests;
     if (!admitted(report)) continue;
-    if (wishes.elect && MayElect(*report, *wishes.elect, proposal.content()))
-      proposal.Elect(*wishes.elect);
-    if (!wishes.order || !proposal.IsDue(report->seat.node, *wishes.order)) continue;
-    if (wishes.order->kind == Order::Kind::kForget && !Unseat(wishes.order->node, proposal))
+    if (requests.elect && MayElect(*report, *requests.elect, proposal.content()))
+      proposal.Elect(*requests.elect);
+    if (!requests.command || !proposal.IsDue(report->seat.node, *requests.command)) continue;
+    if (requests.command->kind == MetadataCommand::Kind::kForget &&
+        !Unseat(requests.command->node, proposal))
       continue;
-    proposal.Execute(report->seat.node, *wishes.order);
+    proposal.Execute(report->seat.node, *requests.command);
   }
 }
 
-bool Controller::MayElect(const Report& sender, const ElectWish& wish, const Content& content) {
+bool Controller::MayElect(const Report& sender, const ElectRequest& request,
+                          const Content& content) {
   const Row& row = *content.RowOf(sender.seat.node);
-  if (wish.cause == ElectWish::Cause::kHandOver) {
-    return sender.seat.node == row.primary && content.RowOf(wish.candidate) == &row;
+  if (request.cause == ElectRequest::Cause::kHandOver) {
+    return sender.seat.node == row.primary && content.RowOf(request.candidate) == &row;
   }
-  if (wish.candidate != sender.seat.node) return false;
+  if (request.candidate != sender.seat.node) return false;
   const KnownNode* primary = table_.Find(row.primary);
-  if (wish.cause > ElectWish::Cause::kPrimaryAsked || primary == nullptr) return true;
+  if (request.cause > ElectRequest::Cause::kPrimaryAsked || primary == nullptr) return true;
   if (primary == &self()) return shard_.data_guard.active();
   // This node cannot check the word of a replica whose primary it does not hear.
-  if (wish.cause == ElectWish::Cause::kPrimaryAsked && primary->health != Health::kOnline)
+  if (request.cause == ElectRequest::Cause::kPrimaryAsked && primary->health != Health::kOnline)
     return true;
   // A primary that only this node still hears gets no lease.
   const auto reporters = static_cast<int>(detector_.Reporters(View(), row.primary, now_).size());

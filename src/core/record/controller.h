@@ -1,4 +1,4 @@
-// Controller makes the next version of the record, while this node is the controller.
+// Controller makes the next version of the metadata, while this node is the controller.
 
 #ifndef CLUSTERKIT_CORE_RECORD_CONTROLLER_H_
 #define CLUSTERKIT_CORE_RECORD_CONTROLLER_H_
@@ -26,7 +26,7 @@ class Controller : private Part {
 
   // Call it at each node, with each new version.
   void OnApplied();
-  // Makes the next Advance() look at voters and members, even if nobody has a wish.
+  // Makes the next Advance() look at voters and members, even if nobody has a request.
   void Wake() { awake_ = true; }
   // `before`: what the peer has said last, or null.
   void OnReport(const Report* before, const Report& report);
@@ -43,13 +43,13 @@ class Controller : private Part {
   Instant NextProposal() const { return put_off_ ? rests_until_ : Instant::InfiniteFuture(); }
 
  private:
-  // Null: the member has not spoken with its life in the record, or is not online.
+  // Null: the member has not spoken with its life in the metadata, or is not online.
   const Report* Heard(const Member& member) const;
-  std::vector<const Report*> Wishing() const;
-  void Grant(const std::vector<const Report*>& wishing, Proposal& proposal);
+  std::vector<const Report*> Requesting() const;
+  void Grant(const std::vector<const Report*>& requesting, Proposal& proposal);
   void Steer(Proposal& proposal);
   bool ResignsAsSlow(const Proposal& proposal);
-  bool MayElect(const Report& sender, const ElectWish& wish, const Content& content);
+  bool MayElect(const Report& sender, const ElectRequest& request, const Content& content);
   // Returns whether the node that is to be forgotten does not vote any more.
   bool Unseat(const NodeId& node, Proposal& proposal);
   // Returns false if the change has to wait.
@@ -81,7 +81,7 @@ class Controller : private Part {
   uint64_t view_version_ = 0;    // At the last Advance().
   const Report* own_ = nullptr;  // During Advance().
   bool awake_ = false;
-  bool must_go_ = false;  // An order waits for this node to give up its vote.
+  bool must_go_ = false;  // A command waits for this node to give up its vote.
   // The numbers of the last changes, and when this node has applied them.
   std::pair<uint64_t, Instant> voters_changed_{0, now_}, removed_{0, Instant::InfinitePast()};
   std::optional<std::pair<uint64_t, Instant>> probe_;  // See ChangeVoters().
@@ -91,7 +91,7 @@ class Controller : private Part {
   absl::btree_set<NodeId>
       renewed_;        // Members that have told of another copy since the last proposal.
   uint64_t term_ = 0;  // Of the last proposal.
-  std::optional<uint64_t> edits_;             // NodeTable::edits() whose addresses the record has.
+  std::optional<uint64_t> edits_;  // NodeTable::edits() whose addresses the metadata has.
   size_t first_spare_ = 0, next_tidied_ = 0;  // Where among the members to go on.
   bool put_off_ = false;                      // A proposal waits for that time.
 };

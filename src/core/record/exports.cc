@@ -29,7 +29,7 @@ void Exports::Advance() {
   const bool leads = row != nullptr && metadata_.admitted() && IsPrimary();
   if (asked_ && (!leads || asked_->term != row->term || asked_->rests_on != row->exports_at))
     asked_.reset();
-  wish_.reset();
+  request_.reset();
   // A primary without its data neither gives slots away, nor ends the moves of its successor.
   if (leads && !shard_.data_guard.active()) Compare(*row);
 
@@ -59,15 +59,15 @@ void Exports::Compare(const Row& row) {
     outbox_.SaveFirst();
     saving_ = {outbox_.saves().next(), marked};
   }
-  ExportWish wish{row.term, row.exports_at, {}};
+  ExportRequest request{row.term, row.exports_at, {}};
   for (const auto& [shard, slots] : by_target) {
-    if (slots.Intersects(durable_)) wish.exports.push_back({shard, Common(slots, durable_)});
+    if (slots.Intersects(durable_)) request.exports.push_back({shard, Common(slots, durable_)});
   }
-  // Only a commit makes an earlier wish void, even one that changes nothing.
-  if (wish.exports == row.exports && !asked_) return;
+  // Only a commit makes an earlier request void, even one that changes nothing.
+  if (request.exports == row.exports && !asked_) return;
   if (!asked_) asked_ = Asked{row.term, row.exports_at, {}};
-  for (const Export& entry : wish.exports) asked_->slots.Add(entry.slots);
-  wish_ = std::move(wish);
+  for (const Export& entry : request.exports) asked_->slots.Add(entry.slots);
+  request_ = std::move(request);
 }
 
 }  // namespace clusterkit::record

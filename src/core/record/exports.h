@@ -1,4 +1,4 @@
-// Exports keeps the record's list of slots that other shards may take equal to this primary's
+// Exports keeps the metadata's list of slots that other shards may take equal to this primary's
 // marks.
 
 #ifndef CLUSTERKIT_CORE_RECORD_EXPORTS_H_
@@ -22,8 +22,8 @@ class Exports : private Part {
   Exports(const Platform& platform, const MetadataStore& metadata);
 
   void Advance();
-  const std::optional<ExportWish>& wish() const { return wish_; }
-  bool pending() const { return wish_ || saving_; }
+  const std::optional<ExportRequest>& request() const { return request_; }
+  bool pending() const { return request_ || saving_; }
   // A slot has lost its mark, and another shard may still take it.
   bool calls_off() const { return calls_off_; }
   // See RecordStatus::exporting.
@@ -39,17 +39,17 @@ class Exports : private Part {
   const MetadataStore& metadata_;
   SlotSet durable_;                                     // Marked slots.
   std::optional<std::pair<uint64_t, SlotSet>> saving_;  // With the number of the save.
-  // A wish that was made on this state of the row may still be granted, and names these slots.
+  // A request that was made on this state of the row may still be granted, and names these slots.
   struct Asked {
     Epoch term;
     uint64_t rests_on = 0;
     SlotSet slots;
   };
   std::optional<Asked> asked_;
-  std::optional<ExportWish> wish_;
+  std::optional<ExportRequest> request_;
   SlotSet exporting_;
   bool calls_off_ = false;
-  std::tuple<uint64_t, Stamp, bool> compared_;  // The marks, the record and the guard.
+  std::tuple<uint64_t, Stamp, bool> compared_;  // The marks, the metadata and the guard.
 };
 
 }  // namespace clusterkit::record

@@ -33,7 +33,7 @@ bool HostedLeases::OnApplied() {
   }
   for (auto& [shard, term] : before) term.lease->Revoke();
   for (const auto& [shard, term] : terms_) leads_.push_back({shard, term.backing.floor()});
-  // A replica that has confirmed records in one term must not go back to an earlier one.
+  // A replica that has confirmed entries in one term must not go back to an earlier one.
   if (std::exchange(followed_, followed) != followed) outbox_.SaveFirst();
   answered_ = true;  // The list of voters may be another.
   Publish();

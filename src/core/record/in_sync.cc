@@ -84,7 +84,7 @@ bool InSync::Advance() {
       *view, {no_voters_, shard_.copy.status(), self().term, recorded(), leaving, leads, now_});
   effects_.Carry(decision);
   if (!decision.changed) return decision.stand;
-  // The record now names this node's data. The operator's override applied to the earlier data.
+  // The metadata now names this node's data. The operator's override applied to the earlier data.
   if (!sets.copies()->agreed.open() && shard_.data_guard.overruled()) {
     shard_.data_guard.OnCopyAccepted();
   }

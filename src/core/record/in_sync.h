@@ -1,4 +1,4 @@
-// InSync runs a primary's data guard and its in-sync sets against the record.
+// InSync runs a primary's data guard and its in-sync sets against the metadata.
 
 #ifndef CLUSTERKIT_CORE_RECORD_IN_SYNC_H_
 #define CLUSTERKIT_CORE_RECORD_IN_SYNC_H_
@@ -18,7 +18,7 @@ class InSync : private Part {
   InSync(const Platform& platform, MetadataStore& metadata, Candidacy& candidacy,
          const Absences& absences);
 
-  // The set of this node's shard in the applied record.
+  // The set of this node's shard in the applied metadata.
   const CopySet& recorded() const;
   // `confirmed`: a majority of the voters backs this primary.
   void Guard(bool confirmed);

@@ -131,7 +131,7 @@ void Leases::FollowReadMode() {
 
 // Whether no lease rests on the promise any more.
 bool Leases::IsVoid(const Promise& promise) const {
-  // A hosted replica may have left the record since, so its host is found by the ids alone.
+  // A hosted replica may have left the metadata since, so its host is found by the ids alone.
   const NodeId host = ReplicaAt(promise.to.node, promise.shard);
   const bool hosted = table_.Find(promise.to.node) == nullptr && table_.Find(host) != nullptr;
   const Seat holder{hosted ? host : promise.to.node, promise.to.life};

@@ -59,7 +59,7 @@ bool MetadataReplication::Unpack(Note& note) {
 }
 
 MetadataReplication::Held MetadataReplication::HeldBy(const Note& note) const {
-  // A node without a record cannot ask.
+  // A node without metadata cannot ask.
   if (!note.report) return {0, 0, note.knows_receiver};
   if (note.consensus->cluster != metadata_.applied().cluster) return {0, 0, note.wants_whole};
   return {note.holds_committed, note.holds_accepted, note.wants_whole};

@@ -1,4 +1,4 @@
-// How versions of the record travel.
+// How versions of the metadata travel.
 
 #ifndef CLUSTERKIT_SRC_CORE_RECORD_METADATA_REPLICATION_H_
 #define CLUSTERKIT_SRC_CORE_RECORD_METADATA_REPLICATION_H_
@@ -17,7 +17,7 @@
 
 namespace clusterkit::record {
 
-// MetadataReplication decides in which form versions of the record travel.
+// MetadataReplication decides in which form versions of the metadata travel.
 //
 // A version goes as its difference from a content that the receiver has named, if this node
 // remembers that content. Otherwise it goes whole. A whole version of a sparse cluster is large, so

@@ -75,10 +75,10 @@ void MetadataStore::OnNote(const NodeId& from, const Note& note) {
   if (peer.report.process != report.process || note.serial > peer.serial) {
     peer.serial = note.serial;
     peer.report = report;
-    if (report.wishes.any()) {
-      wishing_.insert(from);
+    if (report.requests.any()) {
+      requesting_.insert(from);
     } else {
-      wishing_.erase(from);
+      requesting_.erase(from);
     }
     if (report.host != nullptr) {
       hosts_.insert(from);
@@ -185,17 +185,17 @@ void MetadataStore::JudgeStanding() {
   BeginLife(agreement_->state(), DrawLife(platform_.process.rng));
 }
 
-std::optional<JoinWish> MetadataStore::Wish() const {
+std::optional<JoinRequest> MetadataStore::RequestToJoin() const {
   if (admitted() || !saved_.invited || !agreement_->durable()) return std::nullopt;
   // To resume the former life changes no voter. A twin is refused in this time.
   if (recovering() && now_ - recovering_since_ < options_.RoundLength()) return std::nullopt;
   const Member* member = content().Find(table_.self_id());
-  return JoinWish{member == nullptr ? 0 : member->seat.life,
-                  self().shard,
-                  IsPrimary(),
-                  saved_.anew,
-                  saved_.slots,
-                  epoch_.value()};
+  return JoinRequest{member == nullptr ? 0 : member->seat.life,
+                     self().shard,
+                     IsPrimary(),
+                     saved_.anew,
+                     saved_.slots,
+                     epoch_.value()};
 }
 
 void MetadataStore::Address(Note& note, const NodeId& peer) const {

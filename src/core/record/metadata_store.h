@@ -1,4 +1,4 @@
-// MetadataStore holds this node's copy of the record, and the node's own standing in it.
+// MetadataStore holds this node's copy of the metadata, and the node's own standing in it.
 
 #ifndef CLUSTERKIT_SRC_CORE_RECORD_METADATA_STORE_H_
 #define CLUSTERKIT_SRC_CORE_RECORD_METADATA_STORE_H_
@@ -44,7 +44,7 @@ class MetadataStore : private Part {
   }
   // The row in which this node has its place. Null: it is no member, or has given its place up.
   const Row* own_row() const;
-  // The record names this node with its present life.
+  // The metadata names this node with its present life.
   bool admitted() const { return saved_.admitted; }
   bool recovering() const { return saved_.former_life != 0; }
   // The newest version that a peer has shown to this recovering node. Null: none.
@@ -60,7 +60,8 @@ class MetadataStore : private Part {
     CountVisits(peers_.size());
     for (const auto& [id, peer] : peers_) visit(peer.report);
   }
-  const absl::btree_set<NodeId>& wishing() const { return wishing_; }  // Their reports have wishes.
+  // The peers whose reports have requests.
+  const absl::btree_set<NodeId>& requesting() const { return requesting_; }
   const absl::btree_set<NodeId>& hosts() const { return hosts_; }  // They offer to host replicas.
   // The peer is online, and has spoken with that life.
   bool Reaches(const Seat& peer) const;
@@ -72,13 +73,13 @@ class MetadataStore : private Part {
   void OnTwin();
   void Untrack(const NodeId& peer) {
     peers_.erase(peer);
-    wishing_.erase(peer);
+    requesting_.erase(peer);
     hosts_.erase(peer);
     agreement_->consensus().Untrack(peer);
   }
   // Moves on to the newest committed version. Returns whether there is one, or another life.
   bool Advance();
-  std::optional<JoinWish> Wish() const;
+  std::optional<JoinRequest> RequestToJoin() const;
 
   // Fills in what the note says of consensus, and of the receiver.
   void Address(Note& note, const NodeId& peer) const;
@@ -105,7 +106,7 @@ class MetadataStore : private Part {
   ShardIndex index_;
   bool renewed_ = true;  // The node has begun a life since the last Advance().
   absl::btree_map<NodeId, Peer> peers_;
-  absl::btree_set<NodeId> wishing_, hosts_;
+  absl::btree_set<NodeId> requesting_, hosts_;
   std::optional<NodeId> inviter_;  // Its next note tells `invited_as_of_`.
   Stamp invited_as_of_;            // The version that the last inviter had.
   // While recovering: since when, and the newest that members hold.

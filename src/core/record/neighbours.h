@@ -1,4 +1,4 @@
-// The links of a cluster with a record.
+// The links of a cluster with metadata.
 
 #ifndef CLUSTERKIT_CORE_RECORD_NEIGHBOURS_H_
 #define CLUSTERKIT_CORE_RECORD_NEIGHBOURS_H_
@@ -44,7 +44,7 @@ class Neighbours : private Part {
   void OnCron();
   // Returns the peers that have become near or far.
   std::vector<NodeId> Advance();
-  // The node gives up the record.
+  // The node gives up the metadata.
   void End();
 
   // The gossip of a ping, or of its answer, in a sparse cluster.

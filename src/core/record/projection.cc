@@ -85,7 +85,7 @@ Projection::Outcome Projection::Apply(const Asked& asked) {
       outcome.heir = change.to;
   }
   if (!rebound.changes.empty()) Emit(std::move(rebound));
-  // A slot that the record gives to this shard never goes back, so its mark is needless.
+  // A slot that the metadata gives to this shard never goes back, so its mark is needless.
   for (const OpenSlots::Group& group : shard_.slot_marks.open()->Groups()) {
     if (group.mark.direction != SlotMigration::kImporting) continue;
     effects_.Carry(shard_.slot_marks.Close(Common(group.slots, table_.OwnSlots()),
@@ -243,7 +243,7 @@ void Projection::Follow(const Row& row, RoleChanged::Cause move) {
     if (self().shard != row.shard) cause = move;
     role_.BecomeReplica(row.primary, cause);
   }
-  // A greater term is that of a takeover which the switch to the record has not heard of.
+  // A greater term is that of a takeover which the switch to the metadata has not heard of.
   if (self().term == row.term) return;
   role_.SetTerm(row.term);
   heartbeats_.Announce();

@@ -1,4 +1,4 @@
-// Projection makes the node table, and this node's role, follow the applied record.
+// Projection makes the node table, and this node's role, follow the applied metadata.
 
 #ifndef CLUSTERKIT_CORE_RECORD_PROJECTION_H_
 #define CLUSTERKIT_CORE_RECORD_PROJECTION_H_

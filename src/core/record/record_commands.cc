@@ -1,4 +1,4 @@
-// These functions carry out a host's commands in a cluster with a record.
+// These functions carry out a host's commands in a cluster with metadata.
 
 #include <algorithm>
 #include <optional>
@@ -23,13 +23,13 @@ absl::Status RecordDecider::Execute(const Command& command) {
   if (options_.group && !concerns_members)
     return absl::FailedPreconditionError("a group shares its slots by itself");
   const Overloaded execute{
-      [&](const command::AddSlots& add) { return orders_.AddSlots(add.slots); },
-      [&](const command::RemoveSlots& remove) { return orders_.RemoveSlots(remove.slots); },
-      [&](const command::CompleteImport& import) { return orders_.CompleteImport(import.slots); },
-      [&](const command::FinishImport& import) { return orders_.FinishImport(import.slots); },
-      [&](const command::BindSlots& bind) { return orders_.BindSlots(bind.slots, bind.owner); },
+      [&](const command::AddSlots& add) { return commands_.AddSlots(add.slots); },
+      [&](const command::RemoveSlots& remove) { return commands_.RemoveSlots(remove.slots); },
+      [&](const command::CompleteImport& import) { return commands_.CompleteImport(import.slots); },
+      [&](const command::FinishImport& import) { return commands_.FinishImport(import.slots); },
+      [&](const command::BindSlots& bind) { return commands_.BindSlots(bind.slots, bind.owner); },
       [&](const command::Replicate& replicate) {
-        orders_.Replicate(replicate.primary, RoleChanged::Cause::kCommand);
+        commands_.Replicate(replicate.primary, RoleChanged::Cause::kCommand);
         return absl::OkStatus();
       },
       [&](const command::Forget& forget) { return Forget(forget.node); },
@@ -45,7 +45,7 @@ absl::Status RecordDecider::Execute(const Command& command) {
         return absl::OkStatus();
       },
       [&](const command::SetConfigEpoch& set) {
-        return orders_.Add({Order::Kind::kRaiseEpoch, {}, {}, set.epoch.value});
+        return commands_.Add({MetadataCommand::Kind::kRaiseEpoch, {}, {}, set.epoch.value});
       },
       [&](const command::BumpEpoch&) {
         return absl::AlreadyExistsError("the record gives out the epochs");
@@ -64,7 +64,7 @@ absl::Status RecordDecider::Forget(const NodeId& node) {
   if (metadata_.content().Find(node) != nullptr) {
     forgets_lost_ = !metadata_.ReachesMajority();
     if (forgets_lost_) neighbours_.Survey();
-    return orders_.Add({Order::Kind::kForget, {}, node});
+    return commands_.Add({MetadataCommand::Kind::kForget, {}, node});
   }
   if (table_.Find(node) != nullptr) {
     projection_.Drop(node, std::nullopt);
@@ -74,7 +74,7 @@ absl::Status RecordDecider::Forget(const NodeId& node) {
   return absl::OkStatus();
 }
 
-// The members find that this node has given up the record, and replace and retire it.
+// The members find that this node has given up the metadata, and replace and retire it.
 absl::Status RecordDecider::Reset(ResetMode mode) {
   candidacy_.OnHandover(shard_.handover.GiveUp());
   topology_.ShowRecord(nullptr);
@@ -104,11 +104,12 @@ absl::Status RecordDecider::Overrule() {
     return candidacy_.takes_over() ? absl::OkStatus() : shard_.data_guard.Overrule();
   }
   CLUSTERKIT_RETURN_IF_ERROR(Survey());
-  std::erase_if(recovery.orders,
-                [](const Order& order) { return order.kind != Order::Kind::kWaive; });
+  std::erase_if(recovery.commands, [](const MetadataCommand& command) {
+    return command.kind != MetadataCommand::Kind::kWaive;
+  });
   if (candidacy_.takes_over())
-    recovery.orders.push_back({Order::Kind::kWaive, {}, table_.self_id()});
-  MakeGeneration(recovery.orders);
+    recovery.commands.push_back({MetadataCommand::Kind::kWaive, {}, table_.self_id()});
+  MakeGeneration(recovery.commands);
   return absl::OkStatus();
 }
 
@@ -178,12 +179,13 @@ absl::Status RecordDecider::Recover(const RecoveryPlan& plan) {
   if (present.empty() || present != plan) {
     return absl::FailedPreconditionError(absl::StrCat("by now ", clusterkit::Describe(present)));
   }
-  const std::vector<Order> orders = AssessLosses().orders;
+  const std::vector<MetadataCommand> commands = AssessLosses().commands;
   if (!plan.lost_voters.empty()) {
-    MakeGeneration(orders);
+    MakeGeneration(commands);
     return absl::OkStatus();
   }
-  for (const Order& order : orders) CLUSTERKIT_RETURN_IF_ERROR(orders_.Add(order));
+  for (const MetadataCommand& command : commands)
+    CLUSTERKIT_RETURN_IF_ERROR(commands_.Add(command));
   return absl::OkStatus();
 }
 
@@ -216,9 +218,9 @@ void RecordDecider::RecoverIfReplaced() {
   MakeGeneration({});
 }
 
-void RecordDecider::MakeGeneration(const std::vector<Order>& orders) {
+void RecordDecider::MakeGeneration(const std::vector<MetadataCommand>& commands) {
   EnterGeneration(NextGeneration(metadata_.newest(), metadata_.seat(),
-                                 platform_.process.rng.Next() | 1, orders),
+                                 platform_.process.rng.Next() | 1, commands),
                   Entrance::From::kMaker);
 }
 

@@ -38,7 +38,7 @@ RecordDecider::RecordDecider(const Platform& platform, Entrance entrance)
       status_(platform, metadata_, entrance.from != Entrance::From::kDisk),
       deferred_(std::move(entrance.deferred)) {
   if (!ledger_) ledger_.emplace();
-  platform.membership.LiftBans();  // From now on the record says who is a member.
+  platform.membership.LiftBans();  // From now on the metadata says who is a member.
   if (entrance.from == Entrance::From::kMaker) metadata_.agreement().consensus().Found();
 }
 
@@ -49,7 +49,7 @@ bool RecordDecider::Hears(Link& link, const Message& message) {
   const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
   if (heartbeat == nullptr) return true;
   if (heartbeat->record.empty()) {
-    // A node that can keep a record answers each note with one of its own.
+    // A node that can keep metadata answers each note with one of its own.
     if (heartbeat->kind != Heartbeat::Kind::kPong || heartbeat->stamp == 0) return true;
     return refusals_.Add(link, Goodbye::Reason::kVersion,
                          "this cluster keeps a record, and its new nodes must, too: upgrade the "
@@ -112,8 +112,8 @@ void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool curren
     health_subscriber_.OnNote(header.sender, *note_);
     if (released && (leases_.NeedsAnswers() || leases_.HostedNeedAnswers()) && !HostIsStalled())
       platform_.heartbeats.Ping(header.sender);
-    const std::optional<ElectWish>& wish = note_->report->wishes.elect;
-    if (wish) candidacy_.OnSuccessorWish(header, *wish);
+    const std::optional<ElectRequest>& request = note_->report->requests.elect;
+    if (request) candidacy_.OnSuccessorRequest(header, *request);
     // In a sparse cluster the cron does for the notes of all other nodes.
     if (controller_.settling() && (!metadata_.content().sparse || View().IsVoter(header.sender)))
       controller_.Wake();
@@ -158,7 +158,7 @@ void RecordDecider::OnBody(Link& link, const Message& message) {
       [&](const SlotMoveStep& body) {
         SlotMarks::Reply reply = shard_.slot_marks.OnStep(header.sender, body, table_);
         platform_.effects.Carry(reply);
-        if (!reply.due.Empty()) orders_.FinishImport(reply.due).IgnoreError();
+        if (!reply.due.Empty()) commands_.FinishImport(reply.due).IgnoreError();
         platform_.outbox.Send(link, std::move(reply.answer));
       },
       [&](const SlotMoveAnswer& body) { platform_.moves.OnAnswer(header, body); },
@@ -196,11 +196,11 @@ void RecordDecider::OnCron() {
   metadata_.agreement().Wake();
   controller_.Wake();
   leases_.Wake();
-  orders_.OnCron();
+  commands_.OnCron();
   neighbours_.OnCron();
   health_subscriber_.OnCron();
   if (options_.group) RecoverIfReplaced();
-  if (report_.wishes.any() || HostedWish()) {
+  if (report_.requests.any() || HasHostedRequest()) {
     metadata_.agreement().TellVoters();
     relay_.AskController();
   }
@@ -214,8 +214,8 @@ void RecordDecider::OnCron() {
     if (peer == table_.self_id() || table_.Find(peer)->far) continue;
     if (metadata_.content().Find(peer) == nullptr) {
       if (absences_.Failed(peer)) projection_.Drop(peer, std::nullopt);
-    } else if (report_.wishes.join && View().IsVoter(peer) && !HostIsStalled()) {
-      // The voters hear wishes only from nodes that they know.
+    } else if (report_.requests.join && View().IsVoter(peer) && !HostIsStalled()) {
+      // The voters hear requests only from nodes that they know.
       platform_.membership.Introduce(peer);
       if (!platform_.detector.PingOutstandingSince(peer)) platform_.heartbeats.Ping(peer);
     }
@@ -234,15 +234,15 @@ void RecordDecider::Decide() {
     metadata_.agreement().Wake();
   }
   const bool released = projection_.TakeReleases();
-  const bool unhides = orders_.EndHiding() || released;
+  const bool unhides = commands_.EndHiding() || released;
   if (unhides) projection_.Doubt();
   if (metadata_.Advance() || unhides) Apply();
   Relink();
   health_subscriber_.Advance();
   leases_.Advance();
-  Wishes wishes;
-  DecideOwnPart(wishes);
-  UpdateReport(std::move(wishes));
+  Requests requests;
+  DecideOwnPart(requests);
+  UpdateReport(std::move(requests));
   controller_.Advance(report_);
   metadata_.agreement().Advance();
   PublishStatus();
@@ -283,14 +283,14 @@ void RecordDecider::Apply() {
     for (const NodeId& node : concerned) metadata_.agreement().Tell(node);
   }
   const Projection::Outcome outcome =
-      projection_.Apply({candidacy_.begins_history(), orders_.move_cause()});
+      projection_.Apply({candidacy_.begins_history(), commands_.move_cause()});
   if (outcome.elected) candidacy_.OnWon();
-  if (outcome.heir) orders_.OnLastSlotTaken(*outcome.heir);
+  if (outcome.heir) commands_.OnLastSlotTaken(*outcome.heir);
   controller_.OnApplied();
   relay_.OnApplied();
   PublishStatus();
   const Departed* departed = metadata_.content().FindDeparted(table_.self_id());
-  if (was_member && !metadata_.admitted()) orders_.Clear();
+  if (was_member && !metadata_.admitted()) commands_.Clear();
   if (was_member && departed != nullptr && !departed->retired && !shard_.handover.leaving()) {
     Emit(ForgottenByPeer{metadata_.applied().voters.front().node, options_.forget_ban});
   }
@@ -300,29 +300,29 @@ void RecordDecider::Apply() {
   }
 }
 
-void RecordDecider::DecideOwnPart(Wishes& wishes) {
+void RecordDecider::DecideOwnPart(Requests& requests) {
   candidacy_.OnHandover(shard_.handover.AdvanceReplica(platform_.role.HandoverSituation()));
   AdvanceDeparture();
   platform_.effects.Carry(shard_.slot_marks.Advance(table_, View(), now_));
   in_sync_.Guard(Confirmed());
   // A slot that moved without its data would lose safe writes, and nothing would say so.
   if (!shard_.data_guard.active()) platform_.moves.Advance(Confirmed());
-  wishes.elect = candidacy_.Advance(/*own_place=*/in_sync_.Advance());
-  if (!options_.group || !shard_.handover.goes()) wishes.join = metadata_.Wish();
-  if (metadata_.admitted()) wishes.in_sync = shard_.copy_sets.proposed();
+  requests.elect = candidacy_.Advance(/*own_place=*/in_sync_.Advance());
+  if (!options_.group || !shard_.handover.goes()) requests.join = metadata_.RequestToJoin();
+  if (metadata_.admitted()) requests.in_sync = shard_.copy_sets.proposed();
   exports_.Advance();
-  wishes.exports = exports_.wish();
+  requests.exports = exports_.request();
   // A slot that an operator gives away right after its export must not count as seized.
-  const std::optional<Order> order = orders_.Advance();
-  if (!exports_.pending() || (order && order->kind != Order::Kind::kGiveSlots))
-    wishes.order = order;
+  const std::optional<MetadataCommand> command = commands_.Advance();
+  if (!exports_.pending() || (command && command->kind != MetadataCommand::Kind::kGiveSlots))
+    requests.command = command;
 }
 
-bool RecordDecider::HostedWish() const {
-  const auto wishes = [](const ReplicaReport& replica) {
+bool RecordDecider::HasHostedRequest() const {
+  const auto requests = [](const ReplicaReport& replica) {
     return replica.elect || replica.in_sync || replica.taken != nullptr;
   };
-  return report_.host != nullptr && std::ranges::any_of(report_.host->replicas, wishes);
+  return report_.host != nullptr && std::ranges::any_of(report_.host->replicas, requests);
 }
 
 bool RecordDecider::HostedMayHandOver() const {
@@ -372,7 +372,7 @@ void RecordDecider::AdvanceDeparture() {
     const bool leaves = shard_.handover.leaving() && !table_.OwnsSlots() && !releases && !hosts &&
                         (IsPrimary() || platform_.role.MayDropCopy());
     if (leaves && another_stays)
-      orders_.Add({Order::Kind::kForget}, Orders::From::kNode).IgnoreError();
+      commands_.Add({MetadataCommand::Kind::kForget}, CommandQueue::From::kNode).IgnoreError();
     // One of two voters, or the only one, takes the majority with it.
     const Version& newest = *metadata_.agreement().state().accepted;
     const auto needs_vote = [this](const Version& version) {
@@ -388,10 +388,10 @@ void RecordDecider::AdvanceDeparture() {
                      metadata_.newest().HasVoter(metadata_.seat());
   const bool leaving = shard_.handover.leaving();
   platform_.role.AdvanceDeparture({held, /*copy_released=*/!member, votes, hosts});
-  if (leaving && !shard_.handover.leaving()) orders_.Withdraw(Order::Kind::kForget);
+  if (leaving && !shard_.handover.leaving()) commands_.Withdraw(MetadataCommand::Kind::kForget);
 }
 
-void RecordDecider::UpdateReport(Wishes wishes) {
+void RecordDecider::UpdateReport(Requests requests) {
   const auto urgent = [](const Report& report) {
     return std::make_tuple(report.seat, report.floor, report.covered, report.departs, report.leaves,
                            report.leads, report.host, report.unheard, report.owner, report.drained);
@@ -408,13 +408,13 @@ void RecordDecider::UpdateReport(Wishes wishes) {
   report_.recovering = metadata_.recovering();
   report_.owner = platform_.process.owner;
   const bool steered = report_.host != nullptr || report_.owner != nullptr;
-  report_.unheard = relay_.Advance(steered || wishes.any());
-  if (wishes == report_.wishes && urgent(report_) == before) return;
-  report_.wishes = std::move(wishes);
+  report_.unheard = relay_.Advance(steered || requests.any());
+  if (requests == report_.requests && urgent(report_) == before) return;
+  report_.requests = std::move(requests);
   controller_.Wake();
   metadata_.agreement().TellVoters();
   if (steered) relay_.AskController();
-  if (report_.wishes.elect && self().primary) metadata_.agreement().Tell(*self().primary);
+  if (report_.requests.elect && self().primary) metadata_.agreement().Tell(*self().primary);
 }
 
 std::unique_ptr<Decider> RecordDecider::TakeSuccessor() {
@@ -446,7 +446,7 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
     const Report* report = metadata_.ReportOf(peer);
     if (asked != nullptr && report != nullptr) leases_.Back(*report, note);
   } else {
-    // Of the nodes that this one does not know, only former members get the record.
+    // Of the nodes that this one does not know, only former members get the metadata.
     if (asked != nullptr) theirs = DecodeNote(asked->record);
     const Consensus::Note* said = theirs && theirs->consensus ? &*theirs->consensus : nullptr;
     const bool lags = said != nullptr && said->committed < note.consensus->committed &&
@@ -473,9 +473,9 @@ Decider::Questions RecordDecider::WhomToHear() const {
 // --- Questions -----------------------------------------------------------------------------------
 
 bool RecordDecider::AtRest() const {
-  return metadata_.agreement().AtRest() && metadata_.admitted() && !report_.wishes.any() &&
-         candidacy_.AtRest() && controller_.AtRest() && !orders_.Awaited() && !HostedWish() &&
-         !leases_.HostedNeedAnswers();
+  return metadata_.agreement().AtRest() && metadata_.admitted() && !report_.requests.any() &&
+         candidacy_.AtRest() && controller_.AtRest() && !commands_.Awaited() &&
+         !HasHostedRequest() && !leases_.HostedNeedAnswers();
 }
 
 Instant RecordDecider::NextDeadline() const {
@@ -494,8 +494,8 @@ bool RecordDecider::OnlyProbe() {
 }
 
 bool RecordDecider::AwaitsCommit() const {
-  const bool takes_over = candidacy_.takes_over() && report_.wishes.elect;
-  return (orders_.Awaited() || exports_.pending() || takes_over) && status_.HasMajority();
+  const bool takes_over = candidacy_.takes_over() && report_.requests.elect;
+  return (commands_.Awaited() || exports_.pending() || takes_over) && status_.HasMajority();
 }
 
 void RecordDecider::Save(PersistentState& state) const {
@@ -506,7 +506,7 @@ void RecordDecider::Save(PersistentState& state) const {
 }
 
 void RecordDecider::Measure(Metrics::Gauges& gauges) const {
-  gauges.campaigning = report_.wishes.elect.has_value();
+  gauges.campaigning = report_.requests.elect.has_value();
   gauges.abstaining = metadata_.recovering();
   const RecordStatus* status = topology_.record().get();
   if (status == nullptr) return;

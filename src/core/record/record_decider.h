@@ -1,4 +1,4 @@
-// RecordDecider decides by the record: nodes ask, the controller grants, and all nodes apply.
+// RecordDecider decides by the metadata: nodes ask, the controller grants, and all nodes apply.
 
 #ifndef CLUSTERKIT_CORE_RECORD_RECORD_DECIDER_H_
 #define CLUSTERKIT_CORE_RECORD_RECORD_DECIDER_H_
@@ -15,6 +15,7 @@
 #include "core/decider.h"
 #include "core/record/absences.h"
 #include "core/record/candidacy.h"
+#include "core/record/command_queue.h"
 #include "core/record/controller.h"
 #include "core/record/exports.h"
 #include "core/record/health_publisher.h"
@@ -24,7 +25,6 @@
 #include "core/record/metadata_replication.h"
 #include "core/record/metadata_store.h"
 #include "core/record/neighbours.h"
-#include "core/record/orders.h"
 #include "core/record/probing.h"
 #include "core/record/projection.h"
 #include "core/record/refusals.h"
@@ -34,7 +34,7 @@
 
 namespace clusterkit::record {
 
-// What a node brings along when it begins to go by a record.
+// What a node brings along when it begins to go by metadata.
 struct Entrance {
   enum class From : uint8_t {
     kDisk,
@@ -101,13 +101,13 @@ class RecordDecider final : public Decider, private Part {
   void PublishStatus();
   void Relink();
   Instant NextPacedWork() const;
-  void DecideOwnPart(Wishes& wishes);
-  bool HostedWish() const;
+  void DecideOwnPart(Requests& requests);
+  bool HasHostedRequest() const;
   // A primary that is hosted here has a replica that could take over.
   bool HostedMayHandOver() const;
   bool WaitsForGuest();
   void AdvanceDeparture();
-  void UpdateReport(Wishes wishes);
+  void UpdateReport(Requests requests);
 
   // record_commands.cc
   absl::Status Forget(const NodeId& node);
@@ -118,7 +118,7 @@ class RecordDecider final : public Decider, private Part {
   absl::Status Survey();
   absl::Status Recover(const RecoveryPlan& plan);
   void RecoverIfReplaced();
-  void MakeGeneration(const std::vector<Order>& orders);
+  void MakeGeneration(const std::vector<MetadataCommand>& commands);
   void EnterGeneration(const VersionPtr& first, Entrance::From from);
 
   const Platform& platform_;
@@ -136,7 +136,7 @@ class RecordDecider final : public Decider, private Part {
   Candidacy candidacy_{platform_, metadata_};
   InSync in_sync_{platform_, metadata_, candidacy_, absences_};
   Exports exports_{platform_, metadata_};
-  Orders orders_{platform_, metadata_};
+  CommandQueue commands_{platform_, metadata_};
   Relay relay_{platform_, metadata_};
   Controller controller_{platform_, metadata_, absences_, relay_};
   Probing probing_{platform_, metadata_};

@@ -18,7 +18,7 @@ void Relay::AskController() {
   if (!detector_.PingOutstandingSince(*controller)) heartbeats_.Ping(*controller);
 }
 
-bool Relay::Advance(bool hosts_or_wishes) {
+bool Relay::Advance(bool hosts_or_requests) {
   const std::optional<NodeId> controller = metadata_.agreement().consensus().controller();
   if (controller) controller_known_ = now_;
   const Instant waits_since =
@@ -28,7 +28,7 @@ bool Relay::Advance(bool hosts_or_wishes) {
   if (const auto pong = controller ? detector_.LastPong(*controller) : std::nullopt)
     round_trip =
         std::min(*pong - table_.facts(*controller).answered_ping_of, options_.node_timeout / 8);
-  if (!hosts_or_wishes || now_ - waits_since < RepeatPause() + 2 * round_trip) return false;
+  if (!hosts_or_requests || now_ - waits_since < RepeatPause() + 2 * round_trip) return false;
   if (now_ - repeated_at_ >= RepeatPause()) {
     repeated_at_ = now_;
     metadata_.agreement().TellVoters();
@@ -101,7 +101,7 @@ void Relay::OnApplied() {
 // A node repeats its report, so what finds no room in this note goes with a later one.
 void Relay::Complete(Note& note, const NodeId& peer) {
   if (to_relay_.empty() || metadata_.agreement().consensus().controller() != peer) return;
-  constexpr size_t kBytesOfReplica = 256;  // With its lead and its wishes.
+  constexpr size_t kBytesOfReplica = 256;  // With its lead and its requests.
   for (size_t bytes = 0; !to_relay_.empty() && note.relayed.size() < kMostRelayed &&
                          bytes < options_.max_frame_bytes / 8;) {
     const NodeId node = to_relay_.extract(to_relay_.begin()).value();
@@ -125,12 +125,12 @@ const Report* Relay::ReportOf(const NodeId& node) const {
   return held != held_.end() && IsFresh(held->second) ? &held->second.last.report : nullptr;
 }
 
-std::vector<const Report*> Relay::Wishing() const {
-  std::vector<const Report*> wishing;
+std::vector<const Report*> Relay::Requesting() const {
+  std::vector<const Report*> requesting;
   for (const auto& [node, held] : held_) {
-    if (IsFresh(held) && held.last.report.wishes.any()) wishing.push_back(&held.last.report);
+    if (IsFresh(held) && held.last.report.requests.any()) requesting.push_back(&held.last.report);
   }
-  return wishing;
+  return requesting;
 }
 
 }  // namespace clusterkit::record

@@ -34,7 +34,7 @@ class Relay : private Part {
   // This node has news for the controller. A ping shows whether the link works.
   void AskController();
   // Returns Report::unheard, and repeats the report while that is so.
-  bool Advance(bool hosts_or_wishes);
+  bool Advance(bool hosts_or_requests);
 
   // --- At a voter --------------------------------------------------------------------------------
 
@@ -50,7 +50,7 @@ class Relay : private Part {
 
   // Null: no voter has relayed a report of this node lately, or the node answers directly.
   const Report* ReportOf(const NodeId& node) const;
-  std::vector<const Report*> Wishing() const;
+  std::vector<const Report*> Requesting() const;
 
  private:
   struct Held {

@@ -142,9 +142,10 @@ void SlotAssigner::GiveOut(const SlotSet& free, const SlotSet& coming, Takers ta
     planned->second.Remove(due);
     rest.Remove(due);
   }
-  const std::vector<SlotRuns> dealt = Deal(takers.shares, rest, coming, estimate_.loads());
-  for (size_t i = 0; i < dealt.size(); ++i) {
-    if (!dealt[i].Empty()) proposal.Give(takers.reports[i]->seat.node, dealt[i]);
+  const std::vector<SlotRuns> assigned =
+      AssignFreeSlots(takers.shares, rest, coming, estimate_.loads());
+  for (size_t i = 0; i < assigned.size(); ++i) {
+    if (!assigned[i].Empty()) proposal.Give(takers.reports[i]->seat.node, assigned[i]);
   }
 }
 

@@ -39,7 +39,7 @@ void Status::Publish(const std::optional<NodeId>& controller, const SlotSet& exp
   status.exporting = exporting;
   status.hosting = std::move(hosting);
   status.min_copies = options_.min_copies;
-  // A record that names no number lowers nothing.
+  // Metadata that names no number lowers nothing.
   if (const uint64_t most = version.content->most_copies; options_.min_copies_rises && most > 0)
     status.min_copies = static_cast<int>(std::min<uint64_t>(options_.min_copies, most));
   for (const Seat& voter : version.voters) {
@@ -69,7 +69,7 @@ int Status::FailuresSurvived(const Version& version) const {
   const auto counts = [this](const Seat& seat) {
     if (seat.node == table_.self_id() || metadata_.ReportOf(seat.node) != nullptr)
       return metadata_.Reaches(seat);
-    // Until a member has spoken, it is taken to have the life that the record names.
+    // Until a member has spoken, it is taken to have the life that the metadata names.
     const KnownNode* node = table_.Find(seat.node);
     return node != nullptr && node->health == Health::kOnline;
   };

@@ -63,17 +63,17 @@ void Succession::Grant(const ShardId& shard, HostHeard heard, Proposal& proposal
   if (replica->taken != nullptr) proposal.Claim(shard, *replica->taken);
   if (!replica->elect) return;
   // Either the primary's own place, or its consent to a successor.
-  ElectWish wish = *replica->elect;
-  const Member* candidate = content.Find(wish.candidate);
-  if (!content.IsHosted(wish.candidate) || candidate->shard != shard) return;
+  ElectRequest request = *replica->elect;
+  const Member* candidate = content.Find(request.candidate);
+  if (!content.IsHosted(request.candidate) || candidate->shard != shard) return;
   const Report* host = heard(HostOf(*candidate));
   if (host == nullptr) return;
-  wish.process = host->process;
-  wish.anyway = false;
+  request.process = host->process;
+  request.anyway = false;
   const Row& row = *content.Find(shard);
-  if (wish.candidate == row.primary && wish.rests_on == row.term && !row.successor.IsZero())
+  if (request.candidate == row.primary && request.rests_on == row.term && !row.successor.IsZero())
     BackOff(ReplicaAt(row.successor, shard));
-  proposal.Elect(wish);
+  proposal.Elect(request);
 }
 
 // Otherwise placement would give the host its share of primaries back at once, again and again.
@@ -125,7 +125,7 @@ void Succession::WatchHandOver(const ShardId& shard, HostHeard heard, Proposal& 
   const bool stops = !stays(row.primary);
   const bool yields = host->host != nullptr && host->host->yields;
   if (!stops && !yields && !content.IsSetAside(host->seat.node)) return;
-  const std::optional<ElectWish> best = ChooseSuccessor(content, row, {}, heard).best;
+  const std::optional<ElectRequest> best = ChooseSuccessor(content, row, {}, heard).best;
   if (!best) return;
   // Two hosts that yield must not pass a primary back and forth.
   const Member& heir = *content.Find(best->candidate);

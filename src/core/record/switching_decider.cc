@@ -57,7 +57,7 @@ bool SwitchingDecider::Hears(Link& link, const Message& message) {
     const bool ours = sealed_ && note->consensus && note->consensus->from.node == sender &&
                       note->consensus->cluster == sealed_->state().committed->cluster;
     if (ours) sealed_->OnNote(*note->consensus);
-    // The claims of a node with a record are not for the old rules.
+    // The claims of a node with metadata are not for the old rules.
     if (note->report) return ours || OnRecordShown(link, *note);
     OnSwitchNote(sender, *note);
   }
@@ -72,7 +72,7 @@ bool SwitchingDecider::OnRecordShown(Link& link, const Note& note) {
   return false;
 }
 
-// A record that lacks this node is another cluster's if it gives away slots whose safe writes are
+// Metadata that lacks this node is another cluster's if it gives away slots whose safe writes are
 // in a shard that it lacks, too.
 bool SwitchingDecider::IsForeign(const Content& content) {
   const auto lacks = [&](const auto& node) {
@@ -174,7 +174,7 @@ bool SwitchingDecider::MayAgreeTo(const Version& first) {
          std::ranges::all_of(first.content->members, fits);
 }
 
-// A node that cannot keep a record could never return, so only the loss of its disk leaves it out.
+// A node that cannot keep metadata could never return, so only the loss of its disk leaves it out.
 bool SwitchingDecider::TakesPartNow(const NodeId& node) const {
   return !absences_.Gone(node) || (unwilling_.contains(node) && !table_.facts(node).stranger);
 }
@@ -333,7 +333,7 @@ absl::Status SwitchingDecider::Execute(const Command& command) {
   if (std::holds_alternative<command::BumpEpoch>(command)) {
     return absl::AlreadyExistsError("the record gives out the epochs");
   }
-  if (deferred_.size() == Orders::kMostWaiting) {
+  if (deferred_.size() == CommandQueue::kMostWaiting) {
     return absl::ResourceExhaustedError("too many commands wait for the switch to the record");
   }
   deferred_.push_back(command);

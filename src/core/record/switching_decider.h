@@ -1,4 +1,4 @@
-// SwitchingDecider goes by the rules of release 0.1 until the node founds or joins a record.
+// SwitchingDecider goes by the rules of release 0.1 until the node has cluster metadata.
 
 #ifndef CLUSTERKIT_CORE_RECORD_SWITCHING_DECIDER_H_
 #define CLUSTERKIT_CORE_RECORD_SWITCHING_DECIDER_H_
@@ -86,7 +86,7 @@ class SwitchingDecider final : public GossipDecider {
   std::unique_ptr<Agreement> sealed_;  // Null: the node goes by the old rules.
   Instant sealed_at_ = now_;
   std::vector<Command> deferred_;
-  VersionPtr shown_;  // A peer's record, which this node is about to join.
+  VersionPtr shown_;  // A peer's metadata, which this node is about to join.
   absl::btree_map<NodeId, Heard> heard_;
   absl::btree_set<NodeId> unwilling_;  // Peers that were last heard without a note.
   bool explained_ = false, explained_seal_ = false;

@@ -28,12 +28,12 @@ struct LoadReport {
   friend bool operator==(const LoadReport&, const LoadReport&) = default;
 };
 
-struct ConfigWish {
+struct ConfigRequest {
   uint64_t id = 0;
-  uint64_t after = 0;  // The id in Member::config_answer, so that the wish counts once.
+  uint64_t after = 0;  // The id in Member::config_answer, so that the request counts once.
   std::optional<uint64_t> if_version;
   ConfigValue value;
-  friend bool operator==(const ConfigWish&, const ConfigWish&) = default;
+  friend bool operator==(const ConfigRequest&, const ConfigRequest&) = default;
 };
 
 // `state` and `released` count only while the row has `term`, so a report may come late or twice.
@@ -50,7 +50,7 @@ struct OwnerReport {
   absl::Duration release_timeout = {};
   bool waits_for_leases = true;
   std::optional<LoadReport> load = {};
-  std::optional<ConfigWish> config = {};
+  std::optional<ConfigRequest> config = {};
 
   // These two are not sent. The member's view stops showing its slots before the controller hears
   // of their release, so that AuthorityFor never answers at two nodes.

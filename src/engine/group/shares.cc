@@ -79,8 +79,8 @@ std::vector<SlotRuns> Surplus(const std::vector<Share>& shares) {
   return surplus;
 }
 
-std::vector<SlotRuns> Deal(const std::vector<Share>& shares, const SlotSet& free,
-                           const SlotSet& coming, const SlotLoads& loads) {
+std::vector<SlotRuns> AssignFreeSlots(const std::vector<Share>& shares, const SlotSet& free,
+                                      const SlotSet& coming, const SlotLoads& loads) {
   SlotSet unowned = free;
   unowned.Add(coming);
   std::vector<double> lacking = loads.empty()
@@ -110,7 +110,7 @@ std::vector<SlotRuns> Deal(const std::vector<Share>& shares, const SlotSet& free
   }
   std::priority_queue<std::pair<double, size_t>> neediest;
   for (size_t i = 0; i < shares.size(); ++i) neediest.emplace(lacking[i], i);
-  std::vector<SlotRuns> dealt(shares.size());
+  std::vector<SlotRuns> assigned(shares.size());
   size_t taker = kNobody;
   free.ForEach([&](SlotId slot) {
     const size_t at = slot.value + 1;
@@ -120,9 +120,9 @@ std::vector<SlotRuns> Deal(const std::vector<Share>& shares, const SlotSet& free
       neediest.pop();
     }
     if (owners[at] == kNobody) give(taker, at);
-    dealt[owners[at]].Append({slot, slot});
+    assigned[owners[at]].Append({slot, slot});
   });
-  return dealt;
+  return assigned;
 }
 
 }  // namespace clusterkit::record

@@ -27,8 +27,8 @@ std::vector<SlotRuns> Surplus(const std::vector<Share>& shares);
 
 // The slots of `free` that each member gets. The members are to get those of `coming` later.
 // REQUIRES: there is a member.
-std::vector<SlotRuns> Deal(const std::vector<Share>& shares, const SlotSet& free,
-                           const SlotSet& coming, const SlotLoads& loads);
+std::vector<SlotRuns> AssignFreeSlots(const std::vector<Share>& shares, const SlotSet& free,
+                                      const SlotSet& coming, const SlotLoads& loads);
 
 struct LoadPlan {
   // Beyond so many runs of slots in all, a move for load may not cut a run.

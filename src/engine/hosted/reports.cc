@@ -57,7 +57,8 @@ Successor ChooseSuccessor(const Content& content, const Row& row, const std::vec
                              .id = id};
     if (successor.best && !rank.Precedes(first)) continue;
     first = rank;
-    successor.best = {ElectWish::Cause::kPrimaryFailed, id, host.process, replica->copy, row.term};
+    successor.best = {ElectRequest::Cause::kPrimaryFailed, id, host.process, replica->copy,
+                      row.term};
   }
   return successor;
 }
@@ -112,7 +113,7 @@ placement::Policy PolicyOf(const Options& options, absl::Duration replace_after,
         static_cast<int>(std::clamp<uint64_t>(content.most_copies, 1, policy.min_copies));
   policy.node_timeout = options.node_timeout;
   policy.replace_after = std::max(replace_after, options.node_timeout);
-  // The record has room for so many replicas, also for those that moves add for a while.
+  // The metadata has room for so many replicas, also for those that moves add for a while.
   policy.shards_per_node = content.hosted.size() <= kMaxHosted * 3 / 4 ? kShardsPerNode : 0;
   policy.max_moves = kMostMoves;
   return policy;

@@ -1,5 +1,5 @@
 // What the controller decides for shards whose replicas are hosted: who succeeds a primary, and
-// what placement makes of the record.
+// what placement makes of the metadata.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_HOSTED_REPORTS_H_
 #define CLUSTERKIT_SRC_ENGINE_HOSTED_REPORTS_H_
@@ -17,22 +17,22 @@
 
 namespace clusterkit::record {
 
-// The latest report of a host that is online with its life in the record, or null.
+// The latest report of a host that is online with its life in the metadata, or null.
 using HostHeard = absl::FunctionRef<const Report*(const NodeId& host)>;
 
 // Null: the host is not heard, or has not opened that replica yet.
 const ReplicaReport* ReportOf(const Member& replica, HostHeard heard);
 
 struct Successor {
-  std::optional<ElectWish> best;  // Empty: no replica may lead.
-  bool final = true;              // No candidate still receives records.
+  std::optional<ElectRequest> best;  // Empty: no replica may lead.
+  bool final = true;                 // No candidate still receives entries.
 };
 // Chooses by SuccessorRank among the replicas that may be elected. If `among` is not empty, only
 // those replicas count.
 Successor ChooseSuccessor(const Content& content, const Row& row, const std::vector<NodeId>& among,
                           HostHeard heard);
 
-// The hosted shards of the record, for placement. Replicas that are leaving are left out.
+// The hosted shards of the metadata, for placement. Replicas that are leaving are left out.
 std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard heard);
 
 // Whether the host would keep a primary that it is given.
@@ -49,7 +49,7 @@ absl::StatusOr<std::vector<Proposal::HostedShard>> FirstShards(const SlotSet& sl
                                                                const placement::Policy& policy,
                                                                Rng& rng);
 
-// Notes a step in the record, where the replicas read what they have to do. Returns the step
+// Notes a step in the metadata, where the replicas read what they have to do. Returns the step
 // with the id that a new shard has got.
 placement::Step Begin(placement::Step step, Proposal& proposal, Rng& rng);
 

@@ -14,7 +14,7 @@ namespace {
 constexpr uint64_t kMostDoublings = 4;
 // So much keeps a node from returning. Less may be the hiccup of a healthy one.
 constexpr uint64_t kStillSlow = Holdup::kTooMuch / 3;
-// After so many node timeouts without a relapse, a node begins with a clean record.
+// After so many node timeouts without a relapse, a node begins with a clean slate.
 constexpr int kTimeoutsToForgive = 64;
 
 struct Suspect {

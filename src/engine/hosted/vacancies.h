@@ -26,7 +26,7 @@ class Vacancies {
   explicit Vacancies(const Options& options) : options_(options) {}  // Outlives this.
 
   struct Decision {
-    std::optional<ElectWish> elect;
+    std::optional<ElectRequest> elect;
     bool stalled = false;    // The primary is replaced although it would go on.
     bool backs_off = false;  // Its host should get no primaries for a while.
   };

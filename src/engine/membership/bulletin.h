@@ -1,6 +1,6 @@
 // What a voter tells a node about the members to which that node has no link.
 //
-// None of it is in the record, so it needs no majority and no disk.
+// None of it is in the metadata, so it needs no majority and no disk.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_MEMBERSHIP_BULLETIN_H_
 #define CLUSTERKIT_SRC_ENGINE_MEMBERSHIP_BULLETIN_H_

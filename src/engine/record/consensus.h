@@ -1,4 +1,4 @@
-// Agreement on the record: who is the controller, and which versions are committed.
+// Agreement on the metadata: who is the controller, and which versions are committed.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_RECORD_CONSENSUS_H_
 #define CLUSTERKIT_SRC_ENGINE_RECORD_CONSENSUS_H_
@@ -66,7 +66,7 @@ class Consensus {
 
   // FailedPrecondition: the sender belongs to another cluster, and the note has had no effect.
   absl::Status OnNote(const Note& note, Instant now);
-  // The peer has given up the record.
+  // The peer has given up the metadata.
   void Untrack(const NodeId& peer) {
     peers_.erase(peer);
     asking_.erase(peer);

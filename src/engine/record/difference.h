@@ -1,4 +1,4 @@
-// A version of the record, told by how it differs from an earlier one.
+// A version of the metadata, told by how it differs from an earlier one.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_RECORD_DIFFERENCE_H_
 #define CLUSTERKIT_SRC_ENGINE_RECORD_DIFFERENCE_H_
@@ -24,11 +24,12 @@ struct Difference {
 using DifferencePtr = std::shared_ptr<const Difference>;
 
 Difference Subtract(const Version& version, const Content& base);
-// Null: the result is not sound. REQUIRES: `base` is sound. For `index`, see IsSound().
+// Applies the difference to `base`. Returns null if the resulting version is not sound.
+// REQUIRES: `base` is sound. For `index`, see IsSound().
 VersionPtr Add(const Content& base, const Difference& difference,
                const ShardIndex* index = nullptr);
 
-// The latest contents of the record, by their marks. They share what they have in common.
+// The latest contents of the metadata, by their marks. They share what they have in common.
 // Thread-compatible.
 class History {
  public:

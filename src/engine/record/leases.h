@@ -1,4 +1,4 @@
-// Leases under the record: what a voter promises, and what a primary makes of the answers.
+// Leases under the metadata: what a voter promises, and what a primary makes of the answers.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_RECORD_LEASES_H_
 #define CLUSTERKIT_SRC_ENGINE_RECORD_LEASES_H_
@@ -33,7 +33,7 @@ enum class Grade : uint8_t {
 class Promises {
  public:
   // A voter that starts does not know whom it has backed: it assumes that it has just backed each
-  // primary of its record, and each node in `saved`.
+  // primary of its metadata, and each node in `saved`.
   Promises(const Consensus::State& state, const std::vector<Promise>& saved, Instant until);
 
   // Promises `primary` to back no rival before `until`, as far as both versions allow that.

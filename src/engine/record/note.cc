@@ -45,7 +45,7 @@ auto FieldsOf(Is<Revocation> auto& x) { return std::tie(x.at, x.slots); }
 auto FieldsOf(Is<GroupConfig> auto& x) { return std::tie(x.version, x.value); }
 auto FieldsOf(Is<ConfigAnswer> auto& x) { return std::tie(x.id, x.version); }
 auto FieldsOf(Is<Member> auto& x) {
-  return std::tie(x.seat, x.shard, x.bus, x.client, x.witness, x.last_order, x.refusal, x.leaving,
+  return std::tie(x.seat, x.shard, x.bus, x.client, x.witness, x.last_command, x.refusal, x.leaving,
                   x.filling, x.config_answer);
 }
 auto FieldsOf(Is<Export> auto& x) { return std::tie(x.to, x.slots); }
@@ -89,18 +89,18 @@ auto FieldsOf(Is<Consensus::Note> auto& x) {
   return std::tie(x.cluster, x.from, x.term, x.role, x.vote, x.pre_vote, x.accepted, x.committed,
                   x.proposal, x.commit);
 }
-auto FieldsOf(Is<JoinWish> auto& x) {
+auto FieldsOf(Is<JoinRequest> auto& x) {
   return std::tie(x.replaces, x.shard, x.primary, x.anew, x.slots, x.epoch);
 }
-auto FieldsOf(Is<ElectWish> auto& x) {
+auto FieldsOf(Is<ElectRequest> auto& x) {
   return std::tie(x.cause, x.candidate, x.process, x.copy, x.rests_on, x.anyway);
 }
-auto FieldsOf(Is<ExportWish> auto& x) { return std::tie(x.term, x.rests_on, x.exports); }
-auto FieldsOf(Is<Order> auto& x) {
+auto FieldsOf(Is<ExportRequest> auto& x) { return std::tie(x.term, x.rests_on, x.exports); }
+auto FieldsOf(Is<MetadataCommand> auto& x) {
   return std::tie(x.kind, x.slots, x.node, x.number, x.id, x.after);
 }
-auto FieldsOf(Is<Wishes> auto& x) {
-  return std::tie(x.join, x.elect, x.in_sync, x.exports, x.order);
+auto FieldsOf(Is<Requests> auto& x) {
+  return std::tie(x.join, x.elect, x.in_sync, x.exports, x.command);
 }
 auto FieldsOf(Is<ReplicaReport> auto& x) {
   return std::tie(x.shard, x.copy, x.synced, x.linked, x.history, x.offset, x.bytes, x.gives_up,
@@ -113,7 +113,7 @@ auto FieldsOf(Is<HostReport> auto& x) {
 }
 auto FieldsOf(Is<LoadPiece> auto& x) { return std::tie(x.last.value, x.load); }
 auto FieldsOf(Is<LoadReport> auto& x) { return std::tie(x.measured_in, x.pieces); }
-auto FieldsOf(Is<ConfigWish> auto& x) { return std::tie(x.id, x.after, x.if_version, x.value); }
+auto FieldsOf(Is<ConfigRequest> auto& x) { return std::tie(x.id, x.after, x.if_version, x.value); }
 auto FieldsOf(Is<OwnerReport> auto& x) {
   return std::tie(x.state, x.term, x.config_epoch, x.released, x.weight, x.release_timeout,
                   x.waits_for_leases, x.load, x.config);
@@ -121,7 +121,7 @@ auto FieldsOf(Is<OwnerReport> auto& x) {
 auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
 auto FieldsOf(Is<Report> auto& x) {
   return std::tie(x.seat, x.process, x.told, x.floor, x.covered, x.lease, x.copy, x.max_voters,
-                  x.departs, x.recovering, x.wishes, x.releases, x.host, x.leads, x.applied,
+                  x.departs, x.recovering, x.requests, x.releases, x.host, x.leads, x.applied,
                   x.leaves, x.read_mode, x.unheard, x.owner, x.drained);
 }
 auto FieldsOf(Is<Relayed> auto& x) { return std::tie(x.serial, x.report); }
@@ -146,9 +146,11 @@ auto FieldsOf(Is<Saved> auto& x) {
 
 constexpr auto LastOf(Content::Phase /*any*/) { return Content::Phase::kInForce; }
 constexpr auto LastOf(Consensus::Role /*any*/) { return Consensus::Role::kController; }
-constexpr auto LastOf(ElectWish::Cause /*any*/) { return ElectWish::Cause::kNewHistory; }
+constexpr auto LastOf(ElectRequest::Cause /*any*/) { return ElectRequest::Cause::kNewHistory; }
 constexpr auto LastOf(Voting /*any*/) { return Voting::kWitness; }
-constexpr auto LastOf(Order::Kind /*any*/) { return Order::Kind::kSalvageSlots; }
+constexpr auto LastOf(MetadataCommand::Kind /*any*/) {
+  return MetadataCommand::Kind::kSalvageSlots;
+}
 constexpr auto LastOf(OwnerReport::State /*any*/) { return OwnerReport::State::kResigned; }
 constexpr auto LastOf(Probe::Kind /*any*/) { return Probe::Kind::kBusy; }
 
@@ -409,13 +411,13 @@ bool IsSound(const OwnerReport& owner) {
 }
 
 bool IsSound(const Report& report) {
-  const Wishes& wishes = report.wishes;
+  const Requests& requests = report.requests;
   return (report.owner == nullptr || IsSound(*report.owner)) &&
          report.drained.size() <= kSlotCount && (report.host == nullptr || IsSound(*report.host)) &&
          report.leads.size() <= kMaxHosted &&
          std::ranges::is_sorted(report.leads, {}, &Lead::shard) &&
-         (!wishes.exports || wishes.exports->exports.size() <= kMaxExports) &&
-         (!wishes.in_sync || record::IsSound(*wishes.in_sync));
+         (!requests.exports || requests.exports->exports.size() <= kMaxExports) &&
+         (!requests.in_sync || record::IsSound(*requests.in_sync));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// What nodes tell each other about the record, and what they save of it.
+// What nodes tell each other about the metadata, and what they save of it.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_RECORD_NOTE_H_
 #define CLUSTERKIT_SRC_ENGINE_RECORD_NOTE_H_
@@ -20,17 +20,17 @@
 namespace clusterkit::record {
 
 // A node asks to be a member with its present life.
-struct JoinWish {
-  uint64_t replaces = 0;  // The life that the node has in the record, if it is a member.
+struct JoinRequest {
+  uint64_t replaces = 0;  // The life that the node has in the metadata, if it is a member.
   ShardId shard;
   bool primary = false;  // A replica waits until its shard has a row.
   bool anew = false;     // The node was reset, and gives up its former place.
   SlotSet slots;         // What the node owned before it met this cluster.
   Epoch epoch;           // The greatest that the node knows.
-  friend bool operator==(const JoinWish&, const JoinWish&) = default;
+  friend bool operator==(const JoinRequest&, const JoinRequest&) = default;
 };
 
-struct ElectWish {
+struct ElectRequest {
   enum class Cause : uint8_t {
     kPrimaryFailed,
     kPrimaryAsked,  // The primary lacks its data, or steps down.
@@ -43,18 +43,19 @@ struct ElectWish {
   uint64_t process = 0, copy = 0;
   Epoch rests_on;       // The row's term; with kNewHistory its config epoch.
   bool anyway = false;  // An operator accepts a copy outside of the in-sync set.
-  friend bool operator==(const ElectWish&, const ElectWish&) = default;
+  friend bool operator==(const ElectRequest&, const ElectRequest&) = default;
 };
 
-struct ExportWish {
+struct ExportRequest {
   Epoch term;             // Of the row.
   uint64_t rests_on = 0;  // Row::exports_at.
   std::vector<Export> exports;
-  friend bool operator==(const ExportWish&, const ExportWish&) = default;
+  friend bool operator==(const ExportRequest&, const ExportRequest&) = default;
 };
 
-// A command. Unlike a wish it must not be carried out twice, so a node has one at a time under way.
-struct Order {
+// Unlike the other requests, a command must not be carried out twice. So a node has only one under
+// way at a time.
+struct MetadataCommand {
   enum class Kind : uint8_t {
     kAddSlots,      // Unowned `slots` go to the sender's shard.
     kRemoveSlots,   // The sender's `slots` lose their owner.
@@ -71,23 +72,23 @@ struct Order {
   NodeId node = {};
   uint64_t number = 0;  // With kFinishImport: the version that the sender had applied.
   uint64_t id = 0;
-  uint64_t after = 0;  // Member::last_order, as the sender knows it.
-  friend bool operator==(const Order&, const Order&) = default;
+  uint64_t after = 0;  // Member::last_command, as the sender knows it.
+  friend bool operator==(const MetadataCommand&, const MetadataCommand&) = default;
 };
 
-// A node repeats its wishes until a version that it applies makes them needless.
-struct Wishes {
-  std::optional<JoinWish> join;
-  std::optional<ElectWish> elect;
+// A node repeats its requests until a version that it applies makes them needless.
+struct Requests {
+  std::optional<JoinRequest> join;
+  std::optional<ElectRequest> elect;
   std::optional<CopySet> in_sync;
-  std::optional<ExportWish> exports;
-  std::optional<Order> order;
+  std::optional<ExportRequest> exports;
+  std::optional<MetadataCommand> command;
 
-  bool any() const { return join || elect || in_sync || exports || order; }
-  friend bool operator==(const Wishes&, const Wishes&) = default;
+  bool any() const { return join || elect || in_sync || exports || command; }
+  friend bool operator==(const Requests&, const Requests&) = default;
 };
 
-// What a hosted replica says of itself. The controller fills in ElectWish::process.
+// What a hosted replica says of itself. The controller fills in ElectRequest::process.
 struct ReplicaReport {
   ShardId shard;
   uint64_t copy = 0;
@@ -99,7 +100,7 @@ struct ReplicaReport {
   // The term in which this primary lacks its data or steps down, and whom it wants to succeed it.
   std::optional<Epoch> gives_up = {};
   std::vector<NodeId> successors = {};
-  std::optional<ElectWish> elect = {};
+  std::optional<ElectRequest> elect = {};
   std::optional<CopySet> in_sync = {};
   // Slots of the parent that are safe in this shard's log. Null: none.
   std::shared_ptr<const SlotSet> taken = nullptr;
@@ -143,7 +144,7 @@ struct Lead {
   friend bool operator==(const Lead&, const Lead&) = default;
 };
 
-// What a node with a record says of itself, to all peers alike.
+// What a node with metadata says of itself, to all peers alike.
 struct Report {
   Seat seat;
   uint64_t process = 0;
@@ -155,7 +156,7 @@ struct Report {
   uint64_t max_voters = 0;
   bool departs = false;     // The node is about to stop or to leave.
   bool recovering = false;  // The node may have forgotten promises.
-  Wishes wishes;
+  Requests requests;
   uint64_t releases = 0;  // Grows when the node, a voter, may back a primary that it has refused.
   std::shared_ptr<const HostReport> host;  // Null: the node hosts no replicas, and wants none.
   std::vector<Lead> leads;                 // Ascending by shard.
@@ -268,7 +269,7 @@ struct Saved {
   uint64_t former_life = 0;  // While the node is recovering.
   bool admitted = false;     // A version has named the node with its present life.
   bool invited = false;      // The node may ask to be admitted.
-  bool anew = false;         // See JoinWish, as the next.
+  bool anew = false;         // See JoinRequest, as the next.
   SlotSet slots;
   bool twin = false;     // A peer has refused this copy of the state, because the original runs.
   absl::Duration lease;  // The longest that the node may have promised.

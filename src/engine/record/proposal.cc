@@ -12,7 +12,7 @@
 namespace clusterkit::record {
 namespace {
 
-using Kind = Order::Kind;
+using Kind = MetadataCommand::Kind;
 
 // A node that joins cannot use up the epochs of the cluster.
 constexpr uint64_t kLongestEpochStep = uint64_t{1} << 32;
@@ -51,20 +51,21 @@ std::shared_ptr<const Content> Proposal::Take() {
 
 // --- Members -------------------------------------------------------------------------------------
 
-void Proposal::Join(Member member, const JoinWish& wish, size_t max_members) {
+void Proposal::Join(Member member, const JoinRequest& request, size_t max_members) {
   const NodeId id = member.seat.node;
-  const Row* wanted = content_.Find(wish.shard);
+  const Row* wanted = content_.Find(request.shard);
   if (content_.IsHosted(id) || (wanted != nullptr && content_.IsHosted(wanted->primary))) return;
   if (content_.group && wanted != nullptr && wanted->primary != id) return;
   Member* known = content_.Find(id);
   if (known != nullptr) {
-    if (known->seat.life != wish.replaces || known->seat == member.seat) return;
-  } else if (content_.members.size() >= std::min(max_members, kMaxMembers) || wish.shard.IsZero() ||
-             (!wish.primary && content_.Find(wish.shard) == nullptr)) {
+    if (known->seat.life != request.replaces || known->seat == member.seat) return;
+  } else if (content_.members.size() >= std::min(max_members, kMaxMembers) ||
+             request.shard.IsZero() ||
+             (!request.primary && content_.Find(request.shard) == nullptr)) {
     return;
   }
   changed_ = true;
-  const uint64_t step = std::max(wish.epoch, content_.epoch).value - content_.epoch.value;
+  const uint64_t step = std::max(request.epoch, content_.epoch).value - content_.epoch.value;
   content_.epoch.value += std::min(step, kLongestEpochStep);
   if (known == nullptr) {
     std::erase_if(content_.departed, [&](const Departed& gone) { return gone.id == id; });
@@ -73,16 +74,16 @@ void Proposal::Join(Member member, const JoinWish& wish, size_t max_members) {
     Reassign(member.seat);
     if (content_.group) Seize(id);
     content_.removed_at = number_;  // The former life may hold a lease, and answers no more.
-    if (!wish.anew || wish.shard.IsZero()) {
+    if (!request.anew || request.shard.IsZero()) {
       if (RowOf(id).primary == id) Reappoint(RowOf(id));
       return;
     }
     EvictAll(id);
     LeaveRow(id);
   }
-  Enter(*known, wish.shard);
-  if (RowOf(id).primary == id && !known->witness && !wish.slots.Empty() && !content_.group)
-    Transfer(Without(wish.slots, content_.Owned()), id);
+  Enter(*known, request.shard);
+  if (RowOf(id).primary == id && !known->witness && !request.slots.Empty() && !content_.group)
+    Transfer(Without(request.slots, content_.Owned()), id);
 }
 
 void Proposal::Enter(Member& member, const ShardId& shard) {
@@ -151,25 +152,25 @@ bool Proposal::HoldsData(const NodeId& node) const {
 
 // --- Primaries and in-sync sets ------------------------------------------------------------------
 
-void Proposal::Elect(const ElectWish& wish) {
-  if (content_.Find(wish.candidate) == nullptr || content_.group) return;
-  Row& row = RowOf(wish.candidate);
-  const bool own_place = wish.cause >= ElectWish::Cause::kOwnPlace;
-  if (own_place != (row.primary == wish.candidate)) return;
-  if (wish.cause == ElectWish::Cause::kNewHistory) {
-    if (wish.rests_on != row.config_epoch) return;
+void Proposal::Elect(const ElectRequest& request) {
+  if (content_.Find(request.candidate) == nullptr || content_.group) return;
+  Row& row = RowOf(request.candidate);
+  const bool own_place = request.cause >= ElectRequest::Cause::kOwnPlace;
+  if (own_place != (row.primary == request.candidate)) return;
+  if (request.cause == ElectRequest::Cause::kNewHistory) {
+    if (request.rests_on != row.config_epoch) return;
     row.config_epoch = NextEpoch();
     changed_ = true;
     return;
   }
-  const bool in_sync = row.in_sync.Admits({wish.candidate, wish.copy});
-  if (wish.rests_on != row.term || (!in_sync && !wish.anyway)) return;
+  const bool in_sync = row.in_sync.Admits({request.candidate, request.copy});
+  if (request.rests_on != row.term || (!in_sync && !request.anyway)) return;
   changed_ = true;
   const uint64_t fenced_before = row.fenced_at;
-  Appoint(row, wish.candidate);
+  Appoint(row, request.candidate);
   if (own_place) row.fenced_at = fenced_before;  // The primary keeps its lease.
-  row.elected_process = wish.process;
-  row.elected_copy = wish.copy;
+  row.elected_process = request.process;
+  row.elected_copy = request.copy;
   row.most_copies = std::max<uint64_t>(row.most_copies, 1);
   // No former primary of a shard that waits for its first slots has anything to serve.
   const bool has_served = !row.slots.Empty() || !content_.IsSplitting(row);
@@ -214,16 +215,17 @@ void Proposal::SetInSync(const Report& sender, const CopySet& set) {
 
 // --- Slots ---------------------------------------------------------------------------------------
 
-void Proposal::SetExports(const NodeId& sender, const ExportWish& wish) {
+void Proposal::SetExports(const NodeId& sender, const ExportRequest& request) {
   Row& row = RowOf(sender);
-  if (row.primary != sender || wish.term != row.term || wish.rests_on != row.exports_at) return;
-  if (wish.exports.size() > kMaxExports) return;
+  if (row.primary != sender || request.term != row.term || request.rests_on != row.exports_at)
+    return;
+  if (request.exports.size() > kMaxExports) return;
   for (const Export& entry : row.exports) {
-    const SlotSet kept = Without(entry.slots, ExportedTo(wish.exports, entry.to));
+    const SlotSet kept = Without(entry.slots, ExportedTo(request.exports, entry.to));
     if (!kept.Empty()) row.called_off_at = number_;
   }
   row.exports.clear();
-  for (const Export& entry : wish.exports) {
+  for (const Export& entry : request.exports) {
     const SlotSet owned = Common(entry.slots, row.slots);
     if (!owned.Empty()) row.exports.push_back({entry.to, owned});
   }
@@ -256,7 +258,7 @@ void Proposal::Transfer(const SlotSet& slots, const NodeId& to, bool without_dat
     target.seized_at = target.unvouched_at = number_;
     target.in_sync.tainted = true;
   }
-  // A hosted primary has no wishes for exports, by which it would call off those to a lost shard.
+  // A hosted primary has no requests for exports, by which it would call off those to a lost shard.
   if (without_data && content_.IsHosted(to)) Strike(target, slots);
   content_.orphaned.Remove(slots);
   target.slots.Add(slots);
@@ -279,83 +281,83 @@ SlotSet Proposal::Importable(const Row& target, uint64_t told) const {
   return slots;
 }
 
-// --- Orders --------------------------------------------------------------------------------------
+// --- Commands ------------------------------------------------------------------------------------
 
-bool Proposal::IsDue(const NodeId& sender, const Order& order) const {
+bool Proposal::IsDue(const NodeId& sender, const MetadataCommand& command) const {
   const Member* member = content_.Find(sender);
-  return member != nullptr && member->last_order == order.after && order.id != order.after;
+  return member != nullptr && member->last_command == command.after && command.id != command.after;
 }
 
-void Proposal::Execute(const NodeId& sender, const Order& order) {
+void Proposal::Execute(const NodeId& sender, const MetadataCommand& command) {
   changed_ = true;
-  const absl::Status result = Carry(sender, order);
+  const absl::Status result = Carry(sender, command);
   Member* member = content_.Find(sender);
   if (member == nullptr) return;  // The sender has left.
-  member->last_order = order.id;
+  member->last_command = command.id;
   member->refusal = std::string(result.message());
 }
 
-absl::Status Proposal::Carry(const NodeId& sender, const Order& order) {
-  const bool names_member = content_.Find(order.node) != nullptr;
-  const bool recovers = order.kind == Kind::kWaive || order.kind == Kind::kSalvageSlots;
-  if (content_.IsHosted(order.node) && !recovers) return absl::NotFoundError("it names no node");
-  if (!content_.hosted.empty() && !recovers && !order.slots.Empty())
+absl::Status Proposal::Carry(const NodeId& sender, const MetadataCommand& command) {
+  const bool names_member = content_.Find(command.node) != nullptr;
+  const bool recovers = command.kind == Kind::kWaive || command.kind == Kind::kSalvageSlots;
+  if (content_.IsHosted(command.node) && !recovers) return absl::NotFoundError("it names no node");
+  if (!content_.hosted.empty() && !recovers && !command.slots.Empty())
     return absl::FailedPreconditionError("this cluster places its slots by itself");
-  if (order.kind == Kind::kForget) {
-    if (Votes(order.node)) return absl::FailedPreconditionError("the node votes");
+  if (command.kind == Kind::kForget) {
+    if (Votes(command.node)) return absl::FailedPreconditionError("the node votes");
     if (!names_member) return absl::OkStatus();
     // A node that leaves by itself owns no slots, and knows that.
-    if (order.node != sender) content_.removed_at = number_;
+    if (command.node != sender) content_.removed_at = number_;
     // A worker that is started again is wanted again.
-    Remove(order.node, /*retired=*/content_.group);
+    Remove(command.node, /*retired=*/content_.group);
     return absl::OkStatus();
   }
   if (content_.group) return absl::FailedPreconditionError("a group shares its slots by itself");
   if (!names_member) return absl::NotFoundError("the node that it names is no member");
-  if (order.kind == Kind::kRaiseEpoch) {
-    const uint64_t step = std::max(order.number, content_.epoch.value + 1) - content_.epoch.value;
+  if (command.kind == Kind::kRaiseEpoch) {
+    const uint64_t step = std::max(command.number, content_.epoch.value + 1) - content_.epoch.value;
     content_.epoch.value += std::min(step, kLongestEpochStep);
     RowOf(sender).config_epoch = content_.epoch;
     return absl::OkStatus();
   }
-  if (content_.Find(order.node)->witness)
+  if (content_.Find(command.node)->witness)
     return absl::FailedPreconditionError("it names a witness");
-  if (order.kind == Kind::kReplicate) return Replicate(sender, order);
-  if (order.kind != Kind::kWaive) return ChangeSlots(sender, order);
-  if (RowOf(order.node).term.value != order.number) {
+  if (command.kind == Kind::kReplicate) return Replicate(sender, command);
+  if (command.kind != Kind::kWaive) return ChangeSlots(sender, command);
+  if (RowOf(command.node).term.value != command.number) {
     return absl::AbortedError("the shard has had an election since");
   }
-  Waive(order.node);
+  Waive(command.node);
   return absl::OkStatus();
 }
 
-absl::Status Proposal::ChangeSlots(const NodeId& sender, const Order& order) {
+absl::Status Proposal::ChangeSlots(const NodeId& sender, const MetadataCommand& command) {
   Row& own = RowOf(sender);
-  const bool from_anybody = order.kind == Kind::kTakeSlots || order.kind == Kind::kSalvageSlots;
+  const bool from_anybody = command.kind == Kind::kTakeSlots || command.kind == Kind::kSalvageSlots;
   if (!from_anybody && own.primary != sender) {
     return absl::FailedPreconditionError("this node is no primary any more");
   }
-  SlotSet slots = order.slots;
-  if (order.kind == Kind::kAddSlots && slots.Intersects(content_.Owned())) {
+  SlotSet slots = command.slots;
+  if (command.kind == Kind::kAddSlots && slots.Intersects(content_.Owned())) {
     return absl::AlreadyExistsError("a slot has an owner");
   }
-  if (order.kind == Kind::kFinishImport) slots = Common(slots, Importable(own, order.number));
-  if (order.kind == Kind::kGiveSlots) slots = Common(slots, own.slots);
-  if (order.kind == Kind::kRemoveSlots) {
+  if (command.kind == Kind::kFinishImport) slots = Common(slots, Importable(own, command.number));
+  if (command.kind == Kind::kGiveSlots) slots = Common(slots, own.slots);
+  if (command.kind == Kind::kRemoveSlots) {
     Release(own, Common(slots, own.slots));
   } else {
-    Transfer(slots, order.node, order.kind == Kind::kSalvageSlots);
+    Transfer(slots, command.node, command.kind == Kind::kSalvageSlots);
   }
   return absl::OkStatus();
 }
 
-absl::Status Proposal::Replicate(const NodeId& sender, const Order& order) {
+absl::Status Proposal::Replicate(const NodeId& sender, const MetadataCommand& command) {
   const Row& own = RowOf(sender);
-  const ShardId from = own.shard, to = content_.Find(order.node)->shard;
+  const ShardId from = own.shard, to = content_.Find(command.node)->shard;
   if (from == to) return absl::OkStatus();
   const bool leads = own.primary == sender;
   if (!own.slots.Empty() && leads) return absl::FailedPreconditionError("this node owns slots");
-  if (!own.slots.Empty() && !own.in_sync.open() && own.in_sync.Admits({sender, order.number})) {
+  if (!own.slots.Empty() && !own.in_sync.open() && own.in_sync.Admits({sender, command.number})) {
     return absl::FailedPreconditionError("the copy here is still in the in-sync set");
   }
   // A replica never replicates a replica, so the replicas of a primary go with it.

@@ -1,4 +1,4 @@
-// The next version of the record, and the rules by which requests change it.
+// The next version of the metadata, and the rules by which requests change it.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_RECORD_PROPOSAL_H_
 #define CLUSTERKIT_SRC_ENGINE_RECORD_PROPOSAL_H_
@@ -34,16 +34,16 @@ class Proposal {
   std::shared_ptr<const Content> Take();
 
   // `member` has its seat, addresses and kind. No effect beyond `max_members`.
-  void Join(Member member, const JoinWish& wish, size_t max_members);
-  void Elect(const ElectWish& wish);
+  void Join(Member member, const JoinRequest& request, size_t max_members);
+  void Elect(const ElectRequest& request);
   void SetInSync(const Report& sender, const CopySet& set);
   // A shard without data need not wait for the copies that its in-sync set names.
   void OpenIdleSet(const CopyId& primary);
-  void SetExports(const NodeId& sender, const ExportWish& wish);
-  // Whether the order is the next one of that member.
-  bool IsDue(const NodeId& sender, const Order& order) const;
-  // Carries out or refuses an order that is due, and notes the result for the sender.
-  void Execute(const NodeId& sender, const Order& order);
+  void SetExports(const NodeId& sender, const ExportRequest& request);
+  // Whether the command is the next one of that member.
+  bool IsDue(const NodeId& sender, const MetadataCommand& command) const;
+  // Carries out or refuses a command that is due, and notes the result for the sender.
+  void Execute(const NodeId& sender, const MetadataCommand& command);
 
   void SetVoters(std::vector<Seat> voters);
   bool changes_voters() const { return content_.voters_at == number_; }
@@ -91,10 +91,10 @@ class Proposal {
 
  private:
   void EvictAll(const NodeId& host);
-  void Configure(const NodeId& member, const ConfigWish& wish);
-  absl::Status Carry(const NodeId& sender, const Order& order);
-  absl::Status ChangeSlots(const NodeId& sender, const Order& order);
-  absl::Status Replicate(const NodeId& sender, const Order& order);
+  void Configure(const NodeId& member, const ConfigRequest& request);
+  absl::Status Carry(const NodeId& sender, const MetadataCommand& command);
+  absl::Status ChangeSlots(const NodeId& sender, const MetadataCommand& command);
+  absl::Status Replicate(const NodeId& sender, const MetadataCommand& command);
   SlotSet Importable(const Row& target, uint64_t told) const;
   void Release(Row& row, const SlotSet& slots);
   void Enter(Member& member, const ShardId& shard);

@@ -33,13 +33,14 @@ void Proposal::Answer(const Report& member) {
   changed_ = true;
 }
 
-void Proposal::Configure(const NodeId& member, const ConfigWish& wish) {
+void Proposal::Configure(const NodeId& member, const ConfigRequest& request) {
   const uint64_t last = content().Find(member)->config_answer.value_or(ConfigAnswer()).id;
-  if (wish.after != last || wish.id == last) return;
+  if (request.after != last || request.id == last) return;
   const uint64_t version = content_.config != nullptr ? content_.config->version : 0;
-  const bool holds = wish.if_version.value_or(version) == version;
-  Edit().Find(member)->config_answer = {wish.id, holds ? version + 1 : 0};
-  if (holds) content_.config = std::make_shared<GroupConfig>(GroupConfig{version + 1, wish.value});
+  const bool holds = request.if_version.value_or(version) == version;
+  Edit().Find(member)->config_answer = {request.id, holds ? version + 1 : 0};
+  if (holds)
+    content_.config = std::make_shared<GroupConfig>(GroupConfig{version + 1, request.value});
 }
 
 void Proposal::Revoke(const NodeId& member, SlotRuns slots) {

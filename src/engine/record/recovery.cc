@@ -47,13 +47,14 @@ void GiveUpArrivals(const Row& lost, const Content& content, const Survivors& su
       // The slots of a source that is lost as well go to the heir.
       if (entry.to != lost.shard || std::ranges::none_of(survivors, holds_source)) continue;
       slots.Add(entry.slots);
-      recovery.orders.push_back({Order::Kind::kSalvageSlots, entry.slots, source.primary});
+      recovery.commands.push_back(
+          {MetadataCommand::Kind::kSalvageSlots, entry.slots, source.primary});
     }
   }
   recovery.plan.shards.push_back({lost.shard, slots, /*all_data=*/false});
   for (const Member& member : content.members) {
     if (member.shard == lost.shard)
-      recovery.orders.push_back({Order::Kind::kForget, {}, member.seat.node});
+      recovery.commands.push_back({MetadataCommand::Kind::kForget, {}, member.seat.node});
   }
 }
 
@@ -76,7 +77,7 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
   const auto give_up = [&](const ShardId& shard, const SlotSet& slots) {
     if (heir == nullptr || slots.Empty()) return;
     plan.shards.push_back({shard, slots, /*all_data=*/true});
-    recovery.orders.push_back({Order::Kind::kSalvageSlots, slots, heir->seat.node});
+    recovery.commands.push_back({MetadataCommand::Kind::kSalvageSlots, slots, heir->seat.node});
   };
   give_up(ShardId(), content.orphaned);
   absl::btree_map<ShardId, std::vector<const Survivor*>> by_shard;
@@ -99,13 +100,14 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
       continue;
     }
     plan.shards.push_back({row.shard, row.slots, !freshest->progress.synced});
-    recovery.orders.push_back({Order::Kind::kWaive, {}, freshest->seat.node, row.term.value});
+    recovery.commands.push_back(
+        {MetadataCommand::Kind::kWaive, {}, freshest->seat.node, row.term.value});
   }
   return recovery;
 }
 
 VersionPtr NextGeneration(const Version& base, const Seat& maker, uint64_t cluster,
-                          const std::vector<Order>& orders) {
+                          const std::vector<MetadataCommand>& commands) {
   Proposal proposal(base);
   Content& content = proposal.Edit();
   content.phase = Content::Phase::kProvisional;
@@ -127,11 +129,12 @@ VersionPtr NextGeneration(const Version& base, const Seat& maker, uint64_t clust
     row.fenced_at = base.stamp.number + 1;
   }
   proposal.SetVoters({maker});
-  for (const Order& order : orders) {
-    if (order.kind == Order::Kind::kWaive) proposal.Waive(order.node);
-    if (order.kind == Order::Kind::kForget) proposal.Remove(order.node, /*retired=*/false);
-    if (order.kind == Order::Kind::kSalvageSlots)
-      proposal.Transfer(order.slots, order.node, /*without_data=*/true);
+  for (const MetadataCommand& command : commands) {
+    if (command.kind == MetadataCommand::Kind::kWaive) proposal.Waive(command.node);
+    if (command.kind == MetadataCommand::Kind::kForget)
+      proposal.Remove(command.node, /*retired=*/false);
+    if (command.kind == MetadataCommand::Kind::kSalvageSlots)
+      proposal.Transfer(command.slots, command.node, /*without_data=*/true);
   }
   const Stamp stamp{base.stamp.term + 1, base.stamp.number + 1};
   return std::make_shared<const Version>(Version{cluster, stamp, {maker}, proposal.Take()});

@@ -24,14 +24,14 @@ using Survivors = absl::btree_map<NodeId, Survivor>;
 
 struct Recovery {
   RecoveryPlan plan;
-  std::vector<Order> orders;  // They mend the shards of the plan.
+  std::vector<MetadataCommand> commands;  // They mend the shards of the plan.
 };
 Recovery PlanRecovery(const Version& version, const Survivors& survivors);
 
 // The first version of a new generation, in which `maker` is the only voter, all shards are
-// tainted, and `orders` are carried out.
+// tainted, and `commands` are carried out.
 VersionPtr NextGeneration(const Version& base, const Seat& maker, uint64_t cluster,
-                          const std::vector<Order>& orders);
+                          const std::vector<MetadataCommand>& commands);
 
 // Whether a node that has committed `own`, and reaches no majority of its voters, goes over to
 // `other`, a committed version with another cluster id.

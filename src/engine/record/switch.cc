@@ -56,7 +56,7 @@ void ProveSet(Row& row, const absl::btree_map<NodeId, Seal>& seals, bool ledgers
 }
 
 // A node that is left out may have won an election, or taken slots, that no other node has heard
-// of. What the record says outranks that, so terms and config epochs never go back at that node.
+// of. What the metadata says outranks that, so terms and config epochs never go back at that node.
 void OutrankAbsent(Content& content) {
   const auto absent = [](const Member& member) { return member.seat.life == 0; };
   if (std::ranges::none_of(content.members, absent)) return;

@@ -1,4 +1,4 @@
-// The first content of a record, from a cluster that has run by the rules of release 0.1.
+// The first content of metadata, from a cluster that has run by the rules of release 0.1.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_RECORD_SWITCH_H_
 #define CLUSTERKIT_SRC_ENGINE_RECORD_SWITCH_H_

@@ -1,4 +1,4 @@
-// Which members of a cluster vote on its record.
+// Which members of a cluster vote on its metadata.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_RECORD_VOTER_CHOICE_H_
 #define CLUSTERKIT_SRC_ENGINE_RECORD_VOTER_CHOICE_H_

@@ -40,7 +40,7 @@ struct ShardMembers {
   Replica self;
   // With this replica. Also its primary and its followers, if they seem to be of another shard.
   std::vector<Replica> replicas;
-  // RecordStatus::min_copies. Empty: the cluster keeps no record.
+  // RecordStatus::min_copies. Empty: the cluster keeps no metadata.
   std::optional<int> recorded_min_copies;
 };
 

@@ -91,8 +91,8 @@ absl::Status SeedJoining::Start() {
   return Configure(std::move(options));
 }
 
-// Until the record begins, the node must not leave a silent founder out of it, because that founder
-// may belong to another founding. Nor may a founder that loses its slots to another follow that.
+// The first metadata must not leave a silent founder out, because that founder may belong to
+// another founding. Nor may a founder that loses its slots to another follow that.
 absl::Status SeedJoining::Configure(Options options) {
   if (founding_) {
     if (!usual_) {

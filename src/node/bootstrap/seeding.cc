@@ -88,12 +88,12 @@ SeedStep ShareOutSlots(const std::vector<Nodes>& shards, const ClusterView& view
 }
 
 // Empty: nothing keeps this node from a pledge to these founders.
-std::string WhyNoPledge(const Seeding& seeding, const std::vector<Seeker>& founders) {
+std::string WhyNoPledge(const BootstrapState& state, const std::vector<Seeker>& founders) {
   int expect = 1;
   for (const auto& [node, tag] : founders) {
-    if (tag.copies != seeding.told.copies) {
+    if (tag.copies != state.told.copies) {
       return absl::StrCat("the founder ", Describe(node->client), " was told to keep ", tag.copies,
-                          " copies, and this node ", seeding.told.copies,
+                          " copies, and this node ", state.told.copies,
                           ": start all founders with the same number");
     }
     expect = std::max(expect, tag.expect);
@@ -103,15 +103,15 @@ std::string WhyNoPledge(const Seeding& seeding, const std::vector<Seeker>& found
                         " distinct nodes that a founding needs: start more nodes, correct the "
                         "seeds, or expect fewer (--expect)");
   }
-  if (founders.size() == 1 && !seeding.is_seed) {
+  if (founders.size() == 1 && !state.is_seed) {
     return "this node is none of its seeds, and waits for one of them: start a seed, or list this "
            "node's own address if it is to found a cluster";
   }
-  return seeding.listens ? "this node listens for a cluster before it founds one" : "";
+  return state.listens ? "this node listens for a cluster before it founds one" : "";
 }
 
-SeedDecision FoundCluster(const Seeding& seeding, const ClusterView& view) {
-  SeedTag tell = seeding.told;
+SeedDecision FoundCluster(const BootstrapState& state, const ClusterView& view) {
+  SeedTag tell = state.told;
   tell.pledge = 0;
   std::vector<Seeker> founders;
   std::vector<NodeId> failed;
@@ -128,7 +128,7 @@ SeedDecision FoundCluster(const Seeding& seeding, const ClusterView& view) {
               tell};
     }
   }
-  if (std::string why = WhyNoPledge(seeding, founders); !why.empty()) {
+  if (std::string why = WhyNoPledge(state, founders); !why.empty()) {
     return {WaitForOthers{std::move(why)}, tell};
   }
   const std::vector<Nodes> shards = DealShards(founders, tell.copies);
@@ -205,7 +205,7 @@ class Copies {
 
 // Nodes that look for a place at once would all find the same shard. So each counts those that
 // have told their choice, and leaves the first choice to the smaller ids. Empty: it is too early.
-std::optional<size_t> ChooseShard(const Seeding& seeding, const ClusterView& view) {
+std::optional<size_t> ChooseShard(const BootstrapState& state, const ClusterView& view) {
   const size_t shards = view.slot_owners().size();
   if (shards == 1) return 0;
   const NodeView& self = view.self();
@@ -224,7 +224,7 @@ std::optional<size_t> ChooseShard(const Seeding& seeding, const ClusterView& vie
     }
   }
   Copies copies(view);
-  const std::optional<size_t> meant = copies.IndexOf(seeding.told.follows);
+  const std::optional<size_t> meant = copies.IndexOf(state.told.follows);
   size_t ahead = meant ? copies.Count(*meant) : 0;
   for (const auto& [node, tag] : rivals) {
     const std::optional<size_t> shard = copies.IndexOf(tag.follows);
@@ -232,7 +232,7 @@ std::optional<size_t> ChooseShard(const Seeding& seeding, const ClusterView& vie
     if (shard == meant && node->id < self.id) ++ahead;
   }
   if (meant && ahead * shards < holders) return meant;
-  if (seeding.patient && !all_spoke) return std::nullopt;
+  if (state.patient && !all_spoke) return std::nullopt;
   for (const auto& [node, tag] : rivals) {
     if (node->id > self.id || copies.IndexOf(tag.follows)) continue;
     copies.Add(copies.NeediestFor(*node), *node);
@@ -240,9 +240,9 @@ std::optional<size_t> ChooseShard(const Seeding& seeding, const ClusterView& vie
   return copies.NeediestFor(self);
 }
 
-SeedDecision FindPlace(const Seeding& seeding, const ClusterView& view) {
+SeedDecision FindPlace(const BootstrapState& state, const ClusterView& view) {
   const NodeView& self = view.self();
-  SeedTag tell = seeding.told;
+  SeedTag tell = state.told;
   tell.pledge = 0;
   if (view.record() != nullptr && !view.record()->member) {
     return {WaitForOthers{"this node has found its cluster, and waits to be admitted: a majority "
@@ -256,7 +256,7 @@ SeedDecision FindPlace(const Seeding& seeding, const ClusterView& view) {
     return {WaitForOthers{"this node has found its cluster, and waits until all slots have owners"},
             tell};
   }
-  const std::optional<size_t> shard = ChooseShard(seeding, view);
+  const std::optional<size_t> shard = ChooseShard(state, view);
   if (!shard) return {WaitForOthers(), tell};
   tell.follows = view.slot_owners()[*shard]->id;
   return {FollowPrimary{*tell.follows}, tell};
@@ -284,15 +284,15 @@ std::optional<SeedTag> SeedTag::Of(const NodeView& node) {
   return tag;
 }
 
-// Founders with seeds hold no election and follow nobody before their record begins.
+// Founders with seeds hold no election and follow nobody before their metadata begins.
 bool KnowsCluster(const ClusterView& view) {
   return view.record() != nullptr || std::ranges::any_of(view.nodes(), [](const auto& node) {
            return node->term.value != 0 || node->role == Role::kReplica;
          });
 }
 
-SeedDecision NextSeedStep(const Seeding& seeding, const ClusterView& view) {
-  return KnowsCluster(view) ? FindPlace(seeding, view) : FoundCluster(seeding, view);
+SeedDecision NextSeedStep(const BootstrapState& state, const ClusterView& view) {
+  return KnowsCluster(view) ? FindPlace(state, view) : FoundCluster(state, view);
 }
 
 }  // namespace clusterkit

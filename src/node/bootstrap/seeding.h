@@ -3,7 +3,7 @@
 // New nodes that have listened in vain for a cluster pledge themselves to the set of living nodes
 // that they know. When all of a large enough set agree, they forget the other nodes and share out
 // the slots. Nothing is served yet, and a pledge may still change. The cluster exists when its
-// record begins, for which each known node saves a seal that it gives to no other founding.
+// metadata begins, for which each known node saves a seal that it gives to no other founding.
 
 #ifndef CLUSTERKIT_SRC_NODE_BOOTSTRAP_SEEDING_H_
 #define CLUSTERKIT_SRC_NODE_BOOTSTRAP_SEEDING_H_
@@ -35,7 +35,7 @@ struct SeedTag {
 };
 
 // What the decision needs beside the view.
-struct Seeding {
+struct BootstrapState {
   SeedTag told;          // By this node, last.
   bool listens = false;  // A cluster may still answer at a seed, or dial this node.
   bool is_seed = false;  // One of the seeds is this node.
@@ -53,10 +53,10 @@ struct SeedDecision {
   SeedTag tell;
 };
 
-// Whether this node knows of a cluster, with a record or by the rules of release 0.1.
+// Whether this node knows of a cluster, with metadata or by the rules of release 0.1.
 bool KnowsCluster(const ClusterView& view);
 
-SeedDecision NextSeedStep(const Seeding& seeding, const ClusterView& view);
+SeedDecision NextSeedStep(const BootstrapState& state, const ClusterView& view);
 
 }  // namespace clusterkit
 

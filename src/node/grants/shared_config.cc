@@ -15,16 +15,16 @@ absl::Status SharedConfig::Add(std::string value, std::optional<uint64_t> if_ver
         absl::StrCat("a configuration of ", value.size(), " bytes, the limit is ",
                      Ownership::kMaxConfigBytes, ": keep the data elsewhere, and its name here"));
   }
-  if (requests_.size() == Ownership::kMaxConfigRequests) {
+  if (calls_.size() == Ownership::kMaxConfigRequests) {
     return absl::ResourceExhaustedError(absl::StrCat(
-        requests_.size(), " changes of the configuration wait at this member: await their ends"));
+        calls_.size(), " changes of the configuration wait at this member: await their ends"));
   }
-  requests_.push_back({{0, 0, if_version, {std::move(value)}}, std::move(done), deadline});
+  calls_.push_back({{0, 0, if_version, {std::move(value)}}, std::move(done), deadline});
   return absl::OkStatus();
 }
 
 void SharedConfig::Advance(const record::Hosting* hosting, const NodeId& self, Instant now,
-                           std::optional<record::ConfigWish>& wish) {
+                           std::optional<record::ConfigRequest>& request) {
   const record::Content* content = hosting != nullptr ? hosting->version->content.get() : nullptr;
   if (content != nullptr && content->config != nullptr && content->config->version > heard_) {
     heard_ = content->config->version;
@@ -33,45 +33,45 @@ void SharedConfig::Advance(const record::Hosting* hosting, const NodeId& self, I
         on_config_(config->version, config->value.bytes);
       });
   }
-  if (requests_.empty()) return wish.reset();
+  if (calls_.empty()) return request.reset();
   const record::Member* member =
       content != nullptr && hosting->admitted ? content->Find(self) : nullptr;
   const record::ConfigAnswer answer = member != nullptr
                                           ? member->config_answer.value_or(record::ConfigAnswer())
                                           : record::ConfigAnswer();
-  if (answer.id != 0 && answer.id == requests_.front().wish.id) {
+  if (answer.id != 0 && answer.id == calls_.front().request.id) {
     Finish(answer.version != 0 ? absl::StatusOr<uint64_t>(answer.version)
                                : absl::AbortedError(absl::StrCat(
                                      "the configuration has version ", heard_, " by now, and not ",
-                                     requests_.front().wish.if_version.value_or(0))));
+                                     calls_.front().request.if_version.value_or(0))));
   }
-  while (!requests_.empty() && now >= requests_.front().deadline) {
+  while (!calls_.empty() && now >= calls_.front().deadline) {
     Finish(absl::DeadlineExceededError(
         "the voters have not answered, and the change may still take effect: check that a majority "
         "of them runs"));
   }
   // A member that was removed has lost the answer, so a second try could count twice.
-  if (member == nullptr && !requests_.empty() && requests_.front().wish.id != 0)
+  if (member == nullptr && !calls_.empty() && calls_.front().request.id != 0)
     Finish(absl::UnknownError(
         "this node is no member any more, and the change may have taken effect"));
-  if (requests_.empty() || member == nullptr) return wish.reset();
-  record::ConfigWish& next = requests_.front().wish;
+  if (calls_.empty() || member == nullptr) return request.reset();
+  record::ConfigRequest& next = calls_.front().request;
   if (next.id == 0) next.id = (hosting->process + 2 * ++sent_) | 1;
   next.after = answer.id;
-  if (!wish || wish->id != next.id || wish->after != next.after) wish = next;
+  if (!request || request->id != next.id || request->after != next.after) request = next;
 }
 
 void SharedConfig::FailAll(const absl::Status& why) {
-  while (!requests_.empty()) Finish(why);
+  while (!calls_.empty()) Finish(why);
 }
 
 void SharedConfig::Finish(absl::StatusOr<uint64_t> result) {
-  if (Done& done = requests_.front().done) {
+  if (Done& done = calls_.front().done) {
     desk_.Post("of SetConfig", [done = std::move(done), result = std::move(result)]() mutable {
       done(std::move(result));
     });
   }
-  requests_.pop_front();
+  calls_.pop_front();
 }
 
 }  // namespace clusterkit

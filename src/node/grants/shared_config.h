@@ -28,15 +28,15 @@ class SharedConfig {
   // The errors of Node::SetConfig.
   absl::Status Add(std::string value, std::optional<uint64_t> if_version, Done done,
                    Instant deadline);
-  // Tells the host what `hosting`, which may be null, has for it. Updates `wish` for the
+  // Tells the host what `hosting`, which may be null, has for it. Updates `request` for the
   // controller.
   void Advance(const record::Hosting* hosting, const NodeId& self, Instant now,
-               std::optional<record::ConfigWish>& wish);
+               std::optional<record::ConfigRequest>& request);
   void FailAll(const absl::Status& why);
 
  private:
-  struct Request {
-    record::ConfigWish wish;  // Its id is zero until it is sent.
+  struct Call {
+    record::ConfigRequest request;  // Its id is zero until it is sent.
     Done done;
     Instant deadline;
   };
@@ -46,7 +46,7 @@ class SharedConfig {
   GrantDesk& desk_;
   const decltype(Ownership::on_config) on_config_;
   uint64_t heard_ = 0, sent_ = 0;
-  std::deque<Request> requests_;
+  std::deque<Call> calls_;
 };
 
 }  // namespace clusterkit

@@ -123,7 +123,7 @@ void HostedReplica::AdvanceHandOver(Instant now) {
   for (const ConfirmedCopy& told : status_.confirmed) {
     const bool has_all = told.term == term_ && told.offset == status_.progress.offset;
     if (told.copy.node == hand_over_->to && has_all)
-      hand_over_->consent = {ElectWish::Cause::kHandOver, told.copy.node, 0, told.copy.number,
+      hand_over_->consent = {ElectRequest::Cause::kHandOver, told.copy.node, 0, told.copy.number,
                              term_};
   }
 }
@@ -154,7 +154,7 @@ void HostedReplica::UpdateReport(bool stands) {
   // A new term would wipe out a standstill, for which the controller is about to elect another.
   const bool resumes = hand_over_ && hand_over_->failed && !progress_.stands_still();
   if (MissesData() || !progress.synced || !(stands || resumes)) return;
-  report_.elect = {ElectWish::Cause::kOwnPlace, id_, 0, status_.copy, term_};
+  report_.elect = {ElectRequest::Cause::kOwnPlace, id_, 0, status_.copy, term_};
 }
 
 void HostedReplica::UpdateAssignment() {

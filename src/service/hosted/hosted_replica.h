@@ -52,7 +52,7 @@ class HostedReplica {
     NodeId to;
     Instant until;
     // Once given, the consent may reach the controller at any time, until the term is over.
-    std::optional<ElectWish> consent = {};
+    std::optional<ElectRequest> consent = {};
     bool failed = false;
   };
 

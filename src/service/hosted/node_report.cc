@@ -27,19 +27,19 @@ void NodeReport::Withdraw() {
 }
 
 // Until the metadata has the pause this node keeps it, also under a controller of release 0.2. A
-// wish lapses, because that of a node which was cut off would undo what an operator has said since.
+// request lapses, or a node that was cut off would undo what an operator has said since.
 void NodeReport::PauseCluster(bool paused) {
   if (context_.started())
-    pause_wish_ = {paused, context_.Now() + context_.node().options().HandshakeTimeout()};
+    pause_request_ = {paused, context_.Now() + context_.node().options().HandshakeTimeout()};
   paused_ = paused;
 }
 
 void NodeReport::FollowPause(const record::Content* content) {
-  if (pause_wish_ && content != nullptr && content->paused == pause_wish_->first) {
-    pause_wish_.reset();
+  if (pause_request_ && content != nullptr && content->paused == pause_request_->first) {
+    pause_request_.reset();
     paused_ = false;
-  } else if (pause_wish_ && !paused_ && context_.Now() >= pause_wish_->second) {
-    pause_wish_.reset();  // A late resume must not end a later pause.
+  } else if (pause_request_ && !paused_ && context_.Now() >= pause_request_->second) {
+    pause_request_.reset();  // A late resume must not end a later pause.
   }
 }
 
@@ -66,7 +66,8 @@ void NodeReport::FollowSlowNodes(const record::Content& content) {
 
 void NodeReport::Send(std::vector<record::ReplicaReport> replicas) {
   if (!sent_) return;
-  const std::optional<bool> pause = pause_wish_ ? std::optional(pause_wish_->first) : std::nullopt;
+  const std::optional<bool> pause =
+      pause_request_ ? std::optional(pause_request_->first) : std::nullopt;
   std::vector<record::Holdup> holdups = context_.process().holdups->Report(context_.Now());
   if (std::tie(replicas, paused_, yields_, free_bytes_, pause, holdups) ==
       std::tie(sent_->replicas, sent_->paused, sent_->yields, sent_->free_bytes, sent_->pause,

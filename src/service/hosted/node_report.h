@@ -42,7 +42,7 @@ class NodeReport {
   std::optional<record::HostReport> sent_;
   bool paused_ = false, yields_ = false;
   // What the metadata is to say of a pause, and until when this node asks for that.
-  std::optional<std::pair<bool, Instant>> pause_wish_;
+  std::optional<std::pair<bool, Instant>> pause_request_;
   std::optional<uint64_t> free_bytes_;
 };
 

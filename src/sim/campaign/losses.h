@@ -1,4 +1,4 @@
-// Whether a cluster with a record has lost so much that it needs an operator.
+// Whether a cluster with metadata has lost so much that it needs an operator.
 
 #ifndef CLUSTERKIT_SIM_CAMPAIGN_LOSSES_H_
 #define CLUSTERKIT_SIM_CAMPAIGN_LOSSES_H_

@@ -1,4 +1,4 @@
-// What hosts and operators do for a cluster with a record, when its faults are over.
+// What hosts and operators do for a cluster with metadata, when its faults are over.
 
 #ifndef CLUSTERKIT_SIM_CAMPAIGN_RECORD_CARE_H_
 #define CLUSTERKIT_SIM_CAMPAIGN_RECORD_CARE_H_
@@ -20,7 +20,7 @@ inline constexpr char kTaint[] = "taint";
 void IntroduceAndPlace(Cluster& cluster);
 
 // A member of the cluster that most nodes belong to, with the newest version. Empty: no node has a
-// record.
+// metadata.
 std::optional<Name> LeadingMember(const Cluster& cluster);
 
 // Resets the nodes of all other clusters, which only commands can have made, or all nodes if no

@@ -55,7 +55,7 @@ std::vector<std::pair<ShardId, Epoch>> ElectionsLost(const PersistentState& last
 std::vector<LostPromise> PromisesLost(const PersistentState& last,
                                       const PersistentState& restored) {
   std::vector<LostPromise> lost;
-  if (!last.record.empty()) return lost;  // A node with a record is readmitted first.
+  if (!last.record.empty()) return lost;  // A node with metadata is readmitted first.
   const auto add = [&](const ShardId& shard, Epoch term, uint64_t version) {
     SlotSet slots = SlotsOfShard(last, shard);
     slots.Add(SlotsOfShard(restored, shard));

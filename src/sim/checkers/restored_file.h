@@ -26,7 +26,7 @@ struct LostPromise {
 // Both files are of the same node. Empty if `restored` holds every promise of `last`.
 std::vector<LostPromise> PromisesLost(const PersistentState& last, const PersistentState& restored);
 
-// The elections, by shard and term, that the record in `last` holds and `restored` lacks. Empty
+// The elections, by shard and term, that the metadata in `last` holds and `restored` lacks. Empty
 // if the identity of the disk tells the node that `restored` is a copy: it then casts no vote.
 std::vector<std::pair<ShardId, Epoch>> ElectionsLost(const PersistentState& last,
                                                      const PersistentState& restored,

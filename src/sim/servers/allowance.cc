@@ -30,7 +30,7 @@ void Allowance::OnLost(const Name& name) {
   whole_since_.reset();
 }
 
-// The record goes on naming a copy that a snapshot is replacing, while no other set has enough.
+// The metadata goes on naming a copy that a snapshot is replacing, while no other set has enough.
 bool Allowance::IsIntact(const CopyId& copy, const record::Row& row,
                          const record::Content& content) const {
   const Name name = Keeper(RecordWatch::HolderOf(copy.node, row, content));

@@ -29,7 +29,7 @@ class Allowance {
   void OnLost(const Name& name);
   // The cluster has been whole for a second, with no fault.
   bool Steady() const;
-  // A copy or a vote is void in a way that the record does not show.
+  // A copy or a vote is void in a way that the metadata does not show.
   void OnHiddenLoss() {
     hidden_loss_ = true;
     whole_since_.reset();

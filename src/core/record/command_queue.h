@@ -1,7 +1,7 @@
-// Orders turns this node's commands into requests to the controller.
+// CommandQueue turns this node's commands into requests to the controller.
 
-#ifndef CLUSTERKIT_CORE_RECORD_ORDERS_H_
-#define CLUSTERKIT_CORE_RECORD_ORDERS_H_
+#ifndef CLUSTERKIT_CORE_RECORD_COMMAND_QUEUE_H_
+#define CLUSTERKIT_CORE_RECORD_COMMAND_QUEUE_H_
 
 #include <cstdint>
 #include <deque>
@@ -14,15 +14,15 @@
 
 namespace clusterkit::record {
 
-class Orders : private Part {
+class CommandQueue : private Part {
  public:
   static constexpr size_t kMostWaiting = 1024;
 
-  Orders(const Platform& platform, MetadataStore& metadata);
+  CommandQueue(const Platform& platform, MetadataStore& metadata);
 
-  enum class From : uint8_t { kOperator, kNode };  // Nobody waits for an order of the node itself.
-  // ResourceExhausted: kMostWaiting. An order that is waiting already is not added again.
-  absl::Status Add(Order order, From from = From::kOperator);
+  enum class From : uint8_t { kOperator, kNode };  // Nobody waits for a command of the node itself.
+  // ResourceExhausted: kMostWaiting. A command that is waiting already is not added again.
+  absl::Status Add(MetadataCommand command, From from = From::kOperator);
 
   // See Node for each of these.
   absl::Status AddSlots(const SlotSet& slots);
@@ -38,27 +38,27 @@ class Orders : private Part {
   // `heir` has taken the last slot of this node's shard.
   void OnLastSlotTaken(const NodeId& heir) { heir_ = heir; }
   // RemoveSlots hides the slots of other shards here for a moment, as a heartbeat would bring them
-  // back without a record. Returns whether that moment has just ended.
+  // back without metadata. Returns whether that moment has just ended.
   bool EndHiding() {
     if (now_ < hidden_until_) return false;
     hidden_until_ = Instant::InfiniteFuture();
     return true;
   }
   void OnCron();
-  // Returns the order that is to be sent, if any.
-  std::optional<Order> Advance();
+  // Returns the command that is to be sent, if any.
+  std::optional<MetadataCommand> Advance();
 
-  // Drops this node's own orders of that kind. One that has been sent may still take effect.
-  void Withdraw(Order::Kind kind);
+  // Drops this node's own commands of that kind. One that has been sent may still take effect.
+  void Withdraw(MetadataCommand::Kind kind);
 
   void Clear() { waiting_.clear(); }
 
   bool Awaited() const;
-  bool Has(Order::Kind kind) const;
+  bool Has(MetadataCommand::Kind kind) const;
 
  private:
   struct Waiting {
-    Order order;
+    MetadataCommand command;
     From from;
     Instant until;
   };
@@ -80,4 +80,4 @@ class Orders : private Part {
 
 }  // namespace clusterkit::record
 
-#endif  // CLUSTERKIT_CORE_RECORD_ORDERS_H_
+#endif  // CLUSTERKIT_CORE_RECORD_COMMAND_QUEUE_H_

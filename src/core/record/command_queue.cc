@@ -1,4 +1,4 @@
-#include "core/record/orders.h"
+#include "core/record/command_queue.h"
 
 #include <algorithm>
 #include <array>
@@ -20,7 +20,7 @@
 namespace clusterkit::record {
 namespace {
 
-using Kind = Order::Kind;
+using Kind = MetadataCommand::Kind;
 
 std::string_view NameOf(Kind kind) {
   constexpr std::array<std::string_view, 10> kNames = {
@@ -37,7 +37,7 @@ bool Imports(const OpenSlots& open) {
 
 }  // namespace
 
-Orders::Orders(const Platform& platform, MetadataStore& metadata)
+CommandQueue::CommandQueue(const Platform& platform, MetadataStore& metadata)
     : Part(platform),
       process_(platform.process),
       shard_(platform.shard),
@@ -45,30 +45,30 @@ Orders::Orders(const Platform& platform, MetadataStore& metadata)
       moves_(platform.moves),
       metadata_(metadata) {}
 
-absl::Status Orders::Add(Order order, From from) {
-  if (order.node.IsZero()) order.node = table_.self_id();
-  const Order* last = waiting_.empty() ? nullptr : &waiting_.back().order;
-  const bool alike = last != nullptr && last->kind == order.kind && last->node == order.node &&
-                     last->number == order.number;
-  if (alike && last->slots == order.slots) return absl::OkStatus();
+absl::Status CommandQueue::Add(MetadataCommand command, From from) {
+  if (command.node.IsZero()) command.node = table_.self_id();
+  const MetadataCommand* last = waiting_.empty() ? nullptr : &waiting_.back().command;
+  const bool alike = last != nullptr && last->kind == command.kind && last->node == command.node &&
+                     last->number == command.number;
+  if (alike && last->slots == command.slots) return absl::OkStatus();
   if (alike && waiting_.size() > 1) {
-    waiting_.back().order.slots.Add(order.slots);  // Only the first order has been sent.
+    waiting_.back().command.slots.Add(command.slots);  // Only the first command has been sent.
     return absl::OkStatus();
   }
   if (waiting_.size() == kMostWaiting) {
     return absl::ResourceExhaustedError(absl::StrCat(
         kMostWaiting, " commands wait for the voters: check that a majority of them is running"));
   }
-  order.id = process_.rng.Next() | 1;
+  command.id = process_.rng.Next() | 1;
   // To forget a voter, the controller may have to wait until the leases have run out.
   const absl::Duration patience = 2 * options_.node_timeout + options_.manual_failover_timeout;
-  waiting_.push_back({std::move(order), from, now_ + patience});
+  waiting_.push_back({std::move(command), from, now_ + patience});
   return absl::OkStatus();
 }
 
 // --- Commands ------------------------------------------------------------------------------------
 
-absl::Status Orders::AddSlots(const SlotSet& slots) {
+absl::Status CommandQueue::AddSlots(const SlotSet& slots) {
   CLUSTERKIT_RETURN_IF_ERROR(role_.CheckMayOwnSlots());
   SlotSet others = slots;
   others.Remove(unbound_);
@@ -78,7 +78,7 @@ absl::Status Orders::AddSlots(const SlotSet& slots) {
   return absl::OkStatus();
 }
 
-absl::Status Orders::RemoveSlots(const SlotSet& slots) {
+absl::Status CommandQueue::RemoveSlots(const SlotSet& slots) {
   CLUSTERKIT_RETURN_IF_ERROR(SlotMap(table_.slots()).Unassign(slots));
   const SlotSet own = Common(slots, table_.OwnSlots());
   if (!own.Empty()) CLUSTERKIT_RETURN_IF_ERROR(Add({Kind::kRemoveSlots, own}));
@@ -92,12 +92,12 @@ absl::Status Orders::RemoveSlots(const SlotSet& slots) {
   return absl::OkStatus();
 }
 
-absl::Status Orders::CompleteImport(const SlotSet& slots) {
+absl::Status CommandQueue::CompleteImport(const SlotSet& slots) {
   CLUSTERKIT_RETURN_IF_ERROR(role_.CheckMayOwnSlots());
   return Add({Kind::kTakeSlots, slots});
 }
 
-absl::Status Orders::FinishImport(const SlotSet& slots) {
+absl::Status CommandQueue::FinishImport(const SlotSet& slots) {
   CLUSTERKIT_RETURN_IF_ERROR(role_.CheckMayOwnSlots());
   SlotSet open = metadata_.content().orphaned;
   for (const Row& source : metadata_.content().rows) {
@@ -107,20 +107,20 @@ absl::Status Orders::FinishImport(const SlotSet& slots) {
   }
   open = Common(open, slots);
   for (const Waiting& waiting : waiting_) {
-    if (waiting.order.kind == Kind::kFinishImport) open.Remove(waiting.order.slots);
+    if (waiting.command.kind == Kind::kFinishImport) open.Remove(waiting.command.slots);
   }
   if (open.Empty()) return absl::OkStatus();
   return Add({Kind::kFinishImport, open, {}, metadata_.applied().stamp.number}, From::kNode);
 }
 
-absl::Status Orders::BindSlots(const SlotSet& slots, const NodeId& owner) {
+absl::Status CommandQueue::BindSlots(const SlotSet& slots, const NodeId& owner) {
   CLUSTERKIT_RETURN_IF_ERROR(moves_.CheckNewOwner(owner));
   if (owner == table_.self_id()) return CompleteImport(slots);
   const SlotSet own = Common(slots, table_.OwnSlots());
   return own.Empty() ? absl::OkStatus() : Add({Kind::kGiveSlots, own, owner});
 }
 
-void Orders::Replicate(const NodeId& primary, RoleChanged::Cause cause) {
+void CommandQueue::Replicate(const NodeId& primary, RoleChanged::Cause cause) {
   const From from = cause == RoleChanged::Cause::kCommand ? From::kOperator : From::kNode;
   const KnownNode* node = table_.Find(primary);
   const bool possible = node != nullptr && node->shard != self().shard;
@@ -136,7 +136,7 @@ void Orders::Replicate(const NodeId& primary, RoleChanged::Cause cause) {
 
 // --- What follows by itself ----------------------------------------------------------------------
 
-void Orders::OnCron() {
+void CommandQueue::OnCron() {
   if (const std::optional<NodeId> next = shard_.copy_exit.next_primary()) {
     return Replicate(*next, RoleChanged::Cause::kCommand);
   }
@@ -145,7 +145,7 @@ void Orders::OnCron() {
 }
 
 // A shard that has lost its last slot follows the shard that took the slot, as in Redis.
-void Orders::FollowHeir() {
+void CommandQueue::FollowHeir() {
   const Row* row = metadata_.own_row();
   const KnownNode* heir = table_.Find(*heir_);
   if (row == nullptr || !row->slots.Empty() || heir == nullptr || heir->shard == row->shard ||
@@ -157,49 +157,50 @@ void Orders::FollowHeir() {
   }
 }
 
-void Orders::EndFinished() {
+void CommandQueue::EndFinished() {
   const Member* member = metadata_.content().Find(table_.self_id());
   while (!waiting_.empty()) {
     const Waiting& first = waiting_.front();
-    const bool done = member != nullptr && member->last_order == first.order.id;
+    const bool done = member != nullptr && member->last_command == first.command.id;
     if (!done && now_ < first.until) return;
     const std::string why =
         done ? member->refusal : "no answer came in time, and the command may still take effect";
     if (!why.empty() && first.from == From::kOperator) {
       journal_.Tell({RecordEvent::Kind::kRefused,
-                     absl::StrCat("the voters did not let this node ", Av(NameOf(first.order.kind)),
-                                  ": ", absl::CHexEscape(why))});
+                     absl::StrCat("the voters did not let this node ",
+                                  Av(NameOf(first.command.kind)), ": ", absl::CHexEscape(why))});
     }
-    if (first.order.kind == Kind::kReplicate) move_cause_ = RoleChanged::Cause::kPrimaryReplaced;
+    if (first.command.kind == Kind::kReplicate) move_cause_ = RoleChanged::Cause::kPrimaryReplaced;
     waiting_.pop_front();
   }
 }
 
-std::optional<Order> Orders::Advance() {
+std::optional<MetadataCommand> CommandQueue::Advance() {
   EndFinished();
   if (heir_) FollowHeir();
   if (waiting_.empty() || !metadata_.admitted()) return std::nullopt;
-  Order first = waiting_.front().order;
+  MetadataCommand first = waiting_.front().command;
   // A node that was just introduced is about to become a member.
   if (table_.Find(first.node) != nullptr && metadata_.content().Find(first.node) == nullptr)
     return std::nullopt;
-  first.after = metadata_.content().Find(table_.self_id())->last_order;
+  first.after = metadata_.content().Find(table_.self_id())->last_command;
   return first;
 }
 
-void Orders::Withdraw(Kind kind) {
+void CommandQueue::Withdraw(Kind kind) {
   std::erase_if(waiting_, [&](const Waiting& one) {
-    return one.order.kind == kind && one.from == From::kNode;
+    return one.command.kind == kind && one.from == From::kNode;
   });
 }
 
-bool Orders::Awaited() const {
+bool CommandQueue::Awaited() const {
   const auto awaited = [](const Waiting& waiting) { return waiting.from == From::kOperator; };
   return std::ranges::any_of(waiting_, awaited);
 }
 
-bool Orders::Has(Kind kind) const {
-  return std::ranges::any_of(waiting_, [&](const Waiting& one) { return one.order.kind == kind; });
+bool CommandQueue::Has(Kind kind) const {
+  return std::ranges::any_of(waiting_,
+                             [&](const Waiting& one) { return one.command.kind == kind; });
 }
 
 }  // namespace clusterkit::record
