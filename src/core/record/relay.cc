@@ -19,6 +19,9 @@ void Relay::AskController() {
 }
 
 bool Relay::Advance(bool hosts_or_requests) {
+  absl::erase_if(held_, [this](const auto& entry) {
+    return entry.second.returned && !FewVotersMiss(entry.first);
+  });
   const std::optional<NodeId> controller = metadata_.agreement().consensus().controller();
   if (controller) controller_known_ = now_;
   const Instant waits_since =
@@ -39,14 +42,21 @@ bool Relay::Advance(bool hosts_or_requests) {
 // Only the answer to a ping of its own ends a failure at a node. For a peer that this node cannot
 // dial, the word of the voters has to do. They have had a node timeout to report the peer.
 bool Relay::HasReturned(const NodeId& peer) {
-  if (table_.Find(peer)->health != Health::kFail) {
+  if (table_.Find(peer)->health == Health::kOnline) {
     speeches_.erase(peer);
     return false;
   }
   Speech& speech = speeches_.try_emplace(peer, Speech{now_, now_}).first->second;
   if (now_ - std::exchange(speech.last, now_) > options_.node_timeout) speech.first = now_;
-  return now_ - speech.first > options_.node_timeout &&
-         std::ssize(detector_.Reporters(View(), peer, now_)) + 1 < View().Quorum();
+  return now_ - speech.first > options_.node_timeout && FewVotersMiss(peer);
+}
+
+bool Relay::FewVotersMiss(const NodeId& peer) {
+  return std::ssize(detector_.Reporters(View(), peer, now_)) + 1 < View().Quorum();
+}
+
+bool Relay::IsFresh(const Held& held) const {
+  return now_ - held.at < (held.returned ? options_.node_timeout : 4 * RepeatPause());
 }
 
 void Relay::OnNote(const NodeId& peer, const Note& note,
@@ -69,9 +79,9 @@ void Relay::OnNote(const NodeId& peer, const Note& note,
       agreement.Tell(*controller);
     }
   }
-  if (HasReturned(peer) && controls) {
+  if (HasReturned(peer) && controls && ReportOf(peer) == nullptr) {
     on_relayed(nullptr, *note.report);
-    held_[peer] = {{note.serial, *note.report}, now_ + options_.node_timeout};
+    held_[peer] = {{note.serial, *note.report}, now_, /*returned=*/true};
   }
   if (!controls || !View().IsVoter(peer)) return;
   for (const Relayed& relayed : note.relayed) {
@@ -86,7 +96,7 @@ void Relay::OnNote(const NodeId& peer, const Note& note,
     if (held != held_.end() && is_later(held->second.last.report, held->second.last.serial))
       continue;
     on_relayed(ReportOf(node), relayed.report);
-    held_[node] = {relayed, now_ + 4 * RepeatPause()};
+    held_[node] = {relayed, now_};
   }
 }
 

@@ -55,15 +55,17 @@ class Relay : private Part {
  private:
   struct Held {
     Relayed last;
-    Instant until;
+    Instant at;
+    bool returned = false;  // The report came from the node itself. See HasReturned().
   };
-  // A time in which a failed peer has kept sending reports.
+  // A time in which a peer that is not online here has kept sending reports.
   struct Speech {
     Instant first, last;
   };
 
   absl::Duration RepeatPause() const;
-  bool IsFresh(const Held& held) const { return now_ < held.until; }
+  bool IsFresh(const Held& held) const;
+  bool FewVotersMiss(const NodeId& peer);  // This node counts as one that does.
   // Call it for each report of the peer.
   bool HasReturned(const NodeId& peer);
 

@@ -1,0 +1,90 @@
+// A member that the controller cannot dial counts, and the controller keeps its office.
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "service/deployed.h"
+
+namespace clusterkit::deployment_test {
+namespace {
+
+// Five voters, and a shard whose two copies are at other nodes than the controller.
+struct UndialledNodes : Deployed {
+  UndialledNodes() : Deployed(SetupOf()) {
+    REQUIRE(Settle() == kFine);
+    asks = false;
+    controller = Controller();
+    for (const placement::Shard& shard : service("n0").shards()) {
+      const Name first = MachineOf(shard.copies[0].node), second = MachineOf(shard.copies[1].node);
+      if (first == controller || second == controller) continue;
+      primary = MachineOf(shard.primary);
+      replica = primary == first ? second : first;
+      slot = shard.slots.Ranges().front().first;
+    }
+    REQUIRE(!primary.empty());
+    for (const Name& name : Running()) {
+      if (name != controller && name != primary && name != replica) bystander = name;
+    }
+  }
+  static Setup SetupOf() {
+    Setup setup{.nodes = 5, .zones = 0};
+    setup.service.placement = {.shards = 10};
+    setup.node.quick_detection = true;
+    setup.prepare = [](sim::Site& site) { site.options.copies_with_seeds = 2; };
+    return setup;
+  }
+  Name Controller() {
+    return MachineOf(View(Running().front())->record()->controller.value_or(NodeId()));
+  }
+
+  Name controller, primary, replica, bystander;
+  SlotId slot;
+};
+
+TEST_CASE(
+    "the copies of returned nodes count, although a minority of the voters cannot dial them") {
+  UndialledNodes nodes;
+  const std::vector<Name> holders = {nodes.primary, nodes.replica};
+  for (const Name& name : holders) nodes.cluster.Crash(name);
+  nodes.cluster.Advance(absl::Milliseconds(500));
+  const bool two = GENERATE(false, true);
+  for (const Name& name : holders) {
+    nodes.cluster.SetFaults(nodes.controller, name, {.blocked = true});
+    if (two) nodes.cluster.SetFaults(nodes.bystander, name, {.blocked = true});
+    nodes.Restart(name);
+  }
+  const auto written = std::make_shared<bool>(false);
+  CHECK(nodes.Within(absl::Seconds(10), [&] {
+    for (const Name& name : holders) {
+      nodes.service(name).Write(nodes.slot, kCount, Safety::kSafe, [written](const Outcome& told) {
+        *written = *written || told.kind == Outcome::Kind::kDone;
+      });
+    }
+    return *written;
+  }));
+  CHECK(nodes.Controller() == nodes.controller);
+}
+
+TEST_CASE("a replica that only the controller suspects, and cannot dial, succeeds its primary") {
+  UndialledNodes nodes;
+  nodes.cluster.SetFaults(nodes.controller, nodes.replica, {.cut = true});
+  nodes.cluster.SetFaults(nodes.replica, nodes.controller, {.cut = true});
+  nodes.cluster.Advance(absl::Seconds(3));
+  nodes.cluster.SetFaults(nodes.controller, nodes.replica, {.blocked = true});
+  nodes.cluster.SetFaults(nodes.replica, nodes.controller, {});
+  nodes.cluster.ResetLinks(nodes.controller, nodes.replica);
+  nodes.cluster.Advance(absl::Seconds(4));
+  const NodeId heir = nodes.cluster.IdOf(nodes.replica);
+  REQUIRE(nodes.View(nodes.controller)->Find(heir)->health == Health::kPfail);
+  nodes.cluster.Crash(nodes.primary);
+  CHECK(nodes.Within(absl::Seconds(3), [&] {
+    return std::ranges::any_of(nodes.service(nodes.bystander).shards(), [&](const auto& shard) {
+      return shard.slots.Contains(nodes.slot) && shard.primary == heir;
+    });
+  }));
+}
+
+}  // namespace
+}  // namespace clusterkit::deployment_test
