@@ -362,9 +362,10 @@ void Controller::ChooseVoters(Proposal& proposal) {
     // One of only three voters stays until its successor has come.
     const bool stopped = HasStopped(member);
     if ((stopped || IsGone(member)) && (!votes || voters.size() > 3)) return;
-    // A worker may never have a successor, and its seat must not keep another voter from leaving.
-    const bool dead = IsGone(member) || (one_departs && absences_.Failed(member.seat.node));
-    if (proposal.content().group && dead && LacksSpare(proposal)) return;
+    // A worker that is gone will not return, so beside it a successor would be one more node that
+    // the majority needs. Nor must a failed worker's seat keep another voter from leaving.
+    const bool blocks = one_departs && absences_.Failed(member.seat.node);
+    if (proposal.content().group && (IsGone(member) || (blocks && LacksSpare(proposal)))) return;
     const KnownNode* node = table_.Find(member.seat.node);
     const Report* report = Heard(member);
     using Standing = Contender::Standing;
