@@ -27,6 +27,15 @@ std::invoke_result_t<Call&> Guarded(Call&& call) {
 #endif
 }
 
+// The same for a listener, which returns nothing.
+template <typename Listener, typename News>
+absl::Status GuardedCall(const Listener& listener, const News& news) {
+  return Guarded([&] {
+    listener(news);
+    return absl::OkStatus();
+  });
+}
+
 }  // namespace clusterkit
 
 #endif  // CLUSTERKIT_SRC_BASE_GUARDED_H_

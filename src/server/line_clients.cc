@@ -199,6 +199,11 @@ size_t LineClients::Bound(size_t most, absl::FunctionRef<size_t(LinkId)> bytes_o
   size_t total = 0;
   for (const LinkId link : links) total += by_size.emplace(bytes_of(link), link)->first;
   if (total <= most) return total;
+  constexpr const char* kNotice =
+      "unread answers or unfinished requests have reached ServerOptions::max_unread_bytes, so the "
+      "clients with the most are disconnected: look for stalled clients, or raise the limit";
+  if (options_->service.on_notice && said_.Passes(kNotice, NowOf(loop_)))
+    options_->service.on_notice(absl::ResourceExhaustedError(kNotice));
   for (auto largest = by_size.rbegin(); total > most / 4 * 3; ++largest) {
     total -= largest->first;
     HangUp(largest->second);

@@ -17,6 +17,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "base/repeat_filter.h"
 #include "clusterkit/server/server.h"
 #include "clusterkit/uv/uv.h"
 #include "server/framed_connections.h"
@@ -91,6 +92,7 @@ class LineClients : public Transport::Handler {
   // Where all clients need TLS: when each new connection must have sent its preface. Ascending.
   std::deque<std::pair<Instant, LinkId>> prefaces_due_;
   uv_loop_t* const loop_;
+  RepeatFilter said_;
   size_t unread_ = 0;  // At most so many bytes of answers are unread.
   size_t input_ = 0;   // At most so many bytes are in the buffers for requests.
 };

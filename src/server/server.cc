@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdio>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <random>
 #include <utility>
@@ -11,6 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "base/guarded.h"
 #include "base/status_macros.h"
 #include "clusterkit/event.h"
 #include "clusterkit/file/file_state_store.h"
@@ -37,14 +40,32 @@ uint64_t RandomSeed() {
   return uint64_t{device()} << 32 | device();
 }
 
-ServerOptions WithNotices(ServerOptions options) {
-  if (options.service.on_notice) return options;
-  options.service.on_notice = [](const absl::Status& notice) {
-    std::string line(notice.message());
-    std::replace_if(
-        line.begin(), line.end(), [](unsigned char c) { return c < ' '; }, ' ');
-    std::fprintf(stderr, "clusterkit: %s\n", line.c_str());
+void PrintNotice(const absl::Status& notice) {
+  std::string line(notice.message());
+  std::replace_if(
+      line.begin(), line.end(), [](unsigned char c) { return c < ' '; }, ' ');
+  std::fprintf(stderr, "clusterkit: %s\n", line.c_str());
+}
+
+// Most events reach all nodes, so a listener that throws would end them all.
+template <typename News>
+void Contain(std::function<void(const News&)>& listener, const char* name,
+             std::function<void(const absl::Status&)> complain) {
+  if (!listener) return;
+  listener = [inner = std::move(listener), name, complain = std::move(complain),
+              told = std::make_shared<bool>(false)](const News& news) {
+    const absl::Status thrown = GuardedCall(inner, news);
+    if (thrown.ok() || std::exchange(*told, true)) return;
+    complain(absl::InternalError(absl::StrCat(name, " has thrown, and the server goes on (",
+                                              thrown.message(), "): catch exceptions there")));
   };
+}
+
+ServerOptions WithListeners(ServerOptions options) {
+  Contain(options.service.on_notice, "on_notice", PrintNotice);
+  if (!options.service.on_notice) options.service.on_notice = PrintNotice;
+  Contain(options.on_event, "on_event", options.service.on_notice);
+  Contain(options.on_record_event, "on_record_event", options.service.on_notice);
   return options;
 }
 
@@ -80,7 +101,7 @@ class Server::Impl : public Observer {
   Impl(const ServerOptions& options, ServerData data)
       : data_(std::move(data)),
         apply_threads_(ApplyThreadsOf(data_)),
-        options_(WithNotices(options)),
+        options_(WithListeners(options)),
         loop_(&uv_),
         bus_(&uv_, options.node, options.security),
         copies_(&uv_, options.node, options.security),
@@ -146,7 +167,7 @@ class Server::Impl : public Observer {
 
   // --- Observer ------------------------------------------------------------------------------
   void OnStampedEvent(const StampedEvent& stamped, Instant now) override {
-    if (watching_) watching_->OnEvent(stamped);
+    if (watching_ && !core_.Misleads(stamped.event)) watching_->OnEvent(stamped);
     OnEvent(stamped.event, now);
   }
 
@@ -286,7 +307,7 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
                                                       StateMachine* machine) {
   const bool has_data = !options.restore.empty() && !machine->Bookmark().empty();
   CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
-                              WithRestore(WithNotices(options), has_data));
+                              WithRestore(WithListeners(options), has_data));
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(options));
   auto impl = std::make_unique<Impl>(whole, ServerData{.one = machine});
   CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
@@ -298,7 +319,7 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(options));
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored, machines.Stored());
   CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
-                              WithRestore(WithNotices(options), !stored.empty()));
+                              WithRestore(WithListeners(options), !stored.empty()));
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerData data,
                               ServerData::Open(machines, stored, peers.seeds.has_value()));
   auto impl = std::make_unique<Impl>(whole, std::move(data));

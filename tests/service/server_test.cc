@@ -47,6 +47,7 @@ struct TestServer {
       RawSocket probe;
       // The bus has a port 10000 above.
       port = options.port = static_cast<uint16_t>(10000 + probe.Listen(1) % 40000);
+      if (options.http_port != 0) options.http_port = port + 1;
       std::vector<Endpoint>& peers = machines != nullptr ? options.seeds : options.founders;
       peers.assign(1, {options.host, options.port});
       started = machines != nullptr ? Server::Start(options, *machines)
@@ -150,6 +151,8 @@ TEST_CASE("Requests that many clients do not finish are bounded in total") {
   ServerOptions options;
   options.max_unread_bytes = 20000000;
   options.serve_clients = true;
+  std::string said;
+  options.service.on_notice = [&](const absl::Status& notice) { said += notice.ToString(); };
   TestServer f(options);
   f.server->OnRequest(Echo);
   std::string text;
@@ -177,12 +180,31 @@ TEST_CASE("Requests that many clients do not finish are bounded in total") {
   }
   CHECK(f.RunUntil([&] { return std::ranges::any_of(clients, is_ended); }));
   CHECK(std::ranges::count_if(clients, is_ended) < 10);
+  CHECK(absl::StrContains(said, "max_unread_bytes"));
+}
+
+TEST_CASE("Listeners that throw are named once, and the server goes on") {
+  InMemory<TextMachine> machines;
+  ServerOptions options;
+  std::vector<std::string> said;
+  options.on_event = [](const Event&) { throw std::invalid_argument("stoi"); };
+  options.on_record_event = [](const RecordEvent&) { throw std::invalid_argument("stoi"); };
+  options.service.on_notice = [&](const absl::Status& notice) {
+    said.emplace_back(notice.message());
+    throw std::invalid_argument("stoi");
+  };
+  const TestServer f(options, &machines);
+  REQUIRE(f.RunUntil([&] { return f.server->service().status().leads; }));
+  for (const char* name : {"on_event has thrown", "on_record_event has thrown"})
+    CHECK(std::ranges::count_if(said, [&](const auto& line) { return line.starts_with(name); }) ==
+          1);
 }
 
 TEST_CASE("Only a node with one shard tells of slots of its own") {
   const bool many = GENERATE(false, true);
   InMemory<TextMachine> machines;
   ServerOptions options;
+  options.http_port = 1;
   bool told = false;
   options.on_event = [&](const Event& event) {
     told = told || std::holds_alternative<SlotsRebound>(event);
@@ -190,6 +212,12 @@ TEST_CASE("Only a node with one shard tells of slots of its own") {
   const TestServer f(options, many ? &machines : nullptr);
   REQUIRE(f.RunUntil([&] { return f.server->service().status().leads; }));
   CHECK(told == !many);
+  RawSocket browser;
+  browser.Connect(f.port + 1);
+  browser.Send("GET /events?since=0 HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n");
+  std::string page;
+  for (std::string line; !(line = f.Hear(browser)).empty();) page += line;
+  CHECK(absl::StrContains(page, "SlotsRebound") == !many);
 }
 
 TEST_CASE("A server runs on after a handover, and ends with 1 when its state machine fails") {
