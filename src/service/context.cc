@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "absl/status/status.h"
-
 #include "absl/strings/str_cat.h"
+#include "base/guarded.h"
 #include "service/wall_time.h"
 
 namespace clusterkit {
@@ -26,7 +26,7 @@ void ServiceContext::HearTime(const NodeId& copy, uint64_t time) {
 
 void ServiceContext::Say(const absl::Status& notice) {
   if (options_.on_notice && said_.Passes(std::string(notice.message()), Now()))
-    options_.on_notice(notice);
+    GuardedCall(options_.on_notice, notice).IgnoreError();  // There is nobody else to tell.
 }
 
 }  // namespace clusterkit

@@ -4,6 +4,8 @@
 #define CLUSTERKIT_SRC_SERVICE_TURN_H_
 
 #include <algorithm>
+#include <atomic>
+#include <cstdint>
 #include <functional>
 
 #include "absl/time/time.h"
@@ -63,6 +65,56 @@ class Turn {
  private:
   const std::function<Instant()>* clock_ = nullptr;
   Instant end_ = Instant::InfiniteFuture();
+};
+
+// A shard makes at least one call in its turn, however slow that call is. So the shards of a
+// process also share a limit for one pass of the loop, beyond which no further shard begins a turn.
+//
+// Admits() may be called on several threads at once.
+class LoopPass {
+ public:
+  static constexpr absl::Duration kLength = absl::Milliseconds(100);
+
+  // The first call begins the pass.
+  bool Admits(Instant now) {
+    int64_t none = kNotBegun;
+    began_ms_.compare_exchange_strong(none, absl::ToInt64Milliseconds(now.since_origin));
+    return !Over(now);
+  }
+  bool Over(Instant now) const {
+    const int64_t began = began_ms_;
+    return began != kNotBegun && now.since_origin - absl::Milliseconds(began) >= kLength;
+  }
+  void End() { began_ms_ = kNotBegun; }
+
+ private:
+  static constexpr int64_t kNotBegun = INT64_MIN;
+  std::atomic<int64_t> began_ms_ = kNotBegun;
+};
+
+// One shard's part in the passes of the loop. Thread-compatible.
+class ShardTurn {
+ public:
+  explicit ShardTurn(LoopPass* pass) : pass_(pass) {}  // Outlives this. Null: the shard is alone.
+
+  // Whether the shard may work. If it may, that stays so until End().
+  bool Take(Instant now) {
+    if (taken_ || (pass_ != nullptr && !pass_->Admits(now))) return taken_;
+    taken_at_ = now;
+    return taken_ = true;
+  }
+  void Seize(Instant now) {
+    Take(now);
+    taken_at_ = now;
+    taken_ = true;
+  }
+  void End() { taken_ = false; }
+  Instant taken_at() const { return taken_at_; }
+
+ private:
+  LoopPass* const pass_;
+  bool taken_ = false;
+  Instant taken_at_ = Instant::InfinitePast();
 };
 
 }  // namespace clusterkit

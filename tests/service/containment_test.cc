@@ -73,6 +73,35 @@ TEST_CASE("the shards of a process share the limit of bytes that wait, and each 
   CHECK(taken(slots[1]) == Approx(10).margin(1));
 }
 
+TEST_CASE("the shards of a process share the limit of changes that wait for the disk") {
+  Deployed nodes({.nodes = 1, .asks = false, .service = {.placement = {.shards = 32}}});
+  nodes.cluster.Advance(Seconds(10));
+  nodes.site("n0").faults.sync_hangs = true;
+  int done = 0;
+  for (int left = 20; left > 0; --left) {
+    nodes.service("n0").Write(
+        kSlot, std::string(400000, 'x'), Safety::kFast,
+        [&](const Outcome& told) { done += told.kind == Outcome::Kind::kDone; });
+  }
+  CHECK(done == 3);  // The share is 2 MiB, and a write counts with its log entry.
+  nodes.site("n0").faults.sync_hangs = false;
+  CHECK(nodes.Within(Seconds(2), [&] { return done == 20; }));
+}
+
+TEST_CASE("a request that has waited for its shard gets no further patience there") {
+  const absl::Duration patience = Milliseconds(1600);  // The shards begin after 1.3 s.
+  Deployed nodes({.asks = false, .service = {.patience = patience, .placement = {.shards = 6}}});
+  int ended = 0;
+  for (const Name& name : nodes.Running())
+    nodes.service(name).Write(kSlot, "x", Safety::kSafe, [&](const Outcome&) { ++ended; });
+  const Instant due = nodes.cluster.now() + patience + 2 * Service::kTick;
+  // The others redirect at once, and the primary is still without its in-sync set.
+  REQUIRE(nodes.cluster.AdvanceUntil([&] { return ended > 0; }, patience - Service::kTick));
+  for (const Name& name : nodes.Running()) nodes.cluster.SetDiskFaults(name, {Seconds(60)});
+  nodes.cluster.Advance(due - nodes.cluster.now());
+  CHECK(ended == 3);
+}
+
 TEST_CASE("a node that a call holds is not replaced, unless the call takes too long") {
   MoodyNodes nodes;
   const Name busy = nodes.MachineOf(nodes.View("n0")->record()->controller.value());

@@ -121,6 +121,63 @@ TEST_CASE("a slot that no node can copy is named, and travels once its data is m
   CHECK(nodes.Within(Seconds(90), [&] { return sim::WhyNotAtRest(nodes).empty(); }));
 }
 
+TEST_CASE("a leader that alone cannot copy a slot gives up") {
+  MoodyNodes nodes;
+  const Name leader = nodes.Leader();
+  Moody::whole = true;
+  REQUIRE(nodes.Ask(true, "break").text == "ok");
+  REQUIRE(nodes.Within(Seconds(5), [&] { return !nodes.cluster.Running(leader); }));
+  CHECK(nodes.Said("no UTF-8"));
+  CHECK(nodes.Running().size() == 2);
+}
+
+TEST_CASE("each piece of a copy is watched like a call") {
+  struct Watch final : Service::CallWatch {
+    void Begin() override { watches = true; }
+    absl::Duration End() override {
+      watches = false;
+      return absl::ZeroDuration();
+    }
+    bool watches = false;
+  } watch;
+  MoodyNodes nodes(
+      [&](auto& setup) { setup.prepare = [&](sim::Site& site) { site.calls = &watch; }; });
+  int watched = 0, unwatched = 0;
+  Moody::on_piece = [&] { ++(watch.watches ? watched : unwatched); };
+  nodes.Grow();
+  nodes.cluster.Advance(Seconds(5));
+  Moody::on_piece = nullptr;
+  CHECK(watched > 0);
+  CHECK(unwatched == 0);
+}
+
+TEST_CASE("slow requests for many shards hold the loop one at a time, and the shards take turns") {
+  MoodyNodes nodes([](auto& setup) { setup.service.placement.shards = 12; });
+  const Name leader = nodes.Leader();
+  std::vector<SlotId> slots;
+  for (const ServiceReport::Shard& shard : nodes.service(leader).Report().shards) {
+    if (shard.led_here) slots.push_back(shard.placed.slots.Ranges().front().first);
+  }
+  REQUIRE(slots.size() == 4);
+  int executed = 0, at_once = 0, most_at_once = 0;
+  Moody::on_hook = [&] {
+    if (executed == 6) return absl::OkStatus();  // The followers come later.
+    most_at_once = std::max(most_at_once, ++at_once);
+    nodes.cluster.After(leader, absl::ZeroDuration(), [&] { at_once = 0; });
+    nodes.cluster.SetClock(leader, ++executed * Milliseconds(101), 0);
+    return absl::OkStatus();
+  };
+  std::vector<SlotId> answered;
+  for (const SlotId slot : {slots[0], slots[0], slots[0], slots[1], slots[2], slots[3]}) {
+    nodes.service(leader).Write(slot, "hook", Safety::kFast, [&, slot](const Outcome& outcome) {
+      if (outcome.text == "ok") answered.push_back(slot);
+    });
+  }
+  REQUIRE(nodes.Within(Seconds(1), [&] { return answered.size() == 6; }));
+  CHECK(most_at_once == 1);
+  CHECK(answered.back() == slots[0]);
+}
+
 TEST_CASE("many slow requests take turns with the rest of the loop, and keep their order") {
   MoodyNodes nodes;
   const Name leader = nodes.Leader();

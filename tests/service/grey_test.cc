@@ -92,6 +92,29 @@ TEST_CASE("a copy that holds writes up whenever it tries to enter the set is slo
   CHECK(nodes.Within(absl::Seconds(12), [&] { return nodes.Aside() == std::set<Name>{"n1"}; }));
 }
 
+TEST_CASE("a slow primary is set aside although it leads the only shard that is written") {
+  GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
+  nodes.asks = false;
+  const placement::Shard shard = nodes.Shards().front();
+  const Name slow = nodes.MachineOf(shard.primary);
+  const bool pauses = GENERATE(false, true);
+  for (const Name& other : pauses ? std::vector<Name>() : nodes.Neighbours(slow)) {
+    nodes.cluster.SetFaults(slow, other, {.latency = absl::Milliseconds(150)});
+    nodes.cluster.SetFaults(other, slow, {.latency = absl::Milliseconds(150)});
+  }
+  for (int round = 0; round < 20 && nodes.Aside().empty(); ++round) {
+    for (int step = 0; step < 25; ++step) {
+      if (pauses && step == 10) nodes.cluster.Pause(slow);
+      if (!nodes.cluster.Paused(slow))
+        nodes.service(slow).Write(shard.slots.Ranges().front().first, kCount, Safety::kSafe,
+                                  [](const Outcome&) {});
+      nodes.cluster.Advance(absl::Milliseconds(20));
+    }
+    nodes.cluster.Resume(slow);
+  }
+  CHECK(nodes.Aside() == std::set{slow});
+}
+
 TEST_CASE("nobody is set aside if all disks are slow, or if one node pauses once") {
   GreyNodes nodes(3);
   nodes.cluster.Pause("n1");

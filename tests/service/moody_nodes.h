@@ -27,13 +27,16 @@ inline constexpr SlotId kSlot{7}, kOtherSlot{8};
 
 // Requests "error" and "throw" fail. A record "timers N" sets so many timers, of which each wake-up
 // ends one, or fails if N is -1; with -2 NextWake() throws, and with -3 Copy(). The record "time"
-// tells its own, and a query the timers.
+// tells its own, and a query the timers. After "break", Copy() throws at the leader alone.
 class Moody : public StateMachine {
  public:
   static inline std::function<absl::Status()> on_hook;  // Executes the requests "hook...".
+  static inline std::function<void()> on_piece;         // May be null.
+  static inline bool whole = true;                      // No copy has executed "break" yet.
 
   absl::StatusOr<std::string> Apply(const Change& record) override {
     if (const absl::Status mood = MoodFor(record.data); !mood.ok()) return mood;
+    if (record.data == "break") broken_ = std::exchange(whole, false);
     if (record.data == "time") return absl::StrCat(absl::ToUnixSeconds(record.time));
     if (record.data.starts_with("timers "))
       timers_[record.slot] = std::stoi(std::string(record.data.substr(7)));
@@ -54,8 +57,9 @@ class Moody : public StateMachine {
     return absl::OkStatus();
   }
   Pieces Copy(SlotId slot) override {
-    if (TimersOf(slot) == -3) throw std::invalid_argument("no UTF-8");
+    if (TimersOf(slot) == -3 || broken_) throw std::invalid_argument("no UTF-8");
     return [text = TimersOf(slot) == 0 ? "" : absl::StrCat(TimersOf(slot))]() mutable {
+      if (on_piece) on_piece();
       return std::exchange(text, "");
     };
   }
@@ -74,6 +78,7 @@ class Moody : public StateMachine {
   int TimersOf(SlotId slot) const { return timers_.contains(slot) ? timers_.at(slot) : 0; }
 
   std::map<SlotId, int> timers_;
+  bool broken_ = false;
 };
 
 inline Deployed::Setup WithMoods(const std::function<void(Deployed::Setup&)>& change) {

@@ -22,6 +22,7 @@ SlotDigests CopyComparison::Digests(SlotId first) {
     machine_.Remember(done.status());
     if (!machine_.health().ok()) return {};
     if (*done) {
+      if (!digester.error().ok()) last_error_ = digester.error();
       all.digests.push_back(digester.digest());
     } else {
       long_ = {slot, log_.applied().offset, std::move(digester), false, std::nullopt};
@@ -39,6 +40,7 @@ std::optional<SlotDigests> CopyComparison::GoOn() {
   machine_.Remember(done.status());
   if (!done.ok() || !*done) return std::nullopt;
   long_->done = true;
+  if (!long_->digester.error().ok()) last_error_ = long_->digester.error();
   SlotDigests digest{long_->slot, {long_->digester.digest()}, false, long_->offset};
   CompareLong();
   return digest;
@@ -46,6 +48,8 @@ std::optional<SlotDigests> CopyComparison::GoOn() {
 
 void CopyComparison::Stop() {
   theirs_ = SlotDigests();
+  last_error_ = absl::OkStatus();
+  copied_more_ = false;
   long_.reset();
 }
 
@@ -72,8 +76,11 @@ void CopyComparison::CompareNow() {
     const absl::StatusOr<bool> done = digester.Work(left);
     machine_.Remember(done.status());
     if (!machine_.health().ok()) return;
-    if (!*done || !SlotDigester::Agree(digester.digest(), digest))
+    if (*done || digest == SlotDigester::kUnknown) {
+      Judge(digester, digest, {slot, compare_at_});
+    } else {
       difference_ = {slot, compare_at_};
+    }
     if (++slot.value == kSlotCount) return;
   }
   if (theirs.more)
@@ -82,9 +89,18 @@ void CopyComparison::CompareNow() {
 
 void CopyComparison::CompareLong() {
   if (!long_->done || !long_->theirs) return;
-  if (!SlotDigester::Agree(long_->digester.digest(), *long_->theirs))
-    difference_ = {long_->slot, long_->offset};
+  Judge(long_->digester, *long_->theirs, {long_->slot, long_->offset});
   long_.reset();
+}
+
+// Bad data differs from a bad copy in that this copy fails on it too, after as many bytes.
+void CopyComparison::Judge(const SlotDigester& own, uint64_t leaders, Difference place) {
+  if (own.digest() == leaders) return;
+  if (leaders == SlotDigester::kUnknown) {
+    copied_more_ = true;
+  } else {
+    difference_ = place;
+  }
 }
 
 }  // namespace clusterkit

@@ -37,6 +37,10 @@ class CopyComparison {
     uint64_t offset = 0;
   };
   std::optional<Difference> TakeDifference() { return std::exchange(difference_, std::nullopt); }
+  // At a follower, once: this copy could copy a slot that the leader could not.
+  bool TakeCopiedMore() { return std::exchange(copied_more_, false); }
+  // At the leader: why it last could not.
+  const absl::Status& last_error() const { return last_error_; }
   // The next leader is to replace this copy. Until it begins the data is good for an emergency.
   void Distrust() { distrusted_ = true; }
   bool distrusted() const { return distrusted_; }
@@ -59,6 +63,7 @@ class CopyComparison {
   }
   void CompareNow();
   void CompareLong();
+  void Judge(const SlotDigester& own, uint64_t leaders, Difference place);
   void Stop();
   // The data here is what counts from now on.
   void Trust() {
@@ -73,6 +78,8 @@ class CopyComparison {
   uint64_t compare_at_ = 0;
   std::optional<LongSlot> long_;
   std::optional<Difference> difference_;
+  absl::Status last_error_;
+  bool copied_more_ = false;
   bool distrusted_ = false;
 };
 

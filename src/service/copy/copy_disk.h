@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SRC_SERVICE_COPY_COPY_DISK_H_
 #define CLUSTERKIT_SRC_SERVICE_COPY_COPY_DISK_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -46,13 +47,18 @@ class CopyDisk {
   StateMachine::Wait BeginSync();
   void EndSync(const absl::Status& status);
   // So much waits for the disk that no more changes should come for now.
-  bool backlogged() const { return on_disk_ && unsynced_ + syncing_bytes_ > kMostUnsyncedBytes; }
+  bool backlogged() const { return on_disk_ && unsynced_ + syncing_bytes_ > most_unsynced_; }
+  // The process has so many copies, which share one limit.
+  void ShareBacklog(size_t copies) {
+    most_unsynced_ = std::min(kMostUnsyncedBytes, kMostUnsyncedBytesOfAll / copies);
+  }
 
   void CheckInvariants() const;
 
  private:
   friend class ShardCopy;
   static constexpr size_t kMostUnsyncedBytes = size_t{16} << 20;
+  static constexpr size_t kMostUnsyncedBytesOfAll = size_t{64} << 20;
 
   // Whether the data is on disk shows when the state machine has got a bookmark.
   void OfferBookmarks() { on_disk_ = true; }
@@ -84,6 +90,7 @@ class CopyDisk {
   std::optional<uint64_t> synced_soon_;
   // Bytes of changes, roughly: since the last sync began, and in the sync that is under way.
   size_t unsynced_ = 0, syncing_bytes_ = 0;
+  size_t most_unsynced_ = kMostUnsyncedBytes;
 };
 
 }  // namespace clusterkit

@@ -29,6 +29,7 @@ absl::StatusOr<std::string> MachineCalls::Execute(RecordHeader::Form form,
   return Watched(change.slot, change.data, [&]() -> absl::StatusOr<std::string> {
     if (form == RecordHeader::Form::kQuery)
       return machine_->ReadAt(change.slot, change.data, change.time);
+    ++changes_;
     if (form != RecordHeader::Form::kWake) return machine_->Apply(change);
     CLUSTERKIT_RETURN_IF_ERROR(machine_->Wake(change));
     return std::string();
@@ -45,12 +46,20 @@ absl::StatusOr<absl::Time> MachineCalls::NextWake(SlotId slot) {
   return Watched(slot, kNoRequest, ask);
 }
 
-StateMachine::Pieces MachineCalls::Copy(SlotId slot) {
+MachineCalls::Pieces MachineCalls::Copy(SlotId slot) {
   absl::StatusOr<StateMachine::Pieces> pieces =
       Watched(slot, kNoRequest,
               [&]() -> absl::StatusOr<StateMachine::Pieces> { return machine_->Copy(slot); });
-  if (pieces.ok()) return *std::move(pieces);
-  return [error = pieces.status()]() -> absl::StatusOr<std::string> { return error; };
+  if (pieces.ok()) return {this, slot, *std::move(pieces)};
+  return {this, slot, [error = pieces.status()]() -> absl::StatusOr<std::string> { return error; }};
+}
+
+absl::StatusOr<std::string> MachineCalls::Pieces::Next() {
+  if (!next_) return std::string();
+  absl::StatusOr<std::string> piece =
+      calls_->Watched(slot_, kNoRequest, [this] { return next_(); });
+  if (piece.ok() && piece->empty()) next_ = nullptr;
+  return piece;
 }
 
 absl::Status MachineCalls::Restore(const StateMachine::Change& piece, bool first) {

@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SRC_SERVICE_COPY_MACHINE_CALLS_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -30,9 +31,24 @@ class MachineCalls {
 
   // Apply(), Wake() or Read(), as the form says.
   absl::StatusOr<std::string> Execute(RecordHeader::Form form, const StateMachine::Change& change);
+  uint64_t changes() const { return changes_; }  // The calls of Apply() and Wake() so far.
   bool Frees(const StateMachine::Change& record);
   absl::StatusOr<absl::Time> NextWake(SlotId slot);
-  StateMachine::Pieces Copy(SlotId slot);
+  // The pieces of one Copy(), which must not outlive the MachineCalls.
+  class Pieces {
+   public:
+    absl::StatusOr<std::string> Next();
+
+   private:
+    friend class MachineCalls;
+    Pieces(MachineCalls* calls, SlotId slot, StateMachine::Pieces next)
+        : calls_(calls), slot_(slot), next_(std::move(next)) {}
+
+    MachineCalls* calls_;
+    SlotId slot_;
+    StateMachine::Pieces next_;
+  };
+  Pieces Copy(SlotId slot);
   absl::Status Restore(const StateMachine::Change& piece, bool first);
   StateMachine::Wait Sync(std::string_view bookmark);
   // For the calls that only hand out what the state machine holds.
@@ -56,6 +72,7 @@ class MachineCalls {
   Service::CallWatch* watch_ = nullptr;
   std::function<void()> on_long_;
   std::optional<Slow> slow_;
+  uint64_t changes_ = 0;
 };
 
 }  // namespace clusterkit

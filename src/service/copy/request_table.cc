@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
 #include "service/bytes.h"
 
 namespace clusterkit {
@@ -17,6 +18,11 @@ constexpr size_t kSessionBytes = 200, kAnswerBytes = 48;
 constexpr size_t kTablePieceBytes = 60000;
 
 }  // namespace
+
+void RequestTable::CheckInvariants() const {
+  CLUSTERKIT_CHECK(sessions_.size() == by_use_.size());
+  CLUSTERKIT_CHECK(sessions_.empty() ? bytes_ == 0 : bytes_ >= sessions_.size() * kSessionBytes);
+}
 
 RequestTable::Verdict RequestTable::Judge(SlotId slot, const RequestKey& key) const {
   using Kind = Verdict::Kind;

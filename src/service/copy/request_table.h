@@ -75,6 +75,7 @@ class RequestTable {
   std::optional<SlotId> NextSlot(uint32_t from) const;
   bool Has(SlotId slot) const { return NextSlot(slot.value) == slot; }
   size_t bytes() const { return bytes_; }
+  void CheckInvariants() const;
 
  private:
   using Name = std::pair<uint32_t, uint64_t>;  // A slot and a client.

@@ -57,6 +57,7 @@ void ShardCopy::CheckInvariants() const {
   log_.CheckInvariants();
   snapshot_.CheckInvariants();
   disk_.CheckInvariants();
+  machine_.requests().CheckInvariants();
   CLUSTERKIT_CHECK(!whole_ || (!snapshot_.active() && !snapshot_.clearing()));
 }
 

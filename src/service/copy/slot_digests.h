@@ -11,10 +11,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "base/guarded.h"
-#include "clusterkit/service/state_machine.h"
 #include "clusterkit/slot.h"
 #include "service/copy/failed_calls.h"
+#include "service/copy/machine_calls.h"
 
 namespace clusterkit {
 
@@ -34,16 +33,20 @@ struct SlotDigests {
 // what nobody has forged.
 class SlotDigester {
  public:
-  explicit SlotDigester(StateMachine::Pieces pieces) : pieces_(std::move(pieces)) {}
+  static constexpr uint64_t kUnknown = 0;
+
+  explicit SlotDigester(MachineCalls::Pieces pieces) : pieces_(std::move(pieces)) {}
 
   // Goes on, and takes what that was from `bytes`. True: done.
   absl::StatusOr<bool> Work(size_t& bytes) {
     while (bytes > 0) {
       if (done_ == piece_.size()) {
-        absl::StatusOr<std::string> next = Guarded(pieces_);
-        // Each successor would fail on the same data.
-        if (!next.ok() && FailedCalls::BlamesRequest(next.status()))
+        absl::StatusOr<std::string> next = pieces_.Next();
+        // Each successor may fail on the same data.
+        if (!next.ok() && FailedCalls::BlamesRequest(next.status())) {
+          error_ = next.status();
           return digest_ = kUnknown, true;
+        }
         if (!next.ok()) return next.status();
         if (next->empty()) return true;
         piece_ = *std::move(next);
@@ -58,14 +61,11 @@ class SlotDigester {
     return false;
   }
   uint64_t digest() const { return digest_; }
-  static bool Agree(uint64_t own, uint64_t leaders) {
-    return own == leaders || leaders == kUnknown;
-  }
+  const absl::Status& error() const { return error_; }  // That has made the digest kUnknown.
 
  private:
-  static constexpr uint64_t kUnknown = 0;
-
-  StateMachine::Pieces pieces_;
+  MachineCalls::Pieces pieces_;
+  absl::Status error_;
   std::string piece_;
   size_t done_ = 0;
   uint64_t digest_ = 0xcbf29ce484222325;

@@ -10,13 +10,12 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "base/guarded.h"
-#include "clusterkit/service/state_machine.h"
+#include "service/copy/machine_calls.h"
 #include "service/copy/record.h"
 
 namespace clusterkit {
 
-// Of a piece that travels as one entry: in a move, or from a backup.
+// In a move or a restore, each piece travels as one log entry, and may be this long.
 inline constexpr size_t kMostPieceBytes = size_t{8} << 20;
 
 struct SlotPiece {
@@ -28,25 +27,22 @@ struct SlotPiece {
   }
 };
 
-// The pieces of the state machine come first, so that it sees nothing of the others.
+// The pieces of the state machine come first, so that it sees none of the request table.
 class SlotPieces {
  public:
-  SlotPieces(StateMachine::Pieces data, std::vector<std::string> requests)
+  SlotPieces(MachineCalls::Pieces data, std::vector<std::string> requests)
       : data_(std::move(data)), requests_(std::move(requests)) {}
 
   absl::StatusOr<SlotPiece> Next() {
-    if (data_) {
-      absl::StatusOr<std::string> piece = Guarded(data_);
-      if (!piece.ok()) return piece.status();
-      if (!piece->empty()) return SlotPiece{*std::move(piece)};
-      data_ = nullptr;
-    }
+    absl::StatusOr<std::string> piece = data_.Next();
+    if (!piece.ok()) return piece.status();
+    if (!piece->empty()) return SlotPiece{*std::move(piece)};
     if (given_ == requests_.size()) return SlotPiece();
     return SlotPiece{std::move(requests_[given_++]), /*of_requests=*/true};
   }
 
  private:
-  StateMachine::Pieces data_;
+  MachineCalls::Pieces data_;
   std::vector<std::string> requests_;
   size_t given_ = 0;
 };

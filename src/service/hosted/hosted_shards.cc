@@ -89,6 +89,7 @@ void HostedShards::Tick(bool /*left*/) {
     if (measures) replica->Measure();
     replica->service().Tick();
   }
+  ProbeIfIdle();
   Update();
   RetryHeld();
   // A process whose data is of no use falls silent, and is replaced.
@@ -187,6 +188,19 @@ void HostedShards::OnDiskFree() {
   for (const auto& [shard, replica] : replicas_) replica->service().OnDiskFree();
 }
 
+void HostedShards::ProbeIfIdle() {
+  if (context_.options().placement.slow_after == absl::InfiniteDuration()) return;
+  IdleProbe::Writes writes;
+  std::vector<ShardService*> led;
+  for (const auto& [shard, replica] : replicas_) {
+    ShardService& service = replica->service();
+    (service.leads() ? writes.led : writes.followed) += service.writes();
+    if (service.leads()) led.push_back(&service);
+  }
+  if (probe_.IsDue(writes, context_.Now()) && !led.empty())
+    led[probe_.NextOf(led.size())]->WriteEmptyEntry();
+}
+
 void HostedShards::Report() {
   std::vector<record::ReplicaReport> reports;
   reports.reserve(replicas_.size());
@@ -235,7 +249,7 @@ void HostedShards::Submit(Request&& request, Instant now) {
              held_.bytes() + request.data.size() > request.ShareOf(options.max_waiting_bytes)) {
     replies_.Add(request.done, {Outcome::Kind::kRefused, context_.TooManyWait(), {}});
   } else {
-    request.until = now + options.patience;
+    request.BeginWait(now, options.patience);
     held_.Add(std::move(request));
   }
   replies_.Deliver();

@@ -1,5 +1,6 @@
 #include "service/hosted/joint_batches.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <memory>
 #include <utility>
@@ -16,7 +17,14 @@ void JointBatches::Add(std::weak_ptr<ShardService> shard) {
 }
 
 void JointBatches::Run() {
-  const std::vector<std::weak_ptr<ShardService>> shards = std::exchange(due_, {});
+  std::vector<std::weak_ptr<ShardService>> shards = std::exchange(due_, {});
+  const bool crowded = pass_.Over(context_.Now());
+  if (crowded) {
+    std::ranges::stable_sort(shards, {}, [](const std::weak_ptr<ShardService>& shard) {
+      return shard.expired() ? Instant::InfiniteFuture() : shard.lock()->last_turn();
+    });
+  }
+  pass_.End();
   const auto for_each = [&shards](void (ShardService::*step)()) {
     for (const std::weak_ptr<ShardService>& shard : shards) {
       if (ShardService* service = shard.lock().get()) (service->*step)();
@@ -24,9 +32,12 @@ void JointBatches::Run() {
   };
   links_.SendAfter([&] {
     for_each(&ShardService::BeginBatch);
+    if (const auto first = shards.front().lock(); crowded && first) first->SeizeTurn();
     if (parallel_) Execute(shards);
     for_each(&ShardService::EndBatch);
   });
+  // After a long batch, ticks and new requests leave the turns to the shards that have waited.
+  if (!pass_.Over(context_.Now())) pass_.End();
   StartSyncs();
   for_each(&ShardService::Answer);
 }

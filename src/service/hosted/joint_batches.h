@@ -37,6 +37,7 @@ class JointBatches {
   // The shard takes part in the next batch, unless it ends before.
   void Add(std::weak_ptr<ShardService> shard);
   bool parallel() const { return parallel_; }
+  LoopPass& pass() { return pass_; }
 
   // As Service::Ports::run_aside, for a sync that begins within a batch.
   void AwaitDisk(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then);
@@ -57,6 +58,7 @@ class JointBatches {
   const bool parallel_, share_syncs_;
   const std::function<void()> on_disk_free_;
   std::vector<std::weak_ptr<ShardService>> due_;
+  LoopPass pass_;
   std::vector<Sync> syncs_;  // Of the running batch.
   bool disk_busy_ = false;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -67,6 +67,10 @@ class SlotDepartures {
   // Whether slots that were handed off wait for a living target that has said nothing since the
   // last call.
   bool TakeStandstill(const ShardAssignment& assigned, Instant now);
+  void CheckInvariants() const {
+    streams_.CheckInvariants();
+    recalls_.CheckInvariants();
+  }
 
  private:
   using Peer = MoveTargets::Peer;

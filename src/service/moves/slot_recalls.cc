@@ -3,6 +3,8 @@
 #include <optional>
 #include <utility>
 
+#include "base/check.h"
+
 namespace clusterkit {
 
 SlotSet SlotRecalls::TakeBack(const ShardAssignment& assigned) {
@@ -14,6 +16,13 @@ SlotSet SlotRecalls::TakeBack(const ShardAssignment& assigned) {
     back.Add(slot);
   }
   return back;
+}
+
+void SlotRecalls::CheckInvariants() const {
+  for (const auto& [slot, recall] : recalls_) {
+    CLUSTERKIT_CHECK(recall.round <= rounds_);
+    CLUSTERKIT_CHECK(recall.round > 0 || recall.asked.empty());
+  }
 }
 
 void SlotRecalls::AskAnew(Recall& recall) {

@@ -29,6 +29,7 @@ class SlotRecalls {
   SlotSet TakeBack(const ShardAssignment& assigned);
   void Ask(const ShardAssignment& assigned, Instant now);
   void OnAnswer(const ShardId& shard, const HasMessage& has);
+  void CheckInvariants() const;
 
  private:
   // A slot that may be on no living shard.

@@ -39,11 +39,13 @@ class CopyFeed {
     std::optional<CopyMessage> message;  // Empty: hang up.
   };
 
+  static constexpr size_t kMostDeferredBytes = size_t{256} << 20;  // For all shards of a process.
+
   // `copy` outlives this, and leads in `term`. A link that confirms nothing for `patience` is given
   // up. A replica keeps the records of a slot in memory while that slot arrives; beyond
   // `most_deferred_bytes` writes to the slot wait.
   CopyFeed(ShardCopy* copy, Epoch term, absl::Duration patience,
-           size_t most_deferred_bytes = size_t{256} << 20)
+           size_t most_deferred_bytes = kMostDeferredBytes)
       : copy_(copy), term_(term), patience_(patience), most_deferred_bytes_(most_deferred_bytes) {}
 
   Epoch term() const { return term_; }

@@ -60,6 +60,7 @@ void FollowerRole::Tick() {
 void FollowerRole::OnLinkUp() {
   CLUSTERKIT_CHECK(upstream_);
   time_due_ = true;
+  copy_.comparison().TakeCopiedMore();  // That was about an earlier leader.
   links_.Send(upstream_->link, upstream_->intake.Request(context_.Assignment()->self.id));
 }
 
@@ -135,6 +136,7 @@ void FollowerRole::Confirm() {
   confirmed_term_ = confirm.term;
   confirm.low_on_space = context_.process().low_on_space;
   confirm.held = context_.WasJustHeld();
+  confirm.copied_more = copy_.comparison().TakeCopiedMore();
   if (std::exchange(time_due_, false)) confirm.time = MicrosOf(context_.OwnWallTime());
   confirm.probe = reads_.BeginProbe();
   confirm_due_ = confirm_due_ && confirm.probe != 0;  // A probe does not wait for the sync.

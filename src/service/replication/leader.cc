@@ -18,7 +18,8 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
       replies_(replies),
       copy_(copy),
       trust_(trust),
-      feed_(&copy, term, context.silence()),
+      feed_(&copy, term, context.silence(),
+            CopyFeed::kMostDeferredBytes / context.process().copies),
       moves_(
           &copy, [&links] { return links.NewId(); }, context.node().options().min_copies,
           context.node().options().CopyTimeout()) {
@@ -71,6 +72,7 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
   if (auto& holdups = context_.process().holdups; holdups && confirm.held)
     holdups->Excuse(record::ReplicaAt(*replica, context_.Assignment()->self.shard), now);
   copy_.machine().Remember(copy_.machine().failed().Judge(confirm.succeeded));
+  if (confirm.copied_more) copy_.machine().Remember(copy_.comparison().last_error());
 }
 
 void Leader::Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned) {
@@ -100,7 +102,7 @@ void Leader::Tick(const ShardAssignment& assigned) {
   }
   if (const auto uncopied = copy_.machine().TakeUncopied())
     notices_.NoteFailure(uncopied->first, "Copy", uncopied->second);
-  moves_.departures.streams().CheckInvariants();
+  moves_.departures.CheckInvariants();
   notices_.Tell(commits_ ? commit_index_ : UINT64_MAX, now);
   WatchWaiters(assigned, now);
   const uint64_t time = clock_.Time(assigned, now);

@@ -34,12 +34,12 @@ struct WriteBody {
     out.Number(message.taken);
     out.Number(message.copy);
     out.At({message.term, message.offset});
-    const bool longest = message.held || message.probe != 0;
+    const bool longest = message.held || message.copied_more || message.probe != 0;
     if (message.succeeded == 0 && !message.low_on_space && message.time == 0 && !longest) return;
     out.Number(message.succeeded);
     out.Number(message.low_on_space ? 1 : 0);
     out.Number(message.time);
-    if (longest) out.Number(message.held ? 1 : 0);
+    if (longest) out.Number((message.held ? 1 : 0) | (message.copied_more ? 2 : 0));
     if (message.probe != 0) out.Number(message.probe);
   }
   void operator()(const ResumeMessage& message) const {
@@ -149,7 +149,9 @@ void Read(BytesReader& in, ConfirmMessage& message) {
   message.succeeded = in.Number();
   message.low_on_space = in.Number() != 0;
   message.time = in.Number(kLatestTime);
-  message.held = !in.rest().empty() && in.Number() != 0;
+  const uint64_t flags = in.rest().empty() ? 0 : in.Number();
+  message.held = (flags & 1) != 0;
+  message.copied_more = (flags & 2) != 0;
   if (!in.rest().empty()) message.probe = in.Number();
 }
 void Read(BytesReader& in, ResumeMessage& message) {

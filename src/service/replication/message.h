@@ -58,6 +58,7 @@ struct ConfirmMessage {
   bool low_on_space = false;
   uint64_t time = 0;  // Of the sender's own wall clock. Zero: not told.
   bool held = false;  // A call of a state machine has just held the sender's process.
+  bool copied_more = false;  // The sender could copy a slot that the leader could not.
   uint64_t probe = 0;  // Not zero: a number that the leader is to send back. See ReplicaReads.
   friend bool operator==(const ConfirmMessage&, const ConfirmMessage&) = default;
 };

@@ -95,6 +95,7 @@ void ShardReplica::Tick() {
   const size_t copies = context_.process().copies;
   copy_.log().SetLimit(context_.options().max_log_bytes / copies);
   copy_.machine().LimitRequests(context_.options().max_remembered_bytes / copies);
+  copy_.disk().ShareBacklog(copies);
   // A node whose data is of no use falls silent, and is replaced.
   if (copy_.health().ok()) context_.control().ReportHostAlive();
   const absl::Time time =
@@ -142,7 +143,6 @@ std::shared_ptr<const ShardAssignment> ShardReplica::Advance() {
 }
 
 void ShardReplica::Work() {
-  if (!HasWork()) return;
   const Turn turn = context_.NewTurn();
   copy_.GoOnClearing(turn);
   if (follower() != nullptr) follower()->Work(turn);

@@ -1,5 +1,6 @@
 #include "service/replication/shard_service.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <utility>
@@ -9,6 +10,12 @@
 #include "service/hosted/joint_batches.h"
 
 namespace clusterkit {
+
+ShardService::ShardService(ServiceContext& context, StateMachine* machine, JointBatches* joint)
+    : context_(context),
+      joint_(joint),
+      shard_(context_, links_, replies_, machine),
+      turn_(joint != nullptr ? &joint->pass() : nullptr) {}
 
 absl::Status ShardService::Start(Node* node, ShardControl* control,
                                  const std::optional<Endpoint>& listen) {
@@ -44,15 +51,27 @@ void ShardService::FailRequests(const char* why) {
 }
 
 void ShardService::Submit(Request&& request, Instant now) {
-  const bool leads = shard_.leader() != nullptr;
-  if (joint_ != nullptr && joint_->parallel() && (leads || requests_.has_gathered())) {
+  if (joint_ != nullptr && joint_->parallel() && (leads() || requests_.has_gathered())) {
     requests_.Gather(std::move(request), now);
   } else {
     requests_.Submit(std::move(request), now);
   }
-  if (!scheduled_ && (leads || WantsProbe() || requests_.awaits_turn())) ScheduleBatch();
-  if (leads && joint_ == nullptr) shard_.leader()->SendEarly();
+  if (!scheduled_ && (leads() || WantsProbe() || requests_.awaits_turn())) ScheduleBatch();
+  if (leads() && joint_ == nullptr) shard_.leader()->SendEarly();
   replies_.Deliver();
+}
+
+void ShardService::WriteEmptyEntry() {
+  ShardCopy& copy = shard_.copy();
+  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
+  // An entry that waits for a silent replica holds reads up, so a replica must be to spare.
+  const int needed = std::max(assigned->MinCopies(context_.node().options()), 2);
+  const bool commits = assigned->copies->state == ShardCopies::State::kReady &&
+                       std::ssize(assigned->copies->must_have) > needed &&
+                       shard_.leader()->commit_index() == copy.log().end().offset;
+  if (!commits || shard_.paused() || !copy.health().ok()) return;
+  copy.Write(Record::Kind::kTerm, {}, "");
+  ScheduleBatch();
 }
 
 void ShardService::OnMessage(LinkId link, CopyMessage message, size_t bytes) {
@@ -107,6 +126,7 @@ bool ShardService::MustExecute() {
 }
 
 void ShardService::Execute() {
+  if (!turn_.Take(context_.Now())) return;
   requests_.ExecuteGathered();
   FollowerRole* follower = shard_.follower();
   if (follower != nullptr && follower->HasWork()) follower->TakeIn(context_.NewTurn());
@@ -114,7 +134,7 @@ void ShardService::Execute() {
 
 void ShardService::EndBatch() {
   ShardCopy& copy = shard_.copy();
-  shard_.Work();
+  if (shard_.HasWork() && turn_.Take(context_.Now())) shard_.Work();
   const uint64_t kept = copy.disk().kept();
   // The sync that Advance() asks for begins right below, and needs no batch of its own.
   const bool posted = std::exchange(scheduled_, true);

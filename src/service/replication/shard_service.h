@@ -25,8 +25,7 @@ class JointBatches;
 class ShardService final : public PeerLinks::Receiver {
  public:
   // All arguments must outlive this object. Without `joint` the shard runs its batches itself.
-  ShardService(ServiceContext& context, StateMachine* machine, JointBatches* joint = nullptr)
-      : context_(context), joint_(joint), shard_(context_, links_, replies_, machine) {}
+  ShardService(ServiceContext& context, StateMachine* machine, JointBatches* joint = nullptr);
 
   // Starts the context, too. The errors of Service::Start. Without `listen` the caller passes on to
   // links() what the transport says.
@@ -50,6 +49,10 @@ class ShardService final : public PeerLinks::Receiver {
   }
   void Report() { shard_.Report(); }
   bool has_data() { return shard_.copy().whole(); }
+  bool leads() const { return shard_.leader() != nullptr; }
+  uint64_t writes() { return shard_.copy().machine().calls().changes(); }
+  // Gives LagWatch an entry to time, unless one is under way. REQUIRES: leads().
+  void WriteEmptyEntry();
   const Traffic& traffic() const { return replies_.traffic(); }
   Service::Status status() const;
 
@@ -58,7 +61,10 @@ class ShardService final : public PeerLinks::Receiver {
   void OnMessage(LinkId link, CopyMessage message, size_t bytes) override;
 
   // --- For JointBatches: the four steps of a batch -----------------------------------------------
+  Instant last_turn() const { return turn_.taken_at(); }
   void BeginBatch();
+  // The shard gets a turn in this batch, whatever the others take.
+  void SeizeTurn() { turn_.Seize(context_.Now()); }
   // This step may be left out. It executes requests or entries, runs no callback, and changes
   // nothing outside this shard. So it may run on another thread while the loop's thread waits.
   void Execute();
@@ -99,7 +105,8 @@ class ShardService final : public PeerLinks::Receiver {
   PeerLinks links_{context_, *this};
   Replies replies_{context_};
   ShardReplica shard_;
-  RequestQueue requests_{context_, shard_, replies_};
+  ShardTurn turn_;
+  RequestQueue requests_{context_, shard_, replies_, turn_};
   MoveCommands moves_{context_, links_, shard_};
 
   // The version of the assignment, and whether writes were executed, when held requests were last

@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SRC_SERVICE_REQUESTS_REQUEST_H_
 #define CLUSTERKIT_SRC_SERVICE_REQUESTS_REQUEST_H_
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -58,12 +59,15 @@ struct Request {
     return As<WaitingRead>() != nullptr ? limit - limit / 2 : limit;
   }
 
+  // A request that has waited for its shard does not get its patience anew there.
+  void BeginWait(Instant now, absl::Duration patience) { until = std::min(until, now + patience); }
+
   bool write;
   SlotId slot;
   std::string data;
   Safety safety;
   Callback done;
-  Instant until;
+  Instant until = Instant::InfiniteFuture();
   // Of Service::WriteOnce, and where Receipt::use_since goes. `done` owns that place.
   RequestKey id = {};
   std::optional<absl::Time>* use_since = nullptr;

@@ -44,10 +44,11 @@ void RequestQueue::ExecuteGathered() {
 }
 
 void RequestQueue::Submit(Request&& request, Instant now) {
-  request.until = now + context_.options().patience;
+  request.BeginWait(now, context_.options().patience);
   // A program may make any number of fast requests in one go.
   if (awaits_turn_ && request.safety == Safety::kFast && IsFull(request)) {
     EndTurn();
+    turn_.Seize(now);
     RetryHeld();
   }
   const bool full = IsFull(request);
@@ -66,7 +67,7 @@ void RequestQueue::Submit(Request&& request, Instant now) {
 }
 
 bool RequestQueue::HasTurn(Instant now) {
-  awaits_turn_ = awaits_turn_ || (turn_ends_ && now >= *turn_ends_);
+  awaits_turn_ = awaits_turn_ || !turn_.Take(now) || (turn_ends_ && now >= *turn_ends_);
   return !awaits_turn_;
 }
 

@@ -18,8 +18,9 @@ namespace clusterkit {
 class RequestQueue {
  public:
   // All arguments must outlive this object.
-  RequestQueue(const ServiceContext& context, ShardReplica& shard, Replies& replies)
-      : context_(context), shard_(shard), replies_(replies) {}
+  RequestQueue(const ServiceContext& context, ShardReplica& shard, Replies& replies,
+               ShardTurn& turn)
+      : context_(context), shard_(shard), replies_(replies), turn_(turn) {}
 
   ~RequestQueue() { context_.process().waiting_bytes -= shared_bytes_; }
 
@@ -39,7 +40,10 @@ class RequestQueue {
   // Requests are executed for Turn::kForRequests at a time, so that many slow ones keep the loop
   // from neither its peers nor other shards. The others are held for the next turn.
   bool awaits_turn() const { return awaits_turn_; }
-  void EndTurn() { turn_ends_.reset(); }
+  void EndTurn() {
+    turn_ends_.reset();
+    turn_.End();
+  }
   size_t held() const { return held_.size() + gathered_.size(); }
 
  private:
@@ -55,6 +59,7 @@ class RequestQueue {
   const ServiceContext& context_;
   ShardReplica& shard_;
   Replies& replies_;
+  ShardTurn& turn_;
   std::shared_ptr<const ShardAssignment> assigned_;  // Of the last request.
   std::vector<Request> gathered_;                    // Later than all that are held.
   size_t gathered_bytes_ = 0;

@@ -1,0 +1,47 @@
+// When a node whose own shards are idle has to compare their copies all the same.
+
+#ifndef CLUSTERKIT_SRC_SERVICE_HOSTED_IDLE_PROBE_H_
+#define CLUSTERKIT_SRC_SERVICE_HOSTED_IDLE_PROBE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+#include "absl/time/time.h"
+#include "clusterkit/time.h"
+
+namespace clusterkit {
+
+// Only primaries compare copies, and a primary that pauses or has slow links finds no fault with
+// itself. If it leads all shards that are written, the other nodes need entries of their own to
+// notice it. So they write an empty entry at each tick in which they have followed a write. An idle
+// cluster stays idle. A read of the probed shard may have to wait for that entry's commit.
+//
+// Thread-compatible.
+class IdleProbe {
+ public:
+  // How many writes the copies of this node have executed so far, by their present roles.
+  struct Writes {
+    uint64_t led = 0, followed = 0;
+  };
+
+  // Call it at each tick.
+  bool IsDue(Writes writes, Instant now) {
+    const Writes before = std::exchange(writes_, writes);
+    if (writes.led != before.led) led_at_ = now;
+    return writes.followed != before.followed && now - led_at_ >= kIdleAfter;
+  }
+  // The shards take turns, because each may have its copies at other nodes.
+  size_t NextOf(size_t shards) { return probes_++ % shards; }
+
+ private:
+  static constexpr absl::Duration kIdleAfter = absl::Seconds(1);
+
+  Writes writes_;
+  Instant led_at_ = Instant::InfinitePast();
+  size_t probes_ = 0;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVICE_HOSTED_IDLE_PROBE_H_
