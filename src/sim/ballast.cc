@@ -36,6 +36,11 @@ std::optional<std::pair<uint64_t, uint64_t>> Unmarked(std::string_view text,
 
 std::string WithBallast::Record(uint64_t bytes, uint64_t salt) { return Marked(bytes, salt); }
 
+bool WithBallast::AddsOneByte(std::string_view record) {
+  const auto added = Unmarked(record);
+  return added && added->first == 1 && added->second < UINT64_MAX - 1;
+}
+
 absl::StatusOr<std::string> WithBallast::Apply(const Change& record) {
   const auto added = Unmarked(record.data);
   if (!added) return machine_->Apply(record);

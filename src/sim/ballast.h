@@ -25,6 +25,7 @@ class WithBallast : public StateMachine {
   // A record that makes its slot `bytes` larger. `salt` tells it from other records. The answer is
   // the size of the slot's ballast, also if the record is given as a query.
   static std::string Record(uint64_t bytes, uint64_t salt);
+  static bool AddsOneByte(std::string_view record);
   // A record or query that each copy fails with InvalidArgument, and this message.
   static std::string BadRequest() { return Record(0, UINT64_MAX); }
   static constexpr char kBadRequest[] = "a bad request";

@@ -68,6 +68,7 @@ class Deployment {
   std::vector<std::string> left_out;
   // Gives each process its handlers, before it starts. May be null.
   std::function<Ownership(const Name&)> make_handlers;
+  std::function<void(const Name&, const Committed&)> on_committed;  // Likewise.
 
   Rng rng;
 

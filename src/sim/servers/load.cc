@@ -99,6 +99,7 @@ void Load::CallCount(SlotId slot, bool write, const Done& done) {
   const Start start = StartOf(slot);
   if (write) ++counts_[slot].most;
   const size_t client = rng_.Below(kClients);
+  if (write && all_reads_ && think_ && backlog_ == 0) ReadAmidWrite(slot);
   Call(
       {slot, write, false, WithBallast::Record(1, calls_)},
       [this, slot, write, start, client, done](const ClientCore::Result& result) {

@@ -31,7 +31,8 @@ class Load {
     uint64_t most = 0;   // So many additions were begun.
     std::set<uint64_t> answers = {};
     std::map<Instant, uint64_t> least_since = {};
-    std::array<uint64_t, kClients> heard = {};  // The greatest value, by client.
+    std::array<uint64_t, kClients> heard = {};    // The greatest value, by client.
+    std::map<uint64_t, uint64_t> committed = {};  // The token that on_committed told, by value.
   };
   using Counts = std::map<SlotId, Count>;
 
@@ -46,8 +47,10 @@ class Load {
   void ReadFast() { inner_safety_ = Safety::kFast; }
   // Clients also wait for changes of the counts, read them at replicas, and read them in pages.
   void UseAllReads() { all_reads_ = true; }
-  // Adds to the first and the last slot of each run of slots in the record, or reads the slots that
-  // have a count.
+  // Checks what ServiceOptions::on_committed tells at that machine.
+  void OnCommitted(const Name& name, const Committed& write);
+  // Adds to the first and the last slot of each run of slots in the metadata, or reads the slots
+  // that have a count.
   void WriteToAllShards();
   void ReadAllCounts();
   void ReadAllSlots();
@@ -98,6 +101,7 @@ class Load {
   // load_reads.cc
   void Hear(size_t client, SlotId slot, const std::string& answer);
   void ReadAround(size_t client, SlotId slot);
+  void ReadAmidWrite(SlotId slot);
   void Wait(size_t client, SlotId slot);
   std::optional<SlotId> OverdueWaiter() const;
   void ReadAtReplica(size_t client, SlotId slot, int times);
@@ -111,7 +115,7 @@ class Load {
   std::vector<std::unique_ptr<SimulatedClient>> clients_;
   std::optional<absl::Duration> think_;
   int callers_ = 0, backlog_ = 0;
-  bool full_disks_ = false, all_reads_ = false;
+  bool full_disks_ = false, all_reads_ = false, has_read_all_ = false;
   std::map<uint64_t, std::pair<SlotId, uint64_t>> waiters_;  // With the count that they know.
   Safety inner_safety_ = Safety::kSafe;
   std::map<uint64_t, std::pair<Instant, SlotId>> open_;  // In the order of their beginning.

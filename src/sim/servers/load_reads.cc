@@ -1,8 +1,9 @@
-// Reads that wait, reads at replicas and pages, each with the check of its promise.
+// Reads that wait, reads at replicas, pages and on_committed, each with the check of its promise.
 
 #include <algorithm>
 #include <iterator>
 #include <string>
+#include <utility>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -23,6 +24,38 @@ void Load::ReadAround(size_t client, SlotId slot) {
   if (rng_.Chance(500)) ReadAtReplica(rng_.Below(kClients), slot, /*times=*/3);
   if (rng_.Chance(300)) ReadAtReplica(client, DrawSlot(), /*times=*/1);
   if (rng_.Chance(20)) ReadPages(DrawSlot(), /*pages=*/2);
+  if (rng_.Chance(5) && !std::exchange(has_read_all_, true)) ReadPages(SlotId{0}, kSlotCount);
+}
+
+// A replica has the write long before its commit if another replica stands still.
+void Load::ReadAmidWrite(SlotId slot) {
+  if (!rng_.Chance(300)) return;
+  all_.After(rng_.Between({}, absl::Milliseconds(100)), [this, slot] {
+    if (think_) ReadAtReplica(rng_.Below(kClients), slot, /*times=*/1);
+  });
+}
+
+// The value counts as known, so later reads show it if the write was not committed.
+void Load::OnCommitted(const Name& name, const Committed& write) {
+  const SlotId slot = write.slot;
+  uint64_t value = 0;
+  if (!WithBallast::AddsOneByte(write.record) ||
+      !absl::SimpleAtoi(std::string(write.answer), &value) || filled_.Contains(slot) ||
+      given_up_.Contains(slot))
+    return;
+  Counts::mapped_type& count = counts_[slot];
+  count.least = std::max(count.least, value);
+  const auto fail = [&](const char* rule, const char* what) {
+    violations_.push_back({rule, absl::StrCat("slot ", slot.value, ", count ", value, ": ", what)});
+  };
+  const auto [told, first] = count.committed.emplace(value, write.token);
+  if (!first) fail("commits-are-told", "on_committed tells of it twice");
+  if ((told != count.committed.begin() && std::prev(told)->second > write.token) ||
+      (std::next(told) != count.committed.end() && std::next(told)->second < write.token))
+    fail("commits-are-told", "a later write has a smaller token");
+  // A replaced leader may commit a write after its successor has.
+  if (std::ranges::max(count.heard) >= value && record_.Leads(name, slot))
+    fail("reads-are-committed", "a client has read it before its commit");
 }
 
 // Counts only grow, so each change lasts. OverdueWaiter() finds a read that has missed one.

@@ -34,6 +34,14 @@ NodeId RecordWatch::HolderOf(const NodeId& member, const record::Row& row,
   return content.IsHosted(row.primary) ? record::ReplicaAt(member, row.shard) : member;
 }
 
+bool RecordWatch::Leads(const Name& name, SlotId slot) const {
+  return newest_ != nullptr &&
+         std::ranges::any_of(newest_->content->rows, [&](const record::Row& row) {
+           return row.slots.Contains(slot) &&
+                  HolderOf(row.primary, row, *newest_->content) == all_.cluster.IdOf(name);
+         });
+}
+
 void RecordWatch::Look(const Name& name) {
   if (!all_.cluster.Running(name)) return;
   const std::shared_ptr<const ClusterView> view = all_.cluster.node(name).view();

@@ -1,4 +1,4 @@
-// Follows the record of a deployment, and checks the rules that no single node can see.
+// Follows the metadata of a deployment, and checks the rules that no single node can see.
 
 #ifndef CLUSTERKIT_SRC_SIM_SERVERS_RECORD_WATCH_H_
 #define CLUSTERKIT_SRC_SIM_SERVERS_RECORD_WATCH_H_
@@ -37,6 +37,8 @@ class RecordWatch {
   // The node that holds a copy of the row: the host of a hosted replica, and else `member` itself.
   static NodeId HolderOf(const NodeId& member, const record::Row& row,
                          const record::Content& content);
+  // Whether the newest version has the slot's primary on this machine.
+  bool Leads(const Name& name, SlotId slot) const;
   // Empty if no node that runs takes itself for the controller.
   Name Controller() const;
   // All machines have lost their disks, so another cluster may be founded.

@@ -1,6 +1,7 @@
 // One run of servers: any faults, then a healed majority, then the checks of all that has happened.
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <set>
 #include <string>
@@ -64,6 +65,9 @@ ServerRun::ServerRun(ServerSetup setup, SimulatedService service, bool trace)
   faults_.on_full_disk = [this] { load_.ExpectFullDisks(); };
   if (setup_.fast_reads) load_.ReadFast();
   if (setup_.all_reads) load_.UseAllReads();
+  // Founders answer writes before they have a token, and tell of those later.
+  if (setup_.all_reads && !setup_.founders)
+    all_.on_committed = std::bind_front(&Load::OnCommitted, &load_);
 }
 
 std::vector<Name> ServerRun::SeedsOfClients() const {

@@ -1,5 +1,6 @@
 #include "sim/servers/server.h"
 
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -33,6 +34,7 @@ absl::StatusOr<ServerData> SimulatedServer::OpenData() {
   const Ownership handlers = all_.make_handlers ? all_.make_handlers(name_) : Ownership();
   if (options_.node.group) return ServerData{.group = handlers};
   if (all_.make_handlers) options_.service.grants = handlers.grants;
+  if (all_.on_committed) options_.service.on_committed = std::bind_front(all_.on_committed, name_);
   Volume& volume = site_.volume;
   if (site_.has_room) return ServerData::Open(volume, *volume.Stored(), !options_.seeds.empty());
   ServerData data;
