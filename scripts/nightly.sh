@@ -2,7 +2,8 @@
 # What takes too long for every change: fuzzing, simulations of seeds that nobody has run yet, all
 # planted mistakes, all searches of the models, the linters without their cache, shared libraries
 # and packages, upgrades from each release, and with sanitizers all tests and a cluster of kvserver
-# under load and faults; then safe writes while servers are killed, hung and cut off.
+# under load and faults; then safe writes while servers are killed, hung and cut off, clusters with
+# Valkey, and builds with clang and with the newest compiler and libraries.
 #
 #   scripts/nightly.sh [seconds for each fuzz target, 600] [seeds, 20000] [minutes of soak, 30]
 #
@@ -16,7 +17,7 @@ cd "$(dirname "$0")/.."
 seconds=${1:-600} seeds=${2:-20000} minutes=${3:-30}
 if [[ ! $seconds =~ ^[1-9][0-9]*$ || ! $seeds =~ ^[1-9][0-9]*$ ||
       ! $minutes =~ ^[1-9][0-9]*$ ]]; then
-  sed -n '2,11s/^# \{0,1\}//p' "$0" >&2
+  sed -n '2,12s/^# \{0,1\}//p' "$0" >&2
   exit 2
 fi
 
@@ -72,7 +73,7 @@ stage "linters, without their cache" \
 stage "planted mistakes" logged mutants scripts/mutants.sh
 stage "models" logged models verification/run.sh --all
 stage "shared libraries: build, exports, packages, consumers" packages
-stage "upgrades from each release, node by node" logged upgrade tests/released/upgrade.sh
+stage "upgrades from each release, node by node" logged releases tests/released/upgrade.sh
 
 stage "the threaded parts with TSan" scripts/test.sh --tsan
 stage "all tests with ASan+UBSan" scripts/test.sh --asan
