@@ -73,7 +73,9 @@ class Turn {
 // Admits() may be called on several threads at once.
 class LoopPass {
  public:
-  static constexpr absl::Duration kLength = absl::Milliseconds(100);
+  // Far below ServiceContext::LongestCall(), and above the quick turns of hundreds of shards, whose
+  // copies would seem late if they were put off.
+  static constexpr absl::Duration kLength = absl::Seconds(1);
 
   // The first call begins the pass.
   bool Admits(Instant now) {

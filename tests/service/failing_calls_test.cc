@@ -152,7 +152,10 @@ TEST_CASE("each piece of a copy is watched like a call") {
 }
 
 TEST_CASE("slow requests for many shards hold the loop one at a time, and the shards take turns") {
-  MoodyNodes nodes([](auto& setup) { setup.service.placement.shards = 12; });
+  MoodyNodes nodes([](auto& setup) {
+    setup.service.placement.shards = 12;
+    setup.node.node_timeout = Seconds(15);
+  });
   const Name leader = nodes.Leader();
   std::vector<SlotId> slots;
   for (const ServiceReport::Shard& shard : nodes.service(leader).Report().shards) {
@@ -164,7 +167,7 @@ TEST_CASE("slow requests for many shards hold the loop one at a time, and the sh
     if (executed == 6) return absl::OkStatus();  // The followers come later.
     most_at_once = std::max(most_at_once, ++at_once);
     nodes.cluster.After(leader, absl::ZeroDuration(), [&] { at_once = 0; });
-    nodes.cluster.SetClock(leader, ++executed * Milliseconds(101), 0);
+    nodes.cluster.SetClock(leader, ++executed * Milliseconds(1001), 0);
     return absl::OkStatus();
   };
   std::vector<SlotId> answered;
