@@ -88,6 +88,16 @@ TEST_CASE("the shards of a process share the limit of changes that wait for the 
   CHECK(nodes.Within(Seconds(2), [&] { return done == 20; }));
 }
 
+TEST_CASE("many shards compare no more slots in a second than sixteen do") {
+  MoodyNodes nodes([](auto& setup) { setup.service.placement.shards = 48; });
+  int pieces = 0;
+  Moody::on_piece = [&] { ++pieces; };
+  nodes.cluster.Advance(Seconds(3));
+  Moody::on_piece = nullptr;
+  // In each of 60 ticks, two copies of 16 shards look at 16 slots.
+  CHECK(pieces == Approx(60 * 2 * 16 * 16).epsilon(0.1));
+}
+
 TEST_CASE("a request that has waited for its shard gets no further patience there") {
   const absl::Duration patience = Milliseconds(1600);  // The shards begin after 1.3 s.
   Deployed nodes({.asks = false, .service = {.patience = patience, .placement = {.shards = 6}}});

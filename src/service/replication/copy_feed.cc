@@ -267,7 +267,7 @@ SlotDigests CopyFeed::NextDigests() {
   return digests;
 }
 
-void CopyFeed::Tick(Instant now, uint64_t time) {
+void CopyFeed::Tick(Instant now, uint64_t time, bool compares) {
   const absl::Duration passed = std::min(now - std::exchange(ticked_at_, now), absl::Seconds(1));
   // What a tick allows is not saved up for later ones.
   for (auto& [link, replica] : replicas_) {
@@ -275,7 +275,7 @@ void CopyFeed::Tick(Instant now, uint64_t time) {
     replica.debt = std::max(replica.debt, 0.0) - rate_ * absl::ToDoubleSeconds(passed);
   }
   Feed(Turn::Spent());
-  const SlotDigests digests = NextDigests();
+  const SlotDigests digests = compares ? NextDigests() : SlotDigests();
   std::vector<LinkId> silent;
   for (auto& [link, replica] : replicas_) {
     if (now - replica.advanced > patience_) replica.draining.reset();

@@ -71,7 +71,7 @@ class CopyFeed {
   bool Holds(SlotId slot) const;
   // From time to time, so that replicas hear that the leader is there, and compare what they have.
   // `time`: see RecordsMessage.
-  void Tick(Instant now, uint64_t time = 0);
+  void Tick(Instant now, uint64_t time = 0, bool compares = true);
   std::vector<Outgoing> Take() { return std::exchange(outgoing_, {}); }
   // The same without an allocation. `take` must not call the feed.
   template <typename Take>

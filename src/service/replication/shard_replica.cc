@@ -104,7 +104,11 @@ void ShardReplica::Tick() {
   if (leader() != nullptr) {
     if (!paused()) leader()->WatchRounds(*context_.Assignment());
     leader()->Tick(*context_.Assignment());
-    leader()->feed().Tick(context_.Now(), MicrosOf(context_.OwnWallTime()));
+    // Beyond so many copies the shards take turns, so that comparing costs a process no more.
+    constexpr size_t kComparedAtOnce = 16;
+    const size_t every = (copies + kComparedAtOnce - 1) / kComparedAtOnce;
+    leader()->feed().Tick(context_.Now(), MicrosOf(context_.OwnWallTime()),
+                          /*compares=*/(++ticks_ + copy_.number() / 2) % every == 0);
   } else {
     (void)copy_.comparison().GoOn();
   }

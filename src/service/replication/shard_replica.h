@@ -83,6 +83,7 @@ class ShardReplica {
   uint64_t followings_ = 0;  // Of the tenure that the role goes by, with:
   uint64_t elections_ = 0;
   ReplicationStatus reported_;
+  uint64_t ticks_ = 0;  // As the leader.
 };
 
 }  // namespace clusterkit
