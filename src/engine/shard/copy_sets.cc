@@ -206,6 +206,14 @@ bool CopySets::Commit(const Situation& situation) {
     answers.push_back({voter, counts, situation.now});
   }
   if (!committed_ && !situation.voters.MajoritySince(answers)) return false;
+  // A copy that has missed the first set of a term may stand still, as that of a former primary
+  // with a hung disk does. Writes wait for it only after it has come as far as that set.
+  if (!agreed_ && situation.drops_early) {
+    offset_ = offset_before_ = situation.replication.progress.offset;
+    absl::erase_if(copies_by_id_, [](const auto& entry) {
+      return !entry.second.proposed && !entry.second.caught_up;
+    });
+  }
   agreed_ = std::exchange(proposed_, std::nullopt);
   if (agreed_->open()) before_ = {};
   absl::erase_if(copies_by_id_, [this](const auto& entry) {
