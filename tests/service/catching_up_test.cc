@@ -151,6 +151,27 @@ TEST_CASE("A snapshot that stands still keeps no other replica waiting") {
   Connect(first, leader);
   Connect(second, leader);
   CHECK(leader.feed->ProgressOfAll().size() == 1);
+  // The longer the snapshot has run, the longer it may stand still.
+  const absl::Duration ran = absl::Milliseconds(GENERATE(0, 300));
+  leader.feed->Feed();
+  leader.feed->OnConfirm(first.link(), {/*taken=*/2, 0, Epoch{}, 0}, At(ran));
+  Connect(second, leader, 2 * ran + absl::Milliseconds(250));
+  CHECK(leader.feed->ProgressOfAll().size() == 1);
+  Connect(second, leader, 2 * ran + absl::Milliseconds(251));
+  CHECK(leader.feed->ProgressOfAll().size() == 2);
+}
+
+TEST_CASE("A finished snapshot keeps the next one waiting while the voters may still learn of it") {
+  DiskCopy leader(1), first(2), second(3);
+  FillAndCommit(leader, first);
+  Follow(second, leader);
+  leader.Write(1, "b");
+  leader.Restart();
+  leader.Lead(2);
+  leader.feed->OnInSync({});
+  Follow(first, leader);
+  Connect(second, leader, kPatience);
+  CHECK(leader.feed->ProgressOfAll().size() == 1);
   Connect(second, leader, kPatience + absl::Milliseconds(1));
   CHECK(leader.feed->ProgressOfAll().size() == 2);
 }

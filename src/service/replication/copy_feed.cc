@@ -17,6 +17,7 @@ constexpr size_t kFeedWindow = 32;
 constexpr size_t kCopyWindow = 4;
 constexpr size_t kFeedWindowBytes = size_t{2} << 20;
 constexpr size_t kMostReplicas = 64;
+constexpr absl::Duration kLeastRest = absl::Milliseconds(250);  // See MustWaitForOthers().
 
 }  // namespace
 
@@ -77,7 +78,13 @@ bool CopyFeed::MustWaitForOthers(int slots, Instant now) const {
     const CopyId id{other.node, other.confirmed.copy};
     const bool known = !in_sync_ || std::binary_search(in_sync_->begin(), in_sync_->end(), id);
     const bool finished = other.confirmed.offset > 0 && known;
-    return !finished && now - other.advanced <= patience_ && other.missing.Count() <= slots;
+    // Writes may wait meanwhile. So a replica whose disk has shown no life may stand still only
+    // about as long as its snapshot has run.
+    const absl::Duration rest =
+        other.confirmed.offset >= other.first_sync
+            ? patience_
+            : std::min(kLeastRest + (other.advanced - other.began), patience_);
+    return !finished && now - other.advanced <= rest && other.missing.Count() <= slots;
   });
 }
 
@@ -115,8 +122,9 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
   Replica& replica = replicas_[link];
   replica.node = follow.node;
   replica.version = std::min(follow.version, kStreamVersion);
-  replica.heard = replica.advanced = now;
+  replica.began = replica.heard = replica.advanced = now;
   const Position end = copy_->log().end();
+  replica.first_sync = shared ? std::min(shared->offset + 1, end.offset) : end.offset;
   if (shared) {
     replica.next = shared->offset + 1;
     Send(link, replica, ResumeMessage{term_, shared->offset, replica.version, end.offset});

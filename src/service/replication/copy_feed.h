@@ -128,6 +128,7 @@ class CopyFeed {
     NodeId node;
     uint64_t version = 0;          // Of the stream.
     uint64_t next = 1;             // The offset that is sent next.
+    uint64_t first_sync = 0;       // The first offset that takes a sync on this link.
     SlotSet missing;               // The slots of its snapshot that are not sent yet.
     uint32_t copied = kSlotCount;  // The first of them.
     std::optional<SlotPieces> pieces;  // The rest of that slot. Empty: between two slots.
@@ -144,7 +145,7 @@ class CopyFeed {
     uint64_t round_sent = 0, round_taken = 0;
     Probe probe;
     uint64_t time_due = 0, probe_due = 0;  // For its next RecordsMessage.
-    Instant heard;
+    Instant began, heard;
     Instant advanced;  // When the link began, or its snapshot last came further.
   };
 
