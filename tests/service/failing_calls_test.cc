@@ -1,6 +1,7 @@
 // A call of the state machine that fails or is slow harms no other.
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -260,6 +261,48 @@ TEST_CASE("a wake-up that fails is named, and its slot serves on") {
   CHECK(nodes.Ask(false, "").text == "-1");
   CHECK(nodes.Said("StateMachine::Wake has failed a call for slot 7"));
   CHECK(nodes.Running().size() == 3);
+}
+
+// One shard with 300 slots that are due. A commit takes 20 ms, and a wake-up 0.6 ms at the leader.
+struct SlowWakeUps : MoodyNodes {
+  SlowWakeUps() : MoodyNodes([](auto& setup) { setup.service.placement.shards = 1; }) {
+    cluster.SetDefaultFaults({.latency = Milliseconds(10)});
+    Moody::on_wake = [this, leader = Leader()](SlotId slot) {
+      if (++calls[slot] > 1 && slot != kLong) return;  // A follower repeats it.
+      cluster.SetClock(leader, ++woken * absl::Microseconds(600), 0);
+    };
+    for (uint16_t slot = 0; slot < 300; ++slot) Send(true, "timers 1", {slot});
+    REQUIRE(Within(Seconds(1), [&] { return woken > 0; }));
+  }
+  ~SlowWakeUps() { Moody::on_wake = nullptr; }
+
+  static constexpr SlotId kLong{1000};
+  std::map<SlotId, int> calls;
+  int woken = 0;
+};
+
+TEST_CASE("slow wake-ups go one to a commit, and first those for which requests wait") {
+  SlowWakeUps nodes;
+  int before = nodes.woken;
+  nodes.cluster.Advance(Seconds(1));
+  CHECK(nodes.woken - before <= 50);
+  std::vector<std::shared_ptr<std::optional<Outcome>>> reads;
+  before = nodes.woken;
+  for (uint16_t slot = 280; slot < 300; ++slot) reads.push_back(nodes.Send(false, "", {slot}));
+  CHECK(nodes.woken == before + 1);
+  CHECK(nodes.Within(Milliseconds(300), [&] {
+    return std::ranges::all_of(reads, [](const auto& read) { return read->has_value(); });
+  }));
+}
+
+TEST_CASE("a slot that a request waits for gets most wake-ups, but not all") {
+  SlowWakeUps nodes;
+  REQUIRE(nodes.Ask(true, "timers 1000", SlowWakeUps::kLong).text == "ok");
+  const size_t before = nodes.calls.size();
+  nodes.Send(false, "", SlowWakeUps::kLong);
+  nodes.cluster.Advance(Seconds(1));
+  CHECK(nodes.calls[SlowWakeUps::kLong] > 3 * 80);
+  CHECK(nodes.calls.size() > before + 20);
 }
 
 TEST_CASE("a slot is woken until nothing is due, and only its own requests wait for that") {

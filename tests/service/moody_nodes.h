@@ -32,6 +32,7 @@ class Moody : public StateMachine {
  public:
   static inline std::function<absl::Status()> on_hook;  // Executes the requests "hook...".
   static inline std::function<void()> on_piece;         // May be null.
+  static inline std::function<void(SlotId)> on_wake;    // May be null.
   static inline bool whole = true;                      // No copy has executed "break" yet.
 
   absl::StatusOr<std::string> Apply(const Change& record) override {
@@ -53,6 +54,7 @@ class Moody : public StateMachine {
   }
   absl::Status Wake(const Change& record) override {
     if (TimersOf(record.slot) < 0) return absl::OutOfRangeError("no such timer");
+    if (on_wake) on_wake(record.slot);
     --timers_[record.slot];
     return absl::OkStatus();
   }

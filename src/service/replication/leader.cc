@@ -116,16 +116,21 @@ void Leader::Work(const ShardAssignment& assigned, const Turn& turn) {
   const bool commits = assigned.copies->state == ShardCopies::State::kReady &&
                        context_.Now() < assigned.safe_until();
   if (!commits) wakes_.ClearQueue();
-  // Wake-ups go at the pace of commits, so requests never wait behind more than one turn of them.
-  if (wakes_.last_entry() > commit_index_) return;
-  const uint64_t time = clock_.Time(assigned, context_.Now());
+  if (!wakes_.MayGoOn(commit_index_)) return;
+  const Instant began = context_.Now();
+  const uint64_t time = clock_.Time(assigned, began);
   for (Turn::Steps steps(turn); wakes_.has_queued();) {
-    const SlotId slot = wakes_.Next();
+    const auto [slot, requested] = wakes_.Next();
     // A slot that has left is asked, too, and has no more time once its data is dropped.
     const bool wakes = wakes_.IsDue(slot, time) && Serves(slot, assigned) && TakesWrites(slot);
-    if (wakes) Wake(slot, time, assigned);
-    if (wakes && wakes_.IsDue(slot, time)) wakes_.Queue(slot);
+    if (wakes) {
+      Wake(slot, time, assigned);
+      wakes_.OnWokenFromQueue();
+      if (wakes_.IsDue(slot, time)) requested ? wakes_.QueueForRequest(slot) : wakes_.Queue(slot);
+    }
     if (steps.Over() || (wakes && !HasRoom())) return;
+    if (wakes && !wakes_.has_requested() && context_.Now() - began >= WakeUps::kTimePerCommit)
+      return;
   }
 }
 

@@ -48,7 +48,7 @@ class Leader {
   // Goes on for one turn with the entries that no client asks for: wake-ups and initial data.
   void Work(const ShardAssignment& assigned, const Turn& turn);
   bool HasWork() const {
-    return (wakes_.has_queued() && wakes_.last_entry() <= commit_index_) || load_.HasWork();
+    return (wakes_.has_queued() && wakes_.MayGoOn(commit_index_)) || load_.HasWork();
   }
   // Runs the queries of waiting reads whose slots have changed, for one turn.
   void ReviewWaiters(const ShardAssignment& assigned);

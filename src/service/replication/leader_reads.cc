@@ -82,7 +82,7 @@ void Leader::ReviewWaiters(const ShardAssignment& assigned) {
         2 * replies_.waiting() >= options.max_waiting ||
         2 * replies_.bytes() >= options.max_waiting_bytes / context_.process().copies)
       return waiters_.Refuse(group, "the slot has changed: ask again");
-    if (wakes_.IsDue(slot, time)) return wakes_.Queue(slot), waiters_.Postpone(slot);
+    if (wakes_.IsDue(slot, time)) return wakes_.QueueForRequest(slot), waiters_.Postpone(slot);
     absl::StatusOr<std::string> answer = copy_.machine().Read(slot, query, time);
     if (!answer.ok()) return waiters_.Refuse(group, "the query has failed: ask again");
     if (*answer == known) return;

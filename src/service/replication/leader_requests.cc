@@ -22,9 +22,12 @@ bool Leader::Execute(Request& request, const ShardAssignment& assigned, bool pau
   if (wakes_.IsDue(slot, time)) {
     if (!may_write()) return false;
     // Work() goes on with a slot that one wake-up has not finished.
-    if (!wakes_.IsUnfinished(slot) && (!commits_ || wakes_.CountForRequest()))
+    if (!wakes_.IsUnfinished(slot) && (!commits_ || wakes_.HasTimeForRequest())) {
+      const Instant began = context_.Now();
       Wake(slot, time, assigned);
-    if (wakes_.IsDue(slot, time)) return wakes_.Queue(slot), false;
+      wakes_.OnWokenForRequest(context_.Now() - began);
+    }
+    if (wakes_.IsDue(slot, time)) return wakes_.QueueForRequest(slot), false;
   }
   if (request.pieces != nullptr) {
     *request.pieces = copy_.machine().Lend(slot);

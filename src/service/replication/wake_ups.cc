@@ -29,12 +29,6 @@ void WakeUps::Rest(SlotId slot, uint64_t time) {
   schedule_.Set(slot, resting_[slot] = TimeOf(time) + kWakeRest);
 }
 
-void WakeUps::Queue(SlotId slot) {
-  if (queued_.Contains(slot)) return;
-  queued_.Add(slot);
-  queue_.push_back(slot);
-}
-
 void WakeUps::OnWoken(SlotId slot, uint64_t time, Instant now) {
   constexpr absl::Duration kLongestAtOneDeadline = absl::Minutes(1);
   if (!IsDue(slot, time)) {
@@ -55,10 +49,21 @@ void WakeUps::QueueDue(const SlotSet& owned, uint64_t time) {
   Common(copy_.machine().unasked(), owned).ForEach([this](SlotId slot) { Queue(slot); });
 }
 
-SlotId WakeUps::Next() {
-  const SlotId slot = queue_.front();
-  queue_.pop_front();
-  queued_.Remove(slot);
+WakeUps::Queued WakeUps::Next() {
+  const bool requested = has_requested() && (++taken_ % 4 != 0 || queue_.order.empty());
+  return {(requested ? requested_ : queue_).Take(), requested};
+}
+
+void WakeUps::SlotQueue::Add(SlotId slot) {
+  if (slots.Contains(slot)) return;
+  slots.Add(slot);
+  order.push_back(slot);
+}
+
+SlotId WakeUps::SlotQueue::Take() {
+  const SlotId slot = order.front();
+  order.pop_front();
+  slots.Remove(slot);
   return slot;
 }
 

@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_WAKE_UPS_H_
 #define CLUSTERKIT_SRC_SERVICE_REPLICATION_WAKE_UPS_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -16,6 +17,10 @@ namespace clusterkit {
 // Times are those of log entries, in microseconds. Thread-compatible.
 class WakeUps {
  public:
+  // Each copy repeats a wake-up, and each request waits for the commit of those before it. So
+  // slots for which no request waits are woken only this long for each commit.
+  static constexpr absl::Duration kTimePerCommit = absl::Microseconds(500);
+
   // Both outlive this.
   WakeUps(ShardCopy& copy, LeaderNotices& notices) : copy_(copy), notices_(notices) {}
 
@@ -29,31 +34,48 @@ class WakeUps {
   // One wake-up has left the slot due.
   bool IsUnfinished(SlotId slot) const { return unfinished_.contains(slot); }
 
-  // Requests may have only a few slots woken between two commits. False: that is one too many.
-  bool CountForRequest() { return ++for_requests_ <= 16; }
-  void OnCommit() { for_requests_ = 0; }
-
-  // The queue has the slots that may be due.
-  void Queue(SlotId slot);
-  void QueueDue(const SlotSet& owned, uint64_t time);
-  bool has_queued() const { return !queue_.empty(); }
-  SlotId Next();  // REQUIRES: has_queued().
-  void ClearQueue() {
-    queue_.clear();
-    queued_ = SlotSet();
+  // Requests have as much time to wake their slots at once, for sixteen slots at most.
+  bool HasTimeForRequest() const { return for_requests_ < kTimePerCommit; }
+  void OnWokenForRequest(absl::Duration took) {
+    for_requests_ += std::max(took, kTimePerCommit / 16);
   }
+  void OnCommit() { for_requests_ = absl::ZeroDuration(); }
+
+  // The queue has the slots that may be due. Those for which a request waits get three of four
+  // places.
+  void Queue(SlotId slot) { queue_.Add(slot); }
+  void QueueForRequest(SlotId slot) { requested_.Add(slot); }
+  void QueueDue(const SlotSet& owned, uint64_t time);
+  bool has_requested() const { return !requested_.order.empty(); }
+  bool has_queued() const { return has_requested() || !queue_.order.empty(); }
+  struct Queued {
+    SlotId slot;
+    bool requested;
+  };
+  Queued Next();  // REQUIRES: has_queued().
+  // The queue goes on when the log is committed up to its last wake-up.
+  void OnWokenFromQueue() { queue_awaits_ = last_entry_; }
+  bool MayGoOn(uint64_t commit_index) const { return queue_awaits_ <= commit_index; }
+  void ClearQueue() { queue_ = requested_ = {}; }
 
  private:
+  // Has each slot once.
+  struct SlotQueue {
+    void Add(SlotId slot);
+    SlotId Take();
+    std::deque<SlotId> order;
+    SlotSet slots;
+  };
+
   ShardCopy& copy_;
   LeaderNotices& notices_;
   WakeSchedule schedule_;
   std::map<SlotId, absl::Time> resting_;  // Until when, after their last failed wake-up.
-  std::deque<SlotId> queue_;
-  SlotSet queued_;  // The same slots.
+  SlotQueue queue_, requested_;
   // Of slots that are due after a wake-up: the deadline, and since when it has been the same.
   std::map<SlotId, std::pair<absl::Time, Instant>> unfinished_;
-  int for_requests_ = 0;
-  uint64_t last_entry_ = 0;
+  absl::Duration for_requests_;
+  uint64_t last_entry_ = 0, queue_awaits_ = 0, taken_ = 0;
 };
 
 }  // namespace clusterkit
