@@ -111,7 +111,9 @@ void ServerCore::Stop() {
   }
   // Even a member that cannot wait tells its host of the slots that it loses.
   const bool leaves = !again && node_->view()->record() != nullptr;
-  if (!(leaves ? node_->Leave(at_most) : node_->Stop(absl::ZeroDuration())).ok() || again)
+  // Beside a dead voter, a vote passes on only after an election and the end of that voter's lease.
+  const absl::Duration to_leave = at_most + 2 * node_->options().node_timeout;
+  if (!(leaves ? node_->Leave(to_leave) : node_->Stop(absl::ZeroDuration())).ok() || again)
     ports_.exit();
 }
 
