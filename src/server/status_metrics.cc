@@ -123,6 +123,10 @@ std::string MetricsOf(const Metrics& node, const ServiceReport& report,
               assessment.survives);
   page.Single("clusterkit_shards", "Shards in the cluster.", kGauge, overview.shards_size());
   page.Single("clusterkit_copies_wanted", "Of each shard.", kGauge, overview.copies());
+  if (self.own().copies() != 0) {
+    page.Single("clusterkit_copies_configured", "What this node was told to keep of each shard.",
+                kGauge, self.own().copies());
+  }
   page.Single("clusterkit_local_copies", "Copies on this node.", kGauge, load.copies);
   page.Single("clusterkit_local_primaries", "Primaries on this node.", kGauge, load.primaries);
   page.Single("clusterkit_placement_paused", "This node has paused placement.", kGauge,

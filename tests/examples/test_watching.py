@@ -79,7 +79,7 @@ class Watching(OperatedTest):
                             'requests_total{kind="read",outcome="done"}': 1,
                             'request_latency_seconds_bucket{kind="write",le="+Inf"}': done,
                             'copies{state="in-sync"}': 18, 'moves{kind="copy"}': 0,
-                            "local_copies": 6, "survives": 1}.items():
+                            "local_copies": 6, "copies_configured": 3, "survives": 1}.items():
             self.assertEqual(own["clusterkit_" + name], value, name)
         self.assertGreater(own['clusterkit_request_latency_seconds_sum{kind="write"}'], 0)
         self.assertGreater(own["clusterkit_record_version"], 0)
