@@ -23,4 +23,5 @@ def command(program: str, member: Member, members: Sequence[Member]) -> list[str
     return [program, f"--name={member.name}", f"--listen-client-urls={client}",
             f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}",
             f"--initial-advertise-peer-urls={peer}",
+            "--pre-vote",  # The default from release 3.5 on.
             "--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in members)]
