@@ -32,8 +32,8 @@ bool IsSound(const Member& member, bool hosted, const Content& content) {
   const Row* row = content.Find(member.shard);
   if (row == nullptr || content.IsHosted(row->primary) != hosted) return false;
   if (!hosted) return !content.IsHosted(member.seat.node);
-  const Member* host = content.members.Find(HostOf(member));
-  return host != nullptr && host->seat.life == member.seat.life &&
+  const Member* node = content.members.Find(NodeOf(member));
+  return node != nullptr && node->seat.life == member.seat.life &&
          content.members.Find(member.seat.node) == nullptr;
 }
 
@@ -55,9 +55,9 @@ bool HeadIsSound(const Version& version) {
 
 }  // namespace
 
-NodeId ReplicaAt(const NodeId& host, const ShardId& shard) {
+NodeId ReplicaAt(const NodeId& node, const ShardId& shard) {
   NodeId id;
-  std::ranges::transform(host.bytes, shard.bytes, id.bytes.begin(), std::bit_xor<uint8_t>());
+  std::ranges::transform(node.bytes, shard.bytes, id.bytes.begin(), std::bit_xor<uint8_t>());
   return id;
 }
 
@@ -68,10 +68,10 @@ std::optional<absl::Duration> Content::SlownessOf(const NodeId& node) const {
 
 bool Content::IsHosted(const NodeId& id) const { return hosted.Find(id) != nullptr; }
 
-std::vector<NodeId> Content::HostedBy(const NodeId& host) const {
+std::vector<NodeId> Content::HostedBy(const NodeId& node) const {
   std::vector<NodeId> replicas;
   for (const Member& replica : hosted) {
-    if (HostOf(replica) == host) replicas.push_back(replica.seat.node);
+    if (NodeOf(replica) == node) replicas.push_back(replica.seat.node);
   }
   return replicas;
 }
@@ -170,7 +170,7 @@ bool IsSound(const Version& version, const Content& made_from, const ShardIndex*
     if (was != nullptr) was->slots.AddTo(freed);
   });
   const auto check = [&](const Member* was, const Member* member, bool hosted) {
-    // Replicas rest on the seat of their host.
+    // Replicas rest on the seat of their node.
     const bool seat_gone = was != nullptr && (member == nullptr || was->seat != member->seat);
     const bool may_host = seat_gone && !hosted && !content.hosted.empty();
     const bool changes_list =

@@ -48,8 +48,8 @@ inline const NodeId& ListKey(const Member& member) { return member.seat.node; }
 
 // The id of the replica of a shard that a node hosts, and the way back. See
 // engine/hosted/hosting.h.
-NodeId ReplicaAt(const NodeId& host, const ShardId& shard);
-inline NodeId HostOf(const Member& replica) { return ReplicaAt(replica.seat.node, replica.shard); }
+NodeId ReplicaAt(const NodeId& node, const ShardId& shard);
+inline NodeId NodeOf(const Member& replica) { return ReplicaAt(replica.seat.node, replica.shard); }
 
 // Slots that another shard may take without a taint, because their data goes ahead.
 struct Export {
@@ -75,7 +75,7 @@ struct Row {
   uint64_t most_copies = 0;  // As in Content. Zero: no primary was ever elected.
   // Of a shard with hosted replicas. Zero ids mean none.
   NodeId successor = {};  // The replica to which the primary is to hand over.
-  NodeId outgoing = {};   // The host whose replica the latest new one replaces.
+  NodeId outgoing = {};   // The node whose replica the latest new one replaces.
   ShardId parent = {};    // The shard that this one was split from.
   // The last change of the slots' primary that no in-sync set stood behind. Earlier primaries do
   // not wait for the new one's confirmations, so only the end of their leases stops them.
@@ -129,7 +129,7 @@ struct Content {
   uint64_t removed_at = 0;  // The last removal of a seat that may hold a lease.
   // The founders that hold data, or the size of the largest in-sync set since, if that is more.
   uint64_t most_copies = 0;
-  // Each has the life of its host, and shares its row only with others of these.
+  // Each has the life of its node, and shares its row only with others of these.
   SharedList<Member> hosted;
   uint64_t copies = 0;  // That each hosted shard is to have.
 
@@ -153,7 +153,7 @@ struct Content {
   // SlowNode::wait, if the node is set aside.
   std::optional<absl::Duration> SlownessOf(const NodeId& node) const;
   bool IsSetAside(const NodeId& node) const { return SlownessOf(node).has_value(); }
-  std::vector<NodeId> HostedBy(const NodeId& host) const;
+  std::vector<NodeId> HostedBy(const NodeId& node) const;
   // In a group: the members before and after this one, which watch it as replicas would.
   std::vector<NodeId> RingAround(const NodeId& member) const;
   const Member* Find(const NodeId& id) const;  // Among `members` and `hosted`.

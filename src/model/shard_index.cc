@@ -11,12 +11,12 @@ void ShardIndex::Follow(std::shared_ptr<const Content> content) {
   });
   content->hosted.ForEachChange(content_->hosted, [this](const Member* was, const Member* is) {
     if (was != nullptr) {
-      hosts_.erase({was->shard, HostOf(*was)});
-      hosted_.erase({HostOf(*was), was->shard});
+      hosting_.erase({was->shard, NodeOf(*was)});
+      hosted_.erase({NodeOf(*was), was->shard});
     }
     if (is != nullptr) {
-      hosts_.emplace(is->shard, HostOf(*is));
-      hosted_.emplace(HostOf(*is), is->shard);
+      hosting_.emplace(is->shard, NodeOf(*is));
+      hosted_.emplace(NodeOf(*is), is->shard);
     }
   });
   SlotSet freed, taken;
@@ -31,7 +31,7 @@ void ShardIndex::Follow(std::shared_ptr<const Content> content) {
 
 std::vector<NodeId> ShardIndex::NodesOf(const ShardId& shard) const {
   std::vector<NodeId> nodes;
-  for (const auto* index : {&members_, &hosts_}) {
+  for (const auto* index : {&members_, &hosting_}) {
     for (auto at = index->lower_bound({shard, {}}); at != index->end() && at->first == shard; ++at)
       nodes.push_back(at->second);
   }
@@ -39,9 +39,9 @@ std::vector<NodeId> ShardIndex::NodesOf(const ShardId& shard) const {
   return nodes;
 }
 
-std::vector<ShardId> ShardIndex::HostedBy(const NodeId& host) const {
+std::vector<ShardId> ShardIndex::HostedBy(const NodeId& node) const {
   std::vector<ShardId> shards;
-  for (auto at = hosted_.lower_bound({host, {}}); at != hosted_.end() && at->first == host; ++at)
+  for (auto at = hosted_.lower_bound({node, {}}); at != hosted_.end() && at->first == node; ++at)
     shards.push_back(at->second);
   return shards;
 }

@@ -20,16 +20,16 @@ class ShardIndex {
 
   const Content& content() const { return *content_; }
   const SlotSet& owned() const { return owned_; }  // By any shard.
-  // The members of a shard, or the hosts of its replicas.
+  // The members of a shard, or the nodes of its replicas.
   std::vector<NodeId> NodesOf(const ShardId& shard) const;
-  std::vector<ShardId> HostedBy(const NodeId& host) const;
+  std::vector<ShardId> HostedBy(const NodeId& node) const;
   // The nodes of the shards of `node`, and of the shards to which those export slots. Ascending,
   // and with `node` if it is a member.
   std::vector<NodeId> Around(const NodeId& node) const;
 
  private:
   std::shared_ptr<const Content> content_ = std::make_shared<Content>();
-  absl::btree_set<std::pair<ShardId, NodeId>> members_, hosts_;
+  absl::btree_set<std::pair<ShardId, NodeId>> members_, hosting_;
   absl::btree_set<std::pair<NodeId, ShardId>> hosted_;
   SlotSet owned_;
 };

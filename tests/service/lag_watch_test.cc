@@ -22,7 +22,7 @@ std::vector<int> LateCopies(const std::vector<int>& millis, bool backlogged = fa
   for (int at = 0; at < 20'000; at += step) {
     now = Instant() + absl::Milliseconds(at);
     for (size_t n = 0; n < millis.size(); ++n) {
-      copies[n].host.bytes[0] = static_cast<uint8_t>(n);
+      copies[n].node.bytes[0] = static_cast<uint8_t>(n);
       copies[n].offset = static_cast<uint64_t>(std::max(at - millis[n], 0) / 10);
       copies[n].awaited = true;
     }

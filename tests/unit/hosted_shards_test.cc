@@ -41,7 +41,7 @@ struct Fixture {
     auto host = std::make_shared<HostReport>();
     host->replicas = {replica};
     reports[Node(node)] = test::ReportOf(node);
-    reports[Node(node)].host = host;
+    reports[Node(node)].hosting = host;
   }
   NodeId Successor() const {
     const auto heard = [this](const NodeId& host) { return &reports.at(host); };

@@ -66,13 +66,13 @@ struct Verdicts {
     auto host = std::make_shared<HostReport>();
     for (const auto& [other, level] : levels)
       host->holdups.push_back({Node(other), level, absl::Milliseconds(300)});
-    reports[Node(node)].host = host;
+    reports[Node(node)].hosting = host;
   }
   // Returns the nodes that are set aside after that time.
   std::vector<NodeId> Wait(absl::Duration time = absl::Seconds(1)) {
     const auto heard = [this](const NodeId& host) {
       Report& report = reports[host];
-      if (report.host == nullptr) report.host = std::make_shared<HostReport>();
+      if (report.hosting == nullptr) report.hosting = std::make_shared<HostReport>();
       return &report;
     };
     for (const Instant end = now + time; now < end; now = now + absl::Seconds(1)) {

@@ -40,7 +40,7 @@ void Controller::OnApplied() {
 void Controller::OnReport(const Report* before, const Report& report) {
   if (metadata_.agreement().consensus().role() != Consensus::Role::kController) return;
   const auto state = [](const Report& of) {
-    return std::tuple(of.process, of.departs, of.leaves, of.host != nullptr);
+    return std::tuple(of.process, of.departs, of.leaves, of.hosting != nullptr);
   };
   const bool same = before != nullptr && state(*before) == state(report);
   if (!same || before->copy != report.copy) renewed_.insert(report.seat.node);
@@ -48,8 +48,8 @@ void Controller::OnReport(const Report* before, const Report& report) {
       (!same || before->owner == nullptr || *before->owner != *report.owner ||
        before->drained != report.drained))
     Wake();
-  const bool hosts = report.host != nullptr || (before != nullptr && before->host != nullptr);
-  if (!hosts || (same && *before->host == *report.host)) return;
+  const bool hosts = report.hosting != nullptr || (before != nullptr && before->hosting != nullptr);
+  if (!hosts || (same && *before->hosting == *report.hosting)) return;
   succession_.OnReport(report.seat.node);
   Wake();
 }
@@ -60,7 +60,7 @@ void Controller::Advance(const Report& own) {
   if (!consensus.MayPropose() || !metadata_.agreement().durable() || !metadata_.admitted()) return;
   if (consensus.state().committed->stamp != metadata_.applied().stamp) return;
   own_ = &own;
-  // No request tells that the host of a primary has failed.
+  // No request tells that the node of a primary has failed.
   if ((!metadata_.content().hosted.empty() || metadata_.content().group) &&
       std::exchange(view_version_, View().version()) != View().version())
     Wake();
@@ -111,17 +111,17 @@ void Controller::Advance(const Report& own) {
 }
 
 void Controller::Steer(Proposal& proposal) {
-  const auto reached = [&](const NodeId& host) -> const Report* {
-    const Member* member = proposal.content().Find(host);
+  const auto reached = [&](const NodeId& node) -> const Report* {
+    const Member* member = proposal.content().Find(node);
     if (member == nullptr) return nullptr;
-    const Report* relayed = relay_.ReportOf(host);
+    const Report* relayed = relay_.ReportOf(node);
     return relayed != nullptr && relayed->seat == member->seat ? relayed : Heard(*member);
   };
   if (proposal.content().group) return assigner_.Advance(reached, proposal);
   const HostReport* settings = placer_.Settings(reached);
   if (settings == nullptr) return;
-  const auto heard = [&](const NodeId& host) {
-    return succession_.HasFailed(host) ? nullptr : reached(host);
+  const auto heard = [&](const NodeId& node) {
+    return succession_.HasFailed(node) ? nullptr : reached(node);
   };
   placer_.Advance(*settings, succession_.Advance(heard, proposal), heard, proposal);
 }

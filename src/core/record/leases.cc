@@ -131,10 +131,10 @@ void Leases::FollowReadMode() {
 
 // Whether no lease rests on the promise any more.
 bool Leases::IsVoid(const Promise& promise) const {
-  // A hosted replica may have left the metadata since, so its host is found by the ids alone.
-  const NodeId host = ReplicaAt(promise.to.node, promise.shard);
-  const bool hosted = table_.Find(promise.to.node) == nullptr && table_.Find(host) != nullptr;
-  const Seat holder{hosted ? host : promise.to.node, promise.to.life};
+  // A hosted replica may have left the metadata since, so its node is found by the ids alone.
+  const NodeId node = ReplicaAt(promise.to.node, promise.shard);
+  const bool hosted = table_.Find(promise.to.node) == nullptr && table_.Find(node) != nullptr;
+  const Seat holder{hosted ? node : promise.to.node, promise.to.life};
   const auto floor_of = [&](const std::vector<Lead>& leads, Stamp applied) {
     const auto lead = std::ranges::lower_bound(leads, promise.shard, {}, &Lead::shard);
     return lead != leads.end() && lead->shard == promise.shard ? lead->floor : applied;

@@ -80,10 +80,10 @@ void MetadataStore::OnNote(const NodeId& from, const Note& note) {
     } else {
       requesting_.erase(from);
     }
-    if (report.host != nullptr) {
-      hosts_.insert(from);
+    if (report.hosting != nullptr) {
+      hosting_.insert(from);
     } else {
-      hosts_.erase(from);
+      hosting_.erase(from);
     }
   }
   peer.term = std::max(peer.term, note.consensus->term);

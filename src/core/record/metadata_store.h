@@ -62,7 +62,8 @@ class MetadataStore : private Part {
   }
   // The peers whose reports have requests.
   const absl::btree_set<NodeId>& requesting() const { return requesting_; }
-  const absl::btree_set<NodeId>& hosts() const { return hosts_; }  // They offer to host replicas.
+  // The members that offer to host replicas.
+  const absl::btree_set<NodeId>& hosting() const { return hosting_; }
   // The peer is online, and has spoken with that life.
   bool Reaches(const Seat& peer) const;
   bool ReachesMajority() const;
@@ -74,7 +75,7 @@ class MetadataStore : private Part {
   void Untrack(const NodeId& peer) {
     peers_.erase(peer);
     requesting_.erase(peer);
-    hosts_.erase(peer);
+    hosting_.erase(peer);
     agreement_->consensus().Untrack(peer);
   }
   // Moves on to the newest committed version. Returns whether there is one, or another life.
@@ -106,7 +107,7 @@ class MetadataStore : private Part {
   ShardIndex index_;
   bool renewed_ = true;  // The node has begun a life since the last Advance().
   absl::btree_map<NodeId, Peer> peers_;
-  absl::btree_set<NodeId> requesting_, hosts_;
+  absl::btree_set<NodeId> requesting_, hosting_;
   std::optional<NodeId> inviter_;  // Its next note tells `invited_as_of_`.
   Stamp invited_as_of_;            // The version that the last inviter had.
   // While recovering: since when, and the newest that members hold.

@@ -43,7 +43,7 @@ std::vector<NodeId> Neighbours::OnApplied() {
     concerned.push_back(ListKey(is != nullptr ? *is : *was));
   });
   content.hosted.ForEachChange(before->hosted, [&](const Member* was, const Member* is) {
-    concerned.push_back(HostOf(is != nullptr ? *is : *was));
+    concerned.push_back(NodeOf(is != nullptr ? *is : *was));
   });
   content.rows.ForEachChange(before->rows, [&](const Row* was, const Row* is) {
     const std::vector<NodeId> nodes =

@@ -19,17 +19,17 @@ constexpr absl::Duration kBetweenPlans = absl::Milliseconds(100);
 
 }  // namespace
 
-const HostReport* Placer::Settings(HostHeard reached) const {
+const HostReport* Placer::Settings(HeardFrom reached) const {
   const Report* report = reached(table_.self_id());
-  for (auto host = metadata_.hosts().begin(); report == nullptr || report->host == nullptr;
-       ++host) {
-    if (host == metadata_.hosts().end()) return nullptr;
-    report = reached(*host);
+  for (auto node = metadata_.hosting().begin(); report == nullptr || report->hosting == nullptr;
+       ++node) {
+    if (node == metadata_.hosting().end()) return nullptr;
+    report = reached(*node);
   }
-  return report->host.get();
+  return report->hosting.get();
 }
 
-void Placer::Advance(const HostReport& own, const std::vector<ShardId>& shards, HostHeard heard,
+void Placer::Advance(const HostReport& own, const std::vector<ShardId>& shards, HeardFrom heard,
                      Proposal& proposal) {
   EvictLeavers(shards, heard, proposal);
   if (now_ - placed_at_ < std::max(kBetweenPlans, PlanPause(proposal.content()))) return;
@@ -50,14 +50,14 @@ void Placer::Advance(const HostReport& own, const std::vector<ShardId>& shards, 
 // --- Replicas ------------------------------------------------------------------------------------
 
 // A replica goes when no in-sync set needs it. A shard loses its slots only by a recovery.
-void Placer::EvictLeavers(const std::vector<ShardId>& shards, HostHeard heard, Proposal& proposal) {
+void Placer::EvictLeavers(const std::vector<ShardId>& shards, HeardFrom heard, Proposal& proposal) {
   const Content& content = proposal.content();
   absl::btree_set<NodeId> leavers;
   for (const ShardId& shard : shards) {
     const Row& row = *content.Find(shard);
     const bool has_data = content.HasData(row);
-    for (const NodeId& host : metadata_.index().NodesOf(shard)) {
-      const Member* member = content.hosted.Find(ReplicaAt(host, shard));
+    for (const NodeId& node : metadata_.index().NodesOf(shard)) {
+      const Member* member = content.hosted.Find(ReplicaAt(node, shard));
       if (member == nullptr) continue;
       const bool needed = !row.in_sync.open() && row.in_sync.AdmitsCopyAt(member->seat.node);
       const bool led = member->leaving && ReportOf(*content.Find(row.primary), heard) != nullptr;
@@ -67,10 +67,10 @@ void Placer::EvictLeavers(const std::vector<ShardId>& shards, HostHeard heard, P
   for (const NodeId& replica : leavers) proposal.Evict(replica);
 }
 
-void Placer::AgreeOnCopies(const HostReport& own, HostHeard heard, Proposal& proposal) {
+void Placer::AgreeOnCopies(const HostReport& own, HeardFrom heard, Proposal& proposal) {
   const auto agrees = [&](const Member& member) {
     const Report* report = heard(member.seat.node);
-    return report == nullptr || report->host == nullptr || report->host->copies == own.copies;
+    return report == nullptr || report->hosting == nullptr || report->hosting->copies == own.copies;
   };
   const Content& content = proposal.content();
   if (content.copies == own.copies) return;
@@ -78,18 +78,18 @@ void Placer::AgreeOnCopies(const HostReport& own, HostHeard heard, Proposal& pro
     proposal.Edit().copies = own.copies;
 }
 
-void Placer::FollowPause(HostHeard heard, Proposal& proposal) {
+void Placer::FollowPause(HeardFrom heard, Proposal& proposal) {
   const bool other = !proposal.content().paused;
   const auto asks = [&](const Member& member) {
     const Report* report = heard(member.seat.node);
-    return report != nullptr && report->host != nullptr && report->host->pause == other;
+    return report != nullptr && report->hosting != nullptr && report->hosting->pause == other;
   };
   if (std::ranges::any_of(proposal.content().members, asks)) proposal.Edit().paused = other;
 }
 
 // The founders take the slots as any nodes do. No data is served before an election, for which a
-// host of replicas never stands, so these slots can be dealt out anew.
-void Placer::Found(const HostReport& own, HostHeard heard, Proposal& proposal) {
+// node with replicas never stands, so these slots can be dealt out anew.
+void Placer::Found(const HostReport& own, HeardFrom heard, Proposal& proposal) {
   const Content& content = proposal.content();
   if (content.HasOneShardEach()) return;
   SlotSet slots;
@@ -99,7 +99,7 @@ void Placer::Found(const HostReport& own, HostHeard heard, Proposal& proposal) {
   const auto is_ready = [&](const Member& member) {
     const Report* report = heard(member.seat.node);
     return member.witness ||
-           (report != nullptr ? report->host != nullptr : absences_.Failed(member.seat.node));
+           (report != nullptr ? report->hosting != nullptr : absences_.Failed(member.seat.node));
   };
   if (slots.Empty() || !std::ranges::all_of(content.members, is_ready)) return;
   const size_t room = (kMaxHosted - content.hosted.size()) / content.copies;
@@ -115,7 +115,7 @@ void Placer::Found(const HostReport& own, HostHeard heard, Proposal& proposal) {
                  absl::StrCat("the slots are divided into ", shards->size(), " shards")});
   const auto differs = [&](const Member& member) {
     const Report* report = heard(member.seat.node);
-    return report != nullptr && report->host != nullptr && report->host->shards != own.shards;
+    return report != nullptr && report->hosting != nullptr && report->hosting->shards != own.shards;
   };
   if (std::ranges::none_of(content.members, differs)) return;
   journal_.Tell({RecordEvent::Kind::kMisplaced,
@@ -123,7 +123,7 @@ void Placer::Found(const HostReport& own, HostHeard heard, Proposal& proposal) {
                               " has counted: for another one, found the cluster anew")});
 }
 
-std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard heard) {
+std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom heard) {
   absl::erase_if(doubts_, [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
   std::vector<placement::Member> nodes;
   for (const Member& member : content.members) {
@@ -142,9 +142,9 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard h
       return row.primary == ReplicaAt(id, row.shard);
     };
     const bool aside = content.IsSetAside(id);
-    node.online = report != nullptr && report->host != nullptr &&
+    node.online = report != nullptr && report->hosting != nullptr &&
                   (!aside || std::ranges::any_of(content.rows, is_led_there));
-    node.leaving = report != nullptr && report->leaves && report->host != nullptr;
+    node.leaving = report != nullptr && report->leaves && report->hosting != nullptr;
     node.failed = report == nullptr && succession_.HasFailed(id);
     Doubt& doubt = doubts_[id];
     if (now_ - doubt.away_at >= options_.node_timeout) doubt.away_since.reset();
@@ -158,8 +158,8 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard h
       if (aside && slow_nodes_.Recovers(id)) node.since = absl::ZeroDuration();
       continue;
     }
-    node.weight = static_cast<int>(report->host->weight);
-    node.free_bytes = report->host->free_bytes.value_or(node.free_bytes);
+    node.weight = static_cast<int>(report->hosting->weight);
+    node.free_bytes = report->hosting->free_bytes.value_or(node.free_bytes);
     const bool settled =
         WantsPrimaries(*report, content) && !doubt.away_since && !succession_.BacksOff(id);
     node.since = settled ? absences_.PresentFor(id) : absl::ZeroDuration();
@@ -167,13 +167,14 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HostHeard h
   return nodes;
 }
 
-void Placer::Place(const HostReport& own, HostHeard heard, Proposal& proposal) {
+void Placer::Place(const HostReport& own, HeardFrom heard, Proposal& proposal) {
   const Content& content = proposal.content();
   succession_.Tidy(content);
   placement::Policy policy = PolicyOf(options_, own.replace_after, content);
   policy.paused = content.paused || std::ranges::any_of(content.members, [&](const Member& member) {
                     const Report* report = heard(member.seat.node);
-                    return report != nullptr && report->host != nullptr && report->host->paused;
+                    return report != nullptr && report->hosting != nullptr &&
+                           report->hosting->paused;
                   });
   const absl::StatusOr<placement::Plan> plan =
       placement::NextSteps({Nodes(content, heard), ShardsToPlace(content, heard)}, policy);

@@ -29,26 +29,26 @@ class Placer : private Part {
         succession_(succession) {}
 
   // Those of this node, or else of any node that takes replicas. Null: no such node is heard.
-  const HostReport* Settings(HostHeard reached) const;
+  const HostReport* Settings(HeardFrom reached) const;
   // `shards`: those that news may concern.
-  void Advance(const HostReport& own, const std::vector<ShardId>& shards, HostHeard heard,
+  void Advance(const HostReport& own, const std::vector<ShardId>& shards, HeardFrom heard,
                Proposal& proposal);
   // This node has become the controller.
   void Restart() { slow_nodes_.Restart(); }
 
  private:
-  // What keeps placement from trusting a host that is online.
+  // What keeps placement from trusting a node that is online.
   struct Doubt {
     std::optional<Instant> away_since;  // Short returns do not end an absence.
     Instant away_at = Instant::InfinitePast();
   };
 
-  void EvictLeavers(const std::vector<ShardId>& shards, HostHeard heard, Proposal& proposal);
-  void FollowPause(HostHeard heard, Proposal& proposal);
-  void AgreeOnCopies(const HostReport& own, HostHeard heard, Proposal& proposal);
-  void Found(const HostReport& own, HostHeard heard, Proposal& proposal);
-  void Place(const HostReport& own, HostHeard heard, Proposal& proposal);
-  std::vector<placement::Member> Nodes(const Content& content, HostHeard heard);
+  void EvictLeavers(const std::vector<ShardId>& shards, HeardFrom heard, Proposal& proposal);
+  void FollowPause(HeardFrom heard, Proposal& proposal);
+  void AgreeOnCopies(const HostReport& own, HeardFrom heard, Proposal& proposal);
+  void Found(const HostReport& own, HeardFrom heard, Proposal& proposal);
+  void Place(const HostReport& own, HeardFrom heard, Proposal& proposal);
+  std::vector<placement::Member> Nodes(const Content& content, HeardFrom heard);
   // Tells each line that was not among those of the last call.
   void Warn(absl::btree_set<std::string> lines);
 

@@ -57,7 +57,7 @@ absl::Status RecordDecider::Execute(const Command& command) {
 
 absl::Status RecordDecider::Forget(const NodeId& node) {
   if (node == table_.self_id()) return absl::InvalidArgumentError("cannot forget myself");
-  // A host of replicas follows a primary only as a remnant of the founding, and has no data of it.
+  // A node with replicas follows a primary only as a remnant of the founding, without its data.
   if (self().primary == node && metadata_.content().hosted.empty()) {
     return absl::FailedPreconditionError(absl::StrCat("node ", node.ToHex(), " is our primary"));
   }
@@ -129,12 +129,12 @@ Recovery RecordDecider::AssessLosses() const {
     survivors.emplace(node->id, survivor);
   }
   for (const Member& member : metadata_.newest().content->hosted) {
-    const auto host = survivors.find(HostOf(member));
-    if (host == survivors.end()) continue;
+    const auto survived = survivors.find(NodeOf(member));
+    if (survived == survivors.end()) continue;
     // A replica outside the in-sync set may be so new that its node has never opened it.
     const bool in_sync =
         metadata_.newest().content->Find(member.shard)->in_sync.AdmitsCopyAt(member.seat.node);
-    Survivor survivor{{member.seat.node, host->second.seat.life}, 0, {{}, 0, in_sync}};
+    Survivor survivor{{member.seat.node, survived->second.seat.life}, 0, {{}, 0, in_sync}};
     const auto heard = [this](const NodeId& id) {
       if (id == table_.self_id()) return &report_;
       return table_.Find(id)->far ? nullptr : metadata_.ReportOf(id);

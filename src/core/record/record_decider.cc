@@ -322,16 +322,16 @@ bool RecordDecider::HasHostedRequest() const {
   const auto requests = [](const ReplicaReport& replica) {
     return replica.elect || replica.in_sync || replica.taken != nullptr;
   };
-  return report_.host != nullptr && std::ranges::any_of(report_.host->replicas, requests);
+  return report_.hosting != nullptr && std::ranges::any_of(report_.hosting->replicas, requests);
 }
 
 bool RecordDecider::HostedMayHandOver() const {
   const Content& content = metadata_.content();
   return std::ranges::any_of(content.hosted, [&](const Member& other) {
     const Row& row = *content.Find(other.shard);
-    const Report* host = metadata_.ReportOf(HostOf(other));
-    return row.primary == ReplicaAt(table_.self_id(), row.shard) && host != nullptr &&
-           !host->departs && metadata_.Reaches(host->seat) && !row.in_sync.open() &&
+    const Report* report = metadata_.ReportOf(NodeOf(other));
+    return row.primary == ReplicaAt(table_.self_id(), row.shard) && report != nullptr &&
+           !report->departs && metadata_.Reaches(report->seat) && !row.in_sync.open() &&
            row.in_sync.AdmitsCopyAt(other.seat.node);
   });
 }
@@ -394,7 +394,8 @@ void RecordDecider::AdvanceDeparture() {
 void RecordDecider::UpdateReport(Requests requests) {
   const auto urgent = [](const Report& report) {
     return std::make_tuple(report.seat, report.floor, report.covered, report.departs, report.leaves,
-                           report.leads, report.host, report.unheard, report.owner, report.drained);
+                           report.leads, report.hosting, report.unheard, report.owner,
+                           report.drained);
   };
   const auto before = urgent(report_);
   leases_.Describe(report_);
@@ -404,10 +405,10 @@ void RecordDecider::UpdateReport(Requests requests) {
   report_.max_voters = static_cast<uint64_t>(options_.max_voters);
   report_.departs = shard_.handover.goes();
   report_.leaves = shard_.handover.leaving();
-  report_.host = platform_.process.host;
+  report_.hosting = platform_.process.host;
   report_.recovering = metadata_.recovering();
   report_.owner = platform_.process.owner;
-  const bool steered = report_.host != nullptr || report_.owner != nullptr;
+  const bool steered = report_.hosting != nullptr || report_.owner != nullptr;
   report_.unheard = relay_.Advance(steered || requests.any());
   if (requests == report_.requests && urgent(report_) == before) return;
   report_.requests = std::move(requests);

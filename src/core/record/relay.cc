@@ -117,7 +117,8 @@ void Relay::Complete(Note& note, const NodeId& peer) {
     const NodeId node = to_relay_.extract(to_relay_.begin()).value();
     const Report* report = metadata_.ReportOf(node);
     if (report == nullptr) continue;
-    bytes += kBytesOfReplica * (1 + (report->host != nullptr ? report->host->replicas.size() : 0));
+    const size_t replicas = report->hosting != nullptr ? report->hosting->replicas.size() : 0;
+    bytes += kBytesOfReplica * (1 + replicas);
     if (report->owner != nullptr && report->owner->config) bytes += kMaxConfigBytes;
     note.relayed.push_back({metadata_.SerialOf(node), *report});
   }

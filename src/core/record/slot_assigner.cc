@@ -17,7 +17,7 @@ bool HoldsTerm(const Report* report, const Row& row) {
 
 }  // namespace
 
-void SlotAssigner::Advance(HostHeard reached, Proposal& proposal) {
+void SlotAssigner::Advance(HeardFrom reached, Proposal& proposal) {
   const Content& content = proposal.content();
   EndFences(reached, proposal);
   std::vector<const Report*> heard;
@@ -57,7 +57,7 @@ void SlotAssigner::Advance(HostHeard reached, Proposal& proposal) {
 }
 
 // Each lease rests on a majority, and so on one of these voters.
-void SlotAssigner::EndFences(HostHeard reached, Proposal& proposal) const {
+void SlotAssigner::EndFences(HeardFrom reached, Proposal& proposal) const {
   const std::vector<Seat>& voters = metadata_.applied().voters;
   absl::btree_map<uint64_t, size_t> drained;
   for (const Fence& fence : metadata_.content().fences) drained.try_emplace(fence.at);
@@ -97,7 +97,7 @@ const char* SlotAssigner::Complaint(const Row& row, const Report* report) {
   return "does not take up its grants: check its disk, and that it can dial the voters";
 }
 
-void SlotAssigner::Seize(const NodeId& member, const char* why, HostHeard reached,
+void SlotAssigner::Seize(const NodeId& member, const char* why, HeardFrom reached,
                          Proposal& proposal) {
   // One member alone cannot give up the promise of one owner for the others.
   const auto waits = [](const Report* report) {

@@ -25,7 +25,7 @@ class SlotAssigner : private Part {
 
   // This node has just become the controller, and its timers are out of date.
   void Restart() { standings_.clear(); }
-  void Advance(HostHeard reached, Proposal& proposal);
+  void Advance(HeardFrom reached, Proposal& proposal);
 
  private:
   struct Standing {
@@ -41,10 +41,10 @@ class SlotAssigner : private Part {
     std::vector<Share> shares;
   };
 
-  void EndFences(HostHeard reached, Proposal& proposal) const;
+  void EndFences(HeardFrom reached, Proposal& proposal) const;
   // Why a member that has not failed is to lose its slots. Null: it keeps them.
   const char* Complaint(const Row& row, const Report* report);
-  void Seize(const NodeId& member, const char* why, HostHeard reached, Proposal& proposal);
+  void Seize(const NodeId& member, const char* why, HeardFrom reached, Proposal& proposal);
   Takers FindTakers(const std::vector<const Report*>& heard, const Content& content) const;
   void GiveOut(const SlotSet& free, const SlotSet& coming, Takers takers, Proposal& proposal);
   void Balance(const Takers& takers, Proposal& proposal);

@@ -10,7 +10,7 @@
 
 namespace clusterkit::record {
 
-std::vector<ShardId> Succession::Advance(HostHeard heard, Proposal& proposal) {
+std::vector<ShardId> Succession::Advance(HeardFrom heard, Proposal& proposal) {
   std::vector<ShardId> shards = ShardsToLookAt(proposal.content());
   for (const ShardId& shard : shards) {
     Grant(shard, heard, proposal);
@@ -25,16 +25,16 @@ std::vector<ShardId> Succession::ShardsToLookAt(const Content& content) {
   absl::btree_set<ShardId> shards;
   const auto edited = table_.EditedSince(std::exchange(edits_, table_.edits()));
   const auto seen = std::exchange(seen_, metadata_.applied().content);
-  absl::btree_set<NodeId> hosts = std::exchange(reported_, {});
+  absl::btree_set<NodeId> nodes = std::exchange(reported_, {});
   const size_t rows = content.rows.size();
   const bool all = seen == nullptr || !edited;
   for (size_t left = all ? rows : std::min(rows, kSlice); left > 0; --left)
     shards.insert(content.rows.At(next_row_++ % rows).shard);
   if (shards.size() < rows) {
-    hosts.insert(edited->begin(), edited->end());
-    hosts.insert(table_.self_id());
-    for (const NodeId& host : hosts) {
-      for (const ShardId& shard : metadata_.index().HostedBy(host)) shards.insert(shard);
+    nodes.insert(edited->begin(), edited->end());
+    nodes.insert(table_.self_id());
+    for (const NodeId& node : nodes) {
+      for (const ShardId& shard : metadata_.index().HostedBy(node)) shards.insert(shard);
     }
     const auto add = [&](const auto* was, const auto* is) {
       shards.insert((is != nullptr ? is : was)->shard);
@@ -51,14 +51,14 @@ std::vector<ShardId> Succession::ShardsToLookAt(const Content& content) {
   return hosted;
 }
 
-void Succession::Grant(const ShardId& shard, HostHeard heard, Proposal& proposal) {
+void Succession::Grant(const ShardId& shard, HeardFrom heard, Proposal& proposal) {
   const Content& content = proposal.content();
   const Member& primary = *content.Find(content.Find(shard)->primary);
   const ReplicaReport* replica = ReportOf(primary, heard);
   if (replica == nullptr) return;
   Report sender;
   sender.seat = primary.seat;
-  sender.process = heard(HostOf(primary))->process;
+  sender.process = heard(NodeOf(primary))->process;
   if (replica->in_sync) proposal.SetInSync(sender, *replica->in_sync);
   if (replica->taken != nullptr) proposal.Claim(shard, *replica->taken);
   if (!replica->elect) return;
@@ -66,9 +66,9 @@ void Succession::Grant(const ShardId& shard, HostHeard heard, Proposal& proposal
   ElectRequest request = *replica->elect;
   const Member* candidate = content.Find(request.candidate);
   if (!content.IsHosted(request.candidate) || candidate->shard != shard) return;
-  const Report* host = heard(HostOf(*candidate));
-  if (host == nullptr) return;
-  request.process = host->process;
+  const Report* report = heard(NodeOf(*candidate));
+  if (report == nullptr) return;
+  request.process = report->process;
   request.anyway = false;
   const Row& row = *content.Find(shard);
   if (request.candidate == row.primary && request.rests_on == row.term && !row.successor.IsZero())
@@ -76,66 +76,66 @@ void Succession::Grant(const ShardId& shard, HostHeard heard, Proposal& proposal
   proposal.Elect(request);
 }
 
-// Otherwise placement would give the host its share of primaries back at once, again and again.
-void Succession::BackOff(const NodeId& host) {
-  Backoff& backoff = backoffs_[host];
+// Otherwise placement would give the node its share of primaries back at once, again and again.
+void Succession::BackOff(const NodeId& node) {
+  Backoff& backoff = backoffs_[node];
   if (now_ < backoff.until) return;
   const bool again = now_ - backoff.until < 16 * options_.node_timeout;
   backoff.doublings = again ? std::min(backoff.doublings + 1, 4) : 1;
   backoff.until = now_ + options_.node_timeout * (1 << backoff.doublings);
 }
 
-bool Succession::HasFailed(const NodeId& host) {
-  const KnownNode* node = table_.Find(host);
-  if (node == nullptr || node == &self() || relay_.ReportOf(host) != nullptr) return false;
-  // A host that only this node still hears gets no lease.
-  return node->health == Health::kFail ||
-         static_cast<int>(detector_.Reporters(View(), host, now_).size()) >= View().Quorum();
+bool Succession::HasFailed(const NodeId& node) {
+  const KnownNode* known = table_.Find(node);
+  if (known == nullptr || known == &self() || relay_.ReportOf(node) != nullptr) return false;
+  // A node that only this one still hears gets no lease.
+  return known->health == Health::kFail ||
+         static_cast<int>(detector_.Reporters(View(), node, now_).size()) >= View().Quorum();
 }
 
-void Succession::FailOver(const ShardId& shard, HostHeard heard, Proposal& proposal) {
+void Succession::FailOver(const ShardId& shard, HeardFrom heard, Proposal& proposal) {
   const Row& row = *proposal.content().Find(shard);
-  const NodeId host = ReplicaAt(row.primary, shard);
+  const NodeId node = ReplicaAt(row.primary, shard);
   const Vacancies::Decision decision =
-      vacancies_.Judge(proposal.content(), row, HasFailed(host), heard, now_);
-  if (decision.backs_off) BackOff(host);
+      vacancies_.Judge(proposal.content(), row, HasFailed(node), heard, now_);
+  if (decision.backs_off) BackOff(node);
   if (!decision.elect) return;
   if (decision.stalled) {
     journal_.Tell({RecordEvent::Kind::kMisplaced,
                    absl::StrCat("shard ", shard.ToHex().substr(0, 8), " makes no progress at node ",
-                                host.ToHex().substr(0, 8), ", and gets another primary")});
+                                node.ToHex().substr(0, 8), ", and gets another primary")});
   }
   proposal.Elect(*decision.elect);
 }
 
-void Succession::WatchHandOver(const ShardId& shard, HostHeard heard, Proposal& proposal) {
+void Succession::WatchHandOver(const ShardId& shard, HeardFrom heard, Proposal& proposal) {
   const Content& content = proposal.content();
   const Row& row = *content.Find(shard);
   const auto stays = [&](const NodeId& replica) {
-    const Report* host = heard(HostOf(*content.Find(replica)));
-    return host != nullptr && !(host->departs && !host->leaves);
+    const Report* report = heard(NodeOf(*content.Find(replica)));
+    return report != nullptr && !(report->departs && !report->leaves);
   };
   if (!row.successor.IsZero()) {
     if (!stays(row.successor) || !row.in_sync.AdmitsCopyAt(row.successor))
       proposal.Edit().Find(shard)->successor = {};
     return;
   }
-  const Report* host = heard(HostOf(*content.Find(row.primary)));
-  if (host == nullptr || row.in_sync.open()) return;
+  const Report* report = heard(NodeOf(*content.Find(row.primary)));
+  if (report == nullptr || row.in_sync.open()) return;
   const bool stops = !stays(row.primary);
-  const bool yields = host->host != nullptr && host->host->yields;
-  if (!stops && !yields && !content.IsSetAside(host->seat.node)) return;
+  const bool yields = report->hosting != nullptr && report->hosting->yields;
+  if (!stops && !yields && !content.IsSetAside(report->seat.node)) return;
   const std::optional<ElectRequest> best = ChooseSuccessor(content, row, {}, heard).best;
   if (!best) return;
-  // Two hosts that yield must not pass a primary back and forth.
+  // Two nodes that yield must not pass a primary back and forth.
   const Member& heir = *content.Find(best->candidate);
   if (stops ? stays(best->candidate)
-            : !heir.leaving && WantsPrimaries(*heard(HostOf(heir)), content))
+            : !heir.leaving && WantsPrimaries(*heard(NodeOf(heir)), content))
     proposal.Edit().Find(shard)->successor = best->candidate;
 }
 
-bool Succession::BacksOff(const NodeId& host) const {
-  const auto found = backoffs_.find(host);
+bool Succession::BacksOff(const NodeId& node) const {
+  const auto found = backoffs_.find(node);
   return found != backoffs_.end() && now_ < found->second.until;
 }
 

@@ -24,19 +24,19 @@ class Succession : private Part {
   Succession(const Platform& platform, const MetadataStore& metadata, const Relay& relay)
       : Part(platform), detector_(platform.detector), metadata_(metadata), relay_(relay) {}
 
-  void OnReport(const NodeId& host) { reported_.insert(host); }
+  void OnReport(const NodeId& node) { reported_.insert(node); }
   // The next Advance() looks at all shards.
   void LookAnew() {
     seen_ = nullptr;
     vacancies_.Restart();
   }
   bool AtRest() const { return vacancies_.shards().empty(); }
-  bool HasFailed(const NodeId& host);
+  bool HasFailed(const NodeId& node);
   // Grants what primaries ask for, and elects successors. Returns the shards that it has looked at.
-  std::vector<ShardId> Advance(HostHeard heard, Proposal& proposal);
+  std::vector<ShardId> Advance(HeardFrom heard, Proposal& proposal);
   // The node has lost a primary, or has not taken one over, and should get none for now.
-  bool BacksOff(const NodeId& host) const;
-  void BackOff(const NodeId& host);
+  bool BacksOff(const NodeId& node) const;
+  void BackOff(const NodeId& node);
   void Tidy(const Content& content);
 
  private:
@@ -46,9 +46,9 @@ class Succession : private Part {
   };
 
   std::vector<ShardId> ShardsToLookAt(const Content& content);
-  void Grant(const ShardId& shard, HostHeard heard, Proposal& proposal);
-  void FailOver(const ShardId& shard, HostHeard heard, Proposal& proposal);
-  void WatchHandOver(const ShardId& shard, HostHeard heard, Proposal& proposal);
+  void Grant(const ShardId& shard, HeardFrom heard, Proposal& proposal);
+  void FailOver(const ShardId& shard, HeardFrom heard, Proposal& proposal);
+  void WatchHandOver(const ShardId& shard, HeardFrom heard, Proposal& proposal);
 
   FailureDetector& detector_;
   const MetadataStore& metadata_;

@@ -2,8 +2,8 @@
 //
 // A process with many shards is a member of the metadata without slots of its own. Each of its
 // replicas is a member too, with one row, so the rules for rows, sets and leases hold for each
-// replica alone. A hosted replica has no vote, link or state file: the host's health is its health,
-// and the host's heartbeats carry its requests and its lease.
+// replica alone. A hosted replica has no vote, link or state file: the node's health is its health,
+// and the node's heartbeats carry its requests and its lease.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_HOSTED_HOSTING_H_
 #define CLUSTERKIT_SRC_ENGINE_HOSTED_HOSTING_H_

@@ -18,23 +18,23 @@ namespace {
 
 constexpr int kShardsPerNode = 2;
 
-int64_t CountLedBy(const NodeId& host, const Content& content) {
+int64_t CountLedBy(const NodeId& node, const Content& content) {
   return std::ranges::count_if(
-      content.rows, [&](const Row& row) { return row.primary == ReplicaAt(host, row.shard); });
+      content.rows, [&](const Row& row) { return row.primary == ReplicaAt(node, row.shard); });
 }
 
 }  // namespace
 
-const ReplicaReport* ReportOf(const Member& replica, HostHeard heard) {
-  const Report* report = heard(HostOf(replica));
-  if (report == nullptr || report->host == nullptr) return nullptr;
-  const std::vector<ReplicaReport>& replicas = report->host->replicas;
+const ReplicaReport* ReportOf(const Member& replica, HeardFrom heard) {
+  const Report* report = heard(NodeOf(replica));
+  if (report == nullptr || report->hosting == nullptr) return nullptr;
+  const std::vector<ReplicaReport>& replicas = report->hosting->replicas;
   const auto found = std::ranges::lower_bound(replicas, replica.shard, {}, &ReplicaReport::shard);
   return found != replicas.end() && found->shard == replica.shard ? &*found : nullptr;
 }
 
 Successor ChooseSuccessor(const Content& content, const Row& row, const std::vector<NodeId>& among,
-                          HostHeard heard) {
+                          HeardFrom heard) {
   Successor successor;
   SuccessorRank first;
   for (const Member& member : content.hosted) {
@@ -46,24 +46,24 @@ Successor ChooseSuccessor(const Content& content, const Row& row, const std::vec
     // A shard without a set has had no safe write, so it may begin anew without data.
     if (!row.in_sync.open() && !(replica->synced && row.in_sync.Admits({id, replica->copy})))
       continue;
-    const Report& host = *heard(HostOf(member));
+    const Report& report = *heard(NodeOf(member));
     successor.final = successor.final && !replica->linked;
     const SuccessorRank rank{.synced = replica->synced,
                              .receives = replica->linked,
                              .history = replica->history,
                              .offset = replica->offset,
-                             .stays = !member.leaving && WantsPrimaries(host, content),
-                             .primaries = CountLedBy(host.seat.node, content),
+                             .stays = !member.leaving && WantsPrimaries(report, content),
+                             .primaries = CountLedBy(report.seat.node, content),
                              .id = id};
     if (successor.best && !rank.Precedes(first)) continue;
     first = rank;
-    successor.best = {ElectRequest::Cause::kPrimaryFailed, id, host.process, replica->copy,
+    successor.best = {ElectRequest::Cause::kPrimaryFailed, id, report.process, replica->copy,
                       row.term};
   }
   return successor;
 }
 
-std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard heard) {
+std::vector<placement::Shard> ShardsToPlace(const Content& content, HeardFrom heard) {
   using State = placement::Copy::State;
   absl::btree_map<ShardId, placement::Shard> shards;
   absl::btree_set<ShardId> measured;
@@ -71,13 +71,13 @@ std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard he
     const Row& row = *content.Find(member.shard);
     if (member.leaving || !content.HasData(row)) continue;
     placement::Shard& shard = shards[row.shard];
-    const NodeId host = HostOf(member);
+    const NodeId node = NodeOf(member);
     const bool leads = member.seat.node == row.primary;
     const bool named = !row.in_sync.open() && row.in_sync.AdmitsCopyAt(member.seat.node);
     const State other = member.filling ? State::kFilling : State::kBehind;
-    shard.copies.push_back({host, leads || named ? State::kInSync : other});
-    if (member.seat.node == row.successor) shard.successor = host;
-    if (host == row.outgoing) shard.outgoing = host;
+    shard.copies.push_back({node, leads || named ? State::kInSync : other});
+    if (member.seat.node == row.successor) shard.successor = node;
+    if (node == row.outgoing) shard.outgoing = node;
     // The primary's size and load count. While these are unknown, those of any replica do.
     const ReplicaReport* report = ReportOf(member, heard);
     if (report != nullptr && (leads || shard.bytes == 0))
@@ -89,7 +89,7 @@ std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard he
     if (!leads) continue;
     shard.id = row.shard;
     shard.slots = row.slots;
-    shard.primary = host;
+    shard.primary = node;
     if (content.IsSplitting(row)) shard.split_from = row.parent;
   }
   std::vector<placement::Shard> list;
@@ -98,9 +98,9 @@ std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard he
   return list;
 }
 
-bool WantsPrimaries(const Report& host, const Content& content) {
-  return !content.IsSetAside(host.seat.node) && !host.departs && !host.unheard &&
-         (host.host == nullptr || !host.host->yields);
+bool WantsPrimaries(const Report& report, const Content& content) {
+  return !content.IsSetAside(report.seat.node) && !report.departs && !report.unheard &&
+         (report.hosting == nullptr || !report.hosting->yields);
 }
 
 placement::Policy PolicyOf(const Options& options, absl::Duration replace_after,
@@ -147,7 +147,7 @@ absl::StatusOr<std::vector<Proposal::HostedShard>> FirstShards(const SlotSet& sl
   for (const placement::Shard& shard : rest.layout.shards) {
     shards.push_back({shard.id, shard.slots, {shard.primary}});
     for (const placement::Copy& copy : shard.copies) {
-      if (copy.node != shard.primary) shards.back().hosts.push_back(copy.node);
+      if (copy.node != shard.primary) shards.back().nodes.push_back(copy.node);
     }
   }
   return shards;

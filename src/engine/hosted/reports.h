@@ -17,11 +17,11 @@
 
 namespace clusterkit::record {
 
-// The latest report of a host that is online with its life in the metadata, or null.
-using HostHeard = absl::FunctionRef<const Report*(const NodeId& host)>;
+// The latest report of a node that is online with its life in the metadata, or null.
+using HeardFrom = absl::FunctionRef<const Report*(const NodeId& node)>;
 
-// Null: the host is not heard, or has not opened that replica yet.
-const ReplicaReport* ReportOf(const Member& replica, HostHeard heard);
+// Null: the node is not heard, or has not opened that replica yet.
+const ReplicaReport* ReportOf(const Member& replica, HeardFrom heard);
 
 struct Successor {
   std::optional<ElectRequest> best;  // Empty: no replica may lead.
@@ -30,13 +30,13 @@ struct Successor {
 // Chooses by SuccessorRank among the replicas that may be elected. If `among` is not empty, only
 // those replicas count.
 Successor ChooseSuccessor(const Content& content, const Row& row, const std::vector<NodeId>& among,
-                          HostHeard heard);
+                          HeardFrom heard);
 
 // The hosted shards of the metadata, for placement. Replicas that are leaving are left out.
-std::vector<placement::Shard> ShardsToPlace(const Content& content, HostHeard heard);
+std::vector<placement::Shard> ShardsToPlace(const Content& content, HeardFrom heard);
 
-// Whether the host would keep a primary that it is given.
-bool WantsPrimaries(const Report& host, const Content& content);
+// Whether the node would keep a primary that it is given.
+bool WantsPrimaries(const Report& report, const Content& content);
 
 // What placement goes by at a controller with these options and this `replace_after`.
 placement::Policy PolicyOf(const Options& options, absl::Duration replace_after,

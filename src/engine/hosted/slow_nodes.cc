@@ -26,7 +26,7 @@ struct Suspect {
 struct Evidence {
   absl::btree_map<NodeId, Suspect> suspects;  // None of them is set aside.
   absl::btree_set<NodeId> still_slow;
-  size_t hosts = 0, aside = 0;
+  size_t nodes = 0, aside = 0;
 };
 
 void Weigh(const NodeId& sender, const Holdup& holdup, const Content& content, Evidence& evidence) {
@@ -46,18 +46,18 @@ void Weigh(const NodeId& sender, const Holdup& holdup, const Content& content, E
   if (sender != holdup.node) blame(sender, 3);
 }
 
-Evidence Gather(const Content& content, HostHeard heard) {
+Evidence Gather(const Content& content, HeardFrom heard) {
   Evidence evidence;
   for (const Member& member : content.members) {
     const NodeId& id = member.seat.node;
-    evidence.hosts += member.witness ? 0 : 1;
+    evidence.nodes += member.witness ? 0 : 1;
     evidence.aside += content.IsSetAside(id) ? 1 : 0;
     const Report* report = heard(id);
-    if (report == nullptr || report->host == nullptr) {
+    if (report == nullptr || report->hosting == nullptr) {
       if (content.IsSetAside(id)) evidence.still_slow.insert(id);
       continue;
     }
-    for (const Holdup& holdup : report->host->holdups) Weigh(id, holdup, content, evidence);
+    for (const Holdup& holdup : report->hosting->holdups) Weigh(id, holdup, content, evidence);
   }
   return evidence;
 }
@@ -67,7 +67,7 @@ std::optional<NodeId> SetWorstAside(const Evidence& evidence, std::vector<SlowNo
   const auto worst = std::ranges::max_element(evidence.suspects, {}, [](const auto& entry) {
     return std::pair(entry.second.proven, entry.second.blame);
   });
-  if (2 * (evidence.aside + 1) >= evidence.hosts || worst == evidence.suspects.end() ||
+  if (2 * (evidence.aside + 1) >= evidence.nodes || worst == evidence.suspects.end() ||
       !worst->second.proven)
     return std::nullopt;
   const NodeId& id = worst->first;
@@ -79,7 +79,7 @@ std::optional<NodeId> SetWorstAside(const Evidence& evidence, std::vector<SlowNo
 
 }  // namespace
 
-std::vector<NodeId> SlowNodes::Advance(HostHeard heard, Proposal& proposal, Instant now) {
+std::vector<NodeId> SlowNodes::Advance(HeardFrom heard, Proposal& proposal, Instant now) {
   const Content& content = proposal.content();
   const Evidence evidence = Gather(content, heard);
   const absl::btree_map<NodeId, Instant> before = std::exchange(well_since_, {});

@@ -31,7 +31,7 @@ class SlowNodes {
   explicit SlowNodes(const Options& options) : options_(options) {}  // Outlives this.
 
   // Makes the changes in the proposal. Returns the nodes that return.
-  std::vector<NodeId> Advance(HostHeard heard, Proposal& proposal, Instant now);
+  std::vector<NodeId> Advance(HeardFrom heard, Proposal& proposal, Instant now);
   // The node is set aside, or lately was, and no primary finds it slow now.
   bool Recovers(const NodeId& node) const { return well_since_.contains(node); }
   // This node has become the controller, and has not seen for how long any node has been well.

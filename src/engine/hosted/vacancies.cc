@@ -7,7 +7,7 @@
 namespace clusterkit::record {
 
 Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, bool failed,
-                                     HostHeard heard, Instant now) {
+                                     HeardFrom heard, Instant now) {
   const Member& primary = *content.Find(row.primary);
   const ReplicaReport* said = ReportOf(primary, heard);
   const bool gives_up = said != nullptr && said->gives_up == row.term;
@@ -16,7 +16,7 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
     vacant_.erase(row.shard);
     return {};
   }
-  const bool unopened = said == nullptr && heard(HostOf(primary)) != nullptr;
+  const bool unopened = said == nullptr && heard(NodeOf(primary)) != nullptr;
   const bool unable = failed || gives_up || (unopened && !row.in_sync.open());
   const Successor successor =
       Choose(content, row, gives_up ? said->successors : std::vector<NodeId>(), heard);
@@ -37,7 +37,7 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
   if (unable || !decision.elect) return decision;
   decision.stalled = decision.backs_off = true;
   std::vector<Loss>& losses = losses_[row.shard];
-  losses.insert(losses.begin(), {HostOf(primary), now});
+  losses.insert(losses.begin(), {NodeOf(primary), now});
   return decision;
 }
 
@@ -46,9 +46,9 @@ absl::Duration Vacancies::Patience(const Row& row) const {
   if (row.in_sync.open()) return options_.node_timeout;
   const auto losses = losses_.find(row.shard);
   const auto of_other = [&](const Loss& loss) {
-    return loss.host != ReplicaAt(row.primary, row.shard);
+    return loss.node != ReplicaAt(row.primary, row.shard);
   };
-  // A host that placement tries again has earned no patience by its own last failures.
+  // A node that placement tries again has earned no patience by its own last failures.
   std::span<const Loss> lost;
   if (losses != losses_.end()) lost = losses->second;
   const int64_t doublings =
@@ -56,17 +56,17 @@ absl::Duration Vacancies::Patience(const Row& row) const {
   return std::min(options_.StallTimeout() * (1 << doublings), options_.node_timeout);
 }
 
-// A host that only a relay reaches comes after the others, and one that has lost this shard comes
+// A node that only a relay reaches comes after the others, and one that has lost this shard comes
 // last of all.
 Successor Vacancies::Choose(const Content& content, const Row& row,
-                            const std::vector<NodeId>& among, HostHeard heard) const {
+                            const std::vector<NodeId>& among, HeardFrom heard) const {
   const auto found = losses_.find(row.shard);
   std::span<const Loss> barred;
   if (found != losses_.end()) barred = found->second;
   for (bool direct = true;;) {
-    const Successor successor = ChooseSuccessor(content, row, among, [&](const NodeId& host) {
+    const Successor successor = ChooseSuccessor(content, row, among, [&](const NodeId& node) {
       const Report* report =
-          std::ranges::count(barred, host, &Loss::host) == 0 ? heard(host) : nullptr;
+          std::ranges::count(barred, node, &Loss::node) == 0 ? heard(node) : nullptr;
       return report != nullptr && direct && report->unheard ? nullptr : report;
     });
     if (successor.best || (!direct && barred.empty())) return successor;

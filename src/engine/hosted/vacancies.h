@@ -28,11 +28,11 @@ class Vacancies {
   struct Decision {
     std::optional<ElectRequest> elect;
     bool stalled = false;    // The primary is replaced although it would go on.
-    bool backs_off = false;  // Its host should get no primaries for a while.
+    bool backs_off = false;  // Its node should get no primaries for a while.
   };
-  // Call it for each shard in shards(), and for each that news may concern. `failed`: the host of
+  // Call it for each shard in shards(), and for each that news may concern. `failed`: the node of
   // the primary has.
-  Decision Judge(const Content& content, const Row& row, bool failed, HostHeard heard, Instant now);
+  Decision Judge(const Content& content, const Row& row, bool failed, HeardFrom heard, Instant now);
   // This node has become the controller, and has not seen how long any shard has waited.
   void Restart() { vacant_.clear(); }
   void Tidy(const Content& content, Instant now);
@@ -47,12 +47,12 @@ class Vacancies {
 
  private:
   struct Loss {
-    NodeId host;
+    NodeId node;
     Instant at;
   };
 
   Successor Choose(const Content& content, const Row& row, const std::vector<NodeId>& among,
-                   HostHeard heard) const;
+                   HeardFrom heard) const;
   absl::Duration Patience(const Row& row) const;
 
   const Options& options_;

@@ -121,7 +121,7 @@ auto FieldsOf(Is<OwnerReport> auto& x) {
 auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
 auto FieldsOf(Is<Report> auto& x) {
   return std::tie(x.seat, x.process, x.told, x.floor, x.covered, x.lease, x.copy, x.max_voters,
-                  x.departs, x.recovering, x.requests, x.releases, x.host, x.leads, x.applied,
+                  x.departs, x.recovering, x.requests, x.releases, x.hosting, x.leads, x.applied,
                   x.leaves, x.read_mode, x.unheard, x.owner, x.drained);
 }
 auto FieldsOf(Is<Relayed> auto& x) { return std::tie(x.serial, x.report); }
@@ -392,17 +392,17 @@ bool IsSound(const Seal& seal) {
          record::IsSound(seal.agreed) && std::ranges::all_of(seal.sets, sound);
 }
 
-bool IsSound(const HostReport& host) {
+bool IsSound(const HostReport& hosting) {
   const auto sound = [](const ReplicaReport& replica) {
     return replica.successors.size() <= placement::kMaxListedCopies &&
            (!replica.in_sync || record::IsSound(*replica.in_sync));
   };
   const auto is_level = [](const Holdup& one) { return one.level <= 2 * Holdup::kTooMuch; };
-  return host.holdups.size() <= kMaxMembers && std::ranges::all_of(host.holdups, is_level) &&
-         host.copies >= 1 && host.copies <= kMaxCopies && host.weight >= 1 &&
-         host.weight <= placement::kMaxWeight && host.replicas.size() <= kMaxHosted &&
-         std::ranges::is_sorted(host.replicas, {}, &ReplicaReport::shard) &&
-         std::ranges::all_of(host.replicas, sound);
+  return hosting.holdups.size() <= kMaxMembers && std::ranges::all_of(hosting.holdups, is_level) &&
+         hosting.copies >= 1 && hosting.copies <= kMaxCopies && hosting.weight >= 1 &&
+         hosting.weight <= placement::kMaxWeight && hosting.replicas.size() <= kMaxHosted &&
+         std::ranges::is_sorted(hosting.replicas, {}, &ReplicaReport::shard) &&
+         std::ranges::all_of(hosting.replicas, sound);
 }
 
 bool IsSound(const OwnerReport& owner) {
@@ -413,7 +413,8 @@ bool IsSound(const OwnerReport& owner) {
 bool IsSound(const Report& report) {
   const Requests& requests = report.requests;
   return (report.owner == nullptr || IsSound(*report.owner)) &&
-         report.drained.size() <= kSlotCount && (report.host == nullptr || IsSound(*report.host)) &&
+         report.drained.size() <= kSlotCount &&
+         (report.hosting == nullptr || IsSound(*report.hosting)) &&
          report.leads.size() <= kMaxHosted &&
          std::ranges::is_sorted(report.leads, {}, &Lead::shard) &&
          (!requests.exports || requests.exports->exports.size() <= kMaxExports) &&

@@ -158,7 +158,7 @@ struct Report {
   bool recovering = false;  // The node may have forgotten promises.
   Requests requests;
   uint64_t releases = 0;  // Grows when the node, a voter, may back a primary that it has refused.
-  std::shared_ptr<const HostReport> host;  // Null: the node hosts no replicas, and wants none.
+  std::shared_ptr<const HostReport> hosting;  // Null: the node hosts no replicas, and wants none.
   std::vector<Lead> leads;                 // Ascending by shard.
   Stamp applied;                           // The floor of all shards that `leads` lacks.
   bool leaves = false;                     // The node departs for good.

@@ -62,7 +62,7 @@ class Proposal {
   struct HostedShard {
     ShardId id;
     SlotSet slots;
-    std::vector<NodeId> hosts;  // Members. The first has the primary.
+    std::vector<NodeId> nodes;  // Members. The first has the primary.
   };
   // Makes new shards of slots that have no data.
   void Assign(const std::vector<HostedShard>& shards);
@@ -72,10 +72,10 @@ class Proposal {
   // The shard's log has taken these slots. Those that its parent exports to it become its own.
   void Claim(const ShardId& shard, const SlotSet& slots);
   // Adds a replica at a member, or keeps the one that was leaving.
-  void Host(const NodeId& host, const ShardId& shard, bool filling);
+  void Host(const NodeId& node, const ShardId& shard, bool filling);
   void Evict(const NodeId& replica);
   // A member goes on with another life, and so do its replicas.
-  void Reassign(const Seat& host);
+  void Reassign(const Seat& node);
 
   // --- Groups: proposal_group.cc -----------------------------------------------------------------
   // Grants the term, the release and the configuration that a member's report asks for.
@@ -90,7 +90,7 @@ class Proposal {
   void Give(const NodeId& member, const SlotRuns& slots);
 
  private:
-  void EvictAll(const NodeId& host);
+  void EvictAll(const NodeId& node);
   void Configure(const NodeId& member, const ConfigRequest& request);
   absl::Status Carry(const NodeId& sender, const MetadataCommand& command);
   absl::Status ChangeSlots(const NodeId& sender, const MetadataCommand& command);

@@ -18,19 +18,19 @@ void Proposal::Assign(const std::vector<HostedShard>& shards) {
       tainted = tainted || (row.in_sync.tainted && row.slots.Intersects(shard.slots));
       row.slots.Remove(shard.slots);
     }
-    for (const NodeId& host : shard.hosts) Host(host, shard.id, /*filling=*/false);
+    for (const NodeId& node : shard.nodes) Host(node, shard.id, /*filling=*/false);
     Row& row = *content_.Find(shard.id);
     row.slots = shard.slots;
-    row.most_copies = shard.hosts.size();
+    row.most_copies = shard.nodes.size();
     row.in_sync.tainted = tainted;
   }
 }
 
 void Proposal::Split(const ShardId& parent, const HostedShard& child) {
-  for (const NodeId& host : child.hosts) Host(host, child.id, /*filling=*/false);
+  for (const NodeId& node : child.nodes) Host(node, child.id, /*filling=*/false);
   Row& row = *content_.Find(child.id);
   row.parent = parent;
-  row.most_copies = std::max<uint64_t>(child.hosts.size(), content_.Find(parent)->most_copies);
+  row.most_copies = std::max<uint64_t>(child.nodes.size(), content_.Find(parent)->most_copies);
   content_.Find(parent)->exports = {{child.id, child.slots}};
 }
 
@@ -40,14 +40,14 @@ void Proposal::Claim(const ShardId& shard, const SlotSet& slots) {
   Transfer(Common(slots, content_.Find(row.parent)->exports.front().slots), row.primary);
 }
 
-void Proposal::Host(const NodeId& host, const ShardId& shard, bool filling) {
-  const NodeId id = ReplicaAt(host, shard);
+void Proposal::Host(const NodeId& node, const ShardId& shard, bool filling) {
+  const NodeId id = ReplicaAt(node, shard);
   changed_ = true;
   if (Member* known = content_.Find(id)) {
     known->leaving = false;
     return;
   }
-  Member replica{{id, content_.Find(host)->seat.life}, {}, {}, {}};
+  Member replica{{id, content_.Find(node)->seat.life}, {}, {}, {}};
   replica.filling = filling;
   Enter(content_.hosted.Insert(std::move(replica)), shard);
 }
@@ -64,14 +64,14 @@ void Proposal::Evict(const NodeId& replica) {
   content_.hosted.Erase(replica);
 }
 
-void Proposal::EvictAll(const NodeId& host) {
-  for (const NodeId& replica : content_.HostedBy(host)) Evict(replica);
+void Proposal::EvictAll(const NodeId& node) {
+  for (const NodeId& replica : content_.HostedBy(node)) Evict(replica);
 }
 
-void Proposal::Reassign(const Seat& host) {
-  content_.Find(host.node)->seat = host;
-  for (const NodeId& replica : content_.HostedBy(host.node)) {
-    if (std::exchange(content_.Find(replica)->seat.life, host.life) == host.life) continue;
+void Proposal::Reassign(const Seat& node) {
+  content_.Find(node.node)->seat = node;
+  for (const NodeId& replica : content_.HostedBy(node.node)) {
+    if (std::exchange(content_.Find(replica)->seat.life, node.life) == node.life) continue;
     if (RowOf(replica).primary == replica) Reappoint(RowOf(replica));
   }
 }

@@ -42,7 +42,7 @@ void HostedReplica::OnSize(uint64_t bytes) {
 ProgressWatch::Obstacle HostedReplica::OnWork(const ProgressWatch::Work& work, Instant now) {
   const auto lease = hosting().leases.find(shard_);
   const bool began = lease != hosting().leases.end() && lease->second.began;
-  // No wait for a predecessor brings a lease to a host that does not reach the voters.
+  // No wait for a predecessor brings a lease to a node that does not reach the voters.
   const auto is_linked = [this](const NodeId& voter) {
     const NodeView* node = view_->Find(voter);
     return node != nullptr && node->linked;
@@ -70,7 +70,7 @@ void HostedReplica::Advance(Instant now) {
   UpdateAssignment();
   const auto leaving = [this](const NodeId& id) {
     const Member* member = content().Find(id);
-    return member != nullptr && (member->leaving || content().IsSetAside(HostOf(*member)));
+    return member != nullptr && (member->leaving || content().IsSetAside(NodeOf(*member)));
   };
   const CopySet& recorded = row().in_sync;
   sets_.OnCommitted(recorded);

@@ -223,9 +223,9 @@ void HostedShards::FindRoutes() {
     Route& route = routes_.emplace_back();
     const auto replica = replicas_.find(row.shard);
     if (replica != replicas_.end()) route.replica = replica->second.get();
-    const NodeView* host = view_->Find(record::ReplicaAt(row.primary, row.shard));
-    if (host != nullptr && host != &view_->self() && host->health != Health::kFail)
-      route.primary = host->client;
+    const NodeView* node = view_->Find(record::ReplicaAt(row.primary, row.shard));
+    if (node != nullptr && node != &view_->self() && node->health != Health::kFail)
+      route.primary = node->client;
   }
 }
 
@@ -302,9 +302,9 @@ Service::Status HostedShards::status() const {
 std::vector<placement::Shard> HostedShards::shards() const {
   if (content() == nullptr) return {};
   record::Report own;
-  if (report_.sent()) own.host = std::make_shared<record::HostReport>(*report_.sent());
+  if (report_.sent()) own.hosting = std::make_shared<record::HostReport>(*report_.sent());
   return record::ShardsToPlace(
-      *content(), [&](const NodeId& host) { return host == view_->self().id ? &own : nullptr; });
+      *content(), [&](const NodeId& node) { return node == view_->self().id ? &own : nullptr; });
 }
 
 void HostedShards::AddTo(ServiceReport& report) const {

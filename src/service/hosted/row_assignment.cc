@@ -70,7 +70,7 @@ ShardAssignment::Census RowAssignment::CensusOf(const ShardId& shard) const {
   Census census;
   if (std::ranges::count(kin_, shard, &record::Row::shard) == 0) return census;
   for (const record::Member& member : content().hosted) {
-    const NodeView* node = member.shard == shard ? view_->Find(record::HostOf(member)) : nullptr;
+    const NodeView* node = member.shard == shard ? view_->Find(record::NodeOf(member)) : nullptr;
     if (node == nullptr) continue;
     census.lives = census.lives || node->health != Health::kFail;
     census.online += node->health == Health::kOnline ? 1 : 0;

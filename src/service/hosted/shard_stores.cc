@@ -75,9 +75,9 @@ bool ShardStores::MayErase(const ShardId& shard, const ClusterView& view,
     return false;
   }
   const auto lives = [&](const CopyId& copy) {
-    const NodeView* host = view.Find(record::ReplicaAt(copy.node, shard));
-    return content.IsHosted(copy.node) && host != nullptr && host->health == Health::kOnline &&
-           host->linked;
+    const NodeView* node = view.Find(record::ReplicaAt(copy.node, shard));
+    return content.IsHosted(copy.node) && node != nullptr && node->health == Health::kOnline &&
+           node->linked;
   };
   return std::ranges::count_if(row->in_sync.members, lives) >=
          std::max(view.record()->min_copies, 1);

@@ -7,8 +7,8 @@
 
 namespace clusterkit {
 
-uint64_t LagWatch::LastOffsetOf(const NodeId& host) const {
-  const auto found = std::ranges::find(last_, host, &Copy::host);
+uint64_t LagWatch::LastOffsetOf(const NodeId& node) const {
+  const auto found = std::ranges::find(last_, node, &Copy::node);
   return found == last_.end() ? 0 : found->offset;
 }
 
@@ -23,10 +23,10 @@ void LagWatch::Advance(const Situation& situation, record::Holdups& holdups) {
   int have = 0;
   bool waits = false, crawls = false;
   for (const Copy& copy : situation.copies) {
-    const uint64_t before = LastOffsetOf(copy.host);
+    const uint64_t before = LastOffsetOf(copy.node);
     if (copy.awaited && overdue > absl::ZeroDuration() && before < timed_->offset)
-      holdups.OnLate(copy.host, *timed_->paced, now);
-    if (copy.offset > before) holdups.OnProgress(copy.host, now);
+      holdups.OnLate(copy.node, *timed_->paced, now);
+    if (copy.offset > before) holdups.OnProgress(copy.node, now);
     if (!copy.awaited || !timed_) continue;
     const bool has = copy.offset >= timed_->offset;
     have += has ? 1 : 0;

@@ -22,7 +22,7 @@ namespace clusterkit {
 class LagWatch {
  public:
   struct Copy {
-    NodeId host;
+    NodeId node;
     uint64_t offset = 0;  // Up to which it has synced the log.
     // Writes wait for it, or would if its node were not set aside.
     bool awaited = false;
@@ -48,7 +48,7 @@ class LagWatch {
     std::optional<Instant> paced = {};  // Since then, enough copies have the entry.
   };
 
-  uint64_t LastOffsetOf(const NodeId& host) const;
+  uint64_t LastOffsetOf(const NodeId& node) const;
 
   std::optional<Timed> timed_;
   std::vector<Copy> last_;
