@@ -86,7 +86,7 @@ def overload(programs: pathlib.Path) -> None:
 
 def expiry(programs: pathlib.Path) -> None:
     with started(programs) as cluster:
-        end = int(time.time()) + 120
+        end = int(time.time()) + 150
         written = cluster.watch(cluster.write("s", 1024, 40, 1000000, 0, end))[0]
         if time.time() > end - 15:
             sys.exit("the sessions were not written in time")

@@ -171,11 +171,11 @@ void Placer::Place(const HostReport& own, HeardFrom heard, Proposal& proposal) {
   const Content& content = proposal.content();
   succession_.Tidy(content);
   placement::Policy policy = PolicyOf(options_, own.replace_after, content);
-  policy.paused = content.paused || std::ranges::any_of(content.members, [&](const Member& member) {
-                    const Report* report = heard(member.seat.node);
-                    return report != nullptr && report->hosting != nullptr &&
-                           report->hosting->paused;
-                  });
+  policy.paused =
+      content.paused || std::ranges::any_of(content.members, [&](const Member& member) {
+        const Report* report = heard(member.seat.node);
+        return report != nullptr && report->hosting != nullptr && report->hosting->paused;
+      });
   const absl::StatusOr<placement::Plan> plan =
       placement::NextSteps({Nodes(content, heard), ShardsToPlace(content, heard)}, policy);
   if (!plan.ok()) return Warn({absl::StrCat("no placement: ", plan.status().message())});

@@ -159,9 +159,9 @@ struct Report {
   Requests requests;
   uint64_t releases = 0;  // Grows when the node, a voter, may back a primary that it has refused.
   std::shared_ptr<const HostReport> hosting;  // Null: the node hosts no replicas, and wants none.
-  std::vector<Lead> leads;                 // Ascending by shard.
-  Stamp applied;                           // The floor of all shards that `leads` lacks.
-  bool leaves = false;                     // The node departs for good.
+  std::vector<Lead> leads;                    // Ascending by shard.
+  Stamp applied;                              // The floor of all shards that `leads` lacks.
+  bool leaves = false;                        // The node departs for good.
   // How often Options::confirms_reads has changed in this process, from off. So odd means on.
   uint64_t read_mode = 0;
   bool unheard = false;  // The controller does not answer, so the voters are to relay this report.
