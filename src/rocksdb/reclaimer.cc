@@ -24,6 +24,13 @@ uint64_t BytesOf(::rocksdb::DB& db, ::rocksdb::ColumnFamilyHandle* family) {
   return sum;
 }
 
+// Amid a mass deletion a compaction would take the cores from the writes, and soon be repeated. A
+// steady rate of deletes puts it off for 64 rounds at most.
+bool IsWorthCompacting(uint64_t bytes, uint64_t deleted, uint64_t lately, bool tight) {
+  if (tight) return deleted >= bytes / 16;
+  return deleted >= std::max(bytes / 4, uint64_t{4} << 20) && lately <= deleted / 64;
+}
+
 Reclaimer::Reclaimer(::rocksdb::DB& db) : db_(db), thread_([this] { Run(); }) {}
 
 Reclaimer::~Reclaimer() {
@@ -58,12 +65,12 @@ void Reclaimer::OnDropped(const FamilyPtr& family) {
 
 // A compaction that fills the disk would stop all writes. So a large family is compacted in ranges
 // of slots, and one pass rewrites only the oldest files of large values.
-uint64_t Reclaimer::Compact(const FamilyPtr& family, uint64_t deleted) {
+uint64_t Reclaimer::Compact(const FamilyPtr& family, uint64_t deleted, uint64_t lately) {
   std::error_code error;
   const std::filesystem::space_info disk = std::filesystem::space(db_.GetName(), error);
   const bool tight = !error && disk.available < DiskMargin(disk.capacity);
   const uint64_t bytes = BytesOf(db_, family.get());
-  if (deleted < (tight ? bytes / 16 : std::max(bytes / 4, uint64_t{4} << 20))) return 0;
+  if (!IsWorthCompacting(bytes, deleted, lately, tight)) return 0;
   const uint64_t live = bytes - std::min(bytes, deleted), room = disk.available / 2;
   const bool at_once = error || live <= room;
   const double share = at_once ? 1 : static_cast<double>(room) / static_cast<double>(live);
@@ -97,13 +104,17 @@ void Reclaimer::Run() {
   constexpr std::chrono::seconds kBetweenRounds(2), kBetweenFlushes(10);
   auto flushed_at = std::chrono::steady_clock::now() - kBetweenFlushes;
   bool flushes = false;
+  std::map<uint32_t, uint64_t> left;  // Deleted bytes after the last round, by the family's id.
   std::unique_lock lock(mutex_);
   while (!ends_.wait_for(lock, kBetweenRounds, [this] { return ended_.load(); })) {
     const std::map<FamilyPtr, uint64_t> families = deleted_;
     flushes = std::exchange(dropped_, false) || flushes;
     lock.unlock();
+    std::map<uint32_t, uint64_t> before = std::exchange(left, {});
     for (const auto& [family, deleted] : families) {
-      const uint64_t done = deleted == 0 || ended_ ? 0 : Compact(family, deleted);
+      const uint64_t lately = deleted - before[family->GetID()];
+      const uint64_t done = deleted == 0 || ended_ ? 0 : Compact(family, deleted, lately);
+      left[family->GetID()] = deleted - done;
       OnDeleted(family, -done);
       flushes = flushes || done > 0;
     }

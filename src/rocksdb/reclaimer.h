@@ -35,7 +35,7 @@ class Reclaimer {
  private:
   void Run();
   // Returns how many of the deleted bytes are dealt with.
-  uint64_t Compact(const FamilyPtr& family, uint64_t deleted);
+  uint64_t Compact(const FamilyPtr& family, uint64_t deleted, uint64_t lately);
 
   ::rocksdb::DB& db_;
   std::mutex mutex_;
@@ -45,6 +45,10 @@ class Reclaimer {
   bool dropped_ = false;
   std::thread thread_;
 };
+
+// Whether a family of so many bytes is to be compacted. `lately`: the part of `deleted` that came
+// in the last round. `tight`: the disk is nearly full.
+bool IsWorthCompacting(uint64_t bytes, uint64_t deleted, uint64_t lately, bool tight);
 
 // Of the family's files, and of what waits in memory to become one.
 uint64_t BytesOf(::rocksdb::DB& db, ::rocksdb::ColumnFamilyHandle* family);

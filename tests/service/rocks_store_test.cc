@@ -194,6 +194,15 @@ TEST_CASE("Scans that skip what was deleted miss no key") {
   }
 }
 
+TEST_CASE("A compaction waits for the end of a mass deletion, but not on a full disk or for ever") {
+  constexpr uint64_t kBytes = 100 << 20, kRound = 1 << 20;
+  CHECK_FALSE(rocks::IsWorthCompacting(kBytes, 30 * kRound, kRound, /*tight=*/false));
+  CHECK(rocks::IsWorthCompacting(kBytes, 30 * kRound, 0, /*tight=*/false));
+  CHECK(rocks::IsWorthCompacting(kBytes, 30 * kRound, kRound, /*tight=*/true));
+  CHECK(rocks::IsWorthCompacting(kBytes, 64 * kRound, kRound, /*tight=*/false));
+  CHECK_FALSE(rocks::IsWorthCompacting(kBytes, 24 * kRound, 0, /*tight=*/false));
+}
+
 TEST_CASE("The space of deleted values returns without further writes") {
   Fixture f;
   Rng rng(1);
