@@ -55,7 +55,13 @@ absl::StatusOr<Descriptor> WriteNewFile(const std::string& path, const std::stri
   if (flush && Retry([&] { return fsync(file.get()); }) != 0) {
     return ErrnoStatus("fsync", path, errno);
   }
+#ifdef __SANITIZE_THREAD__
+  // TSan sees neither fcntl() make a descriptor nor libuv close one, and would take this number for
+  // that of another thread's socket.
+  Descriptor lock(open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
+#else
   Descriptor lock(fcntl(file.get(), F_DUPFD_CLOEXEC, 0));
+#endif
   if (lock.get() >= 0) flock(lock.get(), LOCK_EX | LOCK_NB);
   if (file.Close() != 0) return ErrnoStatus("close", path, errno);
   return lock;
