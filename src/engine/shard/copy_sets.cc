@@ -85,8 +85,11 @@ void CopySets::JudgeLag(const Situation& situation, const CopyId& id, Copy& copy
     offset_before_ = std::max(offset_before_, copy.lag->offset);
     offset_ = std::max(offset_, offset_before_);
   }
-  copy.left_behind =
-      !IsOnline(id) || stands_still || situation.now - copy.lag->since >= options_->CopyTimeout();
+  // A short node timeout is for finding silent nodes. Under overload, healthy copies take longer.
+  const absl::Duration longest = situation.drops_early
+                                     ? options_->copy_timeout.value_or(kLongestRound)
+                                     : options_->CopyTimeout();
+  copy.left_behind = !IsOnline(id) || stands_still || situation.now - copy.lag->since >= longest;
 }
 
 // This node itself holds no set if it had no vote when the others accepted the set.
