@@ -8,6 +8,7 @@
 
 #include "clusterkit/service/report.h"
 #include "engine/hosted/hosting.h"
+#include "engine/hosted/settled_loads.h"
 #include "service/deployed.h"
 
 namespace clusterkit::deployment_test {
@@ -210,6 +211,54 @@ TEST_CASE("the primaries of busy shards are spread, shown, and come to rest") {
     CHECK((shard.requests_per_second >= 95 && shard.requests_per_second <= 105));
     CHECK(shard.mean_latency > absl::ZeroDuration());
   }
+}
+
+TEST_CASE("a load that rises at all shards alike moves no primary") {
+  GreyNodes nodes(3);
+  // The windows of a node's measurements begin when the node gets its primaries.
+  nodes.Restart("n2");
+  REQUIRE(nodes.Settle() == kFine);
+  nodes.asks = false;
+  nodes.cluster.Advance(absl::Seconds(15 + GENERATE(0, 2, 4)));
+  const int steps = nodes.steps;
+  for (int left = 400; left > 0; --left) {
+    for (const placement::Shard& shard : nodes.Shards()) {
+      for (int i = 0; i < 10; ++i) {
+        nodes.service(nodes.MachineOf(shard.primary))
+            .Read(shard.slots.Ranges().front().first, kCount, Safety::kSafe, [](auto) {});
+      }
+    }
+    nodes.cluster.Advance(absl::Milliseconds(100));
+  }
+  CHECK(nodes.steps == steps);
+}
+
+TEST_CASE("loads count when they have stopped changing, or else after half a minute") {
+  record::SettledLoads loads;
+  const auto settled = [&](int second, uint64_t load) {
+    std::vector<placement::Shard> shards(1);
+    shards[0].load = load;
+    loads.Settle(shards, Instant{absl::Seconds(second)});
+    return shards[0].load;
+  };
+  CHECK(settled(0, 0) == 0);
+  CHECK(settled(1, 100) == 100);
+  CHECK(settled(10, 100) == 100);
+  CHECK(settled(11, 200) == 100);
+  CHECK(settled(17, 200) == 100);
+  CHECK(settled(18, 200) == 200);
+  for (int second = 20; second < 50; ++second) CHECK(settled(second, 300 + second) == 200);
+  CHECK(settled(50, 349) == 349);
+}
+
+TEST_CASE("copies that are all slow stay in sync, however short the node timeout is") {
+  GreyNodes nodes(3);
+  for (const Name& name : nodes.Running()) nodes.SetSync(name, 300);
+  for (int left = 200; left > 0; --left) {
+    nodes.cluster.Advance(absl::Milliseconds(50));
+    for (const Name& name : nodes.Running()) REQUIRE(nodes.Holds(name, /*in_sync=*/true) == 6);
+  }
+  CHECK(nodes.TakesWrites());
 }
 
 }  // namespace

@@ -176,8 +176,10 @@ void Placer::Place(const HostReport& own, HeardFrom heard, Proposal& proposal) {
         const Report* report = heard(member.seat.node);
         return report != nullptr && report->hosting != nullptr && report->hosting->paused;
       });
+  std::vector<placement::Shard> shards = ShardsToPlace(content, heard);
+  loads_.Settle(shards, now_);
   const absl::StatusOr<placement::Plan> plan =
-      placement::NextSteps({Nodes(content, heard), ShardsToPlace(content, heard)}, policy);
+      placement::NextSteps({Nodes(content, heard), std::move(shards)}, policy);
   if (!plan.ok()) return Warn({absl::StrCat("no placement: ", plan.status().message())});
   for (const placement::Step& step : plan->steps) {
     journal_.Tell({RecordEvent::Kind::kPlaced, placement::Describe(Begin(step, proposal, rng_))});

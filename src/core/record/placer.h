@@ -14,6 +14,7 @@
 #include "core/record/metadata_store.h"
 #include "core/record/succession.h"
 #include "engine/hosted/reports.h"
+#include "engine/hosted/settled_loads.h"
 #include "engine/hosted/slow_nodes.h"
 
 namespace clusterkit::record {
@@ -34,7 +35,10 @@ class Placer : private Part {
   void Advance(const HostReport& own, const std::vector<ShardId>& shards, HeardFrom heard,
                Proposal& proposal);
   // This node has become the controller.
-  void Restart() { slow_nodes_.Restart(); }
+  void Restart() {
+    slow_nodes_.Restart();
+    loads_ = {};
+  }
 
  private:
   // What keeps placement from trusting a node that is online.
@@ -57,6 +61,7 @@ class Placer : private Part {
   const Absences& absences_;
   Succession& succession_;
   SlowNodes slow_nodes_{options_};
+  SettledLoads loads_;
   absl::btree_map<NodeId, Doubt> doubts_;
   Instant placed_at_ = Instant::InfinitePast();
   absl::btree_set<std::string> warnings_;
