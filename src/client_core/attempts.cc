@@ -72,7 +72,15 @@ void ClientCore::Impl::Advance(Calls::iterator entry, Instant now) {
   if (now >= open.call.deadline) return Expire(entry);
   calls.SweepBy(open.call.deadline);
   const Instant due = open.link ? open.at + options_.suspect_after : open.at;
-  if (now < due) return calls.SweepBy(due);
+  if (now < due) {
+    // A call that is late at its leader would only ask for a table. If another call has done so,
+    // AskForTable() brings the next look. Under overload, some call becomes late all the time.
+    const KnownNode* const leader = open.link && wants_table_ && &calls == &calls_
+                                        ? directory_.LeaderOf(open.call.slot)
+                                        : nullptr;
+    if (leader == nullptr || leader->link != open.link) calls.SweepBy(due);
+    return;
+  }
   if (open.link) return Suspect(entry, *directory_.Find(*open.link), now);
   KnownNode* node = nullptr;
   if (open.call.max_age && !open.to_leader) node = NearestCopy(open.call.slot, now);

@@ -92,6 +92,7 @@ struct Fixture {
     now = end;
   }
   void Poll() {
+    ++polls;
     ClientCore::Effects effects = core->Poll(now);
     poll_at = effects.poll_at;
     const Table table{{{"", 1}, {"h", 2}, {"h", 3}}, {{{SlotId{0}, SlotId{99}}, leader - 1U}}};
@@ -140,7 +141,7 @@ struct Fixture {
   std::map<LinkId, uint16_t> ports;
   std::vector<Arrival> arrivals;
   std::vector<ClientCore::Result> results;
-  int dials = 0, frames = 0;
+  int dials = 0, frames = 0, polls = 0;
 };
 
 TEST_CASE("Calls share frames, and tell the cluster's time and what will not be repeated") {
@@ -189,6 +190,19 @@ TEST_CASE("A silent leader is left when another node names its successor") {
   f.Tell(1, {.answers = {{first.request.number, Kind::kDone}}});
   f.Pass(Seconds(1));
   CHECK(f.results.at(0).ok());
+}
+
+TEST_CASE("While one call is late, the others cause no looks of their own at all calls") {
+  Fixture f;
+  CHECK(f.Submit().ok());
+  f.Pass(Seconds(3));
+  for (int i = 0; i < 100; ++i) {
+    CHECK(f.Submit().ok());
+    f.Pass(Milliseconds(1));
+  }
+  f.polls = 0;
+  f.Pass(Milliseconds(300));
+  CHECK(f.polls < 10);
 }
 
 TEST_CASE("A connection outlasts a slow answer, but not the silence of its node") {
