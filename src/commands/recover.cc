@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "commands/commands.h"
@@ -79,6 +80,24 @@ absl::StatusOr<v1::OperatorResponse> AskUntilHeard(Session& session, const Overv
   return answer;
 }
 
+// The overview has only applied versions. A node that knows of a later version that is accepted
+// elsewhere refuses and names its holder, which then becomes `node`.
+absl::StatusOr<v1::OperatorResponse> AskForPlan(Session& session, Overview::Node& node,
+                                                const Overview& overview) {
+  v1::OperatorRequest request;
+  request.mutable_plan_recovery();
+  for (int left = overview.nodes_size();; --left) {
+    absl::StatusOr<v1::OperatorResponse> plan = AskUntilHeard(session, node, request, overview);
+    if (!absl::IsFailedPrecondition(plan.status()) || left == 0) return plan;
+    const auto named = std::ranges::find_if(overview.nodes(), [&](const Overview::Node& other) {
+      return other.id() != node.id() && other.has_own() &&
+             absl::StrContains(plan.status().message(), other.id());
+    });
+    if (named == overview.nodes().end()) return plan;
+    node = *named;
+  }
+}
+
 }  // namespace
 
 absl::Status Recover(Session& session) {
@@ -94,11 +113,8 @@ absl::Status Recover(Session& session) {
       session.Await(absl::Milliseconds(overview.node_timeout_ms()) * 2, "", judged);
   if (!absl::IsDeadlineExceeded(waited)) CLUSTERKIT_RETURN_IF_ERROR(waited);
 
-  const Overview::Node node = NewestNode(overview);
-  v1::OperatorRequest request;
-  request.mutable_plan_recovery();
-  CLUSTERKIT_ASSIGN_OR_RETURN(const v1::OperatorResponse plan,
-                              AskUntilHeard(session, node, request, overview));
+  Overview::Node node = NewestNode(overview);
+  CLUSTERKIT_ASSIGN_OR_RETURN(const v1::OperatorResponse plan, AskForPlan(session, node, overview));
   const v1::Losses& losses = plan.losses();
   if (losses.lost_voters().empty() && losses.shards().empty()) {
     session.Say(
@@ -115,6 +131,7 @@ absl::Status Recover(Session& session) {
   // A node that was started while the operator thought about it makes the plan void.
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview latest, session.Look());
   CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(latest));
+  v1::OperatorRequest request;
   *request.mutable_recover() = losses;
   CLUSTERKIT_RETURN_IF_ERROR(AskUntilHeard(session, node, request, latest).status());
 
