@@ -65,7 +65,7 @@ void Succession::Grant(const ShardId& shard, HeardFrom heard, Proposal& proposal
   // Either the primary's own place, or its consent to a successor.
   ElectRequest request = *replica->elect;
   const Member* candidate = content.Find(request.candidate);
-  if (!content.IsHosted(request.candidate) || candidate->shard != shard) return;
+  if (candidate == nullptr || candidate->shard != shard) return;
   const Report* report = heard(NodeOf(*candidate));
   if (report == nullptr) return;
   request.process = report->process;

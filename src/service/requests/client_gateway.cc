@@ -181,7 +181,7 @@ client::Answer ClientGateway::NameOwner(const client::Request& request) const {
   const NodeView* owner = view->OwnerOf(slot);
   const record::Hosting* hosting =
       view->record() != nullptr ? view->record()->hosting.get() : nullptr;
-  if (owner == nullptr && record::HasHostedShards(*view)) {
+  if (owner == nullptr && hosting != nullptr) {
     for (const record::Row& row : hosting->version->content->rows) {
       if (row.slots.Contains(slot)) owner = view->Find(record::ReplicaAt(row.primary, row.shard));
     }
