@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "clusterkit/service/report.h"
 #include "engine/hosted/hosting.h"
 #include "engine/hosted/settled_loads.h"
@@ -253,12 +254,21 @@ TEST_CASE("loads count when they have stopped changing, or else after half a min
 
 TEST_CASE("copies that are all slow stay in sync, however short the node timeout is") {
   GreyNodes nodes(3);
-  for (const Name& name : nodes.Running()) nodes.SetSync(name, 300);
+  const int answered = nodes.answered;
+  int stalls = 0;
+  nodes.cluster.AddRecordSink([&](const Name& /*name*/, const RecordEvent& event) {
+    if (absl::StrContains(event.text, "makes no progress")) ++stalls;
+  });
+  for (const Name& name : nodes.Running()) nodes.SetSync(name, 600);
   for (int left = 200; left > 0; --left) {
     nodes.cluster.Advance(absl::Milliseconds(50));
     for (const Name& name : nodes.Running()) REQUIRE(nodes.Holds(name, /*in_sync=*/true) == 6);
   }
-  CHECK(nodes.TakesWrites());
+  CHECK(nodes.answered > answered + 100);
+  // A handover waits for the open writes, which take as long.
+  nodes.service("n0").YieldPrimaries(true);
+  CHECK(nodes.Within(absl::Seconds(10), [&] { return nodes.Leads("n0") == 0; }));
+  CHECK(stalls == 0);
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/shard/hosted_copy_timeout.h"
 
 namespace clusterkit {
 
@@ -85,10 +86,8 @@ void CopySets::JudgeLag(const Situation& situation, const CopyId& id, Copy& copy
     offset_before_ = std::max(offset_before_, copy.lag->offset);
     offset_ = std::max(offset_, offset_before_);
   }
-  // A short node timeout is for finding silent nodes. Under overload, healthy copies take longer.
-  const absl::Duration longest = situation.drops_early
-                                     ? options_->copy_timeout.value_or(kLongestRound)
-                                     : options_->CopyTimeout();
+  const absl::Duration longest =
+      situation.drops_early ? HostedCopyTimeout(*options_) : options_->CopyTimeout();
   copy.left_behind = !IsOnline(id) || stands_still || situation.now - copy.lag->since >= longest;
 }
 

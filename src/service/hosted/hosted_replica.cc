@@ -1,5 +1,4 @@
 #include "service/hosted/hosted_replica.h"
-#include "service/hosted/row_assignment.h"
 
 #include <algorithm>
 #include <bit>
@@ -8,6 +7,9 @@
 #include <optional>
 #include <utility>
 #include <vector>
+
+#include "engine/shard/hosted_copy_timeout.h"
+#include "service/hosted/row_assignment.h"
 
 namespace clusterkit::record {
 
@@ -111,13 +113,13 @@ void HostedReplica::AdvanceHandOver(Instant now) {
   if (!hand_over_) {
     const bool ready = sets_.copies()->state == ShardCopies::State::kReady;
     if (!leads() || row().successor.IsZero() || !ready) return;
-    hand_over_ = {row().successor, now + 2 * options_.CopyTimeout()};
+    hand_over_ = {row().successor, now + 2 * HostedCopyTimeout(options_)};
     tenure_.pause = ++pauses_;
     return;
   }
   if (row().successor != hand_over_->to && !hand_over_->consent) return EndHandOver();
   // The pause begins when the host has released its grants, which has a time limit of its own.
-  if (status_.obeys_pause != pauses_) hand_over_->until = now + 2 * options_.CopyTimeout();
+  if (status_.obeys_pause != pauses_) hand_over_->until = now + 2 * HostedCopyTimeout(options_);
   if (row().successor != hand_over_->to || now >= hand_over_->until) hand_over_->failed = true;
   if (hand_over_->failed || status_.obeys_pause != pauses_ || status_.safe_write_waits) return;
   for (const ConfirmedCopy& told : status_.confirmed) {
