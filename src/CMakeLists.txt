@@ -75,6 +75,7 @@ clusterkit_library(core
     engine/record/recovery.cc
     engine/record/switch.cc
     engine/record/voter_choice.cc
+    engine/shard/authority.cc
     engine/shard/copy_sets.cc
     engine/shard/data_guard.cc
     engine/shard/empty_shard.cc

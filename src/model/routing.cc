@@ -66,13 +66,4 @@ RouteDecision Route(const ClusterView& view, const RouteQuery& query, Instant no
   return Moved{slot, owner->id, owner->client};
 }
 
-std::optional<Authority> AuthorityFor(const ClusterView& view, SlotId slot, Instant now) {
-  const NodeView& self = view.self();
-  const bool serves = view.OwnerOf(slot) == &self && !view.data_missing() &&
-                      view.state() == ClusterState::kOk && now < view.serve_until();
-  if (!serves) return std::nullopt;
-  return Authority{self.config_epoch, view.serve_until(),
-                   view.copies().state == ShardCopies::State::kReady};
-}
-
 }  // namespace clusterkit

@@ -9,6 +9,7 @@
 #include <stdexcept>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/strings/match.h"
@@ -146,7 +147,13 @@ TEST_CASE("a join and a crash concern only the slots that move, and views show t
     CHECK(group.diaries[name].lost == 0);
     const auto view = group.cluster.node(name).view();
     CHECK(view->slots().SlotsOf(group.cluster.IdOf("n1")) == group.diaries["n1"].held);
-    CHECK(AuthorityFor(*view, stays, group.cluster.LocalNow(name)).has_value() == (name == "n1"));
+    const Instant now = group.cluster.LocalNow(name);
+    const std::optional<Authority> authority = AuthorityFor(*view, stays, now);
+    CHECK(authority.has_value() == (name == "n1"));
+    if (authority) CHECK(authority->token.value >= token);
+    const RouteDecision route = Route(*view, {.slots = {&stays, 1}, .write = true}, now);
+    CHECK(std::holds_alternative<Serve>(route) == (name == "n1"));
+    if (name != "n1") CHECK(std::get<Moved>(route).owner == group.cluster.IdOf("n1"));
   }
 }
 
