@@ -74,11 +74,11 @@ class ServiceContext {
   uint64_t Draw() { return rng_.Next() | 1; }
 
   // A read would do better with a lease.
-  enum class LeaseWish : uint8_t { kNone, kSilentCopy, kFastRead };
+  enum class LeaseRequest : uint8_t { kNone, kSilentCopy, kFastRead };
   // What the contexts of all copies in a process share. Shards may execute requests at the same
   // time, and then change only the atomic parts.
   struct Process {
-    std::atomic<LeaseWish> lease_wish = LeaseWish::kNone;
+    std::atomic<LeaseRequest> lease_request = LeaseRequest::kNone;
     std::atomic<size_t> waiting_bytes = 0;      // Roughly; see RequestQueue.
     std::atomic<size_t> uncommitted_bytes = 0;  // See Leader::HasRoom().
     size_t copies = 1;                          // Among which the limits in bytes are shared out.
@@ -93,9 +93,9 @@ class ServiceContext {
   Process& process() const { return *process_; }
   // This is the context of a guest, or of a hosted replica, in the process of `other`.
   void JoinProcess(ServiceContext& other) { process_ = other.process_; }
-  void WishLease(LeaseWish wish) const {
-    LeaseWish known = process_->lease_wish;
-    while (known < wish && !process_->lease_wish.compare_exchange_weak(known, wish)) {
+  void RequestLease(LeaseRequest request) const {
+    LeaseRequest known = process_->lease_request;
+    while (known < request && !process_->lease_request.compare_exchange_weak(known, request)) {
     }
   }
   // A call of a state machine has just held the process, as it would have held any other.
@@ -104,7 +104,7 @@ class ServiceContext {
     const int64_t at = process_->held_at_ms;
     return at != INT64_MIN && Now().since_origin - absl::Milliseconds(at) < 2 * Service::kTick;
   }
-  LeaseWish TakeLeaseWish() { return process_->lease_wish.exchange(LeaseWish::kNone); }
+  LeaseRequest TakeLeaseRequest() { return process_->lease_request.exchange(LeaseRequest::kNone); }
 
   // Why a request is refused that would have to wait.
   std::string TooManyWait() const;

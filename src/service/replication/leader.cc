@@ -51,7 +51,7 @@ void Leader::WatchRounds(const ShardAssignment& assigned) {
       };
       if (rounds_.slow_ticks >=
           (std::ranges::any_of(copies, has_failed) ? kTicksBeforeLease : kTicksIfAllAreOnline))
-        context_.WishLease(ServiceContext::LeaseWish::kSilentCopy);
+        context_.RequestLease(ServiceContext::LeaseRequest::kSilentCopy);
       return;
     }
     copy_.Write(Record::Kind::kTerm, {}, "");

@@ -118,7 +118,7 @@ bool RequestQueue::Try(Request& request, Instant now) {
     return false;
   // A predecessor may still answer fast requests. A fast read also waits for ReadPolicy.
   const bool fast_read = !request.write && request.safety == Safety::kFast;
-  if (fast_read) context_.WishLease(ServiceContext::LeaseWish::kFastRead);
+  if (fast_read) context_.RequestLease(ServiceContext::LeaseRequest::kFastRead);
   const bool unleased = fast_read && now >= assigned->reads_until() &&
                         context_.options().reads != ReadMode::kConfirmed;
   if (request.safety == Safety::kFast && (unleased || now >= assigned->serve_until())) {
