@@ -114,10 +114,19 @@ void HostedReplica::AdvanceHandOver(Instant now) {
     const bool ready = sets_.copies()->state == ShardCopies::State::kReady;
     if (!leads() || row().successor.IsZero() || !ready) return;
     hand_over_ = {row().successor, now + 2 * HostedCopyTimeout(options_)};
+  }
+  if (row().successor != hand_over_->to && !hand_over_->consent) return EndHandOver();
+  if (tenure_.pause == 0) {
+    // A successor that has restarted may never link again, and no write need wait to find that out.
+    const auto follows = [this](const ConfirmedCopy& told) {
+      return told.copy.node == hand_over_->to && told.term == term_;
+    };
+    hand_over_->failed = now >= hand_over_->until;
+    if (hand_over_->failed || std::ranges::none_of(status_.confirmed, follows)) return;
+    hand_over_->until = now + 2 * HostedCopyTimeout(options_);
     tenure_.pause = ++pauses_;
     return;
   }
-  if (row().successor != hand_over_->to && !hand_over_->consent) return EndHandOver();
   // The pause begins when the host has released its grants, which has a time limit of its own.
   if (status_.obeys_pause != pauses_) hand_over_->until = now + 2 * HostedCopyTimeout(options_);
   if (row().successor != hand_over_->to || now >= hand_over_->until) hand_over_->failed = true;
