@@ -1,6 +1,7 @@
 // What goes wrong in one node, one client, one clock or one disk stays there.
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -110,6 +111,27 @@ TEST_CASE("a request that has waited for its shard gets no further patience ther
   for (const Name& name : nodes.Running()) nodes.cluster.SetDiskFaults(name, {Seconds(60)});
   nodes.cluster.Advance(due - nodes.cluster.now());
   CHECK(ended == 3);
+}
+
+TEST_CASE("under overload a request keeps its place, and no executed write is given up") {
+  const auto [writes, all_done] = GENERATE(std::pair(1000, true), std::pair(3000, false));
+  // About 130 writes are on their way to the copies at a time.
+  Deployed nodes({.service = {.patience = Seconds(1), .max_log_bytes = 8 << 20}});
+  REQUIRE(nodes.Settle() == kFine);
+  nodes.asks = false;
+  for (const Name& name : nodes.Running()) nodes.cluster.SetDiskFaults(name, {Milliseconds(200)});
+  nodes.cluster.Advance(Seconds(1));
+  std::map<Outcome::Kind, int> ended;
+  for (const Name& name : nodes.Running()) {
+    for (int i = 0; i < writes; ++i) {
+      nodes.service(name).Write(kSlot, kCount, Safety::kSafe,
+                                [&](const Outcome& outcome) { ++ended[outcome.kind]; });
+    }
+  }
+  nodes.cluster.Advance(Seconds(4));
+  CHECK(ended[Outcome::Kind::kUnknown] == 0);
+  CHECK(ended[Outcome::Kind::kDone] + ended[Outcome::Kind::kRefused] == writes);
+  CHECK((ended[Outcome::Kind::kDone] == writes) == all_done);
 }
 
 TEST_CASE("a node that a call holds is not replaced, unless the call takes too long") {

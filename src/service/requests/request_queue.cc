@@ -130,7 +130,11 @@ bool RequestQueue::Try(Request& request, Instant now) {
     return true;
   }
   if (!HasTurn(now)) return false;
+  // A write that is given up right after its execution would only be sent again.
+  const Instant until = request.until;
+  if (IsCrowded(now)) request.until = std::max(until, now + context_.options().patience);
   if (leader->Execute(request, *assigned, shard_.paused(), now)) return OnTaken(now), true;
+  request.until = until;
   lacked_room_ = lacked_room_ || shard_.paused() || !leader->HasRoom();
   return false;
 }
@@ -142,12 +146,14 @@ void RequestQueue::Refuse(Request& request, std::string why) {
 // Under overload this ends with the first write that finds no room, however many wait behind it.
 void RequestQueue::RetryHeld() {
   lacked_room_ = awaits_turn_ = false;
-  if (held_.size() == 0) return;
+  const size_t before = held_.size();
+  if (before == 0) return;
   held_.Retry([this](Request& request) { return Try(request, context_.Now()); },
               [this] {
                 return awaits_turn_ ||
                        (lacked_room_ && shard_.leader() != nullptr && !shard_.leader()->HasRoom());
               });
+  if (held_.size() < before && (lacked_room_ || awaits_turn_)) moved_at_ = context_.Now();
   ShareBytes();
 }
 
@@ -167,7 +173,11 @@ void RequestQueue::RefuseAll() {
 
 void RequestQueue::RefuseLate() {
   assigned_.reset();  // An idle shard would keep an old one alive.
-  for (Request& request : held_.TakeDue(context_.Now())) {
+  // A request that is refused comes again at the end of the queue, and may never get its turn. But
+  // without a limit, the shard would work only for callers that have given up.
+  const Instant now = context_.Now();
+  const Instant due = IsCrowded(now) ? now - 2 * context_.options().patience : now;
+  for (Request& request : held_.TakeDue(due)) {
     Refuse(request, lacked_room_ || awaits_turn_ ? "the shard is overloaded"
                                                  : "nobody serves this slot at present");
   }

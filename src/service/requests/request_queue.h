@@ -52,6 +52,8 @@ class RequestQueue {
   bool HasTurn(Instant now);
   void OnTaken(Instant began);
   bool IsFull(const Request& request);
+  // Requests wait behind others that are being executed, and not for a fault to end.
+  bool IsCrowded(Instant now) const { return now - moved_at_ < context_.options().patience / 2; }
   // Returns the bytes that wait in this shard, and has the process count them.
   size_t ShareBytes();
   void Refuse(Request& request, std::string why);
@@ -68,6 +70,7 @@ class RequestQueue {
   bool lacked_room_ = false;
   std::optional<Instant> turn_ends_;  // Empty: the next request begins a turn.
   bool awaits_turn_ = false;
+  Instant moved_at_ = Instant::InfinitePast();  // Some held requests were taken, and others not.
 };
 
 }  // namespace clusterkit
