@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Unpacks the packages of a build of shared libraries into a directory, and builds and runs app/
-# against that, as if they were installed; also with the package for programs alone.
+# against that, as if they were installed; also with the package for programs alone. Then runs
+# examples/sharded_counter, built in the same way, and asks it with the packaged clusterkit-ctl.
 #
 #   tests/consumer/debs.sh <build directory of scripts/package.sh>
 set -euo pipefail
@@ -33,6 +34,10 @@ step "unpack" dpkg-deb --extract "$runtime" "$work/root"
 copy_app
 step "configure" configure app "$work/build" -DCMAKE_PREFIX_PATH="$work/root/usr"
 step "build" cmake --build "$work/build"
+cp -r "$here/service" "$work/service"
+cp -r "$root/examples/sharded_counter" "$work/service"
+step "configure a service" configure service "$work/served" -DCMAKE_PREFIX_PATH="$work/root/usr"
+step "build the service" cmake --build "$work/served"
 
 step "unpack the libraries alone" dpkg-deb --extract "$runtime" "$work/alone"
 rm -r "$work/root"
@@ -47,4 +52,19 @@ step "unpack the tools" dpkg-deb --extract "$tools" "$work/alone"
 for tool in clusterkit-ctl clusterkit-top; do
   step "run $tool" "$work/alone/usr/bin/$tool" --help
 done
+
+port=$(PYTHONPATH=$root/scripts python3 -B -c 'import kvtools; print(*kvtools.free_ports(1))')
+(cd "$work/served" && exec ./service "$port" --seeds="$port" --copies=1 >service.log 2>&1) &
+service=$!
+trap 'kill -KILL "$service" || true; rm -rf "$work"' EXIT
+counts() {
+  for _ in {1..100}; do
+    sleep 0.2
+    [[ $(exec 3<>"/dev/tcp/127.0.0.1/$port" && echo INCR key >&3 && head -n 1 <&3) == 1 ]] && return
+  done
+  cat "$work/served/service.log"
+  return 1
+}
+step "the service counts" counts
+says "$("$work/alone/usr/bin/clusterkit-ctl" "$port" status)" "12 shards"
 printf '%s: passed\n' "$name"
