@@ -59,7 +59,7 @@ struct Request {
     return As<WaitingRead>() != nullptr ? limit - limit / 2 : limit;
   }
 
-  // A request that has waited for its shard does not get its patience anew there.
+  // A request that has waited for its shard gets no new patience there, but for overload.
   void BeginWait(Instant now, absl::Duration patience) { until = std::min(until, now + patience); }
 
   bool write;
