@@ -191,6 +191,7 @@ class _Call:
     in_doubt: bool = False  # An attempt of this write may have been executed.
     reason: str = ""  # Why the last attempt has failed.
     tick: int = 0  # Of the last attempt.
+    left: tuple["_Link", ...] = ()  # Where attempts were given up without an answer.
 
     def error(self, code: Code, why: str) -> Error:
         """The one place that chooses an error, so that no write in doubt passes for undone."""
@@ -207,7 +208,7 @@ class _Link:
         self.writer, self.hello = writer, hello
         self.clock_origin = 0  # The node's time when this process's monotonic clock was zero.
         self.lacks_once = False
-        # An attempt that is given up gets None.
+        # An attempt that is given up gets None, and stays until its answer or the end of its call.
         self.attempts: dict[int, tuple[_Call, asyncio.Future[Any]]] = {}
         self.frames: list[Any] = []
         self.frame_bytes = 0
@@ -614,6 +615,8 @@ class AsyncClient:
         finally:
             used[:] = used[0] - 1, used[1] - size
             cluster.open_writes.pop(number, None)
+            for link in call.left:
+                link.attempts.pop(number, None)
 
     async def _repeat(self, call: _Call, deadline: float) -> bytes:
         cluster, request, backoff, hops = self._cluster, call.request, _Backoff(), 0
@@ -712,16 +715,23 @@ class AsyncClient:
 
     async def _attempt(self, call: _Call, node: _Node, link: _Link) -> Any:
         future = asyncio.get_running_loop().create_future()
-        link.attempts[call.request.number] = call, future
+        number = call.request.number
+        # Nodes may disagree about the leader for long, and repeats would pile up at each.
+        if number not in link.attempts:
+            frame = self._cluster.frame_for(node, link, call.size + _ENVELOPE_BYTES)
+            frame.requests.append(call.request)
+        link.attempts[number] = call, future
         call.tick = self._cluster.tick
         if not call.reason or call.request.wait_ms:
             call.reason = "no other answer has come" if call.request.wait_ms else "no answer yet"
-        frame = self._cluster.frame_for(node, link, call.size + _ENVELOPE_BYTES)
-        frame.requests.append(call.request)
         try:
-            return await future
-        finally:
-            link.attempts.pop(call.request.number, None)
+            answer = await future
+        except asyncio.CancelledError:
+            link.attempts.pop(number, None)
+            raise
+        if answer is None and node.link is link and link not in call.left:
+            call.left += (link,)
+        return answer
 
     def _note_answer(self, request: Any, link: _Link) -> None:
         if request.page:

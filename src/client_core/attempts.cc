@@ -151,9 +151,13 @@ void ClientCore::Impl::Attempt(Calls::iterator entry, KnownNode& node, Instant n
     const bool hinted = hint != hints_.end() && now < hint->second.until;
     open.since = (hinted ? hint->second.clock_origin : node.clock_origin) + now.since_origin;
   }
+  if (open.link) open.left.push_back(*open.link);
   open.link = link;
   open.at = now;
   CallsLike(call).SweepBy(now + options_.suspect_after);
+  std::erase_if(open.left, [this](LinkId left) { return directory_.Find(left) == nullptr; });
+  // Nodes may disagree about the leader for long, and repeats would pile up at each.
+  if (std::erase(open.left, link) > 0) return;
   client::Request& request =
       FrameFor(node, bytes + client::kEnvelopeBytes, now)
           .requests.emplace_back(client::Request{entry->first, call.slot, call.data, call.write,

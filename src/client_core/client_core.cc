@@ -117,6 +117,7 @@ void ClientCore::Impl::OnAnswer(KnownNode& node, client::Answer& answer, Instant
     node.backoff.Reset();
     return Finish(entry, std::move(answer.text));
   }
+  std::erase(open.left, node.link);
   if (open.link != node.link) return;  // A later attempt is under way.
   open.link.reset();
   if (answer.kind == Kind::kDone) return Retry(entry, "", /*at_once=*/false, now);

@@ -20,6 +20,7 @@ namespace client {
 struct OpenCall {
   ClientCore::Call call;
   std::optional<LinkId> link = {};  // Where the attempt is whose answer is awaited.
+  std::vector<LinkId> left = {};    // Where earlier attempts are that have no answer yet.
   // With a link: when that attempt was sent. Without: when the next one may be.
   Instant at = Instant::InfinitePast();
   std::optional<absl::Time> since = {};  // Of a write that counts once, while it must not change.

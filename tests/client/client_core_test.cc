@@ -192,6 +192,23 @@ TEST_CASE("A silent leader is left when another node names its successor") {
   CHECK(f.results.at(0).ok());
 }
 
+TEST_CASE("Nodes that disagree about the leader each get a request once") {
+  Fixture f;
+  CHECK(f.Submit().ok());
+  for (const uint16_t leader : {1, 2, 3, 1, 2, 3, 1}) {
+    f.leader = leader;
+    f.Pass(Seconds(1));
+  }
+  CHECK(f.arrivals.size() == 3);
+  // A node that has answered may be asked again, whether or not its answer was awaited.
+  const uint16_t port = GENERATE(1, 2);
+  f.Tell(port, {.answers = {{f.arrivals.at(0).request.number, Kind::kRefused}}});
+  f.arrivals.clear();
+  f.leader = port;
+  CHECK(f.Reply(Kind::kDone).port == port);
+  CHECK(f.results.at(0).ok());
+}
+
 TEST_CASE("While one call is late, the others cause no looks of their own at all calls") {
   Fixture f;
   CHECK(f.Submit().ok());

@@ -61,6 +61,43 @@ class BadPeers(unittest.IsolatedAsyncioTestCase):
         with self.assertRaisesRegex(clusterkit.Error, "before TLS"):
             await client.connect(60)
 
+    async def test_nodes_that_disagree_about_the_leader_each_get_a_request_once(self):
+        ports, got, tables = [], [], []
+
+        async def serve(reader, writer):
+            port = writer.get_extra_info("sockname")[1]
+
+            def tell(**fields):
+                table = {"nodes": [{"port": each} for each in ports],
+                         "runs": [{"last": 16383, "node": ports.index(port)}]}
+                frame = clusterkit._MESSAGES["Answers"](table=table, **fields).SerializeToString()
+                writer.write(len(frame).to_bytes(4) + frame)
+            await reader.readline()
+            writer.write(b"clusterkit/1 plain\n")
+            tell(hello={"max_request_bytes": 9, "max_frame_bytes": 999})
+            with contextlib.suppress(OSError, EOFError):
+                while True:
+                    frame = await reader.readexactly(int.from_bytes(await reader.readexactly(4)))
+                    asked = clusterkit._MESSAGES["Requests"].FromString(frame)
+                    got.extend(port for _ in asked.requests)
+                    if asked.wants_table:
+                        tables.append(port)
+                        tell()
+                    elif asked.ping:
+                        writer.write(bytes(4))
+            writer.close()
+        for _ in range(2):
+            server = await asyncio.start_server(serve, "127.0.0.1", 0)
+            self.addCleanup(server.close)
+            ports.append(server.sockets[0].getsockname()[1])
+        client = clusterkit.AsyncClient([("127.0.0.1", ports[0])], timeout=120)
+        self.addAsyncCleanup(client.close)
+        call = asyncio.create_task(client.read("key", "x"))
+        while len(tables) < 20 and not call.done():
+            await asyncio.sleep(0.05)
+        call.cancel()
+        self.assertCountEqual(got, ports)
+
     async def test_a_timeout_is_one_with_any_clock_and_in_a_cancelled_task(self):
         hello = clusterkit._MESSAGES["Answers"](
             time=2**63 - 1, hello={"max_request_bytes": 9, "max_frame_bytes": 999})

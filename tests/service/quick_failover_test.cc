@@ -114,6 +114,22 @@ TEST_CASE("the successor of a leader that reads by lease waits for that lease") 
   CHECK(fleet.Read("n1", slot, Safety::kFast) == Outcome::Kind::kRefused);
 }
 
+TEST_CASE("a leader reads by lease only while a replica that it cannot spare is silent") {
+  Quick fleet(3);
+  const SlotId slot = fleet.SlotOf("n1");
+  const auto confirms = [&] { return fleet.cluster.node("n1").options().confirms_reads; };
+  fleet.asks = false;
+  fleet.cluster.Advance(absl::Seconds(1));
+  fleet.cluster.Pause("n0");
+  fleet.cluster.Pause("n2");
+  fleet.service("n1").Read(slot, "", Safety::kSafe, [](const Outcome& /*outcome*/) {});
+  REQUIRE(fleet.Within(absl::Seconds(10), [&] { return !confirms(); }));
+  CHECK_FALSE(fleet.Within(absl::Seconds(3), confirms));
+  fleet.cluster.Resume("n0");
+  fleet.cluster.Resume("n2");
+  CHECK(fleet.Within(absl::Seconds(3), confirms));
+}
+
 TEST_CASE("a leader hands over while reads overlap") {
   Quick fleet(3);
   fleet.cluster.SetDefaultFaults({.latency = absl::Milliseconds(5)});

@@ -38,20 +38,24 @@ void Leader::WatchRounds(const ShardAssignment& assigned) {
   const bool slow =
       std::exchange(rounds_.awaited_at_tick, round) == round && round > rounds_.confirmed;
   rounds_.slow_ticks = slow ? rounds_.slow_ticks + 1 : 0;
-  if (rounds_.slow_ticks < 2 || !copy_.health().ok()) return;
   const std::vector<CopyId>& copies = assigned.copies->must_have;
-  const auto answers = [&](const CopyId& copy) {
-    return feed_.ConfirmedRound({copy}, assigned.self.id) >= round;
+  const auto too_few_answer = [&](uint64_t asked) {
+    return std::ranges::count_if(copies, [&](const CopyId& copy) {
+             return feed_.ConfirmedRound({copy}, assigned.self.id) >= asked;
+           }) < assigned.MinCopies(context_.node().options());
   };
+  if (rounds_.given_up != 0 && !too_few_answer(rounds_.given_up)) rounds_.given_up = 0;
+  if (rounds_.given_up != 0) context_.RequestLease(ServiceContext::LeaseRequest::kSilentCopy);
+  if (rounds_.slow_ticks < 2 || !copy_.health().ok()) return;
   if (commit_index_ == copy_.log().end().offset) {
-    if (std::ranges::count_if(copies, answers) < assigned.MinCopies(context_.node().options())) {
+    if (too_few_answer(round)) {
       const auto has_failed = [&](const CopyId& copy) {
         const ShardMembers::Replica* node = assigned.Find(copy.node);
         return node == nullptr || node->health == Health::kFail;
       };
       if (rounds_.slow_ticks >=
           (std::ranges::any_of(copies, has_failed) ? kTicksBeforeLease : kTicksIfAllAreOnline))
-        context_.RequestLease(ServiceContext::LeaseRequest::kSilentCopy);
+        rounds_.given_up = round;
       return;
     }
     copy_.Write(Record::Kind::kTerm, {}, "");

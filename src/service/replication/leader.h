@@ -135,6 +135,7 @@ class Leader {
     uint64_t awaited_at_tick = 0;  // By the oldest answer.
     int slow_ticks = 0;            // For which that round has lasted.
     uint64_t held_up = 0;          // The entry by which a slow round makes a replica lag.
+    uint64_t given_up = 0;         // Reads go by lease until enough replicas answer this round.
   } rounds_;
 };
 

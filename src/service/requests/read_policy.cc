@@ -1,5 +1,7 @@
 #include "service/requests/read_policy.h"
 
+#include <algorithm>
+
 #include "absl/status/status.h"
 
 namespace clusterkit {
@@ -7,14 +9,18 @@ namespace {
 
 using LeaseRequest = ServiceContext::LeaseRequest;
 
-constexpr absl::Duration kAfterRequest = absl::Minutes(1);
+constexpr absl::Duration kAfterFastRead = absl::Minutes(1);
+// A leader repeats its request in each tick, for as long as its replicas are silent.
+constexpr absl::Duration kAfterSilence = absl::Seconds(1);
 
 }  // namespace
 
 void ReadPolicy::Tick() {
   const Instant now = context_.Now();
   const LeaseRequest request = context_.TakeLeaseRequest();
-  if (request != LeaseRequest::kNone) by_lease_until_ = now + kAfterRequest;
+  if (request == LeaseRequest::kFastRead) by_lease_until_ = now + kAfterFastRead;
+  if (request == LeaseRequest::kSilentCopy)
+    by_lease_until_ = std::max(by_lease_until_, now + kAfterSilence);
   const Options& present = context_.node().options();
   const ReadMode mode = context_.options().reads;
   const bool automatic = mode == ReadMode::kAuto && present.QuickDetection();
