@@ -375,6 +375,7 @@ class _Cluster:
             for _, future in link.attempts.values():
                 if not future.done():
                     future.set_result(None)
+            link.attempts.clear()
         if not known or known.text != why.text:
             self.announce()
 

@@ -18,6 +18,7 @@
 #include "clusterkit/random.h"
 #include "clusterkit/service/service.h"
 #include "engine/hosted/holdups.h"
+#include "engine/hosted/overload.h"
 #include "node/grants/grant_desk.h"
 #include "service/agreed_clock.h"
 #include "service/replication/shard_control.h"
@@ -83,6 +84,7 @@ class ServiceContext {
     std::atomic<size_t> uncommitted_bytes = 0;  // See Leader::HasRoom().
     size_t copies = 1;                          // Among which the limits in bytes are shared out.
     AgreedClock clock;
+    record::Overload overload;
     bool low_on_space = false;
     Instant disk_hung = Instant::InfinitePast();  // See ProgressWatch.
     std::optional<record::Holdups> holdups;       // With many shards in each process.

@@ -98,6 +98,20 @@ class BadPeers(unittest.IsolatedAsyncioTestCase):
         call.cancel()
         self.assertCountEqual(got, ports)
 
+    async def test_a_lost_link_keeps_no_call(self):
+        frame = clusterkit._MESSAGES["Answers"](
+            hello={"max_request_bytes": 9, "max_frame_bytes": 999}).SerializeToString()
+        client = await self.client(b"clusterkit/1 plain\n" + len(frame).to_bytes(4) + frame)
+        await client.connect(60)
+        link = client._cluster.linked()[0].link
+        call = asyncio.create_task(client.read("key", "x", timeout=60))
+        while not link.attempts:
+            await asyncio.sleep(0.01)
+        await client.close()
+        with self.assertRaises(clusterkit.Error):
+            await call
+        self.assertEqual(link.attempts, {})
+
     async def test_a_timeout_is_one_with_any_clock_and_in_a_cancelled_task(self):
         hello = clusterkit._MESSAGES["Answers"](
             time=2**63 - 1, hello={"max_request_bytes": 9, "max_frame_bytes": 999})

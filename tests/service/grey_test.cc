@@ -1,9 +1,11 @@
 // A node that is slow or busy, and not dead.
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
@@ -18,9 +20,8 @@ namespace {
 struct GreyNodes : Deployed {
   explicit GreyNodes(int nodes, absl::Duration replace_after = absl::Minutes(5),
                      absl::Duration timeout = absl::Seconds(1))
-      : Deployed(SetupOf(nodes, replace_after, timeout)) {
-    REQUIRE(Settle() == kFine);
-  }
+      : GreyNodes(SetupOf(nodes, replace_after, timeout)) {}
+  explicit GreyNodes(Setup setup) : Deployed(std::move(setup)) { REQUIRE(Settle() == kFine); }
   static Setup SetupOf(int nodes, absl::Duration replace_after, absl::Duration timeout) {
     Setup setup{.nodes = nodes, .zones = 0};
     setup.service.placement.replace_after = replace_after;
@@ -128,6 +129,64 @@ TEST_CASE("nobody is set aside if all disks are slow, or if one node pauses once
     nodes.cluster.Advance(absl::Seconds(20));
   }
   CHECK(!nodes.Said("is set aside"));
+}
+
+TEST_CASE("under overload a disk may stand still now and then, but may not hang or stay slow") {
+  Deployed::Setup setup = GreyNodes::SetupOf(3, absl::Minutes(5), absl::Seconds(15));
+  setup.service.max_log_bytes = 2 << 20;  // A shard has about 20 writes on their way.
+  GreyNodes nodes(std::move(setup));
+  nodes.asks = false;
+  for (const Name& name : nodes.Running()) nodes.SetSync(name, 40);
+  std::map<ShardId, int> open;
+  int done = 0;
+  const auto flood = [&](int millis) {
+    for (; millis > 0; millis -= 50) {
+      for (const placement::Shard& shard : nodes.Shards()) {
+        const auto end = [&, id = shard.id](const Outcome& outcome) {
+          --open[id];
+          done += outcome.kind == Outcome::Kind::kDone ? 1 : 0;
+        };
+        for (int room = 100 - std::exchange(open[shard.id], 100); room > 0; --room) {
+          nodes.service(nodes.MachineOf(shard.primary))
+              .Write(shard.slots.Ranges().front().first, kCount, Safety::kSafe, end);
+        }
+      }
+      nodes.cluster.Advance(absl::Milliseconds(50));
+    }
+  };
+  flood(2500);
+  const auto sets = [&] {
+    std::vector<std::pair<uint64_t, uint64_t>> all;
+    for (const record::Row& row : nodes.View("n0")->record()->hosting->version->content->rows)
+      all.emplace_back(row.term.value, row.in_sync.version);
+    return all;
+  };
+  const auto before = sets();
+  for (int i = 0; i < 2; ++i) {
+    nodes.SetSync("n1", 1200);
+    flood(100);
+    nodes.SetSync("n1", 40);
+    flood(2600);
+  }
+  CHECK(sets() == before);
+  CHECK(nodes.Aside().empty());
+  if (GENERATE(false, true)) {
+    nodes.site("n1").faults.sync_hangs = true;
+    flood(2700);
+    // The copy that has left its sets does not enter them again.
+    const int by_then = done;
+    flood(800);
+    CHECK(done - by_then > 400);
+    flood(500);
+  } else {
+    nodes.SetSync("n1", 500);
+    for (int i = 0; i < 30 && nodes.Leads("n1") > 0; ++i) flood(1000);
+    CHECK(nodes.Aside() == std::set<Name>{"n1"});
+  }
+  CHECK(nodes.Leads("n1") == 0);
+  CHECK(nodes.Within(absl::Seconds(30), [&] {
+    return std::ranges::all_of(open, [](const auto& entry) { return entry.second == 0; });
+  }));
 }
 
 TEST_CASE("a node that is set aside counts again when another copy fails") {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "engine/hosted/overload.h"
 #include "service/requests/traffic.h"
 #include "support/catch.h"
 
@@ -44,6 +45,20 @@ TEST_CASE("a copy is late only beside others that are far quicker") {
 TEST_CASE("neither overload nor a pause of the leader makes a copy late") {
   CHECK(LateCopies({10, 10, 300}, /*backlogged=*/true).empty());
   CHECK(LateCopies({10, 10, 1500}, /*backlogged=*/false, /*step=*/200).empty());
+}
+
+TEST_CASE("bursts are no overload, and an overload outlasts a standstill") {
+  record::Overload overload;
+  Instant now;
+  const auto move = [&](int times, int millis) {
+    while (times-- > 0) overload.OnQueueMoved(now = now + absl::Milliseconds(millis));
+    return overload.Lasts(now);
+  };
+  CHECK_FALSE(move(10, 1000));
+  CHECK_FALSE(move(8, 100));
+  CHECK(move(3, 100));
+  CHECK(move(1, 1900));
+  CHECK_FALSE(move(1, 1900));
 }
 
 TEST_CASE("a shard's load is what has lasted, and outlasts a handover") {

@@ -31,12 +31,13 @@ void Holdups::OnLate(const NodeId& node, Instant since, Instant now) {
   account.longest = std::max(account.longest, now - since);
 }
 
-void Holdups::OnProgress(const NodeId& node, Instant now) {
+void Holdups::OnProgress(const NodeId& node, Instant now, bool overloaded) {
   const auto found = accounts_.find(node);
   if (found == accounts_.end()) return;
   Account& account = found->second;
   Drain(account, now);
-  account.lost += std::min(std::exchange(account.standstill, {}), longest_standstill());
+  const absl::Duration standstill = std::exchange(account.standstill, {}) / (overloaded ? 4 : 1);
+  account.lost += std::min(standstill, longest_standstill());
   // A node that is set aside has only to show that it is well again, so its account stays small.
   const uint64_t most = IsSetAside(node) ? Holdup::kTooMuch / 2 : Holdup::kTooMuch + 1;
   account.lost = std::min(account.lost, most * level());

@@ -32,8 +32,9 @@ class Holdups {
 
   // A write has waited for the node alone since then. Waits in several shards count once.
   void OnLate(const NodeId& node, Instant since, Instant now);
-  // A copy at the node has come further, which ends its standstill.
-  void OnProgress(const NodeId& node, Instant now);
+  // A copy at the node has come further, which ends its standstill. Under overload a
+  // standstill counts a quarter.
+  void OnProgress(const NodeId& node, Instant now, bool overloaded = false);
   // The node says that a call of its state machine has held it, which would do the same to any
   // other node.
   void Excuse(const NodeId& node, Instant now);

@@ -37,7 +37,7 @@ ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& s
   const bool shares_disk =
       now - work.disk_hung < 2 * timeout && work.disk_hung - synced_at_ >= timeout;
   if (obstacle == Obstacle::kNone && !shares_disk) {
-    usual_.Add(stalled_, now);
+    usual_.Add(work.overloaded ? std::min(stalled_, timeout) : stalled_, now);
     begins_ = begins_ && !(work.leads && standing.leased);
     progressed_ = now;
     stalled_ = absl::ZeroDuration();
@@ -45,7 +45,9 @@ ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& s
     return obstacle;
   }
   stalled_ += passed;
-  const bool too_long = stalled_ >= timeout * (begins_ ? 2 : 1) + 2 * usual_.value();
+  const bool borne = work.overloaded && stalled_ < kLongestRound &&
+                     (obstacle == Obstacle::kDisk || obstacle == Obstacle::kReplicas);
+  const bool too_long = !borne && stalled_ >= timeout * (begins_ ? 2 : 1) + 2 * usual_.value();
   if (!too_long && !shares_disk) return Obstacle::kNone;
   serves_ = {};
   return too_long && obstacle != Obstacle::kNone ? obstacle : Obstacle::kNodesDisk;

@@ -31,6 +31,7 @@ class ProgressWatch {
     bool too_few = false;                       // Not enough of them keep up.
     bool split_stands = false;  // Slots that it has handed off wait for a target that is silent.
     Instant disk_hung = Instant::InfinitePast();  // When a primary of this node last got kDisk.
+    bool overloaded = false;                      // See Overload.
   };
   struct Standing {
     Epoch term;              // That the primary has won. Zero: it has won none.
@@ -52,7 +53,8 @@ class ProgressWatch {
 
   // Returns what has kept the primary from progress for too long, if anything. That is
   // Options::StallTimeout(), twice at the beginning of a term, and more where slow disks or links
-  // have lately made standstills that ended by themselves.
+  // have lately made standstills that ended by themselves. Under overload, disks and replicas have
+  // 2 s at least.
   Obstacle Judge(const Work& work, const Standing& standing, Instant now);
   // For ReplicaReport::serves.
   Epoch serves() const { return serves_; }

@@ -81,14 +81,15 @@ void CopySets::JudgeLag(const Situation& situation, const CopyId& id, Copy& copy
   const absl::Duration patience = options_->StallTimeout() + (copy.lag->moved - copy.lag->since);
   const bool stands_still = situation.drops_early && !options_->copy_timeout &&
                             situation.now - copy.lag->moved >= patience;
-  if (stands_still) {
+  const absl::Duration longest =
+      situation.drops_early ? HostedCopyTimeout(*options_) : options_->CopyTimeout();
+  const bool leaves_early = stands_still && !situation.overloaded;
+  copy.left_behind = !IsOnline(id) || leaves_early || situation.now - copy.lag->since >= longest;
+  if (copy.left_behind && stands_still) {
     // Otherwise the copy would count as close enough to enter again, and hold up the next write.
     offset_before_ = std::max(offset_before_, copy.lag->offset);
     offset_ = std::max(offset_, offset_before_);
   }
-  const absl::Duration longest =
-      situation.drops_early ? HostedCopyTimeout(*options_) : options_->CopyTimeout();
-  copy.left_behind = !IsOnline(id) || stands_still || situation.now - copy.lag->since >= longest;
 }
 
 // This node itself holds no set if it had no vote when the others accepted the set.

@@ -67,11 +67,12 @@ class CopySets {
     // Unless Options::copy_timeout is set, a copy that stands still while enough others go on is
     // left out after Options::StallTimeout().
     bool drops_early = false;
+    bool overloaded = false;  // Then such a copy has as long as one that advances.
   };
   struct Decision : Effects {
     bool stand = false;              // This node has to be elected to its own place.
     std::optional<CopySet> propose;  // All voters are to be asked to accept this set.
-    bool changed = false;  // copies() is another value.
+    bool changed = false;            // copies() is another value.
   };
   // Call it when anything has changed, and from time to time.
   Decision Advance(const ClusterView& view, const Situation& situation);

@@ -50,6 +50,7 @@ ProgressWatch::Obstacle HostedReplica::OnWork(const ProgressWatch::Work& work, I
     return node != nullptr && node->linked;
   };
   const bool due = began || std::ranges::count_if(view_->voters(), is_linked) < view_->Quorum();
+  overloaded_ = work.overloaded;
   return progress_.Judge(work,
                          {sets_.elected() ? term_ : Epoch(), now < assignment_->safe_until(), due,
                           sets_.proposed().has_value()},
@@ -77,10 +78,10 @@ void HostedReplica::Advance(Instant now) {
   const CopySet& recorded = row().in_sync;
   sets_.OnCommitted(recorded);
   const bool has_data = leads() && !MissesData();
-  const bool stands = sets_
-                          .Advance(*assignment_, {no_voters_, status_, row().term, recorded,
-                                                  leaving, has_data, now, /*drops_early=*/true})
-                          .stand;
+  const CopySets::Situation situation{no_voters_, status_,  row().term, recorded,
+                                      leaving,    has_data, now,        /*drops_early=*/true,
+                                      overloaded_};
+  const bool stands = sets_.Advance(*assignment_, situation).stand;
   AdvanceHandOver(now);
   UpdateAssignment();
   UpdateReport(stands);

@@ -76,6 +76,7 @@ class HostedReplica {
   NodeId primary_;  // As `tenure_` knows it, with:
   Epoch term_;
   Tenure tenure_;
+  bool overloaded_ = false;
   CopySets sets_{options_};
   ProgressWatch progress_{options_};
   const VoterSets no_voters_;

@@ -26,7 +26,7 @@ void LagWatch::Advance(const Situation& situation, record::Holdups& holdups) {
     const uint64_t before = LastOffsetOf(copy.node);
     if (copy.awaited && overdue > absl::ZeroDuration() && before < timed_->offset)
       holdups.OnLate(copy.node, *timed_->paced, now);
-    if (copy.offset > before) holdups.OnProgress(copy.node, now);
+    if (copy.offset > before) holdups.OnProgress(copy.node, now, situation.overloaded);
     if (!copy.awaited || !timed_) continue;
     const bool has = copy.offset >= timed_->offset;
     have += has ? 1 : 0;

@@ -36,6 +36,7 @@ class LagWatch {
     // Under overload some copy is the last, so a copy is late only while it stands still.
     bool backlogged = false;
     Instant now;
+    bool overloaded = false;  // The whole process is, and has been for a while.
   };
 
   // Call it when an offset has changed, and at each tick.

@@ -190,8 +190,9 @@ void Leader::WatchLag(const ShardAssignment& assigned,
     copies.push_back({replica.process, offset, needed || on_trial,
                       needed && std::ranges::none_of(assigned.copies->agreed.members, is_there)});
   }
+  const Instant now = context_.Now();
   lag_.Advance({copies, std::max(assigned.MinCopies(context_.node().options()), 2),
-                copy_.log().end().offset, !HasRoom(), context_.Now()},
+                copy_.log().end().offset, !HasRoom(), now, context_.process().overload.Lasts(now)},
                holdups);
 }
 

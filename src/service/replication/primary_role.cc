@@ -230,6 +230,7 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
     context_.process().disk_hung = Instant::InfinitePast();
   }
   work.disk_hung = context_.process().disk_hung;
+  work.overloaded = context_.process().overload.Lasts(context_.Now());
   std::vector<Instant> heard = {context_.Now()};
   if (leader_) {
     work.too_few = assigned.copies->state == ShardCopies::State::kTooFew;

@@ -33,6 +33,7 @@ void ShardService::Tick() {
   requests_.RetryHeld();
   replies_.FailLate();
   requests_.RefuseLate();
+  context_.process().overload.OnQueueMoved(requests_.moved_at());
   shard_.Report();
   Flush();
 }

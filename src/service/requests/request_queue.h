@@ -37,6 +37,7 @@ class RequestQueue {
   void RefuseAll();
   // A held request has found the leader without room for writes.
   bool lacked_room() const { return lacked_room_; }
+  Instant moved_at() const { return moved_at_; }
   // Requests are executed for Turn::kForRequests at a time, so that many slow ones keep the loop
   // from neither its peers nor other shards. The others are held for the next turn.
   bool awaits_turn() const { return awaits_turn_; }
