@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """How long slots have no owner in a group, beside a lock on etcd's shortest lease.
 
-  bench/ownership.py --bin build/release/bin [--trials 5]
+  bench/ownership.py --bin build/release/bin [--trials 6]
 
-Five members with the default options lose each one in turn, and a new member takes its place.
+Six members with the default options lose each one in turn, and a new member takes its place.
 Three nodes of etcd with the default options serve two `etcdctl lock`, of which the holder is
 struck; the nodes of etcd never are. A planned move counts from the release.
+
+Each process has a network namespace, so the script needs root and iproute2.
 """
 
 import argparse
@@ -24,12 +26,14 @@ from typing import Callable, Iterator
 import etcd_cluster
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(ROOT / "scripts"))
+sys.path += [str(ROOT / "scripts"), str(ROOT / "tests/process")]
 
 import kvtools  # noqa: E402
+import network  # noqa: E402
 
 Process = subprocess.Popen[bytes]
-STRIKES = (signal.SIGTERM, signal.SIGKILL, signal.SIGSTOP)
+STRIKES = ("SIGTERM", "SIGKILL", "SIGSTOP", "cut off")
+MEMBERS = 6  # One of them is no voter.
 
 
 def wait_until(holds: Callable[[], object]) -> None:
@@ -41,17 +45,26 @@ def wait_until(holds: Callable[[], object]) -> None:
 
 
 class Folder:
-    """Starts processes, each with its output in a file."""
+    """Starts processes, each at a place of the network, and with its output in a file."""
 
-    def __init__(self, path: pathlib.Path) -> None:
-        self.path = path
+    def __init__(self, path: pathlib.Path, net: network.Network) -> None:
+        self.path, self.net = path, net
         self.started: list[Process] = []
 
-    def start(self, name: object, *command: str) -> Process:
-        with open(self.path / f"{name}.out", "wb") as output:
-            self.started.append(subprocess.Popen(command, cwd=self.path, stdout=output,
-                                                 stderr=subprocess.DEVNULL))
+    def start(self, place: int, *command: str, piped: bool = False) -> Process:
+        self.net.join(place)
+        with open(self.path / f"{place}.out", "wb") as output:
+            self.started.append(subprocess.Popen(
+                ["ip", "netns", "exec", self.net.places[place], *command], cwd=self.path,
+                stdout=subprocess.PIPE if piped else output, stderr=subprocess.DEVNULL,
+                env=dict(os.environ, ETCDCTL_API="3")))
         return self.started[-1]
+
+    def strike(self, how: str, place: int, process: Process) -> None:
+        if how == "cut off":
+            self.net.cut(place)
+        else:
+            process.send_signal(signal.Signals[how])
 
     def calls(self, member: int) -> list[tuple[float, int]]:
         lines = (self.path / f"{member}.out").read_text().splitlines()
@@ -60,8 +73,8 @@ class Folder:
 
 @contextlib.contextmanager
 def new_folder() -> Iterator[Folder]:
-    with tempfile.TemporaryDirectory(prefix="ownership-") as path:
-        folder = Folder(pathlib.Path(path))
+    with tempfile.TemporaryDirectory(prefix="ownership-") as path, network.Network(MEMBERS) as net:
+        folder = Folder(pathlib.Path(path), net)
         try:
             yield folder
         finally:
@@ -83,55 +96,56 @@ def say_idle(name: str, processes: list[Process]) -> None:
     time.sleep(10)
     rates = [[(now - then) / 10 for now, then in zip(used(process), first)]
              for process, first in zip(processes, before)]
-    print(f"{name}, idle, in a second: {max(rate[0] for rate in rates):.0f} bytes and "
-          f"{max(rate[1] for rate in rates) / 1e6:.1f} ms at most", flush=True)
+    each = (f"{written:.0f} bytes and {ns / 1e6:.1f} ms" for written, ns in sorted(rates))
+    print(f"{name}, idle, in a second: {'; '.join(each)}", flush=True)
 
 
-def group_gaps(program: str, mode: str, strike: signal.Signals, trials: int) -> list[float]:
-    ports = kvtools.free_ports(5)
-    seeds = "--seeds=" + ",".join(map(str, ports[:3]))
+def group_gaps(program: str, mode: str, strike: str, trials: int) -> list[float]:
+    places = list(range(MEMBERS))
     gaps = []
     with new_folder() as folder:
         def shared_by(members: list[int]) -> bool:
-            shares = [sum(slots for _, slots in folder.calls(port)) for port in members]
+            shares = [sum(slots for _, slots in folder.calls(place)) for place in members]
             return sum(shares) == kvtools.SLOTS and max(shares) - min(shares) <= 1
 
-        running = {port: folder.start(port, program, mode, str(port), seeds) for port in ports}
+        def start(place: int) -> Process:
+            addresses = [f"{host}:7000" for host in folder.net.hosts]
+            return folder.start(place, program, mode, addresses[place], "--open-bus",
+                                "--seeds=" + ",".join(addresses[:3]),
+                                f"--directory={tempfile.mkdtemp(dir=folder.path)}")
+
+        running = [start(place) for place in places]
         for trial in range(trials):
-            wait_until(lambda: shared_by(ports))
+            wait_until(lambda: shared_by(places))
             time.sleep(3 + random.random())  # The voters are chosen.
-            if trial == 0 and strike == signal.SIGTERM:
-                say_idle("a member", list(running.values()))
-            port = ports[trial % len(ports)]
-            others = [other for other in ports if other != port]
+            if trial == 0 and strike == "SIGTERM":
+                say_idle("the members", running)
+            place = trial % MEMBERS
+            others = [other for other in places if other != place]
             began = time.monotonic()
-            running[port].send_signal(strike)
+            folder.strike(strike, place, running[place])
             wait_until(lambda: shared_by(others))
-            if strike == signal.SIGTERM:
-                running[port].wait()
-                began = folder.calls(port)[-1][0]
+            if strike == "SIGTERM":
+                running[place].wait()
+                began = folder.calls(place)[-1][0]
             gaps.append(max(folder.calls(other)[-1][0] for other in others) - began)
-            running[port].kill()
-            running[port].wait()
-            (folder.path / f"nodes-{port}.conf").unlink()
-            running[port] = folder.start(port, program, mode, str(port), seeds)
+            running[place].kill()
+            running[place].wait()
+            running[place] = start(place)
     return gaps
 
 
-def etcd_gaps(strike: signal.Signals, trials: int) -> list[float]:
-    members = [etcd_cluster.Member("127.0.0.1", port, port + 10000)
-               for port in kvtools.free_ports(3)]
-    endpoints = ",".join(f"{member.host}:{member.client_port}" for member in members)
+def etcd_gaps(strike: str, trials: int) -> list[float]:
     gaps = []
     with new_folder() as folder:
-        nodes = [folder.start(member.name, *etcd_cluster.command("etcd", member, members))
-                 for member in members]
+        members = [etcd_cluster.Member(host) for host in folder.net.hosts[:3]]
+        endpoints = ",".join(f"{member.host}:{member.client_port}" for member in members)
+        nodes = [folder.start(place, *etcd_cluster.command("etcd", member, members))
+                 for place, member in enumerate(members)]
 
-        def lock(name: int) -> Process:  # etcd raises the lease to its minimum.
-            folder.started.append(subprocess.Popen(
-                ["etcdctl", f"--endpoints={endpoints}", "lock", "--ttl=1", str(name)],
-                stdout=subprocess.PIPE, env=dict(os.environ, ETCDCTL_API="3")))
-            return folder.started[-1]
+        def lock(place: int, name: int) -> Process:  # etcd raises the lease to its minimum.
+            return folder.start(place, "etcdctl", f"--endpoints={endpoints}", "lock", "--ttl=1",
+                                str(name), piped=True)
 
         def await_lock(process: Process) -> None:
             if process.stdout is None or not process.stdout.readline():
@@ -139,14 +153,14 @@ def etcd_gaps(strike: signal.Signals, trials: int) -> list[float]:
 
         time.sleep(3)
         for trial in range(trials):
-            holder = lock(trial)
+            holder = lock(3, trial)
             await_lock(holder)
-            waiter = lock(trial)
+            waiter = lock(4, trial)
             time.sleep(3 + random.random())
-            if trial == 0 and strike == signal.SIGTERM:
-                say_idle("a node of etcd", nodes)
+            if trial == 0 and strike == "SIGTERM":
+                say_idle("the nodes of etcd", nodes)
             began = time.monotonic()
-            holder.send_signal(strike)
+            folder.strike(strike, 3, holder)
             await_lock(waiter)
             gaps.append(time.monotonic() - began)
             holder.kill()
@@ -154,8 +168,8 @@ def etcd_gaps(strike: signal.Signals, trials: int) -> list[float]:
     return gaps
 
 
-def say(name: str, strike: signal.Signals, gaps: list[float]) -> None:
-    print(f"{strike.name}, {name}: {statistics.median(gaps):.3f} s "
+def say(name: str, strike: str, gaps: list[float]) -> None:
+    print(f"{strike}, {name}: {statistics.median(gaps):.3f} s "
           f"({min(gaps):.3f} to {max(gaps):.3f})", flush=True)
 
 
@@ -163,14 +177,15 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--bin", type=pathlib.Path, required=True)
-    parser.add_argument("--trials", type=int, default=5)
+    parser.add_argument("--trials", type=int, default=6)
     arguments = parser.parse_args()
     program = str((arguments.bin / "ownership").resolve())
     for strike in STRIKES:
         say("a group", strike, group_gaps(program, "waits", strike, arguments.trials))
         say("etcd", strike, etcd_gaps(strike, arguments.trials))
-    say("a group that waits for no lease", signal.SIGSTOP,
-        group_gaps(program, "hurries", signal.SIGSTOP, arguments.trials))
+    for strike in STRIKES[2:]:
+        say("a group that waits for no lease", strike,
+            group_gaps(program, "hurries", strike, arguments.trials))
     with new_folder() as folder:
         port = kvtools.free_ports(1)[0]
         subprocess.run([program, "token", str(port), f"--seeds={port}"], cwd=folder.path,
@@ -179,4 +194,7 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    try:
+        main()
+    except network.Unavailable as reason:
+        raise SystemExit(reason) from None
