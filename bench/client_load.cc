@@ -7,10 +7,9 @@
 //   client_load wake WAITERS KEYS ADDRESS...             reads that wait: see wakes.h
 //   client_load idle WAITERS KEYS ADDRESS...             the same, until its input ends
 //   client_load fill FIRST END ADDRESS...                writes the keys with these numbers
-//   client_load list 0 0 ADDRESS...                      prints the keys, seconds and KiB of
-//   ReadAll client_load floor IN_FLIGHT SECONDS                  three bare RocksDB stores, each of
-//   which
-//                                                        syncs the same writes, IN_FLIGHT at a time
+//   client_load list 0 0 ADDRESS...                      prints ReadAll's keys, seconds and KiB
+//   client_load floor IN_FLIGHT SECONDS                  three bare RocksDB stores that each sync
+//                                                        the same writes, IN_FLIGHT at a time
 //
 // A node answers the line "LOAD IN_FLIGHT SECONDS" by writing from within its own process, which is
 // the cost of replication alone.

@@ -93,6 +93,7 @@ for compiler in g++ clang++-14; do
   stage "each public header alone, by $compiler" \
     logged "headers-$compiler" python3 -B tests/consumer/headers.py build/release "$compiler"
 done
+stage "without exceptions" python3 -B tests/consumer/no_exceptions.py build/release
 stage "the newest compiler and libraries" logged newest scripts/newest.sh
 stage "a project built by clang" logged subproject tests/consumer/subproject.sh clang++-14
 sum_up_stages

@@ -192,6 +192,14 @@ TEST_CASE("A silent leader is left when another node names its successor") {
   CHECK(f.results.at(0).ok());
 }
 
+TEST_CASE("An idle client keeps a link, also when only a node that is no seed is left") {
+  Fixture f;
+  f.dead = {1, 2};
+  f.Kill(f.links.begin()->first);
+  f.Pass(Seconds(2));
+  CHECK(f.links.contains(3));
+}
+
 TEST_CASE("Nodes that disagree about the leader each get a request once") {
   Fixture f;
   CHECK(f.Submit().ok());

@@ -12,6 +12,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "client/pki.h"
 #include "clusterkit/client/client.h"
 #include "clusterkit/server/group.h"
 #include "contract/raw_socket.h"
@@ -114,6 +115,26 @@ TEST_CASE("any thread sets the configuration and releases slots, and a slow hand
   CHECK(first.Wait() == 0);
   CHECK(second.Wait() == 0);
   CHECK_FALSE(first.TokenFor(kFirstSlot));
+}
+
+TEST_CASE("members with TLS share the slots, and a client needs their authority") {
+  Pki pki;
+  const auto bus = pki.End("node", "node", tls::Admission::kNodes), for_clients = pki.End("node");
+  const auto known = pki.End("client", "node"), stranger = Pki().End("client");
+  Workers workers;
+  Group::Options options;
+  options.server.security = bus.get();
+  options.server.client_security = for_clients.get();
+  Group& first = workers.Start(options);
+  REQUIRE(ComesTrue([&] { return first.TokenFor(kLastSlot).has_value(); }));
+  Group& second = workers.Start(options);
+  REQUIRE(ComesTrue([&] { return second.TokenFor(kLastSlot).has_value(); }));
+  const auto client = Client::Connect({workers.seed}, {.security = known.get()});
+  REQUIRE(client.status() == absl::OkStatus());
+  CHECK((*client)->OwnerOf(kLastSlot).value_or(Client::Owner()).token ==
+        second.TokenFor(kLastSlot));
+  CHECK(absl::IsPermissionDenied(
+      Client::Connect({workers.seed}, {.security = stranger.get()}).status()));
 }
 
 TEST_CASE("a group without seeds is refused") {

@@ -95,6 +95,56 @@ TEST_CASE("two spellings of a zone count as one zone, and are named") {
   CHECK_THAT(assessment.findings[0].text, Contains("'A ' and 'a' count as one zone"));
 }
 
+TEST_CASE("a node's disk, clock, certificate, slowness and settings are each named once") {
+  Overview overview = Cluster(3, "abc");
+  Overview::Own& own = *overview.mutable_nodes(1)->mutable_own();
+  own.set_ready(true);
+  own.set_disk_bytes(uint64_t{100} << 30);
+  own.set_free_bytes(uint64_t{50} << 30);
+  own.set_certificate_left_s(int64_t{31} * 24 * 3600);
+  own.set_copies(3);
+  REQUIRE(Assess(overview).findings.empty());
+  const auto check = [&](State state, const std::string& words) {
+    const Assessment assessment = Assess(overview);
+    CHECK(assessment.state == state);
+    REQUIRE(assessment.findings.size() == 1);
+    CHECK_THAT(assessment.findings[0].text, Contains("node b:7000") && Contains(words));
+  };
+  SECTION("slowness") {
+    overview.mutable_nodes(1)->set_slow_ms(300);
+    check(State::kDegraded, "is set aside");
+  }
+  SECTION("disk") {
+    own.set_free_bytes(600 << 20);
+    check(State::kOk, "600 of 102400 MiB free, so it gets only small copies");
+    own.set_free_bytes(100 << 20);
+    check(State::kDegraded, "writes may be refused");
+  }
+  SECTION("clock") {
+    own.set_clock_error_ms(-7000);
+    check(State::kOk, "7s behind");
+  }
+  SECTION("certificate") {
+    own.set_certificate_left_s(7200);
+    check(State::kOk, "expires in 2h");
+    own.set_certificate_left_s(-1);
+    check(State::kDegraded, "has expired");
+  }
+  SECTION("settings") {
+    own.set_copies(5);
+    check(State::kOk, "was told to keep 5 copies, and the cluster keeps 3");
+  }
+}
+
+TEST_CASE("the voters that a restart needs are named after a vote was passed on") {
+  Overview overview = Cluster(4, "abc");
+  overview.mutable_nodes(3)->set_voter(false);
+  overview.mutable_nodes(3)->set_health(Overview::Node::FAILED);
+  std::string all;
+  for (const auto& finding : Assess(overview).findings) all += finding.text;
+  CHECK_THAT(all, Contains("needs 2 of its voters: a:7000, b:7000, c:7000"));
+}
+
 TEST_CASE("a command for a node with an IPv6 address can be pasted into a shell") {
   Overview overview = Cluster(3, "abc");
   overview.mutable_nodes(0)->set_host("fd00::10");

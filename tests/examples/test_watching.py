@@ -8,12 +8,14 @@ import contextlib
 import json
 import os
 import re
+import signal
 import socket
 import subprocess
 import sys
+import time
 import unittest
 
-from line_clients import Client
+from line_clients import Client, History
 from operated_service import KEYS, OperatedTest, get, wait_until
 from programs import ROOT, free_ports, path_of
 
@@ -92,6 +94,29 @@ class Watching(OperatedTest):
         wait_until(lambda: self.metrics(self.http[0])["clusterkit_survives"] == -1, 60, "down")
         wait_until(lambda: get(self.http[0], "/readyz")[0] == 503, 60, "the node is not ready")
         self.assertEqual(get(self.http[0], "/healthz")[0], 200)
+
+    def test_a_slow_node_and_the_load_of_shards_are_shown(self):
+        self.start_three(zones="abc")
+        self.wait_ok(self.ports[0], 3)
+        slow, name = self.programs[self.ports[2]].process, f"127.0.0.1:{self.ports[2]}"
+
+        def is_named():
+            slow.send_signal(signal.SIGSTOP)
+            time.sleep(0.3)
+            slow.send_signal(signal.SIGCONT)
+            time.sleep(0.1)
+            return self.metrics(self.http[0]).get(f'clusterkit_slow_node_seconds{{node="{name}"}}')
+
+        def is_shown():
+            text = is_named() and self.ctl(self.ports[0], "status").stdout
+            return text and re.search(rf"(?s){name} .* slow .*REQUESTS +LATENCY.* [1-9]\d*/s", text)
+        with History([("127.0.0.1", port) for port in self.ports[:2]], KEYS, "INCR {key}") as load:
+            for _ in range(4):
+                load.add_client()
+            wait_until(is_shown, 120, "the metrics and the status name the slow node")
+        own = self.metrics(self.http[0])
+        self.assertGreater(sum(value for key, value in own.items() if "shard_requests" in key), 0)
+        self.assertEqual(own["clusterkit_clock_error_seconds"], 0)
 
     def test_a_port_that_cannot_be_had_is_refused(self):
         port, = free_ports(1)

@@ -157,6 +157,27 @@ TEST_CASE("a join and a crash concern only the slots that move, and views show t
   }
 }
 
+TEST_CASE("the events of a member add up to the owners in its view") {
+  BareGroup group(3);
+  SlotMap told = group.cluster.node("n1").view()->slots();
+  group.cluster.AddEventSink([&](const sim::Cluster::TracedEvent& traced) {
+    const auto* rebound = std::get_if<SlotsRebound>(&traced.event);
+    if (rebound == nullptr || traced.node != "n1") return;
+    for (const SlotRebind& change : rebound->changes)
+      told.Bind(SlotSet::Of({change.slot, change.slot}), change.to);
+  });
+  const auto check = [&] {
+    REQUIRE(group.EvensOut(Seconds(5)));
+    group.cluster.Advance(Seconds(1));
+    for (const Name& name : group.Awake())
+      CHECK(told.SlotsOf(group.cluster.IdOf(name)) == group.diaries[name].held);
+  };
+  group.Add();
+  check();
+  group.cluster.Crash("n2");
+  check();
+}
+
 TEST_CASE("a frozen member has no token when it thaws, and its successor has waited for that") {
   BareGroup group(GENERATE(3, 20));
   const SlotId slot = group.diaries["n2"].AnyHeld();

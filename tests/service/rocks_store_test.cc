@@ -1,7 +1,9 @@
 // The state machine on RocksDB: what it reads before and after a sync, and what becomes of damage.
 
+#include <fcntl.h>
 #include <rocksdb/db.h>
 #include <rocksdb/slice_transform.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <filesystem>
@@ -353,6 +355,83 @@ TEST_CASE("Shards share a database but no data, and each is found again until it
   f.Write(ShardId(), "d=4");
   CHECK(fs::exists(f.dir.path() + "/store/CURRENT"));
   CHECK(f.Restart() == std::vector<ShardId>{ShardId(), f.one, f.two});
+}
+
+// Appends to the open write-ahead log then end with ENOSPC.
+void FillDisk() {
+  const int full = open("/dev/full", O_WRONLY | O_CLOEXEC);
+  for (const auto& file : fs::directory_iterator("/proc/self/fd")) {
+    std::error_code closed;
+    const fs::path target = fs::read_symlink(file, closed);
+    if (target.extension() == ".log" && target.parent_path().extension() == ".shards")
+      REQUIRE(dup2(full, std::stoi(file.path().filename())) >= 0);
+  }
+  close(full);
+}
+
+TEST_CASE("After a write that the disk refuses, all shards get errors, and earlier data stays") {
+  Shards f;
+  f.Restart();
+  f.Write(f.one, "a=1");
+  f.Write(f.two, "b=2");
+  std::vector<absl::Status> results;
+  {
+    const auto one = f.stores->Open(f.one).value(), two = f.stores->Open(f.two).value();
+    FillDisk();
+    for (StateMachine* store : {one.get(), two.get()}) {
+      results.push_back(store->Apply({SlotId{7}, "c=3", "applied"}).status());
+      results.push_back(store->Sync("lost")());
+      // RocksDB finds free space meanwhile, and would go on with the same log.
+      std::this_thread::sleep_for(std::chrono::milliseconds(300));
+    }
+  }
+  CHECK((results[0].ok() && results[2].ok()));
+  CHECK_FALSE(results[1].ok());
+  CHECK(results[3] == results[1]);
+  f.Restart();
+  CHECK(f.Read(f.one) == "a=1 after a=1");
+  CHECK(f.Read(f.two) == "b=2 after b=2");
+}
+
+uint64_t BytesOfFiles(const std::string& folder) {
+  uint64_t bytes = 0;
+  for (const auto& file : fs::directory_iterator(folder)) {
+    std::error_code gone;
+    if (const uint64_t size = file.file_size(gone); !gone) bytes += size;
+  }
+  return bytes;
+}
+
+TEST_CASE("An erased shard frees its space without further writes") {
+  Shards f;
+  f.Restart();
+  Rng rng(1);
+  std::string record = "a=";
+  while (record.size() < 8000000) record.push_back(static_cast<char>(rng.Next()));
+  f.Write(f.two, "b=2");
+  f.Write(f.one, record);
+  if (GENERATE(false, true)) f.Restart();  // The data then leaves the write-ahead log.
+  const auto bytes = [&] { return BytesOfFiles(f.dir.path() + "/store.shards"); };
+  REQUIRE(bytes() > 8000000);
+  REQUIRE(f.stores->Erase(f.one).ok());
+  for (int left = 600; left > 0 && bytes() > 2000000; --left)
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  CHECK(bytes() <= 2000000);
+  CHECK(f.Read(f.two) == "b=2 after b=2");
+}
+
+TEST_CASE("Hundreds of small shards stay in memory, and make no file each") {
+  Shards f;
+  f.Restart();
+  Rng rng(1);
+  std::vector<ShardId> shards(300);
+  for (ShardId& shard : shards) shard = ShardId::Random(rng);
+  f.stores->Prepare(shards);
+  const std::string record = "a=" + std::string(4000, '1');
+  for (const ShardId& shard : shards) f.Write(shard, record);
+  CHECK(std::distance(fs::directory_iterator(f.dir.path() + "/store.shards"), {}) < 30);
+  CHECK(f.Restart().size() == shards.size());
+  CHECK(f.Read(shards.back()) == record + " after a=1");
 }
 
 TEST_CASE("The log entries of shards outlast the process, and take no room beside the data") {
