@@ -82,6 +82,8 @@ def overload(programs: pathlib.Path) -> None:
             print(f"{size} bytes: at best {best:.0f}/s, with {window} in flight; ten such clients "
                   f"{done / 60:.0f}/s ({done / 60 / best:.2f}), {failed} failed, longest {longest} "
                   f"ms, {cluster.peak_mebibytes()} MiB, {leaders} leaders replaced", flush=True)
+            if leaders:
+                print(cluster.nodes.logs())
 
 
 def expiry(programs: pathlib.Path) -> None:
