@@ -65,7 +65,8 @@ void InSync::Guard(bool confirmed) {
                                          "copies of this shard have all safe writes"
                                        : "the copy here is not in the in-sync set of this shard, "
                                          "and no copy of that set has taken over",
-                              ": start the missing nodes, or recover the cluster")});
+                              ": start the missing nodes, let those with no-failover stand, or "
+                              "recover the cluster")});
 }
 
 bool InSync::Advance() {

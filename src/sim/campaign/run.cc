@@ -358,7 +358,8 @@ class Run {
     for (int i = 0; i < kMostRepairs; ++i) {
       Trace("", absl::StrCat("# not whole: ", std::string(CheckWhole(cluster_).message())));
       if (!harmed_ || workload_->Unattended()) return false;
-      if (!(Recover() || ForceOldReplicas()) || !LeadingMember(cluster_)) return false;
+      const bool acted = Recover() || ForceOldReplicas() || AllowFailovers();
+      if (!acted || !LeadingMember(cluster_)) return false;
       AdvanceTo(cluster_.now() + setup_.options.node_timeout);
       if (AdvanceUntilWhole(result_.healing_bound)) return true;
     }
@@ -409,6 +410,18 @@ class Run {
     return forced;
   }
 
+  // A primary without its data waits for replicas that the operator has forbidden to stand.
+  bool AllowFailovers() {
+    bool allowed = false;
+    for (const Name& replica : ReplicasOfEmptyPrimaries()) {
+      if (!cluster_.node(replica).view()->self().no_failover) continue;
+      result_.coverage.Count("action: allow a failover");
+      Do(absl::StrCat("reconfigure ", replica, " no-failover=off"));
+      allowed = result_.repaired = true;
+    }
+    return allowed;
+  }
+
   void CalmDown() {
     Trace("", "# calm");
     strikes_.Clear();
@@ -451,16 +464,22 @@ class Run {
   // A primary without its data, whose replicas are too old to take over, or must not: an operator
   // has to choose.
   bool OnlyOldCopiesAreLeft() {
-    const std::vector<Name> names = cluster_.names();
-    return std::any_of(names.begin(), names.end(), [&](const Name& name) {
-      if (!cluster_.Running(name) || !cluster_.node(name).view()->data_missing()) return false;
-      return std::any_of(names.begin(), names.end(), [&](const Name& replica) {
-        if (!cluster_.Running(replica)) return false;
-        const auto view = cluster_.node(replica).view();
-        return view->self().primary == cluster_.IdOf(name) &&
-               (view->self().no_failover || too_old_.contains(replica));
-      });
+    return std::ranges::any_of(ReplicasOfEmptyPrimaries(), [&](const Name& replica) {
+      return cluster_.node(replica).view()->self().no_failover || too_old_.contains(replica);
     });
+  }
+
+  std::vector<Name> ReplicasOfEmptyPrimaries() {
+    std::vector<Name> replicas;
+    for (const Name& name : cluster_.names()) {
+      if (!cluster_.Running(name) || !cluster_.node(name).view()->data_missing()) continue;
+      for (const Name& replica : cluster_.names()) {
+        if (cluster_.Running(replica) &&
+            cluster_.node(replica).view()->self().primary == cluster_.IdOf(name))
+          replicas.push_back(replica);
+      }
+    }
+    return replicas;
   }
 
   // Nothing is wrong any more, so what an operator asks for must come about, whatever has happened
