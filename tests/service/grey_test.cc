@@ -131,6 +131,13 @@ TEST_CASE("nobody is set aside if all disks are slow, or if one node pauses once
   CHECK(!nodes.Said("is set aside"));
 }
 
+TEST_CASE("nobody stays aside if all links lose frames alike") {
+  GreyNodes nodes(GENERATE(3, 5), absl::Minutes(5), absl::Seconds(2));
+  nodes.cluster.SetDefaultFaults({.loss_per_mille = 10});
+  nodes.cluster.Advance(absl::Seconds(30));
+  CHECK_FALSE(nodes.Within(absl::Seconds(40), [&] { return !nodes.Aside().empty(); }));
+}
+
 TEST_CASE("under overload a disk may stand still now and then, but may not hang or stay slow") {
   Deployed::Setup setup = GreyNodes::SetupOf(3, absl::Minutes(5), absl::Seconds(15));
   setup.service.max_log_bytes = 2 << 20;  // A shard has about 20 writes on their way.

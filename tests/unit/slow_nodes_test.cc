@@ -2,6 +2,7 @@
 
 #include "engine/hosted/slow_nodes.h"
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <utility>
@@ -17,9 +18,9 @@ namespace {
 struct Accounts {
   void Stall(absl::Duration length, absl::Duration then = absl::ZeroDuration()) {
     const Instant since = std::exchange(now, now + length);
-    holdups.OnLate(Node(2), since, now);
-    holdups.OnLate(Node(2), since, now);  // In another shard.
-    holdups.OnProgress(Node(2), now);
+    holdups.OnLate(late, copies, since, now);
+    holdups.OnLate(late, copies, since, now);  // In another shard.
+    holdups.OnProgress(late, now);
     now = now + then;
   }
   uint64_t Level() {
@@ -28,6 +29,8 @@ struct Accounts {
   }
 
   Holdups holdups{absl::Milliseconds(100)};
+  NodeId late = Node(2);
+  std::vector<NodeId> copies = {Node(1), Node(2), Node(3)};
   Instant now;
 };
 
@@ -49,13 +52,111 @@ TEST_CASE("hiccups that cost less than a fiftieth of the time never add up") {
   }
 }
 
+// Node 1 leads a shard with nodes 2 and 3, and one with nodes 4 and 5 that has a tenth of the
+// writes. Each replica of the first stands still for 100 to 600 ms about once in `gap`.
+struct Noise : Accounts {
+  explicit Noise(int gap_seconds) : gap(absl::Seconds(gap_seconds)) { Run(absl::Minutes(10)); }
+
+  // Returns the greatest level of any node. It ends when node `slow`, which stands still all the
+  // time, is proven to be slow.
+  uint64_t Run(absl::Duration length, uint8_t slow = 0) {
+    uint64_t greatest = 0;
+    for (const Instant end = now + length; now < end;) {
+      const Instant next = now + rng.Between({}, gap);
+      while (slow != 0 && now < next) {
+        StallAt(slow, absl::Milliseconds(300));
+        if (LevelOf(slow) >= Holdup::kTooMuch) return Holdup::kTooMuch;
+      }
+      while (now < next) {
+        now = std::min(now + absl::Seconds(1), next);
+        holdups.Report(now);
+      }
+      const auto node = static_cast<uint8_t>((rng.Chance(100) ? 4 : 2) + rng.Below(2));
+      StallAt(node, rng.Between(absl::Milliseconds(100), absl::Milliseconds(600)));
+      greatest = std::max(greatest, LevelOf(node));
+    }
+    return greatest;
+  }
+  void StallAt(uint8_t node, absl::Duration length) {
+    late = Node(node);
+    copies = {Node(1), Node(node < 4 ? 2 : 4), Node(node < 4 ? 3 : 5)};
+    Stall(length);
+  }
+  uint64_t LevelOf(uint8_t node) {
+    const std::vector<Holdup> report = holdups.Report(now);
+    const auto found = std::ranges::find(report, Node(node), &Holdup::node);
+    return found == report.end() ? 0 : found->level;
+  }
+
+  const absl::Duration gap;
+  Rng rng{1};
+};
+
+TEST_CASE("hiccups that peers have had alike for some minutes prove nothing") {
+  Noise noise(GENERATE(5, 30, 120));
+  CHECK(noise.Run(absl::Hours(12)) < Holdup::kTooMuch);
+  // Nor do they after a time without writes.
+  noise.now = noise.now + absl::Minutes(2);
+  CHECK(noise.holdups.Report(noise.now).empty());
+  CHECK(noise.Run(absl::Minutes(10)) < Holdup::kTooMuch);
+}
+
+TEST_CASE("the more hiccups its peers have, the later a slow node is reported") {
+  const auto [gap, seconds] = GENERATE(std::pair(5, 30), std::pair(30, 8), std::pair(120, 4));
+  Noise noise(gap);
+  const Instant began = noise.now;
+  noise.Run(absl::Hours(1), /*slow=*/2);
+  CHECK(noise.LevelOf(2) >= Holdup::kTooMuch);
+  CHECK(noise.now - began <= absl::Seconds(seconds));
+}
+
+TEST_CASE("among peers with hiccups, a node that was slow soon counts as one of them") {
+  Noise noise(5);
+  noise.holdups.OnSetAside({Node(2)});
+  noise.Run(absl::Minutes(20), /*slow=*/2);
+  noise.StallAt(2, absl::Milliseconds(600));
+  noise.StallAt(2, absl::Milliseconds(600));
+  CHECK(noise.LevelOf(2) == Holdup::kTooMuch / 2);
+  noise.Run(absl::Minutes(2));
+  for (int i = 0; i < 20; ++i) {
+    noise.Run(absl::Seconds(3));
+    CHECK(noise.LevelOf(2) == 0);
+  }
+}
+
+TEST_CASE("a node whose only peer is set aside is not reported") {
+  Accounts accounts;
+  accounts.holdups.OnSetAside({Node(3)});
+  for (int i = 0; i < 10; ++i) accounts.Stall(absl::Milliseconds(300));
+  CHECK(accounts.Level() == 0);
+}
+
+TEST_CASE("a node that was slow does not hide the next one") {
+  Accounts accounts;
+  for (int i = 0; i < 100; ++i) accounts.Stall(absl::Milliseconds(300));
+  accounts.holdups.OnSetAside({Node(2)});
+  for (int i = 0; i < 100; ++i) accounts.Stall(absl::Milliseconds(300));
+  accounts.holdups.OnSetAside({});
+  accounts.late = Node(3);
+  for (int i = 0; i < 4; ++i) accounts.Stall(absl::Milliseconds(300));
+  CHECK(accounts.Level() >= Holdup::kTooMuch);
+}
+
+TEST_CASE("the longest wait of a node is forgotten with its lost time") {
+  Accounts accounts;
+  accounts.Stall(absl::Seconds(5), absl::Minutes(2));
+  CHECK(accounts.Level() == 0);
+  accounts.Stall(absl::Milliseconds(300));
+  CHECK(accounts.holdups.Report(accounts.now).at(0).wait == absl::Milliseconds(300));
+}
+
 TEST_CASE("a standstill for which a call of the state machine is to blame does not count") {
   Accounts accounts;
   for (int i = 0; i < 10; ++i) {
     const Instant since = std::exchange(accounts.now, accounts.now + absl::Milliseconds(400));
-    accounts.holdups.OnLate(Node(2), since, accounts.now);
+    accounts.holdups.OnLate(Node(2), accounts.copies, since, accounts.now);
     accounts.holdups.Excuse(Node(2), accounts.now);
-    accounts.holdups.OnLate(Node(2), since, accounts.now);
+    accounts.holdups.OnLate(Node(2), accounts.copies, since, accounts.now);
     accounts.holdups.OnProgress(Node(2), accounts.now);
   }
   CHECK(accounts.Level() == 0);

@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SRC_ENGINE_HOSTED_HOLDUPS_H_
 
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -18,7 +19,12 @@ namespace clusterkit::record {
 // that costs the writes less than 2 % of the time is never reported for long. One standstill adds
 // two thirds of Holdup::kTooMuch at most, however long it lasts: one pause is an accident.
 //
-// Thread-compatible. Keeps one account for each node that has lately been late.
+// Where all links lose packets or all disks stall, the nodes are late in turn. So a node is
+// reported only for what it has lost in about ten minutes beyond three times the loss of its peers:
+// the other copies of its shards. In that comparison a standstill weighs once more for each second
+// that the node has lost in about the last ten, so that a slow node soon outweighs scattered noise.
+//
+// Thread-compatible. Keeps one account for each node that has lately been late, and for its peers.
 class Holdups {
  public:
   // `slow_after`: see PlacementOptions. All amounts of time are multiples of it.
@@ -31,7 +37,8 @@ class Holdups {
   bool IsSetAside(const NodeId& node) const;
 
   // A write has waited for the node alone since then. Waits in several shards count once.
-  void OnLate(const NodeId& node, Instant since, Instant now);
+  // `copies`: the nodes with which the node was compared. The node may be among them.
+  void OnLate(const NodeId& node, std::span<const NodeId> copies, Instant since, Instant now);
   // A copy at the node has come further, which ends its standstill. Under overload a
   // standstill counts a quarter.
   void OnProgress(const NodeId& node, Instant now, bool overloaded = false);
@@ -44,13 +51,16 @@ class Holdups {
  private:
   struct Account {
     absl::Duration lost, longest;
+    absl::Duration recent;                     // Lost time, which fades in seconds.
+    absl::Duration history, history_of_peers;  // Weighted lost time, which fades in minutes.
     Instant drained;
     absl::Duration standstill;  // Is added to `lost` when it has ended.
+    std::vector<NodeId> peers;  // Of that standstill.
     Instant counted = Instant::InfinitePast();
   };
 
   absl::Duration level() const { return slow_after_ * 3 / 2; }
-  static void Drain(Account& account, Instant now);
+  Account& Drained(const NodeId& node, Instant now);
 
   const absl::Duration slow_after_;
   std::vector<NodeId> aside_;

@@ -6,6 +6,17 @@
 #include "clusterkit/service/service.h"
 
 namespace clusterkit {
+namespace {
+
+std::vector<NodeId> AwaitedNodes(std::span<const LagWatch::Copy> copies) {
+  std::vector<NodeId> nodes;
+  for (const LagWatch::Copy& copy : copies) {
+    if (copy.awaited) nodes.push_back(copy.node);
+  }
+  return nodes;
+}
+
+}  // namespace
 
 uint64_t LagWatch::LastOffsetOf(const NodeId& node) const {
   const auto found = std::ranges::find(last_, node, &Copy::node);
@@ -25,7 +36,7 @@ void LagWatch::Advance(const Situation& situation, record::Holdups& holdups) {
   for (const Copy& copy : situation.copies) {
     const uint64_t before = LastOffsetOf(copy.node);
     if (copy.awaited && overdue > absl::ZeroDuration() && before < timed_->offset)
-      holdups.OnLate(copy.node, *timed_->paced, now);
+      holdups.OnLate(copy.node, AwaitedNodes(situation.copies), *timed_->paced, now);
     if (copy.offset > before) holdups.OnProgress(copy.node, now, situation.overloaded);
     if (!copy.awaited || !timed_) continue;
     const bool has = copy.offset >= timed_->offset;
