@@ -133,6 +133,8 @@ TEST_CASE("nobody is set aside if all disks are slow, or if one node pauses once
 
 TEST_CASE("nobody stays aside if all links lose frames alike") {
   GreyNodes nodes(GENERATE(3, 5), absl::Minutes(5), absl::Seconds(2));
+  nodes.SetAside("n1");
+  nodes.SetSync("n1", 1);
   nodes.cluster.SetDefaultFaults({.loss_per_mille = 10});
   nodes.cluster.Advance(absl::Seconds(30));
   CHECK_FALSE(nodes.Within(absl::Seconds(40), [&] { return !nodes.Aside().empty(); }));

@@ -40,6 +40,8 @@ TEST_CASE("a copy is late only beside others that are far quicker") {
   CHECK(LateCopies({10, 10, 100}).empty());
   CHECK(LateCopies({10, 300, 300}).empty());
   CHECK(LateCopies({200, 250, 800}).empty());
+  CHECK(LateCopies({10, 10, 10, 300, 300}) == std::vector{3, 4});
+  CHECK(LateCopies({10, 10, 10, 300, 340}) == std::vector{3, 4});
 }
 
 TEST_CASE("neither overload nor a pause of the leader makes a copy late") {

@@ -101,7 +101,7 @@ TEST_CASE("hiccups that peers have had alike for some minutes prove nothing") {
   CHECK(noise.Run(absl::Minutes(10)) < Holdup::kTooMuch);
 }
 
-TEST_CASE("the more hiccups its peers have, the later a slow node is reported") {
+TEST_CASE("hiccups of its peers delay the report of a slow node by seconds only") {
   const auto [gap, seconds] = GENERATE(std::pair(5, 30), std::pair(30, 8), std::pair(120, 4));
   Noise noise(gap);
   const Instant began = noise.now;
@@ -110,13 +110,16 @@ TEST_CASE("the more hiccups its peers have, the later a slow node is reported") 
   CHECK(noise.now - began <= absl::Seconds(seconds));
 }
 
-TEST_CASE("among peers with hiccups, a node that was slow soon counts as one of them") {
+TEST_CASE("among peers with hiccups, a node that is set aside is reported while it is slow") {
   Noise noise(5);
+  noise.Run(absl::Hours(1), /*slow=*/2);
   noise.holdups.OnSetAside({Node(2)});
-  noise.Run(absl::Minutes(20), /*slow=*/2);
-  noise.StallAt(2, absl::Milliseconds(600));
-  noise.StallAt(2, absl::Milliseconds(600));
-  CHECK(noise.LevelOf(2) == Holdup::kTooMuch / 2);
+  for (const int minutes : {0, 20}) {
+    noise.Run(absl::Minutes(minutes), /*slow=*/2);
+    noise.StallAt(2, absl::Milliseconds(600));
+    noise.StallAt(2, absl::Milliseconds(600));
+    CHECK(noise.LevelOf(2) == Holdup::kTooMuch / 2);
+  }
   noise.Run(absl::Minutes(2));
   for (int i = 0; i < 20; ++i) {
     noise.Run(absl::Seconds(3));
@@ -126,7 +129,8 @@ TEST_CASE("among peers with hiccups, a node that was slow soon counts as one of 
 
 TEST_CASE("a node whose only peer is set aside is not reported") {
   Accounts accounts;
-  accounts.holdups.OnSetAside({Node(3)});
+  const bool both = GENERATE(false, true);
+  accounts.holdups.OnSetAside(both ? std::vector{Node(2), Node(3)} : std::vector{Node(3)});
   for (int i = 0; i < 10; ++i) accounts.Stall(absl::Milliseconds(300));
   CHECK(accounts.Level() == 0);
 }

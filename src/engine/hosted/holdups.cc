@@ -25,6 +25,8 @@ std::vector<NodeId> Holdups::OnSetAside(std::vector<NodeId> nodes) {
   for (auto& [node, account] : accounts_) {
     Account clean;
     clean.history = clean.history_of_peers = std::min(account.history, account.history_of_peers);
+    // A node that is set aside is reported again at its first standstill.
+    if (IsSetAside(node)) clean.history *= kTimesPeers;
     clean.drained = account.drained;
     account = clean;
   }
@@ -56,20 +58,18 @@ void Holdups::OnProgress(const NodeId& node, Instant now, bool overloaded) {
   account.recent += standstill;
   const std::vector<NodeId> peers = std::exchange(account.peers, {});
 
-  // A node that is set aside has only to show that it is well again, so its account stays small.
-  if (IsSetAside(node)) {
-    const absl::Duration most = Holdup::kTooMuch / 2 * level();
-    account.lost = std::min(account.lost + standstill, most);
-    account.history =
-        std::min(account.history + weighted, kTimesPeers * account.history_of_peers + most);
-    return;
-  }
-  // Such a node is no measure for its peers. Beside it and the leader alone, nobody is judged.
+  // A node that is set aside is no measure for its peers, and neither is the leader alone.
   const auto is_measure = [this](const NodeId& peer) { return !IsSetAside(peer); };
-  const bool judged = std::ranges::count_if(peers, is_measure) >= 2;
+  const bool judged = std::ranges::count_if(peers, is_measure) >= 2, aside = IsSetAside(node);
+  // A node that is set aside has only to show that it is well again, so its account stays small.
+  const absl::Duration most = (aside ? Holdup::kTooMuch / 2 : Holdup::kTooMuch + 1) * level();
   if (judged) {
-    account.lost = std::min(account.lost + standstill, (Holdup::kTooMuch + 1) * level());
+    account.lost = std::min(account.lost + standstill, most);
     account.history += weighted;
+  }
+  if (aside) {
+    account.history = std::min(account.history, kTimesPeers * account.history_of_peers + most);
+    return;
   }
   for (const NodeId& peer : peers) {
     if (judged || IsSetAside(peer)) Drained(peer, now).history_of_peers += weighted;

@@ -6,17 +6,6 @@
 #include "clusterkit/service/service.h"
 
 namespace clusterkit {
-namespace {
-
-std::vector<NodeId> AwaitedNodes(std::span<const LagWatch::Copy> copies) {
-  std::vector<NodeId> nodes;
-  for (const LagWatch::Copy& copy : copies) {
-    if (copy.awaited) nodes.push_back(copy.node);
-  }
-  return nodes;
-}
-
-}  // namespace
 
 uint64_t LagWatch::LastOffsetOf(const NodeId& node) const {
   const auto found = std::ranges::find(last_, node, &Copy::node);
@@ -30,13 +19,18 @@ void LagWatch::Advance(const Situation& situation, record::Holdups& holdups) {
   absl::Duration overdue = -absl::InfiniteDuration();
   if (timed_ && timed_->paced)
     overdue = now - timed_->written - 3 * (*timed_->paced - timed_->written) - holdups.slow_after();
+  if (overdue > absl::ZeroDuration() && timed_->punctual.empty()) {
+    for (const Copy& copy : last_) {
+      if (copy.awaited && copy.offset >= timed_->offset) timed_->punctual.push_back(copy.node);
+    }
+  }
 
   int have = 0;
   bool waits = false, crawls = false;
   for (const Copy& copy : situation.copies) {
     const uint64_t before = LastOffsetOf(copy.node);
     if (copy.awaited && overdue > absl::ZeroDuration() && before < timed_->offset)
-      holdups.OnLate(copy.node, AwaitedNodes(situation.copies), *timed_->paced, now);
+      holdups.OnLate(copy.node, timed_->punctual, *timed_->paced, now);
     if (copy.offset > before) holdups.OnProgress(copy.node, now, situation.overloaded);
     if (!copy.awaited || !timed_) continue;
     const bool has = copy.offset >= timed_->offset;

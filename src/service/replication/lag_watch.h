@@ -47,6 +47,7 @@ class LagWatch {
     uint64_t offset;
     Instant written;
     std::optional<Instant> paced = {};  // Since then, enough copies have the entry.
+    std::vector<NodeId> punctual = {};  // The copies that had the entry when the others were late.
   };
 
   uint64_t LastOffsetOf(const NodeId& node) const;
