@@ -26,7 +26,7 @@ trap 'rm -rf "$work"' EXIT
 # G1, G2 a forced generation costs no later write, no newer version.  G3 a side ends in one.
 # F1 founders make one cluster.  F2 all founders end in it.  E1 a repeated write counts once.
 # Q1 no read is stale.  Q2, Q3 a replica's answer is as young as its probe, and committed.
-# T1 the tokens of a slot grow.
+# T1 the tokens of a slot grow.  V1 to V4: see slow_nodes.pml.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
 election    | -                   | pass    |
@@ -127,6 +127,15 @@ replica_reads | PROBE_NEEDS_NO_ROUND  | Q2      | -DPROBE_NEEDS_NO_ROUND
 replica_reads | PROBE_NEEDS_NO_COMMIT | Q2      | -DPROBE_NEEDS_NO_COMMIT
 replica_reads | READS_BEFORE_APPLYING | Q2      | -DREADS_BEFORE_APPLYING
 replica_reads | SHOWS_UNCOMMITTED     | Q3      | -DSHOWS_UNCOMMITTED
+slow_nodes | -                   | pass    |
+slow_nodes | REACH_SLOW_ELECTED  | reached | -DREACH_SLOW_ELECTED
+slow_nodes | NO_LIMIT            | V1      | -DNO_LIMIT
+slow_nodes | LEAVES_ALONE        | V2      | -DLEAVES_ALONE
+slow_nodes | STAYS_IN_SYNC       | V3      | -DSTAYS_IN_SYNC
+slow_nodes | KEEPS_PRIMARY       | V3      | -DKEEPS_PRIMARY
+slow_nodes | KEEPS_OFFICE        | V3      | -DKEEPS_OFFICE
+slow_nodes | REPORTS_ALL_PEERS   | V3      | -DREPORTS_ALL_PEERS
+slow_nodes | RETURNS_UNPROVEN    | V4      | -DRETURNS_UNPROVEN
 groups      | -              | pass    |
 groups      | REACH_MOVE     | reached | -DREACH_MOVE
 groups      | NO_FENCE       | O1      | -DNO_FENCE
