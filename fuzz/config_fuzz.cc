@@ -74,11 +74,14 @@ class CurrentDirectory {
   const std::filesystem::path before_ = std::filesystem::current_path();
 };
 
+// As an error quotes a line.
 std::string_view Trim(std::string_view line) {
+  constexpr size_t kLongest = 256;
+  if (line.starts_with("\xEF\xBB\xBF")) line.remove_prefix(3);
   constexpr std::string_view kBlanks = " \t\r\n";
   const size_t first = std::min(line.find_first_not_of(kBlanks), line.size());
   line.remove_prefix(first);
-  return line.substr(0, line.find_last_not_of(kBlanks) + 1);
+  return line.substr(0, std::min(line.find_last_not_of(kBlanks) + 1, kLongest));
 }
 
 Config Parse(const std::string& text) {
@@ -137,7 +140,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static const Directory directory;
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   const size_t file_end = std::min(input.find('\0'), input.size());
-  const std::string file_text(input.substr(0, file_end));
+  const std::string bytes(input.substr(0, file_end));
+  // The parser gets the text as it is decoded from the file.
+  const std::string path = directory.path() / "kvserver.conf";
+  std::ofstream(path, std::ios::binary) << bytes;
+  std::string file_text;
+  if (kv::ConfigError unread; !kv::ReadConfigFile(path, &file_text, &unread)) return 0;
   std::vector<std::string> args;
   if (file_end < input.size()) {
     args = absl::StrSplit(std::string(input.substr(file_end + 1)), '\0');
@@ -172,7 +180,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   } else if (file_text.empty()) {
     CheckArguments(config);
   } else {
-    CheckRewrite(directory, file_text, config);
+    CheckRewrite(directory, bytes, config);
   }
   return 0;
 }
