@@ -11,10 +11,13 @@ add_executable(lossy_week lossy_week.cc)
 target_link_libraries(lossy_week PRIVATE clusterkit::sim)
 clusterkit_warnings(lossy_week)
 
-add_executable(noisy_week noisy_week.cc)
-target_include_directories(noisy_week PRIVATE ${PROJECT_SOURCE_DIR}/src)
-target_link_libraries(noisy_week PRIVATE clusterkit::sim)
-clusterkit_warnings(noisy_week)
+# The program uses internal symbols, which shared libraries do not export.
+if(NOT BUILD_SHARED_LIBS)
+  add_executable(noisy_week noisy_week.cc)
+  target_include_directories(noisy_week PRIVATE ${PROJECT_SOURCE_DIR}/src)
+  target_link_libraries(noisy_week PRIVATE clusterkit::sim)
+  clusterkit_warnings(noisy_week)
+endif()
 
 add_executable(links links.cc)
 target_link_libraries(links PRIVATE clusterkit::tls clusterkit::uv)
