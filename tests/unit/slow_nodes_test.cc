@@ -208,7 +208,53 @@ TEST_CASE("the node that a primary reports is set aside, unless that primary rep
   verdicts.Say(3, {});
   const bool two = GENERATE(false, true);
   verdicts.Say(1, {{2, Holdup::kTooMuch}, {3, two ? 3 : 1}, {77, Holdup::kTooMuch}});
-  CHECK(verdicts.Wait() == std::vector{Node(two ? 1 : 2)});
+  CHECK(verdicts.Wait(absl::Seconds(two ? 1 : 3)) == std::vector{Node(two ? 1 : 2)});
+}
+
+TEST_CASE("evidence from one link waits for two seconds, in which other links may overturn it") {
+  Verdicts verdicts;
+  verdicts.Say(1, {{2, Holdup::kTooMuch}});
+  verdicts.Say(2, {{1, Holdup::kTooMuch / 2}});
+  verdicts.Say(3, {{2, 1}});  // A hiccup is no second link.
+  CHECK(verdicts.Wait(absl::Seconds(2)).empty());
+  verdicts.Say(3, {});
+  SECTION("no other link is slow") { CHECK(verdicts.Wait() == std::vector{Node(2)}); }
+  SECTION("the sender is late elsewhere") {
+    verdicts.Say(3, {{1, Holdup::kTooMuch / 2}});
+    CHECK(verdicts.Wait() == std::vector{Node(1)});
+  }
+  SECTION("evidence that drains between standstills does not begin the wait again") {
+    verdicts.Say(1, {{2, Holdup::kTooMuch - 1}});
+    CHECK(verdicts.Wait().empty());
+    verdicts.Say(1, {{2, Holdup::kTooMuch}});
+    CHECK(verdicts.Wait() == std::vector{Node(2)});
+  }
+  SECTION("another link has a wait of its own") {
+    verdicts.Say(2, {});
+    verdicts.Say(3, {{4, Holdup::kTooMuch + 1}});
+    CHECK(verdicts.Wait(absl::Seconds(2)).empty());
+    CHECK(verdicts.Wait() == std::vector{Node(4)});
+  }
+  SECTION("the wait begins again when all evidence was gone, or under a new controller") {
+    if (GENERATE(false, true)) {
+      verdicts.slow.Restart();
+    } else {
+      verdicts.Say(1, {});
+      verdicts.Say(2, {});
+      verdicts.Wait();
+      verdicts.Say(1, {{2, Holdup::kTooMuch}});
+    }
+    CHECK(verdicts.Wait(absl::Seconds(2)).empty());
+    CHECK(verdicts.Wait() == std::vector{Node(2)});
+  }
+}
+
+TEST_CASE("a node that two primaries report, or that reports its own disk, is set aside at once") {
+  Verdicts verdicts;
+  const uint8_t sender = GENERATE(1, 2);
+  verdicts.Say(sender, {{2, Holdup::kTooMuch}});
+  if (sender == 1) verdicts.Say(3, {{2, Holdup::kTooMuch / 3}});
+  CHECK(verdicts.Wait() == std::vector{Node(2)});
 }
 
 TEST_CASE("fewer than half of the nodes are set aside") {
@@ -239,7 +285,7 @@ TEST_CASE("a difference carries who is set aside, so that a controller that know
   Verdicts verdicts;
   const Version older = verdicts.version;
   verdicts.Say(1, {{2, Holdup::kTooMuch}});
-  REQUIRE(verdicts.Wait().size() == 1);
+  REQUIRE(verdicts.Wait(absl::Seconds(3)).size() == 1);
   const VersionPtr next = Add(*verdicts.version.content, Subtract(older, *older.content), nullptr);
   REQUIRE(next != nullptr);
   CHECK(!next->content->IsSetAside(Node(2)));

@@ -37,7 +37,7 @@ class Holdups {
   bool IsSetAside(const NodeId& node) const;
 
   // A write has waited for the node alone since then. Waits in several shards count once.
-  // `copies`: the nodes with which the node was compared. The node may be among them.
+  // `copies`: the nodes with which the node was compared.
   void OnLate(const NodeId& node, std::span<const NodeId> copies, Instant since, Instant now);
   // A copy at the node has come further, which ends its standstill. Under overload a
   // standstill counts a quarter.

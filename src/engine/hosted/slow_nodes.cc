@@ -16,11 +16,14 @@ constexpr uint64_t kMostDoublings = 4;
 constexpr uint64_t kStillSlow = Holdup::kTooMuch / 3;
 // After so many node timeouts without a relapse, a node begins with a clean slate.
 constexpr int kTimeoutsToForgive = 64;
+// A few retransmissions of TCP, which no option changes.
+constexpr absl::Duration kWaitForOtherLinks = absl::Seconds(2);
 
 struct Suspect {
   uint64_t blame = 0;
   bool proven = false;
   absl::Duration wait;
+  absl::btree_set<NodeId> other_ends;  // Of its slow links. The node itself stands for its disk.
 };
 
 struct Evidence {
@@ -36,14 +39,15 @@ void Weigh(const NodeId& sender, const Holdup& holdup, const Content& content, E
     return;
   }
   if (content.IsSetAside(sender)) return;
-  const auto blame = [&](const NodeId& node, uint64_t quarters) {
+  const auto blame = [&](const NodeId& node, const NodeId& other_end, uint64_t quarters) {
     Suspect& suspect = evidence.suspects[node];
+    if (holdup.level >= kStillSlow) suspect.other_ends.insert(other_end);
     suspect.blame += quarters * holdup.level;
     suspect.proven = suspect.proven || holdup.level >= Holdup::kTooMuch;
     suspect.wait = std::max(suspect.wait, holdup.wait);
   };
-  blame(holdup.node, 4);
-  if (sender != holdup.node) blame(sender, 3);
+  blame(holdup.node, sender, 4);
+  if (sender != holdup.node) blame(sender, holdup.node, 3);
 }
 
 Evidence Gather(const Content& content, HeardFrom heard) {
@@ -62,19 +66,21 @@ Evidence Gather(const Content& content, HeardFrom heard) {
   return evidence;
 }
 
-// Returns the node that it has set aside.
-std::optional<NodeId> SetWorstAside(const Evidence& evidence, std::vector<SlowNode>& slow) {
+// The proven suspect with the most blame, if one more node may be set aside.
+std::optional<NodeId> Worst(const Evidence& evidence) {
   const auto worst = std::ranges::max_element(evidence.suspects, {}, [](const auto& entry) {
     return std::pair(entry.second.proven, entry.second.blame);
   });
   if (2 * (evidence.aside + 1) >= evidence.nodes || worst == evidence.suspects.end() ||
       !worst->second.proven)
     return std::nullopt;
-  const NodeId& id = worst->first;
+  return worst->first;
+}
+
+void SetAside(const NodeId& id, absl::Duration wait, std::vector<SlowNode>& slow) {
   auto at = std::ranges::lower_bound(slow, id, {}, &SlowNode::node);
   if (at == slow.end() || at->node != id) at = slow.insert(at, {id, 0, std::nullopt});
-  *at = {id, std::min(at->times, kMostDoublings) + 1, worst->second.wait};
-  return id;
+  *at = {id, std::min(at->times, kMostDoublings) + 1, wait};
 }
 
 }  // namespace
@@ -100,10 +106,22 @@ std::vector<NodeId> SlowNodes::Advance(HeardFrom heard, Proposal& proposal, Inst
       returned.push_back(node.node);
     }
   }
-  const std::optional<NodeId> worst = SetWorstAside(evidence, slow);
-  if (worst) well_since_.erase(*worst);
-  if (worst || !returned.empty() || slow.size() != content.slow.size())
-    proposal.Edit().slow = std::move(slow);
+  bool changed = !returned.empty() || slow.size() != content.slow.size();
+  absl::erase_if(proven_at_,
+                 [&](const auto& entry) { return !evidence.suspects.contains(entry.first); });
+  for (const auto& [id, suspect] : evidence.suspects) {
+    if (suspect.proven) proven_at_.try_emplace(id, now);
+  }
+  if (const std::optional<NodeId> worst = Worst(evidence)) {
+    const Suspect& suspect = evidence.suspects.at(*worst);
+    const bool one_link = suspect.other_ends.size() == 1 && !suspect.other_ends.contains(*worst);
+    if (!one_link || now - proven_at_.at(*worst) >= kWaitForOtherLinks) {
+      SetAside(*worst, suspect.wait, slow);
+      well_since_.erase(*worst);
+      changed = true;
+    }
+  }
+  if (changed) proposal.Edit().slow = std::move(slow);
   return returned;
 }
 

@@ -18,14 +18,15 @@ namespace clusterkit::record {
 // and a failover would need several copies instead of one.
 //
 // Primaries compare the copies of their shards, and report those that hold writes up. Either end of
-// a slow link may be at fault, so a report also counts against its sender, by three quarters: a
-// node that finds fault with two others is more likely slow than they are. Fewer than half of the
-// nodes are set aside at a time.
+// a slow link may be at fault, so a report also counts against its sender, by three quarters. While
+// all evidence against a node concerns one link, the verdict waits for two seconds: if the other
+// end loses packets, its other links usually show that by then. Fewer than half of the nodes are
+// set aside at a time.
 //
 // A node returns when no primary has reported it for a node timeout, which doubles with each
 // relapse up to sixteen times that.
 //
-// Thread-compatible. Keeps one time for each member that is set aside, or lately was.
+// Thread-compatible. Keeps one time for each member that is a suspect, is set aside, or lately was.
 class SlowNodes {
  public:
   explicit SlowNodes(const Options& options) : options_(options) {}  // Outlives this.
@@ -35,11 +36,15 @@ class SlowNodes {
   // The node is set aside, or lately was, and no primary finds it slow now.
   bool Recovers(const NodeId& node) const { return well_since_.contains(node); }
   // This node has become the controller, and has not seen for how long any node has been well.
-  void Restart() { well_since_.clear(); }
+  void Restart() {
+    well_since_.clear();
+    proven_at_.clear();
+  }
 
  private:
   const Options& options_;
   absl::btree_map<NodeId, Instant> well_since_;
+  absl::btree_map<NodeId, Instant> proven_at_;  // Is kept while any report concerns the node.
 };
 
 }  // namespace clusterkit::record
