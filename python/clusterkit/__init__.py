@@ -488,10 +488,11 @@ class AsyncClient:
     `seeds` are the addresses of some nodes. `timeout` holds for calls that state none. Reads with
     `max_age` prefer copies in `zone`. Nodes with another `cluster_name` are not used. `tls` has the
     authority and the client's certificate; the nodes' certificates must bear `peer_name`, or else
-    the host that is dialled.
+    the host that is dialled. `peer_name` is one whole name, and needs `tls.check_hostname`.
 
     4,096 calls and 16,384 waiting reads may be open at a time, each kind with 64 MiB. The outcome
-    of a write whose task is cancelled is unknown.
+    of a write whose task is cancelled is unknown. A waiting read whose task is cancelled counts
+    against the node's limits until its answer changes, or for up to a minute; a timeout does not.
     """
 
     def __init__(self, seeds: Sequence[str | Address], *, timeout: float = 30, zone: str = "",
@@ -500,6 +501,9 @@ class AsyncClient:
         if not seeds or isinstance(seeds, str) or not timeout > 0:
             raise Error(Code.INVALID_ARGUMENT,
                         "a client needs a list of seeds, and a timeout above zero")
+        if peer_name and (not tls or not tls.check_hostname or peer_name.startswith(".")):
+            raise Error(Code.INVALID_ARGUMENT,
+                        "peer_name must be one whole name, and needs tls with check_hostname")
         self._cluster = _Cluster([_address(seed) for seed in seeds], tls, peer_name,
                                  None if cluster_name is None else cluster_name.encode())
         self._timeout, self._zone = timeout, zone.encode()
@@ -590,6 +594,8 @@ class AsyncClient:
         if not 0 <= slot < SLOTS or size > _MAX_CALL_BYTES or math.isnan(timeout):
             raise Error(Code.INVALID_ARGUMENT, f"a call needs a slot below {SLOTS}, at most "
                                                f"{_MAX_CALL_BYTES} bytes, and a number as timeout")
+        if timeout <= 0:
+            raise Error(Code.DEADLINE_EXCEEDED, "the deadline had passed before the call began")
         waits = "wait_ms" in fields
         used, most = self._open[waits], _MAX_WAITERS if waits else _MAX_CALLS
         if used[0] >= most or used[1] + size > _MAX_CALL_BYTES:
@@ -669,6 +675,8 @@ class AsyncClient:
             call.reason = leader.quote("the slot is said to be here")
             if cluster.leaders[request.slot] is not leader:
                 cluster.leaders[request.slot] = leader
+                # The next table is news, even if it only undoes this redirection.
+                cluster.told_leaders[request.slot] = None
                 cluster.ask_for_table()
 
     async def _route(self, call: _Call) -> tuple[_Node, _Link]:

@@ -89,7 +89,7 @@ def python(ports, zone="", pem=None):
         tls = ssl.create_default_context(cafile=pem)
         tls.load_cert_chain(pem)
     return clusterkit.Client([f"127.0.0.1:{port}" for port in ports], zone=zone, tls=tls,
-                             peer_name="node.test", connect_timeout=30)
+                             peer_name="node.test" if tls else None, connect_timeout=30)
 
 
 def key_like(prefix, wanted):
@@ -148,6 +148,13 @@ class Conformance:
         self.fails(Code.INVALID_ARGUMENT, "exclude", read, "errors", "", until_not="", max_age=1)
         self.fails(Code.DEADLINE_EXCEEDED, "deadline", read, "errors", "", until_not="", timeout=1)
 
+    def test_a_write_whose_deadline_has_passed_is_not_sent(self):
+        self.assertEqual(self.client.write("late", "+"), b"1")
+        for timeout in 0, -1:
+            self.fails(Code.DEADLINE_EXCEEDED, "deadline", self.client.write, "late", "+",
+                       timeout=timeout)
+        self.assertEqual(self.client.write("late", "+"), b"2")
+
     def test_a_write_without_an_answer_is_unknown(self):
         self.client.write("frozen", "+")
         for node in self.nodes.running.values():
@@ -197,6 +204,10 @@ class Conformance:
             self.fails(Code.PERMISSION_DENIED, "TLS", self.connect, [port])
             self.fails(Code.PERMISSION_DENIED, "TLS", self.connect, [port], pem=other)
             self.fails(Code.PERMISSION_DENIED, "TLS", self.connect, pem=own)
+            # Now the client trusts the node, so only the node can refuse.
+            with open(other, "a") as stranger:
+                subprocess.run(["openssl", "x509", "-in", own], stdout=stranger, check=True)
+            self.fails(Code.PERMISSION_DENIED, "TLS", self.connect, [port], pem=other)
 
     def test_with_kills_a_pause_and_a_split_each_promise_holds(self):
         nodes, client, stop = self.nodes, self.connect(zone="a"), threading.Event()

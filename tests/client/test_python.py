@@ -41,6 +41,14 @@ class Module(unittest.TestCase):
         for text, first in ((page, 8), (page[:-1], 7), (page + page[2:], 7), (b"\0\x07", 7)):
             self.assertRaises(clusterkit.Error, clusterkit._parse_page, text, first)
 
+    def test_a_peer_name_that_nothing_would_check_is_refused(self):
+        careless = ssl.create_default_context()
+        careless.check_hostname = False
+        for tls, name in ((None, "a.test"), (careless, "a.test"),
+                          (ssl.create_default_context(), ".test")):
+            with self.assertRaisesRegex(clusterkit.Error, "INVALID_ARGUMENT.*peer_name"):
+                clusterkit.AsyncClient(["host:1"], tls=tls, peer_name=name)
+
 
 class BadPeers(unittest.IsolatedAsyncioTestCase):
     async def client(self, greeting, **options):
@@ -97,6 +105,40 @@ class BadPeers(unittest.IsolatedAsyncioTestCase):
             await asyncio.sleep(0.05)
         call.cancel()
         self.assertCountEqual(got, ports)
+
+    async def test_a_table_wakes_a_call_that_was_sent_to_a_leader_known_to_be_dead(self):
+        dead, = kvtools.free_ports(1)
+        redirects = 2  # The second one names a node whose failure is no news.
+
+        async def serve(reader, writer):
+            nonlocal redirects
+            table = {"nodes": [{"port": writer.get_extra_info("sockname")[1]}, {"port": dead}],
+                     "runs": [{"last": 16383}]}
+
+            def tell(**fields):
+                frame = clusterkit._MESSAGES["Answers"](**fields).SerializeToString()
+                writer.write(len(frame).to_bytes(4) + frame)
+            await reader.readline()
+            writer.write(b"clusterkit/1 plain\n")
+            tell(hello={"max_request_bytes": 9, "max_frame_bytes": 999}, table=table)
+            with contextlib.suppress(OSError, EOFError):
+                while True:
+                    frame = await reader.readexactly(int.from_bytes(await reader.readexactly(4)))
+                    asked = clusterkit._MESSAGES["Requests"].FromString(frame)
+                    if asked.wants_table or asked.ping:
+                        await asyncio.sleep(0.1)  # The dial of the dead node fails first.
+                        tell(table=table)
+                    for request in asked.requests:
+                        redirects -= 1
+                        answer = ({"kind": clusterkit._DONE, "text": b"ok"} if redirects < 0
+                                  else {"kind": clusterkit._ELSEWHERE, "to": {"port": dead}})
+                        tell(answers=[{"number": request.number, **answer}])
+            writer.close()
+        server = await asyncio.start_server(serve, "127.0.0.1", 0)
+        self.addCleanup(server.close)
+        client = clusterkit.AsyncClient([server.sockets[0].getsockname()])
+        self.addAsyncCleanup(client.close)
+        self.assertEqual(await client.read("key", "x"), b"ok")
 
     async def test_a_lost_link_keeps_no_call(self):
         frame = clusterkit._MESSAGES["Answers"](
