@@ -2,8 +2,10 @@
 # scripts/test.sh gives each core four, or two with sanitizers, which make servers work harder.
 if(CLUSTERKIT_SANITIZE)
   set(has_a_core PROCESSORS 2)
+  set(program_timeout 5400)  # Simulations take about twenty times as long.
 else()
   set(has_a_core PROCESSORS 4)
+  set(program_timeout 1800)
 endif()
 
 # Only the libraries have to be fast, and tests compile in half the time without optimisation. What
@@ -49,7 +51,8 @@ function(clusterkit_test name)
   clusterkit_fixtures(${name})
   clusterkit_warnings(${name})
   add_test(NAME ${name} COMMAND ${name} ${ARG_ARGS})
-  set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT 1800 ${has_a_core})
+  set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT ${program_timeout}
+    ${has_a_core})
 endfunction()
 
 # Tests that take long for what they add: scripts/test.sh leaves them to .ci/run, and does not
@@ -68,6 +71,15 @@ function(clusterkit_long_tests)
   foreach(name IN LISTS ARGN)
     if(TEST ${name})
       set_tests_properties(${name} PROPERTIES COST 100)
+    endif()
+  endforeach()
+endfunction()
+
+# With sanitizers, the servers of these tests need two cores to keep to their timeouts.
+function(clusterkit_crowded_tests)
+  foreach(name IN LISTS ARGN)
+    if(CLUSTERKIT_SANITIZE AND TEST ${name})
+      set_tests_properties(${name} PROPERTIES PROCESSORS 4 TIMEOUT 1800)
     endif()
   endforeach()
 endfunction()

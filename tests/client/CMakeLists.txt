@@ -38,4 +38,5 @@ clusterkit_client_process_test(session_store examples session_store)
 clusterkit_client_process_test(grpc_service examples grpc_service)
 # A new machine gets gRPC only after the quick tests.
 clusterkit_slow_tests(client_conformance client_exact_counts client_grpc_service)
+clusterkit_crowded_tests(client_conformance client_exact_counts client_protocol)
 clusterkit_not_quick(conformance exact_counter grpc_call grpc_service)

@@ -130,6 +130,8 @@ class ManyShards(OperatedTest):
         self.start_node(free_ports(1)[0], f"--seeds={first}", "--expect=3")
         self.assert_data_is_kept()
 
+    @unittest.skipIf("ASAN_OPTIONS" in os.environ and os.cpu_count() < 4,
+                     "17 nodes with sanitizers need more than two cores")
     def test_a_recovery_of_a_large_cluster_hears_the_nodes_that_have_come_back(self):
         founders = self.found(3, "--shards=3")
         ports = founders + free_ports(14)

@@ -39,12 +39,13 @@ class ShardedCounter(ExampleTest):
         return 0
 
     def owner(self, key: str) -> int:
-        for port in self.ports:
+        for port in self.ports * 10:  # A failover may be under way.
             with contextlib.suppress(OSError), contextlib.closing(Client(port, 2)) as client:
                 answer = client.ask(f"GET {key}")
                 if answer.isdigit():
                     return port
-        return 0
+            time.sleep(0.1)
+        self.fail(f"no node serves {key}")
 
     def test_a_sigkill_loses_nothing_and_the_node_comes_back_as_a_copy(self) -> None:
         self.form(3)

@@ -80,9 +80,13 @@ class SafeWrites(harness.ProcessTest):
         return writer.acked
 
     def assert_all_there(self, keys):
-        owner = self.owner()
-        with Connection(owner.port) as connection:
-            found = connection.pipeline([("EXISTS", key) for key in keys])
+        found = []
+
+        def answered():  # On a busy machine another shard may fail over, which stops all of them.
+            with Connection(self.owner().port) as connection:
+                found[:] = connection.pipeline([("EXISTS", key) for key in keys])
+            return 0 in found or not any(isinstance(there, RespError) for there in found)
+        wait_until(answered, 20, "the owner answers without an error")
         self.assertEqual([k for k, there in zip(keys, found) if there != 1], [])
 
     def test_a_primary_names_the_nodes_that_have_all_safe_writes(self):

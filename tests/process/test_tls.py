@@ -1,6 +1,7 @@
 """kvserver with TLS: who is let in, and how certificates change while a cluster serves."""
 
 import contextlib
+import os
 import pathlib
 import resource
 import select
@@ -12,6 +13,7 @@ import threading
 import time
 import unittest
 from typing import Iterator, Optional
+from unittest import mock
 
 import harness
 import kvtools
@@ -182,7 +184,10 @@ class OneServer(harness.ProcessTest):
             self.assertLess(self.answered(crowd), 150)
 
     def test_a_crowd_takes_little_memory_and_keeps_nobody_out(self):
-        server = self.start()
+        # AddressSanitizer would keep what the server has freed.
+        options = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=0"
+        with mock.patch.dict(os.environ, ASAN_OPTIONS=options):
+            server = self.start()
         before = server.resident_bytes()
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)

@@ -23,7 +23,9 @@ namespace {
 
 struct Fixture {
   explicit Fixture(const ServiceOptions& options)
-      : service(options, &machine, {nullptr, [] { return Instant(); }, [](const auto&) {}, 1}) {}
+      : service(options, &machine, {&links, [] { return Instant(); }, [](const auto&) {}, 1}) {}
+  Log log;
+  FakeTransport links{&log};
   TextMachine machine;
   Service service;
 };
