@@ -40,7 +40,10 @@ set_tests_properties(example_command_lines PROPERTIES LABELS examples TIMEOUT 30
 add_test(NAME example_service_under_simulation COMMAND service_under_simulation 0-4)
 add_test(NAME example_service_with_a_mistake COMMAND service_under_simulation 0-39 --mistake)
 set_tests_properties(example_service_under_simulation example_service_with_a_mistake
-  PROPERTIES LABELS examples TIMEOUT ${program_timeout} ${has_a_core})
+  PROPERTIES LABELS examples TIMEOUT 300 ${has_a_core})
+if(CLUSTERKIT_SANITIZE)
+  set_tests_properties(example_service_with_a_mistake PROPERTIES TIMEOUT ${program_timeout})
+endif()
 set_tests_properties(example_service_with_a_mistake PROPERTIES WILL_FAIL TRUE)
 clusterkit_slow_tests(example_service_with_a_mistake)
 clusterkit_crowded_tests(example_ctl)

@@ -39,7 +39,10 @@ endif()
 clusterkit_fixtures(kvserver_test)
 clusterkit_warnings(kvserver_test)
 add_test(NAME kvserver_unit COMMAND kvserver_test)
-set_tests_properties(kvserver_unit PROPERTIES LABELS unit TIMEOUT ${program_timeout} ${has_a_core})
+set_tests_properties(kvserver_unit PROPERTIES LABELS unit TIMEOUT 120 ${has_a_core})
+if(CLUSTERKIT_SANITIZE)
+  set_tests_properties(kvserver_unit PROPERTIES TIMEOUT ${program_timeout})
+endif()
 
 # The same requests, and the same values, to both servers; skipped where there is no redis-server.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
