@@ -87,6 +87,10 @@ class Service::Impl {
 };
 
 absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
+  const Ports& ports = context_.ports();
+  if (node == nullptr || ports.transport == nullptr || !ports.now || !ports.post) {
+    return absl::InvalidArgumentError("a Service needs a node, and Ports::transport, now and post");
+  }
   if (!node->options().safe_writes) {
     return absl::InvalidArgumentError("a Service needs Options::safe_writes");
   }

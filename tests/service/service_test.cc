@@ -110,6 +110,19 @@ struct StartedNode {
   std::optional<Service> service;
 };
 
+TEST_CASE("A service does not start without a node or without one of its ports") {
+  StartedNode f;
+  Service::Ports ports{&f.copies, [] { return Instant(); }, [](const auto&) {}, 1};
+  const int missing = GENERATE(range(0, 4));
+  if (missing == 0) ports.transport = nullptr;
+  if (missing == 1) ports.now = nullptr;
+  if (missing == 2) ports.post = nullptr;
+  Service service({}, &f.machine, ports);
+  const absl::Status status =
+      service.Start(missing == 3 ? nullptr : f.node.get(), f.options.client);
+  CHECK(absl::IsInvalidArgument(status));
+}
+
 TEST_CASE("A new copy clears each slot, unless its state machine says that it is empty") {
   TextMachine machine;
   machine.on_disk = machine.tells_if_empty = true;

@@ -262,9 +262,9 @@ class Service : public Observer {
 
   // Once `node` runs, with Options::safe_writes. The node outlives this, and its events come to
   // OnEvent(), also those from before this call. `listen`: where other copies reach this node. The
-  // error of Transport::Listen; InvalidArgument without safe_writes; FailedPrecondition if the
-  // state machine has data on disk, and the node's state was lost or a later release wrote the
-  // data.
+  // error of Transport::Listen; InvalidArgument without safe_writes, `node`, or Ports::transport,
+  // now or post; FailedPrecondition if the state machine has data on disk, and the node's state was
+  // lost or a later release wrote the data.
   absl::Status Start(Node* node, const Endpoint& listen);
   // Has this node find its place in a cluster, without commands of an operator. `founders`: the
   // buses of the first nodes of the cluster; a founder lists itself as Options::bus spells it. When

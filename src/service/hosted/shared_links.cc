@@ -45,7 +45,7 @@ void SharedLinks::Port::Dial(LinkId link, const Endpoint& replica) {
   if (found == all.end()) {
     const LinkId id{links_.next_link_++};
     found = all.emplace(id, Connection{to, {}, true, false, links_.context_.Now()}).first;
-    links_.transport_.Dial(id, to);
+    links_.transport_->Dial(id, to);
   }
   Connection& connection = found->second;
   const uint64_t number = links_.next_channel_++;
@@ -117,9 +117,9 @@ void SharedLinks::Flush() {
     if (connection.up && !connection.opening.empty()) FlushSoon();
     size_t sent = 0;
     const size_t room = (options.max_link_queue_bytes - options.max_frame_bytes) / 2;
-    while (connection.up && sent < connection.out.size() && transport_.QueuedBytes(id) <= room) {
+    while (connection.up && sent < connection.out.size() && transport_->QueuedBytes(id) <= room) {
       const size_t bytes = std::min(connection.out.size() - sent, options.max_frame_bytes);
-      transport_.Send(id, connection.out.substr(sent, bytes));
+      transport_->Send(id, connection.out.substr(sent, bytes));
       sent += bytes;
     }
     connection.out.erase(0, sent);
@@ -153,7 +153,7 @@ void SharedLinks::OnBadFrame(LinkId link, const absl::Status& error) {
 LinkId SharedLinks::OnAccept(const std::string& peer_host) {
   if (bypass_ != nullptr) return bypass_->OnAccept(peer_host);
   const bool trusted =
-      transport_.ProvesPeers() || context_.node().options().open_bus || IsLoopback(peer_host);
+      transport_->ProvesPeers() || context_.node().options().open_bus || IsLoopback(peer_host);
   const bool welcome = trusted && connections_.size() < kMaxConnections;
   const LinkId id{next_link_++};
   connections_.emplace(id, Connection{std::nullopt, peer_host, welcome, false, context_.Now()});
@@ -165,7 +165,7 @@ void SharedLinks::OnLinkUp(LinkId link) {
   const auto found = connections_.find(link);
   if (found == connections_.end() || !found->second.dialled) return;
   found->second.up = true;
-  transport_.Send(link, std::string(kGreeting));
+  transport_->Send(link, std::string(kGreeting));
   FlushSoon();
 }
 
@@ -181,7 +181,7 @@ void SharedLinks::OnLinkDown(LinkId link, LinkDownCause cause, const absl::Statu
 }
 
 void SharedLinks::HangUp(LinkId link) {
-  transport_.Close(link);
+  transport_->Close(link);
   OnLinkDown(link, LinkDownCause::kLocal, absl::OkStatus());
 }
 

@@ -41,7 +41,7 @@ class SharedLinks final : public Transport::Handler {
     absl::Status Listen(const Endpoint& /*shared*/, Handler* handler) override;
     void Dial(LinkId link, const Endpoint& replica) override;
     void Send(LinkId link, std::string frame) override;
-    bool ProvesPeers() const override { return links_.transport_.ProvesPeers(); }
+    bool ProvesPeers() const override { return links_.transport_->ProvesPeers(); }
     void Close(LinkId link) override;
     void Shutdown() override;
 
@@ -55,7 +55,7 @@ class SharedLinks final : public Transport::Handler {
 
   // `context` outlives this.
   explicit SharedLinks(ServiceContext& context)
-      : context_(context), transport_(*context.ports().transport) {}
+      : context_(context), transport_(context.ports().transport) {}
 
   // Call it before the ports are destroyed with their process: the loop may take no more work.
   void StopSending() { flush_posted_ = true; }
@@ -99,7 +99,7 @@ class SharedLinks final : public Transport::Handler {
   void HangUp(LinkId link);
 
   ServiceContext& context_;
-  Transport& transport_;
+  Transport* transport_;  // Service::Start refuses null.
   std::map<ShardId, Port*> ports_;
   std::map<LinkId, Connection> connections_;
   Transport::Handler* bypass_ = nullptr;

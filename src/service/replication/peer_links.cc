@@ -26,7 +26,7 @@ constexpr size_t kMostMessageBytes = size_t{32} << 20;
 LinkId PeerLinks::OnAccept(const std::string& peer_host) {
   const LinkId link = NewId();
   const bool welcome =
-      transport_.ProvesPeers() || context_.node().options().open_bus || IsLoopback(peer_host);
+      transport_->ProvesPeers() || context_.node().options().open_bus || IsLoopback(peer_host);
   strangers_[link] = welcome ? context_.Now() : Instant::InfinitePast();
   return link;
 }
@@ -71,17 +71,17 @@ void PeerLinks::Send(LinkId link, const CopyMessage& message) {
   const bool first = unspoken_.erase(link) > 0;
   size_t most = (first ? options.max_first_frame_bytes : options.max_frame_bytes) - 1;
   std::string bytes = EncodeCopyMessage(message, std::string(1, kLastPiece));
-  if (bytes.size() - 1 <= most) return transport_.Send(link, std::move(bytes));
+  if (bytes.size() - 1 <= most) return transport_->Send(link, std::move(bytes));
   for (size_t at = 1; at < bytes.size();) {
     std::string frame(1, at + most < bytes.size() ? kMoreFollows : kLastPiece);
-    transport_.Send(link, frame.append(bytes, at, most));
+    transport_->Send(link, frame.append(bytes, at, most));
     at += most;
     most = options.max_frame_bytes - 1;
   }
 }
 
 void PeerLinks::Close(LinkId link) {
-  transport_.Close(link);
+  transport_->Close(link);
   Forget(link);
 }
 

@@ -29,10 +29,10 @@ class PeerLinks final : public Transport::Handler {
 
   // Both arguments must outlive this object.
   PeerLinks(ServiceContext& context, Receiver& receiver)
-      : context_(context), transport_(*context.ports().transport), receiver_(receiver) {}
+      : context_(context), transport_(context.ports().transport), receiver_(receiver) {}
 
   LinkId NewId() { return LinkId{next_id_++}; }
-  void Dial(LinkId link, const Endpoint& to) { transport_.Dial(link, to); }
+  void Dial(LinkId link, const Endpoint& to) { transport_->Dial(link, to); }
   // A long message goes in several frames. The first frame of a dialled link is short.
   void Send(LinkId link, const CopyMessage& message);
   void Close(LinkId link);
@@ -58,7 +58,7 @@ class PeerLinks final : public Transport::Handler {
   void Forget(LinkId link);
 
   ServiceContext& context_;
-  Transport& transport_;
+  Transport* transport_;  // Service::Start refuses null.
   Receiver& receiver_;
   uint64_t next_id_ = 1;
   std::map<LinkId, Instant> strangers_;
