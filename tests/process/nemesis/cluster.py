@@ -28,6 +28,7 @@ class Node:
     place: int  # In the network.
     process: Optional[subprocess.Popen] = None
     may_end: bool = False  # It was asked to.
+    may_fail: bool = False  # Its disk has failed.
     leaving: bool = False
     log_read: int = 0
 
@@ -124,7 +125,7 @@ class Cluster:
         if node.process or node.leaving:
             return
         node.directory.mkdir(exist_ok=True)
-        node.may_end = False
+        node.may_end = node.may_fail = False
         node.process = self.spawn(
             self.net.places[node.place], node, "nemesis_counters", self.address(node),
             "--seeds=" + ",".join(map(self.address, self.nodes)), f"--directory={node.directory}",
@@ -154,7 +155,8 @@ class Cluster:
             if node.process and (status := node.process.poll()) is not None:
                 node.process = None
                 # SIGTERM may come before the node has set its handler.
-                if not (node.may_end and status in (0, -signal.SIGTERM)):
+                asked = node.may_end and status in (0, -signal.SIGTERM)
+                if not (asked or (node.may_fail and status == 1)):
                     raise Broken(f"{node} has ended with status {status}")
 
     @contextlib.contextmanager

@@ -5,12 +5,20 @@
 //
 // The client reads "NUMBER INCR SLOT" or "NUMBER GET SLOT". When that call ends it prints
 // "return NUMBER COUNT", "refuse NUMBER" if nothing was done, or "unknown NUMBER".
+//
+// The syncs of a node are slow, hang or fail while the parent of its directory has a file named
+// "slow-PID", "hangs-PID" or "fails-PID".
 
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <cerrno>
 #include <chrono>
 #include <cstdint>
 #include <iostream>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -29,6 +37,18 @@ void Log(std::string_view text) {
   std::cerr << absl::StrFormat("%.3f %s\n", now.count(), std::string(text));
 }
 
+std::string node_directory;  // Set before any thread starts.
+
+int Sync(int system_call, int file) {
+  const auto disk = [](const char* word) {
+    return access(absl::StrCat(node_directory, "/../", word, "-", getpid()).c_str(), F_OK) == 0;
+  };
+  if (disk("slow")) std::this_thread::sleep_for(std::chrono::milliseconds(300));
+  while (disk("hangs")) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  if (disk("fails")) return errno = EIO, -1;
+  return static_cast<int>(syscall(system_call, file));
+}
+
 std::string Count(const SlotData& data, std::string_view /*query*/) {
   return data.Get("count").value_or("0");
 }
@@ -42,6 +62,7 @@ std::string Increment(SlotData& data, std::string_view /*record*/) {
 int RunNode(int argc, char** argv) {
   auto options = ServerOptions::FromCommandLine(argc, argv);
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
+  node_directory = options->directory;
   options->serve_clients = true;
   options->fold_moves = true;
   options->on_event = [](const Event& event) { Log(Describe(event)); };
@@ -89,6 +110,12 @@ int RunClient(int argc, char** argv) {
 
 }  // namespace
 }  // namespace clusterkit
+
+// These take the place of the C library's functions, also for RocksDB.
+// NOLINTBEGIN(readability-inconsistent-declaration-parameter-name)
+extern "C" int fsync(int file) { return clusterkit::Sync(SYS_fsync, file); }
+extern "C" int fdatasync(int file) { return clusterkit::Sync(SYS_fdatasync, file); }
+// NOLINTEND(readability-inconsistent-declaration-parameter-name)
 
 int main(int argc, char** argv) {
   const bool is_client = argc > 4 && std::string_view(argv[1]) == "--client";

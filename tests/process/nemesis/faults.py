@@ -66,6 +66,15 @@ def apart(cluster, some, others, share=""):
         yield
 
 
+@contextlib.contextmanager
+def disk(cluster, node, word):
+    """See counters.cc. The next process of the node has a good disk."""
+    marker = cluster.directory / f"{word}-{node.process and node.process.pid}"
+    marker.touch()
+    yield
+    marker.unlink(missing_ok=True)
+
+
 def ask_to_end(node):
     node.may_end = True
     node.signal(signal.SIGTERM)
@@ -157,6 +166,35 @@ def no_dial(fault, cluster, node):
     rule = f"tcp dport {{ {BUS_PORT}, {COPIES_PORT} }} reject with tcp reset"
     with cluster.filtered(node, "output", rule):
         yield [node]
+
+
+@kind
+def cut_port(fault, cluster, node):
+    """The node's bus works, and no replication reaches it."""
+    with cluster.filtered(node, "input", f"tcp dport {COPIES_PORT} drop"), \
+            cluster.filtered(node, "input", f"tcp sport {COPIES_PORT} drop"):
+        yield [node]
+
+
+@kind
+def slow_disk(fault, cluster, node):
+    with disk(cluster, node, "slow"):
+        yield [node]
+
+
+@kind
+def hung_disk(fault, cluster, node):
+    with disk(cluster, node, "hangs"):
+        yield [node]
+
+
+@kind
+def failed_disk(fault, cluster, node):
+    node.may_fail = True
+    with disk(cluster, node, "fails"):
+        yield [node]
+    cluster.kill(node)
+    cluster.start(node)
 
 
 @kind

@@ -5,7 +5,7 @@
 
 A ROUND is `storm`, in which faults overlap, or one KIND of fault, or KIND@controller, or
 KIND@split. In each, the faults of one node stay while all slots must serve. Without ROUNDs there
-are three storms, the first from the start of the nodes, and each kind once: about 15 minutes.
+are three storms, the first from the start of the nodes, and each kind once: about 20 minutes.
 The seed fixes the draws, but not the timing.
 
 It needs root, iproute2 and nftables, and touches only network namespaces that it makes. The status
