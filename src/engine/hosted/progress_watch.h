@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SRC_ENGINE_HOSTED_PROGRESS_WATCH_H_
 
 #include <cstdint>
+#include <vector>
 
 #include "clusterkit/options.h"
 #include "clusterkit/time.h"
@@ -32,6 +33,8 @@ class ProgressWatch {
     bool split_stands = false;  // Slots that it has handed off wait for a target that is silent.
     Instant disk_hung = Instant::InfinitePast();  // When a primary of this node last got kDisk.
     bool overloaded = false;                      // See Overload.
+    // Replicas that were last heard Options::StallTimeout() or more before `reached`.
+    std::vector<NodeId> silent = {};
   };
   struct Standing {
     Epoch term;              // That the primary has won. Zero: it has won none.

@@ -78,7 +78,9 @@ void CopySets::JudgeLag(const Situation& situation, const CopyId& id, Copy& copy
   if (std::exchange(copy.lag->confirmed, confirmed) != confirmed ||
       others + 1 < members_->MinCopies(*options_))
     copy.lag->moved = situation.now;
-  const absl::Duration patience = options_->StallTimeout() + (copy.lag->moved - copy.lag->since);
+  const bool silent = std::ranges::count(situation.silent, id.node) > 0;
+  const absl::Duration patience =
+      options_->StallTimeout() / (silent ? 5 : 1) + (copy.lag->moved - copy.lag->since);
   const bool stands_still = situation.drops_early && !options_->copy_timeout &&
                             situation.now - copy.lag->moved >= patience;
   const absl::Duration longest =

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -68,6 +69,8 @@ class CopySets {
     // left out after Options::StallTimeout().
     bool drops_early = false;
     bool overloaded = false;  // Then such a copy has as long as one that advances.
+    // Replicas that have not answered heartbeats for that long, and so get only a fifth of it more.
+    std::span<const NodeId> silent = {};
   };
   struct Decision : Effects {
     bool stand = false;              // This node has to be elected to its own place.

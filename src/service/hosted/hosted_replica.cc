@@ -51,6 +51,7 @@ ProgressWatch::Obstacle HostedReplica::OnWork(const ProgressWatch::Work& work, I
   };
   const bool due = began || std::ranges::count_if(view_->voters(), is_linked) < view_->Quorum();
   overloaded_ = work.overloaded;
+  silent_ = work.silent;
   return progress_.Judge(work,
                          {sets_.elected() ? term_ : Epoch(), now < assignment_->safe_until(), due,
                           sets_.proposed().has_value()},
@@ -78,9 +79,9 @@ void HostedReplica::Advance(Instant now) {
   const CopySet& recorded = row().in_sync;
   sets_.OnCommitted(recorded);
   const bool has_data = leads() && !MissesData();
-  const CopySets::Situation situation{no_voters_, status_,  row().term, recorded,
-                                      leaving,    has_data, now,        /*drops_early=*/true,
-                                      overloaded_};
+  const CopySets::Situation situation{no_voters_,  status_,  row().term, recorded,
+                                      leaving,     has_data, now,        /*drops_early=*/true,
+                                      overloaded_, silent_};
   const bool stands = sets_.Advance(*assignment_, situation).stand;
   AdvanceHandOver(now);
   UpdateAssignment();
@@ -130,7 +131,11 @@ void HostedReplica::AdvanceHandOver(Instant now) {
   }
   // The pause begins when the host has released its grants, which has a time limit of its own.
   if (status_.obeys_pause != pauses_) hand_over_->until = now + 2 * HostedCopyTimeout(options_);
-  if (row().successor != hand_over_->to || now >= hand_over_->until) hand_over_->failed = true;
+  // An idle shard keeps a silent replica in its in-sync set, so placement may choose that replica.
+  const bool silent =
+      !overloaded_ && !options_.copy_timeout && std::ranges::count(silent_, hand_over_->to) > 0;
+  if (row().successor != hand_over_->to || now >= hand_over_->until || silent)
+    hand_over_->failed = true;
   if (hand_over_->failed || status_.obeys_pause != pauses_ || status_.safe_write_waits) return;
   for (const ConfirmedCopy& told : status_.confirmed) {
     const bool has_all = told.term == term_ && told.offset == status_.progress.offset;

@@ -77,6 +77,7 @@ class HostedReplica {
   Epoch term_;
   Tenure tenure_;
   bool overloaded_ = false;
+  std::vector<NodeId> silent_;  // See ProgressWatch::Work.
   CopySets sets_{options_};
   ProgressWatch progress_{options_};
   const VoterSets no_voters_;

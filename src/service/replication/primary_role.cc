@@ -232,11 +232,14 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
   work.disk_hung = context_.process().disk_hung;
   work.overloaded = context_.process().overload.Lasts(context_.Now());
   std::vector<Instant> heard = {context_.Now()};
+  std::vector<CopyFeed::Progress> replicas;
   if (leader_) {
+    replicas = leader_->feed().ProgressOfAll();
     work.too_few = assigned.copies->state == ShardCopies::State::kTooFew;
     work.split_stands = leader_->moves().departures.TakeStandstill(assigned, context_.Now());
-    for (const CopyFeed::Progress& replica : leader_->feed().ProgressOfAll()) {
-      heard.push_back(leader_->patient() ? context_.Now() : replica.heard);
+    for (CopyFeed::Progress& replica : replicas) {
+      if (leader_->patient()) replica.heard = context_.Now();
+      heard.push_back(replica.heard);
       work.synced_elsewhere = std::max(work.synced_elsewhere, replica.confirmed);
     }
   }
@@ -244,6 +247,9 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
   if (const auto needed = static_cast<size_t>(std::max(assigned.MinCopies(options), 1));
       needed <= heard.size())
     work.reached = heard[needed - 1];
+  for (const CopyFeed::Progress& replica : replicas) {
+    if (replica.heard + options.StallTimeout() <= work.reached) work.silent.push_back(replica.node);
+  }
 
   using Obstacle = record::ProgressWatch::Obstacle;
   const std::optional<Obstacle> obstacle = context_.control().ReportWork(work);
