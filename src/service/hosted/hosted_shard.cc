@@ -79,6 +79,12 @@ void HostedShard::PlanSplit() {
     service_.Move([&](MoveCommands& moves) { return moves.MoveRest(entry.slots, entry.to); })
         .IgnoreError();
   }
+  if (!replica_.row().exports.empty()) return;
+  // A recovery that gives up the target ends the split in the metadata, but not in the log.
+  const auto cancel = [](MoveCommands& moves) {
+    return moves.has_plan() ? moves.CancelMove() : absl::CancelledError();
+  };
+  service_.Move(cancel).IgnoreError();
 }
 
 void HostedShard::FinishImport(const SlotSet& slots) {

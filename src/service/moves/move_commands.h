@@ -24,6 +24,7 @@ class MoveCommands {
   // As MoveSlots, for those of the slots that are not on their way yet.
   absl::Status MoveRest(SlotSet slots, const ShardId& to);
   int CountSlotsToMove() const;
+  bool has_plan() const { return !copy_.ledger().leaving().empty(); }
 
   // Returns false if this node has no use for the message. The caller then closes the link.
   bool OnMessage(LinkId link, const CopyMessage& message);
