@@ -165,13 +165,13 @@ void Leader::SendEarly() {
 }
 
 // The first in-sync set of a term does not wait for a replica that is a moment late, but the log
-// does.
-bool Leader::ExpectsFollower(const ShardAssignment& assigned) const {
-  if (patience_.ticked_at - began_ >= absl::Milliseconds(500)) return false;
+// does, and so does a refusal for lack of space.
+ptrdiff_t Leader::ExpectedFollowers(const ShardAssignment& assigned) const {
+  if (patience_.ticked_at - began_ >= absl::Milliseconds(500)) return 0;
   const auto is_online = [&](const ShardMembers::Replica& replica) {
     return replica.primary == assigned.self.id && replica.health == Health::kOnline;
   };
-  return std::ssize(feed_.Confirmed()) < std::ranges::count_if(assigned.replicas, is_online);
+  return std::ranges::count_if(assigned.replicas, is_online);
 }
 
 void Leader::WatchLag(const ShardAssignment& assigned,
@@ -215,12 +215,14 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
     rounds_.confirmed =
         std::max(rounds_.confirmed, feed_.ConfirmedRound(copies.must_have, assigned.self.id));
   }
-  const uint64_t retained = !commits_ ? UINT64_MAX : ExpectsFollower(assigned) ? 0 : commit_index_;
+  const ptrdiff_t expected = ExpectedFollowers(assigned);
+  const bool expects_follower = expected > 0 && std::ssize(feed_.Confirmed()) < expected;
+  const uint64_t retained = !commits_ ? UINT64_MAX : expects_follower ? 0 : commit_index_;
   copy_.log().Retain(retained);
   window_.Release(retained);
   const int low =
       feed_.CountLowOnSpace(copies.must_have) + (context_.process().low_on_space ? 1 : 0);
-  low_on_space_ = low > 0 && std::ssize(copies.must_have) - low <
+  low_on_space_ = low > 0 && std::max(std::ssize(copies.must_have), expected + 1) - low <
                                  std::max(assigned.MinCopies(context_.node().options()), 1);
   // A lease that holds now shows as well that no successor has acknowledged a write.
   if (replies_.awaited_round() > rounds_.confirmed && context_.Now() < assigned.reads_until())

@@ -78,7 +78,7 @@ class Leader {
 
  private:
   bool TakesWrites(SlotId slot) const { return HasRoom() && !feed_.Holds(slot); }
-  bool ExpectsFollower(const ShardAssignment& assigned) const;
+  ptrdiff_t ExpectedFollowers(const ShardAssignment& assigned) const;
   void WatchLag(const ShardAssignment& assigned, const std::vector<ConfirmedCopy>& confirmed);
   void Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned);
 
