@@ -13,7 +13,8 @@
 A mutant in tests/mutants is a name, a line with the rule that it breaks, lines with "-" that are
 found once in the protocol's .cc files, in the body of a function, and lines with "+" that take
 their place. Blanks, line breaks and comments do not matter. Each rule of docs/rules.md stands there
-after "==", with mutants against it, and so does each case in a file's opening comment.
+after "==", with mutants against it, and so does each case in a file's opening comment. Without
+--by, only the campaign of servers is asked about a mutant whose name begins with "servers-".
 
 All mutants are compiled at once, into copies of the sources, and linked with what the build
 `release` has. Ends with status 1 if one went unnoticed, 2 if something else is wrong.
@@ -46,7 +47,10 @@ KINDS = {
     "groups": ["clusterkit-sim"],
 }
 SEEDS = "0-299"
-SERVER_SEEDS = "1-500"
+# In bands, because a run takes about a second, and LIMIT_SECONDS would pass for a finding.
+SERVER_SEEDS = [f"{first}-{first + 99}" for first in range(1, 500, 100)]
+# Too slow to run whole without a mutant, so only what has failed with one runs again without.
+SLOW_KINDS = ("servers", "groups")
 # More than any program takes. What does not end, or takes all memory, has noticed something, too.
 LIMIT_SECONDS = 600
 LIMIT_BYTES = 4 << 30
@@ -66,7 +70,7 @@ class Mutant(NamedTuple):
     heading: str
     old: str
     new: str
-    faults: str = ""  # For --faults of the campaign of servers. Empty: all kinds.
+    faults: str = ""  # For --faults of the campaign of servers, or a script. Empty: all kinds.
 
 
 class Place(NamedTuple):
@@ -170,6 +174,8 @@ def problems(mutants: Sequence[Mutant], sources: Sources, rules: Sequence[str]) 
             yield f"{mutant.name}: the name of several mutants"
         if source(mutant.old).squeezed == source(mutant.new).squeezed:
             yield f"{mutant.name}: changes nothing"
+        if mutant.faults.endswith(".txt") and not (ROOT / mutant.faults).is_file():
+            yield f"{mutant.name}: there is no script {mutant.faults}"
         try:
             locate(mutant, sources)
         except Problem as problem:
@@ -300,21 +306,34 @@ def ask(command: Sequence[str], number: int, sign: str) -> Tuple[Optional[str], 
 
 def commands_of(kind: str, faults: str) -> Iterator[Tuple[List[str], str]]:
     """Each with the sign that it noticed something."""
+    broken_rule = r"^  (?!excused)([a-z-]+: .*?)$"
     for name in KINDS[kind]:
         program = str(OUT / name)
         if kind == "campaign":
             for script in sorted((ROOT / "tests/sim/found").glob("*.txt")):
-                yield [program, "--replay", str(script)], r"^  (?!excused)([a-z-]+: .*?)$"
+                yield [program, "--replay", str(script)], broken_rule
             yield ([program, "--seeds", SEEDS, "--jobs", "1", "--no-coverage"],
                    r"^seed \d+:\n  (.*?)$")
-        elif kind in ("servers", "groups"):
-            yield ([program, f"--{kind}", "--seeds", SERVER_SEEDS, "--jobs", "1",
-                    *(["--faults", faults] if faults else [])],
-                   r"^(seed \d+:\n  .*?)$")
+        elif kind == "groups" and faults:
+            continue  # These are faults of servers.
+        elif kind in SLOW_KINDS and faults.endswith(".txt"):
+            yield [program, "--replay", str(ROOT / faults)], broken_rule
+        elif kind in SLOW_KINDS:
+            for band in SERVER_SEEDS:
+                yield ([program, f"--{kind}", "--jobs", "1", "--no-minimise", "--out", str(OUT),
+                        *(["--faults", faults] if faults else []), "--seeds", band],
+                       r"^(seed \d+:\n  .*?)$")
         elif kind == "scenario":
             yield [program, "--abort"], r"scenarios/(\w+\.txt:.*?)$"
         else:
             yield [program, "--abort"], r"^-{70,}\n(.*?)\n-{70,}$"
+
+
+def expect_pass_without_mutant(command: Sequence[str], sign: str, found: str) -> None:
+    if seed := re.match(r"seed (\d+):", found):
+        command = [*command[:-1], f"{seed[1]}-{seed[1]}"]
+    if ask(command, 0, sign)[0] is not None:
+        raise Problem(f"this fails without any mutant: {shlex.join(command)}")
 
 
 def judge(number: int, kinds: Sequence[str], faults: str = "") -> Verdict:
@@ -325,6 +344,8 @@ def judge(number: int, kinds: Sequence[str], faults: str = "") -> Verdict:
             what, took = ask(command, number, sign)
             seconds += took
             if what is not None:
+                if kind in SLOW_KINDS:
+                    expect_pass_without_mutant(command, sign, what)
                 return Verdict(kind, seconds, what)
     return Verdict(None, seconds, "")
 
@@ -357,20 +378,24 @@ def tell(name: str, by: str, verdict: Verdict) -> None:
           flush=True)
 
 
-def run(mutants: Sequence[Mutant], sources: Sources, kinds: Sequence[str], jobs: int) -> int:
+def run(mutants: Sequence[Mutant], sources: Sources, by: Sequence[str], jobs: int) -> int:
+    asked = [by or (["servers"] if mutant.name.startswith("servers-") else list(KINDS))
+             for mutant in mutants]
+    kinds = [kind for kind in KINDS if any(kind in some for some in asked)]
+    quick = [kind for kind in kinds if kind not in SLOW_KINDS]
     build(plant(mutants, sources), sorted({name for kind in kinds for name in KINDS[kind]}), jobs)
-    none = judge(0, kinds)
+    none = judge(0, quick)
     tell("no mutant", none.kind or "-", none)
     if none.kind:
         raise Problem("the tests fail without any mutant")
     verdicts = []
     with ThreadPoolExecutor(jobs) as pool:
-        judged = pool.map(lambda number: judge(number, kinds, mutants[number - 1].faults),
-                          range(1, len(mutants) + 1))
+        judged = pool.map(judge, range(1, len(mutants) + 1), asked,
+                          [mutant.faults for mutant in mutants])
         for mutant, verdict in zip(mutants, judged):
             verdicts.append(verdict)
             tell(mutant.name, verdict.kind or "NOBODY", verdict)
-    if judge(0, kinds).kind:
+    if judge(0, quick).kind:
         raise Problem("by now the tests fail without any mutant: the sources have changed "
                       "meanwhile, and what was noticed may be that")
 
@@ -406,6 +431,7 @@ SELFTEST_BAD = [
     ("gone\nX.\n- if (d)\n", "found nowhere"),
     ("twice\nX.\n- return;\n", "found x.cc:6, x.cc:7"),
     ("same\nX.\n- if (c)\n+ if  (c)\n", "changes nothing"),
+    ("lost\nX.\n- if (c)\n? nowhere.txt\n", "no script nowhere.txt"),
     ("no-b\nX.\n- if (c)\n", "several mutants"),
     ("outside\nX.\n- kD = 1\n", "body of a function"),
     ("across\nX.\n- if (c) return; } int\n", "body of a function"),
@@ -467,7 +493,7 @@ def main() -> int:
             return 0
         if arguments.sample:
             print(f"the same again: scripts/mutants.sh --sample {arguments.sample} --seed {seed}")
-        return run(chosen, sources, arguments.by or list(KINDS), arguments.jobs)
+        return run(chosen, sources, arguments.by or [], arguments.jobs)
     except Problem as problem:
         print(f"mutants: {problem}", file=sys.stderr)
         return 2

@@ -34,6 +34,8 @@ void Faults::Strike(const Command& step) {
   rolled_back_ = rolled_back_ && allowance_.hidden_loss();
   if (rolled_back_) return all_.LeaveOut(step.name(), "an old disk is not made up for yet");
   const uint64_t number = ++struck_;
+  count_ +=
+      std::ranges::count_if(step.words(), [this](const Name& word) { return all_.Has(word); });
   if (step.name() == "link" || step.name() == "partition") {
     for (const Pair& pair : StrikeLinks(step)) links_[pair] = number;
   } else {

@@ -37,6 +37,7 @@ class Faults {
   const std::set<Name>& gone() const { return gone_; }
   // At any time of the run so far.
   size_t wrong_clocks() const { return wrong_clocks_.size(); }
+  size_t count() const { return count_; }  // A fault counts once for each node that it names.
   // Those without a process that can run.
   std::set<Name> Down() const;
   // Called when a disk has gone back in time.
@@ -60,6 +61,7 @@ class Faults {
   std::map<Name, uint64_t> machines_;
   std::map<Pair, uint64_t> links_;
   uint64_t struck_ = 0;
+  size_t count_ = 0;
   std::set<Name> gone_;
   std::map<Name, std::optional<PersistentState>> snapshots_;
   std::set<Name> wrong_clocks_;

@@ -103,10 +103,12 @@ void Load::CallCount(SlotId slot, bool write, const Done& done) {
   Call(
       {slot, write, false, WithBallast::Record(1, calls_)},
       [this, slot, write, start, client, done](const ClientCore::Result& result) {
-        // Otherwise only a write that is too old for its shard to remember may fail.
-        if (write && full_disks_ && absl::IsResourceExhausted(result.status())) {
+        const bool refusable = write && start.at < full_until_;
+        // A refusal of a repeat does not tell what became of the first attempt.
+        const bool may_doubt = refusable || (write && all_.cluster.now() - start.at >= remembered_);
+        if (refusable && absl::IsResourceExhausted(result.status())) {
           --counts_[slot].most;
-        } else if (!result.ok() && !absl::IsUnknown(result.status())) {
+        } else if (!result.ok() && !(may_doubt && absl::IsUnknown(result.status()))) {
           violations_.push_back(
               {"serves", absl::StrCat("slot ", slot.value, ": ", result.status().ToString())});
         } else if (result.ok()) {
@@ -214,13 +216,16 @@ void Load::ReadAllSlots() {
 }
 
 void Load::CallBadly() {
+  const Instant began = all_.cluster.now();
   for (int left = 6; left > 0; --left) {
     const bool write = rng_.Chance(600);
-    Call({DrawSlot(), write, false, WithBallast::BadRequest()}, [this, write](const auto& result) {
+    Call({DrawSlot(), write, false, WithBallast::BadRequest()}, [this, write,
+                                                                 began](const auto& result) {
       const absl::Status& end = result.status();
       // A leader whose copy is broken has an error of its own for the request.
       if (absl::IsInvalidArgument(end) || absl::EndsWith(end.message(), "input/output error") ||
-          (write && (absl::IsUnknown(end) || (full_disks_ && absl::IsResourceExhausted(end)))))
+          (write &&
+           (absl::IsUnknown(end) || (began < full_until_ && absl::IsResourceExhausted(end)))))
         return;
       violations_.push_back({"errors-stay", "a bad request has ended with " + end.ToString()});
     });

@@ -60,8 +60,10 @@ class Load {
   int backlog() const { return backlog_; }  // The calls of bursts that have no answer yet.
   // Sessions in many slots, which end together.
   void OpenSessions();
-  // From now on a write may be refused for lack of space.
-  void ExpectFullDisks() { full_disks_ = true; }
+  // A write that begins before `until` may be refused for lack of space.
+  void ExpectFullDisks(Instant until) { full_until_ = until; }
+  // From now on a shard may be unable to tell a repeat from a new write, which ends with Unknown.
+  void ExpectForgetting() { remembered_ = absl::ZeroDuration(); }
   // Ballast that no count knows.
   void Fill(SlotId slot, uint64_t bytes);
   // A recovery has given up writes to these slots. Each must have at least what `kept` says.
@@ -115,7 +117,10 @@ class Load {
   std::vector<std::unique_ptr<SimulatedClient>> clients_;
   std::optional<absl::Duration> think_;
   int callers_ = 0, backlog_ = 0;
-  bool full_disks_ = false, all_reads_ = false, has_read_all_ = false;
+  Instant full_until_ = Instant::InfinitePast();
+  // A margin allows for the clocks, which agree within a second.
+  absl::Duration remembered_ = service_.options.remember_writes - absl::Seconds(5);
+  bool all_reads_ = false, has_read_all_ = false;
   std::map<uint64_t, std::pair<SlotId, uint64_t>> waiters_;  // With the count that they know.
   Safety inner_safety_ = Safety::kSafe;
   std::map<uint64_t, std::pair<Instant, SlotId>> open_;  // In the order of their beginning.

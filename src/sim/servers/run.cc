@@ -11,6 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "server_core/settings.h"
 #include "sim/ballast.h"
 #include "sim/servers/errands.h"
 #include "sim/servers/registers.h"
@@ -22,6 +23,8 @@ namespace {
 
 // The longest that a caller waits between its calls: amid faults, and while they stay as they are.
 constexpr absl::Duration kBusyThinking = absl::Milliseconds(400), kIdleThinking = absl::Seconds(3);
+// How long a leader may go on taking a disk for full that has room again.
+constexpr absl::Duration kNewsOfSpace = absl::Seconds(2);
 
 class ServerRun final : private Stage {
  public:
@@ -36,6 +39,7 @@ class ServerRun final : private Stage {
 
   std::vector<Name> SeedsOfClients() const;
   void WatchTimes();
+  void WatchSpace();
   void ExpectSpeed(const Name& slow, absl::Duration length);
   void MoveSlot(const Name& name);
   void ServeWithMajority(const std::vector<Name>& wanted);
@@ -62,7 +66,11 @@ ServerRun::ServerRun(ServerSetup setup, SimulatedService service, bool trace)
   faults_.on_old_disk = [this](const Name& name) {
     checkers_.AfterAction(Command::Parse("restore " + name));
   };
-  faults_.on_full_disk = [this] { load_.ExpectFullDisks(); };
+  faults_.on_full_disk = [this] { WatchSpace(); };
+  // Founders take writes before they have a record, which a repeat needs.
+  if (setup_.founders ||
+      setup_.options.service.max_remembered_bytes < ServiceOptions().max_remembered_bytes)
+    load_.ExpectForgetting();
   if (setup_.fast_reads) load_.ReadFast();
   if (setup_.all_reads) load_.UseAllReads();
   // Founders answer writes before they have a token, and tell of those later.
@@ -83,6 +91,7 @@ void ServerRun::OnWatch() {
     if (departed != nullptr && !departed->retired && cluster_.DiskOf(name)) faults_.Abandon(name);
   }
   WatchTimes();
+  WatchSpace();
   faults_.Supervise();
   allowance_.Watch(faults_.calm());
   // The voters may have had no majority when the pause was ended.
@@ -90,12 +99,23 @@ void ServerRun::OnWatch() {
 }
 
 void ServerRun::WatchTimes() {
+  if (faults_.wrong_clocks() > 0) load_.ExpectForgetting();
   for (const Name& name : cluster_.names()) {
     const absl::Duration lead = all_.site(name).faults.latest_record - all_.WallClock();
     if (faults_.wrong_clocks() > 1 || lead < absl::Seconds(2)) continue;
     violations_.push_back({"time-is-agreed", absl::StrCat(name, " has applied a record that is ",
                                                           absl::FormatDuration(lead), " ahead")});
   }
+}
+
+// A full disk alone stops no write of a cluster that has a copy to spare.
+void ServerRun::WatchSpace() {
+  if (terms_at_measure_ && faults_.count() == 1 && !setup_.founders &&
+      std::min(setup_.nodes, SeedsOf(setup_.options).copies) > setup_.options.node.min_copies)
+    return;
+  const auto is_full = [this](const Name& name) { return all_.site(name).faults.disk_full; };
+  if (std::ranges::any_of(cluster_.names(), is_full))
+    load_.ExpectFullDisks(cluster_.now() + kNewsOfSpace);
 }
 
 bool ServerRun::Act(const Command& step) {
