@@ -133,7 +133,8 @@ void FollowerRole::Confirm() {
   if (!upstream_) return;
   ConfirmMessage confirm = upstream_->intake.Confirmation();
   if (confirm.term != context_.Assignment()->copies->term) confirm.term = Epoch{};
-  confirmed_term_ = confirm.term;
+  // The confirmation that lets a new leader write must not arrive before this node's time.
+  if (std::exchange(confirmed_term_, confirm.term) != confirm.term) time_due_ = true;
   confirm.low_on_space = context_.process().low_on_space;
   confirm.held = context_.WasJustHeld();
   confirm.copied_more = copy_.comparison().TakeCopiedMore();
