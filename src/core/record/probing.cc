@@ -62,7 +62,7 @@ void Probing::Advance() {
   if (now_ - followed_at_ >= QuickDetector::kBeatInterval / 4) FollowView();
   Carry(quick_.Advance(now_));
   if (metadata_.agreement().consensus().role() != Consensus::Role::kController) return;
-  // A voter that cannot dial sends no beats, and is heard only when it is asked.
+  // A voter whose beats do not arrive is heard only when it is asked.
   for (const Seat& voter : metadata_.agreement().state().accepted->voters) {
     if (!quick_.Misses(voter.node) || detector_.PingOutstandingSince(voter.node)) continue;
     const Instant heard = detector_.LastHeard(voter.node).value_or(now_);

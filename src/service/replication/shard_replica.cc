@@ -102,7 +102,8 @@ void ShardReplica::Tick() {
       std::max(context_.WallTime(), TimeOf(copy_.machine().requests().marks().time));
   copy_.machine().ExpireRequests(MicrosOf(time - context_.options().remember_writes));
   if (leader() != nullptr) {
-    if (!paused()) leader()->WatchRounds(*context_.Assignment());
+    // A handover waits for the answers to writes, and those may be queued behind a read's round.
+    if (!paused() || replies_.HasWrites()) leader()->WatchRounds(*context_.Assignment());
     leader()->Tick(*context_.Assignment());
     // Beyond so many copies the shards take turns, so that comparing costs a process no more.
     constexpr size_t kComparedAtOnce = 16;
