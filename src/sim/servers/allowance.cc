@@ -7,6 +7,7 @@
 #include "sim/servers/rest.h"
 
 #include "service/copy/bookmark.h"
+#include "service/single/guest_ports.h"
 
 namespace clusterkit::sim {
 
@@ -36,7 +37,10 @@ bool Allowance::IsIntact(const CopyId& copy, const record::Row& row,
   const Name name = Keeper(RecordWatch::HolderOf(copy.node, row, content));
   if (name.empty()) return false;
   const auto& stored = all_.site(name).volume.shards;
-  const auto disk = stored.find(row.shard);
+  const bool own = all_.cluster.IdOf(name) == copy.node;
+  const auto disk = stored.find(content.IsHosted(row.primary) ? row.shard
+                                : own                         ? ShardId()
+                                                              : GuestStoreId());
   if (disk == stored.end()) return true;
   const std::string text = disk->second->Bookmark();
   const absl::StatusOr<DecodedBookmark> bookmark = DecodeBookmark(text);
