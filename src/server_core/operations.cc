@@ -37,6 +37,16 @@ absl::StatusOr<RecoveryPlan> PlanHavingHeardAll(Node& node) {
   return node.PlanRecovery();
 }
 
+absl::Status CheckFounded(const ClusterView& view, const NodeId& leaving) {
+  const NodeView* node = view.Find(leaving);
+  if (view.record() != nullptr || view.slots().AssignedCount() == kSlotCount || node == nullptr ||
+      !node->details.metadata.contains(Service::kFounder))
+    return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "the other founders wait for that node until all slots have an owner: start the founders "
+      "that are away, or restart all of them with a list that leaves the node out");
+}
+
 }  // namespace
 
 Operations::Operations(const ServerOptions& options, Node& node, Service* service,
@@ -139,6 +149,7 @@ absl::Status Operations::Execute(const v1::OperatorRequest& request,
 }
 
 absl::Status Operations::Leave(absl::Duration at_most) {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckFounded(*node_.view(), node_.view()->self().id));
   const ops::Overview overview = Look();
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckRemoval(overview, overview.self()));
   CLUSTERKIT_RETURN_IF_ERROR(node_.Leave(at_most));
@@ -155,6 +166,7 @@ absl::Status Operations::Forget(const std::string& id) {
   }
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckRemoval(overview, id));
   const std::shared_ptr<const ClusterView> view = node_.view();
+  CLUSTERKIT_RETURN_IF_ERROR(CheckFounded(*view, node));
   CLUSTERKIT_RETURN_IF_ERROR(node_.Forget(node));
   // A guest that stays shows as a node of its own, and can be removed as one.
   for (const auto& other : view->nodes()) {
