@@ -47,6 +47,12 @@ class FailureDetector {
   // --- Others' observation -------------------------------------------------------------------
   // From a voter, directly or by gossip.
   void OnReport(const NodeId& reporter, const NodeId& subject, bool suspected, Instant now);
+  // A voter's word shows that the subject has answered somebody at that time. After such an answer,
+  // a FAIL that has lasted a node_timeout falls back to PFAIL, unless a majority still reports the
+  // subject. So a cut link does not keep a failure alive that is over for the other nodes.
+  void OnAnsweredElsewhere(const NodeId& subject, Instant when);
+  // A majority has failed a subject anew that is still FAIL here. Those answers are void.
+  void OnFailedAgain(const NodeId& subject);
   // The voters have changed. Reports of a node that lost its vote are void, also if that node votes
   // again later: it does not take them back any more. `voters`: ascending.
   void OnVoters(const std::vector<NodeId>& voters);
@@ -91,6 +97,7 @@ class FailureDetector {
     std::optional<Instant> pong;
     std::optional<Instant> ping_sent;  // Outstanding.
     std::optional<Instant> failed_at;
+    Instant answered_elsewhere = Instant::InfinitePast();
     bool broken = false;  // By the peer; no link has completed since.
     int refusals = 0;
     Instant last_refusal = Instant::InfinitePast();
@@ -101,6 +108,7 @@ class FailureDetector {
   void FollowDoubt(const NodeId& id, const Peer& peer);
   bool CrashEvidence(const Peer& peer, Instant now) const;
   bool Silent(const Peer& peer, Instant now) const;
+  bool MajorityMisses(const ClusterView& view, const NodeId& subject, Instant now) const;
 
   const Options* options_;
   Instant vote_taken_over_ = Instant::InfinitePast();

@@ -110,7 +110,7 @@ struct Options {
   // shard waits for an operator.
   int min_copies = 2;
   // A copy that keeps a safe write waiting for longer is left behind, until it has caught up. At
-  // least 1 ms. Unset: RoundLength(); a hosted copy has 2 s, StallTimeout() if it alone is stuck.
+  // least 1 ms. Unset: RoundLength(), or for a hosted copy the limits of docs/rules.md#progress.
   std::optional<absl::Duration> copy_timeout = std::nullopt;
 
   // With a record only kWitness matters, because the cluster chooses its voters. Without one:

@@ -10,6 +10,7 @@
 #include "core/outbox.h"
 #include "core/own_role.h"
 #include "core/own_shard.h"
+#include "engine/hosted/hosting.h"
 
 namespace clusterkit {
 
@@ -32,9 +33,27 @@ void HealthMonitor::OnSuspicion(const Header& header, const SuspicionReport& rep
   for (const SuspicionReport::Item& item : report.items) {
     if (table_.Find(item.subject) == nullptr || item.subject == table_.self_id()) continue;
     detector_.OnReport(header.sender, item.subject, item.suspected, now_);
+    if (!item.suspected) OnAnsweredElsewhere(item.subject, now_);
     Emit(SuspicionHeard{header.sender, item.subject, item.suspected});
     Touch(item.subject);
   }
+}
+
+void HealthMonitor::OnGossip(const NodeId& from, const std::vector<GossipEntry>& entries) {
+  if (!View().IsVoter(from)) return;
+  for (const GossipEntry& entry : entries) {
+    if (entry.health == Health::kOnline) OnAnsweredElsewhere(entry.id, now_ - entry.pong_age);
+  }
+}
+
+// A primary with one shard goes by its own view of who has failed, so a failure must end there also
+// behind a cut link. A controller judges for hosted shards and groups (see Relay), and a cluster
+// without a record keeps the rule of Redis.
+void HealthMonitor::OnAnsweredElsewhere(const NodeId& subject, Instant when) {
+  if (View().record() == nullptr || options_.group || record::HasHostedShards(View())) return;
+  const KnownNode* node = table_.Find(subject);
+  if (node != nullptr && node->health == Health::kFail)
+    detector_.OnAnsweredElsewhere(subject, when);
 }
 
 // Differs from Redis, which believes any node's FAIL: here the notice carries its proof.
@@ -42,18 +61,18 @@ void HealthMonitor::OnFailNotice(const FailNotice& notice) {
   const KnownNode* node = table_.Find(notice.subject);
   if (node == nullptr || notice.subject == table_.self_id()) return;
   if (node->far) return;  // No answer of a far node could end the failure. Bulletins tell of it.
-  if (node->health == Health::kFail || !detector_.Proves(View(), notice)) return;
+  if (!detector_.Proves(View(), notice)) return;
   Fail(notice.subject, notice.reporters, HealthChanged::Cause::kNotice);
 }
 
 void HealthMonitor::OnFoundSilent(const NodeId& subject, std::vector<NodeId> voters) {
-  const KnownNode* node = table_.Find(subject);
-  if (node == nullptr || node->health == Health::kFail) return;
-  Fail(subject, std::move(voters), HealthChanged::Cause::kReports);
+  if (table_.Find(subject) != nullptr)
+    Fail(subject, std::move(voters), HealthChanged::Cause::kReports);
 }
 
 void HealthMonitor::Fail(const NodeId& subject, std::vector<NodeId> reporters,
                          HealthChanged::Cause cause) {
+  if (table_.Find(subject)->health == Health::kFail) return detector_.OnFailedAgain(subject);
   detector_.OnFailedByNotice(subject, now_);
   HealthChanged change;
   change.cause = cause;
@@ -72,6 +91,7 @@ void HealthMonitor::Fail(const NodeId& subject, std::vector<NodeId> reporters,
 void HealthMonitor::OnTold(const NodeId& subject, Health health, const NodeId& voter) {
   using Cause = HealthChanged::Cause;
   const KnownNode& node = *table_.Find(subject);
+  if (node.health == Health::kFail && health == Health::kFail) detector_.OnFailedAgain(subject);
   if (node.health == health || (node.health == Health::kFail && health == Health::kPfail)) return;
   HealthChanged change{Cause::kNotice, subject, node.health, health, {voter}};
   if (health != Health::kFail) {
@@ -116,6 +136,7 @@ void HealthMonitor::ApplyHealth(const HealthChanged& change) {
   table_.facts(change.id).failed = change.to == Health::kFail;
   Emit(change);
   if (change.to == Health::kPfail) {
+    if (change.from == Health::kFail) outbox_.SaveLater();
     QueueReports(change.id, true);
     return;
   }

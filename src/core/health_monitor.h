@@ -20,6 +20,8 @@ class HealthMonitor : private Part {
   void Touch(const NodeId& node) { touched_.insert(node); }
   void Untrack(const NodeId& node);
   void OnSuspicion(const Header& header, const SuspicionReport& report);
+  void OnGossip(const NodeId& from, const std::vector<GossipEntry>& entries);
+  void OnAnsweredElsewhere(const NodeId& subject, Instant when);
   void OnFailNotice(const FailNotice& notice);
   // A voter's bulletin gives the health of a far peer, or says that a near one has failed.
   void OnTold(const NodeId& subject, Health health, const NodeId& voter);

@@ -93,6 +93,7 @@ void Inbox::OnMessage(Link& link, const Message& message) {
     OnHeartbeat(link, header, *heartbeat);
     decider_->OnBody(link, message);
     peers_.MergeGossip(header.sender, heartbeat->gossip);
+    health_.OnGossip(header.sender, heartbeat->gossip);
   } else if (const auto* report = std::get_if<SuspicionReport>(&message.body)) {
     health_.OnSuspicion(header, *report);
   } else if (const auto* notice = std::get_if<FailNotice>(&message.body)) {

@@ -48,7 +48,7 @@ void Meter::NoLongerAwaited(const NodeId& peer, Instant now) {
 void Meter::On(const HealthChanged& event, const ClusterView& view, Instant now) {
   ++metrics_.health_changes[event.cause];
   const bool primary = view.self().primary == event.id;
-  if (event.to == Health::kPfail) {
+  if (event.to == Health::kPfail && event.from != Health::kFail) {
     suspected_.emplace(event.id, now);
     return;
   }

@@ -173,5 +173,31 @@ TEST_CASE("FAIL is cleared by an answer, unless a vote for the shard may still c
   CHECK(change->to == Health::kOnline);
 }
 
+TEST_CASE("FAIL falls back to PFAIL when the node answers others, unless a majority misses it") {
+  Fixture f;
+  f.nodes.Set(2, Health::kFail);
+  f.detector.OnPingSent(TestNode(2), At(absl::ZeroDuration()));
+  f.detector.OnFailedByNotice(TestNode(2), At(kTimeout));
+  f.detector.OnAnsweredElsewhere(TestNode(2), At(kTimeout));
+  CHECK_FALSE(f.Evaluate(2, 3 * kTimeout));
+  f.detector.OnFailedByNotice(TestNode(2), At(3 * kTimeout));
+  f.detector.OnAnsweredElsewhere(TestNode(2), At(4 * kTimeout));
+  CHECK_FALSE(f.Evaluate(2, 4 * kTimeout));  // An election has this time.
+  f.detector.OnFailedAgain(TestNode(2));
+  CHECK_FALSE(f.Evaluate(2, 9 * kTimeout));
+  f.detector.OnAnsweredElsewhere(TestNode(2), At(9 * kTimeout));
+  CHECK_FALSE(f.Evaluate(2, 9 * kTimeout, /*hold=*/true));
+  f.detector.OnReport(TestNode(3), TestNode(2), /*suspected=*/true, At(9 * kTimeout));
+  CHECK_FALSE(f.Evaluate(2, 20 * kTimeout));
+  SECTION("the voter takes its report back") {
+    f.detector.OnReport(TestNode(3), TestNode(2), /*suspected=*/false, At(20 * kTimeout));
+  }
+  SECTION("the voter is not heard any more") { f.nodes.Set(3, Health::kPfail); }
+  const auto change = f.Evaluate(2, 20 * kTimeout);
+  REQUIRE(change);
+  CHECK(change->to == Health::kPfail);
+  CHECK_FALSE(f.Evaluate(2, 21 * kTimeout));
+}
+
 }  // namespace
 }  // namespace clusterkit

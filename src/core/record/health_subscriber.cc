@@ -109,16 +109,19 @@ void HealthSubscriber::Show(const NodeId& id) {
   health_.OnTold(id, condition == Condition::kFail ? Health::kFail : other, told_by_);
 }
 
-// Makes up for a lost FailNotice, and for what a near member could not say itself.
+// Makes up for a lost FailNotice or retraction, and for what a near member could not say itself.
 void HealthSubscriber::Review() {
   absl::erase_if(put_aside_, [this](const auto& entry) { return Take(entry.second); });
-  std::vector<NodeId> failed;
-  for (const NodeId& id : table_.troubled()) {
+  const std::vector<NodeId> troubled(table_.troubled().begin(), table_.troubled().end());
+  for (const NodeId& id : troubled) {
     const KnownNode* node = table_.Find(id);
-    if (node != nullptr && node->health == Health::kPfail && ConditionOf(id) == Condition::kFail)
-      failed.push_back(id);
+    if (node == nullptr || node->health == Health::kOnline) continue;
+    if (ConditionOf(id) == Condition::kFail) {
+      health_.OnTold(id, Health::kFail, told_by_);
+    } else if (informed_) {
+      health_.OnAnsweredElsewhere(id, now_);
+    }
   }
-  for (const NodeId& id : failed) health_.OnTold(id, Health::kFail, told_by_);
 }
 
 bool HealthSubscriber::Take(const Profile& profile) {

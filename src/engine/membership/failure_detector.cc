@@ -92,6 +92,17 @@ void FailureDetector::OnReport(const NodeId& reporter, const NodeId& subject, bo
   if (it->second.empty()) reports_.erase(it);
 }
 
+void FailureDetector::OnAnsweredElsewhere(const NodeId& subject, Instant when) {
+  auto it = peers_.find(subject);
+  if (it != peers_.end())
+    it->second.answered_elsewhere = std::max(it->second.answered_elsewhere, when);
+}
+
+void FailureDetector::OnFailedAgain(const NodeId& subject) {
+  auto it = peers_.find(subject);
+  if (it != peers_.end()) it->second.answered_elsewhere = Instant::InfinitePast();
+}
+
 void FailureDetector::OnVoters(const std::vector<NodeId>& voters) {
   for (auto it = reports_.begin(); it != reports_.end();) {
     absl::erase_if(it->second, [&](const auto& report) {
@@ -132,6 +143,20 @@ std::vector<NodeId> FailureDetector::Reporters(const ClusterView& view, const No
     }
   }
   return reporters;
+}
+
+// Gossip repeats a FAIL only now and then, so the report of an online voter counts at any age.
+bool FailureDetector::MajorityMisses(const ClusterView& view, const NodeId& subject,
+                                     Instant now) const {
+  const auto reports = reports_.find(subject);
+  const auto misses = [&](const NodeId& voter) {
+    if (voter == view.self().id) return true;
+    if (reports == reports_.end() || !reports->second.contains(voter)) return false;
+    const NodeView* node = view.Find(voter);
+    return (node != nullptr && node->health == Health::kOnline) ||
+           now - reports->second.at(voter) <= options_->ReportValidity();
+  };
+  return std::ranges::count_if(view.voters(), misses) >= view.Quorum();
 }
 
 std::optional<HealthChanged> FailureDetector::Evaluate(const ClusterView& view,
@@ -175,12 +200,19 @@ std::optional<HealthChanged> FailureDetector::Evaluate(const ClusterView& view,
     return change;
   }
   if (!peer.failed_at) peer.failed_at = now;
-  if (!AnsweredSinceFail(subject) || peer.ping_sent || peer.broken || hold_fail) {
+  if (hold_fail) return std::nullopt;
+  if (answers && AnsweredSinceFail(subject)) {
+    change.to = Health::kOnline;
+    change.cause = HealthChanged::Cause::kAnswered;
+  } else if (peer.answered_elsewhere > *peer.failed_at &&
+             now - *peer.failed_at > options_->node_timeout &&
+             !MajorityMisses(view, subject, now)) {
+    change.to = Health::kPfail;
+    change.cause = HealthChanged::Cause::kSilence;
+  } else {
     return std::nullopt;
   }
   peer.failed_at.reset();
-  change.to = Health::kOnline;
-  change.cause = HealthChanged::Cause::kAnswered;
   return change;
 }
 
