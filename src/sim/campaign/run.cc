@@ -441,11 +441,13 @@ class Run {
       return;
     }
     if (needs_repair_) AwaitMoves();
+    // A lost member stays until its shard has other copies, and is removed some time after that.
+    const bool keeps_lost = KnowsFailedNode();
     // Long enough for what is under way to show.
     AdvanceTo(cluster_.now() + 2 * setup_.options.node_timeout);
     // A node may have left only now, because its copy was still needed. And a primary that an
     // operator has put in place may have learned only now, by its election, that it lacks writes.
-    if (!halted_.empty() || (needs_repair_ && DataIsMissing())) BecomeWhole();
+    if (keeps_lost || !halted_.empty() || (needs_repair_ && DataIsMissing())) BecomeWhole();
     // News takes a moment to reach everybody.
     if (!AdvanceUntilWhole(setup_.options.PingInterval())) {
       Broken("stays-whole", CheckWhole(cluster_));
@@ -453,6 +455,14 @@ class Run {
     }
     workload_->AtRest();
     Drill();
+  }
+
+  bool KnowsFailedNode() {
+    return std::ranges::any_of(cluster_.names(), [this](const Name& name) {
+      if (!cluster_.Running(name)) return false;
+      const auto view = cluster_.node(name).view();
+      return std::ranges::count(view->nodes(), Health::kFail, &NodeView::health) > 0;
+    });
   }
 
   bool DataIsMissing() {
