@@ -50,7 +50,9 @@ void GossipDecider::Decide() {
   role_.AdvanceDeparture();
   roles_.PassOnFromDead();
   slots_.TakeDue();
-  if (shard_.slot_marks.open()->plan()) moves_.Advance(voters_.quorum().Confirmed(View(), now_));
+  // A slot that moved without its data would lose safe writes.
+  if (shard_.slot_marks.open()->plan())
+    moves_.Advance(voters_.quorum().Confirmed(View(), now_) && !shard_.data_guard.active());
   voters_.Follow();  // A promotion makes this node a voter now, and not at the next input.
   claims_.LeaveLostShard();
   claims_.LeaveEmptyShard();
