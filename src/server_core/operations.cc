@@ -37,10 +37,14 @@ absl::StatusOr<RecoveryPlan> PlanHavingHeardAll(Node& node) {
   return node.PlanRecovery();
 }
 
-absl::Status CheckFounded(const ClusterView& view, const NodeId& leaving) {
+absl::Status CheckFounded(const ServerOptions& options, const ClusterView& view,
+                          const NodeId& leaving) {
   const NodeView* node = view.Find(leaving);
-  if (view.record() != nullptr || view.slots().AssignedCount() == kSlotCount || node == nullptr ||
-      !node->details.metadata.contains(Service::kFounder))
+  if (view.record() != nullptr || view.slots().AssignedCount() == kSlotCount || node == nullptr)
+    return absl::OkStatus();
+  // A restarted node knows no tags of a peer until that peer speaks.
+  const auto& tags = node->details.metadata;
+  if (tags.empty() ? options.founders.empty() : !tags.contains(Service::kFounder))
     return absl::OkStatus();
   return absl::FailedPreconditionError(
       "the other founders wait for that node until all slots have an owner: start the founders "
@@ -149,7 +153,7 @@ absl::Status Operations::Execute(const v1::OperatorRequest& request,
 }
 
 absl::Status Operations::Leave(absl::Duration at_most) {
-  CLUSTERKIT_RETURN_IF_ERROR(CheckFounded(*node_.view(), node_.view()->self().id));
+  CLUSTERKIT_RETURN_IF_ERROR(CheckFounded(options_, *node_.view(), node_.view()->self().id));
   const ops::Overview overview = Look();
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckRemoval(overview, overview.self()));
   CLUSTERKIT_RETURN_IF_ERROR(node_.Leave(at_most));
@@ -166,7 +170,7 @@ absl::Status Operations::Forget(const std::string& id) {
   }
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckRemoval(overview, id));
   const std::shared_ptr<const ClusterView> view = node_.view();
-  CLUSTERKIT_RETURN_IF_ERROR(CheckFounded(*view, node));
+  CLUSTERKIT_RETURN_IF_ERROR(CheckFounded(options_, *view, node));
   CLUSTERKIT_RETURN_IF_ERROR(node_.Forget(node));
   // A guest that stays shows as a node of its own, and can be removed as one.
   for (const auto& other : view->nodes()) {
