@@ -47,9 +47,9 @@ class FailureDetector {
   // --- Others' observation -------------------------------------------------------------------
   // From a voter, directly or by gossip.
   void OnReport(const NodeId& reporter, const NodeId& subject, bool suspected, Instant now);
-  // A voter's word shows that the subject has answered somebody at that time. After such an answer,
-  // a FAIL that has lasted a node_timeout falls back to PFAIL, unless a majority still reports the
-  // subject. So a cut link does not keep a failure alive that is over for the other nodes.
+  // For a voter, the subject was answering or not FAIL at that time. After that word, a FAIL that
+  // has lasted a node_timeout falls back to PFAIL, unless a majority still reports the subject. So
+  // a cut link does not keep a failure alive that is over for the other nodes.
   void OnAnsweredElsewhere(const NodeId& subject, Instant when);
   // A majority has failed a subject anew that is still FAIL here. Those answers are void.
   void OnFailedAgain(const NodeId& subject);

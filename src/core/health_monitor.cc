@@ -49,10 +49,13 @@ void HealthMonitor::OnGossip(const NodeId& from, const std::vector<GossipEntry>&
 // A primary with one shard goes by its own view of who has failed, so a failure must end there also
 // behind a cut link. A controller judges for hosted shards and groups (see Relay), and a cluster
 // without a record keeps the rule of Redis.
+bool HealthMonitor::FailFallsBack() {
+  return View().record() != nullptr && !options_.group && !record::HasHostedShards(View());
+}
+
 void HealthMonitor::OnAnsweredElsewhere(const NodeId& subject, Instant when) {
-  if (View().record() == nullptr || options_.group || record::HasHostedShards(View())) return;
   const KnownNode* node = table_.Find(subject);
-  if (node != nullptr && node->health == Health::kFail)
+  if (node != nullptr && node->health == Health::kFail && FailFallsBack())
     detector_.OnAnsweredElsewhere(subject, when);
 }
 
@@ -92,7 +95,9 @@ void HealthMonitor::OnTold(const NodeId& subject, Health health, const NodeId& v
   using Cause = HealthChanged::Cause;
   const KnownNode& node = *table_.Find(subject);
   if (node.health == Health::kFail && health == Health::kFail) detector_.OnFailedAgain(subject);
-  if (node.health == health || (node.health == Health::kFail && health == Health::kPfail)) return;
+  if (node.health == health) return;
+  const bool was_failed = node.health == Health::kFail;
+  if (was_failed && health == Health::kPfail && !FailFallsBack()) return;
   HealthChanged change{Cause::kNotice, subject, node.health, health, {voter}};
   if (health != Health::kFail) {
     change.cause = health == Health::kPfail ? Cause::kSilence : Cause::kAnswered;
@@ -104,7 +109,7 @@ void HealthMonitor::OnTold(const NodeId& subject, Health health, const NodeId& v
   }
   table_.Edit(subject).health = health;
   Emit(std::move(change));
-  if (health != Health::kPfail) outbox_.SaveLater();
+  if (health != Health::kPfail || was_failed) outbox_.SaveLater();
 }
 
 void HealthMonitor::EvaluateTouched() {

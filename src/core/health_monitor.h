@@ -32,6 +32,7 @@ class HealthMonitor : private Part {
   bool idle() const { return touched_.empty() && reports_.empty(); }
 
  private:
+  bool FailFallsBack();
   void Fail(const NodeId& subject, std::vector<NodeId> reporters, HealthChanged::Cause cause);
   void ApplyHealth(const HealthChanged& change);
   void QueueReports(const NodeId& subject, bool suspected);

@@ -359,6 +359,18 @@ TEST_CASE("a new voter does not take the controller's suspicion for its own") {
   CHECK(*fails == 0);
 }
 
+TEST_CASE("a returned node that only the controller misses is FAIL at no far node") {
+  Fixture f(24);
+  const Name returned = f.Remote(Role::kReplica), controller = f.Controller();
+  f.cluster.Crash(returned);
+  REQUIRE(f.AllSee(returned, [](const NodeView& node) { return node.health == Health::kFail; }));
+  f.cluster.SetFaults(controller, returned, {.cut = true});
+  f.cluster.SetFaults(returned, controller, {.cut = true});
+  REQUIRE(f.cluster.Restart(returned).ok());
+  CHECK(f.AllSee(returned, [](const NodeView& node) { return node.health != Health::kFail; }));
+  CHECK(f.Controller() == controller);
+}
+
 TEST_CASE("one of three voters is replaced without waiting for a save that was put off") {
   Options options = ZoneOptions();
   options.max_voters = 3;
