@@ -447,7 +447,11 @@ class Run {
     AdvanceTo(cluster_.now() + 2 * setup_.options.node_timeout);
     // A node may have left only now, because its copy was still needed. And a primary that an
     // operator has put in place may have learned only now, by its election, that it lacks writes.
-    if (keeps_lost || !halted_.empty() || (needs_repair_ && DataIsMissing())) BecomeWhole();
+    if (!halted_.empty() || (needs_repair_ && DataIsMissing())) {
+      BecomeWhole();
+    } else if (keeps_lost) {
+      AdvanceUntilWhole(result_.healing_bound);
+    }
     // News takes a moment to reach everybody.
     if (!AdvanceUntilWhole(setup_.options.PingInterval())) {
       Broken("stays-whole", CheckWhole(cluster_));
