@@ -304,7 +304,7 @@ void PrimaryRole::WatchCommits() {
       if (!bus) bus = context_.control().AskBus();
       for (const ShardControl::BusReport::Contact& contact : bus->contacts) {
         if (contact.replica != member.id) continue;
-        // A replica that this node does not hear may never have told of its data.
+        // What a silent replica last said of its data is old, if that replica ever said it.
         replica.may_succeed = contact.synced || member.health != Health::kOnline;
         if (contact.pong_age) replica.answered = now - *contact.pong_age;
         replica.failure_reports = contact.failure_reports;
