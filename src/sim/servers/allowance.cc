@@ -4,10 +4,8 @@
 #include <memory>
 #include <utility>
 
-#include "sim/servers/rest.h"
-
 #include "service/copy/bookmark.h"
-#include "service/single/guest_ports.h"
+#include "sim/servers/rest.h"
 
 namespace clusterkit::sim {
 
@@ -37,10 +35,8 @@ bool Allowance::IsIntact(const CopyId& copy, const record::Row& row,
   const Name name = Keeper(RecordWatch::HolderOf(copy.node, row, content));
   if (name.empty()) return false;
   const auto& stored = all_.site(name).volume.shards;
-  const bool own = all_.cluster.IdOf(name) == copy.node;
-  const auto disk = stored.find(content.IsHosted(row.primary) ? row.shard
-                                : own                         ? ShardId()
-                                                              : GuestStoreId());
+  const auto disk =
+      stored.find(content.IsHosted(row.primary) ? row.shard : StoreOf(all_, name, copy.node));
   if (disk == stored.end()) return true;
   const std::string text = disk->second->Bookmark();
   const absl::StatusOr<DecodedBookmark> bookmark = DecodeBookmark(text);

@@ -126,11 +126,15 @@ std::shared_ptr<StateMachine> MachineAt(Deployment& all, const NodeId& holder,
                                         const record::Row& row, const record::Content& content) {
   const Name name = RunsAt(all, holder);
   if (name.empty()) return nullptr;
-  const ShardId one = all.cluster.IdOf(name) == holder ? ShardId() : GuestStoreId();
-  return all.site(name).volume.Opened(content.hosted.empty() ? one : row.shard);
+  return all.site(name).volume.Opened(content.hosted.empty() ? StoreOf(all, name, holder)
+                                                             : row.shard);
 }
 
 }  // namespace
+
+ShardId StoreOf(const Deployment& all, const Name& name, const NodeId& holder) {
+  return all.cluster.IdOf(name) == holder ? ShardId() : GuestStoreId();
+}
 
 std::string WhyNotWhole(Deployment& all) {
   const record::VersionPtr version = AppliedVersion(all);

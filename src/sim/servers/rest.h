@@ -1,4 +1,4 @@
-// Whether a deployment has come together again. Each function returns what is wrong in words, or an
+// Whether a deployment has come together again. Each check returns what is wrong in words, or an
 // empty text. The machines that do not run count as gone.
 
 #ifndef CLUSTERKIT_SRC_SIM_SERVERS_REST_H_
@@ -22,6 +22,9 @@ std::string WhyNotAtRest(Deployment& all);
 std::string WhyCopiesDiffer(Deployment& all, const std::vector<SlotId>& slots);
 // No primary has sessions of ballast in these slots.
 std::string WhySessionsStay(Deployment& all, const std::vector<SlotId>& slots);
+
+// With one shard in each process: the store of a machine's own node, or of its guest.
+ShardId StoreOf(const Deployment& all, const Name& name, const NodeId& holder);
 
 }  // namespace clusterkit::sim
 
