@@ -37,29 +37,17 @@ absl::StatusOr<RecoveryPlan> PlanHavingHeardAll(Node& node) {
   return node.PlanRecovery();
 }
 
-absl::Status CheckFounded(const ServerOptions& options, const ClusterView& view,
-                          const NodeId& leaving) {
-  const NodeView* node = view.Find(leaving);
-  if (view.record() != nullptr || view.slots().AssignedCount() == kSlotCount || node == nullptr)
-    return absl::OkStatus();
-  // A restarted node knows no tags of a peer until that peer speaks.
-  const auto& tags = node->details.metadata;
-  if (tags.empty() ? options.founders.empty() : !tags.contains(Service::kFounder))
-    return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      "the other founders wait for that node until all slots have an owner: start the founders "
-      "that are away, or restart all of them with a list that leaves the node out");
-}
-
 }  // namespace
 
 Operations::Operations(const ServerOptions& options, Node& node, Service* service,
-                       std::function<absl::Time()> wall_clock, FramedPort& connections)
+                       std::function<absl::Time()> wall_clock, FramedPort& connections,
+                       RemovalCheck check_founding)
     : options_(options),
       node_(node),
       service_(service),
       wall_clock_(std::move(wall_clock)),
-      connections_(connections) {
+      connections_(connections),
+      check_founding_(std::move(check_founding)) {
   if (service != nullptr) backups_.emplace(*service);
   connections_.Serve(StreamRole::kOperator, this);
 }
@@ -153,7 +141,7 @@ absl::Status Operations::Execute(const v1::OperatorRequest& request,
 }
 
 absl::Status Operations::Leave(absl::Duration at_most) {
-  CLUSTERKIT_RETURN_IF_ERROR(CheckFounded(options_, *node_.view(), node_.view()->self().id));
+  CLUSTERKIT_RETURN_IF_ERROR(check_founding_(node_.view()->self().id));
   const ops::Overview overview = Look();
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckRemoval(overview, overview.self()));
   CLUSTERKIT_RETURN_IF_ERROR(node_.Leave(at_most));
@@ -169,8 +157,8 @@ absl::Status Operations::Forget(const std::string& id) {
     return absl::UnavailableError("the node is online: tell it to leave instead");
   }
   CLUSTERKIT_RETURN_IF_ERROR(ops::CheckRemoval(overview, id));
+  CLUSTERKIT_RETURN_IF_ERROR(check_founding_(node));
   const std::shared_ptr<const ClusterView> view = node_.view();
-  CLUSTERKIT_RETURN_IF_ERROR(CheckFounded(options_, *view, node));
   CLUSTERKIT_RETURN_IF_ERROR(node_.Forget(node));
   // A guest that stays shows as a node of its own, and can be removed as one.
   for (const auto& other : view->nodes()) {

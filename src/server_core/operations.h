@@ -18,10 +18,13 @@ namespace clusterkit {
 // Loop thread only.
 class Operations final : public FrameHandler {
  public:
+  using RemovalCheck = std::function<absl::Status(const NodeId&)>;
+
   // All arguments must outlive this object. It serves the operators of `connections`. A member of a
   // group has no `service`, and goes by `wall_clock`.
   Operations(const ServerOptions& options, Node& node, Service* service,
-             std::function<absl::Time()> wall_clock, FramedPort& connections);
+             std::function<absl::Time()> wall_clock, FramedPort& connections,
+             RemovalCheck check_founding);
 
   void OnEvent(const Event& event);
   absl::Time Time() const { return service_ != nullptr ? service_->time() : wall_clock_(); }
@@ -54,6 +57,7 @@ class Operations final : public FrameHandler {
   Service* const service_;
   const std::function<absl::Time()> wall_clock_;
   FramedPort& connections_;
+  const RemovalCheck check_founding_;
   DepartureState departure_;
   std::optional<BackupSource> backups_;  // With a service.
 };

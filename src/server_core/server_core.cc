@@ -8,6 +8,7 @@
 #include "base/status_macros.h"
 #include "clusterkit/service/report.h"
 #include "service/context.h"
+#include "service/single/founding.h"
 #include "service/single/guest_ports.h"
 
 namespace clusterkit {
@@ -69,12 +70,16 @@ absl::Status ServerCore::JoinGroup(Service::Seeds seeds) {
 absl::Status ServerCore::Start(Node* node, Contacts contacts,
                                absl::FunctionRef<uint16_t()> copies_port) {
   node_ = node;
+  auto check_founding = [node, founders = contacts.founders](const NodeId& leaving) {
+    return CheckFoundingSpares(founders, *node->view(), leaving);
+  };
   CLUSTERKIT_RETURN_IF_ERROR(group_ ? JoinGroup(contacts.seeds.value_or(Service::Seeds()))
                                     : StartService(std::move(contacts), copies_port));
   if (options_.serve_clients)
     clients_.emplace(options_, ports_.clients, service(), node, ports_.service.now,
                      ports_.service.post);
-  operations_.emplace(options_, *node, service(), ports_.service.wall_clock, *ports_.clients);
+  operations_.emplace(options_, *node, service(), ports_.service.wall_clock, *ports_.clients,
+                      std::move(check_founding));
   return absl::OkStatus();
 }
 

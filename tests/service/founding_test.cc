@@ -116,6 +116,31 @@ TEST_CASE("A member meets the founders again only while it reaches no majority")
   CHECK(FoundersToMeetAgain(founding, *nodes.As(1)).size() == 2);
 }
 
+TEST_CASE("A founding spares each node but a founder whose address has no other node") {
+  Fixture f;
+  const auto spares = [&](uint8_t n) {
+    return CheckFoundingSpares(f.founding.founders, *f.nodes.As(1), TestNode(n)).ok();
+  };
+  f.nodes[6].linked = false;
+  CHECK_FALSE(spares(6));
+  SECTION("the list has changed") {
+    f.founding.founders.pop_back();
+    CHECK(spares(6));
+    f.nodes[6].details.metadata[Service::kFounder] = "5/6";
+    CHECK_FALSE(spares(6));
+  }
+  SECTION("the founder has returned with an empty disk") {
+    const uint8_t successor = GENERATE(1, 5);
+    f.nodes[6].bus = f.nodes[successor].bus;
+    CHECK(spares(6));
+    CHECK_FALSE(spares(successor));
+  }
+  SECTION("all slots have an owner") {
+    f.Own(1, 0, 16383);
+    CHECK(spares(6));
+  }
+}
+
 TEST_CASE("A node that has its place keeps it") {
   Fixture f;
   f.Own(1, 0, 0);

@@ -178,6 +178,23 @@ std::optional<NodeId> FormerSelf(const Founding& founding, const ClusterView& vi
   return std::nullopt;
 }
 
+absl::Status CheckFoundingSpares(const std::vector<Endpoint>& founders, const ClusterView& view,
+                                 const NodeId& leaving) {
+  const NodeView* node = view.Find(leaving);
+  if (view.record() != nullptr || view.slots().AssignedCount() == kSlotCount || node == nullptr)
+    return absl::OkStatus();
+  const bool founds = TagOf(*node) || std::ranges::count(founders, node->bus) > 0;
+  // The former id of a founder that has lost its disk is what holds the founding up.
+  const auto succeeds = [&](const auto& other) {
+    return other->id != leaving && other->bus == node->bus &&
+           (other->linked || other->id == view.self().id);
+  };
+  if (!founds || std::ranges::any_of(view.nodes(), succeeds)) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "the other founders wait for that node until all slots have an owner: start the founders "
+      "that are away, with empty disks if their own are lost");
+}
+
 FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
                               const ClusterView& view) {
   if (view.self().role == Role::kReplica || view.self().slot_count > 0) {

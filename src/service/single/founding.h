@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/types.h"
@@ -50,6 +51,10 @@ void NoteMissingFounders(const Founding& founding, const ClusterView& view,
 // The id that this founder had before it lost its disk, if the cluster still waits for that id to
 // begin its record. Once there is a record, the controller removes failed members.
 std::optional<NodeId> FormerSelf(const Founding& founding, const ClusterView& view);
+
+// Refuses the removal of a founder that the others wait for. `founders`: buses, if there is a list.
+absl::Status CheckFoundingSpares(const std::vector<Endpoint>& founders, const ClusterView& view,
+                                 const NodeId& leaving);
 
 // What the node with this bus has to do next.
 FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
