@@ -18,6 +18,12 @@ void FailedCalls::Doubt(SlotId slot, uint64_t offset) {
   doubted_to_ = offset;
 }
 
+bool FailedCalls::TakeUntried(uint64_t skipped) {
+  if (suspicious_.ok() || skipped <= failed_after_) return false;
+  usual_until_ = {};
+  return true;
+}
+
 void FailedCalls::OnCommit(uint64_t offset) {
   failed_after_ = std::max(failed_after_, offset);
   if (offset >= failed_to_) suspicious_ = absl::OkStatus();

@@ -41,6 +41,10 @@ class FailedCalls {
   absl::Status Judge(uint64_t succeeded) const;
   // The same if there is no follower.
   const absl::Status& JudgeAlone() const { return suspicious_; }
+  // Whether the entries up to `skipped`, which no follower may have tried, can hold an uncommitted
+  // call whose error does not blame the request. If so, no code is usual any more, so that the
+  // repeat of that call goes to the followers.
+  bool TakeUntried(uint64_t skipped);
   void OnCommit(uint64_t offset);
 
   // --- As a follower -------------------------------------------------------------------------

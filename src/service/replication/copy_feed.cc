@@ -136,6 +136,7 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
          ReplaceMessage{term_, end, copy_->ledger().Encode(), replica.version,
                         copy_->log().history(), slots, copy_->loading()});
   }
+  replica.skipped = replica.next - 1;
 }
 
 void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now) {
@@ -236,6 +237,7 @@ bool CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
     if (last) replica.piece = SlotPiece();  // It may have been long.
   }
   message.complete = replica.copied;
+  replica.skipped = copy_->log().end().offset;
   replica.debt += static_cast<double>(bytes);
   Send(link, replica, std::move(message), bytes);
   return true;
@@ -339,6 +341,15 @@ uint64_t CopyFeed::ConfirmedRound(const std::vector<CopyId>& copies, const NodeI
     round = std::min(round, found == replicas_.end() ? 0 : found->second.round_taken);
   }
   return round;
+}
+
+uint64_t CopyFeed::SkippedByAll(const std::vector<CopyId>& copies) const {
+  std::optional<uint64_t> least;
+  for (const auto& [link, replica] : replicas_) {
+    if (std::ranges::count(copies, replica.node, &CopyId::node) > 0)
+      least = std::min(least.value_or(UINT64_MAX), replica.skipped);
+  }
+  return least.value_or(0);
 }
 
 void CopyFeed::OnProbe(LinkId link, uint64_t number, bool leased) {

@@ -85,6 +85,9 @@ class CopyFeed {
   const NodeId* NodeAt(LinkId link) const;  // Null: no replica has that link.
   // No replica is too old for a record that is RecordHeader::failed.
   bool TakesFailedRecords() const;
+  // Each replica among `copies` may have got the records up to here as a snapshot, and
+  // so has not tried their calls.
+  uint64_t SkippedByAll(const std::vector<CopyId>& copies) const;
   // How many of `copies` have said that they are low on space.
   int CountLowOnSpace(const std::vector<CopyId>& copies) const;
 
@@ -126,15 +129,16 @@ class CopyFeed {
   };
   struct Replica {
     NodeId node;
-    uint64_t version = 0;          // Of the stream.
-    uint64_t next = 1;             // The offset that is sent next.
-    uint64_t first_sync = 0;       // The first offset that takes a sync on this link.
-    SlotSet missing;               // The slots of its snapshot that are not sent yet.
-    uint32_t copied = kSlotCount;  // The first of them.
+    uint64_t version = 0;              // Of the stream.
+    uint64_t next = 1;                 // The offset that is sent next.
+    uint64_t first_sync = 0;           // The first offset that takes a sync on this link.
+    uint64_t skipped = 0;              // Up to here a snapshot may have stood for the records.
+    SlotSet missing;                   // The slots of its snapshot that are not sent yet.
+    uint32_t copied = kSlotCount;      // The first of them.
     std::optional<SlotPieces> pieces;  // The rest of that slot. Empty: between two slots.
     SlotPiece piece;                   // The next one, of which a part was sent.
     size_t piece_sent = 0;
-    size_t deferred_bytes = 0;   // Of the records of that slot since its first piece.
+    size_t deferred_bytes = 0;  // Of the records of that slot since its first piece.
     // The slot whose many deferred records the replica applies, until it takes this message.
     std::optional<std::pair<SlotId, uint64_t>> draining;
     uint64_t sent = 0;           // Messages.

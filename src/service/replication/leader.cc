@@ -209,7 +209,12 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
     if (context_.process().holdups) WatchLag(assigned, confirmed);
     commit_index_ = std::max(commit_index_, safe);
     copy_.log().Commit(commit_index_);
-    copy_.machine().failed().OnCommit(commit_index_);
+    FailedCalls& failed = copy_.machine().failed();
+    if (!failed.JudgeAlone().ok() &&
+        failed.TakeUntried(std::min(commit_index_, feed_.SkippedByAll(copies.must_have))))
+      replies_.FailErrors(FailedCalls::BlamesRequest,
+                          "the request has failed here, and no other copy has tried it");
+    failed.OnCommit(commit_index_);
     feed_.OnSafe(commit_index_);
     feed_.OnInSync(copies.agreed.members);
     rounds_.confirmed =

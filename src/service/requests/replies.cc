@@ -86,6 +86,13 @@ void Replies::FailAll(const char* why) {
   waiting_.clear();
 }
 
+void Replies::FailErrors(bool (*stand)(const absl::Status&), const char* why) {
+  for (Reply* reply : waiting_) {
+    if (reply->error != absl::StatusCode::kOk && !stand({reply->error, reply->text}))
+      Spoil(*reply, why);
+  }
+}
+
 void Replies::FailLate() {
   const Instant now = context_.Now();
   std::erase_if(waiting_, [&](Reply* reply) {

@@ -40,6 +40,8 @@ class Replies {
 
   void OnCommit(uint64_t commit_index, uint64_t confirmed_round = 0);
   void FailAll(const char* why);
+  // Fails the waiting answers that are errors of the state machine, unless they `stand`.
+  void FailErrors(bool (*stand)(const absl::Status&), const char* why);
   void FailLate();
   // Runs the callbacks of the due answers. A callback may make further requests.
   void Deliver() {
