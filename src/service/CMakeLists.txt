@@ -1,7 +1,7 @@
 # The data plane of a replicated service, on top of a node.
 clusterkit_library(service
   INTERNAL_API service/copy/bookmark.h service/replication/lag_watch.h service/requests/traffic.h
-    service/single/shared_listener.h
+    service/single/founding.h service/single/shared_listener.h
   SOURCES
     agreed_clock.cc
     context.cc
