@@ -86,5 +86,29 @@ TEST_CASE("a replica that only the controller suspects, and cannot dial, succeed
   }));
 }
 
+TEST_CASE("a voter that only the controller misses keeps its seat, until the others miss it too") {
+  Deployed::Setup setup{.nodes = 4, .zones = 0};
+  setup.service.placement = {.shards = 8};
+  setup.node.retire_after = absl::Seconds(4);
+  Deployed nodes(setup);
+  REQUIRE(nodes.Settle() == kFine);
+  const NodeId first = nodes.View("n0")->record()->controller.value_or(NodeId());
+  const std::vector<NodeId> voters = nodes.View("n0")->voters();
+  const NodeId missed = voters[voters[0] == first ? 1 : 0];
+  const Name controller = nodes.MachineOf(first), voter = nodes.MachineOf(missed);
+  // After a crash the voter stays FAIL at the controller, and otherwise it becomes PFAIL.
+  const bool crashes = GENERATE(false, true);
+  if (crashes) nodes.cluster.Crash(voter);
+  nodes.cluster.Advance(absl::Milliseconds(200));
+  nodes.cluster.SetFaults(controller, voter, {.cut = true});
+  nodes.cluster.SetFaults(voter, controller, {.cut = true});
+  if (crashes) nodes.Restart(voter);
+  const auto is_unseated = [&] { return !nodes.View(controller)->IsVoter(missed); };
+  CHECK_FALSE(nodes.Within(absl::Seconds(8), is_unseated));
+  CHECK(nodes.View(controller)->Find(missed)->health == (crashes ? Health::kFail : Health::kPfail));
+  nodes.cluster.Crash(voter);
+  CHECK(nodes.Within(absl::Seconds(5), is_unseated));
+}
+
 }  // namespace
 }  // namespace clusterkit::deployment_test

@@ -73,6 +73,7 @@ void Controller::Advance(const Report& own) {
   rests_until_ = now_ + ProposalPause(metadata_.content());
   // What this node has proposed in an earlier term may never have been committed.
   if (std::exchange(term_, consensus.state().term) != consensus.state().term) {
+    took_office_ = now_;
     edits_.reset();
     metadata_.ForEachReport([this](const Report& report) { renewed_.insert(report.seat.node); });
     succession_.LookAnew();
@@ -292,9 +293,14 @@ bool Controller::MayVote(const Member& member) const {
   return node == nullptr || !HostOfGuest(node->details);
 }
 
-bool Controller::IsGone(const Member& member) const {
-  const KnownNode* node = table_.Find(member.seat.node);
-  return node != nullptr && node->health == Health::kFail && absences_.Gone(node->id);
+// A member that only this node misses may belong to the only majority that can serve. So a member
+// loses its seat by the verdict by which it loses its shards, once a relay has had time to object.
+bool Controller::HasFailed(const Member& member) {
+  return now_ - took_office_ >= relay_.Validity() && succession_.HasFailed(member.seat.node);
+}
+
+bool Controller::IsGone(const Member& member) {
+  return absences_.Gone(member.seat.node) && HasFailed(member);
 }
 
 // Whoever stops a node may stop the next one soon, so its vote does not wait for its return.
@@ -373,7 +379,8 @@ void Controller::ChooseVoters(Proposal& proposal) {
     Standing standing =
         (votes ? report != nullptr : IsReady(member)) ? Standing::kReady : Standing::kAway;
     if (report != nullptr && report->departs && !votes) standing = Standing::kAway;
-    if (stopped || absences_.Failed(member.seat.node)) standing = Standing::kFailed;
+    if (stopped || (absences_.Failed(member.seat.node) && HasFailed(member)))
+      standing = Standing::kFailed;
     Contender& contender = contenders.emplace_back(Contender{member.seat, {}, standing});
     if (node == nullptr) return;
     contender.host = node->bus.host;

@@ -59,7 +59,8 @@ class Controller : private Part {
   bool IsReady(const Member& member) const;
   // A guest does not, because it fails together with its host.
   bool MayVote(const Member& member) const;
-  bool IsGone(const Member& member) const;
+  bool HasFailed(const Member& member);
+  bool IsGone(const Member& member);
   bool HasStopped(const Member& member) const;
   bool LacksSpare(const Proposal& proposal) const;
   bool PassVoteOn(Proposal& proposal);
@@ -85,7 +86,7 @@ class Controller : private Part {
   // The numbers of the last changes, and when this node has applied them.
   std::pair<uint64_t, Instant> voters_changed_{0, now_}, removed_{0, Instant::InfinitePast()};
   std::optional<std::pair<uint64_t, Instant>> probe_;  // See ChangeVoters().
-  Instant applied_at_ = now_;
+  Instant applied_at_ = now_, took_office_ = now_;
   Instant rests_until_ = now_;
   Instant resigned_at_ = Instant::InfinitePast();  // See ResignsAsSlow().
   absl::btree_set<NodeId>

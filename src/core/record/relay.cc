@@ -56,7 +56,7 @@ bool Relay::FewVotersMiss(const NodeId& peer) {
 }
 
 bool Relay::IsFresh(const Held& held) const {
-  return now_ - held.at < (held.returned ? options_.node_timeout : 4 * RepeatPause());
+  return now_ - held.at < (held.returned ? options_.node_timeout : Validity());
 }
 
 void Relay::OnNote(const NodeId& peer, const Note& note,

@@ -51,6 +51,8 @@ class Relay : private Part {
   // Null: no voter has relayed a report of this node lately, or the node answers directly.
   const Report* ReportOf(const NodeId& node) const;
   std::vector<const Report*> Requesting() const;
+  // How long a relayed report counts. A node that is relayed at all is heard within that time.
+  absl::Duration Validity() const { return 4 * RepeatPause(); }
 
  private:
   struct Held {
