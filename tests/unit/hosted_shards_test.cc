@@ -113,6 +113,20 @@ TEST_CASE("a shard that no copy can serve tries each in turn, ever more slowly")
     CHECK(std::set(primaries.begin() + i, primaries.begin() + i + 3).size() == 3);
 }
 
+TEST_CASE("a primary that has stepped down is tried again only after the other copies") {
+  Standstill f;
+  f.reports.at(Node(3)).unheard = true;
+  f.Say(1, {.shard = Shard(16),
+            .copy = 1,
+            .synced = true,
+            .gives_up = RowOf(f.version, 16).term,
+            .successors = {Fixture::Replica(2)}});
+  CHECK(f.Wait(absl::Minutes(1)) == absl::ZeroDuration());
+  REQUIRE(RowOf(f.version, 16).primary == Fixture::Replica(2));
+  f.Wait(absl::Minutes(1));
+  CHECK(RowOf(f.version, 16).primary == Fixture::Replica(3));
+}
+
 TEST_CASE("a primary stays while it serves, and if its release does not tell") {
   Standstill f;
   const auto serves =

@@ -34,10 +34,13 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
   const absl::Duration for_freshest = successor.final ? absl::ZeroDuration() : options_.RankUnit();
   if (vacancy.waited < (unable ? for_freshest : Patience(row))) return decision;
   decision.elect = successor.best;
-  if (unable || !decision.elect) return decision;
-  decision.stalled = decision.backs_off = true;
+  if (!decision.elect) return decision;
+  if (!unable) decision.stalled = decision.backs_off = true;
+  // A primary that steps down has had its turn, too, or two nodes could pass the shard to and fro.
+  if (!decision.backs_off) return decision;
   std::vector<Loss>& losses = losses_[row.shard];
   losses.insert(losses.begin(), {NodeOf(primary), now});
+  if (losses.size() > kMaxCopies) losses.pop_back();
   return decision;
 }
 
@@ -51,8 +54,7 @@ absl::Duration Vacancies::Patience(const Row& row) const {
   // A node that placement tries again has earned no patience by its own last failures.
   std::span<const Loss> lost;
   if (losses != losses_.end()) lost = losses->second;
-  const int64_t doublings =
-      std::min<int64_t>(lost.end() - std::ranges::find_if(lost, of_other), 20);
+  const int64_t doublings = lost.end() - std::ranges::find_if(lost, of_other);
   return std::min(options_.StallTimeout() * (1 << doublings), options_.node_timeout);
 }
 

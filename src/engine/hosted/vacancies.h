@@ -16,11 +16,12 @@ namespace clusterkit::record {
 // ProgressWatch judges. The cause of a standstill does not matter.
 //
 // A primary that is known to be unable is replaced at once. Any other has Options::StallTimeout(),
-// twice as long for each primary that the shard has lately lost in this way. So a shard that no
-// node can serve changes hands ever more slowly, and tries its copies in turn.
+// twice as long for each primary that the shard has lately lost in this way, or that has stepped
+// down. So a shard that no node can serve changes hands ever more slowly, and tries its copies in
+// turn.
 //
-// Thread-compatible. Keeps at most one vacancy for each shard, and the few primaries that it can
-// lose in four node timeouts.
+// Thread-compatible. Keeps at most one vacancy for each shard, and the last kMaxCopies primaries
+// that the shard has lost within four node timeouts.
 class Vacancies {
  public:
   explicit Vacancies(const Options& options) : options_(options) {}  // Outlives this.
