@@ -124,7 +124,7 @@ void SeedJoining::Tick() {
   told_.host = view->self().bus.host;
   const bool patient = now - admitted_at_.value_or(now) < kIntroductions;
   SeedDecision decision =
-      NextSeedStep({told_, dialer_.Listens(), dialer_.is_seed(), patient}, *view);
+      NextSeedStep({told_, dialer_.Listens(), dialer_.is_seed(), patient, forgotten_}, *view);
   // A cluster with many shards in a process places its members itself.
   if (admitted && record::HasHostedShards(*view)) decision.step = HasItsPlace();
   if (ports_.node.options().group && admitted)
@@ -186,7 +186,11 @@ void SeedJoining::Forget(const ForgetNodes& forget, const ClusterView& view) {
     next_command_ = ports_.now() + 4 * node.options().HandshakeTimeout();
     return;
   }
-  for (const NodeId& id : forget.nodes) node.Forget(id).IgnoreError();
+  for (const NodeId& id : forget.nodes) {
+    if (!node.Forget(id).ok() || std::ranges::count(forgotten_, id) > 0) continue;
+    if (forgotten_.size() >= node.options().max_nodes) forgotten_.erase(forgotten_.begin());
+    forgotten_.push_back(id);
+  }
 }
 
 // A member that has this node among its seeds invites it again within moments.

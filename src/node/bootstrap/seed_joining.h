@@ -5,6 +5,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "node/bootstrap/seed_dialer.h"
@@ -48,6 +49,7 @@ class SeedJoining {
   const SeedPorts ports_;
   SeedDialer dialer_;
   SeedTag told_;
+  std::vector<NodeId> forgotten_;  // The last Options::max_nodes.
   const Instant began_;
   std::optional<Instant> admitted_at_;  // Since when this node belongs to a cluster.
   bool founding_ = true, placed_ = false;

@@ -117,7 +117,10 @@ SeedDecision FoundCluster(const BootstrapState& state, const ClusterView& view) 
   std::vector<NodeId> failed;
   for (const auto& node : view.nodes()) {
     const std::optional<SeedTag> tag = node.get() == &view.self() ? tell : SeedTag::Of(*node);
-    if (node->health != Health::kOnline) {
+    // Gossip brings a forgotten id back from a founder that still knows it. If each founder waited
+    // for that id anew, they could pass it round for ever.
+    const bool hearsay = !tag && !node->linked && std::ranges::count(state.forgotten, node->id) > 0;
+    if (node->health != Health::kOnline || hearsay) {
       failed.push_back(node->id);
     } else if (tag) {
       founders.push_back({node.get(), *tag});

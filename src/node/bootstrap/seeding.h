@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <variant>
 #include <vector>
@@ -40,6 +41,7 @@ struct BootstrapState {
   bool listens = false;  // A cluster may still answer at a seed, or dial this node.
   bool is_seed = false;  // One of the seeds is this node.
   bool patient = false;  // The cluster was found a moment ago, so some members have not spoken.
+  std::span<const NodeId> forgotten = {};  // By this node, amid this founding.
 };
 
 struct ForgetNodes {
