@@ -72,6 +72,8 @@ void CopyMachine::CarryChange(SlotId slot, const MachineCall& call, MakeBookmark
   const RecordHeader& header = call.header;
   const RequestKey& key = header.request;
   const bool has_id = key.client != 0, changes = header.form != RecordHeader::Form::kQuery;
+  // If this call fails, a journal without entries would look like one that was lost.
+  if (has_id && requests_.newest() == 0) journal_.Append(slot, "");
   requests_.Expect(key);
   const std::string saved = bookmark(has_id ? 1 : 0, header.failed && changes);
   Answer text = calls_.Execute(header.form, {slot, call.data, saved, TimeOf(header.time)});
