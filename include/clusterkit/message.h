@@ -277,6 +277,7 @@ struct SlotMoveStep {
     kDrop,  // Nothing was sent: expect them no more.
   } step = Step::kOpen;
   SlotSet slots;
+  bool tainted = false;  // The source may lack safe writes; see CopySet::tainted.
   friend bool operator==(const SlotMoveStep&, const SlotMoveStep&) = default;
 };
 

@@ -390,6 +390,7 @@ absl::Status Decode(const FieldPath&, const v1::PauseRequest& in, PauseRequest& 
 
 absl::Status Decode(const FieldPath& parent, const v1::SlotMoveStep& in, SlotMoveStep& out) {
   const FieldPath at(parent, "slot_move_step");
+  out.tainted = in.tainted();
   CLUSTERKIT_RETURN_IF_ERROR(DecodeEnum(FieldPath(at, "step"), in.step(), out.step));
   return DecodeSlots(FieldPath(at, "slots"), in.slots(), out.slots);
 }

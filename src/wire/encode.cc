@@ -255,6 +255,7 @@ void Encode(const PauseRequest& body, v1::Message& message) {
 
 void Encode(const SlotMoveStep& body, v1::Message& message) {
   v1::SlotMoveStep& out = *message.mutable_slot_move_step();
+  out.set_tainted(body.tainted);
   out.set_step(ToWire(body.step));
   if (!body.slots.Empty()) EncodeSlots(body.slots, *out.mutable_slots());
 }

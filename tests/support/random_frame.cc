@@ -241,7 +241,7 @@ MessageBody RandomBody(Rng& rng) {
     case 10:
       return PauseRequest{rng.Chance(500)};
     case 11:
-      return SlotMoveStep{RandomStep(rng), RandomSlots(rng)};
+      return SlotMoveStep{RandomStep(rng), RandomSlots(rng), rng.Chance(500)};
     case 12:
       return CopiesProposal{RandomCopies(rng)};
     case 13:

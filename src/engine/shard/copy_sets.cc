@@ -12,15 +12,18 @@ void CopySets::OnNewRole() {
   copies_by_id_.clear();
   agreed_.reset();
   proposed_.reset();
-  outvoted_ = false;
+  outvoted_ = tainted_slots_ = false;
   before_ = {};
   begins_at_.reset();
 }
 
 void CopySets::OnElected(Epoch term, const SafeWritesBefore& before) {
+  // The voters may not have heard of tainted slots yet.
+  const bool untold = tainted_slots_;
   OnNewRole();
   term_ = term;
   before_ = before;
+  if (untold) OnTaintedSlots();
   last_version_ = 0;
 }
 
@@ -286,6 +289,7 @@ CopySets::Decision CopySets::Decide(const Situation& situation, bool all_agree) 
   Follow(situation);
   std::optional<Cause> news;
   if (proposed_ && Commit(situation)) news = proposed_for_;
+  if (agreed_ && (agreed_->tainted || agreed_->open())) tainted_slots_ = false;
 
   Cause cause = Cause::kCommand;
   std::vector<CopyId> members;

@@ -49,6 +49,8 @@ class CopySets {
   void OnElected(Epoch term, const SafeWritesBefore& before);
   // This node has won one since it is a primary, and since its process began.
   bool elected() const { return term_.has_value(); }
+  // Slots that may lack safe writes come to this primary. With a record, the record says so.
+  void OnTaintedSlots() { before_.tainted = tainted_slots_ = true; }
   // A voter has answered. `counts`: the digest of whom it counts among the voters.
   void OnAnswer(const NodeId& voter, uint64_t counts, const CopiesAnswer& answer);
   // With a record no voter answers: the record has this set now.
@@ -127,6 +129,7 @@ class CopySets {
   const Options* options_;
   std::optional<Epoch> term_;  // Won since this process began, and since this node is a primary.
   SafeWritesBefore before_;
+  bool tainted_slots_ = false;  // Until a set is agreed that is tainted, or open.
   uint64_t own_copy_ = 0;
   uint64_t last_version_ = 0, last_number_ = 0;
   absl::btree_map<CopyId, Copy> copies_by_id_;  // Of others: those that a safe write waits for.

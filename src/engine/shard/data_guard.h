@@ -42,6 +42,8 @@ class DataGuard {
   // An operator decides that this node serves what it has.
   absl::Status Overrule();
   bool overruled() const { return overruled_; }
+  // That decision gives safe writes up, and no in-sync set says so yet.
+  bool waives_safe_writes() const { return waives_safe_writes_; }
   // This node is a primary or a replica anew. What the host said was about its former slots.
   void OnNewRole() {
     successors_.reset();
