@@ -16,6 +16,7 @@
 #include "core/heartbeats.h"
 #include "core/outbox.h"
 #include "core/own_role.h"
+#include "core/own_shard.h"
 #include "core/peers.h"
 #include "engine/membership/membership.h"
 #include "engine/record/switch.h"
@@ -147,7 +148,9 @@ uint64_t SwitchingDecider::Readiness() {
   const bool whole = covered == kSlotCount || (!options_.require_full_coverage && covered > 0 &&
                                                table_.size() > 1 && quiet >= options_.node_timeout);
   const FailoverCoordinator& coordinator = voters().coordinator();
-  const bool busy = coordinator.RoundStartedAt() || platform_.shard.handover.busy();
+  // The switch would drop an operator's failover, also between two of its rounds.
+  const Handover& handover = platform_.shard.handover;
+  const bool busy = coordinator.RoundStartedAt() || handover.busy() || handover.replaces_primary();
   // A voter that is still learning the in-sync sets would prove none.
   const bool has_sets = std::ranges::any_of(
       view.slot_owners(), [](const NodeView* owner) { return owner->term.value != 0; });
@@ -427,7 +430,10 @@ std::unique_ptr<Decider> SwitchingDecider::TakeSuccessor() {
     saved.consensus = Consensus::Join({table_.self_id(), DrawLife(platform_.process.rng)}, shown_);
     saved.invited = true;
     saved.anew = member != nullptr && member->shard != self().shard;
-    if (member == nullptr || saved.anew) saved.slots = table_.OwnSlots();
+    // The record knows no in-sync set of these slots, so nothing would tell that they lack data.
+    const bool lost = options_.safe_writes && platform_.shard.data_guard.active() &&
+                      table_.ReplicasOf(table_.self_id()).empty();
+    if ((member == nullptr || saved.anew) && !lost) saved.slots = table_.OwnSlots();
     // The node took part in the switch, so its state is a copy from before the switch.
     if (!saved.anew && TakesPart(*shown_, table_.self_id())) saved.former_life = kFoundingLife;
   }

@@ -72,6 +72,7 @@ class Handover {
   Next GiveUp();
   // Ends it without a word: an operator begins anew.
   void Abandon() { failover_.reset(); }
+  bool replaces_primary() const { return failover_.has_value(); }
 
   // --- The primary ---------------------------------------------------------------------------
   Effects OnPauseRequest(const Header& replica, const PauseRequest& request,
