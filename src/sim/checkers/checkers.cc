@@ -171,9 +171,15 @@ void Checkers::BeforeAction(const Command& action) {
     const Name& replica = action.words()[0];
     if (!cluster_->Running(replica)) return;
     const auto view = cluster_->node(replica).view();
-    if (view->self().primary) {
-      one_server.ExcuseSlotsAs("forced failover", view->slots().SlotsOf(*view->self().primary));
+    if (!view->self().primary) return;
+    const NodeId primary = *view->self().primary;
+    SlotSet served = view->slots().SlotsOf(primary);
+    // Behind a cut link, the replica learns of its primary's newest slots only from the voters.
+    for (const Name& other : names) {
+      if (cluster_->Running(other) && cluster_->IdOf(other) == primary)
+        served.Add(cluster_->node(other).view()->slots().SlotsOf(primary));
     }
+    one_server.ExcuseSlotsAs("forced failover", served);
   }
 }
 
