@@ -161,7 +161,11 @@ std::vector<std::string> Rules(bool servers) {
              "slots-are-owned",
              "release-first",
              "config-agrees",
-             "slots-stay"};
+             "slots-stay",
+             "waiters-wait",
+             "pages-are-whole",
+             "reads-are-committed",
+             "commits-are-told"};
   }
   const Checkers checkers;
   for (const auto* checker : checkers.all()) {
