@@ -1,5 +1,7 @@
 #include "clusterkit/slot.h"
 
+#include <functional>
+
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "base/crc16.h"
@@ -14,6 +16,18 @@ constexpr uint64_t Mix(uint64_t z) {
   z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9;
   z = (z ^ (z >> 27)) * 0x94d049bb133111eb;
   return z ^ (z >> 31);
+}
+
+// The sets may be the same, so compilers use vectors only for words that are read before a write.
+template <typename Words, typename Operation>
+void Combine(Words& words, const Words& other, Operation operation) {
+#pragma GCC unroll 4
+  for (size_t at = 0; at < words.size(); at += 2) {
+    const uint64_t low = operation(words[at], other[at]);
+    const uint64_t high = operation(words[at + 1], other[at + 1]);
+    words[at] = low;
+    words[at + 1] = high;
+  }
 }
 
 // The part of the key that decides: its first {tag} if that is not empty, else all of it.
@@ -54,12 +68,10 @@ void SlotSet::Add(SlotRange range) {
   words_[last_word] |= to_last;
 }
 
-void SlotSet::Add(const SlotSet& other) {
-  for (size_t word = 0; word < words_.size(); ++word) words_[word] |= other.words_[word];
-}
+void SlotSet::Add(const SlotSet& other) { Combine(words_, other.words_, std::bit_or()); }
 
 void SlotSet::Remove(const SlotSet& other) {
-  for (size_t word = 0; word < words_.size(); ++word) words_[word] &= ~other.words_[word];
+  Combine(words_, other.words_, [](uint64_t own, uint64_t removed) { return own & ~removed; });
 }
 
 // These two loops have no early exit, so that compilers vectorise them. Most calls would find none.

@@ -210,6 +210,7 @@ SlotsRebound Projection::BindSlots(const Changes& changes) {
     });
     table_.EditSlots(slots, row->primary).Bind(slots, row->primary);
   }
+  if (table_.slots().AssignedCount() == 0) return rebound;  // As always with hosted shards.
   SlotSet rest;
   unbound.ForEach([&](SlotId slot) {
     if (table_.slots().OwnerOf(slot) != nullptr) rest.Add(slot);

@@ -19,7 +19,7 @@ auto MachineCalls::Watched(SlotId slot, std::string_view request, Call call) {
   if (watch_ != nullptr) watch_->Begin();
   auto result = Guarded(call);
   const absl::Duration took = watch_ != nullptr ? watch_->End() : absl::ZeroDuration();
-  if (took >= Service::kTick / 2) on_long_();
+  if (took + took >= Service::kTick) on_long_();  // To divide a Duration takes longer than a call.
   if (took >= (slow_ ? slow_->took : kSlow)) slow_ = {slot, HashOf(request), took};
   return result;
 }

@@ -213,10 +213,12 @@ bool SlotDepartures::MayLeave(const ShardAssignment& assigned, SlotId slot) cons
   if (assigned.copies->state == ShardCopies::State::kTooFew) return false;
   const SlotLedger& ledger = copy_->ledger();
   // Without a slot this shard has no log for those that are on their way here.
-  SlotSet others = assigned.slots, unclaimed = ledger.taken();
-  unclaimed.Remove(others);
+  SlotSet unclaimed = ledger.taken();
+  unclaimed.Remove(assigned.slots);
+  if (ledger.arriving().empty() && unclaimed.Empty()) return true;
+  SlotSet others = assigned.slots;
   others.Remove(slot);
-  return (ledger.arriving().empty() && unclaimed.Empty()) || ledger.HasOneOf(others);
+  return ledger.HasOneOf(others);
 }
 
 // The targets have not heard yet that these slots were handed off, and will not while copies are

@@ -67,6 +67,7 @@ void Waiters::Refuse(Group& group, const char* why) {
 }
 
 void Waiters::RefuseAllBut(const SlotSet& served, const char* why) {
+  if (slots_.empty()) return;
   SlotSet lost = waited_;
   lost.Remove(served);
   lost.ForEach([&](SlotId slot) {
