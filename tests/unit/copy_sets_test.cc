@@ -452,6 +452,20 @@ TEST_CASE("a set after an election in spite of the voters' knowledge says so") {
   CHECK(decision.propose->tainted);
 }
 
+TEST_CASE("a restarted primary shows its taint before it is elected") {
+  Fixture f;
+  f.accepted = {Epoch{5}, 1, Fixture::Copies({8}), /*tainted=*/true};
+  CHECK(f.Advance().stand);
+  CHECK(f.sets.copies()->agreed.tainted);
+}
+
+TEST_CASE("the taint of arriving slots outlasts the election of their target") {
+  Fixture f;
+  f.sets.OnTaintedSlots();
+  f.Begin();
+  CHECK(f.accepted.tainted);
+}
+
 TEST_CASE("a primary that goes on without what lost voters knew says so, and tells the voters") {
   Fixture f;
   f.Begin();

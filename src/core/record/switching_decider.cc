@@ -431,8 +431,15 @@ std::unique_ptr<Decider> SwitchingDecider::TakeSuccessor() {
     saved.invited = true;
     saved.anew = member != nullptr && member->shard != self().shard;
     // The record knows no in-sync set of these slots, so nothing would tell that they lack data.
-    const bool lost = options_.safe_writes && platform_.shard.data_guard.active() &&
-                      table_.ReplicasOf(table_.self_id()).empty();
+    const CopyId own{table_.self_id(), platform_.shard.copy.status().copy};
+    const bool lost = platform_.shard.data_guard.active() &&
+                      !voters().ledger().CopiesOf(self().shard).Admits(own) &&
+                      table_.ReplicasOf(own.node).empty();
+    if (member == nullptr && lost) {
+      journal_.Tell({RecordEvent::Kind::kShardWaits,
+                     "this node joins without its slots, because the copy with their safe writes "
+                     "is gone: assign those slots anew"});
+    }
     if ((member == nullptr || saved.anew) && !lost) saved.slots = table_.OwnSlots();
     // The node took part in the switch, so its state is a copy from before the switch.
     if (!saved.anew && TakesPart(*shown_, table_.self_id())) saved.former_life = kFoundingLife;

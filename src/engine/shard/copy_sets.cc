@@ -279,13 +279,14 @@ CopySets::Decision CopySets::Decide(const Situation& situation, bool all_agree) 
     Publish(situation, State::kOff, std::nullopt, decision);
     return decision;
   }
+  // An operator has had this node go on without what lost voters knew, or the node has restarted
+  // and may move slots before its election.
+  before_.tainted = before_.tainted || situation.accepted.tainted;
   decision.stand = !term_ || outvoted_ || situation.voted > *term_;
   if (!term_) {
     Publish(situation, Beginning(situation), std::nullopt, decision);
     return decision;
   }
-  // An operator has had this node go on without what lost voters knew.
-  before_.tainted = before_.tainted || situation.accepted.tainted;
   Follow(situation);
   std::optional<Cause> news;
   if (proposed_ && Commit(situation)) news = proposed_for_;

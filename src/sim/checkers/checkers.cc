@@ -173,12 +173,15 @@ void Checkers::BeforeAction(const Command& action) {
     const auto view = cluster_->node(replica).view();
     if (!view->self().primary) return;
     const NodeId primary = *view->self().primary;
-    SlotSet served = view->slots().SlotsOf(primary);
     // Behind a cut link, the replica learns of its primary's newest slots only from the voters.
+    SlotSet served, of_others;
     for (const Name& other : names) {
-      if (cluster_->Running(other) && cluster_->IdOf(other) == primary)
-        served.Add(cluster_->node(other).view()->slots().SlotsOf(primary));
+      if (!cluster_->Running(other)) continue;
+      const NodeId id = cluster_->IdOf(other);
+      (id == primary ? served : of_others).Add(cluster_->node(other).view()->slots().SlotsOf(id));
     }
+    served.Remove(of_others);
+    served.Add(view->slots().SlotsOf(primary));
     one_server.ExcuseSlotsAs("forced failover", served);
   }
 }
