@@ -249,7 +249,16 @@ bool Controller::ChangeVoters(std::vector<Seat> voters, Proposal& proposal) {
   const auto majority = [&](auto counts) {
     return 2 * static_cast<size_t>(std::ranges::count_if(voters, counts)) > voters.size();
   };
-  if (!majority([this](const Seat& voter) { return metadata_.Reaches(voter); })) return false;
+  // A greater majority could outvote one that serves behind a broken link, so it needs the answer
+  // of each sitting voter that has not failed.
+  const auto enough = [&](auto counts) {
+    const auto consents = [&](const Seat& voter) {
+      return counts(voter) || succession_.HasFailed(voter.node);
+    };
+    const bool grows = voters.size() / 2 > proposal.voters().size() / 2;
+    return majority(counts) && (!grows || std::ranges::all_of(proposal.voters(), consents));
+  };
+  if (!enough([this](const Seat& voter) { return metadata_.Reaches(voter); })) return false;
   if (!probe_ || now_ - probe_->second > options_.node_timeout) {
     // Pings need this node's own links. If it cannot open them, another voter has to do this.
     const auto is_mute = [this](const Seat& voter) {
@@ -272,7 +281,7 @@ bool Controller::ChangeVoters(std::vector<Seat> voters, Proposal& proposal) {
             metadata_.agreement().consensus().AcceptedBy(voter).number >= probe_->first &&
             table_.facts(voter.node).answered_ping_of >= probe_->second);
   };
-  if (metadata_.applied().stamp.number < probe_->first || !majority(answered)) return false;
+  if (metadata_.applied().stamp.number < probe_->first || !enough(answered)) return false;
   probe_.reset();
   proposal.SetVoters(std::move(voters));
   return true;
@@ -306,7 +315,8 @@ bool Controller::IsGone(const Member& member) {
 // Whoever stops a node may stop the next one soon, so its vote does not wait for its return.
 bool Controller::HasStopped(const Member& member) const {
   const Report* last = metadata_.ReportOf(member.seat.node);
-  return last != nullptr && last->departs && table_.Find(member.seat.node)->health == Health::kFail;
+  return last != nullptr && last->departs && relay_.ReportOf(member.seat.node) == nullptr &&
+         table_.Find(member.seat.node)->health == Health::kFail;
 }
 
 bool Controller::LacksSpare(const Proposal& proposal) const {
