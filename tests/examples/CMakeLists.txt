@@ -38,7 +38,9 @@ set_tests_properties(example_command_lines PROPERTIES LABELS examples TIMEOUT 30
   ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:hello_cluster>)
 
 add_test(NAME example_service_under_simulation COMMAND service_under_simulation 0-4)
-add_test(NAME example_service_with_a_mistake COMMAND service_under_simulation 0-39 --mistake)
+# To shorten the failed run of a large cluster can take minutes.
+add_test(NAME example_service_with_a_mistake
+  COMMAND service_under_simulation 0-39 --mistake --small)
 set_tests_properties(example_service_under_simulation example_service_with_a_mistake
   PROPERTIES LABELS examples TIMEOUT 300 ${has_a_core})
 if(CLUSTERKIT_SANITIZE)
