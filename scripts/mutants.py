@@ -4,8 +4,8 @@
   scripts/mutants.sh                   all mutants of tests/mutants
   scripts/mutants.sh vote lease        those with one of these words in their name
   scripts/mutants.sh --sample 6        six of them; which ones depends on the commit, or on --seed
-  scripts/mutants.sh --by campaign     asks tests of this kind only: unit, scenario, campaign,
-                                       servers or groups; these two tell the first seed that fails
+  scripts/mutants.sh --by campaign     asks tests of this kind only: unit, scenario, script, or the
+                                       seeds of campaign, servers or groups
   scripts/mutants.sh --list            tells the mutants, with the rule that each breaks
   scripts/mutants.sh --check           whether each is still about one place in the sources
   scripts/mutants.sh --selftest        proves that --check finds what it is for
@@ -17,7 +17,9 @@ after "==", with mutants against it, and so does each case in a file's opening c
 --by, only the campaign of servers is asked about a mutant whose name begins with "servers-".
 
 All mutants are compiled at once, into copies of the sources, and linked with what the build
-`release` has. Ends with status 1 if one went unnoticed, 2 if something else is wrong.
+`release` has. Each test case and script runs once without a mutant, and then only for the mutants
+whose functions it has entered. Ends with status 1 if one went unnoticed, 2 if something else is
+wrong.
 """
 
 import argparse
@@ -27,33 +29,18 @@ import os
 import pathlib
 import re
 import shlex
-import signal
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from typing import Dict, Iterator, List, NamedTuple, Optional, Sequence, Tuple
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
+sys.dont_write_bytecode = True
+from mutant_trials import (KINDS, OUT, ROOT, SWITCH, Problem, Test, Verdict,  # noqa: E402
+                           drawn_tests, judge, likeliest_first, survey)
+
 BUILD = ROOT / "build/release"
-OUT = ROOT / "build/mutants"
 LAYERS = ("model", "engine", "core", "node", "service")
 
-# Programs by kind of test, quick ones first. The campaign begins with what once broke a rule.
-KINDS = {
-    "unit": ["node_test", "service_unit_test", "unit_test"],
-    "scenario": ["scenario_test", "service_sim_test", "deployment_test", "sim_test"],
-    "campaign": ["clusterkit-sim"],
-    "servers": ["clusterkit-sim"],
-    "groups": ["clusterkit-sim"],
-}
-SEEDS = "0-299"
-# In bands, because a run takes about a second, and LIMIT_SECONDS would pass for a finding.
-SERVER_SEEDS = [f"{first}-{first + 99}" for first in range(1, 500, 100)]
-# Too slow to run whole without a mutant, so only what has failed with one runs again without.
-SLOW_KINDS = ("servers", "groups")
-# More than any program takes. What does not end, or takes all memory, has noticed something, too.
-LIMIT_SECONDS = 600
-LIMIT_BYTES = 4 << 30
 
 class Source(NamedTuple):
     text: str
@@ -81,16 +68,6 @@ class Place(NamedTuple):
     body: int
     body_end: int
     returns: bool  # A value.
-
-
-class Verdict(NamedTuple):
-    kind: Optional[str]  # None: nobody noticed it.
-    seconds: float  # Of processor time.
-    what: str
-
-
-class Problem(Exception):
-    """The catalogue, the build or the tests are broken."""
 
 
 # --- The catalogue ------------------------------------------------------------------------------
@@ -186,15 +163,7 @@ def problems(mutants: Sequence[Mutant], sources: Sources, rules: Sequence[str]) 
             yield f"docs/rules.md or tests/mutants: no mutant is against: {rule[:80]}"
 
 
-# --- Building and asking ------------------------------------------------------------------------
-
-SWITCH = """#include <cstdlib>
-static const int planted_mutant = [] {
-  const char* number = std::getenv("CLUSTERKIT_MUTANT");
-  return number == nullptr ? 0 : std::atoi(number);
-}();
-"""
-
+# --- Building -----------------------------------------------------------------------------------
 
 def plant(mutants: Sequence[Mutant], sources: Sources) -> Dict[str, str]:
     """The sources that have mutants, by path, with all of these at once. Each function begins with
@@ -206,7 +175,7 @@ def plant(mutants: Sequence[Mutant], sources: Sources) -> Dict[str, str]:
         mutated = text[place.body:place.begin] + mutant.new + text[place.end:place.body_end]
         added = copies.setdefault(place.path, {})
         added[place.body] = added.get(place.body, "") + (
-            f'\nif (planted_mutant == {number}) {{\n#line 1 "{mutant.name}"\n{mutated}'
+            f'\nif (IsPlanted({number})) {{\n#line 1 "{mutant.name}"\n{mutated}'
             f'{"" if place.returns else "return;"}\n}}')
     planted = {}
     for path, added in copies.items():
@@ -281,75 +250,6 @@ def build(planted: Dict[str, str], programs: Sequence[str], jobs: int) -> None:
                   f"{program} cannot be linked")
 
 
-def ask(command: Sequence[str], number: int, sign: str) -> Tuple[Optional[str], float]:
-    """What a test found, by the first match of `sign` in its output, and the processor time that
-    it took. None: it passed."""
-    output, found = "", None
-    limits = ["prlimit", f"--cpu={LIMIT_SECONDS}", f"--as={LIMIT_BYTES}"]
-    with subprocess.Popen([*limits, *command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          env={**os.environ, "CLUSTERKIT_MUTANT": str(number)},
-                          universal_newlines=True, errors="replace") as process:
-        for line in process.stdout:
-            output += line
-            found = re.search(sign, output, re.M | re.S)
-            if found:
-                os.kill(process.pid, signal.SIGKILL)  # Popen.kill() might wait for it.
-                break
-        _, status, usage = os.wait4(process.pid, 0)
-        process.returncode = os.waitstatus_to_exitcode(status)
-    seconds = usage.ru_utime + usage.ru_stime
-    if found:
-        return " ".join(found.group(1).split()), seconds
-    status = process.returncode
-    return (f"ends with status {status}" if status != 0 else None), seconds
-
-
-def commands_of(kind: str, faults: str) -> Iterator[Tuple[List[str], str]]:
-    """Each with the sign that it noticed something."""
-    broken_rule = r"^  (?!excused)([a-z-]+: .*?)$"
-    for name in KINDS[kind]:
-        program = str(OUT / name)
-        if kind == "campaign":
-            for script in sorted((ROOT / "tests/sim/found").glob("*.txt")):
-                yield [program, "--replay", str(script)], broken_rule
-            yield ([program, "--seeds", SEEDS, "--jobs", "1", "--no-coverage"],
-                   r"^seed \d+:\n  (.*?)$")
-        elif kind == "groups" and faults:
-            continue  # These are faults of servers.
-        elif kind in SLOW_KINDS and faults.endswith(".txt"):
-            yield [program, "--replay", str(ROOT / faults)], broken_rule
-        elif kind in SLOW_KINDS:
-            for band in SERVER_SEEDS:
-                yield ([program, f"--{kind}", "--jobs", "1", "--no-minimise", "--out", str(OUT),
-                        *(["--faults", faults] if faults else []), "--seeds", band],
-                       r"^(seed \d+:\n  .*?)$")
-        elif kind == "scenario":
-            yield [program, "--abort"], r"scenarios/(\w+\.txt:.*?)$"
-        else:
-            yield [program, "--abort"], r"^-{70,}\n(.*?)\n-{70,}$"
-
-
-def expect_pass_without_mutant(command: Sequence[str], sign: str, found: str) -> None:
-    if seed := re.match(r"seed (\d+):", found):
-        command = [*command[:-1], f"{seed[1]}-{seed[1]}"]
-    if ask(command, 0, sign)[0] is not None:
-        raise Problem(f"this fails without any mutant: {shlex.join(command)}")
-
-
-def judge(number: int, kinds: Sequence[str], faults: str = "") -> Verdict:
-    """Who notices the mutant of this number first. Zero is none."""
-    seconds = 0.0
-    for kind in kinds:
-        for command, sign in commands_of(kind, faults):
-            what, took = ask(command, number, sign)
-            seconds += took
-            if what is not None:
-                if kind in SLOW_KINDS:
-                    expect_pass_without_mutant(command, sign, what)
-                return Verdict(kind, seconds, what)
-    return Verdict(None, seconds, "")
-
-
 # --- Choosing and telling -----------------------------------------------------------------------
 
 def choose(mutants: Sequence[Mutant], words: Sequence[str], sample: int,
@@ -378,26 +278,29 @@ def tell(name: str, by: str, verdict: Verdict) -> None:
           flush=True)
 
 
+def kinds_for(mutant: Mutant, by: Sequence[str]) -> Sequence[str]:
+    return by or (["servers"] if mutant.name.startswith("servers-") else list(KINDS))
+
+
+def tests_for(number: int, mutant: Mutant, kinds: Sequence[str],
+              written: Sequence[Test]) -> List[Test]:
+    entering = [test for test in written if test.kind in kinds and number in test.reaches]
+    return [*likeliest_first(entering, f"{mutant.name} {mutant.rule}"),
+            *(test for kind in kinds for test in drawn_tests(kind, mutant.faults))]
+
+
 def run(mutants: Sequence[Mutant], sources: Sources, by: Sequence[str], jobs: int) -> int:
-    asked = [by or (["servers"] if mutant.name.startswith("servers-") else list(KINDS))
-             for mutant in mutants]
-    kinds = [kind for kind in KINDS if any(kind in some for some in asked)]
-    quick = [kind for kind in kinds if kind not in SLOW_KINDS]
+    kinds = [kind for kind in KINDS if any(kind in kinds_for(mutant, by) for mutant in mutants)]
     build(plant(mutants, sources), sorted({name for kind in kinds for name in KINDS[kind]}), jobs)
-    none = judge(0, quick)
-    tell("no mutant", none.kind or "-", none)
-    if none.kind:
-        raise Problem("the tests fail without any mutant")
+    written = survey(kinds, jobs)
     verdicts = []
     with ThreadPoolExecutor(jobs) as pool:
-        judged = pool.map(judge, range(1, len(mutants) + 1), asked,
-                          [mutant.faults for mutant in mutants])
-        for mutant, verdict in zip(mutants, judged):
-            verdicts.append(verdict)
-            tell(mutant.name, verdict.kind or "NOBODY", verdict)
-    if judge(0, quick).kind:
-        raise Problem("by now the tests fail without any mutant: the sources have changed "
-                      "meanwhile, and what was noticed may be that")
+        trials = [pool.submit(judge, number,
+                              tests_for(number, mutant, kinds_for(mutant, by), written))
+                  for number, mutant in enumerate(mutants, 1)]
+        for mutant, trial in zip(mutants, trials):
+            verdicts.append(trial.result())
+            tell(mutant.name, verdicts[-1].kind or "NOBODY", verdicts[-1])
 
     print(f"\n{len(verdicts)} mutants")
     for kind in [*kinds, None]:
