@@ -20,6 +20,9 @@ namespace clusterkit {
 // leaves the cluster.
 inline constexpr char kGuestOfKey[] = "guest-of";
 inline constexpr char kGuestLeavesKey[] = "guest-leaves";
+// In the metadata of a node, and of its guest, that hears a majority of the voters and cannot dial
+// them. Such a node answers pings, but can neither lead nor follow, so its copy does not count.
+inline constexpr char kCannotDialKey[] = "cannot-dial";
 
 // Empty: the node is no guest.
 inline std::optional<NodeId> HostOfGuest(const NodeDetails& details) {
@@ -30,6 +33,10 @@ inline std::optional<NodeId> HostOfGuest(const NodeDetails& details) {
 }
 
 inline bool IsGuest(const NodeView& node) { return HostOfGuest(node.details).has_value(); }
+
+inline bool CannotDial(const NodeView& node) {
+  return node.details.metadata.contains(kCannotDialKey);
+}
 
 // No state file keeps metadata, so after a restart only its addresses tell of a silent guest.
 inline bool MayBeGuestOf(const NodeView& node, const NodeView& host) {

@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "clusterkit/service/service.h"
+#include "model/guest.h"
+#include "node/bootstrap/seeding.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 
@@ -67,6 +69,17 @@ TEST_CASE("A node that comes later replicates where there are the fewest copies"
   CHECK(std::get<FollowPrimary>(f.Next(3)).primary == TestNode(2));
   f.founding.founders.clear();
   CHECK(std::get<FollowPrimary>(f.Next(3)).primary == TestNode(2));
+}
+
+TEST_CASE("A new node goes to the shard whose replica cannot dial") {
+  Fixture f;
+  f.Own(1, 0, 8000);
+  f.Own(2, 8001, 16383);
+  f.nodes.Replica(8, 1).Replica(9, 2);
+  f.nodes[9].details.metadata[kCannotDialKey] = "1";
+  f.founding.founders.clear();
+  CHECK(std::get<FollowPrimary>(f.Next(3)).primary == TestNode(2));
+  CHECK(NextSeedStep({}, *f.nodes.As(3)).tell.follows == TestNode(2));
 }
 
 TEST_CASE("A founder without its former state takes no slots that have an owner") {

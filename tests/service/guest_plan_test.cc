@@ -99,6 +99,15 @@ TEST_CASE("processes take turns from one node timeout on, and then the primary s
   }
 }
 
+TEST_CASE("a node that cannot dial is neither a copy nor a host") {
+  ThreeShards f;
+  f.nodes[11].details.metadata[kCannotDialKey] = "1";
+  CHECK(f.FirstActs(12) == 10);
+  CHECK(f.Hosts(3) == std::vector{1, 12, 2});
+  f.AddGuest(20, 1, 12);
+  CHECK_FALSE(f.Surplus(20, {1, 11, 20}));
+}
+
 TEST_CASE("two shards do not choose the same process") {
   ThreeShards f;
   f.nodes.Set(11, Health::kFail).Set(12, Health::kFail);

@@ -253,7 +253,7 @@ bool Controller::ChangeVoters(std::vector<Seat> voters, Proposal& proposal) {
   // of each sitting voter that has not failed.
   const auto enough = [&](auto counts) {
     const auto consents = [&](const Seat& voter) {
-      return counts(voter) || succession_.HasFailed(voter.node);
+      return counts(voter) || AbsenceOf(voter.node).failed;
     };
     const bool grows = voters.size() / 2 > proposal.voters().size() / 2;
     return majority(counts) && (!grows || std::ranges::all_of(proposal.voters(), consents));
@@ -304,19 +304,16 @@ bool Controller::MayVote(const Member& member) const {
 
 // A member that only this node misses may belong to the only majority that can serve. So a member
 // loses its seat by the verdict by which it loses its shards, once a relay has had time to object.
-bool Controller::HasFailed(const Member& member) {
-  return now_ - took_office_ >= relay_.Validity() && succession_.HasFailed(member.seat.node);
-}
-
-bool Controller::IsGone(const Member& member) {
-  return absences_.Gone(member.seat.node) && HasFailed(member);
-}
-
-// Whoever stops a node may stop the next one soon, so its vote does not wait for its return.
-bool Controller::HasStopped(const Member& member) const {
-  const Report* last = metadata_.ReportOf(member.seat.node);
-  return last != nullptr && last->departs && relay_.ReportOf(member.seat.node) == nullptr &&
-         table_.Find(member.seat.node)->health == Health::kFail;
+Controller::Absence Controller::AbsenceOf(const NodeId& node) {
+  if (!succession_.HasFailed(node)) return {};
+  const Report* last = metadata_.ReportOf(node);
+  // Whoever stops a node may stop the next one soon, so its seat waits for nothing.
+  const bool stopped = last != nullptr && last->departs;
+  if (!stopped && now_ - took_office_ < relay_.Validity()) return {};
+  return {.failed = true,
+          .stopped = stopped,
+          .lasting = absences_.Failed(node),
+          .gone = absences_.Gone(node)};
 }
 
 bool Controller::LacksSpare(const Proposal& proposal) const {
@@ -375,13 +372,14 @@ void Controller::ChooseVoters(Proposal& proposal) {
   const auto contend = [&](const Member& member) {
     if (!MayVote(member)) return;
     const bool votes = proposal.Votes(member.seat.node);
+    const Absence absence = AbsenceOf(member.seat.node);
     // One of only three voters stays until its successor has come.
-    const bool stopped = HasStopped(member);
-    if ((stopped || IsGone(member)) && (!votes || voters.size() > 3)) return;
+    if ((absence.stopped || absence.gone) && (!votes || voters.size() > 3)) return;
     // A worker that is gone will not return, so beside it a successor would be one more node that
-    // the majority needs. Nor must a failed worker's seat keep another voter from leaving.
+    // the majority needs. Nor must a seat that this node misses keep another voter from leaving:
+    // a majority without this node would end with that voter anyway.
     const bool blocks = one_departs && absences_.Failed(member.seat.node);
-    if (proposal.content().group && (IsGone(member) || (blocks && LacksSpare(proposal)))) return;
+    if (proposal.content().group && (absence.gone || (blocks && LacksSpare(proposal)))) return;
     const KnownNode* node = table_.Find(member.seat.node);
     const Report* report = Heard(member);
     using Standing = Contender::Standing;
@@ -389,8 +387,7 @@ void Controller::ChooseVoters(Proposal& proposal) {
     Standing standing =
         (votes ? report != nullptr : IsReady(member)) ? Standing::kReady : Standing::kAway;
     if (report != nullptr && report->departs && !votes) standing = Standing::kAway;
-    if (stopped || (absences_.Failed(member.seat.node) && HasFailed(member)))
-      standing = Standing::kFailed;
+    if (absence.stopped || absence.lasting) standing = Standing::kFailed;
     Contender& contender = contenders.emplace_back(Contender{member.seat, {}, standing});
     if (node == nullptr) return;
     contender.host = node->bus.host;
@@ -443,7 +440,7 @@ void Controller::Tidy(Proposal& proposal) {
   std::vector<NodeId> gone;
   for (size_t left = std::min(members.size(), kSlice); left > 0; --left) {
     const Member& member = members.At(next_tidied_++ % members.size());
-    if (IsGone(member)) gone.push_back(member.seat.node);
+    if (AbsenceOf(member.seat.node).gone) gone.push_back(member.seat.node);
     OpenIdleSet(member, proposal);
   }
   std::ranges::sort(gone);

@@ -43,6 +43,14 @@ class Controller : private Part {
   Instant NextProposal() const { return put_off_ ? rests_until_ : Instant::InfiniteFuture(); }
 
  private:
+  // Each other flag implies `failed`.
+  struct Absence {
+    bool failed = false;
+    bool stopped = false;  // The node had announced its departure.
+    bool lasting = false;  // See Absences::Failed().
+    bool gone = false;     // See Absences::Gone().
+  };
+
   // Null: the member has not spoken with its life in the metadata, or is not online.
   const Report* Heard(const Member& member) const;
   std::vector<const Report*> Requesting() const;
@@ -59,9 +67,8 @@ class Controller : private Part {
   bool IsReady(const Member& member) const;
   // A guest does not, because it fails together with its host.
   bool MayVote(const Member& member) const;
-  bool HasFailed(const Member& member);
-  bool IsGone(const Member& member);
-  bool HasStopped(const Member& member) const;
+  // The verdict by which a node loses its seat or its membership.
+  Absence AbsenceOf(const NodeId& node);
   bool LacksSpare(const Proposal& proposal) const;
   bool PassVoteOn(Proposal& proposal);
   void ChooseVoters(Proposal& proposal);

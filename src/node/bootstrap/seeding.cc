@@ -163,12 +163,17 @@ SeedDecision FoundCluster(const BootstrapState& state, const ClusterView& view) 
 
 // --- Following -----------------------------------------------------------------------------------
 
+bool NeedsRelief(const NodeView& node) {
+  // A guest only stands in until a new node comes.
+  return IsGuest(node) || CannotDial(node);
+}
+
 // The living copies of each shard with slots, in the order of ClusterView::slot_owners().
 class Copies {
  public:
   explicit Copies(const ClusterView& view) : view_(view), copies_(view.slot_owners().size()) {
     for (const auto& node : view.nodes()) {
-      if (IsGuest(*node)) continue;  // A new node is to relieve it.
+      if (NeedsRelief(*node)) continue;
       if (const auto shard = IndexOf(node->id); shard && IsLiving(*node)) Add(*shard, *node);
     }
   }

@@ -41,7 +41,8 @@ const NodeView* Neediest(const ClusterView& view) {
   std::map<NodeId, int> replicas;
   for (const auto& node : view.nodes()) {
     // A node that has lost its disk is still known by its former id.
-    if (node->primary && node->health == Health::kOnline && node->linked && !IsGuest(*node))
+    if (node->primary && node->health == Health::kOnline && node->linked && !IsGuest(*node) &&
+        !CannotDial(*node))
       ++replicas[*node->primary];
     if (!node->primary && IsGuest(*node)) --replicas[node->id];
   }

@@ -80,7 +80,8 @@ Options Guest::OwnOptions() const {
   options.replica_priority = kGuestPriority;
   auto& metadata = options.details.metadata;
   std::erase_if(metadata, [](const auto& pair) {
-    return pair.first != NodeDetails::kZone && pair.first != Service::kInitialData;
+    return pair.first != NodeDetails::kZone && pair.first != Service::kInitialData &&
+           pair.first != kCannotDialKey;
   });
   metadata[Service::kCopiesPort] = absl::StrCat(wiring_->copies_port);
   metadata[kGuestOfKey] = hosts->self().id.ToHex();

@@ -41,6 +41,7 @@ GuestPolicy GuestKeeper::Policy(const ClusterView& view) const {
 
 void GuestKeeper::Tick() {
   const std::shared_ptr<const ClusterView> view = context_.View();
+  WatchDials(*view);
   const RecordStatus* record = view->record();
   const GuestPolicy policy = Policy(*view);
   GuestPlan::Decision decision;
@@ -67,6 +68,25 @@ void GuestKeeper::Tick() {
   const std::optional<Departure>& departure = record->hosting->departure;
   if (departure == Departure::kStop) return;
   if (files_ == Files::kNeeded || (decision.host && !departure)) Open(decision.host);
+}
+
+void GuestKeeper::WatchDials(const ClusterView& view) {
+  if (view.record() == nullptr) return;
+  int heard = 0, dialled = 0;
+  for (const NodeId& id : view.voters()) {
+    const NodeView& voter = *view.Find(id);
+    if (voter.health != Health::kOnline) continue;
+    ++heard;
+    if (voter.linked) ++dialled;
+  }
+  if (heard < view.Quorum() || dialled >= view.Quorum()) could_dial_at_ = context_.Now();
+  Node& node = context_.node();
+  const bool cannot = context_.Now() - could_dial_at_ >= node.options().node_timeout;
+  if (cannot == node.options().details.metadata.contains(kCannotDialKey)) return;
+  Options options = node.options();
+  options.details.metadata.erase(kCannotDialKey);
+  if (cannot) options.details.metadata[kCannotDialKey] = absl::StrCat(1);
+  if (const absl::Status set = node.Reconfigure(options); !set.ok()) context_.Say(set);
 }
 
 void GuestKeeper::Explain(int copies, const GuestPolicy& policy) {

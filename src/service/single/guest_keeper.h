@@ -33,6 +33,8 @@ class GuestKeeper {
 
  private:
   GuestPolicy Policy(const ClusterView& view) const;
+  // Keeps kCannotDialKey up to date.
+  void WatchDials(const ClusterView& view);
   void Explain(int copies, const GuestPolicy& policy);
   void Open(const std::optional<ShardId>& shard);
   absl::Status Start(std::unique_ptr<StateMachine> opened, const std::optional<ShardId>& shard);
@@ -54,6 +56,7 @@ class GuestKeeper {
   bool listed_ = false;     // The view has a guest at this address, perhaps one of a lost disk.
   uint64_t listed_in_ = 0;  // The version of that view.
   bool busy_ = false;       // With Open() or Erase().
+  Instant could_dial_at_ = context_.Now();
   Instant not_before_ = Instant::InfinitePast();
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -18,8 +18,10 @@ namespace {
 // A guest opens its store and joins within this time.
 constexpr absl::Duration kShortestTurn = absl::Seconds(3);
 
+bool CanFollow(const NodeView& node) { return node.health == Health::kOnline && !CannotDial(node); }
+
 bool HoldsLastingCopy(const NodeView& node) {
-  return node.health == Health::kOnline && !node.details.metadata.contains(kGuestLeavesKey);
+  return CanFollow(node) && !node.details.metadata.contains(kGuestLeavesKey);
 }
 
 bool ShareZone(const NodeView& a, const NodeView& b) {
@@ -45,7 +47,7 @@ std::vector<NodeId> RankHosts(const ClusterView& view, const ShardId& shard) {
   }
   std::vector<std::tuple<int64_t, int64_t, bool, ShardId, bool, NodeId>> ranks;
   for (const auto& node : view.nodes()) {
-    if (node->health != Health::kOnline || node->shard == shard || IsGuest(*node) ||
+    if (!CanFollow(*node) || node->shard == shard || IsGuest(*node) ||
         node->voting == Voting::kWitness || SeeksPlace(*node) || taken.contains(node->id)) {
       continue;
     }
