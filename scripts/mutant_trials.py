@@ -13,9 +13,10 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parent.parent
 OUT = ROOT / "build/mutants"
 SIMULATOR = "clusterkit-sim"
+SCENARIOS = "scenario_test"
 KINDS = {
     "unit": ["node_test", "service_unit_test", "unit_test"],
-    "scenario": ["scenario_test", "service_sim_test", "deployment_test", "sim_test"],
+    "scenario": [SCENARIOS, "service_sim_test", "deployment_test", "sim_test"],
     "script": [SIMULATOR],
     "campaign": [SIMULATOR],
     "servers": [SIMULATOR],
@@ -100,7 +101,11 @@ def written_tests(kind: str) -> Iterator[Test]:
     if kind == "script":
         for folder in ("found", "groups", "record", "servers"):
             yield from map(replay, sorted((ROOT / "tests/sim" / folder).glob("*.txt")))
-    for program in (str(OUT / name) for name in KINDS[kind] if name != SIMULATOR):
+    if kind == "scenario":
+        for file in sorted((ROOT / "tests/scenarios").glob("[a-z]*.txt")):
+            yield Test(kind, file.stem,
+                       ["env", f"CLUSTERKIT_SCENARIO={file.name}", str(OUT / SCENARIOS)])
+    for program in (str(OUT / name) for name in KINDS[kind] if name not in (SIMULATOR, SCENARIOS)):
         # Catch2 ends with the number of the cases as its status.
         listed = subprocess.run([program, "--list-test-names-only"], capture_output=True,
                                 text=True, check=False).stdout.splitlines()

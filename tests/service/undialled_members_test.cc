@@ -1,4 +1,4 @@
-// A member that the controller cannot dial counts, and the controller keeps its office.
+// A member behind one broken link counts, and the controller keeps its office.
 
 #include <algorithm>
 #include <memory>
@@ -87,7 +87,8 @@ TEST_CASE("a replica that only the controller suspects, and cannot dial, succeed
 }
 
 TEST_CASE("a voter that only the controller misses keeps its seat, until the others miss it too") {
-  Deployed::Setup setup{.nodes = 4, .zones = 0};
+  // One of three voters would get a successor first, and one of five would go at once.
+  Deployed::Setup setup{.nodes = GENERATE(4, 6), .zones = 0};
   setup.service.placement = {.shards = 8};
   setup.node.retire_after = absl::Seconds(4);
   Deployed nodes(setup);
@@ -108,6 +109,58 @@ TEST_CASE("a voter that only the controller misses keeps its seat, until the oth
   CHECK(nodes.View(controller)->Find(missed)->health == (crashes ? Health::kFail : Health::kPfail));
   nodes.cluster.Crash(voter);
   CHECK(nodes.Within(absl::Seconds(5), is_unseated));
+}
+
+TEST_CASE("without gossip a retraction shows the controller that a failed founder has answered") {
+  Deployed::Setup setup{.nodes = 6, .zones = 0, .founder_copies = 3};
+  setup.node.max_mesh_nodes = 2;
+  Deployed nodes(setup);
+  REQUIRE(nodes.Settle() == kFine);
+  const NodeId first = nodes.View("n0")->record()->controller.value_or(NodeId());
+  const std::vector<NodeId> voters = nodes.View("n0")->voters();
+  const NodeId missed = voters[voters[0] == first ? 1 : 0];
+  const Name controller = nodes.MachineOf(first), voter = nodes.MachineOf(missed);
+  const auto health = [&] { return nodes.View(controller)->Find(missed)->health; };
+  nodes.cluster.Crash(voter);
+  REQUIRE(nodes.Within(absl::Seconds(3), [&] { return health() == Health::kFail; }));
+  nodes.cluster.SetFaults(controller, voter, {.cut = true});
+  nodes.cluster.SetFaults(voter, controller, {.cut = true});
+  nodes.Restart(voter);
+  CHECK(nodes.Within(absl::Seconds(5), [&] { return health() == Health::kPfail; }));
+}
+
+TEST_CASE("a handover to a silent replica that lacks a fast write ends soon") {
+  Deployed::Setup setup{.zones = 0};
+  setup.node.node_timeout = absl::Seconds(15);
+  setup.node.quick_detection = true;
+  Deployed nodes(setup);
+  nodes.cluster.Advance(absl::Seconds(15));
+  REQUIRE(nodes.Settle() == kFine);
+  nodes.asks = false;
+  const Name controller =
+      nodes.MachineOf(nodes.View("n0")->record()->controller.value_or(NodeId()));
+  std::vector<Name> others = nodes.Running();
+  std::erase(others, controller);
+  const Name &primary = others[0], &heir = others[1];
+  const auto write_all = [&](Safety safety) {
+    const auto open = std::make_shared<int>(0);
+    for (const placement::Shard& shard : nodes.service(primary).shards()) {
+      if (shard.primary != nodes.cluster.IdOf(primary)) continue;
+      ++*open;
+      nodes.service(primary).Write(shard.slots.Ranges().front().first, kCount, safety,
+                                   [open](const Outcome&) { --*open; });
+    }
+    REQUIRE(nodes.service(primary).status().leads);
+    return nodes.Within(absl::Milliseconds(1500), [&] { return *open == 0; });
+  };
+  nodes.service(controller).YieldPrimaries(true);
+  nodes.cluster.Advance(absl::Seconds(2));
+  nodes.cluster.SetFaults(primary, heir, {.cut = true});
+  nodes.cluster.SetFaults(heir, primary, {.cut = true});
+  REQUIRE(write_all(Safety::kFast));
+  nodes.service(primary).YieldPrimaries(true);
+  nodes.cluster.Advance(absl::Milliseconds(300));
+  CHECK(write_all(Safety::kSafe));
 }
 
 }  // namespace

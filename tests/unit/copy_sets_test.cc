@@ -21,7 +21,7 @@ struct Fixture {
   ReplicationStatus replication;
   CopySet accepted;
   Epoch voted;
-  bool leads = true;
+  bool leads = true, drops_early = false;
   std::optional<NodeId> leaving;
   absl::Duration now;
 
@@ -39,7 +39,8 @@ struct Fixture {
     now += later;
     return sets.Advance(*nodes.As(1),
                         {voters, replication, voted, accepted,
-                         [this](const NodeId& id) { return id == leaving; }, leads, At(now)});
+                         [this](const NodeId& id) { return id == leaving; }, leads, At(now),
+                         drops_early});
   }
   // A replica has everything up to there.
   void Confirm(uint8_t replica, uint64_t offset, Epoch term = {5}) {
@@ -93,6 +94,18 @@ TEST_CASE("an operator's word for an incomplete copy shows before there are enou
   f.sets.OnElected(Epoch{5}, {.any = true, .tainted = true});
   f.Advance();
   CHECK(f.sets.copies()->agreed.tainted);
+}
+
+TEST_CASE("writes wait for a hosted copy that has missed the first set once it has come as far") {
+  Fixture f;
+  f.drops_early = true;
+  f.Begin();
+  f.Confirm(9, 99);
+  f.Advance();
+  CHECK(f.sets.copies()->must_have == Fixture::Copies({8}));
+  f.Confirm(9, 100);
+  f.Advance();
+  CHECK(f.sets.copies()->must_have == Fixture::Copies({8, 9}));
 }
 
 TEST_CASE("a replica that wants to go is left out, if enough copies remain") {

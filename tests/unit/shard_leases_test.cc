@@ -76,6 +76,29 @@ TEST_CASE("the heir of a winner is elected when support for the primary before i
   CHECK(voter.Ask(9, 8, 11) == VoteRefusal::kNone);
 }
 
+TEST_CASE("a new primary gets no lease while support for the old one lasts") {
+  Supporter voter;
+  voter.Support(1);
+  voter.Silence(1);
+  voter.Silence(8);
+  const auto withholds = [&] {
+    Header winner = voter.ClaimOf(8, ViewBuilder::SlotsOf(1), kWon);
+    winner.role = Role::kPrimary;
+    winner.primary.reset();
+    winner.voting = Voting::kAlways;
+    Heartbeat ping;
+    ping.kind = Heartbeat::Kind::kPing;
+    voter.Hear(winner, ping);
+    auto told = voter.ToldTo<Heartbeat>(8);
+    std::erase_if(told, [](const auto& one) { return one.body.kind != Heartbeat::Kind::kPong; });
+    REQUIRE_FALSE(told.empty());
+    return told.back().body.withholds_lease;
+  };
+  CHECK(withholds());
+  voter.Advance(voter.core().options().node_timeout * 2);
+  CHECK_FALSE(withholds());
+}
+
 TEST_CASE("support for the primary of another shard is no reason to refuse") {
   HeirStands voter;
   voter.Support(3);
