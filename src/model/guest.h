@@ -20,8 +20,8 @@ namespace clusterkit {
 // leaves the cluster.
 inline constexpr char kGuestOfKey[] = "guest-of";
 inline constexpr char kGuestLeavesKey[] = "guest-leaves";
-// In the metadata of a node, and of its guest, that hears a majority of the voters and cannot dial
-// them. Such a node answers pings, but can neither lead nor follow, so its copy does not count.
+// In the metadata of a node, and of its guest, that has no links of its own to a majority of the
+// voters. Such a node may answer pings, but can neither lead nor follow, so it is no copy.
 inline constexpr char kCannotDialKey[] = "cannot-dial";
 
 // Empty: the node is no guest.

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "model/guest.h"
 #include "service/deployed.h"
 
 namespace clusterkit::deployment_test {
@@ -129,6 +130,28 @@ TEST_CASE("without gossip a retraction shows the controller that a failed founde
   CHECK(nodes.Within(absl::Seconds(5), [&] { return health() == Health::kPfail; }));
 }
 
+TEST_CASE("a guest stands in for a founder for as long as the founder cannot dial") {
+  Deployed nodes({.nodes = 4, .zones = 0, .founder_copies = 2});
+  REQUIRE(nodes.Settle() == kFine);
+  const auto is_marked = [&] {
+    return CannotDial(*nodes.View("n0")->Find(nodes.cluster.IdOf("n3")));
+  };
+  const bool refused = GENERATE(false, true);
+  for (const char* other : {"n0", "n1", "n2"}) {
+    sim::LinkFaults faults;
+    (refused ? faults.refused : faults.blocked) = true;
+    nodes.cluster.SetFaults("n3", other, faults);
+    nodes.cluster.ResetLinks("n3", other);
+  }
+  CHECK_FALSE(nodes.Within(Options::Loopback().node_timeout / 2, is_marked));
+  CHECK(nodes.Within(absl::Seconds(10), [&] { return is_marked() && nodes.GuestsBegun() == 1; }));
+  nodes.cluster.Advance(absl::Seconds(3));
+  CHECK(nodes.View("n0")->node_count() == 5);
+  nodes.cluster.Heal();
+  CHECK(nodes.Within(absl::Seconds(20), [&] { return nodes.View("n0")->node_count() == 4; }));
+  CHECK_FALSE(is_marked());
+}
+
 TEST_CASE("a handover to a silent replica that lacks a fast write ends soon") {
   Deployed::Setup setup{.zones = 0};
   setup.node.node_timeout = absl::Seconds(15);
@@ -147,8 +170,9 @@ TEST_CASE("a handover to a silent replica that lacks a fast write ends soon") {
     for (const placement::Shard& shard : nodes.service(primary).shards()) {
       if (shard.primary != nodes.cluster.IdOf(primary)) continue;
       ++*open;
-      nodes.service(primary).Write(shard.slots.Ranges().front().first, kCount, safety,
-                                   [open](const Outcome&) { --*open; });
+      nodes.service(primary).Write(
+          shard.slots.Ranges().front().first, kCount, safety,
+          [open](const Outcome& told) { *open -= told.kind == Outcome::Kind::kDone ? 1 : 0; });
     }
     REQUIRE(nodes.service(primary).status().leads);
     return nodes.Within(absl::Milliseconds(1500), [&] { return *open == 0; });

@@ -71,15 +71,9 @@ void GuestKeeper::Tick() {
 }
 
 void GuestKeeper::WatchDials(const ClusterView& view) {
-  if (view.record() == nullptr) return;
-  int heard = 0, dialled = 0;
-  for (const NodeId& id : view.voters()) {
-    const NodeView& voter = *view.Find(id);
-    if (voter.health != Health::kOnline) continue;
-    ++heard;
-    if (voter.linked) ++dialled;
-  }
-  if (heard < view.Quorum() || dialled >= view.Quorum()) could_dial_at_ = context_.Now();
+  const auto dialled = [&](const NodeId& voter) { return view.Find(voter)->linked; };
+  if (view.record() == nullptr || std::ranges::count_if(view.voters(), dialled) >= view.Quorum())
+    could_dial_at_ = context_.Now();
   Node& node = context_.node();
   const bool cannot = context_.Now() - could_dial_at_ >= node.options().node_timeout;
   if (cannot == node.options().details.metadata.contains(kCannotDialKey)) return;
