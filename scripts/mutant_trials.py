@@ -5,6 +5,7 @@ import re
 import shlex
 import signal
 import subprocess
+import threading
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -25,6 +26,7 @@ KINDS = {
 # A test that takes all memory, or so many times as long as usual, has noticed something, too.
 LIMIT_BYTES = 4 << 30
 LIMIT_FACTOR = 10
+LIMIT_WALL_SECONDS = 1800
 
 # Precedes each source with mutants. A program without a mutant names the mutants that it passes by.
 SWITCH = """#include <atomic>
@@ -71,11 +73,15 @@ def ask(test: Test, number: int) -> tuple[Verdict, str]:
     with subprocess.Popen([*limits, *test.command], stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, errors="replace",
                           env={**os.environ, "CLUSTERKIT_MUTANT": str(number)}) as process:
+        deadlock = threading.Timer(LIMIT_WALL_SECONDS, os.kill, (process.pid, signal.SIGKILL))
+        deadlock.daemon = True
+        deadlock.start()
         for line in process.stdout or ():
             output += line
             if not test.name and (seed := re.search(r"^(seed \d+:)\n ( .*)", output, re.M)):
                 os.kill(process.pid, signal.SIGKILL)  # Popen.kill() might reap the process.
                 break
+        deadlock.cancel()
         _, status, usage = os.wait4(process.pid, 0)
         process.returncode = os.waitstatus_to_exitcode(status)
     what = "".join(seed.groups()) if seed else test.name or f"seeds {test.command[-1]}"
@@ -145,13 +151,14 @@ def likeliest_first(tests: Iterable[Test], rule: str) -> list[Test]:
 
 
 def judge(number: int, tests: Iterable[Test]) -> Verdict:
-    """The first test that fails with the mutant of this number, and passes without."""
+    """The first test that fails twice with the mutant of this number, and passes without."""
     seconds = 0.0
     for test in tests:
         verdict, _ = ask(test, number)
         seconds += verdict.seconds
-        if verdict.kind:
-            seed = re.match(r"seed (\d+):", verdict.what)
-            measured(test._replace(command=[*test.command[:-1], seed[1]]) if seed else test)
+        if seed := re.match(r"seed (\d+):", verdict.what):
+            test = test._replace(command=[*test.command[:-1], seed[1]])
+        if verdict.kind and ask(test, number)[0].kind:
+            measured(test)
             return verdict._replace(seconds=seconds)
     return Verdict(None, seconds, "")
