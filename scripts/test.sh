@@ -6,7 +6,7 @@
 #   scripts/test.sh --ci       what the last run left out: label ci, and what was skipped
 #   scripts/test.sh --asan     instead the build with AddressSanitizer and UBSan
 #   scripts/test.sh --asan-library
-#                              the same for the contract tests and the fuzz corpora alone
+#                              the same by clang, for the contract tests and the fuzz corpora alone
 #   scripts/test.sh --tsan     instead that with ThreadSanitizer, for the tests that use threads
 #   scripts/test.sh --skipped  of the release build only what was skipped the last time
 #   scripts/test.sh -L unit    only tests whose label matches (unit contract scenario sim examples
@@ -77,7 +77,9 @@ run_tests() {  # run_tests <preset>
 }
 
 say "dependencies"
-scripts/install_deps.sh
+more=()
+if [[ ${presets[*]} == *asan-library* ]]; then more=(--all); fi
+scripts/install_deps.sh "${more[@]}"
 
 for preset in "${presets[@]}"; do
   say "$preset: build"
