@@ -87,46 +87,54 @@ TEST_CASE("a replica that only the controller suspects, and cannot dial, succeed
   }));
 }
 
+// The controller, and another voter that the controller is to miss.
+struct MissedVoter : Deployed {
+  explicit MissedVoter(const Setup& setup) : Deployed(setup) {
+    REQUIRE(Settle() == kFine);
+    const NodeId first = View("n0")->record()->controller.value_or(NodeId());
+    const std::vector<NodeId> voters = View("n0")->voters();
+    missed = voters[voters[0] == first ? 1 : 0];
+    controller = MachineOf(first);
+    voter = MachineOf(missed);
+  }
+  void CutLink() {
+    cluster.SetFaults(controller, voter, {.cut = true});
+    cluster.SetFaults(voter, controller, {.cut = true});
+  }
+
+  NodeId missed;
+  Name controller, voter;
+};
+
 TEST_CASE("a voter that only the controller misses keeps its seat, until the others miss it too") {
   // One of three voters would get a successor first, and one of five would go at once.
   Deployed::Setup setup{.nodes = GENERATE(4, 6), .zones = 0};
   setup.service.placement = {.shards = 8};
   setup.node.retire_after = absl::Seconds(4);
-  Deployed nodes(setup);
-  REQUIRE(nodes.Settle() == kFine);
-  const NodeId first = nodes.View("n0")->record()->controller.value_or(NodeId());
-  const std::vector<NodeId> voters = nodes.View("n0")->voters();
-  const NodeId missed = voters[voters[0] == first ? 1 : 0];
-  const Name controller = nodes.MachineOf(first), voter = nodes.MachineOf(missed);
+  MissedVoter nodes(setup);
   // After a crash the voter stays FAIL at the controller, and otherwise it becomes PFAIL.
   const bool crashes = GENERATE(false, true);
-  if (crashes) nodes.cluster.Crash(voter);
+  if (crashes) nodes.cluster.Crash(nodes.voter);
   nodes.cluster.Advance(absl::Milliseconds(200));
-  nodes.cluster.SetFaults(controller, voter, {.cut = true});
-  nodes.cluster.SetFaults(voter, controller, {.cut = true});
-  if (crashes) nodes.Restart(voter);
-  const auto is_unseated = [&] { return !nodes.View(controller)->IsVoter(missed); };
+  nodes.CutLink();
+  if (crashes) nodes.Restart(nodes.voter);
+  const auto is_unseated = [&] { return !nodes.View(nodes.controller)->IsVoter(nodes.missed); };
   CHECK_FALSE(nodes.Within(absl::Seconds(8), is_unseated));
-  CHECK(nodes.View(controller)->Find(missed)->health == (crashes ? Health::kFail : Health::kPfail));
-  nodes.cluster.Crash(voter);
+  CHECK(nodes.View(nodes.controller)->Find(nodes.missed)->health ==
+        (crashes ? Health::kFail : Health::kPfail));
+  nodes.cluster.Crash(nodes.voter);
   CHECK(nodes.Within(absl::Seconds(5), is_unseated));
 }
 
 TEST_CASE("without gossip a retraction shows the controller that a failed founder has answered") {
   Deployed::Setup setup{.nodes = 6, .zones = 0, .founder_copies = 3};
   setup.node.max_mesh_nodes = 2;
-  Deployed nodes(setup);
-  REQUIRE(nodes.Settle() == kFine);
-  const NodeId first = nodes.View("n0")->record()->controller.value_or(NodeId());
-  const std::vector<NodeId> voters = nodes.View("n0")->voters();
-  const NodeId missed = voters[voters[0] == first ? 1 : 0];
-  const Name controller = nodes.MachineOf(first), voter = nodes.MachineOf(missed);
-  const auto health = [&] { return nodes.View(controller)->Find(missed)->health; };
-  nodes.cluster.Crash(voter);
+  MissedVoter nodes(setup);
+  const auto health = [&] { return nodes.View(nodes.controller)->Find(nodes.missed)->health; };
+  nodes.cluster.Crash(nodes.voter);
   REQUIRE(nodes.Within(absl::Seconds(3), [&] { return health() == Health::kFail; }));
-  nodes.cluster.SetFaults(controller, voter, {.cut = true});
-  nodes.cluster.SetFaults(voter, controller, {.cut = true});
-  nodes.Restart(voter);
+  nodes.CutLink();
+  nodes.Restart(nodes.voter);
   CHECK(nodes.Within(absl::Seconds(5), [&] { return health() == Health::kPfail; }));
 }
 
