@@ -309,11 +309,12 @@ Controller::Absence Controller::AbsenceOf(const NodeId& node) {
   const Report* last = metadata_.ReportOf(node);
   // Whoever stops a node may stop the next one soon, so its seat waits for nothing.
   const bool stopped = last != nullptr && last->departs;
-  if (!stopped && now_ - took_office_ < relay_.Validity()) return {};
+  const bool waited = now_ - took_office_ >= relay_.Validity();
+  if (!stopped && !waited) return {};
   return {.failed = true,
           .stopped = stopped,
           .lasting = absences_.Failed(node),
-          .gone = absences_.Gone(node)};
+          .gone = waited && absences_.Gone(node)};
 }
 
 bool Controller::LacksSpare(const Proposal& proposal) const {
