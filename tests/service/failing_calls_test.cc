@@ -305,6 +305,32 @@ TEST_CASE("a slot that a request waits for gets most wake-ups, but not all") {
   CHECK(nodes.calls.size() > before + 20);
 }
 
+TEST_CASE("slots are woken although more writes wait than the leader has room for") {
+  MoodyNodes nodes([](auto& setup) { setup.service.placement.shards = 1; });
+  nodes.cluster.SetDefaultFaults({.latency = Milliseconds(10)});
+  std::map<SlotId, int> wakes;
+  Moody::on_wake = [&](SlotId slot) { ++wakes[slot]; };
+  constexpr SlotId kUnasked{9};
+  nodes.Send(true, "timers 100");
+  nodes.Send(true, "timers 100", kUnasked);
+  std::vector<std::shared_ptr<std::optional<Outcome>>> writes(300);
+  int written = 0;
+  const auto overload = [&] {
+    for (auto& write : writes) {
+      if (write != nullptr && !write->has_value()) continue;
+      written += write != nullptr && (*write)->kind == Outcome::Kind::kDone ? 1 : 0;
+      write = nodes.Send(true, std::string(64 << 10, 'x'), kOtherSlot);
+    }
+  };
+  overload();
+  const auto read = nodes.Send(false, "");
+  CHECK(nodes.cluster.AdvanceUntil(
+      [&] { return overload(), read->has_value() && wakes[kUnasked] == 3 * 100; }, Seconds(1)));
+  CHECK(read->value_or(Outcome()).text == "0");
+  CHECK(written > std::ssize(writes));
+  Moody::on_wake = nullptr;
+}
+
 TEST_CASE("a slot is woken until nothing is due, and only its own requests wait for that") {
   MoodyNodes nodes([](auto& setup) { setup.service.max_log_bytes = 3000000; });
   const uint64_t version = nodes.RecordVersion();

@@ -123,16 +123,17 @@ void Leader::Work(const ShardAssignment& assigned, const Turn& turn) {
   if (!wakes_.MayGoOn(commit_index_)) return;
   const Instant began = context_.Now();
   const uint64_t time = clock_.Time(assigned, began);
+  int woken = 0;
   for (Turn::Steps steps(turn); wakes_.has_queued();) {
     const auto [slot, requested] = wakes_.Next();
     // A slot that has left is asked, too, and has no more time once its data is dropped.
-    const bool wakes = wakes_.IsDue(slot, time) && Serves(slot, assigned) && TakesWrites(slot);
+    const bool wakes = wakes_.IsDue(slot, time) && Serves(slot, assigned) && !feed_.Holds(slot);
     if (wakes) {
       Wake(slot, time, assigned);
       wakes_.OnWokenFromQueue();
       if (wakes_.IsDue(slot, time)) requested ? wakes_.QueueForRequest(slot) : wakes_.Queue(slot);
     }
-    if (steps.Over() || (wakes && !HasRoom())) return;
+    if (steps.Over() || (wakes && ++woken >= WakeUps::kWithoutRoom && !HasRoom())) return;
     if (wakes && !wakes_.has_requested() && context_.Now() - began >= WakeUps::kTimePerCommit)
       return;
   }
@@ -142,7 +143,8 @@ std::optional<uint64_t> Leader::awaited() const {
   if (rounds_.held_up > commit_index_) return rounds_.held_up;
   if (!HasRoom() && window_.oldest() > commit_index_) return window_.oldest();
   if (wakes_.last_entry() > commit_index_) return wakes_.last_entry();
-  return moves_.awaited() > 0 ? moves_.awaited() : load_.awaited();
+  // The moves rest during a handover, and do not hear of commits.
+  return moves_.awaited() > commit_index_ ? moves_.awaited() : load_.awaited();
 }
 
 void Leader::SendRecords() {

@@ -20,6 +20,9 @@ class WakeUps {
   // Each copy repeats a wake-up, and each request waits for the commit of those before it. So
   // slots for which no request waits are woken only this long for each commit.
   static constexpr absl::Duration kTimePerCommit = absl::Microseconds(500);
+  // Under overload the waiting writes take all room that a commit makes. So this many queued
+  // wake-ups, which carry no data, go into each commit without room.
+  static constexpr int kWithoutRoom = 16;
 
   // Both outlive this.
   WakeUps(ShardCopy& copy, LeaderNotices& notices) : copy_(copy), notices_(notices) {}

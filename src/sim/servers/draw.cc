@@ -254,8 +254,8 @@ std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bo
 
 void Drawing::Aim(absl::Duration at, const std::string& moment, bool ends) {
   const ServerKind& kind =
-      KindNamed(OneOf({"crash", "power-cut", "reboot", "pause", "pause", "partition", "cut-link",
-                       "cut-link", group_ ? "slow-disk" : "hung-disk"}));
+      KindNamed(OneOf({"crash", "power-cut", "reboot", "pause", group_ ? "pause" : "stop",
+                       "partition", "cut-link", "cut-link", group_ ? "slow-disk" : "hung-disk"}));
   const absl::Duration delay =
       rng_.Between({}, OneOf({Milliseconds(1), Milliseconds(20), Milliseconds(200)}));
   Add(at, StrCat("on ", moment, " ", TimeText(delay), " ",
