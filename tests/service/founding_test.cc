@@ -154,6 +154,35 @@ TEST_CASE("A founding spares each node but a founder whose address has no other 
   }
 }
 
+TEST_CASE("A founder forgets its former id amid the founding, unless a node may have its data") {
+  Fixture f;
+  f.nodes.Replica(7, 1);
+  f.nodes[7].primary.reset();
+  f.nodes[7].role = Role::kPrimary;
+  f.nodes[7].bus = f.nodes[1].bus;
+  f.nodes[7].health = Health::kFail;
+  f.nodes[7].linked = false;
+  for (uint8_t n = 1; n <= 6; ++n)
+    f.nodes[n].details.metadata[Service::kFounder] = std::to_string(n - 1) + "/6";
+  const auto former = [&] { return FormerSelf(f.founding, *f.nodes.As(1)); };
+  CHECK(former() == TestNode(7));
+  SECTION("a node replicates the former id") { f.nodes[6].primary = TestNode(7); }
+  SECTION("a node is away") { f.nodes[6].linked = false; }
+  SECTION("all other founders have their places") {
+    f.Own(2, 0, 9);
+    for (uint8_t n = 3; n <= 6; ++n) f.nodes[n].primary = TestNode(2);
+  }
+  CHECK(former() == std::nullopt);
+}
+
+TEST_CASE("Before the record, no node chooses a shard while a primary is away") {
+  Fixture f;
+  f.Own(1, 0, 8000);
+  f.Own(2, 8001, 16383);
+  f.nodes[GENERATE(1, 2)].linked = false;
+  CHECK(std::holds_alternative<WaitForOthers>(f.Next(4)));
+}
+
 TEST_CASE("A node that has its place keeps it") {
   Fixture f;
   f.Own(1, 0, 0);

@@ -52,6 +52,16 @@ const NodeView* Neediest(const ClusterView& view) {
   });
 }
 
+// Before the record, a primary that is away may have lost its disk, and its shard may have to begin
+// anew. Its replica would wait for ever, and with all founders placed no shard begins.
+FoundingStep FollowNeediest(const ClusterView& view) {
+  const std::vector<const NodeView*>& owners = view.slot_owners();
+  const auto away = std::ranges::find(owners, false, &NodeView::linked);
+  if (view.record() != nullptr || away == owners.end()) return FollowPrimary{Neediest(view)->id};
+  return WaitForOthers{absl::StrCat("this node waits for the primary whose bus is at ",
+                                    Describe((*away)->bus), ": start that node")};
+}
+
 // The founders that a node knows so far.
 struct Roll {
   std::vector<const NodeView*> founders;  // In their order, if they are complete.
@@ -126,6 +136,17 @@ Roll CallRoll(const std::vector<Endpoint>& list, const Endpoint& self, const Clu
   return roll;
 }
 
+// Whether the founding is unfinished, and no node has a copy of what `lost` may have owned.
+bool LeftNoCopy(const ClusterView& view, const NodeId& lost) {
+  bool unfinished = false;
+  for (const auto& node : view.nodes()) {
+    if (node->id == lost || node->id == view.self().id) continue;
+    if (!HasSpoken(*node) || node->primary == lost) return false;
+    unfinished = unfinished || (TagOf(*node) && !node->primary && node->slot_count == 0);
+  }
+  return unfinished;
+}
+
 size_t CountNodes(const ClusterView& view, const ShardId& shard) {
   const auto in_shard = [&](const auto& node) { return node->shard == shard && !IsGuest(*node); };
   return static_cast<size_t>(std::count_if(view.nodes().begin(), view.nodes().end(), in_shard));
@@ -167,13 +188,14 @@ void NoteMissingFounders(const Founding& founding, const ClusterView& view,
 
 std::optional<NodeId> FormerSelf(const Founding& founding, const ClusterView& view) {
   if (view.record() != nullptr || !TagOf(view.self())) return std::nullopt;
-  // Gossip tells no slots, so those that have no owner here may be the former self's.
-  if (view.slots().AssignedCount() < kSlotCount) return std::nullopt;
   // Founders that have only swapped their addresses are no more than the list has.
   const std::vector<Endpoint>& list = founding.founders;
   if (CallRoll(list, view.self().bus, view).founders.size() <= list.size()) return std::nullopt;
+  // Gossip tells no slots, so those that have no owner here may be the former self's.
+  const bool covered = view.slots().AssignedCount() == kSlotCount;
   for (const auto& node : view.nodes()) {
-    if (node->bus == view.self().bus && node->health == Health::kFail && node->slot_count == 0)
+    if (node->bus == view.self().bus && node->health == Health::kFail && node->slot_count == 0 &&
+        (covered || LeftNoCopy(view, node->id)))
       return node->id;
   }
   return std::nullopt;
@@ -208,13 +230,13 @@ FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
   }
   const bool covered = view.slots().AssignedCount() == kSlotCount;
   if (!FounderTag(founding, self)) {
-    if (covered) return FollowPrimary{Neediest(view)->id};
+    if (covered) return FollowNeediest(view);
     return WaitForOthers{
         "this node is no founder, and waits until the founders have shared out the slots: if it "
         "is meant to be one, list its own address among them"};
   }
   if (!roll.complete) {
-    if (covered && !founding.patient) return FollowPrimary{Neediest(view)->id};
+    if (covered && !founding.patient) return FollowNeediest(view);
     if (!roll.strangers.empty()) return MeetNodes{roll.strangers, roll.trouble};
     return WaitForOthers{roll.trouble};
   }
@@ -235,7 +257,7 @@ FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
     if (has_room || !covered) return FollowPrimary{primary->id};
   }
   // If the slots all have owners, this cluster is older than the node.
-  if (covered) return FollowPrimary{Neediest(view)->id};
+  if (covered) return FollowNeediest(view);
   return WaitForOthers();
 }
 

@@ -48,8 +48,8 @@ std::vector<Endpoint> FoundersToMeetAgain(const Founding& founding, const Cluste
 void NoteMissingFounders(const Founding& founding, const ClusterView& view,
                          std::set<Endpoint>& missing);
 
-// The id that this founder had before it lost its disk, if the cluster still waits for that id to
-// begin its record. Once there is a record, the controller removes failed members.
+// The id that this founder had before it lost its disk, if the founding or the first record waits
+// for that id. Once there is a record, the controller removes failed members.
 std::optional<NodeId> FormerSelf(const Founding& founding, const ClusterView& view);
 
 // Refuses the removal of a founder that the others wait for. `founders`: buses, if there is a list.
