@@ -20,6 +20,8 @@ from pathlib import Path
 from linting.tools import CannotLint, Job, Result, find, run
 
 BATCH_SIZE = 120  # Sources; headers come on top.
+# The outside headers of a batch cost about as much as so many sources.
+SMALL_BATCH = 20
 # The analyzer follows the paths of a function for this many steps. Its default of 225,000 costs
 # seconds for each test case.
 ANALYZER_STEPS = 10_000
@@ -33,7 +35,9 @@ DECLARED = re.compile(r"^(?:struct|class|enum class|using) (\w+) [{:=f]"
                       r"|^\w[^(=\n]* ([\w:]+)(?:\(| =)", re.M)
 # Each source of a batch gets names of its own for these. On Fixture see tests/CMakeLists.txt.
 RENAMED = ("Fixture", "main", "LLVMFuzzerTestOneInput")
-USING_DECLARATION = re.compile(r"^using [\w:]+;", re.M)
+USING_DECLARATION = re.compile(r"^using [\w:]*::(\w+);", re.M)
+COMMENT_OR_STRING = re.compile(r'//.*|/\*[\s\S]*?\*/|"(?:\\.|[^"\\\n])*"')
+CERTIFICATES = "tests with certificates"
 NOISE = re.compile(r"^\d+ (warnings?|errors?)\b.*(generated|treated as errors?)\.?\n", re.M)
 
 
@@ -53,7 +57,8 @@ def flags_of(root: Path, build: Path) -> list[str]:
                 flags[word] = ""
             elif word.startswith("-D"):
                 definitions.setdefault(word.partition("=")[0], word)
-    return ["-std=c++20", "-w", *flags, *definitions.values()]
+    return ["-std=c++20", "-Wno-everything", "-Wreserved-identifier", *flags,
+            *definitions.values()]
 
 
 @cache
@@ -114,7 +119,7 @@ class Tidy:
                     for word in RENAMED:
                         print(f"#undef {word}\n#define {word} {word.title()}{number}", file=text)
                     print(f'#include "{self.root / name}"', file=text)
-            result = self.invoke(batch, names)
+            result = self.invoke(batch, names, "--checks=-misc-unused-using-decls")
         if len(names) > 1 and "[clang-diagnostic-error]" in result.output:
             # A clash of names that `batches` has not foreseen.
             half = len(names) // 2
@@ -126,7 +131,7 @@ class Tidy:
         # This check sees the main file only.
         results += [self.invoke(self.root / name, [name], "--checks=-*,misc-unused-using-decls")
                     for name in stamps
-                    if not is_header(name) and USING_DECLARATION.search(text_of(self.root / name))]
+                    if not is_header(name) and may_have_unused_using(text_of(self.root / name))]
         clean = all(result.clean for result in results)
         if clean:
             for stamp in stamps.values():
@@ -138,13 +143,20 @@ def is_header(name: str) -> bool:
     return name.endswith((".h", ".hpp"))
 
 
+def may_have_unused_using(text: str) -> bool:
+    """Whether the code after a using-declaration never has its name without a qualifier."""
+    code = COMMENT_OR_STRING.sub("", text)
+    return any(not re.search(rf"(?<![\w:.])(?<!->){found[1]}\b", code[found.end():])
+               for found in USING_DECLARATION.finditer(code))
+
+
 def group_of(root: Path, name: str) -> str:
     """Files of one group include much the same."""
     if ENTRY_POINT.search(text_of(root / name)):
         return "programs"
     # The class Authority of these headers cannot stand beside that of routing.h.
     if re.search(r'[/"](certificates|pki)\.h"', text_of(root / name)):
-        return "tests with certificates"
+        return CERTIFICATES
     top = name.partition("/")[0]
     return "src" if top == "include" else top
 
@@ -179,7 +191,14 @@ def jobs(root: Path, names: list[str], build: Path) -> list[Job]:
     for name in names:
         if not stamps[name].exists():
             groups.setdefault(group_of(root, name), []).append(name)
-    parts = [part for group in groups.values() for part in batches(root, group)]
+    parts, rest = [], []
+    for title, group in groups.items():
+        for part in batches(root, group):
+            if len(part) < SMALL_BATCH and title != CERTIFICATES:
+                rest += part
+            else:
+                parts.append(part)
+    parts += batches(root, rest) if rest else []
     # Long jobs first, so that the cores finish together.
     parts.sort(key=lambda part: (part[0].startswith("tests/"), len(part)), reverse=True)
     return [partial(tidy.check, {name: stamps[name] for name in part}) for part in parts]
