@@ -73,6 +73,8 @@ stage "linters, without their cache" \
 stage "planted mistakes" logged mutants scripts/mutants.sh
 stage "models" logged models verification/run.sh --all
 stage "shared libraries: build, exports, packages, consumers" packages
+stage "programs of users and of each release" \
+  env CLUSTERKIT_ALL_TESTS=1 scripts/test.sh -L '^(consumer|released)$'
 stage "upgrades from each release, node by node" logged releases tests/released/upgrade.sh
 
 stage "the threaded parts with TSan" scripts/test.sh --tsan

@@ -8,9 +8,8 @@ else()
   set(program_timeout 1800)
 endif()
 
-# Only the libraries have to be fast, and tests compile in half the time without optimisation. What
-# tests say of a failure needs no debug information.
-add_compile_options(-O0 $<$<CONFIG:Release>:-g0>)
+# Only the libraries have to be fast, and tests compile in half the time without optimisation.
+add_compile_options(-O0)
 # Most of that time goes into templates that each batch instantiates again, so batches are large.
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 32)
 
@@ -83,6 +82,8 @@ function(clusterkit_crowded_tests)
     endif()
   endforeach()
 endfunction()
+
+set(if_interface_changed ${PROJECT_SOURCE_DIR}/scripts/if_interface_changed.sh)
 
 foreach(dir unit wire contract scenarios sim service client redis repo consumer released)
   add_subdirectory(${dir})

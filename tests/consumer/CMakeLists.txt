@@ -15,11 +15,11 @@ set(here ${CMAKE_CURRENT_SOURCE_DIR})
 clusterkit_consumer_test(consumer ${here}/run.sh ${PROJECT_BINARY_DIR})
 clusterkit_consumer_test(consumer_components ${here}/components.sh ${PROJECT_BINARY_DIR})
 # Each header alone, and a project built by clang, take long: scripts/nightly.sh.
-clusterkit_consumer_test(consumer_headers
+clusterkit_consumer_test(consumer_headers ${if_interface_changed}
   ${Python3_EXECUTABLE} -B ${here}/headers.py --together ${PROJECT_BINARY_DIR})
-clusterkit_consumer_test(consumer_subproject ${here}/subproject.sh)
+clusterkit_consumer_test(consumer_subproject ${if_interface_changed} ${here}/subproject.sh)
 # A second compiler has its say where it is there.
-clusterkit_consumer_test(consumer_headers_clang
+clusterkit_consumer_test(consumer_headers_clang ${if_interface_changed}
   ${Python3_EXECUTABLE} -B ${here}/headers.py --together ${PROJECT_BINARY_DIR} clang++-14)
 clusterkit_slow_tests(consumer consumer_subproject consumer_headers consumer_headers_clang)
 clusterkit_long_tests(consumer consumer_subproject)

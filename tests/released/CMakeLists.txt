@@ -8,8 +8,11 @@ target_compile_options(deprecated_test PRIVATE -Wno-deprecated-declarations)
 clusterkit_slow_tests(deprecated_test)
 
 function(clusterkit_released_test name labels script)
+  if(script STREQUAL programs.py)
+    set(condition ${if_interface_changed})
+  endif()
   add_test(NAME ${name}
-    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
+    COMMAND ${condition} ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 1200 SKIP_RETURN_CODE 77)
 endfunction()
 

@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -18,6 +19,41 @@ class InDirectory(unittest.TestCase):
 
     def command(self, *words):
         return subprocess.run(words, cwd=self.directory, capture_output=True, text=True)
+
+
+class IfInterfaceChanged(InDirectory):
+    def git(self, *words):
+        ended = self.command("git", "-c", "user.name=test", "-c", "user.email=test@example.invalid",
+                             "-c", "commit.gpgsign=false", *words)
+        self.assertEqual(ended.returncode, 0, ended.stderr)
+        return ended.stdout.strip()
+
+    def write(self, name, text):
+        (self.directory / name).parent.mkdir(exist_ok=True)
+        (self.directory / name).write_text(text)
+
+    def status(self, passed, always=""):
+        script = (ROOT / "scripts/if_interface_changed.sh").read_text()
+        self.write("scripts/guard.sh", re.sub(r"(?m)^passed=.*", f"passed={passed}", script))
+        return self.command("env", f"CLUSTERKIT_ALL_TESTS={always}", "bash", "scripts/guard.sh",
+                            "sh", "-c", "exit 3").returncode
+
+    def test_a_test_is_skipped_only_while_the_interface_is_that_of_the_commit(self):
+        self.write("include/a.h", "a")
+        self.write("src/a.cc", "a")
+        self.assertEqual(self.status("HEAD"), 3)  # There is no history.
+        self.git("init")
+        self.git("add", ".")
+        self.git("commit", "--message=test")
+        self.write("src/a.cc", "b")
+        self.assertEqual(self.status("HEAD"), 77)
+        self.assertEqual(self.status("HEAD", always="1"), 3)
+        self.assertEqual(self.status("1234567"), 3)
+        self.write("include/b.h", "b")
+        self.assertEqual(self.status("HEAD"), 3)
+        (self.directory / "include/b.h").unlink()
+        self.write("include/a.h", "b")
+        self.assertEqual(self.status("HEAD"), 3)
 
 
 class Stages(InDirectory):

@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# Runs a test that compiles users' programs, unless the public headers, the build's description and
+# those tests are as they were in a commit that has passed. Ends with status 77 then.
+#
+#   scripts/if_interface_changed.sh COMMAND...
+#
+# With CLUSTERKIT_ALL_TESTS=1, as in scripts/nightly.sh, the test always runs.
+set -euo pipefail
+case ${1:--h} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
+
+# After a change of these paths, put a commit here in which .ci/run has passed.
+passed=eb9dd088
+paths=(CMakeLists.txt cmake include proto 'src/*CMakeLists.txt' tests/consumer tests/released
+       ':!tests/*/CMakeLists.txt')
+
+root=$(dirname "$0")/..
+if [[ -z ${CLUSTERKIT_ALL_TESTS:-} ]] &&
+   git -C "$root" diff --quiet "$passed" -- "${paths[@]}" 2>/dev/null &&
+   [[ -z $(git -C "$root" ls-files --others --exclude-standard -- "${paths[@]}") ]]; then
+  printf 'skipped: the public interface is that of %s; CLUSTERKIT_ALL_TESTS=1 runs it\n' "$passed"
+  exit 77
+fi
+exec "$@"
