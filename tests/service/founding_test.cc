@@ -167,6 +167,7 @@ TEST_CASE("A founder forgets its former id amid the founding, unless a node may 
   const auto former = [&] { return FormerSelf(f.founding, *f.nodes.As(1)); };
   CHECK(former() == TestNode(7));
   SECTION("a node replicates the former id") { f.nodes[6].primary = TestNode(7); }
+  SECTION("there will be no record") { f.founding.allow_record = false; }
   SECTION("a node is away") { f.nodes[6].linked = false; }
   SECTION("all other founders have their places") {
     f.Own(2, 0, 9);
@@ -175,12 +176,17 @@ TEST_CASE("A founder forgets its former id amid the founding, unless a node may 
   CHECK(former() == std::nullopt);
 }
 
-TEST_CASE("Before the record, no node chooses a shard while a primary is away") {
+TEST_CASE("Before the record, no node chooses a shard while a primary has failed") {
   Fixture f;
   f.Own(1, 0, 8000);
   f.Own(2, 8001, 16383);
-  f.nodes[GENERATE(1, 2)].linked = false;
+  NodeView& primary = f.nodes[GENERATE(1, 2)];
+  primary.linked = false;
+  primary.health = Health::kFail;
   CHECK(std::holds_alternative<WaitForOthers>(f.Next(4)));
+  SECTION("only this node misses the primary") { primary.health = Health::kPfail; }
+  SECTION("there will be no record") { f.founding.allow_record = false; }
+  CHECK(std::holds_alternative<FollowPrimary>(f.Next(4)));
 }
 
 TEST_CASE("A node that has its place keeps it") {

@@ -52,14 +52,15 @@ const NodeView* Neediest(const ClusterView& view) {
   });
 }
 
-// Before the record, a primary that is away may have lost its disk, and its shard may have to begin
+// A primary that fails before the record may have lost its disk, so that its shard has to begin
 // anew. Its replica would wait for ever, and with all founders placed no shard begins.
-FoundingStep FollowNeediest(const ClusterView& view) {
+FoundingStep FollowNeediest(const Founding& founding, const ClusterView& view) {
   const std::vector<const NodeView*>& owners = view.slot_owners();
-  const auto away = std::ranges::find(owners, false, &NodeView::linked);
-  if (view.record() != nullptr || away == owners.end()) return FollowPrimary{Neediest(view)->id};
-  return WaitForOthers{absl::StrCat("this node waits for the primary whose bus is at ",
-                                    Describe((*away)->bus), ": start that node")};
+  const auto failed = std::ranges::find(owners, Health::kFail, &NodeView::health);
+  if (!founding.allow_record || view.record() != nullptr || failed == owners.end())
+    return FollowPrimary{Neediest(view)->id};
+  return WaitForOthers{absl::StrCat("this node waits for the failed primary whose bus is at ",
+                                    Describe((*failed)->bus), ": start that node")};
 }
 
 // The founders that a node knows so far.
@@ -187,6 +188,7 @@ void NoteMissingFounders(const Founding& founding, const ClusterView& view,
 }
 
 std::optional<NodeId> FormerSelf(const Founding& founding, const ClusterView& view) {
+  if (!founding.allow_record) return std::nullopt;
   if (view.record() != nullptr || !TagOf(view.self())) return std::nullopt;
   // Founders that have only swapped their addresses are no more than the list has.
   const std::vector<Endpoint>& list = founding.founders;
@@ -230,13 +232,13 @@ FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
   }
   const bool covered = view.slots().AssignedCount() == kSlotCount;
   if (!FounderTag(founding, self)) {
-    if (covered) return FollowNeediest(view);
+    if (covered) return FollowNeediest(founding, view);
     return WaitForOthers{
         "this node is no founder, and waits until the founders have shared out the slots: if it "
         "is meant to be one, list its own address among them"};
   }
   if (!roll.complete) {
-    if (covered && !founding.patient) return FollowNeediest(view);
+    if (covered && !founding.patient) return FollowNeediest(founding, view);
     if (!roll.strangers.empty()) return MeetNodes{roll.strangers, roll.trouble};
     return WaitForOthers{roll.trouble};
   }
@@ -257,7 +259,7 @@ FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
     if (has_room || !covered) return FollowPrimary{primary->id};
   }
   // If the slots all have owners, this cluster is older than the node.
-  if (covered) return FollowNeediest(view);
+  if (covered) return FollowNeediest(founding, view);
   return WaitForOthers();
 }
 

@@ -31,6 +31,7 @@ struct Founding {
   bool patient = false;
   // The only founder has just started. If it has lost its state, its cluster is about to dial it.
   bool listens = false;
+  bool allow_record = true;  // See Options. Otherwise only an operator gives a lost disk up.
 };
 
 using FoundingStep = std::variant<WaitForOthers, MeetNodes, TakeSlots, FollowPrimary, HasItsPlace>;

@@ -34,6 +34,7 @@ Joining::Joining(ServiceContext& context, Founding founding)
 void Joining::Tick() {
   const std::shared_ptr<const ClusterView> view = context_.View();
   const Instant now = context_.Now();
+  founding_.allow_record = context_.node().options().allow_record;
   const auto meet = [&](const std::vector<Endpoint>& buses) {
     if (buses.empty() || now - met_at_ < context_.node().options().HandshakeTimeout()) return;
     met_at_ = now;
@@ -47,9 +48,7 @@ void Joining::Tick() {
     if (view->record() != nullptr && view->record()->member)
       NoteMissingFounders(founding_, *view, missing_);
     meet({missing_.begin(), missing_.end()});
-    if (const auto former = FormerSelf(founding_, *view);
-        former && context_.node().options().allow_record)
-      (void)context_.node().Forget(*former);
+    if (const auto former = FormerSelf(founding_, *view)) (void)context_.node().Forget(*former);
   }
   if (placed_) return;
   if (!slots_owned_since_ && view->slots().AssignedCount() == kSlotCount) {
