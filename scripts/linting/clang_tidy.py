@@ -35,8 +35,7 @@ DECLARED = re.compile(r"^(?:struct|class|enum class|using) (\w+) [{:=f]"
                       r"|^\w[^(=\n]* ([\w:]+)(?:\(| =)", re.M)
 # Each source of a batch gets names of its own for these. On Fixture see tests/CMakeLists.txt.
 RENAMED = ("Fixture", "main", "LLVMFuzzerTestOneInput")
-USING_DECLARATION = re.compile(r"^using [\w:]*::(\w+);", re.M)
-COMMENT_OR_STRING = re.compile(r'//.*|/\*[\s\S]*?\*/|"(?:\\.|[^"\\\n])*"')
+USING_DECLARATION = re.compile(r"^using [\w:]+;", re.M)
 CERTIFICATES = "tests with certificates"
 NOISE = re.compile(r"^\d+ (warnings?|errors?)\b.*(generated|treated as errors?)\.?\n", re.M)
 
@@ -131,7 +130,7 @@ class Tidy:
         # This check sees the main file only.
         results += [self.invoke(self.root / name, [name], "--checks=-*,misc-unused-using-decls")
                     for name in stamps
-                    if not is_header(name) and may_have_unused_using(text_of(self.root / name))]
+                    if not is_header(name) and USING_DECLARATION.search(text_of(self.root / name))]
         clean = all(result.clean for result in results)
         if clean:
             for stamp in stamps.values():
@@ -141,13 +140,6 @@ class Tidy:
 
 def is_header(name: str) -> bool:
     return name.endswith((".h", ".hpp"))
-
-
-def may_have_unused_using(text: str) -> bool:
-    """Whether the code after a using-declaration never has its name without a qualifier."""
-    code = COMMENT_OR_STRING.sub("", text)
-    return any(not re.search(rf"(?<![\w:.])(?<!->){found[1]}\b", code[found.end():])
-               for found in USING_DECLARATION.finditer(code))
 
 
 def group_of(root: Path, name: str) -> str:

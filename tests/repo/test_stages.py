@@ -29,7 +29,7 @@ class IfInterfaceChanged(InDirectory):
         return ended.stdout.strip()
 
     def write(self, name, text):
-        (self.directory / name).parent.mkdir(exist_ok=True)
+        (self.directory / name).parent.mkdir(parents=True, exist_ok=True)
         (self.directory / name).write_text(text)
 
     def status(self, passed, always=""):
@@ -49,9 +49,10 @@ class IfInterfaceChanged(InDirectory):
         self.assertEqual(self.status("HEAD"), 77)
         self.assertEqual(self.status("HEAD", always="1"), 3)
         self.assertEqual(self.status("1234567"), 3)
-        self.write("include/b.h", "b")
-        self.assertEqual(self.status("HEAD"), 3)
-        (self.directory / "include/b.h").unlink()
+        for new in ("include/b.h", "tests/consumer/parts/CMakeLists.txt"):
+            self.write(new, "b")
+            self.assertEqual(self.status("HEAD"), 3)
+            (self.directory / new).unlink()
         self.write("include/a.h", "b")
         self.assertEqual(self.status("HEAD"), 3)
 
