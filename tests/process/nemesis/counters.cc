@@ -7,8 +7,10 @@
 // "return NUMBER COUNT", "refuse NUMBER" if nothing was done, or "unknown NUMBER".
 //
 // The syncs of a node are slow, hang or fail while the parent of its directory has a file named
-// "slow-PID", "hangs-PID" or "fails-PID".
+// "slow-PID", "hangs-PID" or "fails-PID". With "full-PID" its disk seems to have 100 MiB left.
 
+#include <dlfcn.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -39,14 +41,22 @@ void Log(std::string_view text) {
 
 std::string node_directory;  // Set before any thread starts.
 
+bool Disk(const char* word) {
+  return access(absl::StrCat(node_directory, "/../", word, "-", getpid()).c_str(), F_OK) == 0;
+}
+
 int Sync(int system_call, int file) {
-  const auto disk = [](const char* word) {
-    return access(absl::StrCat(node_directory, "/../", word, "-", getpid()).c_str(), F_OK) == 0;
-  };
-  if (disk("slow")) std::this_thread::sleep_for(std::chrono::milliseconds(300));
-  while (disk("hangs")) std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  if (disk("fails")) return errno = EIO, -1;
+  if (Disk("slow")) std::this_thread::sleep_for(std::chrono::milliseconds(300));
+  while (Disk("hangs")) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  if (Disk("fails")) return errno = EIO, -1;
   return static_cast<int>(syscall(system_call, file));
+}
+
+int MeasureDisk(const char* path, struct statvfs* disk) {
+  static const auto measure = reinterpret_cast<decltype(&statvfs)>(dlsym(RTLD_NEXT, "statvfs"));
+  const int result = measure(path, disk);
+  if (result == 0 && Disk("full")) disk->f_bavail = disk->f_bfree = (100 << 20) / disk->f_frsize;
+  return result;
 }
 
 std::string Count(const SlotData& data, std::string_view /*query*/) {
@@ -115,6 +125,9 @@ int RunClient(int argc, char** argv) {
 // NOLINTBEGIN(readability-inconsistent-declaration-parameter-name)
 extern "C" int fsync(int file) { return clusterkit::Sync(SYS_fsync, file); }
 extern "C" int fdatasync(int file) { return clusterkit::Sync(SYS_fdatasync, file); }
+extern "C" int statvfs(const char* path, struct statvfs* disk) noexcept {
+  return clusterkit::MeasureDisk(path, disk);
+}
 // NOLINTEND(readability-inconsistent-declaration-parameter-name)
 
 int main(int argc, char** argv) {

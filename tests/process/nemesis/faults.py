@@ -198,6 +198,15 @@ def failed_disk(fault, cluster, node):
 
 
 @kind
+def full_disk(fault, cluster, node):
+    with disk(cluster, node, "full"):
+        yield [node]
+    log = (cluster.directory / f"{node}.log").read_bytes()
+    if fault.alone and b"down to its reserve" not in log:
+        cluster.complain(f"{node} has not told of its full disk")
+
+
+@kind
 def loss(fault, cluster, node):
     percent = fault.rng.choice((2, 10, 30))
     cluster.say(f"  {percent} % of its packets")

@@ -42,7 +42,7 @@ PLACES = 8
 
 def draw_plan(rng):
     plan = [name + rng.choice(("", "@controller")) for name in KINDS]
-    plan += ["storm", "storm", rng.choice(("hang", "kill", "partition")) + "@split"]
+    plan += ["storm", "storm", rng.choice(("hang", "kill", "partition", "term")) + "@split"]
     rng.shuffle(plan)
     return ["storm", *plan]
 
