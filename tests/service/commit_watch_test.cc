@@ -56,7 +56,7 @@ TEST_CASE("A primary that gets no lease steps down only if the voters are there"
   Fixture f;
   f.situation.leased = false;
   CHECK_FALSE(f.Run(5 * f.kTimeout));
-  f.situation.voters_linked = true;
+  f.situation.voters_there = true;
   CHECK_FALSE(f.Run(f.kTimeout));  // The lease of a predecessor may last so long.
   REQUIRE(f.Run(f.kTimeout));
   CHECK(f.watch.trouble()->kind == CommitWatch::Trouble::Kind::kNoLease);

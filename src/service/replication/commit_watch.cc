@@ -52,7 +52,7 @@ void CommitWatch::Judge(const Situation& situation) {
 // The lease of a predecessor may keep this one waiting for most of a node timeout.
 void CommitWatch::JudgeLease(const Situation& situation, absl::Duration passed) {
   unleased_ = situation.leased ? absl::ZeroDuration() : unleased_ + passed;
-  refused_ = LacksLease() && situation.voters_linked ? refused_ + passed : absl::ZeroDuration();
+  refused_ = LacksLease() && situation.voters_there ? refused_ + passed : absl::ZeroDuration();
   const absl::Duration timeout = situation.node_timeout;
   if (refused_ < timeout * 3 / 2 * (1 << std::min(attempts_, kMostDoublings))) return;
   std::vector<NodeId> successors;

@@ -39,7 +39,9 @@ class CommitWatch {
     bool throttled = false;  // See StateMachine::Throttled().
     bool leased = false;     // A majority of the voters answers this node.
     Instant now;
-    bool voters_linked = false;  // A majority of them has a link with this node. See LacksLease().
+    // A majority of them has a link with this node, or with a voter that this node hears. See
+    // LacksLease().
+    bool voters_there = false;
   };
   struct Trouble {
     enum class Kind : uint8_t { kDiskHangs, kCutOff, kNoLease } kind = Kind::kDiskHangs;
@@ -59,7 +61,7 @@ class CommitWatch {
   // Whether the replica has been silent for so long that Judge() needs all fields of it.
   bool Misses(const NodeId& replica, absl::Duration node_timeout, Instant now) const;
 
-  // Whether Judge() needs Situation::voters_linked.
+  // Whether Judge() needs Situation::voters_there.
   bool LacksLease() const { return unleased_ > absl::ZeroDuration(); }
   // Call it at each tick of a primary that was elected, or has trouble.
   void Judge(const Situation& situation);

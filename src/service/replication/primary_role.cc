@@ -313,7 +313,7 @@ void PrimaryRole::WatchCommits() {
     situation.replicas.push_back(replica);
   }
   if (watch_.LacksLease() && assigned->recorded())
-    situation.voters_linked = (bus ? *bus : context_.control().AskBus()).voters_linked;
+    situation.voters_there = (bus ? *bus : context_.control().AskBus()).voters_there;
   watch_.Judge(situation);
 }
 

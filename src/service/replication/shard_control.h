@@ -48,7 +48,7 @@ class ShardControl {
       int failure_reports = 0;
     };
     std::vector<Contact> contacts;
-    bool voters_linked = false;  // See CommitWatch::Situation.
+    bool voters_there = false;  // See CommitWatch::Situation.
   };
   virtual BusReport AskBus() const = 0;
 };

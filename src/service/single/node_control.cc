@@ -124,7 +124,16 @@ ShardControl::BusReport NodeControl::AskBus() const {
   const auto is_linked = [&](const NodeId& voter) {
     return voter == view->self().id || std::ranges::count(bus.links, voter, &LinkStatus::node) > 0;
   };
-  report.voters_linked = std::ranges::count_if(view->voters(), is_linked) >= view->Quorum();
+  // A voter that this node misses is there if the voters that this node hears do not miss it.
+  const bool hears = std::ranges::any_of(bus.nodes, [&](const NodeStatus& node) {
+    return !node.self && view->IsVoter(node.view.id) && is_linked(node.view.id) &&
+           node.view.health == Health::kOnline;
+  });
+  const auto is_there = [&](const NodeStatus& node) {
+    const bool unreported = node.view.health != Health::kFail && node.failure_reports == 0;
+    return view->IsVoter(node.view.id) && (is_linked(node.view.id) || (hears && unreported));
+  };
+  report.voters_there = std::ranges::count_if(bus.nodes, is_there) >= view->Quorum();
   return report;
 }
 
