@@ -173,9 +173,9 @@ class Cluster:
         return self.spawn(self.net.hub, "ctl", "clusterkit-ctl", self.address(node), *words,
                           **streams)
 
-    def status(self, patience=10):
-        """As the first node that stays sees it. Empty: there is no answer."""
-        asked = next(node for node in self.nodes if not node.leaving)
+    def status(self, patience=10, asked=None):
+        """By default as the first node that stays sees it. Empty: there is no answer."""
+        asked = asked or next(node for node in self.nodes if not node.leaving)
         with self.ctl(asked, "status", "--json", stdout=subprocess.PIPE) as tool:
             try:
                 return json.loads(tool.communicate(timeout=patience)[0] or "{}")

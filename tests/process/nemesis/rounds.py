@@ -17,6 +17,17 @@ HEALING = 120
 OCCASIONS = ("alone", "when mended", "in a storm")
 
 
+def is_needed_after_restarts(status, node_id):
+    """Whether the other nodes lack a majority of some in-sync set.
+
+    While the node runs, their restarted copies then wait for it: docs/guarantees.md, "When the
+    cluster is live".
+    """
+    sets = [[copy["node"] for copy in shard["copies"] if copy["state"] == "in-sync"]
+            for shard in status.get("shards", [])]
+    return any(node_id in members and len(members) <= 2 for members in sets)
+
+
 class Rounds:
     def __init__(self, cluster, load, history):
         self.cluster, self.load, self.history = cluster, load, history
@@ -26,6 +37,7 @@ class Rounds:
         """Faults overlap. Then all nodes but one are healed, and the faults of that one stay."""
         cluster, aimed = self.cluster, None
         founding = not self._has_served()
+        processes = {node: node.process for node in cluster.nodes}
         if founding:
             # Amid faults the nodes hardly get as far as a founding, so a lull lets them begin it.
             for fault in self._overlap(rng, STORM / 4, None)[1]:
@@ -42,6 +54,10 @@ class Rounds:
         for fault in active:
             if fault not in staying:
                 fault.mend()
+        if staying and self._waits_for(outside, processes):
+            cluster.say("no fault stays, because restarted copies need the node that is hurt")
+            while staying:
+                staying.pop().mend()
         names = ", ".join(f"{fault.name} at {fault.node}" for fault in staying) or "no fault"
         cluster.say(f"a majority is healed; left: {names}")
         what, healed = f"after a storm, with {names}", time.monotonic()
@@ -127,6 +143,15 @@ class Rounds:
             active.append(faults[-1])
             aimed = self._watch(rng.choice((0.1, 0.5, 1, 2, 4)), cluster.amid_change)
         return faults, active
+
+    def _waits_for(self, places, processes):
+        """`processes`: those of the nodes before the storm."""
+        cluster = self.cluster
+        outside = [node for node in cluster.nodes if node.place in places and node.process]
+        restarted = any(node.process is not processes.get(node)
+                        for node in cluster.others(*outside))
+        return restarted and any(is_needed_after_restarts(cluster.status(asked=other), node.id())
+                                 for node in outside for other in cluster.others(node)[:1])
 
     def _has_served(self):
         return not self.history.unserved("INCR", self.load.slots, 0)
