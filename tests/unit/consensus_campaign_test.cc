@@ -355,6 +355,24 @@ TEST_CASE("the vote of a node that has lost its disk does not count for its form
   CHECK((f.voter.role() == Consensus::Role::kCandidate) == (life == 2));
 }
 
+TEST_CASE("a voter stands once in a round, however many late pre-votes arrive") {
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  const auto stands = [&](uint64_t term, Instant now) {
+    f.note.term = term;
+    f.note.pre_vote = true;
+    for (int notes = 0; notes < 2; ++notes) {
+      REQUIRE(f.voter.OnNote(f.note, now).ok());
+      f.voter.Advance({online, now}, rng);
+    }
+    return f.voter.role() == Consensus::Role::kCandidate;
+  };
+  REQUIRE(stands(2, Instant()));
+  CHECK_FALSE(stands(6, Instant() + f.options.RoundLength() / 2));
+  CHECK(stands(6, Instant() + f.options.RoundLength()));
+}
+
 TEST_CASE("two voters never stand in the same term") {
   const Options options = Options::Loopback();
   const std::vector<NodeId> online = {TestNode(1), TestNode(2), TestNode(3)};

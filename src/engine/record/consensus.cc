@@ -237,7 +237,9 @@ void Consensus::Campaign(const Situation& situation, Rng& rng) {
   if (role_ == Role::kPreCandidate && IsMajority(supports)) {
     AdoptTerm(NextOwnTerm(state_));
     state_.vote = state_.self;
-    round_ends_ = now + round;
+    // A voter stands once in a round. Behind a slow link it would otherwise depose each winner,
+    // with a pre-vote from before that winner's election.
+    rests_until_ = round_ends_ = now + round;
     Become(Role::kCandidate);
   }
   if (role_ != Role::kCandidate || durable_.term != state_.term || !IsMajority(supports)) return;
