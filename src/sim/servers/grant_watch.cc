@@ -119,6 +119,8 @@ void GrantWatch::OnEnded(Host& host, const Grant& grant, const char* how) {
       Break("grants-end-once", host, slot, absl::StrCat("it is not held with token ", grant.token));
   });
   host.held.Remove(grant.slots);
+  // A lease that flickers may have lapsed again at the next probe.
+  if (host.untold && grant.slots.Contains(*host.untold)) host.untold.reset();
 }
 
 void GrantWatch::OnRevoked(const std::shared_ptr<Host>& host, const Grant& grant,
