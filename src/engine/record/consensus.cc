@@ -237,13 +237,15 @@ void Consensus::Campaign(const Situation& situation, Rng& rng) {
   if (role_ == Role::kPreCandidate && IsMajority(supports)) {
     AdoptTerm(NextOwnTerm(state_));
     state_.vote = state_.self;
-    // A voter stands once in a round. Behind a slow link it would otherwise depose each winner,
-    // with a pre-vote from before that winner's election.
+    // Until it wins, a voter stands once in a round. Behind a slow link it would otherwise depose
+    // each winner, with a pre-vote from before that winner's election.
     rests_until_ = round_ends_ = now + round;
     Become(Role::kCandidate);
   }
   if (role_ != Role::kCandidate || durable_.term != state_.term || !IsMajority(supports)) return;
   lost_rounds_ = 0;
+  // A rival with a slower disk may yet depose this node, and cannot win with its older metadata.
+  rests_until_ = now;
   Become(Role::kController);
   // The first version of a term keeps the list. Its commit voids changes that earlier controllers
   // have begun.
