@@ -138,11 +138,12 @@ class Drawing {
   // Returns how long the cluster may take to set the victim aside.
   absl::Duration Grey(absl::Duration at, const std::string& victim, absl::Duration length);
   void SingleFault(const ServerKind& kind);
+  void Age();
   void Storm();
 
   const DrawOptions& options_;
   Rng rng_;
-  const bool defaults_, group_, releases_;
+  const bool defaults_, group_, releases_, aged_;
   std::vector<const ServerKind*> kinds_;
   FaultScript script_;
   uint64_t nodes_ = 3;
@@ -156,7 +157,8 @@ Drawing::Drawing(uint64_t seed, const DrawOptions& options, bool group)
       rng_(seed ^ 0x73657276657273),
       defaults_(seed % 2 == 0),
       group_(group),
-      releases_(group ? seed % 8 > 1 : seed % 8 > 5) {
+      releases_(group ? seed % 8 > 1 : seed % 8 > 5),
+      aged_(!group && seed % 4 == 2) {
   script_.cluster = StrCat("servers seed=", static_cast<int64_t>(seed));
   if (!group && seed % 3 == 2) StrAppend(&script_.cluster, " all-reads=on");
   for (const ServerKind& kind : kServerKinds) {
@@ -379,6 +381,17 @@ void Drawing::SingleFault(const ServerKind& kind) {
   ends ? Add(at + Seconds(4), "heal") : Add(at, "heal-majority " + victims_.front());
 }
 
+// In a new cluster the first voter is the controller, and equal disks end each race in one order.
+void Drawing::Age() {
+  const absl::Duration formed = timeout_ + Seconds(1);
+  // A restarted voter makes successors wait for a node timeout.
+  const absl::Duration rested = formed + timeout_ + Seconds(1);
+  for (FaultScript::Step& step : script_.steps) step.at += rested - formed;
+  Add(formed, "stop $controller for=100ms");
+  Add(rested - Seconds(1),
+      StrCat("disk n", rng_.Below(nodes_), " slow sync=", 5 + rng_.Below(26), "ms"));
+}
+
 void Drawing::Storm() {
   const absl::Duration begin = rng_.Chance(300) ? timeout_ - Seconds(1) : timeout_ + Seconds(2);
   const absl::Duration end = begin + rng_.Between(options_.length / 4, options_.length);
@@ -436,6 +449,8 @@ FaultScript Drawing::Script() {
   // A slow release holds up the calls of a service, and the time for it is the host's choice.
   if (releases_ && (group_ || !measures_)) StrAppend(&script_.cluster, " releases=on");
   measures_ ? SingleFault(*kinds_.front()) : Storm();
+  // The promise about a grey node is for a cluster whose other nodes are fast.
+  if (measures_ && aged_ && kinds_.front() != &KindNamed("grey")) Age();
   std::ranges::stable_sort(script_.steps, {}, &FaultScript::Step::at);
   return std::move(script_);
 }

@@ -57,6 +57,7 @@ class ServerRun final : private Stage {
   Load load_{all_, record_, service_, SeedsOfClients(), violations_};
   Errands errands_{all_, setup_, allowance_, faults_, load_, violations_};
   std::optional<int> terms_at_measure_;
+  size_t faults_at_measure_ = 0;
   bool ends_pause_ = false;
 };
 
@@ -110,7 +111,7 @@ void ServerRun::WatchTimes() {
 
 // A full disk alone stops no write of a cluster that has a copy to spare.
 void ServerRun::WatchSpace() {
-  if (terms_at_measure_ && faults_.count() == 1 && !setup_.founders &&
+  if (terms_at_measure_ && faults_.count() == faults_at_measure_ + 1 && !setup_.founders &&
       std::min(setup_.nodes, SeedsOf(setup_.options).copies) > setup_.options.node.min_copies)
     return;
   const auto is_full = [this](const Name& name) { return all_.site(name).faults.disk_full; };
@@ -227,6 +228,7 @@ void ServerRun::Attend(const Command& step) {
   if (!AwaitAnswers("before the measurement")) return;
   load_.BeginMeasure();
   terms_at_measure_ = record_.terms();
+  faults_at_measure_ = faults_.count();
   load_.Run(kBusyThinking);
 }
 
