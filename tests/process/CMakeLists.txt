@@ -52,10 +52,12 @@ if(TARGET clusterkit::rocksdb)
     PRIVATE clusterkit::client clusterkit::rocksdb clusterkit::server)
   clusterkit_warnings(nemesis_counters)
 endif()
-add_test(NAME process_nemesis_history
-  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/nemesis/test_history.py)
-set_tests_properties(process_nemesis_history PROPERTIES LABELS process TIMEOUT 60
-  ENVIRONMENT CHECK_HISTORY=$<TARGET_FILE:check_history>)
+foreach(part history rounds)
+  add_test(NAME process_nemesis_${part}
+    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/nemesis/test_${part}.py)
+  set_tests_properties(process_nemesis_${part} PROPERTIES LABELS process TIMEOUT 60
+    ENVIRONMENT CHECK_HISTORY=$<TARGET_FILE:check_history>)
+endforeach()
 
 clusterkit_slow_tests(process_handover process_hostile process_load process_migrate
                       process_mixed_cluster process_reshard process_slot_moves process_storm

@@ -17,15 +17,15 @@ HEALING = 120
 OCCASIONS = ("alone", "when mended", "in a storm")
 
 
-def is_needed_after_restarts(status, node_id):
-    """Whether the other nodes lack a majority of some in-sync set.
+def is_needed_after_restarts(status, node_id, restarted):
+    """Whether the only other in-sync copy of some shard is at one of the `restarted` ids.
 
-    While the node runs, their restarted copies then wait for it: docs/guarantees.md, "When the
-    cluster is live".
+    That copy is no majority of its set, and so waits while the node runs: docs/guarantees.md, "When
+    the cluster is live".
     """
-    sets = [[copy["node"] for copy in shard["copies"] if copy["state"] == "in-sync"]
+    sets = [{copy["node"] for copy in shard["copies"] if copy["state"] == "in-sync"}
             for shard in status.get("shards", [])]
-    return any(node_id in members and len(members) <= 2 for members in sets)
+    return any({node_id, other} in sets for other in restarted)
 
 
 class Rounds:
@@ -148,10 +148,10 @@ class Rounds:
         """`processes`: those of the nodes before the storm."""
         cluster = self.cluster
         outside = [node for node in cluster.nodes if node.place in places and node.process]
-        restarted = any(node.process is not processes.get(node)
-                        for node in cluster.others(*outside))
-        return restarted and any(is_needed_after_restarts(cluster.status(asked=other), node.id())
-                                 for node in outside for other in cluster.others(node)[:1])
+        restarted = [node.id() for node in cluster.others(*outside)
+                     if node.process is not processes.get(node)]
+        return any(is_needed_after_restarts(cluster.status(asked=other), node.id(), restarted)
+                   for node in outside for other in cluster.others(node)[:1])
 
     def _has_served(self):
         return not self.history.unserved("INCR", self.load.slots, 0)
