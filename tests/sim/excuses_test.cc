@@ -45,6 +45,25 @@ TEST_CASE("with a record, only the taint excuses slots that are taken by command
   CHECK(result.excuses.contains("taint"));
 }
 
+// docs/older_modes.md lists these limits of the rules of 0.1, and a rare seed of --upgrade meets
+// one.
+TEST_CASE("DELSLOTS loses safe writes only without a record, and nothing excuses that") {
+  FaultScript script;
+  SECTION("the replaced primary returns with a slot that its successor has dropped") {
+    script = {"cluster primaries=1 replicas=1 witnesses=1 voting=always min-copies=1",
+              {{absl::Seconds(1), "crash p1"}, {absl::Seconds(3), "delslots r1 7"}}};
+  }
+  SECTION("an import takes a slot that its source has dropped") {
+    script = {"cluster primaries=2 replicas=2",
+              {{absl::Seconds(1), "delslots p1 7"}, {absl::Seconds(1), "receive p2 7 p1"}}};
+    script.steps.push_back({absl::Seconds(4), "heal"});
+  }
+  script.cluster += " node-timeout=500ms safe-writes=on full-coverage=off";
+  CHECK(RunScript(script).violations.empty());
+  script.cluster += " record=off";
+  CHECK(Reports(RunScript(script), "safe-writes-kept"));
+}
+
 TEST_CASE("a move of slots needs no excuse") {
   const RunResult result =
       RunScript({"cluster primaries=2 replicas=2 node-timeout=500ms safe-writes=on",
