@@ -341,6 +341,9 @@ std::vector<Assessment::Move> MovesIn(const Overview& overview) {
     const int64_t slots = SlotsIn(shard.slots()).Count();
     for (const Overview::Copy& copy : shard.copies()) {
       if (copy.state() != Overview::Copy::FILLING && copy.slots_to_copy() == 0) continue;
+      // The copy waits until its node is back, or is no longer set aside, or is replaced.
+      if (!roster.IsOnline(copy.node())) continue;
+      if (copy.slots_to_copy() == 0 && roster.Find(copy.node())->slow_ms() > 0) continue;
       Assessment::Move& move = add("copy", "copy to ", roster.NameOf(copy.node()));
       if (!copy.follows() || slots == 0) continue;
       move.percent =

@@ -86,6 +86,17 @@ TEST_CASE("a copy counts only while it is in sync, and a move is no fault") {
   CHECK(Assess(overview).survives == -1);
 }
 
+TEST_CASE("a copy that waits for its node is no move") {
+  Overview overview = Cluster(5, "abc");
+  Overview::Copy& added = *overview.mutable_shards(0)->add_copies();
+  added.set_node("d");
+  added.set_state(Overview::Copy::FILLING);
+  REQUIRE(MovesIn(overview).size() == 1);
+  SECTION("the node is dead") { Kill('d', overview); }
+  SECTION("the node is set aside") { overview.mutable_nodes(3)->set_slow_ms(400); }
+  CHECK(MovesIn(overview).empty());
+}
+
 TEST_CASE("two spellings of a zone count as one zone, and are named") {
   Overview overview = Cluster(3, "abc");
   overview.mutable_nodes(1)->set_zone("A ");
