@@ -291,6 +291,7 @@ void PrimaryRole::WatchCommits() {
   std::optional<ShardControl::BusReport> bus;
   for (const ShardMembers::Replica& member : assigned->replicas) {
     if (member.primary != assigned->self.id) continue;
+    if (!leader_ && !in_sync.AdmitsCopyAt(member.id)) continue;  // It cannot vouch.
     CommitWatch::Replica replica{member.id, in_sync.AdmitsCopyAt(member.id) && !member.no_failover,
                                  member.health};
     if (!leader_ && check_.Heard(member.id)) watch_.OnHeard(member.id, now);
