@@ -112,6 +112,13 @@ void HealthMonitor::OnTold(const NodeId& subject, Health health, const NodeId& v
   if (health != Health::kPfail || was_failed) outbox_.SaveLater();
 }
 
+// A node that wakes reads old reports first, and their withdrawals later. After a pause that is too
+// short for a stall, the subject's next answer ends such a FAIL. A primary that steps down only
+// pretends to stall, and must learn that its successors have failed.
+bool HealthMonitor::MayReadOldReports() {
+  return HostIsStalled() && !shard_.data_guard.steps_down() && View().record() != nullptr;
+}
+
 void HealthMonitor::EvaluateTouched() {
   while (!touched_.empty()) {
     const NodeId subject = *touched_.begin();
@@ -122,6 +129,7 @@ void HealthMonitor::EvaluateTouched() {
     // it answers again: the election has to end first.
     const bool hold_fail = decider_->ElectionIsOpen(node->shard);
     std::optional<HealthChanged> change = detector_.Evaluate(View(), subject, hold_fail, now_);
+    if (change && change->to == Health::kFail && MayReadOldReports()) change.reset();
     if (journal_.tracing()) TraceHealth(*node, change ? change->to : node->health, hold_fail);
     if (!change) continue;
     ApplyHealth(*change);

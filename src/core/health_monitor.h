@@ -33,6 +33,7 @@ class HealthMonitor : private Part {
 
  private:
   bool FailFallsBack();
+  bool MayReadOldReports();
   void Fail(const NodeId& subject, std::vector<NodeId> reporters, HealthChanged::Cause cause);
   void ApplyHealth(const HealthChanged& change);
   void QueueReports(const NodeId& subject, bool suspected);
