@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -182,6 +183,10 @@ void Placer::Place(const HostReport& own, HeardFrom heard, Proposal& proposal) {
       placement::NextSteps({Nodes(content, heard), std::move(shards)}, policy);
   if (!plan.ok()) return Warn({absl::StrCat("no placement: ", plan.status().message())});
   for (const placement::Step& step : plan->steps) {
+    // To clear a primary's copy away, placement takes any heir, also one that has just lost a
+    // shard.
+    const auto* handover = std::get_if<placement::HandOver>(&step.action);
+    if (handover != nullptr && succession_.BacksOff(handover->node)) continue;
     journal_.Tell({RecordEvent::Kind::kPlaced, placement::Describe(Begin(step, proposal, rng_))});
   }
   // While replicas move, most findings pass by themselves.

@@ -125,7 +125,11 @@ void Succession::WatchHandOver(const ShardId& shard, HeardFrom heard, Proposal& 
   const bool stops = !stays(row.primary);
   const bool yields = report->hosting != nullptr && report->hosting->yields;
   if (!stops && !yields && !content.IsSetAside(report->seat.node)) return;
-  const std::optional<ElectRequest> best = ChooseSuccessor(content, row, {}, heard).best;
+  // A primary that stays would get the shard back from a node that has just lost one, for ever.
+  const auto fit = [&](const NodeId& node) {
+    return stops || !BacksOff(node) ? heard(node) : nullptr;
+  };
+  const std::optional<ElectRequest> best = ChooseSuccessor(content, row, {}, fit).best;
   if (!best) return;
   // Two nodes that yield must not pass a primary back and forth.
   const Member& heir = *content.Find(best->candidate);

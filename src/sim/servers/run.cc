@@ -58,7 +58,7 @@ class ServerRun final : private Stage {
   Errands errands_{all_, setup_, allowance_, faults_, load_, violations_};
   std::optional<int> terms_at_measure_;
   size_t faults_at_measure_ = 0;
-  bool ends_pause_ = false;
+  bool ends_pause_ = false, ends_handovers_ = false;
 };
 
 ServerRun::ServerRun(ServerSetup setup, SimulatedService service, bool trace)
@@ -207,7 +207,7 @@ void ServerRun::NotePause() {
 }
 
 void ServerRun::Attend(const Command& step) {
-  ends_pause_ = false;
+  ends_pause_ = ends_handovers_ = false;
   if (step.name() == "ctl" || step.name() == "disaster") grants_.OnFault();
   if (step.name() == "ctl") return errands_.RunCommand(step);
   if (step.name() == "heal-majority") {
@@ -283,13 +283,14 @@ void ServerRun::KeepWithinPromise(std::set<Name>& broken) {
   load_.BeginMeasure();
 }
 
-// A pause of placement holds repairs up for as long as the operator wants.
+// A pause of placement holds repairs up for as long as the operator wants. A node that was told to
+// hand over must stop no slot, so that order stands until all faults end.
 void ServerRun::EndOrders() {
   ends_pause_ = true;
   for (const Name& name : all_.Running()) {
     cluster_.After(name, absl::ZeroDuration(), [this, name] {
       all_.service(name).PauseCluster(false);
-      all_.service(name).YieldPrimaries(false);
+      if (ends_handovers_) all_.service(name).YieldPrimaries(false);
     });
   }
 }
@@ -298,6 +299,7 @@ void ServerRun::HealAll() {
   EndAmbushes();
   all_.Trace("", "# all faults end");
   faults_.HealAllBut({});
+  ends_handovers_ = true;
   EndOrders();
   load_.Run(kIdleThinking);
   Await("heals", 2 * bound_, [this] {
