@@ -6,7 +6,7 @@
   doc_test.py cmake --build DIR    configures projects with the CMake blocks
   doc_test.py cpp --program FILE   runs the programs in the pages
   doc_test.py write-cpp FILE       writes the source of that program
-  doc_test.py facts                lists that must name all that the code has, and the length
+  doc_test.py facts                lists that must name all that the code has
   doc_test.py links                links, and files that the text names
   doc_test.py --selftest           proves that each check finds what it is for
 

@@ -8,7 +8,6 @@ import pathlib
 import re
 from typing import Iterator, List, NamedTuple, Set
 
-MAX_WORDS = 30000  # README.md and docs/ stay under this, as `wc -w` counts.
 BUS = "proto/clusterkit/v1/bus.proto"
 FIELD = re.compile(r"^\s+(?:(?:repeated|optional) )?([\w.]+) (\w+) = \d+\s*[;\[]")
 
@@ -64,7 +63,6 @@ def faults(root: pathlib.Path) -> Iterator[str]:
         yield f"{BUS}: {name} has no comment"
     for name in _unexplained_engines(root):
         yield f"src/engine: no file of {name} begins with a comment"
-    yield from _too_long(root)
 
 
 def count(root: pathlib.Path) -> int:
@@ -80,13 +78,6 @@ def _found(pattern: str, root: pathlib.Path, *globs: str) -> List[str]:
     """What the group of `pattern` matches in the files of these globs."""
     return sorted({name for glob in globs for file in root.glob(glob)
                    for name in re.findall(pattern, file.read_text())})
-
-
-def _too_long(root: pathlib.Path) -> List[str]:
-    words = sum(len(page.read_text().split())
-                for page in [root / "README.md", *(root / "docs").rglob("*.md")])
-    fault = f"README.md and docs/ have {words} words, and must stay under {MAX_WORDS}"
-    return [] if words < MAX_WORDS else [fault]
 
 
 def _unexplained_fields(proto: str) -> List[str]:

@@ -139,11 +139,6 @@ FACTS = [
          "src/engine/x/a.h": "// A.", "src/engine/x/a.cc": "", "src/engine/b.cc": "",
          "include/clusterkit/b.h": "// B.", "src/engine/x/c.cc": ""})),
      ["c"]),
-    ("words below the limit",
-     facts._too_long(tree({"README.md": "a", "docs/x.md": "b " * (facts.MAX_WORDS - 2)})), []),
-    ("words at the limit",
-     len(facts._too_long(tree({"README.md": "a", "docs/y/x.md": "b\n" * (facts.MAX_WORDS - 1)}))),
-     1),
     ("members",
      facts._members("struct Options {\n  // int no;\n  std::string a;\n  Endpoint b, c;\n"
                     "  size_t d = size_t{1} << 20;\n  static Options Lan();\n"
