@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22)
-project(clusterkit VERSION 0.3.0 LANGUAGES CXX)
+project(clusterkit VERSION 0.4.0 LANGUAGES CXX)
 
 option(BUILD_SHARED_LIBS "Build shared libraries" OFF)
 # The tests reach into the libraries, which shared ones do not let them.

@@ -102,7 +102,8 @@ def configure_projects(commit: str, work: Path, today: Installation) -> Iterator
     (work / "plain/CMakeLists.txt").write_text(
         "cmake_minimum_required(VERSION 3.22)\nproject(plain LANGUAGES CXX)\n"
         "find_package(clusterkit 0.1 REQUIRED)\nfind_package(clusterkit 0.2 REQUIRED)\n"
-        "find_package(clusterkit 0.3 REQUIRED)\nfind_package(clusterkit 99 QUIET)\n"
+        "find_package(clusterkit 0.3 REQUIRED)\nfind_package(clusterkit 0.4 REQUIRED)\n"
+        "find_package(clusterkit 99 QUIET)\n"
         "if(clusterkit_FOUND OR NOT TARGET clusterkit::uv)\n"
         "  message(FATAL_ERROR wrong)\nendif()\n")
     components = re.search(r"set\((?:CLUSTERKIT_COMPONENTS|clusterkit_all_components) ([a-z ]+)\b",
