@@ -6,9 +6,10 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from typing import Iterator, NoReturn, Sequence, Union
+from typing import Iterator, List, NoReturn, Sequence, Union
 
 ROOT = Path(__file__).resolve().parents[2]
+GIT = ["git", "-C", str(ROOT)]
 SKIPPED = 77
 Words = Sequence[Union[str, Path]]
 
@@ -31,14 +32,25 @@ def output_of(words: Words) -> str:
     return done.stdout
 
 
+def require(commit: str) -> None:
+    if not shutil.which("git") or run([*GIT, "cat-file", "-e", commit]).returncode != 0:
+        skip(f"the release {commit} is not in the git history of {ROOT}")
+
+
+def releases() -> List[str]:
+    """The commits that name the directories in stored/, the oldest first."""
+    def ancestors(commit: str) -> int:
+        require(commit)
+        return int(output_of([*GIT, "rev-list", "--count", commit]))
+    return sorted((path.name for path in (ROOT / "tests/released/stored").iterdir()), key=ancestors)
+
+
 @contextlib.contextmanager
 def sources_of(commit: str, *paths: str) -> Iterator[Path]:
     """A temporary directory with these paths of the release."""
-    git = ["git", "-C", str(ROOT)]
-    if not shutil.which("git") or run([*git, "cat-file", "-e", commit]).returncode != 0:
-        skip(f"the release {commit} is not in the git history of {ROOT}")
+    require(commit)
     with tempfile.TemporaryDirectory(prefix=f"clusterkit-{commit}-") as name:
-        output_of([*git, "archive", f"--output={name}/sources.tar", commit, *paths])
+        output_of([*GIT, "archive", f"--output={name}/sources.tar", commit, *paths])
         output_of(["tar", "-xf", f"{name}/sources.tar", "-C", name])
         yield Path(name)
 
