@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Nodes and clients of the release d4cb866 beside new ones. tests/released/upgrade.sh runs this.
+"""Nodes and clients of a release since 0.2.0 beside new ones. tests/released/upgrade.sh runs this.
 
   tests/client/beside_release.py OLD_BIN NEW_BIN
 
@@ -17,6 +17,8 @@ from built import kvtools
 from with_python import clusterkit
 
 OLD, NEW = (pathlib.Path(word).resolve() / "session_store" for word in sys.argv[1:3])
+# Since 0.3.0, a read can wait or cover all slots.
+OLD_EXTENDS_READS = b"until_not" in OLD.read_bytes()
 KEYS = [f"key{number}" for number in range(40)]
 
 
@@ -52,9 +54,14 @@ class BesideRelease(unittest.TestCase):
                 except clusterkit.Error as error:
                     self.assertRegex(str(error), f"{self.ports[0]}: .*upgrade")
                     ends.add(error.code)
-        self.assertEqual(ends, {b"VALUE new", clusterkit.Code.UNIMPLEMENTED})
-        with self.assertRaisesRegex(clusterkit.Error, "UNIMPLEMENTED.*upgrade"):
-            list(client.read_all("none"))
+        if OLD_EXTENDS_READS:
+            self.assertEqual(ends, {b"VALUE new"})
+            self.assertIn((clusterkit.slot_for_key(KEYS[0]), b"VALUE new"),
+                          list(client.read_all(KEYS[0])))
+        else:
+            self.assertEqual(ends, {b"VALUE new", clusterkit.Code.UNIMPLEMENTED})
+            with self.assertRaisesRegex(clusterkit.Error, "UNIMPLEMENTED.*upgrade"):
+                list(client.read_all("none"))
 
 
 if __name__ == "__main__":

@@ -1,15 +1,17 @@
-"""Clients of kvserver and sharded_rocksdb, for the tests of stored data and of upgrades."""
+"""The examples as processes, and their clients, for the tests of stored data and of upgrades."""
 
+import re
 import socket
 import subprocess
 import sys
 from pathlib import Path
-from typing import Any, List, Optional, Sequence
+from typing import Any, List, Optional, Sequence, Tuple
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts"))
 import kvtools  # noqa: E402
 
 PATIENCE = 90.0  # Seconds, for a loaded machine.
+SLOTS = 16384
 
 
 def value_at(server: kvtools.Server, key: bytes) -> List[Any]:
@@ -41,7 +43,7 @@ def owner_of(servers: Sequence[kvtools.Server], key: bytes) -> kvtools.Server:
 
 
 class Store:
-    """A process of sharded_rocksdb."""
+    """A process of sharded_rocksdb, or of another program that takes the flags of a Server."""
 
     def __init__(self, program: str, directory: Path, port: int, arguments: Sequence[Any]) -> None:
         self.program, self.directory, self.port = program, directory, port
@@ -49,10 +51,10 @@ class Store:
         self.process: Optional["subprocess.Popen[bytes]"] = None
         directory.mkdir(parents=True, exist_ok=True)
 
-    def start(self) -> None:
+    def start(self, stdin: Any = subprocess.DEVNULL) -> None:
         with open(self.directory / "log", "ab") as log:
             self.process = subprocess.Popen(
-                [self.program, *self.arguments], cwd=self.directory, stdin=subprocess.DEVNULL,
+                [self.program, *self.arguments], cwd=self.directory, stdin=stdin,
                 stdout=log, stderr=log, preexec_fn=kvtools.die_with_parent)
 
     def stop(self) -> None:
@@ -65,8 +67,27 @@ class Store:
             self.process.kill()
             self.process.wait()
 
+    def log(self) -> List[str]:
+        return (self.directory / "log").read_text(errors="replace").splitlines()
+
     def log_tail(self) -> str:
-        return "\n".join((self.directory / "log").read_text(errors="replace").splitlines()[-30:])
+        return "\n".join(self.log()[-30:])
+
+
+def grants_of(member: Store) -> List[Tuple[int, int]]:
+    """What smallest_worker has printed: each change of its number of slots, with the token."""
+    found = (re.fullmatch(r"(gained|lost) (\d+) slots, token (\d+)", line) for line in member.log())
+    return [(int(one[2]) * (1 if one[1] == "gained" else -1), int(one[3])) for one in found if one]
+
+
+def wait_for_shares(members: Sequence[Store]) -> List[int]:
+    """Waits until these members share all slots evenly. Returns the tokens that they have had."""
+    def even() -> bool:
+        shares = [sum(change for change, _ in grants_of(member)) for member in members]
+        return sum(shares) == SLOTS and max(shares) - min(shares) <= 1
+
+    kvtools.wait_until(even, PATIENCE, "the members share the slots")
+    return [token for member in members for _, token in grants_of(member)]
 
 
 def ask_stores(stores: Sequence[Store], line: str) -> str:

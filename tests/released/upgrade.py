@@ -4,7 +4,7 @@
   tests/released/upgrade.py OLD_BIN NEW_BIN [unittest arguments]
 
 No write that a replica has confirmed may be lost, and no node may get stuck with a peer of the
-other release.
+other release. The tokens of a group must grow.
 """
 
 import os
@@ -17,7 +17,8 @@ from pathlib import Path
 from typing import Callable, List, Sequence
 
 from releases import run
-from servers import PATIENCE, Store, ask_stores, kvtools, owner_of, value_at
+from servers import (PATIENCE, Store, ask_stores, grants_of, kvtools, owner_of, value_at,
+                     wait_for_shares)
 
 OLD, NEW = (Path(word).resolve() for word in sys.argv[1:3])
 # Since 0.2.0, whose clusters have a record from the start and answer clusterkit-ctl.
@@ -247,6 +248,40 @@ class ShardedRocksdb(Upgrade):
             self.addCleanup(store.kill)
             store.start()
         self.show_logs_on_failure(self.upgrade, self.stores)
+
+
+@unittest.skipUnless(all(os.access(path / "smallest_worker", os.X_OK) for path in (OLD, NEW)),
+                     "one of the two builds has no groups")
+class Group(Upgrade):
+    def upgrade(self, end: Callable[[Store], None]) -> None:
+        ports = kvtools.free_ports(3)
+        members = [Store(str(OLD / "smallest_worker"), self.work / str(port), port,
+                         ["--seeds=" + ",".join(map(str, ports))]) for port in ports]
+        for member in members:
+            self.addCleanup(member.kill)
+            member.start()
+        self.show_logs_on_failure(lambda: self.replace_each(members, end), members)
+
+    def replace_each(self, members: List[Store], end: Callable[[Store], None]) -> None:
+        wait_for_shares(members)
+        for member in members:
+            status = [NEW / "clusterkit-ctl", str(member.port), "status"]
+            kvtools.wait_until(lambda: "ok: survives 1" in run(status).stdout, PATIENCE,
+                               "all three members vote", 0.2)
+            end(member)
+            before = wait_for_shares([other for other in members if other is not member])
+            before += [token for _, token in grants_of(member)]
+            (member.directory / "log").unlink()  # A killed process has not printed its losses.
+            member.program = str(NEW / "smallest_worker")
+            member.start()
+            wait_for_shares(members)
+            self.assertGreater(min(token for _, token in grants_of(member)), max(before))
+
+    def test_members_that_leave_in_good_order(self) -> None:
+        self.upgrade(Store.stop)
+
+    def test_members_that_are_killed(self) -> None:
+        self.upgrade(Store.kill)
 
 
 if __name__ == "__main__":

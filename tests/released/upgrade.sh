@@ -22,8 +22,10 @@ build_release() {  # build_release <commit> <directory>
   cmake -S "$2/sources" -B "$2" -DCMAKE_CXX_FLAGS=-O0 -DCLUSTERKIT_UNITY=ON \
     -DCLUSTERKIT_WERROR=OFF -DCLUSTERKIT_BUILD_TESTS=OFF -DCLUSTERKIT_BUILD_BENCH=OFF >"$2/log"
   local targets=(kvserver)
-  for example in sharded_rocksdb session_store; do
-    if [[ -x $today/$example && -d $2/sources/examples/$example ]]; then targets+=("$example"); fi
+  for example in sharded_rocksdb session_store smallest_worker; do
+    if [[ -x $today/$example ]] && grep -rqF "add_executable($example " "$2/sources/examples"; then
+      targets+=("$example")
+    fi
   done
   cmake --build "$2" --parallel "$(nproc)" --target "${targets[@]}" >>"$2/log"
 }
@@ -36,7 +38,7 @@ for stored in "$here"/stored/*/; do
   if [[ -z ${!variable:-} ]]; then build_release "$commit" "$root/build/released/$commit"; fi
   echo "upgrade from $commit"
   python3 -B "$here/upgrade.py" "$programs" "$today" || status=1
-  if [[ $commit == d4cb866 && -x $programs/session_store ]]; then
+  if [[ -x $programs/session_store && -x $today/session_store ]]; then
     python3 -B "$root/tests/client/beside_release.py" "$programs" "$today" || status=1
   fi
 done
