@@ -34,7 +34,16 @@ foreach(release IN LISTS releases)
     ${release} $<TARGET_FILE:clusterkit-sim>)
 endforeach()
 
+clusterkit_released_test(released_python_package released test_python_package.py)
+if(TARGET session_store)
+  set_tests_properties(released_python_package PROPERTIES
+    ENVIRONMENT SESSION_STORE=$<TARGET_FILE:session_store>)
+endif()
+
 if(TARGET kvserver)
+  add_executable(configured_member configured_member.cc)
+  target_link_libraries(configured_member PRIVATE clusterkit::server)
+  clusterkit_warnings(configured_member)
   foreach(subject stored first_release_peer)
     clusterkit_released_test(released_${subject} released test_${subject}.py)
     set_tests_properties(released_${subject} PROPERTIES

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any, Dict, Iterator, List, Tuple
 
 from releases import run, skip
-from servers import PATIENCE, Store, ask_stores, kvtools, owner_of, value_at
+from servers import PATIENCE, Store, ask_stores, kvtools, owner_of, value_at, wait_for_shares
 
 STORED = Path(__file__).resolve().parent / "stored"
 BIN = Path(os.environ["KVSERVER"]).parent
@@ -205,6 +205,40 @@ class Stored(unittest.TestCase):
             for line, answer in [*answers.items(), ("put new 60 1", "OK")]:
                 print(line, file=node.stdin, flush=True)
                 self.assertEqual(node.stdout.readline(), answer + "\n", line)
+
+    def members(self, program: str, case: Dict[str, Any], files: Path) -> List[Store]:
+        """They expect more members than there are, so they cannot found a new group."""
+        seeds = "--seeds=" + ",".join(map(str, case["ports"]))
+        members = [Store(str(BIN / program), files / str(port), port, [seeds, "--expect=9"])
+                   for port in case["ports"]]
+        for member in members:
+            self.addCleanup(member.kill)
+        return members
+
+    @needs("smallest_worker")
+    def test_a_group_goes_on_with_greater_tokens(self) -> None:
+        for case, files in self.cases("group"):
+            members = self.members("smallest_worker", case, files)
+            for member in members:
+                member.start()
+            self.assertGreater(min(wait_for_shares(members)), case["token"])
+
+    @needs("configured_member")
+    def test_a_group_has_its_configuration_and_replaces_it(self) -> None:
+        for case, files in self.cases("configuration"):
+            members = self.members("configured_member", case, files)
+            for member in members:
+                member.start(subprocess.PIPE)
+                self.addCleanup(member.process.stdin.close)
+
+            def wait_for(line: str) -> None:
+                kvtools.wait_until(lambda: all(line in member.log() for member in members),
+                                   PATIENCE, f"each member prints {line[:40]}")
+
+            wait_for(f"config {case['version']} {case['value']}")
+            members[0].process.stdin.write(b"%d new\n" % case["version"])
+            members[0].process.stdin.flush()
+            wait_for(f"config {case['version'] + 1} new")
 
 
 if __name__ == "__main__":
