@@ -113,6 +113,16 @@ TEST_CASE("a shard that no copy can serve tries each in turn, ever more slowly")
     CHECK(std::set(primaries.begin() + i, primaries.begin() + i + 3).size() == 3);
 }
 
+TEST_CASE("the copy that a recovery has chosen stays, and no copy without data succeeds it") {
+  Standstill f;
+  f.Change([](Proposal& proposal) { proposal.Waive(Fixture::Replica(1)); });
+  CHECK(f.Wait(absl::Minutes(1)) == absl::Minutes(1));
+  f.Say(2, {.shard = Shard(16), .copy = 2});
+  CHECK(f.Successor() == Fixture::Replica(3));
+  f.Say(3, {.shard = Shard(16), .copy = 3});
+  CHECK(f.Successor() == NodeId());
+}
+
 TEST_CASE("a primary that has stepped down is tried again only after the other copies") {
   Standstill f;
   f.reports.at(Node(3)).unheard = true;

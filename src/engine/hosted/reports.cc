@@ -46,6 +46,8 @@ Successor ChooseSuccessor(const Content& content, const Row& row, const std::vec
     // A shard without a set has had no safe write, so it may begin anew without data.
     if (!row.in_sync.open() && !(replica->synced && row.in_sync.Admits({id, replica->copy})))
       continue;
+    // A recovery has emptied the set of a shard that does have data.
+    if (!replica->synced && row.in_sync.tainted && content.HasData(row)) continue;
     const Report& report = *heard(NodeOf(member));
     successor.final = successor.final && !replica->linked;
     const SuccessorRank rank{.synced = replica->synced,

@@ -33,6 +33,9 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
   // Any candidate has all safe writes. The freshest also has the most fast ones.
   const absl::Duration for_freshest = successor.final ? absl::ZeroDuration() : options_.RankUnit();
   if (vacancy.waited < (unable ? for_freshest : Patience(row))) return decision;
+  // The copy that a recovery has chosen commits nothing until another one has caught up with it,
+  // however long that takes. Any successor would have less.
+  if (!unable && row.in_sync.open() && row.in_sync.tainted && content.HasData(row)) return decision;
   decision.elect = successor.best;
   if (!decision.elect) return decision;
   if (!unable) decision.stalled = decision.backs_off = true;

@@ -155,7 +155,8 @@ void HostedReplica::UpdateReport(bool stands) {
   report_.copy = status_.copy;
   report_.synced = progress.synced;
   // The progress of a replica that receives entries would be news with each of them.
-  report_.linked = leads() || status_.linked_to.has_value();
+  // A recovery needs that of a primary whose copy is no longer in sync.
+  report_.linked = (leads() && !MissesData()) || status_.linked_to.has_value();
   report_.history = report_.linked ? Epoch() : progress.history;
   report_.offset = report_.linked ? 0 : progress.offset;
   report_.gives_up = MissesData() && status_.copy != 0 ? std::optional(term_) : std::nullopt;
