@@ -1,4 +1,18 @@
 # A state machine on RocksDB.
 clusterkit_library(rocksdb
-  SOURCES database.cc folder.cc reclaimer.cc slot_cursor.cc store.cc stores.cc wal_entries.cc
+  SOURCES
+    damaged_folders.cc
+    database.cc
+    disowning.cc
+    folder.cc
+    log_scan.cc
+    opening.cc
+    reclaimer.cc
+    recovery_env.cc
+    salvage.cc
+    slot_cursor.cc
+    store.cc
+    stores.cc
+    unsynced_writes.cc
+    wal_entries.cc
   PUBLIC clusterkit_service ${CLUSTERKIT_ROCKSDB_TARGET})

@@ -22,7 +22,7 @@ namespace {
 //   ff ff                                 the bookmark. A folder with keys and no bookmark is
 //                                         another program's, and is refused.
 constexpr int kLayoutVersion = 1;
-constexpr char kVersionKey[] = "\xff\xfd", kBookmarkKey[] = "\xff\xff";
+constexpr char kVersionKey[] = "\xff\xfd";
 constexpr std::array<const char*, kLogKinds> kLogKeys = {"\xff\xfe", "\xff\xfc"};
 // Slots with more keys get a range tombstone. Each of these makes all later reads dearer, until it
 // is compacted.
@@ -38,16 +38,6 @@ std::string LogKey(LogKind kind, uint64_t number) {
 
 Database::Database(std::shared_ptr<Folder> folder, Folder::FamilyPtr family)
     : folder_(std::move(folder)), family_(std::move(family)) {}
-
-absl::StatusOr<std::shared_ptr<Database>> Database::Open(const RocksOptions& options) {
-  std::shared_ptr<Database> database;
-  const auto load = [&](const std::shared_ptr<Folder>& folder) -> absl::Status {
-    CLUSTERKIT_ASSIGN_OR_RETURN(database, Open(folder, ::rocksdb::kDefaultColumnFamilyName));
-    return absl::OkStatus();
-  };
-  CLUSTERKIT_RETURN_IF_ERROR(Folder::Open(options, Folder::Use::kOneStore, load).status());
-  return database;
-}
 
 absl::StatusOr<std::shared_ptr<Database>> Database::Open(std::shared_ptr<Folder> folder,
                                                          const std::string& name) {

@@ -26,6 +26,8 @@ namespace clusterkit::rocks {
 // Thread-safe, but for one Write() at a time.
 class Database : public std::enable_shared_from_this<Database> {
  public:
+  static constexpr char kBookmarkKey[] = "\xff\xff";  // The greatest key.
+
   // The keys from `first` up to `end`, as they were when the range was made.
   struct Range {
     std::string end;
@@ -36,10 +38,9 @@ class Database : public std::enable_shared_from_this<Database> {
   // In the column family `name`, which is created if need be.
   static absl::StatusOr<std::shared_ptr<Database>> Open(std::shared_ptr<Folder> folder,
                                                         const std::string& name);
-  // In a folder of its own. See RocksStore::Open.
-  static absl::StatusOr<std::shared_ptr<Database>> Open(const RocksOptions& options);
   static std::string Key(uint32_t slot, std::string_view key = "");
 
+  const std::string& path() const { return folder_->path(); }
   // As they were found at the start. The logs by their numbers.
   const std::string& bookmark() const { return bookmark_; }
   std::map<uint64_t, std::string> TakeLogs(LogKind kind);

@@ -9,6 +9,7 @@
 #include <rocksdb/version.h>
 #include <rocksdb/write_batch.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -22,6 +23,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "rocksdb/damaged_folders.h"
+#include "rocksdb/unsynced_writes.h"
 
 namespace clusterkit::rocks {
 namespace {
@@ -29,13 +32,13 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr char kDamageNote[] = "/DAMAGED";
-constexpr int kMostDamagedFolders = 3;
+constexpr auto kRecoveryMode = ::rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
 
 ::rocksdb::Options UsualOptions() {
   ::rocksdb::Options options;
   options.create_if_missing = true;
   // The default stops at damage in the middle of the log, and opens without the later writes.
-  options.wal_recovery_mode = ::rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
+  options.wal_recovery_mode = kRecoveryMode;
   options.track_and_verify_wals_in_manifest = true;
   // A restart replays the memtables, so small ones keep it short.
   options.write_buffer_size = size_t{16} << 20;
@@ -73,33 +76,19 @@ absl::Status ToStatus(const ::rocksdb::Status& status, const std::string& path) 
   return absl::UnavailableError(text);
 }
 
-// Returns the folder that holds the damaged database now. A folder that cannot be renamed, such as
-// the root of a volume, gets that folder inside of it.
-absl::StatusOr<std::string> SetAside(std::string path) {
-  while (path.size() > 1 && path.back() == '/') path.pop_back();
-  std::error_code error;
-  for (int number = 1; number <= kMostDamagedFolders; ++number) {
-    const std::string beside = absl::StrCat(path, ".damaged-", number);
-    const std::string inside = absl::StrCat(path, "/damaged-", number);
-    if (fs::exists(beside, error) || fs::exists(inside, error)) continue;
-    if (!fs::is_symlink(path, error)) {
-      fs::rename(path, beside, error);
-      if (!error) return beside;
-    }
-    std::vector<fs::path> files;
-    for (fs::directory_iterator file(path, error), end; !error && file != end;
-         file.increment(error)) {
-      if (file->is_regular_file(error)) files.push_back(file->path());
-    }
-    if (!error) fs::create_directory(inside, error);
-    for (const fs::path& file : files) {
-      if (!error) fs::rename(file, fs::path(inside) / file.filename(), error);
-    }
-    if (!error) return inside;
-    return absl::DataLossError(absl::StrCat("it cannot be set aside: ", error.message()));
-  }
-  return absl::DataLossError(absl::StrCat(kMostDamagedFolders, " damaged databases are in ", path,
-                                          ".damaged-* already: check the disk, and delete them"));
+// RecoveryEnv hides a torn end only once, so each start must flush what it has recovered. Without
+// syncs it also has to read the sequence numbers in the logs.
+void KeepLogsRecoverable(::rocksdb::Options& options, bool sync) {
+  options.avoid_flush_during_recovery = false;
+  if (sync) return;
+  options.wal_compression = ::rocksdb::kNoCompression;
+  options.recycle_log_file_num = 0;
+}
+
+RecoveryEnv::Logs HowToReadLogs(const ::rocksdb::Options& options, UnsyncedWrites unsynced) {
+  if (unsynced != UnsyncedWrites::kNone) return RecoveryEnv::Logs::kPrefix;
+  return options.wal_recovery_mode == kRecoveryMode ? RecoveryEnv::Logs::kSynced
+                                                    : RecoveryEnv::Logs::kUntouched;
 }
 
 // Otherwise a family could be made or dropped although the call fails. RocksDB 11 has no choice.
@@ -157,6 +146,13 @@ Folder::Folder(const RocksOptions& options)
       stalls_(std::make_shared<StallWatch>()),
       options_(UsualOptions()) {}
 
+// The empty record proves to the next process that the record before it was synced.
+Folder::~Folder() {
+  if (!in_use_ || !failure_.ok() || !db_->FlushWAL(/*sync=*/true).ok()) return;
+  ::rocksdb::WriteBatch empty;
+  if (WriteDurably(empty).ok()) NoteUnsyncedWrites(base_env(), path_, false).PermitUncheckedError();
+}
+
 absl::StatusOr<std::shared_ptr<Folder>> Folder::Open(const RocksOptions& options, Use use,
                                                      Check check) {
   absl::StatusOr<std::shared_ptr<Folder>> opened = OpenOnce(options, use, check);
@@ -167,7 +163,8 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::Open(const RocksOptions& options
   if (options.on_notice) {
     options.on_notice(absl::DataLossError(absl::StrCat(
         damage, "; the damaged database is in ", *aside, " now, and this node gets its data from ",
-        "the other copies. Delete that folder when the node has caught up")));
+        "the other copies. Delete that folder when the node has caught up. If no other copy is ",
+        "left, create the file ", *aside, kSalvageRequest, " and restart the node")));
   }
   return OpenOnce(options, use, check);
 }
@@ -187,6 +184,11 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
     rocks.wal_filter = &folder->wal_entries_;
   rocks.listeners.push_back(folder->stalls_);
   IgnoreErrorsOfOptionsFile(rocks);
+  KeepLogsRecoverable(rocks, options.sync);
+  ::rocksdb::Env& env = *rocks.env;
+  const UnsyncedWrites unsynced = FindUnsyncedWrites(env, options.path);
+  folder->env_ = std::make_unique<RecoveryEnv>(&env, HowToReadLogs(rocks, unsynced));
+  rocks.env = folder->env_.get();
   const std::vector<std::string> families = ListFamilies(rocks, options.path);
   if (use == Use::kOneStore && families.size() > 1) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -206,7 +208,22 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
     std::getline(note, cause);
     return absl::DataLossError(absl::StrCat("an earlier process has found damage: ", cause));
   }
+  const RecoveryEnv::Dropped dropped = folder->env_->dropped();
+  if (dropped.bytes > 0) {
+    const std::string line = absl::StrCat(dropped.bytes, " bytes of the write-ahead log");
+    ::rocksdb::Warn(folder->db_->GetDBOptions().info_log, "clusterkit: dropped the last %s",
+                    line.c_str());
+  }
+  folder->may_have_lost_writes_ = unsynced == UnsyncedWrites::kMayBeLost ||
+                                  (unsynced == UnsyncedWrites::kCached && dropped.spoilt);
   CLUSTERKIT_RETURN_IF_ERROR(check(folder));
+  // RocksDB syncs what is in its folder, but not the name of that folder. A parent that may not be
+  // read cannot be synced.
+  if (const std::string parent = options.path + "/.."; access(parent.c_str(), R_OK) == 0)
+    CLUSTERKIT_RETURN_IF_ERROR(ToStatus(SyncFolder(env, parent), options.path));
+  CLUSTERKIT_RETURN_IF_ERROR(
+      ToStatus(NoteUnsyncedWrites(env, options.path, !options.sync), options.path));
+  folder->in_use_ = true;
   return folder;
 }
 
@@ -297,6 +314,12 @@ void Folder::WriteQueued() {
   ::rocksdb::SetPerfLevel(counted);
   if (!failure_.ok()) reclaimer_->Stop();
   for (const std::shared_ptr<Write>& write : writes) write->result = status;
+}
+
+absl::Status Folder::WriteDurably(::rocksdb::WriteBatch& batch) {
+  ::rocksdb::WriteOptions options;
+  options.sync = true;
+  return Judge(db_->Write(options, &batch));
 }
 
 absl::Status Folder::Judge(const ::rocksdb::Status& status) const {

@@ -18,6 +18,7 @@
 #include "absl/status/statusor.h"
 #include "clusterkit/rocksdb/store.h"
 #include "rocksdb/reclaimer.h"
+#include "rocksdb/recovery_env.h"
 #include "rocksdb/wal_entries.h"
 
 namespace clusterkit::rocks {
@@ -37,7 +38,15 @@ class Folder {
   static absl::StatusOr<std::shared_ptr<Folder>> Open(const RocksOptions& options, Use use,
                                                       Check check);
 
+  // Syncs what is not synced yet.
+  ~Folder();
+
   const std::string& path() const { return path_; }
+  const ::rocksdb::Options& options() const { return options_; }
+  ::rocksdb::Env& base_env() const { return *env_->target(); }  // As the program has set it.
+  // The last process did not sync its writes, and they may not all be here. Only `check` can act on
+  // this, because the evidence is gone afterwards.
+  bool may_have_lost_writes() const { return may_have_lost_writes_; }
   ::rocksdb::DB& db() const { return *db_; }
   Reclaimer& reclaimer() { return *reclaimer_; }
   // Null: log entries are keys. Its Take() is for the thread of Family().
@@ -56,6 +65,8 @@ class Folder {
   // Queues a write. The first Wait that is called makes one batch of all that is queued, and waits
   // for the disk and for a stall to end. `fill` keeps the folder alive, and is called at most once.
   StateMachine::Wait Queue(Fill fill);
+  // For `check`. It syncs, whatever the options say.
+  absl::Status WriteDurably(::rocksdb::WriteBatch& batch);
   // RocksDB holds writes back, and its flushes or compactions make progress.
   bool Throttled() const;
   // Damage is also noted in the folder, so that the next start sets the database aside.
@@ -79,6 +90,9 @@ class Folder {
   const bool sync_;
   const std::shared_ptr<StallWatch> stalls_;
   WalEntries wal_entries_;
+  std::unique_ptr<RecoveryEnv> env_;
+  bool may_have_lost_writes_ = false;
+  bool in_use_ = false;  // Open() has returned it.
   ::rocksdb::Options options_;
   std::unique_ptr<::rocksdb::DB> db_;
   std::map<std::string, FamilyPtr> families_;  // Destroyed before the database.

@@ -5,7 +5,9 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <filesystem>
 #include <set>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -13,7 +15,9 @@
 #include "base/status_macros.h"
 #include "rocksdb/batched_log.h"
 #include "rocksdb/changes.h"
+#include "rocksdb/damaged_folders.h"
 #include "rocksdb/database.h"
+#include "rocksdb/opening.h"
 #include "rocksdb/slot_cursor.h"
 #include "rocksdb/texts.h"
 
@@ -128,6 +132,9 @@ class Store final : public RocksStore {
   }
 
   bool Throttled() override { return database_->Throttled(); }
+  std::vector<std::string> DamagedFolders() const override {
+    return UnsalvagedFolders(database_->path());
+  }
   LogStore* log_store() override { return &records_; }
   LogStore* request_store() override { return &requests_; }
   uint64_t Bytes() override { return database_->Bytes(); }
@@ -279,6 +286,13 @@ std::unique_ptr<RocksStore> NewStore(std::shared_ptr<Database> database, Program
   return std::make_unique<Store>(std::move(database), std::move(program));
 }
 
+RocksOptions Anchored(RocksOptions options) {
+  std::error_code error;
+  const std::filesystem::path whole = std::filesystem::absolute(options.path, error);
+  if (!options.path.empty() && !error) options.path = whole;
+  return options;
+}
+
 absl::StatusOr<Program> ProgramOf(const RocksOptions& options, RocksStore::ApplyRecord apply,
                                   RocksStore::AnswerQuery answer) {
   if (options.path.empty() || !apply || !answer) {
@@ -299,8 +313,12 @@ absl::StatusOr<std::unique_ptr<RocksStore>> RocksStore::Open(const RocksOptions&
                                                              AnswerQuery answer) {
   CLUSTERKIT_ASSIGN_OR_RETURN(rocks::Program program,
                               rocks::ProgramOf(options, std::move(apply), std::move(answer)));
-  CLUSTERKIT_ASSIGN_OR_RETURN(std::shared_ptr<rocks::Database> database,
-                              rocks::Database::Open(options));
+  CLUSTERKIT_ASSIGN_OR_RETURN(
+      std::shared_ptr<rocks::Folder> folder,
+      rocks::OpenForStores(rocks::Anchored(options), rocks::Folder::Use::kOneStore));
+  CLUSTERKIT_ASSIGN_OR_RETURN(
+      std::shared_ptr<rocks::Database> database,
+      rocks::Database::Open(std::move(folder), ::rocksdb::kDefaultColumnFamilyName));
   return rocks::NewStore(std::move(database), std::move(program));
 }
 

@@ -21,6 +21,9 @@ struct Program {
 absl::StatusOr<Program> ProgramOf(const RocksOptions& options, RocksStore::ApplyRecord apply,
                                   RocksStore::AnswerQuery answer);
 
+// With an absolute path, because the host may change its working directory.
+RocksOptions Anchored(RocksOptions options);
+
 std::unique_ptr<RocksStore> NewStore(std::shared_ptr<Database> database, Program program);
 
 }  // namespace clusterkit::rocks

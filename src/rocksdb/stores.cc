@@ -1,8 +1,5 @@
 // The stores of a process with many shards: one column family for each shard.
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <filesystem>
 #include <memory>
@@ -12,36 +9,24 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/rocksdb/store.h"
 #include "model/disk_space.h"
+#include "rocksdb/damaged_folders.h"
 #include "rocksdb/database.h"
 #include "rocksdb/folder.h"
+#include "rocksdb/opening.h"
 #include "rocksdb/store.h"
 
 namespace clusterkit {
 namespace {
 
-// RocksDB syncs what is in its folder, but not the name of that folder.
-absl::Status SyncFolder(const std::string& path) {
-  const int folder = open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const int error = folder < 0 || fsync(folder) != 0 ? errno : 0;
-  if (folder >= 0) close(folder);
-  if (error == 0) return absl::OkStatus();
-  return absl::UnavailableError(absl::StrCat(path, ": ", std::generic_category().message(error)));
-}
-
-absl::Status LoadEachFamily(const std::shared_ptr<rocks::Folder>& folder) {
-  for (const std::string& name : folder->Families())
-    CLUSTERKIT_RETURN_IF_ERROR(rocks::Database::Open(folder, name).status());
-  return absl::OkStatus();
-}
-
 class Stores final : public StateMachines {
  public:
   Stores(RocksOptions options, RocksStore::ApplyRecord apply, RocksStore::AnswerQuery answer)
-      : options_(std::move(options)), apply_(std::move(apply)), answer_(std::move(answer)) {
+      : options_(rocks::Anchored(std::move(options))),
+        apply_(std::move(apply)),
+        answer_(std::move(answer)) {
     while (options_.path.size() > 1 && options_.path.back() == '/') options_.path.pop_back();
   }
 
@@ -92,6 +77,13 @@ class Stores final : public StateMachines {
     return std::nullopt;
   }
 
+  std::vector<std::string> DamagedFolders() const override {
+    std::vector<std::string> folders = rocks::UnsalvagedFolders(SharedPath());
+    for (std::string& folder : rocks::UnsalvagedFolders(options_.path))
+      folders.push_back(std::move(folder));
+    return folders;
+  }
+
   // One thread writes for all shards. More would only wait for that one.
   int SyncThreads() const override { return 1; }
   int ApplyThreads() const override { return options_.apply_threads; }
@@ -115,11 +107,8 @@ class Stores final : public StateMachines {
       rocks.avoid_unnecessary_blocking_io = true;
       if (options_.configure) options_.configure(rocks);
     };
-    CLUSTERKIT_ASSIGN_OR_RETURN(
-        std::shared_ptr<rocks::Folder> folder,
-        rocks::Folder::Open(options, rocks::Folder::Use::kManyStores, LoadEachFamily));
-    if (options.sync) CLUSTERKIT_RETURN_IF_ERROR(SyncFolder(options.path + "/.."));
-    folder_ = std::move(folder);
+    CLUSTERKIT_ASSIGN_OR_RETURN(folder_,
+                                rocks::OpenForStores(options, rocks::Folder::Use::kManyStores));
     return absl::OkStatus();
   }
 

@@ -28,6 +28,6 @@ clusterkit_test(server_test LABEL contract
 
 if(TARGET clusterkit::rocksdb)
   clusterkit_test(rocks_store_test LABEL unit
-    SOURCES rocks_store_test.cc
+    SOURCES rocks_recovery_test.cc rocks_store_test.cc
     LINK clusterkit::rocksdb)
 endif()

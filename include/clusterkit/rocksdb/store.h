@@ -51,15 +51,22 @@ class SlotData {
 };
 
 struct RocksOptions {
-  // The folder of the database, which is created if its parent exists.
+  // The folder of the database, which is created if its parent exists. A relative path is taken
+  // from the working directory at the call of Open() or ForEachShard().
   std::string path;
   // True: an acknowledged safe write survives a power cut of all copies, and each write waits for
   // the disks. False: it survives the end of all processes, and a power cut of a minority.
+  // After a power cut the copies here are then not in sync until they have caught up. A shard that
+  // has no other copy waits for `clusterkit-ctl recover`, and goes on without its last writes. A
+  // restart of the machine counts as a power cut unless the store was destroyed before.
   bool sync = true;
   // Changes the options of RocksDB, which the store has set before. The order of keys must stay
-  // bytewise, and there must be no prefix extractor. May be null.
+  // bytewise, and there must be no prefix extractor. With another wal_recovery_mode, RocksDB alone
+  // judges a synced log. The store switches avoid_flush_during_recovery off, and without `sync`
+  // also the compression and the recycling of logs. May be null.
   std::function<void(::rocksdb::Options&)> configure = {};
-  // Hears that a damaged database was set aside. Called within Open(). May be null.
+  // Hears that a damaged database was set aside or salvaged, or that writes without `sync` may be
+  // lost. Called within Open(). May be null.
   std::function<void(const absl::Status&)> on_notice = {};
   // For data that expires: see StateMachine::NextWake and Wake. Set both, or neither.
   std::function<absl::Time(const SlotData& data)> next_wake = {};
@@ -79,12 +86,14 @@ class RocksStore : public StateMachine {
   using ApplyRecord = std::function<std::string(SlotData& data, std::string_view record)>;
   using AnswerQuery = std::function<std::string(const SlotData& data, std::string_view query)>;
 
-  // Opens the database, or creates it. A database that is damaged is renamed to PATH.damaged-N, and
-  // an empty one takes its place, which the other copies then fill. Delete such a folder when the
-  // node has caught up.
-  // InvalidArgument: a function is null, or the options do not fit. FailedPrecondition: the folder
-  // holds the data of another program or of a later release. DataLoss: three damaged folders are
-  // there already. Unavailable: RocksDB's error, for example that another process has the folder.
+  // Opens the database, or creates it. A write that a power cut has torn before its sync is
+  // dropped. A database that is damaged is renamed to PATH.damaged-N, and an empty one takes its
+  // place, which the other copies then fill. Delete such a folder when the node has caught up. If
+  // such a folder has a file named SALVAGE, this call copies back what can be read: see
+  // docs/durable_store.md. InvalidArgument: a function is null, or the options do not fit.
+  // FailedPrecondition: the folder holds the data of another program or of a later release.
+  // DataLoss: three damaged folders are there already. Unavailable: RocksDB's error, for example
+  // that another process has the folder.
   static absl::StatusOr<std::unique_ptr<RocksStore>> Open(const RocksOptions& options,
                                                           ApplyRecord apply, AnswerQuery answer);
   // For a process with many shards. Each shard is a column family of one database in PATH.shards,

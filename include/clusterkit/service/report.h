@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "clusterkit/metrics.h"
@@ -57,6 +58,7 @@ struct ServiceReport {
   absl::Duration clock_error;
   // The nodes that are set aside, each with the longest time for which it has held a write up.
   std::map<NodeId, absl::Duration> slow_nodes;
+  std::vector<std::string> damaged_folders;  // See StateMachines::DamagedFolders.
 };
 
 }  // namespace clusterkit

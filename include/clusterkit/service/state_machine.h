@@ -117,8 +117,9 @@ class StateMachine {
   // already. One is called for many changes, before they count as safe, and the next one after it
   // has ended.
   //
-  // If a power cut can take changes back, Bookmark() must be empty after one: this copy may lack
-  // what it has confirmed.
+  // If a power cut can take changes back, Bookmark() must not return the saved bookmark after one,
+  // because this copy may lack what it has confirmed. Return an empty one, and the node replaces
+  // the data. (A RocksStore keeps its data, under the bookmark of a copy that is not in sync.)
   using Wait = absl::AnyInvocable<absl::Status()>;
   virtual Wait Sync(std::string_view /*bookmark*/) { return nullptr; }
   // True while the store delays its syncs on purpose and the disk makes progress, as in a write
@@ -129,6 +130,8 @@ class StateMachine {
   // A second LogStore, for the answers that Service::WriteOnce remembers. Without it a copy that
   // has restarted cannot tell whether it has executed a write from before, and refuses its repeats.
   virtual LogStore* request_store() { return nullptr; }
+  // As StateMachines::DamagedFolders, in a process with one shard.
+  virtual std::vector<std::string> DamagedFolders() const { return {}; }
 
   // --- For a process with many shards ----------------------------------------------------------
   // Roughly how much data there is, so that shards are spread by their size. Called once a second.
@@ -181,6 +184,10 @@ class StateMachines {
   // Of the disk with the data. Empty: not known, and then the service keeps no reserve. Unlike the
   // other calls it comes at each Service::kTick on the thread of the service, perhaps beside them.
   virtual std::optional<Space> space() const { return std::nullopt; }
+  // The paths of damaged data that was set aside, and that an operator may yet salvage. `status`
+  // and `recover` of clusterkit-ctl name the first 16. It comes with each Service::Report(), on the
+  // thread of the service and perhaps beside the other calls. Must not throw.
+  virtual std::vector<std::string> DamagedFolders() const { return {}; }
 };
 
 // For a state machine whose data ends with the process.

@@ -310,6 +310,7 @@ std::vector<placement::Shard> HostedShards::shards() const {
 void HostedShards::AddTo(ServiceReport& report) const {
   report.many_shards = true;
   report.yields = report_.yields();
+  report.damaged_folders = stores_.DamagedFolders();
   if (content() != nullptr) {
     const PlacementOptions& options = context_.options().placement;
     report.policy = record::PolicyOf(context_.node().options(), options.replace_after, *content());

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -31,6 +32,7 @@ class ShardStores {
   std::shared_ptr<StateMachine> Open(const ShardId& shard);
   // Erases the data of shards that the metadata has placed elsewhere.
   void Sweep(const ClusterView& view, const record::Content& content);
+  std::vector<std::string> DamagedFolders() const { return machines_.DamagedFolders(); }
   // The error of StateMachines::Open.
   const absl::Status& health() const { return health_; }
 

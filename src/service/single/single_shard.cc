@@ -102,6 +102,7 @@ Service::Status SingleShard::status() const {
 
 void SingleShard::AddTo(ServiceReport& report) const {
   AddShardsOfNodes(*node_, shard_.status(), report);
+  report.damaged_folders = machine_->DamagedFolders();
   if (keeper_) keeper_->AddTo(report);
 }
 

@@ -21,7 +21,7 @@ class SingleShard final : public DataPlane, private NodeControl {
   // All arguments must outlive this object. `seeds` has a value from OnSeeds() on.
   SingleShard(ServiceContext& context, StateMachine* machine,
               const std::optional<SeedJoining>& seeds)
-      : context_(context), seeds_(seeds), shard_(context, machine) {}
+      : context_(context), seeds_(seeds), machine_(machine), shard_(context, machine) {}
 
   absl::Status Start(Node* node, const Endpoint& listen) override {
     Attach(node);
@@ -61,6 +61,7 @@ class SingleShard final : public DataPlane, private NodeControl {
 
   ServiceContext& context_;
   const std::optional<SeedJoining>& seeds_;
+  const StateMachine* machine_;
   ShardService shard_;
   std::optional<Joining> joining_;
   std::optional<Rescue> rescue_;

@@ -1,0 +1,34 @@
+#include "rocksdb/disowning.h"
+
+#include <cstdint>
+#include <random>
+
+#include "service/copy/bookmark.h"
+
+namespace clusterkit::rocks {
+
+absl::StatusOr<std::string> Disowned(std::string_view bookmark, Loss loss) {
+  absl::StatusOr<DecodedBookmark> decoded = DecodeBookmark(bookmark);
+  if (absl::IsDataLoss(decoded.status())) return std::string();
+  if (!decoded.ok()) return decoded.status();
+  BookmarkFields& fields = decoded->fields;
+  std::random_device random;
+  fields.copy = std::uniform_int_distribution<uint64_t>()(random) | 1;
+  if (loss == Loss::kAnyKeys && decoded->history.end() != Position()) {
+    // No two copies share an entry of term zero: see TermHistory::LastShared.
+    decoded->history.ends = {{Epoch{}, 1}};
+    fields.committed = {};
+    fields.recent_from = 1;
+    fields.recent = {};
+    fields.doubts = false;
+  }
+  return EncodeBookmark(fields, decoded->history);
+}
+
+bool IsOfWholeCopy(std::string_view bookmark) {
+  const absl::StatusOr<DecodedBookmark> decoded = DecodeBookmark(bookmark);
+  return decoded.ok() && decoded->history.end() != Position() &&
+         decoded->fields.complete == kSlotCount;
+}
+
+}  // namespace clusterkit::rocks

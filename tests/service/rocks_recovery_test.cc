@@ -1,0 +1,410 @@
+// How a store on RocksDB opens after a crash or a power cut, and how a damaged one is salvaged.
+
+#include <rocksdb/options.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "clusterkit/random.h"
+#include "clusterkit/rocksdb/store.h"
+#include "contract/temp_dir.h"
+#include "service/copy/bookmark.h"
+#include "support/catch.h"
+
+namespace clusterkit::recovery_test {
+namespace {
+
+namespace fs = std::filesystem;
+using Catch::Contains;
+
+constexpr uint64_t kCopy = 77;
+constexpr size_t kPage = 4096;
+
+std::string Noise(size_t bytes, uint64_t seed) {
+  Rng rng(seed);
+  std::string noise(bytes, 0);
+  for (char& byte : noise) byte = static_cast<char>(rng.Next() | 3);
+  return noise;
+}
+
+std::string BytesOf(const fs::path& path) {
+  std::ifstream file(path, std::ios::binary);
+  return {std::istreambuf_iterator<char>(file), {}};
+}
+void Overwrite(const fs::path& path, size_t at, const std::string& bytes) {
+  std::string all = BytesOf(path);
+  all.resize(std::max(all.size(), at + bytes.size()));
+  std::ofstream(path, std::ios::binary) << all.replace(at, bytes.size(), bytes);
+}
+void Flip(const fs::path& path, size_t at, int bits = 1) {
+  Overwrite(path, at, std::string(1, static_cast<char>(BytesOf(path).at(at) ^ bits)));
+}
+void Append(const fs::path& path, const std::string& bytes) {
+  Overwrite(path, fs::file_size(path), bytes);
+}
+
+// Write number n puts a value into slot n, and is the entry n of its copy.
+struct Node {
+  TempDir dir;
+  std::vector<std::string> notices;
+  RocksOptions options{
+      dir.path() + "/store", /*sync=*/true, nullptr,
+      [this](const absl::Status& notice) { notices.push_back(notice.ToString()); }};
+  const ShardId shard = ShardId::FromHex(std::string(40, '1')).value();
+  const fs::path folder = options.path + ".shards", aside = options.path + ".shards.damaged-1";
+  std::unique_ptr<StateMachines> stores;
+  std::unique_ptr<StateMachine> store;
+  std::vector<std::string> values;
+  bool many_logs = false;  // Each full memtable begins a new log, and none is flushed.
+
+  void Start() {
+    Stop();
+    options.configure = [this](::rocksdb::Options& rocks) {
+      rocks.avoid_unnecessary_blocking_io = false;  // No file is deleted amid a Crash().
+      if (!many_logs) return;
+      rocks.write_buffer_size = 64 << 10;
+      rocks.max_write_buffer_number = 100;
+      rocks.min_write_buffer_number_to_merge = 90;
+    };
+    stores = RocksStore::ForEachShard(
+        options, [](SlotData& data, std::string_view value) { return data.Put("k", value), ""; },
+        [](const SlotData& data, std::string_view) { return data.Get("k").value_or(""); });
+    auto opened = stores->Open(shard);
+    REQUIRE(opened.status() == absl::OkStatus());
+    store = *std::move(opened);
+  }
+  void Stop() {
+    store.reset();
+    stores.reset();
+  }
+  // Leaves the files as they are now.
+  void Crash() {
+    const fs::path image = dir.path() + "/image";
+    fs::copy(folder, image);
+    Stop();
+    fs::remove_all(folder);
+    fs::rename(image, folder);
+  }
+  void Reboot() const {
+    if (fs::exists(folder / "UNSYNCED_WRITES")) Flip(folder / "UNSYNCED_WRITES", 0);
+  }
+
+  void Write(int count, size_t bytes = 1000) {
+    for (; count > 0; --count) {
+      values.push_back(Noise(bytes, values.size()));
+      BookmarkFields fields;
+      fields.copy = kCopy;
+      const std::string bookmark = EncodeBookmark(fields, {{{Epoch{1}, values.size()}}, Epoch{}});
+      REQUIRE(store->Apply({Slot(values.size() - 1), values.back(), bookmark}).ok());
+      REQUIRE(store->Sync(bookmark)().ok());
+    }
+  }
+  static SlotId Slot(size_t write) { return SlotId{static_cast<uint16_t>(write)}; }
+  bool Has(size_t write) const { return store->Read(Slot(write), "").value() == values[write]; }
+  uint64_t Copy() const {
+    const std::string bookmark = store->Bookmark();
+    return bookmark.empty() ? 0 : DecodeBookmark(bookmark).value().fields.copy;
+  }
+  Position End() const {
+    const std::string bookmark = store->Bookmark();
+    return bookmark.empty() ? Position() : DecodeBookmark(bookmark).value().history.end();
+  }
+  // The number of writes that the bookmark tells of. The store must have just those.
+  size_t Kept() const {
+    const size_t kept = End().offset;
+    for (size_t write = 0; write < values.size(); ++write) REQUIRE(Has(write) == (write < kept));
+    return kept;
+  }
+
+  // Those whose name has this part, the oldest first.
+  std::vector<fs::path> Files(const std::string& part) const {
+    std::vector<fs::path> files;
+    for (const auto& file : fs::directory_iterator(folder)) {
+      if (file.path().filename().string().find(part) != std::string::npos) files.push_back(file);
+    }
+    REQUIRE_FALSE(files.empty());
+    std::ranges::sort(files);
+    return files;
+  }
+  fs::path Log() const { return Files(".log").back(); }
+  fs::path Manifest() const { return Files("MANIFEST-").back(); }
+
+  void Salvage() {
+    Start();
+    REQUIRE(fs::exists(aside));
+    std::ofstream(aside / "SALVAGE").flush();
+    Start();
+  }
+};
+
+TEST_CASE("A write that was torn before its sync is dropped, and all earlier writes stay") {
+  Node node;
+  node.Start();
+  const size_t synced = GENERATE(0, 20);
+  node.Write(static_cast<int>(synced));
+  const size_t begin = fs::file_size(node.Log()), border = (begin / kPage + 1) * kPage;
+  node.Write(1, GENERATE(10000, 100000));
+  node.Crash();
+  const fs::path log = node.Log();
+  const size_t end = fs::file_size(log);
+  const size_t from = GENERATE(true, false) ? begin : border;
+  SECTION("it is cut") { fs::resize_file(log, from + 3); }
+  SECTION("it ends in zeros") { Overwrite(log, from, std::string(end - from, 0)); }
+  SECTION("it ends in garbage") { Overwrite(log, from, Noise(end - from, 999)); }
+  SECTION("it has a hole") { Overwrite(log, from, std::string(border + kPage - from, 0)); }
+  SECTION("an older part of the log shows in its place") {
+    Overwrite(log, from, "lost" + BytesOf(log).substr(0, std::min(begin, size_t{3000})));
+  }
+  SECTION("a newer log has nothing in it") {
+    Overwrite(log, from, std::string(end - from, 0));
+    Overwrite(node.folder / "000099.log", 0, std::string(GENERATE(0, 5000), 0));
+  }
+  const std::string torn = BytesOf(log);
+  node.Start();
+  CHECK(node.notices.empty());
+  REQUIRE(node.Kept() == synced);
+  node.values.pop_back();
+  node.Write(1);
+  node.Crash();
+  Overwrite(log, 0, torn);  // The next power cut may undo its deletion.
+  node.Start();
+  CHECK(node.Kept() == synced + 1);
+  CHECK(node.Copy() == kCopy);
+}
+
+TEST_CASE("Damage to writes that were synced is no torn end") {
+  Node node;
+  node.Start();
+  node.Write(99);
+  const fs::path log = node.Log();
+  const size_t last = fs::file_size(log);
+  node.Write(1);
+  SECTION("a page in the middle") {
+    node.Crash();
+    Overwrite(log, 3 * kPage, GENERATE(std::string(kPage, 0), Noise(kPage, 999)));
+  }
+  SECTION("zeros from the start of the log, which RocksDB would skip") {
+    node.Crash();
+    Overwrite(log, 0, std::string(last, 0));
+  }
+  SECTION("the write before the last one") {
+    node.Crash();
+    Overwrite(log, last - 500, "garbage");
+  }
+  SECTION("one bit of the last write: its checksum, length, type or data") {
+    node.Crash();
+    Flip(log, last + GENERATE(1, 5, 6, 500), 16);
+  }
+  SECTION("the last write before a stop") {
+    node.Stop();
+    Overwrite(log, last + 500, "garbage");
+  }
+  const std::string damaged = BytesOf(log);
+  node.Start();
+  CHECK(node.Kept() == 0);
+  REQUIRE(node.notices.size() == 1);
+  CHECK(BytesOf(node.aside / log.filename()) == damaged);
+}
+
+TEST_CASE("The end of a log is damaged, and not torn, if a newer log has writes") {
+  Node node;
+  node.many_logs = true;
+  node.Start();
+  node.Write(200);
+  node.Crash();
+  REQUIRE(node.Files(".log").size() > 1);
+  const fs::path log = node.Files(".log").front();
+  Overwrite(log, fs::file_size(log) - 600, std::string(600, 0));
+  node.Start();
+  CHECK(fs::exists(node.aside));
+}
+
+TEST_CASE("A MANIFEST may be torn behind its last sync, and not before") {
+  Node node;
+  node.Start();
+  node.Write(10);
+  node.Start();
+  node.Crash();
+  const fs::path manifest = node.Manifest();
+  const size_t end = fs::file_size(manifest);
+  const std::string cut_record("\x12\x34\x56\x78\x00\x10\x01 and so on", 17);
+  bool torn = true;
+  SECTION("garbage") { Append(manifest, Noise(40000, 999)); }
+  SECTION("a hole before further records") {
+    Append(manifest, cut_record + std::string(kPage, 0) + BytesOf(manifest));
+  }
+  SECTION("zeros, also after a release that kept no note of its syncs") {
+    Append(manifest, cut_record + std::string(2 * kPage, 0));
+    if (GENERATE(false, true)) fs::remove(node.folder / "SYNCED_MANIFEST");
+  }
+  SECTION("a note that is itself torn") {
+    Overwrite(node.folder / "SYNCED_MANIFEST", 0, GENERATE(std::string(30, 0), Noise(30, 1)));
+  }
+  SECTION("a bit of its last record") {
+    Flip(manifest, end - 3);
+    if (GENERATE(false, true)) fs::remove(node.folder / "SYNCED_MANIFEST");
+    torn = false;
+  }
+  SECTION("a synced record is cut") {
+    fs::resize_file(manifest, end - 3);
+    torn = false;
+  }
+  node.Start();
+  CHECK(fs::exists(node.aside) == !torn);
+  CHECK(node.Kept() == (torn ? 10 : 0));
+}
+
+TEST_CASE("Without syncs a copy stays in sync through a crash, and through a stop and a reboot") {
+  Node node;
+  node.options.sync = false;
+  node.many_logs = true;
+  node.Start();
+  node.Write(200);
+  size_t kept = 200;
+  SECTION("a crash") { node.Crash(); }
+  SECTION("a crash amid a write") {
+    node.Crash();
+    fs::resize_file(node.Log(), fs::file_size(node.Log()) - 100);
+    --kept;
+  }
+  SECTION("a stop and a reboot") {
+    node.Stop();
+    node.Reboot();
+  }
+  SECTION("a crash, a start with syncs, and a power cut") {
+    node.Crash();
+    node.options.sync = true;
+    node.Start();
+    node.Crash();
+    node.Reboot();
+  }
+  node.Start();
+  CHECK(node.Kept() == kept);
+  CHECK(node.Copy() == kCopy);
+  CHECK(node.notices.empty());
+}
+
+TEST_CASE("Without syncs a power cut leaves the earlier writes, as a copy that is not in sync") {
+  Node node;
+  node.options.sync = false;
+  node.many_logs = true;
+  node.Start();
+  node.Write(10);
+  node.Start();
+  node.Write(10);
+  const fs::path first = node.Log();
+  const size_t twenty = fs::file_size(first);
+  node.Write(200);
+  node.Crash();
+  node.Reboot();
+  REQUIRE(node.Log() != first);
+  size_t kept = 20;
+  SECTION("nothing seems to be missing") { kept = 220; }
+  SECTION("the next process syncs") {
+    node.options.sync = true;
+    kept = 220;
+  }
+  SECTION("a hole") { Overwrite(first, twenty + 100, std::string(kPage, 0)); }
+  SECTION("an older log ends early, between two writes") { fs::resize_file(first, twenty); }
+  SECTION("an older log is empty") {
+    fs::resize_file(first, 0);
+    kept = 10;
+  }
+  node.Start();
+  CHECK(node.Kept() == kept);
+  const uint64_t copy = node.Copy();
+  CHECK(copy != kCopy);
+  REQUIRE(node.notices.size() == 1);
+  CHECK_THAT(node.notices[0], Contains("power cut"));
+  node.Crash();
+  node.Start();
+  CHECK(node.Kept() == kept);
+  CHECK(node.Copy() == copy);
+}
+
+TEST_CASE("A salvage brings back the writes before the damage, as a copy that is not in sync") {
+  Node node;
+  node.Start();
+  const size_t bytes = GENERATE(500, 20000);
+  node.Write(20, bytes);
+  if (GENERATE(false, true)) node.Start();  // The writes are in tables then.
+  node.Write(20, bytes);
+  const size_t forty = fs::file_size(node.Log());
+  node.Write(5, bytes);
+  node.Crash();
+  size_t kept = 45;
+  SECTION("a bit of the log") {
+    Flip(node.Log(), forty + 100);
+    kept = 40;
+  }
+  SECTION("CURRENT is lost") { fs::remove(node.folder / "CURRENT"); }
+  node.Start();
+  CHECK(node.stores->DamagedFolders() == std::vector{fs::canonical(node.aside).string()});
+  node.Salvage();
+  CHECK(node.Kept() == kept);
+  CHECK(node.Copy() != kCopy);
+  CHECK_THAT(node.notices.back(), Contains("is salvaged"));
+  CHECK(node.stores->DamagedFolders().empty());
+  node.values.resize(kept);
+  node.Write(1);
+  node.Start();
+  CHECK(node.Kept() == kept + 1);
+}
+
+TEST_CASE("A salvage skips what it cannot read, and no other copy can share the result's log") {
+  Node node;
+  node.Start();
+  const bool large = GENERATE(false, true);
+  node.Write(100, large ? 20000 : 1000);
+  node.Start();
+  node.Stop();
+  const fs::path file = node.Files(large ? ".blob" : ".sst").back();
+  Flip(file, fs::file_size(file) / 2);
+  std::ofstream(node.folder / "DAMAGED") << "by a test\n";
+  node.Salvage();
+  int kept = 0;
+  for (size_t write = 0; write < 100; ++write) kept += node.Has(write) ? 1 : 0;
+  CHECK((90 <= kept && kept < 100));
+  CHECK(node.End() == Position{Epoch{}, 1});
+  CHECK_THAT(node.notices.back(), Contains("lack keys"));
+}
+
+TEST_CASE("A salvage never replaces a whole copy, and one that fails stops no start") {
+  Node node;
+  node.Start();
+  node.Write(10);
+  node.Stop();
+  const bool readable = GENERATE(true, false);
+  Flip(readable ? node.Log() : node.Manifest(), readable ? 5000 : 10);
+  node.Start();
+  node.values.clear();
+  node.Write(2, 300);
+  node.Salvage();
+  CHECK(node.Kept() == 2);
+  CHECK(node.Copy() == kCopy);
+  CHECK_THAT(node.notices.back(), Contains(readable ? "whole copy again" : "cannot be salvaged"));
+  CHECK_FALSE(fs::exists(node.aside / "SALVAGE"));
+}
+
+TEST_CASE("A relative path stays where it was when the working directory changes") {
+  Node node;
+  const fs::path before = fs::current_path();
+  fs::create_directory(node.dir.path() + "/elsewhere");
+  fs::current_path(node.dir.path());
+  const auto stores = RocksStore::ForEachShard(
+      {.path = "store"}, [](SlotData&, std::string_view) { return ""; },
+      [](const SlotData&, std::string_view) { return ""; });
+  fs::current_path("elsewhere");
+  const bool opened = stores->Open(node.shard).ok();
+  fs::current_path(before);
+  CHECK(opened);
+  CHECK(fs::exists(node.folder));
+}
+
+}  // namespace
+}  // namespace clusterkit::recovery_test
