@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -53,6 +54,15 @@ void SayLosses(const Session& session, const v1::Losses& losses, const Overview&
         shard.all_data() ? " loses all its data."
                          : " goes on from a copy that may lack the last writes."));
   }
+}
+
+void SayDamagedFolders(const Session& session, const Overview& overview) {
+  const std::vector<std::string> folders = ops::DamagedFoldersIn(overview);
+  if (folders.empty()) return;
+  session.Say("Some of this data may still be there:");
+  for (const std::string& folder : folders) session.Say("  " + folder);
+  session.Say(absl::StrCat("To keep what such a folder has, do not go on: ", ops::kHowToSalvage,
+                           ". Then run recover again."));
 }
 
 // In a large cluster a node answers only when it has heard the members to which it had no link.
@@ -127,6 +137,7 @@ absl::Status Recover(Session& session) {
   CLUSTERKIT_ASSIGN_OR_RETURN(overview, session.Look());
   CLUSTERKIT_RETURN_IF_ERROR(CheckVerdicts(overview));
   SayLosses(session, losses, overview);
+  SayDamagedFolders(session, overview);
   CLUSTERKIT_RETURN_IF_ERROR(session.console().Confirm("Give this up for good?"));
   // A node that was started while the operator thought about it makes the plan void.
   CLUSTERKIT_ASSIGN_OR_RETURN(const Overview latest, session.Look());

@@ -42,6 +42,11 @@ class Assessor {
     });
     if (LookAtCluster()) overview_.group() ? LookAtOwners() : LookAtShards();
     for (const Overview::Node& node : overview_.nodes()) LookAt(node);
+    for (const std::string& folder : damaged_) {
+      Add(State::kOk, folder,
+          absl::StrCat("delete it once all shards are in sync; if a shard has no other copy, ",
+                       kHowToSalvage));
+    }
     LookAtZones();
     LookAtVoters();
     if (result_.paused) {
@@ -60,6 +65,12 @@ class Assessor {
     result_.findings.push_back({level, std::move(text), std::move(remedy),
                                 words.empty() ? "" : CommandLine(overview_, words)});
   }
+  // The nodes may hold what a recovery would give up.
+  void AddRecovery(std::string text, std::string remedy) {
+    if (!damaged_.empty())
+      remedy = "first salvage the damaged databases that are named below; then " + remedy;
+    Add(State::kDown, std::move(text), std::move(remedy), "recover");
+  }
   int min_copies() const { return static_cast<int>(overview_.min_copies()); }
 
   // Returns whether there is a cluster.
@@ -75,12 +86,13 @@ class Assessor {
     }
     constexpr char kWayOut[] =
         "start the nodes that are away; if they or their data are gone for good";
-    if (overview_.spare_voters() < 0) {
-      Add(State::kDown, "no majority of the voters is within reach",
-          overview_.has_record() ? kWayOut : "start the nodes that are away",
-          overview_.has_record() ? "recover" : "");
+    constexpr char kNoMajority[] = "no majority of the voters is within reach";
+    if (overview_.spare_voters() < 0 && !overview_.has_record()) {
+      Add(State::kDown, kNoMajority, "start the nodes that are away");
+    } else if (overview_.spare_voters() < 0) {
+      AddRecovery(kNoMajority, kWayOut);
     } else if (overview_.record().needs_recovery()) {
-      Add(State::kDown, "some slots have no in-sync copy within reach", kWayOut, "recover");
+      AddRecovery("some slots have no in-sync copy within reach", kWayOut);
     }
     return true;
   }
@@ -124,8 +136,8 @@ class Assessor {
       if (shard.tainted()) tainted.push_back(shard.id());
     }
     if (owned.Count() < kSlotCount) {
-      Add(State::kDown, absl::StrCat(kSlotCount - owned.Count(), " slots have no shard"),
-          "wait for the founding; if their shard is gone for good", "recover");
+      AddRecovery(absl::StrCat(kSlotCount - owned.Count(), " slots have no shard"),
+                  "wait for the founding; if their shard is gone for good");
     }
     if (!restoring.empty()) {
       Add(State::kDown, absl::StrCat("the restore of ", ShardsText(restoring), " has not ended"),
@@ -133,8 +145,8 @@ class Assessor {
           "--restore");
     }
     if (!lost.empty()) {
-      Add(State::kDown, absl::StrCat("no copy of ", ShardsText(lost), " is online and in sync"),
-          "start a node that has one; if all are gone for good", "recover");
+      AddRecovery(absl::StrCat("no copy of ", ShardsText(lost), " is online and in sync"),
+                  "start a node that has one; if all are gone for good");
     }
     if (!weak.empty()) {
       const bool all_here = std::ranges::all_of(overview_.nodes(), ops::IsOnline);
@@ -312,6 +324,7 @@ class Assessor {
 
   const Overview& overview_;
   const Roster roster_;
+  const std::vector<std::string> damaged_ = DamagedFoldersIn(overview_);
   Assessment result_;
 };
 
@@ -326,6 +339,18 @@ Assessment Assess(const Overview& overview) { return Assessor(overview).Run(); }
 const char* Word(State state) {
   if (state == State::kOk) return "ok";
   return state == State::kDegraded ? "degraded" : "down";
+}
+
+std::vector<std::string> DamagedFoldersIn(const Overview& overview) {
+  const Roster roster(overview);
+  std::vector<std::string> sentences;
+  for (const Overview::Node& node : overview.nodes()) {
+    for (const std::string& folder : node.own().damaged_folders()) {
+      sentences.push_back(absl::StrCat("node ", roster.NameOf(node.id()),
+                                       " keeps a damaged database in ", Printable(folder)));
+    }
+  }
+  return sentences;
 }
 
 std::vector<Assessment::Move> MovesIn(const Overview& overview) {

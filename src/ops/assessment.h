@@ -46,6 +46,10 @@ Assessment Assess(const Overview& overview);
 const char* Word(Assessment::State state);
 std::vector<Assessment::Move> MovesIn(const Overview& overview);
 
+// One sentence for each folder in which a node keeps a damaged database.
+std::vector<std::string> DamagedFoldersIn(const Overview& overview);
+inline constexpr char kHowToSalvage[] = "create a file named SALVAGE in it, and restart its node";
+
 // FailedPrecondition, with the way out: without that node data would be lost, or safe writes would
 // lack copies or voters. NotFound: there is no such node.
 absl::Status CheckRemoval(const Overview& overview, const std::string& node);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <string>
 #include <tuple>
 #include <vector>
 
@@ -143,6 +144,12 @@ void PutOwn(const Service::Status& status, const ServiceReport& report, Overview
   own.set_clock_error_ms(absl::ToInt64Milliseconds(report.clock_error));
   for (const ServiceReport::Shard& shard : report.shards) {
     if (shard.lost_here) own.add_lost_shards(shard.placed.id.ToHex());
+  }
+  constexpr int kMostFolders = 16;
+  constexpr size_t kMostPathBytes = 4096;
+  for (const std::string& folder : report.damaged_folders) {
+    if (own.damaged_folders_size() < kMostFolders)
+      own.add_damaged_folders(folder.substr(0, kMostPathBytes));
   }
   if (!report.space) return;
   own.set_disk_bytes(report.space->total);

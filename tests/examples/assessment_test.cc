@@ -59,6 +59,26 @@ TEST_CASE("the weaker of the voters and the copies says what is survived") {
   CHECK(Assess(overview).survives == 0);
 }
 
+TEST_CASE("a damaged database is named, and its salvage is advised before a recovery") {
+  Overview overview = Cluster(3, "abc");
+  Overview::Own& own = *overview.mutable_nodes(1)->mutable_own();
+  own.set_ready(true);
+  own.add_damaged_folders("/data/\x1bstore.damaged-1");
+  Assessment assessment = Assess(overview);
+  CHECK(assessment.state == State::kOk);
+  REQUIRE(assessment.findings.size() == 1);
+  CHECK(assessment.findings[0].text ==
+        "node b:7000 keeps a damaged database in /data/\\x1bstore.damaged-1");
+  CHECK_THAT(assessment.findings[0].remedy, Contains("SALVAGE"));
+
+  overview.mutable_record()->set_needs_recovery(true);
+  assessment = Assess(overview);
+  CHECK_THAT(assessment.findings[0].command, Contains("recover"));
+  CHECK_THAT(assessment.findings[0].remedy, Contains("first salvage"));
+  own.clear_damaged_folders();
+  CHECK_THAT(Assess(overview).findings[0].remedy, !Contains("salvage"));
+}
+
 TEST_CASE("a removal waits for an in-sync copy that has yet to confirm to a new primary") {
   Overview overview = Cluster(3, "abc");
   Kill('c', overview);
