@@ -17,7 +17,8 @@ test=(catch2 libbenchmark-dev redis-server spin python3-redis python3-yaml iprou
 # Any node will do that has npm.
 if ! command -v node >/dev/null || ! command -v npm >/dev/null; then test+=(nodejs npm); fi
 extra=(clang-14 libclang-rt-14-dev clang-format clang-tidy flake8 mypy shellcheck gcovr doxygen
-       graphviz mscgen chromium dpkg-dev file libgrpc++-dev protobuf-compiler-grpc nftables)
+       graphviz mscgen chromium dpkg-dev file libgrpc++-dev protobuf-compiler-grpc nftables
+       e2fsprogs)
 
 case "${1:-}" in
   "") wanted=("${build[@]}" "${demo[@]}" "${test[@]}") ;;

@@ -2,8 +2,9 @@
 # What takes too long for every change: fuzzing, simulations of seeds that nobody has run yet, all
 # planted mistakes, all searches of the models, the linters without their cache, shared libraries
 # and packages, upgrades from each release, and with sanitizers all tests and a cluster of kvserver
-# under load and faults; then safe writes while servers are killed, hung and cut off, clusters with
-# Valkey, and builds with clang and with the newest compiler and libraries.
+# under load and faults; then safe writes while servers are killed, hung, cut off and lose their
+# power (which needs root and loop devices), clusters with Valkey, and builds with clang and with
+# the newest compiler and libraries.
 #
 #   scripts/nightly.sh [seconds for each fuzz target, 600] [seeds, 20000] [minutes of soak, 30]
 #
@@ -17,7 +18,7 @@ cd "$(dirname "$0")/.."
 seconds=${1:-600} seeds=${2:-20000} minutes=${3:-30}
 if [[ ! $seconds =~ ^[1-9][0-9]*$ || ! $seeds =~ ^[1-9][0-9]*$ ||
       ! $minutes =~ ^[1-9][0-9]*$ ]]; then
-  sed -n '2,12s/^# \{0,1\}//p' "$0" >&2
+  sed -n '2,13s/^# \{0,1\}//p' "$0" >&2
   exit 2
 fi
 
@@ -65,6 +66,8 @@ stage "simulation of groups" \
   logged groups "$bin/clusterkit-sim" --groups --seeds "$band" --out "$out/groups"
 stage "faults against real processes: seed $first" logged nemesis \
   python3 -B tests/process/nemesis/run.py --seed "$first" --bin "$bin" --out "$out"
+stage "300 power cuts of real processes: seed $first" logged power \
+  python3 -B tests/process/power/run.py --cuts 300 --seed "$first" --bin "$bin" --out "$out"
 
 # The cache of the linters does not know the system's headers.
 rm -rf "$out/cache"

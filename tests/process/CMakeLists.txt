@@ -59,6 +59,16 @@ foreach(part history rounds)
     ENVIRONMENT CHECK_HISTORY=$<TARGET_FILE:check_history>)
 endforeach()
 
+# power/run.py runs at night. The tests without syncs are skipped without root or loop devices.
+if(TARGET sharded_rocksdb AND TARGET clusterkit-ctl)
+  set(recovery ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/power/test_recovery.py)
+  add_test(NAME process_salvage COMMAND ${recovery} Damage)
+  add_test(NAME process_power_without_syncs COMMAND ${recovery} WithoutSyncs)
+  set_tests_properties(process_salvage process_power_without_syncs PROPERTIES LABELS process
+    TIMEOUT 600 ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:sharded_rocksdb> SKIP_RETURN_CODE 77)
+  clusterkit_slow_tests(process_power_without_syncs)
+endif()
+
 clusterkit_slow_tests(process_handover process_hostile process_load process_migrate
                       process_mixed_cluster process_reshard process_slot_moves process_storm
                       process_tls_failover process_tls_mixed_cluster process_tls_pubsub

@@ -1,0 +1,123 @@
+"""Nodes of sharded_rocksdb, each with a directory of its own."""
+
+import contextlib
+import json
+import os
+import signal
+import socket
+import subprocess
+import time
+
+import kvtools
+
+PROGRAMS = ("sharded_rocksdb", "clusterkit-ctl")
+PATIENCE = 120  # Seconds.
+
+
+class Broken(Exception):
+    """The cluster does not do what it should."""
+
+
+class Cluster:
+    """Nodes are numbered from 0. Their processes end with a `with` block, or with this process."""
+
+    def __init__(self, programs, logs, directories, ports, arguments=(), sync=True):
+        self.programs, self.logs = programs, logs
+        self.directories, self.ports = directories, ports
+        self.arguments = ["--seeds=" + ",".join(map(str, ports)), *arguments]
+        self.nodes = range(len(ports))
+        self._environment = {} if sync else {"NO_SYNC": "1"}
+        self._processes = {}
+
+    def __enter__(self):
+        self.start(*self.nodes)
+        return self
+
+    def __exit__(self, *_):
+        self.end(*self._processes)
+
+    def log(self, node):
+        return self.logs / f"node{node}.log"
+
+    def note(self, text):
+        for node in self.nodes:
+            with open(self.log(node), "a") as log:
+                print(f"=== {text}", file=log)
+
+    def start(self, *nodes):
+        for node in nodes:
+            with open(self.log(node), "ab") as log:
+                self._processes[node] = subprocess.Popen(
+                    [self.programs / "sharded_rocksdb", str(self.ports[node]),
+                     f"--directory={self.directories[node]}", *self.arguments],
+                    stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self._environment,
+                    preexec_fn=kvtools.die_with_parent)
+
+    def send(self, number, *nodes):
+        for node in nodes:
+            self._processes[node].send_signal(number)
+
+    def end(self, *nodes, how=signal.SIGKILL):
+        self.send(how, *nodes)
+        for node in nodes:
+            self._processes.pop(node).wait()
+
+    def cut_power(self, disks, *nodes):
+        """The nodes stay down. They are stopped first, so that none acts on a disk error."""
+        self.check_processes()
+        self.send(signal.SIGSTOP, *nodes)
+        for node in nodes:
+            disks[node].cut()
+        self.end(*nodes)
+
+    def check_processes(self):
+        for node, process in self._processes.items():
+            if process.poll() is not None:
+                raise Broken(f"node {node} has ended with status {process.returncode}")
+
+    def listens(self, *nodes):
+        for node in nodes:
+            with socket.socket() as probe:
+                if probe.connect_ex(("127.0.0.1", self.ports[node])) != 0:
+                    return False
+        return True
+
+    def ctl(self, *words, node=0):
+        return subprocess.run(
+            [self.programs / "clusterkit-ctl", str(self.ports[node]), *map(str, words)], text=True,
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            timeout=2 * PATIENCE)
+
+    def status(self):
+        return json.JSONDecoder().raw_decode(self.ctl("status", "--json").stdout)[0]
+
+    def wait_until(self, done, what, pause=0.25):
+        deadline = time.monotonic() + PATIENCE
+        while not done():
+            self.check_processes()
+            if time.monotonic() > deadline:
+                raise Broken(f"{what} within {PATIENCE} s:\n{self.ctl('status').stdout}")
+            time.sleep(pause)
+
+    def wait_until_whole(self):
+        def whole():
+            status = self.status()
+            return status["state"] == "ok" and all(
+                shard["in_sync"] == len(self.nodes) for shard in status["shards"])
+        self.wait_until(whole, "the copies are not all in sync")
+
+    def store(self, node):
+        return self.directories[node] / f"store-{self.ports[node]}.shards"
+
+    def stored_bytes(self, node):
+        """Of the logs, tables and files of large values."""
+        total = 0
+        with contextlib.suppress(FileNotFoundError):
+            for file in os.scandir(self.store(node)):
+                if file.name.endswith((".log", ".sst", ".blob")):
+                    with contextlib.suppress(FileNotFoundError):
+                        total += file.stat().st_size
+        return total
+
+    def set_aside(self):
+        return sorted(found for place in self.directories for found in place.glob("*.damaged-*"))
