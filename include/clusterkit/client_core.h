@@ -86,8 +86,8 @@ class ClientCore {
   };
 
   // `seeds` are client ports. `random` differs from that of every other client, since it makes the
-  // name under which writes count once. InvalidArgument: there is no seed, one lacks its host or
-  // port, or an option is out of range.
+  // name under which writes count once. So a forked child must make its own, with a new `random`.
+  // InvalidArgument: there is no seed, one lacks its host or port, or an option is out of range.
   static absl::StatusOr<std::unique_ptr<ClientCore>> Create(const std::vector<Endpoint>& seeds,
                                                             const ClientCoreOptions& options,
                                                             uint64_t random);

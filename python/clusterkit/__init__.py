@@ -14,7 +14,9 @@ import bisect
 import concurrent.futures
 import dataclasses
 import enum
+import ipaddress
 import math
+import os
 import random
 import secrets
 import ssl
@@ -152,7 +154,14 @@ def _address(seed: str | Address) -> Address:
     host, _, port = (seed if isinstance(seed, str) else f"{seed[0]}:{seed[1]}").rpartition(":")
     if not port.isdecimal() or not 0 < int(port) < 65536:
         raise Error(Code.INVALID_ARGUMENT, f"the seed {seed!r} is not HOST:PORT")
-    return host.strip("[]") or "127.0.0.1", int(port)
+    host = host.strip("[]")
+    try:
+        if set(host) & set(":/,; "):
+            ipaddress.IPv6Address(host)
+    except ValueError:
+        raise Error(Code.INVALID_ARGUMENT,
+                    f"the seed {seed!r} is not one HOST:PORT, or [ADDRESS]:PORT for IPv6") from None
+    return host or "127.0.0.1", int(port)
 
 
 def _parse_page(text: bytes, first: int) -> tuple[list[tuple[int, bytes]], int]:
@@ -242,6 +251,7 @@ class _Cluster:
         self.told_leaders = self.leaders.copy()  # At the last announce().
         self.copies: list[tuple[int, int, list[_Node]]] = []  # By the first and last slot.
         self.id = secrets.randbelow(2**64 - 1) + 1
+        self.pid = os.getpid()  # The id and the numbers are those of this process alone.
         self.next_number = 1
         self.open_writes: dict[int, None] = {}  # Their numbers, ascending.
         self.tick = self.turn = 0
@@ -251,6 +261,9 @@ class _Cluster:
         self.news = asyncio.Event()  # Of links or routes.
         self.wanted: set[Optional[_Node]] = set()  # By the calls that wait for news. None: any.
         self.watcher: Optional[asyncio.Task[None]] = None
+
+    def inherited(self) -> bool:
+        return self.pid != os.getpid()
 
     def announce(self) -> None:
         """Wakes the calls that have no link, which may be thousands."""
@@ -394,7 +407,7 @@ class _Cluster:
     def flush(self, node: _Node, link: _Link) -> None:
         frames, link.frames = link.frames, []
         for frame in frames:
-            if node.link is not link or link.writer.is_closing():
+            if node.link is not link or link.writer.is_closing() or self.inherited():
                 return
             frame.answered_below = next(iter(self.open_writes), self.next_number)
             data = frame.SerializeToString()
@@ -482,6 +495,9 @@ class _Cluster:
 
 # --- Calls ---------------------------------------------------------------------------------------
 
+_FORKED = "the call was begun before a fork, and belongs to the parent process"
+
+
 class AsyncClient:
     """For the tasks of one event loop, which should share it.
 
@@ -493,6 +509,8 @@ class AsyncClient:
     4,096 calls and 16,384 waiting reads may be open at a time, each kind with 64 MiB. The outcome
     of a write whose task is cancelled is unknown. A waiting read whose task is cancelled counts
     against the node's limits until its answer changes, or for up to a minute; a timeout does not.
+
+    A forked child that uses the client gets an identity and connections of its own.
     """
 
     def __init__(self, seeds: Sequence[str | Address], *, timeout: float = 30, zone: str = "",
@@ -504,14 +522,31 @@ class AsyncClient:
         if peer_name and (not tls or not tls.check_hostname or peer_name.startswith(".")):
             raise Error(Code.INVALID_ARGUMENT,
                         "peer_name must be one whole name, and needs tls with check_hostname")
-        self._cluster = _Cluster([_address(seed) for seed in seeds], tls, peer_name,
-                                 None if cluster_name is None else cluster_name.encode())
+        self._settings = ([_address(seed) for seed in seeds], tls, peer_name,
+                          None if cluster_name is None else cluster_name.encode())
+        # The last one is in use. Those of a parent process stay, since their end would close its
+        # connections.
+        self._clusters: list[_Cluster] = []
         self._timeout, self._zone = timeout, zone.encode()
         self._open = {False: [0, 0], True: [0, 0]}  # Calls and their bytes, by whether they wait.
         # By slot: the link of the last answer, its time, and that of the last one on another link.
         self._last: dict[int, tuple[Optional[_Link], float, float]] = {}
         self._last_page = -math.inf
         self._hints: dict[int, tuple[int, float]] = {}  # A slot's own clock, and until when.
+
+    @property
+    def _cluster(self) -> _Cluster:
+        """Each process draws its identity at its first use, so no copy of a client shares one.
+
+        A shard would take the write of a second user of an identity for a repeat, and skip it.
+        """
+        if not self._clusters or self._clusters[-1].inherited():
+            cluster = _Cluster(*self._settings)
+            for earlier in self._clusters[-1:]:
+                cluster.closed, cluster.name = earlier.closed, earlier.name
+            self._clusters.append(cluster)
+            self._open = {False: [0, 0], True: [0, 0]}
+        return self._clusters[-1]
 
     async def connect(self, timeout: float = 5) -> None:
         """Waits for the first node, or raises what each seed has done. Calls do not need this."""
@@ -628,11 +663,13 @@ class AsyncClient:
     async def _repeat(self, call: _Call, deadline: float) -> bytes:
         cluster, request, backoff, hops = self._cluster, call.request, _Backoff(), 0
         while True:
-            node, link = await self._route(call)
+            node, link = await self._route(cluster, call)
             self._prepare(call, node, link, deadline)
             began, in_doubt = time.monotonic(), call.in_doubt
             call.in_doubt = request.write
             answer = await self._attempt(call, node, link)
+            if cluster.inherited():
+                raise call.error(Code.CANCELLED, _FORKED)
             kind = _UNKNOWN if answer is None else answer.kind
             if kind in (_DONE, _INVALID, _TOO_LONG):
                 self._note_answer(request, link)
@@ -679,9 +716,12 @@ class AsyncClient:
                 cluster.told_leaders[request.slot] = None
                 cluster.ask_for_table()
 
-    async def _route(self, call: _Call) -> tuple[_Node, _Link]:
-        cluster, slot = self._cluster, call.request.slot
+    async def _route(self, cluster: _Cluster, call: _Call) -> tuple[_Node, _Link]:
+        slot = call.request.slot
         while not cluster.closed:
+            if cluster.inherited():
+                call.in_doubt = call.request.write  # The parent goes on with it.
+                raise call.error(Code.CANCELLED, _FORKED)
             near = None if call.max_age is None else cluster.nearest_copy(slot, self._zone)
             # Any node holds the request until the slot has a leader, or says why it has none.
             node = near or cluster.leaders[slot] or next(iter(cluster.linked()), None)
@@ -754,7 +794,8 @@ class Client:
     """AsyncClient for any threads, which should share it. It has a thread of its own.
 
     The constructor waits for the first node, for `connect_timeout` at most, or not at all if that
-    is zero. A process that forks needs a new client.
+    is zero. A forked child lacks that thread, and needs a new client: calls of an inherited one
+    raise FAILED_PRECONDITION.
     """
 
     def __init__(self, seeds: Sequence[str | Address], *, timeout: float = 30, zone: str = "",
@@ -762,6 +803,7 @@ class Client:
                  peer_name: Optional[str] = None, connect_timeout: float = 5) -> None:
         self._client = AsyncClient(seeds, timeout=timeout, zone=zone, cluster_name=cluster_name,
                                    tls=tls, peer_name=peer_name)
+        self._pid = os.getpid()
         self._lock = threading.Lock()
         self._closed = False
         self._loop = asyncio.new_event_loop()
@@ -776,6 +818,8 @@ class Client:
 
     def close(self) -> None:
         """Open calls end with CANCELLED, or with Unknown."""
+        if self._pid != os.getpid():
+            return
         with self._lock:
             if self._closed:
                 return
@@ -817,6 +861,10 @@ class Client:
                              return_exceptions=True)
 
     def _run(self, call: Coroutine[Any, Any, _T]) -> _T:
+        if self._pid != os.getpid():
+            call.close()
+            raise Error(Code.FAILED_PRECONDITION,
+                        "this Client belongs to the process that made it: make another after fork")
         with self._lock:
             if self._closed:
                 call.close()

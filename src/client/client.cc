@@ -1,11 +1,14 @@
 #include "clusterkit/client/client.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <condition_variable>
 #include <future>
 #include <mutex>
 #include <random>
 #include <thread>
+#include <tuple>
 #include <utility>
 
 #include "base/status_macros.h"
@@ -48,7 +51,14 @@ class Client::Impl : private client::Links::Listener {
     return core_->contact();
   }
 
+  // A forked child has the parent's identity and sockets, but not its thread.
+  bool inherited() const { return getpid() != process_; }
+
   absl::Status Submit(ClientCore::Call call, const CallOptions& options) {
+    if (inherited()) {
+      return absl::FailedPreconditionError(
+          "this Client belongs to the process that made it: connect a new one after fork()");
+    }
     call.fast = options.fast;
     call.deadline = Now() + options.timeout.value_or(timeout_);
     call.until_not = options.until_not;
@@ -123,6 +133,7 @@ class Client::Impl : private client::Links::Listener {
     return again;
   }
 
+  const pid_t process_ = getpid();
   const absl::Duration timeout_;
   std::mutex mutex_;
   std::condition_variable contact_;
@@ -152,7 +163,10 @@ absl::StatusOr<std::unique_ptr<Client>> Client::Connect(const std::vector<Endpoi
 }
 
 Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Client::~Client() = default;
+Client::~Client() {
+  // A child would wait for a thread that it lacks, and must leave the parent's sockets alone.
+  if (impl_->inherited()) std::ignore = impl_.release();
+}
 
 Client::Result Client::Write(Target target, std::string record, const CallOptions& options) {
   return impl_->Await({.slot = target.slot, .write = true, .data = std::move(record)}, options);

@@ -59,6 +59,9 @@ struct CallOptions {
 // Without `max_age`, a call sees all safe writes that had returned when it began. Calls that are
 // open at the same time may take effect in any order, even if one thread made them.
 //
+// A client's identity belongs to one process. A forked child may destroy a client that it has
+// inherited, and connects a new one for its own calls.
+//
 // Errors:
 //   Unknown             a write may have been executed, or may still be
 // After all others nothing was changed:
@@ -67,7 +70,7 @@ struct CallOptions {
 //   ResourceExhausted   a limit, here or at the server, or full disks; the message says which
 //   OutOfRange          the answer to a read is too long
 //   Cancelled           the client was destroyed
-//   FailedPrecondition  a blocking call was made from a callback
+//   FailedPrecondition  a blocking call was made from a callback, or any call in a forked child
 //   Unimplemented       the node is of an earlier release, which lacks this kind of call
 //   any code            the state machine has failed the request with it
 class Client {
@@ -124,7 +127,7 @@ class Client {
  private:
   class Impl;
   explicit Client(std::unique_ptr<Impl> impl);
-  const std::unique_ptr<Impl> impl_;
+  std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace clusterkit
