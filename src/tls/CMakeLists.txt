@@ -2,8 +2,10 @@
 clusterkit_library(tls
   SOURCES
     context.cc
+    environment.cc
     errors.cc
     pem_file.cc
+    pem_text.cc
     tls.cc
   PUBLIC clusterkit_core
   PRIVATE OpenSSL::SSL)

@@ -32,9 +32,32 @@ bool IsAtAnchorWithoutIssuer(X509_STORE_CTX* check) {
          X509_self_signed(sk_X509_value(path, last), /*verify_signature=*/0) == 0;
 }
 
+// OpenSSL consults one list of each issuer: the one whose dates fit best, and never a delta.
+bool IsOnAnyList(X509_STORE_CTX* check) {
+  X509* certificate = X509_STORE_CTX_get_current_cert(check);
+  const X509* issuer = X509_STORE_CTX_get0_current_issuer(check);
+  if (certificate == nullptr || issuer == nullptr) return false;
+  ERR_set_mark();
+  STACK_OF(X509_CRL)* lists = X509_STORE_CTX_get1_crls(check, X509_get_issuer_name(certificate));
+  bool listed = false;
+  for (int i = 0; i < sk_X509_CRL_num(lists) && !listed; ++i) {
+    X509_CRL* list = sk_X509_CRL_value(lists, i);
+    // An old and a new CA may have the same name, and use the same serial numbers.
+    listed = X509_CRL_get0_by_cert(list, nullptr, certificate) == 1 &&
+             X509_CRL_verify(list, X509_get0_pubkey(issuer)) == 1;
+  }
+  sk_X509_CRL_pop_free(lists, X509_CRL_free);
+  ERR_pop_to_mark();
+  return listed;
+}
+
 // What a list of revoked certificates says counts, whatever its dates, and if there is none for
 // another CA: nodes must not fall apart because nobody has renewed it.
 int Tolerate(int good, X509_STORE_CTX* check) {
+  if (good == 1 && IsOnAnyList(check)) {
+    X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REVOKED);
+    return 0;
+  }
   switch (X509_STORE_CTX_get_error(check)) {
     case X509_V_ERR_CRL_HAS_EXPIRED:
     case X509_V_ERR_CRL_NOT_YET_VALID:
@@ -103,8 +126,6 @@ absl::StatusOr<std::unique_ptr<SSL_CTX, Free>> MakeContext(const Files& files, c
   // Each link proves itself anew: a ticket would outlast the trust in a certificate.
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(context, 0);
-  // Otherwise OpenSSL would ask the terminal.
-  SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return 0; });
 
   if (!files.ca.empty()) CLUSTERKIT_RETURN_IF_ERROR(LoadAuthorities(context, files.ca));
   CLUSTERKIT_RETURN_IF_ERROR(LoadIdentity(context, shown.certificate, shown.key));
@@ -133,6 +154,9 @@ absl::StatusOr<std::shared_ptr<const Context>> Context::Load(const Files& files,
                                                              Admission admission) {
   if (files.ca.empty() && admission != Admission::kAnybody) {
     return absl::InvalidArgumentError("a file with the CA of the peers is missing");
+  }
+  if (files.dial_certificate.empty() && !files.dial_key.empty()) {
+    return absl::InvalidArgumentError("dial_key has no effect without dial_certificate: name both");
   }
   const Shown accepts{files.certificate, files.key};
   const bool same = files.dial_certificate.empty();

@@ -5,17 +5,19 @@
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
-#include <fstream>
+#include <cstdio>
 #include <memory>
 #include <string_view>
 #include <system_error>
 #include <utility>
+#include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "tls/errors.h"
+#include "tls/pem_text.h"
 
 namespace clusterkit::tls {
 namespace {
@@ -24,12 +26,11 @@ namespace {
 struct Role {
   const char* name;
   const char* content;
-  const char* label_end;  // Of the line that begins its block.
-  const char* from_der;   // The openssl command that converts it.
+  PemBlock::Kind kind;  // Of that content.
 };
-constexpr Role kAuthority{"CA", "certificate", "CERTIFICATE-----", "x509"};
-constexpr Role kCertificate{"certificate", "certificate", "CERTIFICATE-----", "x509"};
-constexpr Role kKey{"key", "private key", "PRIVATE KEY-----", "pkey"};
+constexpr Role kAuthority{"CA", "certificate", PemBlock::Kind::kCertificate};
+constexpr Role kCertificate{"certificate", "certificate", PemBlock::Kind::kCertificate};
+constexpr Role kKey{"key", "private key", PemBlock::Kind::kKey};
 
 absl::Status BadFile(const Role& role, const std::string& file, const std::string& why) {
   ERR_clear_error();
@@ -52,32 +53,90 @@ absl::Status CheckReadable(const Role& role, const std::string& file) {
   return absl::OkStatus();
 }
 
-// After OpenSSL has refused the file. Its own words, such as "no start line", come last.
-absl::Status Diagnose(const Role& role, const std::string& file) {
-  const std::string reason = TakeReason();
-  std::ifstream in(file, std::ios::binary);
-  if (!in) return BadFile(role, file, reason);
-  std::string text(size_t{1} << 20, '\0');
-  in.read(text.data(), static_cast<std::streamsize>(text.size()));
-  text.resize(static_cast<size_t>(in.gcount()));
+absl::StatusOr<std::string> ReadBytes(const Role& role, const std::string& file) {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckReadable(role, file));
+  std::FILE* in = std::fopen(file.c_str(), "rbe");
+  if (in == nullptr) return BadFile(role, file, std::generic_category().message(errno));
+  std::string bytes;
+  char buffer[4096];
+  while (const size_t size = std::fread(buffer, 1, sizeof(buffer), in)) bytes.append(buffer, size);
+  const int error = std::ferror(in) != 0 ? errno : 0;
+  std::fclose(in);
+  if (error != 0) return BadFile(role, file, std::generic_category().message(error));
+  return bytes;
+}
 
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
-    return BadFile(role, file, "is saved as UTF-16; save it as ASCII or UTF-8");
-  }
-  // Both begin with an ASN.1 sequence, whose length takes a byte that text does not have.
-  if (text.starts_with("\x30\x81") || text.starts_with("\x30\x82") ||
-      (text.starts_with('\x30') && !absl::StrContains(text, "-----BEGIN "))) {
+// The result has at least one block of the role's kind.
+absl::StatusOr<PemText> ReadPem(const Role& role, const std::string& file) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const std::string bytes, ReadBytes(role, file));
+  absl::StatusOr<PemText> text = SplitPem(bytes);
+  if (!text.ok()) return BadFile(role, file, std::string(text.status().message()));
+  if (std::ranges::count(text->blocks, role.kind, &PemBlock::kind) > 0) return text;
+  const bool wide = bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff");
+  return BadFile(role, file,
+                 absl::StrCat("holds no ", role.content, " in PEM format",
+                              wide ? ", when it is read as UTF-16" : ""));
+}
+
+// Without a callback OpenSSL would ask the terminal.
+int NoPassphrase(char* /*buffer*/, int /*size*/, int /*writes*/, void* asked) {
+  if (asked != nullptr) *static_cast<bool*>(asked) = true;
+  return 0;
+}
+
+// Null: OpenSSL refuses the block.
+template <typename T>
+std::unique_ptr<T, void (*)(T*)> Decode(const PemBlock& block,
+                                        T* (*read)(BIO*, T**, pem_password_cb*, void*),
+                                        void (*release)(T*), bool* encrypted = nullptr) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> in(
+      BIO_new_mem_buf(block.text.data(), static_cast<int>(block.text.size())), BIO_free);
+  return {in == nullptr ? nullptr : read(in.get(), nullptr, NoPassphrase, encrypted), release};
+}
+
+// After OpenSSL has refused the block. Its own words come last.
+absl::Status Unusable(const Role& role, const std::string& file, const PemBlock& block) {
+  const char* content =
+      block.kind == PemBlock::Kind::kRevocations ? "revocation list" : role.content;
+  return BadFile(
+      role, file,
+      absl::StrCat("its ", content, " at line ", block.line, " is unusable: ", TakeReason()));
+}
+
+// A file may serve in several roles, so a list is astray only if the CA file lacks it.
+absl::Status CheckNoListIsAstray(SSL_CTX* context, const Role& role, const std::string& file,
+                                 const PemText& text) {
+  const STACK_OF(X509_OBJECT)* known = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+  const int count = sk_X509_OBJECT_num(known);
+  for (const PemBlock& block : text.blocks) {
+    if (block.kind != PemBlock::Kind::kRevocations) continue;
+    const auto list = Decode(block, PEM_read_bio_X509_CRL, X509_CRL_free);
+    if (list == nullptr) return Unusable(role, file, block);
+    bool counts = count <= 0;  // Without a CA no peer is judged.
+    for (int i = 0; i < count && !counts; ++i) {
+      const X509_CRL* obeyed = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(known, i));
+      counts = obeyed != nullptr && X509_CRL_match(obeyed, list.get()) == 0;
+    }
+    if (counts) continue;
     return BadFile(role, file,
-                   absl::StrCat("is DER or PKCS#12, not PEM; convert it with openssl ",
-                                role.from_der, " -inform DER, or with openssl pkcs12"));
+                   absl::StrCat("its revocation list at line ", block.line,
+                                " has no effect here; move it to the CA file"));
   }
-  if (absl::StrContains(text, "----------BEGIN ")) {
-    return BadFile(role, file, "an END line and the next BEGIN line need a line break between");
+  return absl::OkStatus();
+}
+
+absl::Status LoadChain(SSL_CTX* context, const std::string& file, const PemText& text) {
+  bool is_ours = true;
+  for (const PemBlock& block : text.blocks) {
+    if (block.kind != PemBlock::Kind::kCertificate) continue;
+    const auto certificate = Decode(block, PEM_read_bio_X509_AUX, X509_free);
+    const bool taken = certificate != nullptr &&
+                       (is_ours ? SSL_CTX_use_certificate(context, certificate.get())
+                                : SSL_CTX_add1_chain_cert(context, certificate.get())) == 1;
+    if (!taken) return Unusable(kCertificate, file, block);
+    is_ours = false;
   }
-  if (in.eof() && !absl::StrContains(text, role.label_end)) {
-    return BadFile(role, file, absl::StrCat("holds no ", role.content, " in PEM format"));
-  }
-  return BadFile(role, file, absl::StrCat("its ", role.content, " is unusable: ", reason));
+  return absl::OkStatus();
 }
 
 std::string AlgorithmOf(const EVP_PKEY* key) {
@@ -99,23 +158,17 @@ std::string UnfitForTls13(const EVP_PKEY* key) {
   return fit ? "" : absl::StrCat("the curve ", group);
 }
 
-absl::Status LoadKey(SSL_CTX* context, const std::string& certificate, const std::string& file) {
-  const std::unique_ptr<BIO, decltype(&BIO_free)> in(BIO_new_file(file.c_str(), "r"), BIO_free);
-  if (in == nullptr) return BadFile(kKey, file, TakeReason());
+absl::Status LoadKey(SSL_CTX* context, const std::string& certificate, const std::string& file,
+                     const PemText& text) {
+  const PemBlock& block = *std::ranges::find(text.blocks, kKey.kind, &PemBlock::kind);
   bool encrypted = false;
-  // Without a callback OpenSSL would ask the terminal.
-  const auto no_passphrase = [](char*, int, int, void* asked) {
-    *static_cast<bool*>(asked) = true;
-    return 0;
-  };
-  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
-      PEM_read_bio_PrivateKey(in.get(), nullptr, no_passphrase, &encrypted), EVP_PKEY_free);
+  const auto key = Decode(block, PEM_read_bio_PrivateKey, EVP_PKEY_free, &encrypted);
   if (key == nullptr && encrypted) {
     return BadFile(kKey, file,
                    "is encrypted with a passphrase, which is not supported; write a copy without "
                    "one by openssl pkey -in FILE -out COPY");
   }
-  if (key == nullptr) return Diagnose(kKey, file);
+  if (key == nullptr) return Unusable(kKey, file, block);
 
   // OpenSSL itself compares only a key and a certificate of the same algorithm.
   const X509* shown = SSL_CTX_get0_certificate(context);
@@ -158,20 +211,38 @@ void AnchorIntermediates(SSL_CTX* context) {
 }  // namespace
 
 absl::Status LoadAuthorities(SSL_CTX* context, const std::string& file) {
-  CLUSTERKIT_RETURN_IF_ERROR(CheckReadable(kAuthority, file));
-  if (SSL_CTX_load_verify_file(context, file.c_str()) != 1) return Diagnose(kAuthority, file);
+  CLUSTERKIT_ASSIGN_OR_RETURN(const PemText text, ReadPem(kAuthority, file));
+  // This may be the error page of a download that was meant to bring a revocation list.
+  if (text.stray_line != 0) {
+    return BadFile(kAuthority, file,
+                   absl::StrCat("line ", text.stray_line,
+                                " is not PEM, and no block follows it; append certificates and "
+                                "revocation lists as PEM, and begin a comment with #"));
+  }
+  X509_STORE* store = SSL_CTX_get_cert_store(context);
+  for (const PemBlock& block : text.blocks) {
+    bool taken = true;
+    if (block.kind == PemBlock::Kind::kCertificate) {
+      const auto authority = Decode(block, PEM_read_bio_X509_AUX, X509_free);
+      taken = authority != nullptr && X509_STORE_add_cert(store, authority.get()) == 1;
+    } else if (block.kind == PemBlock::Kind::kRevocations) {
+      const auto list = Decode(block, PEM_read_bio_X509_CRL, X509_CRL_free);
+      taken = list != nullptr && X509_STORE_add_crl(store, list.get()) == 1;
+    }
+    if (!taken) return Unusable(kAuthority, file, block);
+  }
   AnchorIntermediates(context);
   return absl::OkStatus();
 }
 
 absl::Status LoadIdentity(SSL_CTX* context, const std::string& certificate,
                           const std::string& key) {
-  CLUSTERKIT_RETURN_IF_ERROR(CheckReadable(kCertificate, certificate));
-  if (SSL_CTX_use_certificate_chain_file(context, certificate.c_str()) != 1) {
-    return Diagnose(kCertificate, certificate);
-  }
-  CLUSTERKIT_RETURN_IF_ERROR(CheckReadable(kKey, key));
-  return LoadKey(context, certificate, key);
+  CLUSTERKIT_ASSIGN_OR_RETURN(const PemText chain, ReadPem(kCertificate, certificate));
+  CLUSTERKIT_RETURN_IF_ERROR(CheckNoListIsAstray(context, kCertificate, certificate, chain));
+  CLUSTERKIT_RETURN_IF_ERROR(LoadChain(context, certificate, chain));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const PemText secret, ReadPem(kKey, key));
+  CLUSTERKIT_RETURN_IF_ERROR(CheckNoListIsAstray(context, kKey, key, secret));
+  return LoadKey(context, certificate, key, secret);
 }
 
 }  // namespace clusterkit::tls

@@ -18,7 +18,7 @@ inline constexpr uint64_t kMaxPemFileBytes = uint64_t{64} << 20;
 
 // Makes `context` trust the CAs in `file`, and obey the revocation lists there.
 absl::Status LoadAuthorities(SSL_CTX* context, const std::string& file);
-// Makes `context` show this certificate and prove it with this key.
+// Makes `context` show this certificate and prove it with this key. Call it after the above.
 absl::Status LoadIdentity(SSL_CTX* context, const std::string& certificate, const std::string& key);
 
 }  // namespace clusterkit::tls

@@ -6,8 +6,10 @@
 
 #include <algorithm>
 #include <atomic>
+#include <filesystem>
 #include <mutex>
 #include <string_view>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -64,6 +66,17 @@ const BIO_METHOD* WireMethod() {
     return made;
   }();
   return method;
+}
+
+// Links are not resolved, because a renewal may point them at other files.
+Files WithAbsolutePaths(Files files) {
+  for (std::string* path :
+       {&files.ca, &files.certificate, &files.key, &files.dial_certificate, &files.dial_key}) {
+    std::error_code error;
+    const std::filesystem::path whole = std::filesystem::absolute(*path, error);
+    if (!path->empty() && !error) *path = whole.string();
+  }
+  return files;
 }
 
 }  // namespace
@@ -205,7 +218,7 @@ absl::Status Channels::Reload(const Files& files, Admission admission) {
   CLUSTERKIT_ASSIGN_OR_RETURN(std::shared_ptr<const Context> context,
                               Context::Load(files, admission));
   const std::lock_guard<std::mutex> lock(impl_->mutex);
-  impl_->files = files;
+  impl_->files = WithAbsolutePaths(files);
   impl_->admission = admission;
   impl_->context = std::move(context);
   impl_->version.fetch_add(1, std::memory_order_release);

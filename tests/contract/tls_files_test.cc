@@ -6,9 +6,13 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_replace.h"
 #include "clusterkit/tls/tls.h"
 #include "contract/temp_dir.h"
+#include "contract/working_directory.h"
 #include "support/catch.h"
 #include "support/certificates.h"
 
@@ -195,6 +199,105 @@ TEST_CASE("files with a byte order mark, CRLF and no last line break read like c
   CHECK(f.Refusal({f.File(saved(f.root.certificate())), f.File(saved(own.substr(0, key))),
                    f.File(saved(own.substr(key)))})
             .empty());
+}
+
+std::string AsUtf16(const std::string& text, bool big_endian) {
+  std::string wide = big_endian ? "\xfe\xff" : "\xff\xfe";
+  for (const char c : text) wide += big_endian ? std::string{'\0', c} : std::string{c, '\0'};
+  return wide;
+}
+
+// The lines between BEGIN and END.
+std::string BodyOf(const std::string& pem) {
+  const size_t begin = pem.find('\n') + 1;
+  return pem.substr(begin, pem.find("-----END") - begin);
+}
+
+std::string AsDer(const std::string& pem) {
+  std::string der;
+  REQUIRE(absl::Base64Unescape(BodyOf(pem), &der));
+  return der;
+}
+
+TEST_CASE("a revocation list counts however its text was saved") {
+  Fixture f;
+  const std::string own = f.root.Issue({}), stolen = f.root.Issue({}), ca = f.root.certificate();
+  const std::string list = f.root.Revoke(stolen, 9);
+  const std::string crlf = absl::StrReplaceAll(list, {{"\n", "\r\n"}});
+  const std::vector<std::string> forms = {
+      ca + AsUtf16(crlf, false),
+      AsUtf16(crlf, true) + ca,
+      AsUtf16(ca + crlf, false),
+      ca + AsUtf16(list, false).substr(2),
+      ca + "\xef\xbb\xbf" + crlf,
+      ca + "  " + absl::StrReplaceAll(list, {{"\n", " \n  "}}),
+      "Z\xc3\xbcrich's CA\n====\n" + ca + "Revoked:\n    01\n" + list + "\n# The end.\n"};
+  const std::string& trusted = forms[GENERATE(range(0, 7))];
+  CAPTURE(absl::CEscape(trusted));
+  CHECK(f.Verdict(trusted, own, own) == "admitted");
+  CHECK(Mentions(f.Verdict(trusted, own, stolen), "certificate revoked"));
+}
+
+TEST_CASE("a certificate and its key may be UTF-16") {
+  Fixture f;
+  CHECK(f.Verdict(f.root.certificate(), AsUtf16(f.under_good, GENERATE(false, true)),
+                  f.under_old) == "admitted");
+}
+
+TEST_CASE("no part of a file is skipped that may be meant to count") {
+  Fixture f;
+  const std::string own = f.root.Issue({}), ca = f.root.certificate();
+  const std::string list = f.root.Revoke(f.root.Issue({}), 9);
+  const std::vector<std::pair<std::string, std::string>> parts = {
+      {AsDer(list), "is DER"},
+      {AsDer(f.good.certificate()), "is DER"},
+      {BodyOf(list), "base64 without BEGIN"},
+      {absl::Base64Escape(list) + "\n", "base64 without BEGIN"},
+      {std::string(500, '\0'), "zeros"},
+      {list.substr(0, list.size() / 2) + "\n", "lacks its line -----END X509 CRL"},
+      {list.substr(1), "damaged block"},
+      {"> " + list, "damaged block"},
+      {absl::StrReplaceAll(list, {{"\n", "\\n"}}) + "\n", "damaged block"},
+      {absl::StrReplaceAll(list, {{"\n", "\r"}}) + "\n", "CR alone"},
+      {absl::StrReplaceAll(list, {{"X509 CRL", "PKCS7"}}), "a block of PKCS7"},
+      {absl::StrReplaceAll(list, {{"CRL-----\nM", "CRL-----\nA"}}), "revocation list at line"}};
+  for (const auto& [part, words] : parts) {
+    CAPTURE(words);
+    CHECK(Mentions(f.Refusal(f.FilesOf(ca + part, own)), words));
+    CHECK(Mentions(f.Refusal(f.FilesOf(ca + part + ca, own)), words));
+    CHECK(Mentions(f.Refusal({f.File(ca), f.File(own + part), f.File(own)}), words));
+    CHECK(Mentions(f.Refusal({f.File(ca), f.File(own), f.File(own + part)}), words));
+  }
+  CHECK(Mentions(f.Refusal(f.FilesOf(ca + "<html>404</html>\n", own)), "is not PEM"));
+  CHECK(Mentions(f.Refusal(f.FilesOf(ca, own + list)), "move it to the CA file"));
+  CHECK(f.Refusal(f.FilesOf(ca + list, own + list)).empty());
+  tls::Files files = f.FilesOf(ca, own);
+  files.dial_key = files.key;
+  CHECK(Mentions(f.Refusal(files), "without dial_certificate"));
+}
+
+TEST_CASE("each revocation list of a CA counts, and none of its namesake") {
+  Fixture f;
+  const std::string own = f.root.Issue({}), first = f.root.Issue({}), second = f.root.Issue({});
+  const std::string trusted =
+      f.root.certificate() + f.root.Revoke(first, 9) + f.root.Revoke(second, GENERATE(9, -1));
+  CHECK(f.Verdict(trusted + Authority("root").Revoke(own, -1), own, own) == "admitted");
+  CHECK(Mentions(f.Verdict(trusted, own, first), "certificate revoked"));
+  CHECK(Mentions(f.Verdict(trusted, own, second), "certificate revoked"));
+}
+
+TEST_CASE("a reload reads the same files after a change of directory, and follows a new link") {
+  Fixture f;
+  const WorkingDirectory first(f.dir.path());
+  std::filesystem::create_symlink(f.File(Authority({"a", -1, 5, ""}).OneForAll()), "all.pem");
+  const auto channels = tls::Channels::Load({"all.pem", "all.pem", "all.pem"});
+  REQUIRE(channels.status() == absl::OkStatus());
+  const absl::Time before = (*channels)->expires();
+  std::filesystem::remove("all.pem");
+  std::filesystem::create_symlink(f.File(f.root.OneForAll()), "all.pem");
+  const WorkingDirectory second("/");
+  CHECK((*channels)->Reload() == absl::OkStatus());
+  CHECK((*channels)->expires() > before);
 }
 
 }  // namespace
