@@ -78,7 +78,7 @@ absl::StatusOr<std::unique_ptr<BackupWriter>> BackupWriter::Create(const std::st
   if (id == 0 || folder.empty())
     return absl::InvalidArgumentError("a backup needs a folder, and an id that is not zero");
   auto impl = std::make_unique<Impl>();
-  impl->folder = folder;
+  impl->folder = file::AbsolutePath(folder);
   while (impl->folder.size() > 1 && impl->folder.back() == '/') impl->folder.pop_back();
   impl->index.info = {id, absl::FromUnixSeconds(absl::ToUnixSeconds(began)), 0};
   // The data of a service is nobody else's business.

@@ -178,7 +178,7 @@ void FileStateStore::Impl::Save(const std::shared_ptr<Impl>& self, const Persist
 
 absl::StatusOr<std::unique_ptr<FileStateStore>> FileStateStore::Open(std::string path,
                                                                      BlockingRunner runner) {
-  path = file::FollowLinks(path);
+  path = file::FollowLinks(file::AbsolutePath(path));
   CLUSTERKIT_ASSIGN_OR_RETURN(file::Descriptor lock, file::LockFile(path + ".lock"));
   CLUSTERKIT_ASSIGN_OR_RETURN(file::Descriptor file_lock, file::LockIfThere(path));
   return std::unique_ptr<FileStateStore>(new FileStateStore(std::make_shared<Impl>(

@@ -163,6 +163,17 @@ uint64_t IdentityOf(const Descriptor& file) {
   return about.stx_ino * 0x9e3779b97f4a7c15 + seconds * 1'000'000'000 + about.stx_btime.tv_nsec;
 }
 
+std::string AbsolutePath(const std::string& path) {
+  std::error_code error;
+  std::filesystem::path whole = std::filesystem::current_path(error);
+  // A process may have been started in a directory that it is not allowed to reach by name.
+  if (error || path.empty() || access(whole.c_str(), X_OK) != 0) return path;
+  for (const std::filesystem::path& part : std::filesystem::path(path)) {
+    if (part != ".") whole /= part;
+  }
+  return whole.string();
+}
+
 std::string FollowLinks(const std::string& path) {
   constexpr int kMostLinks = 40;  // As the kernel, which refuses a longer chain later.
   std::filesystem::path at = path;

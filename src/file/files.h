@@ -44,6 +44,9 @@ absl::StatusOr<Descriptor> LockIfThere(const std::string& path);
 // system keeps one. Zero if the file cannot be examined.
 uint64_t IdentityOf(const Descriptor& file);
 
+// A path that leads to the same place after a change of the working directory. Links stay.
+std::string AbsolutePath(const std::string& path);
+
 // Where a symbolic link leads in the end, whether or not a file is there. Other paths stay.
 std::string FollowLinks(const std::string& path);
 

@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_replace.h"
 #include "contract/temp_dir.h"
+#include "contract/working_directory.h"
 #include "file/checksum.h"
 #include "support/catch.h"
 
@@ -109,6 +110,15 @@ TEST_CASE("A writer overwrites no backup, shares no folder, and leaves nothing i
   CHECK_FALSE(writer->Add(SlotId{4}, "late").ok());
   writer.reset();
   CHECK_FALSE(std::filesystem::exists(f.path + "/other"));
+}
+
+TEST_CASE("a backup stays in its folder when the working directory changes") {
+  const TempDir home, elsewhere;
+  const WorkingDirectory first(home.path());
+  const auto writer = BackupWriter::Create("./saved/", 7, absl::UnixEpoch()).value();
+  const WorkingDirectory second(elsewhere.path());
+  CHECK(writer->Finish().status() == absl::OkStatus());
+  CHECK(BackupReader::Open(home.File("saved")).status() == absl::OkStatus());
 }
 
 }  // namespace

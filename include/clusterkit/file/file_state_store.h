@@ -32,7 +32,7 @@ class FileStateStore : public StateStore {
  public:
   // Takes the lock. FailedPrecondition: another process holds it. PermissionDenied, NotFound,
   // Unavailable: the directory cannot be used; with path and cause. Without a runner, saving
-  // blocks the loop thread.
+  // blocks the loop thread. A later change of the working directory does not move the file.
   static absl::StatusOr<std::unique_ptr<FileStateStore>> Open(std::string path,
                                                               BlockingRunner runner = nullptr);
   ~FileStateStore() override;
