@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/loopback.h"
 #include "base/status_macros.h"
+#include "base/wildcard.h"
 #include "clusterkit/placement.h"
 #include "node/grants/group_member.h"
 #include "node/pump.h"
@@ -30,8 +31,8 @@ uint64_t SeedFromSystem() {
 constexpr size_t kForgetEvery = 1024;
 // For the peer's operator, who sees it, and for ours.
 constexpr char kClosedBus[] =
-    "this bus takes links from its own machine only: use TLS on all nodes, or open the bus "
-    "(Options::open_bus) where no stranger reaches it";
+    "this bus takes links from its own machine only, and there from loopback addresses: use TLS on "
+    "all nodes, or open the bus (Options::open_bus) where no stranger reaches it";
 constexpr char kNotCarried[] =
     "the Dialect or the StateStore of this node does not carry a record, so its cluster keeps the "
     "rules of release 0.1, under which a lost disk needs an operator: see Dialect::CarriesRecord";
@@ -54,6 +55,16 @@ absl::StatusOr<std::optional<PersistentState>> LoadState(StateStore& store) {
 
 absl::Status NoGroup() {
   return absl::FailedPreconditionError("this node is no member of a group: call JoinGroup first");
+}
+
+// Nobody can dial a wildcard, so peers are left to find the address, as for an empty host.
+Options WithoutWildcards(Options options) {
+  if (IsWildcard(options.bus.host)) {
+    options.bus_listen = options.bus_listen.value_or(options.bus);
+    options.bus.host.clear();
+  }
+  if (IsWildcard(options.client.host)) options.client.host.clear();
+  return options;
 }
 
 // The host of a remembered peer that a closed bus will refuse; empty if there is none.
@@ -205,7 +216,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     return Command([&](NodeCore& core, Instant now) {
       CLUSTERKIT_RETURN_IF_ERROR(options.Validate());
       CLUSTERKIT_RETURN_IF_ERROR(deps_.dialect->OnOptions(options));
-      const absl::Status status = core.Reconfigure(options, now);
+      const absl::Status status = core.Reconfigure(WithoutWildcards(options), now);
       if (!status.ok()) (void)deps_.dialect->OnOptions(core.options());
       if (status.ok() && !options.open_bus) CloseToOthers(core, now);
       return status;
@@ -315,7 +326,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Options& options, const 
   const uint64_t seed = options.seed ? *options.seed : SeedFromSystem();
   const bool carried = deps.dialect->CarriesRecord() && deps.store->CarriesRecord();
   const Instant now = deps.loop->Now();
-  Options own = options;
+  Options own = WithoutWildcards(options);
   if (!own.token_floor) own.token_floor = std::max<int64_t>(absl::ToUnixMicros(absl::Now()), 0);
   CLUSTERKIT_ASSIGN_OR_RETURN(
       std::unique_ptr<NodeCore> core,

@@ -13,6 +13,7 @@
 #include "contract/raw_socket.h"
 #include "contract/temp_dir.h"
 #include "contract/uv_runner.h"
+#include "contract/working_directory.h"
 #include "support/catch.h"
 
 namespace clusterkit {
@@ -94,6 +95,36 @@ TEST_CASE("a node on a thread of its own is read from another") {
   }
   CHECK(reader.Get().slots().AssignedCount() == 100);
   thread.Run([&] { member.reset(); });
+}
+
+TEST_CASE("a node's state file stays where it was when the working directory changes") {
+  UvRunner runner;
+  const TempDir home, elsewhere;
+  const WorkingDirectory first(home.path());
+  const Member member(runner.loop(), MemberOptions(), "nodes.conf");
+  const WorkingDirectory second(elsewhere.path());
+  REQUIRE(member.node->AddSlots(SlotSet::Of({{0}, {99}})) == absl::OkStatus());
+  REQUIRE(runner.RunUntil([&] { return member.node->view()->slots().AssignedCount() == 100; }));
+  CHECK_THAT(ReadTextFile(home.File("nodes.conf")), Catch::Contains(" 0-99"));
+  CHECK(elsewhere.Names().empty());
+}
+
+TEST_CASE("a node at a wildcard is known by the address at which it answers") {
+  UvRunner runner;
+  const TempDir dir;
+  Options everywhere = MemberOptions();
+  everywhere.bus.host = everywhere.client.host = "0.0.0.0";
+  const Member a(runner.loop(), MemberOptions(), dir.File("a"));
+  const Member b(runner.loop(), everywhere, dir.File("b"));
+  if (GENERATE(false, true)) REQUIRE(b.node->Reconfigure(everywhere) == absl::OkStatus());
+  REQUIRE(a.node->Meet({"127.0.0.1", everywhere.bus.port}) == absl::OkStatus());
+  const NodeId id = b.node->view()->self().id;
+  REQUIRE(runner.RunUntil([&] {
+    const auto view = a.node->view();
+    return view->Find(id) != nullptr && view->Find(id)->client.port != 0;
+  }));
+  CHECK(a.node->view()->Find(id)->bus.host == "127.0.0.1");
+  CHECK(a.node->view()->Find(id)->client.host == "127.0.0.1");
 }
 
 }  // namespace
