@@ -25,8 +25,8 @@ struct Options {
   // host, peers know this node under the address at which it answers them, and look for it where
   // its links come from when it has moved. An empty client host is that of the bus. A set host is
   // announced as is: at most 255 printable ASCII characters, without those that part fields of the
-  // state file (space , @ =). Both can change at run time, but the node goes on listening where it
-  // did.
+  // state file (space , @ =). A Node listens at a wildcard such as 0.0.0.0, and otherwise takes it
+  // for an empty host. Both can change at run time, but the node goes on listening where it did.
   Endpoint bus, client;
   // Where the node listens for its peers, if that is not `bus`: behind NAT a node cannot listen at
   // the address that peers dial. An empty host means all addresses of the machine. Read once, by
@@ -170,8 +170,8 @@ struct Options {
   // In a cluster with a record, a node that falls silent fails after about 0.7 s, or later where
   // the network or the machines have lately been uneven. This node then sends five small messages a
   // second to each of two peers, and a voter also to the other voters. It is the setting of the
-  // silent node that counts. Unset: on, unless `node_timeout` or `crash_evidence_grace` differs
-  // from its default; but off while the node is a primary without `confirms_reads`, whose successor
+  // silent node that counts. Unset: on, unless `node_timeout` or `crash_evidence_grace` is above
+  // its default; but off while the node is a primary without `confirms_reads`, whose successor
   // would have to wait anyway. Can change at run time.
   std::optional<bool> quick_detection = std::nullopt;
   // The host's promise: after ClusterView::reads_until() it answers a safe read only when all of

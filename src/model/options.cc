@@ -224,7 +224,7 @@ absl::Duration Options::StallTimeout() const {
 
 bool Options::QuickDetection() const {
   static const absl::Duration kUsualTimeout = Options().node_timeout;
-  return quick_detection.value_or(node_timeout == kUsualTimeout &&
+  return quick_detection.value_or(node_timeout <= kUsualTimeout &&
                                   crash_evidence_grace == absl::ZeroDuration());
 }
 

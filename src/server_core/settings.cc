@@ -19,8 +19,7 @@ ServerOptions ForGroup(ServerOptions options) {
   const bool chosen = node.group || node.node_timeout != options.default_node_timeout.value_or(
                                                              Options().node_timeout);
   if (!chosen) node.node_timeout = usual.node_timeout;
-  node.quick_detection =
-      node.quick_detection.value_or(!chosen && node.crash_evidence_grace == absl::ZeroDuration());
+  node.quick_detection = node.QuickDetection();
   node.group = node.use_record = true;
   node.safe_writes = node.require_full_coverage = node.allow_replica_migration = false;
   node.voting = usual.voting;

@@ -72,6 +72,9 @@ class Deployed : public sim::Deployment {
     const auto number = static_cast<int>(cluster.names().size());
     ServerOptions options;
     options.node = setup_.node;
+    // A test with a short timeout is about the slow detector, unless it asks for the quick one.
+    if (options.node.node_timeout < Options().node_timeout)
+      options.node.quick_detection = options.node.quick_detection.value_or(false);
     options.service = setup_.service;
     if (setup_.zones > 0) options.zone = absl::StrCat("zone-", number % setup_.zones);
     if (setup_.founder_copies > 0) {

@@ -156,6 +156,9 @@ absl::Status ApplyOptions(const Command& command, Options& options) {
   if (!c.Named("quick-detection", "").empty()) {
     CLUSTERKIT_RETURN_IF_ERROR(read(options.quick_detection, c.Switch("quick-detection", false)));
   }
+  // Stored scripts must keep their meaning, and in them a short timeout switches it off as well.
+  if (options.node_timeout < Options().node_timeout && !options.quick_detection)
+    options.quick_detection = false;
   CLUSTERKIT_RETURN_IF_ERROR(
       read(options.confirms_reads, c.Switch("confirms-reads", options.confirms_reads)));
   options.details.hostname = c.Named("hostname", options.details.hostname);
