@@ -44,6 +44,7 @@ PURE = {"base", "model", "engine", "core", "client_core"}
 # Public headers directly under include/clusterkit. Those in a directory belong to the layer of
 # that name, and so do private headers under src/.
 PUBLIC: Dict[str, str] = {
+    "printable.h": "base",
     "random.h": "base",
     "time.h": "base",
     "types.h": "base",

@@ -23,7 +23,7 @@
 
 ABSL_FLAG(bool, dry_run, false, "print the steps and their bytes, and change nothing");
 ABSL_FLAG(absl::Duration, timeout, absl::ZeroDuration(),
-          "how long to wait for the end, as 90s or 2h");
+          "how long to wait for the end: above zero, as 90s, 2h or inf");
 ABSL_FLAG(std::string, pem, "", "one PEM file for the next three; the default is $CLUSTER_PEM");
 ABSL_FLAG(std::string, ca, "", "the PEM file of the cluster's CA");
 ABSL_FLAG(std::string, certificate, "", "the PEM file of a node's certificate");
@@ -138,8 +138,11 @@ CommandLine Parse(const Arguments& all) {
     } else if (value.empty() && i + 1 < all.size() && !all[i + 1].starts_with("--")) {
       value = all[++i];
     }
-    const bool negative = flag->IsOfType<absl::Duration>() && value.starts_with("-");
-    if (value.empty() || negative || !flag->ParseFrom(value, &error)) {
+    // A time of zero would pass for the default.
+    absl::Duration time;
+    const bool too_short = flag->IsOfType<absl::Duration>() && absl::ParseDuration(value, &time) &&
+                           time <= absl::ZeroDuration();
+    if (value.empty() || too_short || !flag->ParseFrom(value, &error)) {
       parsed.fault.Update(absl::InvalidArgumentError(
           absl::StrCat("bad value '", value, "' of ", option, ": ", flag->Help())));
     }

@@ -1,32 +1,12 @@
 #include "ops/overview.h"
 
 #include <algorithm>
-#include <array>
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
+#include "clusterkit/printable.h"
 
 namespace clusterkit::ops {
-namespace {
-
-// Bytes of the character at the beginning of `text`, or 0 if it is malformed or a control.
-size_t PrintableSize(std::string_view text) {
-  constexpr std::array<uint32_t, 5> kLeast = {0, 0, 0xa0, 0x800, 0x10000};
-  const auto first = static_cast<unsigned char>(text.front());
-  if (first < 0x80) return first >= 0x20 && first != 0x7f ? 1 : 0;
-  const size_t size = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-  if (first < 0xc0 || first > 0xf4 || text.size() < size) return 0;
-  uint32_t point = first & (0x7fU >> size);
-  for (const char next : text.substr(1, size - 1)) {
-    if ((next & 0xc0) != 0x80) return 0;
-    point = point << 6 | (next & 0x3f);
-  }
-  const auto within = [point](uint32_t from, uint32_t to) { return point >= from && point <= to; };
-  const bool reorders = within(0x2028, 0x202e) || within(0x2066, 0x2069);
-  return within(kLeast[size], 0x10ffff) && !within(0xd800, 0xdfff) && !reorders ? size : 0;
-}
-
-}  // namespace
 
 Roster::Roster(const Overview& overview) {
   for (const Overview::Node& node : overview.nodes()) nodes_[node.id()] = &node;
@@ -125,18 +105,7 @@ void Merge(const Overview& theirs, Overview& overview) {
   }
 }
 
-std::string Printable(std::string_view text) {
-  std::string printable;
-  while (!text.empty()) {
-    const size_t size = PrintableSize(text);
-    if (size == 0) {
-      absl::StrAppend(&printable, "\\x", absl::Hex(static_cast<uint8_t>(text[0]), absl::kZeroPad2));
-    }
-    printable += text.substr(0, size);
-    text.remove_prefix(std::max<size_t>(size, 1));
-  }
-  return printable;
-}
+std::string Printable(std::string_view text) { return PrintableText(text); }
 
 std::string ShortId(std::string_view id) { return Printable(id.substr(0, 8)); }
 

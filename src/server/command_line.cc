@@ -32,12 +32,12 @@ constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION].
   --copies-port=PORT   where other nodes copy data from this one (any free port)
   --directory=PATH     for the files of this node (.)
   --http-port=PORT     for /metrics, /healthz, /readyz and the status page (none)
-  --listen=HOST        where to listen, if not at the HOST of the first address
+  --listen=HOST        where to listen, if not at the HOST of the first address; * for everywhere
   --no-operators       refuse clusterkit-ctl, which is admitted as other nodes are
   --no-record          keep the rules of release 0.1, so that the cluster can go back to it
   --node-timeout=TIME  a node that is silent for so long is replaced (15s; at 127.0.0.1 1s)
   --open-bus           trust every machine that reaches this one
-  --quick-detection=on|off  replace a silent node within a second (on, unless --node-timeout is set)
+  --quick-detection=on|off  replace a silent node within a second (on, up to a timeout of 15s)
   --reads=auto|confirmed|lease  by a round trip to the other copies, or by the clock (auto)
   --restore=DIR        found a new cluster from this backup; a member of a cluster ignores it
   --help               print this)";
@@ -88,6 +88,15 @@ const char* TakePlacement(absl::string_view name, absl::string_view value,
   return good ? nullptr : "a time above zero with its unit, such as 30s or 5m";
 }
 
+const char* TakeListenHost(absl::string_view value, ServerOptions& options) {
+  const absl::StatusOr<Endpoint> address = ReadAddress(absl::StrCat(value, ":1"));
+  // A resolver would take a bare port for an IPv4 address.
+  const bool is_port = value != "0" && value.find_first_not_of("0123456789") == value.npos;
+  if (!address.ok() || is_port) return "one host without a port, such as 0.0.0.0, [::] or *";
+  options.listen_host = address->host == "*" ? "" : address->host;
+  return nullptr;
+}
+
 bool TakesValue(absl::string_view name) {
   if (name == "--http-port" || name == "--quick-detection" || name == "--reads") return true;
   return name == "--copies" || name == "--copies-port" || name == "--directory" ||
@@ -120,10 +129,11 @@ const char* TakeOption(absl::string_view name, absl::string_view value, ServerOp
     return good ? nullptr : "a port from 1 to 65535";
   }
   if (name == "--node-timeout") {
-    const bool good = absl::ParseDuration(value, &options.node.node_timeout);
-    options.node.quick_detection = options.node.quick_detection.value_or(false);
+    absl::Duration& timeout = options.node.node_timeout;
+    const bool good = absl::ParseDuration(value, &timeout) && timeout >= absl::Milliseconds(1) &&
+                      timeout < absl::InfiniteDuration();
     options.default_node_timeout = absl::ZeroDuration();  // Which no node_timeout equals.
-    return good ? nullptr : "a time with its unit, such as 2s or 2000ms";
+    return good ? nullptr : "a finite time of at least 1ms with its unit, such as 2s or 2000ms";
   }
   if (name == "--quick-detection") {
     options.node.quick_detection = value == "on";
@@ -140,8 +150,23 @@ const char* TakeOption(absl::string_view name, absl::string_view value, ServerOp
     (name == "--restore" ? options.restore : options.directory) = std::string(value);
     return value.empty() ? "a path" : nullptr;
   }
-  options.listen_host = std::string(value);
-  return value.empty() ? "a host" : nullptr;
+  return TakeListenHost(value, options);
+}
+
+bool IsSwitch(absl::string_view name) {
+  return name == "--open-bus" || name == "--no-operators" || name == "--no-record";
+}
+
+std::optional<bool> ReadSwitch(absl::string_view value) {
+  bool on = absl::EqualsIgnoreCase(value, "on");
+  if (on || absl::EqualsIgnoreCase(value, "off") || absl::SimpleAtob(value, &on)) return on;
+  return std::nullopt;
+}
+
+void SetSwitch(absl::string_view name, bool on, ServerOptions& options) {
+  if (name == "--open-bus") options.node.open_bus = on;
+  if (name == "--no-operators") options.serve_operators = !on;
+  if (name == "--no-record") options.node.allow_record = !on;
 }
 
 }  // namespace
@@ -180,12 +205,13 @@ absl::StatusOr<ServerOptions> ServerOptions::FromCommandLine(int argc, const cha
       if (const char* needed = TakeOption(parts.first, parts.second, options)) {
         return refuse("bad argument: ", word, ": ", parts.first, " needs ", needed);
       }
-    } else if (word == "--open-bus") {
-      options.node.open_bus = true;
-    } else if (word == "--no-operators") {
-      options.serve_operators = false;
-    } else if (word == "--no-record") {
-      options.node.allow_record = false;
+    } else if (IsSwitch(parts.first)) {
+      // The next word would pass for a founder, and "--open-bus 0" would open the bus.
+      if (word == parts.first && i + 1 < argc && ReadSwitch(argv[i + 1]))
+        return refuse("bad argument: ", word, " ", argv[i + 1], ": write ", word, "=", argv[i + 1]);
+      const std::optional<bool> on = word == parts.first ? true : ReadSwitch(parts.second);
+      if (!on) return refuse("bad argument: ", word, ": ", parts.first, " takes true or false");
+      SetSwitch(parts.first, *on, options);
     } else if (absl::StartsWith(word, "-")) {
       return refuse("bad argument: ", word, ": there is no such option");
     } else if (!word.empty() && word.find_first_not_of(", \t") == word.npos) {

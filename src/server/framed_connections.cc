@@ -4,13 +4,30 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/loopback.h"
+#include "base/status_macros.h"
 
 namespace clusterkit {
 
 FramedConnections::FramedConnections(const ServerOptions& options, Ports ports)
     : options_(options), ports_(std::move(ports)) {}
 
-absl::StatusOr<SecureChannels*> FramedConnections::Admit(const FramedStream::Preface& preface,
+absl::Status FramedConnections::CheckOperator(LinkId link, const std::string& peer_host) const {
+  if (!options_.serve_operators) {
+    return absl::PermissionDeniedError(
+        "this node takes no operators: start it without --no-operators");
+  }
+  // An operator reads all data, so an open bus must not lead past the clients' TLS.
+  const bool open = ports_.bus_is_open() && options_.client_security == nullptr;
+  if (options_.security != nullptr || open || IsLoopback(peer_host)) return absl::OkStatus();
+  // Whoever dials an address of their own machine comes from that address.
+  if (!peer_host.empty() && peer_host == ports_.transport->LocalHost(link)) return absl::OkStatus();
+  return absl::PermissionDeniedError(
+      "this node takes operators from its own machine only: run the tool there, use TLS on all "
+      "nodes, or open the bus (--open-bus) where no stranger reaches it and clients need no TLS");
+}
+
+absl::StatusOr<SecureChannels*> FramedConnections::Admit(LinkId link,
+                                                         const FramedStream::Preface& preface,
                                                          const std::string& peer_host) const {
   if (preface.kind != FramedStream::Preface::Kind::kValid) {
     return absl::FailedPreconditionError(
@@ -18,17 +35,7 @@ absl::StatusOr<SecureChannels*> FramedConnections::Admit(const FramedStream::Pre
   }
   const bool operates = preface.role == StreamRole::kOperator;
   SecureChannels* const security = operates ? options_.security : options_.client_security;
-  if (operates && !options_.serve_operators) {
-    return absl::PermissionDeniedError(
-        "this node takes no operators: start it without --no-operators");
-  }
-  // An operator reads all data, so an open bus must not lead past the clients' TLS.
-  const bool open = ports_.bus_is_open() && options_.client_security == nullptr;
-  if (operates && security == nullptr && !IsLoopback(peer_host) && !open) {
-    return absl::PermissionDeniedError(
-        "this node takes operators from its own machine only: run the tool there, use TLS on all "
-        "nodes, or open the bus (--open-bus) where no stranger reaches it and clients need no TLS");
-  }
+  if (operates) CLUSTERKIT_RETURN_IF_ERROR(CheckOperator(link, peer_host));
   if (!handlers_.contains(preface.role)) {
     return absl::FailedPreconditionError(
         operates ? "this server takes no operators"
@@ -45,7 +52,7 @@ absl::StatusOr<SecureChannels*> FramedConnections::Admit(const FramedStream::Pre
 
 void FramedConnections::Adopt(LinkId link, const std::string& peer_host,
                               const FramedStream::Preface& preface, std::string_view bytes) {
-  const absl::StatusOr<SecureChannels*> security = Admit(preface, peer_host);
+  const absl::StatusOr<SecureChannels*> security = Admit(link, preface, peer_host);
   if (!security.ok()) return Dismiss(link, FramedStream::Refusal(security.status()));
   std::string answer;
   Connection& connection = connections_[link];

@@ -46,6 +46,9 @@ class FramedConnections final : public FramedPort {
   void Close(LinkId link) override;
 
   // --- For the owner of the port ---------------------------------------------------------------
+  // PermissionDenied unless the peer may operate the cluster. With ServerOptions::security it has
+  // yet to prove who it is.
+  absl::Status CheckOperator(LinkId link, const std::string& peer_host) const;
   // Takes a link over. `bytes` are all that it has sent, and begin with `preface`.
   void Adopt(LinkId link, const std::string& peer_host, const FramedStream::Preface& preface,
              std::string_view bytes);
@@ -73,7 +76,7 @@ class FramedConnections final : public FramedPort {
   };
 
   // Null: the role goes on in the clear.
-  absl::StatusOr<SecureChannels*> Admit(const FramedStream::Preface& preface,
+  absl::StatusOr<SecureChannels*> Admit(LinkId link, const FramedStream::Preface& preface,
                                         const std::string& peer_host) const;
   Connection* Find(LinkId link, Phase phase);
   void Leave(LinkId link, Connection& connection);

@@ -7,6 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/guarded.h"
+#include "base/status_macros.h"
+#include "clusterkit/printable.h"
 
 namespace clusterkit {
 namespace {
@@ -56,6 +58,11 @@ LineClients::LineClients(uv_loop_t* loop, const ServerOptions& options,
   });
 }
 
+void LineClients::set_operator_handler(std::string word, Server::Handler handler) {
+  operator_handlers_.erase(word);
+  if (handler) operator_handlers_.emplace(std::move(word), std::move(handler));
+}
+
 LineClients::Client* LineClients::Find(LinkId link) {
   const auto found = clients_.find(link);
   return found == clients_.end() ? nullptr : &found->second;
@@ -96,7 +103,7 @@ void LineClients::BeginLines(LinkId link, Client& client) {
     Forget(link);
     return framed_.Dismiss(link, "REFUSED this server takes framed clients with TLS only\n");
   }
-  if (!handler_) return HangUp(link);
+  if (!handler_ && operator_handlers_.empty()) return HangUp(link);
   Serve(link);
 }
 
@@ -133,9 +140,32 @@ void LineClients::Serve(LinkId link) {
   }
 }
 
+absl::StatusOr<const Server::Handler*> LineClients::HandlerFor(LinkId link, std::string_view line) {
+  const auto guarded = operator_handlers_.find(line.substr(0, line.find(' ')));
+  if (guarded == operator_handlers_.end()) {
+    if (!handler_) return absl::UnimplementedError("this server has no such request");
+    return &handler_;
+  }
+  const std::string& peer_host = Find(link)->peer_host;
+  CLUSTERKIT_RETURN_IF_ERROR(framed_.CheckOperator(link, peer_host));
+  if (options_->security != nullptr) {
+    return absl::PermissionDeniedError(
+        "only operators may ask this, and a line of text shows no certificate: use clusterkit-ctl");
+  }
+  constexpr size_t kMostQuoted = 200;
+  if (options_->service.on_notice) {
+    options_->service.on_notice(absl::AbortedError(absl::StrCat(
+        "an operator at ", peer_host, " has said ", PrintableText(line.substr(0, kMostQuoted)))));
+  }
+  return &guarded->second;
+}
+
 void LineClients::Handle(LinkId link, uint64_t number, std::string_view line) {
+  const absl::StatusOr<const Server::Handler*> handler = HandlerFor(link, line);
+  if (!handler.ok())
+    return Reply(link, number, absl::StrCat("REFUSED ", handler.status().message()));
   const absl::Status handled = Guarded([&] {
-    handler_(line, [this, link, number](Outcome outcome) {
+    (**handler)(line, [this, link, number](Outcome outcome) {
       Reply(link, number, ToLine(std::move(outcome)));
     });
     return absl::OkStatus();

@@ -17,6 +17,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "base/repeat_filter.h"
 #include "clusterkit/server/server.h"
 #include "clusterkit/uv/uv.h"
@@ -38,6 +39,7 @@ class LineClients : public Transport::Handler {
 
   absl::Status Listen(const Endpoint& at) { return transport_.Listen(at, this); }
   void set_handler(Server::Handler handler) { handler_ = std::move(handler); }
+  void set_operator_handler(std::string word, Server::Handler handler);
   FramedConnections& framed() { return framed_; }
   uint16_t port() const { return transport_.port(); }
   // Closes the connections of clients that have ended and got all answers. Call it regularly.
@@ -70,6 +72,8 @@ class LineClients : public Transport::Handler {
   // Hands the lines that have arrived to the handler, as far as the client has room for answers.
   void Serve(LinkId link);
   void Handle(LinkId link, uint64_t number, std::string_view line);
+  // The handler that may hear this line of this client, or the words of the refusal.
+  absl::StatusOr<const Server::Handler*> HandlerFor(LinkId link, std::string_view line);
   // Keeps the place of the next answer, and returns its number.
   static uint64_t Expect(Client& client);
   void Reply(LinkId link, uint64_t number, std::string line);
@@ -86,6 +90,7 @@ class LineClients : public Transport::Handler {
   uv::Transport transport_;
   FramedConnections framed_;
   Server::Handler handler_;
+  std::map<std::string, Server::Handler, std::less<>> operator_handlers_;  // By the first word.
   uint64_t next_link_ = 1;
   std::map<LinkId, Client> clients_;
   std::set<LinkId> ended_;

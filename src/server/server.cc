@@ -15,10 +15,14 @@
 #include "absl/time/clock.h"
 #include "base/guarded.h"
 #include "base/status_macros.h"
+#include "base/strings.h"
+#include "base/wildcard.h"
 #include "clusterkit/event.h"
 #include "clusterkit/file/file_state_store.h"
+#include "clusterkit/printable.h"
 #include "clusterkit/uv/uv.h"
 #include "clusterkit/wire/protobuf_codec.h"
+#include "file/files.h"
 #include "server/apply_threads.h"
 #include "server/busy_watch.h"
 #include "server/disk_threads.h"
@@ -41,10 +45,7 @@ uint64_t RandomSeed() {
 }
 
 void PrintNotice(const absl::Status& notice) {
-  std::string line(notice.message());
-  std::replace_if(
-      line.begin(), line.end(), [](unsigned char c) { return c < ' '; }, ' ');
-  std::fprintf(stderr, "clusterkit: %s\n", line.c_str());
+  std::fprintf(stderr, "clusterkit: %s\n", PrintableText(Sv(notice.message())).c_str());
 }
 
 // Most events reach all nodes, so a listener that throws would end them all.
@@ -69,7 +70,21 @@ ServerOptions WithListeners(ServerOptions options) {
   return options;
 }
 
+// A guest's state file is opened long after the start.
+ServerOptions WithFixedDirectory(ServerOptions options) {
+  options.directory = file::AbsolutePath(options.directory);
+  return options;
+}
+
 absl::StatusOr<ServerCore::Contacts> PeersOf(const ServerOptions& options) {
+  if (IsWildcard(options.host)) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "nobody can call this node at ", options.host, ": give it an address at which others ",
+        "reach it, and add --listen=", options.host, " (ServerOptions::listen_host)"));
+  }
+  if (options.directory.empty()) {
+    return absl::InvalidArgumentError("ServerOptions::directory is empty: name one, such as \".\"");
+  }
   CLUSTERKIT_RETURN_IF_ERROR(CheckSeedOptions(options));
   if (options.security != nullptr && options.security == options.client_security) {
     return absl::InvalidArgumentError(
@@ -82,6 +97,18 @@ absl::StatusOr<ServerCore::Contacts> PeersOf(const ServerOptions& options) {
     CLUSTERKIT_ASSIGN_OR_RETURN(peers.seeds, SeedBuses(options));
   }
   return peers;
+}
+
+// Null unless an option is set that only a service has a use for.
+const char* FlagForData(const ServerOptions& options) {
+  const ServiceOptions usual;
+  const PlacementOptions& placement = options.service.placement;
+  if (options.copies_with_seeds) return "--copies";
+  if (options.copies_port != 0) return "--copies-port";
+  if (options.service.reads != usual.reads) return "--reads";
+  if (placement.shards != usual.placement.shards) return "--shards";
+  if (placement.slow_after != usual.placement.slow_after) return "--slow-after";
+  return placement.replace_after != usual.placement.replace_after ? "--replace-after" : nullptr;
 }
 
 // The one shard and a guest do not wait for each other.
@@ -101,7 +128,7 @@ class Server::Impl : public Observer {
   Impl(const ServerOptions& options, ServerData data)
       : data_(std::move(data)),
         apply_threads_(ApplyThreadsOf(data_)),
-        options_(WithListeners(options)),
+        options_(WithFixedDirectory(WithListeners(options))),
         loop_(&uv_),
         bus_(&uv_, options.node, options.security),
         copies_(&uv_, options.node, options.security),
@@ -186,7 +213,7 @@ class Server::Impl : public Observer {
     options_.service.on_notice(absl::UnavailableError(std::string(text)));
   }
 
-  void set_handler(Server::Handler handler) { clients_.set_handler(std::move(handler)); }
+  LineClients& clients() { return clients_; }
   Service& service() { return *core_.service(); }
   Node& node() { return *node_; }
   uv_loop_t* loop() { return &uv_; }
@@ -333,6 +360,10 @@ absl::StatusOr<std::unique_ptr<Server>> Server::StartMember(const ServerOptions&
     return absl::InvalidArgumentError(
         "a group holds no data, and finds its members by seeds: give --seeds, and no --restore");
   }
+  if (const char* flag = FlagForData(options)) {
+    WithListeners(options).service.on_notice(absl::InvalidArgumentError(
+        absl::StrCat("a group holds no data, so ", flag, " has no effect: leave it out")));
+  }
   const ServerOptions own = ForGroup(options);
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(own));
   auto impl = std::make_unique<Impl>(own, ServerData{.group = std::move(ownership)});
@@ -340,7 +371,10 @@ absl::StatusOr<std::unique_ptr<Server>> Server::StartMember(const ServerOptions&
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }
 
-void Server::OnRequest(Handler handler) { impl_->set_handler(std::move(handler)); }
+void Server::OnRequest(Handler handler) { impl_->clients().set_handler(std::move(handler)); }
+void Server::OnOperatorRequest(std::string word, Handler handler) {
+  impl_->clients().set_operator_handler(std::move(word), std::move(handler));
+}
 int Server::Run() { return impl_->Run(); }
 void Server::Stop() { impl_->Stop(); }
 Service& Server::service() { return impl_->service(); }

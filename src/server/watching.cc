@@ -45,9 +45,14 @@ class HttpWatching final : public Watching {
     site.metrics = [this] { return MetricsText(); };
     site.health = [this] { return Probe(/*readiness=*/false); };
     site.readiness = [this] { return Probe(/*readiness=*/true); };
-    CLUSTERKIT_ASSIGN_OR_RETURN(endpoint_,
-                                http::Endpoint::Start(options.listen_host.value_or(options.host),
-                                                      options.http_port, options.host, site));
+    const auto listen_at = [&](const std::string& host) {
+      return http::Endpoint::Start(host, options.http_port, options.host, site);
+    };
+    // As at the other ports, an empty host stands for both families, or for IPv4 where it is alone.
+    const bool everywhere = options.listen_host == "";
+    auto started = listen_at(everywhere ? "::" : options.listen_host.value_or(options.host));
+    if (everywhere && !started.ok()) started = listen_at("0.0.0.0");
+    CLUSTERKIT_ASSIGN_OR_RETURN(endpoint_, std::move(started));
     return absl::OkStatus();
   }
 

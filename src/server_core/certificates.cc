@@ -30,7 +30,10 @@ void Certificates::Tick(absl::Time time, Instant now) {
   options_.service.on_notice(absl::FailedPreconditionError(absl::StrCat(
       "a TLS certificate of this node ", expired_ ? "has expired" : "expires", " at ",
       absl::FormatTime("%Y-%m-%d %H:%M:%S UTC", end, absl::UTCTimeZone()),
-      ", and then no new link comes about: replace its files, which are read once a minute",
+      ", and then no new link comes about. A certificate of the same authority can simply replace "
+      "it. A file that all nodes share, or a new authority, takes the three steps in "
+      "docs/security.md: if it is replaced at once, the nodes refuse each other. The files are "
+      "read once a minute",
       reloaded.ok() ? "" : "; at present: ", reloaded.message())));
 }
 

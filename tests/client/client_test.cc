@@ -2,13 +2,17 @@
 
 #include "clusterkit/client/client.h"
 
+#include <fcntl.h>
 #include <pthread.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <csignal>
 #include <future>
 #include <memory>
 #include <set>
+#include <stdexcept>
 #include <string>
 #include <thread>
 #include <utility>
@@ -257,6 +261,42 @@ TEST_CASE("A server on its own thread runs tasks, leaves signals alone, and stop
   CHECK(node.server->Wait() == 0);
   CHECK(absl::IsFailedPrecondition(node.server->Call([](Server&) {})));
   node.server->Stop();
+}
+
+TEST_CASE("A forked child is refused by the client of its parent, and may destroy it") {
+  const OneNode node;
+  std::unique_ptr<Client> client = node.Connect();
+  REQUIRE(client->Write("key", "a").value_or("") == "a");
+  const pid_t child = fork();
+  if (child == 0) {
+    alarm(20);
+    const bool refused = absl::IsFailedPrecondition(client->WriteAsync("key", "b", nullptr)) &&
+                         absl::IsFailedPrecondition(client->Write("key", "b").status());
+    client.reset();
+    _exit(refused ? 0 : 1);
+  }
+  int status = -1;
+  REQUIRE(waitpid(child, &status, 0) == child);
+  CHECK(status == 0);
+  CHECK(client->Write("key", "c").value_or("") == "ac");
+}
+
+TEST_CASE("The default log escapes what could control a terminal, and keeps other text") {
+  const TempDir dir;
+  ServerOptions options = ForClients();
+  options.on_event = [](const Event& /*event*/) {
+    throw std::runtime_error("Z\xc3\xbcrich \x1b[1m\n\xc2\x9b\x7f\xff");
+  };
+  const int saved = dup(STDERR_FILENO);
+  const int log = open(dir.File("log").c_str(), O_WRONLY | O_CREAT, 0600);
+  dup2(log, STDERR_FILENO);
+  const bool written = OneNode(options).Connect()->Write("key", "a").ok();
+  dup2(saved, STDERR_FILENO);
+  close(saved);
+  close(log);
+  CHECK(written);
+  CHECK_THAT(ReadTextFile(dir.File("log")),
+             Catch::Contains("Z\xc3\xbcrich \\x1b[1m\\x0a\\xc2\\x9b\\x7f\\xff"));
 }
 
 }  // namespace

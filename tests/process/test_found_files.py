@@ -117,6 +117,17 @@ class Files(Case):
         server.call("SAVE")
         self.assertIn("DB saved on disk", log.read_text())
 
+    def test_the_log_escapes_the_words_of_a_primary(self):
+        log = self.directory / "escaped.log"
+        with socket.create_server((HOST, 0)) as primary:
+            primary.settimeout(60)
+            self.started("--logfile", str(log)).call("REPLICAOF", HOST, primary.getsockname()[1])
+            with primary.accept()[0] as link:
+                link.recv(100)
+                link.sendall(b"-ERR \x1b[2J\xff end\r\n")
+                wait_until(lambda: b" end" in log.read_bytes(), 60, "the answer is logged")
+        self.assertIn(rb"\x1b[2J\xff end", log.read_bytes())
+
 
 class Strangers(Case):
     def test_a_replica_does_not_copy_a_stranger_at_its_primarys_address(self):

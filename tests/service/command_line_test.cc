@@ -13,6 +13,7 @@
 #include "node/bootstrap/seed_joining.h"
 #include "server/seeds.h"
 #include "server/single/founders.h"
+#include "server_core/settings.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 
@@ -40,17 +41,63 @@ TEST_CASE("A command line names the node, the founders and options") {
   CHECK(FromWords({"10.0.0.1:7001"})->node.node_timeout == absl::Seconds(15));
 }
 
-TEST_CASE("Quick detection is on unless the command line has a timeout, or says otherwise") {
+TEST_CASE("Quick detection is on unless the command line has a long timeout, or says otherwise") {
   const auto quick = [](const char* first, const char* second) {
     return FromWords({"10.0.0.1:7001", first, second})->node.QuickDetection();
   };
   CHECK(quick("--open-bus", "--reads=auto"));
-  CHECK_FALSE(quick("--open-bus", "--node-timeout=15s"));
+  CHECK(quick("--open-bus", "--node-timeout=2s"));
+  CHECK(quick("--open-bus", "--node-timeout=15s"));
+  CHECK_FALSE(quick("--open-bus", "--node-timeout=16s"));
+  CHECK_FALSE(quick("--quick-detection=off", "--node-timeout=2s"));
   CHECK_FALSE(quick("--quick-detection", "off"));
   CHECK(quick("--quick-detection=on", "--node-timeout=2s"));
   CHECK(quick("--node-timeout=2s", "--quick-detection=on"));
   CHECK(FromWords({"7001", "--reads=lease"})->service.reads == ReadMode::kByLease);
   CHECK(FromWords({"7001", "--reads", "confirmed"})->service.reads == ReadMode::kConfirmed);
+}
+
+TEST_CASE("A shorter timeout leaves quick detection on, in a service and in a group") {
+  for (const char* own : {"7001", "10.0.0.1:7001"}) {
+    const ServerOptions options = *FromWords({own, "--seeds=7001", "--node-timeout=900ms"});
+    CHECK(NodeOptionsOf(options).QuickDetection());
+    CHECK(NodeOptionsOf(ForGroup(options)).quick_detection == true);
+    CHECK(NodeOptionsOf(ForGroup(options)).node_timeout == absl::Milliseconds(900));
+  }
+  ServerOptions fields;
+  fields.node.node_timeout = absl::Seconds(2);
+  CHECK(NodeOptionsOf(fields).QuickDetection());
+  fields.node = Options::Wan();
+  CHECK_FALSE(NodeOptionsOf(fields).QuickDetection());
+}
+
+TEST_CASE("Switches take a value, and a host to listen at is written as in an address") {
+  const auto read = [](const char* flag) {
+    const auto options = FromWords({"7001", flag});
+    REQUIRE(options.status() == absl::OkStatus());
+    return *options;
+  };
+  CHECK(read("--open-bus=true").node.open_bus);
+  CHECK_FALSE(read("--open-bus=0").node.open_bus);
+  CHECK_FALSE(read("--no-operators=on").serve_operators);
+  CHECK(read("--no-record=False").node.allow_record);
+  CHECK(read("--listen=[::]").listen_host == "::");
+  CHECK(read("--listen=fd00::10").listen_host == "fd00::10");
+  CHECK(read("--listen=*").listen_host == "");
+  CHECK_THAT(FromWords({"7001", "--open-bus", "0"}).status().ToString(),
+             Catch::Contains("write --open-bus=0"));
+}
+
+TEST_CASE("A server at a wildcard is refused, in any spelling") {
+  const TempDir dir;
+  TextMachine machine;
+  for (const char* own : {"0.0.0.0:7001", "0:7001", "[::]:7001", "[0:0::0]:7001", "*:7001",
+                          "[::ffff:0.0.0.0]:7001", "0x0:7001"}) {
+    // Nothing can be opened there, so that no server starts if the address passes.
+    const std::string directory = "--directory=" + dir.File("none");
+    CHECK_THAT(Server::Start(*FromWords({own, directory.c_str()}), &machine).status().ToString(),
+               Catch::Contains("nobody can call this node") && Catch::Contains("--listen="));
+  }
 }
 
 TEST_CASE("Seeds are read as meant, or refused with the cause") {
@@ -72,8 +119,11 @@ TEST_CASE("Seeds are read as meant, or refused with the cause") {
 
 TEST_CASE("A bad argument is named") {
   CHECK_FALSE(FromWords({}).ok());
-  for (const char* bad : {"70000", ":1", "x", "--copies=0", "--listen=", "--node-timeout=1",
-                          "--reads=fast", "--quick-detection=1"}) {
+  for (const char* bad :
+       {"70000", ":1", "x", "--copies=0", "--listen=", "--node-timeout=1", "--reads=fast",
+        "--quick-detection=1", "--node-timeout=0", "--node-timeout=-1s", "--node-timeout=inf",
+        "--listen=7000", "--listen=0.0.0.0:7000", "--listen=[::]:7000", "--listen=a,b",
+        "--open-bus=", "--no-record=perhaps"}) {
     CHECK(FromWords({"7001", bad}).status().ToString().find(std::string("bad argument: ") + bad) !=
           std::string::npos);
   }

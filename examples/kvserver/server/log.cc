@@ -11,6 +11,8 @@
 #include <mutex>
 #include <utility>
 
+#include "clusterkit/printable.h"
+
 namespace kv {
 namespace {
 
@@ -82,7 +84,7 @@ void Log(LogLevel level, std::string_view text) {
   line += ' ';
   line += kMarks[static_cast<size_t>(level)];
   line += ' ';
-  line += text;
+  line += clusterkit::PrintableText(text);  // It may quote a client or a peer.
   line += '\n';
   // One write per line, so that lines of several threads and processes do not mix. Nothing can
   // be done about a log that cannot be written.

@@ -86,7 +86,8 @@ void Security::WarnOfExpiry(absl::Time now) {
   Log(LogLevel::kWarning,
       absl::StrCat("A TLS certificate expires ", absl::FormatTime(expires()),
                    ". Then other servers and clients refuse this one. Replace the files, then "
-                   "CONFIG SET tls-cert-file."));
+                   "CONFIG SET tls-cert-file. A file that all servers share, or a new authority, "
+                   "takes the three steps in docs/security.md."));
 }
 
 }  // namespace kv

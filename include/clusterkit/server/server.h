@@ -42,18 +42,20 @@ struct ServerOptions {
   //           [--http-port=PORT] [--quick-detection=on|off] [--reads=auto|confirmed|lease]
   //           [--restore=DIR] [--no-operators]
   // An address is HOST:PORT, or a PORT of 127.0.0.1; there `node` is Options::Loopback(). Founders
-  // may be joined by commas, and a value may follow its option as the next argument.
+  // may be joined by commas, and a value may follow its option as the next argument. A switch may
+  // be written as --open-bus=true or =false.
   // InvalidArgument: the message names the bad argument, and tells the usage. Cancelled: --help was
   // given, and the message is the usage.
   static absl::StatusOr<ServerOptions> FromCommandLine(int argc, const char* const* argv);
 
   // Where clients and other nodes reach this one. Nodes talk on a port 10000 above, so that `port`
-  // is at most 55535.
+  // is at most 55535. A wildcard such as 0.0.0.0 is refused: it belongs in `listen_host`.
   std::string host = "127.0.0.1";
   uint16_t port = 7000;
   // Where data is copied from. 0: any port that is free, which the others learn.
   uint16_t copies_port = 0;
-  // Where it listens, if that is not `host`: "0.0.0.0", behind a NAT.
+  // Where it listens, if that is not `host`: "0.0.0.0", behind a NAT. An empty text stands for all
+  // addresses of the machine, of IPv4 and, if it has that, of IPv6.
   std::optional<std::string> listen_host;
   // The first nodes of the cluster, as clients reach them, in any order and spelling. If all
   // founders list them in the same order, the first ones become the primaries.
@@ -67,7 +69,8 @@ struct ServerOptions {
   // Of answers that all clients together have not read yet. Beyond that those with the most are
   // hung up on. Unfinished requests may take as much again, and at least 16 of the longest frames.
   size_t max_unread_bytes = size_t{256} << 20;
-  // For the state file, nodes-<port>.conf.
+  // For the state file, nodes-<port>.conf. A later change of the working directory does not move
+  // it.
   std::string directory = ".";
   // What else can be chosen. Addresses are set from the above. Safe writes are on, and all nodes
   // vote, so that a cluster of three survives the loss of one.
@@ -77,6 +80,7 @@ struct ServerOptions {
   // nothing does. See clusterkit/tls/tls.h.
   SecureChannels* security = nullptr;
   // Without an `on_notice` of your own the notices, and the node's warnings, go to standard error.
+  // A notice may quote a client or a state machine, so log it through PrintableText().
   ServiceOptions service;
   // For a log: hears what happens in the cluster, on the server's thread. Must not block. May be
   // null. A node with many shards has no role or slots of its own, and tells of none: see
@@ -113,8 +117,9 @@ struct ServerOptions {
   // must be another object and refuse the clients' certificates: see docs/security.md. Outlives the
   // server; null: no TLS.
   SecureChannels* client_security = nullptr;
-  // Whether clusterkit-ctl is served at the client port. Turn it off if clients come through a
-  // proxy on this machine, or if only a firewall keeps them from an open bus.
+  // Whether clusterkit-ctl and Server::OnOperatorRequest are served at the client port. Turn it off
+  // if clients come through a proxy on this machine, or if only a firewall keeps them from an open
+  // bus.
   bool serve_operators = true;
   // The folder of a backup, from which this node and the other founders make a new cluster. A new
   // node reads all of it in Server::Start, which returns the errors of BackupReader. In a cluster
@@ -129,7 +134,7 @@ struct ServerOptions {
   // up to 10 s late, but before any other event. So a move takes a few lines of a log.
   bool fold_moves = false;
   // FromCommandLine() notes its own choice of Options::node_timeout here. While `node` has that
-  // value, the program counts as having chosen none: see Options::quick_detection.
+  // value, the program counts as having chosen none, and a Group takes its own default.
   std::optional<absl::Duration> default_node_timeout = std::nullopt;
   // Reads that wait (CallOptions::until_not), of all clients together, and the bytes of their
   // queries and answers. One connection may have half of each, rounded up. More are refused.
@@ -163,6 +168,11 @@ class Server {
   // requests wait, no more are read. A line longer than Options::max_frame_bytes is refused.
   using Handler = std::function<void(std::string_view line, Service::Done reply)>;
   void OnRequest(Handler handler);
+  // For lines that change the cluster. Those whose first word is `word` go to this handler instead,
+  // if the client would be admitted as an operator, and `on_notice` hears of each. Other clients
+  // are told REFUSED. A line shows no certificate, so with ServerOptions::security all are refused.
+  // A null handler gives the word back to OnRequest(). Do not call this from a handler.
+  void OnOperatorRequest(std::string word, Handler handler);
 
   // Serves until SIGTERM or SIGINT, and hands over to a replica then; or until Node::Stop, or a
   // Node::Leave that succeeds. Returns the status for main(): 0, or 1 if the node has halted or
