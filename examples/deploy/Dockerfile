@@ -1,6 +1,12 @@
 # The example store with the operator's tools. Build it in the root of the repository:
 #
 #   docker build -f examples/deploy/Dockerfile -t sharded-rocksdb .
+#
+# A node needs the two files of docs/security.md in /tls, readable by the group 10001:
+#
+#   docker run --network=host -v store:/data -v /etc/sharded-rocksdb:/tls:ro sharded-rocksdb \
+#     10.0.0.1:7000 --seeds=10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000 \
+#     --copies-port=7001 --http-port=7002
 
 FROM debian:12 AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
@@ -26,6 +32,8 @@ COPY --from=build /source/build/bin/ /usr/local/bin/
 USER 10001:10001
 VOLUME /data
 WORKDIR /data
+# Without these files the node does not start, so that it is never open by mistake.
+ENV CLUSTER_PEM=/tls/cluster.pem CLIENT_PEM=/tls/clients.pem
 # Clients and operators, the bus, copies, HTTP.
 EXPOSE 7000 17000 7001 7002
 ENTRYPOINT ["sharded_rocksdb"]

@@ -1,8 +1,11 @@
-# Three nodes of the example store, from the image of the Dockerfile. They need their certificate:
+# Three nodes of the example store, from the image of the Dockerfile. They need the two files of
+# docs/security.md, of which applications get clients.pem alone:
 #
-#   kubectl create secret generic store-tls --from-file=cluster.pem
+#   kubectl create secret generic store-tls --from-file=cluster.pem --from-file=clients.pem
 #   kubectl apply -f statefulset.yaml
 #   kubectl exec store-0 -- sh -c 'clusterkit-ctl $POD_IP:7000 status'
+#
+# The HTTP port shows the state of the cluster, but no data, to whoever reaches it.
 apiVersion: v1
 kind: Service
 metadata:
@@ -67,8 +70,8 @@ spec:
             - --cluster-name=$(NAMESPACE)
             # Pods have the label of their zone since Kubernetes 1.35. Without it all are in one zone.
             - --zone=zone-$(ZONE)
-            # `kubectl port-forward` dials the loopback address.
-            - --listen=0.0.0.0
+            # The pod's address may be of IPv4 or IPv6, and `kubectl port-forward` dials loopback.
+            - --listen=*
             - --directory=/data
             - --copies-port=7001
             - --http-port=7002
@@ -83,6 +86,8 @@ spec:
                 fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
             - name: CLUSTER_PEM
               value: /tls/cluster.pem
+            - name: CLIENT_PEM
+              value: /tls/clients.pem
           # No limit for the processor: a node that is throttled looks hung.
           resources:
             requests: {cpu: "1", memory: 2Gi}

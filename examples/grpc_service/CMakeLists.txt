@@ -20,7 +20,8 @@ target_include_directories(counters_api SYSTEM PUBLIC ${CMAKE_CURRENT_BINARY_DIR
 target_link_libraries(counters_api PUBLIC PkgConfig::GRPC)
 
 add_executable(grpc_service main.cc)
-target_link_libraries(grpc_service PRIVATE counters_api clusterkit::client clusterkit::server)
+target_link_libraries(grpc_service
+  PRIVATE counters_api clusterkit::client clusterkit::server clusterkit::tls)
 clusterkit_warnings(grpc_service)
 
 add_executable(grpc_call call.cc)

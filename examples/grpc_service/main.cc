@@ -2,6 +2,8 @@
 // to whichever node leads the key's slot.
 //
 //   grpc_service GRPC_HOST:PORT ADDRESS [OPTION]...
+//
+// CLUSTER_PEM and CLIENT_PEM name files for TLS: see docs/security.md. CLIENT_PEM also guards gRPC.
 
 #include <grpcpp/grpcpp.h>
 
@@ -10,8 +12,10 @@
 #include <map>
 
 #include "absl/time/clock.h"
+#include "client_pem.h"
 #include "clusterkit/client/client.h"
 #include "clusterkit/server/server_thread.h"
+#include "clusterkit/tls/environment.h"
 #include "counters.grpc.pb.h"
 
 namespace ck = clusterkit;
@@ -89,16 +93,26 @@ class Api : public counters::Counters::CallbackService {
   ck::Client& client_;
 };
 
+std::shared_ptr<grpc::ServerCredentials> Credentials() {
+  const std::optional<std::string> pem = ReadClientPem();
+  if (!pem) return grpc::InsecureServerCredentials();
+  grpc::SslServerCredentialsOptions tls(GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY);
+  tls.pem_root_certs = *pem;
+  tls.pem_key_cert_pairs.push_back({*pem, *pem});
+  return grpc::SslServerCredentials(tls);
+}
+
 // Until the node ends.
-absl::Status ServeApi(const std::string& address, const ck::Endpoint& seed,
+absl::Status ServeApi(const std::string& address, const ck::ServerOptions& options,
                       ck::ServerThread& node) {
-  const auto client = ck::Client::Connect({seed});
+  const auto client =
+      ck::Client::Connect({{options.host, options.port}}, {.security = options.client_security});
   if (!client.ok()) return client.status();
   Api api(client->get());
   const auto server = grpc::ServerBuilder()
                           // Otherwise a second cluster could take half of the calls.
                           .AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0)
-                          .AddListeningPort(address, grpc::InsecureServerCredentials())
+                          .AddListeningPort(address, Credentials())
                           .RegisterService(&api)
                           .BuildAndStart();
   if (server == nullptr) return absl::UnavailableError("gRPC cannot listen at " + address);
@@ -117,13 +131,17 @@ int main(int argc, char** argv) {
   auto options = ck::ServerOptions::FromCommandLine(argc, argv);
   if (IsCancelled(options.status())) return std::cout << options.status().message() << "\n", 0;
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
+  const auto tls = ck::tls::FromEnvironment();
+  if (!tls.ok()) return std::cerr << tls.status() << "\n", 1;
+  options->security = tls->nodes.get();
+  options->client_security = tls->clients.get();
   options->serve_clients = true;
   ck::InMemory<Counts> counts;
   static const auto kNode = ck::ServerThread::Start(*options, counts);
   if (!kNode.ok()) return std::cerr << kNode.status() << "\n", 1;
   for (const int number : {SIGTERM, SIGINT}) std::signal(number, [](int) { (*kNode)->Stop(); });
 
-  const absl::Status served = ServeApi(api_address, {options->host, options->port}, **kNode);
+  const absl::Status served = ServeApi(api_address, *options, **kNode);
   if (!served.ok()) {
     std::cerr << served << "\n";
     (*kNode)->Stop();

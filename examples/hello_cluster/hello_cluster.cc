@@ -19,10 +19,10 @@ int main(int argc, char** argv) {
   const std::string usage = "usage: hello_cluster PORT [PORT-TO-MEET]\n", last = argv[argc - 1];
   if (last == "--help" || last == "-h") return std::cout << usage, 0;
   const auto at = [](const std::string& word) {  // Port 0 if the word is no port.
-    const int n = std::atoi(word.c_str());
+    const int n = std::to_string(std::atoi(word.c_str())) == word ? std::atoi(word.c_str()) : 0;
     return clusterkit::Endpoint{"127.0.0.1", static_cast<uint16_t>(n > 0 && n < 65536 ? n : 0)};
   };
-  if (argc < 2 || at(argv[1]).port == 0 || at(last).port == 0) return std::cerr << usage, 2;
+  if (argc < 2 || argc > 3 || !at(argv[1]).port || !at(last).port) return std::cerr << usage, 2;
   clusterkit::Options options = clusterkit::Options::Loopback();
   options.bus = options.client = at(argv[1]);  // There are no clients to serve.
   clusterkit::uv::Loop loop(uv_default_loop());

@@ -1,5 +1,5 @@
 if(TARGET clusterkit::rocksdb)
   add_executable(lock_service main.cc)
-  target_link_libraries(lock_service PRIVATE clusterkit::rocksdb clusterkit::server)
+  target_link_libraries(lock_service PRIVATE clusterkit::rocksdb clusterkit::server clusterkit::tls)
   clusterkit_warnings(lock_service)
 endif()

@@ -5,6 +5,8 @@
 //   read  "NAME"                  the state; with until_not it waits for the next one
 //   read  "NAME left"             the milliseconds that are left of the lease
 //   read  ""                      a line "NAME TOKEN HOLDER" for each lock of a slot, for ReadAll
+//
+// CLUSTER_PEM and CLIENT_PEM name files for TLS: see docs/security.md.
 
 #include <iostream>
 #include <sstream>
@@ -13,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "clusterkit/rocksdb/store.h"
 #include "clusterkit/server/server.h"
+#include "clusterkit/tls/environment.h"
 
 namespace ck = clusterkit;
 
@@ -88,6 +91,10 @@ int main(int argc, char** argv) {
   auto options = ck::ServerOptions::FromCommandLine(argc, argv);
   if (IsCancelled(options.status())) return std::cout << options.status().message() << "\n", 0;
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
+  const auto tls = ck::tls::FromEnvironment();
+  if (!tls.ok()) return std::cerr << tls.status() << "\n", 1;
+  options->security = tls->nodes.get();
+  options->client_security = tls->clients.get();
   options->serve_clients = true;
   const std::string path = absl::StrCat(options->directory, "/locks-", options->port);
   const auto stores = ck::RocksStore::ForEachShard(

@@ -1,5 +1,6 @@
 // Sessions that expire, replicated and on disk. Each process is a node, and takes commands from its
 // standard input: `put ID SECONDS VALUE`, `get ID` and `delete ID`. Values have C escapes.
+// CLUSTER_PEM and CLIENT_PEM name files for TLS: see docs/security.md.
 
 #include <csignal>
 #include <iostream>
@@ -12,6 +13,7 @@
 #include "clusterkit/client/client.h"
 #include "clusterkit/rocksdb/store.h"
 #include "clusterkit/server/server_thread.h"
+#include "clusterkit/tls/environment.h"
 
 namespace ck = clusterkit;
 
@@ -88,6 +90,11 @@ int main(int argc, char** argv) {
   auto options = ck::ServerOptions::FromCommandLine(argc, argv);
   if (IsCancelled(options.status())) return std::cout << options.status().message() << "\n", 0;
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
+  // Never destroyed, because the console's thread may outlive main().
+  static const auto& tls = *new auto(ck::tls::FromEnvironment());
+  if (!tls.ok()) return std::cerr << tls.status() << "\n", 1;
+  options->security = tls->nodes.get();
+  options->client_security = tls->clients.get();
   options->serve_clients = true;
   const std::string path = absl::StrCat(options->directory, "/sessions-", options->port);
   const auto stores = ck::RocksStore::ForEachShard(
@@ -96,7 +103,8 @@ int main(int argc, char** argv) {
   if (!kServer.ok()) return std::cerr << kServer.status() << "\n", 1;
   for (const int number : {SIGTERM, SIGINT}) std::signal(number, [](int) { (*kServer)->Stop(); });
 
-  auto client = ck::Client::Connect({{options->host, options->port}}, {.connect_timeout = {}});
+  auto client = ck::Client::Connect({{options->host, options->port}},
+                                    {.security = tls->clients.get(), .connect_timeout = {}});
   if (client.ok()) std::thread(Console, *std::move(client)).detach();
   const int status = (*kServer)->Wait();
   for (const int number : {SIGTERM, SIGINT}) std::signal(number, SIG_IGN);  // kServer ends now.

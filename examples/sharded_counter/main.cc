@@ -1,10 +1,12 @@
 // Counters that survive the loss of any node: INCR key, GET key.
+// CLUSTER_PEM and CLIENT_PEM name files for TLS: see docs/security.md.
 
 #include <iostream>
 
 #include "clusterkit/describe.h"
 #include "clusterkit/server/server.h"
 #include "clusterkit/slot.h"
+#include "clusterkit/tls/environment.h"
 #include "sharded_counter/counters.h"
 
 int main(int argc, char** argv) {
@@ -17,6 +19,10 @@ int main(int argc, char** argv) {
     std::cout << clusterkit::Describe(event) << std::endl;
   };
   options->on_record_event = [](const auto& event) { std::cout << event.text << std::endl; };
+  const auto tls = clusterkit::tls::FromEnvironment();
+  if (!tls.ok()) return std::cerr << tls.status() << "\n", 1;
+  options->security = tls->nodes.get();
+  options->client_security = tls->clients.get();
   options->serve_clients = true;
   clusterkit::InMemory<Counters> counters;
   auto server = clusterkit::Server::Start(*options, counters);

@@ -1,12 +1,18 @@
-// A durable key-value store on several machines. CLUSTER_PEM names a file for TLS between nodes.
+// A durable key-value store on several machines.
+//
+//   CLUSTER_PEM   names a file for TLS between nodes, and for clusterkit-ctl
+//   CLIENT_PEM    names another one for clients, who then call through a Client instead of by lines
+//   NO_SYNC=1     skips the syncs of the disk, for measurements
 
 #include <cstdlib>
 #include <iostream>
 #include <sstream>
 
+#include "absl/strings/numbers.h"
 #include "clusterkit/describe.h"
+#include "clusterkit/printable.h"
 #include "clusterkit/server/server.h"
-#include "clusterkit/tls/tls.h"
+#include "clusterkit/tls/environment.h"
 #include "sharded_rocksdb/store.h"
 
 namespace ck = clusterkit;
@@ -35,6 +41,14 @@ static absl::Status Move(ck::Server& server, std::istringstream words) {
   return server.service().MoveSlots(ck::SlotSet::Of({first, last}), target->id);
 }
 
+static void Answer(const absl::Status& begun, ck::Service::Done reply) {
+  reply({begun.ok() ? Kind::kDone : Kind::kRefused, begun.ToString(), {}});
+}
+
+static void Log(const absl::Status& notice) {
+  std::cerr << ck::PrintableText(notice.ToString()) + "\n";
+}
+
 int main(int argc, char** argv) {
   auto options = ck::ServerOptions::FromCommandLine(argc, argv);
   if (absl::IsCancelled(options.status())) {  // By --help.
@@ -44,17 +58,28 @@ int main(int argc, char** argv) {
   options->on_event = [](const ck::Event& event) { std::cout << ck::Describe(event) << std::endl; };
   options->fold_moves = true;
   options->on_record_event = [](const auto& event) { std::cout << event.text << std::endl; };
-  absl::StatusOr<std::unique_ptr<ck::tls::Channels>> tls = nullptr;
-  if (const char* pem = std::getenv("CLUSTER_PEM")) tls = ck::tls::Channels::Load({pem, pem, pem});
+  const auto tls = ck::tls::FromEnvironment();
   if (!tls.ok()) return std::cerr << tls.status() << "\n", 1;
-  options->security = tls->get();
+  options->security = tls->nodes.get();
+  options->client_security = tls->clients.get();
+  options->serve_clients = tls->clients != nullptr;
+  if (tls->nodes && !tls->clients) {
+    std::cerr
+        << "CLIENT_PEM is not set, so whoever reaches this node may read and write its data\n";
+  }
+  bool no_sync = false;
+  const char* word = std::getenv("NO_SYNC");
+  if (word != nullptr && *word != '\0' && !absl::SimpleAtob(word, &no_sync)) {
+    return std::cerr << "NO_SYNC takes 1 or 0, true or false, yes or no\n", 2;
+  }
+  if (no_sync) std::cerr << "NO_SYNC is set, so a power cut loses acknowledged writes\n";
   const auto stores = ck::RocksStore::ForEachShard(
       {.path = options->directory + "/store-" + std::to_string(options->port),
-       .sync = std::getenv("NO_SYNC") == nullptr,
-       .on_notice = [](const absl::Status& notice) { std::cerr << notice << "\n"; }},
+       .sync = !no_sync,
+       .on_notice = Log},
       ApplyRecord, AnswerQuery);
   auto server = ck::Server::Start(*options, *stores);
-  if (!server.ok()) return std::cerr << server.status() << "\n", 1;
+  if (!server.ok()) return Log(server.status()), 1;
 
   ck::Service& service = (*server)->service();
   (*server)->OnRequest([&](std::string_view line, ck::Service::Done reply) {
@@ -66,17 +91,19 @@ int main(int argc, char** argv) {
       service.Write(slot, std::string(line), ck::Safety::kSafe, std::move(reply));
     } else if (line.starts_with("GET ") && one_key) {
       service.Read(slot, std::string(key), ck::Safety::kSafe, std::move(reply));
-    } else if (line.starts_with("MOVE ")) {
-      const absl::Status begun = Move(**server, std::istringstream(std::string(rest)));
-      reply({begun.ok() ? Kind::kDone : Kind::kRefused, begun.ToString(), {}});
     } else if (line == "SHARDS") {
       reply({Kind::kDone, service.DescribeShards(), {}});
-    } else if (line == "LEAVE") {
-      const absl::Status begun = (*server)->node().Leave(absl::Hours(1));
-      reply({begun.ok() ? Kind::kDone : Kind::kRefused, begun.ToString(), {}});
     } else {
       reply({Kind::kRefused, "say SET key value, GET key, DEL key, MOVE first last host:port", {}});
     }
+  });
+  // These two change the cluster, so the server takes them from operators only.
+  (*server)->OnOperatorRequest("MOVE", [&](std::string_view line, ck::Service::Done reply) {
+    Answer(Move(**server, std::istringstream(std::string(line.substr(4)))), std::move(reply));
+  });
+  (*server)->OnOperatorRequest("LEAVE", [&](std::string_view line, ck::Service::Done reply) {
+    if (line != "LEAVE") return reply({Kind::kRefused, "say LEAVE, to the node that is to go", {}});
+    Answer((*server)->node().Leave(absl::Hours(1)), std::move(reply));
   });
   return (*server)->Run();
 }

@@ -10,8 +10,9 @@
 
 #include "clusterkit/rocksdb/store.h"
 
-// Records are "SET key value" and "DEL key".
+// Records are "SET key value" and "DEL key". A Client may send any bytes.
 inline std::string ApplyRecord(clusterkit::SlotData& data, std::string_view record) {
+  if (!record.starts_with("SET ") && !record.starts_with("DEL ")) return "ERROR say SET or DEL";
   const std::string_view words = record.substr(4), key = words.substr(0, words.find(' '));
   if (record.starts_with("SET ")) {
     data.Put(key, words.substr(std::min(words.size(), key.size() + 1)));

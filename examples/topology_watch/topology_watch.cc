@@ -34,7 +34,9 @@ int main(int argc, char** argv) {
         port < 1 || port > 65535) {
       return std::cerr << server << " is not HOST:PORT\n" << kUsage, 2;
     }
-    options.servers.push_back(Endpoint{server.substr(0, colon), static_cast<uint16_t>(port)});
+    std::string host = server.substr(0, colon);
+    if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+    options.servers.push_back(Endpoint{host, static_cast<uint16_t>(port)});
   }
   const auto print = [](const clusterkit::Event& event, const ClusterView& view) {
     std::cout << absl::FormatTime("%H:%M:%E3S  ", absl::Now(), absl::LocalTimeZone())

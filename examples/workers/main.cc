@@ -4,6 +4,7 @@
 //
 // A job belongs to a slot, and the slot's owner runs it. Each write shows the owner's token, so the
 // database refuses a worker that was frozen and has been replaced meanwhile.
+// CLUSTER_PEM and CLIENT_PEM name files for TLS: see docs/security.md.
 
 #include <chrono>
 #include <iostream>
@@ -17,6 +18,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/server/group.h"
+#include "clusterkit/tls/environment.h"
 #include "jobs.h"
 
 namespace {
@@ -84,11 +86,15 @@ int Fail(const absl::Status& error, int exit_status) {
 int main(int argc, char** argv) {
   const auto server = clusterkit::ServerOptions::FromCommandLine(argc, argv);
   if (!server.ok()) return Fail(server.status(), 2);
+  const auto tls = clusterkit::tls::FromEnvironment();
+  if (!tls.ok()) return Fail(tls.status(), 1);
   absl::StatusOr<Jobs> jobs = Jobs::Open("jobs.db");
   if (!jobs.ok()) return Fail(jobs.status(), 1);
 
   Releases releases;
   Group::Options options{*server};
+  options.server.security = tls->nodes.get();
+  options.server.client_security = tls->clients.get();
   options.grants.gained = [](const Grant& grant) {
     Say("gains ", grant.slots.Count(), " slots with token ", grant.token);
   };

@@ -3,6 +3,7 @@
 #include <iostream>
 
 #include "clusterkit/server/group.h"
+#include "clusterkit/tls/environment.h"
 
 int main(int argc, char** argv) {
   const auto server = clusterkit::ServerOptions::FromCommandLine(argc, argv);
@@ -17,6 +18,10 @@ int main(int argc, char** argv) {
   options.grants.lost = [](const clusterkit::Grant& grant) {
     std::cout << "lost " << grant.slots.Count() << " slots, token " << grant.token << std::endl;
   };
+  const auto tls = clusterkit::tls::FromEnvironment();  // By CLUSTER_PEM and CLIENT_PEM.
+  if (!tls.ok()) return std::cerr << tls.status().message() << "\n", 1;
+  options.server.security = tls->nodes.get();
+  options.server.client_security = tls->clients.get();
   const auto group = clusterkit::Group::Start(options);
   if (group.ok()) return (*group)->Wait();
   std::cerr << group.status().message() << "\n";

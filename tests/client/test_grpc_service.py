@@ -1,10 +1,15 @@
 #!/usr/bin/env python3
 """examples/grpc_service as three processes, called through gRPC alone."""
 
+import contextlib
+import os
 import signal
+import socket
+import ssl
 import subprocess
 import tempfile
 import unittest
+from unittest import mock
 
 from built import BIN, kvtools
 
@@ -36,6 +41,33 @@ class GrpcService(unittest.TestCase):
             self.assertEqual((call(apis[1], key, "1"), call(apis[2], key)), (7, 7))
         nodes[1].send_signal(signal.SIGTERM)
         self.assertEqual(nodes[1].wait(timeout=60), 0)
+
+    def test_with_a_file_for_clients_only_its_holders_call(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory(prefix="clusterkit-grpc-"))
+        subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes "
+                       "-subj /CN=clients -addext subjectAltName=IP:127.0.0.1 -keyout clients.pem "
+                       "-out clients.pem".split(), cwd=directory, check=True, capture_output=True)
+        api, port = kvtools.free_ports(2)
+        with mock.patch.dict(os.environ, CLIENT_PEM=f"{directory}/clients.pem"):
+            node = subprocess.Popen(
+                [BIN / "grpc_service", f"127.0.0.1:{api}", str(port), f"--seeds={port}"],
+                cwd=directory, preexec_fn=kvtools.die_with_parent)
+            self.addCleanup(node.wait)
+            self.addCleanup(node.kill)
+            self.assertEqual(call(api, "apples", "5"), 5)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_verify_locations(f"{directory}/clients.pem")
+        context.set_alpn_protocols(["h2"])
+
+        def greeting():
+            with contextlib.suppress(ssl.SSLError, ConnectionError):
+                with socket.create_connection(("127.0.0.1", api), 60) as plain:
+                    with context.wrap_socket(plain, server_hostname="127.0.0.1") as link:
+                        return link.recv(1)
+            return b""
+        self.assertFalse(greeting())
+        context.load_cert_chain(f"{directory}/clients.pem")
+        self.assertTrue(greeting())
 
     def test_a_second_cluster_cannot_share_the_port(self):
         directory = tempfile.TemporaryDirectory(prefix="clusterkit-grpc-")

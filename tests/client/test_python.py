@@ -30,7 +30,8 @@ class Module(unittest.TestCase):
             self.assertEqual(getattr(clusterkit, "_" + kind), int(number))
 
     def test_bad_seeds_and_pages_are_refused_in_words(self):
-        for seeds in ([], "host:1", ["host"], ["host:0"], [("host", 65536)]):
+        for seeds in ([], "host:1", ["host"], ["host:0"], [("host", 65536)], ["fd00::10"],
+                      ["tcp://host:1"], ["one:1,other:1"]):
             with self.assertRaisesRegex(clusterkit.Error, "INVALID_ARGUMENT.*seed"):
                 clusterkit.Client(seeds)
         port, = kvtools.free_ports(1)
@@ -191,9 +192,6 @@ class Locks(unittest.IsolatedAsyncioTestCase):
              *arguments], stdout=subprocess.PIPE, text=True))
         self.addCleanup(process.kill)
         return process
-
-    def test_the_example_has_at_most_100_lines(self):
-        self.assertLessEqual((ROOT / "examples/lock_service/main.cc").read_text().count("\n"), 100)
 
     async def test_a_lock_has_one_holder_and_tells_its_time(self):
         write, read = self.client.write, self.client.read

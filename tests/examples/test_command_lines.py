@@ -42,6 +42,7 @@ class Help(ExampleTest):
         for command in (["hello_cluster", "http"], ["hello_cluster", "70000"],
                         ["hello_cluster", "17001", "x"], ["custom_transport", "70000"],
                         ["topology_watch", "127.0.0.1:x"], ["topology_watch", "127.0.0.1:72536"],
+                        ["hello_cluster", "17001x"], ["hello_cluster", "17001", "x", "17002"],
                         ["sim_failover", "7"]):
             with self.subTest(command=command):
                 ended = self.run_to_end(*command)

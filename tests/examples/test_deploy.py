@@ -2,7 +2,8 @@
 """examples/deploy, as far as it can be tried without systemd, Docker and Kubernetes running.
 
 The command lines of the unit and of the StatefulSet start real clusters, at free ports of this
-machine. So each of their flags is accepted, and is used by a test.
+machine. So each of their flags is accepted, and is used by a test. test_deployed.py runs them
+unchanged, for which it needs root.
 """
 
 import json
@@ -90,7 +91,7 @@ class Deploy(OperatedTest):
                 f"{pods['serviceName']}.$(NAMESPACE).svc.cluster.local:7000", seeds)
             self.assertIn(f"--seeds={seeds} ", text)
             return (text.replace("$(POD_IP):7000", f"127.0.0.1:{port}")
-                    .replace("$(ZONE)", "").replace("=0.0.0.0", "=127.0.0.1")
+                    .replace("$(ZONE)", "").replace("=*", "=127.0.0.1")
                     .replace("$(NAMESPACE)", "shop").replace("=/data", f"={directory}").split())
         self.run_three(arguments_of, {container[probe]["httpGet"]["path"] for probe in
                                       ("startupProbe", "livenessProbe", "readinessProbe")})

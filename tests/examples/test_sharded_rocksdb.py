@@ -38,6 +38,8 @@ def named(node: Address) -> str:
 
 
 class StoreTest(ExampleTest):
+    flags: List[str] = []
+
     def form(self, nodes: List[Address]) -> None:
         self.nodes = nodes
         self.programs: Dict[Address, Program] = {}
@@ -47,7 +49,7 @@ class StoreTest(ExampleTest):
 
     def start_node(self, node: Address) -> None:
         self.programs[node] = self.start("sharded_rocksdb", *map(named, [node, *self.nodes]),
-                                         "--node-timeout=1s")
+                                         "--node-timeout=1s", *self.flags)
 
     def owner(self, key: str) -> Optional[Address]:
         return next((node for node in self.nodes
@@ -128,7 +130,10 @@ class WithFourFounders(StoreTest):
 
 
 class OnSixMachines(StoreTest):
-    """Three shards that speak TLS. Each node has a network of its own, and a client in it."""
+    """Three shards. Each node has a network of its own, and a client in it."""
+
+    flags = ["--open-bus"]
+    variables: Dict[str, str] = {}
 
     def setUp(self) -> None:
         super().setUp()
@@ -144,7 +149,7 @@ class OnSixMachines(StoreTest):
 
     def start_node(self, node: Address) -> None:
         network.enter(self.net.places[self.nodes.index(node)])
-        with mock.patch.dict(os.environ, CLUSTER_PEM="all.pem"):
+        with mock.patch.dict(os.environ, self.variables):
             super().start_node(node)
         network.enter(self.net.hub)
 
@@ -164,6 +169,9 @@ class OnSixMachines(StoreTest):
         source, target, slot = self.owner(key), self.owner(other), kvtools.slot_of(key)
         if source and target and ask(source, f"MOVE {slot} {slot} {named(target)}") == "OK":
             self.count["move"] += 1
+
+    def finish_moves(self, rng: random.Random, at_first: List[int]) -> None:
+        wait_until(lambda: self.begin_move(rng) or self.shards() != at_first, 60, "slots move")
 
     def strike(self, kind: str, node: Address, ends: contextlib.ExitStack) -> None:
         self.count[kind] += 1
@@ -192,7 +200,7 @@ class OnSixMachines(StoreTest):
                         self.strike(rng.choice(("kill", "hang", "cut")), node, ends)
                     time.sleep(rng.choice((0, 0.3, 2.5)))
                 self.wait_served()
-            wait_until(lambda: self.begin_move(rng) or self.shards() != at_first, 60, "slots move")
+            self.finish_moves(rng, at_first)
             before = history.answers()
             wait_until(lambda: history.answers() > before + 500, 60, "clients are served")
         print(f"{history.answers()} answers; {dict(self.count)}")
@@ -200,6 +208,16 @@ class OnSixMachines(StoreTest):
         for program in self.programs.values():
             self.assertIsNone(program.process.poll())
             program.wait_for("cluster state ok")
+
+
+class OnSixMachinesWithTls(OnSixMachines):
+    """A line of text shows no certificate, so the same lines move no slot here."""
+
+    flags: List[str] = []
+    variables = {"CLUSTER_PEM": "all.pem"}
+
+    def finish_moves(self, rng: random.Random, at_first: List[int]) -> None:
+        self.assertEqual(self.count["move"], 0)
 
 
 if __name__ == "__main__":
