@@ -104,7 +104,10 @@ class Cluster:
             status = self.status()
             return status["state"] == "ok" and all(
                 shard["in_sync"] == len(self.nodes) for shard in status["shards"])
-        self.wait_until(whole, "the copies are not all in sync")
+        # Each look starts a process, so none is made while it would be in vain.
+        self.wait_until(lambda: self.listens(*self._processes), "the nodes do not start", 0.05)
+        time.sleep(0.5)
+        self.wait_until(whole, "the copies are not all in sync", pause=0.5)
 
     def store(self, node):
         return self.directories[node] / f"store-{self.ports[node]}.shards"

@@ -11,6 +11,7 @@ from disks import Disk
 from ledger import Ledger
 
 NODES = 3
+SHARDS = 4  # Each start flushes each shard, so more would only cost time.
 LEAST_BACKUP_BYTES = 12 << 20  # A smaller restore may end before its cuts.
 MOST_RESTORES = 8
 
@@ -53,7 +54,7 @@ class Episode:
                           for node in range(NODES)]
             self.cluster = stack.enter_context(Cluster(
                 self.programs, self.directory, [disk.path for disk in self.disks], self.ports,
-                arguments))
+                [f"--shards={SHARDS}", *arguments]))
             self.cluster.note(" ".join(["a new cluster", *arguments]))
             try:
                 yield

@@ -10,6 +10,7 @@ import random
 import socket
 import threading
 import time
+import zlib
 
 from cluster import PATIENCE, Broken
 
@@ -17,10 +18,13 @@ TAGS = 256  # The keys of one tag are in one slot, and so one node answers for a
 SIZES = (100, 100, 1000, 1000, 3000, 3000, 6000, 20000)  # The last goes into a blob file.
 
 
+def size_of(key):
+    return SIZES[zlib.crc32(key.encode()) % len(SIZES)]
+
+
 def value_of(key):
     """It follows from the key, and RocksDB cannot compress it."""
-    stream = hashlib.shake_128(key.encode())
-    return stream.hexdigest(SIZES[stream.digest(1)[0] % len(SIZES)] // 2)
+    return hashlib.shake_128(key.encode()).hexdigest(size_of(key) // 2)
 
 
 class Caller:
@@ -71,7 +75,7 @@ class Ledger:
         self._numbers = itertools.count()
 
     def bytes(self):
-        return sum(len(value_of(key)) for _, key in self.acknowledged)
+        return sum(size_of(key) for _, key in self.acknowledged)
 
     @contextlib.contextmanager
     def writing(self, pause=0.02):
