@@ -12,6 +12,7 @@ after a problem, whose logs and disk images are kept, and 2 if something is miss
 import argparse
 import collections
 import multiprocessing
+import os
 import pathlib
 import random
 import shutil
@@ -97,17 +98,19 @@ def main():
               min(CUTS_PER_EPISODE, arguments.cuts - done))
              for number, done in enumerate(range(0, arguments.cuts, CUTS_PER_EPISODE), 1)]
     total, failed = collections.Counter(), False
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        with multiprocessing.Pool(min(arguments.clusters, len(tasks)), become_worker) as pool:
-            for number, counts, problems in pool.imap_unordered(play, tasks):
-                total.update(counts)
-                failed = failed or bool(problems)
-                print(f"episode {number} of {len(tasks)}: {summary(counts)}",
-                      *(f"  PROBLEM: {problem}" for problem in problems), sep="\n", flush=True)
-    except KeyboardInterrupt:
-        print("PROBLEM: the run was interrupted")
-        failed = True
+
+    # A pool can hang when its workers get the signal too. They end with this process.
+    def interrupt(*_):
+        print(f"INTERRUPTED after {summary(total)}. The files are in {directory}", flush=True)
+        os._exit(1)
+    signal.signal(signal.SIGINT, interrupt)
+    signal.signal(signal.SIGTERM, interrupt)
+    with multiprocessing.Pool(min(arguments.clusters, len(tasks)), become_worker) as pool:
+        for number, counts, problems in pool.imap_unordered(play, tasks):
+            total.update(counts)
+            failed = failed or bool(problems)
+            print(f"episode {number} of {len(tasks)}: {summary(counts)}",
+                  *(f"  PROBLEM: {problem}" for problem in problems), sep="\n", flush=True)
     print(f"in {time.monotonic() - began:.0f} s: {summary(total)}")
     if failed:
         print(f"FAILED. The logs and disk images are in {directory}. To repeat it: {sys.argv[0]} "
