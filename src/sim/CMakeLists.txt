@@ -56,6 +56,7 @@ clusterkit_library(sim
     network_dial.cc
     scheduler.cc
     servers/allowance.cc
+    servers/backups.cc
     servers/deployment.cc
     servers/draw.cc
     servers/errands.cc
@@ -63,6 +64,7 @@ clusterkit_library(sim
     servers/grant_watch.cc
     servers/group_run.cc
     servers/guest_room.cc
+    servers/kinds.cc
     servers/load.cc
     servers/load_reads.cc
     servers/operator.cc
@@ -73,6 +75,7 @@ clusterkit_library(sim
     servers/server.cc
     servers/setup.cc
     servers/stage.cc
+    servers/time_watch.cc
     servers/volume.cc
     service_client.cc
     service_faults.cc

@@ -17,7 +17,7 @@ void FaultyMachine::Spend() {
 
 absl::StatusOr<std::string> FaultyMachine::Apply(const Change& record) {
   Spend();
-  faults_->latest_record = std::max(faults_->latest_record, record.time);
+  if (on_apply) on_apply(record.time);
   if (faults_->calls_fail) return absl::InternalError("input/output error");
   return machine_->Apply(record);
 }

@@ -23,8 +23,7 @@ struct ServiceFaults {
   bool sync_hangs = false, sync_fails = false, port_cut = false;
   bool calls_fail = false;  // Apply() and Read(), as after an error of the disk.
   bool disk_full = false;
-  mutable absl::Time latest_record = absl::UnixEpoch();  // That was applied here.
-  absl::Duration call_cost;                              // Of each call to the state machine.
+  absl::Duration call_cost;  // Of each call to the state machine.
 };
 
 // Simulated time stands still during a call. So the costs of calls put a clock of the process
@@ -54,6 +53,8 @@ class FaultyMachine : public StateMachine {
   LogStore* request_store() override { return machine_->request_store(); }
   absl::Time NextWake(SlotId slot) override { return machine_->NextWake(slot); }
   absl::Status Wake(const Change& record) override { return machine_->Wake(record); }
+
+  std::function<void(absl::Time)> on_apply;  // Hears the time of each record. May be null.
 
  private:
   void Spend();

@@ -8,6 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "clusterkit/sim/servers.h"
+#include "sim/servers/kinds.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -16,102 +17,6 @@ using absl::Milliseconds;
 using absl::Seconds;
 using absl::StrAppend;
 using absl::StrCat;
-
-struct ServerKind {
-  const char* name;
-  const char* what;
-  // The step, in which N is the victim and M another node. Empty: Drawing::Other() makes the steps.
-  const char* step;
-  // That this fault alone may cause with the default timeouts, in seconds. Zero: it is not
-  // measured.
-  double pause;
-};
-
-constexpr ServerKind kServerKinds[] = {
-    {"crash", "a process is killed", "crash N", 2},
-    {"power-cut", "a machine stops, and its peers are not told", "crash N power", 2},
-    {"reboot", "the same, and it is back within 0.6 s", "crash N power", 2},
-    {"stop", "SIGTERM", "stop N", 2},
-    {"pause", "SIGSTOP", "pause N", 2},
-    {"suspend", "a machine stands still", "suspend N", 2},
-    {"all-restart", "all machines lose their power", "", 0},
-    {"stranded", "a primary keeps its last writes to itself, and the others restart", "", 0},
-    {"new-address", "a machine returns at another address", "new-address N", 2},
-    {"partition", "some nodes reach only each other", "partition N", 2},
-    {"cut-link", "two nodes do not reach each other", "link N M cut", 2},
-    {"one-way-cut", "what one node sends to another is lost", "link N M cut out", 2},
-    {"mute", "all that a node sends is lost", "link N all cut out", 2},
-    {"deaf", "all that is sent to a node is lost", "link N all cut in", 2},
-    {"stall", "the bytes of a link wait", "link N M stalls", 2},
-    {"no-dial", "a node cannot open connections", "link N all refuses out", 2},
-    {"no-bus-dial", "the same for the bus alone", "link N all refuses-bus out", 2},
-    {"few-dials", "a node can open connections to the controller only",
-     "link N $controller refuses out others", 2},
-    {"no-accept", "a firewall lets no connection to a node begin", "link N all refuses in", 2},
-    {"cut-port", "nothing passes a node's port for copies", "cut-port N", 2},
-    {"loss", "a link loses packets", "link N M loses", 2},
-    {"latency", "the links of a node are slow", "link N all slow", 2},
-    {"client-link", "clients do not reach a node", "link N clients cut", 0},
-    {"slow-disk", "the syncs of a node take long", "disk N slow", 2},
-    {"grey", "a node stays slow: by its disk, pauses, latency, loss or a flapping link", "", 8},
-    {"hung-disk", "the syncs of a node's data do not end", "disk N hangs", 2},
-    {"failed-disk", "the syncs of a node's data fail", "disk N fails", 2},
-    {"failed-state", "a node cannot save its state", "disk N state-fails", 2},
-    {"failed-calls", "a node's state machine fails each call", "disk N calls-fail", 2},
-    {"full-disk", "a node's disk is down to its reserve", "disk N full", 2},
-    {"slow-call", "a call of a state machine holds its node", "busy N", 0},
-    {"bad-request", "each copy fails some requests", "", 0},
-    {"burst", "clients send a thousand writes at once", "", 0},
-    {"mass-expiry", "the sessions of many slots end together, in parts", "", 0},
-    {"lost-disk", "a node returns with empty disks", "wipe N", 2},
-    {"lost-machine", "a machine never returns", "lose N", 2},
-    {"old-disk", "a node returns with a snapshot of its disks", "", 0},
-    {"clock", "a wall clock is wrong", "clock N", 2},
-    {"join", "a node joins, so that copies move and shards are split", "", 0},
-    {"fill", "a slot grows large", "", 0},
-    {"move", "with founders: slots move", "move N", 0},
-    {"operator", "clusterkit-ctl handover, rebalance, pause, resume and remove", "", 0},
-    {"backup", "clusterkit-ctl backup, and a restore", "", 0},
-    {"aimed", "a fault at a founding, split, hand-off, handover, election or new copy", "", 2},
-    {"disaster", "too many machines are lost, and clusterkit-ctl recover runs", "", 0},
-    {"scale-in", "SIGTERM, and the member never returns", "leave N", 2},
-    {"group-restart", "all members stop or crash, with their files or without", "", 0},
-    {"config", "members change the configuration", "", 0},
-    {"load", "members report a skewed load, or an absurd one", "", 0},
-};
-
-bool Applies(const ServerKind& kind, bool group) {
-  constexpr std::string_view kOfServices[] = {
-      "stranded",  "cut-port",  "client-link", "hung-disk", "failed-disk", "failed-calls",
-      "full-disk", "slow-call", "bad-request", "burst",     "mass-expiry", "fill",
-      "move",      "operator",  "backup",      "clock",     "grey"};
-  constexpr std::string_view kOfGroups[] = {"scale-in", "group-restart", "config", "load"};
-  return (group ? std::ranges::count(kOfServices, kind.name)
-                : std::ranges::count(kOfGroups, kind.name)) == 0;
-}
-
-// The longest time without an owner that this fault alone may cause in a group, in seconds. A
-// member that still answers pings first has a node timeout to take up its grants.
-double GapOf(std::string_view kind) {
-  if (kind == "crash" || kind == "stop" || kind == "scale-in" || kind == "lost-disk") return 0.5;
-  const bool silent = kind == "power-cut" || kind == "pause" || kind == "suspend" ||
-                      kind == "partition" || kind == "reboot" || kind == "new-address" ||
-                      kind == "lost-machine";
-  return silent ? 3 : 5;
-}
-
-const std::vector<FaultKind>* NewKinds(bool group) {
-  auto* all = new std::vector<FaultKind>;
-  for (const ServerKind& kind : kServerKinds) {
-    if (Applies(kind, group)) all->push_back({kind.name, kind.what});
-  }
-  return all;
-}
-
-const ServerKind& KindNamed(std::string_view name) {
-  return *std::ranges::find_if(kServerKinds,
-                               [&](const ServerKind& kind) { return kind.name == name; });
-}
 
 std::string TimeText(absl::Duration time) { return StrCat(absl::ToInt64Milliseconds(time), "ms"); }
 
@@ -137,6 +42,9 @@ class Drawing {
   void Aim(absl::Duration at, const std::string& moment, bool ends);
   // Returns how long the cluster may take to set the victim aside.
   absl::Duration Grey(absl::Duration at, const std::string& victim, absl::Duration length);
+  void StallBesideLatePeers(absl::Duration at);
+  // Returns when all nodes have the right backup again.
+  absl::Duration InterruptRestore();
   void SingleFault(const ServerKind& kind);
   void Age();
   void Storm();
@@ -161,7 +69,7 @@ Drawing::Drawing(uint64_t seed, const DrawOptions& options, bool group)
       aged_(!group && seed % 4 == 2) {
   script_.cluster = StrCat("servers seed=", static_cast<int64_t>(seed));
   if (!group && seed % 3 == 2) StrAppend(&script_.cluster, " all-reads=on");
-  for (const ServerKind& kind : kServerKinds) {
+  for (const ServerKind& kind : AllServerKinds()) {
     if (std::ranges::count(options.kinds, kind.name) > 0 && Applies(kind, group))
       kinds_.push_back(&kind);
   }
@@ -296,6 +204,54 @@ absl::Duration Drawing::Grey(absl::Duration at, const std::string& victim, absl:
   }
 }
 
+// The woken node reads what has waited for it, and takes writes before it hears anything newer.
+void Drawing::StallBesideLatePeers(absl::Duration at) {
+  const uint64_t victim = rng_.Below(nodes_);
+  const absl::Duration stall = rng_.Between(Seconds(1), Milliseconds(4800));
+  const absl::Duration late = rng_.Between(Milliseconds(150), Milliseconds(600));
+  Add(at, StrCat(OneOf({"busy", "busy", "pause"}), " n", victim, " for=", TimeText(stall)));
+  for (uint64_t node = 0; node < nodes_; ++node) {
+    if (node != victim)
+      Add(at + stall - Milliseconds(10), StrCat("pause n", node, " for=", TimeText(late)));
+  }
+  Add(at + stall + rng_.Between({}, late), "write");
+}
+
+// While the ports for copies are cut, no shard gets an in-sync set. A restart empties the logs, so
+// the replicas then need snapshots, which slow links draw out until their sender fails.
+absl::Duration Drawing::InterruptRestore() {
+  StrAppend(&script_.cluster, " restore=", OneOf({100, 30000, 200000}));
+  const auto at_all = [this](absl::Duration at, const char* action, const auto&... words) {
+    for (uint64_t node = 0; node < nodes_; ++node) Add(at, StrCat(action, " n", node, words...));
+  };
+  const bool cut = rng_.Chance(700);
+  const std::string given = OneOf({"right", "right", "none", "other"});
+  absl::Duration at = timeout_ + rng_.Between({}, Seconds(cut ? 3 : 1));
+  if (cut) at_all({}, "cut-port");
+  // A primary whose disk hangs has no trace of its load after a restart.
+  if (rng_.Chance(400)) Add(timeout_ / 2, StrCat("disk n", rng_.Below(nodes_), " hangs"));
+  if (given != "right") at_all(at, "give-backup", " ", given);
+  for (uint64_t left = 1 + rng_.Below(3); left > 0; --left) {
+    at_all(at, "crash", " power for=100ms");
+    if (cut) at_all(at + Milliseconds(101), "cut-port");
+    at += rng_.Between(Milliseconds(200), OneOf({Seconds(1), timeout_ + Seconds(3)}));
+  }
+  if (given != "right") {
+    // The nodes get time to serve what they should not.
+    Add(at, "heal");
+    at += timeout_ + Seconds(3);
+    at_all(at, "give-backup", " right");
+    at_all(at, "crash", " for=100ms");
+    return at + Seconds(1);
+  }
+  const uint64_t sender = rng_.Below(nodes_);
+  Add(at, "heal");
+  Add(at, StrCat("link n", sender, " all slow latency=", 50 + rng_.Below(100), "ms for=3s"));
+  at += rng_.Between(Milliseconds(200), Milliseconds(1500));
+  Add(at, StrCat("crash n", sender, " for=", TimeText(rng_.Between(Seconds(1), 2 * timeout_))));
+  return at;
+}
+
 void Drawing::Other(std::string_view kind, absl::Duration at) {
   if (kind == "all-restart") {
     for (uint64_t node = 0; node < nodes_; ++node)
@@ -310,6 +266,8 @@ void Drawing::Other(std::string_view kind, absl::Duration at) {
     Add(at + Milliseconds(50), "write");
   } else if (kind == "grey") {
     Grey(at, StrCat("n", rng_.Below(nodes_)), rng_.Between(Seconds(2), Seconds(10)));
+  } else if (kind == "late-peers") {
+    StallBesideLatePeers(at);
   } else if (kind == "old-disk") {
     const std::string victim = StrCat("n", rng_.Below(nodes_));
     Add(timeout_ + Seconds(2), "snapshot " + victim);
@@ -394,7 +352,9 @@ void Drawing::Age() {
 
 void Drawing::Storm() {
   const absl::Duration begin = rng_.Chance(300) ? timeout_ - Seconds(1) : timeout_ + Seconds(2);
-  const absl::Duration end = begin + rng_.Between(options_.length / 4, options_.length);
+  absl::Duration end = begin + rng_.Between(options_.length / 4, options_.length);
+  if (std::ranges::count(kinds_, &KindNamed("restore")) > 0)
+    end = std::max(end, InterruptRestore());
   std::vector<std::pair<absl::Duration, const ServerKind*>> episodes(2 + rng_.Below(10));
   for (auto& [at, kind] : episodes) {
     at = rng_.Between(rng_.Chance(begin < timeout_ ? 200 : 0) ? absl::ZeroDuration() : begin, end);
@@ -427,7 +387,7 @@ FaultScript Drawing::Script() {
   group_ ? ConfigureGroup() : Configure();
   const bool measures = defaults_ && kinds_.size() <= 1 && rng_.Chance(500);
   while (kinds_.empty()) {
-    for (const ServerKind& kind : kServerKinds) {
+    for (const ServerKind& kind : AllServerKinds()) {
       if (!Applies(kind, group_)) continue;
       const std::string_view name = kind.name;
       const bool likely = name == "aimed" || name == "join" || (name == "move" && founders_);
@@ -456,16 +416,6 @@ FaultScript Drawing::Script() {
 }
 
 }  // namespace
-
-const std::vector<FaultKind>& ServerFaultKinds() {
-  static const auto* const kinds = NewKinds(/*group=*/false);
-  return *kinds;
-}
-
-const std::vector<FaultKind>& GroupFaultKinds() {
-  static const auto* const kinds = NewKinds(/*group=*/true);
-  return *kinds;
-}
 
 FaultScript DrawServerScript(uint64_t seed, const DrawOptions& options) {
   return Drawing(seed, options, /*group=*/false).Script();

@@ -85,6 +85,7 @@ bool Faults::StrikeProcess(const Command& step, const Name& name) {
   } else if (what == "clock") {
     all_.site(name).wall_error = TimeIn(step, "wall", {});
     wrong_clocks_.insert(name);
+    clock_was_behind_ = clock_was_behind_ || all_.site(name).wall_error < absl::ZeroDuration();
   } else if (what == "stop") {
     if (!awake || !MayEnd(name)) return false;
     all_.Terminate(name);

@@ -37,6 +37,7 @@ class Faults {
   const std::set<Name>& gone() const { return gone_; }
   // At any time of the run so far.
   size_t wrong_clocks() const { return wrong_clocks_.size(); }
+  bool clock_was_behind() const { return clock_was_behind_; }
   size_t count() const { return count_; }  // A fault counts once for each node that it names.
   // Those without a process that can run.
   std::set<Name> Down() const;
@@ -66,7 +67,7 @@ class Faults {
   std::map<Name, std::optional<PersistentState>> snapshots_;
   std::set<Name> wrong_clocks_;
   std::optional<Name> failing_calls_;
-  bool rolled_back_ = false;
+  bool rolled_back_ = false, clock_was_behind_ = false;
 };
 
 }  // namespace clusterkit::sim

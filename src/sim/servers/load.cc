@@ -14,8 +14,11 @@ namespace clusterkit::sim {
 namespace {
 
 constexpr int kCallers = 6, kCallersOfService = 2;
-// Most counts are in so many slots, so that calls meet.
 constexpr uint64_t kUsualSlots = 24;
+
+SlotId UsualSlot(uint64_t number) {
+  return {static_cast<uint16_t>(number * (kSlotCount / kUsualSlots) + 7)};
+}
 
 }  // namespace
 
@@ -56,7 +59,19 @@ SlotId Load::DrawSlot() {
       return {std::min<uint16_t>(range.first.value + 16 * rng_.Below(8), range.last.value)};
     }
   }
-  return {static_cast<uint16_t>(rng_.Below(kUsualSlots) * (kSlotCount / kUsualSlots) + 7)};
+  return UsualSlot(rng_.Below(kUsualSlots));
+}
+
+std::vector<SlotId> Load::UsualSlots() {
+  std::vector<SlotId> slots;
+  while (slots.size() < kUsualSlots) slots.push_back(UsualSlot(slots.size()));
+  return slots;
+}
+
+void Load::ExpectRestored(uint64_t count) {
+  for (const SlotId slot : UsualSlots())
+    counts_[slot] = {
+        .least = count, .most = count, .least_since = {{Instant::InfinitePast(), count}}};
 }
 
 void Load::Call(ClientCore::Call call, std::function<void(const ClientCore::Result&)> done,

@@ -64,6 +64,10 @@ class Load {
   void ExpectFullDisks(Instant until) { full_until_ = until; }
   // From now on a shard may be unable to tell a repeat from a new write, which ends with Unknown.
   void ExpectForgetting() { remembered_ = absl::ZeroDuration(); }
+  // Most counts are in these slots, so that calls meet.
+  static std::vector<SlotId> UsualSlots();
+  // A backup gives each of the usual slots this count. Call it before the first call.
+  void ExpectRestored(uint64_t count);
   // Ballast that no count knows.
   void Fill(SlotId slot, uint64_t bytes);
   // A recovery has given up writes to these slots. Each must have at least what `kept` says.

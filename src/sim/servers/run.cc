@@ -13,10 +13,12 @@
 #include "absl/strings/str_join.h"
 #include "server_core/settings.h"
 #include "sim/ballast.h"
+#include "sim/servers/backups.h"
 #include "sim/servers/errands.h"
 #include "sim/servers/registers.h"
 #include "sim/servers/rest.h"
 #include "sim/servers/stage.h"
+#include "sim/servers/time_watch.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -36,9 +38,10 @@ class ServerRun final : private Stage {
   void Attend(const Command& step) override;
   void OnWatch() override;
   void OnStart() override;
+  void Prepare(const Name& name, Site& site) override;
 
   std::vector<Name> SeedsOfClients() const;
-  void WatchTimes();
+  void GiveBackup(const Name& name, const std::string& which);
   void WatchSpace();
   void ExpectSpeed(const Name& slow, absl::Duration length);
   void MoveSlot(const Name& name);
@@ -53,6 +56,8 @@ class ServerRun final : private Stage {
   void NotePause();
 
   const SimulatedService service_;
+  const Backups backups_{all_.make(), setup_.restored_bytes};
+  TimeWatch times_{all_, faults_, violations_};
   Checkers checkers_;
   Load load_{all_, record_, service_, SeedsOfClients(), violations_};
   Errands errands_{all_, setup_, allowance_, faults_, load_, violations_};
@@ -72,6 +77,7 @@ ServerRun::ServerRun(ServerSetup setup, SimulatedService service, bool trace)
   if (setup_.founders ||
       setup_.options.service.max_remembered_bytes < ServiceOptions().max_remembered_bytes)
     load_.ExpectForgetting();
+  if (setup_.restored_bytes > 0) load_.ExpectRestored(setup_.restored_bytes);
   if (setup_.fast_reads) load_.ReadFast();
   if (setup_.all_reads) load_.UseAllReads();
   // Founders answer writes before they have a token, and tell of those later.
@@ -91,7 +97,7 @@ void ServerRun::OnWatch() {
         record_.newest() ? record_.newest()->content->FindDeparted(cluster_.IdOf(name)) : nullptr;
     if (departed != nullptr && !departed->retired && cluster_.DiskOf(name)) faults_.Abandon(name);
   }
-  WatchTimes();
+  if (faults_.wrong_clocks() > 0) load_.ExpectForgetting();
   WatchSpace();
   faults_.Supervise();
   allowance_.Watch(faults_.calm());
@@ -99,14 +105,22 @@ void ServerRun::OnWatch() {
   if (ends_pause_ && record_.newest() != nullptr && record_.newest()->content->paused) EndOrders();
 }
 
-void ServerRun::WatchTimes() {
-  if (faults_.wrong_clocks() > 0) load_.ExpectForgetting();
-  for (const Name& name : cluster_.names()) {
-    const absl::Duration lead = all_.site(name).faults.latest_record - all_.WallClock();
-    if (faults_.wrong_clocks() > 1 || lead < absl::Seconds(2)) continue;
-    violations_.push_back({"time-is-agreed", absl::StrCat(name, " has applied a record that is ",
-                                                          absl::FormatDuration(lead), " ahead")});
-  }
+void ServerRun::Prepare(const Name& name, Site& site) {
+  site.volume.on_apply = std::bind_front(&TimeWatch::OnApply, &times_, name);
+  if (setup_.restored_bytes > 0) site.options.service.initial_data = backups_.Named("right");
+}
+
+// Until a shard is under way, nodes that are given another backup found another cluster with it.
+void ServerRun::GiveBackup(const Name& name, const std::string& which) {
+  const auto has_begun = [](const record::Content& content) {
+    return !content.hosted.empty() ||
+           std::ranges::any_of(content.rows, [](const auto& row) { return row.elected_copy != 0; });
+  };
+  const bool binds = record_.newest() != nullptr && has_begun(*record_.newest()->content);
+  // Without its data on disk, a process may have to outlive the step that would restart it.
+  if (which != "right" && (!binds || !setup_.on_disk))
+    return all_.LeaveOut("give-backup " + name, "the restore has not begun, or is in memory");
+  all_.site(name).options.service.initial_data = backups_.Named(which);
 }
 
 // A full disk alone stops no write of a cluster that has a copy to spare.
@@ -131,6 +145,8 @@ bool ServerRun::Act(const Command& step) {
     load_.OpenSessions();
   } else if (what == "fast") {
     ExpectSpeed(step.words()[0], step.Time("for", {}).value_or(absl::ZeroDuration()));
+  } else if (what == "give-backup") {
+    GiveBackup(step.words()[0], step.words()[1]);
   } else if (what == "move") {
     MoveSlot(step.words()[0]);
   } else if (what == "fill") {

@@ -22,7 +22,7 @@ constexpr char kServerKeys[] =
     " replace-after=TIME reads=auto|confirmed|lease fast-reads=SWITCH sync-threads=COUNT"
     " apply-threads=COUNT log-bytes=COUNT remembered-bytes=COUNT latency=TIME jitter=TIME"
     " drift=COUNT rests=SWITCH pause-limit=TIME faults=TEXT group=SWITCH releases=SWITCH"
-    " wait-for-leases=SWITCH weights=SWITCH all-reads=SWITCH";
+    " wait-for-leases=SWITCH weights=SWITCH all-reads=SWITCH restore=COUNT";
 
 // See syntax.cc of the campaign for the notation.
 const std::map<std::string, std::string>& ServerForms() {
@@ -39,6 +39,7 @@ const std::map<std::string, std::string>& ServerForms() {
       {"disk", "SERVER slow|hangs|fails|state-fails|calls-fail|full sync=TIME for=TIME"},
       {"fast", "SERVER for=TIME"},
       {"fill", "SLOTS bytes=COUNT"},
+      {"give-backup", "SERVER right|none|other"},
       {"heal", ""},
       {"heal-majority", "[SERVER...]"},
       {"mass-expiry", ""},
@@ -85,6 +86,7 @@ absl::Status ReadNumbers(const Command& command, ServerSetup& setup) {
   read("apply-threads", setup.apply_threads, 1, 256);
   read("log-bytes", service.max_log_bytes, 1, INT64_MAX);
   read("remembered-bytes", service.max_remembered_bytes, 1, INT64_MAX);
+  read("restore", setup.restored_bytes, 2, 1 << 20);
   read("drift", setup.drift_ppm, 0, 10000);
   if (command.named().contains("copies")) setup.options.copies_with_seeds = setup.options.copies;
   return status;
@@ -138,6 +140,8 @@ absl::StatusOr<ServerSetup> ReadServerSetup(const std::string& line,
   flag("wait-for-leases", setup.waits_for_leases);
   flag("weights", setup.weights);
   if (setup.group && setup.founders) return absl::InvalidArgumentError("a group has no founders");
+  if (setup.group && setup.restored_bytes > 0)
+    return absl::InvalidArgumentError("a group has no data to restore");
   if (setup.group) setup.options = ForGroup(setup.options);
   if (const std::string reads = command.Named("reads", ""); !reads.empty()) {
     setup.options.service.reads = reads == "lease"  ? ReadMode::kByLease
@@ -186,6 +190,8 @@ absl::Status CheckServerScript(const FaultScript& script) {
   };
   if (setup.pause_limit != absl::InfiniteDuration() && count("measure") == 0)
     return absl::InvalidArgumentError("pause-limit needs a step measure, from which it counts");
+  if (setup.restored_bytes == 0 && count("give-backup") > 0)
+    return absl::InvalidArgumentError("give-backup needs restore=BYTES in the first line");
   const int64_t nodes = setup.nodes + count("join");
   for (const FaultScript::Step& step : script.steps) {
     const Command command = Command::Parse(step.line);

@@ -28,6 +28,8 @@ struct ServerSetup {
   LinkFaults links;
   int64_t drift_ppm = 0;  // Of each clock, at most.
   bool rests = false;     // The run waits until placement has come to rest.
+  // The cluster begins with a backup in which some slots have so much ballast. Zero: with none.
+  uint64_t restored_bytes = 0;
   absl::Duration pause_limit = absl::InfiniteDuration();
 
   // Of the node with this number.

@@ -31,11 +31,12 @@ Stage::Stage(ServerSetup setup, MakeMachines machines, bool trace)
 void Stage::Join() {
   const auto number = static_cast<int>(cluster_.names().size());
   if (number == 10) return;
-  const absl::Status added =
-      all_.Add(absl::StrCat("n", number), setup_.OptionsOf(number), [this](Site& site) {
-        site.volume.sync_threads = setup_.sync_threads;
-        site.volume.apply_threads = setup_.apply_threads;
-      });
+  const Name name = absl::StrCat("n", number);
+  const absl::Status added = all_.Add(name, setup_.OptionsOf(number), [&](Site& site) {
+    site.volume.sync_threads = setup_.sync_threads;
+    site.volume.apply_threads = setup_.apply_threads;
+    Prepare(name, site);
+  });
   if (!added.ok()) violations_.push_back({"script", std::string(added.message())});
 }
 

@@ -36,6 +36,8 @@ class Stage {
   virtual void Attend(const Command& step) = 0;
   virtual void OnWatch() = 0;  // Every kWatchEvery.
   virtual void OnStart() {}    // Before the first step.
+  // Before the first process of a machine.
+  virtual void Prepare(const Name& /*name*/, Site& /*site*/) {}
 
   void Strike(const Command& step);
   // Ends all faults but at as many of `wanted` as the promises allow, and returns those.

@@ -57,8 +57,10 @@ absl::StatusOr<std::unique_ptr<StateMachine>> Volume::Open(const ShardId& shard)
         std::make_shared<MachineOnDisk>(fresh, /*keeps_log=*/rng_.Chance(700));
   }
   opened_[shard] = machine;
-  return std::unique_ptr<StateMachine>(std::make_unique<Owning<FaultyMachine>>(
-      machine, machine.get(), &faults_, [] { return Instant(); }));
+  auto faulty = std::make_unique<Owning<FaultyMachine>>(machine, machine.get(), &faults_,
+                                                        [] { return Instant(); });
+  faulty->on_apply = on_apply;
+  return std::unique_ptr<StateMachine>(std::move(faulty));
 }
 
 absl::StatusOr<std::vector<ShardId>> Volume::Stored() {

@@ -50,6 +50,7 @@ class Volume final : public StateMachines {
   std::map<ShardId, std::shared_ptr<MachineOnDisk>> shards;
   bool full = false;  // No shard can be opened.
   int sync_threads = 32, apply_threads = 1;
+  std::function<void(absl::Time)> on_apply;  // See FaultyMachine.
 
  private:
   const MakeMachines make_;
