@@ -31,6 +31,8 @@ inline constexpr size_t kMaxExports = 64;    // Targets of one shard.
 inline constexpr uint64_t kFoundingLife = 1;
 // Puts new epochs above those that nodes out of reach may have given out unseen.
 inline constexpr uint64_t kEpochGap = uint64_t{1} << 20;
+// See Service::kInitialData.
+inline constexpr char kInitialDataKey[] = "initial-data";
 
 struct Member {
   Seat seat;  // Life zero: the node was away at the switch.
@@ -81,6 +83,15 @@ struct Row {
   // not wait for the new one's confirmations, so only the end of their leases stops them.
   uint64_t unvouched_at = 0;
   std::optional<Revocation> revocation = {};  // In a group.
+  // The InitialData::id with which the shard was founded, whatever its nodes are started with
+  // later. Zero: with none. Empty: it is not known, as under a controller of release 0.3.
+  std::optional<uint64_t> backup = {};
+
+  // What an empty log of this shard has to load. Data that a recovery has given up does not return
+  // from a backup, which may be years old.
+  std::optional<uint64_t> BackupToLoad() const {
+    return in_sync.tainted && in_sync.term != Epoch() ? 0 : backup;
+  }
   friend bool operator==(const Row&, const Row&) = default;
 };
 inline const ShardId& ListKey(const Row& row) { return row.shard; }

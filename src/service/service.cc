@@ -15,6 +15,7 @@
 #include "base/guarded.h"
 #include "base/status_macros.h"
 #include "model/disk_space.h"
+#include "model/record_content.h"
 #include "node/bootstrap/seed_joining.h"
 #include "service/context.h"
 #include "service/hosted/hosted_shards.h"
@@ -26,7 +27,8 @@
 namespace clusterkit {
 
 static_assert(std::string_view(Service::kCopiesPort) == kCopiesPortKey &&
-              std::string_view(Service::kSeeking) == kSeekingKey);
+              std::string_view(Service::kSeeking) == kSeekingKey &&
+              std::string_view(Service::kInitialData) == record::kInitialDataKey);
 static_assert(Service::Seeds::kMaxSeeds == SeedOptions::kMaxSeeds &&
               Service::Seeds::kMaxAddresses == SeedOptions::kMaxAddresses &&
               Service::Seeds::kMaxExpect == SeedOptions::kMaxExpect);
@@ -96,11 +98,13 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
   }
   context_.process().on_committed = &context_.options().on_committed;
   CLUSTERKIT_RETURN_IF_ERROR(CheckHandlers(grants_.handlers()));
-  if (const uint64_t backup = context_.options().initial_data.id; backup != 0) {
-    if (!node->options().allow_record)
+  if (const InitialData& data = context_.options().initial_data;
+      data.id != 0 || !data.status.ok()) {
+    if (data.id != 0 && !node->options().allow_record)
       return absl::InvalidArgumentError("initial data needs Options::allow_record");
     Options options = node->options();
-    options.details.metadata[kInitialData] = absl::StrCat(backup);
+    // The others must not take a node that cannot open its backup for one that has none.
+    options.details.metadata[kInitialData] = data.id != 0 ? absl::StrCat(data.id) : "unknown";
     CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(options));
   }
   CLUSTERKIT_RETURN_IF_ERROR(plane_->Start(node, listen));

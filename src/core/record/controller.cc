@@ -119,6 +119,7 @@ void Controller::Steer(Proposal& proposal) {
     return relayed != nullptr && relayed->seat == member->seat ? relayed : Heard(*member);
   };
   if (proposal.content().group) return assigner_.Advance(reached, proposal);
+  placer_.NoteBackup(proposal);
   const HostReport* settings = placer_.Settings(reached);
   if (settings == nullptr) return;
   const auto heard = [&](const NodeId& node) {

@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
 #include "core/record/pace.h"
@@ -88,6 +89,34 @@ void Placer::FollowPause(HeardFrom heard, Proposal& proposal) {
   if (std::ranges::any_of(proposal.content().members, asks)) proposal.Edit().paused = other;
 }
 
+absl::btree_set<std::string> Placer::NamedBackups(const Content& content) const {
+  absl::btree_set<std::string> named;
+  for (const Member& member : content.members) {
+    const KnownNode* node = table_.Find(member.seat.node);
+    if (node == nullptr) continue;
+    const auto backup = node->details.metadata.find(kInitialDataKey);
+    if (backup != node->details.metadata.end()) named.insert(backup->second);
+  }
+  return named;
+}
+
+// A shard's election takes a round of the controller, so the mark is durable before any shard
+// serves.
+void Placer::NoteBackup(Proposal& proposal) const {
+  const auto is_settled = [](const Row& row) {
+    return row.backup || row.in_sync.term != Epoch() || row.in_sync.tainted;
+  };
+  if (!options_.safe_writes || std::ranges::any_of(proposal.content().rows, is_settled)) return;
+  const absl::btree_set<std::string> named = NamedBackups(proposal.content());
+  uint64_t backup = 0;
+  if (named.size() != 1 || !absl::SimpleAtoi(*named.begin(), &backup) ||
+      proposal.content().Owned().Count() < kSlotCount)
+    return;
+  for (Row& row : proposal.Edit().rows) {
+    if (!row.slots.Empty()) row.backup = backup;
+  }
+}
+
 // The founders take the slots as any nodes do. No data is served before an election, for which a
 // node with replicas never stands, so these slots can be dealt out anew.
 void Placer::Found(const HostReport& own, HeardFrom heard, Proposal& proposal) {
@@ -111,7 +140,16 @@ void Placer::Found(const HostReport& own, HeardFrom heard, Proposal& proposal) {
       FirstShards(slots, std::min<size_t>(own.shards, room), Nodes(content, heard), policy, rng_);
   if (!shards.ok()) return Warn({absl::StrCat("no shards: ", shards.status().message())});
   if (shards->empty()) return;
+  // The mark goes with the slots, so that it is not there when a recovery gives a node slots again.
+  std::optional<uint64_t> backup;
+  if (NamedBackups(content).empty()) backup = 0;
+  for (Row& row : proposal.Edit().rows) {
+    if (row.backup && !proposal.content().IsHosted(row.primary))
+      backup = std::exchange(row.backup, std::nullopt);
+  }
   proposal.Assign(*shards);
+  for (const Proposal::HostedShard& shard : *shards)
+    proposal.Edit().Find(shard.id)->backup = backup;
   journal_.Tell({RecordEvent::Kind::kPlaced,
                  absl::StrCat("the slots are divided into ", shards->size(), " shards")});
   const auto differs = [&](const Member& member) {

@@ -31,6 +31,9 @@ class Placer : private Part {
 
   // Those of this node, or else of any node that takes replicas. Null: no such node is heard.
   const HostReport* Settings(HeardFrom reached) const;
+  // Binds the shards of a founding to the backup that the nodes name, hosted or not: see
+  // Row::backup.
+  void NoteBackup(Proposal& proposal) const;
   // `shards`: those that news may concern.
   void Advance(const HostReport& own, const std::vector<ShardId>& shards, HeardFrom heard,
                Proposal& proposal);
@@ -50,6 +53,8 @@ class Placer : private Part {
   void EvictLeavers(const std::vector<ShardId>& shards, HeardFrom heard, Proposal& proposal);
   void FollowPause(HeardFrom heard, Proposal& proposal);
   void AgreeOnCopies(const HostReport& own, HeardFrom heard, Proposal& proposal);
+  // What the members say of their initial data, without repetitions.
+  absl::btree_set<std::string> NamedBackups(const Content& content) const;
   void Found(const HostReport& own, HeardFrom heard, Proposal& proposal);
   void Place(const HostReport& own, HeardFrom heard, Proposal& proposal);
   std::vector<placement::Member> Nodes(const Content& content, HeardFrom heard);

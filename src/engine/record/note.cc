@@ -53,7 +53,7 @@ auto FieldsOf(Is<Row> auto& x) {
   return std::tie(x.shard, x.primary, x.term, x.config_epoch, x.slots, x.in_sync, x.elected_process,
                   x.elected_copy, x.unclean, x.fenced_at, x.seized_at, x.exports, x.exports_at,
                   x.called_off_at, x.successor, x.outgoing, x.most_copies, x.parent, x.unvouched_at,
-                  x.revocation);
+                  x.revocation, x.backup);
 }
 auto FieldsOf(Is<Departed> auto& x) { return std::tie(x.id, x.retired); }
 auto FieldsOf(Is<SlowNode> auto& x) { return std::tie(x.node, x.times, x.wait); }

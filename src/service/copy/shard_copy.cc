@@ -9,6 +9,12 @@
 #include "service/copy/bookmark.h"
 
 namespace clusterkit {
+namespace {
+
+// Of a copy that was adopted amid a snapshot. No record has this position, so no other copy does.
+constexpr Position kAdoptedPart{Epoch{}, 1};
+
+}  // namespace
 
 ShardCopy::ShardCopy(StateMachine* machine, uint64_t number, size_t max_log_bytes,
                      size_t max_request_bytes)
@@ -93,9 +99,20 @@ void ShardCopy::ApplyNext(const RecordView& record, Answer* answer) {
 
 // --- As the leader -------------------------------------------------------------------------------
 
+bool ShardCopy::partial() const {
+  return snapshot_.active() ? log_.end() != Position() : log_.end() == kAdoptedPart;
+}
+
 void ShardCopy::Adopt() {
-  // No other copy is like this one, so it must not have a position that another one has.
-  if (snapshot_.active()) RestartAt(TermHistory::EndingAt({Epoch{}, 1}));
+  if (snapshot_.active() && partial()) {
+    // The label came from the leader, and speaks of slots that did not.
+    label_.loading.next = SlotId();
+    snapshot_.missing().ForEach([this](SlotId slot) {
+      if (label_.ledger.Forget(slot) || slot == snapshot_.slot())
+        Carry(slot, {MachineCall::Kind::kReplace}, snapshot_.replaced());
+    });
+  }
+  if (snapshot_.active()) RestartAt(TermHistory::EndingAt(kAdoptedPart));
   snapshot_.Begin({});
   whole_ = true;
 }

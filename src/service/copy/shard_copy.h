@@ -63,9 +63,12 @@ class ShardCopy {
   const Loading& loading() const { return label_.loading; }
   // All data of the shard is here, up to the end of the log.
   bool whole() const { return whole_; }
+  // A snapshot has begun and not ended, and no leader has written to what Adopt() has made of it.
+  bool partial() const;
 
   // --- As the leader -------------------------------------------------------------------------
-  // What is here is all data of the shard from now on.
+  // What is here is all data of the shard from now on. Amid a snapshot, the slot that was arriving
+  // becomes empty, and a load or a move whose slots may be missing begins again.
   void Adopt();
   // Writes the first record of the term. False: there are records of a later term here, or the
   // state machine has failed. `unclean`: an operator has given up what this copy lacks.

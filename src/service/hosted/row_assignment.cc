@@ -28,6 +28,7 @@ RowAssignment::RowAssignment(std::shared_ptr<const ClusterView> view, const Shar
   }
   for (const record::Export& entry : own.exports) exporting.Add(entry.slots);
   permanent = true;
+  backup = own.BackupToLoad();
   data_missing = misses_data;
   // Requests wait for a successor, instead of being sent to a primary that has failed.
   if (ReplicaOf(own.primary, own).health != Health::kFail) access = Access::kAll;

@@ -84,6 +84,7 @@ class ShardAssignment : public ShardMembers {
   SlotSet exporting;                        // The metadata lets other shards claim these.
   // The shard has a primary, a log and an in-sync set even without slots.
   bool permanent = false;
+  std::optional<uint64_t> backup;  // See record::Row::BackupToLoad().
   bool alone = false;  // No other node is known.
   bool data_missing = false;
   // What requests may do. Otherwise they wait.

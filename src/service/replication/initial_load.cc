@@ -18,7 +18,8 @@ constexpr size_t kMostUncommittedBytes = size_t{2} << 20;
 
 }  // namespace
 
-absl::StatusOr<uint64_t> InitialLoad::BackupOfFounding(const ServiceContext& context) {
+absl::StatusOr<uint64_t> InitialLoad::BackupOfFounding(const ServiceContext& context,
+                                                       bool recorded) {
   CLUSTERKIT_RETURN_IF_ERROR(context.options().initial_data.status);
   const uint64_t own = context.options().initial_data.id;
   const std::shared_ptr<const ClusterView> view = context.node().view();
@@ -32,7 +33,9 @@ absl::StatusOr<uint64_t> InitialLoad::BackupOfFounding(const ServiceContext& con
         "this node does not begin its shard, because it does not have the same backup as ",
         Describe(node->client), ": start all founders with the same --restore"));
   }
-  return own;
+  if (own == 0 || recorded) return own;
+  return absl::UnavailableError(
+      "the restore waits until all founders have their cluster metadata, which notes the backup");
 }
 
 void InitialLoad::OnCommit(uint64_t commit_index) {
@@ -65,10 +68,11 @@ void InitialLoad::Work(const SlotSet& owned, const Turn& turn) {
 
 absl::Status InitialLoad::Step(const SlotSet& owned) {
   const InitialData& data = context_.options().initial_data;
+  CLUSTERKIT_RETURN_IF_ERROR(data.status);
   if (data.id != copy_.loading().backup || !data.pieces) {
     return absl::FailedPreconditionError(
         "this node leads a shard that is not complete yet, and lacks its backup: start the node "
-        "with the --restore that the cluster was founded with");
+        "with the same --restore that the cluster was founded with");
   }
   if (!pieces_) slot_ = NextSlotOf(owned, slot_);
   if (slot_ == kSlotCount) {

@@ -22,9 +22,9 @@ namespace clusterkit {
 // Thread-compatible.
 class InitialLoad {
  public:
-  // The backup that the first leader of a founding's shard is to begin with, or zero. An error:
-  // other nodes have other initial data, so that the cluster would get only a part of either.
-  static absl::StatusOr<uint64_t> BackupOfFounding(const ServiceContext& context);
+  // The backup that a founding's shard is to begin with, or zero, if the metadata does not say. An
+  // error: the shard must wait, or the cluster could get only a part of a backup.
+  static absl::StatusOr<uint64_t> BackupOfFounding(const ServiceContext& context, bool recorded);
 
   // Both outlive this object, and `copy` leads.
   InitialLoad(ServiceContext& context, ShardCopy& copy) : context_(context), copy_(copy) {}

@@ -74,6 +74,7 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
     copy_.Adopt();
     if (std::exchange(trust_.lost, false)) context_.control().ReportDataPresent(true);
   }
+  if (copy_.partial() && election_ && DropsPart(assigned)) return;
   if (won_ && election_ && assigned.self.term == *won_ &&
       (!leader_ || leader_->feed().term() != *won_)) {
     const absl::StatusOr<ShardOrigin> origin = Origin(assigned);
@@ -99,17 +100,40 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
   if (leader_->grants().changed()) leader_->grants().Advance(assigned);
 }
 
+bool PrimaryRole::IsTainted(const ShardAssignment& assigned) const {
+  return assigned.copies->agreed.tainted ||
+         (election_ && (election_->unclean || election_->in_sync.tainted));
+}
+
+// A shard without an in-sync set elects any copy. It has had no safe write, so it can begin anew,
+// whereas the log of a part would vouch for slots that never came. Only an operator makes a part
+// the whole, and only if the backup cannot bring the rest.
+bool PrimaryRole::DropsPart(const ShardAssignment& assigned) {
+  const absl::StatusOr<ShardOrigin> origin = Origin(assigned);
+  if (!origin.ok()) return context_.Say(origin.status()), true;
+  const bool keeps = IsTainted(assigned) || !copy_.bookmark_status().ok();
+  if (keeps && origin->backup == 0) return false;
+  // The election was that of another copy, if the snapshot has begun since.
+  if (!election_->in_sync.Admits({assigned.self.id, copy_.number()})) return true;
+  context_.Say(absl::AbortedError(
+      "this copy was elected amid a snapshot, before its shard has had a safe write: the shard "
+      "begins anew, from its backup if it has one"));
+  copy_.Clear(assigned.self.shard, copy_.number(), context_.NewTurn());
+  return true;
+}
+
 absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ShardAssignment& assigned) const {
-  if (copy_.log().end() != Position()) return ShardOrigin();
+  if (copy_.log().end() != Position() && !copy_.partial()) return ShardOrigin();
   // A founding gives each shard so many slots at least. A shard that is added later begins with one
   // slot from each shard that moves slots to it, and a split with none.
   constexpr int kFewestFoundingSlots = kSlotCount / Service::Seeds::kMaxExpect;
   const int slots = assigned.slot_count;
   if (slots >= kFewestFoundingSlots) {
     // An empty log wins a clean election only if the shard has never had a committed entry.
-    const bool unclean = election_ && (election_->unclean || election_->in_sync.tainted);
-    if (unclean || assigned.copies->agreed.tainted) return ShardOrigin();
-    CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t backup, InitialLoad::BackupOfFounding(context_));
+    if (assigned.backup) return ShardOrigin{*assigned.backup};
+    if (IsTainted(assigned)) return ShardOrigin();
+    CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t backup,
+                                InitialLoad::BackupOfFounding(context_, assigned.recorded()));
     return ShardOrigin{backup};
   }
   if (slots == 0 || !assigned.recorded()) return ShardOrigin();

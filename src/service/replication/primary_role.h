@@ -46,6 +46,10 @@ class PrimaryRole {
  private:
   bool FitToLead(const ShardAssignment& assigned);
   bool ReportWork(const ShardAssignment& assigned);  // True: the controller hears of progress.
+  // An operator has given up writes of this shard.
+  bool IsTainted(const ShardAssignment& assigned) const;
+  // For an elected copy that is ShardCopy::partial(). True: it must not lead as it is.
+  bool DropsPart(const ShardAssignment& assigned);
   // An error: the shard must not begin yet.
   absl::StatusOr<ShardOrigin> Origin(const ShardAssignment& assigned) const;
   // Always returns false, for FitToLead() to pass on.

@@ -18,8 +18,11 @@ NodeAssignment::NodeAssignment(std::shared_ptr<const ClusterView> view, Tenure s
   slot_count = view_->self().slot_count;
   lease = view_->grant_lease();
   token = view_->self().config_epoch.value;
-  if (view_->record() != nullptr && view_->record()->hosting != nullptr)
-    token += view_->record()->hosting->version->content->token_base;
+  if (view_->record() != nullptr && view_->record()->hosting != nullptr) {
+    const record::Content& content = *view_->record()->hosting->version->content;
+    token += content.token_base;
+    if (const record::Row* row = content.RowOf(self.id)) backup = row->BackupToLoad();
+  }
   if (before != nullptr && &before->view_->slots() == &view_->slots() &&
       before->self.id == self.id) {
     slots = before->slots;
