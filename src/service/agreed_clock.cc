@@ -5,9 +5,19 @@
 
 namespace clusterkit {
 
-void AgreedClock::Hear(const NodeId& peer, absl::Time theirs, absl::Time own, Instant now) {
-  if (peers_.size() == kMostPeers && !peers_.contains(peer)) return;
-  const bool is_new = peers_.insert_or_assign(peer, Peer{theirs - now.since_origin, now}).second;
+// A sample puts the peer's origin into a range that is as wide as the sample may be old. So it
+// changes what was believed only as far as it contradicts that.
+void AgreedClock::Hear(const NodeId& peer, const Sample& sample, absl::Time own, Instant now) {
+  const auto known = peers_.find(peer);
+  if (known == peers_.end() && peers_.size() == kMostPeers) return;
+  const absl::Time earliest = sample.time - now.since_origin;
+  const absl::Time latest = sample.time - std::min(sample.not_before, now).since_origin;
+  const absl::Time believed =
+      known != peers_.end() ? known->second.origin : Time(own, now) - now.since_origin;
+  // A belief that is far off says nothing of where in the range the origin is.
+  const absl::Time origin =
+      believed > latest + kTolerance ? earliest : std::clamp(believed, earliest, latest);
+  const bool is_new = peers_.insert_or_assign(peer, Peer{origin, now}).second;
   if (is_new) FindMedian(own, now);
 }
 
@@ -39,9 +49,7 @@ void AgreedClock::Tick(absl::Time own, Instant now) {
   FindMedian(own, now);
   const absl::Duration error = course_ ? own - now.since_origin - *course_ : absl::ZeroDuration();
   const bool wrong = !guessed_ && absl::AbsDuration(error) >= absl::Seconds(5);
-  wrong_since_ = wrong ? std::optional(wrong_since_.value_or(now)) : std::nullopt;
-  // After a pause of this process, the first messages are old ones.
-  error_ = wrong_since_ && now - *wrong_since_ >= absl::Seconds(1) ? error : absl::ZeroDuration();
+  error_ = wrong ? error : absl::ZeroDuration();
 }
 
 absl::Time AgreedClock::Time(absl::Time own, Instant now) const {

@@ -22,7 +22,13 @@ class AgreedClock {
   static constexpr absl::Duration kTolerance = absl::Seconds(1);
   static constexpr size_t kMostPeers = 64;
 
-  void Hear(const NodeId& peer, absl::Time theirs, absl::Time own, Instant now);
+  // A reading of a peer's clock. It may have waited anywhere on its way, also for this process.
+  struct Sample {
+    absl::Time time;
+    Instant not_before;  // By the monotonic clock here, the peer has read its clock since then.
+  };
+
+  void Hear(const NodeId& peer, const Sample& sample, absl::Time own, Instant now);
   void Tick(absl::Time own, Instant now);
   absl::Time Time(absl::Time own, Instant now) const;
   bool has_peers() const { return !peers_.empty(); }
@@ -41,7 +47,6 @@ class AgreedClock {
   bool guessed_ = false;  // Two clocks have differed from the start, and no third has decided.
   // The own origin is the median if it lies between these two.
   absl::Time least_ = absl::InfinitePast(), greatest_ = absl::InfiniteFuture();
-  std::optional<Instant> wrong_since_;
   absl::Duration error_;
 };
 

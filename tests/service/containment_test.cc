@@ -215,10 +215,10 @@ TEST_CASE("of two clocks the one counts that has not jumped") {
   const absl::Duration jump = absl::Hours(GENERATE(1, -1));
   const bool own_jumps = GENERATE(false, true);
   AgreedClock clock;
-  clock.Hear(NodeId(), start, start, Instant());
+  clock.Hear(NodeId(), {start, Instant()}, start, Instant());
   const Instant now{Seconds(1)};
   const absl::Time right = start + Seconds(1), own = own_jumps ? right + jump : right;
-  clock.Hear(NodeId(), own_jumps ? right : right + jump, own, now);
+  clock.Hear(NodeId(), {own_jumps ? right : right + jump, now}, own, now);
   clock.Tick(own, now);
   CHECK(absl::AbsDuration(clock.Time(own, now) - right) <= AgreedClock::kTolerance);
 }
@@ -226,10 +226,57 @@ TEST_CASE("of two clocks the one counts that has not jumped") {
 TEST_CASE("of two clocks that differ from the start, neither is blamed") {
   const absl::Time own = absl::FromUnixSeconds(1800000000);
   AgreedClock clock;
-  clock.Hear(NodeId(), own - absl::Hours(1), own, Instant());
+  clock.Hear(NodeId(), {own - absl::Hours(1), Instant()}, own, Instant());
   for (const absl::Duration later : {Seconds(1), Seconds(3)})
     clock.Tick(own + later, Instant{later});
   CHECK(clock.error() == absl::ZeroDuration());
+}
+
+// Two peers whose clocks are right.
+struct HeardClock : AgreedClock {
+  static absl::Time Right(absl::Duration at) { return absl::FromUnixSeconds(1800000000) + at; }
+  // The peers read their clocks at `read`, which is known to be no earlier than `not_before`.
+  void HearAll(absl::Duration not_before, absl::Duration read, absl::Duration now) {
+    for (const uint8_t number : {1, 2}) {
+      NodeId peer;
+      peer.bytes[0] = number;
+      Hear(peer, {Right(read), Instant{not_before}}, Right(now) + own_error, Instant{now});
+    }
+    Tick(Right(now) + own_error, Instant{now});
+  }
+  absl::Duration Lead(absl::Duration now) const {
+    return Time(Right(now) + own_error, Instant{now}) - Right(now);
+  }
+
+  absl::Duration own_error;
+};
+
+TEST_CASE("samples that have waited do not overrule a clock that is right") {
+  HeardClock clock;
+  if (GENERATE(false, true)) clock.HearAll(Seconds(9.9), Seconds(10), Seconds(10));
+  // Without an echo, all that is known is the beginning of the link.
+  clock.HearAll(Seconds(GENERATE(10, 0)), Seconds(10.1), Seconds(20));
+  CHECK(clock.Lead(Seconds(20)) == absl::ZeroDuration());
+  CHECK(clock.error() == absl::ZeroDuration());
+}
+
+TEST_CASE("samples that have waited do not excuse a clock that is wrong") {
+  HeardClock clock;
+  clock.own_error = Seconds(GENERATE(-3600, -6, 6, 3600));
+  clock.HearAll(Seconds(9.9), Seconds(10), Seconds(10));
+  clock.HearAll(Seconds(GENERATE(10, 0)), Seconds(10.1), Seconds(20));
+  CHECK(absl::AbsDuration(clock.Lead(Seconds(20))) <= AgreedClock::kTolerance);
+  CHECK(clock.error() == clock.own_error);
+}
+
+TEST_CASE("a node that only follows notices that all clocks were set back") {
+  MoodyNodes nodes([](auto& setup) { setup.service.placement.shards = 1; });
+  for (const Name& name : nodes.Running()) nodes.service(name).PauseCluster(true);
+  nodes.cluster.Advance(Seconds(10));
+  for (const Name& name : nodes.Running()) nodes.site(name).wall_error = Seconds(-6);
+  nodes.cluster.Advance(Seconds(1));
+  for (const Name& name : nodes.Running())
+    CHECK(nodes.service(name).time() == nodes.WallClock() - Seconds(6));
 }
 
 TEST_CASE("founders with full disks give each shard all its copies") {

@@ -25,10 +25,11 @@ void CopyFeed::Send(LinkId link, Replica& replica, CopyMessage message, size_t b
   ++replica.sent;
   if (auto* records = std::get_if<RecordsMessage>(&message)) {
     records->time = std::exchange(replica.time_due, 0);
+    records->echo = std::exchange(replica.echo_due, 0);
     records->probe = std::exchange(replica.probe_due, 0);
   }
   const bool slots = std::holds_alternative<SlotsMessage>(message);
-  replica.under_way.push_back({bytes, slots, round_});
+  replica.under_way.push_back({bytes, slots, round_, std::max(ticked_at_, replica.heard)});
   replica.round_sent = round_;
   replica.bytes_under_way += bytes;
   replica.slots_under_way += slots ? 1 : 0;
@@ -122,7 +123,7 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
   Replica& replica = replicas_[link];
   replica.node = follow.node;
   replica.version = std::min(follow.version, kStreamVersion);
-  replica.began = replica.heard = replica.advanced = now;
+  replica.began = replica.heard = replica.advanced = replica.taken_sent_at = now;
   const Position end = copy_->log().end();
   replica.first_sync = shared ? std::min(shared->offset + 1, end.offset) : end.offset;
   if (shared) {
@@ -148,6 +149,7 @@ void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now
     const Sent& sent = replica.under_way.front();
     replica.bytes_under_way -= sent.bytes;
     replica.round_taken = sent.round;
+    replica.taken_sent_at = sent.at;
     if (sent.slots) {
       --replica.slots_under_way;
       replica.advanced = now;
@@ -156,6 +158,7 @@ void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now
   }
   if (replica.draining && confirm.taken >= replica.draining->second) replica.draining.reset();
   replica.confirmed = confirm;
+  replica.stamp = std::max(replica.stamp, confirm.stamp);
   replica.heard = now;
 }
 
@@ -281,7 +284,10 @@ void CopyFeed::Tick(Instant now, uint64_t time, bool compares) {
   const absl::Duration passed = std::min(now - std::exchange(ticked_at_, now), absl::Seconds(1));
   // What a tick allows is not saved up for later ones.
   for (auto& [link, replica] : replicas_) {
-    if (replica.version >= 2) replica.time_due = time;
+    if (replica.version >= 2) {
+      replica.time_due = time;
+      replica.echo_due = replica.stamp;
+    }
     replica.debt = std::max(replica.debt, 0.0) - rate_ * absl::ToDoubleSeconds(passed);
   }
   Feed(Turn::Spent());

@@ -83,6 +83,8 @@ class CopyFeed {
 
   std::vector<ConfirmedCopy> Confirmed() const;
   const NodeId* NodeAt(LinkId link) const;  // Null: no replica has that link.
+  // The last confirmation on that link was made no earlier. REQUIRES: NodeAt(link).
+  Instant ConfirmedAfter(LinkId link) const { return replicas_.at(link).taken_sent_at; }
   // No replica is too old for a record that is RecordHeader::failed.
   bool TakesFailedRecords() const;
   // Each replica among `copies` may have got the records up to here as a snapshot, and
@@ -121,6 +123,7 @@ class CopyFeed {
     size_t bytes = 0;  // Roughly.
     bool slots = false;
     uint64_t round = 0;
+    Instant at;  // Or up to a tick later.
   };
   struct Probe {
     uint64_t number = 0;  // Zero: there is none.
@@ -148,7 +151,9 @@ class CopyFeed {
     ConfirmMessage confirmed;
     uint64_t round_sent = 0, round_taken = 0;
     Probe probe;
-    uint64_t time_due = 0, probe_due = 0;  // For its next RecordsMessage.
+    uint64_t time_due = 0, echo_due = 0, probe_due = 0;  // For its next RecordsMessage.
+    uint64_t stamp = 0;                                  // The last one that it has sent.
+    Instant taken_sent_at;  // Sent::at of the last message that it has taken.
     Instant began, heard;
     Instant advanced;  // When the link began, or its snapshot last came further.
   };

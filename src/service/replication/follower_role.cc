@@ -44,8 +44,8 @@ void FollowerRole::Advance(const ShardAssignment& assigned) {
     return;
   tried_ = id;
   last_try_ = context_.Now();
-  upstream_.emplace(
-      Upstream{links_.NewId(), *id, to, CopyIntake(&copy_, [this] { return context_.Draw(); })});
+  upstream_.emplace(Upstream{links_.NewId(), *id, to,
+                             CopyIntake(&copy_, [this] { return context_.Draw(); }), last_try_});
   links_.Dial(upstream_->link, to);
 }
 
@@ -73,8 +73,11 @@ void FollowerRole::OnLinkDown() {
 }
 
 void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
-  if (const auto* records = std::get_if<RecordsMessage>(&message))
-    context_.HearTime(upstream_->leader, records->time);
+  if (const auto* records = std::get_if<RecordsMessage>(&message)) {
+    context_.HearTime(
+        upstream_->leader, records->time,
+        upstream_->dialled + absl::Microseconds(std::min(records->echo, kLatestTime)));
+  }
   if (!upstream_->intake.Queue(std::move(message), bytes).ok())
     return links_.HangUp(upstream_->link);
   last_io_ = context_.Now();
@@ -138,7 +141,10 @@ void FollowerRole::Confirm() {
   confirm.low_on_space = context_.process().low_on_space;
   confirm.held = context_.WasJustHeld();
   confirm.copied_more = copy_.comparison().TakeCopiedMore();
-  if (std::exchange(time_due_, false)) confirm.time = MicrosOf(context_.OwnWallTime());
+  if (std::exchange(time_due_, false)) {
+    confirm.time = MicrosOf(context_.OwnWallTime());
+    confirm.stamp = absl::ToInt64Microseconds(context_.Now() - upstream_->dialled);
+  }
   confirm.probe = reads_.BeginProbe();
   confirm_due_ = confirm_due_ && confirm.probe != 0;  // A probe does not wait for the sync.
   links_.Send(upstream_->link, confirm);

@@ -69,6 +69,7 @@ class FollowerRole {
     NodeId leader;
     Endpoint address;
     CopyIntake intake;
+    Instant dialled;  // Stamps count from here, so that no echo is one of another process.
     std::optional<absl::Status> taken = std::nullopt;  // By TakeIn(), for Work().
   };
 

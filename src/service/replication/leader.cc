@@ -72,7 +72,7 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
   if (replica == nullptr) return;
   if (confirm.probe != 0)
     feed_.OnProbe(link, confirm.probe, /*leased=*/now < context_.Assignment()->reads_until());
-  context_.HearTime(*replica, confirm.time);
+  context_.HearTime(*replica, confirm.time, feed_.ConfirmedAfter(link));
   if (auto& holdups = context_.process().holdups; holdups && confirm.held)
     holdups->Excuse(record::ReplicaAt(*replica, context_.Assignment()->self.shard), now);
   copy_.machine().Remember(copy_.machine().failed().Judge(confirm.succeeded));

@@ -34,13 +34,15 @@ struct WriteBody {
     out.Number(message.taken);
     out.Number(message.copy);
     out.At({message.term, message.offset});
-    const bool longest = message.held || message.copied_more || message.probe != 0;
+    const bool longest =
+        message.held || message.copied_more || message.probe != 0 || message.stamp != 0;
     if (message.succeeded == 0 && !message.low_on_space && message.time == 0 && !longest) return;
     out.Number(message.succeeded);
     out.Number(message.low_on_space ? 1 : 0);
     out.Number(message.time);
     if (longest) out.Number((message.held ? 1 : 0) | (message.copied_more ? 2 : 0));
-    if (message.probe != 0) out.Number(message.probe);
+    if (message.probe != 0 || message.stamp != 0) out.Number(message.probe);
+    if (message.stamp != 0) out.Number(message.stamp);
   }
   void operator()(const ResumeMessage& message) const {
     out.At({message.term, message.offset});
@@ -75,14 +77,16 @@ struct WriteBody {
     out.At({message.term, message.safe});
     out.Number(message.records.count);
     out.Raw(message.records.bytes);
-    if (message.digests.Empty() && message.time == 0 && message.probe == 0) return;
+    const bool longest = message.probe != 0 || message.echo != 0;
+    if (message.digests.Empty() && message.time == 0 && !longest) return;
     out.Number(message.digests.first.value);
     out.Number(message.digests.more ? 1 : 0);
     out.Number(message.digests.offset);
     out.Number(message.digests.digests.size());
     for (const uint64_t digest : message.digests.digests) out.Number(digest);
-    if (message.time != 0 || message.probe != 0) out.Number(message.time);
-    if (message.probe != 0) out.Number(message.probe);
+    if (message.time != 0 || longest) out.Number(message.time);
+    if (longest) out.Number(message.probe);
+    if (message.echo != 0) out.Number(message.echo);
   }
   void operator()(const OfferMessage& message) const {
     out.Number(message.slot.value);
@@ -153,6 +157,7 @@ void Read(BytesReader& in, ConfirmMessage& message) {
   message.held = (flags & 1) != 0;
   message.copied_more = (flags & 2) != 0;
   if (!in.rest().empty()) message.probe = in.Number();
+  if (!in.rest().empty()) message.stamp = in.Number();
 }
 void Read(BytesReader& in, ResumeMessage& message) {
   const Position at = in.At();
@@ -203,6 +208,7 @@ void Read(BytesReader& in, RecordsMessage& message) {
   }
   if (!in.rest().empty()) message.time = in.Number(kLatestTime);
   if (!in.rest().empty()) message.probe = in.Number();
+  if (!in.rest().empty()) message.echo = in.Number();
 }
 
 void Read(BytesReader& in, OfferMessage& message) {

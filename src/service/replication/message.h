@@ -60,6 +60,8 @@ struct ConfirmMessage {
   bool held = false;  // A call of a state machine has just held the sender's process.
   bool copied_more = false;  // The sender could copy a slot that the leader could not.
   uint64_t probe = 0;  // Not zero: a number that the leader is to send back. See ReplicaReads.
+  // With `time`: the age of the link at the sender, in microseconds. See RecordsMessage::echo.
+  uint64_t stamp = 0;
   friend bool operator==(const ConfirmMessage&, const ConfirmMessage&) = default;
 };
 
@@ -104,6 +106,10 @@ struct RecordsMessage {
   SlotDigests digests = {};  // After the last record that was sent. Mostly empty.
   uint64_t time = 0;         // As in ConfirmMessage.
   uint64_t probe = 0;  // Not zero: `safe` covers all that was acknowledged when this probe came.
+  // The last ConfirmMessage::stamp that had come when `time` was read, which bounds the age of that
+  // reading. Zero: none had, or the leader is of release 0.3. ConfirmMessage::taken does the same
+  // for the other direction.
+  uint64_t echo = 0;
 };
 
 // What does the target have of a slot that is to move, or was handed off?
