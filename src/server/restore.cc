@@ -8,21 +8,58 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/file/backup.h"
+#include "file/files.h"
 
 namespace clusterkit {
+namespace {
+
+// Until the cluster has its metadata, only this file tells that the node is not to begin empty.
+std::string RestoreNotePathOf(const ServerOptions& options) {
+  return absl::StrCat(options.directory, "/nodes-", options.port, ".restore");
+}
+
+// A power cut may leave the state file empty. FileStateStore then goes on with its synced copy.
+bool HasState(const ServerOptions& options) {
+  const std::string path = StatePathOf(options);
+  std::error_code absent;
+  const auto is_filled = [&absent](const std::string& file) {
+    return std::filesystem::file_size(file, absent) > 0 && !absent;
+  };
+  return is_filled(path) || (!absent && is_filled(path + ".synced"));
+}
+
+absl::Status NoteRestore(const ServerOptions& options) {
+  const std::string path = RestoreNotePathOf(options);
+  file::Descriptor lock;
+  CLUSTERKIT_RETURN_IF_ERROR(file::ReplaceFile(
+      path, "This node was started with --restore, and founds no empty cluster.\n", lock));
+  return file::Flush(path);
+}
+
+}  // namespace
 
 std::string StatePathOf(const ServerOptions& options) {
   return absl::StrCat(options.directory, "/nodes-", options.port, ".conf");
 }
 
 absl::StatusOr<ServerOptions> WithRestore(ServerOptions options, bool has_data) {
-  if (options.restore.empty()) return options;
+  std::error_code absent;
+  const bool noted = std::filesystem::exists(RestoreNotePathOf(options), absent);
+  if (options.restore.empty()) {
+    // Only a shard that has yet to get its initial data asks for this.
+    if (noted && options.service.initial_data.id == 0) {
+      options.service.initial_data.status = absl::FailedPreconditionError(absl::StrCat(
+          "this node was first started with --restore, which has not ended: start it with the "
+          "same --restore, or begin anew in an empty directory, without ",
+          RestoreNotePathOf(options)));
+    }
+    return options;
+  }
   if (!options.node.allow_record || (options.seeds.empty() && options.founders.empty())) {
     return absl::InvalidArgumentError(
         "--restore founds a cluster with a record: name --seeds or founders, without --no-record");
   }
-  std::error_code absent;
-  const bool is_new = std::filesystem::file_size(StatePathOf(options), absent) == 0 || absent;
+  const bool is_new = !HasState(options);
   if (is_new && has_data) {
     return absl::FailedPreconditionError(
         "--restore never overwrites data, and this node has some: give it an empty --directory");
@@ -39,6 +76,7 @@ absl::StatusOr<ServerOptions> WithRestore(ServerOptions options, bool has_data) 
     options.service.initial_data.status = backup.status();
     if (!backup.ok()) return options;
   }
+  if (!noted) CLUSTERKIT_RETURN_IF_ERROR(NoteRestore(options));
   options.service.initial_data = {backup->info().id,
                                   [reader = *backup](SlotId slot) { return reader.Pieces(slot); }};
   return options;

@@ -13,7 +13,9 @@ namespace clusterkit {
 std::string StatePathOf(const ServerOptions& options);
 
 // Returns `options` with the backup as their initial data. A new node checks all of the backup
-// first, and changes nothing. `has_data`: its state machine has stored something.
+// first, and changes nothing if that fails. Otherwise it notes in its directory that it has a
+// backup, so that it waits if it is restarted without. `has_data`: its state machine has stored
+// something.
 absl::StatusOr<ServerOptions> WithRestore(ServerOptions options, bool has_data);
 
 }  // namespace clusterkit

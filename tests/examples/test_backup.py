@@ -62,10 +62,36 @@ class Backup(ExampleTest):
                 new.kill(*new.running)
                 if count == 1:
                     shutil.rmtree(folder)
+                    # A power cut can leave the state file empty, beside its synced copy.
+                    state = new.directory / f"nodes-{new.ports[0]}.conf"
+                    shutil.copy(state, new.directory / "state")
+                    (new.directory / "state").replace(f"{state}.synced")
+                    state.write_bytes(b"")
                 new.start(*new.ports, seeds=seeds)
                 self.assertEqual(ask(new, "GET key0"), "VALUE later", new.logs())
                 new.kill(*new.running)
                 shutil.rmtree(folder, ignore_errors=True)
+
+    def test_nodes_that_lose_the_option_before_their_founding_wait_for_the_backup(self):
+        old = self.cluster(1)
+        old.start(*old.ports)
+        self.assertEqual(ask(old, "SET key value"), "OK")
+        self.assertEqual(self.ctl(old.ports[0], "saved").returncode, 0)
+        old.kill(*old.running)
+
+        new = self.cluster(2)
+        first, restore = new.ports[0], f"--restore={self.directory / 'saved'}"
+        new.options = [restore]
+        new.start(first)
+        kvtools.wait_until(lambda: "1 of the 2" in new.logs(), 30, "the first node waits")
+        new.kill(first)
+        new.options = []
+        new.start(*new.ports)
+        kvtools.wait_until(lambda: "first started with --restore" in new.logs(), 30, "it says why")
+        new.kill(*new.running)
+        new.options = [restore]
+        new.start(*new.ports)
+        self.assertEqual(ask(new, "GET key"), "VALUE value", new.logs())
 
     def test_a_bad_backup_or_a_folder_with_data_is_refused_and_nothing_changes(self):
         old = self.cluster(1)
