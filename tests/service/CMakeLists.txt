@@ -19,6 +19,10 @@ clusterkit_test(deployment_test LABEL sim
           undialled_members_test.cc
           ../wire/allocation_meter.cc
   LINK clusterkit::sim clusterkit::wire)
+# For the simulated operator. The objects of `ops` are in the simulator already.
+target_include_directories(deployment_test SYSTEM PRIVATE
+  $<TARGET_PROPERTY:clusterkit_ops,INTERFACE_INCLUDE_DIRECTORIES>)
+target_link_libraries(deployment_test PRIVATE protobuf::libprotobuf-lite)
 clusterkit_long_tests(deployment_test)
 
 # With sockets, on ports that are free.

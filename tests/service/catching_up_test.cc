@@ -202,6 +202,39 @@ TEST_CASE("Snapshots and clearing stop when their turn is over") {
   CHECK(leader.machine.texts.empty());
 }
 
+TEST_CASE("A copy that is adopted amid a snapshot vouches for nothing that has not come") {
+  DiskCopy part(2);
+  SlotLedger ledger;
+  for (const uint16_t slot : {1, 9}) ledger.Arrive(SlotId{slot}, {1, 0, {Epoch{1}, 3}});
+  part.copy.BeginReplacement(7, TermHistory::EndingAt({Epoch{1}, 50}), ledger, SlotsFrom(1),
+                             {.backup = 42, .next = SlotId{100}});
+  part.copy.ReplaceNext({"whole"});
+  part.copy.EndSlot();
+  part.copy.ReplaceNext({"half"});
+  if (GENERATE(false, true)) part.Restart();
+  REQUIRE(part.copy.partial());
+
+  part.copy.Adopt();
+  CHECK(part.machine.texts == std::map<uint16_t, std::string>{{1, "whole"}});
+  CHECK(part.copy.loading() == Loading{42, SlotId{0}});
+  CHECK(part.copy.ledger().arriving().contains(SlotId{1}));
+  CHECK_FALSE(part.copy.ledger().arriving().contains(SlotId{9}));
+  Sync(part.copy);
+  part.Restart();
+  CHECK(part.copy.partial());
+  part.Lead(2);
+  CHECK_FALSE(part.copy.partial());
+}
+
+TEST_CASE("A confirmation is no older than the last message that it counts") {
+  TestCopy leader(1), replica(2);
+  leader.Lead(1);
+  Follow(replica, leader);
+  leader.feed->Tick(At(absl::Seconds(1)));
+  Talk(leader, replica, 1, /*now=*/absl::Seconds(3));
+  CHECK(leader.feed->ConfirmedAfter(replica.link()) == At(absl::Seconds(1)));
+}
+
 TEST_CASE("A replica whose disk is behind takes no more, and a flood ends its link") {
   TestCopy leader(1);
   DiskCopy replica(2);

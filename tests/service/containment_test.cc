@@ -263,7 +263,7 @@ TEST_CASE("samples that have waited do not overrule a clock that is right") {
 TEST_CASE("samples that have waited do not excuse a clock that is wrong") {
   HeardClock clock;
   clock.own_error = Seconds(GENERATE(-3600, -6, 6, 3600));
-  clock.HearAll(Seconds(9.9), Seconds(10), Seconds(10));
+  clock.HearAll(Seconds(10), Seconds(10), Seconds(10));
   clock.HearAll(Seconds(GENERATE(10, 0)), Seconds(10.1), Seconds(20));
   CHECK(absl::AbsDuration(clock.Lead(Seconds(20))) <= AgreedClock::kTolerance);
   CHECK(clock.error() == clock.own_error);

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <sstream>
 #include <string>
 #include <utility>
@@ -13,6 +14,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/deployed.h"
+#include "sim/servers/operator.h"
 #include "support/catch.h"
 #include "support/seeds.h"
 
@@ -318,6 +320,86 @@ TEST_CASE("a sole founder that cannot open its backup waits, and restores after 
   nodes.site("n0").options.service.initial_data = Restoring(saved.backup).initial_data;
   nodes.Restart("n0");
   CHECK(nodes.Read(UsedSlot(0)) == "1 1 0 10");
+}
+
+// Returns when the slots are divided into shards, of which no node has opened one.
+void AwaitShards(TimedNodes& nodes) {
+  for (const Name& name : nodes.cluster.names()) nodes.site(name).faults.sync_hangs = true;
+  REQUIRE(nodes.Within(Seconds(20), [&] { return !nodes.service("n0").shards().empty(); }));
+}
+
+void RestartAll(TimedNodes& nodes, const InitialData& data) {
+  for (const Name& name : nodes.cluster.names()) {
+    nodes.site(name).faults.sync_hangs = false;
+    nodes.site(name).options.service.initial_data = data;
+    nodes.Restart(name);
+  }
+}
+
+TEST_CASE("nodes that all return without their backup, or with another, serve nothing") {
+  const Saved saved(10), other(20);
+  const InitialData right = Restoring(saved.backup).initial_data;
+  TimedNodes nodes(2, 3, {.initial_data = right});
+  AwaitShards(nodes);
+  InitialData wrong;
+  if (GENERATE(false, true)) wrong = {43, Restoring(other.backup).initial_data.pieces};
+  RestartAll(nodes, wrong);
+  CHECK(nodes.Read(UsedSlot(0)) == "no answer");
+  CHECK(nodes.Said("lacks its backup"));
+  int restoring = 0;
+  for (const Name& name : nodes.cluster.names()) {
+    CHECK_FALSE(nodes.service(name).status().ready);
+    for (const auto& shard : nodes.service(name).Report().shards) restoring += shard.restoring;
+  }
+  CHECK(restoring == 2);
+  RestartAll(nodes, right);
+  for (uint64_t number = 0; number < kUsedSlots; ++number)
+    CHECK(nodes.Read(UsedSlot(number)).ends_with(" 0 10"));
+}
+
+TEST_CASE("founders load nothing before their metadata can note the backup") {
+  const Saved saved(10);
+  std::optional<Deployed> nodes;
+  int early = 0, asked = 0;
+  Deployed::Setup setup = WithLeases(2, 1, Restoring(saved.backup, [&] {
+                                       ++asked;
+                                       early += nodes->View("n0")->record() == nullptr ? 1 : 0;
+                                       return absl::OkStatus();
+                                     }));
+  setup.founder_copies = 1;
+  nodes.emplace(std::move(setup));
+  CHECK(nodes->Within(Seconds(20), [&] { return asked == kUsedSlots; }));
+  CHECK(early == 0);
+}
+
+TEST_CASE("shards that were founded without a backup take none, though they have not begun") {
+  const Saved saved(10);
+  TimedNodes nodes(2, 3);
+  AwaitShards(nodes);
+  RestartAll(nodes, Restoring(saved.backup).initial_data);
+  CHECK(nodes.Read(UsedSlot(0)) == "0 0 0 0");
+}
+
+TEST_CASE("a recovery amid a restore leaves no shard empty that had not begun") {
+  const Saved saved(10);
+  const InitialData right = Restoring(saved.backup).initial_data;
+  TimedNodes nodes(2, 5, {.initial_data = right});
+  AwaitShards(nodes);
+  // The two nodes that are left have a copy of each shard.
+  std::set<Name> left;
+  for (const placement::Shard& shard : nodes.service("n0").shards())
+    left.insert(nodes.MachineOf(shard.primary));
+  REQUIRE(left.size() == 2);
+  for (const Name& name : nodes.cluster.names()) {
+    nodes.site(name).faults.sync_hangs = false;
+    left.contains(name) ? nodes.Restart(name) : nodes.cluster.Crash(name);
+  }
+  nodes.cluster.Advance(Seconds(5));
+  sim::Operator person(nodes);
+  ctl::Session session = person.At(*left.begin());
+  REQUIRE(ctl::Recover(session) == absl::OkStatus());
+  for (uint64_t number = 0; number < kUsedSlots; ++number)
+    CHECK(nodes.Read(UsedSlot(number)).ends_with(" 0 10"));
 }
 
 TEST_CASE("a snapshot outlives its node") {

@@ -56,6 +56,7 @@ class Drawing {
   FaultScript script_;
   uint64_t nodes_ = 3;
   absl::Duration timeout_ = Options().node_timeout;
+  absl::Duration stall_ends_;
   bool founders_ = false, measures_ = false, takes_refusals_ = true;
   std::vector<std::string> victims_;  // The last one first.
 };
@@ -206,15 +207,19 @@ absl::Duration Drawing::Grey(absl::Duration at, const std::string& victim, absl:
 
 // The woken node reads what has waited for it, and takes writes before it hears anything newer.
 void Drawing::StallBesideLatePeers(absl::Duration at) {
+  // The end of one stall would end all others.
+  if (at < stall_ends_) return;
   const uint64_t victim = rng_.Below(nodes_);
-  const absl::Duration stall = rng_.Between(Seconds(1), Milliseconds(4800));
-  const absl::Duration late = rng_.Between(Milliseconds(150), Milliseconds(600));
+  const absl::Duration stall = rng_.Between(Seconds(OneOf({1, 4, 4})), Milliseconds(4800));
+  const absl::Duration late = rng_.Between(Milliseconds(250), Milliseconds(600));
+  stall_ends_ = at + stall + late;
   Add(at, StrCat(OneOf({"busy", "busy", "pause"}), " n", victim, " for=", TimeText(stall)));
   for (uint64_t node = 0; node < nodes_; ++node) {
     if (node != victim)
       Add(at + stall - Milliseconds(10), StrCat("pause n", node, " for=", TimeText(late)));
   }
-  Add(at + stall + rng_.Between({}, late), "write");
+  for (absl::Duration after; after < late; after += Milliseconds(100))
+    Add(at + stall + after, "write");
 }
 
 // While the ports for copies are cut, no shard gets an in-sync set. A restart empties the logs, so
@@ -228,8 +233,11 @@ absl::Duration Drawing::InterruptRestore() {
   const std::string given = OneOf({"right", "right", "none", "other"});
   absl::Duration at = timeout_ + rng_.Between({}, Seconds(cut ? 3 : 1));
   if (cut) at_all({}, "cut-port");
-  // A primary whose disk hangs has no trace of its load after a restart.
-  if (rng_.Chance(400)) Add(timeout_ / 2, StrCat("disk n", rng_.Below(nodes_), " hangs"));
+  // A node whose disk hangs has no trace of its load after a restart.
+  const uint32_t hangs = OneOf({0, 0, 300, given == "right" ? 0 : 1000});
+  for (uint64_t node = 0; node < nodes_; ++node) {
+    if (rng_.Chance(hangs)) Add(Milliseconds(1), StrCat("disk n", node, " hangs"));
+  }
   if (given != "right") at_all(at, "give-backup", " ", given);
   for (uint64_t left = 1 + rng_.Below(3); left > 0; --left) {
     at_all(at, "crash", " power for=100ms");
@@ -244,10 +252,10 @@ absl::Duration Drawing::InterruptRestore() {
     at_all(at, "crash", " for=100ms");
     return at + Seconds(1);
   }
-  const uint64_t sender = rng_.Below(nodes_);
   Add(at, "heal");
-  Add(at, StrCat("link n", sender, " all slow latency=", 50 + rng_.Below(100), "ms for=3s"));
-  at += rng_.Between(Milliseconds(200), Milliseconds(1500));
+  at_all(at, "link", " all slow latency=", 50 + rng_.Below(50), "ms for=3s");
+  at += rng_.Between(Milliseconds(400), Milliseconds(1100));
+  const uint64_t sender = rng_.Below(nodes_);
   Add(at, StrCat("crash n", sender, " for=", TimeText(rng_.Between(Seconds(1), 2 * timeout_))));
   return at;
 }
