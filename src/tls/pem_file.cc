@@ -212,13 +212,6 @@ void AnchorIntermediates(SSL_CTX* context) {
 
 absl::Status LoadAuthorities(SSL_CTX* context, const std::string& file) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const PemText text, ReadPem(kAuthority, file));
-  // This may be the error page of a download that was meant to bring a revocation list.
-  if (text.stray_line != 0) {
-    return BadFile(kAuthority, file,
-                   absl::StrCat("line ", text.stray_line,
-                                " is not PEM, and no block follows it; append certificates and "
-                                "revocation lists as PEM, and begin a comment with #"));
-  }
   X509_STORE* store = SSL_CTX_get_cert_store(context);
   for (const PemBlock& block : text.blocks) {
     bool taken = true;

@@ -41,13 +41,31 @@ bool IsBinary(absl::string_view line) {
   return std::ranges::any_of(line, [](unsigned char c) { return c < ' ' && c != '\t'; });
 }
 
-// How DER begins in base64, and how PEM does.
 bool IsBareBase64(absl::string_view line) {
   const auto is_digit = [](char c) { return absl::ascii_isalnum(c) || c == '+' || c == '/'; };
-  constexpr size_t kLongerThanWords = 40;
-  return line.size() >= kLongerThanWords &&
-         (absl::StartsWith(line, "MI") || absl::StartsWith(line, "LS0tLS1")) &&
-         std::ranges::all_of(line.substr(0, kLongerThanWords), is_digit);
+  const absl::string_view digits =
+      line.substr(0, static_cast<size_t>(std::ranges::find_if_not(line, is_digit) - line.begin()));
+  // How DER begins in base64, and how PEM does.
+  const bool is_known = absl::StartsWith(line, "MI") || absl::StartsWith(line, "LS0tLS1");
+  constexpr size_t kLongerThanWords = 40, kFullLine = 60;
+  // A fingerprint is as long, but its letters have one case.
+  return digits.size() >= (is_known ? kLongerThanWords : kFullLine) &&
+         std::ranges::any_of(digits, absl::ascii_islower) &&
+         std::ranges::any_of(digits, absl::ascii_isupper);
+}
+
+// A lone tag is not enough, because OpenSSL explains with words such as <EMPTY>.
+bool IsMarkup(absl::string_view line) {
+  return absl::StartsWith(line, "<!") || absl::StartsWith(line, "<?") ||
+         absl::StartsWithIgnoreCase(line, "<html") ||
+         (line.front() == '<' && absl::StrContains(line.substr(1), "</"));
+}
+
+// Brackets alone, or before a string. A heading such as [staging] is no JSON.
+bool IsJson(absl::string_view line) {
+  const size_t content = line.find_first_not_of("[]{} ");
+  return (line.front() == '{' || line.front() == '[') &&
+         (content == absl::string_view::npos || line[content] == '"');
 }
 
 std::optional<PemBlock::Kind> KindOfLabel(absl::string_view label) {
@@ -100,7 +118,10 @@ class PemSplitter {
       return BadLine(number_, "is base64 without BEGIN and END lines; decode it with base64 -d, ",
                      "and if that gives DER, ", kConvert);
     }
-    if (text_.stray_line == 0) text_.stray_line = number_;
+    if (IsMarkup(line) || IsJson(line)) {
+      return BadLine(number_, "is HTML, XML or JSON, as a failed download leaves it; put the ",
+                     "certificate or revocation list there as PEM, or begin a comment with #");
+    }
     return absl::OkStatus();
   }
 
@@ -111,7 +132,6 @@ class PemSplitter {
                      ", which is no CERTIFICATE, X509 CRL or PRIVATE KEY; convert or remove it");
     }
     text_.blocks.push_back({*kind, number_, absl::StrCat(line, "\n")});
-    text_.stray_line = 0;
     end_ = absl::StrCat("-----END ", label, "-----");
     return absl::OkStatus();
   }

@@ -253,6 +253,12 @@ TEST_CASE("no part of a file is skipped that may be meant to count") {
       {AsDer(f.good.certificate()), "is DER"},
       {BodyOf(list), "base64 without BEGIN"},
       {absl::Base64Escape(list) + "\n", "base64 without BEGIN"},
+      {absl::Base64Escape(AsUtf16(list, false)) + "\n", "base64 without BEGIN"},
+      {"<html>404</html>\n", "is HTML, XML or JSON"},
+      {"<!DOCTYPE html>\nNot found\n", "is HTML, XML or JSON"},
+      {"<Error>\n  <Code>AccessDenied</Code>\n</Error>\n", "is HTML, XML or JSON"},
+      {"{\"errors\":[]}\n", "is HTML, XML or JSON"},
+      {"[\n  {\n    \"status\": 404\n  }\n]\n", "is HTML, XML or JSON"},
       {std::string(500, '\0'), "zeros"},
       {list.substr(0, list.size() / 2) + "\n", "lacks its line -----END X509 CRL"},
       {list.substr(1), "damaged block"},
@@ -265,15 +271,32 @@ TEST_CASE("no part of a file is skipped that may be meant to count") {
     CAPTURE(words);
     CHECK(Mentions(f.Refusal(f.FilesOf(ca + part, own)), words));
     CHECK(Mentions(f.Refusal(f.FilesOf(ca + part + ca, own)), words));
+    CHECK(Mentions(f.Refusal(f.FilesOf(part + ca, own)), words));
     CHECK(Mentions(f.Refusal({f.File(ca), f.File(own + part), f.File(own)}), words));
     CHECK(Mentions(f.Refusal({f.File(ca), f.File(own), f.File(own + part)}), words));
   }
-  CHECK(Mentions(f.Refusal(f.FilesOf(ca + "<html>404</html>\n", own)), "is not PEM"));
   CHECK(Mentions(f.Refusal(f.FilesOf(ca, own + list)), "move it to the CA file"));
   CHECK(f.Refusal(f.FilesOf(ca + list, own + list)).empty());
   tls::Files files = f.FilesOf(ca, own);
   files.dial_key = files.key;
   CHECK(Mentions(f.Refusal(files), "without dial_certificate"));
+}
+
+TEST_CASE("what tools and people write around the blocks is skipped") {
+  Fixture f;
+  const std::string own = f.root.Issue({}), stolen = f.root.Issue({});
+  const std::string text = GENERATE(
+      as<std::string>(),
+      "---\nServer certificate\nsubject=CN = root\n---\nSSL-Session:\n    Session-ID-ctx: \n"
+      "    0000 - 3c 21 7b 22 3c 2f 61 3e-00 01 02 03 04 05 06 07   <!{\"</a>........\nDONE\n",
+      "Private-Key: (256 bit)\npriv:\n    5f:0c:9a:41:7e:d2:33:b8:10:6a:c4:e9:27:85:fb:\n",
+      "X509v3 Subject Alternative Name:\n    <EMPTY>\n", "[staging]\n<ca>\n</ca>\n",
+      "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08\n" + std::string(70, '=') +
+          "\n");
+  CAPTURE(text);
+  const std::string trusted = text + f.root.certificate() + text + f.root.Revoke(stolen, 9) + text;
+  CHECK(f.Verdict(trusted, text + own + text, own) == "admitted");
+  CHECK(Mentions(f.Verdict(trusted, own, stolen), "certificate revoked"));
 }
 
 TEST_CASE("each revocation list of a CA counts, and none of its namesake") {
