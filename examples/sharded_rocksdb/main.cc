@@ -63,10 +63,6 @@ int main(int argc, char** argv) {
   options->security = tls->nodes.get();
   options->client_security = tls->clients.get();
   options->serve_clients = tls->clients != nullptr;
-  if (tls->nodes && !tls->clients) {
-    std::cerr
-        << "CLIENT_PEM is not set, so whoever reaches this node may read and write its data\n";
-  }
   bool no_sync = false;
   const char* word = std::getenv("NO_SYNC");
   if (word != nullptr && *word != '\0' && !absl::SimpleAtob(word, &no_sync)) {

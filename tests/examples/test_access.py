@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 import unittest
+from pathlib import Path
 from unittest import mock
 
 from line_clients import Client
@@ -82,6 +83,29 @@ class Certificates(AccessTest):
                                   "each client could operate")):
             self.assertIn(words, self.refusal("sharded_counter", **variables))
 
+    def trusting(self, own, other):
+        path = self.directory / "trusting.pem"
+        certificate = subprocess.check_output(["openssl", "x509", "-in", other])
+        path.write_bytes(Path(own).read_bytes() + certificate)
+        return str(path)
+
+    def test_only_the_trust_of_the_nodes_makes_a_client_an_operator(self):
+        self.assertIn("each client could operate", self.refusal(
+            "sharded_counter", CLUSTER_PEM=self.trusting(self.cluster, self.clients),
+            CLIENT_PEM=self.clients))
+        port = self.alone("sharded_counter", CLUSTER_PEM=self.cluster,
+                          CLIENT_PEM=self.trusting(self.clients, self.cluster))
+        self.wait_ok(port, 1, f"--pem={self.cluster}")
+        self.programs[port].kill()
+        self.assertNotIn("CLIENT_PEM is not set", "".join(self.programs[port].printed()))
+
+    def test_each_server_warns_if_only_its_nodes_are_guarded(self):
+        for program in SERVERS:
+            with self.subTest(program):
+                node = self.programs[self.alone(program, CLUSTER_PEM=self.cluster)]
+                node.wait_for("CLIENT_PEM is not set")
+                node.kill()
+
     def test_the_warning_names_steps_between_which_no_node_refuses_another(self):
         old, new = self.cluster, str(make_certificate(self.directory / "new.pem", "cluster"))
         steps = [old]
@@ -108,7 +132,6 @@ class OperatorsLines(AccessTest):
     def test_a_line_is_no_certificate(self):
         port = self.alone("sharded_rocksdb", CLUSTER_PEM=self.cluster)
         self.assert_refuses(port, "shows no certificate")
-        self.programs[port].wait_for("CLIENT_PEM is not set")
 
     def test_a_node_without_operators_takes_none_of_their_lines(self):
         self.assert_refuses(self.alone("sharded_rocksdb", "--no-operators"), "--no-operators")
