@@ -11,6 +11,8 @@
 #include <iostream>
 #include <map>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "client_pem.h"
 #include "clusterkit/client/client.h"
@@ -93,6 +95,15 @@ class Api : public counters::Counters::CallbackService {
   ck::Client& client_;
 };
 
+bool HasRevocationList(std::string pem) {
+  // The library also reads UTF-16 and byte order marks, which only add such bytes.
+  std::erase_if(pem, [](unsigned char c) { return c == 0 || !absl::ascii_isascii(c); });
+  for (const absl::string_view line : absl::StrSplit(pem, '\n')) {
+    if (absl::StripAsciiWhitespace(line) == "-----BEGIN X509 CRL-----") return true;
+  }
+  return false;
+}
+
 std::shared_ptr<grpc::ServerCredentials> Credentials() {
   const std::optional<std::string> pem = ReadClientPem();
   if (!pem) return grpc::InsecureServerCredentials();
@@ -133,6 +144,12 @@ int main(int argc, char** argv) {
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
   const auto tls = ck::tls::FromEnvironment();
   if (!tls.ok()) return std::cerr << tls.status() << "\n", 1;
+  if (HasRevocationList(ReadClientPem().value_or(""))) {
+    std::cerr << "CLIENT_PEM holds a revocation list, which gRPC would ignore, so a revoked key "
+                 "could still read and write: remove the list, and lock the key out by a new file "
+                 "or a new authority for all clients, as docs/security.md shows\n";
+    return 1;
+  }
   options->security = tls->nodes.get();
   options->client_security = tls->clients.get();
   options->serve_clients = true;

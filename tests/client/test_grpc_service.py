@@ -9,6 +9,7 @@ import ssl
 import subprocess
 import tempfile
 import unittest
+from pathlib import Path
 from unittest import mock
 
 from built import BIN, kvtools
@@ -17,6 +18,17 @@ from built import BIN, kvtools
 def call(port, *arguments):
     return int(subprocess.run([BIN / "grpc_call", f"127.0.0.1:{port}", *arguments], text=True,
                               stdout=subprocess.PIPE, check=True, timeout=60).stdout)
+
+
+def openssl(directory, arguments):
+    return subprocess.run(["openssl", *arguments.split()], cwd=directory, check=True,
+                          capture_output=True, text=True).stdout
+
+
+def make_file_for_clients(directory):
+    openssl(directory, "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes "
+            "-subj /CN=clients -addext subjectAltName=IP:127.0.0.1 -keyout clients.pem "
+            "-out clients.pem")
 
 
 class GrpcService(unittest.TestCase):
@@ -44,9 +56,7 @@ class GrpcService(unittest.TestCase):
 
     def test_with_a_file_for_clients_only_its_holders_call(self):
         directory = self.enterContext(tempfile.TemporaryDirectory(prefix="clusterkit-grpc-"))
-        subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes "
-                       "-subj /CN=clients -addext subjectAltName=IP:127.0.0.1 -keyout clients.pem "
-                       "-out clients.pem".split(), cwd=directory, check=True, capture_output=True)
+        make_file_for_clients(directory)
         api, port = kvtools.free_ports(2)
         with mock.patch.dict(os.environ, CLIENT_PEM=f"{directory}/clients.pem"):
             node = subprocess.Popen(
@@ -68,6 +78,27 @@ class GrpcService(unittest.TestCase):
         self.assertFalse(greeting())
         context.load_cert_chain(f"{directory}/clients.pem")
         self.assertTrue(greeting())
+
+    def test_a_revocation_list_that_grpc_would_ignore_is_refused(self):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="clusterkit-grpc-")))
+        make_file_for_clients(directory)
+        (directory / "index").touch()
+        (directory / "ca.conf").write_text("[ca]\ndefault_ca=own\n[own]\ndatabase=index\n")
+        revoked = openssl(directory, "ca -config ca.conf -gencrl -crldays 1 -md sha256 "
+                          "-cert clients.pem -keyfile clients.pem")
+        own = (directory / "clients.pem").read_bytes()
+        for encoding, indent in (("ascii", ""), ("utf-8-sig", "  "), ("utf-16", ""),
+                                 ("utf-16-be", "\t")):
+            with self.subTest(encoding):
+                saved = "".join(f"{indent}{line}\r\n" for line in revoked.splitlines())
+                (directory / "listed.pem").write_bytes(own + saved.encode(encoding))
+                api, port = kvtools.free_ports(2)
+                ended = subprocess.run(
+                    [BIN / "grpc_service", f"127.0.0.1:{api}", str(port), f"--seeds={port}"],
+                    cwd=directory, env={**os.environ, "CLIENT_PEM": "listed.pem"},
+                    capture_output=True, text=True, timeout=20)
+                self.assertEqual(ended.returncode, 1)
+                self.assertIn("revocation list, which gRPC would ignore", ended.stderr)
 
     def test_a_second_cluster_cannot_share_the_port(self):
         directory = tempfile.TemporaryDirectory(prefix="clusterkit-grpc-")
