@@ -27,7 +27,7 @@ clusterkit_long_tests(deployment_test)
 
 # With sockets, on ports that are free.
 clusterkit_test(server_test LABEL contract
-  SOURCES command_line_test.cc event_folder_test.cc server_test.cc
+  SOURCES certificates_test.cc command_line_test.cc event_folder_test.cc server_test.cc
   LINK clusterkit::server)
 
 if(TARGET clusterkit::rocksdb)

@@ -87,7 +87,8 @@ void Security::WarnOfExpiry(absl::Time now) {
       absl::StrCat("A TLS certificate expires ", absl::FormatTime(expires()),
                    ". Then other servers and clients refuse this one. Replace the files, then "
                    "CONFIG SET tls-cert-file. A file that all servers share, or a new authority, "
-                   "takes the three steps in docs/security.md."));
+                   "takes the three steps in docs/security.md. After the expiry, replace the files "
+                   "on all servers at once instead."));
 }
 
 }  // namespace kv
