@@ -13,6 +13,7 @@ clusterkit_library(rocksdb
     slot_cursor.cc
     store.cc
     stores.cc
+    synced_lengths.cc
     unsynced_writes.cc
     wal_entries.cc
   PUBLIC clusterkit_service ${CLUSTERKIT_ROCKSDB_TARGET})

@@ -10,7 +10,8 @@
 
 namespace clusterkit::rocks {
 
-// An operator asks for a salvage with the first of these files. It then becomes the second one.
+// An operator asks for a salvage with the first of these files. It becomes the second one if the
+// folder has nothing more to give.
 inline constexpr char kSalvageRequest[] = "/SALVAGE", kSalvageReceipt[] = "/SALVAGED";
 
 // Returns the folder that holds the database of `path` now. A folder that cannot be renamed, such

@@ -25,10 +25,11 @@ absl::StatusOr<std::string> Disowned(std::string_view bookmark, Loss loss) {
   return EncodeBookmark(fields, decoded->history);
 }
 
-bool IsOfWholeCopy(std::string_view bookmark) {
+std::optional<Position> EndOfWholeCopy(std::string_view bookmark) {
   const absl::StatusOr<DecodedBookmark> decoded = DecodeBookmark(bookmark);
-  return decoded.ok() && decoded->history.end() != Position() &&
-         decoded->fields.complete == kSlotCount;
+  if (!decoded.ok() || decoded->fields.complete != kSlotCount) return std::nullopt;
+  const Position end = decoded->history.end();
+  return end == Position() ? std::nullopt : std::optional(end);
 }
 
 }  // namespace clusterkit::rocks

@@ -3,10 +3,12 @@
 #ifndef CLUSTERKIT_SRC_ROCKSDB_DISOWNING_H_
 #define CLUSTERKIT_SRC_ROCKSDB_DISOWNING_H_
 
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "service/copy/record.h"
 
 namespace clusterkit::rocks {
 
@@ -21,8 +23,8 @@ enum class Loss {
 // FailedPrecondition: a later release wrote the bookmark.
 absl::StatusOr<std::string> Disowned(std::string_view bookmark, Loss loss);
 
-// Whether the bookmark is that of a copy with entries and with all of its slots.
-bool IsOfWholeCopy(std::string_view bookmark);
+// The last entry of the bookmark's copy. Empty: the copy has no entries, or lacks some slots.
+std::optional<Position> EndOfWholeCopy(std::string_view bookmark);
 
 }  // namespace clusterkit::rocks
 

@@ -9,7 +9,6 @@
 #include <rocksdb/version.h>
 #include <rocksdb/write_batch.h>
 #include <sys/resource.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -146,11 +145,10 @@ Folder::Folder(const RocksOptions& options)
       stalls_(std::make_shared<StallWatch>()),
       options_(UsualOptions()) {}
 
-// The empty record proves to the next process that the record before it was synced.
 Folder::~Folder() {
   if (!in_use_ || !failure_.ok() || !db_->FlushWAL(/*sync=*/true).ok()) return;
-  ::rocksdb::WriteBatch empty;
-  if (WriteDurably(empty).ok()) NoteUnsyncedWrites(base_env(), path_, false).PermitUncheckedError();
+  env_->NoteSyncedLog();
+  NoteUnsyncedWrites(base_env(), path_, false).PermitUncheckedError();
 }
 
 absl::StatusOr<std::shared_ptr<Folder>> Folder::Open(const RocksOptions& options, Use use,
@@ -187,7 +185,12 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
   KeepLogsRecoverable(rocks, options.sync);
   ::rocksdb::Env& env = *rocks.env;
   const UnsyncedWrites unsynced = FindUnsyncedWrites(env, options.path);
-  folder->env_ = std::make_unique<RecoveryEnv>(&env, HowToReadLogs(rocks, unsynced));
+  // DB::Open deletes a spoilt log, and this process may end before `check` has acted on it.
+  RecoveryEnv::OnSpoilt on_spoilt;
+  if (unsynced == UnsyncedWrites::kCached)
+    on_spoilt = [&env, path = options.path] { return VoidUnsyncedWrites(env, path); };
+  folder->env_ =
+      std::make_unique<RecoveryEnv>(&env, HowToReadLogs(rocks, unsynced), std::move(on_spoilt));
   rocks.env = folder->env_.get();
   const std::vector<std::string> families = ListFamilies(rocks, options.path);
   if (use == Use::kOneStore && families.size() > 1) {
@@ -208,19 +211,22 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
     std::getline(note, cause);
     return absl::DataLossError(absl::StrCat("an earlier process has found damage: ", cause));
   }
-  const RecoveryEnv::Dropped dropped = folder->env_->dropped();
-  if (dropped.bytes > 0) {
-    const std::string line = absl::StrCat(dropped.bytes, " bytes of the write-ahead log");
-    ::rocksdb::Warn(folder->db_->GetDBOptions().info_log, "clusterkit: dropped the last %s",
-                    line.c_str());
+  folder->may_have_lost_writes_ =
+      FindUnsyncedWrites(env, options.path) == UnsyncedWrites::kMayBeLost;
+  if (const uint64_t bytes = folder->env_->dropped_bytes(); bytes > 0) {
+    const std::string line =
+        absl::StrCat("dropped the last ", bytes, " bytes of the write-ahead log");
+    ::rocksdb::Warn(folder->db_->GetDBOptions().info_log, "clusterkit: %s", line.c_str());
+    if (options.on_notice && !folder->may_have_lost_writes_) {
+      options.on_notice(absl::AbortedError(absl::StrCat(
+          "the store in ", options.path, " has ", line, ", which look like an unfinished write. ",
+          "That is normal after a crash or a power cut; if there was none, check the disk")));
+    }
   }
-  folder->may_have_lost_writes_ = unsynced == UnsyncedWrites::kMayBeLost ||
-                                  (unsynced == UnsyncedWrites::kCached && dropped.spoilt);
   CLUSTERKIT_RETURN_IF_ERROR(check(folder));
-  // RocksDB syncs what is in its folder, but not the name of that folder. A parent that may not be
-  // read cannot be synced.
-  if (const std::string parent = options.path + "/.."; access(parent.c_str(), R_OK) == 0)
-    CLUSTERKIT_RETURN_IF_ERROR(ToStatus(SyncFolder(env, parent), options.path));
+  folder->env_->NoteSyncedLog();  // Writers then only overwrite the note, and never wait for it.
+  // RocksDB syncs what is in its folder, but not the name of that folder.
+  CLUSTERKIT_RETURN_IF_ERROR(ToStatus(SyncNameOfFolder(env, options.path), options.path));
   CLUSTERKIT_RETURN_IF_ERROR(
       ToStatus(NoteUnsyncedWrites(env, options.path, !options.sync), options.path));
   folder->in_use_ = true;

@@ -8,13 +8,10 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
-#include "absl/strings/match.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "rocksdb/log_scan.h"
+#include "rocksdb/synced_lengths.h"
 
 namespace clusterkit::rocks {
 namespace {
@@ -24,59 +21,6 @@ using ::rocksdb::IOOptions;
 using ::rocksdb::IOStatus;
 
 std::string FileName(const std::string& path) { return std::filesystem::path(path).filename(); }
-bool IsManifest(const std::string& path) { return absl::StartsWith(FileName(path), "MANIFEST-"); }
-
-std::string SyncedNotePath(const std::string& manifest) {
-  return std::filesystem::path(manifest).replace_filename("SYNCED_MANIFEST");
-}
-
-// The length comes twice, so that damage to the note makes it void.
-std::string SyncedNote(const std::string& manifest, uint64_t bytes) {
-  return absl::StrCat(FileName(manifest), " ", bytes, " ", bytes, "\n");
-}
-
-// Empty: there is no note about this MANIFEST, as after a release before 0.4.
-std::optional<uint64_t> SyncedBytesOf(::rocksdb::FileSystem& files, const std::string& manifest) {
-  std::string note;
-  if (!::rocksdb::ReadFileToString(&files, SyncedNotePath(manifest), &note).ok())
-    return std::nullopt;
-  const std::vector<std::string> words = absl::StrSplit(note, ' ');
-  uint64_t bytes = 0;
-  if (words.size() < 2 || !absl::SimpleAtoi(words[1], &bytes)) return std::nullopt;
-  return note == SyncedNote(manifest, bytes) ? std::optional(bytes) : std::nullopt;
-}
-
-class NotedManifest final : public ::rocksdb::FSWritableFileOwnerWrapper {
- public:
-  NotedManifest(std::unique_ptr<::rocksdb::FSWritableFile> file, ::rocksdb::FileSystem& files,
-                std::string path)
-      : FSWritableFileOwnerWrapper(std::move(file)), files_(files), path_(std::move(path)) {}
-
-  IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
-    return Note(FSWritableFileOwnerWrapper::Sync(options, debug));
-  }
-  IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
-    return Note(FSWritableFileOwnerWrapper::Fsync(options, debug));
-  }
-
- private:
-  // A note that lags is still true. So only the first one is synced, and errors are ignored.
-  IOStatus Note(IOStatus synced) {
-    uint64_t bytes = 0;
-    if (!synced.ok() || !files_.GetFileSize(path_, {}, &bytes, nullptr).ok()) return synced;
-    const std::string path = SyncedNotePath(path_), note = SyncedNote(path_, bytes);
-    if (note_ != nullptr) {
-      note_->Write(0, note, {}, nullptr).PermitUncheckedError();
-    } else if (::rocksdb::WriteStringToFile(&files_, note, path, /*should_sync=*/true).ok()) {
-      files_.NewRandomRWFile(path, {}, &note_, nullptr).PermitUncheckedError();
-    }
-    return synced;
-  }
-
-  ::rocksdb::FileSystem& files_;
-  const std::string path_;
-  std::unique_ptr<::rocksdb::FSRandomRWFile> note_;
-};
 
 class FilePrefix final : public ::rocksdb::FSSequentialFileOwnerWrapper {
  public:
@@ -104,25 +48,29 @@ IOStatus SyncedDamage(const std::string& path, uint64_t at) {
 
 class RecoveryEnv::Files final : public ::rocksdb::FileSystemWrapper {
  public:
-  Files(const std::shared_ptr<::rocksdb::FileSystem>& base, Logs logs)
-      : FileSystemWrapper(base), logs_(logs) {}
+  Files(const ::rocksdb::Env& base, Logs logs, OnSpoilt on_spoilt)
+      : FileSystemWrapper(base.GetFileSystem()),
+        logs_(logs),
+        on_spoilt_(std::move(on_spoilt)),
+        synced_(*target(), *base.GetSystemClock()) {}
 
   const char* Name() const override { return "clusterkit"; }
-  const Dropped& dropped() const { return dropped_; }
+  uint64_t dropped_bytes() const { return dropped_bytes_; }
+  SyncedLengths& synced() { return synced_; }
 
   IOStatus NewWritableFile(const std::string& path, const ::rocksdb::FileOptions& options,
                            std::unique_ptr<::rocksdb::FSWritableFile>* file,
                            IODebugContext* debug) override {
     IOStatus status = target()->NewWritableFile(path, options, file, debug);
-    if (status.ok() && IsManifest(path))
-      *file = std::make_unique<NotedManifest>(std::move(*file), *target(), path);
+    if (status.ok() && IsManifest(path)) *file = synced_.WatchManifest(std::move(*file), path);
+    if (status.ok() && IsWriteAheadLog(path)) *file = synced_.WatchLog(std::move(*file), path);
     return status;
   }
 
   IOStatus NewSequentialFile(const std::string& path, const ::rocksdb::FileOptions& options,
                              std::unique_ptr<::rocksdb::FSSequentialFile>* file,
                              IODebugContext* debug) override {
-    const bool is_log = logs_ != Logs::kUntouched && absl::EndsWith(path, ".log");
+    const bool is_log = logs_ != Logs::kUntouched && IsWriteAheadLog(path);
     IOStatus status = target()->NewSequentialFile(path, options, file, debug);
     if (!is_log && !IsManifest(path)) return status;
     LogScan scan;
@@ -145,7 +93,7 @@ class RecoveryEnv::Files final : public ::rocksdb::FileSystemWrapper {
   };
 
   IOStatus JudgeManifest(const std::string& path, const LogScan& scan, uint64_t& shown) const {
-    if (const std::optional<uint64_t> synced = SyncedBytesOf(*target(), path))
+    if (const std::optional<uint64_t> synced = synced_.Of(path))
       return scan.whole_bytes < *synced ? SyncedDamage(path, scan.whole_bytes) : IOStatus();
     if (!scan.zeroed || scan.record_follows) shown = scan.bytes;  // RocksDB judges it.
     return {};
@@ -155,33 +103,39 @@ class RecoveryEnv::Files final : public ::rocksdb::FileSystemWrapper {
   IOStatus JudgeLog(const std::string& path, const LogScan& scan, uint64_t& shown) {
     const bool gap = previous_ && scan.whole_bytes > 0 &&
                      (!scan.first_sequence || scan.first_sequence != previous_->scan.next_sequence);
+    const bool cut_short = scan.whole_bytes < synced_.Of(path).value_or(0);
     if (logs_ == Logs::kSynced) {
       if (gap && previous_->scan.whole_bytes < previous_->scan.bytes)
         return SyncedDamage(previous_->path, previous_->scan.whole_bytes);
-      if (scan.record_follows || scan.bit_flipped) return SyncedDamage(path, scan.whole_bytes);
+      if (cut_short || scan.record_follows || scan.bit_flipped)
+        return SyncedDamage(path, scan.whole_bytes);
     } else {
       ended_ = ended_ || gap;
       if (ended_) shown = 0;
     }
-    dropped_.bytes += scan.bytes - shown;
-    dropped_.spoilt = dropped_.spoilt || scan.spoilt || ended_;
+    dropped_bytes_ += scan.bytes - shown;
     if (!previous_ || scan.bytes > 0) previous_ = {path, scan};
-    return {};
+    if (!on_spoilt_ || !(cut_short || scan.spoilt || ended_)) return {};
+    return ::rocksdb::status_to_io_status(on_spoilt_());
   }
 
   const Logs logs_;
+  const OnSpoilt on_spoilt_;
+  SyncedLengths synced_;
   std::optional<Log> previous_;
   bool ended_ = false;  // Records are missing, so the later logs do not count.
-  Dropped dropped_;
+  uint64_t dropped_bytes_ = 0;
 };
 
-RecoveryEnv::RecoveryEnv(::rocksdb::Env* base, Logs logs) : EnvWrapper(base) {
-  file_system_ = std::make_shared<Files>(base->GetFileSystem(), logs);
+RecoveryEnv::RecoveryEnv(::rocksdb::Env* base, Logs logs, OnSpoilt on_spoilt) : EnvWrapper(base) {
+  file_system_ = std::make_shared<Files>(*base, logs, std::move(on_spoilt));
   system_clock_ = base->GetSystemClock();
 }
 
-RecoveryEnv::Dropped RecoveryEnv::dropped() const {
-  return static_cast<const Files&>(*file_system_).dropped();
+uint64_t RecoveryEnv::dropped_bytes() const {
+  return static_cast<const Files&>(*file_system_).dropped_bytes();
 }
+
+void RecoveryEnv::NoteSyncedLog() { static_cast<Files&>(*file_system_).synced().NoteLog(); }
 
 }  // namespace clusterkit::rocks

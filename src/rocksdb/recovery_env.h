@@ -6,6 +6,7 @@
 #include <rocksdb/env.h>
 
 #include <cstdint>
+#include <functional>
 
 namespace clusterkit::rocks {
 
@@ -13,9 +14,9 @@ namespace clusterkit::rocks {
 // for its end. Through this Env, RocksDB reads a torn file only up to its last whole record, and
 // gets a Corruption for a damaged one. No log is changed, so a damaged folder stays as it was.
 //
-// A write-ahead log is synced record by record, so only the last record can be torn, and a later
-// record proves damage. A MANIFEST is synced in groups of records, and the loss of a synced one
-// would leave a hole in the data. So the Env notes its synced length in the file SYNCED_MANIFEST.
+// A file is damaged if it is broken before the length that SyncedLengths has noted. The note of a
+// write-ahead log lags, but such a log is synced record by record. So only its last record can be
+// torn, and a later record proves damage too.
 //
 // One Env serves one DB::Open, and must outlive that database.
 class RecoveryEnv final : public ::rocksdb::EnvWrapper {
@@ -26,17 +27,17 @@ class RecoveryEnv final : public ::rocksdb::EnvWrapper {
     kPrefix,     // All is dropped from the first record on that is broken or missing.
     kUntouched,  // RocksDB judges them.
   };
-  // Of the write-ahead logs.
-  struct Dropped {
-    uint64_t bytes = 0;
-    bool spoilt = false;  // It was more than the unfinished write of a process that has ended.
-  };
+  // Hears that a log lacks more than the unfinished write of a process that has ended. RocksDB has
+  // not yet replaced that log, and an error fails DB::Open.
+  using OnSpoilt = std::function<::rocksdb::Status()>;
 
-  // `base` must outlive this.
-  RecoveryEnv(::rocksdb::Env* base, Logs logs);
+  // `base` must outlive this. `on_spoilt` may be null.
+  RecoveryEnv(::rocksdb::Env* base, Logs logs, OnSpoilt on_spoilt = nullptr);
 
-  // Valid when DB::Open has returned.
-  Dropped dropped() const;
+  // Of the write-ahead logs. Valid when DB::Open has returned.
+  uint64_t dropped_bytes() const;
+  // See SyncedLengths::NoteLog.
+  void NoteSyncedLog();
 
  private:
   class Files;

@@ -6,8 +6,12 @@
 #include <rocksdb/version.h>
 #include <rocksdb/write_batch.h>
 
+#include <algorithm>
 #include <filesystem>
+#include <functional>
+#include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -25,10 +29,22 @@ namespace {
 
 // A damaged database, which is open for reading.
 struct Wreck {
+  std::string path;
+  bool exhausted = true;  // It has nothing that the new database lacks.
   std::unique_ptr<RecoveryEnv> env;
   std::unique_ptr<::rocksdb::DB> db;
   std::vector<std::unique_ptr<::rocksdb::ColumnFamilyHandle>> families;
 };
+
+// A shard of which a wreck has a whole copy.
+struct Find {
+  Wreck* wreck;
+  ::rocksdb::ColumnFamilyHandle* family;
+  std::string bookmark;
+  Position end;
+};
+
+using Say = absl::FunctionRef<void(const absl::Status&)>;
 
 // CURRENT only names the MANIFEST, and RocksDB deletes all others when it has opened a database.
 void MendCurrent(::rocksdb::Env& env, const std::string& path) {
@@ -44,7 +60,8 @@ void MendCurrent(::rocksdb::Env& env, const std::string& path) {
   ::rocksdb::WriteStringToFile(&env, right, file).PermitUncheckedError();  // The opening tells.
 }
 
-::rocksdb::Status OpenWreck(const Folder& like, const std::string& path, Wreck& wreck) {
+::rocksdb::Status OpenWreck(const Folder& like, Wreck& wreck) {
+  const std::string& path = wreck.path;
   MendCurrent(like.base_env(), path);
   wreck.env = std::make_unique<RecoveryEnv>(&like.base_env(), RecoveryEnv::Logs::kPrefix);
   ::rocksdb::Options options = like.options();
@@ -99,55 +116,95 @@ absl::StatusOr<int> CopyReadable(::rocksdb::DB& db, ::rocksdb::ColumnFamilyHandl
   return broken;
 }
 
-// Returns what became of the shard, or nothing if the family has none.
-absl::StatusOr<std::string> SalvageFamily(::rocksdb::DB& db, ::rocksdb::ColumnFamilyHandle* from,
-                                          Folder& into) {
-  std::string bookmark, present;
-  const ::rocksdb::Status read = db.Get({}, from, Database::kBookmarkKey, &bookmark);
-  if (read.IsNotFound()) return "";
-  if (!read.ok()) return absl::StrCat("is lost here: ", read.ToString());
-  if (!IsOfWholeCopy(bookmark)) return "had no whole copy there";
+absl::Status FateOf(const Wreck& wreck, const std::string& family, const std::string& fate) {
+  const bool alone = family == ::rocksdb::kDefaultColumnFamilyName;
+  return absl::DataLossError(
+      absl::StrCat(alone ? "the shard" : "shard " + family, " in ", wreck.path, " ", fate));
+}
 
-  CLUSTERKIT_ASSIGN_OR_RETURN(const Folder::FamilyPtr to, into.Family(from->GetName()));
+void FindShards(Wreck& wreck, std::vector<Find>& finds, Say say) {
+  for (const auto& family : wreck.families) {
+    std::string bookmark;
+    const ::rocksdb::Status read =
+        wreck.db->Get({}, family.get(), Database::kBookmarkKey, &bookmark);
+    if (read.IsNotFound()) continue;
+    if (!read.ok()) {
+      wreck.exhausted = false;
+      say(FateOf(wreck, family->GetName(), "is lost here: " + read.ToString()));
+    } else if (const std::optional<Position> end = EndOfWholeCopy(bookmark)) {
+      finds.push_back({&wreck, family.get(), std::move(bookmark), *end});
+    } else {
+      say(FateOf(wreck, family->GetName(), "had no whole copy there"));
+    }
+  }
+}
+
+struct Salvaged {
+  std::string fate;
+  bool exhausted;  // See Wreck.
+};
+
+absl::StatusOr<Salvaged> SalvageShard(const Find& find, Folder& into) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const Folder::FamilyPtr to, into.Family(find.family->GetName()));
+  std::string present;
   const ::rocksdb::Status found = into.db().Get({}, to.get(), Database::kBookmarkKey, &present);
   if (!found.IsNotFound()) CLUSTERKIT_RETURN_IF_ERROR(into.Judge(found));
-  if (IsOfWholeCopy(present)) return "is left out, because this node has a whole copy again";
+  if (const std::optional<Position> end = EndOfWholeCopy(present)) {
+    const std::string fate = "is left out, because this node has a whole copy again";
+    if (find.end <= *end) return Salvaged{fate, true};
+    return Salvaged{fate + ". That copy is older or has holes, so keep the folder", false};
+  }
 
-  CLUSTERKIT_ASSIGN_OR_RETURN(const int broken, CopyReadable(db, from, into, to.get()));
-  CLUSTERKIT_ASSIGN_OR_RETURN(bookmark,
-                              Disowned(bookmark, broken > 0 ? Loss::kAnyKeys : Loss::kLastWrites));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const int broken,
+                              CopyReadable(*find.wreck->db, find.family, into, to.get()));
+  CLUSTERKIT_ASSIGN_OR_RETURN(
+      const std::string bookmark,
+      Disowned(find.bookmark, broken > 0 ? Loss::kAnyKeys : Loss::kLastWrites));
   ::rocksdb::WriteBatch batch;
   CLUSTERKIT_RETURN_IF_ERROR(into.Judge(batch.Put(to.get(), Database::kBookmarkKey, bookmark)));
   CLUSTERKIT_RETURN_IF_ERROR(into.WriteDurably(batch));
-  if (broken == 0) return "is salvaged, and may lack its last writes";
-  return absl::StrCat("is salvaged, but up to ", broken, " of its slots lack keys");
+  if (broken == 0) return Salvaged{"is salvaged, and may lack its last writes", true};
+  return Salvaged{absl::StrCat("is salvaged, but up to ", broken, " of its slots lack keys"),
+                  false};
+}
+
+// Errors of these files only bring a second salvage, which finds whole copies.
+void AnswerRequest(const Wreck& wreck) {
+  std::error_code ignored;
+  if (wreck.exhausted) {
+    std::filesystem::rename(wreck.path + kSalvageRequest, wreck.path + kSalvageReceipt, ignored);
+  } else {
+    std::filesystem::remove(wreck.path + kSalvageReceipt, ignored);
+    std::filesystem::remove(wreck.path + kSalvageRequest, ignored);
+  }
 }
 
 }  // namespace
 
-absl::Status SalvageIfAsked(Folder& into, absl::FunctionRef<void(const absl::Status&)> say) {
+absl::Status SalvageIfAsked(Folder& into, Say say) {
+  std::list<Wreck> wrecks;
+  std::vector<Find> finds;
   for (const std::string& path : UnsalvagedFolders(into.path())) {
-    // Errors of these files only bring a second salvage, which finds whole copies.
-    std::error_code ignored;
-    if (!std::filesystem::exists(path + kSalvageRequest, ignored)) continue;
-    Wreck wreck;
-    if (const ::rocksdb::Status opened = OpenWreck(into, path, wreck); !opened.ok()) {
+    if (std::error_code ignored; !std::filesystem::exists(path + kSalvageRequest, ignored))
+      continue;
+    Wreck& wreck = wrecks.emplace_back();
+    wreck.path = path;
+    if (const ::rocksdb::Status opened = OpenWreck(into, wreck); opened.ok()) {
+      FindShards(wreck, finds, say);
+    } else {
+      wreck.exhausted = false;
       say(absl::DataLossError(absl::StrCat(path, " cannot be salvaged: ", opened.ToString(),
                                            "; salvage the folder of another node")));
-      std::filesystem::remove(path + kSalvageRequest, ignored);
-      continue;
     }
-    for (const auto& family : wreck.families) {
-      CLUSTERKIT_ASSIGN_OR_RETURN(const std::string result,
-                                  SalvageFamily(*wreck.db, family.get(), into));
-      if (result.empty()) continue;
-      const std::string& name = family->GetName();
-      const bool alone = name == ::rocksdb::kDefaultColumnFamilyName;
-      say(absl::DataLossError(
-          absl::StrCat(alone ? "the shard" : "shard " + name, " in ", path, " ", result)));
-    }
-    std::filesystem::rename(path + kSalvageRequest, path + kSalvageReceipt, ignored);
   }
+  // The first copy of a shard wins, and the numbers of the folders say nothing about their age.
+  std::ranges::sort(finds, std::greater(), &Find::end);
+  for (const Find& find : finds) {
+    CLUSTERKIT_ASSIGN_OR_RETURN(const Salvaged salvaged, SalvageShard(find, into));
+    if (!salvaged.exhausted) find.wreck->exhausted = false;
+    say(FateOf(*find.wreck, find.family->GetName(), salvaged.fate));
+  }
+  for (const Wreck& wreck : wrecks) AnswerRequest(wreck);
   return absl::OkStatus();
 }
 

@@ -10,9 +10,11 @@
 namespace clusterkit::rocks {
 
 // Salvages each folder that was set aside from `into`, and in which an operator has asked for that.
-// A shard of which `into` has a whole copy is left alone. What is salvaged is not in sync: see
-// Disowned(). `say` hears how it went, and an error is one of `into`. An interrupted salvage is
-// done again at the next start.
+// Each shard comes from the folder in which its history goes furthest, and a shard of which `into`
+// has a whole copy is left alone. What is salvaged is not in sync: see Disowned(). A folder stays
+// among UnsalvagedFolders() if a part of it is unreadable, or ahead of what `into` has.
+// `say` hears how it went, and an error is one of `into`. An interrupted salvage is done again at
+// the next start.
 absl::Status SalvageIfAsked(Folder& into, absl::FunctionRef<void(const absl::Status&)> say);
 
 }  // namespace clusterkit::rocks

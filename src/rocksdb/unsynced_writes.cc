@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <unistd.h>
 
 #include <filesystem>
 #include <fstream>
@@ -39,6 +40,14 @@ std::string CacheOf(const std::string& folder) {
   return boot.empty() ? "" : absl::StrCat(boot, " ", MountOf(folder), "\n");
 }
 
+::rocksdb::Status NameCache(::rocksdb::Env& env, const std::string& folder,
+                            const std::string& cache) {
+  const std::string path = folder + kUnsyncedNote, draft = path + ".new";
+  ::rocksdb::Status status = ::rocksdb::WriteStringToFile(&env, cache, draft, /*should_sync=*/true);
+  if (status.ok()) status = env.RenameFile(draft, path);
+  return status.ok() ? SyncFolder(env, folder) : status;
+}
+
 }  // namespace
 
 UnsyncedWrites FindUnsyncedWrites(::rocksdb::Env& env, const std::string& folder) {
@@ -50,22 +59,33 @@ UnsyncedWrites FindUnsyncedWrites(::rocksdb::Env& env, const std::string& folder
 }
 
 ::rocksdb::Status NoteUnsyncedWrites(::rocksdb::Env& env, const std::string& folder, bool any) {
-  const std::string path = folder + kUnsyncedNote, draft = path + ".new";
-  ::rocksdb::Status status;
-  if (any) {
-    status = ::rocksdb::WriteStringToFile(&env, CacheOf(folder), draft, /*should_sync=*/true);
-    if (status.ok()) status = env.RenameFile(draft, path);
-  } else {
-    if (env.FileExists(path).IsNotFound()) return status;
-    status = env.DeleteFile(path);
-  }
+  if (any) return NameCache(env, folder, CacheOf(folder));
+  const std::string path = folder + kUnsyncedNote;
+  if (env.FileExists(path).IsNotFound()) return {};
+  const ::rocksdb::Status status = env.DeleteFile(path);
   return status.ok() ? SyncFolder(env, folder) : status;
+}
+
+::rocksdb::Status VoidUnsyncedWrites(::rocksdb::Env& env, const std::string& folder) {
+  return NameCache(env, folder, "");
 }
 
 ::rocksdb::Status SyncFolder(::rocksdb::Env& env, const std::string& folder) {
   std::unique_ptr<::rocksdb::Directory> names;
   const ::rocksdb::Status status = env.NewDirectory(folder, &names);
   return status.ok() ? names->Fsync() : status;
+}
+
+// A parent that may not be read cannot be synced. One on another device has only the name of a
+// mount point, and may be on a file system that refuses syncs, such as squashfs.
+::rocksdb::Status SyncNameOfFolder(::rocksdb::Env& env, const std::string& folder) {
+  const std::string parent = folder + "/..";
+  struct stat inner {};
+  struct stat outer {};
+  const bool mounted = stat(folder.c_str(), &inner) == 0 && stat(parent.c_str(), &outer) == 0 &&
+                       inner.st_dev != outer.st_dev;
+  if (mounted || access(parent.c_str(), R_OK) != 0) return {};
+  return SyncFolder(env, parent);
 }
 
 }  // namespace clusterkit::rocks

@@ -17,9 +17,13 @@ enum class UnsyncedWrites { kNone, kCached, kMayBeLost };
 UnsyncedWrites FindUnsyncedWrites(::rocksdb::Env& env, const std::string& folder);
 // Makes the file, or removes it. Either is durable.
 ::rocksdb::Status NoteUnsyncedWrites(::rocksdb::Env& env, const std::string& folder, bool any);
+// Makes the file name no cache, so that it is found as kMayBeLost from now on. That is durable.
+::rocksdb::Status VoidUnsyncedWrites(::rocksdb::Env& env, const std::string& folder);
 
 // Makes the names in a folder durable.
 ::rocksdb::Status SyncFolder(::rocksdb::Env& env, const std::string& folder);
+// Makes the name of the folder itself durable, where that is needed and allowed.
+::rocksdb::Status SyncNameOfFolder(::rocksdb::Env& env, const std::string& folder);
 
 }  // namespace clusterkit::rocks
 

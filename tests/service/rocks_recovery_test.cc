@@ -1,10 +1,15 @@
 // How a store on RocksDB opens after a crash or a power cut, and how a damaged one is salvaged.
 
+#include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
 #include <rocksdb/options.h>
+#include <rocksdb/system_clock.h>
 
 #include <algorithm>
+#include <atomic>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <iterator>
 #include <memory>
 #include <string>
@@ -13,6 +18,7 @@
 #include "clusterkit/random.h"
 #include "clusterkit/rocksdb/store.h"
 #include "contract/temp_dir.h"
+#include "rocksdb/unsynced_writes.h"
 #include "service/copy/bookmark.h"
 #include "support/catch.h"
 
@@ -48,9 +54,41 @@ void Append(const fs::path& path, const std::string& bytes) {
   Overwrite(path, fs::file_size(path), bytes);
 }
 
+struct HookedFiles : ::rocksdb::FileSystemWrapper {
+  HookedFiles() : FileSystemWrapper(::rocksdb::FileSystem::Default()) {}
+  const char* Name() const override { return "hooked"; }
+  ::rocksdb::IOStatus RenameFile(const std::string& from, const std::string& to,
+                                 const ::rocksdb::IOOptions& options,
+                                 ::rocksdb::IODebugContext* debug) override {
+    if (before_rename) before_rename(fs::path(to).filename());
+    return target()->RenameFile(from, to, options, debug);
+  }
+  std::function<void(const std::string& new_name)> before_rename;
+};
+
+struct LeapingClock : ::rocksdb::SystemClockWrapper {
+  LeapingClock() : SystemClockWrapper(::rocksdb::SystemClock::Default()) {}
+  const char* Name() const override { return "leaping"; }
+  uint64_t NowNanos() override { return target_->NowNanos() + seconds_ahead * 1'000'000'000; }
+  std::atomic<uint64_t> seconds_ahead = 0;
+};
+
+struct Machine : ::rocksdb::EnvWrapper {
+  Machine() : EnvWrapper(::rocksdb::Env::Default()) {
+    file_system_ = files;
+    system_clock_ = clock;
+  }
+  ::rocksdb::Status RenameFile(const std::string& from, const std::string& to) override {
+    return files->RenameFile(from, to, {}, nullptr);
+  }
+  const std::shared_ptr<HookedFiles> files = std::make_shared<HookedFiles>();
+  const std::shared_ptr<LeapingClock> clock = std::make_shared<LeapingClock>();
+};
+
 // Write number n puts a value into slot n, and is the entry n of its copy.
 struct Node {
   TempDir dir;
+  Machine machine;
   std::vector<std::string> notices;
   RocksOptions options{
       dir.path() + "/store", /*sync=*/true, nullptr,
@@ -65,7 +103,10 @@ struct Node {
   void Start() {
     Stop();
     options.configure = [this](::rocksdb::Options& rocks) {
-      rocks.avoid_unnecessary_blocking_io = false;  // No file is deleted amid a Crash().
+      rocks.env = &machine;
+      // No file is deleted amid a Crash().
+      rocks.avoid_unnecessary_blocking_io = false;
+      rocks.disable_auto_compactions = true;
       if (!many_logs) return;
       rocks.write_buffer_size = 64 << 10;
       rocks.max_write_buffer_number = 100;
@@ -87,6 +128,18 @@ struct Node {
     const fs::path image = dir.path() + "/image";
     fs::copy(folder, image);
     Stop();
+    fs::remove_all(folder);
+    fs::rename(image, folder);
+  }
+  // Leaves the files as they are when a start is about to give a file a name with this beginning.
+  void CrashInStartBefore(const std::string& name) {
+    const fs::path image = dir.path() + "/image";
+    machine.files->before_rename = [&](const std::string& next) {
+      if (next.starts_with(name) && !fs::exists(image)) fs::copy(folder, image);
+    };
+    Start();
+    Stop();
+    machine.files->before_rename = nullptr;
     fs::remove_all(folder);
     fs::rename(image, folder);
   }
@@ -134,6 +187,12 @@ struct Node {
   fs::path Log() const { return Files(".log").back(); }
   fs::path Manifest() const { return Files("MANIFEST-").back(); }
 
+  // The store is empty afterwards.
+  void SetAside() {
+    Stop();
+    std::ofstream(folder / "DAMAGED") << "by a test\n";
+    Start();
+  }
   void Salvage() {
     Start();
     REQUIRE(fs::exists(aside));
@@ -166,7 +225,8 @@ TEST_CASE("A write that was torn before its sync is dropped, and all earlier wri
   }
   const std::string torn = BytesOf(log);
   node.Start();
-  CHECK(node.notices.empty());
+  REQUIRE(node.notices.size() == 1);
+  CHECK_THAT(node.notices[0], Contains("unfinished write"));
   REQUIRE(node.Kept() == synced);
   node.values.pop_back();
   node.Write(1);
@@ -211,6 +271,43 @@ TEST_CASE("Damage to writes that were synced is no torn end") {
   CHECK(BytesOf(node.aside / log.filename()) == damaged);
 }
 
+TEST_CASE("After a stop no end of the log passes for torn") {
+  Node node;
+  node.options.sync = GENERATE(true, false);
+  node.Start();
+  node.Write(100, 10);
+  const fs::path log = node.Log();
+  const size_t hundred = fs::file_size(log);
+  node.Write(20, 10);
+  node.Stop();
+  const size_t from = fs::file_size(log) - kPage;
+  SECTION("zeros") { Overwrite(log, from, std::string(kPage, 0)); }
+  SECTION("garbage") { Overwrite(log, from, Noise(kPage, 999)); }
+  SECTION("it is cut between two writes") { fs::resize_file(log, hundred); }
+  node.Start();
+  CHECK(fs::exists(node.aside));
+  CHECK(node.Kept() == 0);
+}
+
+TEST_CASE("After a crash only the recent end of the log passes for torn") {
+  Node node;
+  node.Start();
+  node.Write(10);
+  const fs::path log = node.Log();
+  const size_t ten = fs::file_size(log);
+  SECTION("megabytes follow") { node.Write(25, 100000); }
+  SECTION("seconds pass") {
+    for (int renewal = 0; renewal < 2; ++renewal) {
+      node.machine.clock->seconds_ahead += 5;
+      node.Write(1);
+    }
+  }
+  node.Crash();
+  Overwrite(log, ten, std::string(fs::file_size(log) - ten, 0));
+  node.Start();
+  CHECK(fs::exists(node.aside));
+}
+
 TEST_CASE("The end of a log is damaged, and not torn, if a newer log has writes") {
   Node node;
   node.many_logs = true;
@@ -230,7 +327,7 @@ TEST_CASE("A MANIFEST may be torn behind its last sync, and not before") {
   node.Write(10);
   node.Start();
   node.Crash();
-  const fs::path manifest = node.Manifest();
+  const fs::path manifest = node.Manifest(), note = node.Files("SYNCED_MANIFEST").back();
   const size_t end = fs::file_size(manifest);
   const std::string cut_record("\x12\x34\x56\x78\x00\x10\x01 and so on", 17);
   bool torn = true;
@@ -240,14 +337,14 @@ TEST_CASE("A MANIFEST may be torn behind its last sync, and not before") {
   }
   SECTION("zeros, also after a release that kept no note of its syncs") {
     Append(manifest, cut_record + std::string(2 * kPage, 0));
-    if (GENERATE(false, true)) fs::remove(node.folder / "SYNCED_MANIFEST");
+    if (GENERATE(false, true)) fs::remove(note);
   }
   SECTION("a note that is itself torn") {
-    Overwrite(node.folder / "SYNCED_MANIFEST", 0, GENERATE(std::string(30, 0), Noise(30, 1)));
+    Overwrite(note, 0, GENERATE(std::string(30, 0), Noise(30, 1)));
   }
   SECTION("a bit of its last record") {
     Flip(manifest, end - 3);
-    if (GENERATE(false, true)) fs::remove(node.folder / "SYNCED_MANIFEST");
+    if (GENERATE(false, true)) fs::remove(note);
     torn = false;
   }
   SECTION("a synced record is cut") {
@@ -257,6 +354,46 @@ TEST_CASE("A MANIFEST may be torn behind its last sync, and not before") {
   node.Start();
   CHECK(fs::exists(node.aside) == !torn);
   CHECK(node.Kept() == (torn ? 10 : 0));
+}
+
+TEST_CASE("A torn MANIFEST stays torn through a second power cut, before CURRENT names the next") {
+  Node node;
+  node.Start();
+  node.Write(10);
+  node.Crash();
+  Append(node.Manifest(), Noise(40000, 999));
+  node.CrashInStartBefore("CURRENT");
+  for (int start = 0; start < 4; ++start) node.Start();
+  CHECK_FALSE(fs::exists(node.aside));
+  CHECK(node.Kept() == 10);
+  CHECK(node.Files("SYNCED_MANIFEST").size() <= 2);
+}
+
+TEST_CASE("Without syncs a spoilt log is not forgotten if the next start is interrupted") {
+  Node node;
+  node.options.sync = false;
+  node.Start();
+  node.Write(20);
+  const size_t twenty = fs::file_size(node.Log());
+  node.Write(10);
+  node.Crash();
+  Overwrite(node.Log(), twenty + 100, std::string(kPage, 0));
+  node.CrashInStartBefore("OPTIONS-");
+  node.Start();
+  CHECK(node.Kept() == 20);
+  CHECK(node.Copy() != kCopy);
+}
+
+TEST_CASE("The parent of a folder is synced, unless the folder is a mount point") {
+  struct Refusing : Machine {
+    ::rocksdb::Status NewDirectory(const std::string& /*name*/,
+                                   std::unique_ptr<::rocksdb::Directory>* /*result*/) override {
+      return ::rocksdb::Status::IOError("no syncs here");
+    }
+  } machine;
+  const TempDir dir;
+  CHECK_FALSE(rocks::SyncNameOfFolder(machine, dir.path()).ok());
+  CHECK(rocks::SyncNameOfFolder(machine, "/proc").ok());
 }
 
 TEST_CASE("Without syncs a copy stays in sync through a crash, and through a stop and a reboot") {
@@ -286,7 +423,7 @@ TEST_CASE("Without syncs a copy stays in sync through a crash, and through a sto
   node.Start();
   CHECK(node.Kept() == kept);
   CHECK(node.Copy() == kCopy);
-  CHECK(node.notices.empty());
+  CHECK(node.notices.size() == 200 - kept);
 }
 
 TEST_CASE("Without syncs a power cut leaves the earlier writes, as a copy that is not in sync") {
@@ -372,6 +509,48 @@ TEST_CASE("A salvage skips what it cannot read, and no other copy can share the 
   CHECK((90 <= kept && kept < 100));
   CHECK(node.End() == Position{Epoch{}, 1});
   CHECK_THAT(node.notices.back(), Contains("lack keys"));
+  CHECK(node.stores->DamagedFolders().size() == 1);
+}
+
+TEST_CASE("A folder that has lost a table is still named after its salvage") {
+  Node node;
+  node.Start();
+  node.Write(10);
+  node.Start();
+  if (GENERATE(false, true)) node.Write(10);  // The bookmark can be read then.
+  node.Stop();
+  fs::remove(node.Files(".sst").back());
+  node.Salvage();
+  CHECK(node.stores->DamagedFolders().size() == 1);
+  CHECK_FALSE(fs::exists(node.aside / "SALVAGE"));
+}
+
+TEST_CASE("Of two damaged folders the one with the furthest history is salvaged") {
+  Node node;
+  node.Start();
+  const int first = GENERATE(5, 30);
+  for (const int writes : {first, 35 - first}) {
+    node.values.clear();
+    node.Write(writes);
+    node.SetAside();
+  }
+  std::ofstream(node.folder.string() + ".damaged-2/SALVAGE").flush();
+  std::ofstream(node.aside / "SALVAGE").flush();
+  node.Start();
+  CHECK(node.Kept() == 30);
+  CHECK(node.stores->DamagedFolders().empty());
+}
+
+TEST_CASE("A folder that a salvage leaves out is still named if it is ahead of the node's copy") {
+  Node node;
+  node.Start();
+  node.Write(10);
+  node.SetAside();
+  node.values.clear();
+  const int present = GENERATE(9, 10);
+  node.Write(present);
+  node.Salvage();
+  CHECK(node.stores->DamagedFolders().size() == (present < 10 ? 1 : 0));
 }
 
 TEST_CASE("A salvage never replaces a whole copy, and one that fails stops no start") {
