@@ -9,6 +9,9 @@
  * (LISTS).  Otherwise any two majorities share a voter, so only voter 0 is modelled: the others
  * are taken to back every primary and to accept every version.
  *
+ * With SWAPS a fourth node takes the vote of voter 2 in a joint change, as in consensus.pml.  With SPLIT
+ * voters 0 and 2 hear only primary 0 and voter 3 only primary 1, which shortens the search.
+ *
  * There is no clock.  An answer lasts until somebody has to wait for its end, and a primary may
  * have received any subset of its answers.
  *
@@ -25,11 +28,26 @@
 #define FIRST_VOTERS 1
 #endif
 
+#ifdef SWAPS
+#define PAIRS 8
+#else
+#define PAIRS 6
+#endif
+
 #define OTHER      2
 #define NONE       15
 #define IN(set, n) ((set) >> (n) & 1)
-#define SIZE(s)    (IN(s, 0) + IN(s, 1) + IN(s, 2))
+#define SIZE(s)    (IN(s, 0) + IN(s, 1) + IN(s, 2) + IN(s, 3))
 #define MOST(s, l) (2 * SIZE((s) & (l)) > SIZE(l))
+#define JOINT(s, l) (MOST(s, (l) & ~4) && MOST(s, (l) & ~8))
+#define QUORUM(s, l) ((l) == 15 -> JOINT(s, l) : MOST(s, l))
+#if defined(LEASE_BY_FORMER_LIST)
+#define LEASED(s, l) MOST(s, ((l) == 15 -> 7 : (l)))
+#elif defined(LEASE_BY_NEXT_LIST)
+#define LEASED(s, l) MOST(s, ((l) == 15 -> 11 : (l)))
+#else
+#define LEASED(s, l) QUORUM(s, l)
+#endif
 #define MAX(x, y)  ((x) > (y) -> (x) : (y))
 #ifdef SLOTS
 #define ROW(p)     (p)
@@ -45,9 +63,9 @@ byte applied[2], floor[2], handed_at[2];
 
 /* By PAIR.  A promise is kept only while its answer can count. */
 #define PAIR(v, p) (2 * (v) + (p))
-byte answer[6] = NONE;                  /* the stamp that the answer names */
-byte told[6] = NONE;                    /* the promise */
-byte durable[3];
+byte answer[8] = NONE;                  /* the stamp that the answer names */
+byte told[8] = NONE;                    /* the promise */
+byte durable[4];
 
 byte saving, saved[2] = NONE, to_save[2] = NONE, saved_commit;   /* voter 0 */
 bool restarted;
@@ -119,9 +137,9 @@ byte a, b, c, serving;                  /* 0 between steps */
 #define WITHIN(x, s)  ((x) <= (s))
 #endif
 #define ANSWERED(p, s) (WITHIN(answer[p], s) | WITHIN(answer[2 + p], s) << 1 | \
-                        WITHIN(answer[4 + p], s) << 2)
+                        WITHIN(answer[4 + p], s) << 2 | WITHIN(answer[6 + p], s) << 3)
 #define KNOWS(p, s)    ((s) == applied[p] || answer[p] == (s) || answer[2 + p] == (s) || \
-                        answer[4 + p] == (s))
+                        answer[4 + p] == (s) || answer[6 + p] == (s))
 
 #ifdef BRANCH
 #define MAY_PUBLISH (newest < VERSIONS)
@@ -132,7 +150,7 @@ byte a, b, c, serving;                  /* 0 between steps */
 inline check_leases() {
   for (a : 0 .. 1) {
     for (b : 0 .. newest) {
-      c = MAY_USE(a, b) && KNOWS(a, b) && MOST(ANSWERED(a, b), record[b].voters);
+      c = MAY_USE(a, b) && KNOWS(a, b) && LEASED(ANSWERED(a, b), record[b].voters);
       c = c && LEADS(a, applied[a]) && record[applied[a]].owner == ROW(a);
       serving = serving | (c && applied[a] >= handed_at[a]) << a
     }
@@ -170,11 +188,11 @@ inline accept(v, s) {
 #ifdef LISTS
   acks = acks | (s != last && s == newest) << v;
   if
-  :: MOST(acks, NEW.voters) ->
+  :: QUORUM(acks, NEW.voters) ->
        if
        :: NEW.voters != record[last].voters || list_at == s ->
             list_at = s;
-            for (a : 0 .. 5) { early = early | (answer[a] != NONE) << a }
+            for (a : 0 .. PAIRS - 1) { early = early | (answer[a] != NONE) << a }
             a = 0
        :: else
        fi;
@@ -192,7 +210,7 @@ inline apply(p, s) {
   :: else
   fi;
   applied[p] = s;
-  for (a : 0 .. 2) {
+  for (a : 0 .. PAIRS / 2 - 1) {
     if
     :: answer[PAIR(a, p)] != NONE && !COUNTS(p, answer[PAIR(a, p)]) -> expire(PAIR(a, p))
     :: else
@@ -221,8 +239,15 @@ inline back(v, p) {
 #define RESTARTS false
 #endif
 
+#ifdef SPLIT
+#define HEARS(v, p) ((v) == 1 || (p) == ((v) == 3))
+#else
+#define HEARS(v, p) true
+#endif
+
 #define PING(v, p) \
-  :: d_step { LEADS(p, applied[p]) && MAY_BACK(v, p) && COUNTS(p, NAMED(v)) -> back(v, p) }
+  :: d_step { HEARS(v, p) && LEADS(p, applied[p]) && MAY_BACK(v, p) && COUNTS(p, NAMED(v)) -> \
+       back(v, p) }
 
 #define ACCEPT(v, s) \
   :: d_step { s <= newest && s > durable[v] && !SLOW(v) -> accept(v, s) }
@@ -243,7 +268,7 @@ inline change_list(v) {
   if
   :: !ALL_APPLIED ->
        printf("the controller waits for one lease length\n"); removal_is_recent = false;
-       for (a : 0 .. 5) {
+       for (a : 0 .. PAIRS - 1) {
          if
          :: IN(early, a) -> expire(a)
          :: else
@@ -297,12 +322,18 @@ end:
 #else
   :: d_step { MAY_PUBLISH && record[last].primary[0] != 1 -> elect(0, 1) }
 #endif
-#ifdef LISTS
+#ifdef SWAPS
+  :: d_step { MAY_PUBLISH && record[last].voters != 11 -> change_list(3) }
+  :: d_step { MAY_PUBLISH && record[last].voters == 15 -> change_list(2) }
+  PING(3, 0) PING(3, 1) ACCEPT(3, 1) ACCEPT(3, 2) ACCEPT(3, 3)
+#elif defined(LISTS)
   :: d_step { MAY_PUBLISH && !forgotten && record[last].primary[0] == 0 ->
        elect(0, 1); printf("node 0 is no member any more\n");
        forgotten = true; removal_is_recent = true; list_at = newest }
   :: d_step { MAY_PUBLISH && IN(record[last].voters, 2) -> change_list(2) }
   :: d_step { MAY_PUBLISH && !IN(record[last].voters, 2) -> change_list(1) }
+#endif
+#ifdef LISTS
   PING(1, 0) PING(1, 1) PING(2, 0) PING(2, 1)
   ACCEPT(1, 1) ACCEPT(1, 2) ACCEPT(1, 3) ACCEPT(2, 1) ACCEPT(2, 2) ACCEPT(2, 3)
 #endif

@@ -21,7 +21,7 @@ trap 'rm -rf "$work"' EXIT
 # L1 no two leases for one shard at a time.  D1 no two majorities without a common voter.
 # C1 whoever is elected has all safe writes.  C2 no copy that has them is refused for ever.
 # C3 lost elections do not keep a living primary from going on.  O1 one shard serves a slot.
-# R1 committed versions form one chain.  R2 a controller can be elected.
+# R1 committed versions form one chain.  R2, R3 a controller can be elected.
 # W1 one ballot of the switch comes into force.  W2 no node stays sealed.
 # G1, G2 a forced generation costs no later write, no newer version.  G3 a side ends in one.
 # F1 founders make one cluster.  F2 all founders end in it.  E1 a repeated write counts once.
@@ -177,6 +177,14 @@ consensus | HEARS_VOTERS     | S1   | -DRESTORE -DCHANGING=8 -DTERMS=2 -DHEARS_V
 consensus | HEARS_DURABLE    | R1   | -DRESTORE -DCHANGING=8 -DTERMS=2 -DVICTIM=1 -DHEARS_DURABLE
 consensus | KEEPS_STANDING   | S1   | -DRESTORE -DCHANGING=8 -DKEEPS_STANDING
 consensus |HEARS_MAJORITY|S1| -DRESTORE -DNODES=5 -DLIST=31 -DVERSIONS=1 -DTERMS=2 -DHEARS_MAJORITY
+consensus | SWAPS            | pass | -DSWAPS -DLIVE
+consensus | BOTH_DIE         | pass | -DSWAPS -DONLY_SWAPS -DLIVE -DCHANGING=12 -DVERSIONS=4 -DTERMS=2
+consensus | LIST_OF_FOUR     | R3   | -DSWAPS -DONLY_SWAPS -DLIVE -DCHANGING=12 -DLIST_OF_FOUR
+consensus | EITHER_LIST      | R1   | -DSWAPS -DEITHER_LIST
+consensus | FORMER_LIST_ONLY | S1   | -DSWAPS -DFORMER_LIST_ONLY -DCHANGING=12
+consensus | NEXT_LIST_ONLY   | R1   | -DSWAPS -DNEXT_LIST_ONLY -DCHANGING=12
+consensus | ENDS_WITH_ANY    | S1   | -DSWAPS -DENDS_WITH_ANY
+consensus | ENDS_AT_ELECTION | S1   | -DSWAPS -DLIST=15 -DSHARED=12 -DENDS_AT_ELECTION
 rows      | -                | pass |
 rows      | ELECTS_ANY       | C1   | -DELECTS_ANY
 rows      | SAME_NUMBER      | C1   | -DSAME_NUMBER
@@ -210,6 +218,10 @@ record_leases | ASSUMES_ACCEPTED    | L1   | -DRESTART -DBRANCH -DSLOTS -DASSUME
 record_leases | NO_LIST_WAIT        | L1   | -DLISTS -DNO_LIST_WAIT
 record_leases | SKIPS_REMOVED       | L1   | -DLISTS -DSKIPS_REMOVED
 record_leases | OWN_LIST            | L1   | -DLISTS -DOWN_LIST
+record_leases | SWAPS+SPLIT          | pass | -DLISTS -DSWAPS -DSPLIT
+record_leases | LEASE_BY_FORMER_LIST | L1   | -DLISTS -DSWAPS -DSPLIT -DLEASE_BY_FORMER_LIST
+record_leases | LEASE_BY_NEXT_LIST   | L1   | -DLISTS -DSWAPS -DSPLIT -DLEASE_BY_NEXT_LIST
+record_leases | SWAP_ENDS_EARLY      | L1   | -DLISTS -DSWAPS -DSPLIT -DNO_LIST_WAIT
 switch | LIVE                | pass | -DLIVE
 switch | SETS                | pass | -DSETS -DBALLOTS=1
 switch | COUNTS_REPLICAS     | W1   | -DCOUNTS_REPLICAS
@@ -244,6 +256,7 @@ founding | NEVER_ABANDONS      | F2   | -DNODES=3 -DNEVER_ABANDONS
 '
 
 long_runs='
+consensus   | AMID_A_SWAP         | pass    | -DSWAPS -DLIST=15 -DSHARED=12 -DONLY_SWAPS -DVERSIONS=4
 election    | TWO_CRASHES         | pass    | -DCRASHES=2
 election    | NO_CLOCKS           | pass    | -DNO_ROUND_WAIT -DFORGETS_ROUND -DONLY_S1
 replacement | NO_CLOCKS           | pass    | -DTELLS_EARLY -DONLY_S1
