@@ -35,6 +35,7 @@ clusterkit_library(core
     model/slot.cc
     model/slot_map.cc
     model/open_slots.cc
+    model/voter_list.cc
     model/voter_sets.cc
     engine/gossip/candidate.cc
     engine/gossip/failover_coordinator.cc

@@ -39,18 +39,24 @@ bool IsSound(const Member& member, bool hosted, const Content& content) {
 
 // All but the members and the rows.
 bool HeadIsSound(const Version& version) {
-  if (version.content == nullptr || version.voters.empty() || version.cluster == 0) return false;
+  if (version.content == nullptr || version.voters.size() == 0 || version.cluster == 0)
+    return false;
   const Content& content = *version.content;
   const auto is_member = [&](const Seat& voter) {
     return content.members.Find(voter.node) != nullptr;
   };
+  if (const std::optional<VoterSwap>& swap = version.voters.swap;
+      swap && (swap->outgoing == swap->incoming || !version.HasVoter(swap->outgoing) ||
+               !version.HasVoter(swap->incoming)))
+    return false;
   return std::max({content.epoch.value, content.round, version.stamp.term, version.stamp.number,
                    content.token_base}) <= kGreatest &&
          content.fences.size() <= kSlotCount && content.slow.size() <= kMaxMembers &&
          Ascends(content.slow, &SlowNode::node) && content.max_voters > 0 &&
          content.members.size() <= kMaxMembers && content.hosted.size() <= kMaxHosted &&
          content.copies <= kMaxCopies && content.departed.size() <= kMaxDeparted &&
-         Ascends(version.voters, &Seat::node) && std::ranges::all_of(version.voters, is_member);
+         Ascends(version.voters.seats, &Seat::node) &&
+         std::ranges::all_of(version.voters, is_member);
 }
 
 }  // namespace

@@ -158,6 +158,9 @@ struct Content {
   // Ascending. A controller of release 0.2 drops the list, and each difference carries all of it,
   // so all nodes agree even then.
   std::vector<SlowNode> slow;
+  // All voters know VoterList::swap, and no member was heard that does not. A controller of an
+  // earlier release drops the flag.
+  bool swaps_voters = false;
 
   bool decides() const { return phase >= Phase::kProvisional; }
   bool IsHosted(const NodeId& id) const;

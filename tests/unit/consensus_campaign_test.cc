@@ -31,8 +31,8 @@ class BallotBox {
       : rng_(seed), machines_(3 + rng_.Below(5)), max_voters_(3 + 2 * rng_.Below(2)) {
     std::vector<Seat> seats;
     for (size_t n = 0; n < machines_.size(); ++n) seats.push_back({IdOf(n), rng_.Next()});
-    chain_.push_back(std::make_shared<const Version>(
-        Version{1, {}, {seats.begin(), seats.begin() + 3}, nullptr}));
+    chain_.push_back(
+        std::make_shared<const Version>(Version{1, {}, {seats[0], seats[1], seats[2]}, nullptr}));
     for (size_t n = 0; n < machines_.size(); ++n) {
       machines_[n].disk = Consensus::Join(seats[n], chain_.front());
       Start(n);
@@ -70,7 +70,7 @@ class BallotBox {
   bool MajorityIsLost() const {
     const auto lost = [&](const Machine& machine) {
       const Version& version = *machine.disk.accepted;
-      return version.stamp >= chain_.back()->stamp && 2 * Living(version) <= version.voters.size();
+      return version.stamp >= chain_.back()->stamp && !HasMajorities(version.voters, LivingSeats());
     };
     return std::ranges::any_of(machines_, lost);
   }
@@ -82,6 +82,10 @@ class BallotBox {
            Living(version) == version.voters.size();
   }
   size_t commits() const { return chain_.size() - 1; }
+  size_t swaps() const {
+    return std::ranges::count_if(chain_,
+                                 [](auto& version) { return version->voters.swap.has_value(); });
+  }
   size_t terms() const { return controllers_.size(); }
   size_t controller() const { return IndexOf(controllers_.rbegin()->second.node); }
   const std::string& broken() const { return broken_; }
@@ -106,6 +110,23 @@ class BallotBox {
   size_t Living(const Version& version) const {
     return static_cast<size_t>(std::ranges::count_if(
         machines_, [&](const Machine& machine) { return version.HasVoter(machine.disk.self); }));
+  }
+  std::set<Seat> LivingSeats() const {
+    std::set<Seat> seats;
+    for (const Machine& machine : machines_) seats.insert(machine.disk.self);
+    return seats;
+  }
+  // The rule of joint consensus, counted without the code under test.
+  static bool HasMajorities(const VoterList& voters, const std::set<Seat>& seats) {
+    const auto without = [&](const Seat& left_out) {
+      std::vector<Seat> list = voters.seats;
+      std::erase(list, left_out);
+      const auto there =
+          std::ranges::count_if(list, [&](auto seat) { return seats.contains(seat); });
+      return 2 * there > std::ssize(list);
+    };
+    const VoterSwap swap = voters.swap.value_or(VoterSwap());
+    return without(swap.outgoing) && without(swap.incoming);
   }
   absl::Duration Delay(const Machine& machine) {
     return rng_.Between(Milliseconds(1), Milliseconds(machine.slow ? 400 : 8));
@@ -198,8 +219,8 @@ class BallotBox {
         member.standing = Contender::Standing::kFailed;
       members.push_back(member);
     }
-    const std::vector<Seat>& voters = state.committed->voters;
-    const auto next = NextVoters(voters, members, state.self, max_voters_);
+    const VoterList& voters = state.committed->voters;
+    const auto next = NextVoters(voters, members, state.self, {max_voters_});
     if (next || rng_.Chance(100))
       controller.Propose(next.value_or(voters), std::make_shared<Content>());
   }
@@ -222,11 +243,7 @@ class BallotBox {
     VersionPtr ancestor = state.committed;
     while (ancestor != nullptr && ancestor != chain_.back()) ancestor = parents_[ancestor];
     if (ancestor == nullptr) broken_ = "a committed version does not follow the one before it";
-    const auto has_saved = [&](const Seat& voter) {
-      return saved_at_[state.committed].contains(voter);
-    };
-    const std::vector<Seat>& voters = state.committed->voters;
-    if (2 * static_cast<size_t>(std::ranges::count_if(voters, has_saved)) <= voters.size()) {
+    if (!HasMajorities(state.committed->voters, saved_at_[state.committed])) {
       broken_ = "a version was committed before a majority had saved it";
     }
     chain_.push_back(state.committed);
@@ -250,13 +267,14 @@ class BallotBox {
 
 TEST_CASE("committed versions form one chain, and lost disks are replaced without an operator") {
   const SeedRange seeds = SeedsToRun(299);
-  size_t commits = 0, terms = 0, lost = 0;
+  size_t commits = 0, terms = 0, lost = 0, swaps = 0;
   for (uint64_t seed = seeds.first; seed <= seeds.last; ++seed) {
     INFO("repeat with CLUSTERKIT_SEEDS=" << seed << "-" << seed);
     BallotBox cluster(seed);
     cluster.Storm();
     commits += cluster.commits();
     terms += cluster.terms();
+    swaps += cluster.swaps();
     cluster.Calm();
     const size_t before = cluster.commits();
     cluster.Run(Seconds(4));
@@ -274,6 +292,7 @@ TEST_CASE("committed versions form one chain, and lost disks are replaced withou
                << lost << " lost a majority");
   if (runs < 100) return;
   CHECK(terms > 2 * runs);
+  CHECK(swaps > runs / 2);
   CHECK(lost < runs / 20);
 }
 

@@ -90,18 +90,32 @@ TEST_CASE("a shard that takes slots from a new primary goes on with safe request
 }
 
 TEST_CASE("each part of a lease needs its own majority") {
-  const std::vector<Seat> voters = TwoShards().voters;
+  const VoterList voters = TwoShards().voters;
   Backing backing;
-  backing.OnAnswer(voters[0], {1, 10}, At(9), Grade::kSafe);
-  backing.OnAnswer(voters[1], {1, 10}, At(8), Grade::kReads);
-  backing.OnAnswer(voters[2], {1, 10}, At(7), Grade::kServe);
+  backing.OnAnswer(voters.seats[0], {1, 10}, At(9), Grade::kSafe);
+  backing.OnAnswer(voters.seats[1], {1, 10}, At(8), Grade::kReads);
+  backing.OnAnswer(voters.seats[2], {1, 10}, At(7), Grade::kServe);
   CHECK(backing.Ends(voters).safe == At(8));
   CHECK(backing.Ends(voters).serve == At(7));
   CHECK(backing.Ends(voters).reads == Instant::InfinitePast());
-  backing.OnAnswer(voters[0], {1, 10}, At(6), Grade::kReads);
+  backing.OnAnswer(voters.seats[0], {1, 10}, At(6), Grade::kReads);
   CHECK(backing.Ends(voters).reads == At(6));
   backing.EndReads();
   CHECK(backing.Ends(voters).reads == Instant::InfinitePast());
+}
+
+TEST_CASE("during a swap a lease needs a majority of the former list and of the next one") {
+  const VoterList voters = TwoShards().voters.Swapping(SeatOf(4), SeatOf(3));
+  const auto backs = [&](std::initializer_list<uint8_t> nodes) {
+    Backing backing;
+    for (const uint8_t node : nodes) backing.OnAnswer(SeatOf(node), {1, 10}, At(node));
+    return backing.Ends(voters).serve;
+  };
+  CHECK(backs({1, 2}) == At(1));
+  CHECK(backs({2, 3, 4}) == At(2));
+  CHECK(backs({1, 3}) == Instant::InfinitePast());
+  CHECK(backs({1, 4}) == Instant::InfinitePast());
+  CHECK(backs({3, 4}) == Instant::InfinitePast());
 }
 
 TEST_CASE("while a version is being saved, the voter backs neither primary") {
@@ -138,7 +152,7 @@ TEST_CASE("a primary that goes by a former list of voters is not backed") {
 }
 
 TEST_CASE("a lease needs a majority of the seats, by versions from its floor on") {
-  const std::vector<Seat> voters = TwoShards().voters;
+  const VoterList voters = TwoShards().voters;
   Backing backing;
   backing.RaiseFloor({1, 10});
   backing.OnAnswer(SeatOf(1), {1, 10}, At(9));

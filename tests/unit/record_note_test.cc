@@ -55,6 +55,19 @@ TEST_CASE("a saved record keeps its format") {
   CHECK(Encode(DecodeSaved(bytes).value_or(Saved())) == Encode(saved));
 }
 
+TEST_CASE("a swap of voters is saved, and must name two of the voters") {
+  Version version = TwoShards();
+  version.voters = version.voters.Swapping(SeatOf(4), SeatOf(3));
+  Saved saved;
+  saved.consensus = Consensus::Join(SeatOf(2), std::make_shared<const Version>(version));
+  const std::optional<Saved> loaded = DecodeSaved(Encode(saved));
+  CHECK((loaded && loaded->consensus && loaded->consensus->accepted->voters == version.voters));
+  for (const Seat& incoming : {SeatOf(4), SeatOf(9)}) {
+    version.voters.swap = {SeatOf(4), incoming};
+    CHECK_FALSE(IsSound(version));
+  }
+}
+
 TEST_CASE("damaged bytes are refused, or make a sound version") {
   const std::string whole = Encode(FullNote());
   for (size_t size = 0; size < whole.size(); ++size) CHECK_FALSE(DecodeNote(whole.substr(0, size)));

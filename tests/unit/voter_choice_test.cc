@@ -4,6 +4,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "clusterkit/random.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
@@ -13,10 +14,12 @@ namespace {
 
 // Contender n lives on the host that letter n names, and has failed if that letter is a capital.
 // Contender 1 is the controller. Returns the lists that follow `voters`, which has a digit for each
-// voter. `zones` is empty, or has a letter for each contender.
-std::string Changes(std::string_view hosts, std::string_view voters, size_t max_voters = 5,
+// voter. A swap of voter 2 for voter 4 is written "13(2>4)", and may end `voters`. `zones` is
+// empty, or has a letter for each contender.
+std::string Changes(std::string_view hosts, std::string_view voters, VoterPolicy policy = {},
                     std::string_view zones = "") {
   const auto seat = [](size_t n) { return Seat{TestNode(static_cast<uint8_t>(n)), n}; };
+  const auto named = [&](char digit) { return seat(static_cast<size_t>(digit - '0')); };
   std::vector<Contender> members;
   for (const char host : hosts) {
     const auto standing = host < 'a' ? Contender::Standing::kFailed : Contender::Standing::kReady;
@@ -24,13 +27,23 @@ std::string Changes(std::string_view hosts, std::string_view voters, size_t max_
         {seat(members.size() + 1), std::string(1, static_cast<char>(host | 0x20)), standing});
     if (!zones.empty()) members.back().zone = zones[members.size() - 1];
   }
-  std::vector<Seat> list;
-  for (const char voter : voters) list.push_back(seat(static_cast<size_t>(voter - '0')));
+  VoterList list;
+  const size_t swap = voters.find('(');
+  for (const char voter : voters.substr(0, swap)) list = list.With(named(voter));
+  if (swap != std::string_view::npos) {
+    const Seat outgoing = named(voters[swap + 1]);
+    list = list.With(outgoing).Swapping(outgoing, named(voters[swap + 3]));
+  }
   std::string changes;
-  while (const auto next = NextVoters(list, members, seat(1), max_voters)) {
+  while (const auto next = NextVoters(list, members, seat(1), policy)) {
+    REQUIRE(next->MayFollow(list));
     list = *next;
     if (!changes.empty()) changes += ' ';
-    for (const Seat& voter : list) changes += std::to_string(voter.life);
+    for (const Seat& voter : list) {
+      if (!list.swap || !list.swap->Has(voter)) changes += std::to_string(voter.life);
+    }
+    if (list.swap)
+      absl::StrAppend(&changes, "(", list.swap->outgoing.life, ">", list.swap->incoming.life, ")");
     REQUIRE(changes.size() < 100);
   }
   return changes;
@@ -40,17 +53,44 @@ TEST_CASE("the list of voters gets the greatest odd length, one voter at a time"
   CHECK(Changes("ab", "1").empty());
   CHECK(Changes("abcd", "1") == "12 123");
   CHECK(Changes("abcdefg", "123") == "1234 12345");
-  CHECK(Changes("abcde", "12345", 4) == "1234 123");
+  CHECK(Changes("abcde", "12345", {4}) == "1234 123");
 }
 
 TEST_CASE("the list of voters does not grow to an even length and stop there") {
   CHECK(Changes("abC", "1").empty());
 }
 
-TEST_CASE("a failed voter goes if there is a successor, and leaves no list of two") {
-  CHECK(Changes("aBcd", "123") == "1234 134");
-  CHECK(Changes("aBcdef", "12345") == "1345 13456");
+TEST_CASE("a failed voter is swapped for its successor in one joint change") {
+  CHECK(Changes("aBcd", "123") == "13(2>4) 134");
+  CHECK(Changes("aBcdef", "12345") == "1345(2>6) 13456");
   CHECK(Changes("aBc", "123").empty());
+}
+
+TEST_CASE("without swaps a failed voter goes in two steps, which leave no list of two") {
+  CHECK(Changes("aBcd", "123", {.swaps = false}) == "1234 134");
+  CHECK(Changes("aBcdef", "12345", {.swaps = false}) == "1345 13456");
+  CHECK(Changes("aabc", "123", {.swaps = false}) == "1234 134");
+  CHECK(Changes("abcDE", "12345", {.swaps = false}).empty());
+}
+
+TEST_CASE("a swap is called off if the incoming voter is worse off than the outgoing one") {
+  CHECK(Changes("abcD", "13(2>4)") == "123");
+  CHECK(Changes("aBc", "13(2>4)") == "123");
+  CHECK(Changes("aBcD", "13(2>4)") == "134");
+  CHECK(Changes("aBcDe", "13(2>4)") == "134 13(4>5) 135");
+  CHECK(Changes("abcd", "23(1>4)") == "123");
+}
+
+TEST_CASE("dead members do not count towards the number of voters") {
+  CHECK(Changes("abCDe", "1234") == "123 12(3>5) 125");
+  CHECK(Changes("abCde", "123") == "12(3>4) 124");
+  CHECK(Changes("abcDE", "12345") == "1234 123");
+  CHECK(Changes("abcdE", "12345") == "1234 123");
+}
+
+TEST_CASE("a failed voter is replaced before the list grows, so that no quorum needs a newcomer") {
+  CHECK(Changes("abCdef", "123") == "12(3>4) 124 1245 12456");
+  CHECK(Changes("abCdefg", "123", {}, "xyzxyxy") == "12(3>4) 124 1245 12456");
 }
 
 TEST_CASE("the seat of a node that is no member goes at once") {
@@ -58,23 +98,30 @@ TEST_CASE("the seat of a node that is no member goes at once") {
 }
 
 TEST_CASE("a living voter goes after a member on another host has come") {
-  CHECK(Changes("aabc", "123") == "1234 134");
+  CHECK(Changes("aabc", "123") == "13(2>4) 134");
 }
 
 TEST_CASE("the outage of one host gives no other host a majority of the voters") {
   CHECK(Changes("abCa", "123").empty());
-  CHECK(Changes("aaAa", "123") == "1234 124");
+  CHECK(Changes("aaAa", "123") == "12(3>4) 124");
 }
 
 TEST_CASE("voters are spread over zones before they are spread over hosts") {
-  CHECK(Changes("abcdef", "123", 3, "xxxyyz") == "1234 124 1246 146");
-  CHECK(Changes("aab", "1", 3, "xxx") == "13 123");
-  CHECK(Changes("aabc", "123", 3, "xxxx") == "1234 134");
+  CHECK(Changes("abcdef", "123", {3}, "xxxyyz") == "12(3>4) 124 14(2>6) 146");
+  CHECK(Changes("aab", "1", {3}, "xxx") == "13 123");
+  CHECK(Changes("aabc", "123", {3}, "xxxx") == "13(2>4) 134");
 }
 
 TEST_CASE("the outage of one zone gives no other zone a majority of the voters") {
-  CHECK(Changes("abCde", "123", 3, "xyzxy").empty());
-  CHECK(Changes("abCdef", "123", 3, "xyzxyz") == "1236 126");
+  CHECK(Changes("abCde", "123", {3}, "xyzxy").empty());
+  CHECK(Changes("abCde", "12345", {}, "xyzxy").empty());
+  CHECK(Changes("abCdef", "123", {3}, "xyzxyz") == "12(3>6) 126");
+}
+
+TEST_CASE("the outage of a zone with two voters leaves the list in three zones") {
+  CHECK(Changes("abcDE", "12345", {}, "yyzxx").empty());
+  // The second voter of the zone has failed when the first had gone already.
+  CHECK(Changes("abcDE", "1234", {}, "yyzxx") == "134");
 }
 
 TEST_CASE("the list of voters comes to rest, wherever the members are") {
@@ -86,7 +133,7 @@ TEST_CASE("the list of voters comes to rest, wherever the members are") {
       zones += "xyz"[rng.Below(3)];
     }
     CAPTURE(hosts, zones);
-    CHECK(Changes(hosts, "123", 5, zones).size() < 80);
+    CHECK(Changes(hosts, "123", {.swaps = i % 2 == 0}, zones).size() < 80);
   }
 }
 

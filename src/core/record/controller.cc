@@ -1,6 +1,7 @@
 #include "core/record/controller.h"
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -97,6 +98,7 @@ void Controller::Advance(const Report& own) {
     Grant(requesting, proposal);
     Steer(proposal);
     if (ResignsAsSlow(proposal)) return metadata_.agreement().Wake();
+    AllowSwaps(proposal);
     if (!proposal.changes_voters() && !PassVoteOn(proposal)) ChooseVoters(proposal);
     Tidy(proposal);
   }
@@ -132,11 +134,10 @@ void Controller::Steer(Proposal& proposal) {
 // that is elected again all the same may be the only one that can be, and stays.
 bool Controller::ResignsAsSlow(const Proposal& proposal) {
   if (!proposal.content().IsSetAside(table_.self_id())) return false;
-  const std::vector<Seat>& voters = metadata_.applied().voters;
-  const auto others = std::ranges::count_if(voters, [this](const Seat& voter) {
+  const auto is_other = [this](const Seat& voter) {
     return voter != metadata_.seat() && metadata_.Reaches(voter);
-  });
-  if (2 * static_cast<size_t>(others) <= voters.size() ||
+  };
+  if (!metadata_.applied().voters.IsQuorum(is_other) ||
       now_ - resigned_at_ < 4 * options_.node_timeout)
     return false;
   resigned_at_ = now_;
@@ -238,26 +239,25 @@ bool Controller::Unseat(const NodeId& node, Proposal& proposal) {
   if (!proposal.Votes(node)) return true;
   must_go_ = must_go_ || node == table_.self_id();
   if (node == table_.self_id() || !MayChangeVoters(proposal)) return false;
-  std::vector<Seat> rest = proposal.voters();
-  std::erase_if(rest, [&](const Seat& voter) { return voter.node == node; });
-  return ChangeVoters(std::move(rest), proposal);
+  const VoterList& voters = proposal.voters();
+  const Seat seat = *std::ranges::find(voters, node, &Seat::node);
+  if (voters.swap && !voters.swap->Has(seat)) return false;  // ChooseVoters() ends the swap first.
+  return ChangeVoters(voters.Without(seat), proposal);
 }
 
 // A list without a living majority would commit nothing, not even its own repair. A voter may have
 // died unnoticed, so a majority of the new list first has to accept a version that changes nothing.
 // Other nodes pass commits on, but no proposals, so that majority also has to answer a ping.
-bool Controller::ChangeVoters(std::vector<Seat> voters, Proposal& proposal) {
-  const auto majority = [&](auto counts) {
-    return 2 * static_cast<size_t>(std::ranges::count_if(voters, counts)) > voters.size();
-  };
+bool Controller::ChangeVoters(VoterList voters, Proposal& proposal) {
   // A greater majority could outvote one that serves behind a broken link, so it needs the answer
   // of each sitting voter that has not failed.
   const auto enough = [&](auto counts) {
     const auto consents = [&](const Seat& voter) {
       return counts(voter) || AbsenceOf(voter.node).failed;
     };
-    const bool grows = voters.size() / 2 > proposal.voters().size() / 2;
-    return majority(counts) && (!grows || std::ranges::all_of(proposal.voters(), consents));
+    const bool grows = voters.size() / 2 > proposal.voters().size() / 2 &&
+                       !(voters.swap && AbsenceOf(voters.swap->outgoing.node).failed);
+    return voters.IsQuorum(counts) && (!grows || std::ranges::all_of(proposal.voters(), consents));
   };
   if (!enough([this](const Seat& voter) { return metadata_.Reaches(voter); })) return false;
   if (!probe_ || now_ - probe_->second > options_.node_timeout) {
@@ -266,8 +266,7 @@ bool Controller::ChangeVoters(std::vector<Seat> voters, Proposal& proposal) {
       return voter != metadata_.seat() && metadata_.Reaches(voter) &&
              table_.facts(voter.node).answered_ping_of < probe_->second;
     };
-    if (probe_ &&
-        2 * static_cast<size_t>(std::ranges::count_if(voters, is_mute)) >= voters.size()) {
+    if (probe_ && !voters.IsQuorum(std::not_fn(is_mute))) {
       probe_.reset();
       metadata_.agreement().consensus().Resign(now_);
       return false;
@@ -325,6 +324,18 @@ bool Controller::LacksSpare(const Proposal& proposal) const {
   });
 }
 
+// The metadata keeps the answer, because a later controller may never hear the voter that it has to
+// replace.
+void Controller::AllowSwaps(Proposal& proposal) const {
+  const auto was_heard = [this](const Seat& voter) {
+    return voter.node == table_.self_id() || metadata_.ReportOf(voter.node) != nullptr;
+  };
+  const bool before = proposal.content().swaps_voters;
+  const bool allowed =
+      !metadata_.HasOlderMember() && (before || std::ranges::all_of(proposal.voters(), was_heard));
+  if (allowed != before) proposal.Edit().swaps_voters = allowed;
+}
+
 // The controller cannot remove itself, so it resigns. If it is the only voter, it first adds its
 // successor. Of two nodes the primary votes, so that the cluster survives the loss of the replica.
 // Returns whether the list is left alone for that.
@@ -345,26 +356,24 @@ bool Controller::PassVoteOn(Proposal& proposal) {
     const Report* report = Heard(member);
     if (report == nullptr || report == own_ || report->departs || !MayVote(member)) continue;
     if (!must_go_ && !serves(member.seat.node)) continue;
-    if (heir == nullptr || std::ranges::binary_search(proposal.voters(), member.seat))
-      heir = &member;
+    if (heir == nullptr || proposal.voters().Has(member.seat)) heir = &member;
   }
   if (heir == nullptr) return false;
-  std::vector<Seat> voters = proposal.voters();
-  if (std::ranges::binary_search(voters, heir->seat)) {
+  const VoterList& voters = proposal.voters();
+  if (voters.Has(heir->seat)) {
     // Requests that were granted above are committed first.
     if (!proposal.changed()) metadata_.agreement().consensus().Resign(now_);
   } else if (voters.size() > 1) {
     return false;
   } else if (IsReady(*heir)) {
-    voters.insert(std::ranges::lower_bound(voters, heir->seat), heir->seat);
-    ChangeVoters(std::move(voters), proposal);
+    ChangeVoters(voters.With(heir->seat), proposal);
   }
   return true;
 }
 
 // Of many members a slice stands beside the voters, and the next one when that has none to offer.
 void Controller::ChooseVoters(Proposal& proposal) {
-  const std::vector<Seat>& voters = proposal.voters();
+  const VoterList& voters = proposal.voters();
   const SharedList<Member>& members = proposal.content().members;
   const bool one_departs = std::ranges::any_of(voters, [&](const Seat& voter) {
     const Report* report = Heard(*members.Find(voter.node));
@@ -375,6 +384,7 @@ void Controller::ChooseVoters(Proposal& proposal) {
     if (!MayVote(member)) return;
     const bool votes = proposal.Votes(member.seat.node);
     const Absence absence = AbsenceOf(member.seat.node);
+    if (absence.lasting && !votes) return;
     // One of only three voters stays until its successor has come.
     if ((absence.stopped || absence.gone) && (!votes || voters.size() > 3)) return;
     // A worker that is gone will not return, so beside it a successor would be one more node that
@@ -403,7 +413,8 @@ void Controller::ChooseVoters(Proposal& proposal) {
     const Member& member = members.At((first_spare_ + looked_at) % members.size());
     if (!proposal.Votes(member.seat.node)) contend(member);
   }
-  const auto next = NextVoters(voters, contenders, metadata_.seat(), most);
+  const auto next = NextVoters(voters, contenders, metadata_.seat(),
+                               {.max_voters = most, .swaps = proposal.content().swaps_voters});
   if (!next) {
     first_spare_ += looked_at;
   } else if (MayChangeVoters(proposal)) {

@@ -61,7 +61,7 @@ class Controller : private Part {
   // Returns whether the node that is to be forgotten does not vote any more.
   bool Unseat(const NodeId& node, Proposal& proposal);
   // Returns false if the change has to wait.
-  bool ChangeVoters(std::vector<Seat> voters, Proposal& proposal);
+  bool ChangeVoters(VoterList voters, Proposal& proposal);
   bool LeasesAreOver(Instant since) const;
   bool MayChangeVoters(const Proposal& proposal) const;
   bool IsReady(const Member& member) const;
@@ -70,6 +70,7 @@ class Controller : private Part {
   // The verdict by which a node loses its seat or its membership.
   Absence AbsenceOf(const NodeId& node);
   bool LacksSpare(const Proposal& proposal) const;
+  void AllowSwaps(Proposal& proposal) const;
   bool PassVoteOn(Proposal& proposal);
   void ChooseVoters(Proposal& proposal);
   void OpenIdleSet(const Member& member, Proposal& proposal) const;

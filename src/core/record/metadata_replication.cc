@@ -60,9 +60,10 @@ bool MetadataReplication::Unpack(Note& note) {
 
 MetadataReplication::Held MetadataReplication::HeldBy(const Note& note) const {
   // A node without metadata cannot ask.
-  if (!note.report) return {0, 0, note.knows_receiver};
-  if (note.consensus->cluster != metadata_.applied().cluster) return {0, 0, note.wants_whole};
-  return {note.holds_committed, note.holds_accepted, note.wants_whole};
+  if (!note.report) return {0, 0, note.knows_receiver, note.knows_swaps};
+  if (note.consensus->cluster != metadata_.applied().cluster)
+    return {0, 0, note.wants_whole, note.knows_swaps};
+  return {note.holds_committed, note.holds_accepted, note.wants_whole, note.knows_swaps};
 }
 
 bool MetadataReplication::NeedsWhole(const Note& note) {
@@ -86,7 +87,7 @@ bool MetadataReplication::NeedsWhole(const Note& note) {
 void MetadataReplication::OnNote(const NodeId& peer, const Note& note) {
   const Held held = HeldBy(note);
   const bool first = held_.insert_or_assign(peer, held).second;
-  const bool sparse = metadata_.content().sparse;
+  const bool withheld = metadata_.content().sparse || metadata_.applied().voters.swap;
   if (!note.report) return;
   // The first notes on a link cross, and neither sender knows yet what the other lacks.
   const bool lags = note.consensus->cluster == metadata_.applied().cluster &&
@@ -94,7 +95,7 @@ void MetadataReplication::OnNote(const NodeId& peer, const Note& note) {
   // The peer goes on sending differences from a forgotten content until it hears of another.
   const bool skipped = note.commit != nullptr && note.consensus->commit == nullptr &&
                        note.consensus->committed > metadata_.agreement().state().committed->stamp;
-  if (held.wants_whole || skipped || (sparse && first && lags)) metadata_.agreement().Tell(peer);
+  if (held.wants_whole || skipped || (withheld && first && lags)) metadata_.agreement().Tell(peer);
   if (asked_ && asked_->first == peer && !note.withholds) asked_.reset();
   if (asked_ && now_ - asked_->second < options_.RoundLength()) return;
   asked_.reset();
@@ -133,7 +134,10 @@ void MetadataReplication::Pack(Note& note, const NodeId& peer, const Note* stran
   bool sent_whole = false;
   const auto pack = [&](VersionPtr& version, DifferencePtr& difference) {
     if (version == nullptr) return;
-    if (base != nullptr) {
+    if (version->voters.swap && !held.knows_swaps) {
+      version = nullptr;
+      note.withholds = true;
+    } else if (base != nullptr) {
       difference = DifferenceOf(std::exchange(version, nullptr), *base);
     } else if (version->content->sparse && (sent_whole || !held.wants_whole)) {
       version = nullptr;

@@ -49,8 +49,12 @@ bool MetadataStore::Reaches(const Seat& peer) const {
 bool MetadataStore::ReachesMajority() const {
   const auto reached = [this](const Seat& voter) { return Reaches(voter); };
   // A list counts from when it is accepted, even if it is never committed.
-  const std::vector<Seat>& voters = agreement_->state().accepted->voters;
-  return 2 * static_cast<size_t>(std::ranges::count_if(voters, reached)) > voters.size();
+  return agreement_->state().accepted->voters.IsQuorum(reached);
+}
+
+bool MetadataStore::HasOlderMember() const {
+  return std::ranges::any_of(older_,
+                             [this](const NodeId& id) { return content().Find(id) != nullptr; });
 }
 
 void MetadataStore::OnNote(const NodeId& from, const Note& note) {
@@ -84,6 +88,11 @@ void MetadataStore::OnNote(const NodeId& from, const Note& note) {
       hosting_.insert(from);
     } else {
       hosting_.erase(from);
+    }
+    if (note.knows_swaps) {
+      older_.erase(from);
+    } else {
+      older_.insert(from);
     }
   }
   peer.term = std::max(peer.term, note.consensus->term);

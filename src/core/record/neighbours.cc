@@ -73,7 +73,7 @@ void Neighbours::Choose() {
   platform_.heartbeats.SetSparse(content.sparse);
   // To replace one of three voters, the controller waits until a spare has saved the last version.
   const auto reached = [this](const Seat& voter) { return metadata_.Reaches(voter); };
-  const std::vector<Seat>& seats = metadata_.applied().voters;
+  const VoterList& seats = metadata_.applied().voters;
   const bool needs_spare = seats.size() == 3 && std::ranges::count_if(seats, reached) == 2;
   const absl::Duration usual = SavePause(content.sparse ? content.members.size() : 0, options_);
   platform_.outbox.SetSavePause(needs_spare ? std::min(WavePause(content), usual) : usual);

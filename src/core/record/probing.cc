@@ -79,10 +79,9 @@ bool Probing::ControlsDeaf() const {
     return !quick_.Misses(voter.node) ||
            now_ - detector_.LastHeard(voter.node).value_or(now_) < options_.StallTimeout();
   };
-  const std::vector<Seat>& voters = metadata_.agreement().state().accepted->voters;
+  const VoterList& voters = metadata_.agreement().state().accepted->voters;
   const auto is_missed = [this](const Seat& voter) { return quick_.Misses(voter.node); };
-  return std::ranges::any_of(voters, is_missed) &&
-         2 * static_cast<size_t>(std::ranges::count_if(voters, is_heard)) <= voters.size();
+  return std::ranges::any_of(voters, is_missed) && !voters.IsQuorum(is_heard);
 }
 
 void Probing::FollowView() {

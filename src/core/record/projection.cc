@@ -258,7 +258,7 @@ bool Projection::Lead(const Row& row, bool new_history) {
   const Epoch from = self().config_epoch;
   const bool promoted = !IsPrimary() || self().shard != row.shard;
   if (elected) {
-    const int quorum = static_cast<int>(metadata_.applied().voters.size()) / 2 + 1;
+    const int quorum = static_cast<int>(metadata_.applied().voters.votes()) / 2 + 1;
     Emit(ElectionEnded{ElectionEnded::How::kWon, row.term, quorum, quorum, row.in_sync,
                        row.unclean});
   }

@@ -1,6 +1,7 @@
 // These functions carry out a host's commands in a cluster with metadata.
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -201,10 +202,7 @@ void RecordDecider::RecoverIfReplaced() {
     const Member* next = content.Find(*successor);
     return next == nullptr || (former != nullptr && next->bus == former->bus);
   };
-  const std::vector<Seat>& voters = metadata_.newest().voters;
-  if (!metadata_.admitted() ||
-      2 * static_cast<size_t>(std::ranges::count_if(voters, is_replaced)) < voters.size())
-    return;
+  if (!metadata_.admitted() || metadata_.newest().voters.IsQuorum(std::not_fn(is_replaced))) return;
   if (!neighbours_.Survey() || metadata_.agreement().consensus().IsBehind()) return;
   for (const Member& member : content.members) {
     // The living member with the least id acts.

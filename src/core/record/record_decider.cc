@@ -292,7 +292,7 @@ void RecordDecider::Apply() {
   const Departed* departed = metadata_.content().FindDeparted(table_.self_id());
   if (was_member && !metadata_.admitted()) commands_.Clear();
   if (was_member && departed != nullptr && !departed->retired && !shard_.handover.leaving()) {
-    Emit(ForgottenByPeer{metadata_.applied().voters.front().node, options_.forget_ban});
+    Emit(ForgottenByPeer{metadata_.applied().voters.seats.front().node, options_.forget_ban});
   }
   for (const Command& command : std::exchange(deferred_, {})) {
     const absl::Status status = Execute(command);
@@ -376,7 +376,7 @@ void RecordDecider::AdvanceDeparture() {
     // One of two voters, or the only one, takes the majority with it.
     const Version& newest = *metadata_.agreement().state().accepted;
     const auto needs_vote = [this](const Version& version) {
-      return version.HasVoter(metadata_.seat()) && version.voters.size() <= 2;
+      return version.HasVoter(metadata_.seat()) && version.voters.votes() <= 2;
     };
     held = another_stays &&
            (leaves || releases || needs_vote(newest) || needs_vote(metadata_.applied()));
@@ -436,6 +436,7 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
                              bool /*durable*/) {
   Note note;
   note.serial = ++platform_.process.notes;
+  note.knows_swaps = true;
   note.report = report_;
   note.report->seat = metadata_.seat();
   metadata_.Address(note, peer);
@@ -467,8 +468,12 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
 }
 
 Decider::Questions RecordDecider::WhomToHear() const {
-  return {(leases_.NeedsAnswers() && (table_.OwnsSlots() || options_.group)) ||
-          leases_.HostedNeedAnswers()};
+  Questions questions{(leases_.NeedsAnswers() && (table_.OwnsSlots() || options_.group)) ||
+                      leases_.HostedNeedAnswers()};
+  // The view no longer shows an outgoing voter, but a lease may need its answer.
+  if (const std::optional<VoterSwap>& swap = metadata_.applied().voters.swap)
+    questions.others = {swap->outgoing.node};
+  return questions;
 }
 
 // --- Questions -----------------------------------------------------------------------------------

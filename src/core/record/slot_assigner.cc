@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/container/btree_set.h"
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
 #include "model/slot_sets.h"
@@ -56,19 +57,17 @@ void SlotAssigner::Advance(HeardFrom reached, Proposal& proposal) {
   if (count == kSlotCount) Balance(takers, proposal);
 }
 
-// Each lease rests on a majority, and so on one of these voters.
+// Each lease rests on a quorum, and so on one of these voters.
 void SlotAssigner::EndFences(HeardFrom reached, Proposal& proposal) const {
-  const std::vector<Seat>& voters = metadata_.applied().voters;
-  absl::btree_map<uint64_t, size_t> drained;
-  for (const Fence& fence : metadata_.content().fences) drained.try_emplace(fence.at);
-  for (auto& [at, count] : drained) {
-    for (const Seat& voter : voters) {
+  absl::btree_set<uint64_t> versions;
+  for (const Fence& fence : metadata_.content().fences) versions.insert(fence.at);
+  for (const uint64_t at : versions) {
+    const auto has_drained = [&](const Seat& voter) {
       const Report* report = reached(voter.node);
-      if (report != nullptr && report->seat == voter &&
-          std::ranges::binary_search(report->drained, at))
-        ++count;
-    }
-    if (2 * count > voters.size()) proposal.EndFences(at);
+      return report != nullptr && report->seat == voter &&
+             std::ranges::binary_search(report->drained, at);
+    };
+    if (metadata_.applied().voters.IsQuorum(has_drained)) proposal.EndFences(at);
   }
 }
 

@@ -42,8 +42,10 @@ void Status::Publish(const std::optional<NodeId>& controller, const SlotSet& exp
   // Metadata that names no number lowers nothing.
   if (const uint64_t most = version.content->most_copies; options_.min_copies_rises && most > 0)
     status.min_copies = static_cast<int>(std::min<uint64_t>(options_.min_copies, most));
+  // Each quorum of a swap is a majority of the next list, so that list alone can judge failures.
   for (const Seat& voter : version.voters) {
-    if (table_.Find(voter.node) != nullptr) status.voters.push_back(voter.node);
+    if (table_.Find(voter.node) != nullptr && !version.voters.IsOutgoing(voter))
+      status.voters.push_back(voter.node);
   }
   if (topology_.record() != nullptr && status == *topology_.record()) return;
   const std::shared_ptr<const RecordStatus> before =
@@ -73,8 +75,7 @@ int Status::FailuresSurvived(const Version& version) const {
     const KnownNode* node = table_.Find(seat.node);
     return node != nullptr && node->health == Health::kOnline;
   };
-  const auto quorum = static_cast<int>(version.voters.size() / 2 + 1);
-  return static_cast<int>(std::ranges::count_if(version.voters, counts)) - quorum;
+  return version.voters.Margin(counts);
 }
 
 }  // namespace clusterkit::record

@@ -309,7 +309,6 @@ void SwitchingDecider::Control() {
 
 // A voter that was away when the attempt began has no seat in it, though it is back.
 bool SwitchingDecider::SealLacksMajority() const {
-  const std::vector<Seat>& seats = sealed_->state().committed->voters;
   const auto is_sealed = [this](const Seat& seat) {
     if (seat.node == table_.self_id()) return true;
     const auto heard = heard_.find(seat.node);
@@ -317,7 +316,7 @@ bool SwitchingDecider::SealLacksMajority() const {
            table_.Find(seat.node)->health == Health::kOnline;
   };
   return now_ - sealed_at_ >= options_.RetireAfter() &&
-         std::cmp_less_equal(2 * std::ranges::count_if(seats, is_sealed), seats.size());
+         !sealed_->state().committed->voters.IsQuorum(is_sealed);
 }
 
 absl::Status SwitchingDecider::Execute(const Command& command) {
@@ -463,6 +462,7 @@ void SwitchingDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const 
   const bool was_asked = asked != nullptr && !asked->record.empty();
   if (!WantsRecord(options_) && !was_asked && ballot_ == Ballot()) return;
   Note note;
+  note.knows_swaps = true;
   note.serial = ++platform_.process.notes;
   note.knows_receiver = table_.Find(peer) != nullptr;
   note.ballot = durable && !sealed_ ? ballot_ : durable_ballot_;

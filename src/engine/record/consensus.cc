@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <iterator>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -17,7 +16,7 @@ namespace clusterkit::record {
 namespace {
 
 int64_t RankOf(const Consensus::State& state) {
-  const std::vector<Seat>& voters = state.accepted->voters;
+  const VoterList& voters = state.accepted->voters;
   return std::ranges::lower_bound(voters, state.self) - voters.begin();
 }
 
@@ -291,19 +290,15 @@ bool Consensus::IsMajorityOnline() const {
       [this](const Seat& seat) { return seat == state_.self || peers_.contains(seat.node); });
 }
 
-void Consensus::Propose(std::vector<Seat> voters, std::shared_ptr<const Content> content) {
+void Consensus::Propose(VoterList voters, std::shared_ptr<const Content> content) {
   CLUSTERKIT_CHECK(MayPropose() && std::ranges::is_sorted(voters));
-  CLUSTERKIT_CHECK(std::ranges::binary_search(voters, state_.self));
-  std::vector<Seat> changed;
-  std::ranges::set_symmetric_difference(voters, state_.accepted->voters,
-                                        std::back_inserter(changed));
-  CLUSTERKIT_CHECK(changed.size() <= 1);
+  CLUSTERKIT_CHECK(voters.Has(state_.self) && voters.MayFollow(state_.accepted->voters));
   Publish(std::move(voters), std::move(content));
 }
 
 // The version leaves before it is durable here. A controller that restarts never controls the same
 // term again, so it cannot make another version with this stamp.
-void Consensus::Publish(std::vector<Seat> voters, std::shared_ptr<const Content> content) {
+void Consensus::Publish(VoterList voters, std::shared_ptr<const Content> content) {
   const Version& last = *state_.accepted;
   state_.accepted = std::make_shared<const Version>(Version{
       last.cluster, {state_.term, last.stamp.number + 1}, std::move(voters), std::move(content)});
@@ -325,8 +320,7 @@ void Consensus::Become(Role role) {
 }
 
 bool Consensus::IsMajority(absl::FunctionRef<bool(const Seat&)> counts) const {
-  const std::vector<Seat>& voters = state_.accepted->voters;
-  return 2 * static_cast<size_t>(std::ranges::count_if(voters, counts)) > voters.size();
+  return state_.accepted->voters.IsQuorum(counts);
 }
 
 // --- What this node says -------------------------------------------------------------------------

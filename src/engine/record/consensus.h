@@ -21,7 +21,8 @@
 
 namespace clusterkit::record {
 
-// Raft with pre-votes and single changes of voters, in which the log is its newest entry.
+// Raft with pre-votes, in which the log is its newest entry. The voters change one at a time, or
+// one is swapped for another by joint consensus.
 //
 // Nodes exchange one kind of message, a note that describes its sender. Notes may be lost, repeated
 // and reordered. A note tells only of terms, votes and accepted versions that are durable, so no
@@ -107,9 +108,9 @@ class Consensus {
   bool MayPropose() const {
     return role_ == Role::kController && state_.accepted == state_.committed;
   }
-  // Begins to replicate the next version. REQUIRES: MayPropose(); `voters` is ascending, has this
-  // node, and differs from the present list by at most one seat.
-  void Propose(std::vector<Seat> voters, std::shared_ptr<const Content> content);
+  // Begins to replicate the next version. REQUIRES: MayPropose(); `voters` has this node, and may
+  // follow the present list.
+  void Propose(VoterList voters, std::shared_ptr<const Content> content);
   // Lets another voter take over, as before this node is removed from the list.
   void Resign(Instant now);
   // Gives up the office, and stands again at once: a node that hears no majority cannot win.
@@ -151,7 +152,7 @@ class Consensus {
   void WriteNotes(const Situation& situation, Decision& decision);
   void Campaign(const Situation& situation, Rng& rng);
   void Control(Instant now);
-  void Publish(std::vector<Seat> voters, std::shared_ptr<const Content> content);
+  void Publish(VoterList voters, std::shared_ptr<const Content> content);
   void Become(Role role);
   bool IsMajority(absl::FunctionRef<bool(const Seat&)> counts) const;
   bool IsMajorityOnline() const;

@@ -160,19 +160,24 @@ void Backing::EndReads() {
   for (auto& [voter, answer] : until_) answer.second.reads = Instant::InfinitePast();
 }
 
-ServeLease::Ends Backing::Ends(const std::vector<Seat>& voters) const {
+ServeLease::Ends Backing::Ends(const VoterList& voters) const {
   using Ends = ServeLease::Ends;
-  absl::InlinedVector<Ends, 5> all;
-  for (const Seat& voter : voters) {
-    const auto found = until_.find(voter.node);
-    const bool answered = found != until_.end() && found->second.first == voter.life;
-    all.push_back(answered ? found->second.second : Ends());
-  }
-  const auto by_majority = [&](Instant Ends::*part) {
-    std::ranges::sort(all, std::greater<>(), part);
-    return all[all.size() / 2].*part;
+  const auto by_quorum = [&](Instant Ends::*part) {
+    const auto end_of = [&](const Seat& voter) {
+      const auto found = until_.find(voter.node);
+      const bool answered = found != until_.end() && found->second.first == voter.life;
+      return answered ? found->second.second.*part : Instant::InfinitePast();
+    };
+    absl::InlinedVector<Instant, 5> votes;
+    for (const Seat& voter : voters) {
+      if (!voters.swap || !voters.swap->Has(voter)) votes.push_back(end_of(voter));
+    }
+    if (voters.swap)
+      votes.push_back(std::min(end_of(voters.swap->outgoing), end_of(voters.swap->incoming)));
+    std::ranges::sort(votes, std::greater<>());
+    return votes[votes.size() / 2];
   };
-  return {by_majority(&Ends::reads), by_majority(&Ends::serve), by_majority(&Ends::safe)};
+  return {by_quorum(&Ends::reads), by_quorum(&Ends::serve), by_quorum(&Ends::safe)};
 }
 
 bool IsWithin(const ServeLease& lease, const ServeLease::Ends& ends, Instant now) {

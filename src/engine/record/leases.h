@@ -94,8 +94,8 @@ class Backing {
   // This node has begun to confirm its reads, and the voters will drop what they promised for them.
   void EndReads();
   void Untrack(const NodeId& node) { until_.erase(node); }
-  // Until when a majority of `voters` backs this node. InfinitePast: never.
-  ServeLease::Ends Ends(const std::vector<Seat>& voters) const;
+  // Until when a quorum of `voters` backs this node. InfinitePast: never.
+  ServeLease::Ends Ends(const VoterList& voters) const;
 
  private:
   Stamp floor_;

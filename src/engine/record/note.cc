@@ -63,9 +63,12 @@ auto FieldsOf(Is<Content> auto& x) {
   return std::tie(x.phase, x.round, x.generation, x.epoch, x.max_voters, x.members, x.rows,
                   x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies, x.hosted,
                   x.copies, x.mark, x.sparse, x.paused, x.token_base, x.group, x.fences, x.config,
-                  x.slow);
+                  x.slow, x.swaps_voters);
 }
-auto FieldsOf(Is<Version> auto& x) { return std::tie(x.cluster, x.stamp, x.voters, x.content); }
+auto FieldsOf(Is<VoterSwap> auto& x) { return std::tie(x.outgoing, x.incoming); }
+auto FieldsOf(Is<Version> auto& x) {
+  return std::tie(x.cluster, x.stamp, x.voters.seats, x.content, x.voters.swap);
+}
 auto FieldsOf(Is<Difference> auto& x) {
   return std::tie(x.base, x.changed, x.members_gone, x.hosted_gone, x.rows_gone, x.same_departed,
                   x.same_config);
@@ -135,7 +138,8 @@ auto FieldsOf(Is<Note> auto& x) {
                   x.backs, x.seen_life, x.seen_term, x.seen_accepted, x.newest_term, x.newest,
                   x.backed, x.backed_by, x.backs_safe, x.backed_safe, x.read_mode,
                   x.holds_committed, x.holds_accepted, x.commit, x.proposal, x.newest_changes,
-                  x.withholds, x.wants_whole, x.searches, x.subscription, x.bulletin, x.relayed);
+                  x.withholds, x.wants_whole, x.searches, x.subscription, x.bulletin, x.relayed,
+                  x.knows_swaps);
 }
 auto FieldsOf(Is<Probe> auto& x) { return std::tie(x.kind, x.subjects, x.resigns); }
 auto FieldsOf(Is<Promise> auto& x) { return std::tie(x.to, x.shard, x.told, x.stamp); }

@@ -235,6 +235,8 @@ struct Note {
   std::shared_ptr<const Bulletin> bulletin;
 
   std::vector<Relayed> relayed;  // From a voter to the controller.
+  // The sender knows VoterList::swap. Releases before 0.4 would drop that field.
+  bool knows_swaps = false;
 };
 
 // Travels in Heartbeat::record instead of a Note. See engine/membership/quick_detector.h.

@@ -135,7 +135,7 @@ void Proposal::Remove(const NodeId& node, bool retired) {
   content_.departed.push_back({node, retired});
 }
 
-void Proposal::SetVoters(std::vector<Seat> voters) {
+void Proposal::SetVoters(VoterList voters) {
   voters_ = std::move(voters);
   Edit().voters_at = number_;
 }

@@ -22,7 +22,7 @@ class Proposal {
   explicit Proposal(const Version& last);
 
   bool changed() const { return changed_; }
-  const std::vector<Seat>& voters() const { return voters_; }
+  const VoterList& voters() const { return voters_; }
   // A member or row that is found here may not show later changes.
   const Content& content() const { return content_; }
   // For changes that need no rule.
@@ -45,7 +45,7 @@ class Proposal {
   // Carries out or refuses a command that is due, and notes the result for the sender.
   void Execute(const NodeId& sender, const MetadataCommand& command);
 
-  void SetVoters(std::vector<Seat> voters);
+  void SetVoters(VoterList voters);
   bool changes_voters() const { return content_.voters_at == number_; }
   bool Votes(const NodeId& node) const;
   // Whether the slots of a shard depend on the member's copy.
@@ -105,7 +105,7 @@ class Proposal {
   Epoch NextEpoch() { return {++content_.epoch.value}; }
 
   uint64_t number_;
-  std::vector<Seat> voters_;
+  VoterList voters_;
   std::shared_ptr<const Content> last_;
   Content content_;
   bool changed_ = false;

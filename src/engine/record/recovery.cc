@@ -65,12 +65,15 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
   Recovery recovery;
   RecoveryPlan& plan = recovery.plan;
   plan.cluster_id = version.cluster;
-  for (const Seat& voter : version.voters) {
+  const auto survives = [&](const Seat& voter) {
     const auto found = survivors.find(voter.node);
-    if (found == survivors.end() || found->second.seat != voter)
-      plan.lost_voters.push_back(voter.node);
+    return found != survivors.end() && found->second.seat == voter;
+  };
+  if (!version.voters.IsQuorum(survives)) {
+    for (const Seat& voter : version.voters) {
+      if (!survives(voter)) plan.lost_voters.push_back(voter.node);
+    }
   }
-  if (2 * plan.lost_voters.size() < version.voters.size()) plan.lost_voters.clear();
   if (content.group) return recovery;
 
   const Survivor* heir = Heir(content, survivors);

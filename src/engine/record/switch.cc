@@ -109,7 +109,7 @@ VersionPtr FirstVersion(const ClusterView& view, const Ballot& ballot,
   }
   if (static_cast<int>(voters.size()) < view.Quorum()) return nullptr;
 
-  const Version first{ballot.cluster, {1, 1}, std::move(voters), std::move(content)};
+  const Version first{ballot.cluster, {1, 1}, VoterList(std::move(voters)), std::move(content)};
   return IsSound(first) ? std::make_shared<const Version>(first) : nullptr;
 }
 

@@ -15,16 +15,6 @@ namespace {
 
 using Standing = Contender::Standing;
 
-std::vector<Seat> With(std::vector<Seat> voters, const Seat& seat) {
-  voters.insert(std::ranges::lower_bound(voters, seat), seat);
-  return voters;
-}
-
-std::vector<Seat> Without(std::vector<Seat> voters, const Seat& seat) {
-  std::erase(voters, seat);
-  return voters;
-}
-
 // Counts the voters that would fail together with a member.
 class Spread {
  public:
@@ -46,6 +36,9 @@ class Spread {
     return (ZoneOf(spare) != ZoneOf(voter) && in_zone == voters / 2) ||
            (HostOf(spare) != HostOf(voter) && on_host == voters / 2);
   }
+  size_t zones() const {
+    return std::ranges::count_if(in_zone_, [](const auto& zone) { return zone.second > 0; });
+  }
 
  private:
   using Place = std::pair<std::string_view, std::string_view>;
@@ -57,58 +50,119 @@ class Spread {
   std::map<Place, size_t> in_zone_, on_host_;
 };
 
-}  // namespace
-
-std::optional<std::vector<Seat>> NextVoters(const std::vector<Seat>& voters,
-                                            const std::vector<Contender>& members,
-                                            const Seat& controller, size_t max_voters) {
-  CLUSTERKIT_CHECK(max_voters >= 1 && std::ranges::binary_search(voters, controller));
-  std::vector<const Contender*> sitting, spares;
-  Spread spread;
-  for (const Contender& member : members) {
-    if (std::ranges::binary_search(voters, member.seat)) {
-      sitting.push_back(&member);
-      spread.Add(member);
-    } else if (member.standing == Standing::kReady) {
-      spares.push_back(&member);
+// The members, by their place in the list.
+struct Census {
+  Census(const VoterList& voters, const std::vector<Contender>& members) {
+    for (const Contender& member : members) {
+      if (voters.Has(member.seat)) {
+        sitting.push_back(&member);
+        spread.Add(member);
+      } else if (member.standing == Standing::kReady) {
+        spares.push_back(&member);
+      }
+      if (member.standing != Standing::kFailed) ++living;
+      if (member.standing == Standing::kReady) spread_of_ready.Add(member);
     }
   }
-  for (const Seat& seat : voters) {
-    const auto has_seat = [&](const Contender* member) { return member->seat == seat; };
-    if (seat != controller && std::ranges::none_of(sitting, has_seat)) return Without(voters, seat);
+  // Null: no member has that seat.
+  const Contender* Sitting(const Seat& seat) const {
+    const auto found = std::ranges::find(sitting, seat, &Contender::seat);
+    return found == sitting.end() ? nullptr : *found;
   }
-  std::erase_if(sitting, [&](const Contender* member) { return member->seat == controller; });
-  const auto best_spare = std::ranges::min_element(spares, {}, [&](const Contender* member) {
-    return std::make_tuple(spread.Beside(*member), member->seat);
-  });
-  const auto worst_voter = std::ranges::max_element(sitting, {}, [&](const Contender* member) {
-    return std::make_tuple(member->standing, spread.Beside(*member), member->seat);
-  });
 
-  const size_t most = std::clamp<size_t>(members.size(), 1, max_voters);
-  const size_t wanted = most % 2 == 1 ? most : most - 1;
-  if (voters.size() > wanted && !sitting.empty()) return Without(voters, (*worst_voter)->seat);
-  if (spares.empty()) return std::nullopt;
-  // An even list survives no more failures than the odd one below it, and needs one vote more.
-  if (voters.size() < wanted && (voters.size() % 2 == 0 || spares.size() >= 2))
-    return With(voters, (*best_spare)->seat);
-  if (sitting.empty()) return std::nullopt;
+  std::vector<const Contender*> sitting, spares;
+  size_t living = 0;
+  Spread spread, spread_of_ready;
+};
 
-  const Standing worst = (*worst_voter)->standing;
-  if (worst == Standing::kAway || (worst == Standing::kReady && voters.size() != wanted))
-    return std::nullopt;
-  const Contender& leaving = **worst_voter;
+// Whether a list without the failed voters would lie in fewer than three zones. It would not
+// survive the outage of another zone after the repair of the first.
+bool NeedsZonesOfFailed(const Census& census) {
+  return census.spread_of_ready.zones() < std::min<size_t>(census.spread.zones(), 3);
+}
+
+size_t WantedLength(const Census& census, const VoterPolicy& policy) {
+  const auto odd = [&](size_t most) {
+    return (std::clamp<size_t>(most, 1, policy.max_voters) - 1) | 1;
+  };
+  const size_t by_living = odd(census.living);
+  if (policy.swaps && by_living >= 3 && !NeedsZonesOfFailed(census)) return by_living;
+  return std::max(by_living, odd(census.sitting.size()));
+}
+
+// The voter that the list can spare best. Null: only the controller votes.
+const Contender* WorstVoter(Census& census, const Seat& controller, bool spread_comes_first) {
+  const auto rank = [&](const Contender* member) {
+    const std::pair<size_t, size_t> beside = census.spread.Beside(*member);
+    return std::make_tuple(member->seat != controller, spread_comes_first ? beside.first : 0,
+                           member->standing, beside, member->seat);
+  };
+  const auto worst = std::ranges::max_element(census.sitting, {}, rank);
+  return worst == census.sitting.end() || (*worst)->seat == controller ? nullptr : *worst;
+}
+
+// A swap is called off if the outgoing voter is better off than the incoming one.
+VoterList EndSwap(const VoterList& voters, const Census& census, const Seat& controller) {
+  const auto trouble = [&](const Seat& seat) {
+    const Contender* member = census.Sitting(seat);
+    return std::tuple(seat != controller, member == nullptr,
+                      member != nullptr ? member->standing : Standing::kReady);
+  };
+  const auto& [outgoing, incoming] = *voters.swap;
+  return voters.Without(trouble(outgoing) < trouble(incoming) ? incoming : outgoing);
+}
+
+// Null: no spare should take the place of `leaving`. In a list that `grows`, the later voters can
+// restore the spread.
+const Contender* SuccessorOf(const Contender& leaving, Census& census, bool grows) {
+  Spread& spread = census.spread;
+  std::vector<const Contender*> spares = census.spares;
   std::erase_if(spares, [&](const Contender* spare) {
-    if (worst == Standing::kFailed) return spread.GainsMajority(*spare, leaving, voters.size());
+    if (leaving.standing == Standing::kFailed)
+      return !grows && spread.GainsMajority(*spare, leaving, census.sitting.size());
     return spread.BesideInPlaceOf(*spare, leaving) >= spread.BesideInPlaceOf(leaving, leaving);
   });
-  const auto successor = std::ranges::min_element(spares, {}, [&](const Contender* spare) {
+  const auto best = std::ranges::min_element(spares, {}, [&](const Contender* spare) {
     return std::make_tuple(spread.BesideInPlaceOf(*spare, leaving), spare->seat);
   });
-  if (successor == spares.end()) return std::nullopt;
+  return best == spares.end() ? nullptr : *best;
+}
+
+}  // namespace
+
+std::optional<VoterList> NextVoters(const VoterList& voters, const std::vector<Contender>& members,
+                                    const Seat& controller, const VoterPolicy& policy) {
+  CLUSTERKIT_CHECK(policy.max_voters >= 1 && voters.Has(controller));
+  Census census(voters, members);
+  if (voters.swap) return EndSwap(voters, census, controller);
+  for (const Seat& seat : voters) {
+    if (seat != controller && census.Sitting(seat) == nullptr) return voters.Without(seat);
+  }
+  const size_t wanted = WantedLength(census, policy);
+  const Contender* worst = WorstVoter(
+      census, controller, policy.swaps && voters.size() > wanted && NeedsZonesOfFailed(census));
+  if (voters.size() > wanted && worst != nullptr) return voters.Without(worst->seat);
+  if (census.spares.empty()) return std::nullopt;
+
+  // An even list survives no more failures than the odd one below it, and needs one vote more. If
+  // one of its voters is missing, that vote has to be the newcomer's.
+  const bool grows = voters.size() < wanted;
+  const bool all_ready = worst == nullptr || worst->standing == Standing::kReady;
+  if (grows && (voters.size() % 2 == 0 || (all_ready && census.spares.size() >= 2))) {
+    const auto best = std::ranges::min_element(census.spares, {}, [&](const Contender* spare) {
+      return std::make_tuple(census.spread.Beside(*spare), spare->seat);
+    });
+    return voters.With((*best)->seat);
+  }
+  if (worst == nullptr || worst->standing == Standing::kAway || (all_ready && grows))
+    return std::nullopt;
+
+  const Contender* successor = SuccessorOf(*worst, census, grows);
+  if (successor == nullptr) return std::nullopt;
+  if (policy.swaps) return voters.Swapping(worst->seat, successor->seat);
   // A list of two would lose its majority for good with either disk.
-  if (worst == Standing::kFailed && voters.size() > 3) return Without(voters, leaving.seat);
-  return With(voters, (*successor)->seat);
+  if (!all_ready && voters.size() > 3) return voters.Without(worst->seat);
+  return voters.With(successor->seat);
 }
 
 }  // namespace clusterkit::record

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "model/record_version.h"
+#include "model/voter_list.h"
 
 namespace clusterkit::record {
 
@@ -23,18 +23,25 @@ struct Contender {
   std::string zone = {};  // So do members with the same zone. Empty: the host is a zone of its own.
 };
 
-// The list of voters after the next single change, or nothing if the list is as good as it can be.
+struct VoterPolicy {
+  size_t max_voters = 5;  // At least 1.
+  bool swaps = true;      // False while a member runs a release that knows no swaps.
+};
+
+// The list of voters after the next change, or nothing if the list is as good as it can be.
 //
-// The list is to have the greatest odd length that `max_voters` and the members allow, and to be
-// spread over zones, and within them over hosts. A seat that no member has goes at once. A failed
-// voter goes only when a successor is ready, and not if the successor would give its zone or host a
-// majority. A living voter, and any voter of only three, goes after its successor has come. The
+// The list is to have the greatest odd length that `max_voters` and the living members allow, and
+// to be spread over zones, and within them over hosts. Failures alone never shorten it below three
+// voters or three zones. A seat that no member has goes at once. A failed voter is swapped for a
+// successor that is ready, unless the successor would give its zone or host a majority. The
 // controller stays.
 //
-// `voters` and the result are ascending. REQUIRES: max_voters >= 1; `controller` is a voter.
-std::optional<std::vector<Seat>> NextVoters(const std::vector<Seat>& voters,
-                                            const std::vector<Contender>& members,
-                                            const Seat& controller, size_t max_voters);
+// Without swaps, failures do not shorten the list. A living voter, and any voter of only three,
+// then goes after its successor has come.
+//
+// REQUIRES: `controller` is a voter.
+std::optional<VoterList> NextVoters(const VoterList& voters, const std::vector<Contender>& members,
+                                    const Seat& controller, const VoterPolicy& policy);
 
 }  // namespace clusterkit::record
 

@@ -114,9 +114,8 @@ bool HasMajority(const Cluster& cluster, const std::set<Name>& clique, const Nam
   // A list of voters counts from when it is accepted.
   const auto saved = record::DecodeSaved(cluster.DiskOf(member).value_or(PersistentState()).record);
   if (saved && saved->consensus) {
-    const std::vector<record::Seat>& seats = saved->consensus->accepted->voters;
-    const auto here = std::ranges::count_if(seats, is_here, &record::Seat::node);
-    if (2 * static_cast<size_t>(here) <= seats.size()) return false;
+    const auto sits_here = [&](const record::Seat& seat) { return is_here(seat.node); };
+    if (!saved->consensus->accepted->voters.IsQuorum(sits_here)) return false;
   }
   int voting = 0;
   auto all = static_cast<int>(view->voters().size());
@@ -159,6 +158,40 @@ absl::Status CheckPrimariesServe(const Cluster& cluster, const Workload& workloa
 }
 
 }  // namespace
+
+bool SlotsMove(const Cluster& cluster) {
+  const std::vector<Name> names = cluster.names();
+  return std::any_of(names.begin(), names.end(), [&](const Name& name) {
+    return cluster.node(name).view()->open_slots().plan().has_value();
+  });
+}
+
+bool KnowsFailedNode(const Cluster& cluster) {
+  return std::ranges::any_of(cluster.names(), [&](const Name& name) {
+    if (!cluster.Running(name)) return false;
+    const auto view = cluster.node(name).view();
+    return std::ranges::count(view->nodes(), Health::kFail, &NodeView::health) > 0;
+  });
+}
+
+bool DataIsMissing(const Cluster& cluster) {
+  return std::ranges::any_of(cluster.names(), [&](const Name& name) {
+    return cluster.Running(name) && cluster.node(name).view()->data_missing();
+  });
+}
+
+std::vector<Name> ReplicasOfEmptyPrimaries(const Cluster& cluster) {
+  std::vector<Name> replicas;
+  for (const Name& name : cluster.names()) {
+    if (!cluster.Running(name) || !cluster.node(name).view()->data_missing()) continue;
+    for (const Name& replica : cluster.names()) {
+      if (cluster.Running(replica) &&
+          cluster.node(replica).view()->self().primary == cluster.IdOf(name))
+        replicas.push_back(replica);
+    }
+  }
+  return replicas;
+}
 
 absl::Status CheckWhole(Cluster& cluster) {
   for (const Name& name : cluster.names()) {

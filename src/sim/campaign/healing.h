@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SRC_SIM_CAMPAIGN_HEALING_H_
 
 #include <set>
+#include <vector>
 #include <string>
 
 #include "absl/status/status.h"
@@ -11,6 +12,12 @@
 #include "clusterkit/sim/workload.h"
 
 namespace clusterkit::sim {
+
+// What keeps a cluster from its rest. SlotsMove() requires that all nodes run.
+bool SlotsMove(const Cluster& cluster);
+bool KnowsFailedNode(const Cluster& cluster);
+bool DataIsMissing(const Cluster& cluster);
+std::vector<Name> ReplicasOfEmptyPrimaries(const Cluster& cluster);
 
 // Everybody runs and agrees, nobody is suspected, and no two primaries with slots share a config
 // epoch. Otherwise the first thing that is wrong.

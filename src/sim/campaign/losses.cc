@@ -40,8 +40,7 @@ bool LacksMajority(const record::Version& version, const RemainsById& disks) {
     const record::Saved& saved = disk->second.saved;
     return saved.consensus->self == voter || (all_there && saved.former_life == voter.life);
   };
-  const auto there = static_cast<size_t>(std::ranges::count_if(version.voters, is_there));
-  return 2 * there <= version.voters.size();
+  return !version.voters.IsQuorum(is_there);
 }
 
 bool HasInSyncCopy(const record::Row& row, const record::Content& content, const RemainsById& disks,

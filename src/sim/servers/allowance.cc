@@ -72,9 +72,9 @@ bool Allowance::ServesWithout(const record::Version& version, const std::set<Nam
   const auto healed = [&](const NodeId& id) {
     return !Keeper(id).empty() && !broken.contains(Keeper(id));
   };
-  const auto votes = std::ranges::count_if(
-      version.voters, [&](const record::Seat& voter) { return healed(voter.node); });
-  if (2 * static_cast<size_t>(votes) <= version.voters.size()) return false;
+  const auto is_healed = [&](const record::Seat& voter) { return healed(voter.node); };
+  if (!version.voters.IsQuorum(is_healed)) return false;
+  const auto votes = std::ranges::count_if(version.voters, is_healed);
   if (content.group) return true;
   if (content.Owned().Count() < kSlotCount) return false;
   return std::ranges::all_of(content.rows, [&](const record::Row& row) {

@@ -1,0 +1,190 @@
+// The joint change that swaps one voter for another, also beside nodes that do not know it.
+
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "clusterkit/sim/cluster.h"
+#include "clusterkit/sim/data_plane.h"
+#include "clusterkit/wire/protobuf_codec.h"
+#include "engine/record/note.h"
+#include "support/catch.h"
+
+namespace clusterkit::sim {
+namespace {
+
+// The notes of the nodes in `older` lack Note::knows_swaps, as those of release 0.3 do.
+class CodecOfTwoReleases final : public Codec {
+ public:
+  explicit CodecOfTwoReleases(const std::set<NodeId>& older) : older_(older) {}
+
+  std::string Encode(const Frame& frame) const override {
+    Frame sent = frame;
+    auto* message = std::get_if<Message>(&sent);
+    auto* heartbeat = message != nullptr ? std::get_if<Heartbeat>(&message->body) : nullptr;
+    if (heartbeat != nullptr && older_.contains(message->header.sender)) {
+      if (std::optional<record::Note> note = record::DecodeNote(heartbeat->record)) {
+        note->knows_swaps = false;
+        heartbeat->record = record::Encode(*note);
+      }
+    }
+    return codec_.Encode(sent);
+  }
+  absl::StatusOr<Frame> Decode(std::string_view bytes) const override {
+    return codec_.Decode(bytes);
+  }
+  bool CarriesRecord() const override { return true; }
+
+ private:
+  const std::set<NodeId>& older_;
+  ProtobufCodec codec_;
+};
+
+// One shard of four nodes, of which three vote. `leaving` is a voter that neither leads nor
+// controls.
+struct Fixture {
+  static Options Settings() {
+    Options options = Options::Loopback();
+    options.safe_writes = true;
+    return options;
+  }
+  Fixture() {
+    cluster.SetDialects([this](Transport&) { return std::make_unique<CodecOfTwoReleases>(older); });
+    cluster.AddSaveSink([this](Instant, const Name& name, const PersistentState& state) {
+      const std::optional<record::Saved> saved = record::DecodeSaved(state.record);
+      if (!saved || !saved->consensus) return;
+      const record::VoterList& voters = saved->consensus->accepted->voters;
+      if (voters.swap) saved_a_swap.insert(name);
+      four_without_swap = four_without_swap || (!voters.swap && voters.size() == 4);
+    });
+    REQUIRE(Form(cluster, {1, 3}).ok());
+    REQUIRE(Soon([&] { return Status().voters.size() == 3; }));
+    cluster.Advance(3 * Settings().node_timeout);
+    for (const Name name : {"r1", "r2", "r3"}) {
+      if (!Votes(name)) {
+        spare = name;
+      } else if (leaving.empty() && Status().controller != cluster.IdOf(name)) {
+        leaving = name;
+      } else {
+        staying = name;
+      }
+    }
+  }
+
+  RecordStatus Status() const {
+    const std::shared_ptr<const ClusterView> view = cluster.node("p1").view();
+    return view->record() != nullptr ? *view->record() : RecordStatus();
+  }
+  bool Votes(const Name& name) const {
+    return cluster.node("p1").view()->IsVoter(cluster.IdOf(name));
+  }
+  bool Serves() const { return cluster.node("p1").view()->serve_until() > cluster.LocalNow("p1"); }
+  bool Soon(const std::function<bool()>& done) {
+    return cluster.AdvanceUntil(done, absl::Seconds(10));
+  }
+  // A machine that hangs may still hold a lease, so the change lasts for one lease length.
+  void BeginChange() {
+    cluster.Suspend(leaving);
+    REQUIRE(Soon([&] { return Votes(spare); }));
+  }
+  bool AllAgree() const {
+    return std::ranges::all_of(cluster.names(), [&](const Name& name) {
+      const std::shared_ptr<const ClusterView> view = cluster.node(name).view();
+      return view->record() != nullptr && view->record()->version == Status().version;
+    });
+  }
+
+  std::set<NodeId> older;
+  std::set<Name> saved_a_swap;
+  bool four_without_swap = false;
+  Name leaving, staying, spare;
+  Cluster cluster{1, Settings()};
+  DataPlane plane{cluster};
+};
+
+TEST_CASE("two of three voters go on when the successor of the third fails as well") {
+  Fixture f;
+  f.BeginChange();
+  CHECK(f.Status().voters.size() == 3);
+  CHECK(f.Status().failures_survived == 0);
+  f.cluster.Crash(f.spare, /*lose_unsynced=*/true, /*host_gone=*/true);
+  CHECK_FALSE(f.cluster.AdvanceUntil([&] { return !f.Serves(); }, absl::Seconds(10)));
+  CHECK(f.cluster.node("p1").PlanRecovery().value_or(RecoveryPlan()).lost_voters.empty());
+  CHECK(f.Status().controller.has_value());
+  CHECK_FALSE(f.four_without_swap);
+}
+
+TEST_CASE("an outgoing voter that returns stands in for another voter during the swap") {
+  Fixture f;
+  f.BeginChange();
+  f.cluster.Crash(f.staying, /*lose_unsynced=*/true, /*host_gone=*/true);
+  f.cluster.Resume(f.leaving);
+  f.cluster.Advance(absl::Seconds(10));
+  CHECK(f.Serves());
+  CHECK(f.Status().failures_survived == 1);
+  CHECK_FALSE(f.Votes(f.staying));
+}
+
+TEST_CASE("a cluster with a node of release 0.3 replaces a voter in two single changes") {
+  Fixture f;
+  f.older = {f.cluster.IdOf(GENERATE(0, 1) == 0 ? f.staying : f.leaving)};
+  f.cluster.Advance(Fixture::Settings().node_timeout);
+  f.BeginChange();
+  CHECK(f.Soon([&] { return !f.Votes(f.leaving); }));
+  CHECK(f.four_without_swap);
+  CHECK(f.saved_a_swap.empty());
+}
+
+TEST_CASE("a controller that has not heard a failed voter goes by what its predecessor heard") {
+  Fixture f;
+  const bool older = GENERATE(false, true);
+  if (older) f.older = {f.cluster.IdOf(f.leaving)};
+  f.cluster.Advance(Fixture::Settings().node_timeout);
+  for (const Name& name : f.cluster.names()) f.cluster.Crash(name, false, /*host_gone=*/true);
+  for (const Name& name : {Name("p1"), f.staying, f.spare}) REQUIRE(f.cluster.Restart(name).ok());
+  CHECK(f.Soon([&] { return f.Votes(f.spare) && !f.Votes(f.leaving); }));
+  CHECK(f.saved_a_swap.empty() == older);
+}
+
+TEST_CASE("one of five voters is swapped although the controller alone misses another") {
+  Cluster cluster(1, Fixture::Settings());
+  const DataPlane plane(cluster);
+  REQUIRE(Form(cluster, {1, 5}).ok());
+  cluster.Advance(3 * Fixture::Settings().node_timeout);
+  const RecordStatus status = *cluster.node("p1").view()->record();
+  const Name controller = cluster.NameOf(status.controller.value_or(NodeId()));
+  std::vector<Name> others;
+  for (const NodeId& id : status.voters) {
+    if (cluster.NameOf(id) != controller) others.push_back(cluster.NameOf(id));
+  }
+  REQUIRE(others.size() == 4);
+  cluster.SetFaults(controller, others[2], {.cut = true});
+  cluster.SetFaults(others[2], controller, {.cut = true});
+  cluster.Crash(others[3]);
+  const auto replaced = [&] {
+    const std::shared_ptr<const ClusterView> view = cluster.node(controller).view();
+    return view->voters().size() == 5 && !view->IsVoter(cluster.IdOf(others[3]));
+  };
+  CHECK(cluster.AdvanceUntil(replaced, 3 * Fixture::Settings().node_timeout));
+}
+
+TEST_CASE("a node of release 0.3 that appears during a swap gets the metadata after the swap") {
+  Fixture f;
+  f.BeginChange();
+  f.older = {f.cluster.IdOf(f.leaving)};
+  f.cluster.Crash(f.leaving);
+  REQUIRE(f.cluster.Restart(f.leaving).ok());
+  f.cluster.Advance(absl::Seconds(5));
+  CHECK(f.Soon([&] { return f.AllAgree(); }));
+  CHECK(f.saved_a_swap.contains(f.spare));
+  CHECK_FALSE(f.saved_a_swap.contains(f.leaving));
+}
+
+}  // namespace
+}  // namespace clusterkit::sim
