@@ -22,6 +22,7 @@ clusterkit_library(sim
     campaign/drill.cc
     campaign/fault_script.cc
     campaign/healing.cc
+    campaign/known_limits.cc
     campaign/record_care.cc
     campaign/losses.cc
     campaign/minimise.cc

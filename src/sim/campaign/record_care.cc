@@ -96,6 +96,20 @@ std::vector<Name> ResetOtherClusters(Cluster& cluster) {
   return reset;
 }
 
+SlotSet AssignUnowned(Cluster& cluster, SlotSet slots) {
+  const std::optional<Name> leading = LeadingMember(cluster);
+  if (!leading) return {};
+  const std::shared_ptr<const ClusterView> view = cluster.node(*leading).view();
+  for (const NodeView* owner : view->slot_owners()) slots.Remove(view->slots().SlotsOf(owner->id));
+  if (slots.Empty()) return {};
+  for (const Name& name : cluster.names()) {
+    if (cluster.Running(name) && view->Find(cluster.IdOf(name)) != nullptr &&
+        cluster.node(name).AddSlots(slots).ok())
+      return slots;
+  }
+  return {};
+}
+
 void GiveUp(const RecoveryPlan& plan, const Cluster& cluster, Workload& workload) {
   for (const RecoveryPlan::Shard& shard : plan.shards)
     workload.OnSlotsReassigned(shard.slots, kTaint);

@@ -27,6 +27,9 @@ std::optional<Name> LeadingMember(const Cluster& cluster);
 // member is left. Returns them.
 std::vector<Name> ResetOtherClusters(Cluster& cluster);
 
+// Gives those of `slots` that have no owner to a primary. Returns them.
+SlotSet AssignUnowned(Cluster& cluster, SlotSet slots);
+
 // Tells the workload which writes the plan gives up.
 void GiveUp(const RecoveryPlan& plan, const Cluster& cluster, Workload& workload);
 

@@ -80,7 +80,6 @@ std::string CampaignReport::Table() const {
     table +=
         "(a pause is measured for a single fault with the default timeouts; healing: the "
         "longest\nwait once a majority is healed, as a share of what is allowed)\n";
-    if (rows_.empty()) return table;
   }
   const auto share = [&](const std::string& name, uint64_t runs) {
     const double part = runs_ == 0 ? 0 : static_cast<double>(runs) / static_cast<double>(runs_);
@@ -89,6 +88,7 @@ std::string CampaignReport::Table() const {
   share("repaired by the operator", repaired_);
   share("excused", excused_);
   for (const auto& [excuse, runs] : runs_by_excuse_) share("  " + excuse, runs);
+  if (rows_.empty() && !server_rows_.empty()) return table;
   absl::StrAppendFormat(&table, "\n%-18s %8s %9s %13s %9s %13s %9s\n", "runs with", "runs", "steps",
                         "writes acked", "lost", "two servers", "healing");
   const auto print = [&](const std::string& name, const Row& row) {

@@ -16,6 +16,7 @@
 #include "clusterkit/sim/data_plane.h"
 #include "sim/campaign/drill.h"
 #include "sim/campaign/healing.h"
+#include "sim/campaign/known_limits.h"
 #include "sim/campaign/losses.h"
 #include "sim/campaign/record_care.h"
 #include "sim/campaign/setup.h"
@@ -45,6 +46,9 @@ class Run {
       workload_ = std::make_unique<DataPlane>(cluster_);
     }
     actions_.emplace(&cluster_, workload_.get());
+    limits_.emplace(cluster_, *workload_, [this] {
+      return !checkers_.violations().empty() || !workload_->violations().empty();
+    });
     result_.healing_bound = HealingBound(setup.options);
   }
 
@@ -190,13 +194,6 @@ class Run {
     return true;
   }
 
-  bool SlotsMove() const {
-    const std::vector<Name> names = cluster_.names();
-    return std::any_of(names.begin(), names.end(), [this](const Name& name) {
-      return cluster_.node(name).view()->open_slots().plan().has_value();
-    });
-  }
-
   Cluster::ClockSetting DrawClock() {
     const int64_t drift =
         static_cast<int64_t>(clocks_.Below(2 * static_cast<uint64_t>(setup_.drift) + 1)) -
@@ -227,6 +224,7 @@ class Run {
       CheckStart(command.words()[0], output.status());
     }
     if (done) Excuse(command);
+    if (done && ExcusesKnownDefects(setup_)) limits_->OnCommand(command);
     if (done && !dropped.Empty()) ExcuseReassigned(dropped, "reset of a primary");
   }
 
@@ -322,8 +320,9 @@ class Run {
   // A move among healthy nodes comes to its end, and while it goes on the nodes hardly ever agree.
   void AwaitMoves() {
     const Instant end = cluster_.now() + kLongestMove;
-    while (SlotsMove() && cluster_.now() < end) AdvanceTo(cluster_.now() + 5 * kSampleEvery);
-    if (!SlotsMove()) return;
+    while (SlotsMove(cluster_) && cluster_.now() < end)
+      AdvanceTo(cluster_.now() + 5 * kSampleEvery);
+    if (!SlotsMove(cluster_)) return;
     Broken("moves-end",
            absl::DeadlineExceededError("slots still move when the faults are long over"));
   }
@@ -358,7 +357,7 @@ class Run {
     for (int i = 0; i < kMostRepairs; ++i) {
       Trace("", absl::StrCat("# not whole: ", std::string(CheckWhole(cluster_).message())));
       if (!harmed_ || workload_->Unattended()) return false;
-      const bool acted = Recover() || ForceOldReplicas() || AllowFailovers();
+      const bool acted = Recover() || ForceOldReplicas() || AllowFailovers() || CoverSlots();
       if (!acted || !LeadingMember(cluster_)) return false;
       AdvanceTo(cluster_.now() + setup_.options.node_timeout);
       if (AdvanceUntilWhole(result_.healing_bound)) return true;
@@ -392,6 +391,17 @@ class Run {
     return result_.repaired = true;
   }
 
+  // A forgotten owner's slots may have had no owner at the switch, so that no recovery names them.
+  bool CoverSlots() {
+    const std::optional<Name> leading = LeadingMember(cluster_);
+    if (!leading) return false;
+    const uint64_t id = cluster_.node(*leading).view()->record()->cluster_id;
+    const SlotSet given = AssignUnowned(cluster_, limits_->UnownedAtSwitch(id));
+    if (given.Empty()) return false;
+    ExcuseReassigned(given, "slots given by repair");
+    return result_.repaired = true;
+  }
+
   // Without safe writes a replica with old data waits for its primary, as it does under gossip. No
   // recovery applies to that, so the operator forces a failover if the primary is gone for good.
   bool ForceOldReplicas() {
@@ -413,7 +423,7 @@ class Run {
   // A primary without its data waits for replicas that the operator has forbidden to stand.
   bool AllowFailovers() {
     bool allowed = false;
-    for (const Name& replica : ReplicasOfEmptyPrimaries()) {
+    for (const Name& replica : ReplicasOfEmptyPrimaries(cluster_)) {
       if (!cluster_.node(replica).view()->self().no_failover) continue;
       result_.coverage.Count("action: allow a failover");
       Do(absl::StrCat("reconfigure ", replica, " no-failover=off"));
@@ -442,12 +452,12 @@ class Run {
     }
     if (needs_repair_) AwaitMoves();
     // A lost member stays until its shard has other copies, and is removed some time after that.
-    const bool keeps_lost = KnowsFailedNode();
+    const bool keeps_lost = KnowsFailedNode(cluster_);
     // Long enough for what is under way to show.
     AdvanceTo(cluster_.now() + 2 * setup_.options.node_timeout);
     // A node may have left only now, because its copy was still needed. And a primary that an
     // operator has put in place may have learned only now, by its election, that it lacks writes.
-    if (!halted_.empty() || (needs_repair_ && DataIsMissing())) {
+    if (!halted_.empty() || (needs_repair_ && DataIsMissing(cluster_))) {
       BecomeWhole();
     } else if (keeps_lost) {
       AdvanceUntilWhole(result_.healing_bound);
@@ -461,39 +471,12 @@ class Run {
     Drill();
   }
 
-  bool KnowsFailedNode() {
-    return std::ranges::any_of(cluster_.names(), [this](const Name& name) {
-      if (!cluster_.Running(name)) return false;
-      const auto view = cluster_.node(name).view();
-      return std::ranges::count(view->nodes(), Health::kFail, &NodeView::health) > 0;
-    });
-  }
-
-  bool DataIsMissing() {
-    return std::ranges::any_of(cluster_.names(), [this](const Name& name) {
-      return cluster_.Running(name) && cluster_.node(name).view()->data_missing();
-    });
-  }
-
   // A primary without its data, whose replicas are too old to take over, or must not: an operator
   // has to choose.
   bool OnlyOldCopiesAreLeft() {
-    return std::ranges::any_of(ReplicasOfEmptyPrimaries(), [&](const Name& replica) {
+    return std::ranges::any_of(ReplicasOfEmptyPrimaries(cluster_), [&](const Name& replica) {
       return cluster_.node(replica).view()->self().no_failover || too_old_.contains(replica);
     });
-  }
-
-  std::vector<Name> ReplicasOfEmptyPrimaries() {
-    std::vector<Name> replicas;
-    for (const Name& name : cluster_.names()) {
-      if (!cluster_.Running(name) || !cluster_.node(name).view()->data_missing()) continue;
-      for (const Name& replica : cluster_.names()) {
-        if (cluster_.Running(replica) &&
-            cluster_.node(replica).view()->self().primary == cluster_.IdOf(name))
-          replicas.push_back(replica);
-      }
-    }
-    return replicas;
   }
 
   // Nothing is wrong any more, so what an operator asks for must come about, whatever has happened
@@ -532,6 +515,7 @@ class Run {
     result_.excuses.merge(workload_->excuses());
     add(checkers_.violations());
     add(workload_->violations());
+    limits_->Excuse(result_.violations, result_.excuses);
     result_.writes = workload_->CountWrites();
     result_.doubled = checkers_.one_server.doubled();
     result_.length = cluster_.now().since_origin;
@@ -546,6 +530,7 @@ class Run {
   std::unique_ptr<Workload> workload_;  // The hosts in the cluster may use it to their end.
   Cluster cluster_;
   std::optional<Actions> actions_;
+  std::optional<KnownLimits> limits_;
   Instant formed_;
   bool needs_repair_ = false;  // An operator has left what only an operator mends.
   bool harmed_ = false;        // The script has destroyed a state or a copy, or given one up.

@@ -39,6 +39,9 @@
 // - `reset of a primary`: another shard takes over the slots that `reset` has dropped.
 // - `forget`: two nodes serve the slots of a forgotten primary, or any slot once two voters are
 //   forgotten.
+//
+// The same clusters have three excuses that begin with "known limit:". campaign/known_limits.h has
+// them.
 
 #include "clusterkit/sim/checkers.h"
 

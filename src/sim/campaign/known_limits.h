@@ -1,0 +1,55 @@
+// Excuses what three commands are documented to do to a cluster without metadata.
+
+#ifndef CLUSTERKIT_SRC_SIM_CAMPAIGN_KNOWN_LIMITS_H_
+#define CLUSTERKIT_SRC_SIM_CAMPAIGN_KNOWN_LIMITS_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "clusterkit/sim/checker.h"
+#include "clusterkit/sim/cluster.h"
+#include "clusterkit/sim/command.h"
+#include "clusterkit/sim/workload.h"
+
+namespace clusterkit::sim {
+
+// The rules of release 0.1 are frozen, and docs/older_modes.md lists their limits. A command counts
+// only if its node has no metadata, and it excuses one consequence:
+//
+// - `delslots`: another shard, or a replaced primary, serves those slots without their safe writes.
+// - `forget`, and `failover takeover`: the cluster falls into two, which serve the same slots, lack
+//   each other's writes and count their epochs apart. That is excused only in a run in which it has
+//   happened: nodes switched to different metadata, or `forget` left two nodes with lists of voters
+//   whose majorities need not meet.
+class KnownLimits {
+ public:
+  // Both outlive this. `broken` tells whether the run has broken a rule so far.
+  KnownLimits(Cluster& cluster, Workload& workload, std::function<bool()> broken);
+
+  // Call it when the command has been carried out.
+  void OnCommand(const Command& command);
+  // Takes the consequences of two clusters out of `violations`, and adds the excuse.
+  void Excuse(Violations& violations, Excuses& excuses) const;
+
+  // The slots that had no owner when the nodes switched to the metadata of that cluster.
+  SlotSet UnownedAtSwitch(uint64_t cluster_id) const;
+
+ private:
+  bool MajoritiesMayMiss(const ClusterView& view) const;
+
+  Cluster& cluster_;
+  Workload& workload_;
+  std::function<bool()> broken_;
+  std::optional<std::string> cause_;  // The excuse, if the cluster should fall into two.
+  bool split_ = false;
+  std::set<Name> forgetting_;             // The nodes whose `forget` has yet to show.
+  std::map<uint64_t, SlotSet> switches_;  // The unowned slots, by cluster id.
+};
+
+}  // namespace clusterkit::sim
+
+#endif  // CLUSTERKIT_SRC_SIM_CAMPAIGN_KNOWN_LIMITS_H_
