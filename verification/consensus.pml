@@ -6,9 +6,9 @@
  * controller accepts its own version as any other voter does, so the version may leave before the
  * controller has saved it, and the controller may crash in between.
  *
- * With SWAPS one voter is replaced by a joint change.  The list then names both the outgoing and the
- * incoming voter, and these two share one vote, which counts only if both give it.  That is the
- * same as a majority of the former list together with a majority of the next one.
+ * With SWAPS one voter is replaced by a joint change.  The list then names both the outgoing and
+ * the incoming voter, and these two share one vote, which counts only if both give it.  That is
+ * the same as a majority of the former list together with a majority of the next one.
  *
  * S1  A term has at most one controller.
  * R1  The committed versions form one chain.

@@ -9,8 +9,8 @@
  * (LISTS).  Otherwise any two majorities share a voter, so only voter 0 is modelled: the others
  * are taken to back every primary and to accept every version.
  *
- * With SWAPS a fourth node takes the vote of voter 2 in a joint change, as in consensus.pml.  With SPLIT
- * voters 0 and 2 hear only primary 0 and voter 3 only primary 1, which shortens the search.
+ * With SWAPS a fourth node takes the vote of voter 2 in a joint change, as in consensus.pml.  With
+ * SPLIT voters 0 and 2 hear only primary 0 and voter 3 only primary 1, which shortens the search.
  *
  * There is no clock.  An answer lasts until somebody has to wait for its end, and a primary may
  * have received any subset of its answers.
