@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -45,6 +46,7 @@ class Drawing {
   void StallBesideLatePeers(absl::Duration at);
   // Returns when all nodes have the right backup again.
   absl::Duration InterruptRestore();
+  void FailNewcomer(absl::Duration at);
   void SingleFault(const ServerKind& kind);
   void Age();
   void Storm();
@@ -260,6 +262,22 @@ absl::Duration Drawing::InterruptRestore() {
   return at;
 }
 
+void Drawing::FailNewcomer(absl::Duration at) {
+  const std::string voter = StrCat("n", rng_.Below(nodes_));
+  const ServerKind& first = KindNamed(OneOf({"power-cut", "suspend", "partition", "crash"}));
+  Add(at, Fault(first, voter, /*ends=*/false));
+  if (nodes_ < 7) {
+    Add(at + rng_.Between({}, timeout_), "join");
+    ++nodes_;
+  }
+  const ServerKind& second =
+      KindNamed(OneOf({"crash", "power-cut", "pause", "partition", "lost-disk", "lost-machine"}));
+  const absl::Duration delay = rng_.Between({}, rng_.Chance(300) ? Milliseconds(20) : timeout_);
+  const bool ends = rng_.Chance(300);
+  Add(at, StrCat("on voters ", TimeText(delay), " ", Fault(second, "$node", ends)));
+  victims_.erase(victims_.begin());
+}
+
 void Drawing::Other(std::string_view kind, absl::Duration at) {
   if (kind == "all-restart") {
     for (uint64_t node = 0; node < nodes_; ++node)
@@ -276,6 +294,8 @@ void Drawing::Other(std::string_view kind, absl::Duration at) {
     Grey(at, StrCat("n", rng_.Below(nodes_)), rng_.Between(Seconds(2), Seconds(10)));
   } else if (kind == "late-peers") {
     StallBesideLatePeers(at);
+  } else if (kind == "newcomer") {
+    FailNewcomer(at);
   } else if (kind == "old-disk") {
     const std::string victim = StrCat("n", rng_.Below(nodes_));
     Add(timeout_ + Seconds(2), "snapshot " + victim);
@@ -327,6 +347,13 @@ void Drawing::SingleFault(const ServerKind& kind) {
     Add(settled, StrCat("fast ", victim, " for=7s"));
     std::erase_if(script_.steps, [&](const auto& step) { return step.at > settled + Seconds(7); });
     return Add(settled + Seconds(8), "heal");
+  }
+  if (kind.name == std::string_view("newcomer")) {
+    // Among more nodes, the two that fail could hold most copies of a shard.
+    absl::StrReplaceAll({{StrCat(" nodes=", std::exchange(nodes_, 3)), " nodes=3"}},
+                        &script_.cluster);
+    FailNewcomer(at);
+    return Add(at + 2 * timeout_ + Seconds(10), "heal");
   }
   if (kind.name == std::string_view("aimed") && group_) {
     Add(at, "join");
@@ -417,8 +444,11 @@ FaultScript Drawing::Script() {
   // A slow release holds up the calls of a service, and the time for it is the host's choice.
   if (releases_ && (group_ || !measures_)) StrAppend(&script_.cluster, " releases=on");
   measures_ ? SingleFault(*kinds_.front()) : Storm();
-  // The promise about a grey node is for a cluster whose other nodes are fast.
-  if (measures_ && aged_ && kinds_.front() != &KindNamed("grey")) Age();
+  // The promise about a grey node is for a cluster whose other nodes are fast. The past of a
+  // cluster with a newcomer would pass the first vote on, and so spring the aimed fault.
+  if (measures_ && aged_ && kinds_.front() != &KindNamed("grey") &&
+      kinds_.front() != &KindNamed("newcomer"))
+    Age();
   std::ranges::stable_sort(script_.steps, {}, &FaultScript::Step::at);
   return std::move(script_);
 }

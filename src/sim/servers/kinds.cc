@@ -47,6 +47,7 @@ constexpr ServerKind kServerKinds[] = {
     {"mass-expiry", "the sessions of many slots end together, in parts", "", 0},
     {"lost-disk", "a node returns with empty disks", "wipe N", 2},
     {"lost-machine", "a machine never returns", "lose N", 2},
+    {"newcomer", "a voter is down, and the node that gets its vote fails as well", "", 5},
     {"old-disk", "a node returns with a snapshot of its disks", "", 0},
     {"clock", "a wall clock is wrong", "clock N", 2},
     {"join", "a node joins, so that copies move and shards are split", "", 0},
@@ -85,7 +86,7 @@ bool Applies(const ServerKind& kind, bool group) {
       "stranded",     "cut-port",  "client-link", "hung-disk",   "failed-disk",
       "failed-calls", "full-disk", "slow-call",   "bad-request", "burst",
       "mass-expiry",  "fill",      "move",        "operator",    "backup",
-      "clock",        "grey",      "late-peers",  "restore"};
+      "clock",        "grey",      "late-peers",  "restore",     "newcomer"};
   constexpr std::string_view kOfGroups[] = {"scale-in", "group-restart", "config", "load"};
   return (group ? std::ranges::count(kOfServices, kind.name)
                 : std::ranges::count(kOfGroups, kind.name)) == 0;
