@@ -61,18 +61,23 @@ absl::Duration Vacancies::Patience(const Row& row) const {
   return std::min(options_.StallTimeout() * (1 << doublings), options_.node_timeout);
 }
 
-// A node that only a relay reaches comes after the others, and one that has lost this shard comes
-// last of all.
+// A node that only a relay reaches, or that has just lost another shard, comes after the others.
+// One that has lost this shard comes last of all.
 Successor Vacancies::Choose(const Content& content, const Row& row,
                             const std::vector<NodeId>& among, HeardFrom heard) const {
   const auto found = losses_.find(row.shard);
   std::span<const Loss> barred;
   if (found != losses_.end()) barred = found->second;
+  const auto is_doubtful = [this](const Report& report) {
+    return report.unheard || std::ranges::any_of(losses_, [&](const auto& shard) {
+             return std::ranges::count(shard.second, report.seat.node, &Loss::node) > 0;
+           });
+  };
   for (bool direct = true;;) {
     const Successor successor = ChooseSuccessor(content, row, among, [&](const NodeId& node) {
       const Report* report =
           std::ranges::count(barred, node, &Loss::node) == 0 ? heard(node) : nullptr;
-      return report != nullptr && direct && report->unheard ? nullptr : report;
+      return report != nullptr && direct && is_doubtful(*report) ? nullptr : report;
     });
     if (successor.best || (!direct && barred.empty())) return successor;
     if (!std::exchange(direct, false)) barred = barred.first(barred.size() - 1);
