@@ -9,7 +9,7 @@ namespace clusterkit {
 // changes what was believed only as far as it contradicts that.
 void AgreedClock::Hear(const NodeId& peer, const Sample& sample, absl::Time own, Instant now) {
   const auto known = peers_.find(peer);
-  if (known == peers_.end() && peers_.size() == kMostPeers) return;
+  if (known == peers_.end() ? peers_.size() == kMostPeers : sample.not_before > now) return;
   const absl::Time earliest = sample.time - now.since_origin;
   const absl::Time latest = sample.time - std::min(sample.not_before, now).since_origin;
   const absl::Time believed =

@@ -25,7 +25,9 @@ class AgreedClock {
   // A reading of a peer's clock. It may have waited anywhere on its way, also for this process.
   struct Sample {
     absl::Time time;
-    Instant not_before;  // By the monotonic clock here, the peer has read its clock since then.
+    // By the monotonic clock here, the peer has read its clock since then. A moment in the future
+    // means that the age is not known: such a sample counts only as the first of its peer.
+    Instant not_before;
   };
 
   void Hear(const NodeId& peer, const Sample& sample, absl::Time own, Instant now);

@@ -260,6 +260,13 @@ TEST_CASE("samples that have waited do not overrule a clock that is right") {
   CHECK(clock.error() == absl::ZeroDuration());
 }
 
+TEST_CASE("samples of an unknown age do not overrule what was heard before") {
+  HeardClock clock;
+  clock.HearAll(Seconds(9.9), Seconds(10), Seconds(10));
+  clock.HearAll(absl::InfiniteDuration(), Seconds(10.1), Seconds(14));
+  CHECK(clock.Lead(Seconds(14)) == absl::ZeroDuration());
+}
+
 TEST_CASE("samples that have waited do not excuse a clock that is wrong") {
   HeardClock clock;
   clock.own_error = Seconds(GENERATE(-3600, -6, 6, 3600));

@@ -85,7 +85,7 @@ class ShardAssignment : public ShardMembers {
   // The shard has a primary, a log and an in-sync set even without slots.
   bool permanent = false;
   std::optional<uint64_t> backup;  // See record::Row::BackupToLoad().
-  bool alone = false;  // No other node is known.
+  bool alone = false;              // No other node is known.
   bool data_missing = false;
   // What requests may do. Otherwise they wait.
   enum class Access : uint8_t { kNone, kStaleReads, kAll } access = Access::kNone;

@@ -123,7 +123,9 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
   Replica& replica = replicas_[link];
   replica.node = follow.node;
   replica.version = std::min(follow.version, kStreamVersion);
-  replica.began = replica.heard = replica.advanced = replica.taken_sent_at = now;
+  replica.began = replica.heard = replica.advanced = now;
+  // A confirmation of nothing may be as old as this request, which may have waited for long.
+  replica.taken_sent_at = Instant::InfiniteFuture();
   const Position end = copy_->log().end();
   replica.first_sync = shared ? std::min(shared->offset + 1, end.offset) : end.offset;
   if (shared) {

@@ -83,7 +83,8 @@ class CopyFeed {
 
   std::vector<ConfirmedCopy> Confirmed() const;
   const NodeId* NodeAt(LinkId link) const;  // Null: no replica has that link.
-  // The last confirmation on that link was made no earlier. REQUIRES: NodeAt(link).
+  // The last confirmation on that link was made no earlier. InfiniteFuture: it confirms no message.
+  // REQUIRES: NodeAt(link).
   Instant ConfirmedAfter(LinkId link) const { return replicas_.at(link).taken_sent_at; }
   // No replica is too old for a record that is RecordHeader::failed.
   bool TakesFailedRecords() const;

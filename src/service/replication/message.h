@@ -56,8 +56,8 @@ struct ConfirmMessage {
   uint64_t offset = 0;
   uint64_t succeeded = 0;  // The last record that has failed at a leader, and not here.
   bool low_on_space = false;
-  uint64_t time = 0;  // Of the sender's own wall clock. Zero: not told.
-  bool held = false;  // A call of a state machine has just held the sender's process.
+  uint64_t time = 0;         // Of the sender's own wall clock. Zero: not told.
+  bool held = false;         // A call of a state machine has just held the sender's process.
   bool copied_more = false;  // The sender could copy a slot that the leader could not.
   uint64_t probe = 0;  // Not zero: a number that the leader is to send back. See ReplicaReads.
   // With `time`: the age of the link at the sender, in microseconds. See RecordsMessage::echo.
@@ -90,7 +90,7 @@ struct SlotsMessage {
   struct Part {
     SlotId slot;
     std::string data;
-    bool last = true;  // Of this piece; see StateMachine::Copy().
+    bool last = true;          // Of this piece; see StateMachine::Copy().
     bool of_requests = false;  // See SlotPiece.
     friend bool operator==(const Part&, const Part&) = default;
   };
