@@ -76,7 +76,10 @@ absl::StatusOr<ServerOptions> WithRestore(ServerOptions options, bool has_data) 
     options.service.initial_data.status = backup.status();
     if (!backup.ok()) return options;
   }
-  if (!noted) CLUSTERKIT_RETURN_IF_ERROR(NoteRestore(options));
+  // A member may have ended its restore long ago, and must start on a full disk too.
+  if (const absl::Status written = noted ? absl::OkStatus() : NoteRestore(options);
+      !written.ok() && is_new)
+    return written;
   options.service.initial_data = {backup->info().id,
                                   [reader = *backup](SlotId slot) { return reader.Pieces(slot); }};
   return options;
