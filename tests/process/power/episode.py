@@ -11,7 +11,9 @@ from disks import Disk
 from ledger import Ledger
 
 NODES = 3
-SHARDS = 4  # Each start flushes each shard, so more would only cost time.
+# Each start flushes each shard, so few shards save time. But a restore needs many, so that a cut
+# meets one of them amid a snapshot.
+SHARDS, RESTORED_SHARDS = 4, 12
 LEAST_BACKUP_BYTES = 12 << 20  # A smaller restore may end before its cuts.
 MOST_RESTORES = 8
 
@@ -29,14 +31,14 @@ class Episode:
     def run(self, cuts_under_writes, cuts_amid_restore):
         backup = self.directory / "backup"
         try:
-            with self._new_cluster():
+            with self._new_cluster(SHARDS):
                 self.cluster.wait_until_whole()
                 self._cut_under_writes(cuts_under_writes)
                 if cuts_amid_restore > 0:
                     self._back_up(backup)
             for _ in range(MOST_RESTORES):
                 if left := cuts_amid_restore - self.counts["amid a restore"]:
-                    with self._new_cluster(f"--restore={backup}"):
+                    with self._new_cluster(RESTORED_SHARDS, f"--restore={backup}"):
                         self._cut_amid_restore(left)
             if self.counts["amid a restore"] < cuts_amid_restore:
                 raise Broken(f"{MOST_RESTORES} restores have ended before their cuts")
@@ -46,7 +48,7 @@ class Episode:
         self.counts["lost"] = len(self.ledger.lost)
 
     @contextlib.contextmanager
-    def _new_cluster(self, *arguments):
+    def _new_cluster(self, shards, *arguments):
         if self.problems:
             raise Broken("the episode ends here, so that its disks stay as they are")
         with contextlib.ExitStack() as stack:
@@ -54,7 +56,7 @@ class Episode:
                           for node in range(NODES)]
             self.cluster = stack.enter_context(Cluster(
                 self.programs, self.directory, [disk.path for disk in self.disks], self.ports,
-                [f"--shards={SHARDS}", *arguments]))
+                [f"--shards={shards}", *arguments]))
             self.cluster.note(" ".join(["a new cluster", *arguments]))
             try:
                 yield
