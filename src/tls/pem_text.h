@@ -28,9 +28,6 @@ struct PemBlock {
 
 struct PemText {
   std::vector<PemBlock> blocks;
-  // The first line behind the last block that is neither empty nor a comment, or 0. Tools write
-  // their explanations before a block, so that such a line explains nothing.
-  size_t stray_line = 0;
 };
 
 // Reads ASCII, UTF-8 and UTF-16, also mixed, with any byte order marks, CRLF and indentation.
