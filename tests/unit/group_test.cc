@@ -117,7 +117,7 @@ Note NoteOfOwner(const Version& version, const OwnerReport& owner) {
   note.consensus.emplace().cluster = version.cluster;
   note.consensus->committed = version.stamp;
   note.consensus->commit = std::make_shared<Version>(version);
-  note.report.emplace().seat = version.voters.front();
+  note.report.emplace().seat = version.voters.seats.front();
   note.report->process = 9;
   note.report->owner = std::make_shared<OwnerReport>(owner);
   return note;
@@ -159,7 +159,7 @@ TEST_CASE("a member's report that breaks a limit is malformed") {
 TEST_CASE("a report counts only in the term that it names, and a change of configuration once") {
   using State = OwnerReport::State;
   Version version = GroupOf(2);
-  const NodeId id = version.voters.front().node;
+  const NodeId id = version.voters.seats.front().node;
   const auto answer = [&](const OwnerReport& owner) {
     const Report report = NoteOfOwner(version, owner).report.value_or(Report());
     version = After(version, [&](Proposal& proposal) { proposal.Answer(report); });
