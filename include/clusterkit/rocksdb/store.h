@@ -65,8 +65,8 @@ struct RocksOptions {
   // judges a synced log. The store switches avoid_flush_during_recovery off, and without `sync`
   // also the compression and the recycling of logs. May be null.
   std::function<void(::rocksdb::Options&)> configure = {};
-  // Hears that a damaged database was set aside or salvaged, or that writes without `sync` may be
-  // lost. Called within Open(). May be null.
+  // Hears that a damaged database was set aside or salvaged, that the torn end of a log was dropped
+  // (Aborted), or that writes without `sync` may be lost. Called within Open(). May be null.
   std::function<void(const absl::Status&)> on_notice = {};
   // For data that expires: see StateMachine::NextWake and Wake. Set both, or neither.
   std::function<absl::Time(const SlotData& data)> next_wake = {};
