@@ -25,8 +25,8 @@ struct Security {
 
 // Each variable names one file with a certificate, its key, and the certificates that are trusted.
 // Returns the errors of Channels::Load behind the name of the variable. InvalidArgument also if a
-// variable is empty, or if the clients' file would make its holders operators. Warns on the standard
-// error stream if only the nodes have TLS. No other thread may change the environment meanwhile.
+// variable is empty, or if the clients' file would make its holders operators. Warns on stderr if
+// only the nodes have TLS. No other thread may change the environment meanwhile.
 absl::StatusOr<Security> FromEnvironment();
 
 }  // namespace clusterkit::tls
