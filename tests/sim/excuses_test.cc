@@ -131,7 +131,7 @@ TEST_CASE("a FORGET or a TAKEOVER that leaves one cluster excuses nothing") {
   };
   CHECK_FALSE(excuses_after("forget p1 p2"));
   CHECK_FALSE(excuses_after("failover r3 takeover"));
-  CHECK(excuses_after("forget p1 p3"));
+  CHECK(excuses_after("forget p1 r3"));
 }
 
 TEST_CASE("a move of slots needs no excuse") {

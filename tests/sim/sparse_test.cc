@@ -382,8 +382,9 @@ TEST_CASE("one of three voters is replaced without waiting for a save that was p
   const uint64_t before = f.VersionAt(controller);
   REQUIRE(f.Within(absl::Seconds(3), [&] { return f.VersionAt(controller) > before; }));
   // With 60 members a save is put off for 120 ms.
-  CHECK(f.Within(absl::Milliseconds(40), [&] { return f.View(controller)->voters().size() == 4; }));
-  CHECK(f.Soon([&] { return !f.View(controller)->IsVoter(f.cluster.IdOf(dead)); }));
+  CHECK(f.Within(absl::Milliseconds(40),
+                 [&] { return !f.View(controller)->IsVoter(f.cluster.IdOf(dead)); }));
+  CHECK(f.View(controller)->voters().size() == 3);
 }
 
 TEST_CASE("a restarted node shows a controller only together with its word on far nodes") {
