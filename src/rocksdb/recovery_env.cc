@@ -93,8 +93,10 @@ class RecoveryEnv::Files final : public ::rocksdb::FileSystemWrapper {
   };
 
   IOStatus JudgeManifest(const std::string& path, const LogScan& scan, uint64_t& shown) const {
-    if (const std::optional<uint64_t> synced = synced_.Of(path))
-      return scan.whole_bytes < *synced ? SyncedDamage(path, scan.whole_bytes) : IOStatus();
+    if (const std::optional<uint64_t> synced = synced_.Of(path)) {
+      if (scan.whole_bytes < *synced) return SyncedDamage(path, scan.whole_bytes);
+      return {};
+    }
     if (!scan.zeroed || scan.record_follows) shown = scan.bytes;  // RocksDB judges it.
     return {};
   }

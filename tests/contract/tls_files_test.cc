@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "clusterkit/tls/tls.h"
 #include "contract/temp_dir.h"
@@ -270,7 +271,7 @@ TEST_CASE("no part of a file is skipped that may be meant to count") {
   for (const auto& [part, words] : parts) {
     CAPTURE(words);
     CHECK(Mentions(f.Refusal(f.FilesOf(ca + part, own)), words));
-    CHECK(Mentions(f.Refusal(f.FilesOf(ca + part + ca, own)), words));
+    CHECK(Mentions(f.Refusal(f.FilesOf(absl::StrCat(ca, part, ca), own)), words));
     CHECK(Mentions(f.Refusal(f.FilesOf(part + ca, own)), words));
     CHECK(Mentions(f.Refusal({f.File(ca), f.File(own + part), f.File(own)}), words));
     CHECK(Mentions(f.Refusal({f.File(ca), f.File(own), f.File(own + part)}), words));

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "clusterkit/service/report.h"
 #include "service/deployed.h"
 #include "sim/servers/operator.h"
 #include "support/catch.h"

@@ -134,14 +134,14 @@ void MetadataReplication::Pack(Note& note, const NodeId& peer, const Note* stran
   bool sent_whole = false;
   const auto pack = [&](VersionPtr& version, DifferencePtr& difference) {
     if (version == nullptr) return;
-    if (version->voters.swap && !held.knows_swaps) {
+    const bool is_too_new = version->voters.swap && !held.knows_swaps;
+    const bool is_too_large =
+        base == nullptr && version->content->sparse && (sent_whole || !held.wants_whole);
+    if (is_too_new || is_too_large) {
       version = nullptr;
       note.withholds = true;
     } else if (base != nullptr) {
       difference = DifferenceOf(std::exchange(version, nullptr), *base);
-    } else if (version->content->sparse && (sent_whole || !held.wants_whole)) {
-      version = nullptr;
-      note.withholds = true;
     } else {
       sent_whole = true;
     }
