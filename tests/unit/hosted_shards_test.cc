@@ -157,6 +157,42 @@ TEST_CASE("a primary has its time anew when another copy returns, and a relayed 
   CHECK(RowOf(f.version, 16).primary == Fixture::Replica(5 - relayed));
 }
 
+TEST_CASE("the successors of shards that stall together do not depend on the order of the shards") {
+  Fixture f;
+  const uint8_t other = GENERATE(2, 3);
+  f.version = After(TwoShards(), [&](Proposal& proposal) {
+    proposal.Assign({{Shard(16), Slots(0, 99), {Node(1), Node(2), Node(3)}},
+                     {Shard(32), Slots(100, 199), {Node(other), Node(5 - other), Node(1)}}});
+  });
+  for (uint8_t n = 1; n <= 3; ++n) {
+    auto host = std::make_shared<HostReport>();
+    // The copy at node `other` is the freshest.
+    for (const ShardId& shard : {Shard(16), Shard(32)}) {
+      host->replicas.push_back(
+          {.shard = shard, .copy = n, .synced = true, .offset = n == other ? 9U : 1U});
+      host->replicas.back().serves = Epoch();
+    }
+    f.reports[Node(n)].hosting = host;
+  }
+  const auto heard = [&](const NodeId& host) { return &f.reports.at(host); };
+  const auto successors = [&](const std::vector<uint8_t>& order) {
+    const Options options;
+    Vacancies vacancies(options);
+    std::map<uint8_t, NodeId> elected;
+    for (Instant now; elected.empty(); now = now + absl::Milliseconds(100)) {
+      REQUIRE(now < Instant{absl::Minutes(1)});
+      for (const uint8_t shard : order) {
+        const Row& row = RowOf(f.version, shard);
+        if (const auto elect = vacancies.Judge(*f.version.content, row, false, heard, now).elect)
+          elected[shard] = elect->candidate;
+      }
+    }
+    REQUIRE(elected.size() == 2);
+    return elected;
+  };
+  CHECK(successors({16, 32}) == successors({32, 16}));
+}
+
 TEST_CASE("a primary takes its word back after a stall timeout without progress") {
   using Obstacle = ProgressWatch::Obstacle;
   const Options options;

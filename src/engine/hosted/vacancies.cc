@@ -19,7 +19,7 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
   const bool unopened = said == nullptr && heard(NodeOf(primary)) != nullptr;
   const bool unable = failed || gives_up || (unopened && !row.in_sync.open());
   const Successor successor =
-      Choose(content, row, gives_up ? said->successors : std::vector<NodeId>(), heard);
+      Choose(content, row, gives_up ? said->successors : std::vector<NodeId>(), heard, now);
 
   // A new term, a new set, and the return of another copy may each end the standstill.
   const Vacancy fresh{row.term, row.in_sync.version, now};
@@ -64,13 +64,17 @@ absl::Duration Vacancies::Patience(const Row& row) const {
 // A node that only a relay reaches, or that has just lost another shard, comes after the others.
 // One that has lost this shard comes last of all.
 Successor Vacancies::Choose(const Content& content, const Row& row,
-                            const std::vector<NodeId>& among, HeardFrom heard) const {
+                            const std::vector<NodeId>& among, HeardFrom heard, Instant now) const {
   const auto found = losses_.find(row.shard);
   std::span<const Loss> barred;
   if (found != losses_.end()) barred = found->second;
-  const auto is_doubtful = [this](const Report& report) {
+  const auto is_doubtful = [&](const Report& report) {
+    // Which losses of this instant are known depends on the order in which the shards are judged.
+    const auto counts = [&](const Loss& loss) {
+      return loss.node == report.seat.node && loss.at < now;
+    };
     return report.unheard || std::ranges::any_of(losses_, [&](const auto& shard) {
-             return std::ranges::count(shard.second, report.seat.node, &Loss::node) > 0;
+             return std::ranges::any_of(shard.second, counts);
            });
   };
   for (bool direct = true;;) {

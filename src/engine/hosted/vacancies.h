@@ -53,7 +53,7 @@ class Vacancies {
   };
 
   Successor Choose(const Content& content, const Row& row, const std::vector<NodeId>& among,
-                   HeardFrom heard) const;
+                   HeardFrom heard, Instant now) const;
   absl::Duration Patience(const Row& row) const;
 
   const Options& options_;
