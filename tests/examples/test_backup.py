@@ -93,6 +93,29 @@ class Backup(ExampleTest):
         new.start(*new.ports)
         self.assertEqual(ask(new, "GET key"), "VALUE value", new.logs())
 
+    def test_only_a_member_starts_if_the_note_of_its_restore_cannot_be_written(self):
+        old = self.cluster(1)
+        old.start(*old.ports)
+        self.assertEqual(ask(old, "SET key value"), "OK")
+        port = old.ports[0]
+        self.assertEqual(self.ctl(port, "saved").returncode, 0)
+        self.assertEqual(ask(old, "SET key later"), "OK")
+        old.kill(port)
+
+        empty, restore = self.directory / "empty", f"--restore={self.directory / 'saved'}"
+        empty.mkdir()
+        # The write fails as on a full disk, but for this file alone.
+        for directory in old.directory, empty:
+            (directory / f"nodes-{port}.restore.tmp").mkdir()
+        result = self.run_to_end("sharded_rocksdb", port, f"--seeds={port}", restore,
+                                 f"--directory={empty}")
+        self.assertEqual(result.returncode, 1, result.stdout)
+        self.assertIn(f"nodes-{port}.restore", result.stdout)
+        old.options = [restore]
+        old.start(port)
+        self.assertEqual(ask(old, "GET key"), "VALUE later", old.logs())
+        self.assertFalse((old.directory / f"nodes-{port}.restore").exists())
+
     def test_a_bad_backup_or_a_folder_with_data_is_refused_and_nothing_changes(self):
         old = self.cluster(1)
         old.start(*old.ports)
