@@ -403,6 +403,74 @@ TEST_CASE("a recovery amid a restore leaves no shard empty that had not begun") 
     CHECK(nodes.Read(UsedSlot(number)).ends_with(" 0 10"));
 }
 
+// Three nodes whose power was cut when their primaries had loaded a part of the backup that no
+// replica had got. A snapshot of that part takes ten node timeouts.
+struct SlowRestore : TimedNodes {
+  explicit SlowRestore(const Backup& backup, int min_copies = 2) : TimedNodes(2, 3, Slow(backup)) {
+    cluster.AddRecordSink([this](const Name& /*name*/, const RecordEvent& event) {
+      deposed += event.text.find("makes no progress") != std::string::npos ? 1 : 0;
+    });
+    for (const Name& name : cluster.names()) site(name).faults.port_cut = true;
+    REQUIRE(Within(Seconds(20), [this] { return CountRestoring() == 2; }));
+    cluster.Advance(absl::Milliseconds(300));
+    for (const Name& name : cluster.names()) {
+      site(name).faults.port_cut = false;
+      site(name).options.node.min_copies = min_copies;
+      Restart(name);
+    }
+  }
+  static ServiceOptions Slow(const Backup& backup) {
+    ServiceOptions options = Restoring(backup);
+    options.max_log_bytes = 1 << 20;
+    options.placement.bytes_per_second = uint64_t{4} * 200000;
+    return options;
+  }
+  int CountRestoring() {
+    int shards = 0;
+    for (const Name& name : Running()) {
+      for (const auto& shard : service(name).Report().shards) shards += shard.restoring ? 1 : 0;
+    }
+    return shards;
+  }
+  void CheckEnds() {
+    REQUIRE(Within(Seconds(120), [this] { return sim::WhyNotAtRest(*this).empty(); }));
+    for (uint64_t number = 0; number < kUsedSlots; ++number)
+      CHECK(Read(UsedSlot(number)).ends_with(" 0 400000"));
+  }
+
+  int deposed = 0;
+};
+
+TEST_CASE("a restore keeps its primaries while their replicas catch up slowly") {
+  const Saved saved(400000);
+  SlowRestore nodes(saved.backup, /*min_copies=*/GENERATE(2, 3));
+  nodes.CheckEnds();
+  CHECK(nodes.deposed == 0);
+}
+
+TEST_CASE("a restoring primary is replaced soon when its replicas no longer reach it") {
+  const Saved saved(400000);
+  SlowRestore nodes(saved.backup);
+  nodes.cluster.Advance(Seconds(5));
+  const NodeId stuck = nodes.service("n0").shards().front().primary;
+  nodes.site(nodes.MachineOf(stuck)).faults.port_cut = true;
+  CHECK(nodes.Within(Seconds(3),
+                     [&] { return nodes.service("n0").shards().front().primary != stuck; }));
+  nodes.site(nodes.MachineOf(stuck)).faults.port_cut = false;
+  nodes.CheckEnds();
+}
+
+TEST_CASE("a restoring primary is replaced when its replicas answer and come no further") {
+  const Saved saved(400000);
+  SlowRestore nodes(saved.backup);
+  nodes.cluster.Advance(Seconds(5));
+  for (const Name& name : nodes.cluster.names()) nodes.site(name).faults.sync_hangs = true;
+  CHECK_FALSE(nodes.Within(Seconds(50), [&] { return nodes.deposed > 0; }));
+  CHECK(nodes.Within(Seconds(50), [&] { return nodes.deposed > 0; }));
+  for (const Name& name : nodes.cluster.names()) nodes.site(name).faults.sync_hangs = false;
+  nodes.CheckEnds();
+}
+
 TEST_CASE("a snapshot outlives its node") {
   TimedNodes nodes(1, 1);
   REQUIRE(nodes.Write(UsedSlot(0), "+", {1, 1, 0, nodes.WallClock()}) == "1");

@@ -14,6 +14,7 @@
 namespace clusterkit::record {
 
 // A primary makes progress whenever it could commit a write, so an idle shard is judged as well.
+// The primary of a shard that does not serve yet also does while its replicas come further.
 // A disk counts against the primary only if a replica is ahead of it: where all disks are slow, no
 // successor would do better. An idle primary cannot show that, so it goes by the other primaries of
 // its node: otherwise each of them would lose its shard only after a wait of its own.

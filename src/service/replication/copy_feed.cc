@@ -124,6 +124,7 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
   replica.node = follow.node;
   replica.version = std::min(follow.version, kStreamVersion);
   replica.began = replica.heard = replica.advanced = now;
+  if (advanced_ == Instant::InfinitePast()) advanced_ = now;
   // A confirmation of nothing may be as old as this request, which may have waited for long.
   replica.taken_sent_at = Instant::InfiniteFuture();
   const Position end = copy_->log().end();
@@ -155,10 +156,12 @@ void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now
     if (sent.slots) {
       --replica.slots_under_way;
       replica.advanced = now;
+      if (!uncopied_) advanced_ = now;
     }
     replica.under_way.pop_front();
   }
   if (replica.draining && confirm.taken >= replica.draining->second) replica.draining.reset();
+  if (replica.confirmed.offset > 0 && confirm.offset > replica.confirmed.offset) advanced_ = now;
   replica.confirmed = confirm;
   replica.stamp = std::max(replica.stamp, confirm.stamp);
   replica.heard = now;

@@ -116,6 +116,9 @@ class CopyFeed {
     Instant heard = {};
   };
   std::vector<Progress> ProgressOfAll() const;
+  // When any replica last came further, or else when the first one asked. A new link is no advance,
+  // and neither is a snapshot that begins a slot again after a failure.
+  Instant advanced() const { return advanced_; }
 
  private:
   static constexpr size_t kMostKeptOutgoing = 4;
@@ -184,6 +187,7 @@ class CopyFeed {
   size_t most_deferred_bytes_;
   double rate_ = 0;
   Instant ticked_at_ = Instant::InfinitePast();
+  Instant advanced_ = Instant::InfinitePast();
   uint64_t safe_ = 0;
   uint64_t round_ = 0;
   std::optional<std::vector<CopyId>> in_sync_;

@@ -242,6 +242,18 @@ bool PrimaryRole::StepDown(std::vector<NodeId> successors) {
   return false;
 }
 
+// A shard that has no in-sync set, or is being restored, serves no safe request yet, and a
+// successor would have to repeat what this node has loaded and sent. So its replicas need only come
+// further.
+bool PrimaryRole::FillsReplicas(const ShardAssignment& assigned) const {
+  // For one message or one sync, so this limit does not depend on the size of the shard.
+  constexpr absl::Duration kLongestStep = absl::Minutes(1);
+  if (!leader_ || !election_) return false;
+  const bool has_set = !election_->in_sync.open() || !assigned.copies->agreed.open();
+  return (!has_set || copy_.loading().backup != 0) &&
+         leader_->feed().advanced() > context_.Now() - kLongestStep;
+}
+
 bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
   const Options& options = context_.node().options();
   record::ProgressWatch::Work work{.leads = leader_.has_value(),
@@ -257,9 +269,10 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
   work.overloaded = context_.process().overload.Lasts(context_.Now());
   std::vector<Instant> heard = {context_.Now()};
   std::vector<CopyFeed::Progress> replicas;
+  const bool fills = FillsReplicas(assigned);
   if (leader_) {
     replicas = leader_->feed().ProgressOfAll();
-    work.too_few = assigned.copies->state == ShardCopies::State::kTooFew;
+    work.too_few = assigned.copies->state == ShardCopies::State::kTooFew && !fills;
     work.split_stands = leader_->moves().departures.TakeStandstill(assigned, context_.Now());
     for (CopyFeed::Progress& replica : replicas) {
       if (leader_->patient()) replica.heard = context_.Now();
@@ -268,9 +281,9 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
     }
   }
   std::ranges::sort(heard, std::greater());
-  if (const auto needed = static_cast<size_t>(std::max(assigned.MinCopies(options), 1));
-      needed <= heard.size())
-    work.reached = heard[needed - 1];
+  auto needed = static_cast<size_t>(std::max(assigned.MinCopies(options), 1));
+  if (fills) needed = std::min<size_t>(needed, 2);  // Replicas may get their snapshots in turn.
+  if (needed <= heard.size()) work.reached = heard[needed - 1];
   for (const CopyFeed::Progress& replica : replicas) {
     if (replica.heard + options.StallTimeout() <= work.reached) work.silent.push_back(replica.node);
   }

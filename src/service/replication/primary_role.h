@@ -46,6 +46,7 @@ class PrimaryRole {
  private:
   bool FitToLead(const ShardAssignment& assigned);
   bool ReportWork(const ShardAssignment& assigned);  // True: the controller hears of progress.
+  bool FillsReplicas(const ShardAssignment& assigned) const;
   // An operator has given up writes of this shard.
   bool IsTainted(const ShardAssignment& assigned) const;
   // For an elected copy that is ShardCopy::partial(). True: it must not lead as it is.
