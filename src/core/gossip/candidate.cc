@@ -39,6 +39,8 @@ Candidate::Candidate(const Platform& platform, Voters& voters, LeaseGrants& gran
       claims_(claims) {}
 
 void Candidate::Advance() {
+  // Votes that were given in one shard elect nobody in another.
+  if (self().shard != round_shard_ && voters_.coordinator().RoundStartedAt()) Resign();
   const bool leads = IsPrimary() && table_.OwnsSlots() && !shard_.data_guard.active();
   if (std::exchange(doubted_, false) && leads) StandForOwnPlace();
   if (process_.gone || HostIsStalled()) return;  // This node could not serve after a win.
@@ -129,6 +131,7 @@ void Candidate::Apply(const ReportIneligible& step) { Emit(ElectionNotEligible{s
 void Candidate::Apply(const StartElection& step) {
   epoch_.Adopt(step.request.epoch);
   ++rounds_;
+  round_shard_ = self().shard;
   Emit(ElectionStarted{step.request.epoch, step.needed, step.cause});
   if (step.own_vote) {
     // The ledger is saved with the epoch, before the request leaves.
@@ -144,9 +147,9 @@ void Candidate::Apply(const StartElection& step) {
 }
 
 void Candidate::Apply(const WithdrawElection& step) {
-  voters_.coordinator().OnWithdraw(table_.self_id(), {self().shard, step.epoch});
+  voters_.coordinator().OnWithdraw(table_.self_id(), {round_shard_, step.epoch});
   for (const NodeId& voter : View().voters()) {
-    outbox_.SendTo(voter, FailoverAuthWithdraw{self().shard, step.epoch});
+    outbox_.SendTo(voter, FailoverAuthWithdraw{round_shard_, step.epoch});
   }
   Emit(ElectionEnded{step.how, step.epoch, step.votes, step.needed});
   // If the in-sync set excludes this primary, the primary's earlier election is void.

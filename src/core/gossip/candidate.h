@@ -58,6 +58,7 @@ class Candidate : private Part {
   Claims& claims_;
   bool doubted_ = false;
   uint64_t rounds_ = 0;
+  ShardId round_shard_;  // The shard of the last round, which this node may have left since.
   // These voters had no link to this node when the last election began.
   struct {
     FailoverAuthRequest request;
