@@ -91,7 +91,7 @@ class CopyFeed {
   // Each replica among `copies` may have got the records up to here as a snapshot, and
   // so has not tried their calls.
   uint64_t SkippedByAll(const std::vector<CopyId>& copies) const;
-  // How many of `copies` have said that they are low on space.
+  // How many of `copies` have said in the last second that they are low on space.
   int CountLowOnSpace(const std::vector<CopyId>& copies) const;
 
   // Returns the number of a round in which each replica is sent a message that is not sent yet. All
@@ -153,6 +153,7 @@ class CopyFeed {
     size_t bytes_under_way = 0, slots_under_way = 0;
     double debt = 0;  // Bytes of its snapshot that were sent ahead of the limit.
     ConfirmMessage confirmed;
+    int silent_ticks = 0;  // Since then. Time in which this node is held counts as one tick.
     uint64_t round_sent = 0, round_taken = 0;
     Probe probe;
     uint64_t time_due = 0, echo_due = 0, probe_due = 0;  // For its next RecordsMessage.
