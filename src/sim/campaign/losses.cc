@@ -29,10 +29,17 @@ RemainsById ReadDisks(uint64_t cluster_id, const Cluster& cluster) {
   return disks;
 }
 
+// A soft reset leaves a member its id and nothing else, although the node gets the metadata again
+// when it is met. A member that has had no life yet had nothing to lose.
+bool HasLostItsState(const record::Seat& member, const record::Saved& saved) {
+  return member.life != 0 && saved.consensus->self != member && saved.former_life == 0;
+}
+
 bool LacksMajority(const record::Version& version, const RemainsById& disks) {
-  // A node whose file is a copy resumes its seat only when all members are there.
+  // A node whose file is a copy resumes its seat only when all members can tell what they hold.
   const bool all_there = std::ranges::all_of(version.content->members, [&](const auto& member) {
-    return disks.contains(member.seat.node);
+    const auto disk = disks.find(member.seat.node);
+    return disk != disks.end() && !HasLostItsState(member.seat, disk->second.saved);
   });
   const auto is_there = [&](const record::Seat& voter) {
     const auto disk = disks.find(voter.node);
