@@ -83,7 +83,7 @@ endfunction()
 set(pc_core REQUIRES absl_status absl_statusor absl_strings absl_time absl_span absl_function_ref
   absl_any_invocable absl_btree)
 set(pc_wire REQUIRES clusterkit-core PRIVATE protobuf-lite)
-set(pc_node REQUIRES clusterkit-core)
+set(pc_node REQUIRES clusterkit-core LIBS_PRIVATE -pthread)
 set(pc_file REQUIRES clusterkit-core)
 set(pc_uv REQUIRES clusterkit-core libuv LIBS_PRIVATE -pthread)
 set(pc_tls REQUIRES clusterkit-core PRIVATE libssl libcrypto)

@@ -88,6 +88,7 @@ PUBLIC: Dict[str, str] = {
     "secure_channel.h": "port",
     "state_store.h": "port",
     "transport.h": "port",
+    "arbiter.h": "node",
     "node.h": "node",
     "ownership.h": "node",
     "view_publisher.h": "node",

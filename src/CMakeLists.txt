@@ -1,5 +1,5 @@
 # Layers 0 to 3 and the ports: the protocol. Abseil only.
-set(node_headers node.h ownership.h view_publisher.h)
+set(node_headers arbiter.h node.h ownership.h view_publisher.h)
 file(GLOB core_headers CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}/include/clusterkit
   ${PROJECT_SOURCE_DIR}/include/clusterkit/*.h)
 list(REMOVE_ITEM core_headers ${node_headers})
@@ -143,6 +143,20 @@ clusterkit_library(core
     core/record/status.cc
     core/record/succession.cc
     core/record/switching_decider.cc
+    core/record/record_departure.cc
+    core/record/sealing.cc
+    core/record/token_base.cc
+    core/seeds/allegiance.cc
+    core/seeds/founding_decider.cc
+    core/seeds/seed_dialer.cc
+    core/seeds/seed_inputs.cc
+    core/seeds/seekers.cc
+    core/seeds/start_over.cc
+    engine/seeds/arbiter_value.cc
+    engine/seeds/arbitration.cc
+    engine/seeds/founding.cc
+    engine/seeds/heritage.cc
+    engine/seeds/seed_book.cc
   PUBLIC absl::status absl::statusor absl::strings absl::time absl::span
          absl::function_ref absl::any_invocable absl::btree)
 

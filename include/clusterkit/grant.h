@@ -4,7 +4,8 @@
 // 2. TokenFor answers for a slot in at most one process, if clocks run at nearly the same rate.
 // 3. Each gained slot ends in one call of `revoked` or `lost`, unless the host destroys the node
 //    first. Slots that stay keep their token, and cause no call.
-// 4. Each slot has an owner soon after any fault that leaves a connected majority of the voters.
+// 4. Each slot has an owner soon after any fault that leaves a connected majority of the voters,
+//    or, with an Arbiter, one member that reaches the arbiter.
 
 #ifndef CLUSTERKIT_GRANT_H_
 #define CLUSTERKIT_GRANT_H_
@@ -23,9 +24,10 @@ struct Grant {
   uint64_t token = 0;  // Above zero, and below 2^63.
 };
 
-// Any handler may be null. Handlers run on the node's thread, and may call the node or the service,
-// but must neither block nor destroy those. A handler that is slow or throws causes a warning, and
-// counts as having returned.
+// Any handler may be null. A Group calls its handlers in order on a thread of their own, where they
+// may take their time: see server/group.h. Those of a Node or a Service run on the node's thread,
+// and may call the node or the service, but must neither block nor destroy those; a slow one causes
+// a warning. A handler that throws causes a warning, and counts as having returned.
 struct GrantHandlers {
   // TokenFor answers for these slots already.
   std::function<void(const Grant&)> gained = {};

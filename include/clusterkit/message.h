@@ -38,6 +38,24 @@ inline constexpr uint64_t kSupportedFeatures =
 // The sender has Options::group. Both ends of a link must agree in this.
 inline constexpr uint64_t kFeatureGroup = uint64_t{1} << 6;
 
+// What a node with seeds says in its hello, so that nodes of two applications do not join.
+struct SeedGreeting {
+  static constexpr size_t kMaxNames = 64;
+
+  std::vector<uint32_t> names;  // Digests of the sender's seeds as they are spelled. Ascending.
+  bool alone = false;           // All its seeds lead to the sender itself.
+  bool shares_name = false;     // One of its seeds leads to the sender, and to other addresses.
+  // From the dialler: its seeds lead to the receiver, and it takes the receiver for a node of its
+  // own application, by an earlier answer.
+  bool by_seed = false, trusts = false;
+  bool leads_back = false;  // In the answer: the sender's seeds lead to the dialler, too.
+  // Of the sender's cluster metadata. All zero: it has none.
+  uint64_t cluster = 0, founded_at = 0, generation = 0;
+  bool member = false;  // That metadata names the sender.
+  bool leased = false;  // The sender is a member of a group, and holds a lease.
+  friend bool operator==(const SeedGreeting&, const SeedGreeting&) = default;
+};
+
 struct Hello {
   uint32_t min_version = kProtocolVersion, max_version = kProtocolVersion;
   uint64_t features = kSupportedFeatures;
@@ -49,6 +67,10 @@ struct Hello {
   // The host under which the sender reaches or sees the receiver. This is how a node without an
   // announced host learns its own.
   std::string receiver_host;
+  // A digest of the two socket addresses of the link, as the sender sees them. If it differs from
+  // the receiver's, a proxy or NAT is between them. Zero: not known.
+  uint64_t socket = 0;
+  std::optional<SeedGreeting> seeds = std::nullopt;  // Empty: the sender has no seeds.
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 

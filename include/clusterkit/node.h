@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "clusterkit/cluster_view.h"
@@ -35,7 +36,8 @@ namespace clusterkit {
 class TokenTable;
 
 // A NodeCore with its effects carried out. Loop thread only, except where noted. A Node starts
-// no thread and never logs: it reports by Events. Only a broken invariant aborts the process.
+// no thread, but for the calls to an arbiter, and never logs: it reports by Events. Only a broken
+// invariant aborts the process.
 class Node {
  public:
   // Not owned; all must outlive the Node.
@@ -77,7 +79,8 @@ class Node {
   // Has this node join or found a group, whose members share the slots and hold no data. The host
   // owes the node no reports, and hears of troubles by Observer::OnWarning. Leave() releases the
   // slots and the vote, and commands that change slots or roles are refused. Base each Reconfigure
-  // on options(). InvalidArgument: a field is out of range. FailedPrecondition: the node was not
+  // on options(). The node takes a new id when it gives its group up for another.
+  // InvalidArgument: a field is out of range. FailedPrecondition: the node was not
   // started with Options::ForGroup(), cannot keep a record, or has joined already.
   absl::Status JoinGroup(Ownership ownership);
   // Replaces the group's configuration, if it has `if_version`; before the first change that is 0.
@@ -139,6 +142,8 @@ class Node {
   void ReportSlotsTransferred(uint64_t number, const SlotSet& slots);
   // A Service with many shards tells of its replicas. Other hosts do not call this.
   void ReportHosting(std::shared_ptr<const record::HostReport> report);
+  // A Service tells where its seeds lead. Other hosts do not call this.
+  void UseSeedPort(absl::FunctionRef<void(record::SeedPort&, Instant now)> use);
   // Calls `watcher` whenever view() has changed, before the events of that change, under the rules
   // of Observer::OnEvent. Replaces the watcher before. A Service with many shards sets one.
   void WatchViews(std::function<void()> watcher);
@@ -256,7 +261,7 @@ class Node {
   // shards without any copy keep their slots. FailedPrecondition: this node is not held back.
   absl::Status OverruleDataGuard();
   // Says what Recover would give up, by what this node reaches now. Changes nothing.
-  // FailedPrecondition: this node is no member of a cluster with a record.
+  // FailedPrecondition: this node is neither a member of a cluster with a record, nor of a group.
   absl::StatusOr<RecoveryPlan> PlanRecovery();
   // Gets the cluster going again when a majority of the voters, or all in-sync copies of a shard,
   // are gone for good. Call it at one node. What `plan` names may be lost, and CopySet::tainted

@@ -104,6 +104,9 @@ class NodeCore {
   virtual void OnTick(Instant now) = 0;
   // A peer connected to us. `peer_host` is its address as the transport sees it.
   virtual LinkId OnAccept(const std::string& peer_host, Instant now) = 0;
+  // The socket addresses of a link: see Transport::SocketOf. Call it, if they are known, before
+  // OnLinkUp, or for an accepted link before its first frame.
+  virtual void OnSocket(LinkId link, const Endpoint& local, const Endpoint& remote) = 0;
   // A dial succeeded.
   virtual void OnLinkUp(LinkId link, Instant now) = 0;
   // A dial failed or a link ended. Once per link; unknown links are ignored.
@@ -126,6 +129,7 @@ class NodeCore {
                               Instant /*now*/) {}
   virtual void ReportHosting(std::shared_ptr<const record::HostReport> report, Instant now) = 0;
   virtual void ReportOwner(std::shared_ptr<const record::OwnerReport> report, Instant now) = 0;
+  virtual record::SeedPort& seed_port() = 0;  // For the library's own use.
   virtual void ReportSlotsTransferred(uint64_t number, const SlotSet& slots, Instant now) = 0;
 
   // --- Commands: not OK means that nothing changed. See Node for each. -----------------------

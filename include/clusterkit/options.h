@@ -54,8 +54,9 @@ struct Options {
   std::optional<absl::Duration> ping_interval;
 
   // A link that the peer broke, followed by refused reconnects to the same address, is taken as
-  // the death of its process: PFAIL at once instead of after node_timeout. Switch off where a
-  // firewall or proxy refuses connections on behalf of live nodes.
+  // the death of its process: PFAIL at once instead of after node_timeout. A link whose two ends
+  // see different socket addresses, as through a proxy, proves nothing. Switch off where a firewall
+  // refuses connections on behalf of live nodes.
   bool crash_evidence = true;
   // Extra wait between the evidence and PFAIL, for hosts whose supervisor restarts them quickly.
   absl::Duration crash_evidence_grace = absl::ZeroDuration();
@@ -189,9 +190,10 @@ struct Options {
   // The node is a member of a group: it owns slots and holds no data. Set it by ForGroup(). Members
   // of a group and other nodes refuse each other. It cannot change at run time.
   bool group = false;
-  // The tokens of a cluster that this node founds begin above this number, plus the microseconds
-  // since the node's start. At most 2^61. Unset: Node::Start takes the microseconds since 1970, so
-  // that tokens grow even if all state files are lost. Read once, at the start.
+  // This number, plus the microseconds since the node's start, is the node's clock for tokens. The
+  // tokens of a new cluster, and those of each new controller of a group, begin above the median of
+  // the nodes' clocks. At most 2^61. Unset: Node::Start takes the microseconds since 1970, so that
+  // tokens grow even if state files are lost or restored. Read once, at the start.
   std::optional<uint64_t> token_floor = std::nullopt;
 
   // The defaults above: one data centre.

@@ -22,7 +22,17 @@ namespace record {
 struct Hosting;
 struct HostReport;
 struct OwnerReport;
+class SeedPort;
 }  // namespace record
+
+// A second cluster to which the same seeds lead. Two groups merge within seconds. Two clusters of a
+// service both have data, and so stay apart until an operator ends one of them.
+struct OtherCluster {
+  uint64_t cluster_id = 0;
+  std::string host;    // Of one of its members.
+  bool elder = false;  // The other cluster was founded first, or is a later generation of this one.
+  friend bool operator==(const OtherCluster&, const OtherCluster&) = default;
+};
 
 // The newest committed version of the record that this node has applied.
 struct RecordStatus {
@@ -41,6 +51,13 @@ struct RecordStatus {
   // Options::min_copies_rises says so.
   int min_copies = 0;
   std::shared_ptr<const record::Hosting> hosting = nullptr;
+  std::optional<OtherCluster> other_cluster = {};  // That this node has lately heard.
+  // How many other groups have merged into this one, and whether the last of them had another
+  // configuration, which is lost.
+  uint64_t groups_merged = 0;
+  bool config_dropped = false;
+  // One line for an operator. Empty: this node has no arbiter, or nothing is wrong with it.
+  std::string arbiter_trouble = {};
   friend bool operator==(const RecordStatus&, const RecordStatus&) = default;
 };
 
@@ -53,12 +70,15 @@ struct RecordEvent {
     kRetired,        // A member was gone for long, or another node has its address.
     kPlaced,         // This node, the controller, has begun a step of placement.
     // The kinds from here on are warnings.
-    kWeaker,       // RecordStatus::failures_survived has fallen.
-    kRefused,      // The voters have refused a command of this node, or have not answered in time.
-    kShardWaits,   // No copy of this node's shard is known to have all safe writes.
-    kReadmitting,  // The state of this node is a copy, or went back in time, and it does not vote.
-    kNotCarried,   // This node cannot carry a record, or the cluster cannot switch to one.
-    kMisplaced,    // This node, the controller, cannot place the shards as it should.
+    kWeaker,        // RecordStatus::failures_survived has fallen.
+    kRefused,       // The voters have refused a command of this node, or have not answered in time.
+    kShardWaits,    // No copy of this node's shard is known to have all safe writes.
+    kReadmitting,   // The state of this node is a copy, or went back in time, and it does not vote.
+    kNotCarried,    // This node cannot carry a record, or the cluster cannot switch to one.
+    kMisplaced,     // This node, the controller, cannot place the shards as it should.
+    kOtherCluster,  // See RecordStatus::other_cluster and groups_merged.
+    kStartedOver,   // This node has given up its cluster, and looks for one by its seeds.
+    kArbiter,       // The arbiter is in trouble or well again, or has let this node go on alone.
   } kind = Kind::kAdopted;
   std::string text;  // One line for an operator.
 
@@ -82,8 +102,11 @@ struct RecoveryPlan {
   // decisions are lost, so each shard is tainted. None of these nodes may be running.
   std::vector<NodeId> lost_voters = {};
   std::vector<Shard> shards = {};  // Those without an in-sync copy within reach. Ascending.
+  // This node is no member of its group, and founds a new group alone. No member may be running
+  // that this node does not reach.
+  bool founds_group = false;
 
-  bool empty() const { return lost_voters.empty() && shards.empty(); }
+  bool empty() const { return lost_voters.empty() && shards.empty() && !founds_group; }
   friend bool operator==(const RecoveryPlan&, const RecoveryPlan&) = default;
 };
 

@@ -4,6 +4,7 @@
 #define CLUSTERKIT_TRANSPORT_H_
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -33,6 +34,11 @@ class Transport {
     virtual void OnStranger(const std::string& /*peer_host*/, const absl::Status& /*why*/) {}
   };
 
+  // The two addresses of a connection, as the operating system at this end sees them.
+  struct LinkAddresses {
+    Endpoint local, remote;
+  };
+
   virtual ~Transport() = default;
 
   // Starts accepting. Once. Unavailable or InvalidArgument, with address and cause.
@@ -49,6 +55,9 @@ class Transport {
   virtual bool ProvesPeers() const { return false; }
   // The address of this end of a link that is up; empty if unknown.
   virtual std::string LocalHost(LinkId) const { return {}; }
+  // Of a link that is up; empty if unknown. If the two ends of a link see different addresses, a
+  // proxy is between them, and its end is not taken for a crash: see Options::crash_evidence.
+  virtual std::optional<LinkAddresses> SocketOf(LinkId) const { return std::nullopt; }
   // What waits to be sent on a link; zero if unknown.
   virtual size_t QueuedBytes(LinkId) const { return 0; }
   // Ends the link without a callback, after what is queued was sent if that takes no waiting.

@@ -167,7 +167,8 @@ std::optional<NodeId> Connections::NoteEnd(const Link& link, LinkDownCause cause
   if (link.phase == Link::Phase::kReady) {
     gossip_.OnLinkDown(*peer);
     detector_.OnPingSent(*peer, now_);  // The timeout runs although no ping can be sent.
-    if (cause == LinkDownCause::kReset) detector_.OnBrokenByPeer(*peer, now_);
+    // A proxy that has ended breaks and refuses links, while the process behind it may live.
+    if (cause == LinkDownCause::kReset && !link.proxied) detector_.OnBrokenByPeer(*peer, now_);
     table_.Edit(*peer).linked = false;
     links_.Erase(link.id);
     WantDial(*peer, /*at_once=*/true);

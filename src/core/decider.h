@@ -8,6 +8,7 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -45,6 +46,9 @@ class Decider {
 
   // Handles a heartbeat that carries a record::Probe, and no facts in its header.
   virtual void OnProbe(Link& /*link*/, std::string_view /*bytes*/) {}
+  // A hello with a SeedGreeting has told of another cluster than this node's. `trusted`: the seeds
+  // show that the peer is of this application.
+  virtual void OnOtherCluster(const Link& /*link*/, const Hello& /*hello*/, bool /*trusted*/) {}
 
   // --- What happens here -----------------------------------------------------------------------
   // An error means that nothing has changed.
@@ -74,6 +78,8 @@ class Decider {
   // --- What this node says ---------------------------------------------------------------------
   // Fills in the decider's fields of the header that all messages carry.
   virtual void Describe(Header& header) = 0;
+  // Fills in what a hello tells of the cluster.
+  virtual void Greet(SeedGreeting& /*greeting*/) const {}
   virtual std::vector<Voter> CountedVoters() = 0;
   // The result changes with each vote and each accepted in-sync set, and Outbox then saves.
   virtual uint64_t Promises() const = 0;
@@ -87,6 +93,9 @@ class Decider {
   // --- Questions -------------------------------------------------------------------------------
   // Returns whether a node that is about to be added needs no link: see Peers::SetFar().
   virtual bool IsFar(const NodeId& /*node*/) const { return false; }
+  // Returns whether this node adds the nodes of which peers tell.
+  virtual bool LearnsByGossip() const { return true; }
+  virtual std::string WhyNoCluster() const { return {}; }  // See SeedPort.
   // Returns whom to tell of a change in the health of `node`, ascending. Empty: as in a mesh.
   virtual std::vector<NodeId> WhomItConcerns(const NodeId& /*node*/) const { return {}; }
   // Returns whether an election may still replace a failed node of `shard`, which then stays FAIL.

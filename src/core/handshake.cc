@@ -12,6 +12,7 @@
 #include "core/heartbeats.h"
 #include "core/own_shard.h"
 #include "core/peers.h"
+#include "core/seeds/seed_dialer.h"
 #include "engine/membership/membership.h"
 
 namespace clusterkit {
@@ -21,6 +22,16 @@ namespace {
 constexpr std::string_view kTwinText = "two processes have one node id";
 // At most this many new processes of one peer are remembered at a time.
 constexpr size_t kMostNewcomers = 8;
+
+// Each end of a link-local connection names its own interface after the address.
+std::string WithoutInterface(const std::string& host) { return host.substr(0, host.find('%')); }
+
+// A peer of an earlier release tells only the host at which it sees this node.
+bool IsProxied(const Link& link, const Hello& hello) {
+  if (link.socket != 0 && hello.socket != 0) return link.socket != hello.socket;
+  return link.outbound && !link.local_host.empty() && !hello.receiver_host.empty() &&
+         link.local_host != WithoutInterface(hello.receiver_host);
+}
 
 }  // namespace
 
@@ -34,18 +45,33 @@ Handshake::Handshake(const Platform& platform)
       heartbeats_(platform.heartbeats),
       addresses_(platform.addresses),
       peers_(platform.peers),
+      seeds_(platform.seeds),
       decider_(platform.decider) {}
+
+void Handshake::OnSocket(Link& link, const Endpoint& local, const Endpoint& remote) {
+  link.local_host = WithoutInterface(local.host);
+  if (local.port == 0 || remote.port == 0) return;
+  // FNV-1a, of the dialler's address first. Peers compare the result, so it must stay as it is.
+  uint64_t digest = 0xcbf29ce484222325;
+  for (const Endpoint* end : {link.outbound ? &local : &remote, link.outbound ? &remote : &local}) {
+    for (const char c : absl::StrCat(WithoutInterface(end->host), " ", end->port, " "))
+      digest = (digest ^ static_cast<uint8_t>(c)) * 0x100000001b3;
+  }
+  link.socket = digest | 1;
+}
 
 void Handshake::OnLinkUp(Link& link) {
   CLUSTERKIT_CHECK(link.phase == Link::Phase::kDialing);
   link.phase = Link::Phase::kGreeting;
   link.since = now_;
-  SendHello(link);
+  SendHello(link, /*dialler=*/nullptr);
 }
 
 void Handshake::OnHello(Link& link, const Hello& hello) {
   if (hello.sender == table_.self_id() && hello.incarnation == process_.incarnation) {
-    connections_.Close(link.id);  // This node has dialled itself, at a peer's former address.
+    // This node has dialled itself, at a seed or at a peer's former address.
+    seeds_.OnOwnHello(hello);
+    connections_.Close(link.id);
     return;
   }
   if (link.lead_to && (link.lead_to != hello.sender || table_.Find(hello.sender) == nullptr)) {
@@ -60,12 +86,14 @@ void Handshake::OnHello(Link& link, const Hello& hello) {
     connections_.DialDue();
     return;
   }
+  if (!seeds_.OnHello(link, hello)) return connections_.Close(link.id);
   if (TurnAwayNewcomer(link, hello)) return;
   if (link.lead_to) {
     link.target = link.lead_to;
     addresses_.OnFoundAt(hello.sender, {link.remote_host, link.remote_port});
   }
-  if (!link.outbound) SendHello(link);
+  if (!link.outbound) SendHello(link, &hello.sender);
+  link.proxied = IsProxied(link, hello);
   link.incarnation = hello.incarnation;
   link.features = hello.features & kSupportedFeatures;
   link.own_host = hello.receiver_host;
@@ -107,13 +135,15 @@ void Handshake::OnGoodbye(Link& link, const Goodbye& goodbye) {
   connections_.Close(id);
 }
 
-void Handshake::SendHello(const Link& link) {
+void Handshake::SendHello(const Link& link, const NodeId* dialler) {
   Hello hello;
   hello.cluster_name = options_.cluster_name;
   hello.sender = table_.self_id();
   hello.shard = self().shard;
   hello.incarnation = process_.incarnation;
   hello.receiver_host = link.remote_host;
+  hello.socket = link.socket;
+  hello.seeds = seeds_.Greet(link, dialler);
   if (options_.group) hello.features |= kFeatureGroup;
   connections_.Say(link.id, std::move(hello));
 }
@@ -178,7 +208,7 @@ void Handshake::OnAnswerOfAnother(Link& link, const NodeId& found) {
 
 void Handshake::OnOutboundReady(Link& link) {
   const NodeId peer = *link.peer;
-  const std::optional<Instant> met = membership_.InvitedAt(link.id);
+  const std::optional<Instant> met = link.by_seed ? link.since : membership_.InvitedAt(link.id);
   if (!membership_.MayJoin(peer, met)) return connections_.Close(link.id);
   if (table_.Find(peer) == nullptr) {
     if (table_.size() >= options_.max_nodes) {

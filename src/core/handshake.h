@@ -19,12 +19,14 @@ class Handshake : private Part {
  public:
   explicit Handshake(const Platform& platform);
 
+  static void OnSocket(Link& link, const Endpoint& local, const Endpoint& remote);
   void OnLinkUp(Link& link);
   void OnHello(Link& link, const Hello& hello);
   void OnGoodbye(Link& link, const Goodbye& goodbye);
 
  private:
-  void SendHello(const Link& link);
+  // `dialler` is null unless the hello answers another.
+  void SendHello(const Link& link, const NodeId* dialler);
   std::optional<Goodbye> ObjectionTo(const Link& link, const Hello& hello) const;
   void OnAnswerOfAnother(Link& link, const NodeId& found);
   void OnOutboundReady(Link& link);
@@ -41,6 +43,7 @@ class Handshake : private Part {
   Heartbeats& heartbeats_;
   Addresses& addresses_;
   Peers& peers_;
+  record::SeedDialer& seeds_;
   const std::unique_ptr<Decider>& decider_;
 };
 

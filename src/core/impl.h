@@ -28,12 +28,15 @@
 #include "core/outbox.h"
 #include "core/own_role.h"
 #include "core/peers.h"
+#include "core/seeds/seed_dialer.h"
 #include "core/slot_transfers.h"
 #include "engine/membership/membership.h"
+#include "engine/seeds/arbitration.h"
+#include "engine/seeds/seed_port.h"
 
 namespace clusterkit {
 
-class NodeCore::Impl final : public NodeCore {
+class NodeCore::Impl final : public NodeCore, private record::SeedPort {
  public:
   // `store`: see Process.
   static absl::StatusOr<std::unique_ptr<NodeCore>> Make(const Options& options,
@@ -52,6 +55,7 @@ class NodeCore::Impl final : public NodeCore {
   void ReportStepDown(const std::optional<std::vector<NodeId>>& successors, Instant now) override;
   void ReportHosting(std::shared_ptr<const record::HostReport> report, Instant now) override;
   void ReportOwner(std::shared_ptr<const record::OwnerReport> report, Instant now) override;
+  record::SeedPort& seed_port() override { return *this; }
   void EndAuthority() override {
     shard_.serving.Revoke();
     decider_->EndAuthority();
@@ -70,6 +74,7 @@ class NodeCore::Impl final : public NodeCore {
   const ClusterView& view() const override { return topology_.published(); }
   const Options& options() const override { return process_.options; }
   LinkId OnAccept(const std::string& peer_host, Instant now) override;
+  void OnSocket(LinkId id, const Endpoint& local, const Endpoint& remote) override;
   void OnLinkUp(LinkId id, Instant now) override;
   void OnLinkDown(LinkId id, LinkDownCause cause, Instant now) override;
   void OnStranger(const std::string& peer_host, const absl::Status& why, Instant now) override;
@@ -103,6 +108,15 @@ class NodeCore::Impl final : public NodeCore {
   absl::Status Depart(Departure kind, absl::Duration at_most, Instant now) override;
 
  private:
+  // seeds/seed_inputs.cc
+  void OnSeeds(const record::Seeds& seeds, Instant now) override;
+  bool TakeLookupWish() override { return seeds_.TakeLookupWish(); }
+  std::string WhyNoCluster() override { return decider_->WhyNoCluster(); }
+  void UseArbiter(Instant now) override;
+  std::optional<record::ArbiterCall> TakeArbiterCall(Instant now) override;
+  void OnArbiterAnswer(const record::ArbiterAnswer& answer, Instant now) override;
+  uint64_t ConfigAtArbiter() override;
+
   // state_io.cc
   void Load(const PersistentState& state);
   PersistentState MakeState() const;
@@ -140,10 +154,12 @@ class NodeCore::Impl final : public NodeCore {
   FailureDetector detector_{process_.options};
   GossipEngine gossip_{process_.options};
   Membership membership_{process_.options};
+  record::Arbitration arbitration_{process_.options};
   // The platform refers to parts not yet constructed, so no part's constructor calls another part.
-  const Platform platform_{process_,   shard_,      ready_,       topology_, journal_,    detector_,
-                           gossip_,    membership_, connections_, outbox_,   heartbeats_, effects_,
-                           addresses_, health_,     peers_,       role_,     moves_,      decider_};
+  const Platform platform_{process_,   shard_,   ready_,      topology_,    journal_,
+                           detector_,  gossip_,  membership_, connections_, outbox_,
+                           heartbeats_, effects_, addresses_,  health_,      peers_,
+                           role_,      moves_,   seeds_,      arbitration_, decider_};
   Connections connections_{platform_};
   Outbox outbox_{platform_};
   Heartbeats heartbeats_{platform_};
@@ -153,6 +169,7 @@ class NodeCore::Impl final : public NodeCore {
   Peers peers_{platform_};
   OwnRole role_{platform_};
   SlotTransfers moves_{platform_};
+  record::SeedDialer seeds_{platform_};
   Handshake handshake_{platform_};
   Inbox inbox_{platform_};
   std::unique_ptr<Decider> decider_;

@@ -39,6 +39,11 @@ struct Link {
   std::string own_host;          // Under which the peer dialled or sees this node.
   // An outbound link without a target hopes to find this node. See AddressLeads.
   std::optional<NodeId> lead_to;
+  bool by_seed = false;  // The SeedDialer has dialled it.
+  // As far as the transport tells: the host of this end, and Hello::socket.
+  std::string local_host;
+  uint64_t socket = 0;
+  bool proxied = false;  // The two ends see different addresses.
   // Digests of the last full claim and of the last details sent on it.
   std::optional<uint64_t> claim_sent, details_sent;
 };

@@ -50,6 +50,8 @@ void NodeCore::Impl::Settle() {
     decider_ = std::move(next);
     decider_->Decide();
   }
+  for (std::string& news : arbitration_.TakeNews())
+    journal_.Tell({RecordEvent::Kind::kArbiter, std::move(news)});
   const bool marks_changed = shard_.slot_marks.TakeChanged();
   if (marks_changed) {
     outbox_.SaveLater();
@@ -96,6 +98,7 @@ void NodeCore::Impl::Cron() {
   connections_.Expire();
   connections_.ResetDeaf();
   addresses_.FollowLeads();
+  seeds_.Advance();
   const bool stalled = shard_.serving.HostStalled(process_.now);
   if (stalled != host_was_stalled_) journal_.Emit(HostStalled{stalled});
   host_was_stalled_ = stalled;
@@ -139,6 +142,10 @@ void NodeCore::Impl::OnFrame(LinkId id, const Frame& frame, Instant now) {
 LinkId NodeCore::Impl::OnAccept(const std::string& peer_host, Instant now) {
   Begin(now);
   return connections_.Accept(peer_host);
+}
+
+void NodeCore::Impl::OnSocket(LinkId id, const Endpoint& local, const Endpoint& remote) {
+  if (Link* link = connections_.Find(id)) Handshake::OnSocket(*link, local, remote);
 }
 
 void NodeCore::Impl::OnLinkUp(LinkId id, Instant now) {

@@ -108,7 +108,7 @@ void Peers::MergeGossip(const NodeId& from, const std::vector<GossipEntry>& entr
     if (item.suspected) health_.Touch(item.subject);
   }
   for (const GossipEntry& entry : merge.moved) addresses_.OnMoved(from, entry);
-  if (topology_.record() != nullptr) merge.unknown.clear();  // The metadata names the members.
+  if (!decider_->LearnsByGossip()) merge.unknown.clear();
   for (const GossipEntry& entry : merge.unknown) {
     if (membership_.Banned(entry.id, now_) || table_.size() >= options_.max_nodes) continue;
     if (table_.Find(entry.id) != nullptr) continue;  // The message names the node twice.

@@ -31,6 +31,10 @@ class SlotTransfers;
 class Topology;
 struct OwnShard;
 struct Ready;
+namespace record {
+class Arbitration;
+class SeedDialer;
+}  // namespace record
 
 // Process holds the state that lasts for one run of a node.
 struct Process {
@@ -45,6 +49,11 @@ struct Process {
   std::shared_ptr<const record::OwnerReport> owner = nullptr;  // Of a member of a group.
   Instant began = now;
   uint64_t token_floor = options.token_floor.value_or(0);
+
+  // For tokens. See Options::token_floor.
+  uint64_t Clock() const {
+    return token_floor + static_cast<uint64_t>(absl::ToInt64Microseconds(now - began));
+  }
 };
 
 // A part keeps only the references that it uses, so its header shows what the part can change.
@@ -67,6 +76,8 @@ struct Platform {
   Peers& peers;
   OwnRole& role;
   SlotTransfers& moves;
+  record::SeedDialer& seeds;
+  record::Arbitration& arbitration;
   const std::unique_ptr<Decider>& decider;
 };
 

@@ -9,6 +9,7 @@
 #include "core/impl.h"
 #include "core/record/record_decider.h"
 #include "core/record/switching_decider.h"
+#include "core/seeds/founding_decider.h"
 
 namespace clusterkit {
 namespace {
@@ -198,10 +199,13 @@ NodeCore::Impl::Impl(Process process, KnownNode self, const PersistentState* loa
   if (saved.consensus && saved.consensus->committed->content->decides()) {
     decider_ = std::make_unique<record::RecordDecider>(
         platform_, record::Entrance{record::Entrance::From::kDisk, std::move(saved), ledger});
+  } else if (saved.heritage ||
+             (saved.consensus && saved.consensus->committed->content->founded_at != 0)) {
+    decider_ = std::make_unique<record::FoundingDecider>(platform_, ledger, saved);
   } else {
     std::unique_ptr<GossipDecider> decider =
         process_.store
-            ? std::make_unique<record::SwitchingDecider>(platform_, ledger, std::move(saved))
+            ? std::make_unique<record::SwitchingDecider>(platform_, ledger, saved)
             : std::make_unique<GossipDecider>(platform_, ledger);
     gossip = decider.get();
     decider_ = std::move(decider);

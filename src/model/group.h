@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "clusterkit/types.h"
@@ -36,6 +37,23 @@ struct ConfigValue {
 struct GroupConfig {
   uint64_t version = 0;
   ConfigValue value;
+};
+
+// What a node keeps of a group that it has given up, until its next group has taken that over.
+struct Heritage {
+  uint64_t token = 0;  // The greatest that the node has known.
+  std::shared_ptr<const GroupConfig> config = nullptr;
+  uint64_t cluster = 0;  // The id of that group.
+  bool yielded = false;  // That group was at work, and has given way to an elder one.
+  friend bool operator==(const Heritage&, const Heritage&) = default;
+};
+// No clock and no heritage is greater, so a false peer cannot use up the tokens.
+inline constexpr uint64_t kGreatestToldToken = uint64_t{3} << 60;
+
+// The last group that has merged into this one.
+struct Merge {
+  uint64_t count = 0, cluster = 0;
+  bool config_dropped = false;
 };
 
 // What became of a member's last request to change the configuration.

@@ -44,6 +44,8 @@ struct Member {
   // Of a hosted replica: it is to go, and no in-sync set has named it yet.
   bool leaving = false, filling = false;
   std::optional<ConfigAnswer> config_answer = {};  // In a group.
+  // The primary that a founder is to replicate, if each process has one shard.
+  std::optional<NodeId> follows = {};
   friend bool operator==(const Member&, const Member&) = default;
 };
 inline const NodeId& ListKey(const Member& member) { return member.seat.node; }
@@ -161,7 +163,13 @@ struct Content {
   // All voters know VoterList::swap, and no member was heard that does not. A controller of an
   // earlier release drops the flag.
   bool swaps_voters = false;
+  // The founders' clock for tokens. Zero: the cluster has switched from the rules of release 0.1,
+  // or a controller of an earlier release has dropped the number.
+  uint64_t founded_at = 0;
+  uint64_t renewed_above = 0;  // In a group: each grant that still lasts has a greater token.
+  Merge merge;
 
+  uint64_t GreatestToken() const { return token_base + epoch.value; }
   bool decides() const { return phase >= Phase::kProvisional; }
   bool IsHosted(const NodeId& id) const;
   // SlowNode::wait, if the node is set aside.

@@ -3,9 +3,10 @@ clusterkit_library(node
   HEADERS ${node_headers}
   INTERNAL_API node/bootstrap/seed_joining.h node/grants/grants.h
   SOURCES
-    bootstrap/seed_dialer.cc
     bootstrap/seed_joining.cc
+    bootstrap/seed_resolver.cc
     bootstrap/seeding.cc
+    grants/arbiter_caller.cc
     grants/grant_desk.cc
     grants/grants.cc
     grants/group_member.cc
@@ -14,4 +15,5 @@ clusterkit_library(node
     promises.cc
     pump.cc
     view_publisher.cc
-  PUBLIC clusterkit_core)
+  PUBLIC clusterkit_core
+  PRIVATE Threads::Threads)

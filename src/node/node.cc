@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -223,6 +224,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     });
   }
   void OnLinkUp(LinkId link) override {
+    TellSocket(link);
     Report([&](NodeCore& core, Instant now) { core.OnLinkUp(link, now); });
   }
   void OnLinkDown(LinkId link, LinkDownCause cause, const absl::Status& detail) override {
@@ -287,10 +289,17 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     from_elsewhere_ = std::move(open);
   }
 
+  void TellSocket(LinkId link) {
+    const std::optional<Transport::LinkAddresses> socket = deps_.transport->SocketOf(link);
+    if (socket) return core_->OnSocket(link, socket->local, socket->remote);
+    core_->OnSocket(link, {deps_.transport->LocalHost(link)}, {});
+  }
+
   // All that the dialect made of some bytes, and the error that ended them.
   void Hear(NodeCore& core, LinkId link, const absl::Status& status, Instant now) {
     for (const Frame& frame : heard_) {
       ++received_[static_cast<size_t>(KindOf(frame))].frames;
+      if (std::holds_alternative<Hello>(frame)) TellSocket(link);
       core.OnFrame(link, frame, now);
     }
     heard_.clear();
@@ -398,6 +407,9 @@ void Node::ReportSlotsTransferred(uint64_t number, const SlotSet& slots) {
 
 void Node::ReportHosting(std::shared_ptr<const record::HostReport> report) {
   impl_->Report([&](NodeCore& core, Instant now) { core.ReportHosting(std::move(report), now); });
+}
+void Node::UseSeedPort(absl::FunctionRef<void(record::SeedPort&, Instant now)> use) {
+  impl_->Report([&](NodeCore& core, Instant now) { use(core.seed_port(), now); });
 }
 void Node::WatchViews(std::function<void()> watcher) { impl_->WatchViews(std::move(watcher)); }
 

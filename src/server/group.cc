@@ -25,8 +25,9 @@ class Group::Impl {
 absl::StatusOr<std::unique_ptr<Group>> Group::Start(Options options) {
   auto impl = std::make_unique<Impl>();
   const auto make = [&options](const ServerOptions& server) {
-    return Server::StartMember(
-        server, {.grants = std::move(options.grants), .on_config = std::move(options.on_config)});
+    return Server::StartMember(server, {.grants = std::move(options.grants),
+                                        .on_config = std::move(options.on_config),
+                                        .arbiter = std::move(options.arbiter)});
   };
   const auto setup = [&impl](Server& server) {
     impl->tokens = server.node().tokens();

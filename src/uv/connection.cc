@@ -106,6 +106,13 @@ std::string Connection::LocalHost() const {
   return local ? local->Host() : std::string();
 }
 
+std::optional<clusterkit::Transport::LinkAddresses> Connection::Addresses() const {
+  const std::optional<Address> local = Address::Local(*socket_), remote = Address::Peer(*socket_);
+  if (!local || !remote) return std::nullopt;
+  return clusterkit::Transport::LinkAddresses{{local->Host(), local->Port()},
+                                       {remote->Host(), remote->Port()}};
+}
+
 void Connection::Take(std::string_view plain) {
   Append(plain);
   DeliverFrames();

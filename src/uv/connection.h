@@ -62,6 +62,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void SetReading(bool reading);
   // Empty: the connection is gone.
   std::string LocalHost() const;
+  std::optional<clusterkit::Transport::LinkAddresses> Addresses() const;
   size_t queued_bytes() const { return queued_bytes_; }
   void set_max_queue_bytes(size_t bytes) { limits_.max_queue_bytes = bytes; }
   // Tells the owner of a break that Send() found. After ReportSoon() only.

@@ -64,6 +64,11 @@ class Transport::Impl final : public Connection::Owner, public std::enable_share
     if (found == links_.end() || found->second.connection == nullptr) return {};
     return found->second.connection->LocalHost();
   }
+  std::optional<LinkAddresses> SocketOf(LinkId link) const {
+    const auto found = links_.find(link);
+    if (found == links_.end() || found->second.connection == nullptr) return std::nullopt;
+    return found->second.connection->Addresses();
+  }
   void LimitQueues(size_t bytes);
   void SetReading(LinkId link, bool reading) {
     const auto found = links_.find(link);
@@ -306,6 +311,9 @@ absl::Status Transport::DialOnly(Handler* handler) { return impl_->DialOnly(hand
 void Transport::Dial(LinkId link, const Endpoint& to) { impl_->Dial(link, to); }
 void Transport::Send(LinkId link, std::string frame) { impl_->Send(link, std::move(frame)); }
 std::string Transport::LocalHost(LinkId link) const { return impl_->LocalHost(link); }
+std::optional<Transport::LinkAddresses> Transport::SocketOf(LinkId link) const {
+  return impl_->SocketOf(link);
+}
 size_t Transport::QueuedBytes(LinkId link) const { return impl_->QueuedBytes(link); }
 void Transport::Close(LinkId link) { impl_->Close(link); }
 void Transport::Shutdown() { impl_->Shutdown(); }

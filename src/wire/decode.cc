@@ -404,6 +404,25 @@ absl::Status Decode(const FieldPath& parent, const v1::SlotMoveAnswer& in, SlotM
 
 // --- Kinds -----------------------------------------------------------------------------------
 
+absl::Status Decode(const FieldPath& at, const v1::SeedGreeting& in, SeedGreeting& out) {
+  const auto count = static_cast<size_t>(in.names_size());
+  if (count > SeedGreeting::kMaxNames)
+    return FieldPath(at, "names").OverLimit(count, "entries", SeedGreeting::kMaxNames);
+  out.names.assign(in.names().begin(), in.names().end());
+  if (!std::ranges::is_sorted(out.names)) return FieldPath(at, "names").Invalid("not ascending");
+  out.alone = in.alone();
+  out.shares_name = in.shares_name();
+  out.by_seed = in.by_seed();
+  out.trusts = in.trusts();
+  out.leads_back = in.leads_back();
+  out.cluster = in.cluster();
+  out.founded_at = in.founded_at();
+  out.generation = in.generation();
+  out.member = in.member();
+  out.leased = in.leased();
+  return absl::OkStatus();
+}
+
 absl::Status Decode(const v1::Hello& in, Hello& out) {
   const FieldPath at("hello");
   out.min_version = in.min_version();
@@ -418,6 +437,9 @@ absl::Status Decode(const v1::Hello& in, Hello& out) {
                                         kMaxClusterNameBytes, out.cluster_name));
   CLUSTERKIT_RETURN_IF_ERROR(Decode(FieldPath(at, "sender"), in.sender(), out.sender));
   CLUSTERKIT_RETURN_IF_ERROR(Decode(FieldPath(at, "shard"), in.shard(), out.shard));
+  out.socket = in.socket();
+  if (in.has_seeds())
+    CLUSTERKIT_RETURN_IF_ERROR(Decode(FieldPath(at, "seeds"), in.seeds(), out.seeds.emplace()));
   return DecodeHost(FieldPath(at, "receiver_host"), in.receiver_host(), out.receiver_host);
 }
 

@@ -267,6 +267,20 @@ void Encode(const SlotMoveAnswer& body, v1::Message& message) {
   out.set_refusal(body.refusal.substr(0, kMaxTextBytes));
 }
 
+void Encode(const SeedGreeting& seeds, v1::SeedGreeting& out) {
+  out.mutable_names()->Add(seeds.names.begin(), seeds.names.end());
+  out.set_alone(seeds.alone);
+  out.set_shares_name(seeds.shares_name);
+  out.set_by_seed(seeds.by_seed);
+  out.set_trusts(seeds.trusts);
+  out.set_leads_back(seeds.leads_back);
+  out.set_cluster(seeds.cluster);
+  out.set_founded_at(seeds.founded_at);
+  out.set_generation(seeds.generation);
+  out.set_member(seeds.member);
+  out.set_leased(seeds.leased);
+}
+
 void Encode(const Hello& hello, v1::Frame& frame) {
   v1::Hello& out = *frame.mutable_hello();
   out.set_incarnation(hello.incarnation);
@@ -277,6 +291,8 @@ void Encode(const Hello& hello, v1::Frame& frame) {
   out.set_sender(Bytes(hello.sender));
   out.set_shard(Bytes(hello.shard));
   out.set_receiver_host(hello.receiver_host);
+  out.set_socket(hello.socket);
+  if (hello.seeds) Encode(*hello.seeds, *out.mutable_seeds());
 }
 
 void Encode(const Goodbye& goodbye, v1::Frame& frame) {

@@ -92,6 +92,15 @@ Name FirstOwner(SeededNodes& nodes) {
   return "";
 }
 
+// Empty if no node has saved a founding.
+Name FirstSealed(SeededNodes& nodes) {
+  for (const Name& name : nodes.cluster.names()) {
+    const auto disk = nodes.cluster.DiskOf(name);
+    if (disk && !disk->record.empty()) return name;
+  }
+  return "";
+}
+
 void AdvanceFinelyUntil(SeededNodes& nodes, const std::function<bool()>& done) {
   for (int i = 0; i < 100000 && !done(); ++i) nodes.cluster.Advance(absl::Microseconds(50));
 }
@@ -211,14 +220,14 @@ TEST_CASE("All nodes return at new addresses") {
   CHECK(nodes.clusters.size() == 1);
 }
 
-TEST_CASE("A founder that is lost with the slots is replaced, before the record and after it") {
+TEST_CASE("The proposer is lost before the record, or the primary after it, and is replaced") {
   SeededNodes nodes;
   AddThree(nodes);
   const bool after = GENERATE(false, true);
   AdvanceFinelyUntil(
-      nodes, [&] { return after ? nodes.clusters.size() == 1 : !FirstOwner(nodes).empty(); });
-  nodes.cluster.Advance(Milliseconds(2));
-  const Name owner = FirstOwner(nodes);
+      nodes, [&] { return after ? nodes.clusters.size() == 1 : !FirstSealed(nodes).empty(); });
+  nodes.cluster.Advance(after ? Milliseconds(2) : absl::Microseconds(150));
+  const Name owner = after ? FirstOwner(nodes) : FirstSealed(nodes);
   nodes.Wipe(owner);
   nodes.cluster.Readdress(owner);
   nodes.Restart(owner);
@@ -254,8 +263,8 @@ TEST_CASE("A new node does not replace the lost copies of a shard that has had s
 TEST_CASE("Founders do not go on without one that is cut off, and may found with others") {
   SeededNodes nodes;
   for (const Name& name : kThree) nodes.Seed(name, {"all"}, 3);
-  AdvanceFinelyUntil(nodes, [&] { return !FirstOwner(nodes).empty(); });
-  nodes.cluster.Advance(Milliseconds(2));
+  nodes.cluster.Advance(Milliseconds(900));
+  REQUIRE(FirstSealed(nodes).empty());
   nodes.cluster.Partition({{"a", "b"}});
   for (const char* name : {"d", "e"}) nodes.Seed(name, {"all"}, 3);
   nodes.cluster.Advance(Seconds(25));
@@ -291,6 +300,69 @@ TEST_CASE("A founder that has sealed a founding goes to no other one") {
   nodes.cluster.Advance(Seconds(3));
   CHECK(nodes.View(*sealed)->nodes().size() == 5);
   CHECK(nodes.clusters.size() == 1);
+}
+
+TEST_CASE("A founding needs most addresses of a name, whatever the nodes expect") {
+  SeededNodes nodes;
+  const std::vector<Name> five = {"a", "b", "c", "d", "e"};
+  for (const Name& name : five) nodes.Seed(name, {"all"});
+  nodes.cluster.Partition({{"a", "b"}});
+  nodes.cluster.Advance(Seconds(8));
+  CHECK(nodes.View("a")->record() == nullptr);
+  CHECK(nodes.View("c")->record() != nullptr);
+  CHECK(nodes.Said("more than half of the 5 addresses of all"));
+  nodes.cluster.Heal();
+  CHECK(nodes.BecomesWhole());
+  CHECK(nodes.clusters.size() == 1);
+}
+
+TEST_CASE("No founder owns a slot before the first metadata") {
+  SeededNodes nodes;
+  AddThree(nodes);
+  AdvanceFinelyUntil(nodes, [&] { return !FirstOwner(nodes).empty(); });
+  REQUIRE(nodes.View(FirstOwner(nodes))->record() != nullptr);
+  CHECK(nodes.View(FirstOwner(nodes))->record()->version == 2);
+}
+
+TEST_CASE("Two clusters of a service stay apart, and each knows which is the elder") {
+  SeededNodes nodes;
+  AddThree(nodes);
+  const std::string written = nodes.Write();
+  const std::vector<Name> later = {"d", "e", "f", "g"};
+  for (const Name& name : later) nodes.Seed(name, {"all"});
+  for (const Name& name : kThree) nodes.site(name).options.seeds = {{"all", 1}};
+  for (const Name& name : kThree) nodes.Restart(name);
+  nodes.cluster.Partition({later});
+  nodes.cluster.Advance(Seconds(5));
+  REQUIRE(nodes.clusters.size() == 2);
+  nodes.cluster.Heal();
+  nodes.cluster.Advance(Seconds(5));
+  for (const Name& name : nodes.cluster.names()) {
+    const bool younger = std::ranges::count(later, name) > 0;
+    const std::optional<OtherCluster> other = nodes.View(name)->record()->other_cluster;
+    CHECK((other && other->elder == younger));
+    CHECK(nodes.View(name)->node_count() == (younger ? 4 : 3));
+    CHECK(absl::StrContains(nodes.site(name).notices, "also lead to a second cluster"));
+  }
+  for (const Name& name : later) nodes.cluster.Crash(name);
+  nodes.cluster.Advance(Seconds(4));
+  CHECK_FALSE(nodes.View("a")->record()->other_cluster);
+  CHECK(nodes.Write().starts_with(written));
+}
+
+TEST_CASE("Nodes that were never admitted forget a cluster that is gone, and found one") {
+  SeededNodes nodes;
+  for (const Name& name : kThree) nodes.Seed(name, {"all"}, 3);
+  REQUIRE(nodes.BecomesWhole());
+  for (const char* name : {"a", "b"}) nodes.cluster.Crash(name);
+  for (const char* name : {"d", "e", "f"}) nodes.Seed(name, {"all"}, 3);
+  nodes.cluster.Advance(Seconds(10));
+  REQUIRE(nodes.View("d")->record() != nullptr);
+  CHECK(nodes.clusters.size() == 1);
+  nodes.cluster.Crash("c");
+  for (const Name& name : kThree) nodes.site(name).listed = false;
+  CHECK(nodes.BecomesWhole());
+  CHECK_FALSE(nodes.Write().empty());
 }
 
 TEST_CASE("Founders say so if they differ in their copies") {
@@ -370,7 +442,7 @@ class RandomFounding {
       const uint64_t moment = rng_.Below(3);
       const auto has_come = [&] {
         return moment == 0 ||
-               (moment == 1 ? !FirstOwner(nodes_).empty() : !nodes_.clusters.empty());
+               (moment == 1 ? !FirstSealed(nodes_).empty() : !nodes_.clusters.empty());
       };
       cluster_.AdvanceUntil(has_come, Seconds(4));
       cluster_.Advance(rng_.Between({}, Milliseconds(rng_.Chance(500) ? 30 : 400)));
@@ -402,6 +474,7 @@ class RandomFounding {
   void Strike() {
     const std::vector<Name> names = cluster_.names();
     Name victim = rng_.Chance(500) ? FirstOwner(nodes_) : "";
+    if (victim.empty() && rng_.Chance(500)) victim = FirstSealed(nodes_);
     if (victim.empty()) victim = names[rng_.Below(names.size())];
     const uint64_t kind = rng_.Below(4);
     if (kind == 0) return Partition();

@@ -262,6 +262,17 @@ Hello RandomHello(Rng& rng) {
   hello.sender = NodeId::Random(rng);
   hello.shard = ShardId::Random(rng);
   hello.receiver_host = AnyHost(rng);
+  hello.socket = Number(rng);
+  if (rng.Chance(500)) return hello;
+  SeedGreeting& seeds = hello.seeds.emplace();
+  seeds.names.resize(rng.Below(SeedGreeting::kMaxNames + 1));
+  for (uint32_t& name : seeds.names) name = static_cast<uint32_t>(rng.Next());
+  std::ranges::sort(seeds.names);
+  for (bool* flag : {&seeds.alone, &seeds.shares_name, &seeds.by_seed, &seeds.trusts,
+                     &seeds.leads_back, &seeds.member, &seeds.leased})
+    *flag = rng.Chance(500);
+  for (uint64_t* number : {&seeds.cluster, &seeds.founded_at, &seeds.generation})
+    *number = Number(rng);
   return hello;
 }
 

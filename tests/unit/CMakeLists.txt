@@ -68,6 +68,8 @@ clusterkit_test(unit_test LABEL unit
     record_note_test.cc
     record_switch_test.cc
     voter_hearing_test.cc
+    arbitration_test.cc
+    seed_book_test.cc
     voter_sets_test.cc
     voting_test.cc
   LINK clusterkit::core clusterkit::node Threads::Threads)

@@ -47,6 +47,19 @@ TEST_CASE("a cluster name has at most 64 bytes") {
   REQUIRE(Code(hello) == kExhausted);
 }
 
+TEST_CASE("a hello names at most 64 seeds, and fits the smallest first frame with them") {
+  Hello hello;
+  hello.cluster_name = std::string(64, 'n');
+  hello.receiver_host = std::string(255, 'h');
+  hello.seeds.emplace().names.assign(SeedGreeting::kMaxNames, UINT32_MAX);
+  REQUIRE(Code(hello) == kOk);
+  REQUIRE(ProtobufCodec().Encode(hello).size() <= 1024);
+  hello.seeds->names.push_back(UINT32_MAX);
+  REQUIRE(Code(hello) == kExhausted);
+  hello.seeds->names = {2, 1};
+  REQUIRE(Code(hello) == absl::StatusCode::kInvalidArgument);
+}
+
 TEST_CASE("a host has at most 255 bytes") {
   Hello hello;
   hello.receiver_host = std::string(255, 'h');

@@ -21,6 +21,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "clusterkit/arbiter.h"
 #include "clusterkit/grant.h"
 #include "clusterkit/ownership.h"
 #include "clusterkit/server/server.h"
@@ -39,6 +40,8 @@ class Group {
     GrantHandlers grants = {};
     // See Ownership::on_config.
     std::function<void(uint64_t version, std::string_view value)> on_config = {};
+    // See Ownership::arbiter.
+    std::shared_ptr<Arbiter> arbiter = nullptr;
   };
 
   // Returns when the member listens; handlers may run before that. The errors of Server::Start and

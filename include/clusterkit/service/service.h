@@ -234,8 +234,9 @@ class Service : public Observer {
     // The buses of some nodes, present or future, in any order and spelling. This node may be among
     // them. 1 to kMaxSeeds, not counting repetitions.
     std::vector<Endpoint> buses = {};
-    // A founding waits for so many distinct nodes, this one included. Make it more than half of the
-    // nodes that start. Up to kMaxExpect. 0: as many as there are seeds, not counting repetitions.
+    // A founding waits for so many distinct nodes, this one included, and for more than half of the
+    // addresses of each seed that lists this node. Make it more than half of the nodes that start.
+    // Up to kMaxExpect. 0: as many as there are seeds, not counting repetitions.
     int expect = 0;
     int copies = 3;  // N founders make max(1, N / copies) shards. 1 or more, and alike at all.
     // Finds the buses that a seed stands for now, and spells this node's own as Options::bus does.
@@ -278,11 +279,11 @@ class Service : public Observer {
   // fewest living copies, or else one that lacks its zone (NodeDetails::kZone). If no cluster has
   // answered or dialled this node within Options::HandshakeTimeout(), it founds one with the new
   // nodes that it knows, once there are `expect`. ServiceOptions::on_notice hears what it waits
-  // for. A node that has its place from before a restart keeps it. Members go on dialling seeds
-  // that do not answer. docs/service.md tells what can still found two clusters.
+  // for. A node that has its place from before a restart keeps it. Members go on dialling each
+  // address of their seeds at which they know nobody. docs/service.md tells what can still found
+  // two clusters.
   //
-  // Sets Options::min_copies_rises, and lowers min_copies to `copies`. Until there is a cluster it
-  // also overrides retire_after, forget_ban and allow_replica_migration. So base each
+  // Sets Options::min_copies_rises, and lowers min_copies to `copies`. So base each
   // Node::Reconfigure on Node::options(). The node's Dialect and StateStore must carry a record, or
   // the founding never ends.
   //

@@ -96,6 +96,7 @@ class Transport : public clusterkit::Transport {
   void Dial(LinkId link, const Endpoint& to) override;
   void Send(LinkId link, std::string frame) override;
   std::string LocalHost(LinkId link) const override;
+  std::optional<LinkAddresses> SocketOf(LinkId link) const override;
   size_t QueuedBytes(LinkId link) const override;
   void Close(LinkId link) override;
   void Shutdown() override;

@@ -28,7 +28,8 @@ Controller::Controller(const Platform& platform, MetadataStore& metadata, const 
       relay_(relay),
       succession_(platform, metadata, relay),
       placer_(platform, metadata, absences, succession_),
-      assigner_(platform, metadata, succession_) {}
+      assigner_(platform, metadata, succession_),
+      tokens_(platform, metadata) {}
 
 void Controller::OnApplied() {
   const Content& content = metadata_.content();
@@ -80,6 +81,7 @@ void Controller::Advance(const Report& own) {
     succession_.LookAnew();
     placer_.Restart();
     assigner_.Restart();
+    tokens_.Restart();
   }
   Proposal proposal(metadata_.applied());
   if (metadata_.content().phase == Content::Phase::kProvisional) {
@@ -120,7 +122,10 @@ void Controller::Steer(Proposal& proposal) {
     const Report* relayed = relay_.ReportOf(node);
     return relayed != nullptr && relayed->seat == member->seat ? relayed : Heard(*member);
   };
-  if (proposal.content().group) return assigner_.Advance(reached, proposal);
+  if (proposal.content().group) {
+    if (tokens_.Advance(reached, proposal)) assigner_.Advance(reached, proposal);
+    return;
+  }
   placer_.NoteBackup(proposal);
   const HostReport* settings = placer_.Settings(reached);
   if (settings == nullptr) return;

@@ -13,6 +13,7 @@
 #include "core/record/placer.h"
 #include "core/record/relay.h"
 #include "core/record/slot_assigner.h"
+#include "core/record/token_base.h"
 #include "engine/record/proposal.h"
 #include "engine/record/voter_choice.h"
 
@@ -87,6 +88,7 @@ class Controller : private Part {
   Succession succession_;
   Placer placer_;
   SlotAssigner assigner_;
+  TokenBase tokens_;
   uint64_t view_version_ = 0;    // At the last Advance().
   const Report* own_ = nullptr;  // During Advance().
   bool awake_ = false;

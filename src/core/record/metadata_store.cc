@@ -39,6 +39,12 @@ const Report* MetadataStore::ReportOf(const NodeId& peer) const {
   return found == peers_.end() ? nullptr : &found->second.report;
 }
 
+std::optional<uint64_t> MetadataStore::ClockOf(const NodeId& peer) const {
+  const auto found = peers_.find(peer);
+  if (found == peers_.end() || !found->second.clock) return std::nullopt;
+  return found->second.clock->Read(now_);
+}
+
 bool MetadataStore::Reaches(const Seat& peer) const {
   if (peer.node == table_.self_id()) return peer == seat();
   const Report* report = ReportOf(peer.node);
@@ -79,6 +85,7 @@ void MetadataStore::OnNote(const NodeId& from, const Note& note) {
   if (peer.report.process != report.process || note.serial > peer.serial) {
     peer.serial = note.serial;
     peer.report = report;
+    if (note.clock) peer.clock = TokenClock{*note.clock, now_};
     if (report.requests.any()) {
       requesting_.insert(from);
     } else {
@@ -180,7 +187,9 @@ void MetadataStore::JudgeStanding() {
   const Member* member = content().Find(table_.self_id());
   if (member != nullptr && member->seat == seat()) {
     saved_.admitted = true;
-    saved_.invited = saved_.anew = false;
+    saved_.invited = saved_.anew = saved_.newcomer = false;
+    if (saved_.heritage && HasInherited(content(), applied_->cluster, *saved_.heritage))
+      saved_.heritage.reset();
     saved_.former_life = 0;
     saved_.slots = {};
     return;

@@ -16,6 +16,7 @@
 #include "core/part.h"
 #include "core/record/agreement.h"
 #include "engine/record/note.h"
+#include "engine/seeds/heritage.h"
 #include "model/shard_index.h"
 
 namespace clusterkit::record {
@@ -47,6 +48,8 @@ class MetadataStore : private Part {
   // The metadata names this node with its present life.
   bool admitted() const { return saved_.admitted; }
   bool recovering() const { return saved_.former_life != 0; }
+  bool newcomer() const { return saved_.newcomer; }  // See Saved, as the next.
+  const std::optional<Heritage>& heritage() const { return saved_.heritage; }
   // The newest version that a peer has shown to this recovering node. Null: none.
   const Version* shown() const { return recovering() ? newest_.get() : nullptr; }
   // A node that has resumed its life does not know whom that life has backed, or whether another
@@ -56,6 +59,8 @@ class MetadataStore : private Part {
   const Report* ReportOf(const NodeId& peer) const;
   // The Note::serial of that report. REQUIRES: there is one.
   uint64_t SerialOf(const NodeId& peer) const { return peers_.at(peer).serial; }
+  // The peer's clock for tokens. Empty: it has told none.
+  std::optional<uint64_t> ClockOf(const NodeId& peer) const;
   void ForEachReport(absl::FunctionRef<void(const Report&)> visit) const {
     CountVisits(peers_.size());
     for (const auto& [id, peer] : peers_) visit(peer.report);
@@ -96,6 +101,7 @@ class MetadataStore : private Part {
     uint64_t term = 0;  // The furthest that the peer has come in its present life, with:
     Stamp accepted;
     bool informed = false;  // The peer has told this recovering node what it holds.
+    std::optional<TokenClock> clock;
   };
 
   void Recover(const std::string& why);

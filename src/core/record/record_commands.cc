@@ -15,6 +15,7 @@
 #include "core/own_role.h"
 #include "core/peers.h"
 #include "core/record/record_decider.h"
+#include "engine/seeds/arbitration.h"
 
 namespace clusterkit::record {
 
@@ -150,10 +151,12 @@ Recovery RecordDecider::AssessLosses() const {
 }
 
 absl::StatusOr<RecoveryPlan> RecordDecider::PlanRecovery() {
-  if (metadata_.own_row() == nullptr) {
+  if (metadata_.own_row() == nullptr && !options_.group) {
     return absl::FailedPreconditionError("this node is no member: ask a member of the cluster");
   }
   RecoveryPlan plan = AssessLosses().plan;
+  if (!plan.empty() && platform_.arbitration.enabled()) return ArbiterNeedsNoRecovery();
+  plan.founds_group = !plan.empty() && metadata_.own_row() == nullptr;
   // A version that takes this node's vote away does not come here before it is committed.
   const Consensus& consensus = metadata_.agreement().consensus();
   if (!plan.lost_voters.empty() || consensus.controller()) return plan;
@@ -179,6 +182,10 @@ absl::Status RecordDecider::Recover(const RecoveryPlan& plan) {
   CLUSTERKIT_RETURN_IF_ERROR(Survey());
   if (present.empty() || present != plan) {
     return absl::FailedPreconditionError(absl::StrCat("by now ", clusterkit::Describe(present)));
+  }
+  if (plan.founds_group) {
+    allegiance_.FoundAlone();
+    return absl::OkStatus();
   }
   const std::vector<MetadataCommand> commands = AssessLosses().commands;
   if (!plan.lost_voters.empty()) {

@@ -22,8 +22,10 @@
 #include "core/outbox.h"
 #include "core/own_role.h"
 #include "core/record/switching_decider.h"
+#include "core/seeds/founding_decider.h"
 #include "core/slot_transfers.h"
 #include "engine/membership/membership.h"
+#include "engine/seeds/arbitration.h"
 #include "model/guest.h"
 
 namespace clusterkit::record {
@@ -139,7 +141,14 @@ void RecordDecider::OnHeader(Link& /*link*/, const Message& message, bool curren
 
 void RecordDecider::OnPong(const Header& header, const Heartbeat& /*pong*/, Instant sent) {
   probing_.OnRoundTrip(header.sender, now_ - sent);
-  if (note_) leases_.OnAnswer(*note_, sent);
+  if (!note_) return;
+  leases_.OnAnswer(*note_, sent);
+  allegiance_.OnMandate(*note_, sent);
+}
+
+void RecordDecider::OnOtherCluster(const Link& link, const Hello& hello, bool trusted) {
+  if (trusted || metadata_.content().Find(hello.sender) != nullptr)
+    allegiance_.OnOtherCluster(*hello.seeds, link.remote_host);
 }
 
 void RecordDecider::OnBody(Link& link, const Message& message) {
@@ -199,7 +208,8 @@ void RecordDecider::OnCron() {
   commands_.OnCron();
   neighbours_.OnCron();
   health_subscriber_.OnCron();
-  if (options_.group) RecoverIfReplaced();
+  allegiance_.OnCron();
+  if (options_.group && !platform_.arbitration.enabled()) RecoverIfReplaced();
   if (report_.requests.any() || HasHostedRequest()) {
     metadata_.agreement().TellVoters();
     relay_.AskController();
@@ -223,7 +233,7 @@ void RecordDecider::OnCron() {
 }
 
 void RecordDecider::Decide() {
-  if (reset_ || next_generation_) return;
+  if (reset_ || next_generation_ || allegiance_.fresh_start()) return;
   for (const NodeId& peer : refusals_.Carry()) {
     const bool stranger = table_.Find(peer) != nullptr && metadata_.content().Find(peer) == nullptr;
     if (stranger) projection_.Drop(peer, std::nullopt);
@@ -240,6 +250,7 @@ void RecordDecider::Decide() {
   Relink();
   health_subscriber_.Advance();
   leases_.Advance();
+  allegiance_.Advance();
   Requests requests;
   DecideOwnPart(requests);
   UpdateReport(std::move(requests));
@@ -257,7 +268,8 @@ void RecordDecider::PublishStatus() {
   const bool subscribes =
       metadata_.content().sparse && !neighbours_.votes() && metadata_.admitted();
   if (controller && subscribes && !health_subscriber_.InformedBy(*controller)) controller.reset();
-  status_.Publish(controller, exports_.exporting(), leases_.hosted().hosting());
+  status_.Publish(controller, exports_.exporting(), leases_.hosted().hosting(),
+                  allegiance_.other_cluster());
 }
 
 void RecordDecider::Relink() {
@@ -325,72 +337,6 @@ bool RecordDecider::HasHostedRequest() const {
   return report_.hosting != nullptr && std::ranges::any_of(report_.hosting->replicas, requests);
 }
 
-bool RecordDecider::HostedMayHandOver() const {
-  const Content& content = metadata_.content();
-  return std::ranges::any_of(content.hosted, [&](const Member& other) {
-    const Row& row = *content.Find(other.shard);
-    const Report* report = metadata_.ReportOf(NodeOf(other));
-    return row.primary == ReplicaAt(table_.self_id(), row.shard) && report != nullptr &&
-           !report->departs && metadata_.Reaches(report->seat) && !row.in_sync.open() &&
-           row.in_sync.AdmitsCopyAt(other.seat.node);
-  });
-}
-
-// A guest hands over or leaves while its process still runs. One that does not run just now may
-// have the last copy of its shard on this disk.
-bool RecordDecider::WaitsForGuest() {
-  return std::ranges::any_of(View().nodes(), [this](const auto& node) {
-    if (node->linked && HostOfGuest(node->details) == table_.self_id()) return true;
-    const Row* row = metadata_.content().RowOf(node->id);
-    return shard_.handover.leaving() && !node->linked && MayBeGuestOf(*node, View().self()) &&
-           row != nullptr && !row->in_sync.open() && row->in_sync.AdmitsCopyAt(node->id);
-  });
-}
-
-void RecordDecider::AdvanceDeparture() {
-  const Content& content = metadata_.content();
-  const bool member = content.Find(table_.self_id()) != nullptr;
-  const bool has_guest = shard_.handover.goes() && WaitsForGuest();
-  const bool hosts = shard_.handover.leaving() &&
-                     (has_guest || !metadata_.index().HostedBy(table_.self_id()).empty());
-  bool held = false;
-  // The controller may reach a majority that this node does not, and only with this node's vote.
-  const auto may_commit = [this] {
-    const std::optional<NodeId> controller = metadata_.agreement().consensus().controller();
-    const Member* other = controller ? metadata_.content().Find(*controller) : nullptr;
-    return metadata_.ReachesMajority() ||
-           (other != nullptr && other->seat != metadata_.seat() && metadata_.Reaches(other->seat));
-  };
-  if (shard_.handover.goes() && member && may_commit()) {
-    const bool another_stays = std::ranges::any_of(content.members, [this](const Member& other) {
-      const Report* report = metadata_.ReportOf(other.seat.node);
-      return report != nullptr && !report->departs && metadata_.Reaches(other.seat) &&
-             HostOfGuest(table_.Find(other.seat.node)->details) != table_.self_id();
-    });
-    // The view of a member hides released slots before the controller has freed them.
-    const bool releases = content.group && !content.RowOf(table_.self_id())->slots.Empty();
-    const bool leaves = shard_.handover.leaving() && !table_.OwnsSlots() && !releases && !hosts &&
-                        (IsPrimary() || platform_.role.MayDropCopy());
-    if (leaves && another_stays)
-      commands_.Add({MetadataCommand::Kind::kForget}, CommandQueue::From::kNode).IgnoreError();
-    // One of two voters, or the only one, takes the majority with it.
-    const Version& newest = *metadata_.agreement().state().accepted;
-    const auto needs_vote = [this](const Version& version) {
-      return version.HasVoter(metadata_.seat()) && version.voters.votes() <= 2;
-    };
-    held = another_stays &&
-           (leaves || releases || needs_vote(newest) || needs_vote(metadata_.applied()));
-    held = held || has_guest || HostedMayHandOver();
-  }
-  // A voter that left all the same would count against the majority for good. The last members of a
-  // group have nobody to pass their votes to, and stop as members.
-  const bool votes = (held || !content.group) && member && content.members.size() > 1 &&
-                     metadata_.newest().HasVoter(metadata_.seat());
-  const bool leaving = shard_.handover.leaving();
-  platform_.role.AdvanceDeparture({held, /*copy_released=*/!member, votes, hosts});
-  if (leaving && !shard_.handover.leaving()) commands_.Withdraw(MetadataCommand::Kind::kForget);
-}
-
 void RecordDecider::UpdateReport(Requests requests) {
   const auto urgent = [](const Report& report) {
     return std::make_tuple(report.seat, report.floor, report.covered, report.departs, report.leaves,
@@ -408,6 +354,8 @@ void RecordDecider::UpdateReport(Requests requests) {
   report_.hosting = platform_.process.host;
   report_.recovering = metadata_.recovering();
   report_.owner = platform_.process.owner;
+  report_.heritage = metadata_.heritage();
+  report_.has_arbiter = platform_.arbitration.enabled();
   const bool steered = report_.hosting != nullptr || report_.owner != nullptr;
   report_.unheard = relay_.Advance(steered || requests.any());
   if (requests == report_.requests && urgent(report_) == before) return;
@@ -420,6 +368,11 @@ void RecordDecider::UpdateReport(Requests requests) {
 
 std::unique_ptr<Decider> RecordDecider::TakeSuccessor() {
   if (reset_) return std::make_unique<SwitchingDecider>(platform_, ledger_, Saved());
+  if (const std::optional<FreshStart>& start = allegiance_.fresh_start()) {
+    StartOver(platform_, *start);
+    neighbours_.End();
+    return std::make_unique<FoundingDecider>(platform_, *start);
+  }
   if (!next_generation_) return nullptr;
   return std::make_unique<RecordDecider>(platform_, *std::move(next_generation_));
 }
@@ -427,7 +380,9 @@ std::unique_ptr<Decider> RecordDecider::TakeSuccessor() {
 std::optional<ServeLease::Ends> RecordDecider::LeaseEnd() {
   if (candidacy_.WithholdsLease() || exports_.calls_off() || leases_.ends().safe <= now_)
     return std::nullopt;
-  return leases_.ends();
+  const auto& [reads, serve, safe] = leases_.ends();
+  const Instant limit = allegiance_.LeaseLimit();
+  return ServeLease::Ends{std::min(reads, limit), std::min(serve, limit), std::min(safe, limit)};
 }
 
 // --- What this node says -------------------------------------------------------------------------
@@ -441,6 +396,9 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
   note.report->seat = metadata_.seat();
   metadata_.Address(note, peer);
   note.searches = neighbours_.searches();
+  if (options_.group) note.clock = platform_.process.Clock();
+  if (asked != nullptr)
+    note.mandate = platform_.arbitration.MandateOf(metadata_.applied().cluster, now_);
   std::optional<Note> theirs;
   if (const KnownNode* node = table_.Find(peer)) {
     note.knows_receiver = true;

@@ -30,6 +30,7 @@
 #include "core/record/refusals.h"
 #include "core/record/relay.h"
 #include "core/record/status.h"
+#include "core/seeds/allegiance.h"
 #include "engine/record/recovery.h"
 
 namespace clusterkit::record {
@@ -39,8 +40,8 @@ struct Entrance {
   enum class From : uint8_t {
     kDisk,
     kPeer,    // The node joins, or goes over to a new generation.
-    kSwitch,  // `agreement` has committed the switch.
-    kMaker,   // The node has made a new generation.
+    kSwitch,  // `agreement` has committed the switch, or a founding.
+    kMaker,   // The node has made a new generation, or a group of its own.
   } from = From::kDisk;
   Saved saved;
   std::optional<VoteLedgerState> ledger;  // Of release 0.1. It is kept as it is.
@@ -58,6 +59,7 @@ class RecordDecider final : public Decider, private Part {
   void OnPong(const Header& header, const Heartbeat& pong, Instant sent) override;
   void OnBody(Link& link, const Message& message) override;
   void OnProbe(Link& link, std::string_view bytes) override { probing_.OnProbe(link, bytes); }
+  void OnOtherCluster(const Link& link, const Hello& hello, bool trusted) override;
   absl::Status Execute(const Command& command) override;
   void OnLinked(const NodeId& peer) override;
   void OnNodeAdded(const NodeId& node) override { health_subscriber_.OnPlaced(node); }
@@ -73,12 +75,14 @@ class RecordDecider final : public Decider, private Part {
   std::unique_ptr<Decider> TakeSuccessor() override;
   std::optional<ServeLease::Ends> LeaseEnd() override;
   void Describe(Header& /*header*/) override {}
+  void Greet(SeedGreeting& greeting) const override { allegiance_.Greet(greeting); }
   std::vector<Voter> CountedVoters() override { return {}; }
   uint64_t Promises() const override { return 0; }
   bool HasOpenVote() const override { return false; }
   void Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
                 bool durable) override;
   Questions WhomToHear() const override;
+  bool LearnsByGossip() const override { return false; }  // The metadata names the members.
   bool IsFar(const NodeId& node) const override { return neighbours_.IsFar(node); }
   std::vector<NodeId> WhomItConcerns(const NodeId& node) const override {
     return neighbours_.Concerned(node);
@@ -103,11 +107,15 @@ class RecordDecider final : public Decider, private Part {
   Instant NextPacedWork() const;
   void DecideOwnPart(Requests& requests);
   bool HasHostedRequest() const;
+  void UpdateReport(Requests requests);
+
+  // record_departure.cc
   // A primary that is hosted here has a replica that could take over.
   bool HostedMayHandOver() const;
   bool WaitsForGuest();
+  bool AnotherMayStay() const;
+  bool WaitsForReleases() const;
   void AdvanceDeparture();
-  void UpdateReport(Requests requests);
 
   // record_commands.cc
   absl::Status Forget(const NodeId& node);
@@ -140,6 +148,7 @@ class RecordDecider final : public Decider, private Part {
   Relay relay_{platform_, metadata_};
   Controller controller_{platform_, metadata_, absences_, relay_};
   Probing probing_{platform_, metadata_};
+  Allegiance allegiance_{platform_, metadata_, leases_};
   Status status_;
 
   Report report_;             // What this node says of itself.

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "clusterkit/failure_detector.h"
+#include "engine/seeds/arbitration.h"
 
 namespace clusterkit::record {
 namespace {
@@ -28,7 +29,7 @@ std::string Tolerance(const RecordStatus& status) {
 }  // namespace
 
 void Status::Publish(const std::optional<NodeId>& controller, const SlotSet& exporting,
-                     std::shared_ptr<const Hosting> hosting) {
+                     std::shared_ptr<const Hosting> hosting, std::optional<OtherCluster> other) {
   const Version& version = metadata_.applied();
   RecordStatus status{version.cluster, version.content->generation.count, version.stamp.number};
   status.controller = controller;
@@ -38,6 +39,10 @@ void Status::Publish(const std::optional<NodeId>& controller, const SlotSet& exp
   status.member = metadata_.admitted();
   status.exporting = exporting;
   status.hosting = std::move(hosting);
+  status.other_cluster = std::move(other);
+  status.groups_merged = version.content->merge.count;
+  status.config_dropped = version.content->merge.config_dropped;
+  status.arbiter_trouble = arbitration_.trouble();
   status.min_copies = options_.min_copies;
   // Metadata that names no number lowers nothing.
   if (const uint64_t most = version.content->most_copies; options_.min_copies_rises && most > 0)
@@ -60,6 +65,14 @@ void Status::Publish(const std::optional<NodeId>& controller, const SlotSet& exp
   if (before == nullptr || before->voters != status_->voters) {
     detector_.OnVoters(status_->voters);
     journal_.Tell({Kind::kVotersChanged, "the voters are " + NamesOf(status_->voters)});
+  }
+  if (before != nullptr && before->groups_merged < status_->groups_merged) {
+    journal_.Tell({Kind::kOtherCluster,
+                   absl::StrCat("a second group has merged into this one, and all tokens are above "
+                                "those of both",
+                                status_->config_dropped
+                                    ? "; that group had another configuration, which is dropped"
+                                    : "")});
   }
   if (before != nullptr && before->failures_survived != status_->failures_survived) {
     const bool fell = status_->failures_survived < before->failures_survived;

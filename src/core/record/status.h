@@ -18,18 +18,20 @@ class Status : private Part {
   Status(const Platform& platform, const MetadataStore& metadata, bool adopts)
       : Part(platform),
         detector_(platform.detector),
+        arbitration_(platform.arbitration),
         metadata_(metadata),
         announce_adoption_(adopts) {}
 
   // REQUIRES: the table follows the applied version.
   void Publish(const std::optional<NodeId>& controller, const SlotSet& exporting,
-               std::shared_ptr<const Hosting> hosting);
+               std::shared_ptr<const Hosting> hosting, std::optional<OtherCluster> other);
   bool HasMajority() const { return status_ != nullptr && status_->failures_survived >= 0; }
 
  private:
   int FailuresSurvived(const Version& version) const;
 
   FailureDetector& detector_;
+  const Arbitration& arbitration_;
   const MetadataStore& metadata_;
   std::shared_ptr<const RecordStatus> status_;
   bool announce_adoption_;

@@ -18,6 +18,8 @@
 #include "core/own_role.h"
 #include "core/own_shard.h"
 #include "core/peers.h"
+#include "core/seeds/founding_decider.h"
+#include "core/seeds/seed_dialer.h"
 #include "engine/membership/membership.h"
 #include "engine/record/switch.h"
 
@@ -26,24 +28,16 @@ namespace {
 
 bool WantsRecord(const Options& options) { return options.safe_writes || options.use_record; }
 
-Ballot BallotOf(const Version& version) { return {version.content->round, version.cluster}; }
-
-bool TakesPart(const Version& first, const NodeId& node) {
-  const Member* member = first.content->Find(node);
-  return member != nullptr && member->seat.life == kFoundingLife;
-}
-
 }  // namespace
 
 SwitchingDecider::SwitchingDecider(const Platform& platform, std::optional<VoteLedgerState> ledger,
-                                   Saved saved)
+                                   const Saved& saved,
+                                   std::optional<std::vector<Command>> from_founding)
     : GossipDecider(platform, std::move(ledger)),
       platform_(platform),
-      ballot_(saved.ballot),
-      durable_ballot_(saved.ballot),
-      store_(saved.consensus ? saved.store : *platform.process.store) {
-  if (saved.consensus) sealed_ = std::make_unique<Agreement>(platform, *saved.consensus, true);
-}
+      sealing_(platform, saved),
+      stays_until_(from_founding ? now_ + options_.node_timeout : now_),
+      deferred_(std::move(from_founding).value_or(std::vector<Command>())) {}
 
 // --- What peers say ------------------------------------------------------------------------------
 
@@ -55,14 +49,12 @@ bool SwitchingDecider::Hears(Link& link, const Message& message) {
     unwilling_.insert(sender);
   } else if (const auto note =
                  heartbeat != nullptr ? DecodeNote(heartbeat->record) : std::nullopt) {
-    const bool ours = sealed_ && note->consensus && note->consensus->from.node == sender &&
-                      note->consensus->cluster == sealed_->state().committed->cluster;
-    if (ours) sealed_->OnNote(*note->consensus);
+    const bool ours = sealing_.Shares(sender, *note);
     // The claims of a node with metadata are not for the old rules.
     if (note->report) return ours || OnRecordShown(link, *note);
     OnSwitchNote(sender, *note);
   }
-  return sealed_ || GossipDecider::Hears(link, message);
+  return sealed() || GossipDecider::Hears(link, message);
 }
 
 bool SwitchingDecider::OnRecordShown(Link& link, const Note& note) {
@@ -98,33 +90,28 @@ void SwitchingDecider::OnSwitchNote(const NodeId& from, const Note& note) {
            note.ballot,
            {}};
   if (!note.knows_receiver) return;
-  if (sealed_) {
-    const Version& own = *sealed_->state().committed;
-    if (note.ballot == BallotOf(own)) heard.seal = note.seal;
-    if (own.content->decides() || note.ballot <= BallotOf(own) || !TakesPart(own, from)) return;
-    Decline(BallotOf(own));
-  }
-  const VersionPtr first = note.consensus ? note.consensus->commit : nullptr;
-  if (first == nullptr || first->content->phase != Content::Phase::kSealing) return;
-  if (BallotOf(*first) <= ballot_ || !TakesPart(*first, table_.self_id())) return;
+  if (sealed() && note.ballot == BallotOf(sealing_.first())) heard.seal = note.seal;
+  const VersionPtr first = sealing_.OnNote(from, note);
+  if (first == nullptr) return;
   const uint64_t digest = Readiness();
   if (digest == 0 || digest != note.ready || !MayAgreeTo(*first)) {
-    return Decline(BallotOf(*first));
+    return sealing_.Decline(BallotOf(*first));
   }
-  BeginSeal(first);
-  if (note.consensus->from.node == from) sealed_->OnNote(*note.consensus);
+  sealing_.Begin(first);
+  OnSealed();
+  sealing_.Shares(from, note);
 }
 
 void SwitchingDecider::OnHeader(Link& link, const Message& message, bool current) {
-  if (!sealed_) GossipDecider::OnHeader(link, message, current);
+  if (!sealed()) GossipDecider::OnHeader(link, message, current);
 }
 
 void SwitchingDecider::OnPong(const Header& header, const Heartbeat& pong, Instant sent) {
-  if (!sealed_) GossipDecider::OnPong(header, pong, sent);
+  if (!sealed()) GossipDecider::OnPong(header, pong, sent);
 }
 
 void SwitchingDecider::OnBody(Link& link, const Message& message) {
-  if (!sealed_) GossipDecider::OnBody(link, message);
+  if (!sealed()) GossipDecider::OnBody(link, message);
 }
 
 // --- The attempt ---------------------------------------------------------------------------------
@@ -202,7 +189,7 @@ void SwitchingDecider::Found() {
     if (link != nullptr) platform_.heartbeats.Send(*link, Heartbeat::Kind::kPong, 0);
     return;
   }
-  uint64_t round = ballot_.round;
+  uint64_t round = sealing_.ballot().round;
   for (const NodeId& peer : table_.Peers()) {
     if (!takes_part(peer)) continue;
     const auto heard = heard_.find(peer);
@@ -215,8 +202,7 @@ void SwitchingDecider::Found() {
     }
     round = std::max(round, heard->second.ballot.round);
   }
-  if (now_ < next_attempt_) return;
-  next_attempt_ = now_ + options_.RoundLength();
+  if (!sealing_.MayPropose()) return;
   const VersionPtr first =
       FirstVersion(*view, {round + 1, platform_.process.rng.Next() | 1}, takes_part);
   if (first == nullptr || !AgreesWithSelf(*first->content, *view)) {
@@ -224,34 +210,13 @@ void SwitchingDecider::Found() {
         "half of the voters or more are gone, or a shard has no clear primary. Forget the nodes "
         "that are lost");
   }
-  BeginSeal(first);
-  sealed_->consensus().Found();
+  sealing_.Propose(first);
+  OnSealed();
 }
 
-void SwitchingDecider::BeginSeal(const VersionPtr& first) {
-  ChangeBallot(BallotOf(*first));
-  Consensus::State state = Consensus::Join({table_.self_id(), kFoundingLife}, first);
-  state.vote = state.self;  // The founder controls the first term without an election.
-  sealed_ = std::make_unique<Agreement>(platform_, std::move(state), /*loaded=*/false);
-  sealed_at_ = now_;
+void SwitchingDecider::OnSealed() {
   ready_ = digest_.first;
   for (auto& [id, heard] : heard_) heard.seal.reset();
-}
-
-void SwitchingDecider::Decline(const Ballot& over) {
-  ChangeBallot({over.round + 1, 0});
-  if (sealed_)
-    next_attempt_ =
-        now_ + platform_.process.rng.Between(options_.RoundLength(),
-                                             options_.node_timeout + options_.RoundLength());
-  sealed_.reset();
-  platform_.heartbeats.AnnounceToVoters();
-}
-
-void SwitchingDecider::ChangeBallot(const Ballot& ballot) {
-  ballot_ = ballot;
-  platform_.outbox.SaveFirst();
-  ballot_save_ = platform_.outbox.saves().next();
 }
 
 Seal SwitchingDecider::OwnSeal() {
@@ -275,9 +240,9 @@ Seal SwitchingDecider::OwnSeal() {
 }
 
 void SwitchingDecider::Control() {
-  Consensus& consensus = sealed_->consensus();
+  Consensus& consensus = sealed()->consensus();
   const Version& first = *consensus.state().committed;
-  if (!sealed_->durable() || !consensus.MayPropose()) return;
+  if (!sealed()->durable() || !consensus.MayPropose()) return;
   absl::btree_map<NodeId, Seal> seals{{table_.self_id(), OwnSeal()}};
   bool all = true;
   for (const Member& member : first.content->members) {
@@ -287,22 +252,17 @@ void SwitchingDecider::Control() {
     all = all && heard != heard_.end() && heard->second.seal;
     if (all) seals.emplace(id, *heard->second.seal);
   }
-  // No lease is renewed meanwhile. Each attempt waits longer, for the sake of slow disks.
-  const absl::Duration patience =
-      options_.RoundLength() * std::clamp<int64_t>(static_cast<int64_t>(ballot_.round / 2), 1, 8);
-  if (!all && now_ - sealed_at_ < patience) return;
+  if (!all && !sealing_.IsOverdue()) return;  // No lease is renewed meanwhile.
   Content next = all ? InForce(*first.content, seals, View().voters().size()) : *first.content;
   next.max_voters = static_cast<uint64_t>(options_.max_voters);
   next.group = options_.group;
-  next.token_base =
-      platform_.process.token_floor +
-      static_cast<uint64_t>(absl::ToInt64Microseconds(now_ - platform_.process.began));
+  next.token_base = platform_.process.Clock();
   if (!all || !IsSound(Version{first.cluster, {}, first.voters, std::make_shared<Content>(next)})) {
     next = *first.content;
     next.phase = Content::Phase::kAbandoned;
   }
   consensus.Propose(first.voters, std::make_shared<Content>(std::move(next)));
-  sealed_->Wake();
+  sealed()->Wake();
 }
 
 // --- What happens here ---------------------------------------------------------------------------
@@ -315,20 +275,17 @@ bool SwitchingDecider::SealLacksMajority() const {
     return heard != heard_.end() && heard->second.seal &&
            table_.Find(seat.node)->health == Health::kOnline;
   };
-  return now_ - sealed_at_ >= options_.RetireAfter() &&
-         !sealed_->state().committed->voters.IsQuorum(is_sealed);
+  return sealing_.SealedFor() >= options_.RetireAfter() &&
+         !sealed()->state().committed->voters.IsQuorum(is_sealed);
 }
 
 absl::Status SwitchingDecider::Execute(const Command& command) {
   const bool resets = std::holds_alternative<command::Reset>(command);
   // Without a majority no controller will end the seal.
   const bool overrules = std::holds_alternative<command::OverruleDataGuard>(command);
-  if (sealed_ && (resets || (overrules && (InMinority() || SealLacksMajority())))) {
-    // The ballot stays, because a greater one would tell the others that the attempt has failed.
-    sealed_.reset();
-    ChangeBallot(ballot_);
-  }
-  if (!sealed_) {
+  if (sealed() && (resets || (overrules && (InMinority() || SealLacksMajority()))))
+    sealing_.Break();
+  if (!sealed()) {
     ExecuteDeferred();
     return GossipDecider::Execute(command);
   }
@@ -349,20 +306,18 @@ void SwitchingDecider::OnNodeRemoved(const NodeId& node) {
 }
 
 bool SwitchingDecider::OnSaved() {
-  if (platform_.outbox.saves().IsDurable(ballot_save_)) durable_ballot_ = ballot_;
-  if (!sealed_) return GossipDecider::OnSaved();
-  sealed_->OnSaved();
-  return true;
+  sealing_.OnSaved();
+  return sealed() || GossipDecider::OnSaved();
 }
 
 void SwitchingDecider::OnCron() {
-  if (sealed_) {
-    if (now_ - sealed_at_ >= options_.RetireAfter() && !std::exchange(explained_seal_, true)) {
+  if (sealed()) {
+    if (sealing_.SealedFor() >= options_.RetireAfter() && !std::exchange(explained_seal_, true)) {
       journal_.Tell({RecordEvent::Kind::kNotCarried,
                      "the switch to the record waits for a majority of the voters: start them, or, "
                      "if they are gone for good, forget them and overrule the data guard"});
     }
-    return sealed_->Wake();
+    return sealed()->Wake();
   }
   GossipDecider::OnCron();
   if (!WantsRecord(options_)) return;
@@ -378,16 +333,16 @@ void SwitchingDecider::Decide() {
     if (!needed && table_.slots().CountOf(peer) == 0) platform_.peers.Remove(peer, std::nullopt);
   }
   if (shown_ != nullptr) return;
-  if (sealed_) {
-    sealed_->Advance();
-    const Content::Phase phase = sealed_->state().committed->content->phase;
-    if (phase == Content::Phase::kAbandoned) Decline(ballot_);
+  if (sealed()) {
+    sealed()->Advance();
+    const Content::Phase phase = sealed()->state().committed->content->phase;
+    if (phase == Content::Phase::kAbandoned) sealing_.Decline(sealing_.ballot());
     if (phase == Content::Phase::kInForce) return;
   }
-  if (sealed_) {
+  if (sealed()) {
     Control();
-    sealed_->Advance();
-    sealed_->Flush();
+    sealed()->Advance();
+    sealed()->Flush();
     return platform_.role.AdvanceDeparture();
   }
   ExecuteDeferred();
@@ -407,16 +362,28 @@ std::optional<VoteLedgerState> SwitchingDecider::Ledger() const {
   return std::move(state.ledger);
 }
 
+bool SwitchingDecider::HasNothingToSwitch() {
+  if (!platform_.seeds.has_seeds() || sealed() || now_ < stays_until_ ||
+      table_.slots().AssignedCount() > 0)
+    return false;
+  return std::ranges::none_of(View().nodes(), [](const auto& node) {
+    return node->term.value != 0 || node->role == Role::kReplica;
+  });
+}
+
 std::unique_ptr<Decider> SwitchingDecider::TakeSuccessor() {
-  const bool switched = sealed_ && sealed_->state().committed->content->decides();
-  if (!switched && shown_ == nullptr) return nullptr;
+  const bool switched = sealed() && sealed()->state().committed->content->decides();
+  if (!switched && shown_ == nullptr) {
+    if (!HasNothingToSwitch()) return nullptr;
+    return std::make_unique<FoundingDecider>(platform_, Ledger(), sealing_.ToSave());
+  }
   Entrance entrance{switched ? Entrance::From::kSwitch : Entrance::From::kPeer, {}, Ledger()};
   Saved& saved = entrance.saved;
-  saved.store = switched ? store_ : *platform_.process.store;
+  saved.store = switched ? sealing_.store() : *platform_.process.store;
   saved.admitted = switched;
   entrance.deferred = std::move(deferred_);
   if (switched) {
-    entrance.agreement = std::move(sealed_);
+    entrance.agreement = sealing_.TakeAgreement();
   } else {
     for (const Member& named : shown_->content->members) {
       if (!platform_.membership.Banned(named.seat.node, now_)) continue;
@@ -447,29 +414,28 @@ std::unique_ptr<Decider> SwitchingDecider::TakeSuccessor() {
 }
 
 std::optional<ServeLease::Ends> SwitchingDecider::LeaseEnd() {
-  return sealed_ ? std::nullopt : GossipDecider::LeaseEnd();
+  return sealed() ? std::nullopt : GossipDecider::LeaseEnd();
 }
 
 // --- What this node says -------------------------------------------------------------------------
 
 void SwitchingDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
                                 bool durable) {
-  if (sealed_) {
+  if (sealed()) {
     heartbeat.withholds_lease = heartbeat.kind == Heartbeat::Kind::kPong;
   } else {
     GossipDecider::Complete(heartbeat, peer, asked, durable);
   }
   const bool was_asked = asked != nullptr && !asked->record.empty();
-  if (!WantsRecord(options_) && !was_asked && ballot_ == Ballot()) return;
+  if (!WantsRecord(options_) && !was_asked && sealing_.ballot() == Ballot()) return;
   Note note;
   note.knows_swaps = true;
   note.serial = ++platform_.process.notes;
   note.knows_receiver = table_.Find(peer) != nullptr;
-  note.ballot = durable && !sealed_ ? ballot_ : durable_ballot_;
+  sealing_.Address(note, peer, durable);
   note.ready = ready_;
-  if (sealed_ && sealed_->durable()) {
+  if (note.consensus) {
     note.ready = Digest();
-    note.consensus = sealed_->NoteTo(peer);
     note.seal = OwnSeal();
   }
   heartbeat.record = Encode(note);
@@ -477,21 +443,16 @@ void SwitchingDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const 
 
 bool SwitchingDecider::AtRest() const {
   const bool may_switch = WantsRecord(options_) && now_ - changed_at_ < options_.node_timeout;
-  return !sealed_ && !may_switch && GossipDecider::AtRest();
+  return !sealed() && !may_switch && GossipDecider::AtRest();
 }
 
 Instant SwitchingDecider::NextDeadline() const {
-  return sealed_ ? Instant::InfiniteFuture() : GossipDecider::NextDeadline();
+  return sealed() ? Instant::InfiniteFuture() : GossipDecider::NextDeadline();
 }
 
 void SwitchingDecider::Save(PersistentState& state) const {
   GossipDecider::Save(state);
-  if (ballot_ == Ballot()) return;
-  Saved saved;
-  saved.ballot = ballot_;
-  saved.store = store_;
-  if (sealed_) saved.consensus = sealed_->state();
-  state.record = Encode(std::move(saved));
+  if (sealing_.ballot() != Ballot()) state.record = Encode(sealing_.ToSave());
 }
 
 }  // namespace clusterkit::record

@@ -15,20 +15,22 @@
 #include "absl/status/status.h"
 #include "core/gossip/gossip_decider.h"
 #include "core/record/absences.h"
-#include "core/record/agreement.h"
 #include "core/record/record_decider.h"
 #include "core/record/refusals.h"
+#include "core/record/sealing.h"
 
 namespace clusterkit::record {
 
 // When all nodes of a cluster with safe writes are ready, and agree on its configuration, the
-// smallest voter makes a first version. Each node that takes the version is sealed: it stops the
-// old rules, and tells which in-sync sets it knows. The controller then commits the version as in
-// force, or as abandoned. A node that declines, or sees the attempt abandoned, shows a greater
-// ballot, which unseals the others. Model: verification/switch.pml.
+// smallest voter makes a first version. Each node that seals the version stops the old rules, and
+// tells which in-sync sets it knows. A node with seeds that has nothing to switch leaves these
+// rules for the FoundingDecider.
 class SwitchingDecider final : public GossipDecider {
  public:
-  SwitchingDecider(const Platform& platform, std::optional<VoteLedgerState> ledger, Saved saved);
+  // `from_founding`: the commands that a FoundingDecider has passed on, if the node comes from one.
+  SwitchingDecider(const Platform& platform, std::optional<VoteLedgerState> ledger,
+                   const Saved& saved,
+                   std::optional<std::vector<Command>> from_founding = std::nullopt);
 
   bool Hears(Link& link, const Message& message) override;
   void OnHeader(Link& link, const Message& message, bool current) override;
@@ -56,6 +58,8 @@ class SwitchingDecider final : public GossipDecider {
     std::optional<Seal> seal;  // For the ballot that this node is sealed in.
   };
 
+  // Null: the node goes by the old rules.
+  Agreement* sealed() const { return sealing_.agreement(); }
   void OnSwitchNote(const NodeId& from, const Note& note);
   bool OnRecordShown(Link& link, const Note& note);
   bool IsForeign(const Content& content);
@@ -63,10 +67,8 @@ class SwitchingDecider final : public GossipDecider {
   uint64_t Readiness();
   uint64_t Digest();  // Cached, because each heartbeat under a seal carries the digest.
   void Found();
-  void BeginSeal(const VersionPtr& first);
-  // Shows a ballot above `over`. That ends this node's seal, and tells the others to end theirs.
-  void Decline(const Ballot& over);
-  void ChangeBallot(const Ballot& ballot);
+  void OnSealed();
+  bool HasNothingToSwitch();
   void Control();
   void ExecuteDeferred();
   bool InMinority() const { return platform_.shard.serving.reason() == DownReason::kMinority; }
@@ -80,11 +82,8 @@ class SwitchingDecider final : public GossipDecider {
   const Platform& platform_;
   Absences absences_{platform_};
   Refusals refusals_{platform_};
-  Ballot ballot_, durable_ballot_;
-  uint64_t ballot_save_ = 0;
-  uint64_t store_;                     // Saved::store.
-  std::unique_ptr<Agreement> sealed_;  // Null: the node goes by the old rules.
-  Instant sealed_at_ = now_;
+  Sealing sealing_;
+  Instant stays_until_;  // Peers have so long to show this node their slots.
   std::vector<Command> deferred_;
   VersionPtr shown_;  // A peer's metadata, which this node is about to join.
   absl::btree_map<NodeId, Heard> heard_;
@@ -93,7 +92,6 @@ class SwitchingDecider final : public GossipDecider {
   uint64_t ready_ = 0;
   std::pair<uint64_t, uint64_t> digest_;  // With the generation of the table that it is of.
   Instant changed_at_ = now_;             // Of the digest.
-  Instant next_attempt_ = now_;
 };
 
 }  // namespace clusterkit::record

@@ -43,10 +43,12 @@ auto FieldsOf(Is<Seat> auto& x) { return std::tie(x.node, x.life); }
 auto FieldsOf(Is<Fence> auto& x) { return std::tie(x.at, x.from, x.slots); }
 auto FieldsOf(Is<Revocation> auto& x) { return std::tie(x.at, x.slots); }
 auto FieldsOf(Is<GroupConfig> auto& x) { return std::tie(x.version, x.value); }
+auto FieldsOf(Is<Heritage> auto& x) { return std::tie(x.token, x.config, x.cluster, x.yielded); }
+auto FieldsOf(Is<Merge> auto& x) { return std::tie(x.count, x.cluster, x.config_dropped); }
 auto FieldsOf(Is<ConfigAnswer> auto& x) { return std::tie(x.id, x.version); }
 auto FieldsOf(Is<Member> auto& x) {
   return std::tie(x.seat, x.shard, x.bus, x.client, x.witness, x.last_command, x.refusal, x.leaving,
-                  x.filling, x.config_answer);
+                  x.filling, x.config_answer, x.follows);
 }
 auto FieldsOf(Is<Export> auto& x) { return std::tie(x.to, x.slots); }
 auto FieldsOf(Is<Row> auto& x) {
@@ -63,7 +65,7 @@ auto FieldsOf(Is<Content> auto& x) {
   return std::tie(x.phase, x.round, x.generation, x.epoch, x.max_voters, x.members, x.rows,
                   x.departed, x.orphaned, x.voters_at, x.removed_at, x.most_copies, x.hosted,
                   x.copies, x.mark, x.sparse, x.paused, x.token_base, x.group, x.fences, x.config,
-                  x.slow, x.swaps_voters);
+                  x.slow, x.swaps_voters, x.founded_at, x.renewed_above, x.merge);
 }
 auto FieldsOf(Is<VoterSwap> auto& x) { return std::tie(x.outgoing, x.incoming); }
 auto FieldsOf(Is<Version> auto& x) {
@@ -125,7 +127,7 @@ auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
 auto FieldsOf(Is<Report> auto& x) {
   return std::tie(x.seat, x.process, x.told, x.floor, x.covered, x.lease, x.copy, x.max_voters,
                   x.departs, x.recovering, x.requests, x.releases, x.hosting, x.leads, x.applied,
-                  x.leaves, x.read_mode, x.unheard, x.owner, x.drained);
+                  x.leaves, x.read_mode, x.unheard, x.owner, x.drained, x.heritage, x.has_arbiter);
 }
 auto FieldsOf(Is<Relayed> auto& x) { return std::tie(x.serial, x.report); }
 auto FieldsOf(Is<HeldSet> auto& x) { return std::tie(x.shard, x.set); }
@@ -133,19 +135,23 @@ auto FieldsOf(Is<Seal> auto& x) {
   return std::tie(x.epoch, x.config_epoch, x.admitted, x.sets, x.process, x.copy, x.must_have,
                   x.agreed);
 }
+auto FieldsOf(Is<Seeking> auto& x) {
+  return std::tie(x.proposer, x.proposer_bus, x.needs, x.copies, x.heritage);
+}
+auto FieldsOf(Is<Mandate> auto& x) { return std::tie(x.remaining, x.ceiling, x.config); }
 auto FieldsOf(Is<Note> auto& x) {
   return std::tie(x.serial, x.knows_receiver, x.consensus, x.ballot, x.ready, x.seal, x.report,
                   x.backs, x.seen_life, x.seen_term, x.seen_accepted, x.newest_term, x.newest,
                   x.backed, x.backed_by, x.backs_safe, x.backed_safe, x.read_mode,
                   x.holds_committed, x.holds_accepted, x.commit, x.proposal, x.newest_changes,
                   x.withholds, x.wants_whole, x.searches, x.subscription, x.bulletin, x.relayed,
-                  x.knows_swaps);
+                  x.knows_swaps, x.clock, x.seeking, x.mandate);
 }
 auto FieldsOf(Is<Probe> auto& x) { return std::tie(x.kind, x.subjects, x.resigns); }
 auto FieldsOf(Is<Promise> auto& x) { return std::tie(x.to, x.shard, x.told, x.stamp); }
 auto FieldsOf(Is<Saved> auto& x) {
   return std::tie(x.ballot, x.consensus, x.store, x.former_life, x.admitted, x.invited, x.anew,
-                  x.slots, x.twin, x.lease, x.promises);
+                  x.slots, x.twin, x.lease, x.promises, x.newcomer, x.heritage);
 }
 
 constexpr auto LastOf(Content::Phase /*any*/) { return Content::Phase::kInForce; }
@@ -414,9 +420,15 @@ bool IsSound(const OwnerReport& owner) {
          (!owner.load || owner.load->pieces.size() <= kMostLoadPieces);
 }
 
+bool IsSound(const std::optional<Heritage>& heritage) {
+  return !heritage ||
+         (heritage->token <= kGreatestToldToken &&
+          (heritage->config == nullptr || heritage->config->version <= kGreatestToldToken));
+}
+
 bool IsSound(const Report& report) {
   const Requests& requests = report.requests;
-  return (report.owner == nullptr || IsSound(*report.owner)) &&
+  return (report.owner == nullptr || IsSound(*report.owner)) && IsSound(report.heritage) &&
          report.drained.size() <= kSlotCount &&
          (report.hosting == nullptr || IsSound(*report.hosting)) &&
          report.leads.size() <= kMaxHosted &&
@@ -456,6 +468,8 @@ std::optional<Note> DecodeNote(std::string_view bytes) {
       Fits(note->newest, said.cluster) && (!note->seal || IsSound(*note->seal)) &&
       (!note->report || (note->consensus && IsSound(*note->report))) &&
       (said.commit == nullptr || said.commit->stamp == said.committed) &&
+      note->clock.value_or(0) <= kGreatestToldToken &&
+      (!note->seeking || IsSound(note->seeking->heritage)) &&
       note->relayed.size() <= kMostRelayed &&
       std::ranges::all_of(note->relayed, [](const Relayed& one) { return IsSound(one.report); });
   const auto is_sound = [](const Profile& profile) { return record::IsSound(profile); };

@@ -168,6 +168,8 @@ struct Report {
   std::shared_ptr<const OwnerReport> owner;  // Of a member of a group.
   // Fence::at of the fences whose members this voter backs no longer, and never will. Ascending.
   std::vector<uint64_t> drained;
+  std::optional<Heritage> heritage;  // Until the group has taken it over.
+  bool has_arbiter = false;
 
   bool confirms_reads() const { return read_mode % 2 == 1; }
 };
@@ -193,6 +195,23 @@ struct Seal {
   uint64_t process = 0, copy = 0;
   std::vector<CopyId> must_have;
   CopySet agreed;
+};
+
+// What a node says that has seeds, and no cluster. See engine/seeds/founding.h.
+struct Seeking {
+  NodeId proposer;  // The node that is to found a cluster with the sender.
+  Endpoint proposer_bus;
+  uint64_t needs = 0;  // So many founders, at least. Zero: the sender is not ready for a founding.
+  uint64_t copies = 0;
+  std::optional<Heritage> heritage = {};  // To the proposer.
+  friend bool operator==(const Seeking&, const Seeking&) = default;
+};
+
+// What the arbiter has allowed the sender's group. See engine/seeds/arbitration.h.
+struct Mandate {
+  absl::Duration remaining;  // Zero: the mandate has ended.
+  uint64_t ceiling = 0;      // Of the tokens.
+  uint64_t config = 0;       // The version of the configuration that the arbiter holds.
 };
 
 // Travels in Heartbeat::record.
@@ -237,6 +256,10 @@ struct Note {
   std::vector<Relayed> relayed;  // From a voter to the controller.
   // The sender knows VoterList::swap. Releases before 0.4 would drop that field.
   bool knows_swaps = false;
+
+  std::optional<uint64_t> clock;  // For tokens, of a founder or of a node of a group.
+  std::optional<Seeking> seeking;
+  std::optional<Mandate> mandate;  // In a pong.
 };
 
 // Travels in Heartbeat::record instead of a Note. See engine/membership/quick_detector.h.
@@ -276,6 +299,8 @@ struct Saved {
   bool twin = false;     // A peer has refused this copy of the state, because the original runs.
   absl::Duration lease;  // The longest that the node may have promised.
   std::vector<Promise> promises;  // Those that the accepted version does not imply.
+  bool newcomer = false;          // The node has come by seeds, and was never a member.
+  std::optional<Heritage> heritage;
 };
 
 std::string Encode(const Note& note);

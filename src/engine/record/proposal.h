@@ -88,6 +88,11 @@ class Proposal {
   void EndFences(uint64_t at);
   // REQUIRES: the slots are neither owned nor fenced.
   void Give(const NodeId& member, const SlotRuns& slots);
+  // All later grants get tokens above this one.
+  void RaiseTokens(uint64_t above);
+  // Renews all grants, if a member's former group had greater tokens. The group keeps its own
+  // configuration if it has one, and otherwise takes that of the former group.
+  void Inherit(const Heritage& heritage);
 
  private:
   void EvictAll(const NodeId& node);

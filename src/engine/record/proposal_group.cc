@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "engine/record/proposal.h"
+#include "engine/seeds/heritage.h"
 
 namespace clusterkit::record {
 
@@ -67,6 +68,28 @@ void Proposal::Give(const NodeId& member, const SlotRuns& slots) {
   Row& row = RowOf(member);
   row.slots.Add(slots);
   row.config_epoch = NextEpoch();
+}
+
+void Proposal::RaiseTokens(uint64_t above) {
+  if (above > content_.GreatestToken()) Edit().token_base = above - content_.epoch.value;
+}
+
+void Proposal::Inherit(const Heritage& heritage) {
+  Content& content = Edit();
+  if (heritage.token > content.renewed_above) {
+    // The gap covers the tokens that the former group has given out unknown to this member.
+    RaiseTokens(heritage.token + kEpochGap);
+    content.renewed_above = content.GreatestToken();
+    for (Row& row : content.rows) row.term = row.config_epoch = NextEpoch();
+  }
+  const std::shared_ptr<const GroupConfig> own = content.config, theirs = heritage.config;
+  if (!Supersedes(content, theirs)) {
+    content.config = std::make_shared<GroupConfig>(
+        GroupConfig{theirs->version + 1, (own != nullptr ? own : theirs)->value});
+  }
+  if (!heritage.yielded || content.merge.cluster == heritage.cluster) return;
+  const bool dropped = own != nullptr && theirs != nullptr && own->value != theirs->value;
+  content.merge = {content.merge.count + 1, heritage.cluster, dropped};
 }
 
 }  // namespace clusterkit::record

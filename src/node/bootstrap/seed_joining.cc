@@ -4,7 +4,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -12,6 +11,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "base/overloaded.h"
+#include "base/status_macros.h"
 #include "clusterkit/describe.h"
 #include "engine/hosted/hosting.h"
 
@@ -20,9 +20,12 @@ namespace {
 
 // Nodes that start together know each other within this time.
 constexpr absl::Duration kIntroductions = absl::Seconds(3);
-// Peers hear of whole seconds only. A ban that they took over could leave them too few founders.
-constexpr absl::Duration kUntoldBan = absl::Milliseconds(999);
-constexpr absl::Duration kNeverRetired = absl::Hours(24 * 365 * 10);
+
+const record::Content* ContentOf(const ClusterView& view) {
+  const record::Hosting* hosting =
+      view.record() != nullptr ? view.record()->hosting.get() : nullptr;
+  return hosting != nullptr ? hosting->version->content.get() : nullptr;
+}
 
 }  // namespace
 
@@ -59,7 +62,7 @@ absl::StatusOr<SeedOptions> CheckedSeeds(SeedOptions seeds) {
 }
 
 SeedJoining::SeedJoining(const SeedPorts& ports, const SeedOptions& seeds)
-    : ports_(ports), dialer_(ports_, seeds), began_(ports.now()) {
+    : ports_(ports), resolver_(ports_, seeds), began_(ports.now()) {
   told_.expect = seeds.expect;
   told_.copies = seeds.copies;
 }
@@ -83,48 +86,47 @@ absl::Status SeedJoining::Start() {
   // The longest tag has to fit, too.
   NodeDetails details = options.details;
   details.metadata[kSeekingKey] =
-      SeedTag{told_.expect, told_.copies, UINT64_MAX, view->self().id, told_.host}.ToText();
+      SeedTag{told_.expect, told_.copies, 0, view->self().id, told_.host}.ToText();
   if (const absl::Status room = details.Validate(); !room.ok()) {
     return absl::InvalidArgumentError(
         absl::StrCat("seeds need room for one more pair of metadata: ", room.message()));
   }
-  return Configure(std::move(options));
+  CLUSTERKIT_RETURN_IF_ERROR(Configure(std::move(options)));
+  resolver_.Report();
+  return absl::OkStatus();
 }
 
-// The first metadata must not leave a silent founder out, because that founder may belong to
-// another founding. Nor may a founder that loses its slots to another follow that.
 absl::Status SeedJoining::Configure(Options options) {
-  if (founding_) {
-    if (!usual_) {
-      usual_ = Usual{options.retire_after, options.forget_ban, options.allow_replica_migration};
-    }
-    options.retire_after = kNeverRetired;
-    options.forget_ban = kUntoldBan;
-    options.allow_replica_migration = false;
-  } else if (const std::optional<Usual> usual = std::exchange(usual_, std::nullopt)) {
-    options.retire_after = usual->retire_after;
-    options.forget_ban = usual->forget_ban;
-    options.allow_replica_migration = usual->allow_replica_migration;
-  }
   options.details.metadata[kSeekingKey] = told_.ToText();
   if (placed_) options.details.metadata.erase(kSeekingKey);
   return ports_.node.Reconfigure(options);
 }
 
+void SeedJoining::OnEvent(const Event& event) {
+  const auto* refused = std::get_if<PeerRefused>(&event);
+  const bool mendable = refused != nullptr && (refused->reason == Goodbye::Reason::kClusterName ||
+                                               refused->reason == Goodbye::Reason::kUntrusted);
+  if (mendable && refusal_.empty()) refusal_ = Describe(event);
+}
+
 void SeedJoining::Tick() {
   const std::shared_ptr<const ClusterView> view = ports_.node.view();
   const Instant now = ports_.now();
-  dialer_.Tick(*view);
+  resolver_.Tick(*view);
   WatchRemoval(*view);
+  if (view->record() == nullptr) ExplainSearch();
   if (placed_) return;
-  const bool was_founding = std::exchange(founding_, !KnowsCluster(*view));
-  if (was_founding != founding_) next_command_ = now;
+  founding_ = !KnowsCluster(*view);
   const bool admitted = !founding_ && (view->record() == nullptr || view->record()->member);
-  if (admitted && !admitted_at_) admitted_at_ = now;
+  if (admitted && !admitted_at_) {
+    admitted_at_ = now;
+    const record::Content* content = ContentOf(*view);
+    const record::Member* member = content != nullptr ? content->Find(view->self().id) : nullptr;
+    if (member != nullptr) told_.follows = member->follows;
+  }
   told_.host = view->self().bus.host;
-  const bool patient = now - admitted_at_.value_or(now) < kIntroductions;
-  SeedDecision decision =
-      NextSeedStep({told_, dialer_.Listens(), dialer_.is_seed(), patient, forgotten_}, *view);
+  const bool patient = now - admitted_at_.value_or(began_) < kIntroductions;
+  SeedDecision decision = NextSeedStep({told_, patient}, *view);
   // A cluster with many shards in a process places its members itself.
   if (admitted && record::HasHostedShards(*view)) decision.step = HasItsPlace();
   if (ports_.node.options().group && admitted)
@@ -134,28 +136,16 @@ void SeedJoining::Tick() {
   const Options& options = ports_.node.options();
   const auto tag = options.details.metadata.find(kSeekingKey);
   // The host may have set options of its own meanwhile.
-  if (placed_ || was_founding != founding_ || tag == options.details.metadata.end() ||
-      tag->second != told_.ToText()) {
+  if (placed_ || tag == options.details.metadata.end() || tag->second != told_.ToText()) {
     if (const absl::Status set = Configure(options); !set.ok()) return ports_.say(set);
   }
-  Carry(decision.step, *view);
+  Carry(decision.step);
 }
 
-void SeedJoining::Carry(const SeedStep& step, const ClusterView& view) {
+void SeedJoining::Carry(const SeedStep& step) {
   Node& node = ports_.node;
   const Instant now = ports_.now();
-  if (!std::holds_alternative<MeetNodes>(step)) disagreed_since_.reset();
   const Overloaded carry{[&](const WaitForOthers& wait) { Explain(wait.why); },
-                         [&](const MeetNodes& meet) {
-                           Explain(meet.why);
-                           if (!disagreed_since_) disagreed_since_ = now;
-                           // The others may only be listening still.
-                           if (now - *disagreed_since_ < 2 * node.options().HandshakeTimeout())
-                             return;
-                           disagreed_since_ = now;
-                           for (const Endpoint& bus : meet.buses) node.Meet(bus).IgnoreError();
-                         },
-                         [&](const ForgetNodes& forget) { Forget(forget, view); },
                          [&](const TakeSlots& take) { node.AddSlots(take.slots).IgnoreError(); },
                          [&](const FollowPrimary& follow) {
                            if (now < next_command_) return;
@@ -168,37 +158,23 @@ void SeedJoining::Carry(const SeedStep& step, const ClusterView& view) {
 
 void SeedJoining::Explain(const std::string& why) {
   if (why.empty() || ports_.now() - began_ < kIntroductions) return;
-  ports_.say(absl::UnavailableError(founding_ ? why + dialer_.Trouble() : why));
+  ports_.say(absl::UnavailableError(why));
 }
 
-// A node that has sealed a founding keeps commands for the cluster that may come of it, where they
-// would remove members. It shows that by keeping a command that is otherwise always refused.
-void SeedJoining::Forget(const ForgetNodes& forget, const ClusterView& view) {
-  Node& node = ports_.node;
-  const bool view_lags = node.Measure().now.record_version != 0;
-  if (view_lags) return;
-  if (ports_.now() < next_command_) {
-    return Explain(
-        "this node has sealed a founding, and waits until a majority of its founders has completed "
-        "or abandoned it: start them, or if they are lost, delete this node's files");
-  }
-  if (!absl::IsInvalidArgument(node.Forget(view.self().id))) {
-    next_command_ = ports_.now() + 4 * node.options().HandshakeTimeout();
-    return;
-  }
-  for (const NodeId& id : forget.nodes) {
-    if (!node.Forget(id).ok() || std::ranges::count(forgotten_, id) > 0) continue;
-    if (forgotten_.size() >= node.options().max_nodes) forgotten_.erase(forgotten_.begin());
-    forgotten_.push_back(id);
-  }
+void SeedJoining::ExplainSearch() {
+  if (ports_.now() < next_explanation_) return;
+  next_explanation_ = ports_.now() + absl::Milliseconds(500);
+  std::string why;
+  ports_.node.UseSeedPort(
+      [&](record::SeedPort& port, Instant /*now*/) { why = port.WhyNoCluster(); });
+  if (!why.empty()) Explain(refusal_.empty() ? why : absl::StrCat(why, "; ", refusal_));
 }
 
 // A member that has this node among its seeds invites it again within moments.
 void SeedJoining::WatchRemoval(const ClusterView& view) {
-  const record::Hosting* hosting =
-      view.record() != nullptr ? view.record()->hosting.get() : nullptr;
+  const record::Content* content = ContentOf(view);
   const record::Departed* departed =
-      hosting != nullptr ? hosting->version->content->FindDeparted(view.self().id) : nullptr;
+      content != nullptr ? content->FindDeparted(view.self().id) : nullptr;
   if (departed == nullptr || departed->retired) {
     removal_ = absl::OkStatus();
     return removed_at_.reset();

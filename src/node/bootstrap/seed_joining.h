@@ -1,14 +1,13 @@
-// SeedJoining carries out what seeding.h decides.
+// SeedJoining gives the core its seeds, explains a wait, and carries out what seeding.h decides.
 
 #ifndef CLUSTERKIT_SRC_NODE_BOOTSTRAP_SEED_JOINING_H_
 #define CLUSTERKIT_SRC_NODE_BOOTSTRAP_SEED_JOINING_H_
 
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "absl/status/status.h"
-#include "node/bootstrap/seed_dialer.h"
+#include "node/bootstrap/seed_resolver.h"
 #include "node/bootstrap/seeding.h"
 #include "node/bootstrap/seeds.h"
 
@@ -24,7 +23,7 @@ class SeedJoining {
   // What the node refuses is tried again at a later tick.
   void Tick();
   // Only records the event, which may arrive within any call to the node.
-  void OnEvent(const Event& event) { dialer_.OnEvent(event); }
+  void OnEvent(const Event& event);
   bool placed() const { return placed_; }
   // This node knows of no cluster yet.
   bool founding() const { return founding_; }
@@ -34,28 +33,19 @@ class SeedJoining {
 
  private:
   void WatchRemoval(const ClusterView& view);
-  // The options that are set aside until there is a cluster.
-  struct Usual {
-    std::optional<absl::Duration> retire_after;
-    absl::Duration forget_ban;
-    bool allow_replica_migration;
-  };
-
   absl::Status Configure(Options options);
-  void Carry(const SeedStep& step, const ClusterView& view);
+  void Carry(const SeedStep& step);
   void Explain(const std::string& why);
-  void Forget(const ForgetNodes& forget, const ClusterView& view);
+  void ExplainSearch();
 
   const SeedPorts ports_;
-  SeedDialer dialer_;
+  SeedResolver resolver_;
   SeedTag told_;
-  std::vector<NodeId> forgotten_;  // The last Options::max_nodes.
+  std::string refusal_;  // The first one that an operator can mend.
   const Instant began_;
   std::optional<Instant> admitted_at_;  // Since when this node belongs to a cluster.
   bool founding_ = true, placed_ = false;
-  std::optional<Usual> usual_;
-  std::optional<Instant> disagreed_since_;
-  Instant next_command_ = Instant::InfinitePast();
+  Instant next_command_ = Instant::InfinitePast(), next_explanation_ = Instant::InfinitePast();
   std::optional<Instant> removed_at_;
   absl::Status removal_;
 };

@@ -10,11 +10,11 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "clusterkit/node.h"
+#include "engine/seeds/seed_port.h"
 
 namespace clusterkit {
 
-// The key of a node's metadata that has its SeedTag; public as Service::kSeeking.
-inline constexpr char kSeekingKey[] = "seeking";
+using record::kSeekingKey;
 
 // See Service::Seeds.
 struct SeedOptions {

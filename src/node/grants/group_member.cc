@@ -44,6 +44,30 @@ GroupMember::GroupMember(Ownership ownership, const SeedOptions& seeds, Ports po
   report_.weight = static_cast<uint64_t>(ownership.weight);
   report_.release_timeout = desk_.handlers().release_timeout;
   report_.waits_for_leases = desk_.handlers().wait_for_leases;
+  if (ownership.arbiter != nullptr) {
+    arbiter_.emplace(ports_.node, ports_.loop, std::move(ownership.arbiter),
+                     std::move(ownership.run_aside));
+  }
+}
+
+absl::Status GroupMember::Start() {
+  if (arbiter_) CLUSTERKIT_RETURN_IF_ERROR(arbiter_->Start());
+  CLUSTERKIT_RETURN_IF_ERROR(seeds_.Start());
+  if (arbiter_)
+    ports_.node.UseSeedPort([](record::SeedPort& port, Instant now) { port.UseArbiter(now); });
+  return absl::OkStatus();
+}
+
+// Terms and versions of the former group could be taken for those of the next.
+void GroupMember::BeginReports(const NodeId& id) {
+  id_ = id;
+  report_ = {.weight = report_.weight,
+             .release_timeout = report_.release_timeout,
+             .waits_for_leases = report_.waits_for_leases};
+  sent_ = nullptr;
+  spent_term_ = {};
+  load_ = {};
+  grants_.Renew(nullptr, Instant::InfinitePast(), ports_.loop.Now());
 }
 
 void GroupMember::Say(const absl::Status& notice) {
@@ -68,14 +92,18 @@ void GroupMember::Advance() {
   Instant now = ports_.loop.Now();
   if (now >= next_tick_) {
     seeds_.Tick();
-    next_tick_ = now + (seeds_.placed() ? kOncePlaced : kWhileSeeking);
+    next_tick_ = now + (seeds_.placed() && ports_.node.view()->record() != nullptr ? kOncePlaced
+                                                                                   : kWhileSeeking);
   }
+  if (arbiter_) arbiter_->Advance();
   const std::shared_ptr<const ClusterView> view = ports_.node.view();
   const record::Hosting* hosting =
       view->record() != nullptr ? view->record()->hosting.get() : nullptr;
+  if (view->self().id != id_) BeginReports(view->self().id);
+  const uint64_t durable_config = arbiter_ ? arbiter_->config_version() : UINT64_MAX;
   // A handler may release at once, or may take long.
   for (;; now = ports_.loop.Now()) {
-    config_.Advance(hosting, view->self().id, now, report_.config);
+    config_.Advance(hosting, view->self().id, durable_config, now, report_.config);
     if (hosting != nullptr) {
       Follow(*view, *hosting, now);
     } else {

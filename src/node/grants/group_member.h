@@ -12,6 +12,7 @@
 #include "base/repeat_filter.h"
 #include "clusterkit/ownership.h"
 #include "node/bootstrap/seed_joining.h"
+#include "node/grants/arbiter_caller.h"
 #include "node/grants/grants.h"
 #include "node/grants/shared_config.h"
 
@@ -33,7 +34,7 @@ class GroupMember {
   GroupMember(Ownership ownership, const SeedOptions& seeds, Ports ports,
               std::shared_ptr<TokenTable> table);
 
-  absl::Status Start() { return seeds_.Start(); }
+  absl::Status Start();
   // Call it after each input of the node, and at NextDeadline().
   void Advance();
   Instant NextDeadline() const;
@@ -45,6 +46,7 @@ class GroupMember {
   absl::Status ReportLoad(std::span<const SlotLoad> loads);
 
  private:
+  void BeginReports(const NodeId& id);
   void Follow(const ClusterView& view, const record::Hosting& hosting, Instant now);
   void Hold(const ClusterView& view, const record::Row& row, uint64_t token, Instant deadline);
   void Resign(const ClusterView& view, const record::Row& row, Instant deadline);
@@ -53,10 +55,12 @@ class GroupMember {
   const Ports ports_;
   RepeatFilter said_;
   SeedJoining seeds_;
+  std::optional<ArbiterCaller> arbiter_;
   Instant next_tick_ = Instant::InfinitePast();
   GrantDesk desk_;
   Grants grants_{desk_};
   SharedConfig config_;
+  NodeId id_;                  // Of the node, which takes another when it gives its group up.
   uint64_t view_version_ = 0;  // That the grants go by.
   Epoch spent_term_;           // Slots have ended in this term, so no more are gained in it.
   record::OwnerReport report_;

@@ -23,8 +23,8 @@ absl::Status SharedConfig::Add(std::string value, std::optional<uint64_t> if_ver
   return absl::OkStatus();
 }
 
-void SharedConfig::Advance(const record::Hosting* hosting, const NodeId& self, Instant now,
-                           std::optional<record::ConfigRequest>& request) {
+void SharedConfig::Advance(const record::Hosting* hosting, const NodeId& self, uint64_t durable,
+                           Instant now, std::optional<record::ConfigRequest>& request) {
   const record::Content* content = hosting != nullptr ? hosting->version->content.get() : nullptr;
   if (content != nullptr && content->config != nullptr && content->config->version > heard_) {
     heard_ = content->config->version;
@@ -39,7 +39,7 @@ void SharedConfig::Advance(const record::Hosting* hosting, const NodeId& self, I
   const record::ConfigAnswer answer = member != nullptr
                                           ? member->config_answer.value_or(record::ConfigAnswer())
                                           : record::ConfigAnswer();
-  if (answer.id != 0 && answer.id == calls_.front().request.id) {
+  if (answer.id != 0 && answer.id == calls_.front().request.id && answer.version <= durable) {
     Finish(answer.version != 0 ? absl::StatusOr<uint64_t>(answer.version)
                                : absl::AbortedError(absl::StrCat(
                                      "the configuration has version ", heard_, " by now, and not ",
@@ -47,8 +47,8 @@ void SharedConfig::Advance(const record::Hosting* hosting, const NodeId& self, I
   }
   while (!calls_.empty() && now >= calls_.front().deadline) {
     Finish(absl::DeadlineExceededError(
-        "the voters have not answered, and the change may still take effect: check that a majority "
-        "of them runs"));
+        "the change is not confirmed, and may still take effect: check that a majority of the "
+        "voters runs, and that the arbiter answers, if there is one"));
   }
   // A member that was removed has lost the answer, so a second try could count twice.
   if (member == nullptr && !calls_.empty() && calls_.front().request.id != 0)

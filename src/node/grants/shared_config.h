@@ -29,8 +29,8 @@ class SharedConfig {
   absl::Status Add(std::string value, std::optional<uint64_t> if_version, Done done,
                    Instant deadline);
   // Tells the host what `hosting`, which may be null, has for it. Updates `request` for the
-  // controller.
-  void Advance(const record::Hosting* hosting, const NodeId& self, Instant now,
+  // controller. A change is confirmed only up to the version `durable`.
+  void Advance(const record::Hosting* hosting, const NodeId& self, uint64_t durable, Instant now,
                std::optional<record::ConfigRequest>& request);
   void FailAll(const absl::Status& why);
 

@@ -52,6 +52,12 @@ void SharedListener::Side::Send(LinkId link, std::string frame) {
   if (found != shared_.from_guest_.end()) shared_.transport_.Send(found->second, std::move(frame));
 }
 
+std::optional<Transport::LinkAddresses> SharedListener::Side::SocketOf(LinkId link) const {
+  const auto found = shared_.from_guest_.find(link);
+  if (found == shared_.from_guest_.end()) return std::nullopt;
+  return shared_.transport_.SocketOf(found->second);
+}
+
 std::string SharedListener::Side::LocalHost(LinkId link) const {
   const auto found = shared_.from_guest_.find(link);
   return found == shared_.from_guest_.end() ? "" : shared_.transport_.LocalHost(found->second);

@@ -34,6 +34,7 @@ class SharedListener final : public Transport, private Transport::Handler {
     void Send(LinkId link, std::string frame) override;
     bool ProvesPeers() const override { return shared_.ProvesPeers(); }
     std::string LocalHost(LinkId link) const override;
+    std::optional<LinkAddresses> SocketOf(LinkId link) const override;
     size_t QueuedBytes(LinkId link) const override;
     void Close(LinkId link) override;
     void Shutdown() override;
@@ -54,6 +55,9 @@ class SharedListener final : public Transport, private Transport::Handler {
   void Send(LinkId link, std::string frame) override;
   bool ProvesPeers() const override { return transport_.ProvesPeers(); }
   std::string LocalHost(LinkId link) const override { return transport_.LocalHost(link); }
+  std::optional<LinkAddresses> SocketOf(LinkId link) const override {
+    return transport_.SocketOf(link);
+  }
   size_t QueuedBytes(LinkId link) const override { return transport_.QueuedBytes(link); }
   void Close(LinkId link) override;
   void Shutdown() override { transport_.Shutdown(); }

@@ -1,0 +1,88 @@
+// FoundingDecider leads a node with seeds to its first metadata: a peer's, or that of a founding.
+
+#ifndef CLUSTERKIT_SRC_CORE_SEEDS_FOUNDING_DECIDER_H_
+#define CLUSTERKIT_SRC_CORE_SEEDS_FOUNDING_DECIDER_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/decider.h"
+#include "core/record/sealing.h"
+#include "core/seeds/seekers.h"
+#include "core/seeds/start_over.h"
+
+namespace clusterkit::record {
+
+// The node owns nothing and serves nothing meanwhile. A cluster that keeps the rules of release
+// 0.1, or a host that gives out slots by hand, leads it to the SwitchingDecider instead.
+class FoundingDecider final : public Decider, private Part {
+ public:
+  FoundingDecider(const Platform& platform, std::optional<VoteLedgerState> ledger,
+                  const Saved& saved);
+  FoundingDecider(const Platform& platform, const FreshStart& start);
+
+  bool Hears(Link& link, const Message& message) override;
+  void OnHeader(Link& link, const Message& message, bool current) override;
+  void OnPong(const Header& /*header*/, const Heartbeat& /*pong*/, Instant /*sent*/) override {}
+  void OnBody(Link& /*link*/, const Message& /*message*/) override {}
+  absl::Status Execute(const Command& command) override;
+  void OnLinked(const NodeId& /*peer*/) override { review_due_ = true; }
+  void OnNodeAdded(const NodeId& /*node*/) override {}
+  void OnNodeRemoved(const NodeId& node) override { seekers_.Untrack(node); }
+  void OnNewRole() override {}
+  void OnReplicationReported() override {}
+  bool OnSaved() override;
+  void OnCron() override;
+  void Decide() override;
+  std::unique_ptr<Decider> TakeSuccessor() override;
+  std::optional<ServeLease::Ends> LeaseEnd() override { return std::nullopt; }
+  void Describe(Header& /*header*/) override {}
+  std::vector<Voter> CountedVoters() override { return {}; }
+  uint64_t Promises() const override { return 0; }
+  bool HasOpenVote() const override { return false; }
+  void Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
+                bool durable) override;
+  Questions WhomToHear() const override { return {}; }
+  bool LearnsByGossip() const override { return false; }
+  std::string WhyNoCluster() const override;
+  bool ElectionIsOpen(const ShardId& /*shard*/) const override { return false; }
+  bool Confirmed() override { return false; }
+  const CopySet& AcceptedSet() const override { return no_set_; }
+  bool AtRest() const override { return false; }
+  absl::StatusOr<RecoveryPlan> PlanRecovery() override;
+  Instant NextDeadline() const override { return Instant::InfiniteFuture(); }
+  void Save(PersistentState& state) const override;
+  void Measure(Metrics::Gauges& /*gauges*/) const override {}
+  void CheckThoroughly(absl::FunctionRef<bool(const NodeId&)> /*known*/) override {}
+
+ private:
+  bool sealed() const { return sealing_.agreement() != nullptr; }
+  void OnShown(const NodeId& from, const Note& note);
+  void OnOffer(const NodeId& from, const Note& note, const VersionPtr& first);
+  void LinkToFounders();
+  void DropSilentPeers();
+  void Control();
+  void Propose();
+  void FoundAlone(const Charter& charter);
+  void AskArbiter();
+
+  const Platform& platform_;
+  std::optional<VoteLedgerState> ledger_;  // Of release 0.1. It is kept as it is.
+  Sealing sealing_;
+  Seekers seekers_;
+  const CopySet no_set_;
+  const Instant began_ = now_;
+  bool review_due_ = true;
+  bool founds_alone_ = false;  // By an operator's word.
+  // At most one of these leads to the next decider.
+  VersionPtr shown_, own_;  // A peer's metadata, or what this node has made alone.
+  std::optional<FreshStart> fresh_start_;
+  std::optional<std::vector<Command>> for_older_mode_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_CORE_SEEDS_FOUNDING_DECIDER_H_

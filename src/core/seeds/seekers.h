@@ -1,0 +1,79 @@
+// Seekers knows the peers that have seeds and no cluster, and whether they can found one.
+
+#ifndef CLUSTERKIT_SRC_CORE_SEEDS_SEEKERS_H_
+#define CLUSTERKIT_SRC_CORE_SEEDS_SEEKERS_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "core/part.h"
+#include "engine/record/note.h"
+#include "engine/seeds/founding.h"
+#include "engine/seeds/heritage.h"
+
+namespace clusterkit::record {
+
+// Each seeker names the least id among itself and the seekers that it reaches as its proposer, and
+// links to a lesser one that a peer names. So no seeker needs links to all others. A seeker is
+// ready when it has listened in vain for a cluster, and its seeds have no objection.
+class Seekers : private Part {
+ public:
+  struct Plan {
+    std::vector<Founder> founders;  // This node comes first.
+    Charter charter;                // Without the cluster id.
+  };
+
+  Seekers(const Platform& platform, std::optional<Heritage> heritage);
+
+  // Returns false for a note that a later one has overtaken.
+  bool OnNote(const NodeId& from, const Note& note);
+  void Untrack(const NodeId& peer) { peers_.erase(peer); }
+  // Has this node dial another, unless it knows that node.
+  void LinkTo(const NodeId& node, const Endpoint& bus);
+  // Brings own() up to date. Returns whether it has changed. REQUIRES: the node has seeds.
+  bool Review();
+
+  const Seeking& own() const { return own_; }
+  const std::optional<Heritage>& heritage() const { return heritage_; }
+  bool HasSealed(const NodeId& peer, uint64_t cluster) const;
+  // Empty: this node is not to propose a founding now.
+  std::optional<Plan> PlanFounding(const Ballot& own_ballot) const;
+  Plan PlanAlone() const { return PlanWith({}); }
+  // For an operator. REQUIRES: the node has seeds.
+  std::string WhyNoFounding() const;
+
+ private:
+  struct Peer {
+    uint64_t incarnation = 0, serial = 0;
+    std::optional<Seeking> seeking = {};
+    std::optional<TokenClock> clock = {};
+    Ballot ballot = {};
+    uint64_t cluster = 0;  // That the peer has sealed, or has metadata of.
+    bool has_metadata = false;
+  };
+
+  bool IsReached(const NodeId& peer) const;
+  bool IsSeeker(const NodeId& peer) const;
+  // A seeker of release 0.3 cannot found with this one. It counts, and joins afterwards.
+  bool IsOlderSeeker(const NodeId& peer) const;
+  std::string FindObjection();
+  std::vector<NodeId> Followers() const;
+  // Empty: these followers and this node may found a cluster.
+  std::string WhyNotWith(const std::vector<NodeId>& followers) const;
+  Plan PlanWith(const std::vector<NodeId>& followers) const;
+
+  const Platform& platform_;
+  const std::optional<Heritage> heritage_;
+  absl::btree_map<NodeId, Peer> peers_;
+  Seeking own_;
+  uint64_t needs_ = 1;     // Whether or not this node is ready.
+  std::string objection_;  // Empty: this node is ready, or only listens.
+  std::optional<Instant> listens_since_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_CORE_SEEDS_SEEKERS_H_

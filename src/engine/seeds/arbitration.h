@@ -1,0 +1,119 @@
+// Arbitration decides what a node of a group asks its arbiter, and how long its lease may last.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_SEEDS_ARBITRATION_H_
+#define CLUSTERKIT_SRC_ENGINE_SEEDS_ARBITRATION_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "clusterkit/options.h"
+#include "clusterkit/random.h"
+#include "engine/record/note.h"
+#include "engine/seeds/arbiter_value.h"
+#include "engine/seeds/founding.h"
+#include "engine/seeds/seed_port.h"
+
+namespace clusterkit::record {
+
+inline absl::Status ArbiterNeedsNoRecovery() {
+  return absl::FailedPreconditionError(
+      "a group with an arbiter recovers by itself: if it does not, see what the members log of the "
+      "arbiter");
+}
+
+// A swap of the arbiter's value gives the group that it names a mandate: for one term from the
+// start of the swap, and for tokens up to the value's ceiling. Members pass the mandate on in their
+// pongs, and none holds a lease beyond it. Any member that a majority backs may renew a mandate
+// that has not ended.
+//
+// Any other node watches the value. When the value has stood still for a term and a margin, all
+// mandates have ended, so the node swaps in a new group and founds it alone. A bootstrap is the
+// same. So is the way on after a restart of all members, whose disks may have gone back in time.
+//
+// Thread-compatible. Model: verification/arbiter.pml.
+class Arbitration {
+ public:
+  // What the node is now.
+  struct Standing {
+    uint64_t cluster = 0;   // Zero: the node has no metadata.
+    bool backed = false;    // A majority backs its lease, and it knows a controller.
+    bool controls = false;  // It is that controller.
+    bool departs = false;
+    bool mixed = false;   // Other members have no arbiter yet.
+    Heritage known = {};  // Its greatest token and newest configuration.
+    uint64_t generation = 0, clock = 0;
+  };
+
+  explicit Arbitration(const Options& options) : options_(&options) {}  // Outlives this.
+
+  // Without an arbiter, a node only passes mandates on.
+  void Enable() { enabled_ = true; }
+  bool enabled() const { return enabled_; }
+
+  void Advance(const Standing& standing, Instant now, Rng& rng);
+  std::optional<ArbiterCall> TakeCall(Instant now);
+  // Call Advance() next.
+  void OnAnswer(const ArbiterAnswer& answer, Instant now);
+  // The group that this node is to found alone, and at once.
+  const std::optional<Charter>& won() const { return won_; }
+  void OnFounded() { won_.reset(); }
+
+  // A pong to a ping of the time `sent` has told this.
+  void OnMandate(uint64_t cluster, const Mandate& mandate, Instant sent);
+  // Empty: this process has known no mandate of that group.
+  std::optional<Mandate> MandateOf(uint64_t cluster, Instant now) const;
+  // When a lease in that group has to end, if the group's tokens have come so far.
+  Instant LeaseLimit(uint64_t cluster, uint64_t token) const;
+
+  // For an operator: what is wrong now, and the lines for the log since the last call.
+  const std::string& trouble() const { return trouble_; }
+  std::vector<std::string> TakeNews() { return std::exchange(news_, {}); }
+
+ private:
+  struct Held {
+    uint64_t cluster = 0;
+    Instant until = Instant::InfinitePast();
+    uint64_t ceiling = 0, config = 0;
+  };
+  // The value as it was read.
+  struct Sight {
+    std::string text;
+    std::optional<ArbiterValue> value;  // Empty: there is none, or it is foreign.
+    Instant since, last;                // The first and the last answer with this text.
+    bool fresh = false;                 // Advance() has not acted on the last answer.
+  };
+  struct Call {
+    std::optional<ArbiterValue> swaps_in;
+    std::optional<Instant> began = {};
+  };
+
+  absl::Duration Term() const;
+  bool IsRenewalDue(const Standing& standing, Instant now, Rng& rng);
+  void OnRead(std::string text, Instant now);
+  void ActOnSight(const Standing& standing, Instant now, Rng& rng);
+  ArbiterValue NextValue(uint64_t cluster, uint64_t generation, const Heritage& known) const;
+  void TakeOver(const Standing& standing, Rng& rng);
+  void Complain(std::string trouble, Instant now);
+
+  const Options* options_;
+  bool enabled_ = false;
+  Held held_;
+  std::optional<Call> call_;
+  std::optional<Sight> sight_;
+  Instant next_read_ = Instant::InfinitePast();
+  std::optional<absl::Duration> stagger_;
+  std::optional<Instant> outdated_since_;  // The arbiter lacks tokens or a configuration.
+  std::optional<Charter> tried_, won_;     // The swap of `tried_` may have succeeded.
+  std::optional<Instant> shut_out_since_;  // Another group has renewed the value.
+  std::string trouble_;
+  Instant told_at_ = Instant::InfinitePast();
+  bool told_ = false;  // Of the present trouble.
+  std::vector<std::string> news_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_ENGINE_SEEDS_ARBITRATION_H_

@@ -1,0 +1,91 @@
+#include "engine/seeds/founding.h"
+
+#include <algorithm>
+#include <optional>
+#include <tuple>
+#include <utility>
+
+#include "engine/record/voter_choice.h"
+
+namespace clusterkit::record {
+namespace {
+
+using ShardFounders = std::vector<const Founder*>;  // The primary comes first.
+
+// Founders are dealt out like cards that were sorted by zone and host, so no shard gets a second
+// node of a zone before all have one.
+std::vector<ShardFounders> DealShards(const std::vector<Founder>& founders, int copies) {
+  ShardFounders holders;
+  for (const Founder& founder : founders) {
+    if (!founder.member.witness) holders.push_back(&founder);
+  }
+  if (holders.empty()) return {};
+  std::ranges::sort(holders, {}, [](const Founder* one) {
+    return std::tie(one->zone, one->member.bus, one->member.seat);
+  });
+  std::vector<ShardFounders> shards(
+      std::max<size_t>(1, holders.size() / static_cast<size_t>(copies)));
+  for (size_t i = 0; i < holders.size(); ++i) shards[i % shards.size()].push_back(holders[i]);
+  // The first nodes of all shards are in one zone, which must not have all primaries.
+  for (size_t i = 0; i < shards.size(); ++i)
+    std::swap(shards[i].front(), shards[i][i % shards[i].size()]);
+  return shards;
+}
+
+VoterList FirstVoters(const std::vector<Founder>& founders, const Options& options) {
+  std::vector<Contender> contenders;
+  contenders.reserve(founders.size());
+  for (const auto& [member, zone] : founders)
+    contenders.push_back({member.seat, member.bus.host, Contender::Standing::kReady, zone});
+  const Seat& proposer = founders.front().member.seat;
+  const VoterPolicy policy{.max_voters = static_cast<size_t>(options.max_voters)};
+  VoterList voters({proposer});
+  // The controller improves the spread later, if there is room for that.
+  while (std::optional<VoterList> next = NextVoters(voters, contenders, proposer, policy)) {
+    if (next->swap || next->size() <= voters.size()) break;
+    voters = *std::move(next);
+  }
+  return voters;
+}
+
+}  // namespace
+
+VersionPtr FoundingVersion(const std::vector<Founder>& founders, const Charter& charter, int copies,
+                           const Options& options) {
+  const std::vector<ShardFounders> shards = DealShards(founders, copies);
+  if (shards.empty()) return nullptr;
+  auto content = std::make_shared<Content>();
+  content->phase = Content::Phase::kSealing;
+  content->round = charter.ballot.round;
+  content->generation.count = charter.generation;
+  content->max_voters = static_cast<uint64_t>(options.max_voters);
+  content->group = options.group;
+  content->founded_at = charter.founded_at;
+  content->token_base = content->renewed_above = charter.token_base;
+  content->config = charter.config;
+  for (const Founder& founder : founders) {
+    const Member& member = content->members.Insert(founder.member);
+    content->rows.Insert({member.shard, member.seat.node, {}, {++content->epoch.value}});
+    if (!member.witness) ++content->most_copies;
+  }
+  const auto first_slot = [&](size_t shard) {
+    return static_cast<uint16_t>(shard * kSlotCount / shards.size());
+  };
+  for (size_t i = 0; i < shards.size(); ++i) {
+    const Member& primary = shards[i].front()->member;
+    const SlotId last{static_cast<uint16_t>(first_slot(i + 1) - 1)};
+    content->Find(primary.shard)->slots.Append({SlotId{first_slot(i)}, last});
+    for (size_t replica = 1; replica < shards[i].size(); ++replica)
+      content->Find(shards[i][replica]->member.seat.node)->follows = primary.seat.node;
+  }
+  return std::make_shared<const Version>(
+      Version{charter.ballot.cluster, {1, 1}, FirstVoters(founders, options), std::move(content)});
+}
+
+Content FoundingInForce(Content first, const Options& options) {
+  first.phase = Content::Phase::kInForce;
+  first.sparse = first.members.size() > options.max_mesh_nodes;
+  return first;
+}
+
+}  // namespace clusterkit::record

@@ -1,0 +1,94 @@
+// SeedBook knows who has answered at the addresses of a node's seeds, and judges those answers.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_SEEDS_SEED_BOOK_H_
+#define CLUSTERKIT_SRC_ENGINE_SEEDS_SEED_BOOK_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "clusterkit/message.h"
+#include "engine/seeds/seed_port.h"
+
+namespace clusterkit::record {
+
+// An address proves little: an orchestrator gives it to another application, while caches of the
+// name still list it. Nor does the spelling of a name, which means other nodes in each namespace.
+// So a peer counts as a node of the same application only if the seeds of each lead to the other,
+// or if most addresses of a seed lead to the peer's cluster.
+//
+// Thread-compatible.
+class SeedBook {
+ public:
+  // Caches of names are taken to be up to date after this time.
+  static constexpr absl::Duration kLongestCache = absl::Minutes(1);
+
+  struct Answer {
+    NodeId node;
+    std::optional<SeedGreeting> greeting;  // Empty: the node has told none, or was not dialled.
+    Instant since;                         // When the node first answered here.
+    bool trusted = false;
+    bool doubted = false;  // The node is not trusted, but may be of this application.
+  };
+  struct Address {
+    Instant listed_at;
+    std::optional<Answer> answer = {};  // To the last dial.
+    bool has_answered = false;          // Ever.
+  };
+  // Whether a founding may begin, as far as the seeds can tell.
+  struct Prospect {
+    size_t needs = 1;       // So many founders, at least.
+    std::string objection;  // For an operator. Empty: there is none.
+  };
+
+  const std::optional<Seeds>& seeds() const { return seeds_; }
+  const std::map<Endpoint, Address>& addresses() const { return addresses_; }
+  void SetSeeds(Seeds seeds, const Endpoint& own, Instant now);
+  // The addresses of members that were lost, which may have no seed but themselves.
+  void SetLost(std::vector<Endpoint> lost, Instant now);
+
+  // The fields that tell of the seeds.
+  SeedGreeting Greeting() const;
+  // Returns whether the node is of this application. `own`: what this node tells of itself.
+  bool OnAnswer(const Endpoint& bus, const NodeId& node, const std::optional<SeedGreeting>& theirs,
+                const SeedGreeting& own, Instant now);
+  // A known node lives at the address.
+  void OnKnown(const Endpoint& bus, const NodeId& node, Instant now);
+  void OnSilent(const Endpoint& bus);
+  // This node has dialled itself at an address with this host.
+  void OnOwnHost(const std::string& host, Instant now);
+  void ForgetAnswers();
+
+  bool LeadsTo(const NodeId& node) const;
+  bool ListsSelf() const;
+  bool IsSoleAddress(const Endpoint& bus) const;  // Of some seed.
+  // Whether a seed is not looked up yet, or has a silent address that was listed after `since`.
+  bool HasNewsSince(Instant since) const;
+  Prospect Survey(absl::FunctionRef<bool(const NodeId&)> is_seeker) const;
+  // For an operator: the seeds that do not answer. Empty, or to be appended to a sentence.
+  std::string Trouble() const;
+
+ private:
+  void List(Instant now);
+  // The size of the least majority of the seed's addresses of one IP family, if `counts` holds for
+  // one. A name often has addresses of a second family, at which nobody listens.
+  std::optional<size_t> MajorityOf(const Seeds::Seed& seed, bool self_counts,
+                                   absl::FunctionRef<bool(const Answer&)> counts) const;
+  void Judge(const Endpoint& bus, const SeedGreeting& own, Answer& answer, Instant now) const;
+
+  std::optional<Seeds> seeds_;
+  Seeds told_;  // As `seeds_`, but with the addresses at which this node has found itself.
+  Endpoint own_;
+  std::vector<std::string> other_own_hosts_;
+  std::vector<uint32_t> names_;  // See SeedGreeting.
+  std::vector<Endpoint> lost_;
+  std::map<Endpoint, Address> addresses_;
+};
+
+}  // namespace clusterkit::record
+
+#endif  // CLUSTERKIT_SRC_ENGINE_SEEDS_SEED_BOOK_H_

@@ -1,0 +1,128 @@
+#include "node/grants/arbiter_caller.h"
+
+#include <condition_variable>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/guarded.h"
+#include "base/status_macros.h"
+#include "engine/seeds/seed_port.h"
+
+namespace clusterkit {
+namespace {
+
+absl::Status MakeCall(Arbiter& arbiter, const record::ArbiterCall& call,
+                      record::ArbiterAnswer& answer) {
+  if (call.desired) {
+    CLUSTERKIT_ASSIGN_OR_RETURN(answer.swapped,
+                                arbiter.CompareAndSet(call.expected, *call.desired));
+    return absl::OkStatus();
+  }
+  CLUSTERKIT_ASSIGN_OR_RETURN(answer.value, arbiter.Read());
+  // A longer value is foreign, and this much of it shows that.
+  if (answer.value.size() > Arbiter::kMaxValueBytes)
+    answer.value.resize(Arbiter::kMaxValueBytes + 1);
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+// Runs one job at a time.
+class ArbiterCaller::Thread {
+ public:
+  using Job = absl::AnyInvocable<void()>;
+
+  explicit Thread(EventLoop& loop)
+      : shared_(std::make_shared<Shared>(loop)), thread_([shared = shared_] { Serve(*shared); }) {}
+  // A call that hangs must not keep the host from ending its node.
+  ~Thread() {
+    std::unique_lock lock(shared_->mutex);
+    shared_->loop = nullptr;
+    const bool busy = shared_->busy;
+    lock.unlock();
+    shared_->changed.notify_one();
+    busy ? thread_.detach() : thread_.join();
+  }
+
+  void Run(Job work, Job then) {
+    const std::lock_guard lock(shared_->mutex);
+    shared_->next.emplace(std::move(work), std::move(then));
+    shared_->changed.notify_one();
+  }
+
+ private:
+  struct Shared {
+    explicit Shared(EventLoop& of) : loop(&of) {}
+
+    std::mutex mutex;  // Guards the rest.
+    std::condition_variable changed;
+    EventLoop* loop;  // Null: the node has ended.
+    std::optional<std::pair<Job, Job>> next;
+    bool busy = false;
+  };
+
+  static void Serve(Shared& shared) {
+    std::unique_lock lock(shared.mutex);
+    while (true) {
+      shared.changed.wait(lock, [&] { return shared.loop == nullptr || shared.next; });
+      if (shared.loop == nullptr) return;
+      std::pair<Job, Job> job = *std::exchange(shared.next, std::nullopt);
+      shared.busy = true;
+      lock.unlock();
+      std::exchange(job.first, nullptr)();
+      lock.lock();
+      shared.busy = false;
+      if (shared.loop != nullptr) shared.loop->Post(std::move(job.second));
+    }
+  }
+
+  const std::shared_ptr<Shared> shared_;
+  std::thread thread_;
+};
+
+ArbiterCaller::ArbiterCaller(Node& node, EventLoop& loop, std::shared_ptr<Arbiter> arbiter,
+                             decltype(Ownership::run_aside) run_aside)
+    : node_(node), loop_(loop), arbiter_(std::move(arbiter)), run_aside_(std::move(run_aside)) {}
+
+ArbiterCaller::~ArbiterCaller() = default;
+
+absl::Status ArbiterCaller::Start() {
+  if (run_aside_) return absl::OkStatus();
+  const absl::Status started = Guarded([this] {
+    thread_ = std::make_unique<Thread>(loop_);
+    return absl::OkStatus();
+  });
+  if (!started.ok()) {
+    return absl::ResourceExhaustedError(
+        absl::StrCat("cannot start the thread that calls the arbiter: ", started.message()));
+  }
+  run_aside_ = [this](Thread::Job work, Thread::Job then) {
+    thread_->Run(std::move(work), std::move(then));
+  };
+  return absl::OkStatus();
+}
+
+void ArbiterCaller::Advance() {
+  std::optional<record::ArbiterCall> call;
+  node_.UseSeedPort([&](record::SeedPort& port, Instant now) {
+    call = port.TakeArbiterCall(now);
+    config_version_ = port.ConfigAtArbiter();
+  });
+  if (!call) return;
+  const auto answer = std::make_shared<record::ArbiterAnswer>();
+  run_aside_(
+      [answer, arbiter = arbiter_, call = *std::move(call)] {
+        answer->status = Guarded([&] { return MakeCall(*arbiter, call, *answer); });
+      },
+      [this, answer, alive = std::weak_ptr<bool>(alive_)] {
+        if (alive.expired()) return;
+        node_.UseSeedPort(
+            [&](record::SeedPort& port, Instant now) { port.OnArbiterAnswer(*answer, now); });
+      });
+}
+
+}  // namespace clusterkit

@@ -1,0 +1,44 @@
+// ArbiterCaller makes the calls that the core asks for, beside the node's thread.
+
+#ifndef CLUSTERKIT_SRC_NODE_GRANTS_ARBITER_CALLER_H_
+#define CLUSTERKIT_SRC_NODE_GRANTS_ARBITER_CALLER_H_
+
+#include <cstdint>
+#include <memory>
+
+#include "absl/status/status.h"
+#include "clusterkit/node.h"
+#include "clusterkit/ownership.h"
+
+namespace clusterkit {
+
+// Loop thread only.
+class ArbiterCaller {
+ public:
+  // The node and the loop outlive this. `run_aside` may be null: see Ownership.
+  ArbiterCaller(Node& node, EventLoop& loop, std::shared_ptr<Arbiter> arbiter,
+                decltype(Ownership::run_aside) run_aside);
+  // Does not wait for a call that is under way.
+  ~ArbiterCaller();
+
+  // ResourceExhausted: there is no thread to be had.
+  absl::Status Start();
+  // Call it after each input of the node.
+  void Advance();
+  uint64_t config_version() const { return config_version_; }  // That the arbiter holds.
+
+ private:
+  class Thread;
+
+  Node& node_;
+  EventLoop& loop_;
+  const std::shared_ptr<Arbiter> arbiter_;
+  decltype(Ownership::run_aside) run_aside_;
+  std::unique_ptr<Thread> thread_;
+  uint64_t config_version_ = 0;
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_NODE_GRANTS_ARBITER_CALLER_H_
