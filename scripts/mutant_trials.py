@@ -22,6 +22,7 @@ KINDS = {
     "campaign": [SIMULATOR],
     "servers": [SIMULATOR],
     "groups": [SIMULATOR],
+    "pods": [SIMULATOR],
 }
 # A test that takes all memory, or so many times as long as usual, has noticed something, too.
 LIMIT_BYTES = 4 << 30
@@ -105,7 +106,7 @@ def replay(script: Path) -> Test:
 
 def written_tests(kind: str) -> Iterator[Test]:
     if kind == "script":
-        for folder in ("found", "groups", "record", "servers"):
+        for folder in ("found", "groups", "pods", "record", "servers"):
             yield from map(replay, sorted((ROOT / "tests/sim" / folder).glob("*.txt")))
     if kind == "scenario":
         for file in sorted((ROOT / "tests/scenarios").glob("[a-z]*.txt")):
@@ -128,13 +129,13 @@ def survey(kinds: Iterable[str], jobs: int) -> list[Test]:
 
 
 def drawn_tests(kind: str, faults: str) -> Iterator[Test]:
-    """`faults`: the kinds of fault for the campaign of servers, or a script instead of seeds."""
+    """`faults`: the kinds of fault for servers or pods, or a script instead of seeds."""
     command = [str(OUT / SIMULATOR), "--jobs", "1", "--no-minimise", "--out", str(OUT)]
     if kind == "campaign":
         yield Test(kind, "", [*command, "--no-coverage", "--seeds", "0-299"])
     elif kind == "servers" and faults.endswith(".txt"):
         yield replay(ROOT / faults)._replace(kind=kind)
-    elif kind == "servers" or (kind == "groups" and not faults):
+    elif kind in ("servers", "pods") or (kind == "groups" and not faults):
         command += [f"--{kind}", *(["--faults", faults] if faults else [])]
         # In bands, or the limit of time would pass for a finding.
         for first in range(1, 500, 100):

@@ -5,7 +5,7 @@
   scripts/mutants.sh vote lease        those with one of these words in their name
   scripts/mutants.sh --sample 6        six of them; which ones depends on the commit, or on --seed
   scripts/mutants.sh --by campaign     asks tests of this kind only: unit, scenario, script, or the
-                                       seeds of campaign, servers or groups
+                                       seeds of campaign, servers, groups or pods
   scripts/mutants.sh --list            tells the mutants, with the rule that each breaks
   scripts/mutants.sh --check           whether each is still about one place in the sources
   scripts/mutants.sh --selftest        proves that --check finds what it is for
@@ -14,7 +14,8 @@ A mutant in tests/mutants is a name, a line with the rule that it breaks, lines 
 found once in the protocol's .cc files, in the body of a function, and lines with "+" that take
 their place. Blanks, line breaks and comments do not matter. Each rule of docs/rules.md stands there
 after "==", with mutants against it, and so does each case in a file's opening comment. Without
---by, only the campaign of servers is asked about a mutant whose name begins with "servers-".
+--by, only the campaign of servers is asked about a mutant whose name begins with "servers-", and
+that of pods about those that begin with "pods-", and about no other.
 
 All mutants are compiled at once, into copies of the sources, and linked with what the build
 `release` has. Each test case and script runs once without a mutant, and then only for the mutants
@@ -57,7 +58,7 @@ class Mutant(NamedTuple):
     heading: str
     old: str
     new: str
-    faults: str = ""  # For --faults of the campaign of servers, or a script. Empty: all kinds.
+    faults: str = ""  # For --faults of servers or pods, or a script. Empty: all kinds.
 
 
 class Place(NamedTuple):
@@ -279,7 +280,8 @@ def tell(name: str, by: str, verdict: Verdict) -> None:
 
 
 def kinds_for(mutant: Mutant, by: Sequence[str]) -> Sequence[str]:
-    return by or (["servers"] if mutant.name.startswith("servers-") else list(KINDS))
+    own = [kind for kind in ("servers", "pods") if mutant.name.startswith(f"{kind}-")]
+    return by or own or [kind for kind in KINDS if kind != "pods"]
 
 
 def tests_for(number: int, mutant: Mutant, kinds: Sequence[str],

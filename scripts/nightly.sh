@@ -64,6 +64,8 @@ stage "simulation of servers" \
   logged servers "$bin/clusterkit-sim" --servers --seeds "$band" --out "$out/servers"
 stage "simulation of groups" \
   logged groups "$bin/clusterkit-sim" --groups --seeds "$band" --out "$out/groups"
+stage "simulation of pods" \
+  logged pods "$bin/clusterkit-sim" --pods --seeds "$band" --out "$out/pods"
 stage "faults against real processes: seed $first" logged nemesis \
   python3 -B tests/process/nemesis/run.py --seed "$first" --bin "$bin" --out "$out"
 stage "300 power cuts of real processes: seed $first" logged power \

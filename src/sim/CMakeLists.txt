@@ -53,6 +53,18 @@ clusterkit_library(sim
     machine_on_disk.cc
     network.cc
     net_transport.cc
+    pods/arbiter_row.cc
+    pods/config_watch.cc
+    pods/draw.cc
+    pods/group_watch.cc
+    pods/orchestrator.cc
+    pods/owner_watch.cc
+    pods/process.cc
+    pods/run.cc
+    pods/setup.cc
+    pods/stop_watch.cc
+    pods/token_watch.cc
+    pods/world.cc
     safe_writer.cc
     network_dial.cc
     scheduler.cc

@@ -105,6 +105,11 @@ void Disk::Format(std::optional<PersistentState> content) {
   durable_ = std::move(content);
 }
 
+void Disk::Restore(PersistentState content, std::optional<uint64_t> identity) {
+  Format(std::move(content));
+  identity_ = identity.value_or(rng_.Next());
+}
+
 void Disk::Damage() { damaged_ = true; }
 
 }  // namespace clusterkit::sim

@@ -45,6 +45,8 @@ class Disk final : public StateStore, public Scheduler::Target {
   void Crash(bool lose_unsynced);
   // Replaces the content. Not while a process runs.
   void Format(std::optional<PersistentState> content);
+  // The same with a snapshot, and with the identity of its disk. Empty: this disk is another one.
+  void Restore(PersistentState content, std::optional<uint64_t> identity);
   // Loading fails until the next Format.
   void Damage();
 

@@ -59,8 +59,8 @@ absl::Status Machine::Start() {
   world_->network->ChangeFaults([this](FaultTable& faults) { faults.SetGone(host_, false); });
   paused_ = false;
   options_.seed = rng_.Next();
-  // The microseconds since the simulation began stand for a wall clock.
-  options_.token_floor = absl::ToInt64Microseconds(world_->scheduler.now().since_origin);
+  options_.token_floor =
+      absl::ToInt64Microseconds(world_->scheduler.now().since_origin + wall_offset_);
   process_ = std::make_unique<Process>(this, ++processes_);
   process_->transport = NewTransport(world_->tap);
   process_->dialect = world_->MakeDialect(*process_->transport);

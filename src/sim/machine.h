@@ -74,6 +74,8 @@ class Machine final : public Scheduler::Target {
   void SetAddress(const Endpoint& bus, const Endpoint& client);
   void AllowRecord() { options_.allow_record = true; }
   void SetClock(absl::Duration ahead, int64_t drift_ppm);
+  // The wall clock of its later processes is so far ahead of the time since the simulation began.
+  void SetWallOffset(absl::Duration offset) { wall_offset_ = offset; }
 
   void After(absl::Duration delay, std::function<void()> fn);
   std::unique_ptr<NetTransport> NewTransport(FrameTap* tap);
@@ -114,6 +116,7 @@ class Machine final : public Scheduler::Target {
   Options options_;
   Rng rng_;
   Clock clock_;
+  absl::Duration wall_offset_;
   Disk disk_;
   NodeId id_;
   bool paused_ = false, suspended_ = false, has_node_ = true;

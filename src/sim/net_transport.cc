@@ -50,6 +50,15 @@ void NetTransport::Send(LinkId link, std::string frame) {
 
 std::string NetTransport::LocalHost(LinkId) const { return network_->AddressOf(host_); }
 
+std::optional<Transport::LinkAddresses> NetTransport::SocketOf(LinkId link) const {
+  const auto found = links_.find(link);
+  if (found == links_.end()) return std::nullopt;
+  const auto [id, side] = found->second;
+  const Network::Connection& c = *network_->Find(id);
+  const Endpoint origin = network_->OriginOf(id, c, side);
+  return side == 0 ? LinkAddresses{origin, c.to} : LinkAddresses{c.to, origin};
+}
+
 void NetTransport::Close(LinkId link) {
   auto found = links_.find(link);
   if (found == links_.end()) return;

@@ -298,7 +298,7 @@ void Network::HandAccept(ConnId id, Connection& c, NetTransport& listener) {
   End& end = c.ends[1];
   end.state = End::State::kOpen;
   end.owner = &listener;
-  const LinkId link = listener.handler_->OnAccept(AddressOf(c.ends[0].host));
+  const LinkId link = listener.handler_->OnAccept(OriginOf(id, c, 1).host);
   if (listener.dead_) {
     CloseEnd(id, 1, false);
     return;

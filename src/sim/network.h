@@ -61,6 +61,7 @@ class NetTransport : public Transport {
   void Dial(LinkId link, const Endpoint& to) override;
   void Send(LinkId link, std::string frame) override;
   std::string LocalHost(LinkId link) const override;
+  std::optional<LinkAddresses> SocketOf(LinkId link) const override;
   void Close(LinkId link) override;
   void Shutdown() override;
   bool ProvesPeers() const override { return true; }  // This network has no strangers.
@@ -98,6 +99,8 @@ class Network final : public Scheduler::Target {
   const std::string& AddressOf(HostId host) const {
     return hosts_[static_cast<size_t>(host)].address;
   }
+  // The links of the host pass a proxy beside it, so their two ends see different sockets.
+  void SetProxied(HostId host) { hosts_[static_cast<size_t>(host)].proxied = true; }
   // For all transports of the host, which share one process.
   void SetPaused(HostId host, bool paused);
   void Die(HostId host, bool silently);
@@ -199,6 +202,8 @@ class Network final : public Scheduler::Target {
   void NotifyUp(ConnId id, Connection& c);
   NetTransport* ListenerAt(const Endpoint& at) const;
   std::optional<HostId> HostAt(const std::string& address) const;
+  // Where the connection comes from, as this side sees it.
+  Endpoint OriginOf(ConnId id, const Connection& c, int side) const;
 
   // Carrying.
   void Send(NetTransport& from, LinkId link, std::string frame);
@@ -225,6 +230,7 @@ class Network final : public Scheduler::Target {
   struct Host {
     std::string address;
     std::vector<NetTransport*> transports;
+    bool proxied = false;
   };
   std::vector<Host> hosts_;
   std::map<std::string, HostId> host_by_address_;

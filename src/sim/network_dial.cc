@@ -26,6 +26,14 @@ NetTransport* Network::ListenerAt(const Endpoint& at) const {
   return found == listeners_.end() ? nullptr : found->second;
 }
 
+// A proxy dials anew: from a port of its own, and beside the receiver from a loopback address.
+Endpoint Network::OriginOf(ConnId id, const Connection& c, int side) const {
+  const auto proxied = [&](int end) { return hosts_[static_cast<size_t>(c.ends[end].host)].proxied; };
+  const auto port = static_cast<uint16_t>(32768 + static_cast<uint64_t>(id) % 16381);
+  if (side == 0 || (!proxied(0) && !proxied(1))) return {AddressOf(c.ends[0].host), port};
+  return {proxied(1) ? "127.0.0.6" : AddressOf(c.ends[0].host), static_cast<uint16_t>(port + 16384)};
+}
+
 void Network::Dial(NetTransport& from, LinkId link, const Endpoint& to) {
   const ConnId id = Open();
   Connection& c = *Find(id);

@@ -16,7 +16,7 @@ clusterkit_test(sim_contract_test LABEL contract
 
 clusterkit_test(sim_test LABEL sim
   SOURCES cluster_test.cc handover_test.cc campaign_test.cc mass_failure_test.cc
-          excuses_test.cc observability_test.cc record_test.cc sparse_test.cc
+          excuses_test.cc observability_test.cc pods_test.cc record_test.cc sparse_test.cc
           servers_test.cc slot_steps_test.cc visits_test.cc voter_swap_test.cc
   LINK sim_support clusterkit::sim)
 
@@ -29,7 +29,7 @@ target_link_libraries(mass_failure PRIVATE sim_support)
 clusterkit_warnings(mass_failure)
 
 # Scripts that once broke a rule of the campaign.
-file(GLOB found CONFIGURE_DEPENDS found/*.txt groups/*.txt record/*.txt servers/*.txt)
+file(GLOB found CONFIGURE_DEPENDS found/*.txt groups/*.txt pods/*.txt record/*.txt servers/*.txt)
 foreach(script ${found})
   cmake_path(GET script STEM name)
   add_test(NAME found_${name} COMMAND clusterkit-sim --replay ${script} --jobs 1)
@@ -60,7 +60,9 @@ if(NOT CLUSTERKIT_SANITIZE)
     COMMAND clusterkit-sim --servers --seeds 0-119 --jobs 1 --out ${PROJECT_BINARY_DIR}/campaign)
   add_test(NAME campaign_groups
     COMMAND clusterkit-sim --groups --seeds 0-299 --jobs 1 --out ${PROJECT_BINARY_DIR}/campaign)
-  set_tests_properties(campaign_upgrade campaign_servers campaign_groups PROPERTIES
+  add_test(NAME campaign_pods
+    COMMAND clusterkit-sim --pods --seeds 0-29 --jobs 1 --out ${PROJECT_BINARY_DIR}/campaign)
+  set_tests_properties(campaign_upgrade campaign_servers campaign_groups campaign_pods PROPERTIES
     LABELS sim TIMEOUT 900 ${has_a_core})
   clusterkit_slow_tests(campaign_upgrade)
   clusterkit_slow_tests(campaign_servers campaign_groups)

@@ -77,7 +77,7 @@ TEST_CASE("a script is the same after it was written and read") {
 TEST_CASE("what is no script is refused, with the line") {
   CHECK(ParseScript("").status().message() == "there is no line cluster ...");
   CHECK(ParseScript("partition {p1}").status().message() ==
-        "line 1: expected cluster ... or servers ...: partition {p1}");
+        "line 1: expected cluster ... or servers ... or pods ...: partition {p1}");
   CHECK(ParseScript("cluster\n\ncrash p1").status().message() ==
         "line 3: expected +TIME and an action: crash p1");
   const RunResult unknown = RunScript({"cluster faults=crash,floods", {}});

@@ -27,6 +27,7 @@
 #include "absl/strings/str_split.h"
 #include "clusterkit/sim/campaign.h"
 #include "clusterkit/sim/command.h"
+#include "sim/pods/setup.h"
 #include "sim/servers/setup.h"
 
 namespace clusterkit::sim {
@@ -62,8 +63,9 @@ arguments or a faulty script. docs/simulation.md tells how to read a failure.
 constexpr char kToolUsage[] =
     R"(  --servers          run servers as they are shipped: seeds, many shards, clients, commands
   --groups           run the members of a group: grants, shares, load and configuration
+  --pods             run them under an orchestrator, without an operator; odd seeds have an arbiter
 
-Without these two the runs are of bare nodes, and these apply:
+Without these three the runs are of bare nodes, and these apply:
   --nodes N          usual greatest number of nodes (12)
   --no-large         not one seed in twenty with up to 50 shards
   --safe-writes      every cluster has safe writes (otherwise four in ten), and a replica
@@ -83,14 +85,16 @@ struct Arguments {
   std::string out = ".", replay, rule;
   bool trace = false, decisions = false, minimise = true, print = false, coverage = true;
   std::string program = "clusterkit-sim";
-  bool servers = false, groups = false;  // The second implies the first.
+  bool servers = false, groups = false, pods = false;  // Each of the others implies the first.
   const SimulatedService* service = nullptr;
 
   const std::vector<FaultKind>& Kinds() const {
+    if (pods) return PodFaultKinds();
     if (groups) return GroupFaultKinds();
     return servers ? ServerFaultKinds() : FaultKinds();
   }
   FaultScript Draw(uint64_t seed) const {
+    if (pods) return DrawPodScript(seed, draw);
     if (groups) return DrawGroupScript(seed, draw);
     return servers ? DrawServerScript(seed, draw) : DrawScript(seed, draw);
   }
@@ -128,7 +132,9 @@ std::optional<Wrong> ParseKinds(const std::string& text, Arguments& arguments) {
 }
 
 // Those of the checkers, of the data plane, and of the run itself.
-std::vector<std::string> Rules(bool servers) {
+std::vector<std::string> Rules(const Arguments& arguments) {
+  if (arguments.pods) return PodRules();
+  const bool servers = arguments.servers;
   std::vector<std::string> rules = {"commands-work", "forms",
                                     "heals",         "heals-in-spite-of-faults",
                                     "moves-end",     "safe-writes-kept",
@@ -178,7 +184,7 @@ std::vector<std::string> Rules(bool servers) {
 
 std::optional<Wrong> ParseRule(const std::string& name, Arguments& arguments) {
   arguments.rule = name;
-  const std::vector<std::string> rules = Rules(arguments.servers);
+  const std::vector<std::string> rules = Rules(arguments);
   if (std::find(rules.begin(), rules.end(), name) != rules.end()) return std::nullopt;
   return Wrong(absl::StrCat("there is no rule ", name, "; see --list-rules"));
 }
@@ -200,6 +206,7 @@ std::optional<Wrong> ParseArguments(int argc, char** argv, Arguments& arguments)
     if (arguments.servers && std::ranges::count(of_nodes, flag) > 0)
       return Wrong(flag + " is for runs of bare nodes, and not of servers");
     if (flag == "--servers" || (flag == "--groups" && arguments.groups)) continue;
+    if (flag == "--pods" && arguments.pods) continue;
     if (flag == "--chaos") {
       arguments.draw.kinds.clear();
     } else if (flag == "--no-large") {
@@ -341,7 +348,8 @@ int Replay(const Arguments& arguments) {
     return 2;
   }
   if (arguments.service != nullptr && !IsOfServers(*script)) {
-    std::cerr << arguments.replay << ": this script is of bare nodes: run it with clusterkit-sim\n";
+    std::cerr << arguments.replay << ": this script is of "
+              << (IsOfPods(*script) ? "pods" : "bare nodes") << ": run it with clusterkit-sim\n";
     return 2;
   }
   RunOptions options;
@@ -453,7 +461,9 @@ int Main(int argc, char** argv, Arguments arguments) {
   for (int i = 1; i < argc; ++i) {
     const std::string flag = argv[i];
     arguments.groups = arguments.groups || (flag == "--groups" && arguments.service == nullptr);
-    arguments.servers = arguments.servers || arguments.groups || flag == "--servers";
+    arguments.pods = arguments.pods || (flag == "--pods" && arguments.service == nullptr);
+    arguments.servers =
+        arguments.servers || arguments.groups || arguments.pods || flag == "--servers";
   }
   for (int i = 1; i < argc; ++i) {
     const std::string flag = argv[i];
@@ -465,7 +475,7 @@ int Main(int argc, char** argv, Arguments arguments) {
       return 0;
     }
     if (flag == "--list-rules") {
-      std::cout << absl::StrJoin(Rules(arguments.servers), "\n") << "\n";
+      std::cout << absl::StrJoin(Rules(arguments), "\n") << "\n";
       return 0;
     }
     if (flag == "--list-faults") {

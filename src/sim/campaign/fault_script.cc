@@ -1,6 +1,7 @@
 #include "clusterkit/sim/fault_script.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
@@ -13,6 +14,7 @@
 #include "clusterkit/sim/command.h"
 #include "sim/campaign/draw_bad_days.h"
 #include "sim/campaign/syntax.h"
+#include "sim/pods/setup.h"
 #include "sim/servers/setup.h"
 
 namespace clusterkit::sim {
@@ -48,6 +50,7 @@ absl::StatusOr<FaultScript> ParseScript(const std::string& text) {
   }
   FaultScript script;
   Topology nodes;
+  std::optional<PodSetup> pods;
   int number = 0;
   const std::string lines = absl::StrReplaceAll(text, {{"\r\n", "\n"}, {"\r", "\n"}});
   for (const absl::string_view raw : absl::StrSplit(lines, '\n')) {
@@ -64,9 +67,16 @@ absl::StatusOr<FaultScript> ParseScript(const std::string& text) {
       script.cluster = line;
       continue;
     }
+    if (script.cluster.empty() && IsOfPods({line, {}})) {
+      const absl::StatusOr<PodSetup> setup = ReadPodSetup(line);
+      if (!setup.ok()) return wrong(setup.status().message());
+      pods = *setup;
+      script.cluster = line;
+      continue;
+    }
     if (script.cluster.empty()) {
       if (Command::Parse(line).name() != "cluster")
-        return wrong("expected cluster ... or servers ...");
+        return wrong("expected cluster ... or servers ... or pods ...");
       const absl::StatusOr<Topology> asked = CheckClusterLine(line);
       if (!asked.ok()) return wrong(asked.status().message());
       nodes = *asked;
@@ -82,8 +92,9 @@ absl::StatusOr<FaultScript> ParseScript(const std::string& text) {
     if (*at < absl::ZeroDuration() || *at == absl::InfiniteDuration()) {
       return wrong("the time must be finite and not negative");
     }
-    const absl::Status fits =
-        IsOfServers(script) ? CheckServerStep(parts.second) : CheckStep(parts.second, nodes);
+    const absl::Status fits = pods                  ? CheckPodStep(parts.second, *pods)
+                              : IsOfServers(script) ? CheckServerStep(parts.second)
+                                                    : CheckStep(parts.second, nodes);
     if (!fits.ok()) return wrong(fits.message());
     script.steps.push_back({*at, std::string(absl::StripLeadingAsciiWhitespace(parts.second))});
   }
@@ -104,6 +115,7 @@ absl::StatusOr<std::vector<FaultKind>> KindsOf(const FaultScript& script) {
     std::vector<FaultKind> all = FaultKinds();
     all.insert(all.end(), BadDayKinds().begin(), BadDayKinds().end());
     if (IsOfServers(script)) all = IsOfGroup(script) ? GroupFaultKinds() : ServerFaultKinds();
+    if (IsOfPods(script)) all = PodFaultKinds();
     const auto kind =
         std::find_if(all.begin(), all.end(), [&](const FaultKind& k) { return k.name == name; });
     if (kind == all.end()) {

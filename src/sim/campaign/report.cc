@@ -4,12 +4,14 @@
 #include "absl/strings/str_format.h"
 #include "clusterkit/sim/campaign.h"
 #include "clusterkit/sim/command.h"
+#include "sim/pods/setup.h"
 #include "sim/servers/setup.h"
 
 namespace clusterkit::sim {
 namespace {
 
 constexpr char kMixed[] = "several kinds";
+constexpr char kWithArbiter[] = "pods, an arbiter", kWithoutArbiter[] = "pods, no arbiter";
 
 }  // namespace
 
@@ -42,6 +44,11 @@ void CampaignReport::Add(const FaultScript& script, const RunResult& result) {
     row.slowest = absl::FDivDuration(result.healed_after, result.healing_bound);
   }
   const absl::StatusOr<std::vector<FaultKind>> kinds = KindsOf(script);
+  if (IsOfPods(script)) {
+    row.pause = result.doubled;
+    const bool arbiter = Command::Parse(script.cluster).Switch("arbiter", false).value_or(false);
+    return server_rows_[arbiter ? kWithArbiter : kWithoutArbiter].Add(row);
+  }
   if (IsOfServers(script)) {
     row.pause = result.longest_pause;
     const bool single = kinds.ok() && kinds->size() == 1 && row.pause > absl::ZeroDuration();
@@ -69,8 +76,9 @@ std::string CampaignReport::Table() const {
       "%d runs, %d failed; %.1f virtual hours, %.1f node-hours, %d frames\n", runs_, failed_,
       absl::ToDoubleHours(time_), absl::ToDoubleHours(node_time_), frames_);
   if (!server_rows_.empty()) {
+    const bool pods = server_rows_.contains(kWithArbiter) || server_rows_.contains(kWithoutArbiter);
     absl::StrAppendFormat(&table, "\n%-18s %8s %9s %9s %14s %9s\n", "runs with", "runs", "steps",
-                          "answers", "longest pause", "healing");
+                          "answers", pods ? "longest merge" : "longest pause", "healing");
     for (const auto& [name, row] : server_rows_) {
       const std::string pause =
           name == kMixed ? "" : absl::StrFormat("%.2f s", absl::ToDoubleSeconds(row.pause));
@@ -78,8 +86,10 @@ std::string CampaignReport::Table() const {
                             row.writes.acknowledged, pause, 100 * row.slowest);
     }
     table +=
-        "(a pause is measured for a single fault with the default timeouts; healing: the "
-        "longest\nwait once a majority is healed, as a share of what is allowed)\n";
+        pods ? "(merge: two owners that could find each other; healing: the longest wait for an "
+               "owner\nafter the faults, as a share of what is allowed)\n"
+             : "(a pause is measured for a single fault with the default timeouts; healing: the "
+               "longest\nwait once a majority is healed, as a share of what is allowed)\n";
   }
   const auto share = [&](const std::string& name, uint64_t runs) {
     const double part = runs_ == 0 ? 0 : static_cast<double>(runs) / static_cast<double>(runs_);

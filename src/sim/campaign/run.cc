@@ -21,6 +21,7 @@
 #include "sim/campaign/record_care.h"
 #include "sim/campaign/setup.h"
 #include "sim/campaign/strikes.h"
+#include "sim/pods/setup.h"
 #include "sim/servers/setup.h"
 
 namespace clusterkit::sim {
@@ -554,6 +555,7 @@ absl::Duration HealingBound(const Options& options) {
 }
 
 RunResult RunScript(const FaultScript& script, const RunOptions& options) {
+  if (IsOfPods(script)) return RunPods(script, options.trace);
   if (IsOfServers(script)) return RunServers(script, options);
   const auto refuse = [](const absl::Status& why) {
     RunResult result;

@@ -1,0 +1,321 @@
+// Draws the Deployments and the faults of a run of pods from its seed.
+
+#include <algorithm>
+#include <array>
+#include <initializer_list>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "sim/pods/setup.h"
+
+namespace clusterkit::sim {
+namespace {
+
+class PodDrawing {
+ public:
+  // A kind either adds steps, or colours the whole run by a key of the first line, or does both.
+  struct Kind {
+    const char* name;
+    const char* what;
+    void (PodDrawing::*draw)();
+    bool needs_arbiter = false;
+  };
+  static const std::vector<Kind>& Kinds();
+
+  PodDrawing(uint64_t seed, const DrawOptions& options);
+  FaultScript Script();
+
+ private:
+  template <typename T>
+  T OneOf(std::initializer_list<T> all) {
+    return all.begin()[rng_.Below(all.size())];
+  }
+  int Between(int least, int most) {
+    return least + static_cast<int>(rng_.Below(most - least + 1));
+  }
+  // Begins a step. Its parts are chained, because arguments would be drawn in any order.
+  PodDrawing& Step(const std::string& words) {
+    steps_.push_back({absl::Milliseconds(at_ms_), words + (other_ ? " other" : "")});
+    return *this;
+  }
+  PodDrawing& Word(const std::string& word, uint32_t per_mille = 1000) {
+    if (rng_.Chance(per_mille)) absl::StrAppend(&steps_.back().line, " ", word);
+    return *this;
+  }
+  PodDrawing& Count(const char* key, int least, int most) {
+    return Word(absl::StrCat(key, "=", Between(least, most)));
+  }
+  PodDrawing& Time(const char* key, std::initializer_list<int> most_ms) {
+    const int most = OneOf(most_ms);
+    return Word(absl::StrCat(key, "=", Between(most / 2, most), "ms"));
+  }
+  PodDrawing& Victims();
+  PodDrawing& Grace() { return Word(OneOf({"grace=1s", "grace=5s"}), 150); }
+  void Wait(int least_ms, int most_ms) { at_ms_ += Between(least_ms, most_ms); }
+  void Set(const char* key, const std::string& value) { keys_.try_emplace(key, value); }
+  int& replicas() { return replicas_[other_ ? 1 : 0]; }
+  void ScaleTo(int count);
+
+  void RollOut();
+  void DeleteAll();
+  void Evict() { Step("delete").Victims().Grace().Time("replaced", {0, 0, 3000}); }
+  void LoseMachine();
+  void LoseInTurn();
+  void LeaveOneSurvivor();
+  void Restart() { Step("crash").Victims().Word("power", 300).Time("for", {200, 2000, 12000}); }
+  void Scale() { ScaleTo(std::max(1, replicas() + OneOf({-4, -2, -1, -1, 1, 1, 2, 4}))); }
+  void ScaleToZero();
+  void AddNeighbour();
+  void LagName();
+  void DelayRoutes();
+  void Partition() { Step("cut").Victims().Time("for", {1000, 4000, 10000, 20000}); }
+  void Pause() { Step("pause").Victims().Time("for", {1000, 4000, 16000}); }
+  void EndProxy();
+  void Restore();
+  void MisleadClock();
+  void SlowHandlers();
+  void ChangeConfig();
+  void TroubleArbiter();
+  void SetForeignValue() { Step("foreign-value").Time("for", {2000, 8000, 20000}); }
+
+  const uint64_t seed_;
+  const DrawOptions& options_;
+  Rng rng_;
+  bool arbiter_ = seed_ % 2 == 1;
+  std::vector<const Kind*> kinds_;
+  std::map<std::string, std::string> keys_;
+  std::vector<FaultScript::Step> steps_;
+  int at_ms_ = 0;
+  std::array<int, kApplications> replicas_ = {};
+  bool other_ = false;  // The next steps are for the second application.
+};
+
+const std::vector<PodDrawing::Kind>& PodDrawing::Kinds() {
+  using D = PodDrawing;
+  static const auto* const kinds = new std::vector<Kind>{
+      {"rollout", "all pods are replaced, with any surge and unavailability", &D::RollOut},
+      {"delete-all", "all pods get SIGTERM, and their successors start", &D::DeleteAll},
+      {"evict", "some pods get SIGTERM, and are replaced", &D::Evict},
+      {"lost-machine", "pods vanish, and stay in the name for a while", &D::LoseMachine},
+      {"losses-in-turn", "one pod after the other vanishes, and is replaced", &D::LoseInTurn},
+      {"survivor", "all pods but one vanish, and may never be replaced", &D::LeaveOneSurvivor},
+      {"restart", "containers are killed, and return with their disks", &D::Restart},
+      {"scale", "the number of replicas changes", &D::Scale},
+      {"scale-to-zero", "the Deployment has no replicas for a while", &D::ScaleToZero},
+      {"neighbour", "another application gets the addresses of former pods", &D::AddNeighbour},
+      {"name-lag", "the name lags, differently for each pod", &D::LagName},
+      {"late-routes", "new pods reach only each other at first", &D::DelayRoutes},
+      {"partition", "some pods reach only each other", &D::Partition},
+      {"pause", "SIGSTOP", &D::Pause},
+      {"proxy", "the proxy of a pod ends, and its member lives", &D::EndProxy},
+      {"restore", "disks are restored from snapshots", &D::Restore},
+      {"clock", "one pod has a wrong wall clock", &D::MisleadClock},
+      {"slow-handlers", "handlers and releases take seconds", &D::SlowHandlers},
+      {"config", "members change the configuration", &D::ChangeConfig},
+      {"arbiter", "the arbiter is slow, hangs, fails, loses answers or applies a swap late",
+       &D::TroubleArbiter, true},
+      {"foreign-value", "the arbiter holds another program's value", &D::SetForeignValue, true},
+  };
+  return *kinds;
+}
+
+PodDrawing::PodDrawing(uint64_t seed, const DrawOptions& options)
+    : seed_(seed), options_(options), rng_(seed ^ 0x706f6473) {
+  for (const Kind& kind : Kinds()) {
+    if (std::ranges::count(options.kinds, kind.name) == 0) continue;
+    kinds_.push_back(&kind);
+    arbiter_ = arbiter_ || kind.needs_arbiter;
+  }
+  if (!kinds_.empty()) return;
+  const auto named = [](std::string_view name) {
+    return &*std::ranges::find(Kinds(), name,
+                               [](const Kind& kind) -> std::string_view { return kind.name; });
+  };
+  if (arbiter_ && rng_.Chance(500)) kinds_.push_back(named("arbiter"));
+  if (rng_.Chance(300)) kinds_.push_back(named("config"));
+  for (const size_t count = kinds_.size() + OneOf({1, 2, 2, 3, 4}); kinds_.size() < count;) {
+    const Kind& kind = Kinds()[rng_.Below(Kinds().size())];
+    if ((arbiter_ || !kind.needs_arbiter) && std::ranges::count(kinds_, &kind) == 0)
+      kinds_.push_back(&kind);
+  }
+}
+
+PodDrawing& PodDrawing::Victims() {
+  if (rng_.Chance(100)) return Word("all");
+  Word(OneOf({"any", "any", "controller", "controller", "voter", "oldest", "newest"}));
+  return rng_.Chance(600) ? *this : Count("count", 1, std::max(1, replicas() - 1));
+}
+
+void PodDrawing::ScaleTo(int count) {
+  replicas() = std::min(count, PodSetup::kMaxReplicas);
+  Step(absl::StrCat("scale replicas=", replicas())).Grace();
+}
+
+// A large Deployment goes in large steps, as with the usual 25 percent.
+void PodDrawing::RollOut() {
+  const int all = std::max(1, replicas()), least = (all + 3) / 4;
+  const int surge = OneOf({0, least, least, Between(least, all), all});
+  const int unavailable = OneOf({0, 0, least, Between(least, all), all});
+  Step(absl::StrCat("rollout surge=", surge,
+                    " unavailable=", surge == 0 ? std::max(least, unavailable) : unavailable))
+      .Time("wait", {0, 2000, 8000})
+      .Grace();
+}
+
+void PodDrawing::DeleteAll() {
+  if (rng_.Chance(600)) Set("release", OneOf({"1s", "4s", "8s"}));
+  Step("delete all").Grace().Time("replaced", {0, 1000, 2000, 6000});
+}
+
+void PodDrawing::LoseMachine() {
+  Step("lose").Victims().Time("listed", {0, 5000, 20000}).Time("replaced", {0, 3000, 10000});
+}
+
+void PodDrawing::LoseInTurn() {
+  const char* victim = OneOf({"lose oldest", "lose voter", "lose controller"});
+  for (int left = Between(2, 4); left > 0; --left) {
+    Wait(13000, 16000);
+    Step(victim).Time("listed", {0, 5000}).Time("replaced", {0, 2000});
+  }
+}
+
+void PodDrawing::LeaveOneSurvivor() {
+  const bool for_good = rng_.Chance(500);
+  Step(for_good ? "lose all-but-one for-good" : "lose all-but-one").Time("listed", {0, 20000});
+  if (for_good) replicas() = 1;
+}
+
+void PodDrawing::ScaleToZero() {
+  const int before = std::max(1, replicas());
+  ScaleTo(0);
+  Wait(500, 12000);
+  ScaleTo(rng_.Chance(700) ? before : Between(1, 5));
+}
+
+// The first application frees addresses, and the second then needs some.
+void PodDrawing::AddNeighbour() {
+  Set("reuse", "on");
+  Set("alike", rng_.Chance(500) ? "on" : "off");
+  Set("named", rng_.Chance(250) ? "on" : "off");
+  if (rng_.Chance(500)) Set("name-lag", OneOf({"2s", "5s", "15s"}));
+  other_ = false;
+  Step(rng_.Chance(600) ? "lose any" : "delete any").Count("count", 1, (replicas() + 1) / 2);
+  Word("replaced=8s", 800);
+  Wait(200, 6000);
+  other_ = true;
+  if (replicas() > 0) return RollOut();
+  ScaleTo(Between(1, 4));
+}
+
+// A name lags behind changes only.
+void PodDrawing::LagName() {
+  Set("name-lag", OneOf({"1s", "5s", "5s", "10s", "30s"}));
+  (this->*OneOf({&PodDrawing::RollOut, &PodDrawing::DeleteAll, &PodDrawing::Scale}))();
+}
+
+void PodDrawing::DelayRoutes() {
+  Step("late-routes").Time("for", {4000, 10000, 16000});
+  Wait(1, 500);
+  if (rng_.Chance(300)) return RollOut();
+  ScaleTo(replicas() + Between(1, std::min(replicas(), 5) + 2));
+}
+
+void PodDrawing::EndProxy() {
+  Set("proxied", OneOf({"50", "100"}));
+  Step("end-proxy").Victims().Word("in", 300).Time("for", {500, 4000, 10000});
+}
+
+// A single voter that has forgotten its promises, and cannot tell, is beyond what consensus allows.
+void PodDrawing::Restore() {
+  Step("snapshot");
+  Wait(100, 2000);
+  (this->*OneOf({&PodDrawing::Evict, &PodDrawing::Restart, &PodDrawing::Scale, &PodDrawing::RollOut,
+                 &PodDrawing::ChangeConfig}))();
+  Wait(2000, 12000);
+  const bool all = rng_.Chance(700);
+  Step(all ? "restore all" : "restore one").Word("same-identity", all || arbiter_ ? 500 : 0);
+}
+
+// A clock counts at a founding and at an election.
+void PodDrawing::MisleadClock() {
+  Set("wall", OneOf({"1h", "-1h", "8760h"}));
+  Step("crash controller").Time("for", {4000});
+  Wait(3000, 8000);
+  (this->*OneOf({&PodDrawing::RollOut, &PodDrawing::ScaleToZero, &PodDrawing::Restore}))();
+}
+
+void PodDrawing::SlowHandlers() {
+  Set("gained", OneOf({"1s", "3s", "6s"}));
+  Set("release", OneOf({"1s", "4s", "12s"}));
+  (this->*OneOf({&PodDrawing::RollOut, &PodDrawing::Evict, &PodDrawing::Scale}))();
+}
+
+void PodDrawing::ChangeConfig() {
+  for (int left = Between(1, 4); left > 0; --left) {
+    Step("config").Word(OneOf({"any", "any", "newest", "controller"})).Word("if", 300);
+    Wait(0, OneOf({20, 3000}));
+  }
+  if (arbiter_ && rng_.Chance(200)) Step("lose all");
+}
+
+void PodDrawing::TroubleArbiter() {
+  Step("arbiter").Word(OneOf(
+      {"slow", "hangs", "fails", "loses-answers", "applies-late", "unreachable", "unreachable"}));
+  (rng_.Chance(500) ? Word("all") : Victims()).Time("for", {3000, 12000, 25000});
+}
+
+FaultScript PodDrawing::Script() {
+  replicas_[0] = rng_.Chance(20) ? Between(17, 22) : OneOf({1, 2, 2, 3, 3, 3, 3, 4, 5, 5, 6, 7});
+  const int replicas = replicas_[0];
+  // A group that waits for an arbiter's term has its first owner later.
+  const int founded_ms = arbiter_ ? 14000 : 5000;
+  at_ms_ = rng_.Chance(150) ? Between(0, founded_ms) : founded_ms + Between(0, 9000);
+  std::vector<const Kind*> turns = kinds_;
+  const int64_t seconds = absl::ToInt64Seconds(options_.length);
+  for (int64_t more = Between(0, 1) + seconds / 4 - 3; more > 0; --more)
+    turns.push_back(kinds_[rng_.Below(kinds_.size())]);
+  for (size_t i = 1; i < turns.size(); ++i) std::swap(turns[i], turns[rng_.Below(i + 1)]);
+  for (const Kind* kind : turns) {
+    other_ = replicas_[1] > 0 && rng_.Chance(300);
+    (this->*kind->draw)();
+    Wait(0, OneOf({300, 3000, 8000, 16000}));
+  }
+  if (rng_.Chance(300))
+    Set("expect", absl::StrCat(OneOf({replicas / 2 + 1, std::min(replicas, 3)})));
+  if (rng_.Chance(300)) Set("reuse", "on");
+  if (rng_.Chance(300)) Set("name-lag", "1s");
+  if (rng_.Chance(100)) Set("proxied", "100");
+  if (rng_.Chance(300)) Set("drift", absl::StrCat(rng_.Below(10000)));
+  Set("release", OneOf({"0s", "200ms"}));
+  Set("start", OneOf({"0s", "500ms", "2s", "5s"}));
+  Set("latency", OneOf({"100us", "100us", "500us", "2ms"}));
+  Set("jitter", OneOf({"0s", "100us", "1ms", "3ms"}));
+  const auto name_of = [](std::string* out, const Kind* kind) { *out += kind->name; };
+  return {absl::StrCat("pods seed=", seed_, " replicas=", replicas,
+                       " arbiter=", arbiter_ ? "on " : "off ",
+                       absl::StrJoin(keys_, " ", absl::PairFormatter("=")),
+                       " faults=", absl::StrJoin(kinds_, ",", name_of)),
+          steps_};
+}
+
+}  // namespace
+
+const std::vector<FaultKind>& PodFaultKinds() {
+  static const auto* const kinds = [] {
+    auto* all = new std::vector<FaultKind>;
+    for (const PodDrawing::Kind& kind : PodDrawing::Kinds()) all->push_back({kind.name, kind.what});
+    return all;
+  }();
+  return *kinds;
+}
+
+FaultScript DrawPodScript(uint64_t seed, const DrawOptions& options) {
+  return PodDrawing(seed, options).Script();
+}
+
+}  // namespace clusterkit::sim

@@ -1,0 +1,76 @@
+// The handlers of the grants of one application's pods, and what they hold.
+
+#ifndef CLUSTERKIT_SRC_SIM_PODS_OWNER_WATCH_H_
+#define CLUSTERKIT_SRC_SIM_PODS_OWNER_WATCH_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "clusterkit/grant.h"
+#include "sim/pods/token_watch.h"
+
+namespace clusterkit::sim {
+
+// Checks `one-owner`, `groups-merge`, `grants-end-once` and `release-first`.
+class OwnerWatch {
+ public:
+  // Two owners may last so long after each has the other in its name and within reach.
+  static constexpr absl::Duration kMergeBound = absl::Seconds(6);
+
+  // All arguments outlive this.
+  OwnerWatch(PodWorld& world, int app, GroupWatch& groups)
+      : world_(world), app_(app), groups_(groups) {}
+
+  // For the next process of this pod.
+  GrantHandlers HandlersOf(Pod& pod);
+  void OnExit(const Pod& pod);
+  // From now on a lease may end while its slots are being released.
+  void OnFault() { undisturbed_ = false; }
+  void OnRestore() { tokens_.OnRestore(); }
+  // Call it every 100 ms. The functions below tell what it has found.
+  void Probe();
+
+  bool Owns(const Pod& pod) const;
+  int unowned() const { return unowned_; }  // The slots for which no process answers.
+  // Empty: one group owns each slot once, in even shares, and with tokens above all it inherited.
+  std::string WhyUnsettled() const;
+  Instant last_call() const { return last_call_; }
+
+ private:
+  struct Held {
+    Grant grant;
+    SlotId first;  // The slots of a grant rest on one lease, so this one stands for all.
+    const FoundedGroup* group = nullptr;
+    bool releasing = false;
+    bool untold = false;  // The token had ended at the last probe, and no handler was called.
+  };
+  // One process.
+  struct Holder {
+    std::vector<Held> held;
+    SlotSet answering;                    // The slots for which TokenFor answered at the last look.
+    const FoundedGroup* group = nullptr;  // Of those slots. Null: there are none.
+    Instant busy_until;                   // The thread of its handlers.
+  };
+
+  void OnGained(Pod& pod, const Grant& grant);
+  void OnEnded(const Pod& pod, const Grant& grant, const char* how);
+  void OnRevoked(Pod& pod, const Grant& grant, absl::AnyInvocable<void() &&> release);
+  void Refresh(const Pod& pod);
+  void CheckTold(const Pod& pod);
+  void JudgeOverlap(const Pod& one, const Pod& other);
+
+  PodWorld& world_;
+  const int app_;
+  GroupWatch& groups_;
+  TokenWatch tokens_{world_, groups_};
+  std::map<const Pod*, Holder> holders_;
+  int unowned_ = kSlotCount;
+  Instant last_call_;
+  bool undisturbed_ = true;
+};
+
+}  // namespace clusterkit::sim
+
+#endif  // CLUSTERKIT_SRC_SIM_PODS_OWNER_WATCH_H_

@@ -1,0 +1,79 @@
+#include "sim/pods/process.h"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "server_core/settings.h"
+
+namespace clusterkit::sim {
+
+ServerOptions OptionsOfPod(const PodSetup& setup, const Pod& pod) {
+  const std::string application = pod.app == 0 ? "billing" : "reports";
+  ServerOptions options;
+  options.host = pod.address;
+  options.port = PodWorld::kPort;
+  options.seeds = {{setup.alike ? "workers" : application, PodWorld::kPort}};
+  options.expect = setup.expect;
+  if (setup.named) options.cluster_name = application;
+  return ForGroup(std::move(options));
+}
+
+PodProcess::PodProcess(PodWorld& world, Pod& pod, Ownership handlers, std::function<void()> on_exit)
+    : world_(world),
+      pod_(pod),
+      options_(OptionsOfPod(world.setup(), pod)),
+      data_{.group = std::move(handlers)},
+      core_(options_, data_, Ports(std::move(on_exit))) {
+  options_.service.on_notice = [this](const absl::Status& notice) {
+    world_.Trace(pod_.name, std::string(notice.message()));
+  };
+}
+
+ServerCore::Ports PodProcess::Ports(std::function<void()> on_exit) {
+  ServerCore::Ports ports;
+  ports.service.now = [this] { return pod_.machine->clock().Now(); };
+  ports.service.post = [this](std::function<void()> then) {
+    pod_.machine->After(absl::ZeroDuration(), std::move(then));
+  };
+  ports.service.wall_clock = [this] { return world_.WallClock(pod_); };
+  ports.clients = &port_;
+  // The loop finishes its turn first.
+  ports.exit = [this, on_exit = std::move(on_exit)] {
+    pod_.machine->After(absl::ZeroDuration(), on_exit);
+  };
+  return ports;
+}
+
+void PodProcess::Start() {
+  ServerCore::Contacts contacts{.seeds = SeedsOf(options_)};
+  contacts.seeds->look_up = std::bind_front(&PodProcess::LookUp, this);
+  const absl::Status status =
+      core_.Start(pod_.machine->node(), std::move(contacts), [] { return uint16_t{0}; });
+  if (status.ok()) return Tick();
+  world_.Break("members-run", absl::StrCat(pod_.name, " does not start: ", status.message()));
+}
+
+void PodProcess::LookUp(const Endpoint& seed, const Service::Seeds::Found& found) {
+  pod_.machine->After(world_.rng().Between({}, absl::Milliseconds(30)), [=, this] {
+    std::vector<Endpoint> buses;
+    for (std::string& address : world_.LookUp(pod_))
+      buses.push_back({std::move(address), seed.port});
+    found(std::move(buses));
+  });
+}
+
+void PodProcess::Tick() {
+  pod_.machine->After(core_.tick_interval(), [this] {
+    core_.Tick().IgnoreError();  // Only a state machine fails.
+    Tick();
+  });
+}
+
+// A paused process gets the signal when it goes on.
+void PodProcess::Terminate() {
+  pod_.machine->After(absl::ZeroDuration(), [this] { core_.Stop(); });
+}
+
+}  // namespace clusterkit::sim

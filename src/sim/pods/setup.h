@@ -1,0 +1,59 @@
+// The scripts of pods: their first line, the form of their steps, their drawing and their run.
+
+#ifndef CLUSTERKIT_SRC_SIM_PODS_SETUP_H_
+#define CLUSTERKIT_SRC_SIM_PODS_SETUP_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "clusterkit/sim/campaign.h"
+#include "clusterkit/sim/cluster.h"
+#include "clusterkit/sim/command.h"
+
+namespace clusterkit::sim {
+
+// Each application is a Deployment with a DNS name. The second has no replicas at the start.
+inline constexpr int kApplications = 2;
+
+struct PodSetup {
+  static constexpr int kMaxReplicas = 32;
+
+  uint64_t seed = 0;
+  int replicas = 3;
+  int expect = 0;  // As ServerOptions::expect.
+  bool arbiter = false;
+  bool named = false;  // Each application has a cluster name.
+  bool alike = false;  // Both applications spell their seed alike, as in two namespaces.
+  bool reuse = false;  // New pods get the addresses of former ones.
+  int proxied = 0;     // The percentage of the pods that have a proxy.
+  // Each pod draws its own time up to these: for the age of the answers of DNS, for the start of
+  // its container, and for its handlers.
+  absl::Duration name_lag, start, gained, release;
+  absl::Duration wall_error;  // Of one pod at a time.
+  LinkFaults links;
+  int64_t drift_ppm = 0;  // Of each clock, at most.
+};
+
+inline bool IsOfPods(const FaultScript& script) {
+  return Command::Parse(script.cluster).name() == "pods";
+}
+
+// Both return InvalidArgument, without the line.
+absl::StatusOr<PodSetup> ReadPodSetup(const std::string& line);
+absl::Status CheckPodStep(const std::string& line, const PodSetup& setup);
+
+const std::vector<FaultKind>& PodFaultKinds();
+// Only `kinds` and `length` of the options count. Odd seeds have an arbiter.
+FaultScript DrawPodScript(uint64_t seed, const DrawOptions& options = {});
+
+const std::vector<std::string>& PodRules();
+// RunResult::doubled is the longest time with two owners that could find each other, and
+// `healed_after` the longest that a slot has lacked an owner after the end of all faults.
+RunResult RunPods(const FaultScript& script, bool trace);
+
+}  // namespace clusterkit::sim
+
+#endif  // CLUSTERKIT_SRC_SIM_PODS_SETUP_H_

@@ -1,0 +1,93 @@
+#include "sim/pods/stop_watch.h"
+
+#include <algorithm>
+#include <functional>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "engine/record/note.h"
+
+namespace clusterkit::sim {
+namespace {
+
+std::optional<record::Consensus::State> ConsensusOnDisk(const Pod& pod) {
+  const absl::StatusOr<PersistentState> state = pod.machine->disk().Load();
+  const std::optional<record::Saved> saved =
+      state.ok() ? record::DecodeSaved(state->record) : std::nullopt;
+  return saved && saved->admitted ? saved->consensus : std::nullopt;
+}
+
+}  // namespace
+
+void StopWatch::OnDeath(const Pod& pod) {
+  if (pod.started_at != Instant::InfinitePast()) dead_.insert(&pod);
+}
+
+void StopWatch::ExcuseNoMore() { stopped_ = excuses_ = false; }
+
+// Pods that were told to leave take their share of the group's strength with them.
+int StopWatch::DeathsToSurvive() const {
+  constexpr int64_t kMostVoters = 5;
+  const int64_t kept = std::ranges::count_if(steady_, std::not_fn(&Pod::terminating));
+  return static_cast<int>(std::max<int64_t>(std::min(kept, kMostVoters) - 1, 0) / 2);
+}
+
+StopWatch::Census StopWatch::TakeCensus() const {
+  std::vector<record::Consensus::State> members;
+  for (const Pod* pod : world_.Living(app_)) {
+    if (auto state = ConsensusOnDisk(*pod)) members.push_back(*std::move(state));
+  }
+  const auto lives = [&](const record::Seat& seat) {
+    return std::ranges::count(members, seat, &record::Consensus::State::self) > 0;
+  };
+  Census census;
+  for (const record::Consensus::State& member : members) {
+    const bool backed =
+        member.accepted->voters.IsQuorum(lives) && member.committed->voters.IsQuorum(lives);
+    ++(backed ? census.backed : census.stranded);
+  }
+  return census;
+}
+
+void StopWatch::Probe(Instant calm_since) {
+  const Instant now = world_.now();
+  const std::vector<Pod*>& pods = world_.Living(app_);
+  const auto owns = [this](const Pod* pod) { return owners_.Owns(*pod); };
+  if (owners_.unowned() > 0 || !std::ranges::all_of(pods, owns)) unsteady_at_ = now;
+  if (now - std::max(unsteady_at_, world_.CalmSince(app_)) >= kSteady) {
+    steady_ = {pods.begin(), pods.end()};
+    dead_.clear();
+  }
+  if (std::exchange(counted_, pods) != pods) {
+    const Census census = TakeCensus();
+    too_frail_ = census.stranded > 0 && census.backed == 0 &&
+                 (too_frail_ || std::ssize(dead_) <= DeathsToSurvive());
+  }
+  const PodSetup& setup = world_.setup();
+  const bool enough = std::ssize(pods) >= std::max(1, setup.arbiter ? 1 : setup.expect);
+  const absl::Duration waited = std::exchange(waited_, absl::ZeroDuration());
+  if (owners_.unowned() == 0)
+    world_.result().healed_after = std::max(world_.result().healed_after, waited);
+  if (owners_.unowned() == 0 || !enough || now <= calm_since) stopped_ = false;
+  if (owners_.unowned() == 0 || !enough || stopped_) return;
+  waited_ = now - calm_since;
+  if (waited_ <= kBound) return;
+  const bool stranded = TakeCensus().stranded > 0;
+  if (excuses_ && stranded && !too_frail_ && std::ssize(dead_) > DeathsToSurvive()) {
+    world_.Trace("", "# the group has stopped, because a majority of its voters has died");
+    world_.Excuse("a majority of the voters died");
+    stopped_ = true;
+    return;
+  }
+  world_.Break(
+      "slots-are-owned",
+      absl::StrCat(
+          owners_.unowned(), " slots of ", pods.front()->name, "'s application have no owner ",
+          absl::FormatDuration(kBound), " after the last fault",
+          stranded ? absl::StrCat("; most voters are gone, after ", dead_.size(), " deaths of pods")
+                   : ""));
+}
+
+}  // namespace clusterkit::sim

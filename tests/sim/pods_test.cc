@@ -1,0 +1,69 @@
+// The campaign of pods itself: its scripts, and what its runs excuse.
+
+#include <string>
+
+#include "sim/pods/setup.h"
+#include "support/catch.h"
+
+namespace clusterkit::sim {
+namespace {
+
+std::string RefusalOfPods(const std::string& text) {
+  return std::string(ParseScript(text).status().message());
+}
+
+RunResult PlayPods(const std::string& text) {
+  const absl::StatusOr<FaultScript> script = ParseScript(text);
+  REQUIRE(script.status().message() == "");
+  RunResult result = RunScript(*script);
+  REQUIRE((result.violations.empty() ? "" : result.violations.front().text) == "");
+  return result;
+}
+
+TEST_CASE("each drawn script of pods can be saved and read again, and odd seeds have an arbiter") {
+  for (uint64_t seed = 0; seed < 500; ++seed) {
+    CAPTURE(seed);
+    const std::string text = FormatScript(DrawPodScript(seed));
+    const absl::StatusOr<FaultScript> read = ParseScript(text);
+    REQUIRE(read.status().message() == "");
+    REQUIRE(FormatScript(*read) == text);
+    REQUIRE(ReadPodSetup(read->cluster).value_or(PodSetup()).arbiter == (seed % 2 == 1));
+  }
+}
+
+TEST_CASE("a run of pods repeats exactly from its saved script, with a trace or without") {
+  const FaultScript script = DrawPodScript(4);
+  const RunResult traced = RunScript(script, {.workload = nullptr, .trace = true});
+  CHECK(traced.frames > 100);
+  CHECK(PlayPods(FormatScript(script)).digest == traced.digest);
+}
+
+TEST_CASE("a script of pods that could not do what it says is refused") {
+  using Catch::Contains;
+  CHECK_THAT(RefusalOfPods("pods replicas=33"), Contains("1 to 32 are allowed"));
+  CHECK_THAT(RefusalOfPods("pods\n+1s recover"), Contains("there is no action recover for pods"));
+  CHECK_THAT(RefusalOfPods("pods\n+1s lose n0"), Contains("unexpected word n0"));
+  CHECK_THAT(RefusalOfPods("pods\n+1s cut any"), Contains("for=TIME is missing"));
+  CHECK_THAT(RefusalOfPods("pods\n+1s cut any for=inf"), Contains("at most 1h"));
+  CHECK_THAT(RefusalOfPods("pods\n+1s scale"), Contains("replicas=COUNT is missing"));
+  CHECK_THAT(RefusalOfPods("pods\n+1s rollout surge=0"), Contains("needs a surge"));
+  CHECK_THAT(RefusalOfPods("pods\n+1s arbiter fails all for=1s"), Contains("needs arbiter=on"));
+  CHECK_THAT(RefusalOfPods("pods\n+1s end-proxy any for=1s"), Contains("needs proxied="));
+}
+
+TEST_CASE("the death of most voters is counted as excused, but not with an arbiter") {
+  const std::string steps = "\n+20s lose any count=2";
+  CHECK(PlayPods("pods replicas=3" + steps).excuses == Excuses{"a majority of the voters died"});
+  CHECK(PlayPods("pods replicas=3 arbiter=on" + steps).excuses.empty());
+}
+
+TEST_CASE("new pods that are cut off found a second group only as a majority of their name") {
+  const std::string steps = "\n+20s late-routes for=16s\n+20.1s scale replicas=";
+  CHECK(PlayPods("pods replicas=2" + steps + "4").excuses.empty());
+  CHECK(PlayPods("pods replicas=2" + steps + "5").excuses ==
+        Excuses{"a second group was unavoidable"});
+  CHECK(PlayPods("pods replicas=2 arbiter=on" + steps + "5").excuses.empty());
+}
+
+}  // namespace
+}  // namespace clusterkit::sim
