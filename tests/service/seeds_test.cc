@@ -316,6 +316,35 @@ TEST_CASE("A founding needs most addresses of a name, whatever the nodes expect"
   CHECK(nodes.clusters.size() == 1);
 }
 
+TEST_CASE("Founders with slow disks agree at the first attempt") {
+  SeededNodes nodes(GENERATE(1, 2, 3, 4));
+  for (const char* name : {"a", "b", "c", "d", "e", "f", "g"}) {
+    nodes.Seed(name, {"all"}, 7);
+    nodes.cluster.SetDiskFaults(name, {nodes.rng.Between({}, Milliseconds(40))});
+    nodes.cluster.SetDefaultFaults({.latency = Milliseconds(1), .jitter = Milliseconds(20)});
+    nodes.cluster.Advance(Milliseconds(20));
+  }
+  REQUIRE(nodes.cluster.AdvanceUntil([&] { return !nodes.clusters.empty(); }, Seconds(10)));
+  CHECK(nodes.cluster.now().since_origin < Milliseconds(1800));
+}
+
+TEST_CASE("More founders than a name may have addresses find each other") {
+  sim::Cluster cluster(/*seed=*/1, Options::ForGroup());
+  cluster.SetThorough(false);
+  constexpr int kFounders = SeedOptions::kMaxAddresses + 3;
+  Ownership ownership{.seeds = {{"all", 1}}, .expect = kFounders};
+  std::vector<Endpoint> buses;
+  ownership.look_up = [&](const Endpoint& /*seed*/, const auto& found) { found(buses); };
+  for (int i = 0; i < kFounders; ++i) {
+    const Name name = absl::StrCat("n", i);
+    REQUIRE(cluster.AddNode(name).ok());
+    buses.push_back(cluster.BusOf(name));
+    REQUIRE(cluster.node(name).JoinGroup(ownership).ok());
+  }
+  const auto founded = [&] { return cluster.node("n0").view()->record() != nullptr; };
+  CHECK(cluster.AdvanceUntil(founded, Seconds(5)));
+}
+
 TEST_CASE("No founder owns a slot before the first metadata") {
   SeededNodes nodes;
   AddThree(nodes);

@@ -111,9 +111,15 @@ TEST_CASE("further addresses of the node's own machine do not hold a founding up
   CHECK(Book("node9", {}, true, "node9").AmongSeekers().objection.empty());
   Book book("node9", {"192.168.0.9"}, /*lists_self=*/true);
   CHECK_FALSE(book.AmongSeekers().objection.empty());
-  book.OnOwnHost("192.168.0.9", book.now);
+  book.OnOwnHost("192.168.0.9");
   CHECK(book.AmongSeekers().objection.empty());
-  CHECK(book.addresses().empty());
+}
+
+TEST_CASE("a balancer that leads back to the node does not make the node its own seed") {
+  Book book("balancer", {"10.0.0.1"}, /*lists_self=*/false);
+  book.OnOwnHost("10.0.0.1");
+  CHECK_FALSE(book.ListsSelf());
+  CHECK(book.Hears("10.0.0.1", book.SameSeeds(kTheirs)));
 }
 
 TEST_CASE("at the address of a lost member, only a node without other seeds is invited") {

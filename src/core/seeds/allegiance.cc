@@ -174,7 +174,11 @@ Heritage Allegiance::Known() const {
 // To start over would call a departure off.
 void Allegiance::Leave(FreshStart start) {
   if (fresh_start_ || platform_.shard.handover.goes()) return;
-  start.heritage = Combine(metadata_.heritage(), *start.heritage);
+  const std::optional<Heritage>& earlier = metadata_.heritage();
+  start.heritage = Combine(earlier, *start.heritage);
+  // What stems from two groups is news to each of them.
+  if (earlier && earlier->cluster != metadata_.applied().cluster)
+    start.heritage = Heritage{start.heritage->token, start.heritage->config};
   if (!options_.group) start.heritage.reset();
   fresh_start_ = std::move(start);
 }

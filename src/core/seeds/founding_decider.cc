@@ -74,8 +74,7 @@ void FoundingDecider::OnShown(const NodeId& from, const Note& note) {
 }
 
 void FoundingDecider::OnOffer(const NodeId& from, const Note& note, const VersionPtr& first) {
-  const Seeking& own = seekers_.own();
-  const bool agrees = own.needs != 0 && own.proposer == from && first->content->founded_at != 0 &&
+  const bool agrees = seekers_.Backs(from) && first->content->founded_at != 0 &&
                       note.consensus->role == Consensus::Role::kController &&
                       first->content->Find(table_.self_id())->shard == self().shard;
   if (!agrees) return sealing_.Decline(BallotOf(*first));
@@ -265,10 +264,11 @@ void FoundingDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const H
   note.serial = ++platform_.process.notes;
   note.knows_receiver = table_.Find(peer) != nullptr;
   note.clock = platform_.process.Clock();
-  note.seeking = sealed() ? Seeking() : seekers_.own();
+  sealing_.Address(note, peer, durable);
+  // Until a proposer can show its version, its followers must not look for another.
+  note.seeking = note.consensus ? Seeking() : seekers_.own();
   if (note.seeking->proposer == peer && note.seeking->needs > 0)
     note.seeking->heritage = seekers_.heritage();
-  sealing_.Address(note, peer, durable);
   // The version grows with the founders, so as a rule only the proposer sends it.
   if (note.consensus && note.consensus->role != Consensus::Role::kController &&
       !sealing_.IsOverdue())

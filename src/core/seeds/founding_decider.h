@@ -46,7 +46,8 @@ class FoundingDecider final : public Decider, private Part {
   void Complete(Heartbeat& heartbeat, const NodeId& peer, const Heartbeat* asked,
                 bool durable) override;
   Questions WhomToHear() const override { return {}; }
-  bool LearnsByGossip() const override { return false; }
+  // Seekers of release 0.3 name no proposer, so only their gossip brings the others together.
+  bool LearnsByGossip() const override { return seekers_.ReachesOlderSeeker(); }
   std::string WhyNoCluster() const override;
   bool ElectionIsOpen(const ShardId& /*shard*/) const override { return false; }
   bool Confirmed() override { return false; }

@@ -30,6 +30,7 @@ void SeedDialer::OnSeeds(const Seeds& seeds) {
 void SeedDialer::StartOver(uint64_t shunned) {
   book_.ForgetAnswers();
   dials_.clear();
+  callers_.clear();
   shunned_ = shunned;
   shuns_until_ = shunned != 0 ? now_ + 2 * options_.node_timeout : Instant::InfinitePast();
 }
@@ -65,7 +66,7 @@ bool SeedDialer::FollowDial(const Endpoint& bus, const SeedBook::Address& addres
     if (connections_.Find(*dials.link) != nullptr) return false;
     dials.link.reset();
     book_.OnSilent(bus);
-    const bool lasts = now_ - address.listed_at >= options_.HandshakeTimeout();
+    const bool lasts = !address.own && now_ - address.listed_at >= options_.HandshakeTimeout();
     if (lasts && !std::exchange(dials.told_silence, true)) Emit(MeetFailed{bus});
   }
   return now_ >= dials.next && !(address.answer && IsInTouchWith(address.answer->node));
@@ -100,7 +101,10 @@ void SeedDialer::Advance() {
     Dials& dials = dials_.at(bus);
     dials.link = link.id;
     dials.last = now_;
-    dials.next = now_ + (topology_.record() == nullptr ? kBetweenHastyDials : kBetweenSeedDials);
+    // A member has to find a new node while that one still listens for a cluster.
+    dials.next =
+        now_ + std::min(topology_.record() == nullptr ? kBetweenHastyDials : kBetweenSeedDials,
+                        options_.HandshakeTimeout() / 3);
   }
 }
 
@@ -122,6 +126,8 @@ SeedGreeting SeedDialer::OwnGreeting() const {
 std::optional<SeedGreeting> SeedDialer::Greet(const Link& link, const NodeId* dialler) const {
   if (!has_seeds()) return std::nullopt;
   SeedGreeting greeting = OwnGreeting();
+  // The nodes of a service are often named one by one, also beside a name of all of them.
+  greeting.shares_name = greeting.shares_name && options_.group;
   greeting.by_seed = link.by_seed;
   greeting.leads_back = dialler != nullptr && book_.LeadsTo(*dialler);
   const auto address = book_.addresses().find({link.remote_host, link.remote_port});
@@ -131,8 +137,7 @@ std::optional<SeedGreeting> SeedDialer::Greet(const Link& link, const NodeId* di
 }
 
 void SeedDialer::OnOwnHello(const Hello& hello) {
-  if (has_seeds() && hello.seeds && hello.seeds->by_seed)
-    book_.OnOwnHost(hello.receiver_host, now_);
+  if (has_seeds() && hello.seeds && hello.seeds->by_seed) book_.OnOwnHost(hello.receiver_host);
 }
 
 bool SeedDialer::OnHello(const Link& link, const Hello& hello) {
@@ -144,7 +149,9 @@ bool SeedDialer::OnHello(const Link& link, const Hello& hello) {
   if (theirs.by_seed && !known && !book_.LeadsTo(hello.sender)) OnUnknownCaller();
   const SeedGreeting own = OwnGreeting();
   const bool rivals = own.cluster != 0 && theirs.cluster != 0 && own.cluster != theirs.cluster;
-  if (rivals) decider_->OnOtherCluster(link, hello, trusted || theirs.trusts);
+  // The caller's trust may be meant for a node that had this address before.
+  const bool trusts = rivals && theirs.trusts && NoteCaller(hello.sender);
+  if (rivals) decider_->OnOtherCluster(link, hello, trusted || trusts);
   if (!link.by_seed || known) return true;
   // Of two generations of one cluster, the former may follow the later.
   return trusted && !Shuns(theirs.cluster) && (!rivals || own.founded_at == theirs.founded_at);
@@ -163,6 +170,14 @@ bool SeedDialer::JudgeAnswer(const Link& link, const Hello& hello) {
   const bool stays_out =
       address->second.has_answered && !book_.IsSoleAddress(bus) && WasRemoved(hello.sender);
   return book_.OnAnswer(bus, hello.sender, hello.seeds, OwnGreeting(), now_) && !stays_out;
+}
+
+bool SeedDialer::NoteCaller(const NodeId& caller) {
+  constexpr size_t kMostCallers = 64;
+  if (std::ranges::count(callers_, caller) > 0) return true;
+  if (callers_.size() == kMostCallers) callers_.pop_front();
+  callers_.push_back(caller);
+  return false;
 }
 
 // A member of a group removes itself whenever it stops.

@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SRC_CORE_SEEDS_SEED_DIALER_H_
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -56,12 +57,15 @@ class SeedDialer : private Part {
   bool FollowDial(const Endpoint& bus, const SeedBook::Address& address, Dials& dials);
   void OnUnknownCaller();
   bool JudgeAnswer(const Link& link, const Hello& hello);
+  // Returns whether the caller has had an answer from this node before.
+  bool NoteCaller(const NodeId& caller);
   bool WasRemoved(const NodeId& node) const;
 
   Connections& connections_;
   const std::unique_ptr<Decider>& decider_;
   SeedBook book_;
   std::map<Endpoint, Dials> dials_;
+  std::deque<NodeId> callers_;  // The last unknown nodes whose seeds have led here.
   const Instant began_ = now_;
   bool wants_lookup_ = false;
   uint64_t shunned_ = 0;

@@ -49,6 +49,13 @@ bool Seekers::IsOlderSeeker(const NodeId& peer) const {
          table_.Find(peer)->details.metadata.contains(kSeekingKey);
 }
 
+bool Seekers::ReachesOlderSeeker() const {
+  return std::ranges::any_of(peers_,
+                             [this](const auto& peer) { return IsOlderSeeker(peer.first); });
+}
+
+bool Seekers::Backs(const NodeId& proposer) const { return backed_.contains(proposer); }
+
 bool Seekers::HasSealed(const NodeId& peer, uint64_t cluster) const {
   const auto found = peers_.find(peer);
   return found != peers_.end() && found->second.cluster == cluster;
@@ -83,6 +90,8 @@ bool Seekers::Review() {
   if (!listens_since_) listens_since_ = now_;
   const bool listens = *listens_since_ > long_ago || book.HasNewsSince(long_ago);
   if (!listens && objection_.empty()) next.needs = needs_;
+  absl::erase_if(backed_, [&](const auto& backed) { return listens || backed.second < long_ago; });
+  if (next.needs > 0) backed_[next.proposer] = now_;
   return std::exchange(own_, std::move(next)) != own_;
 }
 

@@ -38,6 +38,10 @@ class Seekers : private Part {
 
   const Seeking& own() const { return own_; }
   const std::optional<Heritage>& heritage() const { return heritage_; }
+  // Whether this node is ready to found with that proposer, or was a moment ago. Founders that seal
+  // are no seekers any more, which leaves the last ones with too few peers.
+  bool Backs(const NodeId& proposer) const;
+  bool ReachesOlderSeeker() const;
   bool HasSealed(const NodeId& peer, uint64_t cluster) const;
   // Empty: this node is not to propose a founding now.
   std::optional<Plan> PlanFounding(const Ballot& own_ballot) const;
@@ -72,6 +76,7 @@ class Seekers : private Part {
   uint64_t needs_ = 1;     // Whether or not this node is ready.
   std::string objection_;  // Empty: this node is ready, or only listens.
   std::optional<Instant> listens_since_;
+  absl::btree_map<NodeId, Instant> backed_;  // When this node was last ready for each proposer.
 };
 
 }  // namespace clusterkit::record

@@ -67,6 +67,7 @@ void Arbitration::OnAnswer(const ArbiterAnswer& answer, Instant now) {
   const Call call = *std::exchange(call_, std::nullopt);
   next_read_ = now + Term() / 16;
   if (!answer.status.ok()) {
+    shut_out_since_.reset();
     return Complain(absl::StrCat("the arbiter fails (", answer.status.message(), ")"), now);
   }
   if (!call.swaps_in) return OnRead(answer.value, now);
@@ -77,6 +78,7 @@ void Arbitration::OnAnswer(const ArbiterAnswer& answer, Instant now) {
   next_read_ = now;
   if (!tried_ || tried_->ballot.cluster != value.cluster) return;
   won_ = std::exchange(tried_, std::nullopt);
+  Complain("", now);
   news_.push_back(
       absl::StrCat("no group has renewed the arbiter's value for a term, so this node "
                    "begins generation ",

@@ -55,10 +55,10 @@ bool NamesOneMachine(const Seeds::Seed& seed) {
 // --- Addresses -----------------------------------------------------------------------------------
 
 void SeedBook::SetSeeds(Seeds seeds, const Endpoint& own, Instant now) {
-  told_ = std::move(seeds);
+  seeds_ = std::move(seeds);
   own_ = own;
   names_.clear();
-  for (const Seeds::Seed& seed : told_.seeds) names_.push_back(DigestOfName(seed.name));
+  for (const Seeds::Seed& seed : seeds_->seeds) names_.push_back(DigestOfName(seed.name));
   std::ranges::sort(names_);
   names_.erase(std::unique(names_.begin(), names_.end()), names_.end());
   List(now);
@@ -70,25 +70,15 @@ void SeedBook::SetLost(std::vector<Endpoint> lost, Instant now) {
   List(now);
 }
 
-void SeedBook::OnOwnHost(const std::string& host, Instant now) {
-  constexpr size_t kMostOwnHosts = 16;
-  if (other_own_hosts_.size() == kMostOwnHosts || std::ranges::count(other_own_hosts_, host) > 0)
-    return;
-  other_own_hosts_.push_back(host);
-  List(now);
+void SeedBook::OnOwnHost(const std::string& host) {
+  const auto address = addresses_.find({host, own_.port});
+  if (address != addresses_.end()) address->second.own = true;
 }
 
 void SeedBook::List(Instant now) {
-  seeds_ = told_;
   std::set<Endpoint> wanted(lost_.begin(), lost_.end());
-  for (Seeds::Seed& seed : seeds_->seeds) {
-    if (!seed.addresses) continue;
-    const auto is_own = [&](const Endpoint& bus) {
-      return bus.port == own_.port && std::ranges::count(other_own_hosts_, bus.host) > 0;
-    };
-    if (std::erase_if(*seed.addresses, is_own) > 0) seed.lists_self = true;
-    wanted.insert(seed.addresses->begin(), seed.addresses->end());
-  }
+  for (const Seeds::Seed& seed : seeds_->seeds)
+    wanted.insert(AddressesOf(seed).begin(), AddressesOf(seed).end());
   std::erase_if(addresses_, [&](const auto& entry) { return !wanted.contains(entry.first); });
   for (const Endpoint& bus : wanted) addresses_.try_emplace(bus, Address{now});
 }
@@ -157,6 +147,7 @@ void SeedBook::Judge(const Endpoint& bus, const SeedGreeting& own, Answer& answe
 void SeedBook::OnKnown(const Endpoint& bus, const NodeId& node, Instant now) {
   Address& address = addresses_.at(bus);
   address.has_answered = true;
+  address.own = false;
   if (!address.answer || address.answer->node != node)
     address.answer = Answer{node, std::nullopt, now};
 }
@@ -178,13 +169,15 @@ std::optional<size_t> SeedBook::MajorityOf(const Seeds::Seed& seed, bool self_co
     for (const Endpoint& bus : AddressesOf(seed)) {
       if (FamilyOf(bus.host) != family && (family != IpFamily::kV4 || !MayBeOf(bus.host, family)))
         continue;
+      // A node counts once, however many addresses it has.
       const std::optional<Answer>& answer = addresses_.at(bus).answer;
-      if (answer && !nodes.insert(answer->node).second) continue;  // A node counts once.
+      if (addresses_.at(bus).own || (answer && !nodes.insert(answer->node).second)) continue;
       ++all;
       if (answer && counts(*answer)) ++counted;
     }
+    const auto is_own = [this](const Endpoint& bus) { return addresses_.at(bus).own; };
     const bool has_self = FamilyOf(own_.host) == IpFamily::kUnknown
-                              ? all > 0 || AddressesOf(seed).empty()
+                              ? all > 0 || std::ranges::all_of(AddressesOf(seed), is_own)
                               : FamilyOf(own_.host) == family;
     if (seed.lists_self && has_self) {
       ++all;
@@ -226,7 +219,8 @@ SeedBook::Prospect SeedBook::Survey(absl::FunctionRef<bool(const NodeId&)> is_se
   Prospect prospect{static_cast<size_t>(seeds_->expect), ""};
   for (const auto& [bus, address] : addresses_) {
     const std::optional<Answer>& answer = address.answer;
-    if (!answer || !answer->doubted || answer->greeting->cluster == 0) continue;
+    if (!answer || !answer->doubted || answer->greeting->cluster == 0 || is_seeker(answer->node))
+      continue;
     prospect.objection = absl::StrCat(
         "a cluster answers at ", Describe(bus),
         ", and this node waits to see whether it is of the same application: give all nodes the "

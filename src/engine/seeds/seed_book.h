@@ -38,6 +38,7 @@ class SeedBook {
     Instant listed_at;
     std::optional<Answer> answer = {};  // To the last dial.
     bool has_answered = false;          // Ever.
+    bool own = false;  // This node has reached itself here, and no other node since.
   };
   // Whether a founding may begin, as far as the seeds can tell.
   struct Prospect {
@@ -60,7 +61,7 @@ class SeedBook {
   void OnKnown(const Endpoint& bus, const NodeId& node, Instant now);
   void OnSilent(const Endpoint& bus);
   // This node has dialled itself at an address with this host.
-  void OnOwnHost(const std::string& host, Instant now);
+  void OnOwnHost(const std::string& host);
   void ForgetAnswers();
 
   bool LeadsTo(const NodeId& node) const;
@@ -81,9 +82,7 @@ class SeedBook {
   void Judge(const Endpoint& bus, const SeedGreeting& own, Answer& answer, Instant now) const;
 
   std::optional<Seeds> seeds_;
-  Seeds told_;  // As `seeds_`, but with the addresses at which this node has found itself.
   Endpoint own_;
-  std::vector<std::string> other_own_hosts_;
   std::vector<uint32_t> names_;  // See SeedGreeting.
   std::vector<Endpoint> lost_;
   std::map<Endpoint, Address> addresses_;

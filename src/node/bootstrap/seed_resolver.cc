@@ -55,11 +55,11 @@ void SeedResolver::OnFound(size_t index, std::vector<Endpoint> found) {
   record::Seeds::Seed& seed = seeds_.seeds[index];
   // The former addresses outlast a failure of the resolver.
   if (found.empty() && seed.addresses) return;
-  const bool lists_self = std::erase(found, ports_.node.view()->self().bus) > 0;
   // All nodes keep the same addresses of a long list, so that they meet there.
   std::ranges::sort(found);
   found.erase(std::unique(found.begin(), found.end()), found.end());
   found.resize(std::min(found.size(), SeedOptions::kMaxAddresses));
+  const bool lists_self = std::erase(found, ports_.node.view()->self().bus) > 0;
   record::Seeds::Seed next{seed.name, std::move(found), lists_self};
   changed_ = changed_ || next != seed;
   seed = std::move(next);

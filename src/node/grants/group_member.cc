@@ -67,6 +67,7 @@ void GroupMember::BeginReports(const NodeId& id) {
   sent_ = nullptr;
   spent_term_ = {};
   load_ = {};
+  config_.OnMembershipEnded();
   grants_.Renew(nullptr, Instant::InfinitePast(), ports_.loop.Now());
 }
 

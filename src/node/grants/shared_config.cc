@@ -50,15 +50,18 @@ void SharedConfig::Advance(const record::Hosting* hosting, const NodeId& self, u
         "the change is not confirmed, and may still take effect: check that a majority of the "
         "voters runs, and that the arbiter answers, if there is one"));
   }
-  // A member that was removed has lost the answer, so a second try could count twice.
-  if (member == nullptr && !calls_.empty() && calls_.front().request.id != 0)
-    Finish(absl::UnknownError(
-        "this node is no member any more, and the change may have taken effect"));
+  if (member == nullptr) OnMembershipEnded();
   if (calls_.empty() || member == nullptr) return request.reset();
   record::ConfigRequest& next = calls_.front().request;
   if (next.id == 0) next.id = (hosting->process + 2 * ++sent_) | 1;
   next.after = answer.id;
   if (!request || request->id != next.id || request->after != next.after) request = next;
+}
+
+void SharedConfig::OnMembershipEnded() {
+  if (calls_.empty() || calls_.front().request.id == 0) return;
+  Finish(
+      absl::UnknownError("this node is no member any more, and the change may have taken effect"));
 }
 
 void SharedConfig::FailAll(const absl::Status& why) {

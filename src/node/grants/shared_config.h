@@ -32,6 +32,8 @@ class SharedConfig {
   // controller. A change is confirmed only up to the version `durable`.
   void Advance(const record::Hosting* hosting, const NodeId& self, uint64_t durable, Instant now,
                std::optional<record::ConfigRequest>& request);
+  // The answer to a request that was sent is lost, so a second try could count twice.
+  void OnMembershipEnded();
   void FailAll(const absl::Status& why);
 
  private:
