@@ -115,7 +115,7 @@ class NodeCore::Impl final : public NodeCore, private record::SeedPort {
   void UseArbiter(Instant now) override;
   std::optional<record::ArbiterCall> TakeArbiterCall(Instant now) override;
   void OnArbiterAnswer(const record::ArbiterAnswer& answer, Instant now) override;
-  uint64_t ConfigAtArbiter() override;
+  uint64_t ConfigAtArbiter(uint64_t cluster) override;
 
   // state_io.cc
   void Load(const PersistentState& state);

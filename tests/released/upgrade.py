@@ -283,6 +283,17 @@ class Group(Upgrade):
     def test_members_that_are_killed(self) -> None:
         self.upgrade(Store.kill)
 
+    def test_members_of_both_releases_start_together(self) -> None:
+        """Only the former release has seeds, so the new members do not know of each other."""
+        ports = kvtools.free_ports(5)
+        flags = ["--seeds=" + ",".join(map(str, ports[:3])), "--expect=5"]
+        members = [Store(str(programs / "smallest_worker"), self.work / str(port), port, flags)
+                   for port, programs in zip(ports, (OLD, OLD, OLD, NEW, NEW))]
+        for member in members:
+            self.addCleanup(member.kill)
+            member.start()
+        self.show_logs_on_failure(lambda: wait_for_shares(members), members)
+
 
 if __name__ == "__main__":
     unittest.main(argv=[sys.argv[0], "-v", *sys.argv[3:]])

@@ -143,6 +143,8 @@ void MetadataStore::BeginLife(Consensus::State state, uint64_t life) {
 }
 
 void MetadataStore::Resume() {
+  // A group changes its members so often that only the seeds may lead to those who know better.
+  if (options_.group && now_ - recovering_since_ < options_.HandshakeTimeout()) return;
   Consensus::State state = agreement_->state();
   const VersionPtr newest =
       newest_ != nullptr && newest_->stamp > state.accepted->stamp ? newest_ : state.accepted;

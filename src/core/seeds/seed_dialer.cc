@@ -69,7 +69,9 @@ bool SeedDialer::FollowDial(const Endpoint& bus, const SeedBook::Address& addres
     const bool lasts = !address.own && now_ - address.listed_at >= options_.HandshakeTimeout();
     if (lasts && !std::exchange(dials.told_silence, true)) Emit(MeetFailed{bus});
   }
-  return now_ >= dials.next && !(address.answer && IsInTouchWith(address.answer->node));
+  if (!address.answer || !IsInTouchWith(address.answer->node)) return now_ >= dials.next;
+  if (address.answer->greeting) book_.OnKnown(bus, NodeId(address.answer->node), now_);
+  return false;
 }
 
 void SeedDialer::Advance() {

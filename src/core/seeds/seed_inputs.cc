@@ -31,12 +31,8 @@ void NodeCore::Impl::OnArbiterAnswer(const record::ArbiterAnswer& answer, Instan
   Settle();
 }
 
-uint64_t NodeCore::Impl::ConfigAtArbiter() {
-  const RecordStatus* status = topology_.record().get();
-  if (status == nullptr) return 0;
-  return arbitration_.MandateOf(status->cluster_id, process_.now)
-      .value_or(record::Mandate())
-      .config;
+uint64_t NodeCore::Impl::ConfigAtArbiter(uint64_t cluster) {
+  return arbitration_.MandateOf(cluster, process_.now).value_or(record::Mandate()).config;
 }
 
 }  // namespace clusterkit

@@ -112,7 +112,6 @@ bool SeedBook::OnAnswer(const Endpoint& bus, const NodeId& node,
                              (own.founded_at != 0 && theirs->founded_at == own.founded_at));
   // A node of an earlier release, or one without seeds, gives nothing to judge by.
   answer.trusted = !theirs || same_cluster;
-  answer.doubted = false;
   if (!answer.trusted) Judge(bus, own, answer, now);
   return answer.trusted;
 }
@@ -148,8 +147,8 @@ void SeedBook::OnKnown(const Endpoint& bus, const NodeId& node, Instant now) {
   Address& address = addresses_.at(bus);
   address.has_answered = true;
   address.own = false;
-  if (!address.answer || address.answer->node != node)
-    address.answer = Answer{node, std::nullopt, now};
+  const bool same = address.answer && address.answer->node == node;
+  address.answer = Answer{node, std::nullopt, same ? address.answer->since : now};
 }
 
 void SeedBook::OnSilent(const Endpoint& bus) { addresses_.at(bus).answer.reset(); }

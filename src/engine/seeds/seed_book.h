@@ -57,7 +57,7 @@ class SeedBook {
   // Returns whether the node is of this application. `own`: what this node tells of itself.
   bool OnAnswer(const Endpoint& bus, const NodeId& node, const std::optional<SeedGreeting>& theirs,
                 const SeedGreeting& own, Instant now);
-  // A known node lives at the address.
+  // A known node lives at the address. It is not dialled, so its last greeting counts no more.
   void OnKnown(const Endpoint& bus, const NodeId& node, Instant now);
   void OnSilent(const Endpoint& bus);
   // This node has dialled itself at an address with this host.

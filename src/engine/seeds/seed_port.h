@@ -57,8 +57,8 @@ class SeedPort {
   // The call must not begin before `now`. The next one comes after its answer.
   virtual std::optional<ArbiterCall> TakeArbiterCall(Instant now) = 0;
   virtual void OnArbiterAnswer(const ArbiterAnswer& answer, Instant now) = 0;
-  // The newest version of the group's configuration that the arbiter is known to hold.
-  virtual uint64_t ConfigAtArbiter() = 0;
+  // The newest version of that group's configuration that the arbiter is known to hold.
+  virtual uint64_t ConfigAtArbiter(uint64_t cluster) = 0;
 
  protected:
   ~SeedPort() = default;

@@ -106,12 +106,19 @@ absl::Status ArbiterCaller::Start() {
   return absl::OkStatus();
 }
 
+// The core may be in the next group already, while the view waits for the disk.
+uint64_t ArbiterCaller::ConfigVersion(const ClusterView& view) {
+  uint64_t version = 0;
+  if (view.record() == nullptr) return version;
+  node_.UseSeedPort([&](record::SeedPort& port, Instant /*now*/) {
+    version = port.ConfigAtArbiter(view.record()->cluster_id);
+  });
+  return version;
+}
+
 void ArbiterCaller::Advance() {
   std::optional<record::ArbiterCall> call;
-  node_.UseSeedPort([&](record::SeedPort& port, Instant now) {
-    call = port.TakeArbiterCall(now);
-    config_version_ = port.ConfigAtArbiter();
-  });
+  node_.UseSeedPort([&](record::SeedPort& port, Instant now) { call = port.TakeArbiterCall(now); });
   if (!call) return;
   const auto answer = std::make_shared<record::ArbiterAnswer>();
   run_aside_(

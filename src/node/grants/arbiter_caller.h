@@ -25,7 +25,8 @@ class ArbiterCaller {
   absl::Status Start();
   // Call it after each input of the node.
   void Advance();
-  uint64_t config_version() const { return config_version_; }  // That the arbiter holds.
+  // The newest version of the configuration of this view's group that the arbiter holds.
+  uint64_t ConfigVersion(const ClusterView& view);
 
  private:
   class Thread;
@@ -35,7 +36,6 @@ class ArbiterCaller {
   const std::shared_ptr<Arbiter> arbiter_;
   decltype(Ownership::run_aside) run_aside_;
   std::unique_ptr<Thread> thread_;
-  uint64_t config_version_ = 0;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

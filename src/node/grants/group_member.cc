@@ -101,7 +101,7 @@ void GroupMember::Advance() {
   const record::Hosting* hosting =
       view->record() != nullptr ? view->record()->hosting.get() : nullptr;
   if (view->self().id != id_) BeginReports(view->self().id);
-  const uint64_t durable_config = arbiter_ ? arbiter_->config_version() : UINT64_MAX;
+  const uint64_t durable_config = arbiter_ ? arbiter_->ConfigVersion(*view) : UINT64_MAX;
   // A handler may release at once, or may take long.
   for (;; now = ports_.loop.Now()) {
     config_.Advance(hosting, view->self().id, durable_config, now, report_.config);
