@@ -2,9 +2,10 @@
  * Nodes with seeds make a new cluster, and may lose their state files.  Machine n has the number n
  * at first, and the number NODES + n after the loss.  A set of numbers is given by bits.
  *
- * Pledges, forgetting and the sharing out of slots only choose the founders, so here a node may
- * seal any set that is large enough and has a seed, also one with lost numbers.  The seal is that
- * of switch.pml, whose voters decide as one here.  A seal is heard long after its file was lost.
+ * Each node names one proposer, which makes the first version.  That only chooses the founders, so
+ * here a node may seal any set that is large enough and has a seed, also one with lost numbers.
+ * EXPECT stands for the greatest count that a founder needs.  The seal is that of switch.pml, whose
+ * voters decide as one here.  A seal is heard long after its file was lost.
  *
  * Members dial the seeds for ever, and a node that listens hears them unless it is cut off
  * (CUT_OFF).

@@ -27,6 +27,7 @@ trap 'rm -rf "$work"' EXIT
 # F1 founders make one cluster.  F2 all founders end in it.  E1 a repeated write counts once.
 # Q1 no read is stale.  Q2, Q3 a replica's answer is as young as its probe, and committed.
 # T1 the tokens of a slot grow.  V1 to V4: see slow_nodes.pml.
+# A1 one group has a mandate.  M1 a merge leaves a group alive.  M2, T2: see merge.pml.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
 election    | -                   | pass    |
@@ -253,9 +254,37 @@ founding | NO_FOUNDER_COUNT    | F1   | -DNODES=3 -DLOSSES=0 -DNO_FOUNDER_COUNT
 founding | LEAVES_OUT          | F1   | -DLOSSES=0 -DLEAVES_OUT
 founding | FORGETS_SEAL        | F1   | -DLOSSES=0 -DFORGETS_SEAL
 founding | NEVER_ABANDONS      | F2   | -DNODES=3 -DNEVER_ABANDONS
+arbiter | -                    | pass | -DERRORS -DPONGS
+arbiter | THREE_NODES          | pass | -DNODES=3 -DTERM=1 -DPONGS
+arbiter | GAINS                | pass | -DTERM=1 -DGAINS=3 -DERRORS -DLAGGING
+arbiter | RESTORES             | pass | -DRESTORES
+arbiter | REACH_SUCCESSOR      | reached | -DRESTORES -DREACH_SUCCESSOR
+arbiter | WAITS_TOO_LITTLE     | A1   | -DWAITS_TOO_LITTLE
+arbiter | WATCHES_FROM_REQUEST | A1   | -DWATCHES_FROM_REQUEST
+arbiter | COUNTS_FROM_ANSWER   | A1   | -DCOUNTS_FROM_ANSWER
+arbiter | COUNTS_FROM_PONG     | A1   | -DPONGS -DCOUNTS_FROM_PONG
+arbiter | TRUSTS_READ          | A1   | -DERRORS -DTRUSTS_READ
+arbiter | CLAIMS_ANY_VALUE     | A1   | -DCLAIMS_ANY_VALUE
+arbiter | KEEPS_MANDATE        | A1   | -DNODES=3 -DTERM=1 -DPONGS -DKEEPS_MANDATE
+arbiter | NO_CEILING           | T1   | -DTERM=1 -DGAINS=3 -DERRORS -DLAGGING -DNO_CEILING
+arbiter | IGNORES_CEILING      | T1   | -DTERM=1 -DGAINS=3 -DERRORS -DLAGGING -DIGNORES_CEILING
+arbiter | LOWERS_CEILING       | T1   | -DTERM=1 -DGAINS=3 -DPONGS -DLAGGING -DLOWERS_CEILING
+arbiter | RENEWS_ENDED         | T1   | -DRESTORES -DRENEWS_ENDED
+arbiter | TAKES_FROM_LATER     | T1   | -DRESTORES -DTAKES_FROM_LATER
+arbiter | RESTORES+LAGGING     | T1   | -DRESTORES -DLAGGING
+merge   | -                    | pass |
+merge   | TOKENS               | pass | -DTOKENS -DELDERS=2 -DYOUNGERS=2
+merge   | REACH_YOUNGER        | reached | -DREACH_YOUNGER
+merge   | BOTH_YIELD           | M2   | -DBOTH_YIELD
+merge   | BACKERS_YIELD        | M1   | -DBACKERS_YIELD
+merge   | YIELDS_EARLY         | M1   | -DELDERS=2 -DYOUNGERS=2 -DQUIET=2
+merge   | ELDER_STAYS          | M2   | -DELDER_STAYS
+merge   | COMPARES_NEWEST      | T2   | -DTOKENS -DELDERS=2 -DYOUNGERS=2 -DCOMPARES_NEWEST
+merge   | KEEPS_GRANTS         | T2   | -DTOKENS -DELDERS=2 -DYOUNGERS=2 -DKEEPS_GRANTS
 '
 
 long_runs='
+merge       | THREE_EACH          | pass    | -DYOUNGERS=3 -DYIELDS=2
 consensus   | AMID_A_SWAP | pass | -DSWAPS -DLIST=15 -DSHARED=12 -DONLY_SWAPS -DVERSIONS=4
 election    | TWO_CRASHES         | pass    | -DCRASHES=2
 election    | NO_CLOCKS           | pass    | -DNO_ROUND_WAIT -DFORGETS_ROUND -DONLY_S1
