@@ -33,6 +33,7 @@ constexpr char kArguments[] = R"( ADDRESS [ADDRESS OF EACH FOUNDER]... [OPTION].
   --directory=PATH     for the files of this node (.)
   --http-port=PORT     for /metrics, /healthz, /readyz and the status page (none)
   --listen=HOST        where to listen, if not at the HOST of the first address; * for everywhere
+  --no-crash-evidence  take no refused connection for a crash: for a firewall that rejects them
   --no-operators       refuse clusterkit-ctl, which is admitted as other nodes are
   --no-record          keep the rules of release 0.1, so that the cluster can go back to it
   --node-timeout=TIME  a node that is silent for so long is replaced (15s; at 127.0.0.1 1s)
@@ -154,7 +155,8 @@ const char* TakeOption(absl::string_view name, absl::string_view value, ServerOp
 }
 
 bool IsSwitch(absl::string_view name) {
-  return name == "--open-bus" || name == "--no-operators" || name == "--no-record";
+  return name == "--open-bus" || name == "--no-operators" || name == "--no-record" ||
+         name == "--no-crash-evidence";
 }
 
 std::optional<bool> ReadSwitch(absl::string_view value) {
@@ -166,6 +168,7 @@ std::optional<bool> ReadSwitch(absl::string_view value) {
 void SetSwitch(absl::string_view name, bool on, ServerOptions& options) {
   if (name == "--open-bus") options.node.open_bus = on;
   if (name == "--no-operators") options.serve_operators = !on;
+  if (name == "--no-crash-evidence") options.node.crash_evidence = !on;
   if (name == "--no-record") options.node.allow_record = !on;
 }
 

@@ -80,6 +80,8 @@ TEST_CASE("Switches take a value, and a host to listen at is written as in an ad
   CHECK(read("--open-bus=true").node.open_bus);
   CHECK_FALSE(read("--open-bus=0").node.open_bus);
   CHECK_FALSE(read("--no-operators=on").serve_operators);
+  CHECK_FALSE(read("--no-crash-evidence").node.crash_evidence);
+  CHECK(read("--no-crash-evidence=false").node.crash_evidence);
   CHECK(read("--no-record=False").node.allow_record);
   CHECK(read("--listen=[::]").listen_host == "::");
   CHECK(read("--listen=fd00::10").listen_host == "fd00::10");
