@@ -8,6 +8,8 @@ clusterkit_library(server
     event_folder.cc
     framed_connections.cc
     group.cc
+    group_calls.cc
+    handler_thread.cc
     line_clients.cc
     restore.cc
     seeds.cc

@@ -2,12 +2,13 @@
 
 #include <future>
 #include <memory>
-#include <thread>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/server/server_thread.h"
 #include "model/token_table.h"
+#include "server/group_calls.h"
 #include "server/stop_on_signal.h"
 #include "uv/boot_time.h"
 
@@ -16,22 +17,29 @@ namespace clusterkit {
 // Members are destroyed from the last to the first.
 class Group::Impl {
  public:
+  explicit Impl(const Options& options) : calls(options) {}
+
+  GroupCalls calls;
   std::shared_ptr<const TokenTable> tokens;
-  std::thread::id thread_id;
   std::unique_ptr<ServerThread> thread;
   std::optional<StopOnSignal> signals;
 };
 
 absl::StatusOr<std::unique_ptr<Group>> Group::Start(Options options) {
-  auto impl = std::make_unique<Impl>();
-  const auto make = [&options](const ServerOptions& server) {
-    return Server::StartMember(server, {.grants = std::move(options.grants),
-                                        .on_config = std::move(options.on_config),
-                                        .arbiter = std::move(options.arbiter)});
+  if (options.handler_timeout < absl::Milliseconds(1)) {
+    return absl::InvalidArgumentError(absl::StrCat("handler_timeout is ",
+                                                   absl::FormatDuration(options.handler_timeout),
+                                                   ": give 1ms or more"));
+  }
+  auto impl = std::make_unique<Impl>(options);
+  const auto make = [&](const ServerOptions& server) {
+    Ownership ownership = impl->calls.Handlers();
+    ownership.arbiter = std::move(options.arbiter);
+    return Server::StartMember(impl->calls.WithListeners(server), std::move(ownership));
   };
   const auto setup = [&impl](Server& server) {
     impl->tokens = server.node().tokens();
-    impl->thread_id = std::this_thread::get_id();
+    impl->calls.Start(impl->tokens);
   };
   CLUSTERKIT_ASSIGN_OR_RETURN(impl->thread, ServerThread::Launch(options.server, make, setup));
   if (options.server.handle_signals) impl->signals.emplace(*impl->thread);
@@ -40,15 +48,19 @@ absl::StatusOr<std::unique_ptr<Group>> Group::Start(Options options) {
 
 Group::Group(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
-// Handlers may call this object until the thread has ended.
-Group::~Group() { impl_->thread->Join(); }
+// Handlers may call this object until the last one has returned.
+Group::~Group() {
+  impl_->thread->Finish();
+  impl_->calls.thread().Drain();
+}
 
 std::optional<uint64_t> Group::TokenFor(SlotId slot) const {
   return impl_->tokens->Find(slot, [] { return uv::BootNanos(); });
 }
 
 absl::StatusOr<uint64_t> Group::SetConfig(std::string value, std::optional<uint64_t> if_version) {
-  if (std::this_thread::get_id() == impl_->thread_id) {
+  HandlerThread& handlers = impl_->calls.thread();
+  if (handlers.IsCurrent()) {
     return absl::FailedPreconditionError(
         "a handler must not wait for the group: call SetConfig from another thread");
   }
@@ -63,8 +75,11 @@ absl::StatusOr<uint64_t> Group::SetConfig(std::string value, std::optional<uint6
   auto future = outcome->promise.get_future();
   CLUSTERKIT_RETURN_IF_ERROR(impl_->thread->Post([&, outcome = std::move(outcome)](Server& server) {
     const absl::Status taken = server.node().SetConfig(
-        std::move(value), if_version,
-        [outcome](absl::StatusOr<uint64_t> result) { outcome->result = std::move(result); });
+        std::move(value), if_version, [outcome, &handlers](absl::StatusOr<uint64_t> result) {
+          outcome->result = std::move(result);
+          // The caller goes on when the calls before this one have ended, such as its `on_config`.
+          handlers.Post(HandlerThread::Kind::kHandler, "of SetConfig", [outcome] {});
+        });
     if (!taken.ok()) outcome->result = taken;
   }));
   return future.get();
@@ -78,6 +93,11 @@ absl::Status Group::ReportLoad(std::span<const SlotLoad> loads) {
 }
 
 void Group::Stop() { impl_->thread->Stop(); }
-int Group::Wait() { return impl_->thread->Wait(); }
+
+int Group::Wait() {
+  const int status = impl_->thread->Wait();
+  impl_->calls.thread().Drain();
+  return status;
+}
 
 }  // namespace clusterkit

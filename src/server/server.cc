@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <csignal>
-#include <cstdio>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -15,11 +14,9 @@
 #include "absl/time/clock.h"
 #include "base/guarded.h"
 #include "base/status_macros.h"
-#include "base/strings.h"
 #include "base/wildcard.h"
 #include "clusterkit/event.h"
 #include "clusterkit/file/file_state_store.h"
-#include "clusterkit/printable.h"
 #include "clusterkit/uv/uv.h"
 #include "clusterkit/wire/protobuf_codec.h"
 #include "file/files.h"
@@ -30,6 +27,7 @@
 #include "server/single/founders.h"
 #include "server/single/guest_room.h"
 #include "server/line_clients.h"
+#include "server/print_notice.h"
 #include "server/restore.h"
 #include "server/seeds.h"
 #include "server/watching.h"
@@ -42,10 +40,6 @@ namespace {
 uint64_t RandomSeed() {
   std::random_device device;
   return uint64_t{device()} << 32 | device();
-}
-
-void PrintNotice(const absl::Status& notice) {
-  std::fprintf(stderr, "clusterkit: %s\n", PrintableText(Sv(notice.message())).c_str());
 }
 
 // Most events reach all nodes, so a listener that throws would end them all.

@@ -23,15 +23,16 @@ namespace clusterkit {
 class ServerThread::Impl {
  public:
   ~Impl() {
-    Join();
+    if (thread_.joinable()) {
+      Finish();  // A handler may ask for the thread's id until then.
+      thread_.join();
+    }
     if (bell_ >= 0) close(bell_);
   }
 
-  void Join() {
-    if (!thread_.joinable()) return;
+  void Finish() {
     if (stops_ == 0) Stop();
-    Wait();  // A handler may ask for the thread's id until then.
-    thread_.join();
+    Wait();
   }
 
   absl::Status Start(ServerOptions options, const Make& make, const Setup& setup) {
@@ -174,7 +175,7 @@ absl::StatusOr<std::unique_ptr<ServerThread>> ServerThread::Start(const ServerOp
 ServerThread::ServerThread(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 ServerThread::~ServerThread() = default;
 
-void ServerThread::Join() { impl_->Join(); }
+void ServerThread::Finish() { impl_->Finish(); }
 void ServerThread::Stop() { impl_->Stop(); }
 int ServerThread::Wait() { return impl_->Wait(); }
 absl::Status ServerThread::Post(Task task) { return impl_->Post(std::move(task)); }

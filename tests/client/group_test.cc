@@ -6,10 +6,12 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <stdexcept>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/pki.h"
@@ -17,6 +19,7 @@
 #include "clusterkit/server/group.h"
 #include "contract/raw_socket.h"
 #include "contract/temp_dir.h"
+#include "server/handler_thread.h"
 #include "support/catch.h"
 
 namespace clusterkit {
@@ -87,15 +90,15 @@ TEST_CASE("a client finds the owner and its metadata, also after that member has
   CHECK(next.token > owner.token);
 }
 
-TEST_CASE("any thread sets the configuration and releases slots, and a slow handler is told") {
+TEST_CASE("any thread sets the configuration and releases slots") {
   std::atomic<Group*> self = nullptr;
   std::atomic<bool> refused = false;
   std::vector<std::jthread> releasers;
   Workers workers;
   Group::Options options;
   options.on_config = [&](uint64_t, std::string_view) {
-    refused = absl::IsFailedPrecondition(self.load()->SetConfig("within").status());
     std::this_thread::sleep_for(std::chrono::milliseconds(150));
+    refused = absl::IsFailedPrecondition(self.load()->SetConfig("within").status());
   };
   options.grants.release_timeout = absl::Hours(1);
   options.grants.revoked = [&](const Grant&, absl::AnyInvocable<void() &&> release) {
@@ -105,7 +108,6 @@ TEST_CASE("any thread sets the configuration and releases slots, and a slow hand
   self = &first;
   CHECK(first.SetConfig("a", 0).value_or(0) == 1);
   CHECK(refused);
-  CHECK(ComesTrue([&] { return workers.Said("the handler on_config has held"); }));
   CHECK(absl::IsAborted(first.SetConfig("b", 0).status()));
   CHECK(absl::IsInvalidArgument(first.ReportLoad(std::vector<SlotLoad>{{kFirstSlot, -1}})));
   Group& second = workers.Start();
@@ -115,6 +117,139 @@ TEST_CASE("any thread sets the configuration and releases slots, and a slow hand
   CHECK(first.Wait() == 0);
   CHECK(second.Wait() == 0);
   CHECK_FALSE(first.TokenFor(kFirstSlot));
+}
+
+// Handlers that note their calls, and stay in `gained` until they are let go.
+struct HeldHandlers {
+  Group::Options Options() {
+    Group::Options options;
+    options.grants.gained = [this](const Grant& grant) {
+      Note('G', grant.slots.Count());
+      held.wait(true);
+    };
+    options.grants.lost = [this](const Grant& grant) { Note('L', -grant.slots.Count()); };
+    return options;
+  }
+  void Note(char call, int slots) {
+    const std::lock_guard lock(mutex);
+    calls += call;
+    owned += slots;
+  }
+  std::string Calls() {
+    const std::lock_guard lock(mutex);
+    return calls;
+  }
+  void LetGo() {
+    held = false;
+    held.notify_all();
+  }
+  // Declare the result after the members, so that a failed test does not hang.
+  auto LetGoAtExit() {
+    return absl::Cleanup([this] { LetGo(); });
+  }
+
+  std::atomic<bool> held = true;
+  std::atomic<int> owned = 0;
+  std::mutex mutex;
+  std::string calls;
+};
+
+TEST_CASE("slots move while a handler runs, and all calls come before Wait returns") {
+  HeldHandlers handlers;
+  Group::Options options = handlers.Options();
+  const bool revokes = GENERATE(false, true);
+  options.grants.release_timeout = absl::Milliseconds(50);
+  if (revokes) options.grants.revoked = [&](const Grant&, auto) { handlers.Note('R', 0); };
+  Workers workers;
+  const auto let_go = handlers.LetGoAtExit();
+  Group& first = workers.Start(options);
+  REQUIRE(ComesTrue([&] { return handlers.Calls() == "G"; }));
+  Group& second = workers.Start();
+  REQUIRE(ComesTrue([&] { return second.TokenFor(kLastSlot) && first.TokenFor(kFirstSlot); }));
+  CHECK_FALSE(first.TokenFor(kLastSlot));
+  first.Stop();
+  REQUIRE(ComesTrue([&] { return absl::IsFailedPrecondition(first.ReportLoad({})); }));
+  CHECK(handlers.Calls() == "G");
+
+  const std::jthread later([&] {
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    handlers.LetGo();
+  });
+  CHECK(first.Wait() == 0);
+  CHECK(handlers.owned == 0);
+  CHECK_FALSE(absl::StrContains(handlers.Calls(), 'R'));  // They have come too late, as `lost`.
+}
+
+TEST_CASE("a member whose handler hangs gives up its slots and keeps its vote, until it returns") {
+  HeldHandlers handlers;
+  Group::Options options = handlers.Options();
+  options.handler_timeout = absl::Milliseconds(200);
+  Workers workers;
+  const auto let_go = handlers.LetGoAtExit();
+  Group& first = workers.Start(options);
+  REQUIRE(ComesTrue([&] { return handlers.Calls() == "G"; }));
+  Group& second = workers.Start();
+  REQUIRE(ComesTrue([&] { return second.TokenFor(kFirstSlot) && second.TokenFor(kLastSlot); }));
+  CHECK_FALSE(first.TokenFor(kFirstSlot));
+  handlers.LetGo();
+  CHECK(ComesTrue([&] { return workers.Said("the handler gained has run for more than 200ms"); }));
+  CHECK(ComesTrue([&] { return handlers.owned == kSlotCount / 2 && first.TokenFor(kLastSlot); }));
+}
+
+TEST_CASE("a handler may throw, report load and stop its member, on the thread of the listeners") {
+  std::atomic<Group*> self = nullptr;
+  std::thread::id handler_thread, listener_thread;
+  absl::Status reported = absl::UnknownError("not tried");
+  int lost = 0;
+  Workers workers;
+  Group::Options options;
+  options.server.on_event = [&](const Event&) { listener_thread = std::this_thread::get_id(); };
+  options.grants.gained = [&](const Grant&) {
+    self.wait(nullptr);
+    handler_thread = std::this_thread::get_id();
+    reported = self.load()->ReportLoad(std::vector<SlotLoad>{{kFirstSlot, 1}});
+    self.load()->Stop();
+    throw std::runtime_error("out of luck");
+  };
+  options.grants.lost = [&](const Grant& grant) { lost += grant.slots.Count(); };
+  self = &workers.Start(options);
+  self.notify_all();
+  CHECK(self.load()->Wait() == 0);
+  CHECK(reported == absl::OkStatus());
+  CHECK(lost == kSlotCount);
+  CHECK(handler_thread == listener_thread);
+  CHECK(workers.Said("the handler gained has ended in an exception: out of luck"));
+}
+
+TEST_CASE("at their limit waiting handlers make the member pause, and notices are dropped") {
+  using Kind = HandlerThread::Kind;
+  std::atomic<bool> entered = false, held = true;
+  size_t calls = 0, notices = 0;
+  std::string said;
+  HandlerThread thread({Group::kMaxWaitingCalls, absl::Hours(1)}, [&](const absl::Status& notice) {
+    ++notices;
+    said = std::string(notice.message());
+  });
+  thread.Start();
+  thread.Post(Kind::kHandler, "first", [&] {
+    entered = true;
+    held.wait(true);
+  });
+  CHECK(ComesTrue([&] { return entered.load(); }));
+  for (size_t n = 0; n <= Group::kMaxWaitingCalls; ++n) thread.Tell(absl::UnknownError("news"));
+  for (size_t n = 1; n < Group::kMaxWaitingCalls; ++n)
+    thread.Post(Kind::kHandler, "next", [&] { ++calls; });
+  CHECK(thread.KeepsUp());
+  thread.Post(Kind::kHandler, "last", [&] { ++calls; });
+  CHECK_FALSE(thread.KeepsUp());
+  thread.Post(Kind::kHandler, "beyond", [&] { ++calls; });
+  held = false;
+  held.notify_all();
+  thread.Drain();
+  CHECK(thread.KeepsUp());
+  CHECK(calls == Group::kMaxWaitingCalls + 1);
+  CHECK(notices == Group::kMaxWaitingCalls + 1);
+  CHECK(absl::StartsWith(said, "2 notices and events were dropped"));
 }
 
 TEST_CASE("members with TLS share the slots, and a client needs their authority") {
@@ -139,6 +274,11 @@ TEST_CASE("members with TLS share the slots, and a client needs their authority"
 
 TEST_CASE("a group without seeds is refused") {
   CHECK(absl::StrContains(Group::Start({}).status().message(), "--seeds"));
+}
+
+TEST_CASE("a handler_timeout of zero is refused") {
+  const absl::Status refusal = Group::Start({.handler_timeout = absl::ZeroDuration()}).status();
+  CHECK(absl::StrContains(refusal.message(), "handler_timeout"));
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 #ifndef CLUSTERKIT_SERVER_GROUP_H_
 #define CLUSTERKIT_SERVER_GROUP_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -21,6 +22,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "clusterkit/arbiter.h"
 #include "clusterkit/grant.h"
 #include "clusterkit/ownership.h"
@@ -28,9 +30,20 @@
 
 namespace clusterkit {
 
-// One member, on a thread of its own, which runs all handlers. Thread-safe.
+// One member, on a thread of its own. Thread-safe.
+//
+// A second thread runs the handlers, `on_config` and the listeners of ServerOptions, one call at a
+// time and in their order. So a handler may take seconds, and only delays the calls after it.
+// - A call tells what has happened, perhaps a while ago. TokenFor alone tells what holds now: it
+//   answers while `gained` still waits, and has stopped answering while `lost` still waits.
+// - GrantHandlers::release_timeout also runs while `revoked` waits. If the slots have gone by the
+//   time of its turn, `lost` is called instead, unless that is null.
 class Group {
  public:
+  // While so many calls of handlers wait, the member acts as after Options::handler_timeout. While
+  // so many notices and events wait, further ones are dropped, and a notice tells their number.
+  static constexpr size_t kMaxWaitingCalls = 1024;
+
   struct Options {
     // Needs `seeds`. Of `service` only `on_notice` and the placement's weight count. A node timeout
     // that is still a Server's default becomes that of Options::ForGroup(). Clients may ask for
@@ -42,10 +55,14 @@ class Group {
     std::function<void(uint64_t version, std::string_view value)> on_config = {};
     // See Ownership::arbiter.
     std::shared_ptr<Arbiter> arbiter = nullptr;
+    // If one call has run for so long and a handler's call waits behind it, the member gives up its
+    // slots, and fails /healthz, until all calls have ended. It keeps its vote. It warns, also on
+    // standard error. 1 ms or more.
+    absl::Duration handler_timeout = absl::Minutes(1);
   };
 
   // Returns when the member listens; handlers may run before that. The errors of Server::Start and
-  // Node::JoinGroup.
+  // Node::JoinGroup. InvalidArgument: `handler_timeout` is out of range.
   static absl::StatusOr<std::unique_ptr<Group>> Start(Options options);
   // Stops the member, if nobody has, and waits for it. Not from a handler.
   ~Group();
@@ -54,17 +71,17 @@ class Group {
   std::optional<uint64_t> TokenFor(SlotId slot) const;
   std::optional<uint64_t> TokenFor(std::string_view key) const { return TokenFor(SlotForKey(key)); }
 
-  // Waits for the result of Node::SetConfig. FailedPrecondition: called from a handler, or the
-  // member has ended.
+  // Waits for the result of Node::SetConfig, and for this member's `on_config` to have heard of the
+  // change. FailedPrecondition: called from a handler, or the member has ended.
   absl::StatusOr<uint64_t> SetConfig(std::string value, std::optional<uint64_t> if_version = {});
-  // As Node::ReportLoad. FailedPrecondition: the member has ended.
+  // As Node::ReportLoad. A handler may call it. FailedPrecondition: the member has ended.
   absl::Status ReportLoad(std::span<const SlotLoad> loads);
 
   // Releases the slots, gives up the vote, and leaves. A second call waits for none of that. It
-  // returns at once, and a signal handler may call it.
+  // returns at once, and a handler or a signal handler may call it.
   void Stop();
-  // Waits until the member has ended. Returns the status for main(): 0, or 1 if the node has
-  // halted. Not from a handler.
+  // Waits until the member has ended, and all calls of handlers have returned. Returns the status
+  // for main(): 0, or 1 if the node has halted. Not from a handler.
   int Wait();
 
  private:

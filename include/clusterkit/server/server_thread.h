@@ -59,7 +59,7 @@ class ServerThread {
   static absl::StatusOr<std::unique_ptr<ServerThread>> Launch(const ServerOptions& options,
                                                               const Make& make, const Setup& setup);
   explicit ServerThread(std::unique_ptr<Impl> impl);
-  void Join();  // What the destructor does first.
+  void Finish();  // Stops the server, if nobody has, and waits for it.
   const std::unique_ptr<Impl> impl_;
 };
 

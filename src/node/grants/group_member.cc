@@ -33,6 +33,7 @@ absl::Status CheckLoads(std::span<const SlotLoad> loads) {
 GroupMember::GroupMember(Ownership ownership, const SeedOptions& seeds, Ports ports,
                          std::shared_ptr<TokenTable> table)
     : ports_(std::move(ports)),
+      keeps_up_(std::move(ownership.keeps_up)),
       seeds_({ports_.node, [this] { return ports_.loop.Now(); },
               [this](const absl::Status& notice) { Say(notice); }},
              seeds),
@@ -131,17 +132,18 @@ void GroupMember::Follow(const ClusterView& view, const record::Hosting& hosting
   if (!kept) spent_term_ = report_.term;
   const bool released = grants_.Collect(now);
   const bool news = std::exchange(view_version_, view.version()) != view.version();
-  if (kept && !released && !news && was_leased == grants_.leased()) return;
+  const bool was_paused = std::exchange(paused_, keeps_up_ && !keeps_up_());
+  if (kept && !released && !news && was_leased == grants_.leased() && was_paused == paused_) return;
 
   const record::Content& content = *hosting.version->content;
   const record::Row* row = hosting.admitted ? content.RowOf(view.self().id) : nullptr;
-  if (row == nullptr || row->term != report_.term) grants_.LoseAll();
+  if (row == nullptr || row->term != report_.term || paused_) grants_.LoseAll();
   report_.state = OwnerState::kAsks;
   if (row == nullptr) return;
   report_.term = row->term;
   report_.config_epoch = row->config_epoch;
   const Instant deadline = now + desk_.handlers().release_timeout;
-  if (hosting.departure) return Resign(view, *row, deadline);
+  if (hosting.departure || paused_) return Resign(view, *row, deadline);
   if (row->elected_process != hosting.process || row->term == spent_term_) return grants_.LoseAll();
   Hold(view, *row, content.token_base + row->config_epoch.value, deadline);
 }

@@ -53,6 +53,8 @@ class GroupMember {
   void Say(const absl::Status& notice);
 
   const Ports ports_;
+  const std::function<bool()> keeps_up_;
+  bool paused_ = false;  // The host does not keep up.
   RepeatFilter said_;
   SeedJoining seeds_;
   std::optional<ArbiterCaller> arbiter_;

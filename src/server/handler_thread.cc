@@ -1,0 +1,128 @@
+#include "server/handler_thread.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "base/guarded.h"
+#include "server/print_notice.h"
+
+namespace clusterkit {
+
+thread_local const HandlerThread* HandlerThread::current_ = nullptr;
+
+HandlerThread::HandlerThread(Limits limits, Notice on_notice)
+    : limits_(limits), on_notice_(std::move(on_notice)) {}
+
+HandlerThread::~HandlerThread() {
+  {
+    const std::lock_guard lock(mutex_);
+    closing_ = true;
+  }
+  posted_.notify_one();
+  if (thread_.joinable()) thread_.join();
+}
+
+void HandlerThread::Start() {
+  const std::lock_guard lock(mutex_);
+  started_ = true;
+  thread_ = std::thread([this] { Serve(); });
+}
+
+void HandlerThread::Post(Kind kind, const char* name, absl::AnyInvocable<void()> call) {
+  std::unique_lock lock(mutex_);
+  if (!started_) {
+    lock.unlock();
+    return Run({kind, name, std::move(call)});
+  }
+  if (kind == Kind::kLog && waiting_logs_ >= limits_.most_waiting) {
+    ++dropped_;
+    return;
+  }
+  ++Waiting(kind);
+  calls_.push_back({kind, name, std::move(call)});
+  posted_.notify_one();
+}
+
+void HandlerThread::Tell(const absl::Status& notice) {
+  if (!on_notice_) return PrintNotice(notice);
+  Post(Kind::kLog, "on_notice", [this, notice] { on_notice_(notice); });
+}
+
+void HandlerThread::Drain() {
+  std::unique_lock lock(mutex_);
+  idle_.wait(lock, [this] { return calls_.empty() && running_ == nullptr; });
+}
+
+std::string HandlerThread::Excess() const {
+  if (waiting_handlers_ >= limits_.most_waiting) {
+    return absl::StrCat(waiting_handlers_, " calls wait for the handlers: make these faster");
+  }
+  if (waiting_handlers_ == 0 || running_ == nullptr ||
+      absl::FromChrono(Clock::now() - began_) < limits_.longest_call)
+    return "";
+  return absl::StrCat("the handler ", running_, " has run for more than ",
+                      absl::FormatDuration(limits_.longest_call),
+                      ": make it return, or raise Group::Options::handler_timeout");
+}
+
+bool HandlerThread::KeepsUp() {
+  std::unique_lock lock(mutex_);
+  if (behind_) return false;
+  const std::string excess = Excess();
+  if (excess.empty()) return true;
+  behind_ = true;
+  lock.unlock();
+  const absl::Status notice = absl::DeadlineExceededError(absl::StrCat(
+      "this member gives up its slots until its handlers have caught up, because ", excess));
+  // The program's own listener waits behind the handler that may never return.
+  if (on_notice_) PrintNotice(notice);
+  Tell(notice);
+  return false;
+}
+
+void HandlerThread::Serve() {
+  std::unique_lock lock(mutex_);
+  for (;;) {
+    posted_.wait(lock, [this] { return closing_ || !calls_.empty(); });
+    if (calls_.empty()) return;
+    Call call = std::move(calls_.front());
+    calls_.pop_front();
+    --Waiting(call.kind);
+    running_ = call.name;
+    began_ = Clock::now();
+    const size_t dropped = waiting_logs_ == 0 ? std::exchange(dropped_, 0) : 0;
+    lock.unlock();
+    Run(std::move(call));
+    if (dropped > 0) {
+      TellNow(absl::StrCat(dropped, " notices and events were dropped while they waited for the ",
+                           "handlers: make these faster"));
+    }
+    lock.lock();
+    running_ = nullptr;
+    if (!calls_.empty()) continue;
+    behind_ = false;
+    idle_.notify_all();
+  }
+}
+
+void HandlerThread::Run(Call call) {
+  const HandlerThread* const outer = std::exchange(current_, this);
+  const absl::Status thrown = Guarded([&call] {
+    call.run();
+    return absl::OkStatus();
+  });
+  current_ = outer;
+  if (thrown.ok()) return;
+  TellNow(absl::StrCat("the handler ", call.name, " has ended in an ", thrown.message(),
+                       "; the node goes on as if it had returned"));
+}
+
+void HandlerThread::TellNow(const std::string& text) {
+  if (!said_.Passes(text, {absl::FromChrono(Clock::now().time_since_epoch())})) return;
+  const absl::Status notice = absl::InternalError(text);
+  const HandlerThread* const outer = std::exchange(current_, this);
+  if (!on_notice_ || !GuardedCall(on_notice_, notice).ok()) PrintNotice(notice);
+  current_ = outer;
+}
+
+}  // namespace clusterkit

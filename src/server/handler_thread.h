@@ -1,0 +1,86 @@
+// The thread on which a Group calls the program's code, so that slow code does not silence the
+// node.
+
+#ifndef CLUSTERKIT_SRC_SERVER_HANDLER_THREAD_H_
+#define CLUSTERKIT_SRC_SERVER_HANDLER_THREAD_H_
+
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "base/repeat_filter.h"
+
+namespace clusterkit {
+
+// Runs calls one at a time, in their order. Thread-safe.
+class HandlerThread {
+ public:
+  enum class Kind : uint8_t {
+    kHandler,  // Never dropped. Whoever posts these must heed KeepsUp().
+    kLog,      // Dropped while `most_waiting` of this kind wait.
+  };
+  struct Limits {
+    size_t most_waiting = 0;  // Of each kind.
+    absl::Duration longest_call;
+  };
+  using Notice = std::function<void(const absl::Status&)>;
+
+  // `on_notice` runs like a call, and may be null: then notices go to standard error.
+  HandlerThread(Limits limits, Notice on_notice);
+  // Runs the calls that still wait. Not from a call.
+  ~HandlerThread();
+
+  // Until then, Post() runs each call at once. The thread has the signal mask of the caller.
+  void Start();
+  // `name` is that of the handler, for warnings.
+  void Post(Kind kind, const char* name, absl::AnyInvocable<void()> call);
+  void Tell(const absl::Status& notice);
+  // Waits until no call waits or runs. Not from a call.
+  void Drain();
+
+  // False from the moment at which a limit is exceeded, until all calls have ended.
+  bool KeepsUp();
+  bool IsCurrent() const { return current_ == this; }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  struct Call {
+    Kind kind;
+    const char* name;
+    absl::AnyInvocable<void()> run;
+  };
+
+  void Serve();
+  void Run(Call call);
+  void TellNow(const std::string& text);
+  // Which limit is exceeded. Empty: none. REQUIRES: `mutex_` is held.
+  std::string Excess() const;
+  size_t& Waiting(Kind kind) { return kind == Kind::kLog ? waiting_logs_ : waiting_handlers_; }
+
+  static thread_local const HandlerThread* current_;  // Whose call this thread is in.
+  const Limits limits_;
+  const Notice on_notice_;
+  RepeatFilter said_;  // Only the thread that runs the calls uses it.
+
+  std::mutex mutex_;  // Guards the rest.
+  std::condition_variable posted_, idle_;
+  std::deque<Call> calls_;
+  size_t waiting_handlers_ = 0, waiting_logs_ = 0, dropped_ = 0;
+  const char* running_ = nullptr;  // The name of the call in hand.
+  Clock::time_point began_;
+  bool started_ = false, behind_ = false, closing_ = false;
+  std::thread thread_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVER_HANDLER_THREAD_H_
