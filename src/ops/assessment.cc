@@ -41,6 +41,7 @@ class Assessor {
       return IsOnline(node) && node.own().paused();
     });
     if (LookAtCluster()) overview_.group() ? LookAtOwners() : LookAtShards();
+    LookAtOtherClusters();
     for (const Overview::Node& node : overview_.nodes()) LookAt(node);
     for (const std::string& folder : damaged_) {
       Add(State::kOk, folder,
@@ -77,11 +78,15 @@ class Assessor {
   bool LookAtCluster() {
     const bool outside = overview_.has_record() && !overview_.record().member();
     if ((overview_.shards().empty() && !(overview_.group() && overview_.has_record())) || outside) {
+      constexpr char kWait[] =
+          "wait for the founding or the admission; the node's log says what it waits for";
+      const bool may_found = overview_.group() && !has_arbiter_;
       Add(State::kDown,
           outside             ? "this node is no member of its cluster"
           : overview_.group() ? "no group exists yet"
                               : "no shard exists yet",
-          "wait for the founding or the admission; the node's log says what it waits for");
+          absl::StrCat(kWait, may_found ? "; if no member runs anywhere, and none will come" : ""),
+          may_found ? "recover" : "");
       return false;
     }
     constexpr char kWayOut[] =
@@ -89,12 +94,46 @@ class Assessor {
     constexpr char kNoMajority[] = "no majority of the voters is within reach";
     if (overview_.spare_voters() < 0 && !overview_.has_record()) {
       Add(State::kDown, kNoMajority, "start the nodes that are away");
+    } else if (overview_.spare_voters() < 0 && has_arbiter_) {
+      Add(State::kDown, kNoMajority, "wait: a member that reaches the arbiter goes on alone");
     } else if (overview_.spare_voters() < 0) {
       AddRecovery(kNoMajority, kWayOut);
     } else if (overview_.record().needs_recovery()) {
       AddRecovery("some slots have no in-sync copy within reach", kWayOut);
     }
     return true;
+  }
+
+  void LookAtOtherClusters() {
+    std::set<uint64_t> told;
+    for (const Overview::Node& node : overview_.nodes()) {
+      const Overview::OtherCluster& other = node.own().other_cluster();
+      if (!node.own().has_other_cluster() || !told.insert(other.cluster_id()).second) continue;
+      const std::string text =
+          absl::StrCat("the seeds also lead to ", other.elder() ? "an elder " : "a younger ",
+                       overview_.group() ? "group (" : "cluster (",
+                       ClusterIdText(other.cluster_id()), ") at ", Printable(other.host()));
+      if (overview_.group()) {
+        Add(State::kDegraded, text + ", so slots may have two owners",
+            "wait: the two merge within seconds");
+        continue;
+      }
+      Add(State::kDegraded,
+          absl::StrCat(text, ", which was founded apart from this one and has data of its own",
+                       other.elder() ? ", so this cluster is not ready" : ""),
+          absl::StrCat("back up what is needed of ", other.elder() ? "this" : "that",
+                       " cluster, stop all its nodes, and start them again without their data; if "
+                       "two clusters are meant, give them different seeds and --cluster-name"));
+    }
+    const Overview::Record& record = overview_.record();
+    if (record.groups_merged() == 0) return;
+    Add(State::kOk,
+        absl::StrCat(record.groups_merged(),
+                     record.groups_merged() == 1 ? " other group has" : " other groups have",
+                     " merged into this one, and ",
+                     record.config_dropped() ? "the configuration of the last one was dropped"
+                                             : "the last merge has dropped no configuration"),
+        record.config_dropped() ? "set the configuration again if that one was wanted" : "");
   }
 
   void LookAtOwners() {
@@ -204,6 +243,11 @@ class Assessor {
     if (!own.disagreement().empty()) {
       Add(State::kDegraded, absl::StrCat(name, ": ", Printable(own.disagreement())));
     }
+    if (!own.arbiter_trouble().empty()) {
+      Add(State::kDegraded, absl::StrCat(name, ": ", Printable(own.arbiter_trouble())),
+          "check the arbiter's store and the way to it; no slot has an owner while no member can "
+          "use the arbiter");
+    }
     LookAtMachine(own, name);
     const auto is_note = [](const auto& finding) { return finding.level == State::kOk; };
     if (node.has_own() && !own.ready() && std::ranges::all_of(result_.findings, is_note)) {
@@ -257,7 +301,7 @@ class Assessor {
       if (node.voter()) voters.push_back(roster_.NameOf(node.id()));
       passed_on = passed_on || (!node.voter() && !IsOnline(node));
     }
-    if (!passed_on || !overview_.has_record()) return;
+    if (!passed_on || !overview_.has_record() || has_arbiter_) return;
     Add(State::kOk,
         absl::StrCat("after a stop of all nodes, the cluster needs ", voters.size() / 2 + 1,
                      " of its voters: ", absl::StrJoin(voters, ", ")));
@@ -291,6 +335,12 @@ class Assessor {
 
   int CountSurvived() const {
     int survived = overview_.spare_voters();
+    if (has_arbiter_) {
+      const auto goes_on = [](const Overview::Node& node) {
+        return IsOnline(node) && node.own().arbiter_trouble().empty();
+      };
+      return std::max(static_cast<int>(std::ranges::count_if(overview_.nodes(), goes_on)) - 1, 0);
+    }
     if (overview_.group()) return survived;
     for (const Overview::Shard& shard : overview_.shards()) {
       if (shard.slots().empty()) continue;
@@ -305,6 +355,13 @@ class Assessor {
       const std::string zone = ZoneKey(node.zone());
       if (zone.empty()) return std::nullopt;
       voters[zone] += node.voter() && IsOnline(node) ? 1 : 0;
+    }
+    if (has_arbiter_) {
+      std::set<std::string> zones;
+      for (const Overview::Node& node : overview_.nodes()) {
+        if (IsOnline(node)) zones.insert(ZoneKey(node.zone()));
+      }
+      return result_.survives > 0 && zones.size() > 1;
     }
     const auto at_most = [](const std::map<std::string, int>& by_zone, int spare) {
       return std::ranges::all_of(by_zone,
@@ -325,6 +382,7 @@ class Assessor {
   const Overview& overview_;
   const Roster roster_;
   const std::vector<std::string> damaged_ = DamagedFoldersIn(overview_);
+  const bool has_arbiter_ = HasArbiter(overview_);
   Assessment result_;
 };
 

@@ -52,6 +52,14 @@ Roster::Load Roster::LoadOf(const std::string& id) const {
   return found == loads_.end() ? Load() : found->second;
 }
 
+bool HasArbiter(const Overview& overview) {
+  const auto has = [](const Overview::Node& node) { return node.own().has_arbiter(); };
+  return std::ranges::any_of(overview.nodes(), has) &&
+         std::ranges::all_of(overview.nodes(), [&](const Overview::Node& node) {
+           return !node.has_own() || has(node);
+         });
+}
+
 Endpoint AddressOf(const Overview::Node& node) {
   return {node.host(), static_cast<uint16_t>(node.port())};
 }
@@ -108,6 +116,8 @@ void Merge(const Overview& theirs, Overview& overview) {
 std::string Printable(std::string_view text) { return PrintableText(text); }
 
 std::string ShortId(std::string_view id) { return Printable(id.substr(0, 8)); }
+
+std::string ClusterIdText(uint64_t id) { return absl::StrCat(absl::Hex(id, absl::kZeroPad16)); }
 
 std::string Counted(int64_t count, const char* one, const char* many) {
   return absl::StrCat(count, " ", count == 1 ? one : many);

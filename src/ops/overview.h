@@ -49,6 +49,8 @@ class Roster {
 };
 
 inline bool IsOnline(const Overview::Node& node) { return node.health() == Overview::Node::ONLINE; }
+// The node whose overview it is has an arbiter, and so has each other node that has answered.
+bool HasArbiter(const Overview& overview);
 Endpoint AddressOf(const Overview::Node& node);
 
 void PutSlots(const SlotSet& slots, SlotBounds& bounds);
@@ -60,6 +62,7 @@ void Merge(const Overview& theirs, Overview& overview);
 // UTF-8 that cannot control a terminal or turn a line around. Other bytes become \xNN.
 std::string Printable(std::string_view text);
 std::string ShortId(std::string_view id);
+std::string ClusterIdText(uint64_t id);                                 // 16 hex digits.
 std::string Counted(int64_t count, const char* one, const char* many);  // "1 copy", "2 copies"
 std::string RangesText(const SlotBounds& bounds);                       // "0-99,200"
 const char* Word(Overview::Node::Health health);

@@ -3,8 +3,6 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
-
 namespace clusterkit::ops {
 namespace {
 
@@ -18,6 +16,14 @@ Json IfKnown(bool known, const Value& value) {
 }
 
 Json TextOrNull(const std::string& text) { return IfKnown(!text.empty(), Printable(text)); }
+
+Json OtherClusterJson(const Overview::Own& own) {
+  if (!own.has_other_cluster()) return nullptr;
+  const Overview::OtherCluster& other = own.other_cluster();
+  return {{"cluster_id", ClusterIdText(other.cluster_id())},
+          {"host", Printable(other.host())},
+          {"elder", other.elder()}};
+}
 
 Json NodeJson(const Overview::Node& node, const Roster& roster) {
   const Roster::Load load = roster.LoadOf(node.id());
@@ -36,7 +42,10 @@ Json NodeJson(const Overview::Node& node, const Roster& roster) {
           {"reads", IfKnown(node.has_own(), own.reads())},
           {"writes", IfKnown(node.has_own(), own.writes())},
           {"waiting", IfKnown(node.has_own(), own.waiting())},
-          {"free_bytes", IfKnown(own.disk_bytes() > 0, own.free_bytes())}};
+          {"free_bytes", IfKnown(own.disk_bytes() > 0, own.free_bytes())},
+          {"other_cluster", OtherClusterJson(own)},
+          {"has_arbiter", IfKnown(node.has_own(), own.has_arbiter())},
+          {"arbiter_trouble", TextOrNull(own.arbiter_trouble())}};
 }
 
 Json ShardJson(const Overview::Shard& shard, const Roster& roster, bool many_shards) {
@@ -65,10 +74,12 @@ Json ShardJson(const Overview::Shard& shard, const Roster& roster, bool many_sha
 Json RecordJson(const Overview& overview) {
   if (!overview.has_record()) return nullptr;
   const Overview::Record& record = overview.record();
-  return {{"cluster_id", absl::StrCat(absl::Hex(record.cluster_id(), absl::kZeroPad16))},
+  return {{"cluster_id", ClusterIdText(record.cluster_id())},
           {"generation", record.generation()},
           {"version", record.version()},
-          {"controller", TextOrNull(record.controller())}};
+          {"controller", TextOrNull(record.controller())},
+          {"groups_merged", record.groups_merged()},
+          {"config_dropped", record.config_dropped()}};
 }
 
 std::string Dump(const Json& json) {

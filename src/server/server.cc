@@ -200,6 +200,7 @@ class Server::Impl : public Observer {
   void OnRecordEvent(const RecordEvent& event, Instant now) override {
     if (options_.on_record_event) options_.on_record_event(event);
     if (watching_) watching_->OnEvent(event);
+    if (Operations* operations = core_.operations()) operations->OnEvent(event);
     Observer::OnRecordEvent(event, now);
   }
 

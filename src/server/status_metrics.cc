@@ -102,6 +102,23 @@ void AddCopiesAndMoves(const ops::Overview& overview, const ops::Assessment& ass
   for (const auto& [kind, count] : moves) page.Sample({{"kind", kind}}, count);
 }
 
+void AddOtherClusters(const ops::Overview& overview, const ops::Overview::Own& own,
+                      http::MetricsPage& page) {
+  page.Name("clusterkit_other_cluster", "The seeds also lead to a second cluster.", kGauge);
+  for (const bool elder : {true, false}) {
+    page.Sample({{"age", elder ? "elder" : "younger"}},
+                own.has_other_cluster() && own.other_cluster().elder() == elder ? 1 : 0);
+  }
+  if (!overview.group()) return;
+  page.Single("clusterkit_groups_merged", "Other groups that have merged into this one.", kGauge,
+              static_cast<double>(overview.record().groups_merged()));
+  page.Single("clusterkit_config_dropped", "The last merge has dropped a configuration.", kGauge,
+              overview.record().config_dropped() ? 1 : 0);
+  if (!own.has_arbiter()) return;
+  page.Single("clusterkit_arbiter_trouble", "This member cannot use its arbiter.", kGauge,
+              own.arbiter_trouble().empty() ? 0 : 1);
+}
+
 }  // namespace
 
 std::string MetricsOf(const Metrics& node, const ServiceReport& report,
@@ -143,6 +160,7 @@ std::string MetricsOf(const Metrics& node, const ServiceReport& report,
     page.Single("clusterkit_certificate_left_seconds", "Until a TLS certificate expires.", kGauge,
                 static_cast<double>(self.own().certificate_left_s()));
   }
+  AddOtherClusters(overview, self.own(), page);
   AddRequests(report, page);
   AddCopiesAndMoves(overview, assessment, roster, page);
   AddLedShards(overview, roster, page);

@@ -112,6 +112,11 @@ class HttpWatching final : public Watching {
     if (!own) return absl::UnavailableError("the node's thread does not answer");
     if (!own->failure().empty()) return absl::UnavailableError(ops::Printable(own->failure()));
     if (!readiness || own->ready()) return absl::OkStatus();
+    if (own->other_cluster().elder()) {
+      return absl::UnavailableError(
+          "not ready: the seeds also lead to an elder cluster; clusterkit-ctl ADDRESS status tells "
+          "what to do");
+    }
     return absl::UnavailableError("not ready: clusterkit-ctl ADDRESS status tells why");
   }
 

@@ -21,6 +21,7 @@ absl::Duration TimeOfRequest(uint64_t ms) {
 v1::Losses LossesOf(const RecoveryPlan& plan) {
   v1::Losses losses;
   losses.set_cluster_id(plan.cluster_id);
+  losses.set_founds_group(plan.founds_group);
   for (const NodeId& voter : plan.lost_voters) losses.add_lost_voters(voter.ToHex());
   for (const RecoveryPlan::Shard& lost : plan.shards) {
     v1::Losses::Shard& shard = *losses.add_shards();
@@ -40,12 +41,13 @@ absl::StatusOr<RecoveryPlan> PlanHavingHeardAll(Node& node) {
 }  // namespace
 
 Operations::Operations(const ServerOptions& options, Node& node, Service* service,
-                       std::function<absl::Time()> wall_clock, FramedPort& connections,
+                       const Ownership* group, const Service::Ports& ports, FramedPort& connections,
                        RemovalCheck check_founding)
     : options_(options),
       node_(node),
       service_(service),
-      wall_clock_(std::move(wall_clock)),
+      group_(group),
+      ports_(ports),
       connections_(connections),
       check_founding_(std::move(check_founding)) {
   if (service != nullptr) backups_.emplace(*service);
@@ -53,8 +55,16 @@ Operations::Operations(const ServerOptions& options, Node& node, Service* servic
 }
 
 ops::Overview Operations::Look(const ServiceReport& report) const {
-  const Service::Status status = service_ != nullptr ? service_->status() : StatusOfGroup(node_);
-  return OverviewOf(node_, status, report, options_, departure_, Time());
+  if (service_ != nullptr)
+    return OverviewOf(node_, service_->status(), report, options_, departure_, Time());
+  ops::Overview overview = OverviewOf(node_, StatusOfGroup(node_, *group_, ports_.now()), report,
+                                      options_, departure_, Time());
+  for (ops::Overview::Node& node : *overview.mutable_nodes()) {
+    if (!node.has_own()) continue;
+    node.mutable_own()->set_has_arbiter(group_->arbiter != nullptr);
+    if (!overview.has_record()) node.mutable_own()->set_arbiter_trouble(arbiter_trouble_);
+  }
+  return overview;
 }
 
 void Operations::OnEvent(const Event& event) {
@@ -63,6 +73,13 @@ void Operations::OnEvent(const Event& event) {
   // A leave that another one has replaced says nothing of the one that runs.
   if (absl::IsCancelled(departed->status)) return;
   departure_ = {false, std::string(departed->status.message())};
+}
+
+void Operations::OnEvent(const RecordEvent& event) {
+  if (event.kind != RecordEvent::Kind::kArbiter) return;
+  // Only the news of a trouble goes on with its consequence.
+  const size_t end = event.text.rfind("; no slot has an owner");
+  arbiter_trouble_ = end != std::string::npos ? event.text.substr(0, end) : "";
 }
 
 void Operations::OnFrame(LinkId connection, std::string_view frame) {

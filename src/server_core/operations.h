@@ -21,13 +21,13 @@ class Operations final : public FrameHandler {
   using RemovalCheck = std::function<absl::Status(const NodeId&)>;
 
   // All arguments must outlive this object. It serves the operators of `connections`. A member of a
-  // group has no `service`, and goes by `wall_clock`.
-  Operations(const ServerOptions& options, Node& node, Service* service,
-             std::function<absl::Time()> wall_clock, FramedPort& connections,
-             RemovalCheck check_founding);
+  // group has a `group` instead of a `service`, and goes by the clocks of `ports`.
+  Operations(const ServerOptions& options, Node& node, Service* service, const Ownership* group,
+             const Service::Ports& ports, FramedPort& connections, RemovalCheck check_founding);
 
   void OnEvent(const Event& event);
-  absl::Time Time() const { return service_ != nullptr ? service_->time() : wall_clock_(); }
+  void OnEvent(const RecordEvent& event);
+  absl::Time Time() const { return service_ != nullptr ? service_->time() : ports_.wall_clock(); }
   ServiceReport Report() const {
     return service_ != nullptr ? service_->Report() : ReportOfGroup(node_);
   }
@@ -55,10 +55,12 @@ class Operations final : public FrameHandler {
   const ServerOptions& options_;
   Node& node_;
   Service* const service_;
-  const std::function<absl::Time()> wall_clock_;
+  const Ownership* const group_;
+  const Service::Ports& ports_;
   FramedPort& connections_;
   const RemovalCheck check_founding_;
   DepartureState departure_;
+  std::string arbiter_trouble_;  // For a node that has no cluster metadata, and so no RecordStatus.
   std::optional<BackupSource> backups_;  // With a service.
 };
 

@@ -78,8 +78,8 @@ absl::Status ServerCore::Start(Node* node, Contacts contacts,
   if (options_.serve_clients)
     clients_.emplace(options_, ports_.clients, service(), node, ports_.service.now,
                      ports_.service.post);
-  operations_.emplace(options_, *node, service(), ports_.service.wall_clock, *ports_.clients,
-                      std::move(check_founding));
+  operations_.emplace(options_, *node, service(), group_ ? &*group_ : nullptr, ports_.service,
+                      *ports_.clients, std::move(check_founding));
   return absl::OkStatus();
 }
 

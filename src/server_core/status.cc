@@ -109,8 +109,22 @@ void PutRecord(const RecordStatus& status, Overview& overview) {
   record.set_version(status.version);
   if (status.controller) record.set_controller(status.controller->ToHex());
   record.set_member(status.member);
+  record.set_groups_merged(status.groups_merged);
+  record.set_config_dropped(status.config_dropped);
   overview.set_spare_voters(status.failures_survived);
   overview.set_min_copies(static_cast<uint32_t>(status.min_copies));
+}
+
+void PutOwnRecord(const RecordStatus& status, Overview::Own& own) {
+  own.set_record_version(status.version);
+  own.set_arbiter_trouble(status.arbiter_trouble);
+  if (!status.other_cluster) return;
+  Overview::OtherCluster& other = *own.mutable_other_cluster();
+  other.set_cluster_id(status.other_cluster->cluster_id);
+  other.set_host(status.other_cluster->host);
+  other.set_elder(status.other_cluster->elder);
+  // A load balancer is to send all clients to one of the two.
+  if (other.elder()) own.set_ready(false);
 }
 
 void PutPolicy(const placement::Policy& policy, Overview& overview) {
@@ -190,13 +204,16 @@ ServiceReport ReportOfGroup(const Node& node) {
   return report;
 }
 
-Service::Status StatusOfGroup(const Node& node) {
+Service::Status StatusOfGroup(const Node& node, const Ownership& ownership, Instant now) {
   const std::shared_ptr<const ClusterView> view = node.view();
   const std::vector<SlotRange> own = view->slots().SlotsOf(view->self().id).Ranges();
   Service::Status status;
   status.leads = !own.empty() && node.TokenFor(own.front().first);
+  if (ownership.keeps_up && !ownership.keeps_up())
+    status.health = absl::DeadlineExceededError("its handlers do not keep up with their calls");
   status.ready = view->record() != nullptr && view->record()->member &&
-                 view->record()->failures_survived >= 0 && (own.empty() || status.leads);
+                 now < view->grant_lease()->until() && (own.empty() || status.leads) &&
+                 status.health.ok();
   return status;
 }
 
@@ -229,7 +246,7 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
     own.set_weight(static_cast<uint32_t>(options.service.placement.weight));
     own.set_leaving(departure.leaving || report.leaving);
     own.set_departure_error(departure.error);
-    if (view->record() != nullptr) own.set_record_version(view->record()->version);
+    if (view->record() != nullptr) PutOwnRecord(*view->record(), own);
   }
   overview.set_spare_voters(voters_online - view->Quorum());
   if (view->record() != nullptr) PutRecord(*view->record(), overview);

@@ -79,6 +79,55 @@ TEST_CASE("a damaged database is named, and its salvage is advised before a reco
   CHECK_THAT(Assess(overview).findings[0].remedy, !Contains("salvage"));
 }
 
+TEST_CASE("a second cluster is told of once, with the one that is to be given up") {
+  const bool elder = GENERATE(false, true);
+  Overview overview = Cluster(3, "abc");
+  for (const int node : {1, 2}) {
+    Overview::Own& own = *overview.mutable_nodes(node)->mutable_own();
+    own.set_ready(!elder);
+    own.mutable_other_cluster()->set_cluster_id(0xab);
+    own.mutable_other_cluster()->set_host("x\x1b");
+    own.mutable_other_cluster()->set_elder(elder);
+  }
+  const Assessment assessment = Assess(overview);
+  CHECK(assessment.state == State::kDegraded);
+  REQUIRE(assessment.findings.size() == 1);
+  CHECK_THAT(assessment.findings[0].text, Contains("(00000000000000ab) at x\\x1b"));
+  CHECK_THAT(assessment.findings[0].remedy,
+             Contains(elder ? "of this cluster" : "of that cluster"));
+  CHECK_THAT(OverviewJson(overview, assessment), Contains("\"00000000000000ab\""));
+}
+
+Overview GroupOf(int members, bool has_arbiter) {
+  Overview overview = Cluster(members, "a");
+  overview.set_group(true);
+  overview.mutable_shards(0)->set_led(true);
+  overview.mutable_nodes(0)->mutable_own()->set_ready(true);
+  overview.mutable_nodes(0)->mutable_own()->set_has_arbiter(has_arbiter);
+  return overview;
+}
+
+TEST_CASE("a merge that is over is only a note, also if a configuration was dropped") {
+  Overview overview = GroupOf(3, false);
+  overview.mutable_record()->set_groups_merged(1);
+  overview.mutable_record()->set_config_dropped(true);
+  const Assessment assessment = Assess(overview);
+  CHECK(assessment.state == State::kOk);
+  REQUIRE(assessment.findings.size() == 1);
+  CHECK_THAT(assessment.findings[0].text, Contains("merged") && Contains("was dropped"));
+}
+
+TEST_CASE("with an arbiter a group survives all members but one, and is never told to recover") {
+  const bool has_arbiter = GENERATE(false, true);
+  Overview overview = GroupOf(5, has_arbiter);
+  CHECK(Assess(overview).survives == (has_arbiter ? 4 : 2));
+  for (const char node : {'b', 'c', 'd'}) Kill(node, overview);
+  CHECK(Assess(overview).findings.at(0).command.empty() == has_arbiter);
+  overview.clear_record();
+  overview.clear_shards();
+  CHECK(Assess(overview).findings.at(0).command.empty() == has_arbiter);
+}
+
 TEST_CASE("a removal waits for an in-sync copy that has yet to confirm to a new primary") {
   Overview overview = Cluster(3, "abc");
   Kill('c', overview);

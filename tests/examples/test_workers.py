@@ -1,6 +1,7 @@
 """Groups of real processes, with default options and no operator."""
 
 import re
+import signal
 import unittest
 
 from operated_service import OperatedTest, get, wait_until
@@ -91,6 +92,58 @@ class Workers(OperatedTest):
         self.expect(0, "is removed", ports[0], "remove", ports[2])
         self.assertEqual(self.programs[ports[2]].process.wait(30), 0)
         self.shared_by(*ports[:2])
+
+    def test_a_node_that_waits_for_its_group_is_healthy_and_founds_one_by_recover(self):
+        port, http = self.ports[0], self.ports[4]
+        self.add(port, arguments=[f"--http-port={http}"])
+        wait_until(lambda: get(http, "/healthz")[0] == 200, 30, "the node listens")
+        self.assertEqual(get(http, "/readyz")[0], 503)
+        self.expect(5, f"127.0.0.1:{port} recover", port, "status")
+        asked = self.ctl(port, "recover")
+        self.assertIn("founds a new one alone", asked.stdout)
+        self.assertNotEqual(asked.returncode, 0)
+        self.assertEqual(self.changes(port), [])
+        self.expect(0, "the cluster is recovered", port, "recover", "--yes")
+        self.shared_by(port)
+        self.assertEqual(get(http, "/readyz")[0], 200)
+        self.add(self.ports[1])
+        self.shared_by(*self.ports[:2])
+
+    def test_two_groups_merge_and_say_so(self):
+        elder, younger, http = self.ports[:3]
+        self.seeds = f"--seeds={elder},{younger}"
+        self.add(elder, arguments=["--expect=1", f"--http-port={http}"])
+        self.shared_by(elder)
+        self.programs[elder].kill()
+        self.add(younger, arguments=["--expect=1"])
+        self.shared_by(younger)
+        self.add(elder, arguments=["--expect=1", f"--http-port={http}"])
+        self.wait_status(elder, lambda status: status["state"] == "ok" and len(status["nodes"]) == 2
+                         and status["record"]["groups_merged"] == 1, "the groups are one")
+        self.expect(0, "1 other group has merged into this one", younger, "status")
+        self.assertIn("clusterkit_groups_merged 1", get(http, "/metrics")[1])
+
+
+class TwoClusters(OperatedTest):
+    def test_both_clusters_of_a_service_say_so_and_the_younger_is_not_ready(self):
+        elder, younger, *pages = free_ports(4)
+
+        def start(port, http):
+            self.start_node(port, f"--seeds={elder},{younger}", "--expect=1", "--copies=1",
+                            f"--http-port={http}")
+        start(elder, pages[0])
+        self.wait_ok(elder, 1)
+        self.programs[elder].process.send_signal(signal.SIGSTOP)
+        start(younger, pages[1])
+        self.wait_ok(younger, 1)
+        self.programs[elder].process.send_signal(signal.SIGCONT)
+        for port, http, age, ready in ((elder, pages[0], "younger", 200),
+                                       (younger, pages[1], "elder", 503)):
+            self.wait_status(port, lambda status: status["nodes"][0]["other_cluster"], "it hears")
+            wait_until(lambda: get(http, "/readyz")[0] == ready, 30, f"/readyz is {ready}")
+            self.assertIn(f"{age} cluster", self.ctl(port, "status").stdout)
+            self.assertIn(f'clusterkit_other_cluster{{age="{age}"}} 1', get(http, "/metrics")[1])
+            self.assertEqual(get(http, "/healthz")[0], 200)
 
 
 if __name__ == "__main__":
