@@ -72,7 +72,7 @@ struct BareGroup {
     std::string& said;
   };
 
-  Name Add(int expect = 100) {
+  Name Add(int expect = 100, const Name& seed = "n0") {
     Name name = absl::StrCat("n", cluster.names().size());
     REQUIRE(cluster.AddNode(name).ok());
     Diary& diary = diaries[name];
@@ -80,7 +80,7 @@ struct BareGroup {
       diary.configs.emplace_back(version, value);
     };
     REQUIRE(cluster.node(name).JoinGroup(
-                {{cluster.BusOf("n0")}, diary.Handlers(), hear, 100, expect}) == absl::OkStatus());
+                {{cluster.BusOf(seed)}, diary.Handlers(), hear, 100, expect}) == absl::OkStatus());
     return name;
   }
   bool IsEven() {
@@ -280,6 +280,49 @@ TEST_CASE("members leave one by one, and the last one owns all slots") {
     CHECK(group.diaries[name].lost == 0);
   }
   CHECK(group.cluster.node("n4").view()->node_count() == 1);
+}
+
+// Returns when the member has left.
+void LeaveGroup(BareGroup& group, const Name& name) {
+  REQUIRE(group.cluster.node(name).Leave(Seconds(10)).ok());
+  const NodeId id = group.cluster.IdOf(name);
+  const auto knows = [&](const Name& other) {
+    return other != name && group.cluster.node(other).view()->Find(id) != nullptr;
+  };
+  REQUIRE(group.cluster.AdvanceUntil([&] { return std::ranges::none_of(group.Awake(), knows); },
+                                     Seconds(10)));
+  group.cluster.Advance(Milliseconds(100));
+  group.cluster.Crash(name);
+}
+
+TEST_CASE("in a rollout a newcomer gets the slots of the next member that leaves") {
+  const auto [members, surge, most_moves] =
+      GENERATE(table<int, bool, double>({{3, true, 1.2}, {8, true, 1.2}, {8, false, 1.4}}));
+  BareGroup group(members);
+  for (auto& [name, diary] : group.diaries) diary.gained = 0;
+  for (const Name& old : group.Awake()) {
+    if (!surge) LeaveGroup(group, old);
+    group.Add(100, group.Awake().back());
+    group.cluster.Advance(Seconds(3));
+    if (surge) LeaveGroup(group, old);
+  }
+  REQUIRE(group.EvensOut(Seconds(6)));
+  int gained = 0;
+  for (const auto& [name, diary] : group.diaries) gained += diary.gained;
+  CHECK(gained < most_moves * kSlotCount);
+}
+
+TEST_CASE("after a departure a newcomer gets its share, also while others keep coming") {
+  BareGroup group(3);
+  LeaveGroup(group, "n2");
+  const Name first = group.Add();
+  for (int joins = 0; joins < 11; ++joins) {
+    group.cluster.Advance(Seconds(3));
+    if (joins < 8) CHECK(group.diaries[first].gained == 0);
+    group.Add();
+  }
+  CHECK(group.diaries[first].gained > 0);
+  CHECK(group.EvensOut(Seconds(6)));
 }
 
 TEST_CASE("a member that stops at once tells its host of the loss, whatever its disk does") {

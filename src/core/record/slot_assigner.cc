@@ -32,6 +32,7 @@ void SlotAssigner::Advance(HeardFrom reached, Proposal& proposal) {
     if (report != nullptr) {
       proposal.Answer(*report);
       heard.push_back(report);
+      if (report->departs) rollout_.NoteDeparture(now_);
     }
     const Row& row = *content.RowOf(id);
     if (row.slots.Empty()) {
@@ -50,6 +51,7 @@ void SlotAssigner::Advance(HeardFrom reached, Proposal& proposal) {
   free.Remove(content.Owned());
   Takers takers = FindTakers(heard, content);
   if (takers.shares.empty()) return;
+  rollout_.NoteTakers(takers.shares, now_);
   if (!free.Empty()) return GiveOut(free, coming, std::move(takers), proposal);
   // A plan that left out some slots would be undone when they are back.
   int count = 0;
@@ -150,6 +152,7 @@ void SlotAssigner::GiveOut(const SlotSet& free, const SlotSet& coming, Takers ta
 
 void SlotAssigner::Balance(const Takers& takers, Proposal& proposal) {
   planned_.clear();
+  if (rollout_.Defers(options_.node_timeout, now_)) return;
   const auto has_load = [](const Report* report) { return report->owner->load.has_value(); };
   if (std::ranges::none_of(takers.reports, has_load)) {
     estimate_ = {};

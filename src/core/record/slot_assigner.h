@@ -12,6 +12,7 @@
 #include "core/record/metadata_store.h"
 #include "core/record/succession.h"
 #include "engine/group/load_estimate.h"
+#include "engine/group/rollout_watch.h"
 #include "engine/group/shares.h"
 
 namespace clusterkit::record {
@@ -24,7 +25,10 @@ class SlotAssigner : private Part {
       : Part(platform), metadata_(metadata), succession_(succession) {}
 
   // This node has just become the controller, and its timers are out of date.
-  void Restart() { standings_.clear(); }
+  void Restart() {
+    standings_.clear();
+    rollout_.Restart(now_);
+  }
   void Advance(HeardFrom reached, Proposal& proposal);
 
  private:
@@ -53,6 +57,7 @@ class SlotAssigner : private Part {
   const MetadataStore& metadata_;
   Succession& succession_;
   absl::btree_map<NodeId, Standing> standings_;  // Of the members that have slots.
+  RolloutWatch rollout_;
   LoadEstimate estimate_;
   Instant next_load_plan_ = Instant::InfinitePast();
   absl::btree_map<NodeId, SlotRuns> planned_;  // Who is to get the slots that move for their load.
