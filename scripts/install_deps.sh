@@ -5,7 +5,8 @@
 #   scripts/install_deps.sh --demo   what building kvserver and running scripts/demo.sh need
 #   scripts/install_deps.sh --all    also clang with its sanitizers and fuzzer, linters, gcovr,
 #                                    what draws the diagrams and the API reference, the browser
-#                                    that kvserver's page is tested with, and gRPC for an example
+#                                    that kvserver's page is tested with, and gRPC and PostgreSQL
+#                                    for two examples
 set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 
@@ -18,13 +19,13 @@ test=(catch2 libbenchmark-dev redis-server spin python3-redis python3-yaml iprou
 if ! command -v node >/dev/null || ! command -v npm >/dev/null; then test+=(nodejs npm); fi
 extra=(clang-14 libclang-rt-14-dev clang-format clang-tidy flake8 mypy shellcheck gcovr doxygen
        graphviz mscgen chromium dpkg-dev file libgrpc++-dev protobuf-compiler-grpc nftables
-       e2fsprogs)
+       e2fsprogs postgresql libpq-dev)
 
 case "${1:-}" in
   "") wanted=("${build[@]}" "${demo[@]}" "${test[@]}") ;;
   --demo) wanted=("${build[@]}" "${demo[@]}") ;;
   --all) wanted=("${build[@]}" "${demo[@]}" "${test[@]}" "${extra[@]}") ;;
-  *) sed -n '2,8s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+  *) sed -n '2,9s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac
 
 say() { printf 'install_deps: %s\n' "$*"; }
@@ -53,14 +54,18 @@ if [[ $(id -u) -ne 0 ]]; then
   root=(sudo)
 fi
 
-# Packages that bring a server (redis-server) would start it. While this policy is in place they
-# do not; only its program is wanted.
+# Packages that bring a server would start it. While this policy is in place they do not; only
+# their programs are wanted.
+servers=()
+for package in "${missing[@]}"; do
+  case $package in redis-server | postgresql) servers+=("$package") ;; esac
+done
 policy=/usr/sbin/policy-rc.d
-if [[ " ${missing[*]} " == *" redis-server "* && ! -e $policy ]]; then
+if [[ ${#servers[@]} -gt 0 && ! -e $policy ]]; then
   printf '#!/bin/sh\nexit 101\n' | "${root[@]}" tee "$policy" >/dev/null
   "${root[@]}" chmod 755 "$policy"
   trap '"${root[@]}" rm -f "$policy"' EXIT
-  on_boot=redis-server
+  on_boot=yes
 fi
 
 say "installing: ${missing[*]}"
@@ -68,6 +73,6 @@ say "installing: ${missing[*]}"
 "${root[@]}" env DEBIAN_FRONTEND=noninteractive \
   apt-get install -y -qq --no-install-recommends "${missing[@]}"
 if [[ -n ${on_boot:-} ]] && command -v systemctl >/dev/null; then
-  "${root[@]}" systemctl disable --quiet "$on_boot" 2>/dev/null || true
+  "${root[@]}" systemctl disable --quiet "${servers[@]}" 2>/dev/null || true
 fi
 say "done"

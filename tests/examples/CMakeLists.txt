@@ -30,6 +30,14 @@ if(TARGET clusterkit-ctl)
     set_tests_properties(example_${subject} PROPERTIES LABELS examples TIMEOUT 600
       ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:hello_cluster>)
   endforeach()
+  if(CLUSTERKIT_HAS_HTTP AND TARGET postgres_worker)
+    add_test(NAME example_postgres_arbiter
+      COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_postgres_arbiter.py)
+    set_tests_properties(example_postgres_arbiter PROPERTIES LABELS examples TIMEOUT 600
+      ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:hello_cluster> SKIP_RETURN_CODE 77)
+    clusterkit_slow_tests(example_postgres_arbiter)
+    clusterkit_not_quick(postgres_worker)
+  endif()
 endif()
 
 add_test(NAME example_command_lines

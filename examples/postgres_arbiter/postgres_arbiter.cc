@@ -1,0 +1,130 @@
+#include "postgres_arbiter.h"
+
+#include <poll.h>
+
+#include <array>
+#include <cerrno>
+#include <chrono>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+constexpr std::chrono::seconds kPatience{2};
+
+constexpr char kCreate[] =
+    "CREATE TABLE IF NOT EXISTS clusterkit_arbiter (name text PRIMARY KEY, value text NOT NULL)";
+// The server gives a statement up when this side does, and acknowledges only durable commits.
+constexpr char kSettings[] =
+    "SELECT set_config('statement_timeout', $1, false), set_config('synchronous_commit', "
+    "coalesce(nullif(current_setting('synchronous_commit'), 'off'), 'on'), false)";
+// A foreign value may be of any size.
+constexpr char kRead[] = "SELECT left(value, $2) FROM clusterkit_arbiter WHERE name = $1";
+// Each of these locks the row, and then checks its condition against the newest value.
+constexpr char kReplace[] =
+    "UPDATE clusterkit_arbiter SET value = $3 WHERE name = $1 AND value = $2";
+constexpr char kSetFirst[] =
+    "INSERT INTO clusterkit_arbiter AS stored (name, value) VALUES ($1, $3) "
+    "ON CONFLICT (name) DO UPDATE SET value = $3 WHERE stored.value = $2";
+
+std::string Complaint(std::string text) {
+  absl::RemoveExtraAsciiWhitespace(&text);
+  return "PostgreSQL: " + text;
+}
+
+// Returns false if the deadline comes first.
+bool AwaitSocket(const PGconn* connection, bool to_write, Clock::time_point deadline) {
+  pollfd socket{PQsocket(connection), POLLIN, 0};
+  if (to_write) socket.events |= POLLOUT;
+  for (;;) {
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
+    if (left.count() <= 0) return false;
+    const int ready = poll(&socket, 1, static_cast<int>(left.count()));
+    if (ready >= 0 || errno != EINTR) return ready > 0;
+  }
+}
+
+}  // namespace
+
+absl::StatusOr<std::string> PostgresArbiter::Read() {
+  const absl::StatusOr<Result> rows = Query(kRead, {name_, absl::StrCat(kMaxValueBytes + 1)});
+  if (!rows.ok()) return rows.status();
+  return std::string(PQntuples(rows->get()) == 0 ? "" : PQgetvalue(rows->get(), 0, 0));
+}
+
+absl::StatusOr<bool> PostgresArbiter::CompareAndSet(std::string_view expected,
+                                                    std::string_view desired) {
+  const absl::StatusOr<Result> done = Query(expected.empty() ? kSetFirst : kReplace,
+                                            {name_, std::string(expected), std::string(desired)});
+  if (!done.ok()) return done.status();
+  return std::string_view(PQcmdTuples(done->get())) == "1";
+}
+
+absl::Status PostgresArbiter::Connect() {
+  // A later key overrides an earlier one, so `database_` may choose the timeout, but no replica.
+  const std::string seconds = absl::StrCat(kPatience.count());
+  const std::array<const char*, 4> keys = {"connect_timeout", "dbname", "target_session_attrs"};
+  const std::array<const char*, 4> values = {seconds.c_str(), database_.c_str(), "read-write"};
+  connection_.reset(PQconnectdbParams(keys.data(), values.data(), /*expand_dbname=*/1));
+  if (PQstatus(connection_.get()) != CONNECTION_OK || PQsetnonblocking(connection_.get(), 1) != 0)
+    return Disconnect(PQerrorMessage(connection_.get()));
+  return Execute(kSettings, {seconds + "s"}).status();
+}
+
+absl::StatusOr<PostgresArbiter::Result> PostgresArbiter::Query(
+    const char* sql, const std::vector<std::string>& parameters) {
+  if (connection_ == nullptr) {
+    if (absl::Status connected = Connect(); !connected.ok()) return connected;
+  }
+  absl::StatusOr<Result> result = Execute(sql, parameters);
+  if (!absl::IsNotFound(result.status())) return result;
+  // Of members that create the table at the same moment all but one may fail, until their next
+  // call.
+  if (absl::Status created = Execute(kCreate).status(); !created.ok()) return created;
+  return Execute(sql, parameters);
+}
+
+// PQexecParams would wait for ever if the server is frozen, or the network drops all packets.
+absl::StatusOr<PostgresArbiter::Result> PostgresArbiter::Execute(
+    const char* sql, const std::vector<std::string>& parameters) {
+  PGconn* const connection = connection_.get();
+  std::vector<const char*> values;
+  values.reserve(parameters.size());
+  for (const std::string& parameter : parameters) values.push_back(parameter.c_str());
+  if (PQsendQueryParams(connection, sql, static_cast<int>(values.size()), nullptr, values.data(),
+                        nullptr, nullptr, 0) == 0)
+    return Disconnect(PQerrorMessage(connection));
+
+  // The commit can fail after the statement has succeeded, so the last result counts.
+  const Clock::time_point deadline = Clock::now() + kPatience;
+  Result result;
+  for (;;) {
+    const int unsent = PQflush(connection);
+    if (unsent < 0) return Disconnect(PQerrorMessage(connection));
+    if (unsent == 0 && PQisBusy(connection) == 0) {
+      Result next(PQgetResult(connection));
+      if (next == nullptr) break;
+      result = std::move(next);
+    } else if (!AwaitSocket(connection, unsent > 0, deadline)) {
+      return Disconnect(absl::StrCat("no answer within ", kPatience.count(), " s"));
+    } else if (PQconsumeInput(connection) == 0) {
+      return Disconnect(PQerrorMessage(connection));
+    }
+  }
+  const ExecStatusType status = PQresultStatus(result.get());
+  if (status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK) return result;
+  constexpr std::string_view kUndefinedTable = "42P01";
+  const char* const code = PQresultErrorField(result.get(), PG_DIAG_SQLSTATE);
+  const std::string why = PQresultErrorMessage(result.get());
+  if (code != nullptr && code == kUndefinedTable) return absl::NotFoundError(Complaint(why));
+  // The server may have become a replica, and a new connection looks for the primary.
+  return Disconnect(why);
+}
+
+absl::Status PostgresArbiter::Disconnect(const std::string& why) {
+  connection_.reset();
+  return absl::UnavailableError(Complaint(why));
+}
