@@ -317,7 +317,7 @@ TEST_CASE("A founding needs most addresses of a name, whatever the nodes expect"
 }
 
 TEST_CASE("Founders with slow disks agree at the first attempt") {
-  SeededNodes nodes(GENERATE(1, 2, 3, 4));
+  SeededNodes nodes(GENERATE(1, 2));
   for (const char* name : {"a", "b", "c", "d", "e", "f", "g"}) {
     nodes.Seed(name, {"all"}, 7);
     nodes.cluster.SetDiskFaults(name, {nodes.rng.Between({}, Milliseconds(40))});

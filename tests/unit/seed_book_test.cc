@@ -67,7 +67,9 @@ TEST_CASE("nodes whose seeds lead to each other are of one application") {
 TEST_CASE("a new node joins the cluster at most addresses of its name, and founds none beside it") {
   Book book("workers", {"10.0.0.1", "10.0.0.2", "10.0.0.3"}, /*lists_self=*/false);
   CHECK_FALSE(book.Hears("10.0.0.1", book.SameSeeds(kTheirs)));
-  CHECK(absl::StrContains(book.AmongSeekers().objection, "a cluster answers at 10.0.0.1"));
+  const auto nobody = [](const NodeId& /*node*/) { return false; };
+  CHECK(absl::StrContains(book.Survey(nobody).objection, "a cluster answers at 10.0.0.1"));
+  CHECK(book.AmongSeekers().objection.empty());  // That node has forgotten its cluster since.
   CHECK(book.Hears("10.0.0.2", book.SameSeeds(kTheirs)));
 }
 
