@@ -126,9 +126,14 @@ void SeedBook::Judge(const Endpoint& bus, const SeedGreeting& own, Answer& answe
   for (const Seeds::Seed& seed : seeds_->seeds) {
     if (!Lists(seed, bus)) continue;
     // Nodes that are listed find each other soon. Until then only a node without a cluster may take
-    // the majority's word, and only for a cluster, because all seekers look alike.
+    // the majority's word. The seekers of all applications look alike, so a node of a group joins
+    // those of a name only if they are too few without it.
+    const bool for_seekers =
+        !seed.lists_self &&
+        (!theirs.shares_name || std::cmp_greater(seeds_->expect, AddressesOf(seed).size()));
     const bool may_count =
-        own.cluster == 0 ? !seed.lists_self || theirs.cluster != 0 : !seed.lists_self && same_seeds;
+        own.cluster == 0 ? theirs.cluster != 0 || for_seekers
+                         : same_seeds && (theirs.cluster != 0 ? !seed.lists_self : for_seekers);
     const bool evident = theirs.leads_back ||
                          (may_count && MajorityOf(seed, /*self_counts=*/false, of_their_cluster));
     const bool stable = FamilyOf(seed.name.host) != IpFamily::kUnknown ||
