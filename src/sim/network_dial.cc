@@ -28,10 +28,11 @@ NetTransport* Network::ListenerAt(const Endpoint& at) const {
 
 // A proxy dials anew: from a port of its own, and beside the receiver from a loopback address.
 Endpoint Network::OriginOf(ConnId id, const Connection& c, int side) const {
-  const auto proxied = [&](int end) { return hosts_[static_cast<size_t>(c.ends[end].host)].proxied; };
+  const Host& from = hosts_[static_cast<size_t>(c.ends[0].host)];
+  const Host& to = hosts_[static_cast<size_t>(c.ends[1].host)];
   const auto port = static_cast<uint16_t>(32768 + static_cast<uint64_t>(id) % 16381);
-  if (side == 0 || (!proxied(0) && !proxied(1))) return {AddressOf(c.ends[0].host), port};
-  return {proxied(1) ? "127.0.0.6" : AddressOf(c.ends[0].host), static_cast<uint16_t>(port + 16384)};
+  if (side == 0 || (!from.proxied && !to.proxied)) return {from.address, port};
+  return {to.proxied ? "127.0.0.6" : from.address, static_cast<uint16_t>(port + 16384)};
 }
 
 void Network::Dial(NetTransport& from, LinkId link, const Endpoint& to) {

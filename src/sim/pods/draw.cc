@@ -86,6 +86,7 @@ class PodDrawing {
   const uint64_t seed_;
   const DrawOptions& options_;
   Rng rng_;
+  const bool large_ = rng_.Chance(12);  // The group is sparse, and its run costs as much as twenty.
   bool arbiter_ = seed_ % 2 == 1;
   std::vector<const Kind*> kinds_;
   std::map<std::string, std::string> keys_;
@@ -137,8 +138,10 @@ PodDrawing::PodDrawing(uint64_t seed, const DrawOptions& options)
                                [](const Kind& kind) -> std::string_view { return kind.name; });
   };
   if (arbiter_ && rng_.Chance(500)) kinds_.push_back(named("arbiter"));
+  if (!arbiter_ && rng_.Chance(150)) kinds_.push_back(named("late-routes"));
   if (rng_.Chance(300)) kinds_.push_back(named("config"));
-  for (const size_t count = kinds_.size() + OneOf({1, 2, 2, 3, 4}); kinds_.size() < count;) {
+  for (const size_t count = kinds_.size() + (large_ ? 1 : OneOf({1, 1, 2, 2, 3}));
+       kinds_.size() < count;) {
     const Kind& kind = Kinds()[rng_.Below(Kinds().size())];
     if ((arbiter_ || !kind.needs_arbiter) && std::ranges::count(kinds_, &kind) == 0)
       kinds_.push_back(&kind);
@@ -152,7 +155,7 @@ PodDrawing& PodDrawing::Victims() {
 }
 
 void PodDrawing::ScaleTo(int count) {
-  replicas() = std::min(count, PodSetup::kMaxReplicas);
+  replicas() = std::min(count, large_ ? 24 : 9);
   Step(absl::StrCat("scale replicas=", replicas())).Grace();
 }
 
@@ -219,10 +222,11 @@ void PodDrawing::LagName() {
 }
 
 void PodDrawing::DelayRoutes() {
-  Step("late-routes").Time("for", {4000, 10000, 16000});
+  Step("late-routes").Time("for", {4000, 12000, 18000});
   Wait(1, 500);
-  if (rng_.Chance(300)) return RollOut();
-  ScaleTo(replicas() + Between(1, std::min(replicas(), 5) + 2));
+  if (rng_.Chance(200)) return RollOut();
+  // The new pods are about as many as the old ones, so they are a majority or just not.
+  ScaleTo(2 * replicas() + OneOf({-1, 0, 1, 1, 2}));
 }
 
 void PodDrawing::EndProxy() {
@@ -270,14 +274,15 @@ void PodDrawing::TroubleArbiter() {
 }
 
 FaultScript PodDrawing::Script() {
-  replicas_[0] = rng_.Chance(20) ? Between(17, 22) : OneOf({1, 2, 2, 3, 3, 3, 3, 4, 5, 5, 6, 7});
+  replicas_[0] =
+      large_ ? Between(17, 21) : OneOf({1, 1, 2, 2, 2, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 6, 7});
   const int replicas = replicas_[0];
   // A group that waits for an arbiter's term has its first owner later.
   const int founded_ms = arbiter_ ? 14000 : 5000;
   at_ms_ = rng_.Chance(150) ? Between(0, founded_ms) : founded_ms + Between(0, 9000);
   std::vector<const Kind*> turns = kinds_;
   const int64_t seconds = absl::ToInt64Seconds(options_.length);
-  for (int64_t more = Between(0, 1) + seconds / 4 - 3; more > 0; --more)
+  for (int64_t more = (large_ ? 0 : Between(0, 1)) + seconds / 4 - 3; more > 0; --more)
     turns.push_back(kinds_[rng_.Below(kinds_.size())]);
   for (size_t i = 1; i < turns.size(); ++i) std::swap(turns[i], turns[rng_.Below(i + 1)]);
   for (const Kind* kind : turns) {

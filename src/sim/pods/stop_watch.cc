@@ -68,12 +68,15 @@ void StopWatch::Probe(Instant calm_since) {
   const PodSetup& setup = world_.setup();
   const bool enough = std::ssize(pods) >= std::max(1, setup.arbiter ? 1 : setup.expect);
   const absl::Duration waited = std::exchange(waited_, absl::ZeroDuration());
-  if (owners_.unowned() == 0)
+  if (owners_.unowned() == 0) {
+    owned_at_ = now;
     world_.result().healed_after = std::max(world_.result().healed_after, waited);
+  }
   if (owners_.unowned() == 0 || !enough || now <= calm_since) stopped_ = false;
   if (owners_.unowned() == 0 || !enough || stopped_) return;
-  waited_ = now - calm_since;
-  if (waited_ <= kBound) return;
+  waited_ = now - std::max(calm_since, owned_at_);
+  // A slot that moves in good order has no owner for a moment.
+  if (now - calm_since <= kBound || waited_ < absl::Seconds(1)) return;
   const bool stranded = TakeCensus().stranded > 0;
   if (excuses_ && stranded && !too_frail_ && std::ssize(dead_) > DeathsToSurvive()) {
     world_.Trace("", "# the group has stopped, because a majority of its voters has died");

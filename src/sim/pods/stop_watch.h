@@ -40,7 +40,7 @@ class StopWatch {
   PodWorld& world_;
   const int app_;
   const OwnerWatch& owners_;
-  Instant unsteady_at_;
+  Instant unsteady_at_, owned_at_;
   absl::Duration waited_;        // For owners, at the last probe.
   std::set<const Pod*> steady_;  // The pods when the group was steady last.
   std::set<const Pod*> dead_;    // Since then.
