@@ -51,20 +51,20 @@ const FoundedGroup& GroupWatch::GroupOf(const Pod& pod, const record::Version& v
   group.number = groups_.size();
   group.app = pod.app;
   group.seen_at = world_.now();
-  std::vector<const Pod*> founders;
   std::string names;
   for (const record::Member& member : content.members) {
     const Pod* founder = PodOf(member.seat.node);
     if (founder == nullptr) continue;
-    founders.push_back(founder);
+    group.founders.push_back(founder);
     absl::StrAppend(&names, " ", founder->name);
   }
   world_.Trace("", absl::StrCat("# group ", group.number, " is founded by", names));
-  JudgeFounding(group, founders);
+  JudgeFounding(group);
   return *(known = &group);
 }
 
-void GroupWatch::JudgeFounding(FoundedGroup& group, const std::vector<const Pod*>& founders) const {
+void GroupWatch::JudgeFounding(FoundedGroup& group) const {
+  const std::vector<const Pod*>& founders = group.founders;
   // A lookup, a dial that has to time out first, and the ballot take no longer.
   const Instant now = world_.now(), lately = now - 2 * world_.node_timeout();
   // A fault may have come between the founders' decision and its end.

@@ -17,6 +17,7 @@ namespace clusterkit::sim {
 struct FoundedGroup {
   size_t number = 0;  // Counts the foundings.
   int app = 0;
+  std::vector<const Pod*> founders;
   Instant seen_at;     // When a pod first had its metadata.
   Instant not_before;  // Its founders read their clocks after this time.
   // Why its founders were too few. Empty: they were enough, as their name showed it.
@@ -45,7 +46,7 @@ class GroupWatch {
   };
 
   const FoundedGroup& GroupOf(const Pod& pod, const record::Version& version);
-  void JudgeFounding(FoundedGroup& group, const std::vector<const Pod*>& founders) const;
+  void JudgeFounding(FoundedGroup& group) const;
   std::string WhyTooFew(const std::vector<const Pod*>& founders, Instant since) const;
   const Pod* PodOf(const NodeId& id);
 

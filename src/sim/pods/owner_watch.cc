@@ -50,7 +50,6 @@ void OwnerWatch::OnGained(Pod& pod, const Grant& grant) {
     Refresh(*other);
     JudgeOverlap(pod, *other);
   }
-  if (pod.wrong_clock) tokens_.WatchClock(pod);
   tokens_.OnGained(pod, *group, grant);
 }
 
@@ -164,7 +163,7 @@ void OwnerWatch::Probe() {
     if (!pod->Runs()) continue;
     Refresh(*pod);
     if (pod->IsAwake()) CheckTold(*pod);
-    if (pod->wrong_clock && pod->Metadata() != nullptr) tokens_.WatchClock(*pod);
+    if (pod->Metadata() != nullptr) tokens_.WatchClock(*pod);
     const Holder& holder = holders_.at(pod);
     if (holder.group == nullptr) continue;
     tokens_.OnOwning(*pod);

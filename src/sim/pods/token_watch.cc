@@ -7,12 +7,19 @@
 namespace clusterkit::sim {
 
 // The lower of two clocks counts, so it takes two right clocks to outvote one that is behind.
-void TokenWatch::WatchClock(const Pod& pod) {
+void TokenWatch::NoteCompanions(int64_t count) {
   const int needed = world_.setup().wall_error < absl::ZeroDuration() ? 2 : 1;
-  if (pod.wrong_clock && groups_.CountCompanions(pod) < needed) clock_has_decided_ = true;
+  clock_has_decided_ = clock_has_decided_ || count < needed;
+}
+
+void TokenWatch::WatchClock(const Pod& pod) {
+  if (pod.wrong_clock) NoteCompanions(groups_.CountCompanions(pod));
 }
 
 void TokenWatch::OnGained(const Pod& pod, const FoundedGroup& group, const Grant& grant) {
+  WatchClock(pod);
+  if (std::ranges::any_of(group.founders, &Pod::wrong_clock))
+    NoteCompanions(std::ssize(group.founders) - 1);
   Past& past = pasts_[&pod];
   if (past.group != nullptr && past.group != &group) Inherit(pod, past, group);
   past = {&group, world_.now()};

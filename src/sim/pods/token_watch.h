@@ -40,6 +40,7 @@ class TokenWatch {
     Instant owned_at;
   };
 
+  void NoteCompanions(int64_t count);  // Of the pod with the wrong clock.
   void Inherit(const Pod& pod, const Past& past, const FoundedGroup& group);
   void JudgeFall(const Gain& before, const Gain& gain);
 
