@@ -72,7 +72,6 @@ void GroupWatch::JudgeFounding(FoundedGroup& group) const {
       founders, [&](const Pod* pod) { return !pod->Runs() || pod->troubled_until > lately; });
   group.not_before = now - (troubled ? PodWorld::kAnswersKept : absl::Milliseconds(500));
   group.too_few = WhyTooFew(founders, troubled ? group.not_before : lately);
-  if (troubled) return;
   for (const Pod* member : world_.Living(group.app)) {
     const auto seen = seen_.find(member);
     if (seen == seen_.end() || seen->second.member_of == nullptr) continue;
@@ -114,16 +113,16 @@ std::string GroupWatch::WhyAvoidable(const FoundedGroup& one, const FoundedGroup
   return younger.too_few.empty() ? elder.too_few : younger.too_few;
 }
 
-int GroupWatch::CountCompanions(const Pod& pod) const {
-  const auto own = seen_.find(&pod);
-  if (own == seen_.end()) return 0;
-  return static_cast<int>(std::ranges::count_if(world_.Living(pod.app), [&](const Pod* other) {
-    const auto seen = seen_.find(other);
-    return other != &pod && other->Runs() && seen != seen_.end() &&
-           seen->second.version != nullptr && own->second.version != nullptr &&
-           seen->second.version->cluster == own->second.version->cluster &&
-           std::max(pod.troubled_until, other->troubled_until) < world_.now();
-  }));
+std::vector<const Pod*> GroupWatch::HeardBy(const Pod& pod) const {
+  const std::shared_ptr<const record::Hosting> own = pod.Metadata();
+  std::vector<const Pod*> heard;
+  for (const Pod* other : world_.Living(pod.app)) {
+    const std::shared_ptr<const record::Hosting> theirs = other->Metadata();
+    if (own != nullptr && theirs != nullptr && theirs->version->cluster == own->version->cluster &&
+        (other == &pod || (theirs->admitted && world_.Reach(pod, *other))))
+      heard.push_back(other);
+  }
+  return heard;
 }
 
 }  // namespace clusterkit::sim

@@ -35,8 +35,8 @@ class GroupWatch {
   const FoundedGroup* Look(Pod& pod);
   // Why these two groups should not both have come to be. Empty: the world forced that.
   static std::string WhyAvoidable(const FoundedGroup& one, const FoundedGroup& other);
-  // How many other pods have the metadata of this one, and are in touch with it.
-  int CountCompanions(const Pod& pod) const;
+  // The members of its group that this pod can hear now, with itself.
+  std::vector<const Pod*> HeardBy(const Pod& pod) const;
 
  private:
   struct Seen {

@@ -147,8 +147,12 @@ void OwnerWatch::JudgeOverlap(const Pod& one, const Pod& other) {
       world_.now() -
       std::max({PodWorld::InTouchSince(one, other), first.group->seen_at, second.group->seen_at,
                 PodWorld::ListedSince(one, other), PodWorld::ListedSince(other, one)});
-  // A member that is leaving only finishes its releases.
-  if (one.terminating || other.terminating) return;
+  // A member that is leaving joins no other group, and finishes the releases that it has begun.
+  const auto finishes = [this](const Pod& pod) {
+    return pod.terminating && std::ranges::all_of(holders_.at(&pod).held, &Held::releasing);
+  };
+  if (known > kMergeBound && (finishes(one) || finishes(other)))
+    return world_.Excuse("a leaving member did not merge");
   world_.result().doubled = std::max(world_.result().doubled, known);
   if (known > kMergeBound) {
     world_.Break("groups-merge", absl::StrCat(both, ", ", absl::FormatDuration(kMergeBound),
@@ -157,13 +161,13 @@ void OwnerWatch::JudgeOverlap(const Pod& one, const Pod& other) {
 }
 
 void OwnerWatch::Probe() {
+  tokens_.WatchControllers(app_);
   SlotSet owned;
   std::vector<const Pod*> owners;
   for (const Pod* pod : world_.Living(app_)) {
     if (!pod->Runs()) continue;
     Refresh(*pod);
     if (pod->IsAwake()) CheckTold(*pod);
-    if (pod->Metadata() != nullptr) tokens_.WatchClock(*pod);
     const Holder& holder = holders_.at(pod);
     if (holder.group == nullptr) continue;
     tokens_.OnOwning(*pod);

@@ -187,7 +187,8 @@ void PodRun::Restore(Application& app, const Command& step) {
   const bool all = step.HasWord("all"), same = step.HasWord("same-identity");
   if (!(all ? app.orchestrator.RestoreAll(same) : app.orchestrator.RestoreOne(same)))
     return result_.left_out.push_back("restore: there is no snapshot");
-  // One disk is enough if it is that of the only voter.
+  // Other members make up for one disk, if its node can tell that it is a copy.
+  if (!all && !same && world_.Living(app.number).size() > 1) return;
   app.owners.OnRestore();
   app.configs.OnRestore();
 }

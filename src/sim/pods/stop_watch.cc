@@ -34,7 +34,7 @@ int StopWatch::DeathsToSurvive() const {
   return static_cast<int>(std::max<int64_t>(std::min(kept, kMostVoters) - 1, 0) / 2);
 }
 
-StopWatch::Census StopWatch::TakeCensus() const {
+bool StopWatch::AreAllStranded() const {
   std::vector<record::Consensus::State> members;
   for (const Pod* pod : world_.Living(app_)) {
     if (auto state = ConsensusOnDisk(*pod)) members.push_back(*std::move(state));
@@ -42,13 +42,10 @@ StopWatch::Census StopWatch::TakeCensus() const {
   const auto lives = [&](const record::Seat& seat) {
     return std::ranges::count(members, seat, &record::Consensus::State::self) > 0;
   };
-  Census census;
-  for (const record::Consensus::State& member : members) {
-    const bool backed =
-        member.accepted->voters.IsQuorum(lives) && member.committed->voters.IsQuorum(lives);
-    ++(backed ? census.backed : census.stranded);
-  }
-  return census;
+  const auto is_backed = [&](const record::Consensus::State& member) {
+    return member.accepted->voters.IsQuorum(lives) && member.committed->voters.IsQuorum(lives);
+  };
+  return !members.empty() && std::ranges::none_of(members, is_backed);
 }
 
 void StopWatch::Probe(Instant calm_since) {
@@ -61,9 +58,7 @@ void StopWatch::Probe(Instant calm_since) {
     dead_.clear();
   }
   if (std::exchange(counted_, pods) != pods) {
-    const Census census = TakeCensus();
-    too_frail_ = census.stranded > 0 && census.backed == 0 &&
-                 (too_frail_ || std::ssize(dead_) <= DeathsToSurvive());
+    too_frail_ = AreAllStranded() && (too_frail_ || std::ssize(dead_) <= DeathsToSurvive());
   }
   const PodSetup& setup = world_.setup();
   const bool enough = std::ssize(pods) >= std::max(1, setup.arbiter ? 1 : setup.expect);
@@ -77,7 +72,7 @@ void StopWatch::Probe(Instant calm_since) {
   waited_ = now - std::max(calm_since, owned_at_);
   // A slot that moves in good order has no owner for a moment.
   if (now - calm_since <= kBound || waited_ < absl::Seconds(1)) return;
-  const bool stranded = TakeCensus().stranded > 0;
+  const bool stranded = AreAllStranded();
   if (excuses_ && stranded && !too_frail_ && std::ssize(dead_) > DeathsToSurvive()) {
     world_.Trace("", "# the group has stopped, because a majority of its voters has died");
     world_.Excuse("a majority of the voters died");

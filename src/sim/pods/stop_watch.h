@@ -31,11 +31,8 @@ class StopWatch {
 
  private:
   int DeathsToSurvive() const;
-  // The members on whose disks no majority of the voters is alive, and the other members.
-  struct Census {
-    int stranded = 0, backed = 0;
-  };
-  Census TakeCensus() const;
+  // There are members, and none of them knows a list of voters of which a majority lives.
+  bool AreAllStranded() const;
 
   PodWorld& world_;
   const int app_;
@@ -44,7 +41,7 @@ class StopWatch {
   absl::Duration waited_;        // For owners, at the last probe.
   std::set<const Pod*> steady_;  // The pods when the group was steady last.
   std::set<const Pod*> dead_;    // Since then.
-  std::vector<Pod*> counted_;    // The pods at the last census.
+  std::vector<Pod*> counted_;    // The pods when that was last asked.
   // The voters were lost by deaths that the group had to survive, so no later death excuses it.
   bool too_frail_ = false;
   bool stopped_ = false, excuses_ = !world_.setup().arbiter;

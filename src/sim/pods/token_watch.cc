@@ -1,25 +1,41 @@
 #include "sim/pods/token_watch.h"
 
 #include <algorithm>
+#include <memory>
 
 #include "absl/strings/str_cat.h"
 
 namespace clusterkit::sim {
+namespace {
+
+constexpr char kWrongClock[] = "a wrong clock was not outvoted";
+
+}  // namespace
 
 // The lower of two clocks counts, so it takes two right clocks to outvote one that is behind.
-void TokenWatch::NoteCompanions(int64_t count) {
-  const int needed = world_.setup().wall_error < absl::ZeroDuration() ? 2 : 1;
-  clock_has_decided_ = clock_has_decided_ || count < needed;
+void TokenWatch::NoteClocks(const std::vector<const Pod*>& compared) {
+  const size_t enough = world_.setup().wall_error < absl::ZeroDuration() ? 3 : 2;
+  if (compared.size() < enough && std::ranges::any_of(compared, &Pod::wrong_clock))
+    clock_has_decided_ = true;
 }
 
-void TokenWatch::WatchClock(const Pod& pod) {
-  if (pod.wrong_clock) NoteCompanions(groups_.CountCompanions(pod));
+// A controller reads the clocks at the beginning of its term, and waits a node timeout for them.
+void TokenWatch::WatchControllers(int app) {
+  if (world_.setup().wall_error == absl::ZeroDuration()) return;
+  for (const Pod* pod : world_.Living(app)) {
+    const std::shared_ptr<const record::Hosting> metadata = pod->Metadata();
+    if (metadata == nullptr) continue;
+    const std::shared_ptr<const ClusterView> view = pod->machine->node()->view();
+    if (view->record()->controller != view->self().id) continue;
+    const auto term = std::pair(metadata->version->cluster, metadata->version->stamp.term);
+    const Instant began = terms_.try_emplace(term, world_.now()).first->second;
+    if (world_.now() - began <= 2 * world_.node_timeout()) NoteClocks(groups_.HeardBy(*pod));
+  }
 }
 
 void TokenWatch::OnGained(const Pod& pod, const FoundedGroup& group, const Grant& grant) {
-  WatchClock(pod);
-  if (std::ranges::any_of(group.founders, &Pod::wrong_clock))
-    NoteCompanions(std::ssize(group.founders) - 1);
+  WatchControllers(pod.app);
+  NoteClocks(group.founders);
   Past& past = pasts_[&pod];
   if (past.group != nullptr && past.group != &group) Inherit(pod, past, group);
   past = {&group, world_.now()};
@@ -31,11 +47,11 @@ void TokenWatch::OnGained(const Pod& pod, const FoundedGroup& group, const Grant
   gains_.push_back(gain);
   const absl::Duration ahead =
       absl::FromUnixMicros(static_cast<int64_t>(grant.token)) - world_.TrueWallClock();
-  if (ahead > absl::Minutes(1) && !world_.setup().arbiter && !clock_has_decided_) {
-    world_.Break("one-clock-is-outvoted",
-                 absl::StrCat(pod.name, " gains a token that is ", absl::FormatDuration(ahead),
-                              " ahead of the time"));
-  }
+  if (ahead <= absl::Minutes(1) || world_.setup().arbiter) return;
+  if (clock_has_decided_) return world_.Excuse(kWrongClock);
+  world_.Break("one-clock-is-outvoted",
+               absl::StrCat(pod.name, " gains a token that is ", absl::FormatDuration(ahead),
+                            " ahead of the time"));
 }
 
 // A member knows its own tokens, and those that were given out a lease before it last had one.
@@ -54,7 +70,7 @@ void TokenWatch::JudgeFall(const Gain& before, const Gain& gain) {
   const bool apart = before.group != gain.group && before.pod != gain.pod;
   const bool restored = before.at <= restored_at_;
   if (!world_.setup().arbiter && (apart || restored)) {
-    if (clock_has_decided_) return world_.Excuse("a wrong clock was not outvoted");
+    if (clock_has_decided_) return world_.Excuse(kWrongClock);
     // Groups that live side by side know nothing of each other's tokens.
     if (!restored && before.at > gain.group->not_before) {
       const std::string why = GroupWatch::WhyAvoidable(*before.group, *gain.group);

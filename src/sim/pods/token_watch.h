@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "clusterkit/grant.h"
@@ -21,8 +22,7 @@ class TokenWatch {
   void OnGained(const Pod& pod, const FoundedGroup& group, const Grant& grant);
   // The pod still has a token of the group in which it has gained last.
   void OnOwning(const Pod& pod) { pasts_[&pod].owned_at = world_.now(); }
-  // Call it often for each pod that has metadata.
-  void WatchClock(const Pod& pod);
+  void WatchControllers(int app);  // Call it often.
   // All disks have gone back in time.
   void OnRestore() { restored_at_ = world_.now(); }
   // Why this token of the group shows that it has not taken over a merged group. Empty: it has.
@@ -40,7 +40,7 @@ class TokenWatch {
     Instant owned_at;
   };
 
-  void NoteCompanions(int64_t count);  // Of the pod with the wrong clock.
+  void NoteClocks(const std::vector<const Pod*>& compared);
   void Inherit(const Pod& pod, const Past& past, const FoundedGroup& group);
   void JudgeFall(const Gain& before, const Gain& gain);
 
@@ -51,7 +51,8 @@ class TokenWatch {
   // The greatest token that members have brought along from other groups.
   std::map<const FoundedGroup*, uint64_t> inherited_;
   Instant restored_at_ = Instant::InfinitePast();
-  // The pod with the wrong clock has had too few companions to be outvoted.
+  std::map<std::pair<uint64_t, uint64_t>, Instant> terms_;  // When each began, by its cluster.
+  // Founders or a new controller have had too few right clocks to outvote the wrong one.
   bool clock_has_decided_ = false;
 };
 

@@ -256,6 +256,11 @@ std::vector<std::string> PodWorld::LookUp(Pod& pod) {
   return answer.addresses;
 }
 
+bool PodWorld::Reach(const Pod& one, const Pod& other) const {
+  return one.IsAwake() && other.IsAwake() && one.side == other.side &&
+         now() >= std::max(one.no_way_in_until, other.no_way_in_until);
+}
+
 Instant PodWorld::InTouchSince(const Pod& one, const Pod& other) {
   return std::max({one.started_at, one.troubled_until, other.started_at, other.troubled_until});
 }

@@ -94,6 +94,7 @@ class PodWorld final : private Machine::World, private Scheduler::Target {
 
   // What DNS tells this pod now.
   std::vector<std::string> LookUp(Pod& pod);
+  bool Reach(const Pod& one, const Pod& other) const;  // Each other, now.
   // From this time on both have run without a fault. It may be in the future.
   static Instant InTouchSince(const Pod& one, const Pod& other);
   // From this time on each lookup at `viewer` lists the living pod `listed`.
