@@ -81,6 +81,7 @@ class PodDrawing {
   void SlowHandlers();
   void ChangeConfig();
   void TroubleArbiter();
+  void CutFromArbiter();
   void SetForeignValue() { Step("foreign-value").Time("for", {2000, 8000, 20000}); }
 
   const uint64_t seed_;
@@ -120,6 +121,8 @@ const std::vector<PodDrawing::Kind>& PodDrawing::Kinds() {
       {"config", "members change the configuration", &D::ChangeConfig},
       {"arbiter", "the arbiter is slow, hangs, fails, loses answers or applies a swap late",
        &D::TroubleArbiter, true},
+      {"arbiter-cut", "some pods are cut off, and only they reach the arbiter", &D::CutFromArbiter,
+       true},
       {"foreign-value", "the arbiter holds another program's value", &D::SetForeignValue, true},
   };
   return *kinds;
@@ -271,6 +274,15 @@ void PodDrawing::TroubleArbiter() {
   Step("arbiter").Word(OneOf(
       {"slow", "hangs", "fails", "loses-answers", "applies-late", "unreachable", "unreachable"}));
   (rng_.Chance(500) ? Word("all") : Victims()).Time("for", {3000, 12000, 25000});
+}
+
+// A minority then takes the group over, while the majority is still at work.
+void PodDrawing::CutFromArbiter() {
+  const int all = std::max(2, replicas()), cut = Between(1, all / 2);
+  Step(absl::StrCat("cut newest count=", cut)).Time("for", {16000, 30000});
+  Wait(0, OneOf({0, 3000}));
+  Step(absl::StrCat("arbiter ", OneOf({"unreachable", "hangs"}), " oldest count=", all - cut))
+      .Time("for", {16000, 30000});
 }
 
 FaultScript PodDrawing::Script() {
