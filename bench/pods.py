@@ -104,8 +104,8 @@ class Pods:
         return next(int(line.split()[9]) for line in lines if "eth0:" in line)
 
     def seconds_computed(self, place: int) -> float:
-        tasks = pathlib.Path(f"/proc/{self.running[place].pid}/task").iterdir()
-        return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks) / 1e9
+        stat = pathlib.Path(f"/proc/{self.running[place].pid}/stat").read_text().split()
+        return (int(stat[13]) + int(stat[14])) / os.sysconf("SC_CLK_TCK")
 
 
 @contextlib.contextmanager
@@ -126,8 +126,9 @@ def start_together(command: list[str], size: int) -> tuple[float, ...]:
     with new_pods(size, command) as pods:
         began = time.monotonic()
         pods.start(range(size))
+        launched = time.monotonic() - began
         took = pods.await_even(range(size)) - began
-        return (took, statistics.mean(map(pods.bytes_sent, range(size))) / 1000,
+        return (took, launched, statistics.mean(map(pods.bytes_sent, range(size))) / 1000,
                 statistics.mean(map(pods.seconds_computed, range(size))) * 1000)
 
 
@@ -207,7 +208,8 @@ def measure(subject: str, programs: pathlib.Path, trials: range) -> None:
     member = [str(programs / "ownership"), "waits"]
     if subject == "start":
         for size in (5, 50):
-            say(f"{size} members start", ["s", "kB sent by each", "ms computed by each"],
+            say(f"{size} members start",
+                ["s", "s of that to launch them", "kB sent by each", "ms computed by each"],
                 [start_together(member, size) for _ in trials])
     elif subject == "rollout":
         for size, surge in itertools.product((3, 10), (True, False)):

@@ -50,7 +50,7 @@ struct Diary {
 
   SlotSet held, revoked;
   int gained = 0, lost = 0;
-  bool holds_back = false, throws = false;
+  bool holds_back = false, throws = false, keeps_up = true;
   std::vector<ReleaseCall> releases;
   std::vector<std::pair<uint64_t, std::string>> configs;
 };
@@ -79,8 +79,9 @@ struct BareGroup {
     const auto hear = [&diary](uint64_t version, std::string_view value) {
       diary.configs.emplace_back(version, value);
     };
-    REQUIRE(cluster.node(name).JoinGroup(
-                {{cluster.BusOf(seed)}, diary.Handlers(), hear, 100, expect}) == absl::OkStatus());
+    Ownership ownership{{cluster.BusOf(seed)}, diary.Handlers(), hear, 100, expect};
+    ownership.keeps_up = [&diary] { return diary.keeps_up; };
+    REQUIRE(cluster.node(name).JoinGroup(std::move(ownership)) == absl::OkStatus());
     return name;
   }
   bool IsEven() {
@@ -263,6 +264,22 @@ TEST_CASE("a handler that throws is told, and its member keeps the slots") {
   CHECK(group.EvensOut(Seconds(1)));
   CHECK(
       absl::StrContains(group.said, "the handler gained has ended in an exception: no connection"));
+}
+
+TEST_CASE("a member whose host does not keep up has no slots, and later gets greater tokens") {
+  BareGroup group(3);
+  Diary& slow = group.diaries["n1"];
+  const uint64_t before = group.Token(slow.AnyHeld());
+  slow.keeps_up = false;
+  group.cluster.Advance(Seconds(1));
+  CHECK(group.diaries["n0"].held.Count() + group.diaries["n2"].held.Count() == kSlotCount);
+  CHECK(slow.lost == slow.gained);
+  group.cluster.Crash("n2");
+  group.cluster.Advance(Seconds(10));
+  CHECK(group.diaries["n0"].held.Count() == kSlotCount);  // So the slow member has voted.
+  slow.keeps_up = true;
+  REQUIRE(group.EvensOut(Seconds(2)));
+  CHECK(group.Token(slow.AnyHeld()) > before);
 }
 
 TEST_CASE("members leave one by one, and the last one owns all slots") {
