@@ -20,7 +20,8 @@ constexpr char kCreate[] =
 // The server gives a statement up when this side does, and acknowledges only durable commits.
 constexpr char kSettings[] =
     "SELECT set_config('statement_timeout', $1, false), set_config('synchronous_commit', "
-    "coalesce(nullif(current_setting('synchronous_commit'), 'off'), 'on'), false)";
+    "CASE current_setting('synchronous_commit') WHEN 'remote_apply' THEN 'remote_apply' "
+    "ELSE 'on' END, false)";
 // A foreign value may be of any size.
 constexpr char kRead[] = "SELECT left(value, $2) FROM clusterkit_arbiter WHERE name = $1";
 // Each of these locks the row, and then checks its condition against the newest value.
@@ -33,6 +34,20 @@ constexpr char kSetFirst[] =
 std::string Complaint(std::string text) {
   absl::RemoveExtraAsciiWhitespace(&text);
   return "PostgreSQL: " + text;
+}
+
+// The errors of libpq quote what it cannot read, and that may be a part of the password.
+bool IsWellFormed(const std::string& database) {
+  PQconninfoOption* const options = PQconninfoParse(database.c_str(), nullptr);
+  bool good = options != nullptr;
+  for (const PQconninfoOption* option = options; good && option->keyword != nullptr; ++option) {
+    const std::string_view key = option->keyword, value = option->val != nullptr ? option->val : "";
+    // In a URI, the rest of a password with a bare @ or / would pass for the host or the port.
+    if (key == "host") good = value.find('@', 1) == std::string_view::npos;
+    if (key == "port") good = value.find_first_not_of("0123456789,") == std::string_view::npos;
+  }
+  PQconninfoFree(options);
+  return good;
 }
 
 // Returns false if the deadline comes first.
@@ -64,6 +79,11 @@ absl::StatusOr<bool> PostgresArbiter::CompareAndSet(std::string_view expected,
 }
 
 absl::Status PostgresArbiter::Connect() {
+  if (!IsWellFormed(database_)) {
+    return absl::InvalidArgumentError(
+        "PostgreSQL: the connection string is malformed: quote a value with blanks, and in a URI "
+        "write special characters as %XX");
+  }
   // A later key overrides an earlier one, so `database_` may choose the timeout, but no replica.
   const std::string seconds = absl::StrCat(kPatience.count());
   const std::array<const char*, 4> keys = {"connect_timeout", "dbname", "target_session_attrs"};

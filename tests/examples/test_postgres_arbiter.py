@@ -5,6 +5,7 @@ import signal
 import sys
 import time
 import unittest
+import unittest.mock
 
 from operated_service import OperatedTest, get, wait_until
 from postgres_rounds import PARTITIONS, rounds_in
@@ -92,6 +93,18 @@ class Arbitrated(OperatedTest):
                 (self.directory / f"nodes-{dead}.conf").unlink()
                 self.add(dead)
 
+    def test_a_weaker_synchronous_commit_is_raised(self):
+        self.server.sql("CREATE TABLE IF NOT EXISTS clusterkit_arbiter "
+                        "(name text PRIMARY KEY, value text NOT NULL); "
+                        "ALTER TABLE clusterkit_arbiter "
+                        "ADD durability text DEFAULT current_setting('synchronous_commit')")
+        with unittest.mock.patch.dict(os.environ, PGOPTIONS="-c synchronous_commit=local"):
+            self.add(self.ports[0])
+        self.owned_by(self.ports[0])
+        self.assertEqual(self.server.sql(
+            f"SELECT durability FROM clusterkit_arbiter WHERE name = '{self.name}'"), "on")
+        self.server.sql("DROP TABLE clusterkit_arbiter")
+
     def test_four_of_five_members_die(self):
         self.add(*self.ports)
         self.settled(*self.ports)
@@ -137,6 +150,19 @@ class Arbitrated(OperatedTest):
         self.server.sql(f"UPDATE clusterkit_arbiter SET value = '' {row}")
         self.owned_by(port)
         self.programs[port].kill()
+
+
+class Misconfigured(OperatedTest):
+    def test_no_part_of_a_password_is_told(self):
+        for url in ("postgresql://u:SECRET@[::1/db", "password=my SECRET",
+                    "postgresql://u:a@SECRET@%2Fnowhere/db", "postgresql://%2Fnowhere:SECRET/a@b"):
+            port = free_ports(1)[0]
+            with self.subTest(url), unittest.mock.patch.dict(os.environ, DATABASE_URL=url):
+                worker = self.start("postgres_worker", port, f"--seeds={port}")
+                self.assertIn("is malformed", worker.wait_for("the arbiter fails"))
+                status = self.ctl(port, "status").stdout
+                self.assertIn("is malformed", status)
+                self.assertNotIn("SECRET", status + "".join(worker.printed()))
 
 
 if __name__ == "__main__":
