@@ -123,8 +123,6 @@ void PutOwnRecord(const RecordStatus& status, Overview::Own& own) {
   other.set_cluster_id(status.other_cluster->cluster_id);
   other.set_host(status.other_cluster->host);
   other.set_elder(status.other_cluster->elder);
-  // A load balancer is to send all clients to one of the two.
-  if (other.elder()) own.set_ready(false);
 }
 
 void PutPolicy(const placement::Policy& policy, Overview& overview) {
@@ -247,6 +245,8 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
     own.set_leaving(departure.leaving || report.leaving);
     own.set_departure_error(departure.error);
     if (view->record() != nullptr) PutOwnRecord(*view->record(), own);
+    // A load balancer is to send all clients to one of two services. Groups merge instead.
+    if (own.other_cluster().elder() && !node.options().group) own.set_ready(false);
   }
   overview.set_spare_voters(voters_online - view->Quorum());
   if (view->record() != nullptr) PutRecord(*view->record(), overview);

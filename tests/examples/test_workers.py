@@ -123,6 +123,23 @@ class Workers(OperatedTest):
         self.expect(0, "1 other group has merged into this one", younger, "status")
         self.assertIn("clusterkit_groups_merged 1", get(http, "/metrics")[1])
 
+    def test_a_group_stays_ready_beside_an_elder_one_that_has_no_majority(self):
+        elders, younger, http = self.ports[:3], self.ports[3], self.ports[4]
+        self.seeds = "--seeds=" + ",".join(map(str, self.ports[:4]))
+        self.add(*elders, arguments=["--expect=3"])
+        self.shared_by(*elders)
+        self.wait_ok(elders[0], 3)
+        self.programs[elders[0]].kill()
+        self.wipe(*elders[1:])
+        self.add(younger, arguments=["--expect=1", f"--http-port={http}"])
+        self.shared_by(younger)
+        self.add(elders[0])
+
+        def merged():
+            self.assertEqual(get(http, "/readyz")[0], 200)
+            return len(self.status(younger)["nodes"]) == 2
+        wait_until(merged, 60, "the last member of the elder group has joined")
+
 
 class TwoClusters(OperatedTest):
     def test_both_clusters_of_a_service_say_so_and_the_younger_is_not_ready(self):
