@@ -32,7 +32,7 @@ constexpr std::chrono::milliseconds kJobTakes(400), kBetweenLooks(50);
 
 void Say(const auto&... words) { std::cout << absl::StrCat(words..., "\n") << std::flush; }
 
-// Handlers must not block, so a revocation waits here until the job in hand is finished.
+// A revocation waits here until the job in hand is finished, so that it holds up no later call.
 class Releases {
  public:
   void Add(Release release) {

@@ -1,16 +1,16 @@
 #include "clusterkit/server/group.h"
 
+#include <functional>
 #include <future>
 #include <memory>
+#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/server/server_thread.h"
-#include "model/token_table.h"
 #include "server/group_calls.h"
 #include "server/stop_on_signal.h"
-#include "uv/boot_time.h"
 
 namespace clusterkit {
 
@@ -20,7 +20,7 @@ class Group::Impl {
   explicit Impl(const Options& options) : calls(options) {}
 
   GroupCalls calls;
-  std::shared_ptr<const TokenTable> tokens;
+  std::thread::id thread_id;
   std::unique_ptr<ServerThread> thread;
   std::optional<StopOnSignal> signals;
 };
@@ -32,14 +32,15 @@ absl::StatusOr<std::unique_ptr<Group>> Group::Start(Options options) {
                                                    ": give 1ms or more"));
   }
   auto impl = std::make_unique<Impl>(options);
-  const auto make = [&](const ServerOptions& server) {
+  const auto make = [&](ServerOptions server) {
+    server.service.on_notice = std::bind_front(&HandlerThread::Tell, &impl->calls.thread());
     Ownership ownership = impl->calls.Handlers();
     ownership.arbiter = std::move(options.arbiter);
-    return Server::StartMember(impl->calls.WithListeners(server), std::move(ownership));
+    return Server::StartMember(server, std::move(ownership));
   };
   const auto setup = [&impl](Server& server) {
-    impl->tokens = server.node().tokens();
-    impl->calls.Start(impl->tokens);
+    impl->thread_id = std::this_thread::get_id();
+    impl->calls.Start(server.node().tokens());
   };
   CLUSTERKIT_ASSIGN_OR_RETURN(impl->thread, ServerThread::Launch(options.server, make, setup));
   if (options.server.handle_signals) impl->signals.emplace(*impl->thread);
@@ -54,13 +55,11 @@ Group::~Group() {
   impl_->calls.thread().Drain();
 }
 
-std::optional<uint64_t> Group::TokenFor(SlotId slot) const {
-  return impl_->tokens->Find(slot, [] { return uv::BootNanos(); });
-}
+std::optional<uint64_t> Group::TokenFor(SlotId slot) const { return impl_->calls.TokenFor(slot); }
 
 absl::StatusOr<uint64_t> Group::SetConfig(std::string value, std::optional<uint64_t> if_version) {
   HandlerThread& handlers = impl_->calls.thread();
-  if (handlers.IsCurrent()) {
+  if (handlers.IsCurrent() || std::this_thread::get_id() == impl_->thread_id) {
     return absl::FailedPreconditionError(
         "a handler must not wait for the group: call SetConfig from another thread");
   }
@@ -75,14 +74,14 @@ absl::StatusOr<uint64_t> Group::SetConfig(std::string value, std::optional<uint6
   auto future = outcome->promise.get_future();
   CLUSTERKIT_RETURN_IF_ERROR(impl_->thread->Post([&, outcome = std::move(outcome)](Server& server) {
     const absl::Status taken = server.node().SetConfig(
-        std::move(value), if_version, [outcome, &handlers](absl::StatusOr<uint64_t> result) {
-          outcome->result = std::move(result);
-          // The caller goes on when the calls before this one have ended, such as its `on_config`.
-          handlers.Post(HandlerThread::Kind::kHandler, "of SetConfig", [outcome] {});
-        });
+        std::move(value), if_version,
+        [outcome](absl::StatusOr<uint64_t> result) { outcome->result = std::move(result); });
     if (!taken.ok()) outcome->result = taken;
   }));
-  return future.get();
+  absl::StatusOr<uint64_t> result = future.get();
+  // A program may expect that `on_config` has run. But a handler may be waiting for this thread.
+  if (result.ok()) handlers.DrainFor(absl::Seconds(1));
+  return result;
 }
 
 absl::Status Group::ReportLoad(std::span<const SlotLoad> loads) {

@@ -1,5 +1,6 @@
 #include "server/group_calls.h"
 
+#include "absl/cleanup/cleanup.h"
 #include "uv/boot_time.h"
 
 namespace clusterkit {
@@ -7,13 +8,12 @@ namespace {
 
 using CallKind = HandlerThread::Kind;
 
-// Null if `listener` is, which must outlive the result.
-template <typename News>
-std::function<void(const News&)> Queued(HandlerThread& thread, CallKind kind, const char* name,
-                                        const std::function<void(const News&)>& listener) {
-  if (!listener) return nullptr;
-  return [&thread, kind, name, &listener](const News& news) {
-    thread.Post(kind, name, [&listener, news] { listener(news); });
+// Null if `handler` is, which must outlive the result.
+std::function<void(const Grant&)> Queued(HandlerThread& thread, const char* name,
+                                         const std::function<void(const Grant&)>& handler) {
+  if (!handler) return nullptr;
+  return [&thread, name, &handler](const Grant& grant) {
+    thread.Post(CallKind::kHandler, name, [&handler, grant] { handler(grant); });
   };
 }
 
@@ -22,18 +22,17 @@ std::function<void(const News&)> Queued(HandlerThread& thread, CallKind kind, co
 GroupCalls::GroupCalls(const Group::Options& options)
     : grants_(options.grants),
       on_config_(options.on_config),
-      on_event_(options.server.on_event),
-      on_record_event_(options.server.on_record_event),
       thread_({Group::kMaxWaitingCalls, options.handler_timeout},
               options.server.service.on_notice) {}
 
 Ownership GroupCalls::Handlers() {
   Ownership ownership{.grants = grants_};
-  ownership.grants.gained = Queued(thread_, CallKind::kHandler, "gained", grants_.gained);
-  ownership.grants.lost = Queued(thread_, CallKind::kHandler, "lost", grants_.lost);
-  if (grants_.revoked) {
+  ownership.grants.gained = Queued(thread_, "gained", grants_.gained);
+  ownership.grants.lost = Queued(thread_, "lost", grants_.lost);
+  // Also without `revoked`, a planned move waits until the program has heard of it.
+  if (grants_.revoked || grants_.lost) {
     ownership.grants.revoked = [this](const Grant& grant, absl::AnyInvocable<void() &&> release) {
-      thread_.Post(CallKind::kHandler, "revoked",
+      thread_.Post(CallKind::kHandler, grants_.revoked ? "revoked" : "lost",
                    [this, grant, release = std::move(release)]() mutable {
                      Revoke(grant, std::move(release));
                    });
@@ -44,25 +43,24 @@ Ownership GroupCalls::Handlers() {
   return ownership;
 }
 
-ServerOptions GroupCalls::WithListeners(ServerOptions options) {
-  options.service.on_notice = [this](const absl::Status& notice) { thread_.Tell(notice); };
-  options.on_event = Queued(thread_, CallKind::kLog, "on_event", on_event_);
-  options.on_record_event = Queued(thread_, CallKind::kLog, "on_record_event", on_record_event_);
-  return options;
-}
-
 void GroupCalls::Start(std::shared_ptr<const TokenTable> tokens) {
   tokens_ = std::move(tokens);
   thread_.Start();
 }
 
-// While the call has waited, the slots may have moved on. Then there is nothing left to finish.
+std::optional<uint64_t> GroupCalls::TokenFor(SlotId slot) const {
+  const std::optional<uint64_t> token = tokens_->Find(slot, [] { return uv::BootNanos(); });
+  return token && *token != ended_[slot.value] ? token : std::nullopt;
+}
+
 void GroupCalls::Revoke(const Grant& grant, absl::AnyInvocable<void() &&> release) {
-  const SlotId slot = grant.slots.Ranges().front().first;
-  const bool ended =
-      tokens_ != nullptr && tokens_->Find(slot, [] { return uv::BootNanos(); }) != grant.token;
-  if (!ended || !grants_.lost) return grants_.revoked(grant, std::move(release));
-  std::move(release)();
+  // While the call has waited, the slots may have moved on. Then there is nothing left to finish.
+  const bool gone =
+      tokens_ != nullptr && TokenFor(grant.slots.Ranges().front().first) != grant.token;
+  if (grants_.revoked && (!gone || !grants_.lost))
+    return grants_.revoked(grant, std::move(release));
+  grant.slots.ForEach([&](SlotId slot) { ended_[slot.value] = grant.token; });
+  const absl::Cleanup then = [&release] { std::move(release)(); };  // Also if `lost` throws.
   grants_.lost(grant);
 }
 

@@ -3,6 +3,8 @@
 #ifndef CLUSTERKIT_SRC_SERVER_GROUP_CALLS_H_
 #define CLUSTERKIT_SRC_SERVER_GROUP_CALLS_H_
 
+#include <array>
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -23,13 +25,13 @@ class GroupCalls {
  public:
   explicit GroupCalls(const Group::Options& options);
 
-  // What the node and the server call instead of the program's functions. The listeners take the
-  // same thread as the handlers, because a program may share state between both without a lock.
+  // What the node calls instead of the program's functions.
   Ownership Handlers();
-  ServerOptions WithListeners(ServerOptions options);
 
   // On the node's thread, before its loop runs.
   void Start(std::shared_ptr<const TokenTable> tokens);
+  // As Group::TokenFor. REQUIRES: Start() was called.
+  std::optional<uint64_t> TokenFor(SlotId slot) const;
   HandlerThread& thread() { return thread_; }
 
  private:
@@ -38,9 +40,9 @@ class GroupCalls {
 
   const GrantHandlers grants_;
   const decltype(Ownership::on_config) on_config_;
-  const decltype(ServerOptions::on_event) on_event_;
-  const decltype(ServerOptions::on_record_event) on_record_event_;
   std::shared_ptr<const TokenTable> tokens_;
+  // By slot: the last token that has ended by `lost` before the node has heard of its release.
+  std::array<std::atomic<uint64_t>, kSlotCount> ended_ = {};
   std::mutex mutex_;
   // The newest configuration, while its call waits. Guarded by `mutex_`.
   std::optional<std::pair<uint64_t, std::string>> config_;

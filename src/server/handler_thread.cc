@@ -34,7 +34,7 @@ void HandlerThread::Post(Kind kind, const char* name, absl::AnyInvocable<void()>
     lock.unlock();
     return Run({kind, name, std::move(call)});
   }
-  if (kind == Kind::kLog && waiting_logs_ >= limits_.most_waiting) {
+  if (kind == Kind::kNotice && waiting_notices_ >= limits_.most_waiting) {
     ++dropped_;
     return;
   }
@@ -45,12 +45,18 @@ void HandlerThread::Post(Kind kind, const char* name, absl::AnyInvocable<void()>
 
 void HandlerThread::Tell(const absl::Status& notice) {
   if (!on_notice_) return PrintNotice(notice);
-  Post(Kind::kLog, "on_notice", [this, notice] { on_notice_(notice); });
+  Post(Kind::kNotice, "on_notice", [this, notice] { on_notice_(notice); });
 }
 
 void HandlerThread::Drain() {
   std::unique_lock lock(mutex_);
   idle_.wait(lock, [this] { return calls_.empty() && running_ == nullptr; });
+}
+
+void HandlerThread::DrainFor(absl::Duration at_most) {
+  std::unique_lock lock(mutex_);
+  idle_.wait_for(lock, absl::ToChronoNanoseconds(at_most),
+                 [this] { return calls_.empty() && running_ == nullptr; });
 }
 
 std::string HandlerThread::Excess() const {
@@ -90,11 +96,11 @@ void HandlerThread::Serve() {
     --Waiting(call.kind);
     running_ = call.name;
     began_ = Clock::now();
-    const size_t dropped = waiting_logs_ == 0 ? std::exchange(dropped_, 0) : 0;
+    const size_t dropped = waiting_notices_ == 0 ? std::exchange(dropped_, 0) : 0;
     lock.unlock();
     Run(std::move(call));
     if (dropped > 0) {
-      TellNow(absl::StrCat(dropped, " notices and events were dropped while they waited for the ",
+      TellNow(absl::StrCat(dropped, " notices were dropped while they waited for the ",
                            "handlers: make these faster"));
     }
     lock.lock();

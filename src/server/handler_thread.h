@@ -26,7 +26,7 @@ class HandlerThread {
  public:
   enum class Kind : uint8_t {
     kHandler,  // Never dropped. Whoever posts these must heed KeepsUp().
-    kLog,      // Dropped while `most_waiting` of this kind wait.
+    kNotice,   // Dropped while `most_waiting` of this kind wait.
   };
   struct Limits {
     size_t most_waiting = 0;  // Of each kind.
@@ -46,6 +46,8 @@ class HandlerThread {
   void Tell(const absl::Status& notice);
   // Waits until no call waits or runs. Not from a call.
   void Drain();
+  // The same, but it waits no longer than this.
+  void DrainFor(absl::Duration at_most);
 
   // False from the moment at which a limit is exceeded, until all calls have ended.
   bool KeepsUp();
@@ -64,7 +66,9 @@ class HandlerThread {
   void TellNow(const std::string& text);
   // Which limit is exceeded. Empty: none. REQUIRES: `mutex_` is held.
   std::string Excess() const;
-  size_t& Waiting(Kind kind) { return kind == Kind::kLog ? waiting_logs_ : waiting_handlers_; }
+  size_t& Waiting(Kind kind) {
+    return kind == Kind::kNotice ? waiting_notices_ : waiting_handlers_;
+  }
 
   static thread_local const HandlerThread* current_;  // Whose call this thread is in.
   const Limits limits_;
@@ -74,7 +78,7 @@ class HandlerThread {
   std::mutex mutex_;  // Guards the rest.
   std::condition_variable posted_, idle_;
   std::deque<Call> calls_;
-  size_t waiting_handlers_ = 0, waiting_logs_ = 0, dropped_ = 0;
+  size_t waiting_handlers_ = 0, waiting_notices_ = 0, dropped_ = 0;
   const char* running_ = nullptr;  // The name of the call in hand.
   Clock::time_point began_;
   bool started_ = false, behind_ = false, closing_ = false;

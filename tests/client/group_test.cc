@@ -9,6 +9,7 @@
 #include <stdexcept>
 #include <string>
 #include <thread>
+#include <variant>
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
@@ -180,6 +181,48 @@ TEST_CASE("slots move while a handler runs, and all calls come before Wait retur
   CHECK_FALSE(absl::StrContains(handlers.Calls(), 'R'));  // They have come too late, as `lost`.
 }
 
+TEST_CASE("without revoked, a planned move ends the token, and then waits for lost to return") {
+  std::atomic<Group*> self = nullptr;
+  std::atomic<bool> had_token = false, returned = false;
+  Workers workers;
+  Group::Options options;
+  options.grants.release_timeout = absl::Hours(1);
+  options.grants.lost = [&](const Grant&) {
+    if (returned) return;
+    had_token = self.load()->TokenFor(kLastSlot).has_value();
+    std::this_thread::sleep_for(std::chrono::milliseconds(500));
+    returned = true;
+  };
+  self = &workers.Start(options);
+  REQUIRE(ComesTrue([&] { return self.load()->TokenFor(kLastSlot).has_value(); }));
+  Group& second = workers.Start();
+  REQUIRE(ComesTrue([&] { return second.TokenFor(kLastSlot).has_value(); }));
+  CHECK(returned);
+  CHECK_FALSE(had_token);
+}
+
+TEST_CASE("neither SetConfig nor events wait for a handler that hangs") {
+  HeldHandlers handlers;
+  std::atomic<int> added = 0;
+  Group::Options options = handlers.Options();
+  options.on_config = [](uint64_t, std::string_view) {};
+  options.server.on_event = [&](const Event& event) {
+    added += std::holds_alternative<NodeAdded>(event) ? 1 : 0;
+  };
+  Workers workers;
+  std::atomic<bool> done = false;
+  std::jthread setter;
+  const auto let_go = handlers.LetGoAtExit();
+  Group& first = workers.Start(options);
+  REQUIRE(ComesTrue([&] { return handlers.Calls() == "G"; }));
+  setter = std::jthread([&] {
+    done = first.SetConfig("a", 0).ok() && absl::IsAborted(first.SetConfig("b", 0).status());
+  });
+  CHECK(ComesTrue([&] { return done.load(); }));
+  workers.Start();
+  CHECK(ComesTrue([&] { return added > 0; }));
+}
+
 TEST_CASE("a member whose handler hangs gives up its slots and keeps its vote, until it returns") {
   HeldHandlers handlers;
   Group::Options options = handlers.Options();
@@ -196,17 +239,14 @@ TEST_CASE("a member whose handler hangs gives up its slots and keeps its vote, u
   CHECK(ComesTrue([&] { return handlers.owned == kSlotCount / 2 && first.TokenFor(kLastSlot); }));
 }
 
-TEST_CASE("a handler may throw, report load and stop its member, on the thread of the listeners") {
+TEST_CASE("a handler may throw, report load and stop its member") {
   std::atomic<Group*> self = nullptr;
-  std::thread::id handler_thread, listener_thread;
   absl::Status reported = absl::UnknownError("not tried");
   int lost = 0;
   Workers workers;
   Group::Options options;
-  options.server.on_event = [&](const Event&) { listener_thread = std::this_thread::get_id(); };
   options.grants.gained = [&](const Grant&) {
     self.wait(nullptr);
-    handler_thread = std::this_thread::get_id();
     reported = self.load()->ReportLoad(std::vector<SlotLoad>{{kFirstSlot, 1}});
     self.load()->Stop();
     throw std::runtime_error("out of luck");
@@ -217,7 +257,6 @@ TEST_CASE("a handler may throw, report load and stop its member, on the thread o
   CHECK(self.load()->Wait() == 0);
   CHECK(reported == absl::OkStatus());
   CHECK(lost == kSlotCount);
-  CHECK(handler_thread == listener_thread);
   CHECK(workers.Said("the handler gained has ended in an exception: out of luck"));
 }
 
@@ -249,7 +288,7 @@ TEST_CASE("at their limit waiting handlers make the member pause, and notices ar
   CHECK(thread.KeepsUp());
   CHECK(calls == Group::kMaxWaitingCalls + 1);
   CHECK(notices == Group::kMaxWaitingCalls + 1);
-  CHECK(absl::StartsWith(said, "2 notices and events were dropped"));
+  CHECK(absl::StartsWith(said, "2 notices were dropped"));
 }
 
 TEST_CASE("members with TLS share the slots, and a client needs their authority") {

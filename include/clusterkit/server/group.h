@@ -32,16 +32,18 @@ namespace clusterkit {
 
 // One member, on a thread of its own. Thread-safe.
 //
-// A second thread runs the handlers, `on_config` and the listeners of ServerOptions, one call at a
-// time and in their order. So a handler may take seconds, and only delays the calls after it.
+// A second thread runs the handlers, `on_config` and `on_notice`, one call at a time and in their
+// order. So a handler may take seconds, and only delays the calls after it. `on_event` and
+// `on_record_event` run on the member's thread, beside those calls, and must not block.
 // - A call tells what has happened, perhaps a while ago. TokenFor alone tells what holds now: it
 //   answers while `gained` still waits, and has stopped answering while `lost` still waits.
 // - GrantHandlers::release_timeout also runs while `revoked` waits. If the slots have gone by the
 //   time of its turn, `lost` is called instead, unless that is null.
+// - Without `revoked`, a planned move waits for `lost` to return, as it would for a release.
 class Group {
  public:
   // While so many calls of handlers wait, the member acts as after Options::handler_timeout. While
-  // so many notices and events wait, further ones are dropped, and a notice tells their number.
+  // so many notices wait, further ones are dropped, and a notice tells their number.
   static constexpr size_t kMaxWaitingCalls = 1024;
 
   struct Options {
@@ -71,8 +73,8 @@ class Group {
   std::optional<uint64_t> TokenFor(SlotId slot) const;
   std::optional<uint64_t> TokenFor(std::string_view key) const { return TokenFor(SlotForKey(key)); }
 
-  // Waits for the result of Node::SetConfig, and for this member's `on_config` to have heard of the
-  // change. FailedPrecondition: called from a handler, or the member has ended.
+  // Waits for the result of Node::SetConfig, and after a success up to a second for this member's
+  // `on_config`. FailedPrecondition: called from a handler, or the member has ended.
   absl::StatusOr<uint64_t> SetConfig(std::string value, std::optional<uint64_t> if_version = {});
   // As Node::ReportLoad. A handler may call it. FailedPrecondition: the member has ended.
   absl::Status ReportLoad(std::span<const SlotLoad> loads);
