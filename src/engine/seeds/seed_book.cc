@@ -12,6 +12,8 @@
 namespace clusterkit::record {
 namespace {
 
+constexpr size_t kAddressesOfLongName = 64;  // Further ones are cut off: see Service::Seeds.
+
 enum class IpFamily : uint8_t { kV4, kV6, kUnknown };
 
 IpFamily FamilyOf(const std::string& host) {
@@ -126,20 +128,19 @@ void SeedBook::Judge(const Endpoint& bus, const SeedGreeting& own, Answer& answe
   for (const Seeds::Seed& seed : seeds_->seeds) {
     if (!Lists(seed, bus)) continue;
     // Nodes that are listed find each other soon. Until then only a node without a cluster may take
-    // the majority's word. The seekers of all applications look alike, so a node of a group joins
-    // those of a name only if they are too few without it.
-    const bool for_seekers =
-        !seed.lists_self &&
-        (!theirs.shares_name || std::cmp_greater(seeds_->expect, AddressesOf(seed).size()));
+    // the majority's word, and only for a cluster.
     const bool may_count =
-        own.cluster == 0 ? theirs.cluster != 0 || for_seekers
-                         : same_seeds && (theirs.cluster != 0 ? !seed.lists_self : for_seekers);
+        own.cluster == 0 ? !seed.lists_self || theirs.cluster != 0 : !seed.lists_self && same_seeds;
     const bool evident = theirs.leads_back ||
                          (may_count && MajorityOf(seed, /*self_counts=*/false, of_their_cluster));
     const bool stable = FamilyOf(seed.name.host) != IpFamily::kUnknown ||
                         (NamesOneMachine(seed) && !theirs.shares_name) ||
                         now - answer.since >= kLongestCache;
-    answer.trusted = answer.trusted || (evident && (same_seeds || stable));
+    // The seekers of all applications look alike. So among them a node waits until it is listed,
+    // unless the name is too long for that.
+    const bool distinct = theirs.leads_back || theirs.cluster != 0 ||
+                          AddressesOf(seed).size() >= kAddressesOfLongName;
+    answer.trusted = answer.trusted || (evident && (stable || (same_seeds && distinct)));
     answer.doubted = answer.doubted || evident || same_seeds;
   }
   // Without this invitation, a first node that has lost its disk would found a second cluster.
