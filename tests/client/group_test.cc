@@ -8,6 +8,7 @@
 #include <mutex>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <variant>
 #include <vector>
@@ -309,6 +310,32 @@ TEST_CASE("members with TLS share the slots, and a client needs their authority"
         second.TokenFor(kLastSlot));
   CHECK(absl::IsPermissionDenied(
       Client::Connect({workers.seed}, {.security = stranger.get()}).status()));
+}
+
+TEST_CASE("an arbiter that hangs is told, and does not keep its member from ending") {
+  struct Hanging final : Arbiter {
+    absl::StatusOr<std::string> Read() override {
+      ComesTrue([this] { return freed.load(); });
+      returned = true;
+      return absl::CancelledError("freed");
+    }
+    absl::StatusOr<bool> CompareAndSet(std::string_view /*expected*/,
+                                       std::string_view /*desired*/) override {
+      return false;
+    }
+    std::atomic<bool> freed = false, returned = false;
+  };
+  const auto arbiter = std::make_shared<Hanging>();
+  Workers workers;
+  Group::Options options{.arbiter = arbiter};
+  options.server.node.node_timeout = absl::Seconds(1);
+  const Group& group = workers.Start(std::move(options));
+  CHECK(ComesTrue([&] { return workers.Said("a call to the arbiter hangs"); }));
+  CHECK_FALSE(group.TokenFor(kFirstSlot));
+  workers.members.clear();
+  CHECK_FALSE(arbiter->returned);
+  arbiter->freed = true;
+  CHECK(ComesTrue([&] { return arbiter.use_count() == 1; }));
 }
 
 TEST_CASE("a group without seeds is refused") {
