@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Callable, NamedTuple, Optional
 
 # Directories whose modules the scripts import by extending sys.path.
-PYTHON_PATH = ("python", "scripts", "tests/process")
+PYTHON_PATH = ("python", "scripts", "tests/process", "tests/examples")
 
 
 class CannotLint(Exception):

@@ -81,7 +81,7 @@ struct BareGroup {
     };
     Ownership ownership{{cluster.BusOf(seed)}, diary.Handlers(), hear, 100, expect};
     ownership.keeps_up = [&diary] { return diary.keeps_up; };
-    REQUIRE(cluster.node(name).JoinGroup(std::move(ownership)) == absl::OkStatus());
+    REQUIRE(cluster.node(name).JoinGroup(ownership) == absl::OkStatus());
     return name;
   }
   bool IsEven() {

@@ -78,7 +78,7 @@ struct Workers {
       });
     };
     configs.erase(name);
-    REQUIRE(cluster.node(name).JoinGroup(std::move(ownership)) == absl::OkStatus());
+    REQUIRE(cluster.node(name).JoinGroup(ownership) == absl::OkStatus());
   }
   void Lose(const Names& names) {
     for (const Name& name : names) {

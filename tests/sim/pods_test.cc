@@ -14,9 +14,10 @@ std::string RefusalOfPods(const std::string& text) {
 
 RunResult PlayPods(const std::string& text) {
   const absl::StatusOr<FaultScript> script = ParseScript(text);
-  REQUIRE(script.status().message() == "");
+  REQUIRE(script.status() == absl::OkStatus());
   RunResult result = RunScript(*script);
-  REQUIRE((result.violations.empty() ? "" : result.violations.front().text) == "");
+  INFO((result.violations.empty() ? "" : result.violations.front().text));
+  REQUIRE(result.violations.empty());
   return result;
 }
 
@@ -25,7 +26,7 @@ TEST_CASE("each drawn script of pods can be saved and read again, and odd seeds 
     CAPTURE(seed);
     const std::string text = FormatScript(DrawPodScript(seed));
     const absl::StatusOr<FaultScript> read = ParseScript(text);
-    REQUIRE(read.status().message() == "");
+    REQUIRE(read.status() == absl::OkStatus());
     REQUIRE(FormatScript(*read) == text);
     REQUIRE(ReadPodSetup(read->cluster).value_or(PodSetup()).arbiter == (seed % 2 == 1));
   }
