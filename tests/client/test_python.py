@@ -1,12 +1,10 @@
 #!/usr/bin/env python3
-"""What only the Python client has, and the example that it calls."""
+"""What only the Python client has."""
 
 import asyncio
 import contextlib
 import re
 import ssl
-import subprocess
-import sys
 import time
 import unittest
 
@@ -186,28 +184,6 @@ class Locks(unittest.IsolatedAsyncioTestCase):
         self.client = clusterkit.AsyncClient(self.seeds, timeout=120)
         self.addAsyncCleanup(self.client.close)
 
-    def caller(self, *arguments):
-        process = self.enterContext(subprocess.Popen(
-            [sys.executable, "-B", ROOT / "examples/lock_service/locks.py", ",".join(self.seeds),
-             *arguments], stdout=subprocess.PIPE, text=True))
-        self.addCleanup(process.kill)
-        return process
-
-    async def test_a_lock_has_one_holder_and_tells_its_time(self):
-        write, read = self.client.write, self.client.read
-        self.assertEqual(await write("door", "door ann 600"), b"1 ann")
-        for record in ("door bob 600", "door bob 0", "door nn 0", "door ann 600"):
-            self.assertEqual(await write("door", record), b"1 ann")
-        self.assertTrue(0 < int(await read("door", "door left")) <= 600_000)
-        self.assertIn(b"door 1 ann\n", [lines async for _, lines in self.client.read_all("")])
-        self.assertIn(b"ERROR", await write("door", "door ann"))
-        waiters = asyncio.gather(*(read("door", "door", until_not="1 ann") for _ in range(2000)))
-        self.assertEqual(await read("door", "door"), b"1 ann")
-        self.assertEqual(await write("door", "door ann 0"), b"")
-        self.assertEqual(set(await waiters), {b""})
-        self.assertEqual(await write("door", "door bob 1"), b"2 bob")
-        self.assertEqual(await read("door", "door", until_not="2 bob"), b"")
-
     async def test_a_loop_that_stood_still_blames_no_node(self):
         await self.client.write("still", "still ann 600")
         links = [node.link for node in self.client._cluster.linked()]
@@ -227,18 +203,6 @@ class Locks(unittest.IsolatedAsyncioTestCase):
         await self.client.close()
         errors = await asyncio.gather(*calls, return_exceptions=True)
         self.assertEqual({error.code for error in errors}, {Code.CANCELLED})
-
-    async def test_the_next_caller_gets_the_lock_of_one_that_died_with_a_node(self):
-        await self.client.write("listed", "listed ann 600")
-        self.assertRegex(self.caller().stdout.read(), r"(?m)^listed \d+ ann$")
-        first = self.caller("job", "600")
-        self.assertEqual(first.stdout.readline(), "job: token 1\n")
-        second = self.caller("job", "0")
-        port = (await self.client.owner_of("job")).address[1]
-        first.kill()
-        self.nodes.kill(port)
-        self.addCleanup(self.nodes.start, port)
-        self.assertGreater(int(second.communicate(timeout=120)[0].split()[-1]), 1)
 
 
 if __name__ == "__main__":

@@ -40,6 +40,13 @@ if(TARGET clusterkit-ctl)
   endif()
 endif()
 
+if(TARGET lock_service)
+  add_test(NAME example_lock_service
+    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_lock_service.py)
+  set_tests_properties(example_lock_service PROPERTIES LABELS examples TIMEOUT 600
+    ENVIRONMENT EXAMPLES_BIN=$<TARGET_FILE_DIR:lock_service>)
+endif()
+
 add_test(NAME example_command_lines
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_command_lines.py)
 set_tests_properties(example_command_lines PROPERTIES LABELS examples TIMEOUT 300
