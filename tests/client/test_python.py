@@ -11,7 +11,7 @@ import unittest
 from built import BIN, ROOT, fleet, kvtools
 from with_python import clusterkit
 
-Code = clusterkit.Code
+Code, wire = clusterkit.Code, clusterkit._wire
 
 
 class Module(unittest.TestCase):
@@ -23,9 +23,9 @@ class Module(unittest.TestCase):
             self.assertEqual([int(field[3]) for field in fields], list(range(1, len(fields) + 1)))
             messages[name] = " ".join(f"{key}:{'*' * bool(many)}{kind.replace('Kind', 'int32')}"
                                       for many, kind, key, _ in fields)
-        self.assertEqual(clusterkit._SCHEMA, messages)
+        self.assertEqual(wire.SCHEMA, messages)
         for kind, number in re.findall(r"([A-Z_]{4,}) = (\d);", text):
-            self.assertEqual(getattr(clusterkit, "_" + kind), int(number))
+            self.assertEqual(getattr(wire, kind), int(number))
 
     def test_bad_seeds_and_pages_are_refused_in_words(self):
         for seeds in ([], "host:1", ["host"], ["host:0"], [("host", 65536)], ["fd00::10"],
@@ -36,9 +36,9 @@ class Module(unittest.TestCase):
         with self.assertRaisesRegex(clusterkit.Error, f"UNAVAILABLE.*{port}"):
             clusterkit.Client([f"127.0.0.1:{port}"], connect_timeout=0.2)
         page = b"\0\x09" + b"\0\x07\0\0\0\x01a"
-        self.assertEqual(clusterkit._parse_page(page, 7), ([(7, b"a")], 9))
+        self.assertEqual(wire.parse_page(page, 7), ([(7, b"a")], 9))
         for text, first in ((page, 8), (page[:-1], 7), (page + page[2:], 7), (b"\0\x07", 7)):
-            self.assertRaises(clusterkit.Error, clusterkit._parse_page, text, first)
+            self.assertRaises(clusterkit.Error, wire.parse_page, text, first)
 
     def test_a_peer_name_that_nothing_would_check_is_refused(self):
         careless = ssl.create_default_context()
@@ -77,7 +77,7 @@ class BadPeers(unittest.IsolatedAsyncioTestCase):
             def tell(**fields):
                 table = {"nodes": [{"port": each} for each in ports],
                          "runs": [{"last": 16383, "node": ports.index(port)}]}
-                frame = clusterkit._MESSAGES["Answers"](table=table, **fields).SerializeToString()
+                frame = wire.MESSAGES["Answers"](table=table, **fields).SerializeToString()
                 writer.write(len(frame).to_bytes(4) + frame)
             await reader.readline()
             writer.write(b"clusterkit/1 plain\n")
@@ -85,7 +85,7 @@ class BadPeers(unittest.IsolatedAsyncioTestCase):
             with contextlib.suppress(OSError, EOFError):
                 while True:
                     frame = await reader.readexactly(int.from_bytes(await reader.readexactly(4)))
-                    asked = clusterkit._MESSAGES["Requests"].FromString(frame)
+                    asked = wire.MESSAGES["Requests"].FromString(frame)
                     got.extend(port for _ in asked.requests)
                     if asked.wants_table:
                         tables.append(port)
@@ -115,7 +115,7 @@ class BadPeers(unittest.IsolatedAsyncioTestCase):
                      "runs": [{"last": 16383}]}
 
             def tell(**fields):
-                frame = clusterkit._MESSAGES["Answers"](**fields).SerializeToString()
+                frame = wire.MESSAGES["Answers"](**fields).SerializeToString()
                 writer.write(len(frame).to_bytes(4) + frame)
             await reader.readline()
             writer.write(b"clusterkit/1 plain\n")
@@ -123,14 +123,14 @@ class BadPeers(unittest.IsolatedAsyncioTestCase):
             with contextlib.suppress(OSError, EOFError):
                 while True:
                     frame = await reader.readexactly(int.from_bytes(await reader.readexactly(4)))
-                    asked = clusterkit._MESSAGES["Requests"].FromString(frame)
+                    asked = wire.MESSAGES["Requests"].FromString(frame)
                     if asked.wants_table or asked.ping:
                         await asyncio.sleep(0.1)  # The dial of the dead node fails first.
                         tell(table=table)
                     for request in asked.requests:
                         redirects -= 1
-                        answer = ({"kind": clusterkit._DONE, "text": b"ok"} if redirects < 0
-                                  else {"kind": clusterkit._ELSEWHERE, "to": {"port": dead}})
+                        answer = ({"kind": wire.DONE, "text": b"ok"} if redirects < 0
+                                  else {"kind": wire.ELSEWHERE, "to": {"port": dead}})
                         tell(answers=[{"number": request.number, **answer}])
             writer.close()
         server = await asyncio.start_server(serve, "127.0.0.1", 0)
@@ -140,7 +140,7 @@ class BadPeers(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(await client.read("key", "x"), b"ok")
 
     async def test_a_lost_link_keeps_no_call(self):
-        frame = clusterkit._MESSAGES["Answers"](
+        frame = wire.MESSAGES["Answers"](
             hello={"max_request_bytes": 9, "max_frame_bytes": 999}).SerializeToString()
         client = await self.client(b"clusterkit/1 plain\n" + len(frame).to_bytes(4) + frame)
         await client.connect(60)
@@ -154,7 +154,7 @@ class BadPeers(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(link.attempts, {})
 
     async def test_a_timeout_is_one_with_any_clock_and_in_a_cancelled_task(self):
-        hello = clusterkit._MESSAGES["Answers"](
+        hello = wire.MESSAGES["Answers"](
             time=2**63 - 1, hello={"max_request_bytes": 9, "max_frame_bytes": 999})
         frame = hello.SerializeToString()
         client = await self.client(b"clusterkit/1 plain\n" + len(frame).to_bytes(4) + frame)

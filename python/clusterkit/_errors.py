@@ -1,0 +1,42 @@
+"""How a call fails."""
+
+import enum
+
+
+class Code(enum.IntEnum):
+    """The canonical status codes. client.h tells what each means for a call."""
+    CANCELLED = 1
+    UNKNOWN = 2
+    INVALID_ARGUMENT = 3
+    DEADLINE_EXCEEDED = 4
+    NOT_FOUND = 5
+    ALREADY_EXISTS = 6
+    PERMISSION_DENIED = 7
+    RESOURCE_EXHAUSTED = 8
+    FAILED_PRECONDITION = 9
+    ABORTED = 10
+    OUT_OF_RANGE = 11
+    UNIMPLEMENTED = 12
+    INTERNAL = 13
+    UNAVAILABLE = 14
+    DATA_LOSS = 15
+    UNAUTHENTICATED = 16
+
+
+class Error(Exception):
+    """A call has failed. Unless the error is an Unknown, the call has changed nothing."""
+
+    def __init__(self, code: Code, text: str) -> None:
+        super().__init__(code, text)
+        self.code, self.text = code, text
+
+    def __str__(self) -> str:
+        return f"{self.code.name}: {self.text}"
+
+
+class Unknown(Error):
+    """A write may have been executed, or may still be, but not twice."""
+
+
+class DeadlineExceeded(Error):
+    """The timeout has passed, and nothing was changed."""
