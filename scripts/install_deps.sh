@@ -14,7 +14,7 @@ build=(g++ make cmake ninja-build ccache pkg-config libabsl-dev libprotobuf-dev 
        libuv1-dev libssl-dev libcpp-httplib-dev libncurses-dev nlohmann-json3-dev python3 openssl)
 demo=(redis-tools libsqlite3-dev)
 test=(catch2 libbenchmark-dev redis-server spin python3-redis python3-yaml iproute2 librocksdb-dev
-      python3-protobuf curl git)
+      python3-protobuf python3-setuptools python3-wheel python3-gevent python3-gunicorn curl git)
 # Any node will do that has npm.
 if ! command -v node >/dev/null || ! command -v npm >/dev/null; then test+=(nodejs npm); fi
 extra=(clang-14 libclang-rt-14-dev clang-format clang-tidy flake8 mypy shellcheck gcovr doxygen

@@ -1,58 +1,71 @@
 """The client for threads."""
 
-import asyncio
-import concurrent.futures
-import os
+import functools
 import ssl
 import threading
-from typing import Any, Coroutine, Iterator, Optional, Self, Sequence, TypeVar
+import time
+from typing import Callable, Iterator, Optional, Self, Sequence
 
-from ._async_client import AsyncClient
-from ._errors import Code, Error
+from ._calls import Call
+from ._errors import Code, Error, error_of, in_doubt
+from ._handle import Handle, answer_of
+from ._session import Receiver
 from ._slots import SLOTS, Data, Target
-from ._wire import Address, Owner
+from ._wire import Address, Owner, parse_owner, parse_page
 
-_T = TypeVar("_T")
+# How long a caller waits for the session's thread, at a close or after a deadline. A finalizer of
+# the program may hold that thread up.
+_GRACE = 2
+# A signal that the kernel gives to another thread interrupts no wait of the main thread.
+_LONGEST_SLEEP = 0.5
+
+
+class Stop:
+    """Cancels the calls that are given it, from any thread or from a signal handler.
+
+    They raise Cancelled, or Unknown if a write was sent. A Stop cannot be reset.
+    """
+
+    def __init__(self) -> None:
+        self._requested = False
+        self._cancels: dict[Call, Callable[[], None]] = {}
+
+    @property
+    def requested(self) -> bool:
+        return self._requested
+
+    def request(self) -> None:
+        """Does not wait for the calls. Later calls with this Stop are not sent."""
+        self._requested = True
+        for cancel in self._cancels.copy().values():
+            cancel()
 
 
 class Client:
-    """AsyncClient for any threads, which should share it. It has a thread of its own.
+    """AsyncClient for code that blocks. Threads, greenlets and signal handlers should share it.
 
     The constructor waits for the first node, for `connect_timeout` at most, or not at all if that
-    is zero. A forked child lacks that thread, and needs a new client: calls of an inherited one
-    raise FAILED_PRECONDITION.
+    is zero. A call is cancelled by its `stop`, and by an exception such as KeyboardInterrupt; after
+    the latter the outcome of a write is unknown.
     """
 
     def __init__(self, seeds: Sequence[str | Address], *, timeout: float = 30, zone: str = "",
                  cluster_name: Optional[str] = None, tls: Optional[ssl.SSLContext] = None,
                  peer_name: Optional[str] = None, connect_timeout: float = 5) -> None:
-        self._client = AsyncClient(seeds, timeout=timeout, zone=zone, cluster_name=cluster_name,
-                                   tls=tls, peer_name=peer_name)
-        self._pid = os.getpid()
-        self._lock = threading.Lock()
-        self._closed = False
-        self._loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self._loop.run_forever, daemon=True)
-        self._thread.start()
+        self._handle = Handle(seeds, timeout, zone, cluster_name, tls, peer_name)
         try:
             if connect_timeout > 0:
-                self._run(self._client.connect(connect_timeout))
+                self._run(self._handle.connect(connect_timeout), None)
         except BaseException:
             self.close()
             raise
 
     def close(self) -> None:
-        """Open calls end with CANCELLED, or with Unknown."""
-        if self._pid != os.getpid():
-            return
-        with self._lock:
-            if self._closed:
-                return
-            self._closed = True
-        asyncio.run_coroutine_threadsafe(self._end(), self._loop).result()
-        self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join()
-        self._loop.close()
+        """Open calls end with Cancelled, or with Unknown. A finalizer may call this."""
+        for session in self._handle.close():
+            ended = _Outcome()
+            session.tell_end(Receiver(ended.set))
+            ended.wait(time.monotonic())
 
     def __enter__(self) -> Self:
         return self
@@ -61,42 +74,68 @@ class Client:
         self.close()
 
     def write(self, target: Target, record: Data, *, timeout: Optional[float] = None,
-              fast: bool = False) -> bytes:
-        return self._run(self._client.write(target, record, timeout=timeout, fast=fast))
+              fast: bool = False, stop: Optional[Stop] = None) -> bytes:
+        """See AsyncClient.write."""
+        return self._run(self._handle.write(target, record, timeout, fast), stop)
 
     def read(self, target: Target, query: Data, *, timeout: Optional[float] = None,
              fast: bool = False, until_not: Optional[Data] = None,
-             max_age: Optional[float] = None) -> bytes:
-        return self._run(self._client.read(target, query, timeout=timeout, fast=fast,
-                                           until_not=until_not, max_age=max_age))
+             max_age: Optional[float] = None, stop: Optional[Stop] = None) -> bytes:
+        """See AsyncClient.read."""
+        return self._run(self._handle.read(target, query, timeout, fast, until_not, max_age), stop)
 
-    def read_all(self, query: Data, *,
-                 timeout: Optional[float] = None) -> Iterator[tuple[int, bytes]]:
+    def read_all(self, query: Data, *, timeout: Optional[float] = None,
+                 stop: Optional[Stop] = None) -> Iterator[tuple[int, bytes]]:
+        """See AsyncClient.read_all."""
         slot = 0
         while slot < SLOTS:
-            answers, slot = self._run(self._client._page(slot, query, timeout))
+            page = self._run(self._handle.page(slot, query, timeout), stop)
+            answers, slot = parse_page(page, slot)
             yield from answers
 
-    def owner_of(self, target: Target, *, timeout: Optional[float] = None) -> Owner:
-        return self._run(self._client.owner_of(target, timeout=timeout))
+    def owner_of(self, target: Target, *, timeout: Optional[float] = None,
+                 stop: Optional[Stop] = None) -> Owner:
+        """See AsyncClient.owner_of."""
+        return parse_owner(self._run(self._handle.owner_of(target, timeout), stop))
 
-    async def _end(self) -> None:
-        await self._client.close()
-        await asyncio.gather(*asyncio.all_tasks() - {asyncio.current_task()},
-                             return_exceptions=True)
-
-    def _run(self, call: Coroutine[Any, Any, _T]) -> _T:
-        if self._pid != os.getpid():
-            call.close()
-            raise Error(Code.FAILED_PRECONDITION,
-                        "this Client belongs to the process that made it: make another after fork")
-        with self._lock:
-            if self._closed:
-                call.close()
-                raise Error(Code.CANCELLED, "the client is closed")
-            result: concurrent.futures.Future[_T] = asyncio.run_coroutine_threadsafe(call,
-                                                                                     self._loop)
+    def _run(self, call: Call, stop: Optional[Stop]) -> bytes:
+        if stop and stop.requested:
+            raise error_of(Code.CANCELLED, "the call was cancelled")
+        session, outcome = self._handle.session(), _Outcome()
         try:
-            return result.result()
+            session.submit(call, Receiver(outcome.set))
+            if stop:
+                stop._cancels[call] = functools.partial(session.cancel, call)
+                if stop.requested:
+                    session.cancel(call)
+            session.wake()
+            if outcome.wait(call.deadline):
+                return answer_of(outcome.value)
+            why = "the deadline has passed, and the client's thread is held up"
+            raise in_doubt(why) if call.write else error_of(Code.DEADLINE_EXCEEDED, why)
         finally:
-            result.cancel()  # After a KeyboardInterrupt.
+            session.cancel(call)
+            if stop:
+                stop._cancels.pop(call, None)
+
+
+class _Outcome:
+    """Unlike an Event, this is set without a lock that an interrupted waiter could hold."""
+
+    def __init__(self) -> None:
+        self.value: bytes | Error = b""
+        self._unset = threading.Lock()
+        self._unset.acquire()
+
+    def set(self, value: bytes | Error) -> None:
+        self.value = value
+        self._unset.release()
+
+    def wait(self, deadline: float) -> bool:
+        """Returns whether the value is set before the grace after the deadline is over."""
+        overdue = 0.0  # Counted in sleeps, so that a process that was stopped blames no thread.
+        while not self._unset.acquire(timeout=_LONGEST_SLEEP):
+            overdue += _LONGEST_SLEEP if time.monotonic() >= deadline else 0
+            if overdue >= _GRACE:
+                return False
+        return True

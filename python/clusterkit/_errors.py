@@ -40,3 +40,25 @@ class Unknown(Error):
 
 class DeadlineExceeded(Error):
     """The timeout has passed, and nothing was changed."""
+
+
+class Unchanged(DeadlineExceeded):
+    """A read has waited until its timeout, and the slot's primary saw no other answer.
+
+    A waiting read that no primary watched at the end raises a plain DeadlineExceeded instead.
+    """
+
+
+class Cancelled(Error):
+    """The call was stopped, or its client was closed, and nothing was changed."""
+
+
+def error_of(code: Code, text: str) -> Error:
+    """An error of the class that belongs to its code."""
+    classes = {Code.UNKNOWN: Unknown, Code.DEADLINE_EXCEEDED: DeadlineExceeded,
+               Code.CANCELLED: Cancelled}
+    return classes.get(code, Error)(code, text)
+
+
+def in_doubt(why: str) -> Unknown:
+    return Unknown(Code.UNKNOWN, "the write may have been executed: " + why)

@@ -6,14 +6,15 @@ import struct
 from typing import Any
 
 from google.protobuf import descriptor_pb2, descriptor_pool  # type: ignore[import]
-from google.protobuf import message_factory
+from google.protobuf import message, message_factory
 
 from ._errors import Code, Error
 from ._slots import SLOTS
 
 Address = tuple[str, int]
 
-MAX_FRAME_BYTES, BATCH_BYTES, ENVELOPE_BYTES = 15 << 20, 64 << 10, 64
+MAX_FRAME_BYTES = 15 << 20  # Of a frame from a node.
+MAX_TABLE_NODES, _MAX_REPLICAS, _MAX_HOST_BYTES, _MAX_ZONE_BYTES = 16384, 16, 255, 512
 
 # The fields of client.proto by their numbers, with * for a list. Generated code would tie this
 # module to one version of the protobuf package. A test compares both.
@@ -67,7 +68,13 @@ class Owner:
 
 
 def printable(text: bytes) -> str:
+    """A peer's words as one short line of ASCII, fit for an error or a log."""
     return repr(text[:512])[2:-1]
+
+
+def describe(address: Address) -> str:
+    host = printable(address[0].encode(errors="replace"))
+    return f"[{host}]:{address[1]}" if ":" in host else f"{host}:{address[1]}"
 
 
 def parse_seed(seed: str | Address) -> Address:
@@ -96,3 +103,48 @@ def parse_page(text: bytes, first: int) -> tuple[list[tuple[int, bytes]], int]:
     if at != len(text) or not first + (not answers) <= end <= SLOTS:
         raise Error(Code.INVALID_ARGUMENT, "the node's page is malformed")
     return answers, end
+
+
+def parse_owner(text: bytes) -> Owner:
+    try:
+        host, port, node, token, *pairs = text.decode(errors="replace").split("\n")
+        return Owner((host, int(port)), node, int(token),
+                     dict(pair.partition("=")[::2] for pair in pairs))
+    except ValueError:
+        raise Error(Code.INVALID_ARGUMENT, "the node has named a malformed owner") from None
+
+
+def parse_answers(frame: bytes) -> Any:
+    """An Answers message whose numbers are all in range. Raises UNAVAILABLE for any other."""
+    try:
+        answers = MESSAGES["Answers"].FromString(frame)
+    except message.DecodeError:
+        raise Error(Code.UNAVAILABLE, "the frame is no message of client.proto") from None
+    for answer in answers.answers:
+        if not DONE <= answer.kind <= TOO_LONG:
+            raise Error(Code.UNAVAILABLE, "an answer is of an unknown kind")
+        if answer.kind == ELSEWHERE:
+            _check_address(answer.to)
+    if answers.HasField("table"):
+        _check_table(answers.table)
+    return answers
+
+
+def _check_address(address: Any) -> None:
+    if (address.port > 65535 or len(address.host) > _MAX_HOST_BYTES
+            or len(address.zone) > _MAX_ZONE_BYTES):
+        raise Error(Code.UNAVAILABLE, "an address is out of range")
+
+
+def _check_table(table: Any) -> None:
+    if len(table.nodes) > MAX_TABLE_NODES:
+        raise Error(Code.UNAVAILABLE, f"a table has more than {MAX_TABLE_NODES} nodes")
+    for address in table.nodes:
+        _check_address(address)
+    for runs in table.runs, table.leaderless:
+        first = 0
+        for run in runs:
+            if (not first <= run.first <= run.last < SLOTS or len(run.replicas) > _MAX_REPLICAS
+                    or max([run.node, *run.replicas]) >= len(table.nodes)):
+                raise Error(Code.UNAVAILABLE, "a run of slots is out of order, or out of range")
+            first = run.last + 1

@@ -4,6 +4,7 @@
 import asyncio
 import copy
 import os
+import pickle
 import signal
 import traceback
 import unittest
@@ -58,45 +59,16 @@ class Fork(unittest.TestCase):
         self.assertEqual([asyncio.run(write(client)) for client in (first, copy.deepcopy(first))],
                          [b"1", b"2"])
 
-    def test_a_write_that_was_open_at_the_fork_is_acknowledged_to_the_parent_alone(self):
-        client = clusterkit.AsyncClient(self.seeds, timeout=50)
-        with asyncio.Runner() as parent:
-            parent.run(client.read("d", "d"))
-
-            async def begin():
-                task = asyncio.create_task(client.write("d", "d"))
-                await asyncio.sleep(0)
-                asyncio.get_running_loop().stop()
-                return task
-            loop = parent.get_loop()
-            begun = loop.create_task(begin())
-            loop.run_forever()
-            write = begun.result()
-
-            def is_in_doubt():
-                # The child gives the call up as a lost link would, without reading the socket.
-                for node in client._clusters[0].linked():
-                    for _, answer in node.link.attempts.values():
-                        answer.set_result(None)
-                loop._selector.select = lambda timeout: []
-                with self.assertRaisesRegex(clusterkit.Unknown, "fork"):
-                    loop.run_until_complete(write)
-                return True
-            self.assertTrue(in_child(is_in_doubt))
-            self.assertEqual(loop.run_until_complete(write), b"1")
-            parent.run(client.close())
-
-    def test_an_inherited_blocking_client_refuses_and_a_new_one_counts(self):
+    def test_an_inherited_blocking_client_counts_and_a_pickled_one_too(self):
         with clusterkit.Client(self.seeds, connect_timeout=60) as client:
             def work():
-                with self.assertRaisesRegex(clusterkit.Error, "FAILED_PRECONDITION.*fork"):
-                    client.write("e", "e")
-                client.close()
-                with clusterkit.Client(self.seeds, connect_timeout=50) as own:
-                    return own.write("e", "e") == b"2"
+                with client:
+                    return client.write("e", "e") == b"2"
             self.assertEqual(client.write("e", "e"), b"1")
             self.assertTrue(in_child(work))
             self.assertEqual(client.write("e", "e"), b"3")
+            with pickle.loads(pickle.dumps(client)) as copied:
+                self.assertEqual(copied.write("e", "e"), b"4")
 
 
 if __name__ == "__main__":

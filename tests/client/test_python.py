@@ -1,14 +1,22 @@
 #!/usr/bin/env python3
-"""What only the Python client has."""
+"""What only the Python client has: its messages, arguments and limits, and its examples."""
 
 import asyncio
 import contextlib
+import fractions
+import logging
+import math
+import pickle
 import re
 import ssl
+import subprocess
+import sys
+import threading
 import time
 import unittest
 
 from built import BIN, ROOT, fleet, kvtools
+from mock_nodes import PATIENCE, Cluster, hold, until
 from with_python import clusterkit
 
 Code, wire = clusterkit.Code, clusterkit._wire
@@ -48,161 +56,121 @@ class Module(unittest.TestCase):
             with self.assertRaisesRegex(clusterkit.Error, "INVALID_ARGUMENT.*peer_name"):
                 clusterkit.AsyncClient(["host:1"], tls=tls, peer_name=name)
 
+    def test_errors_keep_their_class_and_code_in_a_pickle(self):
+        data = pickle.dumps(clusterkit.Unchanged(Code.DEADLINE_EXCEEDED, "why"))
+        self.assertNotIn(b"_errors", data)
+        self.assertIsInstance(pickle.loads(data), clusterkit.DeadlineExceeded)
+        self.assertEqual(str(pickle.loads(data)), "DEADLINE_EXCEEDED: why")
 
-class BadPeers(unittest.IsolatedAsyncioTestCase):
-    async def client(self, greeting, **options):
-        """Its only node sends that, and nothing else."""
-        async def serve(reader, writer):
-            writer.write(greeting)
-            with contextlib.suppress(OSError):
-                await reader.read()
-            writer.close()
-        server = await asyncio.start_server(serve, "127.0.0.1", 0)
-        self.addCleanup(server.close)
-        client = clusterkit.AsyncClient([server.sockets[0].getsockname()], **options)
+    def test_records_that_wait_for_a_slow_handler_are_bounded(self):
+        log = clusterkit._log.Log()
+        with self.assertLogs("clusterkit") as logs:
+            for _ in range(1001):
+                log.add(logging.WARNING, "trouble")
+            log.flush()
+            until(lambda: "dropped" in "".join(logs.output), "the records are written")
+        self.assertEqual(logs.output.count("WARNING:clusterkit:trouble"), 1000)
+
+    def test_lookups_that_wait_for_the_name_server_are_bounded(self):
+        lookups, answer = clusterkit._lookups.Lookups(lambda: None), threading.Event()
+        self.addCleanup(answer.set)
+        lookups._look_up = lambda _: answer.wait()
+        for port in [*range(64), 0]:
+            lookups.begin(("name.test", port))
+        self.assertRaisesRegex(clusterkit.Error, "64 other", lookups.begin, ("name.test", 64))
+
+
+class Calls(unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self):
+        asyncio.get_running_loop().set_debug(False)
+        self.node, = self.enterContext(Cluster(1)).nodes
+        self.client = self.connect()
+
+    def connect(self, **options):
+        client = clusterkit.AsyncClient([self.node.seed], timeout=PATIENCE, **options)
         self.addAsyncCleanup(client.close)
         return client
 
-    async def test_bytes_before_tls_are_refused(self):
-        client = await self.client(b"clusterkit/1 tls\nplain", tls=ssl.create_default_context())
-        with self.assertRaisesRegex(clusterkit.Error, "before TLS"):
-            await client.connect(60)
+    async def test_a_bad_preface_is_refused_in_words(self):
+        tls = ssl.create_default_context()
+        for line, words, options in ((b"clusterkit/1 tls\nplain", "before TLS", {"tls": tls}),
+                                     (b"clusterkit/1 plain\n", "only one", {"tls": tls}),
+                                     (b"clusterkit/1 denied \x1b\n", r"DENIED.*\\x1b", {}),
+                                     (b"x" * 4097, "does not take", {})):
+            self.node.greet = lambda link: self.node.send(line, [link])
+            with self.assertRaisesRegex(clusterkit.Error, words):
+                await self.connect(**options).connect(PATIENCE)
 
-    async def test_nodes_that_disagree_about_the_leader_each_get_a_request_once(self):
-        ports, got, tables = [], [], []
-
-        async def serve(reader, writer):
-            port = writer.get_extra_info("sockname")[1]
-
-            def tell(**fields):
-                table = {"nodes": [{"port": each} for each in ports],
-                         "runs": [{"last": 16383, "node": ports.index(port)}]}
-                frame = wire.MESSAGES["Answers"](table=table, **fields).SerializeToString()
-                writer.write(len(frame).to_bytes(4) + frame)
-            await reader.readline()
-            writer.write(b"clusterkit/1 plain\n")
-            tell(hello={"max_request_bytes": 9, "max_frame_bytes": 999})
-            with contextlib.suppress(OSError, EOFError):
-                while True:
-                    frame = await reader.readexactly(int.from_bytes(await reader.readexactly(4)))
-                    asked = wire.MESSAGES["Requests"].FromString(frame)
-                    got.extend(port for _ in asked.requests)
-                    if asked.wants_table:
-                        tables.append(port)
-                        tell()
-                    elif asked.ping:
-                        writer.write(bytes(4))
-            writer.close()
-        for _ in range(2):
-            server = await asyncio.start_server(serve, "127.0.0.1", 0)
-            self.addCleanup(server.close)
-            ports.append(server.sockets[0].getsockname()[1])
-        client = clusterkit.AsyncClient([("127.0.0.1", ports[0])], timeout=120)
-        self.addAsyncCleanup(client.close)
-        call = asyncio.create_task(client.read("key", "x"))
-        while len(tables) < 20 and not call.done():
-            await asyncio.sleep(0.05)
-        call.cancel()
-        self.assertCountEqual(got, ports)
-
-    async def test_a_table_wakes_a_call_that_was_sent_to_a_leader_known_to_be_dead(self):
-        dead, = kvtools.free_ports(1)
-        redirects = 2  # The second one names a node whose failure is no news.
-
-        async def serve(reader, writer):
-            nonlocal redirects
-            table = {"nodes": [{"port": writer.get_extra_info("sockname")[1]}, {"port": dead}],
-                     "runs": [{"last": 16383}]}
-
-            def tell(**fields):
-                frame = wire.MESSAGES["Answers"](**fields).SerializeToString()
-                writer.write(len(frame).to_bytes(4) + frame)
-            await reader.readline()
-            writer.write(b"clusterkit/1 plain\n")
-            tell(hello={"max_request_bytes": 9, "max_frame_bytes": 999}, table=table)
-            with contextlib.suppress(OSError, EOFError):
-                while True:
-                    frame = await reader.readexactly(int.from_bytes(await reader.readexactly(4)))
-                    asked = wire.MESSAGES["Requests"].FromString(frame)
-                    if asked.wants_table or asked.ping:
-                        await asyncio.sleep(0.1)  # The dial of the dead node fails first.
-                        tell(table=table)
-                    for request in asked.requests:
-                        redirects -= 1
-                        answer = ({"kind": wire.DONE, "text": b"ok"} if redirects < 0
-                                  else {"kind": wire.ELSEWHERE, "to": {"port": dead}})
-                        tell(answers=[{"number": request.number, **answer}])
-            writer.close()
-        server = await asyncio.start_server(serve, "127.0.0.1", 0)
-        self.addCleanup(server.close)
-        client = clusterkit.AsyncClient([server.sockets[0].getsockname()])
-        self.addAsyncCleanup(client.close)
-        self.assertEqual(await client.read("key", "x"), b"ok")
-
-    async def test_a_lost_link_keeps_no_call(self):
-        frame = wire.MESSAGES["Answers"](
-            hello={"max_request_bytes": 9, "max_frame_bytes": 999}).SerializeToString()
-        client = await self.client(b"clusterkit/1 plain\n" + len(frame).to_bytes(4) + frame)
-        await client.connect(60)
-        link = client._cluster.linked()[0].link
-        call = asyncio.create_task(client.read("key", "x", timeout=60))
-        while not link.attempts:
-            await asyncio.sleep(0.01)
-        await client.close()
-        with self.assertRaises(clusterkit.Error):
-            await call
-        self.assertEqual(link.attempts, {})
+    async def test_odd_arguments_fail_in_the_caller_or_work(self):
+        read, half = self.client.read, fractions.Fraction(121, 2)
+        for call in (read(16384, ""), read(-1, ""), read("k", "", timeout=math.nan),
+                     read("k", "", max_age=math.nan), read("k", bytes((64 << 20) + 1))):
+            with self.assertRaisesRegex(clusterkit.Error, "INVALID_ARGUMENT"):
+                await call
+        for call in read("k", 5), read(None, ""), read("k", "", timeout="1"):
+            with self.assertRaises(TypeError):
+                await call
+        self.assertEqual(await read(True, bytearray(b"x"), timeout=half, max_age=half), b"a")
+        self.assertEqual(await read("k", "", timeout=1e300, fast=1), b"a")
+        self.assertEqual(self.node.dials, 1)
 
     async def test_a_timeout_is_one_with_any_clock_and_in_a_cancelled_task(self):
-        hello = wire.MESSAGES["Answers"](
-            time=2**63 - 1, hello={"max_request_bytes": 9, "max_frame_bytes": 999})
-        frame = hello.SerializeToString()
-        client = await self.client(b"clusterkit/1 plain\n" + len(frame).to_bytes(4) + frame)
-        await client.connect(60)
+        self.node.extra, self.node.respond = {"time": 2**63 - 1}, hold
+        await self.client.connect(PATIENCE)
 
         async def clean_up():
             try:
                 await asyncio.Future()
             finally:
-                await client.write("key", "x", timeout=0.2)
+                await self.client.write("key", "x", timeout=1)
         task = asyncio.create_task(clean_up())
         await asyncio.sleep(0)
         task.cancel()
         with self.assertRaises(clusterkit.Unknown):
             await task
 
+    async def test_a_loop_that_stands_still_leaves_its_connections_alive(self):
+        waiter = asyncio.create_task(self.client.read("k", "", until_not="a"))
+        await self.client.read("k", "")
+        until(lambda: self.node.count("ping"), "the client pings while its loop is blocked")
+        waiter.cancel()
 
-class Locks(unittest.IsolatedAsyncioTestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.nodes = cls.enterClassContext(fleet.running(BIN / "lock_service", 3))
-        cls.nodes.start(*cls.nodes.ports)
-        cls.seeds = [f"127.0.0.1:{port}" for port in cls.nodes.ports]
-
-    async def asyncSetUp(self):
-        asyncio.get_running_loop().set_debug(False)
-        self.client = clusterkit.AsyncClient(self.seeds, timeout=120)
-        self.addAsyncCleanup(self.client.close)
-
-    async def test_a_loop_that_stood_still_blames_no_node(self):
-        await self.client.write("still", "still ann 600")
-        links = [node.link for node in self.client._cluster.linked()]
-        call = asyncio.create_task(self.client.read("still", "still"))
-        await asyncio.sleep(0)
-        time.sleep(3.5)  # Longer than a node may be silent.
-        self.assertEqual(await call, b"1 ann")
-        self.assertLessEqual(set(links), {node.link for node in self.client._cluster.linked()})
+    async def test_large_requests_and_answers_pass(self):
+        self.node.hello.update(max_request_bytes=8 << 20, max_frame_bytes=9 << 20)
+        self.node.respond = lambda request: time.sleep(0.05) or {"text": request.data}
+        records = [bytes([n]) * (8 << 20) for n in range(3)]
+        self.assertTrue(records == await asyncio.gather(*(self.client.write("k", record)
+                                                          for record in records)))
 
     async def test_calls_are_bounded_and_end_with_their_client(self):
-        await self.client.read("many", "many")
-        calls = [asyncio.create_task(self.client.read("many", "many", until_not=""))
-                 for _ in range(16385)]
-        await asyncio.sleep(0)
-        self.assertEqual(calls.pop().exception().code, Code.RESOURCE_EXHAUSTED)
-        calls.pop().cancel()
-        await self.client.close()
-        errors = await asyncio.gather(*calls, return_exceptions=True)
-        self.assertEqual({error.code for error in errors}, {Code.CANCELLED})
+        self.node.respond = hold
+        for most, call, code in (
+                (4096, lambda client: client.write("k", ""), Code.UNKNOWN),
+                (16384, lambda client: client.read("k", "", until_not=""), Code.CANCELLED)):
+            client, before = self.connect(), len(self.node.requests)
+            calls = [asyncio.create_task(call(client)) for _ in range(most + 1)]
+            with self.assertRaisesRegex(clusterkit.Error, "RESOURCE_EXHAUSTED"):
+                await calls.pop()
+            until(lambda: len(self.node.requests) >= before + most, "the requests arrive")
+            await client.close()
+            errors = await asyncio.gather(*calls, return_exceptions=True)
+            self.assertEqual({error.code for error in errors}, {code})
+            with self.assertRaises(clusterkit.Cancelled):
+                await call(client)
+
+
+class Examples(unittest.TestCase):
+    def test_the_examples_of_the_manual_run(self):
+        with fleet.running(BIN / "sharded_counter", 3) as nodes:
+            nodes.start(*nodes.ports)
+            seeds = [f"127.0.0.1:{port}" for port in nodes.ports]
+            with contextlib.closing(clusterkit.Client(seeds, connect_timeout=PATIENCE)) as client:
+                client.read("apples", "apples", timeout=PATIENCE)
+            output = subprocess.check_output(
+                [sys.executable, "-B", ROOT / "python/examples/counters.py", *seeds], text=True)
+        # A move of the slot may interrupt the wait, which the example then tells.
+        self.assertRegex(output, "^counted b'1'\nread b'1'\nread at any copy b'1'\ncounted to 100\n"
+                                 "(still b'1'|the count may have changed.*)\nstopped\n$")
 
 
 if __name__ == "__main__":
