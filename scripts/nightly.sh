@@ -4,7 +4,7 @@
 # and packages, upgrades from each release, and with sanitizers all tests and a cluster of kvserver
 # under load and faults; then safe writes while servers are killed, hung, cut off and lose their
 # power (which needs root and loop devices), clusters with Valkey, and builds with clang and with
-# the newest compiler and libraries.
+# the newest compiler and libraries, and the Python client with the newest Python.
 #
 #   scripts/nightly.sh [seconds for each fuzz target, 600] [seeds, 20000] [minutes of soak, 30]
 #
@@ -102,5 +102,7 @@ for compiler in g++ clang++-14; do
 done
 stage "without exceptions" python3 -B tests/consumer/no_exceptions.py build/release
 stage "the newest compiler and libraries" logged newest scripts/newest.sh
+stage "the Python client with the newest Python, if there is one" \
+  logged newest-python scripts/newest_python.sh "$bin"
 stage "a project built by clang" logged subproject tests/consumer/subproject.sh clang++-14
 sum_up_stages
