@@ -1,5 +1,10 @@
 if(TARGET clusterkit::rocksdb)
+  add_library(lock_rules STATIC lock_data.cc lock_rules.cc waiter_queue.cc)
+  target_include_directories(lock_rules PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
+  target_link_libraries(lock_rules PUBLIC clusterkit::rocksdb)
+  clusterkit_warnings(lock_rules)
+
   add_executable(lock_service main.cc)
-  target_link_libraries(lock_service PRIVATE clusterkit::rocksdb clusterkit::server clusterkit::tls)
+  target_link_libraries(lock_service PRIVATE lock_rules clusterkit::server clusterkit::tls)
   clusterkit_warnings(lock_service)
 endif()

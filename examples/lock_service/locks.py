@@ -4,43 +4,182 @@
   locks.py SEED,... NAME SECONDS    waits for the lock, prints its token, and holds it so long
   locks.py SEED,...                 lists the locks that are held
 
-CLIENT_PEM names the file for TLS, if the service has one.
+CLIENT_PEM names the file for TLS, if the service has one. A program imports `lock` from this file.
 """
 
+import contextlib
 import math
 import os
+import signal
 import ssl
 import sys
+import threading
 import time
 import uuid
+from typing import Iterator
 
 import clusterkit
 
 LEASE = 3  # Seconds. A holder that dies keeps the others waiting for so long at most.
+# Parts of a lease. The holder renews when the first is left, and gives up when the second is left.
+RENEW_AT, GIVE_UP_AT = 2 / 3, 1 / 6
+
+
+class Lost(Exception):
+    """The lease was not renewed in time, so another caller may get the lock."""
+
+
+class Held:
+    """A lock that this process has got. Any thread may use it.
+
+    `token` is greater than that of each earlier holder. `lost` is set before the lease ends.
+    """
+
+    def __init__(self, name: str, token: int, lease: int, end: float) -> None:
+        self.name, self.token, self.lost = name, token, threading.Event()
+        self._lease, self._end = lease, end
+        self._trouble = ""
+
+    def check(self) -> None:
+        """Raises Lost. It reads the clock, so it is right also just after a freeze."""
+        if self._left() <= 0:
+            raise Lost(f"{self.name}: the lease has run out{self._trouble}")
+
+    def sleep(self, seconds: float) -> None:
+        """Raises Lost as soon as the lock is lost."""
+        until = _now() + seconds
+        self.check()
+        while (rest := until - _now()) > 0:
+            self.lost.wait(min(rest, self._left()))
+            self.check()
+
+    def _left(self) -> float:
+        """For how long the lock is safe to use. A lock that was lost stays lost."""
+        left = self._end - self._lease * GIVE_UP_AT - _now()
+        if left <= 0:
+            self.lost.set()
+        return 0 if self.lost.is_set() else left
+
+    def _renew(self, client: clusterkit.Client, holder: str, done: threading.Event) -> None:
+        # The least pause keeps a call that fails at once from spinning.
+        while not done.wait(max(self._end - self._lease * RENEW_AT - _now(), 0.02)):
+            asked, left = _now(), self._left()
+            if left <= 0:
+                return
+            try:
+                state = client.write(self.name, f"{self.name} {holder} {self._lease}", timeout=left)
+            except clusterkit.Error as error:
+                self._trouble = f" ({error})"
+                continue
+            if state != f"{self.token} {holder}".encode():
+                self.lost.set()
+                # That record has taken the lock anew, or a place in its queue.
+                return _leave(client, self.name, holder, self._lease)
+            self._end, self._trouble = asked + self._lease, ""
+
+
+@contextlib.contextmanager
+def lock(client: clusterkit.Client, name: str, *, lease: int = LEASE,
+         timeout: float = math.inf) -> Iterator[Held]:
+    """Waits for its turn, renews the lease on a thread while the block runs, and frees the lock.
+
+    `lease` is from 1 to 3,600 whole seconds. A caller that has waited for `timeout` seconds leaves
+    the queue, and gets DeadlineExceeded. A full queue raises RESOURCE_EXHAUSTED. The end of the
+    block raises Lost if the lock was lost meanwhile.
+    """
+    holder, done = uuid.uuid4().hex, threading.Event()
+    held = _acquire(client, name, holder, lease, timeout)
+    renewer = threading.Thread(target=held._renew, args=(client, holder, done), daemon=True)
+    renewer.start()
+    try:
+        yield held
+        held.check()
+    finally:
+        done.set()
+        renewer.join()  # A renewal that came after the release would take the lock again.
+        if held._left() > 0:
+            _leave(client, name, holder, lease)
 
 
 def acquire(client: clusterkit.Client, name: str, holder: str) -> int:
-    """Returns the fencing token, which is greater than that of each earlier holder."""
-    while True:
-        state = client.write(name, f"{name} {holder} {LEASE}")
-        token, owner = state.decode().split()
-        if owner == holder:
-            return int(token)
-        client.read(name, name, until_not=state, timeout=math.inf)
+    """Returns the fencing token. The caller renews and frees the lock by its own records."""
+    return _acquire(client, name, holder, LEASE, math.inf).token
 
 
 def hold(client: clusterkit.Client, name: str, seconds: float) -> None:
-    holder = uuid.uuid4().hex
-    token = acquire(client, name, holder)
-    print(f"{name}: token {token}", flush=True)
-    end = time.monotonic() + seconds
     try:
-        while (left := end - time.monotonic()) > 0:
-            time.sleep(min(left, LEASE / 3))
-            if client.write(name, f"{name} {holder} {LEASE}") != f"{token} {holder}".encode():
-                sys.exit(f"{name}: the lease has run out")
-    finally:
-        client.write(name, f"{name} {holder} 0")
+        with lock(client, name, lease=LEASE) as held:
+            print(f"{name}: token {held.token}", flush=True)
+            held.sleep(seconds)
+    except Lost as error:
+        sys.exit(str(error))
+
+
+def _now() -> float:
+    """Unlike time.monotonic(), Linux's CLOCK_BOOTTIME goes on while the machine sleeps."""
+    return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
+
+
+def _acquire(client: clusterkit.Client, name: str, holder: str, lease: int, timeout: float) -> Held:
+    for word in name, holder:
+        if word.split() != [word] or word.encode(errors="replace").decode() != word:
+            raise clusterkit.Error(clusterkit.Code.INVALID_ARGUMENT,
+                                   f"{word!r} is not one word of UTF-8 without white space")
+    if type(lease) is not int or not 1 <= lease <= 3600 or not timeout >= 0:
+        raise clusterkit.Error(clusterkit.Code.INVALID_ARGUMENT, "a lease is from 1 to 3600 whole "
+                               "seconds, and a timeout is not below zero")
+    try:
+        return _wait_for_turn(client, name, holder, lease, _now() + timeout)
+    except BaseException:
+        _leave(client, name, holder, lease)
+        raise
+
+
+def _wait_for_turn(client: clusterkit.Client, name: str, holder: str, lease: int,
+                   deadline: float) -> Held:
+    """Each round sends the record that the last answer has called for, or asks for the place."""
+    query, record = f"{name} {holder} place", ""
+    while True:
+        # The service counts the lease from some moment after this one, so it ends later there.
+        asked = _now()
+        patience = None if deadline == math.inf else max(deadline - asked, lease)
+        answer = (client.write(name, record, timeout=patience) if record else
+                  client.read(name, query, timeout=patience))
+        wrote, record, watched, held = bool(record), "", "", None
+        match answer.decode(errors="replace").split():
+            case ["ERROR", *words]:
+                code = (clusterkit.Code.RESOURCE_EXHAUSTED if "full:" in words else
+                        clusterkit.Code.INVALID_ARGUMENT)
+                raise clusterkit.Error(code, f"{name}: {' '.join(words)}")
+            case ["none"] | ["called"]:
+                record = f"{name} {holder} wait {lease}"
+            case ["waits"]:
+                watched = query
+            case ["holds", token, milliseconds]:
+                held = Held(name, int(token), lease, asked + int(milliseconds) / 1000)
+                record = f"{name} {holder} wait {lease}"
+            # The other answers are the lock's state, from a service that has no queues yet.
+            case _ if not wrote:
+                record = f"{name} {holder} {lease}"
+            case [token, owner] if owner == holder:
+                held = Held(name, int(token), lease, asked + lease)
+            case _:
+                watched = name
+        # With less of its lease left, a caller first renews it.
+        if held and held._left() > lease / 3:
+            return held
+        left = deadline - _now()
+        if left <= 0 and (watched or held):
+            raise clusterkit.DeadlineExceeded(clusterkit.Code.DEADLINE_EXCEEDED,
+                                              f"{name}: the turn has not come in time")
+        if watched:
+            client.read(name, watched, until_not=answer, timeout=left)
+
+
+def _leave(client: clusterkit.Client, name: str, holder: str, lease: int) -> None:
+    """Frees the lock, or the place in its queue. If this fails, the lease does the same."""
+    with contextlib.suppress(clusterkit.Error):
+        client.write(name, f"{name} {holder} 0", timeout=lease)
 
 
 def security() -> ssl.SSLContext | None:
@@ -70,7 +209,11 @@ def main(arguments: list[str]) -> None:
 
 
 if __name__ == "__main__":
+    # An exit by an exception frees the lock at once, and not only at the end of its lease.
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     try:
         main(sys.argv[1:])
     except clusterkit.Error as error:
         sys.exit(str(error))
+    except KeyboardInterrupt:
+        sys.exit(128 + signal.SIGINT)

@@ -41,6 +41,7 @@ if(TARGET clusterkit-ctl)
 endif()
 
 if(TARGET lock_service)
+  clusterkit_test(lock_rules_test LABEL unit SOURCES lock_rules_test.cc LINK lock_rules)
   add_test(NAME example_lock_service
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_lock_service.py)
   set_tests_properties(example_lock_service PROPERTIES LABELS examples TIMEOUT 600

@@ -72,7 +72,7 @@ class Certificates(AccessTest):
         done = subprocess.run(
             [sys.executable, "-B", ROOT / "examples/lock_service/locks.py", str(port), "door", "0"],
             env={**os.environ, "CLIENT_PEM": self.clients}, capture_output=True, text=True)
-        self.assertEqual(done.stdout, "door: token 1\n", done.stderr)
+        self.assertRegex(done.stdout, r"^door: token \d+\n$", done.stderr)
 
     def test_variables_that_would_leave_a_node_open_are_refused(self):
         copy = shutil.copy(self.cluster, self.directory / "copy.pem")

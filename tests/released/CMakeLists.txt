@@ -49,4 +49,9 @@ if(TARGET kvserver)
     set_tests_properties(released_${subject} PROPERTIES
       ENVIRONMENT KVSERVER=$<TARGET_FILE:kvserver>)
   endforeach()
+  if(TARGET lock_service)
+    clusterkit_released_test(released_stored_locks released test_stored_locks.py)
+    set_tests_properties(released_stored_locks PROPERTIES
+      ENVIRONMENT KVSERVER=$<TARGET_FILE:kvserver>)
+  endif()
 endif()

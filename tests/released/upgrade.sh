@@ -22,7 +22,7 @@ build_release() {  # build_release <commit> <directory>
   cmake -S "$2/sources" -B "$2" -DCMAKE_CXX_FLAGS=-O0 -DCLUSTERKIT_UNITY=ON \
     -DCLUSTERKIT_WERROR=OFF -DCLUSTERKIT_BUILD_TESTS=OFF -DCLUSTERKIT_BUILD_BENCH=OFF >"$2/log"
   local targets=(kvserver)
-  for example in sharded_rocksdb session_store smallest_worker; do
+  for example in sharded_rocksdb session_store smallest_worker lock_service; do
     if [[ -x $today/$example ]] && grep -rqF "add_executable($example " "$2/sources/examples"; then
       targets+=("$example")
     fi
@@ -40,6 +40,9 @@ for stored in "$here"/stored/*/; do
   python3 -B "$here/upgrade.py" "$programs" "$today" || status=1
   if [[ -x $programs/session_store && -x $today/session_store ]]; then
     python3 -B "$root/tests/client/beside_release.py" "$programs" "$today" || status=1
+  fi
+  if [[ -x $programs/lock_service && -x $today/lock_service ]]; then
+    python3 -B "$here/upgrade_locks.py" "$programs" "$today" || status=1
   fi
 done
 exit "$status"

@@ -1,0 +1,30 @@
+// The state machine of the locks: what each record does, and what each query answers. README.md
+// lists them. The functions fit RocksStore, and depend on nothing but their arguments.
+
+#ifndef CLUSTERKIT_EXAMPLES_LOCK_SERVICE_LOCK_RULES_H_
+#define CLUSTERKIT_EXAMPLES_LOCK_SERVICE_LOCK_RULES_H_
+
+#include <string>
+#include <string_view>
+
+#include "absl/functional/function_ref.h"
+#include "absl/time/time.h"
+#include "clusterkit/rocksdb/store.h"
+
+namespace lock_service {
+
+// Bad input changes nothing, and its answer begins with "ERROR ".
+std::string Apply(clusterkit::SlotData& data, std::string_view record);
+
+// `all_nodes_queue` tells whether each node of the cluster can execute a "wait" record. Until then
+// no answer invites a caller to send one.
+std::string Answer(const clusterkit::SlotData& data, std::string_view query,
+                   absl::FunctionRef<bool()> all_nodes_queue);
+
+// When the next lease ends, and the end of that lease.
+absl::Time NextEnd(const clusterkit::SlotData& data);
+void Expire(clusterkit::SlotData& data);
+
+}  // namespace lock_service
+
+#endif  // CLUSTERKIT_EXAMPLES_LOCK_SERVICE_LOCK_RULES_H_
