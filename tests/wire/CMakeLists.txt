@@ -15,3 +15,9 @@ clusterkit_test(wire_test LABEL unit
 target_compile_definitions(wire_test PRIVATE
   WIRE_GOLDEN_DIR="${CMAKE_CURRENT_SOURCE_DIR}/golden"
   WIRE_FUZZ_CORPUS_DIR="${PROJECT_SOURCE_DIR}/fuzz/corpus/decode")
+
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+add_test(NAME wire_client_golden
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_client_golden.py)
+set_tests_properties(wire_client_golden PROPERTIES LABELS unit TIMEOUT 300
+  ENVIRONMENT PROTOC=$<TARGET_FILE:protobuf::protoc>)
