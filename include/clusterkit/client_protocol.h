@@ -21,7 +21,8 @@
 
 namespace clusterkit::client {
 
-inline constexpr size_t kMaxBatch = 4096;  // Requests or answers in one frame.
+// The entries of each list in a frame: requests, answers or numbers.
+inline constexpr size_t kMaxBatch = 4096;
 inline constexpr size_t kMaxTableNodes = 16384;
 inline constexpr size_t kMaxRunReplicas = 16;
 inline constexpr absl::Duration kLongestWait = absl::Minutes(1);  // Of one attempt.
@@ -41,6 +42,7 @@ struct Request {
   absl::Duration wait = {};
   std::optional<absl::Duration> max_age = {};  // Set if a replica may answer.
   bool page = false;
+  std::optional<absl::Duration> timeout = {};  // Of this attempt. Unset: the node's own patience.
   friend bool operator==(const Request&, const Request&) = default;
 };
 
@@ -50,6 +52,7 @@ struct Requests {
   uint64_t answered_below = 0;
   bool wants_table = false;
   bool ping = false;
+  std::vector<uint64_t> cancel = {};
   friend bool operator==(const Requests&, const Requests&) = default;
 };
 
@@ -79,6 +82,7 @@ struct Hello {
   uint64_t max_frame_bytes = 0;
   bool names_owners = false;
   bool extends_reads = false;
+  bool tracks_calls = false;
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 
@@ -92,7 +96,21 @@ struct Table {
   std::vector<Endpoint> nodes = {};
   std::vector<Run> runs = {};
   std::vector<std::string> zones = {};  // Of the first nodes. The others have none.
+  std::vector<Run> leaderless = {};
   friend bool operator==(const Table&, const Table&) = default;
+};
+
+// The version of the cluster metadata on which a node's tables and redirections rest.
+struct Version {
+  // False for both of two versions that cannot be compared.
+  bool IsLaterThan(const Version& other) const {
+    return cluster == other.cluster ? number > other.number : generation > other.generation;
+  }
+
+  uint64_t cluster = 0;
+  uint64_t generation = 0;
+  uint64_t number = 0;
+  friend bool operator==(const Version&, const Version&) = default;
 };
 
 struct Answers {
@@ -102,6 +120,8 @@ struct Answers {
   std::optional<Table> table = {};
   bool lacks_once = false;
   std::string farewell = {};
+  std::optional<Version> version = {};
+  std::vector<uint64_t> waiting = {};
   friend bool operator==(const Answers&, const Answers&) = default;
 };
 

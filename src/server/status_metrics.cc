@@ -150,6 +150,8 @@ std::string MetricsOf(const Metrics& node, const ServiceReport& report,
               self.own().paused() ? 1 : 0);
   page.Single("clusterkit_requests_waiting", "Requests without an answer yet.", kGauge,
               static_cast<double>(self.own().waiting()));
+  page.Single("clusterkit_waiters", "Reads of clients that wait for a change.", kGauge,
+              static_cast<double>(report.waiters));
   if (self.own().disk_bytes() > 0) {
     page.Single("clusterkit_disk_free_bytes", "On the disk with the data.", kGauge,
                 static_cast<double>(self.own().free_bytes()));

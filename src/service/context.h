@@ -87,6 +87,7 @@ class ServiceContext {
     AgreedClock clock;
     record::Overload overload;
     bool low_on_space = false;
+    bool has_clients = false;  // Only clients read at replicas, which needs CopyTrust::age.
     Instant disk_hung = Instant::InfinitePast();  // See ProgressWatch.
     std::optional<record::Holdups> holdups;       // With many shards in each process.
     std::atomic<int64_t> held_at_ms = INT64_MIN;  // When a long call last ended.

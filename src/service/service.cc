@@ -22,7 +22,6 @@
 #include "service/reporting.h"
 #include "service/requests/read_policy.h"
 #include "service/single/single_shard.h"
-#include "service/wall_time.h"
 
 namespace clusterkit {
 
@@ -54,6 +53,10 @@ class Service::Impl {
     const Instant now = request.done.begun = context_.Now();
     plane_->Submit(std::move(request), now);
   }
+  void OnClients(size_t waiters) {
+    context_.process().has_clients = true;
+    waiters_ = waiters;
+  }
   Service::Status status() const;
   ServiceReport Report() const;
   ServiceReport::Requests* counts(bool write) { return write ? &write_counts_ : &read_counts_; }
@@ -75,6 +78,7 @@ class Service::Impl {
                        [this](const absl::Status& notice) { context_.Say(notice); }},
       std::make_shared<TokenTable>());
   ServiceReport::Requests read_counts_, write_counts_;
+  size_t waiters_ = 0;
   ReadPolicy reads_{context_};
   StateMachines* machines_ = nullptr;
   std::unique_ptr<StateMachine> machine_;  // From `machines_`, for `single_`.
@@ -216,6 +220,7 @@ ServiceReport Service::Impl::Report() const {
   ServiceReport report;
   report.reads = read_counts_;
   report.writes = write_counts_;
+  report.waiters = waiters_;
   report.space = space_;
   report.clock_error = context_.process().clock.error();
   if (!context_.started()) return report;
@@ -256,14 +261,12 @@ void Service::Write(SlotId slot, std::string record, Safety safety, Done done) {
 void Service::Read(SlotId slot, std::string query, Safety safety, Done done) {
   impl_->Submit({false, slot, std::move(query), safety, std::move(done), impl_->counts(false)});
 }
-void Service::Submit(ClientRead read) {
+void Service::Submit(ClientRequest&& request) {
   // The time that a read waits for a change is no latency.
-  const bool waits = std::holds_alternative<WaitingRead>(read.kind);
-  Request request(false, read.slot, std::move(read.query), Safety::kSafe, std::move(read.done),
-                  waits ? nullptr : impl_->counts(false));
-  request.kind = std::make_unique<SpecialRead>(std::move(read.kind));
+  if (request.As<WaitingRead>() == nullptr) request.done.counts = impl_->counts(request.write);
   impl_->Submit(std::move(request));
 }
+void Service::OnClients(size_t waiters) { impl_->OnClients(waiters); }
 void Service::WriteOnce(SlotId slot, std::string record, Safety safety, const RequestId& id,
                         absl::AnyInvocable<void(Receipt)> done) {
   if (id.client == 0 || id.answered_below > id.number) {
@@ -273,16 +276,7 @@ void Service::WriteOnce(SlotId slot, std::string record, Safety safety, const Re
                   {}}});
   }
   Request request(true, slot, std::move(record), safety, nullptr, impl_->counts(true));
-  request.id = {id.client, id.number, id.answered_below, MicrosOf(id.since)};
-  struct Waiting {
-    absl::AnyInvocable<void(Receipt)> done;
-    std::optional<absl::Time> use_since = std::nullopt;
-  };
-  auto waiting = std::make_unique<Waiting>(Waiting{std::move(done)});
-  request.use_since = &waiting->use_since;
-  request.done.done = [waiting = std::move(waiting)](Outcome outcome) {
-    waiting->done({std::move(outcome), waiting->use_since});
-  };
+  request.CountOnce(id, std::move(done));
   impl_->Submit(std::move(request));
 }
 void Service::Snapshot(SlotId slot, absl::AnyInvocable<void(Outcome, StateMachine::Pieces)> done) {

@@ -30,6 +30,11 @@ absl::Status Malformed() {
   return absl::InvalidArgumentError("the frame is no message of clusterkit/v1/client.proto");
 }
 
+absl::Status TooMany(size_t listed) {
+  return absl::ResourceExhaustedError(
+      absl::StrCat("a frame with ", listed, " entries, the limit is ", kMaxBatch));
+}
+
 // Two bytes can announce an object of a hundred, so lists are counted before they are built.
 // `table_field` is 0 for a message without a table.
 absl::Status CheckLists(std::string_view frame, int table_field) {
@@ -52,10 +57,7 @@ absl::Status CheckLists(std::string_view frame, int table_field) {
     }
     in.PopLimit(outer);
   }
-  if (listed > kMaxBatch) {
-    return absl::ResourceExhaustedError(
-        absl::StrCat("a frame with ", listed, " entries, the limit is ", kMaxBatch));
-  }
+  if (listed > kMaxBatch) return TooMany(listed);
   if (in_table > kMaxTableNodes + kSlotCount) {
     return absl::ResourceExhaustedError(absl::StrCat("a table with ", in_table, " entries"));
   }
@@ -88,17 +90,55 @@ absl::StatusOr<Endpoint> GetAddress(const pb::Address& in) {
   return Endpoint{in.host(), static_cast<uint16_t>(in.port())};
 }
 
-void PutTable(Table table, pb::Table& out) {
-  for (Endpoint& node : table.nodes) PutAddress(std::move(node), *out.add_nodes());
-  for (size_t i = 0; i < std::min(table.zones.size(), table.nodes.size()); ++i)
-    out.mutable_nodes(static_cast<int>(i))->set_zone(std::move(table.zones[i]));
-  for (const Table::Run& run : table.runs) {
-    pb::Run& added = *out.add_runs();
+using PbRuns = google::protobuf::RepeatedPtrField<pb::Run>;
+
+void PutRuns(const std::vector<Table::Run>& runs, PbRuns& out) {
+  for (const Table::Run& run : runs) {
+    pb::Run& added = *out.Add();
     added.set_first(run.slots.first.value);
     added.set_last(run.slots.last.value);
     added.set_node(run.node);
     added.mutable_replicas()->Add(run.replicas.begin(), run.replicas.end());
   }
+}
+
+absl::StatusOr<std::vector<Table::Run>> GetRuns(const PbRuns& in, size_t nodes) {
+  std::vector<Table::Run> runs;
+  const auto is_unlisted = [nodes](uint32_t node) { return node >= nodes; };
+  uint32_t next = 0;
+  for (const pb::Run& run : in) {
+    if (run.first() < next || run.last() < run.first() || run.last() >= kSlotCount ||
+        is_unlisted(run.node()) || run.replicas_size() > static_cast<int>(kMaxRunReplicas) ||
+        std::any_of(run.replicas().begin(), run.replicas().end(), is_unlisted)) {
+      return absl::InvalidArgumentError("a run of slots is out of order, or out of range");
+    }
+    next = run.last() + 1;
+    runs.push_back(
+        {{SlotId{static_cast<uint16_t>(run.first())}, SlotId{static_cast<uint16_t>(run.last())}},
+         run.node(),
+         {run.replicas().begin(), run.replicas().end()}});
+  }
+  return runs;
+}
+
+absl::StatusOr<std::vector<uint64_t>> GetNumbers(
+    const google::protobuf::RepeatedField<uint64_t>& in) {
+  if (static_cast<size_t>(in.size()) > kMaxBatch) return TooMany(static_cast<size_t>(in.size()));
+  return std::vector<uint64_t>(in.begin(), in.end());
+}
+
+// Zero would mean that the field is absent.
+uint32_t ToMillis(absl::Duration duration) {
+  return static_cast<uint32_t>(
+      std::clamp<int64_t>(absl::ToInt64Milliseconds(duration), 1, UINT32_MAX));
+}
+
+void PutTable(Table table, pb::Table& out) {
+  for (Endpoint& node : table.nodes) PutAddress(std::move(node), *out.add_nodes());
+  for (size_t i = 0; i < std::min(table.zones.size(), table.nodes.size()); ++i)
+    out.mutable_nodes(static_cast<int>(i))->set_zone(std::move(table.zones[i]));
+  PutRuns(table.runs, *out.mutable_runs());
+  PutRuns(table.leaderless, *out.mutable_leaderless());
 }
 
 absl::StatusOr<Table> GetTable(const pb::Table& in) {
@@ -109,20 +149,8 @@ absl::StatusOr<Table> GetTable(const pb::Table& in) {
     table.zones.resize(table.nodes.size());
     table.zones.back() = node.zone();
   }
-  const auto is_unlisted = [&](uint32_t node) { return node >= table.nodes.size(); };
-  uint32_t next = 0;
-  for (const pb::Run& run : in.runs()) {
-    if (run.first() < next || run.last() < run.first() || run.last() >= kSlotCount ||
-        is_unlisted(run.node()) || run.replicas_size() > static_cast<int>(kMaxRunReplicas) ||
-        std::any_of(run.replicas().begin(), run.replicas().end(), is_unlisted)) {
-      return absl::InvalidArgumentError("a run of slots is out of order, or out of range");
-    }
-    next = run.last() + 1;
-    table.runs.push_back(
-        {{SlotId{static_cast<uint16_t>(run.first())}, SlotId{static_cast<uint16_t>(run.last())}},
-         run.node(),
-         {run.replicas().begin(), run.replicas().end()}});
-  }
+  CLUSTERKIT_ASSIGN_OR_RETURN(table.runs, GetRuns(in.runs(), table.nodes.size()));
+  CLUSTERKIT_ASSIGN_OR_RETURN(table.leaderless, GetRuns(in.leaderless(), table.nodes.size()));
   return table;
 }
 
@@ -151,8 +179,7 @@ std::string Encode(Requests requests) {
     if (request.since) added.set_since(absl::ToUnixNanos(*request.since));
     if (request.until_not) {
       added.set_until_not(*std::move(request.until_not));
-      added.set_wait_ms(static_cast<uint32_t>(
-          std::clamp<int64_t>(absl::ToInt64Milliseconds(request.wait), 1, UINT32_MAX)));
+      added.set_wait_ms(ToMillis(request.wait));
     }
     if (request.max_age) {
       added.set_at_replica(true);
@@ -160,11 +187,13 @@ std::string Encode(Requests requests) {
           static_cast<uint64_t>(std::max<int64_t>(absl::ToInt64Microseconds(*request.max_age), 0)));
     }
     added.set_page(request.page);
+    if (request.timeout) added.set_timeout_ms(ToMillis(*request.timeout));
   }
   out.set_client(requests.client);
   out.set_answered_below(requests.answered_below);
   out.set_wants_table(requests.wants_table);
   out.set_ping(requests.ping);
+  out.mutable_cancel()->Add(requests.cancel.begin(), requests.cancel.end());
   return ToFrame(out);
 }
 
@@ -172,6 +201,7 @@ absl::StatusOr<Requests> DecodeRequests(std::string_view frame) {
   Arena arena;
   CLUSTERKIT_ASSIGN_OR_RETURN(pb::Requests* const in, ParseOn<pb::Requests>(arena, frame, 0));
   Requests requests{{}, in->client(), in->answered_below(), in->wants_table(), in->ping()};
+  CLUSTERKIT_ASSIGN_OR_RETURN(requests.cancel, GetNumbers(in->cancel()));
   requests.requests.reserve(static_cast<size_t>(in->requests_size()));
   for (pb::Request& request : *in->mutable_requests()) {
     Request& added = requests.requests.emplace_back();
@@ -189,6 +219,7 @@ absl::StatusOr<Requests> DecodeRequests(std::string_view frame) {
     if (request.at_replica())
       added.max_age = absl::Microseconds(std::min<uint64_t>(request.max_age_us(), INT64_MAX));
     added.page = request.page();
+    if (request.timeout_ms() != 0) added.timeout = absl::Milliseconds(request.timeout_ms());
   }
   return requests;
 }
@@ -217,10 +248,17 @@ std::string Encode(Answers answers) {
     out.mutable_hello()->set_max_frame_bytes(answers.hello->max_frame_bytes);
     out.mutable_hello()->set_names_owners(answers.hello->names_owners);
     out.mutable_hello()->set_extends_reads(answers.hello->extends_reads);
+    out.mutable_hello()->set_tracks_calls(answers.hello->tracks_calls);
   }
   if (answers.table) PutTable(*std::move(answers.table), *out.mutable_table());
   out.set_lacks_once(answers.lacks_once);
   if (!answers.farewell.empty()) out.set_farewell(std::move(answers.farewell));
+  if (answers.version) {
+    out.mutable_version()->set_cluster(answers.version->cluster);
+    out.mutable_version()->set_generation(answers.version->generation);
+    out.mutable_version()->set_number(answers.version->number);
+  }
+  out.mutable_waiting()->Add(answers.waiting.begin(), answers.waiting.end());
   return ToFrame(out);
 }
 
@@ -251,13 +289,16 @@ absl::StatusOr<Answers> DecodeAnswers(std::string_view frame) {
   if (in->has_hello()) {
     const pb::Hello& hello = in->hello();
     answers.hello = {hello.cluster_name(), hello.max_request_bytes(), hello.max_frame_bytes(),
-                     hello.names_owners(), hello.extends_reads()};
+                     hello.names_owners(), hello.extends_reads(),     hello.tracks_calls()};
   }
   if (in->has_table()) {
     CLUSTERKIT_ASSIGN_OR_RETURN(answers.table, GetTable(in->table()));
   }
   answers.lacks_once = in->lacks_once();
   answers.farewell = in->farewell();
+  if (in->has_version())
+    answers.version = {in->version().cluster(), in->version().generation(), in->version().number()};
+  CLUSTERKIT_ASSIGN_OR_RETURN(answers.waiting, GetNumbers(in->waiting()));
   return answers;
 }
 

@@ -10,7 +10,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "clusterkit/client_protocol.h"
@@ -20,6 +19,8 @@
 #include "clusterkit/types.h"
 
 namespace clusterkit {
+
+class OpenRequests;
 
 // Lives on the thread of the service.
 class ClientGateway {
@@ -62,7 +63,7 @@ class ClientGateway {
   // A link's id is never used again. Links that are not open are ignored.
   void OnOpen(LinkId link);
   void OnRequests(LinkId link, client::Requests requests);
-  void OnClosed(LinkId link) { peers_.erase(link); }
+  void OnClosed(LinkId link);
   // Call it every Service::kTick. Tells idle clients of nodes that come and go.
   void Tick();
   // Gives a sign of life to the clients that wait. Call it with Node::ReportBusy.
@@ -76,19 +77,32 @@ class ClientGateway {
     bool hello_due = true;
     bool table_due = true;
     size_t open_requests = 0, open_bytes = 0;
-    // The numbers of the reads that wait. Shards drop those reads when this is gone.
-    std::shared_ptr<std::set<uint64_t>> waiters = std::make_shared<std::set<uint64_t>>();
+    std::shared_ptr<OpenRequests> open;  // Shards look there for requests that are cancelled.
+    std::map<uint64_t, size_t> waiters;  // The bytes of each read that waits, by its number.
     size_t waiter_bytes = 0;
+    std::vector<uint64_t> begun_to_wait;  // For the next flush.
     Instant rate_used_until = Instant::InfinitePast();
     Instant rate_of_waiters_used_until = Instant::InfinitePast();
+  };
+
+  struct Waiting {
+    size_t reads = 0, bytes = 0;
   };
 
   std::optional<client::Answer> Refusal(LinkId link, Peer& peer, const client::Request& request,
                                         Instant now);
   client::Answer NameOwner(const client::Request& request) const;
   absl::Time Time() const { return service_ != nullptr ? service_->time() : absl::UnixEpoch(); }
-  void Execute(LinkId link, const client::Requests& from, client::Request& request);
+  // Opens the request's number. The result has no callback yet.
+  static Service::ClientRequest Open(Peer& peer, client::Request& request, Instant now);
+  void Execute(LinkId link, Peer& peer, const client::Requests& from, client::Request& request,
+               Instant now);
+  std::optional<client::Answer> RefusalToWait(const Peer& peer,
+                                              const client::Request& request) const;
   void Wait(LinkId link, Peer& peer, client::Request& request, Instant now);
+  void OnWaiting(LinkId link, uint64_t number);
+  void OnWaited(LinkId link, uint64_t number, size_t bytes, const Outcome& outcome);
+  void EndWait(Peer& peer, uint64_t number);
   enum class Call : uint8_t { kRead, kWrite, kWriteOnce };
   void OnReceipt(LinkId link, uint64_t number, Call call, size_t bytes, Receipt receipt);
   // What is sent instead of an answer of so many bytes, if anything.
@@ -106,7 +120,8 @@ class ClientGateway {
   const Limits limits_;
   const Ports ports_;
   std::map<LinkId, Peer> peers_;
-  size_t waiters_ = 0, waiter_bytes_ = 0;  // Also those of closed links, until shards drop them.
+  Waiting wanted_;  // The reads for which a client waits.
+  Waiting kept_;    // Those and the cancelled ones, which their shards drop within a second.
   std::vector<LinkId> to_flush_;
   uint64_t view_version_ = 0;
   std::vector<Endpoint> addresses_;  // Of the nodes in that view.

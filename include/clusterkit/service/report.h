@@ -59,6 +59,7 @@ struct ServiceReport {
   // The nodes that are set aside, each with the longest time for which it has held a write up.
   std::map<NodeId, absl::Duration> slow_nodes;
   std::vector<std::string> damaged_folders;  // See StateMachines::DamagedFolders.
+  size_t waiters = 0;  // Reads of clients that wait at this node for a change.
 };
 
 }  // namespace clusterkit

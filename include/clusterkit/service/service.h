@@ -135,7 +135,8 @@ struct Committed {
 };
 
 struct ServiceOptions {
-  // How long a request waits for a leader, or for the other copies.
+  // How long a request waits for a leader, or for the other copies. A request of a Client waits
+  // for a leader until its own timeout.
   absl::Duration patience = absl::Seconds(5);
   // Requests that may wait at a time. More are refused.
   size_t max_waiting = 10000;
@@ -403,10 +404,11 @@ class Service : public Observer {
   ServiceReport Report() const;
 
  private:
-  // The reads that only clients make.
   friend class ClientGateway;
-  struct ClientRead;
-  void Submit(ClientRead read);
+  struct ClientRequest;
+  void Submit(ClientRequest&& request);
+  // Says that this node serves clients. `waiters` is for ServiceReport::waiters.
+  void OnClients(size_t waiters);
 
   class Impl;
   std::unique_ptr<Impl> impl_;

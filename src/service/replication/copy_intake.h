@@ -44,7 +44,6 @@ class CopyIntake {
   bool begun() const { return begun_; }
   // To be sent after each message that was taken.
   ConfirmMessage Confirmation() const;
-  uint64_t commit_index() const { return safe_; }
   // The last probe that the leader has answered, once the entries that it names are applied.
   uint64_t proven() const { return copy_->log().applied().offset >= probe_offset_ ? probe_ : 0; }
 
@@ -75,7 +74,7 @@ class CopyIntake {
   bool begun_ = false;
   Epoch term_;
   uint64_t taken_ = 0;
-  std::string part_;  // Of the next piece.
+  std::string part_;                  // Of the next piece.
   std::list<Arrived> inbox_, spare_;  // One spare at most.
   size_t inbox_bytes_ = 0;
   size_t done_ = 0;    // Parts of the first message, or bytes of its records.

@@ -53,7 +53,7 @@ void FollowerRole::Advance(const ShardAssignment& assigned) {
 void FollowerRole::Tick() {
   time_due_ = true;
   if (!upstream_) return;
-  reads_.Tick();
+  if (linked()) reads_.Tick();
   if (confirm_due_ || upstream_->intake.behind()) Confirm();
 }
 
@@ -105,7 +105,7 @@ void FollowerRole::Work(const Turn& turn) {
   confirm_due_ = true;
   if (copy_.whole() && std::exchange(trust_.lost, false))
     context_.control().ReportDataPresent(true);
-  if (upstream_) reads_.OnProgress(upstream_->intake.proven(), upstream_->intake.commit_index());
+  if (upstream_) reads_.OnProgress(upstream_->intake.proven());
 }
 
 // A snapshot repairs local damage. A snapshot does not repair a state machine that makes replicas

@@ -18,13 +18,13 @@ namespace clusterkit {
 class FollowerRole {
  public:
   // All arguments must outlive this object.
-  FollowerRole(ServiceContext& context, PeerLinks& links, Replies& replies, ShardCopy& copy,
+  FollowerRole(ServiceContext& context, PeerLinks& links, ReplicaReads& reads, ShardCopy& copy,
                CopyTrust& trust)
       : context_(context),
         links_(links),
         copy_(copy),
         trust_(trust),
-        reads_(context, replies, copy, trust),
+        reads_(reads),
         last_io_(context.Now()) {}
 
   // Dials the leader, or gives up a link that is of no use.
@@ -39,11 +39,8 @@ class FollowerRole {
     if (confirm_due_) Confirm();
   }
   void Confirm();
-  // Returns false if the read has to go to the leader.
-  bool Read(Request& request, Instant now) {
-    return upstream_ && upstream_->intake.begun() &&
-           reads_.Take(request, upstream_->intake.commit_index(), now);
-  }
+  // The leader has begun to feed this follower.
+  bool linked() const { return upstream_ && upstream_->intake.begun(); }
   ReplicaReads& reads() { return reads_; }
   void OnNewPrimary() { last_io_ = context_.Now(); }
   void HangUp() {
@@ -80,7 +77,7 @@ class FollowerRole {
   PeerLinks& links_;
   ShardCopy& copy_;
   CopyTrust& trust_;
-  ReplicaReads reads_;
+  ReplicaReads& reads_;
 
   std::optional<Upstream> upstream_;
   std::optional<NodeId> tried_;

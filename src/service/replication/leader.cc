@@ -23,6 +23,7 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
       moves_(
           &copy, [&links] { return links.NewId(); }, context.node().options().min_copies,
           context.node().options().CopyTimeout()) {
+  rounds_.led_at = began_;
   feed_.OnInSync({});
   feed_.LimitSnapshots(context.snapshot_rate());
   moves_.departures.streams().LimitRate(context.snapshot_rate());
@@ -34,7 +35,12 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
 void Leader::WatchRounds(const ShardAssignment& assigned) {
   // A lease would hold up the successor that a deaf leader is about to get.
   constexpr int kTicksBeforeLease = 10, kTicksIfAllAreOnline = 50;
-  const uint64_t round = replies_.awaited_round();
+  // If no read waits, a silent replica still keeps all copies from knowing the age of their data.
+  constexpr absl::Duration kLongestOwnRound = absl::Milliseconds(500);
+  uint64_t round = replies_.awaited_round();
+  if (round == 0 && rounds_.asked &&
+      context_.Now() - rounds_.asked->second.as_of > kLongestOwnRound)
+    round = rounds_.asked->first;
   const bool slow =
       std::exchange(rounds_.awaited_at_tick, round) == round && round > rounds_.confirmed;
   rounds_.slow_ticks = slow ? rounds_.slow_ticks + 1 : 0;
@@ -108,6 +114,7 @@ void Leader::Tick(const ShardAssignment& assigned) {
     notices_.NoteFailure(uncopied->first, "Copy", uncopied->second);
   moves_.departures.CheckInvariants();
   notices_.Tell(commits_ ? commit_index_ : UINT64_MAX, now);
+  AskIfLeading(now);
   WatchWaiters(assigned, now);
   const uint64_t time = clock_.Time(assigned, now);
   if (time == 0 || copy_.loading().backup != 0) return;
@@ -237,6 +244,7 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
   replies_.OnCommit(commit_index_, rounds_.confirmed);
   if (feed_.has_probes() && ready && context_.Now() < assigned.safe_until())
     feed_.AnswerProbes(context_.Now() < assigned.reads_until() ? feed_.round() : rounds_.confirmed);
+  if (ready) NoteIfLeading(assigned);
   load_.OnCommit(commit_index_);
   grants_.OnCommit(commit_index_);
   if (copies.state == ShardCopies::State::kTooFew)

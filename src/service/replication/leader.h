@@ -99,6 +99,11 @@ class Leader {
   // `first` is the answer of the request's own slot.
   std::string ReadPage(const Request& request, std::string first, const ShardAssignment& assigned,
                        uint64_t time, Instant began);
+  // Asks from time to time whether this node still leads, and notes the answer in CopyTrust::age.
+  void AskIfLeading(Instant now);
+  void NoteIfLeading(const ShardAssignment& assigned);
+  // False in an outage, in which a read that waits would not hear of a change.
+  bool HasLedLately(Instant now) const { return now - rounds_.led_at <= context_.silence(); }
   void WatchWaiters(const ShardAssignment& assigned, Instant now);
   bool Serves(SlotId slot, const ShardAssignment& assigned) const {
     return assigned.slots.Contains(slot) && copy_.ledger().Serves(slot);
@@ -136,6 +141,8 @@ class Leader {
     int slow_ticks = 0;            // For which that round has lasted.
     uint64_t held_up = 0;          // The entry by which a slow round makes a replica lag.
     uint64_t given_up = 0;         // Reads go by lease until enough replicas answer this round.
+    Instant led_at;                // The last time at which this node is known to have led.
+    std::optional<std::pair<uint64_t, AgeProof>> asked;  // A round, and what it will prove.
   } rounds_;
 };
 

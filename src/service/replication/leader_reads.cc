@@ -13,9 +13,10 @@ namespace clusterkit {
 bool Leader::Read(Request& request, const ShardAssignment& assigned, bool may_write, uint64_t time,
                   Instant began) {
   absl::StatusOr<std::string> answer = copy_.machine().Read(request.slot, request.data, time);
-  // An answer that is not given needs no proof that this node leads.
+  // A read that begins to wait shows nothing, so it needs no round. But if this node may have been
+  // cut off, the read takes the way of any safe read, whose failure tells the client of the outage.
   if (auto* read = request.As<WaitingRead>();
-      read != nullptr && answer.ok() && *answer == read->until_not) {
+      read != nullptr && answer.ok() && *answer == read->until_not && HasLedLately(began)) {
     waiters_.Add(request, *read);
     return true;
   }
@@ -96,8 +97,27 @@ void Leader::ReviewWaiters(const ShardAssignment& assigned) {
   }
 }
 
+// The tick sends each idle replica a message anyway, so this round costs next to nothing.
+void Leader::AskIfLeading(Instant now) {
+  constexpr absl::Duration kBetweenRounds = absl::Milliseconds(250);
+  if (!context_.process().has_clients || rounds_.asked || now - rounds_.led_at < kBetweenRounds)
+    return;
+  rounds_.asked = {feed_.BeginRound(), {now, copy_.number(), context_.Assignment()}};
+}
+
+void Leader::NoteIfLeading(const ShardAssignment& assigned) {
+  if (!rounds_.asked) return;
+  auto& [round, proof] = *rounds_.asked;
+  const Instant now = context_.Now();
+  if (now >= assigned.safe_until() || (round > rounds_.confirmed && now >= assigned.reads_until()))
+    return;
+  rounds_.led_at = proof.as_of;
+  trust_.age = std::move(proof);
+  rounds_.asked.reset();
+}
+
 void Leader::WatchWaiters(const ShardAssignment& assigned, Instant now) {
-  SlotSet served = now < assigned.safe_until() ? assigned.slots : SlotSet();
+  SlotSet served = now < assigned.safe_until() && HasLedLately(now) ? assigned.slots : SlotSet();
   served.Remove(copy_.ledger().away());
   waiters_.RefuseAllBut(served, "another node may have taken over");
   waiters_.Tick(now);

@@ -16,14 +16,24 @@ bool ReplicaReads::IsSound() const {
 // The leader is silent, cannot commit, or is of a release that answers no probes.
 bool ReplicaReads::IsLate(Instant now) const {
   constexpr absl::Duration kLongestProbe = absl::Milliseconds(100);
-  return asked_ && now - asked_->sent > kLongestProbe;
+  return asked_ && now - asked_->proves.as_of > kLongestProbe;
 }
 
-bool ReplicaReads::Take(Request& request, uint64_t commit_index, Instant now) {
+absl::Duration ReplicaReads::AgeAt(Instant now) const {
+  const bool known = trust_.age && trust_.age->copy == copy_.number();
+  return known ? now - trust_.age->as_of : absl::InfiniteDuration();
+}
+
+bool ReplicaReads::Take(Request& request, bool linked, Instant now) {
   if (!IsSound()) return false;
-  if (TryAnswer(request, commit_index, now)) return true;
+  const absl::Duration half = request.As<ReplicaRead>()->max_age / 2;
+  if (TryAnswer(request, now)) {
+    // So the next reads of this kind need not wait.
+    wants_probe_ = wants_probe_ || (linked && !asked_ && AgeAt(now) > half);
+    return true;
+  }
   const ServiceOptions& options = context_.options();
-  if (IsLate(now) || held_.size() >= options.max_waiting ||
+  if (!linked || IsLate(now) || held_.size() >= options.max_waiting ||
       held_bytes_ + request.data.size() > options.max_waiting_bytes / context_.process().copies)
     return false;
   wants_probe_ = true;
@@ -32,15 +42,16 @@ bool ReplicaReads::Take(Request& request, uint64_t commit_index, Instant now) {
   return true;
 }
 
-bool ReplicaReads::TryAnswer(Request& request, uint64_t commit_index, Instant now) {
+bool ReplicaReads::TryAnswer(Request& request, Instant now) {
   const SlotId slot = request.slot;
   const absl::Duration max_age = request.As<ReplicaRead>()->max_age;
-  if (!proven_) return false;
-  const absl::Duration age = request.done.begun - proven_->sent;
+  const absl::Duration age = AgeAt(request.done.begun);
+  if (!trust_.age || age == absl::InfiniteDuration()) return false;
   if (age > max_age) return false;
-  const ShardAssignment& assigned = *proven_->assigned;
+  const ShardAssignment& assigned = *trust_.age->assigned;
   if (assigned.ShardOf(slot) != assigned.self.shard || !copy_.ledger().Serves(slot)) return false;
-  // A copy on disk applies entries before their commit.
+  // A leader, and any copy on disk, applies entries before their commit.
+  const uint64_t commit_index = copy_.log().committed().offset;
   if (copy_.log().changes().HasChanged(slot, commit_index)) return false;
   if (trust_.WasOverlong(slot, request.data, now) ||
       replies_.bytes() >= context_.options().max_waiting_bytes / context_.process().copies)
@@ -54,42 +65,44 @@ bool ReplicaReads::TryAnswer(Request& request, uint64_t commit_index, Instant no
   absl::StatusOr<std::string> answer = copy_.machine().Read(slot, request.data, time);
   if (!answer.ok()) return false;
   replies_.Add(request.done, {Outcome::Kind::kDone, *std::move(answer), {}});
-  // So the next reads of this kind need not wait.
-  wants_probe_ = wants_probe_ || (age > max_age / 2 && !asked_);
   return true;
 }
 
 uint64_t ReplicaReads::BeginProbe() {
   if (!wants_probe()) return 0;
   wants_probe_ = false;
-  asked_ = {++probes_, context_.Now(), context_.Assignment()};
+  asked_ = {++probes_, {context_.Now(), copy_.number(), context_.Assignment()}};
   return probes_;
 }
 
-void ReplicaReads::OnProgress(uint64_t proven, uint64_t commit_index) {
+void ReplicaReads::OnProgress(uint64_t proven) {
   if (!asked_ || asked_->number != proven) return;
-  const Instant sent = asked_->sent;
-  proven_ = std::exchange(asked_, std::nullopt);
+  const Instant sent = asked_->proves.as_of;
+  trust_.age = std::move(asked_->proves);
+  asked_.reset();
   wants_probe_ = false;
   held_bytes_ = 0;
   const Instant turn_ends = context_.Now() + Turn::kForRequests;
   for (Request& request : std::exchange(held_, {})) {
     const Instant now = context_.Now();
     const bool taken =
-        now < turn_ends &&
-        (request.done.begun > sent ? Take(request, commit_index, now)
-                                   : IsSound() && TryAnswer(request, commit_index, now));
+        now < turn_ends && (request.done.begun > sent ? Take(request, /*linked=*/true, now)
+                                                      : IsSound() && TryAnswer(request, now));
     if (!taken) Redirect(request);
   }
 }
 
 void ReplicaReads::Tick() {
-  if (IsLate(context_.Now())) RedirectAll();
+  // A follower probes even if nobody reads here, because the first read may come in an outage.
+  constexpr absl::Duration kBetweenProbes = absl::Seconds(1);
+  const Instant now = context_.Now();
+  if (IsLate(now)) RedirectAll();
+  if (context_.process().has_clients && !asked_ && IsSound() && AgeAt(now) >= kBetweenProbes)
+    wants_probe_ = true;
 }
 
 void ReplicaReads::Reset() {
   asked_.reset();
-  proven_.reset();
   wants_probe_ = false;
   RedirectAll();
 }

@@ -1,10 +1,9 @@
-// The reads that a follower answers itself.
+// Reads with a `max_age`, which any copy answers whose data is young enough.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_REPLICA_READS_H_
 #define CLUSTERKIT_SRC_SERVICE_REPLICATION_REPLICA_READS_H_
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <vector>
 
@@ -16,50 +15,55 @@
 
 namespace clusterkit {
 
-// A follower learns the age of its data by a probe, as by Raft's ReadIndex. The leader answers a
-// probe when all that it had at the probe's arrival is committed, and it has shown that it still
-// led then. The follower thus has every write that was acknowledged before it sent the probe, and
-// needs no clock but its own. Probes are sent only while clients read here.
+// A copy needs no other node to answer, because CopyTrust::age tells how old its data is. A leader
+// renews that proof by its rounds, and a follower by probes, as by Raft's ReadIndex. The leader
+// answers a probe when all that it had at the probe's arrival is committed, and it has shown that
+// it still led then. The follower thus has every write that was acknowledged before it sent the
+// probe, and needs no clock but its own.
 //
-// A read that cannot be answered at once waits for one probe, and otherwise goes to the leader.
+// At a follower, a read that cannot be answered at once waits for one probe, and otherwise goes to
+// the leader.
 //
 // Thread-compatible.
 class ReplicaReads {
  public:
   // All arguments must outlive this object.
-  ReplicaReads(ServiceContext& context, Replies& replies, ShardCopy& copy, const CopyTrust& trust)
+  ReplicaReads(ServiceContext& context, Replies& replies, ShardCopy& copy, CopyTrust& trust)
       : context_(context), replies_(replies), copy_(copy), trust_(trust) {}
 
-  // Returns false, and leaves the request as it is, if only the leader can answer.
-  bool Take(Request& request, uint64_t commit_index, Instant now);
+  // Returns false, and leaves the request as it is, if only a leader can answer. `linked`: this is
+  // a follower whose leader can be probed.
+  bool Take(Request& request, bool linked, Instant now);
+
+  // The rest is for a follower.
   bool wants_probe() const { return wants_probe_ && !asked_; }
   // The number for the next confirmation, which is sent at once. Zero: no probe is wanted.
   uint64_t BeginProbe();
-  // See CopyIntake for both numbers.
-  void OnProgress(uint64_t proven, uint64_t commit_index);
+  // See CopyIntake::proven().
+  void OnProgress(uint64_t proven);
+  // While the link to the leader is up.
   void Tick();
-  // The link to the leader has ended, and what was proven on it counts no more.
+  // The link to the leader has ended, so the open probe gets no answer.
   void Reset();
 
  private:
   struct Probe {
     uint64_t number = 0;
-    Instant sent;
-    // A slot that the shard has gained since may lack data here, however young the probe is.
-    std::shared_ptr<const ShardAssignment> assigned;
+    AgeProof proves;
   };
 
   bool IsSound() const;
   bool IsLate(Instant now) const;
-  bool TryAnswer(Request& request, uint64_t commit_index, Instant now);
+  absl::Duration AgeAt(Instant now) const;
+  bool TryAnswer(Request& request, Instant now);
   void Redirect(Request& request);
   void RedirectAll();
 
   ServiceContext& context_;
   Replies& replies_;
   ShardCopy& copy_;
-  const CopyTrust& trust_;
-  std::optional<Probe> asked_, proven_;
+  CopyTrust& trust_;
+  std::optional<Probe> asked_;
   uint64_t probes_ = 0;
   bool wants_probe_ = false;
   std::vector<Request> held_;

@@ -63,7 +63,7 @@ void ShardReplica::EndRole() {
 
 void ShardReplica::FailReads(const char* why) {
   if (leader() != nullptr) leader()->waiters().RefuseAllBut({}, why);
-  if (follower() != nullptr) follower()->reads().Reset();
+  reads_.Reset();
 }
 
 void ShardReplica::TakeRole(Role role) {
@@ -71,7 +71,7 @@ void ShardReplica::TakeRole(Role role) {
   if (role == Role::kPrimary) {
     role_.emplace<PrimaryRole>(context_, links_, replies_, copy_, trust_);
   } else {
-    role_.emplace<FollowerRole>(context_, links_, replies_, copy_, trust_);
+    role_.emplace<FollowerRole>(context_, links_, reads_, copy_, trust_);
   }
 }
 

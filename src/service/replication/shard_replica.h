@@ -43,6 +43,10 @@ class ShardReplica {
   // Returns true if the message was for this replica alone. `message` has then been moved from.
   bool Take(LinkId link, CopyMessage& message, size_t bytes);
 
+  // For a read with a `max_age`. Returns false if the read has to take the way of a safe read.
+  bool ReadAtAnyCopy(Request& request, Instant now) {
+    return reads_.Take(request, follower() != nullptr && follower()->linked(), now);
+  }
   // Ends the reads that wait in the present role.
   void FailReads(const char* why);
 
@@ -79,6 +83,7 @@ class ShardReplica {
   Replies& replies_;
   ShardCopy copy_;
   CopyTrust trust_;
+  ReplicaReads reads_{context_, replies_, copy_, trust_};
   std::variant<std::monostate, PrimaryRole, FollowerRole> role_;
   uint64_t followings_ = 0;  // Of the tenure that the role goes by, with:
   uint64_t elections_ = 0;

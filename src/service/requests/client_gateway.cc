@@ -20,6 +20,7 @@ constexpr size_t kAnswerBatchBytes = size_t{64} << 10;
 static_assert(kAnswerBatchBytes / client::kEnvelopeBytes <= client::kMaxBatch);
 
 constexpr size_t kShortAnswerBytes = 256;
+constexpr char kCancelled[] = "the client has cancelled the request";
 constexpr char kBytesUnread[] =
     " bytes of answers are unread (a quarter of Options::max_link_queue_bytes)";
 
@@ -66,14 +67,36 @@ bool IsContradictory(const client::Request& request) {
 ClientGateway::ClientGateway(Service* service, Node* node, const Limits& limits, Ports ports)
     : service_(service), node_(*node), limits_(limits), ports_(std::move(ports)) {}
 
-void ClientGateway::OnOpen(LinkId link) { FlushSoon(link, peers_[link]); }
+void ClientGateway::OnOpen(LinkId link) {
+  Peer& peer = peers_[link];
+  if (peer.open == nullptr) peer.open = std::make_shared<OpenRequests>();
+  if (service_ != nullptr) service_->OnClients(wanted_.reads);
+  FlushSoon(link, peer);
+}
+
+void ClientGateway::OnClosed(LinkId link) {
+  const auto found = peers_.find(link);
+  if (found == peers_.end()) return;
+  Peer& peer = found->second;
+  peer.open->OnConnectionEnd();
+  while (!peer.waiters.empty()) {
+    const uint64_t number = peer.waiters.begin()->first;
+    peer.open->Cancel(number);
+    EndWait(peer, number);
+  }
+  peers_.erase(found);
+}
 
 void ClientGateway::OnRequests(LinkId link, client::Requests requests) {
   const auto found = peers_.find(link);
   if (found == peers_.end()) return;
   Peer& peer = found->second;
   peer.table_due = peer.table_due || requests.wants_table;
-  if (requests.wants_table || requests.ping) FlushSoon(link, peer);
+  if (requests.wants_table || requests.ping || !requests.cancel.empty()) FlushSoon(link, peer);
+  for (const uint64_t number : requests.cancel) {
+    peer.open->Cancel(number);
+    EndWait(peer, number);
+  }
   const Instant now = ports_.now();
   for (client::Request& request : requests.requests) {
     if (request.since && (!request.write || requests.client == 0 || request.number == 0 ||
@@ -86,8 +109,10 @@ void ClientGateway::OnRequests(LinkId link, client::Requests requests) {
       Add(link, peer,
           {request.number, AnswerKind::kInvalid,
            "only a safe read may have `wait_ms`, `at_replica` or `page`, and only one of them"});
-    } else if (request.until_not && peer.waiters->contains(request.number)) {
+    } else if (request.until_not && peer.waiters.contains(request.number)) {
       continue;
+    } else if (peer.open->IsCancelled(request.number)) {
+      Add(link, peer, {request.number, AnswerKind::kRefused, kCancelled});
     } else if (std::optional<client::Answer> refusal = Refusal(link, peer, request, now)) {
       Add(link, peer, *std::move(refusal));
     } else if (request.owner) {
@@ -97,7 +122,7 @@ void ClientGateway::OnRequests(LinkId link, client::Requests requests) {
     } else {
       ++peer.open_requests;
       CountOpen(link, peer, peer.open_bytes + request.data.size());
-      Execute(link, requests, request);
+      Execute(link, peer, requests, request, now);
     }
   }
 }
@@ -109,6 +134,7 @@ void ClientGateway::CountOpen(LinkId link, Peer& peer, size_t bytes) {
 }
 
 void ClientGateway::Tick() {
+  if (service_ != nullptr) service_->OnClients(wanted_.reads);
   const std::shared_ptr<const ClusterView> view = node_.view();
   bool nodes_changed = false;
   if (!peers_.empty() && std::exchange(view_version_, view->version()) != view->version()) {
@@ -131,7 +157,7 @@ void ClientGateway::Tick() {
 
 void ClientGateway::ReportBusy() {
   for (const auto& [link, peer] : peers_) {
-    if (peer.hello_due || (peer.open_requests == 0 && peer.waiters->empty())) continue;
+    if (peer.hello_due || (peer.open_requests == 0 && peer.waiters.empty())) continue;
     ports_.send(link, {.time = Time(), .lacks_once = !node_.options().allow_record});
   }
 }
@@ -191,70 +217,114 @@ client::Answer ClientGateway::NameOwner(const client::Request& request) const {
   return {request.number, AnswerKind::kElsewhere, "", owner->client};
 }
 
-void ClientGateway::Execute(LinkId link, const client::Requests& from, client::Request& request) {
-  const Safety safety = request.fast ? Safety::kFast : Safety::kSafe;
+Service::ClientRequest ClientGateway::Open(Peer& peer, client::Request& request, Instant now) {
+  Service::ClientRequest opened(request.write, request.slot, std::move(request.data),
+                                request.fast ? Safety::kFast : Safety::kSafe, nullptr, nullptr);
+  peer.open->Open(request.number);
+  opened.caller = {peer.open, request.number};
+  // Requests that wait for long must not fill the connection, which would then not be read.
+  if (request.timeout && peer.open_bytes < kMaxOpenBytes / 2) {
+    opened.until = now + std::min(*request.timeout, client::kLongestWait);
+    opened.has_deadline = true;
+  }
+  return opened;
+}
+
+void ClientGateway::Execute(LinkId link, Peer& peer, const client::Requests& from,
+                            client::Request& request, Instant now) {
   const uint64_t number = request.number;
   const size_t bytes = request.data.size();
+  Service::ClientRequest opened = Open(peer, request, now);
   if (request.since) {
-    return service_->WriteOnce(request.slot, std::move(request.data), safety,
-                               {from.client, number, from.answered_below, *request.since},
-                               [this, link, number, bytes](Receipt receipt) {
-                                 OnReceipt(link, number, Call::kWriteOnce, bytes,
-                                           std::move(receipt));
-                               });
-  }
-  Service::Done done = [this, link, number, bytes,
-                        call = request.write ? Call::kWrite : Call::kRead](Outcome outcome) {
-    OnReceipt(link, number, call, bytes, {std::move(outcome)});
-  };
-  if (request.write) {
-    service_->Write(request.slot, std::move(request.data), safety, std::move(done));
-  } else if (request.max_age || request.page) {
-    service_->Submit({request.slot, std::move(request.data),
-                      request.max_age ? SpecialRead(ReplicaRead{*request.max_age})
-                                      : PageRead{limits_.max_answer_bytes},
-                      std::move(done)});
+    opened.CountOnce({from.client, number, from.answered_below, *request.since},
+                     [this, link, number, bytes](Receipt receipt) {
+                       OnReceipt(link, number, Call::kWriteOnce, bytes, std::move(receipt));
+                     });
   } else {
-    service_->Read(request.slot, std::move(request.data), safety, std::move(done));
+    opened.done.done = [this, link, number, bytes,
+                        call = request.write ? Call::kWrite : Call::kRead](Outcome outcome) {
+      OnReceipt(link, number, call, bytes, {std::move(outcome)});
+    };
   }
+  if (request.max_age) opened.kind = std::make_unique<SpecialRead>(ReplicaRead{*request.max_age});
+  if (request.page) opened.kind = std::make_unique<SpecialRead>(PageRead{limits_.max_answer_bytes});
+  service_->Submit(std::move(opened));
+}
+
+// --- Reads that wait -----------------------------------------------------------------------------
+
+std::optional<client::Answer> ClientGateway::RefusalToWait(const Peer& peer,
+                                                           const client::Request& request) const {
+  const size_t bytes = BytesOfRequest(request);
+  const auto half = [](size_t limit) { return limit - limit / 2; };
+  const auto is_full = [&](const Waiting& waiting) {
+    return waiting.reads >= limits_.max_waiters || waiting.bytes + bytes > limits_.max_waiter_bytes;
+  };
+  if (is_full(wanted_) || peer.waiters.size() >= half(limits_.max_waiters) ||
+      peer.waiter_bytes + bytes > half(limits_.max_waiter_bytes)) {
+    return client::Answer{request.number, AnswerKind::kLimited,
+                          absl::StrCat("too many reads wait: a node takes ", limits_.max_waiters,
+                                       " with ", limits_.max_waiter_bytes,
+                                       " bytes, and half of that on one connection "
+                                       "(ServerOptions::max_waiters, max_waiter_bytes)")};
+  }
+  if (!is_full(kept_)) return std::nullopt;
+  return client::Answer{request.number, AnswerKind::kRefused,
+                        "cancelled reads still hold the room for this one: ask again"};
 }
 
 void ClientGateway::Wait(LinkId link, Peer& peer, client::Request& request, Instant now) {
+  if (std::optional<client::Answer> refusal = RefusalToWait(peer, request))
+    return Add(link, peer, *std::move(refusal));
   const uint64_t number = request.number;
   const size_t bytes = BytesOfRequest(request);
-  const auto half = [](size_t limit) { return limit - limit / 2; };
-  if (waiters_ >= limits_.max_waiters || peer.waiters->size() >= half(limits_.max_waiters) ||
-      waiter_bytes_ + bytes > limits_.max_waiter_bytes ||
-      peer.waiter_bytes + bytes > half(limits_.max_waiter_bytes)) {
-    return Add(link, peer,
-               {number, AnswerKind::kLimited,
-                absl::StrCat("too many reads wait: a node takes ", limits_.max_waiters, " with ",
-                             limits_.max_waiter_bytes,
-                             " bytes, and half of that on one connection "
-                             "(ServerOptions::max_waiters, max_waiter_bytes)")});
-  }
-  ++waiters_;
-  waiter_bytes_ += bytes;
-  peer.waiters->insert(number);
+  for (Waiting* waiting : {&wanted_, &kept_})
+    *waiting = {waiting->reads + 1, waiting->bytes + bytes};
+  peer.waiters.emplace(number, bytes);
   peer.waiter_bytes += bytes;
   const auto done = [this, link, number, bytes](const Outcome& outcome) {
-    --waiters_;
-    waiter_bytes_ -= bytes;
-    const auto found = peers_.find(link);
-    if (found == peers_.end()) return;
-    found->second.waiters->erase(number);
-    found->second.waiter_bytes -= bytes;
-    std::optional<client::Answer> other;
-    if (outcome.kind == Outcome::Kind::kDone)
-      other = Substitute(link, found->second, number, Call::kRead, outcome.text.size());
-    Add(link, found->second, other ? *std::move(other) : AnswerOf(number, {outcome}));
+    OnWaited(link, number, bytes, outcome);
   };
-  service_->Submit(
-      {request.slot, std::move(request.data),
-       WaitingRead{std::move(request.until_not).value_or(""),
-                   now + std::min(request.wait, client::kLongestWait), peer.waiters, done},
-       done});
+  Service::ClientRequest opened = Open(peer, request, now);
+  opened.done.done = done;
+  opened.kind = std::make_unique<SpecialRead>(
+      WaitingRead{std::move(request.until_not).value_or(""),
+                  now + std::min(request.wait, client::kLongestWait),
+                  done,
+                  {[this, link, number](const Outcome& /*empty*/) { OnWaiting(link, number); }}});
+  service_->Submit(std::move(opened));
 }
+
+void ClientGateway::OnWaiting(LinkId link, uint64_t number) {
+  const auto found = peers_.find(link);
+  if (found == peers_.end()) return;
+  Peer& peer = found->second;
+  peer.begun_to_wait.push_back(number);
+  FlushSoon(link, peer);
+  if (peer.begun_to_wait.size() == client::kMaxBatch) SendFrame(link, peer);
+}
+
+void ClientGateway::OnWaited(LinkId link, uint64_t number, size_t bytes, const Outcome& outcome) {
+  kept_ = {kept_.reads - 1, kept_.bytes - bytes};
+  const auto found = peers_.find(link);
+  if (found == peers_.end()) return;
+  Peer& peer = found->second;
+  EndWait(peer, number);
+  if (peer.open->Close(number)) return Add(link, peer, {number, AnswerKind::kRefused, kCancelled});
+  std::optional<client::Answer> other;
+  if (outcome.kind == Outcome::Kind::kDone)
+    other = Substitute(link, peer, number, Call::kRead, outcome.text.size());
+  Add(link, peer, other ? *std::move(other) : AnswerOf(number, {outcome}));
+}
+
+void ClientGateway::EndWait(Peer& peer, uint64_t number) {
+  const auto waiter = peer.waiters.extract(number);
+  if (!waiter) return;
+  wanted_ = {wanted_.reads - 1, wanted_.bytes - waiter.mapped()};
+  peer.waiter_bytes -= waiter.mapped();
+}
+
+// --- Answers -------------------------------------------------------------------------------------
 
 void ClientGateway::OnReceipt(LinkId link, uint64_t number, Call call, size_t bytes,
                               Receipt receipt) {
@@ -264,8 +334,11 @@ void ClientGateway::OnReceipt(LinkId link, uint64_t number, Call call, size_t by
   --peer.open_requests;
   CountOpen(link, peer, peer.open_bytes - bytes);
   std::optional<client::Answer> other;
-  if (receipt.outcome.kind == Outcome::Kind::kDone)
+  if (peer.open->Close(number) && call == Call::kRead) {
+    other = {number, AnswerKind::kRefused, kCancelled};
+  } else if (receipt.outcome.kind == Outcome::Kind::kDone) {
     other = Substitute(link, peer, number, call, receipt.outcome.text.size());
+  }
   Add(link, peer, other ? *std::move(other) : AnswerOf(number, std::move(receipt)));
 }
 
@@ -316,18 +389,24 @@ void ClientGateway::SendFrame(LinkId link, Peer& peer) {
   const std::shared_ptr<const ClusterView> view = node_.view();
   client::Answers frame{.answers = std::exchange(peer.answers, {}),
                         .time = Time(),
-                        .lacks_once = !node_.options().allow_record};
+                        .lacks_once = !node_.options().allow_record,
+                        .waiting = std::exchange(peer.begun_to_wait, {})};
   peer.answer_bytes = 0;
   if (std::exchange(peer.hello_due, false)) {
     const size_t fits =
         limits_.max_frame_bytes - std::min(limits_.max_frame_bytes, 2 * client::kEnvelopeBytes);
     frame.hello = {node_.options().cluster_name, std::min(limits_.max_request_bytes, fits),
-                   limits_.max_frame_bytes, /*names_owners=*/true, /*extends_reads=*/true};
+                   limits_.max_frame_bytes,      /*names_owners=*/true,
+                   /*extends_reads=*/true,       /*tracks_calls=*/true};
   }
   if (std::exchange(peer.table_due, false)) {
     if (!table_) table_ = SlotTableOf(service_, *view);
     frame.table = table_;
   }
+  const bool routes = frame.table || std::ranges::count(frame.answers, AnswerKind::kElsewhere,
+                                                        &client::Answer::kind) > 0;
+  if (const RecordStatus* record = view->record(); record != nullptr && routes)
+    frame.version = {record->cluster_id, record->generation, record->version};
   ports_.send(link, std::move(frame));
 }
 

@@ -31,7 +31,8 @@ void HeldRequests::Retry(absl::FunctionRef<bool(Request&)> take, absl::FunctionR
     requests_.pop_front();
     const SlotId slot = request.slot;
     const size_t bytes = request.data.size();
-    if (!blocked.contains(slot) && take(request)) {
+    const bool overtakes = request.As<ReplicaRead>() != nullptr;
+    if ((overtakes || !blocked.contains(slot)) && take(request)) {
       Release(slot, bytes);
       continue;
     }
@@ -42,10 +43,10 @@ void HeldRequests::Retry(absl::FunctionRef<bool(Request&)> take, absl::FunctionR
   std::move(waiting.rbegin(), waiting.rend(), std::front_inserter(requests_));
 }
 
-std::vector<Request> HeldRequests::TakeDue(Instant now) {
+std::vector<Request> HeldRequests::TakeDue(Instant now, absl::Duration grace) {
   std::vector<Request> due;
   std::erase_if(requests_, [&](Request& request) {
-    if (request.until > now) return false;
+    if (!request.IsOver(now, grace)) return false;
     Release(request.slot, request.data.size());
     due.push_back(std::move(request));
     return true;

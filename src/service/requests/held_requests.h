@@ -14,7 +14,8 @@
 namespace clusterkit {
 
 // A client may send a request before the last one was answered. So no request overtakes another one
-// for the same slot: whoever finds Has() true adds the request here.
+// for the same slot: whoever finds Has() true adds the request here. Only a read that any copy may
+// answer goes ahead, because in an outage the others wait in vain.
 //
 // Thread-compatible. The caller keeps the limits.
 class HeldRequests {
@@ -28,8 +29,8 @@ class HeldRequests {
   // After such a one, `ends` says whether all others would, too. `take` may call Add() and
   // TakeDue().
   void Retry(absl::FunctionRef<bool(Request&)> take, absl::FunctionRef<bool()> ends);
-  // Removes the requests whose `until` has come.
-  std::vector<Request> TakeDue(Instant now);
+  // Removes the requests that are over: see Request::IsOver().
+  std::vector<Request> TakeDue(Instant now, absl::Duration grace = absl::ZeroDuration());
 
  private:
   void Release(SlotId slot, size_t bytes);

@@ -14,6 +14,8 @@
 #include "clusterkit/service/service.h"
 #include "service/copy/record.h"
 #include "service/requests/callback.h"
+#include "service/requests/open_requests.h"
+#include "service/wall_time.h"
 
 namespace clusterkit {
 
@@ -21,9 +23,9 @@ namespace clusterkit {
 struct WaitingRead {
   std::string until_not;
   Instant until;
-  std::weak_ptr<const void> caller;  // Expired: nobody wants the answer any more.
   // Replaces the request's callback while the read waits, so that many reads share one answer.
   std::function<void(const Outcome&)> done;
+  Callback on_waiting;  // Is called with an empty outcome when the read begins to wait.
 };
 struct ReplicaRead {
   absl::Duration max_age;  // At the arrival of the request.
@@ -32,13 +34,6 @@ struct PageRead {
   size_t max_bytes = 0;  // Unless one answer alone is longer.
 };
 using SpecialRead = std::variant<WaitingRead, ReplicaRead, PageRead>;
-
-struct Service::ClientRead {
-  SlotId slot;
-  std::string query;
-  SpecialRead kind;
-  Done done;
-};
 
 struct Request {
   // An aggregate would be zeroed as a whole first, which is slow for its size.
@@ -59,8 +54,30 @@ struct Request {
     return As<WaitingRead>() != nullptr ? limit - limit / 2 : limit;
   }
 
-  // A request that has waited for its shard gets no new patience there, but for overload.
-  void BeginWait(Instant now, absl::Duration patience) { until = std::min(until, now + patience); }
+  // A request that has waited for its shard gets no new patience there.
+  void BeginWait(Instant now, absl::Duration patience) {
+    if (!has_deadline) until = std::min(until, now + patience);
+  }
+  // Whether the request is not to be begun any more. One without a deadline waits for `grace`
+  // beyond `until`, and outlasts its connection, as the clients of release 0.3 expect.
+  bool IsOver(Instant now, absl::Duration grace = absl::ZeroDuration()) const {
+    if (caller.HasCancelled()) return true;
+    return has_deadline ? until <= now || caller.HasGone() : until <= now - grace;
+  }
+
+  // Makes this a write that counts once, and gives it its callback.
+  void CountOnce(const RequestId& name, absl::AnyInvocable<void(Receipt)> then) {
+    id = {name.client, name.number, name.answered_below, MicrosOf(name.since)};
+    struct Waiting {
+      absl::AnyInvocable<void(Receipt)> done;
+      std::optional<absl::Time> use_since = std::nullopt;
+    };
+    auto waiting = std::make_unique<Waiting>(Waiting{std::move(then)});
+    use_since = &waiting->use_since;
+    done.done = [waiting = std::move(waiting)](Outcome outcome) {
+      waiting->done({std::move(outcome), waiting->use_since});
+    };
+  }
 
   bool write;
   SlotId slot;
@@ -68,12 +85,19 @@ struct Request {
   Safety safety;
   Callback done;
   Instant until = Instant::InfiniteFuture();
+  bool has_deadline = false;  // The client has set `until`, and the node's patience does not apply.
+  Caller caller;
   // Of Service::WriteOnce, and where Receipt::use_since goes. `done` owns that place.
   RequestKey id = {};
   std::optional<absl::Time>* use_since = nullptr;
   // Of Service::Snapshot: where the pieces go. `done` owns that place.
   StateMachine::Pieces* pieces = nullptr;
   std::unique_ptr<SpecialRead> kind;  // Mostly null.
+};
+
+// The public headers know a Request by this name.
+struct Service::ClientRequest : Request {
+  using Request::Request;
 };
 
 }  // namespace clusterkit

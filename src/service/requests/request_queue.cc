@@ -56,6 +56,8 @@ void RequestQueue::Submit(Request&& request, Instant now) {
     Refuse(request, absl::StrCat("there is no slot ", request.slot.value));
   } else if (request.data.size() > context_.options().max_request_bytes) {
     Refuse(request, absl::StrCat("longer than ", context_.options().max_request_bytes, " bytes"));
+  } else if (TryAtAnyCopy(request, now)) {
+    // The read was taken, ahead of the requests that wait for a primary.
   } else if ((full && request.safety == Safety::kSafe) || held_.Has(request.slot) ||
              !Try(request, now)) {
     if (full) {
@@ -76,6 +78,16 @@ void RequestQueue::OnTaken(Instant began) {
   if (!turn_ends_) turn_ends_ = began + Turn::kForRequests;
 }
 
+bool RequestQueue::TryAtAnyCopy(Request& request, Instant now) {
+  if (request.As<ReplicaRead>() == nullptr || !context_.started()) return false;
+  const ShardAssignment& assigned = *context_.control().assignment();
+  if (assigned.ShardOf(request.slot) != assigned.self.shard || !HasTurn(now) ||
+      !shard_.ReadAtAnyCopy(request, now))
+    return false;
+  OnTaken(now);
+  return true;
+}
+
 bool RequestQueue::Try(Request& request, Instant now) {
   if (!context_.started()) return false;
   if (const auto& latest = context_.control().assignment(); latest != assigned_) assigned_ = latest;
@@ -84,11 +96,8 @@ bool RequestQueue::Try(Request& request, Instant now) {
   const bool stale = assigned->access == Access::kStaleReads && !request.write;
   const bool open = assigned->access == Access::kAll || stale;
   const bool owned = assigned->slots.Contains(request.slot);
-  if (request.As<ReplicaRead>() != nullptr && open && shard_.follower() != nullptr &&
-      assigned->ShardOf(request.slot) == assigned->self.shard) {
-    if (!HasTurn(now)) return false;
-    if (shard_.follower()->Read(request, now)) return OnTaken(now), true;
-  }
+  // This copy may be able to answer in the next turn.
+  if (request.As<ReplicaRead>() != nullptr && awaits_turn_) return false;
   if (std::optional<Endpoint> owner =
           open && !owned ? assigned->ServerOf(request.slot) : std::nullopt) {
     replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", *std::move(owner)});
@@ -130,9 +139,14 @@ bool RequestQueue::Try(Request& request, Instant now) {
     return true;
   }
   if (!HasTurn(now)) return false;
-  // A write that is given up right after its execution would only be sent again.
+  if (request.IsOver(now, /*grace=*/absl::InfiniteDuration())) {
+    Refuse(request, "the request's time has run out before the shard could take it");
+    return true;
+  }
+  // An executed request gets the whole patience for its commit. The wait for a silent replica is
+  // what gets that replica dropped, and under overload the write would only be sent again.
   const Instant until = request.until;
-  if (IsCrowded(now)) request.until = std::max(until, now + context_.options().patience);
+  if (request.has_deadline || IsCrowded(now)) request.until = now + context_.options().patience;
   if (leader->Execute(request, *assigned, shard_.paused(), now)) return OnTaken(now), true;
   request.until = until;
   lacked_room_ = lacked_room_ || shard_.paused() || !leader->HasRoom();
@@ -148,11 +162,14 @@ void RequestQueue::RetryHeld() {
   lacked_room_ = awaits_turn_ = false;
   const size_t before = held_.size();
   if (before == 0) return;
-  held_.Retry([this](Request& request) { return Try(request, context_.Now()); },
-              [this] {
-                return awaits_turn_ ||
-                       (lacked_room_ && shard_.leader() != nullptr && !shard_.leader()->HasRoom());
-              });
+  const auto take = [this](Request& request) {
+    const Instant now = context_.Now();
+    return TryAtAnyCopy(request, now) || Try(request, now);
+  };
+  held_.Retry(take, [this] {
+    return awaits_turn_ ||
+           (lacked_room_ && shard_.leader() != nullptr && !shard_.leader()->HasRoom());
+  });
   if (held_.size() < before && (lacked_room_ || awaits_turn_)) moved_at_ = context_.Now();
   ShareBytes();
 }
@@ -173,11 +190,12 @@ void RequestQueue::RefuseAll() {
 
 void RequestQueue::RefuseLate() {
   assigned_.reset();  // An idle shard would keep an old one alive.
-  // A request that is refused comes again at the end of the queue, and may never get its turn. But
-  // without a limit, the shard would work only for callers that have given up.
+  // The caller of a request without a deadline may still wait. If it is refused, the request comes
+  // again at the end of the queue, and may never get its turn. But without a limit, the shard would
+  // work only for callers that have given up.
   const Instant now = context_.Now();
-  const Instant due = IsCrowded(now) ? now - 2 * context_.options().patience : now;
-  for (Request& request : held_.TakeDue(due)) {
+  const absl::Duration grace = context_.options().patience * (IsCrowded(now) ? 2 : 0);
+  for (Request& request : held_.TakeDue(now, grace)) {
     Refuse(request, lacked_room_ || awaits_turn_ ? "the shard is overloaded"
                                                  : "nobody serves this slot at present");
   }

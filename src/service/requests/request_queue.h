@@ -50,6 +50,7 @@ class RequestQueue {
  private:
   // Returns false if the request has to wait.
   bool Try(Request& request, Instant now);
+  bool TryAtAnyCopy(Request& request, Instant now);
   bool HasTurn(Instant now);
   void OnTaken(Instant began);
   bool IsFull(const Request& request);

@@ -20,20 +20,23 @@ client::Table SlotTableOf(const Service* service, const ClusterView& view) {
     table.zones.resize(table.nodes.size());
     table.zones.back() = zone->second;
   }
-  // What a node in the minority knows would lead clients back to leaders that were replaced.
-  if (view.down_reason() == DownReason::kMinority) return table;
+  // What a node in the minority knows would lead clients back to leaders that were replaced, unless
+  // they compare versions. Older clients do not, and a cluster without metadata has no versions.
+  const bool names_leaders = view.down_reason() != DownReason::kMinority;
   const auto add = [&](const NodeId& leader, const std::vector<NodeId>& replicas,
                        const SlotSet& slots) {
     const auto index = living.find(leader);
-    if (index == living.end()) return;
-    std::vector<uint32_t> listed;
+    std::vector<uint32_t> copies;
+    if (index != living.end()) copies.push_back(index->second);
     for (const NodeId& id : replicas) {
       const auto replica = living.find(id);
-      if (replica != living.end() && id != leader && listed.size() < client::kMaxRunReplicas)
-        listed.push_back(replica->second);
+      if (replica != living.end() && id != leader && copies.size() <= client::kMaxRunReplicas)
+        copies.push_back(replica->second);
     }
+    if (copies.empty()) return;
+    auto& runs = names_leaders && index != living.end() ? table.runs : table.leaderless;
     for (const SlotRange& range : slots.Ranges())
-      table.runs.push_back({range, index->second, listed});
+      runs.push_back({range, copies.front(), {copies.begin() + 1, copies.end()}});
   };
   if (service != nullptr) {
     for (const placement::Shard& shard : service->shards()) {
@@ -44,11 +47,12 @@ client::Table SlotTableOf(const Service* service, const ClusterView& view) {
       add(shard.primary, in_sync, shard.slots);
     }
   }
-  if (table.runs.empty()) {
+  if (table.runs.empty() && table.leaderless.empty()) {
     for (const NodeView* owner : view.slot_owners())
       add(owner->id, replicas_of[owner->id], view.slots().SlotsOf(owner->id));
   }
   std::ranges::sort(table.runs, {}, &client::Table::Run::slots);
+  std::ranges::sort(table.leaderless, {}, &client::Table::Run::slots);
   return table;
 }
 

@@ -14,7 +14,8 @@ void Waiters::Add(Request& request, WaitingRead& read) {
   waited_.Add(request.slot);
   expire_at_ = std::min({expire_at_, read.until, request.done.begun + kBetweenLooksAtCallers});
   slots_[request.slot].current[{std::move(request.data), std::move(read.until_not)}].push_back(
-      {std::move(read.done), read.until, std::move(read.caller)});
+      {std::move(read.done), read.until, std::move(request.caller)});
+  replies_.Add(read.on_waiting, Outcome());
 }
 
 void Waiters::MarkStale(SlotId slot) {
@@ -86,7 +87,7 @@ void Waiters::Tick(Instant now) {
   const auto expire = [&](Groups::value_type& entry) {
     Group over;
     std::erase_if(entry.second, [&](Waiter& waiter) {
-      if (now < waiter.until && !waiter.caller.expired()) {
+      if (now < waiter.until && !waiter.caller.HasCancelled()) {
         expire_at_ = std::min(expire_at_, waiter.until);
         return false;
       }

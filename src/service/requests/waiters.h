@@ -6,7 +6,6 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -28,7 +27,7 @@ class Waiters {
   struct Waiter {
     std::function<void(const Outcome&)> done;
     Instant until;
-    std::weak_ptr<const void> caller;
+    Caller caller;
   };
   using Group = std::vector<Waiter>;
 
@@ -53,7 +52,7 @@ class Waiters {
   void Refuse(Group& group, const char* why);
 
   void RefuseAllBut(const SlotSet& served, const char* why);
-  // Answers the reads whose time is up, or whose caller has gone.
+  // Answers the reads whose time is up, or whose caller has cancelled them.
   void Tick(Instant now);
 
  private:
