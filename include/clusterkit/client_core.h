@@ -41,6 +41,12 @@ struct ClientCoreOptions {
   std::string zone = {};
 };
 
+// Whether a read with `until_not` has ended with DeadlineExceeded while the primary of its slot
+// watched it, so that nothing has changed. Any other DeadlineExceeded of such a read is an outage,
+// in which the answer may have changed. A primary that is cut off goes on watching for up to 5 s.
+// A node of release 0.3 counts as watching for as long as it answers pings.
+bool IsUnchanged(const absl::Status& status);
+
 // For one thread at a time. After one or more inputs call Poll(), and do what it returns.
 class ClientCore {
  public:
@@ -64,6 +70,10 @@ class ClientCore {
     bool page = false;
   };
 
+  struct CallId {
+    uint64_t value = 0;  // Never zero for a call, and never used again.
+  };
+
   // To be carried out in this order.
   struct Effects {
     struct Dial {
@@ -83,6 +93,7 @@ class ClientCore {
     std::vector<Send> sends;
     std::vector<Finished> finished;
     Instant poll_at = Instant::InfiniteFuture();  // Even if no input comes.
+    std::vector<absl::Status> notices;  // For a log: why a connection has ended or failed.
   };
 
   // `seeds` are client ports. `random` differs from that of every other client, since it makes the
@@ -98,6 +109,11 @@ class ClientCore {
   // range, the data could never be sent, or the fields contradict each other. Cancelled: after
   // Shutdown().
   absl::Status Submit(Call& call);
+  // The same, for a call that may be cancelled.
+  absl::StatusOr<CallId> Begin(Call& call);
+  // Finishes the call with Cancelled, or with Unknown if it is a write that may have been executed,
+  // and has the nodes drop it. Ignores a call that has finished.
+  void Cancel(CallId call);
   // These three ignore links that are closed.
   void OnAnswers(LinkId link, client::Answers answers, Instant now);
   // A part of a frame has arrived, so the node is not silent.

@@ -11,6 +11,9 @@
 #include <tuple>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "base/guarded.h"
+#include "base/printable.h"
 #include "base/status_macros.h"
 #include "client/links.h"
 #include "clusterkit/uv/uv.h"
@@ -23,7 +26,7 @@ namespace clusterkit {
 class Client::Impl : private client::Links::Listener {
  public:
   Impl(std::unique_ptr<ClientCore> core, const ClientOptions& options)
-      : timeout_(options.timeout), core_(std::move(core)) {
+      : timeout_(options.timeout), on_notice_(options.on_notice), core_(std::move(core)) {
     thread_.Run([&] {
       uv::LeaveSignalsToHost();
       thread_id_ = std::this_thread::get_id();
@@ -63,10 +66,12 @@ class Client::Impl : private client::Links::Listener {
     call.deadline = Now() + options.timeout.value_or(timeout_);
     call.until_not = options.until_not;
     call.max_age = options.max_age;
+    Cancellation* const cancellation = Attach(options.stop, call.done);
     const std::lock_guard lock(mutex_);
-    CLUSTERKIT_RETURN_IF_ERROR(core_->Submit(call));
-    // Calls that come until the thread gets to it travel in one frame.
-    if (!std::exchange(pump_due_, true)) thread_.event_loop().Post([this] { Pump(); });
+    if (options.stop.stop_requested()) return absl::CancelledError("the call has been cancelled");
+    CLUSTERKIT_ASSIGN_OR_RETURN(const ClientCore::CallId id, core_->Begin(call));
+    if (cancellation != nullptr) cancellation->call = id;
+    PumpSoon();
     return absl::OkStatus();
   }
 
@@ -85,6 +90,49 @@ class Client::Impl : private client::Links::Listener {
   }
 
  private:
+  struct Cancellation {
+    ClientCore::CallId call;  // Guarded by `mutex_`.
+    std::optional<std::stop_callback<std::function<void()>>> on_stop;
+  };
+
+  // The result belongs to `done`. Its end waits for a stop request that is under way, and so `done`
+  // must never be destroyed under `mutex_`. Null: no stop can be requested.
+  Cancellation* Attach(const std::stop_token& stop, Done& done) {
+    if (!stop.stop_possible()) return nullptr;
+    auto owned = std::make_unique<Cancellation>();
+    Cancellation* const cancellation = owned.get();
+    cancellation->on_stop.emplace(stop, [this, cancellation] {
+      if (inherited()) return;
+      const std::lock_guard lock(mutex_);
+      core_->Cancel(cancellation->call);
+      PumpSoon();
+    });
+    done = [owned = std::move(owned), inner = std::move(done)](Result result) mutable {
+      owned.reset();
+      if (inner) inner(std::move(result));
+    };
+    return cancellation;
+  }
+
+  // Calls that come until the thread gets to it travel in one frame. REQUIRES: `mutex_` is held.
+  void PumpSoon() {
+    if (!std::exchange(pump_due_, true)) thread_.event_loop().Post([this] { Pump(); });
+  }
+
+  void Say(const absl::Status& notice) const {
+    if (on_notice_) GuardedCall(on_notice_, notice).IgnoreError();  // Nobody is left to tell.
+  }
+
+  void Finish(ClientCore::Effects::Finished& call) const {
+    const absl::Status thrown = Guarded([&call] {
+      if (call.done) call.done(std::move(call.result));
+      return absl::OkStatus();
+    });
+    if (thrown.ok()) return;
+    Say(absl::InternalError(absl::StrCat("the callback of a call has ended in an ",
+                                         PrintableAscii(std::string(thrown.message())))));
+  }
+
   Instant Now() { return thread_.event_loop().Now(); }
 
   void OnBytes(LinkId link) override {
@@ -127,14 +175,14 @@ class Client::Impl : private client::Links::Listener {
         Pump();
       });
     }
-    for (auto& [done, result] : effects.finished) {
-      if (done) done(std::move(result));
-    }
+    for (const absl::Status& notice : effects.notices) Say(notice);
+    for (ClientCore::Effects::Finished& call : effects.finished) Finish(call);
     return again;
   }
 
   const pid_t process_ = getpid();
   const absl::Duration timeout_;
+  const std::function<void(const absl::Status&)> on_notice_;
   std::mutex mutex_;
   std::condition_variable contact_;
   const std::unique_ptr<ClientCore> core_;  // Guarded by `mutex_`.

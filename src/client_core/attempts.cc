@@ -15,6 +15,11 @@ namespace {
 constexpr size_t kBatchBytes = size_t{64} << 10;
 constexpr absl::Duration kBetweenWatches = absl::Milliseconds(500);
 
+// A node gives an attempt up a little before the caller does, so that the caller hears the cause.
+absl::Duration TimeForAttempt(absl::Duration remaining) {
+  return remaining - std::min(remaining / 8, absl::Milliseconds(250));
+}
+
 }  // namespace
 }  // namespace client
 
@@ -28,6 +33,7 @@ ClientCore::Effects ClientCore::Impl::Poll(Instant now) {
     first_unseen_ = next_number_;
     if (now >= watch_at_) Watch(now);
     if (wants_table_) AskForTable(now);
+    SendCancels(now);
     effects_.poll_at = std::min({calls_.next_sweep(), waiters_.next_sweep(), watch_at_});
   }
   for (Effects::Send& send : effects_.sends) {
@@ -69,7 +75,7 @@ void ClientCore::Impl::Advance(client::OpenCalls& calls, Instant now) {
 void ClientCore::Impl::Advance(Calls::iterator entry, Instant now) {
   OpenCall& open = entry->second;
   client::OpenCalls& calls = CallsLike(open.call);
-  if (now >= open.call.deadline) return Expire(entry);
+  if (now >= open.call.deadline) return Expire(entry, now);
   calls.SweepBy(open.call.deadline);
   const Instant due = open.link ? open.at + options_.suspect_after : open.at;
   if (now < due) {
@@ -82,9 +88,7 @@ void ClientCore::Impl::Advance(Calls::iterator entry, Instant now) {
     return;
   }
   if (open.link) return Suspect(entry, *directory_.Find(*open.link), now);
-  KnownNode* node = nullptr;
-  if (open.call.max_age && !open.to_leader) node = NearestCopy(open.call.slot, now);
-  if (node == nullptr) node = directory_.LeaderOf(open.call.slot);
+  KnownNode* node = NextNode(open, now);
   // Any node holds the request until the slot has a leader, or says why it has none.
   if (node == nullptr) node = directory_.AnyReady();
   if (node != nullptr && node->ready()) return Attempt(entry, *node, now);
@@ -100,28 +104,39 @@ void ClientCore::Impl::Suspect(Calls::iterator entry, KnownNode& node, Instant n
     wants_table_ = true;
     if (now >= table_at_ && !std::exchange(node.pinged, true)) FrameFor(node, 0, now).ping = true;
   }
-  KnownNode* const leader = directory_.LeaderOf(open.call.slot);
-  if (leader == nullptr || leader == &node || (open.call.write && !open.since)) return;
-  if (!leader->ready()) return Dial(*leader, now);
+  KnownNode* const next = NextNode(open, now);
+  if (next == nullptr || next == &node || (open.call.write && !open.since)) return;
+  if (!next->ready()) return Dial(*next, now);
   open.in_doubt = open.call.write;
-  Attempt(entry, *leader, now);
+  Attempt(entry, *next, now);
+}
+
+// The attempts of a read with a `max_age` go to a copy and to the leader in turn, since in an
+// outage only a copy answers. Null: no node is known for the slot.
+client::KnownNode* ClientCore::Impl::NextNode(const OpenCall& open, Instant now) {
+  KnownNode* const leader = directory_.LeaderOf(open.call.slot);
+  if (!open.call.max_age || (open.to_leader && leader != nullptr && IsPrompt(*leader, now)))
+    return leader;
+  KnownNode* const copy = NextCopy(open, now);
+  return copy != nullptr ? copy : leader;
 }
 
 // A client keeps to one copy of a shard, whose data then never has to be younger than the caller
 // asks for. Clients differ in that copy. Null: no copy is known to be of use.
-client::KnownNode* ClientCore::Impl::NearestCopy(SlotId slot, Instant now) {
+client::KnownNode* ClientCore::Impl::NextCopy(const OpenCall& open, Instant now) {
   uses_replicas_ = true;
   watch_at_ = std::min(watch_at_, now + client::kBetweenWatches);
   absl::InlinedVector<KnownNode*, 4> near, far;
-  for (KnownNode* node : directory_.CopiesOf(slot)) {
-    const bool is_near = !options_.zone.empty() && node->zone == options_.zone;
+  for (KnownNode* node : directory_.CopiesOf(open.call.slot)) {
+    const bool is_near =
+        open.copies_tried == 0 && !options_.zone.empty() && node->zone == options_.zone;
     if (!node->trouble.ok()) Dial(*node, now);
-    if (node->trouble.ok() && now < node->awaited_since + options_.suspect_after &&
+    if (IsPrompt(*node, now) && (!open.link || node->link != open.link) &&
         (!node->hello || node->hello->extends_reads))
       (is_near ? near : far).push_back(node);
   }
   const auto& best = near.empty() ? far : near;
-  return best.empty() ? nullptr : best[id_ % best.size()];
+  return best.empty() ? nullptr : best[(id_ + open.copies_tried) % best.size()];
 }
 
 void ClientCore::Impl::Attempt(Calls::iterator entry, KnownNode& node, Instant now) {
@@ -154,8 +169,16 @@ void ClientCore::Impl::Attempt(Calls::iterator entry, KnownNode& node, Instant n
   if (open.link) open.left.push_back(*open.link);
   open.link = link;
   open.at = now;
+  open.spent_at = Instant::InfiniteFuture();
+  ++open.attempts;
+  if (call.max_age) {
+    const bool at_leader = &node == directory_.LeaderOf(call.slot);
+    if (!at_leader || !open.to_leader) ++open.copies_tried;
+    open.to_leader = !at_leader;
+  }
   CallsLike(call).SweepBy(now + options_.suspect_after);
-  std::erase_if(open.left, [this](LinkId left) { return directory_.Find(left) == nullptr; });
+  for (std::vector<LinkId>* links : {&open.left, &open.watchers})
+    std::erase_if(*links, [this](LinkId other) { return directory_.Find(other) == nullptr; });
   // Nodes may disagree about the leader for long, and repeats would pile up at each.
   if (std::erase(open.left, link) > 0) return;
   client::Request& request =
@@ -163,11 +186,17 @@ void ClientCore::Impl::Attempt(Calls::iterator entry, KnownNode& node, Instant n
           .requests.emplace_back(client::Request{entry->first, call.slot, call.data, call.write,
                                                  call.fast, open.since, call.owner});
   request.page = call.page;
+  // A write without `since` gets no timeout. It cannot move to another node until it is refused.
+  if (hello.tracks_calls && (!call.write || open.since)) {
+    const absl::Duration time = client::TimeForAttempt(call.deadline - now);
+    request.timeout = std::min(time, client::kLongestWait);
+    open.spent_at = now + time - absl::Milliseconds(1);  // The wire has whole milliseconds.
+  }
   if (call.until_not) {
     request.until_not = call.until_not;
     request.wait = std::min(call.deadline - now + absl::Milliseconds(1), client::kLongestWait);
     watch_at_ = std::min(watch_at_, now + client::kBetweenWatches);
-  } else if (call.max_age && !std::exchange(open.to_leader, true)) {
+  } else if (call.max_age && hello.extends_reads) {
     request.max_age = std::min(*call.max_age, last_answers_.MaxAge(call.slot, link, now));
   }
 }
@@ -189,6 +218,21 @@ void ClientCore::Impl::Watch(Instant now) {
     wants_table_ = true;
   } else {
     FrameFor(*answering[watches_++ % answering.size()], 0, now).wants_table = true;
+  }
+}
+
+void ClientCore::Impl::SendCancels(Instant now) {
+  constexpr size_t kNumberBytes = 16;
+  static_assert(client::kBatchBytes / kNumberBytes <= client::kMaxBatch);
+  for (const auto& [link, number] : std::exchange(cancels_, {})) {
+    KnownNode* const node = directory_.Find(link);
+    if (node == nullptr || !node->hello) continue;
+    if (node->hello->tracks_calls) {
+      FrameFor(*node, kNumberBytes, now).cancel.push_back(number);
+    } else if (!std::exchange(node->pinged, true)) {
+      // The node owes a frame, and no call is left that would ask for one.
+      FrameFor(*node, 0, now).ping = true;
+    }
   }
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "client_core/impl.h"
@@ -16,6 +17,7 @@ namespace {
 constexpr int kFreeHops = 2;
 // A slot's own time overrides that of its leader's clock for so long.
 constexpr absl::Duration kHintLife = absl::Minutes(1);
+constexpr char kUnchanged[] = "clusterkit/unchanged";  // The payload behind IsUnchanged().
 
 std::string TroubleOf(const KnownNode& node) {
   return Quote(node, node.trouble.ok() ? "no answer yet" : std::string(node.trouble.message()));
@@ -30,7 +32,7 @@ bool IsRejection(const absl::Status& status) {
 
 // --- Inputs --------------------------------------------------------------------------------------
 
-absl::Status ClientCore::Impl::Submit(Call& call) {
+absl::StatusOr<ClientCore::CallId> ClientCore::Impl::Submit(Call& call) {
   if (shut_down_) return absl::CancelledError("the client has been shut down");
   CLUSTERKIT_RETURN_IF_ERROR(MakeSlotId(call.slot.value).status());
   const int kinds = (call.until_not ? 1 : 0) + (call.max_age ? 1 : 0) + (call.page ? 1 : 0);
@@ -60,8 +62,20 @@ absl::Status ClientCore::Impl::Submit(Call& call) {
                      " bytes (ClientCoreOptions::max_call_bytes): wait for answers"));
   }
   calls.bytes += bytes;
-  calls.by_number.emplace_hint(calls.by_number.end(), next_number_++, OpenCall{std::move(call)});
-  return absl::OkStatus();
+  calls.by_number.emplace_hint(calls.by_number.end(), next_number_, OpenCall{std::move(call)});
+  return CallId{next_number_++};
+}
+
+void ClientCore::Impl::Cancel(CallId call) {
+  if (const auto entry = Find(call.value))
+    Fail(*entry, absl::StatusCode::kCancelled, "the call has been cancelled");
+}
+
+std::optional<ClientCore::Impl::Calls::iterator> ClientCore::Impl::Find(uint64_t number) {
+  for (Calls* calls : {&calls_.by_number, &waiters_.by_number}) {
+    if (const auto entry = calls->find(number); entry != calls->end()) return entry;
+  }
+  return std::nullopt;
 }
 
 void ClientCore::Impl::OnAnswers(LinkId link, client::Answers answers, Instant now) {
@@ -78,11 +92,18 @@ void ClientCore::Impl::OnAnswers(LinkId link, client::Answers answers, Instant n
   node->pinged = false;
   node->clock_origin = answers.time - now.since_origin;
   node->lacks_once = answers.lacks_once;
-  if (answers.table) {
+  if (answers.version) node->version = answers.version;
+  const bool behind = answers.version && directory_.IsBehind(*node);
+  if (answers.table && !behind) {
     directory_.Learn(*answers.table, *node);
     OnRoutes(now);
   }
-  for (client::Answer& answer : answers.answers) OnAnswer(*node, answer, now);
+  for (const uint64_t number : answers.waiting) {
+    const auto entry = waiters_.by_number.find(number);
+    if (entry != waiters_.by_number.end() && std::ranges::count(entry->second.watchers, link) == 0)
+      entry->second.watchers.push_back(link);
+  }
+  for (client::Answer& answer : answers.answers) OnAnswer(*node, answer, behind, now);
   if (!answers.farewell.empty()) Lose(*node, absl::UnavailableError(answers.farewell), now);
 }
 
@@ -99,31 +120,47 @@ absl::Status ClientCore::Impl::Greet(KnownNode& node, client::Hello hello) {
   return absl::OkStatus();
 }
 
-void ClientCore::Impl::OnAnswer(KnownNode& node, client::Answer& answer, Instant now) {
+// Notes which answers have shown data of the slot. An error of the state machine is one of them.
+void ClientCore::Impl::NoteSeen(const OpenCall& open, const KnownNode& node,
+                                client::Answer::Kind kind, Instant now) {
   using Kind = client::Answer::Kind;
-  auto entry = calls_.by_number.find(answer.number);
-  if (entry == calls_.by_number.end()) {
-    entry = waiters_.by_number.find(answer.number);
-    if (entry == waiters_.by_number.end()) return;
-  }
+  if (kind != Kind::kDone && kind != Kind::kInvalid && kind != Kind::kTooLong) return;
+  if (open.call.page) return last_answers_.NoteAll(now);
+  last_answers_.Note(open.call.slot, node.link.value_or(LinkId()), now);
+  // After several attempts, `open.at` may be later than the request that was answered.
+  if (kind == Kind::kDone && open.call.max_age && open.attempts == 1)
+    last_answers_.NoteCaughtUp(open.call.slot, open.at);
+}
+
+void ClientCore::Impl::OnAnswer(KnownNode& node, client::Answer& answer, bool behind, Instant now) {
+  using Kind = client::Answer::Kind;
+  const std::optional<Calls::iterator> found = Find(answer.number);
+  if (!found) return;
+  const auto entry = *found;
   OpenCall& open = entry->second;
-  if (open.call.page) {
-    last_answers_.NoteAll(now);
-  } else if (answer.kind != Kind::kElsewhere) {  // An error may tell of the data, too.
-    last_answers_.Note(open.call.slot, node.link.value_or(LinkId()), now);
-  }
+  NoteSeen(open, node, answer.kind, now);
+  std::erase(open.left, node.link);
+  std::erase(open.watchers, node.link);
+  const bool latest = open.link == node.link;
+  if (latest) open.link.reset();
   if (answer.kind == Kind::kDone && answer.text != open.call.until_not) {
     // Not at the hello: a node that greets and hangs up must not be dialled in a tight loop.
     node.backoff.Reset();
     return Finish(entry, std::move(answer.text));
   }
-  std::erase(open.left, node.link);
-  if (open.link != node.link) return;  // A later attempt is under way.
-  open.link.reset();
-  if (answer.kind == Kind::kDone) return Retry(entry, "", /*at_once=*/false, now);
+  if (!latest) return;
+  if (answer.kind == Kind::kDone) {
+    Retry(entry, "", /*at_once=*/false, now);
+    open.renewed_at = now;
+    return;
+  }
   std::string reason = client::Quote(node, answer.text);
   switch (answer.kind) {
     case Kind::kElsewhere: {
+      if (behind) {
+        wants_table_ = true;
+        return Retry(entry, client::Quote(node, "this node is behind the others"), false, now);
+      }
       const KnownNode* const known = directory_.LeaderOf(open.call.slot);
       directory_.Redirect(open.call.slot, answer.to, node);
       // A replica that passes a read on to the known leader has no news.
@@ -156,6 +193,13 @@ void ClientCore::Impl::OnAnswer(KnownNode& node, client::Answer& answer, Instant
     case Kind::kDone:
       wants_table_ = true;
   }
+  // One more attempt could not end in time, and a write would then be in doubt without need.
+  if (answer.kind == Kind::kRefused && now >= open.spent_at) {
+    open.reason = std::move(reason);
+    open.renewed_at = Instant::InfinitePast();
+    open.at = open.call.deadline;
+    return;
+  }
   Retry(entry, std::move(reason), /*at_once=*/false, now);
 }
 
@@ -164,7 +208,10 @@ void ClientCore::Impl::Lose(KnownNode& node, const absl::Status& why, Instant no
   const bool was_ready = node.ready();
   if (link) effects_.closes.push_back(*link);
   directory_.Unlink(node);
-  node.trouble = why.ok() ? absl::UnavailableError("the connection has ended") : why;
+  const absl::Status before = std::exchange(
+      node.trouble, why.ok() ? absl::UnavailableError("the connection has ended") : why);
+  if (node.trouble != before && !shut_down_)
+    effects_.notices.emplace_back(node.trouble.code(), client::TroubleOf(node));
   node.dial_at = node.backoff.Next(now, rng_);
   OnRoutes(now);
   if (!was_ready) return;
@@ -198,6 +245,7 @@ void ClientCore::Impl::Shutdown(Instant now) {
 void ClientCore::Impl::Retry(Calls::iterator entry, std::string reason, bool at_once, Instant now) {
   OpenCall& open = entry->second;
   open.link.reset();
+  open.renewed_at = Instant::InfinitePast();
   if (open.in_doubt && !open.since) {
     return Fail(entry, absl::StatusCode::kUnknown,
                 reason + "; a cluster without a record cannot tell a repeat from a new write");
@@ -216,6 +264,8 @@ void ClientCore::Impl::Retry(Calls::iterator entry, std::string reason, bool at_
 void ClientCore::Impl::Finish(Calls::iterator entry, Result result) {
   client::OpenCalls& calls = CallsLike(entry->second.call);
   calls.bytes -= client::BytesOf(entry->second.call);
+  for (const LinkId link : entry->second.left) cancels_.emplace_back(link, entry->first);
+  if (const auto& link = entry->second.link) cancels_.emplace_back(*link, entry->first);
   effects_.finished.push_back({std::move(entry->second.call.done), std::move(result)});
   calls.by_number.erase(entry);
 }
@@ -229,13 +279,27 @@ void ClientCore::Impl::Fail(Calls::iterator entry, absl::StatusCode code, const 
   Finish(entry, absl::Status(code, why));
 }
 
-void ClientCore::Impl::Expire(Calls::iterator entry) {
+bool ClientCore::Impl::IsWatched(const OpenCall& open, Instant now) const {
+  // For so long a node may be silent, or the next attempt of a read may be on its way.
+  constexpr absl::Duration kGap = absl::Seconds(1);
+  if (!open.call.until_not) return false;
+  if (now < open.renewed_at + kGap) return true;
+  const KnownNode* const node = open.link ? directory_.Find(*open.link) : nullptr;
+  if (node == nullptr || !node->hello || now >= node->awaited_since + kGap) return false;
+  // A node of release 0.3 does not say when a read begins to wait.
+  return !node->hello->tracks_calls || std::ranges::count(open.watchers, open.link) > 0;
+}
+
+void ClientCore::Impl::Expire(Calls::iterator entry, Instant now) {
   const OpenCall& open = entry->second;
   const KnownNode* node =
       open.link ? directory_.Find(*open.link) : directory_.LeaderOf(open.call.slot);
   std::string why = absl::StrCat("the deadline has passed for slot ", open.call.slot.value);
-  if (open.call.until_not && node != nullptr && node->ready() && (open.link || open.reason.empty()))
-    return Fail(entry, absl::StatusCode::kDeadlineExceeded, why + "; no other answer has come");
+  if (IsWatched(open, now)) {
+    absl::Status unchanged = absl::DeadlineExceededError(why + "; no other answer has come");
+    unchanged.SetPayload(client::kUnchanged, absl::Cord());
+    return Finish(entry, std::move(unchanged));
+  }
   if (!open.reason.empty()) absl::StrAppend(&why, "; ", open.reason);
   if (node == nullptr && open.reason.empty()) {
     absl::StrAppend(&why, "; no node is reached. ", contact().message());
@@ -260,6 +324,10 @@ absl::Status ClientCore::Impl::contact() const {
 
 // --- ClientCore ----------------------------------------------------------------------------------
 
+bool IsUnchanged(const absl::Status& status) {
+  return absl::IsDeadlineExceeded(status) && status.GetPayload(client::kUnchanged).has_value();
+}
+
 absl::StatusOr<std::unique_ptr<ClientCore>> ClientCore::Create(const std::vector<Endpoint>& seeds,
                                                                const ClientCoreOptions& options,
                                                                uint64_t random) {
@@ -280,7 +348,9 @@ absl::StatusOr<std::unique_ptr<ClientCore>> ClientCore::Create(const std::vector
 ClientCore::ClientCore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 ClientCore::~ClientCore() = default;
 
-absl::Status ClientCore::Submit(Call& call) { return impl_->Submit(call); }
+absl::Status ClientCore::Submit(Call& call) { return impl_->Submit(call).status(); }
+absl::StatusOr<ClientCore::CallId> ClientCore::Begin(Call& call) { return impl_->Submit(call); }
+void ClientCore::Cancel(CallId call) { impl_->Cancel(call); }
 void ClientCore::OnAnswers(LinkId link, client::Answers answers, Instant now) {
   impl_->OnAnswers(link, std::move(answers), now);
 }

@@ -58,6 +58,13 @@ std::span<KnownNode* const> Directory::CopiesOf(SlotId slot) const {
   return run->second;
 }
 
+bool Directory::IsBehind(const KnownNode& node) const {
+  return node.version && std::ranges::any_of(linked_, [&](const auto& entry) {
+           const std::optional<Version>& other = entry.second->version;
+           return other && other->IsLaterThan(*node.version);
+         });
+}
+
 void Directory::Learn(const Table& table, const KnownNode& teller) {
   std::vector<KnownNode*> listed;
   listed.reserve(table.nodes.size());
@@ -67,18 +74,23 @@ void Directory::Learn(const Table& table, const KnownNode& teller) {
     if (listed[i] != nullptr) listed[i]->zone = i < table.zones.size() ? table.zones[i] : "";
   }
   copies_.clear();
-  for (const auto& [slots, node, replicas] : table.runs) {
-    if (node >= listed.size() || slots.last < slots.first || slots.last.value >= kSlotCount)
-      continue;
-    std::fill(leaders_.begin() + slots.first.value, leaders_.begin() + slots.last.value + 1,
-              listed[node]);
+  const auto add = [&](const Table::Run& run, bool leads) {
+    const auto& [slots, node, replicas] = run;
+    if (node >= listed.size() || slots.last < slots.first || slots.last.value >= kSlotCount) return;
+    if (leads) {
+      std::fill(leaders_.begin() + slots.first.value, leaders_.begin() + slots.last.value + 1,
+                listed[node]);
+    }
     std::vector<KnownNode*> copies = {listed[node]};
     for (const uint32_t replica : replicas)
       copies.push_back(replica < listed.size() ? listed[replica] : nullptr);
     std::erase(copies, nullptr);
     std::ranges::sort(copies, {}, &KnownNode::address);
     copies_.emplace_back(slots, std::move(copies));
-  }
+  };
+  for (const Table::Run& run : table.runs) add(run, /*leads=*/true);
+  for (const Table::Run& run : table.leaderless) add(run, /*leads=*/false);
+  std::ranges::stable_sort(copies_, {}, [](const auto& run) { return run.first.last; });
   if (nodes_.size() > listed.size() + seeds_) ForgetAllBut(listed);
 }
 
@@ -108,6 +120,7 @@ void Directory::Unlink(KnownNode& node) {
   if (node.link) linked_.erase(*node.link);
   node.link.reset();
   node.hello.reset();
+  node.version.reset();
   node.awaited_since = Instant::InfiniteFuture();
 }
 

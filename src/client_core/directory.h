@@ -24,7 +24,8 @@ struct KnownNode {
   std::string zone;
   bool seed = false;
   std::optional<LinkId> link;
-  std::optional<Hello> hello;  // Of this link. Requests wait for it.
+  std::optional<Hello> hello;      // Of this link. Requests wait for it.
+  std::optional<Version> version;  // The last one that this link has shown.
   // Since when the node owes a frame. Infinite: it owes none.
   Instant awaited_since = Instant::InfiniteFuture();
   bool pinged = false;      // Since its last frame.
@@ -50,7 +51,7 @@ class Directory {
   KnownNode* LeaderOf(SlotId slot) const { return leaders_[slot.value]; }
   KnownNode* Find(LinkId link) const;
   KnownNode* AnyReady() const;
-  // The leader and its replicas by the last table, in an order that a handover does not change.
+  // The living copies by the last table, in an order that a handover does not change.
   std::span<KnownNode* const> CopiesOf(SlotId slot) const;
   size_t listed() const { return listed_; }  // The nodes of the last table.
   // Each call gives another node, in a circle.
@@ -58,6 +59,9 @@ class Directory {
   const std::map<LinkId, KnownNode*>& linked() const { return linked_; }
   const std::map<Endpoint, KnownNode>& nodes() const { return nodes_; }
 
+  // Whether another link has shown a later version. A version counts only while its link lasts, so
+  // the client also follows a cluster that has gone back to a backup.
+  bool IsBehind(const KnownNode& node) const;
   // A slot that the table omits keeps its leader: the teller may merely be cut off.
   void Learn(const Table& table, const KnownNode& teller);
   void Redirect(SlotId slot, const Endpoint& to, const KnownNode& teller);

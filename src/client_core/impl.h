@@ -25,7 +25,12 @@ struct OpenCall {
   Instant at = Instant::InfinitePast();
   std::optional<absl::Time> since = {};  // Of a write that counts once, while it must not change.
   bool in_doubt = false;                 // An earlier attempt may have been executed.
-  bool to_leader = false;                // A replica was tried, or might have been.
+  bool to_leader = false;                // Of a read with a `max_age`: it is the leader's turn.
+  size_t attempts = 0, copies_tried = 0;
+  Instant spent_at = Instant::InfiniteFuture();  // When the node gives the last attempt up.
+  // Of a read that waits: the links whose nodes watch it, and when a node last found no change.
+  std::vector<LinkId> watchers = {};
+  Instant renewed_at = Instant::InfinitePast();
   int hops = 0;
   Backoff backoff = {};
   std::string reason = {};  // Why the last attempt has failed.
@@ -62,7 +67,8 @@ class ClientCore::Impl {
     for (uint64_t skip = rng_.Below(seeds.size()); skip > 0; --skip) directory_.NextInTurn();
   }
 
-  absl::Status Submit(Call& call);
+  absl::StatusOr<CallId> Submit(Call& call);
+  void Cancel(CallId call);
   void OnAnswers(LinkId link, client::Answers answers, Instant now);
   void OnBytes(LinkId link, Instant now) {
     KnownNode* const node = directory_.Find(link);
@@ -86,18 +92,28 @@ class ClientCore::Impl {
   };
 
   absl::Status Greet(KnownNode& node, client::Hello hello);
-  void OnAnswer(KnownNode& node, client::Answer& answer, Instant now);
+  std::optional<Calls::iterator> Find(uint64_t number);
+  // `behind`: the node's redirections are older than what this client knows.
+  void OnAnswer(KnownNode& node, client::Answer& answer, bool behind, Instant now);
+  void NoteSeen(const OpenCall& open, const KnownNode& node, client::Answer::Kind kind,
+                Instant now);
   void Retry(Calls::iterator entry, std::string reason, bool at_once, Instant now);
   void Finish(Calls::iterator entry, Result result);
   void Fail(Calls::iterator entry, absl::StatusCode code, const std::string& why);
-  void Expire(Calls::iterator entry);
+  bool IsWatched(const OpenCall& open, Instant now) const;
+  void Expire(Calls::iterator entry, Instant now);
   void Lose(KnownNode& node, const absl::Status& why, Instant now);
 
   void Advance(client::OpenCalls& calls, Instant now);
   void SweepLinks(Instant now);
   void Advance(Calls::iterator entry, Instant now);
   void Suspect(Calls::iterator entry, KnownNode& node, Instant now);
-  KnownNode* NearestCopy(SlotId slot, Instant now);
+  bool IsPrompt(const KnownNode& node, Instant now) const {
+    return node.trouble.ok() && now < node.awaited_since + options_.suspect_after;
+  }
+  KnownNode* NextNode(const OpenCall& open, Instant now);
+  KnownNode* NextCopy(const OpenCall& open, Instant now);
+  void SendCancels(Instant now);
   void Attempt(Calls::iterator entry, KnownNode& node, Instant now);
   client::Requests& FrameFor(KnownNode& node, size_t bytes, Instant now);
   void Dial(KnownNode& node, Instant now);
@@ -120,7 +136,8 @@ class ClientCore::Impl {
   uint64_t next_number_ = 1;
   uint64_t first_unseen_ = 1;  // Poll() has not looked at the calls from this number on.
   std::map<SlotId, Hint> hints_;
-  bool uses_replicas_ = false;  // Since the last Watch().
+  std::vector<std::pair<LinkId, uint64_t>> cancels_;  // Attempts of calls that have ended.
+  bool uses_replicas_ = false;                        // Since the last Watch().
   size_t watches_ = 0;
   Instant watch_at_ = Instant::InfiniteFuture();
   bool wants_table_ = false;

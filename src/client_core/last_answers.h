@@ -19,17 +19,24 @@ class LastAnswers {
   void Note(SlotId slot, LinkId link, Instant now) {
     if (slots_.empty()) return NoteAll(now);
     Slot& last = slots_[slot.value];
-    if (last.link != link) last.elsewhere = last.at;
-    last.link = link;
+    if (last.link != link) last = {.link = link, .elsewhere = last.at};
     last.at = now;
+  }
+  // A read that was sent at `sent` has been answered on the link of the slot's last answer. So that
+  // link's data has all that the client had seen before.
+  void NoteCaughtUp(SlotId slot, Instant sent) {
+    if (!slots_.empty()) slots_[slot.value].caught_up = sent;
   }
   void NoteAll(Instant now) { all_ = now; }
 
   absl::Duration MaxAge(SlotId slot, LinkId link, Instant now) {
     slots_.resize(kSlotCount);  // A client that never reads at replicas saves this memory.
     const Slot& last = slots_[slot.value];
-    // The replica measures the age, and its clock may be slower.
-    return (now - std::max(all_, last.link == link ? last.elsewhere : last.at)) / 2;
+    const bool same = last.link == link;
+    const Instant seen = std::max(all_, same ? last.elsewhere : last.at);
+    if (same && last.caught_up > seen) return absl::InfiniteDuration();
+    // The replica measures the age, and its clock may be slower. chrony slews by up to a twelfth.
+    return (now - seen) / 10 * 9;
   }
 
  private:
@@ -37,6 +44,7 @@ class LastAnswers {
     LinkId link;
     Instant at = Instant::InfinitePast();
     Instant elsewhere = Instant::InfinitePast();  // The last answer on another link.
+    Instant caught_up = Instant::InfinitePast();
   };
 
   std::vector<Slot> slots_;

@@ -62,10 +62,15 @@ SimulatedClient::SimulatedClient(Cluster& cluster, const Name& machine,
   transport_->Listen({"", static_cast<uint16_t>(2 + number)}, this).IgnoreError();
 }
 
-absl::Status SimulatedClient::Submit(ClientCore::Call call) {
-  CLUSTERKIT_RETURN_IF_ERROR(core_->Submit(call));
+absl::StatusOr<ClientCore::CallId> SimulatedClient::Begin(ClientCore::Call call) {
+  CLUSTERKIT_ASSIGN_OR_RETURN(const ClientCore::CallId id, core_->Begin(call));
   PollAt(cluster_.LocalNow(name_));
-  return absl::OkStatus();
+  return id;
+}
+
+void SimulatedClient::Cancel(ClientCore::CallId call) {
+  core_->Cancel(call);
+  PollAt(cluster_.LocalNow(name_));
 }
 
 void SimulatedClient::OnLinkDown(LinkId link, LinkDownCause /*cause*/, const absl::Status& detail) {
@@ -76,6 +81,11 @@ void SimulatedClient::OnLinkDown(LinkId link, LinkDownCause /*cause*/, const abs
 void SimulatedClient::OnFrame(LinkId link, std::string_view frame) {
   absl::StatusOr<client::Answers> answers = client::DecodeAnswers(frame);
   CLUSTERKIT_CHECK(answers.ok());
+  if (older_) {
+    if (answers->hello) answers->hello->tracks_calls = false;
+    if (answers->table) answers->table->leaderless.clear();
+    answers->version.reset();
+  }
   core_->OnAnswers(link, *std::move(answers), cluster_.LocalNow(name_));
   Poll();
 }

@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "clusterkit/client_core.h"
@@ -65,7 +66,13 @@ class SimulatedClient : private Transport::Handler {
                   uint64_t random, uint16_t number = 0, const ClientCoreOptions& options = {});
 
   // As ClientCore::Submit(). The deadline is on the machine's clock.
-  absl::Status Submit(ClientCore::Call call);
+  absl::Status Submit(ClientCore::Call call) { return Begin(std::move(call)).status(); }
+  absl::StatusOr<ClientCore::CallId> Begin(ClientCore::Call call);
+  void Cancel(ClientCore::CallId call);
+  // Like a client of release 0.3, this one then sends neither timeouts nor cancels, and compares no
+  // versions. Call it before the first connection is made.
+  void ActAsOlder() { older_ = true; }
+  bool older() const { return older_; }
 
  private:
   LinkId OnAccept(const std::string& /*peer_host*/) override { return {}; }  // Nobody dials it.
@@ -80,6 +87,7 @@ class SimulatedClient : private Transport::Handler {
   const Name name_;
   const std::unique_ptr<Transport> transport_;
   std::unique_ptr<ClientCore> core_;
+  bool older_ = false;
   Instant poll_at_ = Instant::InfiniteFuture();  // The earliest timer that is set.
 };
 

@@ -25,6 +25,11 @@ using Kind = Answer::Kind;
 constexpr absl::Time kNoon = absl::FromUnixSeconds(1'700'000'000);
 constexpr SlotId kSlot{7};
 
+// A repeat has less time than the original, and is otherwise the same.
+bool IsRepeat(Request repeat, const Request& original) {
+  return std::exchange(repeat.timeout, original.timeout) < original.timeout && repeat == original;
+}
+
 // A client, and three nodes at the ports 1 to 3. They greet and tell tables by themselves, and
 // leave requests to the test.
 struct Fixture {
@@ -58,6 +63,7 @@ struct Fixture {
   void Tell(uint16_t port, Answers answers) {
     answers.time = kNoon + now.since_origin;
     answers.lacks_once = lacks_once;
+    if (versions.contains(port)) answers.version = versions[port];
     core->OnAnswers(links.at(port), DecodeAnswers(Encode(std::move(answers))).value(), now);
     poll_at = now;
   }
@@ -104,7 +110,8 @@ struct Fixture {
         Kill(to.port);
       } else if (!silent.contains(to.port)) {
         Tell(to.port,
-             {.hello = Hello{names[to.port], 1000, 2000, false, extends_reads}, .table = table});
+             {.hello = Hello{names[to.port], 1000, 2000, false, extends_reads, extends_reads},
+              .table = table});
       }
     }
     for (auto& [link, sent] : effects.sends) {
@@ -116,10 +123,12 @@ struct Fixture {
       for (const Request& request : requests.requests) {
         arrivals.push_back({port, request, requests.answered_below});
       }
+      for (const uint64_t number : requests.cancel) cancels.emplace_back(port, number);
       if (silent.contains(port)) continue;
       if (requests.wants_table) Tell(port, {.table = table});
-      if (requests.ping) Tell(port, {});
+      if (requests.ping || !requests.cancel.empty()) Tell(port, {});
     }
+    notices.insert(notices.end(), effects.notices.begin(), effects.notices.end());
     for (auto& [done, result] : effects.finished) done(std::move(result));
   }
   bool Failed(absl::StatusCode code, const char* words) const {
@@ -137,9 +146,12 @@ struct Fixture {
   bool lacks_once = false;
   std::set<uint16_t> dead, silent;
   std::map<uint16_t, std::string> names;
+  std::map<uint16_t, Version> versions;
   std::map<uint16_t, LinkId> links;
   std::map<LinkId, uint16_t> ports;
   std::vector<Arrival> arrivals;
+  std::vector<std::pair<uint16_t, uint64_t>> cancels;
+  std::vector<absl::Status> notices;
   std::vector<ClientCore::Result> results;
   int dials = 0, frames = 0, polls = 0;
 };
@@ -167,7 +179,7 @@ TEST_CASE("A write goes to the successor of a dead leader soon, with its number 
   f.leader = 3;
   const Fixture::Arrival second = f.Reply(Kind::kDone);
   CHECK(second.port == 3);
-  CHECK(second.request == first.request);
+  CHECK(IsRepeat(second.request, first.request));
   CHECK(f.now - killed <= Milliseconds(130));
   CHECK(f.results.at(0).ok());
 }
@@ -181,7 +193,7 @@ TEST_CASE("A silent leader is left when another node names its successor") {
   CHECK(f.arrivals.empty());
   f.leader = 2;
   const Instant replaced = f.now;
-  CHECK(f.Next().request == first.request);
+  CHECK(IsRepeat(f.Next().request, first.request));
   CHECK(f.now - replaced <= Milliseconds(500));
   // What the first node says late about its own attempt does not settle the second.
   f.Tell(1, {.answers = {{first.request.number, Kind::kInvalid}}});
@@ -347,6 +359,7 @@ TEST_CASE("Reads that wait take no room from other calls, and keep no answer rem
   CHECK(f.Next().request.wait == kLongestWait);
   f.Reply(Kind::kDone, {.text = "a"});  // The node's time is up.
   CHECK(f.Next().request.until_not == "a");
+  f.Tell(1, {.waiting = {1, 2}});
   CHECK(f.Submit().ok());
   CHECK(f.Reply(Kind::kDone).answered_below == 3);
   f.frames = 0;
@@ -356,6 +369,7 @@ TEST_CASE("Reads that wait take no room from other calls, and keep no answer rem
   f.Pass(Seconds(80));
   CHECK(f.results.size() == 3);
   CHECK(f.Failed(absl::StatusCode::kDeadlineExceeded, "no other answer"));
+  CHECK(IsUnchanged(f.results.back().status()));
 }
 
 TEST_CASE("A call is refused in words if its options contradict, or the node is too old") {
@@ -398,6 +412,64 @@ TEST_CASE("The new kinds of read survive their encoding, and a malformed page is
   CHECK_FALSE(ParsePage(FormatPage({{{kSlot, "a"}, {kSlot, "b"}}, 9}), kSlot).ok());
 }
 
+TEST_CASE("A node that is behind leads a client nowhere, for as long as a later one is connected") {
+  Fixture f;
+  f.versions = {{1, {7, 1, 10}}, {2, GENERATE(Version{7, 1, 9}, Version{8, 0, 20})}};
+  REQUIRE(f.Submit().ok());
+  f.Reply(Kind::kElsewhere, {.to = {"h", 2}});
+  CHECK(f.Reply(Kind::kElsewhere, {.to = {"h", 3}}).port == 2);
+  const uint16_t next = f.Reply(Kind::kDone).port;
+  CHECK(next != 3);
+
+  const Table to_third{{{"h", 3}}, {{{SlotId{0}, SlotId{99}}, 0}}};
+  const auto leader_after_table = [&] {
+    f.Tell(2, {.table = to_third});
+    REQUIRE(f.Submit().ok());
+    return f.Reply(Kind::kDone).port;
+  };
+  CHECK(leader_after_table() == next);
+  f.Kill(1);
+  f.leader = 3;
+  f.silent = {2};
+  CHECK(leader_after_table() == 3);
+}
+
+TEST_CASE("Attempts that nobody awaits are cancelled, at nodes that know how") {
+  const bool new_nodes = GENERATE(true, false);
+  Fixture f({}, new_nodes);
+  ClientCore::Call call{.slot = kSlot, .done = [&](const ClientCore::Result& result) {
+                          f.results.push_back(result);
+                        }};
+  const ClientCore::CallId id = f.core->Begin(call).value();
+  f.poll_at = f.now;
+  const Request first = f.Next().request;
+  CHECK(first.timeout == (new_nodes ? std::optional(kLongestWait) : std::nullopt));
+  f.leader = 2;
+  CHECK(f.Next().port == 2);
+  using Cancels = decltype(f.cancels);
+  Cancels expected = {{1, first.number}};
+  SECTION("by the caller") {
+    f.core->Cancel(id);
+    f.Poll();
+    CHECK(f.Failed(absl::StatusCode::kCancelled, "cancelled"));
+    expected.emplace_back(2, first.number);
+  }
+  SECTION("by the answer of another node") { f.Tell(2, {.answers = {{first.number}}}); }
+  f.core->Cancel(id);
+  f.Pass(Seconds(10));
+  CHECK(f.results.size() == 1);
+  CHECK(f.cancels == (new_nodes ? expected : Cancels()));
+  CHECK(f.notices.empty());
+}
+
+TEST_CASE("A node that stays away is logged once") {
+  Fixture f;
+  REQUIRE(f.Submit().ok());
+  f.Kill(f.Next().port);
+  f.Pass(Seconds(10));
+  CHECK(f.notices == std::vector{absl::UnavailableError("h:1: reset")});
+}
+
 TEST_CASE("A node of another cluster at a known address gets no request") {
   Fixture f;
   f.names[3] = "other";
@@ -414,6 +486,11 @@ TEST_CASE("Messages of clients survive their encoding, and lists have limits") {
   CHECK(DecodeRequests(Encode(requests)).value() == requests);
   CHECK(DecodeRequests(Encode(Requests())).value() == Requests());
   CHECK_FALSE(Encode(Requests()).empty());
+  requests.requests[0].timeout = Seconds(3);
+  requests.cancel.resize(kMaxBatch + 1, 8);
+  CHECK(absl::IsResourceExhausted(DecodeRequests(Encode(requests)).status()));
+  requests.cancel.pop_back();
+  CHECK(DecodeRequests(Encode(requests)).value() == requests);
   requests.requests.resize(kMaxBatch);
   CHECK(DecodeRequests(Encode(requests)).ok());
   requests.requests.emplace_back();
@@ -425,7 +502,10 @@ TEST_CASE("Messages of clients survive their encoding, and lists have limits") {
                   Hello{"c", 1, 2},
                   Table{{{"h", 1}}, {{{SlotId{1}, SlotId{2}}, 0}}},
                   true,
-                  "bye"};
+                  "bye",
+                  Version{1, 2, 3},
+                  {4, 5}};
+  answers.table->leaderless = {{{SlotId{3}, SlotId{4}}, 0}};
   const std::string frame = Encode(answers);
   CHECK(DecodeAnswers(frame).value() == answers);
   const auto with_table = [](Table table) {

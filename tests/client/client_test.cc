@@ -13,6 +13,7 @@
 #include <memory>
 #include <set>
 #include <stdexcept>
+#include <stop_token>
 #include <string>
 #include <thread>
 #include <utility>
@@ -221,6 +222,37 @@ TEST_CASE("A thread waits for another's write, and ReadAll streams more than an 
   CHECK(client->ReadAll("1", visit) == absl::OkStatus());
   CHECK(slots == 1);
   CHECK(absl::IsOutOfRange(client->ReadAll("9000000", visit)));
+}
+
+TEST_CASE("A stop request ends a call of another thread, and frees its place at the node") {
+  ServerOptions options = ForClients();
+  options.max_waiters = 1;
+  const OneNode node(options);
+  const auto client = node.Connect();
+  REQUIRE(client->Write("k", "a").ok());
+  for (int i = 0; i < 3; ++i) {
+    std::stop_source source;
+    auto waiting = std::async(std::launch::async, [&] {
+      return client->Read("k", "", {.until_not = "a", .stop = source.get_token()}).status();
+    });
+    CHECK(waiting.wait_for(std::chrono::milliseconds(50 * i)) == std::future_status::timeout);
+    source.request_stop();
+    CHECK(IsError(waiting.get(), absl::StatusCode::kCancelled, "cancelled"));
+    CHECK(absl::IsCancelled(client->Write("k", "b", {.stop = source.get_token()}).status()));
+  }
+  const std::stop_source unused;
+  CHECK(client->Write("k", "c", {.stop = unused.get_token()}).value_or("") == "ac");
+}
+
+TEST_CASE("An exception in a callback goes to the log, and the client goes on") {
+  const OneNode node;
+  std::promise<absl::Status> logged;
+  const auto client =
+      node.Connect({.on_notice = [&](const absl::Status& notice) { logged.set_value(notice); }});
+  const auto throws = [](const Client::Result& /*result*/) { throw std::runtime_error("oh\n"); };
+  REQUIRE(client->WriteAsync("k", "a", throws).ok());
+  CHECK(IsError(logged.get_future().get(), absl::StatusCode::kInternal, "exception: oh"));
+  CHECK(client->Read("k", "").value_or("") == "a");
 }
 
 TEST_CASE("A client works in a cluster without a record") {

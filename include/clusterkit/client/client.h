@@ -9,8 +9,10 @@
 #ifndef CLUSTERKIT_CLIENT_CLIENT_H_
 #define CLUSTERKIT_CLIENT_CLIENT_H_
 
+#include <functional>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -34,6 +36,9 @@ struct ClientOptions {
   // Of a call that states none. It should outlast a failover: see Options::node_timeout.
   absl::Duration timeout = absl::Seconds(30);
   ClientCoreOptions core = {};
+  // For a log: hears why a connection has ended or failed, and of an exception in a callback. It is
+  // called on the client's thread, and must not block. Null: nothing is logged.
+  std::function<void(const absl::Status&)> on_notice = {};
 };
 
 struct CallOptions {
@@ -44,13 +49,17 @@ struct CallOptions {
   // A read may have one of the next two, and is then not `fast`.
   //
   // The read waits until its answer differs from this, and otherwise ends with DeadlineExceeded.
+  // IsUnchanged() tells whether that means "no change", or an outage.
   // The query runs again after each write to its slot and each StateMachine::Wake. A change that is
   // undone at once may be missed. This text and the query together must fit into a request.
   std::optional<std::string> until_not = {};
   // A replica may answer, in ClientCoreOptions::zone if possible. The answer shows committed writes
   // only: at least those acknowledged so long before the call, and those that this client has made
-  // or seen. Zero or more; may be infinite.
+  // or seen. Zero or more; may be infinite. In an outage, copies answer for as long as this allows.
   std::optional<absl::Duration> max_age = {};
+  // A stop request, from any thread, ends the call at once and frees its place at the node. The
+  // result is Cancelled, or Unknown for a write that has been sent.
+  std::stop_token stop = {};
 };
 
 // Thread-safe, and meant to be shared: it has one thread, and one connection to each node in use.
@@ -69,7 +78,7 @@ struct CallOptions {
 //   InvalidArgument     the request is too large, or its options contradict each other
 //   ResourceExhausted   a limit, here or at the server, or full disks; the message says which
 //   OutOfRange          the answer to a read is too long
-//   Cancelled           the client was destroyed
+//   Cancelled           by CallOptions::stop, or the client was destroyed
 //   FailedPrecondition  a blocking call was made from a callback, or any call in a forked child
 //   Unimplemented       the node is of an earlier release, which lacks this kind of call
 //   any code            the state machine has failed the request with it
@@ -117,8 +126,9 @@ class Client {
   absl::StatusOr<Owner> OwnerOf(Target target, const CallOptions& options = {});
 
   // Write and Read without waiting. If these return OK, `done` is called once, on the client's
-  // thread. It must not block, and may make further asynchronous calls. It may be null. After an
-  // error nothing was sent, and `done` is not called.
+  // thread. It must not block, and may make further asynchronous calls. It may be null. An
+  // exception of `done` is caught, and goes to ClientOptions::on_notice. After an error nothing was
+  // sent, and `done` is not called.
   absl::Status WriteAsync(Target target, std::string record, Done done,
                           const CallOptions& options = {});
   absl::Status ReadAsync(Target target, std::string query, Done done,

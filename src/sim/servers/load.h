@@ -19,7 +19,7 @@
 
 namespace clusterkit::sim {
 
-// Calls have no deadline, so each waits for as long as its slot does not serve. Some are the
+// Most calls have no deadline, so each waits for as long as its slot does not serve. Some are the
 // requests of the service. The others add one to the ballast of a slot or read it, in any slot, and
 // must count exactly.
 class Load {
@@ -109,6 +109,8 @@ class Load {
   void ReadAround(size_t client, SlotId slot);
   void ReadAmidWrite(SlotId slot);
   void Wait(size_t client, SlotId slot);
+  void CheckUnchanged(SlotId slot, uint64_t known);
+  void WriteImpatiently(size_t client, SlotId slot);
   std::optional<SlotId> OverdueWaiter() const;
   void ReadAtReplica(size_t client, SlotId slot, int times);
   void ReadPages(SlotId first, int pages);

@@ -1,4 +1,5 @@
-// Reads that wait, reads at replicas, pages and on_committed, each with the check of its promise.
+// Reads that wait, reads at replicas, pages, impatient writes and on_committed, each with the check
+// of its promise.
 
 #include <algorithm>
 #include <iterator>
@@ -23,6 +24,7 @@ void Load::ReadAround(size_t client, SlotId slot) {
   if (waiters_.size() < kMostWaiters && rng_.Chance(300)) Wait(client, slot);
   if (rng_.Chance(500)) ReadAtReplica(rng_.Below(kClients), slot, /*times=*/3);
   if (rng_.Chance(300)) ReadAtReplica(client, DrawSlot(), /*times=*/1);
+  if (rng_.Chance(100)) WriteImpatiently(client, slot);
   if (rng_.Chance(20)) ReadPages(DrawSlot(), /*pages=*/2);
   if (rng_.Chance(5) && !std::exchange(has_read_all_, true)) ReadPages(SlotId{0}, kSlotCount);
 }
@@ -64,22 +66,68 @@ void Load::Wait(size_t client, SlotId slot) {
   ClientCore::Call call{
       .slot = slot, .data = WithBallast::Record(0, 0), .until_not = absl::StrCat(known)};
   if (rng_.Chance(300))
-    call.deadline = all_.cluster.LocalNow(Deployment::kOutside) + absl::Seconds(1 + rng_.Below(5));
-  call.done = [this, client, slot, number, start = StartOf(slot), until_not = call.until_not,
+    call.deadline = all_.cluster.LocalNow(Deployment::kOutside) + absl::Seconds(1 + rng_.Below(15));
+  const bool cancels = rng_.Chance(200);
+  call.done = [this, client, slot, number, known, cancels, start = StartOf(slot),
+               until_not = call.until_not,
                deadline = call.deadline](const ClientCore::Result& result) {
     waiters_.erase(number);
     if (result.ok() && *result != until_not) {
       Count(slot, start, /*write=*/false, *result, "a read that waited");
       Hear(client, slot, *result);
-    } else if (result.ok() || all_.cluster.LocalNow(Deployment::kOutside) < deadline) {
+    } else if (IsUnchanged(result.status()) && !clients_[client]->older()) {
+      CheckUnchanged(slot, known);
+    }
+    const bool has_cause = result.ok() ? *result != until_not
+                           : absl::IsCancelled(result.status())
+                               ? cancels
+                               : all_.cluster.LocalNow(Deployment::kOutside) >= deadline;
+    if (!has_cause) {
       violations_.push_back(
           {"waiters-wait", absl::StrCat("slot ", slot.value, ": a read has ended with ",
                                         result.value_or(result.status().ToString()))});
     }
   };
   waiters_[number] = {slot, known};
-  if (const absl::Status taken = clients_[client]->Submit(std::move(call)); !taken.ok())
-    violations_.push_back({"waiters-wait", taken.ToString()});
+  const absl::StatusOr<ClientCore::CallId> id = clients_[client]->Begin(std::move(call));
+  if (!id.ok()) return violations_.push_back({"waiters-wait", id.status().ToString()});
+  if (!cancels) return;
+  all_.After(rng_.Between({}, absl::Seconds(2)),
+             [this, client, id = *id] { clients_[client]->Cancel(id); });
+}
+
+// A primary that is cut off goes on watching for up to 5 s, and the client trusts a node that has
+// just fallen silent. The rest is for delays on the way.
+void Load::CheckUnchanged(SlotId slot, uint64_t known) {
+  constexpr absl::Duration kLongestLag = absl::Seconds(10);
+  const auto& least_since = counts_[slot].least_since;
+  const auto younger = least_since.lower_bound(all_.cluster.now() - kLongestLag);
+  if (given_up_.Contains(slot) || younger == least_since.begin() ||
+      std::prev(younger)->second <= known)
+    return;
+  violations_.push_back(
+      {"waiters-wait", absl::StrCat("slot ", slot.value, ": a read has ended as unchanged at ",
+                                    known, ", long after a change")});
+}
+
+// The write is cancelled, or runs out of time, at about the moment of its execution or of a
+// failover. After any error but Unknown it must never count.
+void Load::WriteImpatiently(size_t client, SlotId slot) {
+  const absl::Duration patience =
+      rng_.Between({}, rng_.Chance(500) ? absl::Milliseconds(5) : absl::Seconds(2));
+  const bool cancels = rng_.Chance(500);
+  ClientCore::Call call{.slot = slot, .write = true, .data = WithBallast::Record(1, ++calls_)};
+  if (!cancels) call.deadline = all_.cluster.LocalNow(Deployment::kOutside) + patience;
+  call.done = [this, client, slot, start = StartOf(slot)](const ClientCore::Result& result) {
+    if (given_up_.Contains(slot) || absl::IsUnknown(result.status())) return;
+    if (!result.ok()) return void(--counts_[slot].most);
+    Count(slot, start, /*write=*/true, *result, "an impatient write");
+    Hear(client, slot, *result);
+  };
+  const absl::StatusOr<ClientCore::CallId> id = clients_[client]->Begin(std::move(call));
+  if (!id.ok()) return;
+  ++counts_[slot].most;
+  if (cancels) all_.After(patience, [this, client, id = *id] { clients_[client]->Cancel(id); });
 }
 
 std::optional<SlotId> Load::OverdueWaiter() const {
