@@ -1,6 +1,7 @@
 clusterkit_test(wire_test LABEL unit
   SOURCES
     allocation_meter.cc
+    client_golden_test.cc
     codec_test.cc
     framing_test.cc
     golden_frames.cc
@@ -14,6 +15,7 @@ clusterkit_test(wire_test LABEL unit
 # Golden files are read from the source tree, where CLUSTERKIT_REWRITE=1 also writes them.
 target_compile_definitions(wire_test PRIVATE
   WIRE_GOLDEN_DIR="${CMAKE_CURRENT_SOURCE_DIR}/golden"
+  WIRE_CLIENT_GOLDEN_DIR="${CMAKE_CURRENT_SOURCE_DIR}/client_golden"
   WIRE_FUZZ_CORPUS_DIR="${PROJECT_SOURCE_DIR}/fuzz/corpus/decode")
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
