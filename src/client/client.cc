@@ -6,7 +6,6 @@
 #include <condition_variable>
 #include <future>
 #include <mutex>
-#include <random>
 #include <thread>
 #include <tuple>
 #include <utility>
@@ -17,6 +16,7 @@
 #include "base/status_macros.h"
 #include "client/links.h"
 #include "clusterkit/uv/uv.h"
+#include "os/random_seed.h"
 #include "uv/host_signals.h"
 
 namespace clusterkit {
@@ -25,8 +25,11 @@ namespace clusterkit {
 // the lock neither for I/O nor for callbacks.
 class Client::Impl : private client::Links::Listener {
  public:
-  Impl(std::unique_ptr<ClientCore> core, const ClientOptions& options)
-      : timeout_(options.timeout), on_notice_(options.on_notice), core_(std::move(core)) {
+  Impl(std::unique_ptr<ClientCore> core, const ClientOptions& options, uv::LoopThread thread)
+      : timeout_(options.timeout),
+        on_notice_(options.on_notice),
+        core_(std::move(core)),
+        thread_(std::move(thread)) {
     thread_.Run([&] {
       uv::LeaveSignalsToHost();
       thread_id_ = std::this_thread::get_id();
@@ -36,14 +39,16 @@ class Client::Impl : private client::Links::Listener {
   }
 
   ~Impl() override {
-    thread_.Run([this] {
-      {
-        const std::lock_guard lock(mutex_);
-        core_->Shutdown(Now());
-      }
-      Pump();
-      links_.reset();
-    });
+    thread_.Run([this] { Shutdown(); });
+  }
+
+  // A callback that destroys the client returns into this object, which so must stay for that long.
+  // Returns whether this is such a case; the object then deletes itself.
+  bool EndFromCallback() {
+    if (std::this_thread::get_id() != thread_id_) return false;
+    Shutdown();
+    thread_.event_loop().Post([this] { delete this; });
+    return true;
   }
 
   absl::Status AwaitContact(absl::Duration timeout) {
@@ -135,6 +140,16 @@ class Client::Impl : private client::Links::Listener {
 
   Instant Now() { return thread_.event_loop().Now(); }
 
+  void Shutdown() {
+    if (!links_) return;
+    {
+      const std::lock_guard lock(mutex_);
+      core_->Shutdown(Now());
+    }
+    Pump();
+    links_.reset();
+  }
+
   void OnBytes(LinkId link) override {
     const std::lock_guard lock(mutex_);
     core_->OnBytes(link, Now());
@@ -156,7 +171,7 @@ class Client::Impl : private client::Links::Listener {
   // for the next turn of the loop, so that calls which fail at once cannot keep the sockets
   // waiting.
   void Pump() {
-    if (links_ && PumpOnce(/*last=*/false)) PumpOnce(/*last=*/true);
+    if (links_ && PumpOnce(/*last=*/false) && links_) PumpOnce(/*last=*/true);
   }
 
   // Returns whether another round must follow.
@@ -175,12 +190,15 @@ class Client::Impl : private client::Links::Listener {
         Pump();
       });
     }
+    if (effects.notices.empty() && effects.finished.empty()) return false;
+    const uv::HostMask::Scope signals(host_mask_);
     for (const absl::Status& notice : effects.notices) Say(notice);
     for (ClientCore::Effects::Finished& call : effects.finished) Finish(call);
     return again;
   }
 
   const pid_t process_ = getpid();
+  const uv::HostMask host_mask_;
   const absl::Duration timeout_;
   const std::function<void(const absl::Status&)> on_notice_;
   std::mutex mutex_;
@@ -199,11 +217,11 @@ absl::StatusOr<std::unique_ptr<Client>> Client::Connect(const std::vector<Endpoi
     return absl::InvalidArgumentError(
         "ClientOptions::timeout must be above zero, and connect_timeout not below");
   }
-  std::random_device device;
-  CLUSTERKIT_ASSIGN_OR_RETURN(
-      std::unique_ptr<ClientCore> core,
-      ClientCore::Create(seeds, options.core, uint64_t{device()} << 32 | device()));
-  auto impl = std::make_unique<Impl>(std::move(core), options);
+  CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t random, os::RandomSeed());
+  CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<ClientCore> core,
+                              ClientCore::Create(seeds, options.core, random));
+  CLUSTERKIT_ASSIGN_OR_RETURN(uv::LoopThread thread, uv::LoopThread::Start());
+  auto impl = std::make_unique<Impl>(std::move(core), options, std::move(thread));
   if (options.connect_timeout > absl::ZeroDuration()) {
     CLUSTERKIT_RETURN_IF_ERROR(impl->AwaitContact(options.connect_timeout));
   }
@@ -213,7 +231,7 @@ absl::StatusOr<std::unique_ptr<Client>> Client::Connect(const std::vector<Endpoi
 Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Client::~Client() {
   // A child would wait for a thread that it lacks, and must leave the parent's sockets alone.
-  if (impl_->inherited()) std::ignore = impl_.release();
+  if (impl_->inherited() || impl_->EndFromCallback()) std::ignore = impl_.release();
 }
 
 Client::Result Client::Write(Target target, std::string record, const CallOptions& options) {

@@ -11,24 +11,25 @@
 #include <cerrno>
 #include <chrono>
 #include <optional>
-#include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
 #include "clusterkit/time.h"
+#include "os/shortage.h"
+#include "os/standard_files.h"
 
 namespace clusterkit::client {
 namespace {
+
+constexpr size_t kReadBytes = size_t{64} << 10;
 
 Instant SteadyNow() {
   return {absl::FromChrono(std::chrono::steady_clock::now().time_since_epoch())};
 }
 
-absl::Status SocketError(int number) {
-  return absl::UnavailableError(std::generic_category().message(number));
-}
+absl::Status SocketError(int number) { return absl::UnavailableError(os::ErrorText(number)); }
 
 }  // namespace
 
@@ -61,7 +62,11 @@ class Connection::Impl {
     const Instant deadline = SteadyNow() + timeout;
     while (true) {
       CLUSTERKIT_ASSIGN_OR_RETURN(const std::optional<std::string_view> frame, stream_.Next());
-      if (frame) return std::string(*frame);
+      if (frame) {
+        std::string whole(*frame);
+        if (whole.size() > kReadBytes) stream_.Trim();
+        return whole;
+      }
       CLUSTERKIT_RETURN_IF_ERROR(ended_);
       CLUSTERKIT_RETURN_IF_ERROR(Read(deadline));
     }
@@ -79,7 +84,7 @@ class Connection::Impl {
     addrinfo* found = nullptr;
     const std::string port = absl::StrCat(address_.port);
     if (const int error = getaddrinfo(address_.host.c_str(), port.c_str(), &hints, &found)) {
-      return absl::UnavailableError(gai_strerror(error));
+      return error == EAI_SYSTEM ? SocketError(errno) : absl::UnavailableError(gai_strerror(error));
     }
     const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owner(found, freeaddrinfo);
     absl::Status status;
@@ -94,6 +99,7 @@ class Connection::Impl {
 
   absl::Status ConnectTo(const addrinfo& address, Instant deadline) {
     CloseSocket();
+    os::ReserveStandardFiles();
     socket_ = socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (socket_ < 0) return SocketError(errno);
     const int on = 1;
@@ -134,7 +140,7 @@ class Connection::Impl {
   // The end of the stream goes to `ended_`, since frames may have come before it.
   absl::Status Read(Instant deadline) {
     CLUSTERKIT_RETURN_IF_ERROR(Await(POLLIN, deadline));
-    char buffer[size_t{64} << 10];
+    char buffer[kReadBytes];
     const ssize_t got = recv(socket_, buffer, sizeof(buffer), 0);
     if (got > 0) {
       ended_ = stream_.Receive({buffer, static_cast<size_t>(got)}, unsent_);

@@ -12,6 +12,7 @@
 #include "clusterkit/file/backup.h"
 #include "file/backup_format.h"
 #include "file/files.h"
+#include "os/standard_files.h"
 
 namespace clusterkit {
 namespace {
@@ -59,6 +60,7 @@ struct BackupReader::Impl {
 };
 
 absl::StatusOr<BackupReader> BackupReader::Open(const std::string& folder) {
+  os::ReserveStandardFiles();
   auto impl = std::make_shared<Impl>();
   impl->path = folder + file::kBackupData;
   const std::string index_path = folder + file::kBackupIndex;

@@ -15,6 +15,7 @@
 #include "clusterkit/file/backup.h"
 #include "file/backup_format.h"
 #include "file/files.h"
+#include "os/standard_files.h"
 
 namespace clusterkit {
 
@@ -77,6 +78,7 @@ absl::StatusOr<std::unique_ptr<BackupWriter>> BackupWriter::Create(const std::st
                                                                    uint64_t id, absl::Time began) {
   if (id == 0 || folder.empty())
     return absl::InvalidArgumentError("a backup needs a folder, and an id that is not zero");
+  os::ReserveStandardFiles();
   auto impl = std::make_unique<Impl>();
   impl->folder = file::AbsolutePath(folder);
   while (impl->folder.size() > 1 && impl->folder.back() == '/') impl->folder.pop_back();

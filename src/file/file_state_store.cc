@@ -11,6 +11,7 @@
 #include "file/files.h"
 #include "file/nodes_conf_edits.h"
 #include "file/nodes_conf_text.h"
+#include "os/standard_files.h"
 
 namespace clusterkit {
 
@@ -178,6 +179,7 @@ void FileStateStore::Impl::Save(const std::shared_ptr<Impl>& self, const Persist
 
 absl::StatusOr<std::unique_ptr<FileStateStore>> FileStateStore::Open(std::string path,
                                                                      BlockingRunner runner) {
+  os::ReserveStandardFiles();
   path = file::FollowLinks(file::AbsolutePath(path));
   CLUSTERKIT_ASSIGN_OR_RETURN(file::Descriptor lock, file::LockFile(path + ".lock"));
   CLUSTERKIT_ASSIGN_OR_RETURN(file::Descriptor file_lock, file::LockIfThere(path));

@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "base/strings.h"
+#include "os/shortage.h"
 
 namespace clusterkit::file {
 namespace {
@@ -127,7 +128,7 @@ int Descriptor::Close() { return fd_ < 0 ? 0 : close(std::exchange(fd_, -1)); }
 absl::Status ErrnoStatus(std::string_view action, const std::string& path, int error) {
   std::string reason = std::generic_category().message(error);
   if (!reason.empty()) reason[0] = static_cast<char>(std::tolower(reason[0]));
-  const std::string text = absl::StrCat(Av(action), " ", path, ": ", reason);
+  const std::string text = absl::StrCat(Av(action), " ", path, ": ", reason, os::WayOut(error));
   if (error == ENOENT) return absl::NotFoundError(text);
   if (error == EACCES || error == EPERM || error == EROFS) return absl::PermissionDeniedError(text);
   return absl::UnavailableError(text);
@@ -146,6 +147,9 @@ absl::StatusOr<Descriptor> LockIfThere(const std::string& path) {
   Descriptor file(Retry([&] { return open(path.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC); }));
   if (file.get() < 0) {
     file = Descriptor(Retry([&] { return open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC); }));
+  }
+  if (file.get() < 0 && (errno == EMFILE || errno == ENFILE)) {
+    return ErrnoStatus("open", path, errno);
   }
   if (file.get() < 0) return Descriptor();
   if (Retry([&] { return flock(file.get(), LOCK_EX | LOCK_NB); }) == 0) return file;

@@ -13,7 +13,7 @@ add_custom_command(OUTPUT ${page}
   COMMAND ${CMAKE_COMMAND} -DIN=${CMAKE_CURRENT_SOURCE_DIR}/status_page.html -DOUT=${page}
           -P ${CMAKE_CURRENT_SOURCE_DIR}/embed_page.cmake
   DEPENDS status_page.html embed_page.cmake)
-target_sources(clusterkit_http PRIVATE endpoint.cc fetch.cc status_json.cc)
+target_sources(clusterkit_http PRIVATE acceptor.cc endpoint.cc fetch.cc status_json.cc)
 target_sources(clusterkit_http PRIVATE ${page})
 set_source_files_properties(${page} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(clusterkit_http PRIVATE

@@ -3,24 +3,23 @@
 #include <arpa/inet.h>
 #include <httplib.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <csignal>
-#include <deque>
-#include <mutex>
-#include <thread>
+#include <functional>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
 #include "base/strings.h"
-#include "clusterkit/describe.h"
+#include "http/acceptor.h"
 #include "http/bounded_stream.h"
 #include "http/status_json.h"
+#include "os/origin.h"
 
 namespace clusterkit::http {
 
@@ -30,75 +29,22 @@ extern const std::string_view kStatusPage;
 namespace {
 
 constexpr size_t kMaxEvents = 500;  // In one answer.
-constexpr size_t kThreads = 2;
-// Connections that wait for a thread. Beyond them the kernel keeps some more, and refuses others.
-constexpr size_t kMaxWaiting = 16;
 constexpr size_t kMaxRequestBytes = 8192;
 constexpr BoundedStream::Limits kLimits{kMaxRequestBytes, std::chrono::seconds(1),
                                         std::chrono::seconds(5)};
 constexpr std::chrono::milliseconds kRequestTimeInCrowd{100};
-// An answer of this size leaves its thread at once, however slowly it is read, if the system allows
-// for so much (net.core.wmem_max).
-constexpr int kAnswerBytes = 1 << 20;
-
-// The library's own queue has no bound. This one lets the thread that accepts wait.
-class BoundedQueue final : public httplib::TaskQueue {
- public:
-  explicit BoundedQueue(std::atomic<size_t>* waiting) : waiting_(waiting) {
-    for (size_t i = 0; i < kThreads; ++i) threads_.emplace_back([this] { Work(); });
-  }
-  // Void before cpp-httplib 0.15, and since then whether the task was taken.
-  using Taken = decltype(std::declval<httplib::TaskQueue&>().enqueue(nullptr));
-  Taken enqueue(std::function<void()> task) override {
-    std::unique_lock lock(mutex_);
-    changed_.wait(lock, [this] { return tasks_.size() < kMaxWaiting; });
-    tasks_.push_back(std::move(task));
-    *waiting_ = tasks_.size();
-    changed_.notify_all();
-    return static_cast<Taken>(true);
-  }
-  void shutdown() override {
-    {
-      const std::lock_guard lock(mutex_);
-      ended_ = true;
-      changed_.notify_all();
-    }
-    for (std::thread& thread : threads_) thread.join();
-  }
-
- private:
-  void Work() {
-    std::unique_lock lock(mutex_);
-    for (;;) {
-      changed_.wait(lock, [this] { return ended_ || !tasks_.empty(); });
-      if (tasks_.empty()) return;
-      const std::function<void()> task = std::move(tasks_.front());
-      tasks_.pop_front();
-      *waiting_ = tasks_.size();
-      changed_.notify_all();
-      lock.unlock();
-      task();
-      lock.lock();
-    }
-  }
-
-  std::atomic<size_t>* const waiting_;  // How many tasks do.
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::deque<std::function<void()>> tasks_;
-  bool ended_ = false;
-  std::vector<std::thread> threads_;
-};
 
 // One request on each connection, within bounds.
 class BoundedServer final : public httplib::Server {
  public:
-  BoundedServer() {
-    new_task_queue = [this] { return new BoundedQueue(&waiting_); };
-  }
-  void Stop() {
-    stopping_ = true;
-    stop();
+  // `waiting`: the connections that have no thread yet.
+  void Serve(int socket, const std::atomic<bool>& stopping, const std::atomic<size_t>& waiting) {
+    try {
+      BoundedStream stream(socket, kLimits, &stopping, {&waiting, kRequestTimeInCrowd});
+      ProcessOne(*this, stream);
+    } catch (...) {
+      // Whatever a request can make the parser throw, it is over.
+    }
   }
 
  private:
@@ -114,22 +60,6 @@ class BoundedServer final : public httplib::Server {
       return self.process_request(stream, "", 0, "", 0, /*close_connection=*/true, closed, whole);
     }
   }
-
-  bool process_and_close_socket(socket_t socket) override {
-    bool done = false;
-    try {
-      BoundedStream stream(socket, kLimits, &stopping_, {&waiting_, kRequestTimeInCrowd});
-      done = ProcessOne(*this, stream);
-    } catch (...) {
-      // Whatever a request can make the parser throw, it is over.
-    }
-    ::shutdown(socket, SHUT_RDWR);
-    ::close(socket);
-    return done;
-  }
-
-  std::atomic<bool> stopping_ = false;
-  std::atomic<size_t> waiting_ = 0;  // Connections without a thread.
 };
 
 uint64_t SinceOf(const httplib::Request& request) {
@@ -175,19 +105,10 @@ bool Refuse(const httplib::Request& request, std::string_view our_name,
                 "announced at its start.\n");
 }
 
-class Listening final : public Endpoint {
+class Routes {
  public:
-  Listening(std::string our_name, Site site)
-      : our_name_(std::move(our_name)), site_(std::move(site)) {
+  Routes(std::string our_name, Site site) : our_name_(std::move(our_name)), site_(std::move(site)) {
     server_.set_payload_max_length(kMaxRequestBytes);
-    // The library's own choice is SO_REUSEPORT, which lets two servers share a port, each answering
-    // some requests, and does not let a port be used that somebody else closed a moment ago.
-    server_.set_socket_options([](socket_t socket) {
-      const int yes = 1;
-      setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
-      // Connections inherit this.
-      setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &kAnswerBytes, sizeof(kAnswerBytes));
-    });
     server_.set_default_headers({{"Cache-Control", "no-store"},
                                  {"X-Content-Type-Options", "nosniff"},
                                  {"Referrer-Policy", "no-referrer"},
@@ -206,17 +127,9 @@ class Listening final : public Endpoint {
       response.set_content(absl::StrCat("error ", response.status, "\n"), "text/plain");
     });
   }
-  ~Listening() override {
-    server_.Stop();
-    if (thread_.joinable()) thread_.join();
-  }
 
-  bool Listen(const std::string& address, int port) {
-    if (!server_.bind_to_port(address, port)) return false;
-    thread_ = std::thread([this] { server_.listen_after_bind(); });
-    // Otherwise stop() might come before there is something to stop.
-    while (!server_.is_running()) std::this_thread::yield();
-    return true;
+  absl::Status Listen(const std::string& address, int port) {
+    return acceptor_.Start(address, port, std::bind_front(&BoundedServer::Serve, &server_));
   }
 
  private:
@@ -263,7 +176,11 @@ class Listening final : public Endpoint {
   const std::string our_name_;
   const Site site_;
   BoundedServer server_;
-  std::thread thread_;
+  Acceptor acceptor_;  // The last, because its threads use the others.
+};
+
+struct Listening final : Endpoint {
+  std::shared_ptr<Routes> routes;
 };
 
 }  // namespace
@@ -275,13 +192,10 @@ absl::StatusOr<std::unique_ptr<Endpoint>> Endpoint::Start(const std::string& add
   // BoundedStream raises no signal.
   struct sigaction before = {};
   sigaction(SIGPIPE, nullptr, &before);
-  auto endpoint = std::make_unique<Listening>(our_name, site);
+  auto endpoint = std::make_unique<Listening>();
+  endpoint->routes = os::OwnedByThisProcess(new Routes(our_name, site));
   sigaction(SIGPIPE, &before, nullptr);
-  if (!endpoint->Listen(address, port)) {
-    return absl::UnavailableError(
-        absl::StrCat("Could not listen for HTTP on ",
-                     Describe(clusterkit::Endpoint{address, static_cast<uint16_t>(port)})));
-  }
+  CLUSTERKIT_RETURN_IF_ERROR(endpoint->routes->Listen(address, port));
   return endpoint;
 }
 

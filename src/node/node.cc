@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <random>
 #include <set>
 #include <string>
 #include <string_view>
@@ -19,14 +18,11 @@
 #include "clusterkit/placement.h"
 #include "node/grants/group_member.h"
 #include "node/pump.h"
+#include "os/origin.h"
+#include "os/random_seed.h"
 
 namespace clusterkit {
 namespace {
-
-uint64_t SeedFromSystem() {
-  std::random_device device;
-  return uint64_t{device()} << 32 | device();
-}
 
 // Links that have ended are looked for after so many.
 constexpr size_t kForgetEvery = 1024;
@@ -163,7 +159,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     return fn(*member_);
   }
   std::optional<uint64_t> TokenFor(SlotId slot) const {
-    if (tokens_ == nullptr) return std::nullopt;
+    if (tokens_ == nullptr || origin_.inherited()) return std::nullopt;
     return tokens_->Find(slot, [this] { return deps_.loop->Now(); });
   }
   const std::shared_ptr<TokenTable>& tokens() const { return tokens_; }
@@ -313,6 +309,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
     return absl::IsUnimplemented(error) ? FrameRefusal::kUnknownKind : FrameRefusal::kMalformed;
   }
 
+  const os::Origin origin_;
   const Deps deps_;
   const std::unique_ptr<NodeCore> core_;
   ViewPublisher views_;
@@ -332,7 +329,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Options& options, const 
   CLUSTERKIT_ASSIGN_OR_RETURN(std::optional<PersistentState> state, LoadState(*deps.store));
   const bool closed = !options.open_bus && !deps.transport->ProvesPeers();
   const std::string shut_out = closed && state ? PeerOnAnotherMachine(*state) : "";
-  const uint64_t seed = options.seed ? *options.seed : SeedFromSystem();
+  CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t seed, options.seed ? *options.seed : os::RandomSeed());
   const bool carried = deps.dialect->CarriesRecord() && deps.store->CarriesRecord();
   const Instant now = deps.loop->Now();
   Options own = WithoutWildcards(options);

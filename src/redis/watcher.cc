@@ -1,6 +1,7 @@
 #include "clusterkit/redis/watcher.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "clusterkit/node.h"
 #include "clusterkit/redis/bus_dialect.h"
 #include "clusterkit/uv/uv.h"
+#include "os/origin.h"
 
 namespace clusterkit::redis {
 namespace {
@@ -59,8 +61,8 @@ absl::StatusOr<Options> NodeOptions(const WatcherOptions& options) {
 // All but the thread and the view lives on the thread.
 class Watcher::Impl final : public Observer {
  public:
-  Impl(WatcherOptions options, Listener listener)
-      : options_(std::move(options)), listener_(std::move(listener)) {}
+  Impl(WatcherOptions options, Listener listener, uv::LoopThread thread)
+      : options_(std::move(options)), listener_(std::move(listener)), thread_(std::move(thread)) {}
   ~Impl() override {
     thread_.Run([this] {
       ticker_.reset();
@@ -76,6 +78,7 @@ class Watcher::Impl final : public Observer {
     return status;
   }
   std::shared_ptr<const ClusterView> view() const { return node_->view(); }
+  bool inherited() const { return origin_.inherited(); }
 
  private:
   absl::Status Begin(const Options& options) {
@@ -113,6 +116,7 @@ class Watcher::Impl final : public Observer {
     listener_(event, *node_->view());
   }
 
+  const os::Origin origin_;
   const WatcherOptions options_;
   const Listener listener_;
   MemoryStateStore store_;
@@ -125,12 +129,15 @@ class Watcher::Impl final : public Observer {
 };
 
 Watcher::Watcher(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Watcher::~Watcher() = default;
+Watcher::~Watcher() {
+  if (impl_->inherited()) std::ignore = impl_.release();  // Its sockets are the parent's.
+}
 
 absl::StatusOr<std::unique_ptr<Watcher>> Watcher::Start(const WatcherOptions& options,
                                                         Listener listener) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const Options node, NodeOptions(options));
-  auto impl = std::make_unique<Impl>(options, std::move(listener));
+  CLUSTERKIT_ASSIGN_OR_RETURN(uv::LoopThread thread, uv::LoopThread::Start());
+  auto impl = std::make_unique<Impl>(options, std::move(listener), std::move(thread));
   CLUSTERKIT_RETURN_IF_ERROR(impl->Start(node));
   return std::unique_ptr<Watcher>(new Watcher(std::move(impl)));
 }

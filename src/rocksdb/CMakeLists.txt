@@ -10,6 +10,7 @@ clusterkit_library(rocksdb
     reclaimer.cc
     recovery_env.cc
     salvage.cc
+    shared_threads.cc
     slot_cursor.cc
     store.cc
     stores.cc

@@ -1,8 +1,9 @@
 #include "rocksdb/disowning.h"
 
 #include <cstdint>
-#include <random>
 
+#include "base/status_macros.h"
+#include "os/random_seed.h"
 #include "service/copy/bookmark.h"
 
 namespace clusterkit::rocks {
@@ -12,8 +13,8 @@ absl::StatusOr<std::string> Disowned(std::string_view bookmark, Loss loss) {
   if (absl::IsDataLoss(decoded.status())) return std::string();
   if (!decoded.ok()) return decoded.status();
   BookmarkFields& fields = decoded->fields;
-  std::random_device random;
-  fields.copy = std::uniform_int_distribution<uint64_t>()(random) | 1;
+  CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t random, os::RandomSeed());
+  fields.copy = random | 1;
   if (loss == Loss::kAnyKeys && decoded->history.end() != Position()) {
     // No two copies share an entry of term zero: see TermHistory::LastShared.
     decoded->history.ends = {{Epoch{}, 1}};

@@ -12,17 +12,22 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cerrno>
 #include <chrono>
 #include <filesystem>
-#include <fstream>
 #include <set>
 #include <system_error>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/guarded.h"
 #include "base/status_macros.h"
+#include "os/origin.h"
+#include "os/shortage.h"
+#include "os/standard_files.h"
 #include "rocksdb/damaged_folders.h"
+#include "rocksdb/shared_threads.h"
 #include "rocksdb/unsynced_writes.h"
 
 namespace clusterkit::rocks {
@@ -48,6 +53,8 @@ constexpr auto kRecoveryMode = ::rocksdb::WALRecoveryMode::kTolerateCorruptedTai
   if (rlimit files{}; getrlimit(RLIMIT_NOFILE, &files) == 0)
     options.max_open_files = static_cast<int>(std::clamp<rlim_t>(files.rlim_cur / 4, 64, 1 << 20));
   options.keep_log_file_num = 10;
+  // RocksDB ends the process if it gets only some of these threads.
+  options.max_file_opening_threads = 1;
   // A seek for each slot near a large value would decompress that value again.
   options.enable_blob_files = true;
   options.min_blob_size = 16 << 10;
@@ -59,11 +66,27 @@ constexpr auto kRecoveryMode = ::rocksdb::WALRecoveryMode::kTolerateCorruptedTai
   return options;
 }
 
-// If the list cannot be read, there is no database yet, or DB::Open fails and tells why.
-std::vector<std::string> ListFamilies(const ::rocksdb::Options& options, const std::string& path) {
+// RocksDB keeps only the text of an error number. It takes a second attempt that succeeds as proof
+// that the first has failed for direct I/O, which the store does not ask for by itself.
+bool LacksDescriptors(const ::rocksdb::Status& status, const ::rocksdb::Options& options) {
+  const std::string text = status.ToString();
+  return absl::StrContains(text, std::generic_category().message(EMFILE)) ||
+         (absl::StrContains(text, "Direct I/O is not supported") && !options.use_direct_reads &&
+          !options.use_direct_io_for_flush_and_compaction);
+}
+
+absl::Status NoDescriptors(const std::string& path) {
+  return absl::UnavailableError(absl::StrCat("RocksDB in ", path, ": ", os::ErrorText(EMFILE)));
+}
+
+// If the list cannot be read otherwise, there is no database yet, or DB::Open fails and tells why.
+absl::StatusOr<std::vector<std::string>> ListFamilies(const ::rocksdb::Options& options,
+                                                      const std::string& path) {
   std::vector<std::string> names;
-  if (::rocksdb::DB::ListColumnFamilies(options, path, &names).ok() && !names.empty()) return names;
-  return {::rocksdb::kDefaultColumnFamilyName};
+  const ::rocksdb::Status listed = ::rocksdb::DB::ListColumnFamilies(options, path, &names);
+  if (LacksDescriptors(listed, options)) return NoDescriptors(path);
+  if (!listed.ok() || names.empty()) names = {::rocksdb::kDefaultColumnFamilyName};
+  return names;
 }
 
 absl::Status ToStatus(const ::rocksdb::Status& status, const std::string& path) {
@@ -72,7 +95,8 @@ absl::Status ToStatus(const ::rocksdb::Status& status, const std::string& path) 
   if (status.IsCorruption()) return absl::DataLossError(text);
   if (status.IsNoSpace()) return absl::ResourceExhaustedError(text);
   if (status.IsInvalidArgument()) return absl::InvalidArgumentError(text);
-  return absl::UnavailableError(text);
+  const bool crowded = absl::StrContains(text, std::generic_category().message(EMFILE));
+  return absl::UnavailableError(text + os::WayOut(crowded ? EMFILE : 0));
 }
 
 // RecoveryEnv hides a torn end only once, so each start must flush what it has recovered. Without
@@ -153,6 +177,8 @@ Folder::~Folder() {
 
 absl::StatusOr<std::shared_ptr<Folder>> Folder::Open(const RocksOptions& options, Use use,
                                                      Check check) {
+  os::ReserveStandardFiles();
+  CLUSTERKIT_ASSIGN_OR_RETURN(const SharedThreads threads, SharedThreads::Start());
   absl::StatusOr<std::shared_ptr<Folder>> opened = OpenOnce(options, use, check);
   if (!absl::IsDataLoss(opened.status())) return opened;
   const absl::string_view damage = opened.status().message();
@@ -169,7 +195,7 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::Open(const RocksOptions& options
 
 absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& options, Use use,
                                                          Check check) {
-  std::shared_ptr<Folder> folder(new Folder(options));
+  std::shared_ptr<Folder> folder = os::OwnedByThisProcess(new Folder(options));
   ::rocksdb::Options& rocks = folder->options_;
   UseBloomFilters(rocks);
   if (options.configure) options.configure(rocks);
@@ -192,12 +218,23 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
   folder->env_ =
       std::make_unique<RecoveryEnv>(&env, HowToReadLogs(rocks, unsynced), std::move(on_spoilt));
   rocks.env = folder->env_.get();
-  const std::vector<std::string> families = ListFamilies(rocks, options.path);
+  CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<std::string> families,
+                              ListFamilies(rocks, options.path));
   if (use == Use::kOneStore && families.size() > 1) {
     return absl::FailedPreconditionError(absl::StrCat(
         options.path, " holds column families of others: give the store a folder of its own"));
   }
-  const ::rocksdb::Status opened = folder->OpenFamilies(families);
+  ::rocksdb::Status opened;
+  // The program's options may ask for further threads.
+  const absl::Status thrown = Guarded([&] {
+    opened = folder->OpenFamilies(families);
+    return absl::OkStatus();
+  });
+  if (!thrown.ok()) {
+    return absl::UnavailableError(
+        absl::StrCat("RocksDB in ", options.path, ": ", thrown.message()));
+  }
+  if (LacksDescriptors(opened, rocks)) return NoDescriptors(options.path);
   // RocksDB takes its lock first, so a folder that another process uses is never found damaged.
   // Otherwise a file that it misses, or does not expect, is damage too.
   const std::string text = opened.ToString();
@@ -206,9 +243,11 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
   const bool current_lost = absl::StrContains(text, "contains existing log file");
   if (file_lost || current_lost) return ToStatus(::rocksdb::Status::Corruption(text), options.path);
   CLUSTERKIT_RETURN_IF_ERROR(ToStatus(opened, options.path));
-  if (std::ifstream note(options.path + kDamageNote); note) {
+  CLUSTERKIT_RETURN_IF_ERROR(folder->reclaimer_->Start());
+  if (const std::string note = options.path + kDamageNote; fs::exists(note, ignored)) {
     std::string cause;
-    std::getline(note, cause);
+    ::rocksdb::ReadFileToString(::rocksdb::Env::Default(), note, &cause).PermitUncheckedError();
+    cause.resize(std::min(cause.size(), cause.find('\n')));
     return absl::DataLossError(absl::StrCat("an earlier process has found damage: ", cause));
   }
   folder->may_have_lost_writes_ =
@@ -331,7 +370,9 @@ absl::Status Folder::WriteDurably(::rocksdb::WriteBatch& batch) {
 absl::Status Folder::Judge(const ::rocksdb::Status& status) const {
   // RocksDB misses a blob file only when it reads one of its values.
   if (!status.IsCorruption() && !status.IsPathNotFound()) return ToStatus(status, path_);
-  std::ofstream(path_ + kDamageNote) << status.ToString() << "\n";
+  ::rocksdb::WriteStringToFile(::rocksdb::Env::Default(), status.ToString() + "\n",
+                               path_ + kDamageNote)
+      .PermitUncheckedError();
   return absl::DataLossError(ToStatus(status, path_).message());
 }
 

@@ -31,11 +31,15 @@ bool IsWorthCompacting(uint64_t bytes, uint64_t deleted, uint64_t lately, bool t
   return deleted >= std::max(bytes / 4, uint64_t{4} << 20) && lately <= deleted / 64;
 }
 
-Reclaimer::Reclaimer(::rocksdb::DB& db) : db_(db), thread_([this] { Run(); }) {}
+Reclaimer::Reclaimer(::rocksdb::DB& db) : db_(db) {}
+
+absl::Status Reclaimer::Start() {
+  return thread_.Start("ck-reclaim", [this] { Run(); });
+}
 
 Reclaimer::~Reclaimer() {
   Stop();
-  thread_.join();
+  thread_.Join();
 }
 
 void Reclaimer::Stop() {

@@ -11,7 +11,9 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <thread>
+
+#include "absl/status/status.h"
+#include "os/thread.h"
 
 namespace clusterkit::rocks {
 
@@ -27,6 +29,7 @@ class Reclaimer {
   explicit Reclaimer(::rocksdb::DB& db);  // `db` outlives this.
   ~Reclaimer();
 
+  absl::Status Start();  // ResourceExhausted: there is no thread for it.
   void Stop();
   void OnDeleted(const FamilyPtr& family, uint64_t bytes);
   void OnCreated(const FamilyPtr& family);
@@ -43,7 +46,7 @@ class Reclaimer {
   std::atomic<bool> ended_ = false;
   std::map<FamilyPtr, uint64_t> deleted_;  // Bytes, of all families. Guarded, as the next is.
   bool dropped_ = false;
-  std::thread thread_;
+  os::Thread thread_;
 };
 
 // Whether a family of so many bytes is to be compacted. `lately`: the part of `deleted` that came

@@ -5,10 +5,10 @@
 #include <unistd.h>
 
 #include <filesystem>
-#include <fstream>
 #include <memory>
 #include <system_error>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 
 namespace clusterkit::rocks {
@@ -36,7 +36,9 @@ std::string MountOf(const std::string& folder) {
 // Empty: the system does not tell one boot from another.
 std::string CacheOf(const std::string& folder) {
   std::string boot;
-  std::ifstream("/proc/sys/kernel/random/boot_id") >> boot;
+  ::rocksdb::ReadFileToString(::rocksdb::Env::Default(), "/proc/sys/kernel/random/boot_id", &boot)
+      .PermitUncheckedError();
+  absl::StripAsciiWhitespace(&boot);
   return boot.empty() ? "" : absl::StrCat(boot, " ", MountOf(folder), "\n");
 }
 

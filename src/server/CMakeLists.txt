@@ -4,7 +4,6 @@ clusterkit_library(server
     apply_threads.cc
     busy_watch.cc
     command_line.cc
-    disk_threads.cc
     event_folder.cc
     framed_connections.cc
     group.cc
@@ -17,7 +16,7 @@ clusterkit_library(server
     server_thread.cc
     single/founders.cc
     single/guest_room.cc
-    stop_on_signal.cc
+    stop_signals.cc
   PUBLIC clusterkit_service PkgConfig::LIBUV
   PRIVATE clusterkit_file clusterkit_uv clusterkit_wire Threads::Threads)
 

@@ -11,12 +11,16 @@ ApplyThreads::~ApplyThreads() {
     ending_ = true;
   }
   begin_.notify_all();
-  for (std::thread& helper : helpers_) helper.join();
+  for (os::Thread& helper : helpers_) helper.Join();
 }
 
 void ApplyThreads::Run(size_t count, absl::FunctionRef<void(size_t)> job) {
   const size_t threads = std::min(count, most_);
-  while (helpers_.size() + 1 < threads) helpers_.emplace_back([this] { Help(); });
+  while (helpers_.size() + 1 < threads) {
+    if (helpers_.emplace_back().Start("ck-apply", [this] { Help(); }).ok()) continue;
+    helpers_.pop_back();
+    break;
+  }
   std::unique_lock lock(mutex_);
   job_ = &job;
   count_ = count;

@@ -6,15 +6,16 @@
 #include <algorithm>
 #include <condition_variable>
 #include <cstddef>
+#include <deque>
 #include <mutex>
-#include <thread>
-#include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "os/thread.h"
 
 namespace clusterkit {
 
-// The caller takes jobs, too, so it never waits for a thread that has not begun one.
+// The caller takes jobs, too, so it never waits for a thread that has not begun one, and needs
+// none if the system gives none.
 class ApplyThreads {
  public:
   // `most` counts the caller's thread, and is clamped to between 1 and 256.
@@ -30,7 +31,7 @@ class ApplyThreads {
   void Work(std::unique_lock<std::mutex>& lock);
 
   const size_t most_;
-  std::vector<std::thread> helpers_;
+  std::deque<os::Thread> helpers_;
   std::mutex mutex_;  // Guards all that follows.
   std::condition_variable begin_, end_;
   const absl::FunctionRef<void(size_t)>* job_ = nullptr;

@@ -10,8 +10,11 @@ thread_local std::chrono::steady_clock::time_point call_began;
 
 }  // namespace
 
-BusyWatch::BusyWatch(std::function<void(absl::Duration)> on_busy)
-    : on_busy_(std::move(on_busy)), thread_([this] { Watch(); }) {}
+BusyWatch::BusyWatch(std::function<void(absl::Duration)> on_busy) : on_busy_(std::move(on_busy)) {}
+
+absl::Status BusyWatch::Start() {
+  return thread_.Start("ck-busy", [this] { Watch(); });
+}
 
 BusyWatch::~BusyWatch() {
   {
@@ -19,7 +22,7 @@ BusyWatch::~BusyWatch() {
     ended_ = true;
   }
   ends_.notify_one();
-  thread_.join();
+  thread_.Join();
 }
 
 void BusyWatch::Begin() {

@@ -9,11 +9,12 @@
 #include <cstdint>
 #include <functional>
 #include <mutex>
-#include <thread>
 
 #include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "clusterkit/service/service.h"
+#include "os/thread.h"
 
 namespace clusterkit {
 
@@ -24,6 +25,8 @@ class BusyWatch final : public Service::CallWatch {
  public:
   explicit BusyWatch(std::function<void(absl::Duration held)> on_busy);
   ~BusyWatch() override;
+
+  absl::Status Start();  // ResourceExhausted: there is no thread for it.
 
   // These two are for the loop's thread.
   void Tick() { ticked_at_ = Clock::now(); }
@@ -47,7 +50,7 @@ class BusyWatch final : public Service::CallWatch {
   std::condition_variable ends_;
   bool ended_ = false;         // Guarded by `mutex_`, as the next is.
   Clock::time_point seen_at_;  // When the present call was first seen.
-  std::thread thread_;
+  os::Thread thread_;
 };
 
 }  // namespace clusterkit

@@ -119,6 +119,7 @@ void FramedConnections::Take(LinkId link, Connection& connection, std::string_vi
 
 // Each frame may end the connection, so it is looked up anew.
 void FramedConnections::Deliver(LinkId link) {
+  bool delivered = false;
   while (Connection* connection = Find(link, Phase::kOpen)) {
     if (connection->paused) return;
     const absl::StatusOr<std::optional<std::string_view>> frame = connection->stream->Next();
@@ -126,7 +127,11 @@ void FramedConnections::Deliver(LinkId link) {
       connection->handler->OnBadFrame(link, frame.status());
       return Close(link);
     }
-    if (!frame->has_value()) return;
+    if (!frame->has_value()) {
+      if (delivered) connection->stream->Trim();  // The client may stay idle for long.
+      return;
+    }
+    delivered = true;
     // A copy, since the connection may be gone before the handler returns.
     connection->handler->OnFrame(link, std::string(**frame));
   }

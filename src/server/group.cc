@@ -9,20 +9,46 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "clusterkit/server/server_thread.h"
+#include "os/origin.h"
 #include "server/group_calls.h"
-#include "server/stop_on_signal.h"
+#include "uv/host_signals.h"
 
 namespace clusterkit {
+namespace {
+
+// The arbiter's thread blocks signals, as the member's does.
+class ArbiterOfHost final : public Arbiter {
+ public:
+  explicit ArbiterOfHost(std::shared_ptr<Arbiter> arbiter) : arbiter_(std::move(arbiter)) {}
+
+  absl::StatusOr<std::string> Read() override {
+    const uv::HostMask::Scope signals(host_mask_);
+    return arbiter_->Read();
+  }
+  absl::StatusOr<bool> CompareAndSet(std::string_view expected, std::string_view desired) override {
+    const uv::HostMask::Scope signals(host_mask_);
+    return arbiter_->CompareAndSet(expected, desired);
+  }
+
+ private:
+  const uv::HostMask host_mask_;
+  const std::shared_ptr<Arbiter> arbiter_;
+};
+
+}  // namespace
 
 // Members are destroyed from the last to the first.
 class Group::Impl {
  public:
   explicit Impl(const Options& options) : calls(options) {}
 
+  bool OnMembersThread() const { return std::this_thread::get_id() == thread_id; }
+  bool WithinCall() { return calls.thread().IsCurrent() || OnMembersThread(); }
+
+  const os::Origin origin;
   GroupCalls calls;
   std::thread::id thread_id;
   std::unique_ptr<ServerThread> thread;
-  std::optional<StopOnSignal> signals;
 };
 
 absl::StatusOr<std::unique_ptr<Group>> Group::Start(Options options) {
@@ -31,35 +57,51 @@ absl::StatusOr<std::unique_ptr<Group>> Group::Start(Options options) {
                                                    absl::FormatDuration(options.handler_timeout),
                                                    ": give 1ms or more"));
   }
-  auto impl = std::make_unique<Impl>(options);
-  const auto make = [&](ServerOptions server) {
-    server.service.on_notice = std::bind_front(&HandlerThread::Tell, &impl->calls.thread());
+  if (options.arbiter) options.arbiter = std::make_shared<ArbiterOfHost>(options.arbiter);
+  std::shared_ptr<Impl> impl = os::OwnedByThisProcess(new Impl(options));
+  const auto make = [&](ServerOptions own) -> absl::StatusOr<std::unique_ptr<Server>> {
+    impl->thread_id = std::this_thread::get_id();
+    own.service.on_notice = std::bind_front(&HandlerThread::Tell, &impl->calls.thread());
     Ownership ownership = impl->calls.Handlers();
     ownership.arbiter = std::move(options.arbiter);
-    return Server::StartMember(server, std::move(ownership));
+    CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<Server> server,
+                                Server::StartMember(own, std::move(ownership)));
+    CLUSTERKIT_RETURN_IF_ERROR(impl->calls.Start(server->node().tokens()));
+    return server;
   };
-  const auto setup = [&impl](Server& server) {
-    impl->thread_id = std::this_thread::get_id();
-    impl->calls.Start(server.node().tokens());
-  };
-  CLUSTERKIT_ASSIGN_OR_RETURN(impl->thread, ServerThread::Launch(options.server, make, setup));
-  if (options.server.handle_signals) impl->signals.emplace(*impl->thread);
+  CLUSTERKIT_ASSIGN_OR_RETURN(impl->thread, ServerThread::Launch(options.server, make, nullptr));
   return std::unique_ptr<Group>(new Group(std::move(impl)));
 }
 
-Group::Group(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Group::Group(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 // Handlers may call this object until the last one has returned.
 Group::~Group() {
-  impl_->thread->Finish();
-  impl_->calls.thread().Drain();
+  if (impl_->origin.inherited()) return;
+  HandlerThread& handlers = impl_->calls.thread();
+  if (!impl_->WithinCall()) {
+    impl_->thread->Finish();
+    handlers.Drain();
+    return;
+  }
+  // No handler can release the slots any more, so the member must not wait for that.
+  handlers.Abandon([impl = impl_] { impl->thread->Wait(); });
+  Stop();
+  Stop();
+  if (impl_->OnMembersThread()) {
+    handlers.DrainFor(absl::Seconds(1));  // A handler may be waiting for this thread.
+  } else {
+    impl_->thread->Finish();
+  }
 }
 
-std::optional<uint64_t> Group::TokenFor(SlotId slot) const { return impl_->calls.TokenFor(slot); }
+std::optional<uint64_t> Group::TokenFor(SlotId slot) const {
+  return impl_->origin.inherited() ? std::nullopt : impl_->calls.TokenFor(slot);
+}
 
 absl::StatusOr<uint64_t> Group::SetConfig(std::string value, std::optional<uint64_t> if_version) {
   HandlerThread& handlers = impl_->calls.thread();
-  if (handlers.IsCurrent() || std::this_thread::get_id() == impl_->thread_id) {
+  if (impl_->WithinCall()) {
     return absl::FailedPreconditionError(
         "a handler must not wait for the group: call SetConfig from another thread");
   }
@@ -94,8 +136,10 @@ absl::Status Group::ReportLoad(std::span<const SlotLoad> loads) {
 void Group::Stop() { impl_->thread->Stop(); }
 
 int Group::Wait() {
-  const int status = impl_->thread->Wait();
-  impl_->calls.thread().Drain();
+  if (impl_->origin.inherited() || impl_->WithinCall()) return 1;
+  const std::shared_ptr<Impl> impl = impl_;  // A handler may destroy this object meanwhile.
+  const int status = impl->thread->Wait();
+  impl->calls.thread().Drain();
   return status;
 }
 

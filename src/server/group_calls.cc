@@ -43,9 +43,9 @@ Ownership GroupCalls::Handlers() {
   return ownership;
 }
 
-void GroupCalls::Start(std::shared_ptr<const TokenTable> tokens) {
+absl::Status GroupCalls::Start(std::shared_ptr<const TokenTable> tokens) {
   tokens_ = std::move(tokens);
-  thread_.Start();
+  return thread_.Start();
 }
 
 std::optional<uint64_t> GroupCalls::TokenFor(SlotId slot) const {

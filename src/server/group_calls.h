@@ -28,8 +28,8 @@ class GroupCalls {
   // What the node calls instead of the program's functions.
   Ownership Handlers();
 
-  // On the node's thread, before its loop runs.
-  void Start(std::shared_ptr<const TokenTable> tokens);
+  // On the node's thread, before its loop runs. The errors of HandlerThread::Start.
+  absl::Status Start(std::shared_ptr<const TokenTable> tokens);
   // As Group::TokenFor. REQUIRES: Start() was called.
   std::optional<uint64_t> TokenFor(SlotId slot) const;
   HandlerThread& thread() { return thread_; }

@@ -19,13 +19,22 @@ HandlerThread::~HandlerThread() {
     closing_ = true;
   }
   posted_.notify_one();
-  if (thread_.joinable()) thread_.join();
+  thread_.Join();
 }
 
-void HandlerThread::Start() {
+absl::Status HandlerThread::Start() {
   const std::lock_guard lock(mutex_);
-  started_ = true;
-  thread_ = std::thread([this] { Serve(); });
+  absl::Status status = thread_.Start("ck-handlers", [this] { Serve(); });
+  started_ = status.ok();
+  return status;
+}
+
+void HandlerThread::Abandon(absl::AnyInvocable<void()> last) {
+  const std::lock_guard lock(mutex_);
+  abandoned_ = closing_ = true;
+  last_ = std::move(last);
+  posted_.notify_one();
+  idle_.notify_all();
 }
 
 void HandlerThread::Post(Kind kind, const char* name, absl::AnyInvocable<void()> call) {
@@ -50,13 +59,12 @@ void HandlerThread::Tell(const absl::Status& notice) {
 
 void HandlerThread::Drain() {
   std::unique_lock lock(mutex_);
-  idle_.wait(lock, [this] { return calls_.empty() && running_ == nullptr; });
+  idle_.wait(lock, [this] { return Idle(); });
 }
 
 void HandlerThread::DrainFor(absl::Duration at_most) {
   std::unique_lock lock(mutex_);
-  idle_.wait_for(lock, absl::ToChronoNanoseconds(at_most),
-                 [this] { return calls_.empty() && running_ == nullptr; });
+  idle_.wait_for(lock, absl::ToChronoNanoseconds(at_most), [this] { return Idle(); });
 }
 
 std::string HandlerThread::Excess() const {
@@ -90,7 +98,7 @@ void HandlerThread::Serve() {
   std::unique_lock lock(mutex_);
   for (;;) {
     posted_.wait(lock, [this] { return closing_ || !calls_.empty(); });
-    if (calls_.empty()) return;
+    if (Idle()) break;
     Call call = std::move(calls_.front());
     calls_.pop_front();
     --Waiting(call.kind);
@@ -105,15 +113,19 @@ void HandlerThread::Serve() {
     }
     lock.lock();
     running_ = nullptr;
-    if (!calls_.empty()) continue;
+    if (!Idle()) continue;
     behind_ = false;
     idle_.notify_all();
   }
+  absl::AnyInvocable<void()> last = std::move(last_);
+  lock.unlock();
+  if (last) last();
 }
 
 void HandlerThread::Run(Call call) {
   const HandlerThread* const outer = std::exchange(current_, this);
-  const absl::Status thrown = Guarded([&call] {
+  const absl::Status thrown = Guarded([&] {
+    const uv::HostMask::Scope signals(host_mask_);
     call.run();
     return absl::OkStatus();
   });
@@ -127,6 +139,7 @@ void HandlerThread::TellNow(const std::string& text) {
   if (!said_.Passes(text, {absl::FromChrono(Clock::now().time_since_epoch())})) return;
   const absl::Status notice = absl::InternalError(text);
   const HandlerThread* const outer = std::exchange(current_, this);
+  const uv::HostMask::Scope signals(host_mask_);
   if (!on_notice_ || !GuardedCall(on_notice_, notice).ok()) PrintNotice(notice);
   current_ = outer;
 }

@@ -12,12 +12,13 @@
 #include <functional>
 #include <mutex>
 #include <string>
-#include <thread>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "base/repeat_filter.h"
+#include "os/thread.h"
+#include "uv/host_signals.h"
 
 namespace clusterkit {
 
@@ -36,11 +37,15 @@ class HandlerThread {
 
   // `on_notice` runs like a call, and may be null: then notices go to standard error.
   HandlerThread(Limits limits, Notice on_notice);
-  // Runs the calls that still wait. Not from a call.
+  // Runs the calls that still wait, unless Abandon() was called. Not from a call.
   ~HandlerThread();
 
-  // Until then, Post() runs each call at once. The thread has the signal mask of the caller.
-  void Start();
+  // Until it has succeeded, Post() runs each call at once. The thread has the signal mask of the
+  // caller, and the calls have that of the thread which has constructed this object.
+  absl::Status Start();
+  // No further call begins. After the call in hand the thread runs `last`, whose destruction may
+  // be that of this object.
+  void Abandon(absl::AnyInvocable<void()> last);
   // `name` is that of the handler, for warnings.
   void Post(Kind kind, const char* name, absl::AnyInvocable<void()> call);
   void Tell(const absl::Status& notice);
@@ -66,11 +71,13 @@ class HandlerThread {
   void TellNow(const std::string& text);
   // Which limit is exceeded. Empty: none. REQUIRES: `mutex_` is held.
   std::string Excess() const;
+  bool Idle() const { return (calls_.empty() || abandoned_) && running_ == nullptr; }  // Likewise.
   size_t& Waiting(Kind kind) {
     return kind == Kind::kNotice ? waiting_notices_ : waiting_handlers_;
   }
 
   static thread_local const HandlerThread* current_;  // Whose call this thread is in.
+  const uv::HostMask host_mask_;
   const Limits limits_;
   const Notice on_notice_;
   RepeatFilter said_;  // Only the thread that runs the calls uses it.
@@ -81,8 +88,9 @@ class HandlerThread {
   size_t waiting_handlers_ = 0, waiting_notices_ = 0, dropped_ = 0;
   const char* running_ = nullptr;  // The name of the call in hand.
   Clock::time_point began_;
-  bool started_ = false, behind_ = false, closing_ = false;
-  std::thread thread_;
+  bool started_ = false, behind_ = false, closing_ = false, abandoned_ = false;
+  absl::AnyInvocable<void()> last_;
+  os::Thread thread_;
 };
 
 }  // namespace clusterkit

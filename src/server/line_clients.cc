@@ -9,6 +9,7 @@
 #include "base/guarded.h"
 #include "base/status_macros.h"
 #include "clusterkit/printable.h"
+#include "server/serving_thread.h"
 
 namespace clusterkit {
 namespace {
@@ -165,6 +166,7 @@ void LineClients::Handle(LinkId link, uint64_t number, std::string_view line) {
   if (!handler.ok())
     return Reply(link, number, absl::StrCat("REFUSED ", handler.status().message()));
   const absl::Status handled = Guarded([&] {
+    const HostCall call;
     (**handler)(line, [this, link, number](Outcome outcome) {
       Reply(link, number, ToLine(std::move(outcome)));
     });

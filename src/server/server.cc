@@ -1,11 +1,12 @@
 #include "clusterkit/server/server.h"
 
 #include <algorithm>
-#include <csignal>
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
-#include <random>
+#include <thread>
+#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -20,26 +21,35 @@
 #include "clusterkit/uv/uv.h"
 #include "clusterkit/wire/protobuf_codec.h"
 #include "file/files.h"
+#include "os/origin.h"
+#include "os/random_seed.h"
 #include "server/apply_threads.h"
 #include "server/busy_watch.h"
-#include "server/disk_threads.h"
 #include "server/event_folder.h"
+#include "server/serving_thread.h"
 #include "server/single/founders.h"
 #include "server/single/guest_room.h"
 #include "server/line_clients.h"
 #include "server/print_notice.h"
 #include "server/restore.h"
 #include "server/seeds.h"
+#include "server/stop_signals.h"
 #include "server/watching.h"
 #include "server_core/server_core.h"
 #include "server_core/settings.h"
+#include "uv/blocking_threads.h"
+#include "uv/own_loop.h"
 
 namespace clusterkit {
 namespace {
 
-uint64_t RandomSeed() {
-  std::random_device device;
-  return uint64_t{device()} << 32 | device();
+template <typename... Arguments>
+void MarkAsHostCall(std::function<void(Arguments...)>& callback) {
+  if (!callback) return;
+  callback = [inner = std::move(callback)](Arguments... arguments) {
+    const HostCall call;
+    inner(std::forward<Arguments>(arguments)...);
+  };
 }
 
 // Most events reach all nodes, so a listener that throws would end them all.
@@ -47,6 +57,7 @@ template <typename News>
 void Contain(std::function<void(const News&)>& listener, const char* name,
              std::function<void(const absl::Status&)> complain) {
   if (!listener) return;
+  MarkAsHostCall(listener);
   listener = [inner = std::move(listener), name, complain = std::move(complain),
               told = std::make_shared<bool>(false)](const News& news) {
     const absl::Status thrown = GuardedCall(inner, news);
@@ -61,6 +72,10 @@ ServerOptions WithListeners(ServerOptions options) {
   if (!options.service.on_notice) options.service.on_notice = PrintNotice;
   Contain(options.on_event, "on_event", options.service.on_notice);
   Contain(options.on_record_event, "on_record_event", options.service.on_notice);
+  MarkAsHostCall(options.service.on_committed);
+  MarkAsHostCall(options.service.grants.gained);
+  MarkAsHostCall(options.service.grants.revoked);
+  MarkAsHostCall(options.service.grants.lost);
   return options;
 }
 
@@ -119,10 +134,21 @@ int ApplyThreadsOf(const ServerData& data) {
 // Members are destroyed from the last to the first.
 class Server::Impl : public Observer {
  public:
-  Impl(const ServerOptions& options, ServerData data)
+  static absl::StatusOr<std::unique_ptr<Server>> Open(const ServerOptions& options, ServerData data,
+                                                      ServerCore::Contacts peers) {
+    CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t seed, os::RandomSeed());
+    CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<uv::OwnLoop> loop, uv::OwnLoop::Open());
+    auto impl = std::make_unique<Impl>(options, std::move(data), std::move(loop), seed);
+    CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
+    return std::unique_ptr<Server>(new Server(std::move(impl)));
+  }
+
+  Impl(const ServerOptions& options, ServerData data, std::unique_ptr<uv::OwnLoop> loop,
+       uint64_t seed)
       : data_(std::move(data)),
         apply_threads_(ApplyThreadsOf(data_)),
         options_(WithFixedDirectory(WithListeners(options))),
+        own_loop_(std::move(loop)),
         loop_(&uv_),
         bus_(&uv_, options.node, options.security),
         copies_(&uv_, options.node, options.security),
@@ -133,20 +159,18 @@ class Server::Impl : public Observer {
         later_(&uv_),
         core_(
             options_, data_,
-            {{room_.copies(), [this] { return loop_.Now(); },
-              [this](std::function<void()> then) { later_.Add(std::move(then)); }, RandomSeed(),
-              [this](auto work, auto then) { disk_threads_.Run(std::move(work), std::move(then)); },
+            {{room_.copies(), [this] { return ServiceTime(); },
+              [this](std::function<void()> then) { later_.Add(std::move(then)); }, seed,
+              [this](auto work, auto then) { RunAside(std::move(work), std::move(then)); },
               [] { return absl::Now(); }, room_.ports(),
-              [this](size_t count, auto job) {
-                busy_.RunTogether([&] { apply_threads_.Run(count, job); });
-              },
-              &busy_},
+              [this](size_t count, auto job) { RunTogether(count, job); }, &busy_},
              &clients_.framed(),
              [this] { uv_stop(&uv_); }}) {}
 
   ~Impl() override { running_ = false; }
 
   absl::Status Start(ServerCore::Contacts peers) {
+    CLUSTERKIT_RETURN_IF_ERROR(busy_.Start());
     const std::string path = StatePathOf(options_);
     CLUSTERKIT_ASSIGN_OR_RETURN(store_, FileStateStore::Open(path, [this](auto work, auto then) {
                                   loop_.RunBlocking(std::move(work), std::move(then));
@@ -168,23 +192,40 @@ class Server::Impl : public Observer {
           watching_, Watching::Start(options_, {loop_, *node_, *core_.operations()}));
     }
     tick_ = std::make_unique<uv::Ticker>(&uv_, core_.tick_interval(), [this] { Tick(); });
-    for (const int number : {SIGTERM, SIGINT}) {
-      if (!options_.handle_signals) break;
-      auto signal = std::make_unique<Signal>(&uv_, number, [this] { Stop(); });
-      signals_.push_back(std::move(signal));
-    }
+    if (options_.handle_signals) signals_.emplace(&uv_, [this] { Stop(); });
     running_ = true;
     return absl::OkStatus();
   }
 
+  // Deletes this object if the Server was destroyed meanwhile.
   int Run() {
+    if (origin_.inherited()) {
+      PrintNotice(absl::FailedPreconditionError(
+          "this Server belongs to the process that started it: call Start() after fork()"));
+      return 1;
+    }
+    runner_ = std::this_thread::get_id();
+    in_run_ = true;
     busy_.Tick();
     uv_run(&uv_, UV_RUN_DEFAULT);
     folder_.Flush();
-    return core_.failed() ? 1 : 0;
+    const int status = core_.failed() ? 1 : 0;
+    if (!in_run_.exchange(false)) delete this;
+    return status;
   }
 
-  void Stop() { core_.Stop(); }
+  // Returns whether this object may be deleted now. exit() destroys a global Server within Run().
+  bool End() {
+    if (origin_.inherited()) return false;
+    const bool by_handler = runner_ == std::this_thread::get_id();
+    if (!in_run_.exchange(false)) return true;
+    if (by_handler) uv_stop(&uv_);
+    return false;
+  }
+
+  void Stop() {
+    if (!origin_.inherited()) core_.Stop();
+  }
 
   // --- Observer ------------------------------------------------------------------------------
   void OnStampedEvent(const StampedEvent& stamped, Instant now) override {
@@ -214,37 +255,6 @@ class Server::Impl : public Observer {
   uv_loop_t* loop() { return &uv_; }
 
  private:
-  // Closes everything at the end of all that uses it.
-  struct UvLoop : uv_loop_t {
-    UvLoop() { uv_loop_init(this); }
-    ~UvLoop() {
-      uv_run(this, UV_RUN_DEFAULT);
-      uv_loop_close(this);
-    }
-  };
-  class Signal {
-   public:
-    Signal(uv_loop_t* loop, int number, std::function<void()> then)
-        : state_(new State{{}, std::move(then)}) {
-      uv_signal_init(loop, &state_->handle);
-      state_->handle.data = state_;
-      uv_signal_start(
-          &state_->handle,
-          [](uv_signal_t* handle, int) { static_cast<State*>(handle->data)->then(); }, number);
-    }
-    ~Signal() {
-      uv_close(reinterpret_cast<uv_handle_t*>(&state_->handle),
-               [](uv_handle_t* handle) { delete static_cast<State*>(handle->data); });
-    }
-
-   private:
-    struct State {
-      uv_signal_t handle;
-      std::function<void()> then;
-    };
-    State* state_;  // Deletes itself when libuv is done with it.
-  };
-
   // Runs functions when all that has arrived was read. Unlike Loop::Post() without system calls.
   class Later {
    public:
@@ -283,6 +293,29 @@ class Server::Impl : public Observer {
     State* state_;  // Deletes itself when libuv is done with it.
   };
 
+  // In a forked child every lease has ended, so that Service::TokenFor gives nothing.
+  Instant ServiceTime() const {
+    return origin_.inherited() ? Instant::InfiniteFuture() : loop_.Now();
+  }
+
+  void RunAside(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then) {
+    disk_threads_.Run(
+        [this, work = std::move(work)]() mutable {
+          ServingThread::Current().owner = owner_;
+          work();
+        },
+        std::move(then));
+  }
+
+  void RunTogether(size_t count, absl::FunctionRef<void(size_t)> job) {
+    busy_.RunTogether([&] {
+      apply_threads_.Run(count, [&](size_t number) {
+        ServingThread::Current().owner = owner_;
+        job(number);
+      });
+    });
+  }
+
   void Log(const Event& event) {
     if (!options_.on_event || core_.Misleads(event)) return;
     options_.fold_moves ? folder_.Add(event, loop_.Now()) : options_.on_event(event);
@@ -296,11 +329,16 @@ class Server::Impl : public Observer {
     if (!failure.ok()) Log(Halted{failure});
   }
 
+  const os::Origin origin_;
+  const void* const owner_ = ServingThread::Current().owner;
+  std::atomic<std::thread::id> runner_;
+  std::atomic<bool> in_run_ = false;  // Whoever finds it reset, Run() or End(), comes last.
   const ServerData data_;
   ApplyThreads apply_threads_;
   ServerOptions options_;
   EventFolder folder_{options_.on_event};
-  UvLoop uv_;
+  const std::unique_ptr<uv::OwnLoop> own_loop_;
+  uv_loop_t& uv_ = *own_loop_->get();
   uv::Loop loop_;
   uv::Transport bus_, copies_;
   GuestRoom room_;
@@ -315,15 +353,19 @@ class Server::Impl : public Observer {
   }};
   bool running_ = false;
   ServerCore core_;
-  DiskThreads disk_threads_{loop_, SyncThreadsOf(data_)};
+  // Apart from those of `loop_`, so that a data disk that hangs does not hold up the node's vote.
+  uv::BlockingThreads disk_threads_{SyncThreadsOf(data_),
+                                    [this](auto then) { loop_.Post(std::move(then)); }};
   std::unique_ptr<Node> node_;
   std::unique_ptr<Watching> watching_;
   std::unique_ptr<uv::Ticker> tick_;
-  std::vector<std::unique_ptr<Signal>> signals_;
+  std::optional<StopSignals> signals_;
 };
 
 Server::Server(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Server::~Server() = default;
+Server::~Server() {
+  if (!impl_->End()) std::ignore = impl_.release();
+}
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
                                                       StateMachine* machine) {
@@ -331,9 +373,7 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
   CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
                               WithRestore(WithListeners(options), has_data));
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(options));
-  auto impl = std::make_unique<Impl>(whole, ServerData{.one = machine});
-  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
-  return std::unique_ptr<Server>(new Server(std::move(impl)));
+  return Impl::Open(whole, ServerData{.one = machine}, std::move(peers));
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
@@ -344,9 +384,7 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
                               WithRestore(WithListeners(options), !stored.empty()));
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerData data,
                               ServerData::Open(machines, stored, peers.seeds.has_value()));
-  auto impl = std::make_unique<Impl>(whole, std::move(data));
-  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
-  return std::unique_ptr<Server>(new Server(std::move(impl)));
+  return Impl::Open(whole, std::move(data), std::move(peers));
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::StartMember(const ServerOptions& options,
@@ -361,9 +399,7 @@ absl::StatusOr<std::unique_ptr<Server>> Server::StartMember(const ServerOptions&
   }
   const ServerOptions own = ForGroup(options);
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(own));
-  auto impl = std::make_unique<Impl>(own, ServerData{.group = std::move(ownership)});
-  CLUSTERKIT_RETURN_IF_ERROR(impl->Start(std::move(peers)));
-  return std::unique_ptr<Server>(new Server(std::move(impl)));
+  return Impl::Open(own, ServerData{.group = std::move(ownership)}, std::move(peers));
 }
 
 void Server::OnRequest(Handler handler) { impl_->clients().set_handler(std::move(handler)); }

@@ -5,28 +5,38 @@
 
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <condition_variable>
 #include <future>
 #include <mutex>
 #include <optional>
-#include <system_error>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "base/status_macros.h"
 #include "clusterkit/uv/uv.h"
+#include "os/origin.h"
+#include "os/shortage.h"
+#include "os/standard_files.h"
+#include "os/thread.h"
+#include "server/serving_thread.h"
+#include "server/stop_signals.h"
 #include "uv/host_signals.h"
 
 namespace clusterkit {
+namespace {
+
+ServerOptions WithoutSignals(ServerOptions options) {
+  options.handle_signals = false;
+  return options;
+}
+
+}  // namespace
 
 class ServerThread::Impl {
  public:
   ~Impl() {
-    if (thread_.joinable()) {
-      Finish();  // A handler may ask for the thread's id until then.
-      thread_.join();
-    }
+    thread_.Join();
     if (bell_ >= 0) close(bell_);
   }
 
@@ -36,35 +46,51 @@ class ServerThread::Impl {
   }
 
   absl::Status Start(ServerOptions options, const Make& make, const Setup& setup) {
-    options.handle_signals = false;
+    if (std::exchange(options.handle_signals, false)) claim_.emplace();
+    os::ReserveStandardFiles();
     bell_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (bell_ < 0) {
-      return absl::UnavailableError("eventfd: " + std::generic_category().message(errno));
-    }
+    if (bell_ < 0) return os::CannotMake("an eventfd", errno);
     std::promise<absl::Status> started;
     std::future<absl::Status> status = started.get_future();
-    thread_ = std::thread([&, started = std::move(started)]() mutable {
-      uv::LeaveSignalsToHost();
-      absl::StatusOr<std::unique_ptr<Server>> server = make(options);
-      if (server.ok() && setup) setup(**server);
-      started.set_value(server.status());
-      if (server.ok()) Serve(*std::move(server));
-    });
-    absl::Status result = status.get();
-    if (!result.ok()) thread_.join();
-    return result;
+    CLUSTERKIT_RETURN_IF_ERROR(
+        thread_.Start("ck-server", [&, started = std::move(started)]() mutable {
+          uv::LeaveSignalsToHost();
+          ServingThread::Current() = {this, &host_mask_};
+          absl::StatusOr<std::unique_ptr<Server>> server = make(options);
+          const absl::Status ready = server.ok() ? Prepare(**server, setup) : server.status();
+          started.set_value(ready);
+          if (ready.ok()) Serve(*std::move(server));
+        }));
+    return status.get();
   }
 
   // Only what a signal handler may do.
   void Stop() {
     static_assert(decltype(stops_)::is_always_lock_free);
+    if (origin_.inherited()) return;
     const int saved = errno;
     ++stops_;
     eventfd_write(bell_, 1);
     errno = saved;
   }
 
+  // The server cannot end while the calling thread waits.
+  bool IsNeededHere() const {
+    return !origin_.inherited() && ServingThread::Current().owner == this;
+  }
+
+  // Ends the server as soon as it can, and keeps `self` until then.
+  void Abandon(std::shared_ptr<Impl> self) {
+    Stop();
+    Stop();
+    std::unique_lock lock(mutex_);
+    self_ = std::move(self);
+    // The caller's next step may be to destroy the state machines, so the loop must come to rest.
+    if (!thread_.IsCurrent()) ended_.wait_for(lock, kTimeToRest, [this] { return closed_; });
+  }
+
   int Wait() {
+    if (origin_.inherited() || IsNeededHere()) return 1;
     std::unique_lock lock(mutex_);
     ended_.wait(lock, [this] { return exit_status_.has_value(); });
     return exit_status_.value_or(1);
@@ -72,6 +98,10 @@ class ServerThread::Impl {
 
   absl::Status Post(Task task) {
     if (!task) return absl::InvalidArgumentError("the task is null");
+    if (origin_.inherited()) {
+      return absl::FailedPreconditionError(
+          "this server belongs to the process that started it: start a new one after fork()");
+    }
     const std::lock_guard lock(mutex_);
     if (closed_) return Ended();
     tasks_.push_back(std::move(task));
@@ -81,8 +111,9 @@ class ServerThread::Impl {
 
   absl::Status Call(Task task) {
     if (!task) return absl::InvalidArgumentError("the task is null");
-    if (std::this_thread::get_id() == thread_.get_id()) {
+    if (thread_.IsCurrent() && !origin_.inherited()) {
       if (server_ == nullptr) return Ended();
+      const HostCall call;
       task(*server_);
       return absl::OkStatus();
     }
@@ -101,21 +132,30 @@ class ServerThread::Impl {
  private:
   static absl::Status Ended() { return absl::FailedPreconditionError("the server has ended"); }
 
+  absl::Status Prepare(Server& server, const Setup& setup) {
+    if (const int error = uv_poll_init(server.loop(), &watch_, bell_)) {
+      return os::CannotMake("a watch for the eventfd", -error);
+    }
+    watch_.data = this;
+    uv_poll_start(&watch_, UV_READABLE,
+                  [](uv_poll_t* poll, int, int) { static_cast<Impl*>(poll->data)->OnBell(); });
+    if (claim_) signals_.emplace(server.loop(), [this] { Stop(); });
+    const HostCall call;
+    if (setup) setup(server);
+    return absl::OkStatus();
+  }
+
   void Serve(std::unique_ptr<Server> server) {
     server_ = server.get();
-    uv_poll_t watch;
-    int exit_status = 1;
-    if (uv_poll_init(server->loop(), &watch, bell_) == 0) {
-      watch.data = this;
-      uv_poll_start(&watch, UV_READABLE,
-                    [](uv_poll_t* poll, int, int) { static_cast<Impl*>(poll->data)->OnBell(); });
-      exit_status = server->Run();
-      uv_close(reinterpret_cast<uv_handle_t*>(&watch), nullptr);
-    }
+    const int exit_status = server->Run();
+    uv_close(reinterpret_cast<uv_handle_t*>(&watch_), nullptr);
+    signals_.reset();
     server_ = nullptr;
     TakeTasks(/*close=*/true);
-    server.reset();  // Its loop has a last turn, which ends the closing of `watch`.
+    server.reset();              // Its loop has a last turn, which ends the closing of the handles.
+    std::shared_ptr<Impl> last;  // It goes after the lock.
     const std::lock_guard lock(mutex_);
+    last = std::move(self_);
     exit_status_ = exit_status;
     ended_.notify_all();
   }
@@ -125,35 +165,47 @@ class ServerThread::Impl {
     eventfd_read(bell_, &rings);
     // Read first, so that tasks which were posted before a Stop() run before it.
     const unsigned stops = stops_;
-    for (Task& task : TakeTasks(/*close=*/false)) std::exchange(task, nullptr)(*server_);
+    for (Task& task : TakeTasks(/*close=*/false)) {
+      const HostCall call;
+      std::exchange(task, nullptr)(*server_);
+    }
     for (; stops_done_ != stops; ++stops_done_) server_->Stop();
   }
 
   std::vector<Task> TakeTasks(bool close) {
     const std::lock_guard lock(mutex_);
     closed_ = close;
+    if (close) ended_.notify_all();
     return std::exchange(tasks_, {});
   }
 
+  static constexpr std::chrono::seconds kTimeToRest{1};
+
+  const os::Origin origin_;
+  const uv::HostMask host_mask_;
+  std::optional<StopSignals::Claim> claim_;  // Empty: signals are left to the host.
   int bell_ = -1;  // An eventfd that wakes the loop. Unlike a handle of libuv it outlives the loop.
   std::atomic<unsigned> stops_ = 0;
-  // The server's thread alone uses these two.
+  // The server's thread alone uses these four.
+  uv_poll_t watch_ = {};
+  std::optional<StopSignals> signals_;
   Server* server_ = nullptr;
   unsigned stops_done_ = 0;
 
-  std::mutex mutex_;  // Guards the next four.
+  std::mutex mutex_;  // Guards the next five.
   std::condition_variable ended_;
   std::vector<Task> tasks_;
   bool closed_ = false;
   std::optional<int> exit_status_;
+  std::shared_ptr<Impl> self_;  // Null unless abandoned.
 
-  std::thread thread_;
+  os::Thread thread_;
 };
 
 absl::StatusOr<std::unique_ptr<ServerThread>> ServerThread::Launch(const ServerOptions& options,
                                                                    const Make& make,
                                                                    const Setup& setup) {
-  auto impl = std::make_unique<Impl>();
+  std::shared_ptr<Impl> impl = os::OwnedByThisProcess(new Impl());
   CLUSTERKIT_RETURN_IF_ERROR(impl->Start(options, make, setup));
   return std::unique_ptr<ServerThread>(new ServerThread(std::move(impl)));
 }
@@ -162,22 +214,25 @@ absl::StatusOr<std::unique_ptr<ServerThread>> ServerThread::Start(const ServerOp
                                                                   StateMachine* machine,
                                                                   const Setup& setup) {
   return Launch(
-      options, [&](const ServerOptions& own) { return Server::Start(own, machine); }, setup);
+      WithoutSignals(options), [&](const auto& own) { return Server::Start(own, machine); }, setup);
 }
 
 absl::StatusOr<std::unique_ptr<ServerThread>> ServerThread::Start(const ServerOptions& options,
                                                                   StateMachines& machines,
                                                                   const Setup& setup) {
   return Launch(
-      options, [&](const ServerOptions& own) { return Server::Start(own, machines); }, setup);
+      WithoutSignals(options), [&](const auto& own) { return Server::Start(own, machines); },
+      setup);
 }
 
-ServerThread::ServerThread(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-ServerThread::~ServerThread() = default;
+ServerThread::ServerThread(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
+
+ServerThread::~ServerThread() { impl_->IsNeededHere() ? impl_->Abandon(impl_) : impl_->Finish(); }
 
 void ServerThread::Finish() { impl_->Finish(); }
 void ServerThread::Stop() { impl_->Stop(); }
-int ServerThread::Wait() { return impl_->Wait(); }
+// A callback may destroy this object meanwhile.
+int ServerThread::Wait() { return std::shared_ptr(impl_)->Wait(); }
 absl::Status ServerThread::Post(Task task) { return impl_->Post(std::move(task)); }
 absl::Status ServerThread::Call(Task task) { return impl_->Call(std::move(task)); }
 

@@ -5,7 +5,6 @@
 #include <chrono>
 #include <future>
 #include <optional>
-#include <random>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -16,6 +15,7 @@
 #include "clusterkit/http/endpoint.h"
 #include "clusterkit/random.h"
 #include "ops/overview_json.h"
+#include "os/random_seed.h"
 #include "server/status_metrics.h"
 
 namespace clusterkit {
@@ -23,18 +23,14 @@ namespace {
 
 constexpr std::chrono::seconds kPatienceWithLoop{2};
 
-std::string NewRunId() {
-  std::random_device device;
-  Rng rng(uint64_t{device()} << 32 | device());
-  return NodeId::Random(rng).ToHex();
-}
-
 class HttpWatching final : public Watching {
  public:
   explicit HttpWatching(Parts parts) : parts_(parts) {}
 
   absl::Status Listen(const ServerOptions& options) {
-    process_.run_id = NewRunId();
+    CLUSTERKIT_ASSIGN_OR_RETURN(const uint64_t seed, os::RandomSeed());
+    Rng rng(seed);
+    process_.run_id = NodeId::Random(rng).ToHex();
     process_.pid = getpid();
     process_.port = options.port;
     process_.started_ms = absl::ToUnixMillis(absl::Now());

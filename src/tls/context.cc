@@ -1,5 +1,6 @@
 #include "tls/context.h"
 
+#include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/x509.h>
 #include <openssl/x509_vfy.h>
@@ -152,6 +153,8 @@ int VerifyMode(const Files& files, Admission admission) {
 
 absl::StatusOr<std::shared_ptr<const Context>> Context::Load(const Files& files,
                                                              Admission admission) {
+  // Otherwise exit() frees OpenSSL while threads still use it, and before a global node ends.
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
   if (files.ca.empty() && admission != Admission::kAnybody) {
     return absl::InvalidArgumentError("a file with the CA of the peers is missing");
   }

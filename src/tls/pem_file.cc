@@ -16,6 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "os/shortage.h"
 #include "tls/errors.h"
 #include "tls/pem_text.h"
 
@@ -56,7 +57,7 @@ absl::Status CheckReadable(const Role& role, const std::string& file) {
 absl::StatusOr<std::string> ReadBytes(const Role& role, const std::string& file) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckReadable(role, file));
   std::FILE* in = std::fopen(file.c_str(), "rbe");
-  if (in == nullptr) return BadFile(role, file, std::generic_category().message(errno));
+  if (in == nullptr) return BadFile(role, file, os::ErrorText(errno));
   std::string bytes;
   char buffer[4096];
   while (const size_t size = std::fread(buffer, 1, sizeof(buffer), in)) bytes.append(buffer, size);

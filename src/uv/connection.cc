@@ -113,28 +113,10 @@ std::optional<clusterkit::Transport::LinkAddresses> Connection::Addresses() cons
                                        {remote->Host(), remote->Port()}};
 }
 
-void Connection::Take(std::string_view plain) {
-  Append(plain);
-  DeliverFrames();
-}
-
-void Connection::Append(std::string_view plain) {
-  switch (limits_.framing) {
-    case Framing::kLengthPrefix:
-      return reader_.Append(plain);
-    case Framing::kLines:
-      return lines_.Append(plain);
-    case Framing::kNone:
-      bytes_.append(plain);
-  }
-}
+void Connection::Take(std::string_view plain) { Deliver(plain); }
 
 absl::StatusOr<std::optional<std::string_view>> Connection::NextFrame() {
-  if (limits_.framing == Framing::kLines) return lines_.Next();
-  if (limits_.framing == Framing::kLengthPrefix) return reader_.Next();
-  handed_out_ = std::exchange(bytes_, {});
-  if (handed_out_.empty()) return std::nullopt;
-  return std::string_view(handed_out_);
+  return limits_.framing == Framing::kLines ? lines_.Next() : reader_.Next();
 }
 
 void Connection::Decrypt(std::string_view bytes) {
@@ -142,24 +124,32 @@ void Connection::Decrypt(std::string_view bytes) {
   std::string plain;
   const absl::Status status = channel_->Receive(bytes, plain, answer->frame);
   if (!answer->frame.empty()) Submit(std::move(answer));
-  Append(plain);
-  if (!DeliverFrames() || status.ok()) return;
+  if (!Deliver(plain) || status.ok()) return;
   uv_read_stop(stream());
   owner_->OnBroken(
       link_, absl::IsPermissionDenied(status) ? LinkDownCause::kUntrusted : LinkDownCause::kReset,
       status);
 }
 
-bool Connection::DeliverFrames() {
-  // Each call may close the connection, or break it by sending.
-  while (owner_ != nullptr && !broken_) {
+bool Connection::Deliver(std::string_view plain) {
+  // Each call of the owner may close the connection, or break it by sending.
+  const auto usable = [this] { return owner_ != nullptr && !broken_; };
+  if (limits_.framing == Framing::kNone) {
+    if (usable() && !plain.empty()) owner_->OnFrame(link_, plain);
+    return usable();
+  }
+  limits_.framing == Framing::kLines ? lines_.Append(plain) : reader_.Append(plain);
+  for (bool delivered = false; usable(); delivered = true) {
     const absl::StatusOr<std::optional<std::string_view>> frame = NextFrame();
     if (!frame.ok()) {
       uv_read_stop(stream());
       owner_->OnBadFrame(link_, frame.status());
       return false;
     }
-    if (!frame->has_value()) return true;
+    if (!frame->has_value()) {
+      if (delivered) reader_.Trim();  // The peer may stay idle for long.
+      return true;
+    }
     owner_->OnFrame(link_, **frame);
   }
   return false;

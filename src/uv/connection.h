@@ -79,10 +79,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void StartReading();
   void OnRead(ssize_t size);
   void Decrypt(std::string_view bytes);
-  void Append(std::string_view plain);
   absl::StatusOr<std::optional<std::string_view>> NextFrame();
   // False: the connection is of no more use.
-  bool DeliverFrames();
+  bool Deliver(std::string_view plain);
   // False: the peer is not trusted any more.
   bool Encrypt(Write& write);
   void Submit(std::unique_ptr<Write> write);
@@ -98,10 +97,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
   Limits limits_;
   const std::shared_ptr<ReadBuffer> read_buffer_;
   const std::unique_ptr<SecureChannel> channel_;
-  // One of the three is used.
+  // At most one of the two is used.
   FrameReader reader_;
   LineReader lines_;
-  std::string bytes_, handed_out_;
   size_t queued_bytes_ = 0;
   // What writing found. Nothing is sent any more, but what has arrived is still to be read.
   int write_error_ = 0;

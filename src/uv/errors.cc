@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/strings.h"
 #include "clusterkit/describe.h"
+#include "os/shortage.h"
 
 namespace clusterkit::uv {
 
@@ -26,8 +27,8 @@ LinkDownCause CauseOf(int uv_error) {
 }
 
 absl::Status UnavailableOf(std::string_view action, const Endpoint& endpoint, int uv_error) {
-  return absl::UnavailableError(
-      absl::StrCat(Av(action), " ", Describe(endpoint), ": ", uv_strerror(uv_error)));
+  return absl::UnavailableError(absl::StrCat(Av(action), " ", Describe(endpoint), ": ",
+                                             uv_strerror(uv_error), os::WayOut(-uv_error)));
 }
 
 absl::Status InvalidEndpoint(std::string_view action, const Endpoint& endpoint,

@@ -1,4 +1,5 @@
-// Keeps the signals of a process away from a thread of the library.
+// Keeps the signals of a process away from a thread of the library, but not from the programs that
+// the host starts there.
 
 #ifndef CLUSTERKIT_SRC_UV_HOST_SIGNALS_H_
 #define CLUSTERKIT_SRC_UV_HOST_SIGNALS_H_
@@ -19,6 +20,36 @@ inline void LeaveSignalsToHost() {
   }
   pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
 }
+
+// The signal mask of the thread that constructs it.
+class HostMask {
+ public:
+  HostMask() { pthread_sigmask(SIG_BLOCK, nullptr, &mask_); }
+
+  // Gives the calling thread that mask while it runs the host's code, because the threads and
+  // programs which that code starts inherit it.
+  class Scope {
+   public:
+    explicit Scope(const HostMask& host) {
+      // A signal that is pending waits for a thread of the host, and is not ours to take.
+      sigset_t pending, mask;
+      sigemptyset(&pending);
+      sigemptyset(&mask);
+      sigpending(&pending);
+      sigorset(&mask, &host.mask_, &pending);
+      pthread_sigmask(SIG_SETMASK, &mask, &before_);
+    }
+    Scope(const Scope&) = delete;
+    Scope& operator=(const Scope&) = delete;
+    ~Scope() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
+
+   private:
+    sigset_t before_ = {};
+  };
+
+ private:
+  sigset_t mask_ = {};
+};
 
 }  // namespace clusterkit::uv
 

@@ -24,13 +24,16 @@ class LineReader {
     consumed_ = 0;
     buffer_.append(bytes);
   }
-  // ResourceExhausted: the line is too long. The view is valid until the next Append().
+  // ResourceExhausted: the line is too long. The view is valid until the next call.
   absl::StatusOr<std::optional<std::string_view>> Next() {
     while (true) {
       const size_t end = buffer_.find('\n', consumed_);
       const size_t size = std::min(end, buffer_.size()) - consumed_;
       if (size > max_line_bytes_) return absl::ResourceExhaustedError("the line is too long");
-      if (end == std::string::npos) return std::nullopt;
+      if (end == std::string::npos) {
+        if (consumed_ > 0) Trim();  // The peer may stay idle for long.
+        return std::nullopt;
+      }
       std::string_view line(buffer_.data() + consumed_, size);
       consumed_ = end + 1;
       if (line.ends_with('\r')) line.remove_suffix(1);

@@ -27,11 +27,15 @@ absl::Status Listener::Listen(const Endpoint& endpoint) {
     error = ListenOn(address);
     if (error == 0) {
       address_ = Address::Local(*socket_);
+      if (!address_) {
+        Close();
+        return UnavailableOf("bind", endpoint, UV_ENOBUFS);  // All that getsockname() can meet.
+      }
       port_ = address_->Port();
       return absl::OkStatus();
     }
     // Without IPv6, or without the address, the next candidate may do. A port in use will not.
-    if (error == UV_EADDRINUSE || error == UV_EACCES) break;
+    if (error == UV_EADDRINUSE || error == UV_EACCES || error == UV_EMFILE) break;
   }
   lacks_address_ =
       error == UV_EADDRNOTAVAIL || error == UV_EAFNOSUPPORT || error == UV_EPROTONOSUPPORT;

@@ -10,6 +10,7 @@
 #include "absl/time/time.h"
 #include "base/check.h"
 #include "clusterkit/uv/uv.h"
+#include "uv/blocking_threads.h"
 #include "uv/boot_time.h"
 
 namespace clusterkit::uv {
@@ -17,16 +18,18 @@ namespace {
 
 // Of one timer. A later deadline takes several.
 constexpr absl::Duration kLongestTimer = absl::Hours(1);
+constexpr int kBlockingThreads = 4;
 
 }  // namespace
 
-// Outlives the Loop until libuv has closed both handles.
+// Outlives the Loop until blocking work has ended, and libuv has closed both handles.
 class Loop::Impl {
  public:
   explicit Impl(uv_loop_t* loop) : loop_(loop) {
     async_.data = this;
     timer_.data = this;
     CLUSTERKIT_CHECK(uv_async_init(loop, &async_, [](uv_async_t* handle) {
+                       static_cast<Impl*>(handle->data)->FinishJobs();
                        static_cast<Impl*>(handle->data)->RunPosted();
                      }) == 0);
     CLUSTERKIT_CHECK(uv_timer_init(loop, &timer_) == 0);
@@ -51,31 +54,42 @@ class Loop::Impl {
   }
 
   void RunBlocking(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then) {
-    auto* job = new Job{{}, std::move(work), std::move(then), alive_};
-    job->request.data = job;
-    const int error = uv_queue_work(
-        loop_, &job->request, [](uv_work_t* request) { static_cast<Job*>(request->data)->work(); },
-        [](uv_work_t* request, int) {
-          const std::unique_ptr<Job> done(static_cast<Job*>(request->data));
-          if (!done->loop_alive.expired()) done->then();
-        });
-    CLUSTERKIT_CHECK(error == 0);
+    ++jobs_;
+    threads_.Run(std::move(work), std::move(then));
   }
 
   void Close() {
     closing_ = true;
-    alive_.reset();
     wake_ = nullptr;
     uv_close(reinterpret_cast<uv_handle_t*>(&timer_), &Impl::OnClosed);
-    uv_close(reinterpret_cast<uv_handle_t*>(&async_), &Impl::OnClosed);
+    CloseAsyncIfDone();
   }
 
  private:
-  struct Job {
-    uv_work_t request;
-    absl::AnyInvocable<void()> work, then;
-    std::weak_ptr<int> loop_alive;
-  };
+  void OnWorkEnded(absl::AnyInvocable<void() &&> then) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    worked_.push_back(std::move(then));
+    uv_async_send(&async_);
+  }
+
+  void FinishJobs() {
+    if (jobs_ == 0) return;
+    std::vector<absl::AnyInvocable<void() &&>> batch;
+    {
+      const std::lock_guard<std::mutex> lock(mutex_);
+      batch.swap(worked_);
+    }
+    for (auto& then : batch) {
+      if (!closing_) std::move(then)();
+    }
+    jobs_ -= batch.size();
+    CloseAsyncIfDone();
+  }
+
+  // The open handle keeps the uv_loop_t running until the last job has ended.
+  void CloseAsyncIfDone() {
+    if (closing_ && jobs_ == 0) uv_close(reinterpret_cast<uv_handle_t*>(&async_), &Impl::OnClosed);
+  }
 
   static void OnClosed(uv_handle_t* handle) {
     auto* impl = static_cast<Impl*>(handle->data);
@@ -117,12 +131,13 @@ class Loop::Impl {
   uv_timer_t timer_;
   Instant deadline_;
   absl::AnyInvocable<void()> wake_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();
+  size_t jobs_ = 0;  // Of RunBlocking(), whose end the loop has not seen yet.
   bool closing_ = false;
   int closed_handles_ = 0;
 
   std::mutex mutex_;
-  std::vector<absl::AnyInvocable<void() &&>> posted_;  // Guarded by mutex_.
+  std::vector<absl::AnyInvocable<void() &&>> posted_, worked_;  // Guarded by mutex_.
+  BlockingThreads threads_{kBlockingThreads, [this](auto then) { OnWorkEnded(std::move(then)); }};
 };
 
 Loop::Loop(uv_loop_t* loop) : impl_(new Impl(loop)) {}

@@ -5,13 +5,16 @@
 #include <signal.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
-#include <system_error>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/time/clock.h"
 #include "clusterkit/uv/lookup.h"
+#include "os/shortage.h"
+#include "uv/own_loop.h"
 
 namespace clusterkit::uv {
 namespace {
@@ -26,11 +29,11 @@ Resolver::Found AddressesIn(const addrinfo* found) {
 
 // libuv encodes international names, whatever the locale. Its blocking call needs an idle loop.
 Resolver::Found AskThroughLibuv(const std::string& host, const addrinfo& hints) {
-  uv_loop_t loop;
-  if (const int error = uv_loop_init(&loop)) return absl::UnavailableError(uv_strerror(error));
+  const absl::StatusOr<std::unique_ptr<OwnLoop>> loop = OwnLoop::Open();
+  if (!loop.ok()) return absl::UnavailableError(loop.status().message());
   uv_getaddrinfo_t request;
-  const int error = uv_getaddrinfo(&loop, &request, nullptr, host.c_str(), nullptr, &hints);
-  uv_loop_close(&loop);
+  const int error =
+      uv_getaddrinfo((*loop)->get(), &request, nullptr, host.c_str(), nullptr, &hints);
   if (error != 0) return absl::UnavailableError(uv_strerror(error));
   Resolver::Found found = AddressesIn(request.addrinfo);
   uv_freeaddrinfo(request.addrinfo);
@@ -45,7 +48,7 @@ Resolver::Found AskSystem(const std::string& host) {
   }
   addrinfo* list = nullptr;
   const int error = getaddrinfo(host.c_str(), nullptr, &hints, &list);
-  if (error == EAI_SYSTEM) return absl::UnavailableError(std::generic_category().message(errno));
+  if (error == EAI_SYSTEM) return absl::UnavailableError(os::ErrorText(errno));
   if (error != 0) return absl::UnavailableError(gai_strerror(error));
   Resolver::Found found = AddressesIn(list);
   freeaddrinfo(list);
@@ -59,9 +62,13 @@ void Tell(Resolver::Waiter* waiter, Resolver::Found found) {
 
 }  // namespace
 
+// A forked child makes its own, because no thread answers the queries that it has inherited.
 Resolver& Resolver::Instance() {
-  static auto* const instance = new Resolver();
-  return *instance;
+  static std::atomic<Resolver*> instance = nullptr;
+  Resolver* present = instance;
+  if (present != nullptr && !present->origin_.inherited()) return *present;
+  std::unique_ptr<Resolver> fresh(new Resolver());
+  return instance.compare_exchange_strong(present, fresh.get()) ? *fresh.release() : *present;
 }
 
 void Resolver::Join(Waiter* waiter) {
@@ -73,7 +80,7 @@ void Resolver::Join(Waiter* waiter) {
   const auto [query, is_new] = queries_.try_emplace(waiter->host);
   query->second.waiters.push_back(waiter);
   if (is_new && threads_ < Lookup::kMaxNames && !StartThread()) {
-    Finish(waiter->host, absl::UnavailableError("no thread can be started for the resolver"));
+    Finish(waiter->host, absl::UnavailableError(os::NoThread(os::ErrorText(EAGAIN)).message()));
   }
 }
 

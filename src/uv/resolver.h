@@ -15,6 +15,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "os/origin.h"
 #include "uv/address.h"
 
 namespace clusterkit::uv {
@@ -59,6 +60,7 @@ class Resolver {
   void Finish(const std::string& host, const Found& found);
   void DropExpiredAnswers();
 
+  const os::Origin origin_;
   std::mutex mutex_;
   Function function_;
   std::map<std::string, Query> queries_;

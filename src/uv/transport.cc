@@ -9,6 +9,7 @@
 #include "base/status_macros.h"
 #include "clusterkit/uv/handshakes.h"
 #include "clusterkit/uv/uv.h"
+#include "os/standard_files.h"
 #include "uv/connection.h"
 #include "uv/dialer.h"
 #include "uv/listener.h"
@@ -20,11 +21,13 @@ namespace {
 constexpr uint64_t kBetweenStrangersMs = 1000;
 
 // A write to a link that the peer has closed must be an error, not the end of the process. A
-// disposition that the host has chosen stays.
-void IgnoreSigpipe() {
+// disposition that the host has chosen stays. Unlike SIG_IGN, a handler does not pass to the
+// programs that the host starts.
+void SurviveSigpipe() {
   struct sigaction action;
   if (sigaction(SIGPIPE, nullptr, &action) == 0 && action.sa_handler == SIG_DFL) {
-    action.sa_handler = SIG_IGN;
+    action.sa_handler = [](int) {};
+    action.sa_flags = SA_RESTART;
     sigaction(SIGPIPE, &action, nullptr);
   }
 }
@@ -297,7 +300,8 @@ Transport::Transport(uv_loop_t* loop, const Options& options, SecureChannels* se
                      Framing framing)
     : impl_(std::make_shared<Impl>(loop, options, security, framing)),
       proves_peers_(security != nullptr) {
-  IgnoreSigpipe();
+  os::ReserveStandardFiles();
+  SurviveSigpipe();
 }
 Transport::~Transport() { impl_->Shutdown(); }
 

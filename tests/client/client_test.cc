@@ -280,7 +280,7 @@ TEST_CASE("A server on its own thread runs tasks, leaves signals alone, and stop
             })
             .ok());
   CHECK(order == "posted, nested");
-  CHECK(sigismember(&blocked, SIGTERM) == 1);
+  CHECK(sigismember(&blocked, SIGTERM) == 0);  // A program that the task starts inherits this.
 
   ServerOptions same_port = ForClients();
   same_port.port = node.seeds[0].port;

@@ -270,7 +270,7 @@ TEST_CASE("at their limit waiting handlers make the member pause, and notices ar
     ++notices;
     said = std::string(notice.message());
   });
-  thread.Start();
+  REQUIRE(thread.Start().ok());
   thread.Post(Kind::kHandler, "first", [&] {
     entered = true;
     held.wait(true);

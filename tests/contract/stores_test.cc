@@ -70,7 +70,7 @@ TEST_CASE("FileStateStore is a state store") {
   TestStateStore([] { return std::make_unique<FileUnderTest>(); });
 }
 
-TEST_CASE("FileStateStore is a state store when it writes on libuv's thread pool") {
+TEST_CASE("FileStateStore is a state store when it writes on the threads of a uv::Loop") {
   TestStateStore([] { return std::make_unique<FileOnLoopUnderTest>(); });
 }
 

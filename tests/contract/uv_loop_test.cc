@@ -132,6 +132,19 @@ TEST_CASE(
   CHECK(done == 2);
 }
 
+TEST_CASE("a function on a uv::LoopThread may call Run(), and destroy the LoopThread") {
+  absl::StatusOr<uv::LoopThread> started = uv::LoopThread::Start();
+  REQUIRE(started.ok());
+  auto thread = std::make_unique<uv::LoopThread>(*std::move(started));
+  bool nested = false;
+  thread->Run([&] {
+    thread->Run([&] { nested = true; });
+    thread.reset();
+  });
+  CHECK(nested);
+  CHECK(thread == nullptr);
+}
+
 TEST_CASE("uv::LoopThread takes posts from many threads until it ends") {
   std::atomic<int> ran = 0;
   {

@@ -256,9 +256,9 @@ TEST_CASE("who only dials hears of its links, and nothing listens") {
 
 TEST_CASE("a write to a closed link does not end the process") {
   Fixture f;
-  struct sigaction action;
-  REQUIRE(sigaction(SIGPIPE, nullptr, &action) == 0);
-  CHECK(action.sa_handler == SIG_IGN);
+  RawSocket unconnected;
+  CHECK(write(unconnected.fd(), "x", 1) == -1);
+  CHECK(errno == EPIPE);
 }
 
 TEST_CASE("a disposition of SIGPIPE that the host has chosen stays") {

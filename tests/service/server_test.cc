@@ -27,9 +27,9 @@
 #include "contract/temp_dir.h"
 #include "server/apply_threads.h"
 #include "server/busy_watch.h"
-#include "server/disk_threads.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
+#include "uv/blocking_threads.h"
 
 namespace clusterkit {
 namespace {
@@ -427,7 +427,7 @@ TEST_CASE("A wait for the disk that has not begun is still called when the threa
   int calls = 0;
   {
     uv::Loop loop(&uv);
-    DiskThreads threads(loop, 1);
+    uv::BlockingThreads threads(1, [&loop](auto then) { loop.Post(std::move(then)); });
     for (int i = 0; i < 1000; ++i) threads.Run([&calls] { ++calls; }, [] {});
   }
   uv_run(&uv, UV_RUN_DEFAULT);
@@ -442,6 +442,7 @@ TEST_CASE("Another thread speaks for a loop that a call holds, and for no other"
     outside = outside || !in_call;
     ++reports;
   });
+  REQUIRE(watch.Start().ok());
   std::this_thread::sleep_for(std::chrono::milliseconds(300));
   in_call = true;
   watch.Begin();

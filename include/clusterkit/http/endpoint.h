@@ -59,6 +59,7 @@ class Endpoint {
  public:
   // `our_name`: by which browsers may ask, besides addresses and localhost; may be empty.
   // Unimplemented: built without HTTP. Unavailable: the address cannot be listened on.
+  // ResourceExhausted: the system gives no thread.
   static absl::StatusOr<std::unique_ptr<Endpoint>> Start(const std::string& address, int port,
                                                          const std::string& our_name,
                                                          const Site& site);

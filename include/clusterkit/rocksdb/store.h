@@ -93,7 +93,7 @@ class RocksStore : public StateMachine {
   // docs/durable_store.md. InvalidArgument: a function is null, or the options do not fit.
   // FailedPrecondition: the folder holds the data of another program or of a later release.
   // DataLoss: three damaged folders are there already. Unavailable: RocksDB's error, for example
-  // that another process has the folder.
+  // that another process has the folder. ResourceExhausted: the system gives no thread.
   static absl::StatusOr<std::unique_ptr<RocksStore>> Open(const RocksOptions& options,
                                                           ApplyRecord apply, AnswerQuery answer);
   // For a process with many shards. Each shard is a column family of one database in PATH.shards,

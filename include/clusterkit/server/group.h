@@ -30,7 +30,7 @@
 
 namespace clusterkit {
 
-// One member, on a thread of its own. Thread-safe.
+// One member, on a thread of its own. Thread-safe. docs/process.md tells of signals and fork().
 //
 // A second thread runs the handlers, `on_config` and `on_notice`, one call at a time and in their
 // order. So a handler may take seconds, and only delays the calls after it. `on_event` and
@@ -66,10 +66,15 @@ class Group {
   // Returns when the member listens; handlers may run before that. The errors of Server::Start and
   // Node::JoinGroup. InvalidArgument: `handler_timeout` is out of range.
   static absl::StatusOr<std::unique_ptr<Group>> Start(Options options);
-  // Stops the member, if nobody has, and waits for it. Not from a handler.
+  Group(const Group&) = delete;
+  Group& operator=(const Group&) = delete;
+  // Stops the member, if nobody has, and waits for it. Within a handler, as by exit(), the member
+  // ends without a handover, and no further handler is called. Within `on_event` or
+  // `on_record_event` it does so too, but only after that call has returned.
   ~Group();
 
   // The token of a slot that this member owns at this moment: see grant.h. It takes no lock.
+  // A forked child owns none.
   std::optional<uint64_t> TokenFor(SlotId slot) const;
   std::optional<uint64_t> TokenFor(std::string_view key) const { return TokenFor(SlotForKey(key)); }
 
@@ -83,13 +88,14 @@ class Group {
   // returns at once, and a handler or a signal handler may call it.
   void Stop();
   // Waits until the member has ended, and all calls of handlers have returned. Returns the status
-  // for main(): 0, or 1 if the node has halted. Not from a handler.
+  // for main(): 0, or 1 if the node has halted. Within a handler, and in a forked child, it
+  // returns 1 at once.
   int Wait();
 
  private:
   class Impl;
-  explicit Group(std::unique_ptr<Impl> impl);
-  const std::unique_ptr<Impl> impl_;
+  explicit Group(std::shared_ptr<Impl> impl);
+  const std::shared_ptr<Impl> impl_;
 };
 
 }  // namespace clusterkit

@@ -142,11 +142,11 @@ struct ServerOptions {
   size_t max_waiter_bytes = size_t{64} << 20;
 };
 
-// But for StateMachines::ApplyThreads and the waits for disks, everything
-// lives on one thread: that which calls Start() and Run().
+// But for StateMachines::ApplyThreads and the waits for disks, everything lives on the thread that
+// calls Start() and Run(). docs/process.md tells of descriptors, signals, fork() and exit().
 class Server {
  public:
-  // `machine` outlives the server. The error of the options, the state file or a socket.
+  // `machine` outlives the server. The error of the options, the state file, a socket or a thread.
   // FailedPrecondition: a founder or seed is on another machine, which the bus is closed to.
   static absl::StatusOr<std::unique_ptr<Server>> Start(const ServerOptions& options,
                                                        StateMachine* machine);

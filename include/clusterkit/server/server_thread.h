@@ -20,8 +20,9 @@
 namespace clusterkit {
 
 // Thread-safe. The server, its state machines and the callbacks of its options live on the new
-// thread. That thread blocks signals and installs no handler, whatever
-// ServerOptions::handle_signals says. Only SIGPIPE is ignored, if it would end the process.
+// thread. It leaves SIGTERM and SIGINT to the program, whatever ServerOptions::handle_signals says,
+// and blocks signals except within `setup`, tasks, handlers and the callbacks of the options. Those
+// have the signal mask of the caller of Start(). docs/process.md has more, also on fork().
 class ServerThread {
  public:
   // Runs on the server's thread before anything is served: the place for Server::OnRequest.
@@ -36,17 +37,21 @@ class ServerThread {
   static absl::StatusOr<std::unique_ptr<ServerThread>> Start(const ServerOptions& options,
                                                              StateMachines& machines,
                                                              const Setup& setup = nullptr);
-  // Stops the server, if nobody has, and waits for it. Not on the server's thread.
+  ServerThread(const ServerThread&) = delete;
+  ServerThread& operator=(const ServerThread&) = delete;
+  // Stops the server, if nobody has, and waits for it. Within a call from the server, as by exit(),
+  // it cannot wait: the server then ends without a handover, soon after that call has returned.
   ~ServerThread();
 
   // As Server::Stop(). It returns at once, and may be called from a signal handler.
   void Stop();
   // Waits until the server has ended, by Stop() or by itself, and is destroyed. Returns what
-  // Server::Run() has. Not on the server's thread.
+  // Server::Run() has. Within a call from the server, and in a forked child, it returns 1 at once.
   int Wait();
 
   // Runs `task` on the server's thread, after those that were given before. It must not block.
-  // FailedPrecondition: the server has ended. If it ends first, the task is dropped.
+  // FailedPrecondition: the server has ended, or this is a forked child. If the server ends first,
+  // the task is dropped.
   absl::Status Post(Task task);
   // Also waits for the task, which has run if the result is OK. On the server's thread it runs the
   // task at once.
@@ -56,11 +61,12 @@ class ServerThread {
   friend class Group;
   class Impl;
   using Make = std::function<absl::StatusOr<std::unique_ptr<Server>>(const ServerOptions&)>;
+  // It heeds ServerOptions::handle_signals.
   static absl::StatusOr<std::unique_ptr<ServerThread>> Launch(const ServerOptions& options,
                                                               const Make& make, const Setup& setup);
-  explicit ServerThread(std::unique_ptr<Impl> impl);
+  explicit ServerThread(std::shared_ptr<Impl> impl);
   void Finish();  // Stops the server, if nobody has, and waits for it.
-  const std::unique_ptr<Impl> impl_;
+  const std::shared_ptr<Impl> impl_;
 };
 
 }  // namespace clusterkit

@@ -13,6 +13,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "clusterkit/event_loop.h"
 #include "clusterkit/options.h"
@@ -33,8 +34,9 @@ class Loop : public EventLoop {
   void WakeAt(Instant deadline, absl::AnyInvocable<void()> fn) override;
   void Post(absl::AnyInvocable<void() &&> fn) override;
 
-  // Runs `work` on libuv's thread pool, then `then` here; the runner for FileStateStore.
-  // If the Loop is gone by then, `then` is dropped.
+  // Runs `work` on one of up to four threads of this Loop, then `then` here; the runner for
+  // FileStateStore. While the system gives no thread at all, `work` runs within this call. If the
+  // Loop is gone when `work` has ended, `then` is dropped.
   void RunBlocking(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then);
 
  private:
@@ -72,8 +74,8 @@ enum class Framing : uint8_t {
 // HandshakeTimeout().
 // With `security` no frame travels in the clear, and the handler hears of no accepted link before
 // the peer has proven who it is; HandshakeTimeout() and max_anonymous_links limit those that have
-// not. If SIGPIPE would end the process, it is ignored from the construction on. After the
-// destruction run the uv_loop_t once more, as for Loop.
+// not. If SIGPIPE would end the process, it gets a handler that does nothing from the construction
+// on. After the destruction run the uv_loop_t once more, as for Loop.
 class Transport : public clusterkit::Transport {
  public:
   // `security` must live longer; null: none.
@@ -123,11 +125,16 @@ class Transport : public clusterkit::Transport {
 // A uv_loop_t running on a thread of its own, for hosts whose own thread may be slow.
 class LoopThread {
  public:
+  // ResourceExhausted: the process lacks descriptors or a thread; the message says which.
+  static absl::StatusOr<LoopThread> Start();
+  // Prefer Start(): this ends the process where that returns an error.
   LoopThread();
-  // Runs `fn` on the thread and waits for it. Not from the thread itself.
+  LoopThread(LoopThread&& other) noexcept;  // `other` may only be destroyed afterwards.
+  // Runs `fn` on the thread and waits for it. On the thread itself it runs `fn` at once, and in a
+  // forked child not at all.
   void Run(absl::AnyInvocable<void() &&> fn);
   // Stops the loop and joins. Everything that lives on the loop must have been destroyed through
-  // Run() before.
+  // Run() before. On the thread itself, and in a forked child, it does not wait.
   ~LoopThread();
 
   uv_loop_t* loop();   // For what is constructed inside Run().
@@ -135,6 +142,7 @@ class LoopThread {
 
  private:
   class Impl;
+  explicit LoopThread(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;
 };
 
