@@ -85,7 +85,7 @@ endfunction()
 
 set(if_interface_changed ${PROJECT_SOURCE_DIR}/scripts/if_interface_changed.sh)
 
-foreach(dir unit wire contract scenarios sim service client redis repo consumer released)
+foreach(dir unit wire contract scenarios sim service client host redis repo consumer released)
   add_subdirectory(${dir})
 endforeach()
 if(CLUSTERKIT_BUILD_EXAMPLES)
