@@ -15,7 +15,7 @@
 namespace clusterkit::rocks {
 namespace {
 
-// At exit RocksDB joins its threads, which hangs or crashes a forked child. This handler is
+// At exit RocksDB joins its threads, which hangs a forked child. This handler is
 // registered after RocksDB's, so it runs before.
 void EndChildrenBeforeRocksDb() {
 #ifdef __GLIBC__
