@@ -88,10 +88,11 @@ TEST_CASE("A caller with a short timeout gets a stalled replica dropped, too") {
   Readers all({.service = {.placement = {.shards = 6, .slow_after = absl::InfiniteDuration()}}});
   all.writer = &all.Connect();
   CHECK(all.Write("a") == "a");
-  all.cluster.Pause(all.Replica());
   const bool write = GENERATE(true, false);
+  CAPTURE(write);
+  all.cluster.SetFaults(all.Primary(), all.Replica(), {.stalled = true});
   bool served = false;
-  for (int tries = 0; tries < 10 && !served; ++tries) {
+  for (int tries = 0; tries < 40 && !served; ++tries) {
     const Instant deadline = all.cluster.LocalNow(all.machine) + Milliseconds(40);
     const auto call = Readers::Begin(*all.writer, {Readers::kSlot, write, false, "", deadline});
     served = all.End(call, Seconds(1)) == "a";

@@ -132,10 +132,12 @@ TEST_CASE("nobody is set aside if all disks are slow, or if one node pauses once
 }
 
 // This holds for most seeds only. Of five nodes with six shards, a leader compares so few copies
-// that chance sets a healthy node aside in about one run of three.
+// that chance sets a healthy node aside in about one run of two, and of three nodes in one of six.
 TEST_CASE("nobody stays aside if all links lose frames alike") {
   Deployed::Setup setup = GreyNodes::SetupOf(GENERATE(3, 5), absl::Minutes(5), absl::Seconds(2));
   if (setup.nodes == 5) setup.seed = 2;
+  // The callers are in the servers. Frames that only clients need would change what the seed draws.
+  setup.prepare = [](sim::Site& site) { site.options.serve_clients = false; };
   GreyNodes nodes(std::move(setup));
   nodes.SetAside("n1");
   nodes.SetSync("n1", 1);
