@@ -17,6 +17,7 @@
 #include "model/disk_space.h"
 #include "model/record_content.h"
 #include "node/bootstrap/seed_joining.h"
+#include "os/origin.h"
 #include "service/context.h"
 #include "service/hosted/hosted_shards.h"
 #include "service/reporting.h"
@@ -63,6 +64,7 @@ class Service::Impl {
   absl::Time time() const { return context_.WallTime(); }
   DataPlane& plane() const { return *plane_; }
   std::optional<uint64_t> TokenFor(SlotId slot) const {
+    if (origin_.inherited()) return std::nullopt;
     return grants_.table()->Find(slot, context_.ports().now);
   }
 
@@ -71,6 +73,7 @@ class Service::Impl {
   void WatchClock();
   void WatchSpace();
 
+  const os::Origin origin_;
   ServiceContext context_;
   GrantDesk& grants_ = context_.process().grants.emplace(
       context_.options().grants,

@@ -98,14 +98,15 @@ class Client {
     SlotId slot;
   };
 
-  // `seeds` are the addresses that some nodes were started with; one that answers is enough. If
-  // SIGPIPE would end the process, it is ignored from now on.
+  // `seeds` are the addresses that some nodes were started with; one that answers is enough.
+  // docs/process.md tells what a client does with threads and signals.
   // InvalidArgument: a seed or an option is out of range. Unavailable: no seed has answered in
-  // time. PermissionDenied, FailedPrecondition: all seeds refuse this client; the message says why.
+  // time. PermissionDenied, FailedPrecondition: all seeds refuse this client, or the system gives
+  // no random numbers; the message says which. ResourceExhausted: no descriptor or thread is left.
   static absl::StatusOr<std::unique_ptr<Client>> Connect(const std::vector<Endpoint>& seeds,
                                                          const ClientOptions& options = {});
-  // Finishes the open calls with Cancelled or Unknown, and waits for their callbacks. Must not be
-  // called from one, nor while other threads can still begin calls.
+  // Finishes the open calls with Cancelled or Unknown, and waits for their callbacks. A callback may
+  // destroy the client, but no other thread may still be able to begin a call.
   ~Client();
 
   // Has the state machine apply a record, or answer a query, and waits for the result.
