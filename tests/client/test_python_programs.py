@@ -6,11 +6,14 @@ without a word on stderr.
 """
 
 import asyncio
+import contextlib
 import importlib.util
+import os
 import signal
 import subprocess
 import sys
 import textwrap
+import threading
 import unittest
 
 from mock_nodes import PATIENCE, Cluster, hold, until, wire
@@ -38,8 +41,16 @@ class Program(unittest.TestCase):
         program = self.enterContext(subprocess.Popen(
             [sys.executable, "-B", "-u", "-W", "error::ResourceWarning", "-W",
              "ignore::DeprecationWarning", "-c", PRELUDE + textwrap.dedent(text), self.node.seed],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
-        self.addCleanup(program.kill)
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+            start_new_session=True))
+
+        def kill():
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(program.pid, signal.SIGKILL)
+        watchdog = threading.Timer(PATIENCE, kill)  # For a test that waits for a line of output.
+        watchdog.start()
+        self.addCleanup(kill)
+        self.addCleanup(watchdog.cancel)
         return program
 
     def finish(self, program):
