@@ -14,6 +14,7 @@ SILENCE_TIMEOUT = 3.0  # The link of a node that owes a frame for so long is giv
 ENVELOPE_BYTES = 64  # What a request or a frame takes at most, without its data.
 # A frame is cut here, so that the node begins with it while the next one is on its way.
 _BATCH_BYTES = 64 << 10
+_CANCEL_BYTES = 16  # So that a frame has at most 4,096 cancels.
 _BETWEEN_WATCHES = 0.5
 
 
@@ -96,6 +97,12 @@ class Contacts:
     def ping(self, link: Link, now: float) -> None:
         if not link.pinged:
             link.pinged = self.frame_for(link, 0, now).ping = True
+
+    def cancel(self, link: Link, number: int, now: float) -> None:
+        if link.hello.tracks_calls:
+            self.frame_for(link, _CANCEL_BYTES, now).cancel.append(number)
+        else:  # The node owes a frame, and no call is left that would ask for one.
+            self.ping(link, now)
 
     def dial(self, node: Node, now: float) -> None:
         if node.link:

@@ -15,7 +15,6 @@ _HINT_LIFE = 60  # A slot's own time overrides that of its leader's clock for so
 _LONGEST_WAIT = 60
 # A read still counts as watched while its node is silent, or its next attempt travels, for so long.
 _WATCH_GAP = 1
-_CANCEL_BYTES = 16  # So that a frame has at most 4,096 cancels.
 
 
 class Core:
@@ -204,8 +203,8 @@ class Core:
     def _finish(self, call: Call, outcome: bytes | Error, now: float) -> None:
         self._calls_like(call).remove(call)
         for link in call.link, *call.left:
-            if link and link.is_open() and link.hello.tracks_calls:
-                self.contacts.frame_for(link, _CANCEL_BYTES, now).cancel.append(call.number)
+            if link and link.is_open():
+                self.contacts.cancel(link, call.number, now)
         self.contacts.effects.finished.append((call, outcome))
 
     def _fail(self, call: Call, code: Code, why: str, now: float) -> None:
