@@ -4,15 +4,19 @@
 //   conformance --client ZONE PORT...   makes a call for each line of input, each on its own thread
 //
 // A line is "ID VERB KEY DATA TIMEOUT UNTIL_NOT MAX_AGE", and its answer "ID CODE TEXT". Bytes are
-// an x and hex digits, times are milliseconds, and "-" leaves an option out.
+// an x and hex digits, times are milliseconds, and "-" leaves an option out. CODE is a number,
+// or "unchanged". The line "ID stop" requests the stop of a call, before or after its own line.
 
 #include <cstdlib>
 #include <iostream>
+#include <map>
 #include <mutex>
 #include <sstream>
 #include <stdexcept>
+#include <stop_token>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/escaping.h"
@@ -64,12 +68,14 @@ std::string BytesOfWord(const std::string& word) {
   return bytes;
 }
 
-Client::Result Execute(Client& client, std::istringstream& words) {
-  std::string verb, key, data, timeout, until_not, max_age;
-  words >> verb >> key >> data >> timeout >> until_not >> max_age;
+Client::Result Execute(Client& client, const std::string& verb, std::istringstream& words,
+                       const std::stop_token& stop) {
+  std::string key, data, timeout, until_not, max_age;
+  words >> key >> data >> timeout >> until_not >> max_age;
   key = BytesOfWord(key);
   data = BytesOfWord(data);
   CallOptions options;
+  options.stop = stop;
   if (timeout != "-") options.timeout = absl::Milliseconds(std::stod(timeout));
   if (until_not != "-") options.until_not = BytesOfWord(until_not);
   if (max_age != "-") options.max_age = absl::Milliseconds(std::stod(max_age));
@@ -91,8 +97,9 @@ Client::Result Execute(Client& client, std::istringstream& words) {
 void Print(const std::string& id, const Client::Result& result) {
   static std::mutex mutex;
   const std::lock_guard lock(mutex);
-  std::cout << id << " " << result.status().raw_code() << " x"
-            << absl::BytesToHexString(result.value_or(std::string(result.status().message())))
+  const absl::Status& status = result.status();
+  std::cout << id << " " << (IsUnchanged(status) ? "unchanged" : absl::StrCat(status.raw_code()))
+            << " x" << absl::BytesToHexString(result.value_or(std::string(status.message())))
             << std::endl;
 }
 
@@ -104,12 +111,18 @@ int RunClient(int argc, char** argv, SecureChannels* security) {
       seeds,
       {.security = security, .connect_timeout = absl::Seconds(30), .core = {.zone = argv[2]}});
   Print("0", client.ok() ? Client::Result("") : client.status());
+  std::map<std::string, std::stop_source> stops;
   for (std::string line; client.ok() && std::getline(std::cin, line);) {
-    std::thread([&client, line] {
-      std::istringstream words(line);
-      std::string id;
-      words >> id;
-      Print(id, Execute(**client, words));
+    std::istringstream words(line);
+    std::string id, verb;
+    words >> id >> verb;
+    if (verb == "stop") {
+      stops[id].request_stop();
+      continue;
+    }
+    std::thread([&client, id, verb, words = std::move(words),
+                 stop = stops[id].get_token()]() mutable {
+      Print(id, Execute(**client, verb, words, stop));
     }).detach();
   }
   std::_Exit(0);  // Calls may be open.

@@ -7,11 +7,15 @@ import unittest
 class SideBySide(unittest.TestSuite):
     """Of single test cases, whose classes have no fixture."""
 
+    def __init__(self, tests, width):
+        super().__init__(tests)
+        self.width = width
+
     def run(self, result, debug=False):
         def run_alone(test):
             test.run(own := unittest.TestResult())
             return own
-        with concurrent.futures.ThreadPoolExecutor(4) as threads:
+        with concurrent.futures.ThreadPoolExecutor(self.width) as threads:
             for own in threads.map(run_alone, list(self)):
                 result.testsRun += own.testsRun
                 result.failures += own.failures
@@ -20,8 +24,8 @@ class SideBySide(unittest.TestSuite):
         return result
 
 
-def side_by_side(suites, kind):
-    """For load_tests(): the tests of this class run together, and then the others one by one."""
+def side_by_side(suites, kind, width):
+    """For load_tests(): `width` tests of this class run together, then the others singly."""
     tests = [test for suite in suites for test in suite]
-    return unittest.TestSuite([SideBySide(test for test in tests if isinstance(test, kind)),
-                               *(test for test in tests if not isinstance(test, kind))])
+    together = SideBySide([test for test in tests if isinstance(test, kind)], width)
+    return unittest.TestSuite([together, *(test for test in tests if not isinstance(test, kind))])

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""What each client must do, asked of the C++ client and of the Python client, with real nodes."""
+"""What each client must do, asked of the C++ client and of the Python client.
+
+The tests here have real nodes, and those of connection_rules.py scripted ones.
+"""
 
 import concurrent.futures
 import contextlib
@@ -15,6 +18,8 @@ import unittest
 from unittest import mock
 
 from built import BIN, fleet, kvtools
+from connection_rules import ConnectionRules
+from side_by_side import side_by_side
 from with_python import clusterkit
 
 PROGRAM = BIN / "conformance"
@@ -44,6 +49,8 @@ class Cpp:
             future, text = self.open.pop(number), bytes.fromhex(text[1:])
             if code == "0":
                 future.set_result(text)
+            elif code == "unchanged":
+                future.set_exception(clusterkit.Unchanged(Code.DEADLINE_EXCEEDED, text.decode()))
             else:
                 future.set_exception(clusterkit.Error(Code(int(code)), text.decode()))
         for future in list(self.open.values()):
@@ -55,7 +62,7 @@ class Cpp:
         self.process.stdout.close()
         self.process.wait()
 
-    def call(self, verb, key, data, timeout=None, until_not=None, max_age=None):
+    def call(self, verb, key, data, timeout=None, until_not=None, max_age=None, stop=None):
         def word(value):
             if isinstance(value, (bytes, str)):
                 return "x" + (value.encode() if isinstance(value, str) else value).hex()
@@ -63,9 +70,18 @@ class Cpp:
         with self.lock:
             number = str(next(self.ids))
             future = self.open[number] = concurrent.futures.Future()
-            print(number, verb, *map(word, (key, data, timeout, until_not, max_age)),
-                  file=self.process.stdin, flush=True)
+            if stop and stop.requested:
+                self.say(number, "stop")
+            self.say(number, verb, *map(word, (key, data, timeout, until_not, max_age)))
+        while stop and not concurrent.futures.wait([future], 0.01).done:
+            if stop.requested:
+                with self.lock:
+                    self.say(number, "stop")
+                break
         return future.result()
+
+    def say(self, *words):
+        print(*words, file=self.process.stdin, flush=True)
 
     def write(self, key, record, **options):
         return self.call("write", key, record, **options)
@@ -172,6 +188,16 @@ class Conformance:
         waiters.remove(refused)
         self.assertEqual({waiter.result(PATIENCE) for waiter in waiters}, {b"go"})
 
+    def test_stopped_waiters_leave_room_for_others(self):
+        for _ in range(3):  # The nodes have room for 100 waiters of a client.
+            stop = clusterkit.Stop()
+            waiters = [self.threads.submit(self.client.read, "left", "", until_not="", stop=stop)
+                       for _ in range(60)]
+            with self.assertRaises(clusterkit.Unchanged):
+                self.client.read("left", "", until_not="", timeout=1)
+            stop.request()
+            self.assertEqual({waiter.exception().code for waiter in waiters}, {Code.CANCELLED})
+
     def test_the_owner_is_the_node_that_answers(self):
         def agree():
             owner = self.client.owner_of("owned")
@@ -271,6 +297,18 @@ class CppClient(Conformance, unittest.TestCase):
 
 class PythonClient(Conformance, unittest.TestCase):
     make = python
+
+
+class CppConnections(ConnectionRules, unittest.TestCase):
+    make = Cpp
+
+
+class PythonConnections(ConnectionRules, unittest.TestCase):
+    make = python
+
+
+def load_tests(_loader, suites, _pattern):
+    return side_by_side(suites, ConnectionRules, width=8)
 
 
 if __name__ == "__main__":

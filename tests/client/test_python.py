@@ -19,6 +19,8 @@ from built import BIN, ROOT, fleet, kvtools
 from mock_nodes import PATIENCE, Cluster, hold, until
 from with_python import clusterkit
 
+from google.protobuf import text_format  # with_python has seen to it that this is there.
+
 Code, wire = clusterkit.Code, clusterkit._wire
 
 
@@ -34,6 +36,25 @@ class Module(unittest.TestCase):
         self.assertEqual(wire.SCHEMA, messages)
         for kind, number in re.findall(r"([A-Z_]{4,}) = (\d);", text):
             self.assertEqual(getattr(wire, kind), int(number))
+
+    def test_the_golden_frames_are_read_byte_by_byte_and_the_golden_keys_hashed(self):
+        golden = ROOT / "tests/wire/client_golden"
+
+        def bytes_of(path):
+            return bytes.fromhex("".join(re.findall(r"^# hex: (.*)", path.read_text(), re.M)))
+        stream = clusterkit._stream.Stream(None, "")
+        self.assertEqual(stream.outgoing, bytes_of(golden / "preface.txt"))
+        self.assertEqual(list(stream.receive(bytes_of(golden / "admitted.txt"))), [])
+        for name in "hello", *(path.stem for path in golden.glob("answers/*.txtpb")):
+            path = golden / f"answers/{name}.txtpb"
+            frame, = (frame for byte in bytes_of(path) for frame in stream.receive(bytes([byte])))
+            frame.DiscardUnknownFields()
+            text = re.sub(r"(?<=kind: )[A-Z_]+", lambda kind: str(getattr(wire, kind[0])),
+                          path.read_text())
+            self.assertEqual(frame, text_format.Parse(text, wire.MESSAGES["Answers"]()))
+        keys = (golden / "slots.txt").read_text("utf-8")
+        for slot, key in re.findall(r"^(\d+) ?(.*)", keys, re.M):
+            self.assertEqual(clusterkit.slot_for_key(key), int(slot), key)
 
     def test_bad_seeds_and_pages_are_refused_in_words(self):
         for seeds in ([], "host:1", ["host"], ["host:0"], [("host", 65536)], ["fd00::10"],

@@ -473,7 +473,7 @@ class Logs(Program):
 
 
 def load_tests(_loader, suites, _pattern):
-    return side_by_side(suites, Program)
+    return side_by_side(suites, Program, width=4)
 
 
 if __name__ == "__main__":
