@@ -7,13 +7,13 @@ from typing import AsyncIterator, Optional, Self, Sequence
 
 from ._calls import Call
 from ._errors import Error
-from ._handle import Handle, answer_of
+from ._handle import Handle, HandleOwner, answer_of
 from ._session import Receiver
 from ._slots import SLOTS, Data, Target
 from ._wire import Address, Owner, parse_owner, parse_page
 
 
-class AsyncClient:
+class AsyncClient(HandleOwner):
     """For the tasks of any event loops and threads, which should share it.
 
     `seeds` are the addresses of some nodes. `timeout` holds for calls that state none. Reads with

@@ -8,7 +8,7 @@ from typing import Callable, Iterator, Optional, Self, Sequence
 
 from ._calls import Call
 from ._errors import Code, Error, error_of, in_doubt
-from ._handle import Handle, answer_of
+from ._handle import Handle, HandleOwner, answer_of
 from ._session import Receiver
 from ._slots import SLOTS, Data, Target
 from ._wire import Address, Owner, parse_owner, parse_page
@@ -41,7 +41,7 @@ class Stop:
             cancel()
 
 
-class Client:
+class Client(HandleOwner):
     """AsyncClient for code that blocks. Threads, greenlets and signal handlers should share it.
 
     The constructor waits for the first node, for `connect_timeout` at most, or not at all if that

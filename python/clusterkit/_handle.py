@@ -1,11 +1,12 @@
 """What Client and AsyncClient share: their arguments, and their session in this process."""
 
+import copy
 import math
 import socket
 import ssl
 import sys
 import time
-from typing import Any, Optional, Sequence
+from typing import Any, Optional, Self, Sequence
 
 from ._calls import MAX_CALL_BYTES, Call
 from ._errors import Code, Error, error_of
@@ -115,6 +116,15 @@ class Handle:
         if timeout <= 0:
             raise error_of(Code.DEADLINE_EXCEEDED, "the deadline had passed before the call began")
         return call
+
+
+class HandleOwner:
+    _handle: Handle
+
+    def __copy__(self) -> Self:
+        twin = object.__new__(type(self))
+        vars(twin).update(vars(self), _handle=copy.copy(self._handle))
+        return twin
 
 
 def _deadline(timeout: float) -> float:

@@ -1,10 +1,10 @@
 """Host names, resolved on threads of their own, because a name server may take long."""
 
+import _thread
 import collections
 import encodings.idna  # noqa: F401  # A lookup would import it, which fails late in an exit.
 import ipaddress
 import socket
-import threading
 from typing import Any, Callable, Iterator, Optional
 
 from ._errors import Code, Error
@@ -39,8 +39,7 @@ class Lookups:
             raise Error(Code.UNAVAILABLE, f"{_MAX_LOOKUPS} other names wait for the name server")
         self._running.add(address)
         try:
-            threading.Thread(target=self._look_up, args=(address,), name="clusterkit-lookup",
-                             daemon=True).start()
+            _thread.start_new_thread(self._look_up, (address,))
         except RuntimeError:  # The process is short of threads, or it exits.
             self._look_up(address)
 

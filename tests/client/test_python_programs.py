@@ -107,6 +107,14 @@ class Signals(Program):
                 print(client.read("k", ""))
         """), "b'a'")
 
+    def test_a_handler_can_call_while_its_thread_is_starting_another(self):
+        self.assertEqual(self.output("""
+            import clusterkit, logging, threading
+            logging.basicConfig(level=logging.INFO, filename=os.devnull)
+            with threading._active_limbo_lock, clusterkit.Client([f"localhost:{PORT}"]) as client:
+                print(client.read("k", ""))
+        """), "b'a'")
+
     def test_ctrl_c_cancels_the_call_at_the_node(self):
         program = self.start("""
             import clusterkit, math, signal
@@ -242,6 +250,33 @@ class Forks(Program):
                 assert os.wait()[1] == 0
         """)
         self.assertEqual(len(self.identities()), 11)
+
+    def test_no_fork_happens_while_a_handler_of_the_log_holds_a_lock(self):
+        # The lock stands for that of sys.stderr, which a child inherits as it is.
+        self.assertEqual(self.output("""
+            import clusterkit, logging, threading
+            lock = threading.Lock()
+            class Slow(logging.Handler):
+                def emit(self, record):
+                    with lock: os.write(writing[1], b"x"), time.sleep(0.1)
+            writing = os.pipe()
+            logging.basicConfig(level=logging.INFO, handlers=[Slow()])
+            client = clusterkit.Client(SEEDS, connect_timeout=0)
+            threading.Thread(target=client.read, args=("k", "")).start()
+            os.read(writing[0], 1)
+            if os.fork() == 0: os._exit(lock.locked())
+            print(os.wait()[1])
+        """), "0")
+
+    def test_a_copy_is_a_client_of_its_own(self):
+        self.output("""
+            import clusterkit, copy
+            client = clusterkit.Client(SEEDS)
+            for way in copy.copy, copy.deepcopy:
+                with way(client) as other: other.write("k", "")
+            client.write("k", "")
+        """)
+        self.assertEqual(len(self.identities()), 3)
 
     def test_a_child_knows_the_nodes_and_has_seen_the_writes_of_its_parent(self):
         successor, = self.enterContext(Cluster(1)).nodes
