@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 import unittest
+import unittest.mock
 
 from programs import BIN, ROOT, kvtools
 
@@ -29,15 +30,15 @@ LONG = 600  # A lease that no test outlasts.
 class Watched(clusterkit.Client):
     """Notes its writes. Once it is cut off, each write hangs until its timeout."""
 
-    def __init__(self, seeds):
-        super().__init__(seeds, timeout=PATIENCE, connect_timeout=PATIENCE)
+    def __init__(self, seeds, timeout=PATIENCE):
+        super().__init__(seeds, timeout=timeout, connect_timeout=PATIENCE)
         self.answers, self.cut_off = [], False
 
-    def write(self, target, record, timeout=None):
+    def write(self, target, record, timeout=None, stop=None):
         if self.cut_off:
             time.sleep(timeout)
             raise clusterkit.Unknown(clusterkit.Code.UNKNOWN, "cut off")
-        answer = super().write(target, record, timeout=timeout)
+        answer = super().write(target, record, timeout=timeout, stop=stop)
         self.answers.append(answer)
         return answer
 
@@ -131,7 +132,7 @@ class Locks(Callers):
     def test_a_holder_that_is_cut_off_knows_before_the_next_has_the_lock(self):
         other = self.enterContext(Watched(seeds_of(self.nodes)))
         with self.assertRaisesRegex(locks.Lost, "^cut: the lease has run out"):
-            with locks.lock(other, "cut") as first:
+            with locks.lock(other, "cut", lease=3) as first:
                 other.cut_off = True
                 sleeper = self.pool.submit(first.sleep, LONG)
                 with locks.lock(self.client, "cut", lease=LONG):
@@ -141,7 +142,7 @@ class Locks(Callers):
     def test_a_holder_that_only_listens_hears_of_its_loss(self):
         for name in "unheard", "removed":
             self.client.cut_off = False
-            with self.assertRaises(locks.Lost), locks.lock(self.client, name) as held:
+            with self.assertRaises(locks.Lost), locks.lock(self.client, name, lease=3) as held:
                 if name == "removed":
                     holder = self.client.read(name, name).decode().split()[1]
                     self.client.write(name, f"{name} {holder} 0")
@@ -154,7 +155,7 @@ class Locks(Callers):
         program = ("import os, signal, sys, clusterkit, locks\n"
                    "sys.setswitchinterval(60)\n"  # The thread that renews gets no turn.
                    "client = clusterkit.Client(sys.argv[1:], connect_timeout=120)\n"
-                   "with locks.lock(client, 'ice') as held:\n"
+                   "with locks.lock(client, 'ice', lease=3) as held:\n"
                    "    os.kill(os.getpid(), signal.SIGSTOP)\n"
                    "    held.check()\n"
                    "    print('it has gone on')\n")
@@ -168,6 +169,42 @@ class Locks(Callers):
             output, errors = frozen.communicate(timeout=PATIENCE)
         self.assertEqual(output, "")
         self.assertIn("Lost: ice: the lease has run out", errors)
+
+    def test_a_lock_cannot_be_used_after_its_block(self):
+        with locks.lock(self.client, "left", lease=LONG) as held:
+            pass
+        self.assertTrue(held.lost.is_set())
+        self.assertRaisesRegex(locks.Lost, "its block has ended", held.check)
+
+    def test_a_forked_child_neither_frees_nor_holds_the_lock(self):
+        program = ("import os, sys, clusterkit, locks\n"
+                   "client = clusterkit.Client(sys.argv[1:], connect_timeout=120)\n"
+                   "with locks.lock(client, 'fork', lease=600) as held:\n"
+                   "    for last_step in sys.exit, held.check:\n"
+                   "        if os.fork() == 0:\n"
+                   "            sys.exit(last_step())\n"
+                   "        os.wait()\n"
+                   "        print(len(client.read('fork', 'fork').split()), flush=True)\n")
+        run = subprocess.run([sys.executable, "-B", "-c", program, *seeds_of(self.nodes)],
+                             cwd=EXAMPLE, text=True, capture_output=True, timeout=PATIENCE)
+        self.assertEqual((run.stdout, run.returncode), ("2\n2\n", 0), run.stderr)
+        self.assertIn("Lost: fork: the lock belongs to the parent process", run.stderr)
+        self.assertEqual(self.client.read("fork", "fork"), b"")
+
+    def test_the_default_lease_covers_a_step_of_two_seconds_in_the_services_time(self):
+        with locks.lock(self.client, "step") as held:
+            at_service = int(self.client.read("step", "step left")) / 1000
+            self.assertGreater(at_service - held._left(), 2)
+
+    def test_a_waiter_goes_on_after_a_write_whose_outcome_is_unknown(self):
+        def write(*arguments, **options):
+            del self.client.write
+            self.client.write(*arguments, **options)
+            raise clusterkit.Unknown(clusterkit.Code.UNKNOWN, "it is too old to tell")
+
+        self.client.write = write
+        with locks.lock(self.client, "doubt", lease=LONG) as held:
+            self.assertEqual(int(self.client.read("doubt", "doubt").split()[0]), held.token)
 
     def test_a_waiter_that_gives_up_leaves_the_queue(self):
         with locks.lock(self.client, "busy", lease=LONG):
@@ -209,7 +246,7 @@ class Locks(Callers):
     def test_the_next_caller_gets_the_lock_of_one_that_died_with_a_node(self):
         self.client.write("listed", "listed ann 600")
         self.assertRegex(self.caller(self.nodes).stdout.read(), r"(?m)^listed \d+ ann$")
-        first = self.caller(self.nodes, "job", "600")
+        first = self.caller(self.nodes, "job", "600", "3")
         token = self.token_of(first)
         second = self.caller(self.nodes, "job", "0")
         port = self.client.owner_of("job").address[1]
@@ -237,9 +274,32 @@ class OneNode(Callers):
         restored = self.started(f"--restore={backup}")
         self.assertGreater(self.token_of(self.caller(restored, "door", "0")), last)
 
+    def test_an_outage_neither_stretches_a_timeout_nor_ends_an_unlimited_wait(self):
+        nodes = self.started()
+        node = nodes.running[nodes.ports[0]]
+        pool = self.enterContext(concurrent.futures.ThreadPoolExecutor())
+        client = self.enterContext(Watched(seeds_of(nodes), timeout=0.1))
+        node.send_signal(signal.SIGSTOP)
+        unlimited = pool.submit(locks.acquire, client, "door", "ann")
+        limited = pool.submit(locks.lock(client, "door", lease=LONG, timeout=0.5).__enter__)
+        self.assertIsInstance(limited.exception(20), clusterkit.DeadlineExceeded)
+        node.send_signal(signal.SIGCONT)
+        self.assertGreater(unlimited.result(PATIENCE), 0)
+
+    def test_an_interrupt_in_an_outage_does_not_wait_for_the_lease(self):
+        nodes = self.started()
+        client = self.enterContext(Watched(seeds_of(nodes)))
+        self.enterContext(unittest.mock.patch.object(locks, "RENEW_AT", 1))  # It renews at once.
+        with self.assertRaises(KeyboardInterrupt), locks.lock(client, "door", lease=40):
+            nodes.running[nodes.ports[0]].send_signal(signal.SIGSTOP)
+            time.sleep(0.5)  # A renewal hangs by now.
+            interrupted = time.monotonic()
+            raise KeyboardInterrupt
+        self.assertLess(time.monotonic() - interrupted, 20)
+
     def test_a_holder_ends_when_the_service_is_silent(self):
         nodes = self.started()
-        holder = self.caller(nodes, "door", "600")
+        holder = self.caller(nodes, "door", "600", "3")
         self.token_of(holder)
         nodes.running[nodes.ports[0]].send_signal(signal.SIGSTOP)
         # A call that had the client's own timeout would take 30 s.
