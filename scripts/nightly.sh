@@ -70,6 +70,8 @@ stage "faults against real processes: seed $first" logged nemesis \
   python3 -B tests/process/nemesis/run.py --seed "$first" --bin "$bin" --out "$out"
 stage "300 power cuts of real processes: seed $first" logged power \
   python3 -B tests/process/power/run.py --cuts 300 --seed "$first" --bin "$bin" --out "$out"
+stage "each system call of a start fails in turn" logged failing-calls \
+  env CLUSTERKIT_FAIL_EACH_CALL=1 "$bin/host_test" "each call of*"
 
 # The cache of the linters does not know the system's headers.
 rm -rf "$out/cache"

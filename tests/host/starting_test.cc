@@ -42,11 +42,14 @@ void CheckWords(const absl::Status& status, const failing::Call& call) {
 }
 
 // Fails each call of `attempt` in turn. The same process must then be able to start after all.
+// Only one call in `stride` fails, unless CLUSTERKIT_FAIL_EACH_CALL is set, as it is at night.
 void FailEachCall(
-    const char* name, const Attempt& attempt, const std::function<void()>& reset = [] {}) {
+    const char* name, const Attempt& attempt, const std::function<void()>& reset = [] {},
+    int stride = 1) {
+  if (std::getenv("CLUSTERKIT_FAIL_EACH_CALL") != nullptr) stride = 1;
   int calls = 0, refusals = 0, aborts = 0;
   for (const bool lasting : {false, true}) {
-    for (int number = 0;; ++number) {
+    for (int number = lasting ? stride / 2 : 0;; number += stride) {
       reset();
       const std::string end = RunHost([&] {
         uv_default_loop();  // libuv aborts if its one pipe fails. The test with limits covers that.
@@ -163,10 +166,11 @@ TEST_CASE("each call of a server's start may fail, and its store keeps the data"
     Need(shards.size() == 1, "the shard is gone");
     Need(Must(Must(stores->Open(shards[0]))->Read(SlotForKey("key"), "")) == "kept", "no data");
   };
-  FailEachCall("ServerThread::Start", attempt, [&] {
+  const auto reset = [&] {
     std::filesystem::remove_all(place.dir.File("data.shards"));
     std::filesystem::copy(saved.path(), place.dir.File("data.shards"), kAll);
-  });
+  };
+  FailEachCall("ServerThread::Start", attempt, reset, /*stride=*/10);
 }
 
 TEST_CASE("a process with few free descriptors gets a status, also for its first loop") {
