@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <condition_variable>
+#include <deque>
 #include <future>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <tuple>
 #include <utility>
@@ -17,6 +19,7 @@
 #include "client/links.h"
 #include "clusterkit/uv/uv.h"
 #include "os/random_seed.h"
+#include "os/within_exit.h"
 #include "uv/host_signals.h"
 
 namespace clusterkit {
@@ -51,6 +54,15 @@ class Client::Impl : private client::Links::Listener {
     return true;
   }
 
+  // Returns whether the process exits, and a callback keeps the thread from shutting down.
+  bool StuckAtExit() {
+    if (!os::WithinExit()) return false;
+    std::promise<void> alive;  // It breaks when the task has run.
+    const std::future<void> gone = alive.get_future();
+    thread_.event_loop().Post([this, alive = std::move(alive)] { Shutdown(); });
+    return gone.wait_for(os::kPatienceAtExit) == std::future_status::timeout;
+  }
+
   absl::Status AwaitContact(absl::Duration timeout) {
     std::unique_lock lock(mutex_);
     const auto decided = [this] { return !absl::IsUnavailable(core_->contact()); };
@@ -78,6 +90,16 @@ class Client::Impl : private client::Links::Listener {
     if (cancellation != nullptr) cancellation->call = id;
     PumpSoon();
     return absl::OkStatus();
+  }
+
+  absl::Status SubmitAsync(ClientCore::Call call, const CallOptions& options) {
+    if (call.done) {
+      call.done = [this, done = std::move(call.done)](Result result) mutable {
+        EnterHostCode();
+        done(std::move(result));
+      };
+    }
+    return Submit(std::move(call), options);
   }
 
   Result Await(ClientCore::Call call, const CallOptions& options) {
@@ -124,11 +146,18 @@ class Client::Impl : private client::Links::Listener {
     if (!std::exchange(pump_due_, true)) thread_.event_loop().Post([this] { Pump(); });
   }
 
-  void Say(const absl::Status& notice) const {
-    if (on_notice_) GuardedCall(on_notice_, notice).IgnoreError();  // Nobody is left to tell.
+  // The mask stays for the rest of the batch.
+  void EnterHostCode() {
+    if (!signals_) signals_.emplace(host_mask_);
   }
 
-  void Finish(ClientCore::Effects::Finished& call) const {
+  void Say(const absl::Status& notice) {
+    if (!on_notice_) return;
+    EnterHostCode();
+    GuardedCall(on_notice_, notice).IgnoreError();  // Nobody is left to tell.
+  }
+
+  void Finish(ClientCore::Effects::Finished call) {
     const absl::Status thrown = Guarded([&call] {
       if (call.done) call.done(std::move(call.result));
       return absl::OkStatus();
@@ -136,6 +165,21 @@ class Client::Impl : private client::Links::Listener {
     if (thrown.ok()) return;
     Say(absl::InternalError(absl::StrCat("the callback of a call has ended in an ",
                                          PrintableAscii(std::string(thrown.message())))));
+  }
+
+  // A callback that destroys the client gets here again, and so makes the calls that are still due.
+  void RunCallbacks() {
+    const bool nested = signals_.has_value();
+    while (!notices_.empty()) Say(TakeFirst(notices_));
+    while (!finished_.empty()) Finish(TakeFirst(finished_));
+    if (!nested) signals_.reset();
+  }
+
+  template <typename T>
+  static T TakeFirst(std::deque<T>& queue) {
+    T first = std::move(queue.front());
+    queue.pop_front();
+    return first;
   }
 
   Instant Now() { return thread_.event_loop().Now(); }
@@ -190,10 +234,9 @@ class Client::Impl : private client::Links::Listener {
         Pump();
       });
     }
-    if (effects.notices.empty() && effects.finished.empty()) return false;
-    const uv::HostMask::Scope signals(host_mask_);
-    for (const absl::Status& notice : effects.notices) Say(notice);
-    for (ClientCore::Effects::Finished& call : effects.finished) Finish(call);
+    for (absl::Status& notice : effects.notices) notices_.push_back(std::move(notice));
+    for (auto& call : effects.finished) finished_.push_back(std::move(call));
+    RunCallbacks();
     return again;
   }
 
@@ -207,6 +250,9 @@ class Client::Impl : private client::Links::Listener {
   bool pump_due_ = false;                   // Likewise. The core will be polled without a nudge.
   std::thread::id thread_id_;
   std::optional<client::Links> links_;
+  std::deque<absl::Status> notices_;
+  std::deque<ClientCore::Effects::Finished> finished_;
+  std::optional<uv::HostMask::Scope> signals_;
   Instant wake_at_ = Instant::InfiniteFuture();
   uv::LoopThread thread_;  // Last, so that it ends first.
 };
@@ -231,7 +277,9 @@ absl::StatusOr<std::unique_ptr<Client>> Client::Connect(const std::vector<Endpoi
 Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Client::~Client() {
   // A child would wait for a thread that it lacks, and must leave the parent's sockets alone.
-  if (impl_->inherited() || impl_->EndFromCallback()) std::ignore = impl_.release();
+  if (impl_->inherited() || impl_->EndFromCallback() || impl_->StuckAtExit()) {
+    std::ignore = impl_.release();
+  }
 }
 
 Client::Result Client::Write(Target target, std::string record, const CallOptions& options) {
@@ -263,14 +311,14 @@ absl::StatusOr<Client::Owner> Client::OwnerOf(Target target, const CallOptions& 
 }
 absl::Status Client::WriteAsync(Target target, std::string record, Done done,
                                 const CallOptions& options) {
-  return impl_->Submit(
+  return impl_->SubmitAsync(
       {.slot = target.slot, .write = true, .data = std::move(record), .done = std::move(done)},
       options);
 }
 absl::Status Client::ReadAsync(Target target, std::string query, Done done,
                                const CallOptions& options) {
-  return impl_->Submit({.slot = target.slot, .data = std::move(query), .done = std::move(done)},
-                       options);
+  return impl_->SubmitAsync(
+      {.slot = target.slot, .data = std::move(query), .done = std::move(done)}, options);
 }
 
 }  // namespace clusterkit

@@ -15,14 +15,20 @@
 namespace clusterkit::rocks {
 namespace {
 
+// Whether a parent of this process has started the threads. The first call comes before their
+// start.
+bool ThreadsAreParents() {
+  static const os::Origin kOrigin;
+  return kOrigin.inherited();
+}
+
 // At exit RocksDB joins its threads, which hangs a forked child. This handler is
 // registered after RocksDB's, so it runs before.
 void EndChildrenBeforeRocksDb() {
 #ifdef __GLIBC__
-  static const os::Origin kOrigin;
   [[maybe_unused]] static const int kOnce = on_exit(
       [](int status, void*) {
-        if (!kOrigin.inherited()) return;
+        if (!ThreadsAreParents()) return;
         std::fflush(nullptr);
         std::_Exit(status);
       },
@@ -33,6 +39,11 @@ void EndChildrenBeforeRocksDb() {
 }  // namespace
 
 absl::StatusOr<SharedThreads> SharedThreads::Start() {
+  if (ThreadsAreParents()) {
+    return absl::FailedPreconditionError(
+        "RocksDB cannot restart its threads in a forked child of a process that has opened a "
+        "store: fork before the first store is opened, or call exec() in the child");
+  }
   SharedThreads threads;
   threads.memory_.reset(::rocksdb::NewMemEnv(::rocksdb::Env::Default()));
   ::rocksdb::Options options;

@@ -16,7 +16,8 @@ namespace clusterkit::rocks {
 // empty database in memory starts those threads first. Keep this until the real one is open.
 class SharedThreads {
  public:
-  // ResourceExhausted: the system has no thread to give.
+  // ResourceExhausted: the system has no thread to give. FailedPrecondition: this is a forked
+  // child of a process that has called it.
   static absl::StatusOr<SharedThreads> Start();
 
  private:

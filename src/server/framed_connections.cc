@@ -121,8 +121,8 @@ void FramedConnections::Take(LinkId link, Connection& connection, std::string_vi
 void FramedConnections::Deliver(LinkId link) {
   bool delivered = false;
   while (Connection* connection = Find(link, Phase::kOpen)) {
-    if (connection->paused) return;
-    const absl::StatusOr<std::optional<std::string_view>> frame = connection->stream->Next();
+    const absl::StatusOr<std::optional<std::string_view>> frame =
+        connection->paused ? std::optional<std::string_view>() : connection->stream->Next();
     if (!frame.ok()) {
       connection->handler->OnBadFrame(link, frame.status());
       return Close(link);

@@ -10,6 +10,7 @@
 #include "base/status_macros.h"
 #include "clusterkit/server/server_thread.h"
 #include "os/origin.h"
+#include "os/within_exit.h"
 #include "server/group_calls.h"
 #include "uv/host_signals.h"
 
@@ -40,12 +41,14 @@ class ArbiterOfHost final : public Arbiter {
 // Members are destroyed from the last to the first.
 class Group::Impl {
  public:
-  explicit Impl(const Options& options) : calls(options) {}
+  explicit Impl(const Options& options)
+      : handler_timeout(options.handler_timeout), calls(options) {}
 
   bool OnMembersThread() const { return std::this_thread::get_id() == thread_id; }
   bool WithinCall() { return calls.thread().IsCurrent() || OnMembersThread(); }
 
   const os::Origin origin;
+  const absl::Duration handler_timeout;
   GroupCalls calls;
   std::thread::id thread_id;
   std::unique_ptr<ServerThread> thread;
@@ -81,7 +84,13 @@ Group::~Group() {
   HandlerThread& handlers = impl_->calls.thread();
   if (!impl_->WithinCall()) {
     impl_->thread->Finish();
-    handlers.Drain();
+    // A handler that calls exit() during exit() may be blocked for good. At any other time the
+    // program goes on to destroy what its handlers use, so they must have returned.
+    if (!os::WithinExit()) {
+      handlers.Drain();
+    } else if (!handlers.DrainFor(impl_->handler_timeout)) {
+      handlers.Abandon([impl = impl_] {});
+    }
     return;
   }
   // No handler can release the slots any more, so the member must not wait for that.

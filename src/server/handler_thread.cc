@@ -1,5 +1,6 @@
 #include "server/handler_thread.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -62,9 +63,10 @@ void HandlerThread::Drain() {
   idle_.wait(lock, [this] { return Idle(); });
 }
 
-void HandlerThread::DrainFor(absl::Duration at_most) {
+bool HandlerThread::DrainFor(absl::Duration at_most) {
   std::unique_lock lock(mutex_);
-  idle_.wait_for(lock, absl::ToChronoNanoseconds(at_most), [this] { return Idle(); });
+  at_most = std::min(at_most, absl::Hours(24 * 365));  // The clock must not overflow.
+  return idle_.wait_for(lock, absl::ToChronoNanoseconds(at_most), [this] { return Idle(); });
 }
 
 std::string HandlerThread::Excess() const {

@@ -51,8 +51,8 @@ class HandlerThread {
   void Tell(const absl::Status& notice);
   // Waits until no call waits or runs. Not from a call.
   void Drain();
-  // The same, but it waits no longer than this.
-  void DrainFor(absl::Duration at_most);
+  // The same, but it waits no longer than this. Returns whether the calls have ended.
+  bool DrainFor(absl::Duration at_most);
 
   // False from the moment at which a limit is exceeded, until all calls have ended.
   bool KeepsUp();

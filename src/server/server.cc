@@ -1,9 +1,11 @@
 #include "clusterkit/server/server.h"
 
 #include <algorithm>
-#include <atomic>
+#include <chrono>
 #include <functional>
+#include <future>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <thread>
 #include <tuple>
@@ -204,22 +206,37 @@ class Server::Impl : public Observer {
           "this Server belongs to the process that started it: call Start() after fork()"));
       return 1;
     }
+    std::unique_lock lock(run_mutex_);
     runner_ = std::this_thread::get_id();
-    in_run_ = true;
+    lock.unlock();
     busy_.Tick();
     uv_run(&uv_, UV_RUN_DEFAULT);
     folder_.Flush();
     const int status = core_.failed() ? 1 : 0;
-    if (!in_run_.exchange(false)) delete this;
+    lock.lock();
+    runner_.reset();
+    const bool abandoned = abandoned_;
+    lock.unlock();
+    if (abandoned) delete this;
     return status;
   }
 
   // Returns whether this object may be deleted now. exit() destroys a global Server within Run().
   bool End() {
     if (origin_.inherited()) return false;
-    const bool by_handler = runner_ == std::this_thread::get_id();
-    if (!in_run_.exchange(false)) return true;
-    if (by_handler) uv_stop(&uv_);
+    std::unique_lock lock(run_mutex_);
+    if (!runner_) return true;
+    abandoned_ = true;
+    if (runner_ == std::this_thread::get_id()) {
+      uv_stop(&uv_);
+      return false;
+    }
+    // The caller's next step may be to destroy the state machines, so the loop must come to rest.
+    // The wait has a limit, because the end of this object waits for a caller on a disk's thread.
+    loop_.Post([this] { uv_stop(&uv_); });
+    const std::future<void> gone = alive_.get_future();
+    lock.unlock();
+    gone.wait_for(std::chrono::seconds(1));
     return false;
   }
 
@@ -331,8 +348,10 @@ class Server::Impl : public Observer {
 
   const os::Origin origin_;
   const void* const owner_ = ServingThread::Current().owner;
-  std::atomic<std::thread::id> runner_;
-  std::atomic<bool> in_run_ = false;  // Whoever finds it reset, Run() or End(), comes last.
+  std::promise<void> alive_;               // It breaks when the members below are gone.
+  std::mutex run_mutex_;                   // Guards the next two.
+  std::optional<std::thread::id> runner_;  // The thread that is within Run().
+  bool abandoned_ = false;
   const ServerData data_;
   ApplyThreads apply_threads_;
   ServerOptions options_;

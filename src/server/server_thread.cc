@@ -19,6 +19,7 @@
 #include "os/shortage.h"
 #include "os/standard_files.h"
 #include "os/thread.h"
+#include "os/within_exit.h"
 #include "server/serving_thread.h"
 #include "server/stop_signals.h"
 #include "uv/host_signals.h"
@@ -40,9 +41,19 @@ class ServerThread::Impl {
     if (bell_ >= 0) close(bell_);
   }
 
-  void Finish() {
+  // Keeps `self` if it gives up on a loop that stands still during exit().
+  void Finish(const std::shared_ptr<Impl>& self) {
     if (stops_ == 0) Stop();
-    Wait();
+    if (origin_.inherited() || !os::WithinExit()) return static_cast<void>(Wait());
+    constexpr std::chrono::seconds kRound{1};
+    std::unique_lock lock(mutex_);
+    for (std::chrono::seconds still{0}; self_ == nullptr;) {
+      answered_ = false;
+      eventfd_write(bell_, 1);
+      if (ended_.wait_for(lock, kRound, [this] { return exit_status_.has_value(); })) return;
+      still = answered_ ? std::chrono::seconds(0) : still + kRound;
+      if (still >= os::kPatienceAtExit) self_ = self;
+    }
   }
 
   absl::Status Start(ServerOptions options, const Make& make, const Setup& setup) {
@@ -165,9 +176,9 @@ class ServerThread::Impl {
     eventfd_read(bell_, &rings);
     // Read first, so that tasks which were posted before a Stop() run before it.
     const unsigned stops = stops_;
-    for (Task& task : TakeTasks(/*close=*/false)) {
+    if (std::vector<Task> tasks = TakeTasks(/*close=*/false); !tasks.empty()) {
       const HostCall call;
-      std::exchange(task, nullptr)(*server_);
+      for (Task& task : tasks) std::exchange(task, nullptr)(*server_);
     }
     for (; stops_done_ != stops; ++stops_done_) server_->Stop();
   }
@@ -175,6 +186,7 @@ class ServerThread::Impl {
   std::vector<Task> TakeTasks(bool close) {
     const std::lock_guard lock(mutex_);
     closed_ = close;
+    answered_ = true;
     if (close) ended_.notify_all();
     return std::exchange(tasks_, {});
   }
@@ -192,10 +204,11 @@ class ServerThread::Impl {
   Server* server_ = nullptr;
   unsigned stops_done_ = 0;
 
-  std::mutex mutex_;  // Guards the next five.
+  std::mutex mutex_;  // Guards the next six.
   std::condition_variable ended_;
   std::vector<Task> tasks_;
   bool closed_ = false;
+  bool answered_ = false;  // The loop has heard the bell.
   std::optional<int> exit_status_;
   std::shared_ptr<Impl> self_;  // Null unless abandoned.
 
@@ -227,9 +240,9 @@ absl::StatusOr<std::unique_ptr<ServerThread>> ServerThread::Start(const ServerOp
 
 ServerThread::ServerThread(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
-ServerThread::~ServerThread() { impl_->IsNeededHere() ? impl_->Abandon(impl_) : impl_->Finish(); }
+ServerThread::~ServerThread() { impl_->IsNeededHere() ? impl_->Abandon(impl_) : Finish(); }
 
-void ServerThread::Finish() { impl_->Finish(); }
+void ServerThread::Finish() { impl_->Finish(impl_); }
 void ServerThread::Stop() { impl_->Stop(); }
 // A callback may destroy this object meanwhile.
 int ServerThread::Wait() { return std::shared_ptr(impl_)->Wait(); }

@@ -2,9 +2,13 @@
 
 #include <pthread.h>
 
+#include <atomic>
 #include <csignal>
 #include <cstddef>
+#include <memory>
 #include <mutex>
+
+#include "absl/time/time.h"
 
 namespace clusterkit {
 namespace {
@@ -20,21 +24,23 @@ struct Disposition {
   }
   // A handler that the host has installed meanwhile stays.
   void GiveBack() const {
-    if (of_libuv == nullptr || Now().sa_handler != of_libuv) return;
+    if (ours == nullptr || Now().sa_handler != ours) return;
     const SignalAction usual = {};
-    sigaction(number, former.sa_handler == of_libuv ? &usual : &former, nullptr);
+    sigaction(number, former.sa_handler == ours ? &usual : &former, nullptr);
   }
 
   int number;
   SignalAction former = {};
-  void (*of_libuv)(int) = nullptr;
-  bool unheard = false;  // No uv_signal_t is left, not even one of the host.
+  void (*ours)(int) = nullptr;  // That of libuv, or Count().
+  bool unheard = false;         // No uv_signal_t is left, not even one of the host.
 };
 
 struct Dispositions {
   std::mutex mutex;  // Guards the rest.
   std::array<Disposition, 2> signals = {{{SIGTERM}, {SIGINT}}};
   size_t claims = 0;
+  // libuv still lists handles of a parent. So it installs no handler, and its own would tell them.
+  bool libuv_is_stale = false;
   sigset_t mask_before_fork = {};
 };
 
@@ -42,6 +48,13 @@ Dispositions& TheDispositions() {
   static constinit Dispositions dispositions;
   return dispositions;
 }
+
+std::atomic<unsigned>& Counted() {
+  static constinit std::atomic<unsigned> counted = 0;
+  return counted;
+}
+
+void Count(int /*number*/) { ++Counted(); }
 
 // In a child, libuv's handler would write to the parent's loop and so stop the parent. The signals
 // wait until that handler is gone.
@@ -66,6 +79,7 @@ void AfterForkInChild() {
   for (const Disposition& signal : all.signals) {
     if (all.claims > 0) signal.GiveBack();
   }
+  all.libuv_is_stale |= all.claims > 0;
   all.claims = 0;
   AfterFork();
 }
@@ -101,6 +115,21 @@ struct StopSignals::Handle {
 StopSignals::StopSignals(uv_loop_t* loop, const std::function<void()>& on_signal) {
   Dispositions& all = TheDispositions();
   const std::lock_guard lock(all.mutex);
+  if (all.libuv_is_stale) {
+    // Looking at a counter needs no descriptor, and no list that a handler would have to walk.
+    looks_ = std::make_unique<uv::Ticker>(loop, absl::Milliseconds(50),
+                                          [on_signal, seen = Counted().load()]() mutable {
+                                            for (; seen != Counted(); ++seen) on_signal();
+                                          });
+    for (Disposition& signal : all.signals) {
+      SignalAction action = {};
+      action.sa_handler = signal.ours = Count;
+      action.sa_flags = SA_RESTART;
+      sigaction(signal.number, &action, nullptr);
+      signal.unheard = true;
+    }
+    return;
+  }
   for (size_t i = 0; i < handles_.size(); ++i) {
     Disposition& signal = all.signals[i];
     Handle* const handle = handles_[i] = new Handle{{}, on_signal};
@@ -111,14 +140,15 @@ StopSignals::StopSignals(uv_loop_t* loop, const std::function<void()>& on_signal
         &handle->signal, [](uv_signal_t* own, int) { static_cast<Handle*>(own->data)->call(); },
         signal.number);
     const SignalAction after = signal.Now();
-    if (signal.of_libuv == nullptr || after.sa_handler != before.sa_handler) {
-      signal.of_libuv = after.sa_handler;
+    if (signal.ours == nullptr || after.sa_handler != before.sa_handler) {
+      signal.ours = after.sa_handler;
     }
     signal.unheard = false;
   }
 }
 
 StopSignals::~StopSignals() {
+  if (looks_ != nullptr) return;
   Dispositions& all = TheDispositions();
   const std::lock_guard lock(all.mutex);
   for (size_t i = 0; i < handles_.size(); ++i) {

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <functional>
+#include <memory>
 
 #include "clusterkit/uv/uv.h"
 #include "os/origin.h"
@@ -12,7 +13,8 @@
 namespace clusterkit {
 
 // Calls a function on a loop for each of these signals. It listens through libuv, which tells all
-// who do so, also the host. Loop thread only. After the destruction run the loop once more.
+// who do so, also the host, except in a forked child of a listener. Loop thread only. After the
+// destruction run the loop once more.
 class StopSignals {
  public:
   // While one exists, the signals do not end a process in which nobody listens any more. The last
@@ -38,6 +40,7 @@ class StopSignals {
 
   const Claim claim_;
   std::array<Handle*, 2> handles_ = {};  // Each deletes itself when libuv is done with it.
+  std::unique_ptr<uv::Ticker> looks_;    // Takes their place in a forked child.
 };
 
 }  // namespace clusterkit

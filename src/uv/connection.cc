@@ -139,17 +139,14 @@ bool Connection::Deliver(std::string_view plain) {
     return usable();
   }
   limits_.framing == Framing::kLines ? lines_.Append(plain) : reader_.Append(plain);
-  for (bool delivered = false; usable(); delivered = true) {
+  while (usable()) {
     const absl::StatusOr<std::optional<std::string_view>> frame = NextFrame();
     if (!frame.ok()) {
       uv_read_stop(stream());
       owner_->OnBadFrame(link_, frame.status());
       return false;
     }
-    if (!frame->has_value()) {
-      if (delivered) reader_.Trim();  // The peer may stay idle for long.
-      return true;
-    }
+    if (!frame->has_value()) return true;
     owner_->OnFrame(link_, **frame);
   }
   return false;

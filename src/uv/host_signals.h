@@ -7,6 +7,7 @@
 #include <pthread.h>
 
 #include <csignal>
+#include <ctime>
 
 namespace clusterkit::uv {
 
@@ -36,6 +37,11 @@ class HostMask {
       sigemptyset(&pending);
       sigemptyset(&mask);
       sigpending(&pending);
+      // But a write to a closed socket has raised SIGPIPE for this thread, where it would stay.
+      if (sigismember(&pending, SIGPIPE) == 1 && sigismember(&host.mask_, SIGPIPE) == 0) {
+        Discard(SIGPIPE);
+        sigpending(&pending);
+      }
       sigorset(&mask, &host.mask_, &pending);
       pthread_sigmask(SIG_SETMASK, &mask, &before_);
     }
@@ -44,6 +50,14 @@ class HostMask {
     ~Scope() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
 
    private:
+    static void Discard(int number) {
+      sigset_t only;
+      sigemptyset(&only);
+      sigaddset(&only, number);
+      const timespec at_once = {};
+      sigtimedwait(&only, nullptr, &at_once);
+    }
+
     sigset_t before_ = {};
   };
 

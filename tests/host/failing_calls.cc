@@ -14,7 +14,7 @@ namespace clusterkit::failing {
 namespace {
 
 std::atomic<bool> active = false, lasts = false;
-std::atomic<int> left = 0, failed_with = 0;
+std::atomic<int> left = 0, failed_with = 0, mask_changes = 0;
 std::atomic<const char*> failed = nullptr, only = nullptr;
 
 bool Fails(const char* function, int error) {
@@ -50,6 +50,15 @@ void Only(const char* function) {
 Call End() {
   active = false;
   return {failed, failed_with};
+}
+
+int MaskChanges() { return mask_changes; }
+
+int CountedSigpending(void* set) __asm__("sigpending");
+int CountedSigpending(void* set) {
+  static const auto kReal = reinterpret_cast<int (*)(void*)>(dlsym(RTLD_NEXT, "sigpending"));
+  ++mask_changes;
+  return kReal(set);
 }
 
 #define CLUSTERKIT_MAY_FAIL(name, error, result)                                   \

@@ -18,6 +18,9 @@ struct Call {
 // Returns the call that has failed first.
 Call End();
 
+// How often a thread has prepared to take the host's signal mask, by a call of sigpending().
+int MaskChanges();
+
 }  // namespace clusterkit::failing
 
 #endif  // CLUSTERKIT_TESTS_HOST_FAILING_CALLS_H_

@@ -1,12 +1,14 @@
 // What a server keeps for clients that have had their answers.
 
 #include <malloc.h>
+#include <uv.h>
 
 #include <string>
 
 #include "clusterkit/client/connection.h"
 #include "clusterkit/wire/client_codec.h"
 #include "host/hosts.h"
+#include "server/framed_connections.h"
 
 namespace clusterkit::hosts {
 namespace {
@@ -70,6 +72,67 @@ TEST_CASE("an idle client holds no memory for the requests that it has made") {
     if (each >= (tls != nullptr ? 32U : 4U) << 10) Say(absl::StrCat(each, " bytes each"));
   });
   CHECK(end == "exit 0");
+}
+
+TEST_CASE("a connection that its last frame has paused holds no memory for that frame") {
+  struct Pausing : FrameHandler {
+    void OnFrame(LinkId link, std::string_view /*frame*/) override {
+      Say("frame");
+      port->SetReading(link, false);
+    }
+    void OnClosed(LinkId /*link*/) override {}
+    FramedPort* port = nullptr;
+  };
+  CHECK(RunHost([] {
+          const ServerOptions options;
+          uv::Transport transport(uv_default_loop(), options.node);
+          FramedConnections connections(options, {.transport = &transport,
+                                                  .now = [] { return Instant(); },
+                                                  .later = [](const auto& then) { then(); },
+                                                  .bus_is_open = nullptr,
+                                                  .on_sent = [](size_t) {}});
+          Pausing handler;
+          handler.port = &connections;
+          connections.Serve(StreamRole::kClient, &handler);
+          std::string preface, frame;
+          FramedStream::Dial(StreamRole::kClient, nullptr, preface);
+          connections.Adopt(LinkId{1}, "", FramedStream::ReadPreface(preface), preface);
+          AppendFramePrefix(500'000, frame);
+          frame.append(500'000, 'q');
+          const size_t before = AllocatedBytes();
+          connections.OnBytes(LinkId{1}, frame);
+          connections.SetReading(LinkId{1}, true);
+          Need(AllocatedBytes() < before + 4096, "the frame is held");
+        }) == "frame; exit 0");
+}
+
+TEST_CASE("a link between nodes keeps its buffer for the next frame") {
+  struct Counting : Transport::Handler {
+    LinkId OnAccept(const std::string& /*peer_host*/) override { return LinkId{1}; }
+    void OnLinkUp(LinkId /*link*/) override {}
+    void OnLinkDown(LinkId /*link*/, LinkDownCause, const absl::Status& /*why*/) override {}
+    void OnFrame(LinkId /*link*/, std::string_view /*frame*/) override { ++frames; }
+    void OnBadFrame(LinkId /*link*/, const absl::Status& why) override {
+      Need(false, why.ToString());
+    }
+    int frames = 0;
+  };
+  const Place place;
+  CHECK(RunHost([&] {
+          constexpr size_t kFrameBytes = 30'000;
+          Counting handler;
+          uv::Transport transport(uv_default_loop(), Options());
+          Need(transport.Listen({place.host, 7400}, &handler).ok(), "no port");
+          std::string frames;
+          for (const size_t size : {size_t{1}, kFrameBytes}) {
+            AppendFramePrefix(size, frames);
+            frames.append(size, 'q');
+          }
+          const size_t before = AllocatedBytes();
+          Dial(place.host, 7400, frames);
+          while (handler.frames < 2) uv_run(uv_default_loop(), UV_RUN_ONCE);
+          Need(AllocatedBytes() >= before + kFrameBytes, "the buffer is gone");
+        }) == "exit 0");
 }
 
 }  // namespace

@@ -7,9 +7,11 @@
 #include <array>
 #include <mutex>
 #include <set>
+#include <stop_token>
 #include <string>
 
 #include "absl/strings/match.h"
+#include "host/failing_calls.h"
 #include "host/hosts.h"
 
 namespace clusterkit::hosts {
@@ -148,6 +150,59 @@ TEST_CASE("a host may block a signal after the start, and read it when it likes"
         }) == "exit 0");
 }
 
+TEST_CASE("a write to a closed pipe leaves SIGPIPE unblocked for the programs of later tasks") {
+  const Place place;
+  CHECK(RunHost([&] {
+          static uv_timer_t timer;
+          static std::atomic<bool> written = false;
+          const uv_timer_cb write_in_vain = [](uv_timer_t*) {
+            std::array<int, 2> ends = {};
+            Need(pipe(ends.data()) == 0 && close(ends[0]) == 0, "no pipe");
+            Need(write(ends[1], "x", 1) == -1 && close(ends[1]) == 0, "written");
+            uv_close(reinterpret_cast<uv_handle_t*>(&timer), nullptr);
+            written = true;
+          };
+          Jobs jobs;
+          InMemory<TextMachine> machines;
+          const auto server = Must(ServerThread::Start(place.Alone(), machines, [&](Server& own) {
+            uv_timer_init(own.loop(), &timer);
+            uv_timer_start(&timer, write_in_vain, 0, 0);
+          }));
+          Need(Soon([] { return written.load(); }), "no timer");
+          Need(server->Call([&](Server&) { jobs.From("task"); }).ok(), "no task");
+        }) == "exit 0");
+}
+
+TEST_CASE("the thread of a client without callbacks never unblocks a signal") {
+  const Place place;
+  const pid_t server = StartHost([&] {
+    InMemory<TextMachine> machines;
+    Must(Server::Start(place.Alone(), machines))->Run();
+  });
+  CHECK(RunHost([&] {
+          const auto client = place.Connect();
+          Need(client->WriteAsync("key", "x", nullptr).ok(), "no write");
+          Must(client->Write("key", "x"));
+          Say(absl::StrCat(failing::MaskChanges()));
+        }) == "0; exit 0");
+  EndOf(server, 0);
+}
+
+TEST_CASE("a batch of tasks changes the signal mask once") {
+  const Place place;
+  CHECK(RunHost([&] {
+          std::set<int> seen;
+          InMemory<TextMachine> machines;
+          const auto server = Must(ServerThread::Start(place.Alone(), machines));
+          const auto look = [&](Server&) { seen.insert(failing::MaskChanges()); };
+          const auto post = [&](Server&) {
+            for (int i = 0; i < 10; ++i) Need(server->Post(look).ok(), "no task");
+          };
+          Need(server->Call(post).ok() && server->Call([](Server&) {}).ok(), "no task");
+          Say(absl::StrCat(seen.size()));
+        }) == "1; exit 0");
+}
+
 TEST_CASE("jobs of the host that fill libuv's pool hold up no save") {
   const Place place;
   CHECK(RunHost([&] {
@@ -253,6 +308,45 @@ TEST_CASE("a forked child may destroy a server and its store, and connect a clie
         }) == "exit 5; abc; exit 0");
 }
 
+TEST_CASE("SIGTERM stops a forked child's own server and member, and not its parent's") {
+  const Place place;
+  CHECK(RunHost([&] {
+          const auto parent = Must(Group::Start(place.Member()));
+          AwaitSlots(*parent);
+          Say(EndOf(Fork([&] {
+            InMemory<TextMachine> machines;
+            auto group = Must(Group::Start(place.Member(7410)));
+            auto server = Must(Server::Start(place.Alone(7420), machines));
+            raise(SIGTERM);
+            Need(server->Run() == 0 && group->Wait() == 0, "one has halted");
+            Say("stopped");
+            server.reset();
+            group.reset();
+            raise(SIGINT);
+          })));
+          Must(parent->SetConfig("the parent goes on"));
+          AwaitSlots(*parent);
+        }) == "stopped; signal 2; exit 0");
+}
+
+TEST_CASE("a forked child of a process that had a store is told that it can open none") {
+  const Place place;
+  CHECK(RunHost([&] {
+          const auto open_store = [&](const char* name) {
+            const auto apply = [](SlotData&, std::string_view) { return std::string(); };
+            const auto answer = [](const SlotData&, std::string_view) { return std::string(); };
+            return RocksStore::Open({.path = place.dir.File(name)}, apply, answer);
+          };
+          Must(open_store("parent"));
+          Say(EndOf(Fork([&] {
+                      const absl::Status status = open_store("child").status();
+                      Say(absl::StatusCodeToString(status.code()));
+                      Need(absl::StrContains(status.message(), "fork before"), "no way out");
+                    }),
+                    10));
+        }) == "FAILED_PRECONDITION; exit 0; exit 0");
+}
+
 // Ends the program from a callback, once the object is in its global variable.
 struct Ender {
   void operator()() const {
@@ -319,6 +413,65 @@ TEST_CASE("a handler may call exit() while main() waits for its global member, w
         }) == "exit 7");
 }
 
+// Newer versions of glibc block a second call of exit() in this way.
+TEST_CASE("a handler that never returns does not keep a global member's process from its end") {
+  const Place place;
+  CHECK(RunHost([&] {
+          Group::Options options = place.Member();
+          options.grants.release_timeout = options.handler_timeout = absl::Milliseconds(100);
+          options.grants.lost = [](const Grant&) { Idle(); };
+          static const auto kGroup = Must(Group::Start(options));
+          AwaitSlots(*kGroup);
+          alarm(15);
+        }) == "exit 0");
+}
+
+TEST_CASE("a callback that never returns does not hold up exit() under a global server or client") {
+  const Place place;
+  const pid_t with_server = StartHost([&] {
+    static InMemory<TextMachine> machines;
+    static std::atomic<bool> blocked = false;
+    static const auto kServer = Must(ServerThread::Start(place.Alone(), machines));
+    const auto block = [](Server&) {
+      blocked = true;
+      Idle();
+    };
+    Need(kServer->Post(block).ok() && Soon([] { return blocked.load(); }), "no task");
+  });
+  const pid_t with_client = StartHost([&] {
+    static const auto kClient =
+        Must(Client::Connect({{place.host, 7410}}, {.connect_timeout = {}}));
+    Need(kClient->ReadAsync("key", "", [](const auto&) { Idle(); }).ok(), "no read");
+  });
+  CHECK(EndOf(with_server) == "exit 0");
+  CHECK(EndOf(with_client) == "exit 0");
+}
+
+TEST_CASE("a member that is no global waits for a handler beyond handler_timeout") {
+  const Place place;
+  CHECK(RunHost([&] {
+          Group::Options options = place.Member();
+          options.grants.release_timeout = options.handler_timeout = absl::Milliseconds(10);
+          options.grants.lost = [](const Grant&) {
+            std::this_thread::sleep_for(std::chrono::seconds(1));
+            Say("returned");
+          };
+          AwaitSlots(*Must(Group::Start(options)));
+          Say("destroyed");
+        }) == "returned; destroyed; exit 0");
+}
+
+TEST_CASE("a global member that releases its slots loses none when main() returns") {
+  const Place place;
+  CHECK(RunHost([&] {
+          Group::Options options = place.Member();
+          options.grants.revoked = [](const Grant&, auto release) { std::move(release)(); };
+          options.grants.lost = [](const Grant&) { std::_Exit(1); };
+          static const auto kGroup = Must(Group::Start(options));
+          AwaitSlots(*kGroup);
+        }) == "exit 0");
+}
+
 TEST_CASE("a task of a global server may call exit(), or destroy the server") {
   const bool by_exit = GENERATE(true, false);
   const Place place;
@@ -332,20 +485,41 @@ TEST_CASE("a task of a global server may call exit(), or destroy the server") {
         }) == "exit 7");
 }
 
+struct Failing : TextMachine {
+  Failing() { on_disk = true; }
+  Wait Sync(std::string_view last) override {
+    if (applied == 0) return TextMachine::Sync(last);
+    return []() -> absl::Status { std::exit(7); };
+  }
+};
+
 TEST_CASE("a wait for the disk may call exit() under a global server") {
-  struct Failing : TextMachine {
-    Failing() { on_disk = true; }
-    Wait Sync(std::string_view last) override {
-      if (applied == 0) return TextMachine::Sync(last);
-      return []() -> absl::Status { std::exit(7); };
-    }
-  };
   const Place place;
   CHECK(RunHost([&] {
           static InMemory<Failing> machines;
           static const auto kServer = Must(ServerThread::Start(place.Alone(), machines));
           place.Connect()->Write("key", "x").IgnoreError();
           Idle();
+        }) == "exit 7");
+}
+
+TEST_CASE("exit() on a disk's thread stops Run() before the older globals are destroyed") {
+  const Place place;
+  CHECK(RunHost([&] {
+          static InMemory<Failing> machines;
+          static uv_timer_t timer;
+          static std::atomic<int> turns = 0;
+          std::atexit([] {
+            const int before = turns;
+            std::this_thread::sleep_for(std::chrono::milliseconds(300));
+            Need(turns == before, "the loop goes on");
+          });
+          static const auto kServer = Must(Server::Start(place.Alone(), machines));
+          uv_timer_init(kServer->loop(), &timer);
+          uv_timer_start(
+              &timer, [](uv_timer_t*) { ++turns; }, 5, 5);
+          std::thread([&] { place.Connect()->Write("key", "x").IgnoreError(); }).detach();
+          kServer->Run();
         }) == "exit 7");
 }
 
@@ -388,6 +562,31 @@ TEST_CASE("a callback of a global client may call exit(), or destroy the client"
           Ender::Await();
         }) == "CANCELLED; exit 7");
   if (answered) EndOf(server, 0);
+}
+
+TEST_CASE("a client that its callback destroys first finishes the other calls of that batch") {
+  const bool by_exit = GENERATE(true, false);
+  const Place place;
+  CHECK(RunHost([&] {
+          static std::unique_ptr<Client> client;
+          static std::stop_source stop;
+          client = Must(Client::Connect({{place.host, 7400}}, {.connect_timeout = {}}));
+          const Ender ender{by_exit, [] {
+                              client.reset();
+                              Say("destroyed");
+                            }};
+          const auto done = [&](const auto&) {
+            Say("done");
+            ender();
+          };
+          for (int i = 0; i < 2; ++i) {
+            Need(client->ReadAsync("key", "", done, {.stop = stop.get_token()}).ok(), "no read");
+          }
+          // On the client's thread, so that both end before its next turn.
+          const auto cancel = [](const auto&) { stop.request_stop(); };
+          Need(client->ReadAsync("key", "", cancel, {.timeout = absl::Milliseconds(1)}).ok(), "");
+          Ender::Await();
+        }) == (by_exit ? "done; done; exit 7" : "done; done; destroyed; exit 7"));
 }
 
 }  // namespace

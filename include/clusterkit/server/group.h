@@ -68,9 +68,9 @@ class Group {
   static absl::StatusOr<std::unique_ptr<Group>> Start(Options options);
   Group(const Group&) = delete;
   Group& operator=(const Group&) = delete;
-  // Stops the member, if nobody has, and waits for it. Within a handler, as by exit(), the member
-  // ends without a handover, and no further handler is called. Within `on_event` or
-  // `on_record_event` it does so too, but only after that call has returned.
+  // Stops the member, if nobody has, and waits for it and its handlers; during exit() for those at
+  // most `handler_timeout`. Within a handler the member ends without a handover, and no further
+  // handler is called. Within `on_event` or `on_record_event` it does so after that call returns.
   ~Group();
 
   // The token of a slot that this member owns at this moment: see grant.h. It takes no lock.

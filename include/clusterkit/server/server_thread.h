@@ -39,8 +39,8 @@ class ServerThread {
                                                              const Setup& setup = nullptr);
   ServerThread(const ServerThread&) = delete;
   ServerThread& operator=(const ServerThread&) = delete;
-  // Stops the server, if nobody has, and waits for it. Within a call from the server, as by exit(),
-  // it cannot wait: the server then ends without a handover, soon after that call has returned.
+  // Stops the server, if nobody has, and waits for it. Within a call from the server it cannot. The
+  // server then ends later, without a handover, and no moment is safe to destroy its machines.
   ~ServerThread();
 
   // As Server::Stop(). It returns at once, and may be called from a signal handler.
