@@ -105,8 +105,8 @@ class Client {
   // no random numbers; the message says which. ResourceExhausted: no descriptor or thread is left.
   static absl::StatusOr<std::unique_ptr<Client>> Connect(const std::vector<Endpoint>& seeds,
                                                          const ClientOptions& options = {});
-  // Finishes the open calls with Cancelled or Unknown, and waits for their callbacks. A callback may
-  // destroy the client, but no other thread may still be able to begin a call.
+  // Finishes the open calls with Cancelled or Unknown, and waits for their callbacks. A callback
+  // may destroy the client, but no other thread may still be able to begin a call.
   ~Client();
 
   // Has the state machine apply a record, or answer a query, and waits for the result.

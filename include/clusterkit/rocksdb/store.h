@@ -91,9 +91,10 @@ class RocksStore : public StateMachine {
   // place, which the other copies then fill. Delete such a folder when the node has caught up. If
   // such a folder has a file named SALVAGE, this call copies back what can be read: see
   // docs/durable_store.md. InvalidArgument: a function is null, or the options do not fit.
-  // FailedPrecondition: the folder holds the data of another program or of a later release.
-  // DataLoss: three damaged folders are there already. Unavailable: RocksDB's error, for example
-  // that another process has the folder. ResourceExhausted: the system gives no thread.
+  // FailedPrecondition: the folder holds the data of another program or of a later release, or this
+  // is a forked child of a process that has opened a store. DataLoss: three damaged folders are
+  // there already. Unavailable: RocksDB's error, for example that another process has the folder.
+  // ResourceExhausted: the system gives no thread.
   static absl::StatusOr<std::unique_ptr<RocksStore>> Open(const RocksOptions& options,
                                                           ApplyRecord apply, AnswerQuery answer);
   // For a process with many shards. Each shard is a column family of one database in PATH.shards,
