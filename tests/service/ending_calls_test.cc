@@ -24,7 +24,7 @@ struct Cancellable {
 
 // The primary then holds all requests, because it has no lease. It gets one when the cut ends.
 Name CutAllOff(Readers& all) {
-  const Name primary = all.Primary();
+  Name primary = all.Primary();
   for (const char* from : {"n0", "n1", "n2"}) {
     for (const char* to : {"n0", "n1", "n2"}) {
       if (Name(from) != to) all.cluster.SetFaults(from, to, {.cut = true});
