@@ -246,12 +246,15 @@ TEST_CASE("A stop request ends a call of another thread, and frees its place at 
 
 TEST_CASE("An exception in a callback goes to the log, and the client goes on") {
   const OneNode node;
-  std::promise<absl::Status> logged;
-  const auto client =
-      node.Connect({.on_notice = [&](const absl::Status& notice) { logged.set_value(notice); }});
+  // Not a Status, because TSan does not see how the system's Abseil counts its references.
+  std::promise<std::string> logged;
+  const auto log = [&](const absl::Status& notice) { logged.set_value(notice.ToString()); };
+  const auto client = node.Connect({.on_notice = log});
   const auto throws = [](const Client::Result& /*result*/) { throw std::runtime_error("oh\n"); };
   REQUIRE(client->WriteAsync("k", "a", throws).ok());
-  CHECK(IsError(logged.get_future().get(), absl::StatusCode::kInternal, "exception: oh"));
+  const std::string notice = logged.get_future().get();
+  CHECK(absl::StartsWith(notice, "INTERNAL"));
+  CHECK(absl::StrContains(notice, "exception: oh"));
   CHECK(client->Read("k", "").value_or("") == "a");
 }
 
