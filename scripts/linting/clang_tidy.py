@@ -147,7 +147,7 @@ def group_of(root: Path, name: str) -> str:
     if ENTRY_POINT.search(text_of(root / name)):
         return "programs"
     # The class Authority of these headers cannot stand beside that of routing.h.
-    if re.search(r'[/"](certificates|hosts|pki)\.h"', text_of(root / name)):
+    if re.search(r'[/"](certificates|pki)\.h"', text_of(root / name)):
         return CERTIFICATES
     top = name.partition("/")[0]
     return "src" if top == "include" else top

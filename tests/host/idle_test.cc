@@ -9,6 +9,7 @@
 #include "clusterkit/wire/client_codec.h"
 #include "host/hosts.h"
 #include "server/framed_connections.h"
+#include "support/certificates.h"
 
 namespace clusterkit::hosts {
 namespace {

@@ -13,6 +13,7 @@
 #include "absl/strings/match.h"
 #include "host/failing_calls.h"
 #include "host/hosts.h"
+#include "support/certificates.h"
 
 namespace clusterkit::hosts {
 namespace {

@@ -12,6 +12,7 @@
 #include "clusterkit/client/connection.h"
 #include "host/failing_calls.h"
 #include "host/hosts.h"
+#include "support/certificates.h"
 
 namespace clusterkit::hosts {
 namespace {
