@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares #include lines with the layers of docs/architecture.md.
+"""Compares #include lines with the layers of docs/internals/architecture.md.
 
   scripts/check_layers.py [--root DIR]   one line for each violation; exit status 1 if any
   scripts/check_layers.py --selftest     proves that each rule finds what it is for

@@ -46,7 +46,8 @@ def render(source: pathlib.Path) -> str:
 
 
 def faults() -> Iterator[str]:
-    pages = "\n".join(page.read_text() for page in [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")])
+    pages = "\n".join(page.read_text() for pattern in ("*.md", "docs/**/*.md", "examples/*/*.md")
+                      for page in ROOT.glob(pattern))
     known = {source.with_suffix(".svg") for source in sources()}
     for rendered in DIAGRAMS.glob("*.svg"):
         if rendered not in known:

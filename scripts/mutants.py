@@ -12,10 +12,10 @@
 
 A mutant in tests/mutants is a name, a line with the rule that it breaks, lines with "-" that are
 found once in the protocol's .cc files, in the body of a function, and lines with "+" that take
-their place. Blanks, line breaks and comments do not matter. Each rule of docs/rules.md stands there
-after "==", with mutants against it, and so does each case in a file's opening comment. Without
---by, only the campaign of servers is asked about a mutant whose name begins with "servers-", and
-that of pods about those that begin with "pods-", and about no other.
+their place. Blanks, line breaks and comments do not matter. Each rule of docs/internals/rules.md
+stands there after "==", with mutants against it, and so does each case in a file's opening comment.
+Without --by, only the campaign of servers is asked about a mutant whose name begins with
+"servers-", and that of pods about those that begin with "pods-", and about no other.
 
 All mutants are compiled at once, into copies of the sources, and linked with what the build
 `release` has. Each test case and script runs once without a mutant, and then only for the mutants
@@ -132,17 +132,17 @@ def locate(mutant: Mutant, sources: Sources) -> Place:
 
 
 def rules_of(text: str) -> List[str]:
-    """The items of docs/rules.md, each as one plain line. Of numbered ones those with a name."""
+    """The items of the rules' page, each as one plain line. Of numbered ones those with a name."""
     items = re.findall(r"^(?:- |\d+\. (?=\*\*))(.*?)(?=\n\n|\n- |\n\d+\. |\n#|\Z)", text,
                        re.M | re.S)
     return [" ".join(re.sub(r"[*`]", "", item).split()) for item in items]
 
 
 def read_rules() -> List[str]:
-    """Those of docs/rules.md, and the cases that the opening comments of the catalogue list."""
+    """Those of the rules' page, and the cases that the opening comments of the catalogue list."""
     heads = [re.sub(r"^# ?", "", path.read_text().partition("\n\n")[0], flags=re.M)
              for path in sorted((ROOT / "tests/mutants").glob("*.txt"))]
-    return rules_of("\n\n".join([(ROOT / "docs/rules.md").read_text(), *heads]))
+    return rules_of("\n\n".join([(ROOT / "docs/internals/rules.md").read_text(), *heads]))
 
 
 def problems(mutants: Sequence[Mutant], sources: Sources, rules: Sequence[str]) -> Iterator[str]:
@@ -161,7 +161,7 @@ def problems(mutants: Sequence[Mutant], sources: Sources, rules: Sequence[str]) 
     headings = {mutant.heading for mutant in mutants}
     for rule in rules:
         if not any(heading and rule.startswith(heading) for heading in headings):
-            yield f"docs/rules.md or tests/mutants: no mutant is against: {rule[:80]}"
+            yield f"docs/internals/rules.md or tests/mutants: no mutant is against: {rule[:80]}"
 
 
 # --- Building -----------------------------------------------------------------------------------

@@ -2,7 +2,7 @@
 //
 // "Where is a vote granted?" -> ConsiderVote(); to oneself, VoteForSelf(). Differs from Redis:
 // votes are per shard and not per epoch, rounds are short and known to the voters, refusals are
-// answers, and the freshest replica need not wait. docs/protocol.md gives the reasons.
+// answers, and the freshest replica need not wait. docs/internals/protocol.md gives the reasons.
 
 #ifndef CLUSTERKIT_FAILOVER_COORDINATOR_H_
 #define CLUSTERKIT_FAILOVER_COORDINATOR_H_

@@ -1,6 +1,6 @@
 // A framed connection to the client port of a Server, without the socket: a preface, a line that
-// answers it, perhaps a TLS handshake, and then frames as in framing.h. docs/wire_format.md has the
-// bytes.
+// answers it, perhaps a TLS handshake, and then frames as in framing.h.
+// docs/internals/wire_format.md has the bytes.
 
 #ifndef CLUSTERKIT_FRAMED_STREAM_H_
 #define CLUSTERKIT_FRAMED_STREAM_H_

@@ -111,7 +111,7 @@ struct Options {
   // shard waits for an operator.
   int min_copies = 2;
   // A copy that keeps a safe write waiting for longer is left behind, until it has caught up. At
-  // least 1 ms. Unset: RoundLength(), or for a hosted copy the limits of docs/rules.md#progress.
+  // least 1 ms. Unset: RoundLength(), or in a Service the limits of docs/internals/rules.md.
   std::optional<absl::Duration> copy_timeout = std::nullopt;
 
   // With a record only kWitness matters, because the cluster chooses its voters. Without one:

@@ -1,5 +1,5 @@
 // What writing and reading the state file share: limits, words, and texts of single fields.
-// docs/state_file.md has the format.
+// docs/internals/state_file.md has the format.
 
 #ifndef CLUSTERKIT_SRC_FILE_NODES_CONF_TEXT_H_
 #define CLUSTERKIT_SRC_FILE_NODES_CONF_TEXT_H_

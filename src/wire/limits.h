@@ -1,5 +1,5 @@
 // What a frame may hold at most. The codec refuses more, whatever the size of the frame; tests and
-// docs/wire_format.md use the same figures.
+// docs/internals/wire_format.md use the same figures.
 
 #ifndef CLUSTERKIT_SRC_WIRE_LIMITS_H_
 #define CLUSTERKIT_SRC_WIRE_LIMITS_H_

@@ -10,7 +10,8 @@ set(doc_test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/doc_test.py)
 
 # The program of all C++ blocks; compiler messages name page and line.
 file(GLOB pages CONFIGURE_DEPENDS
-  ${PROJECT_SOURCE_DIR}/*.md ${PROJECT_SOURCE_DIR}/*/*.md ${PROJECT_SOURCE_DIR}/examples/*/*.md)
+  ${PROJECT_SOURCE_DIR}/*.md ${PROJECT_SOURCE_DIR}/*/*.md ${PROJECT_SOURCE_DIR}/docs/*/*.md
+  ${PROJECT_SOURCE_DIR}/examples/*/*.md)
 file(GLOB doc_scripts CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.py)
 set(snippets ${CMAKE_CURRENT_BINARY_DIR}/doc_snippets.cc)
 add_custom_command(OUTPUT ${snippets}

@@ -48,8 +48,8 @@ TEST_CASE("with a record, only the taint excuses slots that are taken by command
   CHECK(result.excuses.contains("taint"));
 }
 
-// docs/older_modes.md lists these limits of the rules of 0.1, and a rare seed of --upgrade meets
-// one.
+// docs/internals/older_modes.md lists these limits of the rules of 0.1, and a rare seed of
+// --upgrade meets one.
 TEST_CASE("DELSLOTS loses safe writes only without a record, and only its slots are excused") {
   FaultScript script;
   SECTION("the replaced primary returns with a slot that its successor has dropped") {

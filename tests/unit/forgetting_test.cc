@@ -1,4 +1,4 @@
-// What one core does with nodes that are to be forgotten; docs/rules.md has the rules.
+// What one core does with nodes that are to be forgotten; docs/internals/rules.md has the rules.
 
 #include "support/catch.h"
 #include "support/core_with_peers.h"

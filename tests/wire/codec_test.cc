@@ -150,7 +150,7 @@ TEST_CASE("a heartbeat with three gossip entries is small") {
   const size_t plain = codec.Encode(message).size();
   message.header.claim = SlotSet::Of({SlotId{0}, SlotId{5460}});
   const size_t with_claim = codec.Encode(message).size();
-  // docs/wire_format.md tells these figures.
+  // docs/internals/wire_format.md tells these figures.
   REQUIRE(plain == 267);
   REQUIRE(with_claim == 274);
 

@@ -24,7 +24,7 @@ using BlockingRunner =
 //
 // A file that is damaged, or of a newer format, is refused with line and reason and never
 // overwritten. A file from Redis, or one that an operator has edited, is accepted with a
-// LoadWarning. docs/state_file.md has the format and the rules.
+// LoadWarning. docs/internals/state_file.md has the format and the rules.
 //
 // A save under way when the store is destroyed is finished, without `done`, and keeps the lock
 // that long.

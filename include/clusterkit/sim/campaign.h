@@ -2,7 +2,7 @@
 //
 // A run: a cluster forms, the steps of a script happen to it while checkers watch, then the faults
 // end, and it has to come together within a bound. A failed run is repeated exactly by its script,
-// and Minimise makes that short enough to read. docs/testing.md tells how.
+// and Minimise makes that short enough to read. docs/internals/testing.md tells how.
 //
 // Hosts run their own service in it: see workload.h. For one around a state machine,
 // servers.h has it all.

@@ -21,7 +21,7 @@ struct Violation {
   std::string text;
 };
 using Violations = std::vector<Violation>;
-// The names of excuses that have suppressed a violation: see "What is excused" in docs/testing.md.
+// The names of excuses that have suppressed a violation: see docs/internals/testing.md.
 using Excuses = std::set<std::string>;
 
 class Checker {

@@ -358,7 +358,7 @@ class Checkers {
   void Sample();
   // A line of a script (actions.h) is to be carried out, or has been and changed something. What it
   // takes a promise's ground from is not promised any more: see "What is excused" in
-  // docs/testing.md.
+  // docs/internals/testing.md.
   void BeforeAction(const Command& action);
   void AfterAction(const Command& action);
   // From now on `forget` excuses nothing.

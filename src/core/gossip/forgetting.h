@@ -12,7 +12,7 @@
 
 namespace clusterkit {
 
-// docs/rules.md ("Forgetting a node") says what keeps a forgotten node from coming back.
+// docs/internals/rules.md ("Forgetting a node") says what keeps a forgotten node from coming back.
 class Forgetting : private Part {
  public:
   explicit Forgetting(const Platform& platform);

@@ -25,7 +25,7 @@ namespace clusterkit {
 // leaves. A forgotten node is banned for a while, or gossip would bring it back; the ban travels
 // with heartbeats, so that an operator has to tell only one node.
 //
-// Thread-compatible. Spec: "Node handshake"; docs/rules.md, "Forgetting a node".
+// Thread-compatible. Spec: "Node handshake"; docs/internals/rules.md, "Forgetting a node".
 class Membership {
  public:
   static constexpr size_t kMaxInvitations = 1024;

@@ -28,7 +28,7 @@ namespace clusterkit {
 // longer than the replica can win.
 //
 // This class is both ends of that. What it decides the caller carries out. Thread-compatible.
-// Spec: "Manual failover"; docs/rules.md, "Handing over".
+// Spec: "Manual failover"; docs/internals/rules.md, "Handing over".
 class Handover {
  public:
   explicit Handover(const Options& options) : options_(&options) {}  // Outlives this.

@@ -29,7 +29,7 @@ namespace clusterkit {
 // ownership that the mark is about. An importer can be the last node that knows where a slot
 // belongs: the marks tell which slots this node is to take.
 //
-// Thread-compatible. Spec: "Cluster live reconfiguration"; docs/rules.md, "Moving slots".
+// Thread-compatible. Spec: "Cluster live reconfiguration"; docs/internals/rules.md, "Moving slots".
 class SlotMarks {
  public:
   using Cause = SlotMigrationChanged::Cause;

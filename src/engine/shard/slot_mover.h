@@ -30,7 +30,7 @@ namespace clusterkit {
 // after a restart or a promotion at either end. The state of this class is lost with the process,
 // and the two ends then agree anew. Requests to the target are repeated until they show effect.
 //
-// Thread-compatible. Spec: "Cluster live reconfiguration"; docs/rules.md, "Moving slots".
+// Thread-compatible. Spec: "Cluster live reconfiguration"; docs/internals/rules.md, "Moving slots".
 class SlotMover {
  public:
   explicit SlotMover(const Options& options) : options_(&options) {}  // Outlives this.

@@ -23,8 +23,8 @@ namespace clusterkit {
 // What a replica dials to reach that of another shard in the process at `process`.
 Endpoint ReplicaAddress(const ShardId& shard, const Endpoint& process);
 
-// What the replicas send within one turn of the loop leaves in one frame. docs/wire_format.md has
-// the bytes.
+// What the replicas send within one turn of the loop leaves in one frame.
+// docs/internals/wire_format.md has the bytes.
 class SharedLinks final : public Transport::Handler {
  public:
   static constexpr size_t kMaxConnections = 4096;

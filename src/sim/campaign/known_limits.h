@@ -17,8 +17,8 @@
 
 namespace clusterkit::sim {
 
-// The rules of release 0.1 are frozen, and docs/older_modes.md lists their limits. A command counts
-// only if its node has no metadata, and it excuses one consequence:
+// The rules of release 0.1 are frozen, and docs/internals/older_modes.md lists their limits. A
+// command counts only if its node has no metadata, and it excuses one consequence:
 //
 // - `delslots`: another shard, or a replaced primary, serves those slots without their safe writes.
 // - `forget`, and `failover takeover`: the cluster falls into two, which serve the same slots, lack
