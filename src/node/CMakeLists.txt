@@ -6,6 +6,7 @@ clusterkit_library(node
     bootstrap/seed_joining.cc
     bootstrap/seed_resolver.cc
     bootstrap/seeding.cc
+    failover_warning.cc
     grants/arbiter_caller.cc
     grants/grant_desk.cc
     grants/grants.cc

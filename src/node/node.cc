@@ -17,6 +17,7 @@
 #include "base/wildcard.h"
 #include "clusterkit/group_worker.h"
 #include "clusterkit/placement.h"
+#include "node/failover_warning.h"
 #include "node/grants/group_member.h"
 #include "node/grants/member_access.h"
 #include "node/pump.h"
@@ -287,7 +288,12 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   // --- Pump::Source --------------------------------------------------------------------------
   Ready TakeReady() override { return core_->TakeReady(); }
   void OnSaved(uint64_t number, Instant now) override { core_->OnSaved(number, now); }
-  void OnTick(Instant now) override { core_->OnTick(now); }
+  void OnTick(Instant now) override {
+    core_->OnTick(now);
+    if (auto text = failover_warning_.Check(*views_.Latest(), core_->options(), now)) {
+      pump_->Warn(*std::move(text));
+    }
+  }
   Instant NextDeadline() const override {
     return std::min(core_->NextDeadline(),
                     member_ != nullptr ? member_->NextDeadline() : Instant::InfiniteFuture());
@@ -348,6 +354,7 @@ class Node::Impl final : public Transport::Handler, public Pump::Source {
   std::shared_ptr<MemberState> state_;  // Null without Options::group.
   GroupHandle group_;
   std::unique_ptr<GroupMember> member_;
+  FailoverWarning failover_warning_;
   std::set<LinkId> from_elsewhere_;  // Accepted, and not proven.
   std::vector<Frame> heard_;         // From one piece of bytes.
   std::array<Metrics::Traffic, kFrameKinds> received_{};
