@@ -1,5 +1,9 @@
-// One small value in a store of the host's, with which a group survives the loss of all members but
-// one. docs/groups.md is the manual, and examples/postgres_arbiter keeps the value in one row.
+// An arbiter is one small value in an external store, such as a row of your database. With an
+// arbiter, a group survives the loss of all members but one, where otherwise it needs a majority.
+//
+//   options->arbiter = std::make_shared<MyArbiter>(database);  // Before Group::Start.
+//
+// docs/groups.md is the manual, and examples/postgres_arbiter is a complete implementation.
 
 #ifndef CLUSTERKIT_ARBITER_H_
 #define CLUSTERKIT_ARBITER_H_
@@ -12,22 +16,25 @@
 
 namespace clusterkit {
 
-// All members of a group use the same value, and nothing else changes it. The value is printable
-// ASCII. The empty string stands for a value that was never set.
+// The interface that you implement for your store. All members of a group must use the same stored
+// value, and nothing else may change it. The value is printable ASCII of at most kMaxValueBytes.
+// The empty string stands for a value that was never set.
 //
-// Both calls must be linearizable and durable, so use the primary of a database, and no replica or
-// cache. A member makes one call at a time, on a thread that does nothing else. A call may block,
-// but give it a time limit of a few seconds: the member makes no other call until it returns.
-// An exception counts as an error. The member logs each error, and tries again.
+// Both functions must be linearizable and durable, so use the primary of your database, and never a
+// replica or a cache. A member makes one call at a time, on a thread that does nothing else. A call
+// may block, but give it a timeout of a few seconds, because the member makes no other call until
+// this one returns. An exception counts as an error. The member logs each error and tries again.
 class Arbiter {
  public:
   static constexpr size_t kMaxValueBytes = 24 << 10;
 
   virtual ~Arbiter() = default;
 
+  // Returns the stored value, or the empty string if none was ever set.
   virtual absl::StatusOr<std::string> Read() = 0;
-  // Replaces the value by `desired` if it is `expected`, in one atomic step, and returns whether it
-  // did. After an error the value may have been replaced or not, or may still be replaced later.
+  // If the stored value equals `expected`, replaces it with `desired`, in one atomic step. Returns
+  // whether the value was replaced. An error means that the outcome is unknown: the value may have
+  // been replaced or not, or may still be replaced later.
   virtual absl::StatusOr<bool> CompareAndSet(std::string_view expected,
                                              std::string_view desired) = 0;
 };

@@ -23,27 +23,27 @@
 
 namespace clusterkit {
 
-// All numbers and durations are above zero.
+// The limits and timeouts of a client. All numbers and durations must be above zero.
 struct ClientCoreOptions {
-  // Calls that may be open at a time, and the bytes of their records and queries. More are refused.
+  // How many calls may be open at a time, and their total bytes. Further calls are refused.
   size_t max_calls = 4096;
   size_t max_call_bytes = size_t{64} << 20;
-  // When a request has had no answer for so long, other nodes are asked who leads its slot.
+  // If a request gets no answer for this long, the client asks other nodes for the slot's primary.
   absl::Duration suspect_after = absl::Milliseconds(200);
-  // A connection is given up if its node owes a sign of life for so long.
+  // The client closes a connection whose node has owed it a sign of life for this long.
   absl::Duration silence_timeout = absl::Seconds(3);
-  // Nodes with another Options::cluster_name are not used. Unset: the name that the first node has.
+  // Only nodes with this Options::cluster_name are used. If unset, the first node sets the name.
   std::optional<std::string> cluster_name = {};
-  // Reads that wait are counted apart from `max_calls`, and have `max_call_bytes` of their own.
+  // How many reads with `until_not` may be open. They do not count toward the two limits above,
+  // but have a separate allowance of `max_call_bytes`.
   size_t max_waiters = 16384;
-  // Reads that a replica may answer go to a node of this zone (ServerOptions::zone), if one has a
-  // copy. Empty: to any copy.
+  // Reads with `max_age` prefer nodes in this ServerOptions::zone. Empty means no preference.
   std::string zone = {};
 };
 
-// Whether a read with `until_not` has ended with DeadlineExceeded while the primary of its slot
-// watched it, so that nothing has changed. Any other DeadlineExceeded of such a read is an outage,
-// in which the answer may have changed. A primary that is cut off goes on watching for up to 5 s.
+// Returns true if a read with `until_not` timed out while the primary was watching, so nothing has
+// changed. Any other DeadlineExceeded of such a read means an outage, during which the answer may
+// have changed. A primary that is cut off from its cluster still counts as watching for up to 5 s.
 // A node of release 0.3 counts as watching for as long as it answers pings.
 bool IsUnchanged(const absl::Status& status);
 

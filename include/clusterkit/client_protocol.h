@@ -125,9 +125,9 @@ struct Answers {
   friend bool operator==(const Answers&, const Answers&) = default;
 };
 
-// The answer to Request::owner.
+// The owner of a slot and its fencing token: the answer to Client::OwnerOf and Request::owner.
 struct Owner {
-  Endpoint address;  // That the owner was started with.
+  Endpoint address;  // The owner's ServerOptions::host and port.
   NodeId id;
   uint64_t token = 0;
   std::map<std::string, std::string> metadata = {};  // See NodeDetails.

@@ -1,11 +1,17 @@
-// Grants tell a host which slots it owns, each with a fencing token. docs/groups.md is the manual.
+// A grant tells your program that it owns some slots, and comes with a fencing token. The token is
+// a number that you pass with each write, so that your database can refuse the late writes of a
+// former owner. docs/groups.md and docs/fencing.md are the manual.
 //
-// 1. Each new owner of a slot has a greater token than all before it.
-// 2. TokenFor answers for a slot in at most one process, if clocks run at nearly the same rate.
-// 3. Each gained slot ends in one call of `revoked` or `lost`, unless the host destroys the node
-//    first. Slots that stay keep their token, and cause no call.
-// 4. Each slot has an owner soon after any fault that leaves a connected majority of the voters,
-//    or, with an Arbiter, one member that reaches the arbiter.
+// The library makes four promises:
+// 1. Each new owner of a slot gets a greater token than all earlier owners of that slot.
+// 2. At any moment, TokenFor returns a token for a slot in at most one process, provided that the
+//    clocks run at nearly the same rate.
+// 3. For each slot that was gained, exactly one call of `revoked` or `lost` follows when the
+//    ownership ends, unless your program destroys the node first. Slots that stay with their owner
+//    keep their token, and cause no call.
+// 4. Soon after a fault, each slot has an owner again, provided that a majority of the voters (the
+//    nodes that decide on ownership) can reach each other. With an Arbiter, one member that reaches
+//    the arbiter is enough.
 
 #ifndef CLUSTERKIT_GRANT_H_
 #define CLUSTERKIT_GRANT_H_
@@ -19,29 +25,38 @@
 
 namespace clusterkit {
 
+// Slots that this process owns or has owned, and their fencing token.
 struct Grant {
   SlotSet slots;
   uint64_t token = 0;  // Above zero, and below 2^63.
 };
 
-// Any handler may be null. A Group calls its handlers in order on a thread of their own, where they
-// may take their time: see server/group.h. Those of a Node or a Service run on the node's thread,
-// and may call the node or the service, but must neither block nor destroy those; a slow one causes
-// a warning. A handler that throws causes a warning, and counts as having returned.
+// The callbacks that report changes of ownership. Any of them may be null. If a handler throws, the
+// library reports a warning and proceeds as if the handler had returned.
+//
+// A Group calls its handlers in order on a separate thread, where they may block (see
+// server/group.h). A Node or a Service calls its handlers on the node's thread. There a handler may
+// call the node or the service, but must not destroy them and must not block. A slow handler causes
+// a warning.
 struct GrantHandlers {
-  // TokenFor answers for these slots already.
+  // Is called when this process has become the owner. TokenFor returns the token already.
   std::function<void(const Grant&)> gained = {};
-  // A planned move, after the last SlotGuard of these slots has ended: finish the work on them, and
-  // call `release` from any thread. The token holds until then, unless the lease ends first.
-  // `release` may outlive the node. Without this handler, a planned move calls `lost`.
+  // Is called for a planned move, in which the owner hands its slots over in good order, after the
+  // last SlotGuard on these slots has been destroyed. Finish your work on the slots, and then call
+  // `release` from any thread. The token stays valid until then, unless the owner's lease (the time
+  // for which the voters have confirmed it) runs out first. `release` may outlive the node. If this
+  // handler is null, a planned move calls `lost` instead.
   std::function<void(const Grant&, absl::AnyInvocable<void() &&> release)> revoked = {};
-  // TokenFor answers for these slots no longer, and another process may own them. Stop at once.
+  // Is called when the ownership has ended. TokenFor no longer returns the token, and another
+  // process may own the slots already, so stop working on them at once.
   std::function<void(const Grant&)> lost = {};
 
-  // A move waits so long for guards and release together, and then warns. 1 ms to one hour.
+  // How long a planned move waits for the guards and for `release` together. After this time the
+  // move proceeds, with a warning. 1 ms to one hour.
   absl::Duration release_timeout = absl::Seconds(10);
-  // False gives up promise 2, for a host whose store checks tokens: the successor of a silent owner
-  // does not wait for the end of that owner's lease. Set it alike on all nodes.
+  // If this is false, the successor of an unreachable owner does not wait for that owner's lease to
+  // run out. Failover is then faster, but promise 2 no longer holds, so choose false only if your
+  // database checks tokens. Give all nodes the same value.
   bool wait_for_leases = true;
 };
 

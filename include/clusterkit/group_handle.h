@@ -1,8 +1,9 @@
-// What a worker asks of its group: whether it owns a key, and who else does. docs/groups.md is the
-// manual.
+// The questions that a worker asks for each request: does this member own the key, and if not,
+// which member does? docs/groups.md is the manual.
 //
 //   if (const clusterkit::SlotGuard guard = group.Hold(key)) return Write(key, guard.token());
 //   if (const auto owner = group.OwnerOf(key)) return Forward(owner->address, key);
+//   return absl::UnavailableError("the key has no owner at the moment; try again");
 
 #ifndef CLUSTERKIT_GROUP_HANDLE_H_
 #define CLUSTERKIT_GROUP_HANDLE_H_
@@ -27,14 +28,16 @@ namespace clusterkit {
 class GuardLane;
 class MemberState;
 
-// Keeps a planned move of one slot waiting while a request runs. A guard cannot stop a failover: if
-// this process freezes or is cut off, the slot moves all the same. So pass token() to your
-// database.
+// Delays a planned move of one slot while a request runs. A move is planned if the owner is alive
+// and takes part, as when another member joins. A guard cannot delay a failover: if this process
+// freezes or is cut off, the slot moves anyway. So pass token() with each write, and have your
+// database refuse outdated tokens (docs/fencing.md).
 //
-// One thread uses a guard at a time, and any thread may end it. A guard may outlive its group.
+// Only one thread may use a guard at a time, but any thread may destroy it. A guard may outlive its
+// group.
 class [[nodiscard]] SlotGuard {
  public:
-  SlotGuard() = default;  // Holds nothing, and neither does a guard that was moved from.
+  SlotGuard() = default;  // An empty guard. A guard that was moved from is empty too.
   SlotGuard(SlotGuard&& other) noexcept { Swap(other); }
   SlotGuard& operator=(SlotGuard other) noexcept {
     Swap(other);
@@ -44,7 +47,7 @@ class [[nodiscard]] SlotGuard {
 
   explicit operator bool() const { return token_ != 0; }
   SlotId slot() const { return slot_; }
-  uint64_t token() const { return token_; }  // See Grant. Zero if the guard holds nothing.
+  uint64_t token() const { return token_; }  // The fencing token, or 0 if the guard is empty.
 
  private:
   friend class MemberState;
@@ -61,22 +64,24 @@ class [[nodiscard]] SlotGuard {
   SlotId slot_;
 };
 
+// Describes one member of the group.
 struct MemberInfo {
   NodeId id;
-  Endpoint address;  // The member's Options::client, which is ServerOptions::host and port.
-  // The member's NodeDetails::metadata, for example the port of your own protocol. It may still be
-  // empty for a moment after the member has joined.
+  Endpoint address;  // The member's ServerOptions::host and port (for a Node, Options::client).
+  // What the member publishes in NodeDetails::metadata, for example the port of your own protocol.
+  // The map may still be empty for a moment after the member has joined.
   std::map<std::string, std::string> metadata;
-  bool self = false;
+  bool self = false;  // Whether this is the local member.
   friend bool operator==(const MemberInfo&, const MemberInfo&) = default;
 };
 
 // The value that SetConfig shares among the members.
 struct VersionedConfig {
-  uint64_t version = 0;  // Zero: no value was set yet, or this member has not heard of one.
+  uint64_t version = 0;  // 0 if no value was set yet, or if this member has not received one.
   std::string value;
 };
 
+// The load on one slot, for GroupHandle::ReportLoad.
 struct SlotLoad {
   static constexpr double kMax = 1e15;
 
@@ -84,61 +89,74 @@ struct SlotLoad {
   double load = 0;  // 0 to kMax, in any unit that all members share.
 };
 
-// A handle on one member of a group. A Group is one, and Node::group() returns one. Copies are
-// cheap, and stand for the same member.
+// A handle on the local member of a group. Group derives from this class, and GroupWorker::group()
+// and Node::group() return a handle. Copies are cheap, and refer to the same member.
 //
-// Any thread, and any handler, may call these functions. None of them waits for the network or for
-// the member's thread. A key may have any length and any bytes. Until the member has joined, and in
-// a forked child, it owns nothing and knows nobody. After it has left, it keeps its last view.
+// Any thread and any handler may call these functions. None of them waits for the network or for
+// the member's thread. A key may have any length and contain any bytes.
+//
+// Before the member has joined, and in a forked child, the handle reports no owned slots and no
+// members. After the member has left, the handle keeps the member's last view of the group.
 class GroupHandle {
  public:
-  GroupHandle() = default;  // Of no group.
+  GroupHandle() = default;  // A handle that belongs to no group.
 
-  // Returns a guard with the slot's token if this member owns the slot now, and no planned move of
-  // the slot has begun. Otherwise the guard holds nothing. It takes no lock.
+  // Returns a guard with the slot's token if this member owns the slot now and no planned move of
+  // the slot has begun. Otherwise returns an empty guard, which converts to false. Hold takes no
+  // lock.
   //
-  // A planned move waits for the last guard of the slots that move, and refuses new guards for all
-  // of them meanwhile. So hold a guard for one request, and not for the life of a connection. After
-  // GrantHandlers::release_timeout the move goes on, with a warning and a call of `lost`.
+  // A planned move waits until the last guard on any of the moving slots is destroyed, and
+  // meanwhile Hold refuses all of those slots. So keep a guard for one request, and not for the
+  // life of a connection. After GrantHandlers::release_timeout the move proceeds anyway: the member
+  // writes a warning and calls `lost`.
   SlotGuard Hold(SlotId slot) const;
   SlotGuard Hold(std::string_view key) const { return Hold(SlotForKey(key)); }
-  // The token of a slot that this member owns at this moment: see grant.h. It takes no lock, and
-  // keeps no move waiting. Unlike Hold, it answers during a planned move, until the release.
+  // Returns the slot's fencing token (see grant.h) if this member owns the slot at this moment, and
+  // nullopt otherwise. TokenFor takes no lock and delays no move. Unlike Hold, it still returns the
+  // token during a planned move, until the slot is released.
   std::optional<uint64_t> TokenFor(SlotId slot) const;
   std::optional<uint64_t> TokenFor(std::string_view key) const { return TokenFor(SlotForKey(key)); }
 
-  // The member to forward a request to, as far as this member has heard. Null: the slot is between
-  // two owners, or its owner has failed. During a move the answer may be a member that refuses the
-  // request, even this one, so try again a few milliseconds later.
+  // Returns the member to forward a request to, according to this member's latest information.
+  // Returns null if the slot is between two owners or its owner has failed. During a move, the
+  // result may be a member that refuses the request, or even this member. In that case, try again a
+  // few milliseconds later.
   std::shared_ptr<const MemberInfo> OwnerOf(SlotId slot) const;
   std::shared_ptr<const MemberInfo> OwnerOf(std::string_view key) const {
     return OwnerOf(SlotForKey(key));
   }
-  // The members that have not failed, ascending by id, with those that own no slot.
+  // Returns the members that have not failed, sorted by id, including those that own no slot.
   std::vector<MemberInfo> Members() const;
-  // The newest configuration that this member has heard. Never null. A member that joins has heard
-  // the configuration before it owns a slot.
+  // Returns the newest shared configuration that this member has received, and never null. A
+  // joining member receives the configuration before it owns a slot.
   std::shared_ptr<const VersionedConfig> Config() const;
 
   // --- Partitions: see Ownership::partitions ---------------------------------------------------
-  // Partitions are numbered from 0. In a group without partitions, each slot counts as one.
+  // A partition is a fixed set of slots that always move together. Partitions are numbered from 0.
+  // In a group without partitions, each slot counts as one partition.
   int partitions() const;
   int PartitionOf(std::string_view key) const;
-  std::vector<int> PartitionsOf(const Grant& grant) const;  // Ascending.
-  // As Hold and OwnerOf. All keys of a partition have one owner and one token. A number that is out
-  // of range has no owner. The guard's slot has the number of the partition.
+  std::vector<int> PartitionsOf(const Grant& grant) const;  // In ascending order.
+  // These work like Hold and OwnerOf, but take the number of a partition. All keys of a partition
+  // have the same owner and the same token. A number that is out of range has no owner. The guard's
+  // slot() has the number of the partition.
   SlotGuard HoldPartition(int partition) const;
   std::shared_ptr<const MemberInfo> OwnerOfPartition(int partition) const;
 
   // --- This member's share -----------------------------------------------------------------------
   // Gives up all slots by a planned move, for example while the worker cannot reach its database.
-  // The member stays, keeps its vote, and can still forward requests. If all members yield, no slot
-  // has an owner. It returns at once, and holds until TakeSlots() or the end of the process.
+  // The member stays in the group, keeps its vote, and can still forward requests. If all members
+  // yield, no slot has an owner. The call returns at once, and its effect lasts until TakeSlots()
+  // is called or the process ends.
   void YieldSlots();
+  // Undoes YieldSlots(), so that the member gets its share of the slots again.
   void TakeSlots();
+  // Returns whether YieldSlots() is in effect.
   bool yields() const;
-  // Has the group share the load, and no longer the number of slots: see Node::ReportLoad.
-  // InvalidArgument: see SlotLoad. FailedPrecondition: the member has not joined, or has ended.
+  // Reports the load on this member's slots, so that the group balances load instead of the number
+  // of slots. Call it every few seconds, as Node::ReportLoad describes. Returns InvalidArgument if
+  // an entry is out of range (see SlotLoad), and FailedPrecondition if the member has not joined or
+  // has ended.
   absl::Status ReportLoad(std::span<const SlotLoad> loads);
 
  private:

@@ -1,5 +1,11 @@
-// The base of a class that works on the slots of one member. The same class runs in a Group, on a
-// Node with a loop of your own, and in the simulator. docs/groups.md is the manual.
+// The base class for your code in a member of a group. The same subclass runs in a Group, on a Node
+// with your own event loop, and in the simulator. docs/writing_a_worker.md is the manual.
+//
+//   class Cache : public clusterkit::GroupWorker {
+//    public:
+//     void OnGained(const clusterkit::Grant& grant) override { Load(grant.slots, grant.token); }
+//     void OnLost(const clusterkit::Grant& grant) override { Drop(grant.slots); }
+//   };
 
 #ifndef CLUSTERKIT_GROUP_WORKER_H_
 #define CLUSTERKIT_GROUP_WORKER_H_
@@ -14,9 +20,9 @@
 
 namespace clusterkit {
 
-// Name your worker in Group::Options::worker or Ownership::worker. It serves one member at a time,
-// and must outlive that Group or Node. The functions that begin with On are the handlers of
-// grant.h and ownership.h, and follow their rules.
+// Put a pointer to your worker into Group::Options::worker or Ownership::worker. A worker serves
+// one member at a time, and must outlive that Group or Node. The functions whose names begin with
+// On are handlers: GrantHandlers (grant.h) says on which thread they run and what they may do.
 class GroupWorker {
  public:
   GroupWorker() = default;
@@ -24,17 +30,22 @@ class GroupWorker {
   GroupWorker& operator=(const GroupWorker&) = delete;
   virtual ~GroupWorker() = default;
 
-  // Set before the first handler runs. Threads of your own may call this once Group::Start or
-  // Node::JoinGroup has returned.
+  // Returns the handle on this worker's member. The handle is set before the first handler runs.
+  // Your own threads may call group() once Group::Start or Node::JoinGroup has returned.
   GroupHandle& group() { return group_; }
   const GroupHandle& group() const { return group_; }
 
+  // Is called when this member has become the owner of the slots. See GrantHandlers::gained.
   virtual void OnGained(const Grant& /*grant*/) {}
-  // A planned move, after the last guard of these slots has ended. Override it if you have to write
-  // something out while the token holds. This default ends the token, calls OnLost, and releases.
+  // Is called for a planned move, after the last guard on these slots has been destroyed. Override
+  // it if you have to save something while the token is still valid, and call `release` afterwards.
+  // The default implementation ends the token, calls OnLost, and then calls `release`.
   virtual void OnRevoked(const Grant& grant, absl::AnyInvocable<void() &&> release);
+  // Is called when this member no longer owns the slots. Stop working on them at once.
   virtual void OnLost(const Grant& /*grant*/) {}
+  // Is called with each new shared configuration. See Ownership::on_config.
   virtual void OnConfig(uint64_t /*version*/, std::string_view /*value*/) {}
+  // Is called when the list of members has changed. See Ownership::on_members.
   virtual void OnMembers(const std::vector<MemberInfo>& /*members*/) {}
 
  private:

@@ -1,4 +1,7 @@
-// The lines that a Server or a Group writes for its operator.
+// The log of a Server or a Group. By default the log goes to standard error. To send it to your own
+// logger, set ServerOptions::on_log:
+//
+//   options.on_log = [](const clusterkit::LogLine& line) { MyLog(line.level, line.text); };
 
 #ifndef CLUSTERKIT_LOG_H_
 #define CLUSTERKIT_LOG_H_
@@ -12,23 +15,23 @@
 namespace clusterkit {
 
 enum class LogLevel : uint8_t {
-  kDebug,    // Each event of the protocol, in the words of describe.h.
-  kInfo,     // A change that needs nobody: a start, a join, a planned move.
-  kWarning,  // Trouble that the process goes on with.
-  kError,    // Trouble that ends the process.
+  kDebug,    // Every protocol event, as describe.h formats it.
+  kInfo,     // A change that needs no action, such as a start, a join or a planned move.
+  kWarning,  // A problem despite which the process keeps running.
+  kError,    // A problem that ends the process.
 };
 
 struct LogLine {
-  absl::Time time;  // By the wall clock.
+  absl::Time time;  // When the line was written, by the wall clock.
   LogLevel level = LogLevel::kInfo;
-  // One line of UTF-8 without control characters, whatever a peer or a client has sent. The wording
-  // is for people, and may change in any release.
+  // The message. It is always one line of UTF-8 without control characters, even if it quotes a
+  // peer or a client. The wording is meant for people, and may change in any release.
   std::string text;
 };
 
-// "DEBUG", "INFO", "WARNING" or "ERROR".
+// Returns "DEBUG", "INFO", "WARNING" or "ERROR".
 std::string_view Describe(LogLevel level);
-// The time in UTC, the level and the text, without a line break at the end:
+// Formats the time in UTC, the level and the text, without a line break at the end. For example:
 //   2026-03-01T09:30:00.250Z INFO This member has joined its group.
 std::string Describe(const LogLine& line);
 

@@ -80,7 +80,7 @@ class Node {
   std::shared_ptr<const TokenTable> tokens() const;
 
   // --- Groups: docs/groups.md --------------------------------------------------------------
-  // Has this node join or found a group, whose members share the slots and hold no data. The host
+  // Has this node join or bootstrap a group, whose members share slots and hold no data. The host
   // owes the node no reports, and hears of troubles by Observer::OnWarning. Leave() releases the
   // slots and the vote, and commands that change slots or roles are refused. Base each Reconfigure
   // on options(). The node takes a new id when it gives its group up for another.

@@ -162,7 +162,7 @@ struct Options {
   // joins again by itself if it returns. Unset means 20 x node_timeout. At least 1 ms.
   std::optional<absl::Duration> retire_after = std::nullopt;
   // For a cluster that may begin with fewer nodes than `min_copies`. A safe write then needs only
-  // as many copies as the cluster had founders, or as its largest in-sync set has ever had, up to
+  // as many copies as the bootstrap had nodes, or as the largest in-sync set has ever had, up to
   // `min_copies`. So the number rises as nodes join, and no failure lowers it.
   bool min_copies_rises = false;
   // The cluster keeps a record also without `safe_writes`, for ownership and failover alone. Set it

@@ -1,4 +1,8 @@
-// What a Node needs to be a member of a group: see Node::JoinGroup.
+// The settings with which a Node becomes a member of a group. A program that uses Group sets
+// Group::Options instead, whose fields of the same names have the meanings that are given here.
+//
+//   // `node` was started with Options::ForGroup().
+//   absl::Status joined = node->JoinGroup({.seeds = bus_addresses, .worker = &my_worker});
 
 #ifndef CLUSTERKIT_OWNERSHIP_H_
 #define CLUSTERKIT_OWNERSHIP_H_
@@ -20,48 +24,61 @@ namespace clusterkit {
 
 class GroupWorker;
 
+// The argument of Node::JoinGroup.
 struct Ownership {
-  static constexpr size_t kMaxConfigBytes = 16 << 10;
-  static constexpr size_t kMaxConfigRequests = 64;  // That wait at one member.
+  static constexpr size_t kMaxConfigBytes = 16 << 10;  // The longest value for SetConfig.
+  static constexpr size_t kMaxConfigRequests = 64;     // Pending SetConfig calls at one member.
   static constexpr int kMaxPartitions = 4096;
 
-  // The buses of some members, present or future, 1 to 64. The node joins their group, or founds
-  // one with them. This node may be among them.
+  // The bus addresses (Options::bus) of 1 to 64 present or future members, which may include this
+  // node. The node joins their group, or bootstraps a new group with them if there is none.
   std::vector<Endpoint> seeds = {};
+  // The callbacks for gained and lost slots, and the timeout of a planned move.
   GrantHandlers grants = {};
-  // Hears the group's configuration, under the rules of GrantHandlers. The versions ascend, may
-  // skip numbers, and end with the newest. May be null.
+  // Is called with the configuration that SetConfig shares among the members, under the same rules
+  // as the GrantHandlers. Versions only increase. Some may be skipped, but the last call always has
+  // the newest version. May be null.
   std::function<void(uint64_t version, std::string_view value)> on_config = {};
-  int weight = 100;  // This member's share of the slots, beside that of others. 1 to 10,000.
-  // A founding waits for so many nodes, up to 1,024, and for most addresses of each seed that has
-  // several, and this node's among them. 0: as many as there are seeds. An arbiter replaces both.
+  // This member's share of the slots, relative to the weights of the others. 1 to 10,000.
+  int weight = 100;
+  // How many nodes must be present before they bootstrap a new group, up to 1,024. 0 means the
+  // number of seeds. If a seed is a name with several addresses, one of which is this node's, the
+  // bootstrap also waits for a majority of those addresses. With an arbiter, neither condition
+  // applies, because the arbiter decides.
   int expect = 0;
-  // Finds the buses that a seed stands for, as Service::Seeds::look_up does. Null: each seed is one
-  // bus, which the transport finds.
+  // Resolves a seed to the bus addresses that it stands for, under the rules of
+  // Service::Seeds::look_up. If this is null, each seed is one address, which the transport
+  // resolves.
   std::function<void(const Endpoint& seed, std::function<void(std::vector<Endpoint>)> found)>
       look_up = {};
-  // With an arbiter, any one living member keeps the group going. Null: the group needs a majority
-  // of its voters. A call that hangs keeps the arbiter alive beyond the end of the node.
+  // With an arbiter (see arbiter.h), a single surviving member keeps the group going. If this is
+  // null, the group needs a majority of its voters, which are the few members that decide who owns
+  // what. If a call to the arbiter hangs, the arbiter object stays alive after the node is
+  // destroyed.
   std::shared_ptr<Arbiter> arbiter = nullptr;
-  // Runs `work`, which makes a call to the arbiter, on another thread, and then `then` on the
-  // node's loop. Both may outlive the node. Null: the node starts one thread of its own for this.
+  // Runs `work`, which calls the arbiter, on another thread, and afterwards runs `then` on the
+  // node's event loop. Both functions may outlive the node. If this is null, the node starts one
+  // thread of its own for the purpose.
   std::function<void(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then)> run_aside =
       {};
-  // For a host that passes the calls of its handlers on to another thread. While this returns
-  // false, the member ends its grants by `lost`, and takes no slots; it keeps its vote. It is asked
-  // on the node's loop, twice a second or more often. Null: the host always keeps up.
+  // For an application that queues the calls of its handlers for another thread. Return false while
+  // that thread is too far behind. The member then gives up its slots with a call of `lost` and
+  // takes no new slots, but keeps its vote. The node calls this function on its event loop, at
+  // least twice a second. Null means that the application always keeps up.
   std::function<bool()> keeps_up = {};
-  // Hears what GroupHandle::Members() returns, whenever that has changed, under the rules of
-  // GrantHandlers. It may skip changes, and ends with the newest list. May be null.
+  // Is called with the result of GroupHandle::Members() when that list has changed, under the same
+  // rules as the GrantHandlers. Some changes may be skipped, but the last call always has the
+  // newest list. May be null.
   std::function<void(const std::vector<MemberInfo>& members)> on_members = {};
-  // Instead of the handlers of `grants`, `on_config` and `on_members`: see group_worker.h. Not
-  // owned. May be null.
+  // An object to call instead of the handlers in `grants`, `on_config` and `on_members`. See
+  // group_worker.h. Not owned, and must outlive the node. May be null.
   GroupWorker* worker = nullptr;
-  // Divides the slots into so many partitions, 1 to kMaxPartitions. A partition moves whole, and
-  // the members share the partitions evenly. 0: each slot moves by itself.
+  // Divides the slots into this many partitions, from 1 to kMaxPartitions. A partition always moves
+  // as a whole, and the members share the partitions evenly. With 0, each slot moves by itself.
   //
-  // Give all members the same number, once none is of release 0.3. While they differ, only those
-  // with the most common number own slots. The number takes one pair of NodeDetails::metadata.
+  // Give all members the same number, and set it only after no member runs release 0.3 any more.
+  // While the numbers differ, only the members with the most common number own slots. The setting
+  // takes up one entry of NodeDetails::metadata.
   int partitions = 0;
 };
 

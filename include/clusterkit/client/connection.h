@@ -1,4 +1,10 @@
-// One framed connection to one server, with calls that block: for tools and tests.
+// A blocking connection to one server, for tools and tests. It carries frames, which are whole
+// messages (see framed_stream.h), and neither routes nor retries. Applications use Client instead.
+//
+//   auto connection = clusterkit::client::Connection::Open(address, role, nullptr, timeout);
+//   if (!connection.ok()) return connection.status();
+//   if (absl::Status sent = (*connection)->Send(frame); !sent.ok()) return sent;
+//   absl::StatusOr<std::string> answer = (*connection)->Receive(timeout);
 
 #ifndef CLUSTERKIT_CLIENT_CONNECTION_H_
 #define CLUSTERKIT_CLIENT_CONNECTION_H_
@@ -16,21 +22,23 @@
 
 namespace clusterkit::client {
 
-// For one thread at a time. Its errors begin with the server's address, and are those of
-// FramedStream::Receive(), or Unavailable if there is no connection, or DeadlineExceeded.
+// Only one thread may use a Connection at a time. Its functions return Unavailable if there is no
+// connection, DeadlineExceeded after a timeout, and the errors of FramedStream::Receive(). Each
+// error message begins with the server's address.
 class Connection {
  public:
-  // `address` is a client port. `security` outlives the connection; null: no TLS. `timeout` limits
-  // this call, apart from the lookup of a name, and each Send(). That a server does not accept this
-  // end's certificate shows only in the first Receive().
+  // Connects to the client port of a server. `security` must outlive the connection, or be null for
+  // no TLS. `timeout` limits this call, not counting the DNS lookup, and also each later Send(). If
+  // the server rejects this side's certificate, the error appears only in the first Receive().
   static absl::StatusOr<std::unique_ptr<Connection>> Open(const Endpoint& address, StreamRole role,
                                                           SecureChannels* security,
                                                           absl::Duration timeout);
   ~Connection();
 
-  // The frame is not empty. After an error the connection is of no more use.
+  // Sends one frame, which must not be empty. After an error the connection is unusable.
   absl::Status Send(std::string_view frame);
-  // The next frame. The connection outlives DeadlineExceeded, and no other error.
+  // Waits for the next frame. After DeadlineExceeded you may call Receive again. After any other
+  // error the connection is unusable.
   absl::StatusOr<std::string> Receive(absl::Duration timeout);
 
  private:

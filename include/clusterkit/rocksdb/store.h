@@ -1,11 +1,14 @@
-// A state machine on RocksDB. You write what a record does and what a query answers, against the
-// keys and values of one slot. Snapshots, bookmarks, syncs, stalls and damage are handled here.
+// A state machine that keeps its data in RocksDB. You write two functions over the keys and values
+// of one slot: one executes a write request, which the API calls a record, and one answers a query.
+// The store takes care of snapshots, restarts, disk syncs, write stalls and damaged files.
 //
 //   std::string Apply(clusterkit::SlotData& data, std::string_view record);
 //   std::string Answer(const clusterkit::SlotData& data, std::string_view query);
 //
-//   auto store = clusterkit::RocksStore::Open({.path = "data"}, Apply, Answer);
-//   auto server = clusterkit::Server::Start(options, store->get());
+//   auto machines = clusterkit::RocksStore::ForEachShard({.path = "data"}, Apply, Answer);
+//   auto server = clusterkit::Server::Start(options, *machines);
+//
+// Link clusterkit::rocksdb. docs/durable_store.md is the manual.
 
 #ifndef CLUSTERKIT_ROCKSDB_STORE_H_
 #define CLUSTERKIT_ROCKSDB_STORE_H_
@@ -29,78 +32,98 @@ struct Options;
 
 namespace clusterkit {
 
-// The keys and values of one slot, which may be any bytes. Valid during the call that it is given
-// to. A read sees all earlier changes. If a read fails, it finds nothing, the changes and the
-// answer of the call are void, and the node gives up its part: so your code handles no errors of
-// the disk. If your function throws, its changes are void, and its caller gets an error.
+// The keys and values of one slot. Both may contain any bytes. The object is valid only during the
+// call of your function that receives it. A read sees all earlier changes.
+//
+// Your code need not handle disk errors. If a read from the disk fails, the read finds nothing, the
+// store discards the changes and the answer of your function, and the node stops serving. If your
+// function throws, the store discards its changes, and the caller of the request gets an error.
 class SlotData {
  public:
   virtual ~SlotData() = default;
 
   virtual SlotId slot() const = 0;
+  // Returns the key's value, or nullopt if the slot has no such key.
   virtual std::optional<std::string> Get(std::string_view key) const = 0;
-  // Visits the keys from `from` on in ascending order of their bytes, until `visit` returns false.
-  // Changes that `visit` makes are not visited. The loop waits meanwhile, so keep a scan short.
+  // Calls `visit` for each key from `from` on, in ascending byte order, until `visit` returns
+  // false. The scan does not see changes that `visit` makes. Keep a scan short, because the
+  // server's event loop waits for it.
   virtual void Scan(
       std::string_view from,
       absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const = 0;
   virtual void Put(std::string_view key, std::string_view value) = 0;
   virtual void Delete(std::string_view key) = 0;
-  // Of the record that is executed, or of the query; see StateMachine::Change::time and ReadAt.
+  // Returns the time of the current write or query. Use it instead of the system clock, because all
+  // replicas get the same time for a write. See StateMachine::Change::time and ReadAt.
   virtual absl::Time time() const { return absl::UnixEpoch(); }
 };
 
 struct RocksOptions {
-  // The folder of the database, which is created if its parent exists. A relative path is taken
-  // from the working directory at the call of Open() or ForEachShard().
+  // The folder of the database. The store creates the folder, but not its parent. A relative path
+  // is resolved against the working directory when Open() or ForEachShard() is called.
   std::string path;
-  // True: an acknowledged safe write survives a power cut of all copies, and each write waits for
-  // the disks. False: it survives the end of all processes, and a power cut of a minority.
-  // After a power cut the copies here are then not in sync until they have caught up. A shard that
-  // has no other copy waits for `clusterkit-ctl recover`, and goes on without its last writes. A
-  // restart of the machine counts as a power cut unless the store was destroyed before.
+  // If true, each write waits for the disks, and an acknowledged safe write survives a power cut of
+  // all copies (the primary and its replicas).
+  //
+  // If false, such a write survives the crash of all processes, but a power cut of only a minority
+  // of the copies. After a power cut, the copies on this machine do not count as in sync until they
+  // have caught up. A shard that has no other copy waits for `clusterkit-ctl recover`, and then
+  // continues without its last writes. A reboot counts as a power cut, unless the store was
+  // destroyed before the reboot.
   bool sync = true;
-  // Changes the options of RocksDB, which the store has set before. The order of keys must stay
-  // bytewise, and there must be no prefix extractor. With another wal_recovery_mode, RocksDB alone
-  // judges a synced log. The store switches avoid_flush_during_recovery off, and without `sync`
-  // also the compression and the recycling of logs. May be null.
+  // Lets you change the RocksDB options after the store has set its own. Keep the bytewise order of
+  // keys, and set no prefix extractor. If you change wal_recovery_mode, RocksDB alone decides
+  // whether a synced write-ahead log is intact. The store always turns avoid_flush_during_recovery
+  // off. Without `sync`, it also turns off the compression and the recycling of logs. May be null.
   std::function<void(::rocksdb::Options&)> configure = {};
-  // Hears that a damaged database was set aside or salvaged, that the torn end of a log was dropped
-  // (Aborted), or that writes without `sync` may be lost. Called within Open(). May be null.
+  // Is called during Open() with a message for your log in these cases: a damaged database was set
+  // aside or salvaged, the incomplete end of a write-ahead log was dropped (code Aborted), or
+  // writes without `sync` may have been lost. May be null.
   std::function<void(const absl::Status&)> on_notice = {};
-  // For data that expires: see StateMachine::NextWake and Wake. Set both, or neither.
+  // For data that expires. `next_wake` returns when something in the slot is next due, and `wake`
+  // then does what is due. Set both or neither. See docs/expiry.md and StateMachine::NextWake.
   std::function<absl::Time(const SlotData& data)> next_wake = {};
   std::function<void(SlotData& data)> wake = {};
-  // For ForEachShard: see StateMachines::ApplyThreads. Above 1, your functions are called for
-  // different shards at the same time.
+  // How many threads may run your functions, with ForEachShard only. Above 1, your functions are
+  // called for different shards at the same time. See StateMachines::ApplyThreads.
   int apply_threads = 1;
 };
 
-// Calls come as for any StateMachine. RocksDB is written on the thread that waits for a
-// sync, so a stall slows writers down and never holds the loop.
+// The threading rules of StateMachine apply. The store writes to RocksDB on the thread that waits
+// for disk syncs, so a write stall slows writers down but never blocks the server's event loop.
 class RocksStore : public StateMachine {
  public:
-  // Executes a record, and returns the answer for its client; see StateMachine::Apply(). The result
-  // must follow from the record and the slot's data alone. While disks are nearly full, it is also
-  // called on trial, to see whether the record frees space.
+  // Your function that executes a write and returns the answer for the client, as
+  // StateMachine::Apply() does. Each replica runs it too, so the result must depend only on
+  // `record` and `data`. While the disks are nearly full, the store also calls the function as a
+  // trial, to find out whether the write would free space.
   using ApplyRecord = std::function<std::string(SlotData& data, std::string_view record)>;
+  // Your function that answers a query, as StateMachine::Read() does.
   using AnswerQuery = std::function<std::string(const SlotData& data, std::string_view query)>;
 
-  // Opens the database, or creates it. A write that a power cut has torn before its sync is
-  // dropped. A database that is damaged is renamed to PATH.damaged-N, and an empty one takes its
-  // place, which the other copies then fill. Delete such a folder when the node has caught up. If
-  // such a folder has a file named SALVAGE, this call copies back what can be read: see
-  // docs/durable_store.md. InvalidArgument: a function is null, or the options do not fit.
-  // FailedPrecondition: the folder holds the data of another program or of a later release, or this
-  // is a forked child of a process that has opened a store. DataLoss: three damaged folders are
-  // there already. Unavailable: RocksDB's error, for example that another process has the folder.
-  // ResourceExhausted: the system gives no thread.
+  // Opens or creates the database of a single shard. Most services use ForEachShard() instead.
+  //
+  // A write that a power cut interrupted before its sync is dropped. A damaged database is renamed
+  // to PATH.damaged-N and replaced with an empty one, which the other copies then fill. Delete the
+  // damaged folder after the node has caught up. If a damaged folder contains a file named SALVAGE,
+  // Open copies back what is still readable (see docs/durable_store.md).
+  //
+  // Errors:
+  // - InvalidArgument: a function is null, or the options are invalid.
+  // - FailedPrecondition: the folder holds the data of another program or of a later release, or
+  //   the caller is a forked child of a process that has opened a store.
+  // - DataLoss: the database is damaged, and three damaged folders exist already.
+  // - Unavailable: RocksDB has reported an error, for example that another process uses the folder.
+  // - ResourceExhausted: the operating system refuses to start a thread.
   static absl::StatusOr<std::unique_ptr<RocksStore>> Open(const RocksOptions& options,
                                                           ApplyRecord apply, AnswerQuery answer);
-  // For a process with many shards. Each shard is a column family of one database in PATH.shards,
-  // so the shards share disk syncs, the block cache and 256 MiB for memtables. Damage sets all of
-  // them aside. The one shard of a Server without seeds is in PATH. The errors of Open() come from
-  // StateMachines::Stored() and Open(), on whose threads `configure` and `on_notice` are called.
+  // Returns the state machines for Server::Start, one for each shard on this node. Each shard is a
+  // column family of one database in PATH.shards, so the shards share disk syncs, the block cache
+  // and 256 MiB for memtables. If that database is damaged, all of its shards are set aside. A
+  // Server without seeds has only one shard, which is kept in PATH.
+  //
+  // This call opens nothing yet. The errors of Open() are returned later by StateMachines::Stored()
+  // and StateMachines::Open(), and `configure` and `on_notice` run on the threads of those calls.
   static std::unique_ptr<StateMachines> ForEachShard(RocksOptions options, ApplyRecord apply,
                                                      AnswerQuery answer);
 };

@@ -1,11 +1,16 @@
-// Workers that share the slots, with no coordinator beside them. docs/groups.md is the manual.
+// A group is a set of processes, its members, that divide keys among themselves without an external
+// coordinator. Each key hashes to one of 16,384 slots, and each slot is owned by one member at a
+// time. When a member joins, leaves or fails, the group moves slots between the members.
 //
 //   auto options = clusterkit::Group::Options::FromCommandLine(argc, argv);
-//   options->worker = &my_worker;
+//   if (!options.ok()) return 2;   // The message of options.status() has the usage.
+//   options->worker = &my_worker;  // Your subclass of GroupWorker.
 //   auto group = clusterkit::Group::Start(*options);
+//   if (!group.ok()) return 1;
 //   return (*group)->Wait();
 //
-// Whoever has a loop, sockets or files of their own uses Node::JoinGroup instead.
+// Link clusterkit::server. docs/groups.md is the manual. A program that brings its own event loop,
+// sockets or files uses Node::JoinGroup instead.
 
 #ifndef CLUSTERKIT_SERVER_GROUP_H_
 #define CLUSTERKIT_SERVER_GROUP_H_
@@ -32,76 +37,105 @@
 
 namespace clusterkit {
 
-// One member, on a thread of its own. Thread-safe. docs/process.md tells of signals and fork().
-// Hold, TokenFor, OwnerOf and the other functions for requests come from group_handle.h.
+// Runs one member of a group on a background thread. All functions are thread-safe. The functions
+// for requests, such as Hold, TokenFor and OwnerOf, are inherited from GroupHandle. docs/process.md
+// describes signals and fork().
 //
-// A second thread runs the handlers, `on_notice` and `on_log`, one call at a time and in their
-// order. So a handler may take seconds, and only delays the calls after it. The lines of the log
-// let other calls go first, but one that runs counts as a handler does. `on_event` and
-// `on_record_event` run on the member's thread, beside those calls, and must not block.
-// - A call tells what has happened, perhaps a while ago. TokenFor alone tells what holds now: it
-//   answers while `gained` still waits, and has stopped answering while `lost` still waits.
-// - GrantHandlers::release_timeout also runs while `revoked` waits. If the slots have gone by the
-//   time of its turn, `lost` is called instead, unless that is null.
-// - Without `revoked`, a planned move waits for `lost` to return, as it would for a release.
+// Your handlers are the functions of GroupWorker, or the callbacks `grants`, `on_config` and
+// `on_members`. A second thread calls the handlers, `on_notice` and `on_log`, one at a time and in
+// order. A handler may therefore take seconds: it delays only the calls that are queued behind it.
+// Other calls overtake queued log lines, but a slow `on_log` delays the queue as a slow handler
+// does. `on_event` and `on_record_event` are different: they run on the member's own thread,
+// concurrently with the handlers, and must not block.
+//
+// Because calls are queued, keep these rules in mind:
+// - A handler reports what has happened, perhaps a while ago. Only TokenFor says what is true now.
+//   TokenFor returns a token while `gained` is still queued, and has stopped returning one while
+//   `lost` is still queued.
+// - The time that `revoked` spends in the queue counts toward GrantHandlers::release_timeout. If
+//   the slots are gone before `revoked` gets its turn, `lost` is called instead, unless `lost` is
+//   null.
+// - If you set no `revoked` handler, a planned move waits until `lost` has returned.
 class Group : public GroupHandle {
  public:
-  // While so many calls of handlers wait, the member acts as after Options::handler_timeout. While
-  // so many notices wait, further ones are dropped, and a notice tells their number. The same
-  // holds for the lines of each level of the log.
+  // The limit of the queue. While this many handler calls are queued, the member gives up its
+  // slots, as described at Options::handler_timeout. While this many notices are queued, further
+  // notices are dropped, and a later notice says how many. Log lines are limited in the same way,
+  // separately for each level.
   static constexpr size_t kMaxWaitingCalls = 1024;
 
   struct Options {
-    // Takes the arguments of main(): ADDRESS --seeds=ADDRESS,... and the options that --help lists.
-    // With `others`, the arguments that a group does not know are appended to it in their order,
-    // instead of being refused. Without it, a flag that only a service uses is accepted, and Start
-    // warns that it has no effect. --help shows `own_usage` after the group's options.
-    // InvalidArgument: the message names the bad argument, and tells the usage. Cancelled: --help
-    // was given, and the message is the usage.
+    // Parses the arguments of main(), which have the form `ADDRESS --seeds=ADDRESS,...
+    // [OPTION]...`. Run the program with --help for the list of options.
+    //
+    // If your program has flags of its own, pass `others`. The arguments that a group does not use
+    // are then appended to `others` in their order, and --help prints `own_usage` after the group's
+    // options. Without `others`, an unknown argument is an error, except that a flag which only a
+    // service uses is accepted, and Start warns that the flag has no effect.
+    //
+    // Errors:
+    // - InvalidArgument: an argument is bad. The message names the argument and includes the usage.
+    // - Cancelled: --help was given. The message is the usage.
     static absl::StatusOr<Options> FromCommandLine(int argc, const char* const* argv,
                                                    std::vector<std::string>* others = nullptr,
                                                    std::string_view own_usage = {});
 
-    // Needs `seeds`. Of `service` only `on_notice` and the placement's weight count. A node timeout
-    // that is still a Server's default becomes that of Options::ForGroup(). Clients may ask for
-    // owners, and hear `node.details.metadata`. With `handle_signals`, SIGTERM and SIGINT call
-    // Stop() on each such Group of the process, until the last one is destroyed.
+    // The member's address, TLS, log and other settings that a group shares with a Server.
+    // - `seeds` is required. The member finds its group at these addresses.
+    // - Of `service`, only `on_notice` and `placement.weight` have an effect.
+    // - If the node timeout still has a Server's default, the group uses 2.5 s instead, which is
+    //   the value of Options::ForGroup().
+    // - Clients may ask who owns a key. The answer includes the owner's `node.details.metadata`.
+    // - With `handle_signals`, SIGTERM and SIGINT call Stop() on every Group of the process that
+    //   has this option, until the last such Group is destroyed.
     ServerOptions server = {};
+    // The callbacks for gained and lost slots, and the timeout of a planned move.
     GrantHandlers grants = {};
-    // See Ownership::on_config.
+    // Is called with each new shared configuration. See Ownership::on_config.
     std::function<void(uint64_t version, std::string_view value)> on_config = {};
-    // See Ownership::arbiter.
+    // Lets the group survive the loss of all members but one. May be null. See Ownership::arbiter.
     std::shared_ptr<Arbiter> arbiter = nullptr;
-    // If one call has run for so long and a handler's call waits behind it, the member gives up its
-    // slots, and fails /healthz, until all calls have ended. It keeps its vote. It warns, also on
-    // standard error. 1 ms or more.
+    // Protects the group from a handler that hangs. If one call has run for this long and a handler
+    // call is queued behind it, the member gives up its slots and fails /healthz until all calls
+    // have ended. The member keeps its vote, and writes a warning, which also goes to standard
+    // error. At least 1 ms.
     absl::Duration handler_timeout = absl::Minutes(1);
-    // See Ownership for these three.
+    // Is called when the list of members has changed. See Ownership::on_members.
     std::function<void(const std::vector<MemberInfo>& members)> on_members = {};
+    // Your worker, as an alternative to the callbacks. Not owned, and must outlive the Group.
     GroupWorker* worker = nullptr;
+    // The number of partitions, or 0 if each slot moves by itself. See Ownership::partitions.
     int partitions = 0;
   };
 
-  // Returns when the member listens; handlers may run before that. The errors of Server::Start and
-  // Node::JoinGroup. InvalidArgument: `handler_timeout` is out of range.
+  // Starts the member, and returns as soon as the member listens, which may be before it has
+  // joined. Handlers may be called before Start returns. Returns the errors of Server::Start and
+  // Node::JoinGroup, and InvalidArgument if `handler_timeout` is out of range.
   static absl::StatusOr<std::unique_ptr<Group>> Start(Options options);
   Group(const Group&) = delete;
   Group& operator=(const Group&) = delete;
-  // Stops the member, if nobody has, and waits for it and its handlers; during exit() for those at
-  // most `handler_timeout`. Within a handler the member ends without a handover, and no further
-  // handler is called. Within `on_event` or `on_record_event` it does so after that call returns.
+  // Stops the member if it still runs, and waits for the member and its handlers. During exit(),
+  // the wait for the handlers lasts at most `handler_timeout`.
+  //
+  // If a handler destroys the Group, the member ends without handing its slots over, and no further
+  // handler is called. If `on_event` or `on_record_event` destroys the Group, the same happens
+  // after that callback has returned.
   ~Group();
 
-  // Waits for the result of Node::SetConfig, and after a success up to a second for this member's
-  // `on_config`. FailedPrecondition: called from a handler, or the member has ended.
+  // Replaces the configuration that all members share, and returns its new version. With
+  // `if_version`, the call returns Aborted unless the configuration has that version. The call
+  // blocks until the result is known. After a success it also waits up to one second for this
+  // member's `on_config`. Returns the errors of Node::SetConfig, and FailedPrecondition if the
+  // caller is a handler or the member has ended.
   absl::StatusOr<uint64_t> SetConfig(std::string value, std::optional<uint64_t> if_version = {});
 
-  // Releases the slots, gives up the vote, and leaves. A second call waits for none of that. It
-  // returns at once, and a handler or a signal handler may call it.
+  // Begins a graceful shutdown: the member releases its slots, gives up its vote, and leaves the
+  // group. A second call makes the member end without waiting for those steps. Stop returns at
+  // once, and may be called from a handler or a signal handler.
   void Stop();
-  // Waits until the member has ended, and all calls of handlers have returned. Returns the status
-  // for main(): 0, or 1 if the node has halted. Within a handler, and in a forked child, it
-  // returns 1 at once.
+  // Blocks until the member has ended and all handler calls have returned. Returns the exit status
+  // for main(): 0 normally, or 1 if the node has halted after an error. In a handler, and in a
+  // forked child, Wait returns 1 at once.
   int Wait();
 
  private:

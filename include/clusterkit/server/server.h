@@ -5,7 +5,9 @@
 //   options.port = 7001;
 //   options.security = tls.get();
 //   options.seeds = {{"10.0.0.1", 7001}, {"10.0.0.2", 7001}, {"10.0.0.3", 7001}};
-//   auto server = clusterkit::Server::Start(options, &my_state_machine);
+//   clusterkit::InMemory<MyStateMachine> machines;  // One state machine for each shard.
+//   auto server = clusterkit::Server::Start(options, machines);
+//   if (!server.ok()) return 1;
 //   return (*server)->Run();
 //
 // Whoever has a loop, sockets or files of their own uses Node and Service without it.
@@ -36,17 +38,20 @@ struct uv_loop_s;  // uv_loop_t of libuv.
 namespace clusterkit {
 
 struct ServerOptions {
-  // For a program without a configuration of its own. Takes the arguments of main():
-  //   ADDRESS [ADDRESS OF EACH FOUNDER]... [--copies=N] [--copies-port=PORT] [--directory=PATH]
-  //           [--listen=HOST] [--node-timeout=TIME] [--open-bus] [--no-record]
-  //           [--seeds=ADDRESS,...] [--expect=N] [--zone=NAME] [--cluster-name=NAME]
-  //           [--http-port=PORT] [--quick-detection=on|off] [--reads=auto|confirmed|lease]
-  //           [--restore=DIR] [--no-operators]
-  // An address is HOST:PORT, or a PORT of 127.0.0.1; there `node` is Options::Loopback(). Founders
-  // may be joined by commas, and a value may follow its option as the next argument. A switch may
-  // be written as --open-bus=true or =false.
-  // InvalidArgument: the message names the bad argument, and tells the usage. Cancelled: --help was
-  // given, and the message is the usage.
+  // Parses the arguments of main(), for a program without a configuration of its own:
+  //   ADDRESS --seeds=ADDRESS,... [--expect=N] [--shards=N] [--copies=N] [--weight=N]
+  //           [--zone=NAME] [--cluster-name=NAME] [--directory=PATH] [--restore=DIR]
+  //           [--listen=HOST] [--hostname=NAME] [--http-port=PORT] [--copies-port=PORT]
+  //           [--log-level=LEVEL] [--node-timeout=TIME] [--quick-detection=on|off]
+  //           [--replace-after=TIME] [--slow-after=TIME] [--reads=auto|confirmed|lease]
+  //           [--open-bus] [--no-operators] [--no-crash-evidence] [--no-record]
+  // --help explains each flag. The first ADDRESS is this node's own. An address is HOST:PORT, or
+  // just a PORT of 127.0.0.1. If the node's own address is a loopback address, `node` starts from
+  // Options::Loopback(). A value may also follow its flag as the next argument, and a switch may be
+  // written as --open-bus=true or --open-bus=false.
+  //
+  // Returns InvalidArgument for a bad argument, with a message that names the argument and includes
+  // the usage. Returns Cancelled if --help was given, with the usage as the message.
   static absl::StatusOr<ServerOptions> FromCommandLine(int argc, const char* const* argv);
 
   // Where clients and other nodes reach this one. Nodes talk on a port 10000 above, so that `port`
@@ -58,11 +63,16 @@ struct ServerOptions {
   // Where it listens, if that is not `host`: "0.0.0.0", behind a NAT. An empty text stands for all
   // addresses of the machine, of IPv4 and, if it has that, of IPv6.
   std::optional<std::string> listen_host;
-  // The first nodes of the cluster, as clients reach them, in any order and spelling. If all
-  // founders list them in the same order, the first ones become the primaries.
-  // Without these or `seeds` an operator gives this node its place, by the functions of node().
+  // An older mode: see docs/internals/older_modes.md. New programs set `seeds` and leave this
+  // empty. The founders are the first nodes of the cluster, as clients reach them, in any order and
+  // spelling. If all founders list them in the same order, the first ones become the primaries.
+  // FromCommandLine() takes them from the addresses after the node's own, which may be joined by
+  // commas. With neither founders nor seeds, an operator places this node by the functions of
+  // node().
   std::vector<Endpoint> founders;
-  int copies = 2;  // Of each shard's data, if the founders share it out.
+  // The number of copies of each shard's data in that older mode. With seeds, see
+  // `copies_with_seeds`.
+  int copies = 2;
   // Connections of clients at a time. More are told REFUSED, and closed. Half of the files that the
   // process may open (ulimit -n) are kept for other uses, such as other nodes, whatever this says.
   // A client that has Options::max_link_queue_bytes of answers to read is hung up on.
@@ -90,16 +100,17 @@ struct ServerOptions {
   // Called for each RecordEvent of the node, on the loop's thread. May be null. Warnings also go to
   // ServiceOptions::on_notice.
   std::function<void(const RecordEvent&)> on_record_event = nullptr;
-  // Instead of `founders`: some nodes, present or future, as clients reach them, in any order and
-  // spelling. This node joins their cluster, or founds one with them if none has any: see
-  // Service::Join, and Service::Seeds for the limits. A name may have several addresses, or none
-  // yet. It is looked up again and again, on another thread. Needs Options::allow_record.
+  // The addresses of some present or future nodes, as clients reach them, in any order and
+  // spelling. This node joins their cluster, or bootstraps a new cluster with them if none of them
+  // has one. See Service::Join, and Service::Seeds for the limits. A DNS name may have several
+  // addresses, or none yet, because it is looked up repeatedly on another thread. Needs
+  // Options::allow_record.
   std::vector<Endpoint> seeds = {};
-  // A founding by seeds waits for so many distinct nodes. Make it more than half of the nodes that
-  // start. 0: as many as there are seeds, not counting repetitions.
+  // How many distinct nodes must be present before they bootstrap a cluster. Make it more than half
+  // of the nodes that start. 0 means the number of distinct seeds.
   int expect = 0;
-  // Of each shard's data, in a founding by seeds. 1 or more. Unset means 3, or `copies` if that is
-  // not 2.
+  // The number of copies of each shard's data, counting the primary, in a cluster that bootstraps
+  // from seeds. 1 or more. Unset means 3, or the value of `copies` if that is not 2.
   std::optional<int> copies_with_seeds = std::nullopt;
   // Nodes of one zone may fail together, so voters are spread over the zones, and with seeds the
   // copies of a shard are. It becomes NodeDetails::kZone: at most 512 bytes of UTF-8 without
@@ -122,9 +133,9 @@ struct ServerOptions {
   // if clients come through a proxy on this machine, or if only a firewall keeps them from an open
   // bus.
   bool serve_operators = true;
-  // The folder of a backup, from which this node and the other founders make a new cluster. A new
-  // node reads all of it in Server::Start, which returns the errors of BackupReader. In a cluster
-  // that exists already it has no effect. See docs/backup.md.
+  // The folder of a backup, from which the nodes that bootstrap a new cluster take its data. A new
+  // node reads the whole backup in Server::Start, which returns the errors of BackupReader. In a
+  // cluster that exists already, the option has no effect. See docs/backup.md.
   std::string restore = {};
   // Requests a second on each connection of such a client. More are refused. 0: no limit.
   // Reads that wait have as many of their own, and more of them are only delayed.
@@ -151,14 +162,17 @@ struct ServerOptions {
 // calls Start() and Run(). docs/process.md tells of descriptors, signals, fork() and exit().
 class Server {
  public:
-  // `machine` outlives the server. The error of the options, the state file, a socket or a thread.
-  // FailedPrecondition: a founder or seed is on another machine, which the bus is closed to.
+  // Starts a node that holds only one shard, which is an older mode
+  // (docs/internals/older_modes.md). New programs use the next overload. `machine` must outlive the
+  // server. Returns an error if the options are invalid, or if the state file, a socket or a thread
+  // fails. Returns FailedPrecondition if a node to contact is on another machine, and neither
+  // `security` nor Options::open_bus is set.
   static absl::StatusOr<std::unique_ptr<Server>> Start(const ServerOptions& options,
                                                        StateMachine* machine);
-  // With seeds the process has many shards, which the cluster places by itself: see Service.
-  // Without seeds, or with the data of a node that had none, it has one shard as above. `machines`
-  // outlives the server. Also the errors of `machines`. FailedPrecondition: there is data of many
-  // shards, and no seed.
+  // Starts a node that holds many shards, which the cluster places by itself (see Service).
+  // `machines` must outlive the server. Without seeds, or with the data of a node that had none,
+  // the node holds one shard as above. Returns the errors above and those of `machines`, and
+  // FailedPrecondition if the node has the data of many shards but no seeds.
   static absl::StatusOr<std::unique_ptr<Server>> Start(const ServerOptions& options,
                                                        StateMachines& machines);
   ~Server();
@@ -179,9 +193,10 @@ class Server {
   // A null handler gives the word back to OnRequest(). Do not call this from a handler.
   void OnOperatorRequest(std::string word, Handler handler);
 
-  // Serves until SIGTERM or SIGINT, and hands over to a replica then; or until Node::Stop, or a
-  // Node::Leave that succeeds. Returns the status for main(): 0, or 1 if the node has halted or
-  // the state machine has failed. `on_event` hears the cause of either as Halted.
+  // Serves until SIGTERM or SIGINT, and then hands each shard of which this node is the primary
+  // over to a replica. Node::Stop, or a Node::Leave that succeeds, also ends the call. Returns the
+  // status for main(): 0, or 1 if the node has halted or a state machine has failed. `on_event` is
+  // called with the cause of either as Halted.
   int Run();
   // Does what SIGTERM does. A second call does not wait for a successor. From other threads use a
   // ServerThread.

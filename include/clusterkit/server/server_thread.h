@@ -1,4 +1,5 @@
-// A Server on a thread of its own, for a program that has other threads and handles signals itself.
+// Runs a Server on a background thread. Use it if your program has other work for its main thread,
+// and handles signals itself.
 //
 //   auto server = clusterkit::ServerThread::Start(options, state_machines);
 //   ...                  // Other threads call the service through a clusterkit::Client.
@@ -19,18 +20,24 @@
 
 namespace clusterkit {
 
-// Thread-safe. The server, its state machines and the callbacks of its options live on the new
-// thread. It leaves SIGTERM and SIGINT to the program, whatever ServerOptions::handle_signals says,
-// and blocks signals except within `setup`, tasks, handlers and the callbacks of the options. Those
-// have the signal mask of the caller of Start(). docs/process.md has more, also on fork().
+// All functions are thread-safe. The server, its state machines and the callbacks in its options
+// run on the new thread.
+//
+// A ServerThread leaves SIGTERM and SIGINT to your program, whatever ServerOptions::handle_signals
+// says. The new thread blocks signals, except while it runs `setup`, a task, a handler or a
+// callback from the options. Those run with the signal mask of the thread that called Start().
+// docs/process.md has the details, and describes fork().
 class ServerThread {
  public:
-  // Runs on the server's thread before anything is served: the place for Server::OnRequest.
+  // A function that runs on the server's thread before any request is served. Call
+  // Server::OnRequest from here.
   using Setup = std::function<void(Server&)>;
+  // A function that Post() or Call() runs on the server's thread.
   using Task = absl::AnyInvocable<void(Server&)>;
 
-  // As Server::Start(), whose errors these return. They return when the server listens. The state
-  // machines and what the options point to are in use until the server has ended.
+  // These start the server as Server::Start() does, and return the same errors. They return as soon
+  // as the server listens. The state machines, and all objects that the options point to, must stay
+  // alive until the server has ended.
   static absl::StatusOr<std::unique_ptr<ServerThread>> Start(const ServerOptions& options,
                                                              StateMachine* machine,
                                                              const Setup& setup = nullptr);
@@ -39,29 +46,34 @@ class ServerThread {
                                                              const Setup& setup = nullptr);
   ServerThread(const ServerThread&) = delete;
   ServerThread& operator=(const ServerThread&) = delete;
-  // Stops the server, if nobody has, and waits for it. Within a call from the server it cannot. The
-  // server then ends later, without a handover, and no moment is safe to destroy its machines.
+  // Stops the server if it still runs, and waits for it to end. Avoid destroying a ServerThread
+  // from code that the server has called, because the destructor cannot wait there. The server then
+  // ends later, without a handover, and you cannot know when its state machines are safe to
+  // destroy.
   ~ServerThread();
 
-  // As Server::Stop(). It returns at once, and may be called from a signal handler.
+  // Begins a graceful shutdown, as Server::Stop() does. It returns at once, and may be called from
+  // a signal handler.
   void Stop();
-  // Waits until the server has ended, by Stop() or by itself, and is destroyed. Returns what
-  // Server::Run() has. Within a call from the server, and in a forked child, it returns 1 at once.
+  // Blocks until the server has ended, by Stop() or by itself, and has been destroyed. Returns the
+  // exit status of Server::Run(). In code that the server has called, and in a forked child, Wait
+  // returns 1 at once.
   int Wait();
 
-  // Runs `task` on the server's thread, after those that were given before. It must not block.
-  // FailedPrecondition: the server has ended, or this is a forked child. If the server ends first,
-  // the task is dropped.
+  // Queues `task` for the server's thread, and returns at once. Tasks run in the order in which
+  // they were queued, and must not block. If the server ends before a task's turn, the task is
+  // dropped. Returns FailedPrecondition if the server has ended, or if the caller is a forked
+  // child.
   absl::Status Post(Task task);
-  // Also waits for the task, which has run if the result is OK. On the server's thread it runs the
-  // task at once.
+  // Works like Post(), but waits for the task. OK means that the task has run. On the server's own
+  // thread, Call runs the task at once.
   absl::Status Call(Task task);
 
  private:
   friend class Group;
   class Impl;
   using Make = std::function<absl::StatusOr<std::unique_ptr<Server>>(const ServerOptions&)>;
-  // It heeds ServerOptions::handle_signals.
+  // Unlike Start(), this obeys ServerOptions::handle_signals.
   static absl::StatusOr<std::unique_ptr<ServerThread>> Launch(const ServerOptions& options,
                                                               const Make& make, const Setup& setup);
   explicit ServerThread(std::shared_ptr<Impl> impl);

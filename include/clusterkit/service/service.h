@@ -1,9 +1,11 @@
 // A sharded, replicated service around a state machine: the data plane of one node.
 //
-// The nodes of a shard keep copies of its data. One of them leads: it executes writes, and sends
-// them to the others. If it dies, clusterkit has another copy elected, which has every write that
-// was acknowledged as safe. Server (server/server.h) runs a Service in a process, with sockets and
-// files. The simulator runs the same code: see examples/service_under_simulation.
+// The slots are divided into shards, and a node holds copies of many shards. One copy of each shard
+// is its primary, also called its leader here: it executes writes, and sends them to the other
+// copies. If the primary dies, a copy that has every write that was acknowledged as safe takes
+// over. Server (server/server.h) runs a Service in a process, with sockets and files: see
+// examples/sharded_counter. The simulator runs the same code: see
+// examples/servers_under_simulation.
 
 #ifndef CLUSTERKIT_SERVICE_SERVICE_H_
 #define CLUSTERKIT_SERVICE_SERVICE_H_
@@ -87,7 +89,7 @@ struct InitialData {
   // The pieces that Service::Snapshot gave for a slot. Called on the loop's thread. After an error
   // the slot is asked for again.
   std::function<StateMachine::Pieces(SlotId)> pieces = {};
-  // Not OK: there should be a backup, and it cannot be opened. A founding then waits, and says so.
+  // Not OK: there should be a backup, and it cannot be opened. A bootstrap then waits, and says so.
   absl::Status status = {};
 };
 
@@ -95,9 +97,9 @@ struct InitialData {
 struct PlacementOptions {
   static constexpr int kMaxShards = 512;
 
-  // Into how many shards the founders divide the slots. 1 to kMaxShards; fewer are made if they
-  // would have more than 2,048 copies. Shards are split while there are fewer than two for each
-  // node.
+  // Into how many shards a bootstrap divides the slots, from 1 to kMaxShards. Fewer are made if the
+  // shards would have more than 2,048 copies in all. Later, shards are split while there are fewer
+  // than two for each node.
   int shards = 12;
   // This node's share of data and primaries, beside that of others. 1 to 10,000.
   int weight = 100;
@@ -135,8 +137,9 @@ struct Committed {
 };
 
 struct ServiceOptions {
-  // How long a request waits for a leader, or for the other copies. A request of a Client waits
-  // for a leader until its own timeout.
+  // How long a request waits for a primary, or for the other copies. In an overloaded shard, a
+  // request may wait three times as long for its turn, and then this long again for the copies. A
+  // request of a Client waits for a primary until its own timeout instead.
   absl::Duration patience = absl::Seconds(5);
   // Requests that may wait at a time. More are refused.
   size_t max_waiting = 10000;
@@ -157,9 +160,9 @@ struct ServiceOptions {
   // write takes some 250 bytes and its answer, until its client's next write to that slot.
   absl::Duration remember_writes = absl::Minutes(10);
   size_t max_remembered_bytes = size_t{64} << 20;
-  // The shards of a founding take this data before they serve. A cluster that was founded without
-  // it never does. All founders need the same until all shards have it, and each shard needs 16
-  // slots or more. Needs Options::allow_record.
+  // The shards of a new cluster load this data before they serve. A cluster that was bootstrapped
+  // without the data never loads it. All nodes of the bootstrap need the same data until all shards
+  // have loaded it, and each shard needs 16 slots or more. Needs Options::allow_record.
   InitialData initial_data = {};
   // Nodes may differ in this. A cluster without a record always reads by lease.
   ReadMode reads = ReadMode::kAuto;
@@ -184,7 +187,8 @@ class Service : public Observer {
   // In the metadata of a node: the port at which other copies reach it, or 0 while it has none.
   // Without it they use the client endpoint.
   static constexpr char kCopiesPort[] = "copies-port";
-  // In the metadata of a guest: the id of the node whose process runs it. See docs/placement.md.
+  // In the metadata of a guest (docs/internals/older_modes.md): the id of the node whose process
+  // runs the guest.
   static constexpr char kGuestOf[] = "guest-of";
   // In the metadata of a founder: its place in the list that Join() was given, as "index/count".
   static constexpr char kFounder[] = "founder";
@@ -225,7 +229,7 @@ class Service : public Observer {
     CallWatch* calls = nullptr;
   };
 
-  // Where a node looks for its cluster, and with whom it founds one if there is none.
+  // Where a node looks for its cluster, and with whom it bootstraps one if there is none.
   struct Seeds {
     static constexpr size_t kMaxSeeds = 64;
     // Of one seed. Of more, those are used that come first as text.
@@ -235,11 +239,14 @@ class Service : public Observer {
     // The buses of some nodes, present or future, in any order and spelling. This node may be among
     // them. 1 to kMaxSeeds, not counting repetitions.
     std::vector<Endpoint> buses = {};
-    // A founding waits for so many distinct nodes, this one included, and for more than half of the
-    // addresses of each seed that lists this node. Make it more than half of the nodes that start.
-    // Up to kMaxExpect. 0: as many as there are seeds, not counting repetitions.
+    // A bootstrap waits for this many distinct nodes, this one included, and for more than half of
+    // the addresses of each seed that lists this node. Make it more than half of the nodes that
+    // start. At most kMaxExpect. 0 means the number of distinct seeds.
     int expect = 0;
-    int copies = 3;  // N founders make max(1, N / copies) shards. 1 or more, and alike at all.
+    // The number of copies of each shard, counting the primary. 1 or more, and the same at all
+    // nodes. PlacementOptions::shards sets the number of shards. Only with one shard in each node,
+    // a bootstrap of N nodes makes max(1, N / copies) shards.
+    int copies = 3;
     // Finds the buses that a seed stands for now, and spells this node's own as Options::bus does.
     // It is called on the loop's thread, once a second at most for each seed, and must not block.
     // It calls `found` once on that thread, at once or later, and with nothing if the lookup fails.
@@ -248,7 +255,8 @@ class Service : public Observer {
     std::function<void(const Endpoint& seed, Found found)> look_up = {};
   };
 
-  // `machine` outlives this.
+  // A service with one shard in each node, which is an older mode (docs/internals/older_modes.md).
+  // New programs use the next constructor. `machine` must outlive this object.
   Service(const ServiceOptions& options, StateMachine* machine, Ports ports);
   // A service with many shards: this process leads some, and follows others. The cluster places,
   // moves and replaces their copies by itself. Call Join() with seeds; in a cluster that has one
@@ -268,6 +276,9 @@ class Service : public Observer {
   // now or post; FailedPrecondition if the state machine has data on disk, and the node's state was
   // lost or a later release wrote the data.
   absl::Status Start(Node* node, const Endpoint& listen);
+  // An older mode, for one shard in each node only: see docs/internals/older_modes.md. New programs
+  // call Join(Seeds).
+  //
   // Has this node find its place in a cluster, without commands of an operator. `founders`: the
   // buses of the first nodes of the cluster; a founder lists itself as Options::bus spells it. When
   // all of them are there, the first of each `copies` take a share of the slots, and the others
@@ -276,17 +287,20 @@ class Service : public Observer {
   // a restart keeps it, and meets the founders again while it reaches no majority of the voters, so
   // that all nodes may return at new addresses. After Start().
   void Join(std::vector<Endpoint> founders, int copies);
-  // Has this node join the cluster that a seed belongs to, where it replicates the shard with the
-  // fewest living copies, or else one that lacks its zone (NodeDetails::kZone). If no cluster has
-  // answered or dialled this node within Options::HandshakeTimeout(), it founds one with the new
-  // nodes that it knows, once there are `expect`. ServiceOptions::on_notice hears what it waits
-  // for. A node that has its place from before a restart keeps it. Members go on dialling each
-  // address of their seeds at which they know nobody. docs/service.md tells what can still found
-  // two clusters.
+  // Makes this node join the cluster that a seed belongs to. The cluster then moves copies of
+  // shards to the node (docs/placement.md). With one shard in each node, the node instead
+  // replicates the shard with the fewest living copies, or else one that lacks its zone
+  // (NodeDetails::kZone).
+  //
+  // If no cluster has answered or dialled this node within Options::HandshakeTimeout(), the node
+  // bootstraps a cluster with the new nodes that it knows, once there are `expect` of them.
+  // ServiceOptions::on_notice reports what the node waits for. A node that has its place from
+  // before a restart keeps it. Members go on dialling each address of their seeds at which they
+  // know nobody. Seeds::expect guards against the bootstrap of a second cluster.
   //
   // Sets Options::min_copies_rises, and lowers min_copies to `copies`. So base each
-  // Node::Reconfigure on Node::options(). The node's Dialect and StateStore must carry a record, or
-  // the founding never ends.
+  // Node::Reconfigure on Node::options(). The node's Dialect and StateStore must carry a record
+  // (the cluster metadata), or the bootstrap never ends.
   //
   // An error changes nothing. InvalidArgument: `seeds` is out of range, or the node's metadata has
   // no room for kSeeking. FailedPrecondition: before Start(), after another Join(), without
@@ -320,6 +334,8 @@ class Service : public Observer {
   // Aborted when the copy has left this node, and OutOfRange for a piece of more than 8 MiB.
   void Snapshot(SlotId slot, absl::AnyInvocable<void(Outcome, StateMachine::Pieces pieces)> done);
 
+  // MoveSlots, CancelMove and TakeBackSlots belong to the older mode with one shard in each node.
+  //
   // Moves slots with their data to another shard, whose primary is `to`. Clients notice nothing but
   // a short wait: at any moment one of the two shards serves a slot, and the data goes ahead. The
   // move goes on when either end is replaced, or restarts. Use this instead of Node::MoveSlots.
@@ -362,7 +378,7 @@ class Service : public Observer {
   // other node can. The setting ends with this process.
   void YieldPrimaries(bool yields);
   // Where the shards are, ascending by id. Shard::bytes is known for the shards with a copy here.
-  // Empty until the cluster is founded, and in a service with one shard.
+  // Empty until the cluster has bootstrapped, and in a service with one shard.
   std::vector<placement::Shard> shards() const;
   // The same in one line for an operator. Shards are parted by "; ". Each has the first digits of
   // its id, its slots, and the client address of each copy with its role: primary, in-sync, behind

@@ -36,7 +36,7 @@ class LogStore {
   virtual std::vector<std::string> LoadEntries() = 0;
 };
 
-// The data of one node, in parts that do not know each other: one for each slot.
+// The data of one copy of one shard, in independent parts: one for each slot.
 //
 // All calls come on one thread, unless StateMachines::ApplyThreads allows more. Each should be done
 // within milliseconds, as the loop waits meanwhile.

@@ -1,11 +1,12 @@
-// TLS for a program without a configuration of its own, by two variables of the environment.
+// Sets up TLS from two environment variables, for a program that has no configuration of its own.
+// CLUSTER_PEM secures the connections among nodes, and CLIENT_PEM secures those of clients.
 //
 //   const auto tls = clusterkit::tls::FromEnvironment();
 //   if (!tls.ok()) return std::cerr << tls.status() << "\n", 1;
 //   options.security = tls->nodes.get();
 //   options.client_security = tls->clients.get();
 //
-// docs/security.md tells how to make the two files.
+// Link clusterkit::tls. docs/security.md shows how to make the two files.
 
 #ifndef CLUSTERKIT_TLS_ENVIRONMENT_H_
 #define CLUSTERKIT_TLS_ENVIRONMENT_H_
@@ -17,16 +18,20 @@
 
 namespace clusterkit::tls {
 
-// Each is null if its variable is not set. Both must outlive the server or client that uses them.
+// The result of FromEnvironment(). A pointer is null if its variable is not set. Keep this object
+// alive for as long as a server or client uses one of the pointers.
 struct Security {
-  std::unique_ptr<Channels> nodes;    // By CLUSTER_PEM, which clusterkit-ctl reads too.
-  std::unique_ptr<Channels> clients;  // By CLIENT_PEM.
+  std::unique_ptr<Channels> nodes;    // From CLUSTER_PEM, which clusterkit-ctl reads too.
+  std::unique_ptr<Channels> clients;  // From CLIENT_PEM.
 };
 
-// Each variable names one file with a certificate, its key, and the certificates that are trusted.
-// Returns the errors of Channels::Load behind the name of the variable. InvalidArgument also if a
-// variable is empty, or if the clients' file would make its holders operators. Warns on stderr if
-// only the nodes have TLS. No other thread may change the environment meanwhile.
+// Loads the files that the two variables name. Each file holds a certificate, its private key, and
+// the certificates to trust. If only CLUSTER_PEM is set, the function warns on standard error that
+// clients are not authenticated. No other thread may change the environment during the call.
+//
+// Returns the errors of Channels::Load, prefixed with the name of the variable. Also returns
+// InvalidArgument if a variable is set but empty, or if the nodes' file trusts the clients'
+// certificate, because every client would then have the rights of an operator.
 absl::StatusOr<Security> FromEnvironment();
 
 }  // namespace clusterkit::tls
