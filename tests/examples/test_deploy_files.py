@@ -145,6 +145,24 @@ class Alerts(FilesTest):
     def test_the_rules_fire_when_their_tests_say(self):
         self.check("test rules group_alerts_test.yml", "group_alerts.yml", "min by", "max by")
 
+    def test_the_rules_of_the_service_are_valid(self):
+        self.check("check rules service_alerts.yml", "service_alerts.yml", r"absent\(", "missing(")
+
+    def test_the_scrape_configuration_of_the_service_is_valid(self):
+        name = "service_prometheus.yml"
+        self.check(f"check config {name}", name, ", port: 7002", "")
+
+    def test_the_rules_of_the_service_fire_when_their_tests_say(self):
+        self.check("test rules service_alerts_test.yml", "service_alerts.yml", "max by", "min by")
+
+    def test_the_rules_of_the_service_use_its_job_and_metrics_that_a_server_has(self):
+        rules = (DEPLOY / "service_alerts.yml").read_text()
+        job, = documents("service_prometheus.yml")[0]["scrape_configs"]
+        self.assertEqual(set(re.findall(r'job="(\w+)"', rules)), {job["job_name"]})
+        exporter = (DEPLOY.parents[1] / "src/server/status_metrics.cc").read_text()
+        self.assertLessEqual(set(re.findall(r"clusterkit_\w+", rules)),
+                             set(re.findall(r'"(clusterkit_\w+)"', exporter)))
+
 
 if __name__ == "__main__":
     unittest.main()
