@@ -1,7 +1,8 @@
 """Tables of the documentation that must be complete: what the code has, the page names.
 
 Names stand in backquotes, in a page or in the comment of a file to which a page refers. Fields of
-the bus and engines explain themselves: each needs a comment.
+the bus and engines explain themselves: each needs a comment. The findings of `status` have no
+names, so the page on troubleshooting must quote their words.
 """
 
 import pathlib
@@ -10,6 +11,15 @@ from typing import Iterator, List, NamedTuple, Set
 
 BUS = "proto/clusterkit/v1/bus.proto"
 FIELD = re.compile(r"^\s+(?:(?:repeated|optional) )?([\w.]+) (\w+) = \d+\s*[;\[]")
+
+TROUBLESHOOTING = "docs/troubleshooting.md"
+STRING = r'"(?:[^"\\\n]|\\.)*"'
+# Findings whose words are made outside the call, by a part of their expression.
+FINDINGS_MADE_ELSEWHERE = {
+    "folder": "keeps a damaged database in",
+    "own.disagreement()": "differed from the primary's after entry",
+    "own.arbiter_trouble()": "no slot has an owner while no member can renew the value",
+}
 
 
 class Fact(NamedTuple):
@@ -35,7 +45,7 @@ def facts(root: pathlib.Path) -> List[Fact]:
              + _members(service, "PlacementOptions")),
         Fact("flag of a server", "docs/options.md",
              _found(r'\{"(--[a-z-]+)",', root, "src/server/flags.cc")),
-        Fact("event", "docs/observability.md",
+        Fact("event", "docs/events.md",
              _alternatives((root / "include/clusterkit/event.h").read_text(), "Event")),
         Fact("fault", "docs/internals/testing.md",
              _found(r'\{\{"([a-z-]+)",', root, "src/sim/campaign/draw*.cc")),
@@ -59,6 +69,11 @@ def faults(root: pathlib.Path) -> Iterator[str]:
         for name in fact.names:
             if name not in known:
                 yield f"{fact.page}: {fact.what} {name} is missing"
+    phrases = _finding_phrases(root)
+    if not phrases:
+        yield f"{TROUBLESHOOTING}: found no finding in the code to look for"
+    for phrase in _unquoted(phrases, (root / TROUBLESHOOTING).read_text()):
+        yield f"{TROUBLESHOOTING}: the finding '{phrase}' is missing"
     for name in _unexplained_fields((root / BUS).read_text()):
         yield f"{BUS}: {name} has no comment"
     for name in _unexplained_engines(root):
@@ -66,7 +81,7 @@ def faults(root: pathlib.Path) -> Iterator[str]:
 
 
 def count(root: pathlib.Path) -> int:
-    return sum(len(fact.names) for fact in facts(root))
+    return sum(len(fact.names) for fact in facts(root)) + len(_finding_phrases(root))
 
 
 def _named(text: str) -> Set[str]:
@@ -78,6 +93,54 @@ def _found(pattern: str, root: pathlib.Path, *globs: str) -> List[str]:
     """What the group of `pattern` matches in the files of these globs."""
     return sorted({name for glob in globs for file in root.glob(glob)
                    for name in re.findall(pattern, file.read_text())})
+
+
+def _finding_phrases(root: pathlib.Path) -> List[str]:
+    """The fixed words of each finding, without its remedy. The expression, if it shows no words."""
+    phrases: Set[str] = set()
+    for file in root.glob("src/**/*.cc"):
+        source = file.read_text()
+        if '"ops/findings.h"' not in source:
+            continue
+        for call in re.finditer(r"\bfindings_?\.Add(Recovery)?\(", source):
+            text = _arguments(source[call.end():])[0 if call[1] else 1]
+            variable = re.match(r"(\w+)(?: \+|$)", text)
+            values = variable and re.findall(rf"\b{variable[1]}(?:\[\])? =((?:{STRING}|[^;])*);",
+                                             source[:call.start()])
+            literals = re.findall(STRING, " ".join([text, *(values or [])[-1:]]))
+            words = [_words(literal) for literal in literals]
+            # Shorter pieces mostly choose between a singular and a plural.
+            phrases.update([one for one in words if len(one.split()) > 2]
+                           or [one for one in words if len(one.split()) == 2]
+                           or [one for key, one in FINDINGS_MADE_ELSEWHERE.items() if key in text]
+                           or [text])
+    return sorted(phrases)
+
+
+def _arguments(source: str) -> List[str]:
+    """Those of the call whose opening parenthesis stands just before `source`."""
+    arguments, depth = [""], 0
+    for token in re.findall(rf"(?s){STRING}|.", source):
+        depth += (token == "(") - (token == ")")
+        if depth < 0:
+            break
+        if token == "," and depth == 0:
+            arguments.append("")
+        else:
+            arguments[-1] += token
+    return [argument.strip() for argument in arguments]
+
+
+def _unquoted(phrases: List[str], page: str) -> List[str]:
+    """Only the sections on findings count, because the log has similar words."""
+    sections = re.findall(r"(?ms)^## Findings.*?(?=^## |\Z)", page)
+    quotes = [f" {_words(quote)} " for quote in re.findall(r"`([^`\n]+)`", "".join(sections))]
+    return [phrase for phrase in phrases
+            if not any(f" {_words(phrase)} " in quote for quote in quotes)]
+
+
+def _words(text: str) -> str:
+    return " ".join(re.findall(r"\w[\w'-]*", text))
 
 
 def _unexplained_fields(proto: str) -> List[str]:

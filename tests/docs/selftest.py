@@ -151,6 +151,18 @@ FACTS = [
      facts._found(r"f\((\w+)\)", tree({"a.h": "f(y) f(x)", "b.h": "f(x)", "c.cc": "f(z)"}), "*.h"),
      ["x", "y"]),
     ("named", sorted(facts._named("| `a`, `b-c` | d `e::f` |")), ["a", "b-c", "e", "f"]),
+    ("findings",
+     facts._finding_phrases(tree({"src/ops/a.cc": """#include "ops/findings.h"
+         constexpr char kText[] = "no voter; none at all";
+         findings_.AddRecovery(kText, "a remedy is no finding");
+         findings.Add(kDown, StrCat(Count(n, "slot is"), " lost, (for good)"), "nor is this one");
+         findings.Add(kOk, name + " is away");
+         findings.Add(kOk, Unknown());"""})),
+     ["Unknown()", "is away", "lost for good", "no voter none at all"]),
+    ("quoted findings",
+     facts._unquoted(["is away", "is slow", "is gone"],
+                     "## Findings\n`node A is away` is slow\n## The log\n`is gone`\n"),
+     ["is slow", "is gone"]),
 ]
 
 
