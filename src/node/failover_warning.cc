@@ -17,7 +17,12 @@ const NodeView* PrimaryWithCandidate(const ClusterView& view) {
 }
 
 const char* WayToMoreVoters(const ClusterView& view, const Options& options) {
-  if (view.record() != nullptr) return "Run three nodes at least; the third may be a witness";
+  if (view.record() != nullptr && options.max_voters < 3) {
+    return "Set Options::max_voters to 3 or more on all nodes, and run three nodes at least";
+  }
+  if (view.record() != nullptr || options.voting != Voting::kWithSlots) {
+    return "Run three nodes at least; the third may be a witness";
+  }
   if (options.redis_peers) return "Only primaries with slots vote, so run three shards at least";
   return "By default only primaries with slots vote. Set Options::voting to Voting::kAlways on "
          "three nodes (or on two, beside a witness), or run three shards";

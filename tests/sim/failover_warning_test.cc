@@ -92,6 +92,7 @@ TEST_CASE("two voters are too few for a failover, and a witness ends the warning
   shard.cluster.Advance(absl::Seconds(5));
   REQUIRE(shard.said["a"].size() == 1);
   CHECK(absl::StrContains(shard.said["a"][0], "one of only two voters"));
+  CHECK(absl::EndsWith(shard.said["a"][0], "the third may be a witness"));
 
   shard.Join("w", {[](Options& options) { options.voting = Voting::kWitness; }, {}});
   shard.cluster.Advance(absl::Seconds(5));
@@ -130,6 +131,19 @@ TEST_CASE("two nodes with cluster metadata are told to add a third") {
   shard.cluster.Advance(absl::Seconds(30));
   REQUIRE_FALSE(shard.said["a"].empty());
   CHECK(absl::EndsWith(shard.said["a"].back(), "the third may be a witness"));
+}
+
+TEST_CASE("three nodes that may have only one voter are told to raise the limit") {
+  Options options = Options::Loopback();
+  options.use_record = true;
+  options.max_voters = 1;
+  OneShard shard(options);
+  shard.cluster.Advance(absl::Seconds(10));
+  shard.AddReplica("a");
+  shard.AddReplica("b");
+  shard.cluster.Advance(absl::Seconds(30));
+  REQUIRE(shard.said["b"].size() == 1);
+  CHECK(absl::StrContains(shard.said["b"][0], "Set Options::max_voters to 3"));
 }
 
 }  // namespace

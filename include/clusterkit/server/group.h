@@ -3,10 +3,16 @@
 // time. When a member joins, leaves or fails, the group moves slots between the members.
 //
 //   auto options = clusterkit::Group::Options::FromCommandLine(argc, argv);
-//   if (!options.ok()) return 2;   // The message of options.status() has the usage.
+//   if (!options.ok()) {
+//     std::cerr << options.status().message() << "\n";  // Includes the usage.
+//     return 2;
+//   }
 //   options->worker = &my_worker;  // Your subclass of GroupWorker.
 //   auto group = clusterkit::Group::Start(*options);
-//   if (!group.ok()) return 1;
+//   if (!group.ok()) {
+//     std::cerr << group.status() << "\n";
+//     return 1;
+//   }
 //   return (*group)->Wait();
 //
 // Link clusterkit::server. docs/groups.md is the manual. A program that brings its own event loop,
@@ -69,7 +75,7 @@ class Group : public GroupHandle {
     // [OPTION]...`. Run the program with --help for the list of options.
     //
     // If your program has flags of its own, pass `others`. The arguments that a group does not use
-    // are then appended to `others` in their order, and --help prints `own_usage` after the group's
+    // are then appended to `others` in their order, and the usage has `own_usage` after the group's
     // options. Without `others`, an unknown argument is an error, except that a flag which only a
     // service uses is accepted, and Start warns that the flag has no effect.
     //

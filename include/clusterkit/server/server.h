@@ -7,7 +7,10 @@
 //   options.seeds = {{"10.0.0.1", 7001}, {"10.0.0.2", 7001}, {"10.0.0.3", 7001}};
 //   clusterkit::InMemory<MyStateMachine> machines;  // One state machine for each shard.
 //   auto server = clusterkit::Server::Start(options, machines);
-//   if (!server.ok()) return 1;
+//   if (!server.ok()) {
+//     std::cerr << server.status() << "\n";
+//     return 1;
+//   }
 //   return (*server)->Run();
 //
 // Whoever has a loop, sockets or files of their own uses Node and Service without it.
@@ -83,14 +86,15 @@ struct ServerOptions {
   // For the state file, nodes-<port>.conf. A later change of the working directory does not move
   // it.
   std::string directory = ".";
-  // What else can be chosen. Addresses are set from the above. Safe writes are on, and all nodes
-  // vote, so that a cluster of three survives the loss of one.
+  // Further settings of the node. Its addresses are set from the fields above. Safe writes are on,
+  // and every node may become a voter, so that a cluster of three survives the loss of one.
   // On several machines nodes need `security`, or Options::open_bus in a network without strangers.
   Options node = Options::Lan();
   // Proves who other nodes are, and encrypts what they say and copy. Outlives the server; null:
   // nothing does. See clusterkit/tls/tls.h.
   SecureChannels* security = nullptr;
-  // Without an `on_notice` of your own the notices, and the node's warnings, go to standard error.
+  // Notices and the node's warnings go to `service.on_notice` and `on_log`, or to standard error if
+  // both are null.
   // A notice may quote a client or a state machine, so log it through PrintableText().
   ServiceOptions service;
   // For a log: hears what happens in the cluster, on the server's thread. Must not block. May be
@@ -137,7 +141,7 @@ struct ServerOptions {
   // node reads the whole backup in Server::Start, which returns the errors of BackupReader. In a
   // cluster that exists already, the option has no effect. See docs/backup.md.
   std::string restore = {};
-  // Requests a second on each connection of such a client. More are refused. 0: no limit.
+  // Requests a second on each connection of a Client. More are refused. 0: no limit.
   // Reads that wait have as many of their own, and more of them are only delayed.
   uint32_t max_client_rate = 0;
   // False: SIGTERM and SIGINT are left to the program, which calls Server::Stop().

@@ -296,7 +296,8 @@ class Service : public Observer {
   // bootstraps a cluster with the new nodes that it knows, once there are `expect` of them.
   // ServiceOptions::on_notice reports what the node waits for. A node that has its place from
   // before a restart keeps it. Members go on dialling each address of their seeds at which they
-  // know nobody. Seeds::expect guards against the bootstrap of a second cluster.
+  // know nobody. Seeds::expect makes the bootstrap of a second cluster unlikely, but not
+  // impossible: docs/service.md lists the cases.
   //
   // Sets Options::min_copies_rises, and lowers min_copies to `copies`. So base each
   // Node::Reconfigure on Node::options(). The node's Dialect and StateStore must carry a record

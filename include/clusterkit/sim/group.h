@@ -3,9 +3,9 @@
 // docs/testing_a_worker.md is the manual.
 //
 //   clusterkit::sim::SimulatedGroup<Cache> group([&] { return std::make_unique<Cache>(store); });
-//   group.Start({.members = 3});
-//   group.Crash(group.OwnerOf("key"));
-//   group.Settle();
+//   REQUIRE(group.Start({.members = 3}).ok());
+//   REQUIRE(group.Crash(group.OwnerOf("key")).ok());
+//   REQUIRE(group.Settle().ok());
 //
 // Each member runs the same code as a real Group, but everything happens on your test's thread. A
 // worker's handlers run inside the functions that let time pass, such as Settle(), and take no
