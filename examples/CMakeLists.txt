@@ -1,5 +1,6 @@
 # From small to large; each says at its top what it shows.
 add_subdirectory(hello_cluster)
+add_subdirectory(failover)
 add_subdirectory(sim_failover)
 add_subdirectory(topology_watch)
 add_subdirectory(custom_transport)

@@ -10,7 +10,7 @@ clusterkit_warnings(check_history)
 
 # As processes, on ports that are free.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(subject backup hello_cluster logs sharded_counter sharded_rocksdb sim_failover
+foreach(subject backup failover hello_cluster logs sharded_counter sharded_rocksdb sim_failover
                 topology_watch)
   add_test(NAME example_${subject}
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py)

@@ -7,8 +7,9 @@ import unittest
 
 from programs import BIN, ROOT, ExampleTest
 
-PROGRAMS = ["check_history", "clusterkit-sim", "custom_transport", "hello_cluster", "mass_failure",
-            "service_under_simulation", "sim_failover", "smallest_worker", "topology_watch"]
+PROGRAMS = ["check_history", "clusterkit-sim", "custom_transport", "failover", "hello_cluster",
+            "mass_failure", "service_under_simulation", "sim_failover", "smallest_worker",
+            "topology_watch"]
 # Not every build has these.
 OPTIONAL = ["clusterkit-top", "links", "postgres_worker", "safe_writes", "sim_speed", "slot_moves",
             "workers"]
@@ -44,7 +45,7 @@ class Help(ExampleTest):
                         ["hello_cluster", "17001", "x"], ["custom_transport", "70000"],
                         ["topology_watch", "127.0.0.1:x"], ["topology_watch", "127.0.0.1:72536"],
                         ["hello_cluster", "17001x"], ["hello_cluster", "17001", "x", "17002"],
-                        ["sim_failover", "7"]):
+                        ["sim_failover", "7"], ["failover", "60000"], ["failover", "7001", "x"]):
             with self.subTest(command=command):
                 ended = self.run_to_end(*command)
                 self.assertEqual(ended.returncode, 2, ended.stdout)
