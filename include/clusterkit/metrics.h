@@ -1,7 +1,7 @@
 // Figures of one node, as plain values: counters since its start, gauges, histograms.
 //
 // Take them with Node::Measure() on the loop thread. A reader in another thread posts there and
-// gets a copy; docs/observability.md shows how. Nothing is allocated for what is counted, and its
+// gets a copy; docs/events.md shows how. Nothing is allocated for what is counted, and its
 // size does not depend on the cluster's.
 
 #ifndef CLUSTERKIT_METRICS_H_

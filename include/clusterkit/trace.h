@@ -1,7 +1,7 @@
 // Why a node did what it did: each decision with what it rested on, also those that change nothing.
 //
 // Events tell what happened; a trace tells what was considered, and costs accordingly. Give
-// Node::Deps a TraceSink to get it. docs/observability.md shows a use.
+// Node::Deps a TraceSink to get it. docs/events.md shows a use.
 
 #ifndef CLUSTERKIT_TRACE_H_
 #define CLUSTERKIT_TRACE_H_

@@ -71,7 +71,8 @@ bool ShardStores::MayErase(const ShardId& shard, const ClusterView& view,
   if (row == nullptr) {
     context_.Say(absl::FailedPreconditionError(
         absl::StrCat("this node keeps data of shard ", shard.ToHex(),
-                     ", which its cluster does not have: delete that data if it is of no use")));
+                     ", which its cluster does not have. If the node has lost its state file, stop "
+                     "the node and put that file back; delete the data only if nobody needs it")));
     return false;
   }
   const auto lives = [&](const CopyId& copy) {
