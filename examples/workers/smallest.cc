@@ -19,7 +19,10 @@ int main(int argc, char** argv) {
     std::cout << "lost " << grant.slots.Count() << " slots, token " << grant.token << std::endl;
   };
   const auto tls = clusterkit::tls::FromEnvironment();  // By CLUSTER_PEM and CLIENT_PEM.
-  if (!tls.ok()) return std::cerr << tls.status().message() << "\n", 1;
+  if (!tls.ok()) {
+    std::cerr << tls.status().message() << "\n";
+    return 1;
+  }
   options->server.security = tls->nodes.get();
   options->server.client_security = tls->clients.get();
   const auto group = clusterkit::Group::Start(*options);

@@ -297,7 +297,7 @@ class Service : public Observer {
   // ServiceOptions::on_notice reports what the node waits for. A node that has its place from
   // before a restart keeps it. Members go on dialling each address of their seeds at which they
   // know nobody. Seeds::expect makes the bootstrap of a second cluster unlikely, but not
-  // impossible: docs/service.md lists the cases.
+  // impossible: docs/internals/service.md lists the cases.
   //
   // Sets Options::min_copies_rises, and lowers min_copies to `copies`. So base each
   // Node::Reconfigure on Node::options(). The node's Dialect and StateStore must carry a record

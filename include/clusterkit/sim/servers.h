@@ -1,5 +1,5 @@
 // Your service in a campaign, as Server runs it: seeds, many shards, clients, placement, and the
-// commands of clusterkit-ctl. docs/simulation.md has the faults, the rules and the scripts.
+// commands of clusterkit-ctl. docs/simulation.md shows how to run it.
 //
 //   int main(int argc, char** argv) {
 //     clusterkit::sim::SimulatedService service;

@@ -16,7 +16,7 @@ namespace clusterkit {
 
 class LeaseGrants;
 
-// Voters owns the engines that count voters. docs/versioning.md has their rules.
+// Voters owns the engines that count voters. docs/internals/older_modes.md has their rules.
 class Voters : private Part {
  public:
   Voters(const Platform& platform, LeaseGrants& grants, std::optional<VoteLedgerState> ledger);
