@@ -9,6 +9,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/strings/match.h"
@@ -419,6 +420,28 @@ TEST_CASE("a handle of no group owns nothing, and a worker excludes handlers") {
   Ownership both{.seeds = {team.cluster.BusOf("n0")}, .worker = &team.workers["n0"]};
   both.grants.lost = [](const Grant&) {};
   CHECK(absl::IsInvalidArgument(node.JoinGroup(both)));
+}
+
+TEST_CASE("a member that has left is not reported as failed, although it is a seed") {
+  Team team(3);
+  sim::Cluster& cluster = team.cluster;
+  const NodeId leaver = cluster.IdOf("n0");
+  bool departed = false, failed = false;
+  cluster.AddEventSink([&](const sim::Cluster::TracedEvent& traced) {
+    const auto* health = std::get_if<HealthChanged>(&traced.event);
+    departed = departed || std::holds_alternative<Departed>(traced.event);
+    failed = failed || (health != nullptr && health->id == leaver && health->to == Health::kFail);
+  });
+  // The last save keeps the leaver running while the others dial their seed again.
+  cluster.SetDiskFaults("n0", {.sync_latency = Milliseconds(GENERATE(20, 100, 300))});
+  if (GENERATE(false, true)) cluster.Crash("n2");
+  cluster.Advance(Seconds(5));
+  REQUIRE(cluster.node("n0").Leave(Seconds(20)).ok());
+  REQUIRE(cluster.AdvanceUntil([&] { return departed; }, Seconds(20)));
+  cluster.Crash("n0");
+  cluster.Advance(Seconds(10));
+  CHECK_FALSE(failed);
+  CHECK(cluster.node("n1").view()->Find(leaver) == nullptr);
 }
 
 }  // namespace

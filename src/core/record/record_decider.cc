@@ -217,6 +217,11 @@ void RecordDecider::OnCron() {
   const bool strangers =
       table_.size() > metadata_.content().members.size() || !metadata_.admitted();
   if (!strangers) return;
+  // The members dial a seed as soon as the node there is removed, and may meet it just before its
+  // goodbye. Its silence must not be reported as a failure.
+  for (const NodeId& peer : platform_.membership.TakeLeft(table_)) {
+    if (metadata_.content().Find(peer) == nullptr) projection_.Drop(peer, std::nullopt);
+  }
   const std::vector<NodeId>& voters = View().voters();
   std::vector<NodeId> peers;  // Only a peer in trouble can have failed.
   std::ranges::set_union(table_.troubled(), voters, std::back_inserter(peers));

@@ -77,7 +77,7 @@ void OutlineTeller::TellVoters(const Scene& scene) const {
   if (outline.at_risk) {
     Say(LogLevel::kWarning, "the failure of one more voter would leave the ", nouns_.cluster,
         " without a majority");
-  } else {
+  } else if (outline.voters.size() >= 3) {  // Fewer voters survive no failure either.
     Say(LogLevel::kInfo, "the majority of the voters is no longer at risk");
   }
 }
