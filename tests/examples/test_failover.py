@@ -36,9 +36,9 @@ class Failover(ExampleTest):
     def test_a_replica_counts_on_and_the_restarted_primary_follows_it(self):
         self.primary.kill()
         count = self.count_of_successor()
-        self.assertGreater(count, self.copied)
+        self.assertGreaterEqual(count, self.copied)  # The winner may print before it first counts.
         again = self.start("failover", self.ports[0])
-        self.assertGreaterEqual(count_in(again.wait_for("I am a replica, 3 voting")), count)
+        self.assertGreater(count_in(again.wait_for("I am a replica, 3 voting")), count)
 
     def test_a_frozen_primary_is_replaced_and_wakes_as_a_replica(self):
         self.primary.process.send_signal(signal.SIGSTOP)
