@@ -2,6 +2,8 @@
 clusterkit_library(node
   HEADERS ${node_headers}
   INTERNAL_API node/bootstrap/seed_joining.h node/grants/grants.h node/grants/member_access.h
+    # Exported headers name its classes, which makes those classes visible.
+    node/grants/member_state.h
   SOURCES
     bootstrap/seed_joining.cc
     bootstrap/seed_resolver.cc
