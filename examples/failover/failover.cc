@@ -64,7 +64,6 @@ class Counter : public ck::Observer {
   void Follow(const ck::NodeView& self, ck::Instant now) {
     while (const auto update = link_.Receive()) {
       if (update->sender != self.primary) continue;  // A former primary may still be sending.
-      if (!progress_.synced) node_->ReportDataPresent(true);
       progress_ = update->progress;
       last_sender_ = update->sender;
       last_update_ = now;
