@@ -171,7 +171,7 @@ constexpr Flag kServerFlags[] = {
      "a member that is silent for so long has failed (2.5s)", TakeNodeTimeout},
     {"--quick-detection", "on|off",
      "replace a silent node within a second (on, up to a timeout of 15s)",
-     "replace a silent member within a second (on, up to a timeout of 15s)",
+     "notice a silent member within a second (on, up to a timeout of 15s)",
      [](FlagText value, Group::Options& options) {
        options.server.node.quick_detection = value == "on";
        return NeedsUnless(value == "on" || value == "off", "on or off");
