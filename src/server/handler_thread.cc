@@ -59,7 +59,11 @@ void HandlerThread::Post(Kind kind, const char* name, absl::AnyInvocable<void()>
 }
 
 void HandlerThread::Tell(const absl::Status& notice) {
-  if (has_on_notice_) Post(Kind::kNotice, "on_notice", [this, notice] { sink_.Notify(notice); });
+  if (!has_on_notice_) return;
+  // A copy of a Status shares its text. TSan does not see how the system's Abseil counts the
+  // references to that text, and would report a race in the user's program.
+  Post(Kind::kNotice, "on_notice",
+       [this, own = absl::Status(notice.code(), notice.message())] { sink_.Notify(own); });
 }
 
 void HandlerThread::Log(const LogLine& line) {
