@@ -4,6 +4,7 @@
 #   scripts/install_deps.sh          what building and testing need
 #   scripts/install_deps.sh --demo   what building kvserver and running scripts/demo.sh need
 #   scripts/install_deps.sh --quota  what examples/quota needs, with PostgreSQL
+#   scripts/install_deps.sh --arm64  what scripts/arm64.sh needs: a cross compiler and an emulator
 #   scripts/install_deps.sh --all    also clang with its sanitizers and fuzzer, linters, gcovr,
 #                                    what draws the diagrams and the API reference, the browser
 #                                    that kvserver's page is tested with, and gRPC and PostgreSQL
@@ -22,12 +23,19 @@ extra=(clang-14 libclang-rt-14-dev clang-format clang-tidy flake8 mypy shellchec
        graphviz mscgen chromium dpkg-dev file libgrpc++-dev protobuf-compiler-grpc nftables
        e2fsprogs postgresql libpq-dev)
 
+apt_options=()
 case "${1:-}" in
   "") wanted=("${build[@]}" "${demo[@]}" "${test[@]}") ;;
   --demo) wanted=("${build[@]}" "${demo[@]}") ;;
   --quota) wanted=("${build[@]}" curl postgresql libpq-dev) ;;
+  --arm64)
+    wanted=(g++-aarch64-linux-gnu qemu-user cmake ninja-build ccache pkg-config protobuf-compiler
+            python3)
+    # Cross compilers conflict with gcc-multilib, which apt would remove without asking.
+    apt_options=(--no-remove)
+    ;;
   --all) wanted=("${build[@]}" "${demo[@]}" "${test[@]}" "${extra[@]}") ;;
-  *) sed -n '2,10s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+  *) sed -n '2,11s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac
 
 say() { printf 'install_deps: %s\n' "$*"; }
@@ -73,7 +81,7 @@ fi
 say "installing: ${missing[*]}"
 "${root[@]}" apt-get update -qq
 "${root[@]}" env DEBIAN_FRONTEND=noninteractive \
-  apt-get install -y -qq --no-install-recommends "${missing[@]}"
+  apt-get install -y -qq --no-install-recommends "${apt_options[@]}" "${missing[@]}"
 if [[ -n ${on_boot:-} ]] && command -v systemctl >/dev/null; then
   "${root[@]}" systemctl disable --quiet "${servers[@]}" 2>/dev/null || true
 fi

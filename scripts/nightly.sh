@@ -5,7 +5,8 @@
 # under load and faults; then safe writes while servers are killed, hung, cut off and lose their
 # power (which needs root and loop devices), clusters with Valkey, and builds with clang and with
 # the newest compiler and libraries, and the Python client with the newest Python. The files of
-# examples/deploy are checked too.
+# examples/deploy are checked too. At the end the libraries are built for arm64, where the core's
+# tests run under an emulator, and as a Conan package.
 #
 #   scripts/nightly.sh [seconds for each fuzz target, 600] [seeds, 20000] [minutes of soak, 30]
 #
@@ -19,7 +20,7 @@ cd "$(dirname "$0")/.."
 seconds=${1:-600} seeds=${2:-20000} minutes=${3:-30}
 if [[ ! $seconds =~ ^[1-9][0-9]*$ || ! $seeds =~ ^[1-9][0-9]*$ ||
       ! $minutes =~ ^[1-9][0-9]*$ ]]; then
-  sed -n '2,14s/^# \{0,1\}//p' "$0" >&2
+  sed -n '2,15s/^# \{0,1\}//p' "$0" >&2
   exit 2
 fi
 
@@ -110,4 +111,6 @@ stage "the newest compiler and libraries" logged newest scripts/newest.sh
 stage "the Python client with the newest Python, if there is one" \
   logged newest-python scripts/newest_python.sh "$bin"
 stage "a project built by clang" logged subproject tests/consumer/subproject.sh clang++-14
+stage "arm64: the libraries, and the core's tests under QEMU" logged arm64 scripts/arm64.sh
+stage "the Conan package, and a program that uses it" logged conan scripts/conan.sh
 sum_up_stages
