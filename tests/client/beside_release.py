@@ -34,6 +34,11 @@ class BesideRelease(unittest.TestCase):
         print(line, file=node.stdin, flush=True)
         return node.stdout.readline().strip()
 
+    def old_node_is_primary_of(self, key):
+        asked = subprocess.run([NEW.parent / "clusterkit-ctl", str(self.ports[1]), "owner", key],
+                               capture_output=True, text=True)
+        return ["primary", f"127.0.0.1:{self.ports[0]}"] in map(str.split, asked.stdout.split("\n"))
+
     def test_each_client_is_served_or_refused_in_words(self):
         self.directory = self.enterContext(tempfile.TemporaryDirectory())
         self.ports = kvtools.free_ports(3)
@@ -43,6 +48,9 @@ class BesideRelease(unittest.TestCase):
             self.assertEqual(self.command(new, f"get {key}"), "VALUE old")
             self.assertEqual(self.command(new, f"put {key} 3600 new"), "OK")
             self.assertEqual(self.command(old, f"get {key}"), "VALUE new")
+        # A node of 0.2.0 gets its first shards some seconds after a mixed bootstrap.
+        kvtools.wait_until(lambda: any(map(self.old_node_is_primary_of, KEYS)), 60,
+                           "the old node to be a primary")
         ends = set()
         for _ in range(6):  # Each client draws the copies that it reads.
             client = self.enterContext(contextlib.closing(
