@@ -19,7 +19,9 @@ from with_python import clusterkit
 OLD, NEW = (pathlib.Path(word).resolve() / "session_store" for word in sys.argv[1:3])
 # Since 0.3.0, a read can wait or cover all slots.
 OLD_EXTENDS_READS = b"until_not" in OLD.read_bytes()
-KEYS = [f"key{number}" for number in range(40)]
+# One key in each range of 400 slots, so that each shard has some. Consecutive names miss shards.
+KEYS = list({clusterkit.slot_for_key(key) // 400: key
+             for key in map("key{}".format, range(5000))}.values())
 
 
 class BesideRelease(unittest.TestCase):
