@@ -86,6 +86,7 @@ class Service::Impl {
   StateMachines* machines_ = nullptr;
   std::unique_ptr<StateMachine> machine_;  // From `machines_`, for `single_`.
   absl::Status opened_;
+  bool found_shards_ = false;  // An earlier process has left data.
   std::optional<StateMachines::Space> space_;
   std::optional<int> copies_;  // From Join() on.
   std::optional<SeedJoining> seeded_;
@@ -114,6 +115,11 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
     options.details.metadata[kInitialData] = data.id != 0 ? absl::StrCat(data.id) : "unknown";
     CLUSTERKIT_RETURN_IF_ERROR(node->Reconfigure(options));
   }
+  if (machines_ != nullptr) {
+    CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored,
+                                Guarded([this] { return machines_->Stored(); }));
+    found_shards_ = !stored.empty();
+  }
   CLUSTERKIT_RETURN_IF_ERROR(plane_->Start(node, listen));
   Tick();
   return absl::OkStatus();
@@ -124,9 +130,10 @@ absl::Status Service::Impl::Join(Seeds seeds) {
     return absl::FailedPreconditionError("call Join() once, after Start()");
   }
   CLUSTERKIT_ASSIGN_OR_RETURN(
-      const SeedOptions checked,
+      SeedOptions checked,
       CheckedSeeds({std::move(seeds.buses), seeds.expect, seeds.copies, std::move(seeds.look_up)}));
   CLUSTERKIT_RETURN_IF_ERROR(plane_->CheckCopies(checked.copies));
+  checked.keeps_data = found_shards_;
   const SeedPorts ports{context_.node(), [this] { return context_.Now(); },
                         [this](const absl::Status& notice) { context_.Say(notice); }};
   absl::Status started = seeded_.emplace(ports, checked).Start();

@@ -17,7 +17,8 @@ clusterkit_test(deployment_test LABEL sim
           lost_founder_test.cc many_shards_test.cc quick_failover_test.cc reads_test.cc
           seeds_test.cc shared_links_test.cc shared_listener_test.cc time_and_restore_test.cc
           undialled_members_test.cc group_life_test.cc ending_calls_test.cc outage_test.cc
-          group_handle_test.cc group_status_test.cc ../wire/allocation_meter.cc
+          group_handle_test.cc group_status_test.cc dropped_seeker_test.cc
+          lost_state_files_test.cc ../wire/allocation_meter.cc
   LINK clusterkit::sim clusterkit::wire)
 # For the simulated operator. The objects of `ops` are in the simulator already.
 target_include_directories(deployment_test SYSTEM PRIVATE

@@ -125,7 +125,7 @@ bool FoundingDecider::OnSaved() {
 
 void FoundingDecider::OnCron() {
   review_due_ = true;
-  DropSilentPeers();
+  DropLostPeers();
   if (!sealed()) return;
   sealing_.agreement()->Wake();
   // If the first group has come about after all, the two merge.
@@ -135,11 +135,25 @@ void FoundingDecider::OnCron() {
   }
 }
 
-// The seeds, or a peer, lead to them again if they return.
-void FoundingDecider::DropSilentPeers() {
+// A peer is lost if it is silent or has dropped this node. The seeds or another peer lead to it
+// again, unless the seeds have been corrected meanwhile. A fellow founder is needed, and stays.
+void FoundingDecider::DropLostPeers() {
+  // While no seed answers, a former peer may be the only sign of a living cluster.
+  const auto is_linked_seed = [this](const NodeId& peer) {
+    return table_.Find(peer)->linked && platform_.seeds.book().LeadsTo(peer);
+  };
+  const bool has_seed =
+      platform_.seeds.has_seeds() && std::ranges::any_of(table_.Peers(), is_linked_seed);
+  const bool by_gossip = LearnsByGossip();
   for (const NodeId& peer : table_.Peers()) {
-    if (table_.Find(peer)->health == Health::kOnline) continue;
-    if (!sealed() || !TakesPart(sealing_.first(), peer)) platform_.peers.Remove(peer, std::nullopt);
+    // A peer may also be about to learn of this node, by gossip or by its introduction.
+    const bool has_dropped =
+        !by_gossip && seekers_.IsUnknownTo(peer) && !platform_.membership.Introduces(peer);
+    if (sealed() && TakesPart(sealing_.first(), peer)) {
+      if (has_dropped) platform_.membership.Introduce(peer);
+    } else if (table_.Find(peer)->health != Health::kOnline || (has_dropped && has_seed)) {
+      platform_.peers.Remove(peer, std::nullopt);
+    }
   }
 }
 

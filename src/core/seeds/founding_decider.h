@@ -64,7 +64,7 @@ class FoundingDecider final : public Decider, private Part {
   void OnShown(const NodeId& from, const Note& note);
   void OnOffer(const NodeId& from, const Note& note, const VersionPtr& first);
   void LinkToFounders();
-  void DropSilentPeers();
+  void DropLostPeers();
   void Control();
   void Propose();
   void FoundAlone(const Charter& charter);

@@ -30,6 +30,7 @@ bool Seekers::OnNote(const NodeId& from, const Note& note) {
   peer.ballot = note.ballot;
   peer.cluster = note.consensus ? note.consensus->cluster : 0;
   peer.has_metadata = note.report.has_value();
+  peer.knows_this_node = note.knows_receiver;
   return true;
 }
 
@@ -56,6 +57,11 @@ bool Seekers::ReachesOlderSeeker() const {
 }
 
 bool Seekers::Backs(const NodeId& proposer) const { return backed_.contains(proposer); }
+
+bool Seekers::IsUnknownTo(const NodeId& peer) const {
+  const auto found = peers_.find(peer);
+  return found != peers_.end() && !found->second.knows_this_node;
+}
 
 bool Seekers::HasSealed(const NodeId& peer, uint64_t cluster) const {
   const auto found = peers_.find(peer);

@@ -42,6 +42,7 @@ class Seekers : private Part {
   // are no seekers any more, which leaves the last ones with too few peers.
   bool Backs(const NodeId& proposer) const;
   bool ReachesOlderSeeker() const;
+  bool IsUnknownTo(const NodeId& peer) const;  // By that peer's last note.
   bool HasSealed(const NodeId& peer, uint64_t cluster) const;
   // Empty: this node is not to propose a founding now.
   std::optional<Plan> PlanFounding(const Ballot& own_ballot) const;
@@ -56,7 +57,7 @@ class Seekers : private Part {
     std::optional<TokenClock> clock = {};
     Ballot ballot = {};
     uint64_t cluster = 0;  // That the peer has sealed, or has metadata of.
-    bool has_metadata = false;
+    bool has_metadata = false, knows_this_node = false;
   };
 
   bool IsReached(const NodeId& peer) const;

@@ -222,6 +222,14 @@ bool SeedBook::HasNewsSince(Instant since) const {
 
 SeedBook::Prospect SeedBook::Survey(absl::FunctionRef<bool(const NodeId&)> is_seeker) const {
   Prospect prospect{static_cast<size_t>(seeds_->expect), ""};
+  // A new cluster would be empty and healthy, and its clients would take their data for deleted.
+  if (seeds_->keeps_data) {
+    prospect.objection =
+        "this node has found no cluster, and bootstraps none because it keeps the data of an "
+        "earlier one: start that cluster's other nodes; or stop this node, and put its state file "
+        "back or move its data and state file aside";
+    return prospect;
+  }
   for (const auto& [bus, address] : addresses_) {
     const std::optional<Answer>& answer = address.answer;
     if (!answer || !answer->doubted || answer->greeting->cluster == 0 || is_seeker(answer->node))

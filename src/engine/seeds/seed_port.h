@@ -30,6 +30,7 @@ struct Seeds {
 
   std::vector<Seed> seeds;
   int expect = 1, copies = 1;
+  bool keeps_data = false;  // Of an earlier cluster. The node may join one, but bootstraps none.
 };
 
 // Arbiter::CompareAndSet, or without `desired` Arbiter::Read.

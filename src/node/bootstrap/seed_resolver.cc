@@ -14,7 +14,7 @@ constexpr absl::Duration kBetweenLookups = absl::Seconds(1);
 SeedResolver::SeedResolver(const SeedPorts& ports, const SeedOptions& seeds)
     : ports_(ports),
       look_up_(seeds.look_up),
-      seeds_{{}, seeds.expect, seeds.copies},
+      seeds_{{}, seeds.expect, seeds.copies, seeds.keeps_data},
       lookups_(seeds.buses.size()) {
   for (const Endpoint& bus : seeds.buses) seeds_.seeds.push_back({bus});
 }

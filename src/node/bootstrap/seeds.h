@@ -26,6 +26,7 @@ struct SeedOptions {
   int copies = 3;
   std::function<void(const Endpoint& seed, std::function<void(std::vector<Endpoint>)> found)>
       look_up = {};
+  bool keeps_data = false;  // See record::Seeds.
 };
 
 // Returns the seeds without duplicates, and with `expect` set. The errors of Service::Join.
