@@ -62,6 +62,12 @@ struct Workers {
       CHECK(version > configs[name].first);
       configs[name] = {version, std::string(value)};
     };
+    if (holds_releases) {
+      ownership.grants.revoked = [this](const Grant& /*grant*/, auto release) {
+        if (!holds_releases) return std::move(release)();
+        releases.emplace_back(std::move(release));
+      };
+    }
     ownership.look_up = [this](const Endpoint& /*seed*/, const auto& found) {
       std::vector<Endpoint> buses;
       for (const Name& other : cluster.names()) {
@@ -128,6 +134,8 @@ struct Workers {
   }
 
   std::shared_ptr<Row> arbiter;
+  bool holds_releases = false;  // Only nodes that start while it is true have a handler.
+  std::vector<absl::AnyInvocable<void() &&>> releases;
   std::set<Name> listed;
   std::map<Name, std::string> said;
   std::map<Name, std::pair<uint64_t, std::string>> configs;
@@ -158,14 +166,41 @@ TEST_CASE("a younger group merges into the elder, and both say so") {
 TEST_CASE("the last member of a dead group joins a younger one, and not the other way round") {
   Workers workers;
   workers.Found(3);
+  workers.SetConfig("n2", "elder");
   workers.Lose({"n0", "n1"});
   const Names younger = workers.Add(3);
   workers.cluster.Partition({younger});
   REQUIRE(workers.Share(younger, Seconds(10)));
+  workers.SetConfig("n3", "younger");
   const uint64_t id = workers.StatusAt("n3").cluster_id;
   workers.cluster.Heal();
   REQUIRE(workers.Share({"n2", "n3", "n4", "n5"}, Seconds(15)));
   CHECK(workers.StatusAt("n2").cluster_id == id);
+  CHECK(workers.StatusAt("n3").groups_merged == 1);
+  CHECK(workers.StatusAt("n3").config_dropped);
+}
+
+TEST_CASE("a controller that leaves keeps its role, and the voters, until its slots have moved") {
+  Workers workers;
+  workers.holds_releases = true;
+  Names others = workers.Found(GENERATE(2, 5));
+  REQUIRE(workers.releases.empty());
+  const std::optional<NodeId> controller = workers.StatusAt("n0").controller;
+  const auto controls = [&](const Name& name) { return workers.cluster.IdOf(name) == controller; };
+  const Name leaver = *std::ranges::find_if(others, controls);
+  std::erase(others, leaver);
+  REQUIRE(workers.cluster.node(leaver).Leave(Seconds(20)).ok());
+  workers.cluster.Advance(Seconds(1));
+  const uint64_t version = workers.StatusAt(others[0]).version;
+  workers.cluster.Advance(Seconds(2));
+  CHECK(workers.StatusAt(others[0]).controller == controller);
+  CHECK(workers.StatusAt(others[0]).version == version);
+
+  workers.holds_releases = false;
+  for (auto& release : std::exchange(workers.releases, {})) std::move(release)();
+  REQUIRE(workers.Share(others, absl::Milliseconds(50)));
+  workers.cluster.Advance(Seconds(3));
+  CHECK_FALSE(workers.cluster.node(others[0]).view()->IsVoter(*controller));
 }
 
 TEST_CASE("nodes that were never members found a group when the last member is gone") {

@@ -62,6 +62,7 @@ struct Fixture {
       const record::VoterList& voters = saved->consensus->accepted->voters;
       if (voters.swap) saved_a_swap.insert(name);
       four_without_swap = four_without_swap || (!voters.swap && voters.size() == 4);
+      shortest = std::min(shortest, voters.size());
     });
     REQUIRE(Form(cluster, {1, 3}).ok());
     REQUIRE(Soon([&] { return Status().voters.size() == 3; }));
@@ -103,6 +104,7 @@ struct Fixture {
   std::set<NodeId> older;
   std::set<Name> saved_a_swap;
   bool four_without_swap = false;
+  size_t shortest = 0;  // Of the lists that were saved since a test has set this.
   Name leaving, staying, spare;
   Cluster cluster{1, Settings()};
   DataPlane plane{cluster};
@@ -117,6 +119,18 @@ TEST_CASE("two of three voters go on when the successor of the third fails as we
   CHECK_FALSE(f.cluster.AdvanceUntil([&] { return !f.Serves(); }, absl::Seconds(10)));
   CHECK(f.cluster.node("p1").PlanRecovery().value_or(RecoveryPlan()).lost_voters.empty());
   CHECK(f.Status().controller.has_value());
+  CHECK_FALSE(f.four_without_swap);
+}
+
+TEST_CASE("a living voter that is removed is swapped, so that no list has only two voters") {
+  Fixture f;
+  f.shortest = 3;
+  if (GENERATE(false, true)) f.cluster.SetDiskFaults(f.leaving, {.sync_latency = absl::Hours(1)});
+  const NodeId removed = f.cluster.IdOf(f.leaving);
+  REQUIRE(f.cluster.node("p1").Forget(removed).ok());
+  REQUIRE(f.Soon([&] { return f.cluster.node("p1").view()->Find(removed) == nullptr; }));
+  REQUIRE(f.Soon([&] { return f.Votes(f.spare) && f.Status().failures_survived == 1; }));
+  CHECK(f.shortest == 3);
   CHECK_FALSE(f.four_without_swap);
 }
 

@@ -43,6 +43,7 @@ struct Asker {
   ArbiterAnswer Answer(const ArbiterCall& call) {
     if (fails) return {absl::UnavailableError("no\nroute")};
     if (!call.desired) return {.value = row};
+    if (read_only) return {absl::PermissionDeniedError("read only")};
     if (row != call.expected) return {};
     row = *call.desired;
     ++swaps;
@@ -63,7 +64,7 @@ struct Asker {
   Rng rng{1};
   std::string row;
   int swaps = 0;
-  bool fails = false, loses_answer = false;
+  bool fails = false, read_only = false, loses_answer = false;
 };
 
 TEST_CASE("the greatest value of an arbiter is printable, fits its limit, and reads as written") {
@@ -120,6 +121,23 @@ TEST_CASE("the time in which the arbiter could not be read does not count toward
   CHECK(asker.node.TakeNews().size() == 1);
   asker.fails = false;
   CHECK(asker.Run(3 * kTerm) >= SurelyOver(kTerm));
+  CHECK(asker.node.trouble().empty());
+}
+
+TEST_CASE("an arbiter that can only be read is in trouble until its value has changed") {
+  Asker asker;
+  asker.BecomeMember(kTerm);
+  asker.read_only = true;
+  asker.Run(kTerm / 2);
+  for (int step = 0; step < 300; ++step) {
+    asker.Run(absl::Milliseconds(100));
+    REQUIRE(asker.node.trouble() == "the arbiter fails (read only)");
+  }
+  CHECK(asker.node.TakeNews().size() == 1);
+  const bool by_another = GENERATE(false, true);
+  asker.read_only = by_another;
+  if (by_another) asker.row = ValueOf(kGroup, kEpochGap + 1);
+  asker.Run(kTerm / 4);
   CHECK(asker.node.trouble().empty());
 }
 

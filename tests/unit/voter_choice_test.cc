@@ -118,6 +118,11 @@ TEST_CASE("the outage of one zone gives no other zone a majority of the voters")
   CHECK(Changes("abCdef", "123", {3}, "xyzxyz") == "12(3>6) 126");
 }
 
+TEST_CASE("the zone of a failed worker keeps no seat") {
+  CHECK(Changes("abCd", "123", {.failed_return = false}, "xyzx") == "12(3>4) 124");
+  CHECK(Changes("abcDE", "12345", {.failed_return = false}, "yyzxx") == "1234 123");
+}
+
 TEST_CASE("the outage of a zone with two voters leaves the list in three zones") {
   CHECK(Changes("abcDE", "12345", {}, "yyzxx").empty());
   // The second voter of the zone has failed when the first had gone already.

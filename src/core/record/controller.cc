@@ -244,10 +244,22 @@ bool Controller::Unseat(const NodeId& node, Proposal& proposal) {
   if (!proposal.Votes(node)) return true;
   must_go_ = must_go_ || node == table_.self_id();
   if (node == table_.self_id() || !MayChangeVoters(proposal)) return false;
-  const VoterList& voters = proposal.voters();
+  const VoterList voters = proposal.voters();
   const Seat seat = *std::ranges::find(voters, node, &Seat::node);
   if (voters.swap && !voters.swap->Has(seat)) return false;  // ChooseVoters() ends the swap first.
-  return ChangeVoters(voters.Without(seat), proposal);
+  if (!ChangeVoters(voters.Without(seat), proposal)) return false;
+  // A list of two would lose its majority for good with either disk. The two have just answered,
+  // and are a quorum of a swap too. A worker has no time to wait for the end of a swap.
+  const Content& content = proposal.content();
+  const bool may_swap = content.swaps_voters && !content.group && !metadata_.HasOlderMember();
+  if (voters.size() != 3 || !may_swap) return true;
+  for (const Member& spare : content.members) {
+    const Report* report = Heard(spare);
+    if (report == nullptr || report->departs || voters.Has(spare.seat) || !MayVote(spare)) continue;
+    proposal.SetVoters(voters.Swapping(seat, spare.seat));
+    return false;
+  }
+  return true;
 }
 
 // A list without a living majority would commit nothing, not even its own repair. A voter may have
@@ -366,6 +378,9 @@ bool Controller::PassVoteOn(Proposal& proposal) {
   if (heir == nullptr) return false;
   const VoterList& voters = proposal.voters();
   if (voters.Has(heir->seat)) {
+    // A worker refuses requests while its slots move, so no election may hold that move up. A list
+    // of two is left alone meanwhile, or it would lose the heir again.
+    if (content.group && own_->departs && serves(table_.self_id())) return voters.size() == 2;
     // Requests that were granted above are committed first.
     if (!proposal.changed()) metadata_.agreement().consensus().Resign(now_);
   } else if (voters.size() > 1) {
@@ -418,8 +433,10 @@ void Controller::ChooseVoters(Proposal& proposal) {
     const Member& member = members.At((first_spare_ + looked_at) % members.size());
     if (!proposal.Votes(member.seat.node)) contend(member);
   }
-  const auto next = NextVoters(voters, contenders, metadata_.seat(),
-                               {.max_voters = most, .swaps = proposal.content().swaps_voters});
+  const VoterPolicy policy{.max_voters = most,
+                           .swaps = proposal.content().swaps_voters,
+                           .failed_return = !proposal.content().group};
+  const auto next = NextVoters(voters, contenders, metadata_.seat(), policy);
   if (!next) {
     first_spare_ += looked_at;
   } else if (MayChangeVoters(proposal)) {

@@ -54,7 +54,9 @@ void Allegiance::OnOtherCluster(const SeedGreeting& other, const std::string& ho
   const bool has_stopped = now_ - at_work_at_ >= 2 * options_.node_timeout;
   if (other.leased && (elder || has_stopped)) {
     Heritage heritage = Known();
-    heritage.yielded = own.leased;
+    // A later generation of this group, or an arbiter's takeover, is no second group.
+    heritage.yielded =
+        own.leased || (other.founded_at != own.founded_at && !platform_.arbitration.enabled());
     return Leave(
         {absl::StrCat("this node gives its group up for the group at ", PrintableAscii(host),
                       ", because ", own.leased ? "that one is older" : "its own gives out no slots",

@@ -77,8 +77,9 @@ struct Census {
 
 // Whether a list without the failed voters would lie in fewer than three zones. It would not
 // survive the outage of another zone after the repair of the first.
-bool NeedsZonesOfFailed(const Census& census) {
-  return census.spread_of_ready.zones() < std::min<size_t>(census.spread.zones(), 3);
+bool NeedsZonesOfFailed(const Census& census, const VoterPolicy& policy) {
+  return policy.failed_return &&
+         census.spread_of_ready.zones() < std::min<size_t>(census.spread.zones(), 3);
 }
 
 size_t WantedLength(const Census& census, const VoterPolicy& policy) {
@@ -86,7 +87,7 @@ size_t WantedLength(const Census& census, const VoterPolicy& policy) {
     return (std::clamp<size_t>(most, 1, policy.max_voters) - 1) | 1;
   };
   const size_t by_living = odd(census.living);
-  if (policy.swaps && by_living >= 3 && !NeedsZonesOfFailed(census)) return by_living;
+  if (policy.swaps && by_living >= 3 && !NeedsZonesOfFailed(census, policy)) return by_living;
   return std::max(by_living, odd(census.sitting.size()));
 }
 
@@ -112,14 +113,13 @@ VoterList EndSwap(const VoterList& voters, const Census& census, const Seat& con
   return voters.Without(trouble(outgoing) < trouble(incoming) ? incoming : outgoing);
 }
 
-// Null: no spare should take the place of `leaving`. In a list that `grows`, the later voters can
-// restore the spread.
-const Contender* SuccessorOf(const Contender& leaving, Census& census, bool grows) {
+// Null: no spare should take the place of `leaving`.
+const Contender* SuccessorOf(const Contender& leaving, Census& census, bool keeps_spread) {
   Spread& spread = census.spread;
   std::vector<const Contender*> spares = census.spares;
   std::erase_if(spares, [&](const Contender* spare) {
     if (leaving.standing == Standing::kFailed)
-      return !grows && spread.GainsMajority(*spare, leaving, census.sitting.size());
+      return keeps_spread && spread.GainsMajority(*spare, leaving, census.sitting.size());
     return spread.BesideInPlaceOf(*spare, leaving) >= spread.BesideInPlaceOf(leaving, leaving);
   });
   const auto best = std::ranges::min_element(spares, {}, [&](const Contender* spare) {
@@ -139,8 +139,9 @@ std::optional<VoterList> NextVoters(const VoterList& voters, const std::vector<C
     if (seat != controller && census.Sitting(seat) == nullptr) return voters.Without(seat);
   }
   const size_t wanted = WantedLength(census, policy);
-  const Contender* worst = WorstVoter(
-      census, controller, policy.swaps && voters.size() > wanted && NeedsZonesOfFailed(census));
+  const Contender* worst =
+      WorstVoter(census, controller,
+                 policy.swaps && voters.size() > wanted && NeedsZonesOfFailed(census, policy));
   if (voters.size() > wanted && worst != nullptr) return voters.Without(worst->seat);
   if (census.spares.empty()) return std::nullopt;
 
@@ -157,7 +158,8 @@ std::optional<VoterList> NextVoters(const VoterList& voters, const std::vector<C
   if (worst == nullptr || worst->standing == Standing::kAway || (all_ready && grows))
     return std::nullopt;
 
-  const Contender* successor = SuccessorOf(*worst, census, grows);
+  // In a list that grows, the later voters can restore the spread.
+  const Contender* successor = SuccessorOf(*worst, census, policy.failed_return && !grows);
   if (successor == nullptr) return std::nullopt;
   if (policy.swaps) return voters.Swapping(worst->seat, successor->seat);
   // A list of two would lose its majority for good with either disk.

@@ -26,6 +26,8 @@ struct Contender {
 struct VoterPolicy {
   size_t max_voters = 5;  // At least 1.
   bool swaps = true;      // False while a member runs a release that knows no swaps.
+  // False for workers. Their orchestrator replaces them in any zone, so no zone keeps a seat.
+  bool failed_return = true;
 };
 
 // The list of voters after the next change, or nothing if the list is as good as it can be.
@@ -35,6 +37,8 @@ struct VoterPolicy {
 // voters or three zones. A seat that no member has goes at once. A failed voter is swapped for a
 // successor that is ready, unless the successor would give its zone or host a majority. The
 // controller stays.
+//
+// Where failed members do not return, any successor will do, and their zones do not count.
 //
 // Without swaps, failures do not shorten the list. A living voter, and any voter of only three,
 // then goes after its successor has come.

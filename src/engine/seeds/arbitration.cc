@@ -66,6 +66,7 @@ void Arbitration::OnAnswer(const ArbiterAnswer& answer, Instant now) {
   if (!call_ || !call_->began) return;
   const Call call = *std::exchange(call_, std::nullopt);
   next_read_ = now + Term() / 16;
+  if (call.swaps_in) swap_failed_ = !answer.status.ok();
   if (!answer.status.ok()) {
     shut_out_since_.reset();
     return Complain(absl::StrCat("the arbiter fails (", answer.status.message(), ")"), now);
@@ -86,6 +87,7 @@ void Arbitration::OnAnswer(const ArbiterAnswer& answer, Instant now) {
 }
 
 void Arbitration::OnRead(std::string text, Instant now) {
+  if (sight_ && sight_->text != text) swap_failed_ = false;
   // In a longer gap, the store may have been changed, and then restored from a backup.
   if (sight_ && sight_->text == text && now - sight_->last < Term() / 2) {
     sight_->last = now;
@@ -110,11 +112,13 @@ void Arbitration::ActOnSight(const Standing& standing, Instant now, Rng& rng) {
   const uint64_t named = value ? value->cluster : 0;
   if (named == 0 || named == standing.cluster) shut_out_since_.reset();
   if (named != 0 && named != standing.cluster && !shut_out_since_) shut_out_since_ = now;
-  Complain(now - shut_out_since_.value_or(now) < 2 * Term()
-               ? ""
-               : "another group renews the arbiter's value, and the seeds do not lead to it: check "
-                 "the network, and that no other application uses this value",
-           now);
+  if (!swap_failed_) {
+    Complain(now - shut_out_since_.value_or(now) < 2 * Term()
+                 ? ""
+                 : "another group renews the arbiter's value, and the seeds do not lead to it: "
+                   "check the network, and that no other application uses this value",
+             now);
+  }
   if (tried_ && tried_->ballot.cluster == named) {
     // The swap has succeeded, but nobody knows when. Another one gives a mandate.
     call_ = Call{NextValue(named, value->generation, {})};

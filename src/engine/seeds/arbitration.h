@@ -108,6 +108,7 @@ class Arbitration {
   std::optional<Instant> outdated_since_;  // The arbiter lacks tokens or a configuration.
   std::optional<Charter> tried_, won_;     // The swap of `tried_` may have succeeded.
   std::optional<Instant> shut_out_since_;  // Another group has renewed the value.
+  bool swap_failed_ = false;               // A store may go on reading, so a read proves nothing.
   std::string trouble_;
   Instant told_at_ = Instant::InfinitePast();
   bool told_ = false;  // Of the present trouble.

@@ -406,6 +406,7 @@ FaultScript PodDrawing::Script() {
   Set("latency", OneOf({"100us", "100us", "500us", "2ms"}));
   Set("jitter", OneOf({"0s", "100us", "1ms", "3ms"}));
   if (user_ == nullptr && rng_.Chance(500)) Set("metadata", "on");
+  if (user_ == nullptr && rng_.Chance(500)) Set("zones", OneOf({"2", "3", "3"}));
   const auto name_of = [](std::string* out, const Kind* kind) { *out += kind->name; };
   return {absl::StrCat("pods seed=", seed_, " replicas=", replicas,
                        " arbiter=", arbiter_ ? "on " : "off ",

@@ -17,6 +17,8 @@ ServerOptions OptionsOfPod(const PodSetup& setup, const Pod& pod) {
   options.seeds = {{setup.alike ? "workers" : application, PodWorld::kPort}};
   options.expect = setup.expect;
   options.node.details.metadata = setup.metadata;
+  if (setup.zones > 0)
+    options.zone = absl::StrCat("zone-", pod.number % static_cast<size_t>(setup.zones));
   if (setup.named) options.cluster_name = application;
   return ForGroup(std::move(options));
 }

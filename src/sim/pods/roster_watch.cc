@@ -4,14 +4,18 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "sim/pods/process.h"
 
 namespace clusterkit::sim {
 
 MemberInfo RosterWatch::TruthOf(const Pod& pod, const Pod& viewer) const {
-  return {pod.machine->node()->view()->self().id,
-          {pod.address, PodWorld::kPort},
-          world_.setup().metadata,
-          &pod == &viewer};
+  MemberInfo truth{pod.machine->node()->view()->self().id,
+                   {pod.address, PodWorld::kPort},
+                   world_.setup().metadata,
+                   &pod == &viewer};
+  if (world_.setup().zones > 0)
+    truth.metadata[NodeDetails::kZone] = OptionsOfPod(world_.setup(), pod).zone;
+  return truth;
 }
 
 std::string RosterWatch::WhyOwnerIsUnknown(const Pod& owner, const Pod& viewer) const {

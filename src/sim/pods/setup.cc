@@ -16,7 +16,8 @@ namespace {
 constexpr char kPodKeys[] =
     "seed=NUMBER replicas=COUNT expect=COUNT arbiter=SWITCH named=SWITCH alike=SWITCH reuse=SWITCH"
     " proxied=COUNT name-lag=TIME start=TIME gained=TIME release=TIME wall=OFFSET latency=TIME"
-    " jitter=TIME drift=COUNT partitions=COUNT guards=TIME metadata=SWITCH faults=TEXT";
+    " jitter=TIME drift=COUNT partitions=COUNT guards=TIME metadata=SWITCH zones=COUNT"
+    " faults=TEXT";
 constexpr char kWho[] = "all|all-but-one|any|controller|newest|oldest|voter count=COUNT";
 // A run lasts until its faults are over.
 constexpr absl::Duration kLongestPodTime = absl::Hours(1);
@@ -91,6 +92,7 @@ absl::StatusOr<PodSetup> ReadPodSetup(const std::string& line, PodSetup setup) {
   number("seed", setup.seed, INT64_MIN, INT64_MAX);
   number("replicas", setup.replicas, 1, PodSetup::kMaxReplicas);
   number("expect", setup.expect, 0, PodSetup::kMaxReplicas);
+  number("zones", setup.zones, 0, PodSetup::kMaxReplicas);
   number("proxied", setup.proxied, 0, 100);
   number("drift", setup.drift_ppm, 0, 10000);
   number("partitions", setup.partitions, 0, Ownership::kMaxPartitions);
