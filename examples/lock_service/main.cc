@@ -45,7 +45,10 @@ int main(int argc, char** argv) {
   };
   const std::string path = absl::StrCat(options->directory, "/locks-", options->port);
   const auto stores = ck::RocksStore::ForEachShard(
-      {.path = path, .next_wake = lock_service::NextEnd, .wake = lock_service::Expire},
+      {.path = path,
+       .on_notice = [](const absl::Status& notice) { std::cerr << notice << "\n"; },
+       .next_wake = lock_service::NextEnd,
+       .wake = lock_service::Expire},
       lock_service::Apply, answer);
   const auto server = ck::Server::Start(*options, *stores);
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;

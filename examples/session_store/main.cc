@@ -97,8 +97,9 @@ int main(int argc, char** argv) {
   options->client_security = tls->clients.get();
   options->serve_clients = true;
   const std::string path = absl::StrCat(options->directory, "/sessions-", options->port);
+  const auto warn = [](const absl::Status& notice) { std::cerr << notice << "\n"; };
   const auto stores = ck::RocksStore::ForEachShard(
-      {.path = path, .next_wake = NextEnd, .wake = Expire}, Apply, Answer);
+      {.path = path, .on_notice = warn, .next_wake = NextEnd, .wake = Expire}, Apply, Answer);
   static const auto kServer = ck::ServerThread::Start(*options, *stores);
   if (!kServer.ok()) return std::cerr << kServer.status() << "\n", 1;
   for (const int number : {SIGTERM, SIGINT}) std::signal(number, [](int) { (*kServer)->Stop(); });

@@ -28,6 +28,7 @@
 #include "os/standard_files.h"
 #include "rocksdb/damaged_folders.h"
 #include "rocksdb/shared_threads.h"
+#include "rocksdb/synced_lengths.h"
 #include "rocksdb/unsynced_writes.h"
 
 namespace clusterkit::rocks {
@@ -100,12 +101,26 @@ absl::Status ToStatus(const ::rocksdb::Status& status, const std::string& path) 
 }
 
 // RecoveryEnv hides a torn end only once, so each start must flush what it has recovered. Without
-// syncs it also has to read the sequence numbers in the logs.
+// syncs it also has to read the sequence numbers in the logs, and a write must outlast the process.
 void KeepLogsRecoverable(::rocksdb::Options& options, bool sync) {
   options.avoid_flush_during_recovery = false;
   if (sync) return;
   options.wal_compression = ::rocksdb::kNoCompression;
   options.recycle_log_file_num = 0;
+  options.manual_wal_flush = false;
+}
+
+bool KeepsLogsElsewhere(const ::rocksdb::Options& rocks, const std::string& path) {
+  std::error_code unknown;
+  return !rocks.wal_dir.empty() && !fs::equivalent(rocks.wal_dir, path, unknown);
+}
+
+// A new database would find what the old one has left there, and take its log for the whole data.
+bool KeepsFilesElsewhere(const RocksOptions& options) {
+  ::rocksdb::Options rocks = UsualOptions();
+  if (options.configure) options.configure(rocks);
+  return KeepsLogsElsewhere(rocks, options.path) || !rocks.db_paths.empty() ||
+         !rocks.cf_paths.empty();
 }
 
 RecoveryEnv::Logs HowToReadLogs(const ::rocksdb::Options& options, UnsyncedWrites unsynced) {
@@ -182,6 +197,11 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::Open(const RocksOptions& options
   absl::StatusOr<std::shared_ptr<Folder>> opened = OpenOnce(options, use, check);
   if (!absl::IsDataLoss(opened.status())) return opened;
   const absl::string_view damage = opened.status().message();
+  if (KeepsFilesElsewhere(options)) {
+    return absl::DataLossError(absl::StrCat(
+        damage, "; move the database aside, with the folders that RocksOptions::configure names ",
+        "for its logs and tables, and this node gets its data from the other copies"));
+  }
   const absl::StatusOr<std::string> aside = SetAside(options.path);
   if (!aside.ok()) return absl::DataLossError(absl::StrCat(damage, "; ", aside.status().message()));
   if (options.on_notice) {
@@ -210,6 +230,10 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
   IgnoreErrorsOfOptionsFile(rocks);
   KeepLogsRecoverable(rocks, options.sync);
   ::rocksdb::Env& env = *rocks.env;
+  // The note must not outlast its log by an operator's doing, or that log would count as lost.
+  if (KeepsLogsElsewhere(rocks, options.path) ||
+      env.FileExists(options.path + "/CURRENT").IsNotFound())
+    env.DeleteFile(absl::StrCat(options.path, "/", kLogNote)).PermitUncheckedError();
   const UnsyncedWrites unsynced = FindUnsyncedWrites(env, options.path);
   // DB::Open deletes a spoilt log, and this process may end before `check` has acted on it.
   RecoveryEnv::OnSpoilt on_spoilt;

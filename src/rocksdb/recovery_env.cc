@@ -95,10 +95,20 @@ class RecoveryEnv::Files final : public ::rocksdb::FileSystemWrapper {
   IOStatus JudgeManifest(const std::string& path, const LogScan& scan, uint64_t& shown) const {
     if (const std::optional<uint64_t> synced = synced_.Of(path)) {
       if (scan.whole_bytes < *synced) return SyncedDamage(path, scan.whole_bytes);
-      return {};
+      return JudgeLostLog(path);
     }
     if (!scan.zeroed || scan.record_follows) shown = scan.bytes;  // RocksDB judges it.
     return {};
+  }
+
+  // Only beside a MANIFEST of this store, because a repair by RocksDB's own tool leaves no log.
+  IOStatus JudgeLostLog(const std::string& manifest) const {
+    const std::optional<std::string> lost = synced_.LostLogBeside(manifest);
+    if (lost && logs_ == Logs::kSynced) {
+      return IOStatus::Corruption(
+          absl::StrCat("the write-ahead log ", *lost, ", which SYNCED_LOG names, is missing"));
+    }
+    return lost && on_spoilt_ ? ::rocksdb::status_to_io_status(on_spoilt_()) : IOStatus();
   }
 
   // RocksDB reads the logs that it needs, from the oldest to the newest.

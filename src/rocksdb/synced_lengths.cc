@@ -22,8 +22,15 @@ std::string Sibling(const std::string& path, const std::string& name) {
 }
 
 std::string NotePathOf(const std::string& path) {
-  if (!IsManifest(path)) return Sibling(path, "SYNCED_LOG");
+  if (!IsManifest(path)) return Sibling(path, kLogNote);
   return Sibling(path, NameOf(path).replace(0, kManifestPrefix.size(), kManifestNotePrefix));
+}
+
+std::optional<uint64_t> NumberOfLog(const std::string& name) {
+  uint64_t number = 0;
+  if (!IsWriteAheadLog(name) || !absl::SimpleAtoi(name.substr(0, name.rfind('.')), &number))
+    return std::nullopt;
+  return number;
 }
 
 // The length comes twice, so that damage to the note makes it void. A note is overwritten in place,
@@ -85,6 +92,22 @@ std::optional<uint64_t> SyncedLengths::Of(const std::string& path) const {
   uint64_t bytes = 0;
   if (words.size() < 2 || !absl::SimpleAtoi(words[1], &bytes)) return std::nullopt;
   return note.starts_with(NoteLine(path, bytes)) ? std::optional(bytes) : std::nullopt;
+}
+
+// RocksDB deletes a log only when a later one exists, but does not miss the newest log by itself.
+std::optional<std::string> SyncedLengths::LostLogBeside(const std::string& path) const {
+  std::string note;
+  std::vector<std::string> names;
+  if (!::rocksdb::ReadFileToString(&files_, Sibling(path, kLogNote), &note).ok() ||
+      !files_.GetChildren(Sibling(path, "."), {}, &names, nullptr).ok())
+    return std::nullopt;
+  std::string noted = note.substr(0, note.find(' '));
+  const std::optional<uint64_t> number = NumberOfLog(noted);
+  if (!number || Of(Sibling(path, noted)).value_or(0) == 0) return std::nullopt;
+  for (const std::string& name : names) {
+    if (NumberOfLog(name) >= number) return std::nullopt;
+  }
+  return noted;
 }
 
 SyncedLengths::FilePtr SyncedLengths::WatchManifest(FilePtr file, const std::string& path) {

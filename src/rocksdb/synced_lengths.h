@@ -15,6 +15,8 @@
 
 namespace clusterkit::rocks {
 
+inline constexpr char kLogNote[] = "SYNCED_LOG";
+
 bool IsManifest(const std::string& path);
 bool IsWriteAheadLog(const std::string& path);
 
@@ -33,6 +35,8 @@ class SyncedLengths {
 
   // Empty: there is no note about this file, as after a release before 0.4.
   std::optional<uint64_t> Of(const std::string& path) const;
+  // The name of a log beside this file that had synced records, if it is gone without a successor.
+  std::optional<std::string> LostLogBeside(const std::string& path) const;
 
   // They wrap a file that was just created. The result must not outlive this.
   FilePtr WatchManifest(FilePtr file, const std::string& path);

@@ -256,6 +256,13 @@ TEST_CASE("A damaged database is set aside, and never opens with a part of its d
     f.store.reset();
     fs::remove(GENERATE(true, false) ? f.File(".sst") : fs::path(f.options.path + "/CURRENT"));
   }
+  SECTION("a lost log, which leaves older data with its bookmark") {
+    REQUIRE(f.Open().ok());
+    f.Apply(1, "last=write");
+    f.Sync("later");
+    f.store.reset();
+    REQUIRE(fs::remove(f.File(".log")));
+  }
   SECTION("a lost file of large values") {
     f.Apply(2, "large=" + std::string(100000, 'v'));
     f.Sync();
@@ -278,6 +285,44 @@ TEST_CASE("A damaged database is set aside, and never opens with a part of its d
   REQUIRE(f.notices.size() == 1);
   CHECK(f.notices[0].find("store.damaged-1") != std::string::npos);
   CHECK_FALSE(fs::is_empty(f.options.path + ".damaged-1"));
+}
+
+TEST_CASE("A log that has moved to another folder is not lost, nor is that of a destroyed store") {
+  Fixture f;
+  f.Apply(1, "a=1");
+  f.Sync();
+  f.store.reset();
+  const bool moved = GENERATE(false, true);
+  if (moved) {
+    const fs::path logs = fs::path(f.dir.path()) / "logs", log = f.File(".log");
+    fs::create_directory(logs);
+    fs::rename(log, logs / log.filename());
+    f.options.configure = [logs](::rocksdb::Options& options) { options.wal_dir = logs; };
+  } else {
+    REQUIRE(::rocksdb::DestroyDB(f.options.path, {}).ok());
+  }
+  for (int start = 0; start < 2; ++start) REQUIRE(f.Open().ok());
+  CHECK(f.List(1) == (moved ? "a=1 " : ""));
+  CHECK(f.notices.empty());
+}
+
+TEST_CASE("A damaged database whose log is in another folder is left to the operator") {
+  Fixture f;
+  f.options.path = f.dir.path() + "/split";
+  const std::string logs = f.dir.path() + "/logs";
+  f.options.configure = [&](::rocksdb::Options& options) { options.wal_dir = logs; };
+  for (const char* record : {"a=1", "b=2"}) {
+    REQUIRE(f.Open().ok());
+    f.Apply(1, record);
+    f.Sync();
+  }
+  f.store.reset();
+  REQUIRE(fs::remove(f.File(".sst")));
+  for (int start = 0; start < 2; ++start)
+    CHECK_THAT(f.Open().ToString(), Catch::Contains("move the database aside, with the folders"));
+  for (const std::string& folder : {f.options.path, logs}) fs::rename(folder, folder + ".old");
+  REQUIRE(f.Open().ok());
+  CHECK(f.store->Bookmark().empty());
 }
 
 TEST_CASE("No more than three damaged databases are kept, and none is deleted") {
