@@ -78,7 +78,7 @@ class OpenCalls:
 
 @dataclasses.dataclass(slots=True)
 class _LastAnswer:
-    link: Link
+    link: Optional[Link]  # None: a link of an earlier session.
     at: float
     elsewhere: float  # The time of the last answer on another link.
     caught_up: float = -math.inf
@@ -108,6 +108,14 @@ class LastAnswers:
 
     def note_all(self, now: float) -> None:
         self._all = now
+
+    def carried_over(self) -> "LastAnswers":
+        """For a session that has none of this one's links."""
+        later = LastAnswers()
+        later._all = self._all
+        later._slots = {slot: _LastAnswer(None, last.at, last.at)
+                        for slot, last in self._slots.copy().items()}
+        return later
 
     def max_age(self, slot: int, link: Link, now: float) -> float:
         seen = self._all

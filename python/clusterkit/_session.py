@@ -53,7 +53,7 @@ class Session:
             self._core: Core = Core(settings.seeds, settings.zone,
                                     earlier._core.contacts.cluster_name,
                                     list(earlier._core.directory.nodes))
-            self._core.last_answers.note_all(time.monotonic())
+            self._core.last_answers = earlier._core.last_answers.carried_over()
         else:
             self._core = Core(settings.seeds, settings.zone, settings.cluster_name)
         self._pid = os.getpid()

@@ -30,6 +30,7 @@ class Client::Impl : private client::Links::Listener {
  public:
   Impl(std::unique_ptr<ClientCore> core, const ClientOptions& options, uv::LoopThread thread)
       : timeout_(options.timeout),
+        silence_timeout_(options.core.silence_timeout),
         on_notice_(options.on_notice),
         core_(std::move(core)),
         thread_(std::move(thread)) {
@@ -221,18 +222,24 @@ class Client::Impl : private client::Links::Listener {
   // Returns whether another round must follow.
   bool PumpOnce(bool last) {
     std::unique_lock lock(mutex_);
-    ClientCore::Effects effects = core_->Poll(Now());
+    const Instant now = Now();
+    if (now - kStall > wake_at_) {
+      // This process has stood still, so answers may be waiting in the sockets. Each node gets at
+      // least as much time again, up to a whole timeout.
+      const Instant heard = std::min(now, now + (now - wake_at_) - silence_timeout_);
+      for (const LinkId link : links_->Open()) core_->OnBytes(link, heard);
+    }
+    ClientCore::Effects effects = core_->Poll(now);
     const bool again = !last && !effects.finished.empty();
     pump_due_ = again;
     lock.unlock();
     for (const LinkId link : effects.closes) links_->Close(link);
     for (const auto& [link, to] : effects.dials) links_->Dial(link, to);
     for (auto& [link, requests] : effects.sends) links_->Send(link, std::move(requests));
-    if (std::exchange(wake_at_, effects.poll_at) != effects.poll_at) {
-      thread_.event_loop().WakeAt(effects.poll_at, [this] {
-        wake_at_ = Instant::InfiniteFuture();
-        Pump();
-      });
+    const bool rests = effects.poll_at == Instant::InfiniteFuture();
+    if (rests || wake_at_ <= now || effects.poll_at < wake_at_) {
+      wake_at_ = rests ? effects.poll_at : std::min(effects.poll_at, now + kTick);
+      thread_.event_loop().WakeAt(wake_at_, [this] { Pump(); });
     }
     for (absl::Status& notice : effects.notices) notices_.push_back(std::move(notice));
     for (auto& call : effects.finished) finished_.push_back(std::move(call));
@@ -240,9 +247,12 @@ class Client::Impl : private client::Links::Listener {
     return again;
   }
 
+  // While the core waits for something, the thread looks at the clock at each tick.
+  static constexpr absl::Duration kTick = absl::Milliseconds(250), kStall = absl::Milliseconds(500);
+
   const pid_t process_ = getpid();
   const uv::HostMask host_mask_;
-  const absl::Duration timeout_;
+  const absl::Duration timeout_, silence_timeout_;
   const std::function<void(const absl::Status&)> on_notice_;
   std::mutex mutex_;
   std::condition_variable contact_;

@@ -83,4 +83,11 @@ void Links::Close(LinkId link) {
   transport_.Close(link);
 }
 
+std::vector<LinkId> Links::Open() const {
+  std::vector<LinkId> open;
+  open.reserve(streams_.size());
+  for (const auto& [link, stream] : streams_) open.push_back(link);
+  return open;
+}
+
 }  // namespace clusterkit::client

@@ -7,6 +7,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "clusterkit/client/client.h"
 #include "clusterkit/client_protocol.h"
@@ -35,6 +36,7 @@ class Links : private Transport::Handler {
   void Dial(LinkId link, const Endpoint& to) { transport_.Dial(link, to); }
   void Send(LinkId link, Requests requests);
   void Close(LinkId link);
+  std::vector<LinkId> Open() const;
 
  private:
   LinkId OnAccept(const std::string& /*peer_host*/) override { return {}; }  // Nothing listens.

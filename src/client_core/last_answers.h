@@ -4,8 +4,9 @@
 #define CLUSTERKIT_SRC_CLIENT_CORE_LAST_ANSWERS_H_
 
 #include <algorithm>
-#include <vector>
+#include <cstdint>
 
+#include "absl/container/btree_map.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
@@ -17,20 +18,16 @@ namespace clusterkit::client {
 class LastAnswers {
  public:
   void Note(SlotId slot, LinkId link, Instant now) {
-    if (slots_.empty()) return NoteAll(now);
     Slot& last = slots_[slot.value];
     if (last.link != link) last = {.link = link, .elsewhere = last.at};
     last.at = now;
   }
   // A read that was sent at `sent` has been answered on the link of the slot's last answer. So that
   // link's data has all that the client had seen before.
-  void NoteCaughtUp(SlotId slot, Instant sent) {
-    if (!slots_.empty()) slots_[slot.value].caught_up = sent;
-  }
+  void NoteCaughtUp(SlotId slot, Instant sent) { slots_[slot.value].caught_up = sent; }
   void NoteAll(Instant now) { all_ = now; }
 
   absl::Duration MaxAge(SlotId slot, LinkId link, Instant now) {
-    slots_.resize(kSlotCount);  // A client that never reads at replicas saves this memory.
     const Slot& last = slots_[slot.value];
     const bool same = last.link == link;
     const Instant seen = std::max(all_, same ? last.elsewhere : last.at);
@@ -47,7 +44,7 @@ class LastAnswers {
     Instant caught_up = Instant::InfinitePast();
   };
 
-  std::vector<Slot> slots_;
+  absl::btree_map<uint16_t, Slot> slots_;  // Only those that the client has used.
   Instant all_ = Instant::InfinitePast();
 };
 

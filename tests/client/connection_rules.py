@@ -258,6 +258,12 @@ class ConnectionRules:
             _, request = self.begin(self.c, client.read, max_age=3600)
             self.assertLess(request.max_age_us, 1e6 * (time.monotonic() - began))
 
+    def test_the_use_of_one_slot_does_not_shorten_the_age_for_another(self):
+        client = self.connect(zone="c")
+        client.write("other", "")
+        _, request = self.begin(self.c, client.read, max_age=3600)
+        self.assertEqual(request.max_age_us, 3600 * 10**6)
+
     def test_attempts_alternate_between_the_copies_and_the_primary(self):
         for node in self.cluster.nodes:
             node.respond = lambda _: {"kind": wire.REFUSED, "text": b"not now"}

@@ -302,6 +302,18 @@ class PythonClient(Conformance, unittest.TestCase):
 class CppConnections(ConnectionRules, unittest.TestCase):
     make = Cpp
 
+    def test_a_process_that_was_stopped_blames_no_node(self):
+        """The Python client runs in this process, so test_python_programs.py has its test."""
+        client = self.connect()
+        self.a.fall_silent()
+        read, request = self.begin(self.a, client.read)
+        client.process.send_signal(signal.SIGSTOP)
+        self.assertRaises(subprocess.TimeoutExpired, client.process.wait, 3.5)
+        client.process.send_signal(signal.SIGCONT)
+        self.assertRaises(subprocess.TimeoutExpired, client.process.wait, 0.2)
+        self.a.tell(answers=[{"number": request.number, "text": b"late"}])
+        self.assertEqual((read.result(PATIENCE), self.a.dials), (b"late", 1))
+
 
 class PythonConnections(ConnectionRules, unittest.TestCase):
     make = python

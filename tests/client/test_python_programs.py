@@ -286,12 +286,15 @@ class Forks(Program):
             client = clusterkit.Client(SEEDS)
             print(client.write("k", ""))
             input()
-            if os.fork() == 0: print(client.read("k", "", max_age=3600))
+            if os.fork() == 0:
+                client.read("unused", "", max_age=3600)
+                print(client.read("k", "", max_age=3600))
         """)
         self.assertEqual(program.stdout.readline(), "b'a'\n")
         self.node.stop()
         print(file=program.stdin)
         self.assertEqual(self.finish(program), "b'a'")
+        self.assertEqual(successor.requests[-2].max_age_us, 3600 * 10**6)
         self.assertLess(successor.requests[-1].max_age_us, PATIENCE * 10**6)
 
     def test_a_write_that_is_open_at_a_fork_is_acknowledged_to_the_parent_alone(self):

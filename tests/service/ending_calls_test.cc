@@ -125,5 +125,24 @@ TEST_CASE(
   CHECK(all.Write("c") == "ac");
 }
 
+TEST_CASE("Requests beyond half of a connection's limit wait only for the node's patience") {
+  Readers all;
+  all.writer = &all.Connect();
+  CHECK(all.Write("a") == "a");
+  const Name primary = CutAllOff(all);
+  const auto refusals = [&] {
+    return all.service(primary).Report().writes.outcomes[Outcome::Kind::kRefused];
+  };
+  const uint64_t before = refusals();
+  const uint64_t beyond = GENERATE(0, 2);
+  const std::string record(size_t{400} << 10, 'x');  // Five of these stay below 2 MiB.
+  const Instant deadline = all.cluster.LocalNow(all.machine) + Seconds(20);
+  std::vector<Readers::Open> writes;
+  while (writes.size() < 5 + beyond)
+    writes.push_back(Readers::Begin(*all.writer, {Readers::kSlot, true, false, record, deadline}));
+  CHECK(all.End(writes.back(), ServiceOptions().patience + Seconds(1)) == "open");
+  CHECK(refusals() == before + beyond);
+}
+
 }  // namespace
 }  // namespace clusterkit::deployment_test
