@@ -13,6 +13,8 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
+#include "base/guarded.h"
 #include "base/status_macros.h"
 #include "clusterkit/uv/uv.h"
 #include "os/origin.h"
@@ -20,6 +22,7 @@
 #include "os/standard_files.h"
 #include "os/thread.h"
 #include "os/within_exit.h"
+#include "server/log/sink.h"
 #include "server/serving_thread.h"
 #include "server/stop_signals.h"
 #include "uv/host_signals.h"
@@ -30,6 +33,17 @@ namespace {
 ServerOptions WithoutSignals(ServerOptions options) {
   options.handle_signals = false;
   return options;
+}
+
+// `what` names the program's function for the message.
+template <typename Function>
+absl::Status RunGuarded(const char* what, Function& function, Server& server) {
+  const absl::Status thrown = Guarded([&] {
+    function(server);
+    return absl::OkStatus();
+  });
+  if (thrown.ok()) return absl::OkStatus();
+  return absl::InternalError(absl::StrCat(what, " has ended in an ", thrown.message()));
 }
 
 }  // namespace
@@ -58,6 +72,7 @@ class ServerThread::Impl {
 
   absl::Status Start(ServerOptions options, const Make& make, const Setup& setup) {
     if (std::exchange(options.handle_signals, false)) claim_.emplace();
+    log_.emplace(options.service.on_notice, options.on_log, options.log_level);
     os::ReserveStandardFiles();
     bell_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (bell_ < 0) return os::CannotMake("an eventfd", errno);
@@ -125,19 +140,17 @@ class ServerThread::Impl {
     if (thread_.IsCurrent() && !origin_.inherited()) {
       if (server_ == nullptr) return Ended();
       const HostCall call;
-      task(*server_);
-      return absl::OkStatus();
+      return RunGuarded("the task", task, *server_);
     }
     // The promise breaks when the posted task is destroyed, whether it has run or not.
     std::promise<void> alive;
     const std::future<void> gone = alive.get_future();
-    bool ran = false;
-    CLUSTERKIT_RETURN_IF_ERROR(Post([&task, &ran, alive = std::move(alive)](Server& server) {
-      task(server);
-      ran = true;
+    absl::Status result = Ended();
+    CLUSTERKIT_RETURN_IF_ERROR(Post([&task, &result, alive = std::move(alive)](Server& server) {
+      result = RunGuarded("the task", task, server);
     }));
     gone.wait();
-    return ran ? absl::OkStatus() : Ended();
+    return result;
   }
 
  private:
@@ -152,15 +165,20 @@ class ServerThread::Impl {
                   [](uv_poll_t* poll, int, int) { static_cast<Impl*>(poll->data)->OnBell(); });
     if (claim_) signals_.emplace(server.loop(), [this] { Stop(); });
     const HostCall call;
-    if (setup) setup(server);
-    return absl::OkStatus();
+    absl::Status set_up = setup ? RunGuarded("the setup", setup, server) : absl::OkStatus();
+    if (!set_up.ok()) CloseHandles();
+    return set_up;
+  }
+
+  void CloseHandles() {
+    uv_close(reinterpret_cast<uv_handle_t*>(&watch_), nullptr);
+    signals_.reset();
   }
 
   void Serve(std::unique_ptr<Server> server) {
     server_ = server.get();
     const int exit_status = server->Run();
-    uv_close(reinterpret_cast<uv_handle_t*>(&watch_), nullptr);
-    signals_.reset();
+    CloseHandles();
     server_ = nullptr;
     TakeTasks(/*close=*/true);
     server.reset();              // Its loop has a last turn, which ends the closing of the handles.
@@ -178,7 +196,11 @@ class ServerThread::Impl {
     const unsigned stops = stops_;
     if (std::vector<Task> tasks = TakeTasks(/*close=*/false); !tasks.empty()) {
       const HostCall call;
-      for (Task& task : tasks) std::exchange(task, nullptr)(*server_);
+      for (Task& queued : tasks) {
+        Task task = std::exchange(queued, nullptr);
+        const absl::Status done = RunGuarded("a posted task", task, *server_);
+        if (!done.ok()) log_->Warn(done);
+      }
     }
     for (; stops_done_ != stops; ++stops_done_) server_->Stop();
   }
@@ -198,6 +220,7 @@ class ServerThread::Impl {
   std::optional<StopSignals::Claim> claim_;  // Empty: signals are left to the host.
   int bell_ = -1;  // An eventfd that wakes the loop. Unlike a handle of libuv it outlives the loop.
   std::atomic<unsigned> stops_ = 0;
+  std::optional<LogSink> log_;  // From Start() on.
   // The server's thread alone uses these four.
   uv_poll_t watch_ = {};
   std::optional<StopSignals> signals_;

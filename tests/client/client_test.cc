@@ -334,5 +334,27 @@ TEST_CASE("The default log escapes what could control a terminal, and keeps othe
              Catch::Contains("Z\xc3\xbcrich \\x1b[1m\\x0a\\xc2\\x9b\\x7f\\xff"));
 }
 
+TEST_CASE(
+    "An exception in a task or in the setup of a ServerThread is reported, and ends nothing") {
+  const auto fail = [](Server& /*server*/) { throw std::runtime_error("no luck"); };
+  std::atomic<int> told = 0;
+  ServerOptions options = ForClients();
+  options.service.on_notice = [&](const absl::Status& notice) {
+    if (notice.message() == "a posted task has ended in an exception: no luck") ++told;
+  };
+  OneNode node(options);
+  CHECK(node.server->Post(fail).ok());
+  CHECK(IsError(node.server->Call(fail), absl::StatusCode::kInternal, "no luck"));
+  CHECK(told == 1);
+  CHECK(node.server->Call([](Server& /*server*/) {}).ok());
+
+  node.server = nullptr;
+  options.directory = node.dir.path();
+  options.port = node.seeds[0].port;
+  CHECK(IsError(ServerThread::Start(options, &node.machine, fail).status(),
+                absl::StatusCode::kInternal, "the setup has ended in an exception: no luck"));
+  CHECK(ServerThread::Start(options, &node.machine).ok());
+}
+
 }  // namespace
 }  // namespace clusterkit

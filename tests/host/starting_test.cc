@@ -147,6 +147,24 @@ TEST_CASE("each call of a member's start may fail, with TLS and HTTP") {
   FailEachCall("Group::Start", GroupAttempt(place), [&] { EraseState(place); });
 }
 
+struct SilentArbiter final : Arbiter {
+  absl::StatusOr<std::string> Read() override { return absl::UnavailableError("no route"); }
+  absl::StatusOr<bool> CompareAndSet(std::string_view /*expected*/,
+                                     std::string_view /*desired*/) override {
+    return absl::UnavailableError("no route");
+  }
+};
+
+TEST_CASE("each call of a member's start may fail, with an arbiter") {
+  const Place place;
+  const auto attempt = [&](const Started& started) {
+    Group::Options options = place.Member();
+    options.arbiter = std::make_shared<SilentArbiter>();
+    started(Group::Start(options).status());
+  };
+  FailEachCall("Group::Start with an arbiter", attempt, [&] { EraseState(place); });
+}
+
 TEST_CASE("each call of a server's start may fail, and its store keeps the data") {
   const Place place;
   REQUIRE(RunHost([&] {

@@ -36,8 +36,8 @@ class ServerThread {
   using Task = absl::AnyInvocable<void(Server&)>;
 
   // These start the server as Server::Start() does, and return the same errors. They return as soon
-  // as the server listens. The state machines, and all objects that the options point to, must stay
-  // alive until the server has ended.
+  // as the server listens, or with Internal if `setup` throws. The state machines, and all objects
+  // that the options point to, must stay alive until the server has ended.
   static absl::StatusOr<std::unique_ptr<ServerThread>> Start(const ServerOptions& options,
                                                              StateMachine* machine,
                                                              const Setup& setup = nullptr);
@@ -63,10 +63,10 @@ class ServerThread {
   // Queues `task` for the server's thread, and returns at once. Tasks run in the order in which
   // they were queued, and must not block. If the server ends before a task's turn, the task is
   // dropped. Returns FailedPrecondition if the server has ended, or if the caller is a forked
-  // child.
+  // child. An exception that leaves the task goes to the log.
   absl::Status Post(Task task);
-  // Works like Post(), but waits for the task. OK means that the task has run. On the server's own
-  // thread, Call runs the task at once.
+  // Works like Post(), but waits for the task. OK means that the task has run, and Internal that it
+  // has thrown an exception. On the server's own thread, Call runs the task at once.
   absl::Status Call(Task task);
 
  private:

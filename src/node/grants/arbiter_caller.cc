@@ -4,13 +4,12 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "base/guarded.h"
 #include "base/status_macros.h"
 #include "engine/seeds/seed_port.h"
+#include "os/thread.h"
 
 namespace clusterkit {
 namespace {
@@ -36,16 +35,19 @@ class ArbiterCaller::Thread {
  public:
   using Job = absl::AnyInvocable<void()>;
 
-  explicit Thread(EventLoop& loop)
-      : shared_(std::make_shared<Shared>(loop)), thread_([shared = shared_] { Serve(*shared); }) {}
-  // A call that hangs must not keep the host from ending its node.
+  explicit Thread(EventLoop& loop) : shared_(std::make_shared<Shared>(loop)) {}
+  // A call that hangs must not keep the host from ending its node. The thread then owns itself.
   ~Thread() {
     std::unique_lock lock(shared_->mutex);
     shared_->loop = nullptr;
     const bool busy = shared_->busy;
     lock.unlock();
     shared_->changed.notify_one();
-    busy ? thread_.detach() : thread_.join();
+    if (!busy) shared_->thread.Join();
+  }
+
+  absl::Status Start() {
+    return shared_->thread.Start("ck-arbiter", [shared = shared_] { Serve(*shared); });
   }
 
   void Run(Job work, Job then) {
@@ -58,6 +60,7 @@ class ArbiterCaller::Thread {
   struct Shared {
     explicit Shared(EventLoop& of) : loop(&of) {}
 
+    os::Thread thread;
     std::mutex mutex;  // Guards the rest.
     std::condition_variable changed;
     EventLoop* loop;  // Null: the node has ended.
@@ -81,7 +84,6 @@ class ArbiterCaller::Thread {
   }
 
   const std::shared_ptr<Shared> shared_;
-  std::thread thread_;
 };
 
 ArbiterCaller::ArbiterCaller(Node& node, EventLoop& loop, std::shared_ptr<Arbiter> arbiter,
@@ -92,14 +94,8 @@ ArbiterCaller::~ArbiterCaller() = default;
 
 absl::Status ArbiterCaller::Start() {
   if (run_aside_) return absl::OkStatus();
-  const absl::Status started = Guarded([this] {
-    thread_ = std::make_unique<Thread>(loop_);
-    return absl::OkStatus();
-  });
-  if (!started.ok()) {
-    return absl::ResourceExhaustedError(
-        absl::StrCat("cannot start the thread that calls the arbiter: ", started.message()));
-  }
+  thread_ = std::make_unique<Thread>(loop_);
+  CLUSTERKIT_RETURN_IF_ERROR(thread_->Start());
   run_aside_ = [this](Thread::Job work, Thread::Job then) {
     thread_->Run(std::move(work), std::move(then));
   };
