@@ -53,6 +53,11 @@ bool AwaitSocket(const PGconn* connection, bool to_write, Clock::time_point dead
   }
 }
 
+bool HasInput(const PGconn* connection) {
+  pollfd socket{PQsocket(connection), POLLIN, 0};
+  return poll(&socket, 1, 0) > 0;
+}
+
 }  // namespace
 
 absl::Status PostgresConnection::Connect() {
@@ -73,7 +78,8 @@ absl::Status PostgresConnection::Connect() {
 
 absl::StatusOr<PostgresConnection::Result> PostgresConnection::Query(
     const char* sql, const std::vector<std::string>& parameters) {
-  if (connection_ == nullptr) {
+  // A statement on a connection that the server has closed would have an unknown outcome.
+  if (connection_ == nullptr || HasInput(connection_.get())) {
     if (absl::Status connected = Connect(); !connected.ok()) return connected;
   }
   absl::StatusOr<Result> result = Execute(sql, parameters);

@@ -4,6 +4,8 @@
 #ifndef CLUSTERKIT_EXAMPLES_QUOTA_QUOTAS_H_
 #define CLUSTERKIT_EXAMPLES_QUOTA_QUOTAS_H_
 
+#include <atomic>
+#include <iostream>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -50,9 +52,7 @@ class Quotas : public clusterkit::GroupWorker {
       tenant->token = guard.token();
     }
     if (amount == 0) return tenant->used;
-    const absl::StatusOr<int64_t> limit = Limit();
-    if (!limit.ok()) return limit.status();
-    if (tenant->used + amount > *limit) return absl::ResourceExhaustedError("over the limit");
+    if (tenant->used + amount > Limit()) return absl::ResourceExhaustedError("over the limit");
     const absl::Status saved =
         ledger_.Save(name, guard.token(), tenant->used, tenant->used + amount);
     if (saved.ok()) return tenant->used += amount;
@@ -67,6 +67,14 @@ class Quotas : public clusterkit::GroupWorker {
     for (uint16_t slot = 0; slot < clusterkit::kSlotCount; ++slot)
       loads.push_back({{slot}, 0.1 + std::exchange(requests_[slot], 0)});
     return group().ReportLoad(loads);
+  }
+
+  void OnConfig(uint64_t /*version*/, std::string_view value) override {
+    if (int64_t limit = 0; absl::SimpleAtoi(std::string(value), &limit)) {
+      last_limit_ = limit;
+    } else {
+      std::cerr << "the configuration is no number, so the limit stays " << last_limit_ << "\n";
+    }
   }
 
   void OnLost(const clusterkit::Grant& grant) override {
@@ -95,15 +103,14 @@ class Quotas : public clusterkit::GroupWorker {
     return tenant;
   }
 
-  absl::StatusOr<int64_t> Limit() const {
-    const auto config = group().Config();
-    int64_t limit = 1'000'000;
-    if (config->version == 0 || absl::SimpleAtoi(config->value, &limit)) return limit;
-    return absl::FailedPreconditionError("the configuration is no number: set the limit again");
+  int64_t Limit() const {
+    int64_t limit = 0;
+    return absl::SimpleAtoi(group().Config()->value, &limit) ? limit : last_limit_.load();
   }
 
   Ledger& ledger_;
   Peers& peers_;
+  std::atomic<int64_t> last_limit_ = 1'000'000;
   std::mutex mutex_;  // Guards the next two.
   std::map<std::string, std::shared_ptr<Tenant>> tenants_;
   std::vector<int> requests_ = std::vector<int>(clusterkit::kSlotCount);

@@ -37,6 +37,8 @@ class Quota(ExampleTest):
         self.assertIn(callers.targets[0].take("acme")[0], (500, 503))
         server.start()
         self.eventually(lambda: callers.targets[0].take("acme", 0) == (200, "7"))
+        # The other connections still date from before the restart.
+        self.assertNotIn(500, [callers.targets[0].take(f"later-{n}")[0] for n in range(30)])
         self.check_limit(callers.targets)
 
     def eventually(self, holds):
@@ -94,7 +96,9 @@ class Quota(ExampleTest):
         self.eventually(lambda: members[1].take("acme") == (200, "8"))
         self.assertEqual(members[2].take("acme")[0], 429)
         self.run_to_end("clusterkit-ctl", members[0].port, "set-config", "5k")
-        self.eventually(lambda: "is no number" in members[0].take("acme")[1])
+        for member in members:
+            self.eventually(lambda: "the limit stays 8" in member.log.read_text())
+        self.assertEqual([members[0].take("typo", amount)[0] for amount in (8, 1)], [200, 429])
 
     def test_one_command_starts_it_and_leaves_nothing(self):
         # The script takes fixed ports above the first one, which this namespace keeps free.
