@@ -203,7 +203,9 @@ class Assessor {
           absl::StrCat("a TLS certificate of ", name,
                        left < 0 ? " has expired"
                                 : " expires in " + absl::FormatDuration(absl::Seconds(left))),
-          "replace its files; the node reads them within a minute");
+          left < 0 ? "replace its files; the node reads them within a minute"
+                   : "renew it; a file that all nodes share takes the three steps in "
+                     "docs/security.md, or the nodes refuse each other");
     }
     if (own.copies() != 0 && overview_.copies() != 0 && own.copies() != overview_.copies()) {
       findings_.Add(State::kOk,

@@ -238,6 +238,7 @@ TEST_CASE("a node's disk, clock, certificate, slowness and settings are each nam
   SECTION("certificate") {
     own.set_certificate_left_s(7200);
     check(State::kOk, "expires in 2h");
+    CHECK_THAT(Assess(overview).findings[0].remedy, Contains("three steps"));
     own.set_certificate_left_s(-1);
     check(State::kDegraded, "has expired");
   }
