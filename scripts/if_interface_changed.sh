@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs a test that compiles users' programs, unless the public headers, the build's description and
-# those tests are as they were in a commit that has passed. Ends with status 77 then.
+# those tests are as they were in a commit that has passed. Ends with status 77 then. The comments
+# of the headers do not count.
 #
 #   scripts/if_interface_changed.sh COMMAND...
 #
@@ -14,8 +15,22 @@ paths=(CMakeLists.txt cmake include proto 'src/*CMakeLists.txt' tests/consumer t
        ':(exclude,glob)tests/*/CMakeLists.txt')
 
 root=$(dirname "$0")/..
-if [[ -z ${CLUSTERKIT_ALL_TESTS:-} ]] &&
-   git -C "$root" diff --quiet "$passed" -- "${paths[@]}" 2>/dev/null &&
+
+without_comments() { g++ -x c++ -std=c++20 -fpreprocessed -dD -E -P -w -; }
+
+is_unchanged() {
+  local changed path before after
+  changed=$(git -C "$root" diff --name-only --no-renames "$passed" -- "${paths[@]}") || return 1
+  while read -r path; do
+    if [[ -z $path ]]; then continue; fi
+    [[ $path == include/*.h ]] || return 1
+    before=$(git -C "$root" show "$passed:$path" | without_comments) || return 1
+    after=$(without_comments <"$root/$path") || return 1
+    [[ $before == "$after" ]] || return 1
+  done <<<"$changed"
+}
+
+if [[ -z ${CLUSTERKIT_ALL_TESTS:-} ]] && is_unchanged 2>/dev/null &&
    [[ -z $(git -C "$root" ls-files --others --exclude-standard -- "${paths[@]}") ]]; then
   printf 'skipped: the public interface is that of %s; CLUSTERKIT_ALL_TESTS=1 runs it\n' "$passed"
   exit 77

@@ -53,7 +53,12 @@ class IfInterfaceChanged(InDirectory):
             self.write(new, "b")
             self.assertEqual(self.status("HEAD"), 3)
             (self.directory / new).unlink()
-        self.write("include/a.h", "b")
+        self.write("include/a.h", "// A new comment.\na  // Another.")
+        self.assertEqual(self.status("HEAD"), 77)
+        for changed in ("b", "#define B\na", '#include "b.h"\na'):
+            self.write("include/a.h", changed)
+            self.assertEqual(self.status("HEAD"), 3)
+        (self.directory / "include/a.h").unlink()
         self.assertEqual(self.status("HEAD"), 3)
 
 
