@@ -73,8 +73,8 @@ struct RocksOptions {
   bool sync = true;
   // Lets you change the RocksDB options after the store has set its own. Keep the bytewise order of
   // keys, and set no prefix extractor. If you change wal_recovery_mode, RocksDB alone decides
-  // whether a synced write-ahead log is intact. The store always turns avoid_flush_during_recovery
-  // off. Without `sync`, it also turns off the compression and the recycling of logs. May be null.
+  // whether a synced write-ahead log is intact. The store turns avoid_flush_during_recovery off,
+  // and without `sync` also manual_wal_flush, wal_compression and recycled logs. May be null.
   std::function<void(::rocksdb::Options&)> configure = {};
   // Is called during Open() with a message for your log in these cases: a damaged database was set
   // aside or salvaged, the incomplete end of a write-ahead log was dropped (code Aborted), or
