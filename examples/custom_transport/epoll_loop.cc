@@ -107,7 +107,7 @@ void EpollLoop::Dispatch(int milliseconds) {
   for (int i = 0; i < count; ++i) {
     const epoll_event& event = events[static_cast<size_t>(i)];
     // An earlier one of this turn may have ended the watch; this one may end its own.
-    const auto found = watches_.find(event.data.u64);
+    const auto found = watches_.find(uint64_t{event.data.u64});  // The struct is packed.
     if (found == watches_.end()) continue;
     const auto ready = found->second;
     (*ready)(event.events);

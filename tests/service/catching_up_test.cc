@@ -235,6 +235,19 @@ TEST_CASE("A confirmation is no older than the last message that it counts") {
   CHECK(leader.feed->ConfirmedAfter(replica.link()) == At(absl::Seconds(1)));
 }
 
+TEST_CASE("A leader echoes its follower's stamp with the time, so that the sample has an age") {
+  TestCopy leader(1), replica(2);
+  leader.Lead(1);
+  Follow(replica, leader);
+  ConfirmMessage confirm = replica.intake->Confirmation();
+  confirm.stamp = 77;
+  leader.feed->OnConfirm(replica.link(), confirm, At(absl::Seconds(1)));
+  leader.feed->Tick(At(absl::Seconds(1)), /*time=*/5, /*compares=*/false);
+  const auto sent = leader.feed->Take();
+  REQUIRE(sent.size() == 1);
+  CHECK(std::get<RecordsMessage>(sent[0].message.value_or(RecordsMessage())).echo == 77);
+}
+
 TEST_CASE("A replica whose disk is behind takes no more, and a flood ends its link") {
   TestCopy leader(1);
   DiskCopy replica(2);

@@ -120,5 +120,17 @@ TEST_CASE("A read that waits tells an outage from an answer that has not changed
   CHECK(is_unchanged(wait(Seconds(2))) != outage);
 }
 
+TEST_CASE("A primary that is left alone shows its waiters the outage long before its lease ends") {
+  Readers all({.node = Options()});
+  const Readers::Open wait =
+      Readers::Begin(all.Connect(), {.slot = Readers::kSlot,
+                                     .deadline = all.cluster.LocalNow(all.machine) + Seconds(8),
+                                     .until_not = ""});
+  all.cluster.Advance(Seconds(1));
+  LoseAllBut(all, all.Primary(), /*crash=*/false);
+  CHECK(absl::StartsWith(all.End(wait, Seconds(10)), "DEADLINE_EXCEEDED"));
+  CHECK_FALSE(IsUnchanged(wait->value_or("").status()));
+}
+
 }  // namespace
 }  // namespace clusterkit::deployment_test

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
@@ -89,6 +90,27 @@ TEST_CASE("a link is cut whichever node is the controller") {
   const std::string node = GENERATE("n0", "n1", "n2");
   const std::string step = "\n+3s link $controller " + node + " cut in out\n";
   CHECK(absl::StrContains(RunServerText(kQuickServers + step).trace, "# its link to"));
+}
+
+TEST_CASE("a copy that is elected amid the first snapshot of a restore begins anew") {
+  // Two restarts without links between the copies leave the replicas in need of snapshots.
+  std::string script = "servers seed=1 nodes=3 shards=3 node-timeout=1s restore=200000\n";
+  const auto on_all = [&](const char* step, const char* rest) {
+    for (const char* node : {" n0", " n1", " n2"}) absl::StrAppend(&script, step, node, rest, "\n");
+  };
+  on_all("+0s cut-port", "");
+  on_all("+1.7s crash", " power for=100ms");
+  on_all("+1.801s cut-port", "");
+  on_all("+3s crash", " power for=100ms");
+  on_all("+3.101s cut-port", "");
+  const RunResult result = RunServerText(script + R"(+4s heal
++4s link n0 all slow latency=100ms for=3s
++4s link n1 all slow latency=100ms for=3s
++4.7s crash n2 for=6s
++12s heal
+)");
+  CHECK(absl::StrContains(result.trace, "this copy was elected amid a snapshot"));
+  CHECK(FirstBrokenRule(result).empty());
 }
 
 TEST_CASE("a pause beyond the limit of the script is a failure") {
