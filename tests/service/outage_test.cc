@@ -121,7 +121,9 @@ TEST_CASE("A read that waits tells an outage from an answer that has not changed
 }
 
 TEST_CASE("A primary that is left alone shows its waiters the outage long before its lease ends") {
-  Readers all({.node = Options()});
+  Options options;
+  options.node_timeout = Seconds(20);
+  Readers all({.node = options});
   const Readers::Open wait =
       Readers::Begin(all.Connect(), {.slot = Readers::kSlot,
                                      .deadline = all.cluster.LocalNow(all.machine) + Seconds(8),

@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_TESTS_SERVICE_READERS_H_
 #define CLUSTERKIT_TESTS_SERVICE_READERS_H_
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <optional>
@@ -75,7 +76,7 @@ struct Readers : QueryCount, Deployed {
   }
   static Setup Prepare(Setup setup, int* queries) {
     setup.make = [queries] { return std::make_unique<CountedQueries>(queries); };
-    setup.node.node_timeout = Seconds(5);
+    setup.node.node_timeout = std::max(setup.node.node_timeout, Seconds(5));
     setup.node.quick_detection = true;
     setup.service.placement.replace_after = absl::Minutes(5);
     return setup;
