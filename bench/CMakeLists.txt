@@ -1,7 +1,7 @@
 # Measurements to be run by hand: see the comments at their beginning. The tests try the command
 # lines of those that are not named here.
 clusterkit_not_quick(client_load digests etcd_load hot_paths lossy_week noisy_week ownership
-  placement replication session_load)
+  placement replication session_load slow_node)
 
 add_executable(sim_speed sim_speed.cc)
 target_link_libraries(sim_speed PRIVATE clusterkit::sim absl::str_format)
@@ -11,12 +11,14 @@ add_executable(lossy_week lossy_week.cc)
 target_link_libraries(lossy_week PRIVATE clusterkit::sim)
 clusterkit_warnings(lossy_week)
 
-# The program uses internal symbols, which shared libraries do not export.
+# These programs use internal symbols, which shared libraries do not export.
 if(NOT BUILD_SHARED_LIBS)
-  add_executable(noisy_week noisy_week.cc)
-  target_include_directories(noisy_week PRIVATE ${PROJECT_SOURCE_DIR}/src)
-  target_link_libraries(noisy_week PRIVATE clusterkit::sim)
-  clusterkit_warnings(noisy_week)
+  foreach(program noisy_week slow_node)
+    add_executable(${program} ${program}.cc)
+    target_include_directories(${program} PRIVATE ${PROJECT_SOURCE_DIR}/src)
+    target_link_libraries(${program} PRIVATE clusterkit::sim)
+    clusterkit_warnings(${program})
+  endforeach()
 endif()
 
 add_executable(links links.cc)

@@ -94,6 +94,7 @@ clusterkit_library(sim
     servers/server.cc
     servers/setup.cc
     servers/stage.cc
+    servers/strains.cc
     servers/time_watch.cc
     servers/volume.cc
     service_client.cc

@@ -10,6 +10,7 @@
 #include "absl/strings/str_replace.h"
 #include "clusterkit/sim/servers.h"
 #include "sim/servers/kinds.h"
+#include "sim/servers/strains.h"
 
 namespace clusterkit::sim {
 namespace {
@@ -20,6 +21,8 @@ using absl::StrAppend;
 using absl::StrCat;
 
 std::string TimeText(absl::Duration time) { return StrCat(absl::ToInt64Milliseconds(time), "ms"); }
+
+bool IsStrain(std::string_view kind) { return std::ranges::count(kStrains, kind) > 0; }
 
 class Drawing {
  public:
@@ -48,12 +51,13 @@ class Drawing {
   absl::Duration InterruptRestore();
   void FailNewcomer(absl::Duration at);
   void SingleFault(const ServerKind& kind);
+  void SingleStrain(std::string_view kind);
   void Age();
   void Storm();
 
   const DrawOptions& options_;
   Rng rng_;
-  const bool defaults_, group_, releases_, aged_;
+  const bool defaults_, group_, releases_, aged_, strained_;
   std::vector<const ServerKind*> kinds_;
   FaultScript script_;
   uint64_t nodes_ = 3;
@@ -69,7 +73,8 @@ Drawing::Drawing(uint64_t seed, const DrawOptions& options, bool group)
       defaults_(seed % 2 == 0),
       group_(group),
       releases_(group ? seed % 8 > 1 : seed % 8 > 5),
-      aged_(!group && seed % 4 == 2) {
+      aged_(!group && seed % 4 == 2),
+      strained_(!group && seed % 16 / 2 == 6) {
   script_.cluster = StrCat("servers seed=", static_cast<int64_t>(seed));
   if (!group && seed % 3 == 2) StrAppend(&script_.cluster, " all-reads=on");
   for (const ServerKind& kind : AllServerKinds()) {
@@ -193,6 +198,7 @@ absl::Duration Drawing::Grey(absl::Duration at, const std::string& victim, absl:
       lasting("disk ", victim, " slow sync=", 1000 + rng_.Below(2000), "ms");
       return Seconds(14);
     case 2:
+      if (measures_) AvoidTwoZones(script_);
       lasting("link ", victim, " all slow latency=", 100 + rng_.Below(100), "ms");
       return Seconds(8);
     case 3:
@@ -292,6 +298,8 @@ void Drawing::Other(std::string_view kind, absl::Duration at) {
     Add(at + Milliseconds(50), "write");
   } else if (kind == "grey") {
     Grey(at, StrCat("n", rng_.Below(nodes_)), rng_.Between(Seconds(2), Seconds(10)));
+  } else if (IsStrain(kind)) {
+    DrawStrain({kind, nodes_, at, rng_.Between(Seconds(2), Seconds(8))}, rng_, script_);
   } else if (kind == "late-peers") {
     StallBesideLatePeers(at);
   } else if (kind == "newcomer") {
@@ -374,6 +382,13 @@ void Drawing::SingleFault(const ServerKind& kind) {
   ends ? Add(at + Seconds(4), "heal") : Add(at, "heal-majority " + victims_.front());
 }
 
+void Drawing::SingleStrain(std::string_view kind) {
+  const Strain strain{kind, nodes_, timeout_ + Seconds(3), Seconds(20), /*alone=*/true};
+  Add(timeout_ + Seconds(1), "measure");
+  DrawStrain(strain, rng_, script_);
+  Add(strain.at + strain.length + Seconds(1), "heal");
+}
+
 // In a new cluster the first voter is the controller, and equal disks end each race in one order.
 void Drawing::Age() {
   const absl::Duration formed = timeout_ + Seconds(1);
@@ -421,9 +436,10 @@ void Drawing::Storm() {
 FaultScript Drawing::Script() {
   group_ ? ConfigureGroup() : Configure();
   const bool measures = defaults_ && kinds_.size() <= 1 && rng_.Chance(500);
+  const bool adds_strain = strained_ && kinds_.empty();
   while (kinds_.empty()) {
     for (const ServerKind& kind : AllServerKinds()) {
-      if (!Applies(kind, group_)) continue;
+      if (!Applies(kind, group_) || IsStrain(kind.name)) continue;
       const std::string_view name = kind.name;
       const bool likely = name == "aimed" || name == "join" || (name == "move" && founders_);
       const uint32_t chance = name == "disaster"                       ? (nodes_ > 3 ? 150 : 0)
@@ -436,14 +452,24 @@ FaultScript Drawing::Script() {
     if (measures && rng_.Chance(150)) kinds_ = {&KindNamed("aimed")};
     if (measures) kinds_ = {kinds_[rng_.Below(kinds_.size())]};
   }
+  if (adds_strain) {
+    if (defaults_) kinds_.clear();
+    kinds_.push_back(&KindNamed(kStrains[rng_.Below(std::size(kStrains))]));
+  }
+  const bool only_strain = defaults_ && kinds_.size() == 1 && IsStrain(kinds_.front()->name);
   StrAppend(&script_.cluster,
             " faults=", absl::StrJoin(kinds_, ",", [](std::string* out, const ServerKind* kind) {
               *out += kind->name;
             }));
   measures_ = measures && kinds_.front()->pause > 0;
   // A slow release holds up the calls of a service, and the time for it is the host's choice.
-  if (releases_ && (group_ || !measures_)) StrAppend(&script_.cluster, " releases=on");
-  measures_ ? SingleFault(*kinds_.front()) : Storm();
+  if (releases_ && !only_strain && (group_ || !measures_))
+    StrAppend(&script_.cluster, " releases=on");
+  if (only_strain) {
+    SingleStrain(kinds_.front()->name);
+  } else {
+    measures_ ? SingleFault(*kinds_.front()) : Storm();
+  }
   // The promise about a grey node is for a cluster whose other nodes are fast. The past of a
   // cluster with a newcomer would pass the first vote on, and so spring the aimed fault.
   if (measures_ && aged_ && kinds_.front() != &KindNamed("grey") &&

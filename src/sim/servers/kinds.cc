@@ -58,6 +58,10 @@ constexpr ServerKind kServerKinds[] = {
     {"restore", "the cluster begins with a backup, amid restarts that may lack it", "", 0},
     {"aimed", "a fault at a founding, split, hand-off, handover, election or new copy", "", 2},
     {"disaster", "too many machines are lost, and clusterkit-ctl recover runs", "", 0},
+    {"overload", "clients keep sending more than the disks can take", "", 0},
+    {"busy-shards", "a few slots get most of the writes", "", 0},
+    {"distance", "a sound node is far from the others", "", 0},
+    {"noise", "all links lose a few packets, and each process pauses once", "", 0},
     {"scale-in", "SIGTERM, and the member never returns", "leave N", 2},
     {"group-restart", "all members stop or crash, with their files or without", "", 0},
     {"config", "members change the configuration", "", 0},
@@ -83,10 +87,10 @@ const ServerKind& KindNamed(std::string_view name) {
 
 bool Applies(const ServerKind& kind, bool group) {
   constexpr std::string_view kOfServices[] = {
-      "stranded",     "cut-port",  "client-link", "hung-disk",   "failed-disk",
-      "failed-calls", "full-disk", "slow-call",   "bad-request", "burst",
-      "mass-expiry",  "fill",      "move",        "operator",    "backup",
-      "clock",        "grey",      "late-peers",  "restore",     "newcomer"};
+      "stranded",  "cut-port",  "client-link", "hung-disk",   "failed-disk", "failed-calls",
+      "full-disk", "slow-call", "bad-request", "burst",       "mass-expiry", "fill",
+      "move",      "operator",  "backup",      "clock",       "grey",        "late-peers",
+      "restore",   "newcomer",  "overload",    "busy-shards", "distance",    "noise"};
   constexpr std::string_view kOfGroups[] = {"scale-in", "group-restart", "config", "load"};
   return (group ? std::ranges::count(kOfServices, kind.name)
                 : std::ranges::count(kOfGroups, kind.name)) == 0;

@@ -254,6 +254,18 @@ void Load::Burst() {
     CallCount(DrawSlot(), /*write=*/true, [this] { --backlog_; });
 }
 
+void Load::Flood(uint64_t slots, absl::Duration think, Instant until) {
+  const auto again = [=, this, began = all_.cluster.now()] {
+    if (all_.cluster.now() < until && began > floods_ended_) Flood(slots, think, until);
+  };
+  ++backlog_;
+  CallCount(UsualSlot(rng_.Below(std::clamp<uint64_t>(slots, 1, kUsualSlots))), /*write=*/true,
+            [this, think, again] {
+              --backlog_;
+              all_.After(absl::Milliseconds(1) + rng_.Between({}, think), again);
+            });
+}
+
 void Load::OpenSessions() {
   for (int left = 20; left > 0; --left) {
     const SlotId slot = DrawSlot();

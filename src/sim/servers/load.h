@@ -57,7 +57,11 @@ class Load {
   // Requests that each copy fails, and that must end with that error.
   void CallBadly();
   void Burst();
-  int backlog() const { return backlog_; }  // The calls of bursts that have no answer yet.
+  // Adds a caller that writes to the first `slots` of the usual slots until then, and waits for up
+  // to `think` between its calls.
+  void Flood(uint64_t slots, absl::Duration think, Instant until);
+  void EndFloods() { floods_ended_ = all_.cluster.now(); }
+  int backlog() const { return backlog_; }  // The open calls of bursts and floods.
   // Sessions in many slots, which end together.
   void OpenSessions();
   // A write that begins before `until` may be refused for lack of space.
@@ -123,6 +127,7 @@ class Load {
   std::vector<std::unique_ptr<SimulatedClient>> clients_;
   std::optional<absl::Duration> think_;
   int callers_ = 0, backlog_ = 0;
+  Instant floods_ended_ = Instant::InfinitePast();
   Instant full_until_ = Instant::InfinitePast();
   // A margin allows for the clocks, which agree within a second.
   absl::Duration remembered_ = service_.options.remember_writes - absl::Seconds(5);

@@ -27,6 +27,8 @@ namespace {
 constexpr absl::Duration kBusyThinking = absl::Milliseconds(400), kIdleThinking = absl::Seconds(3);
 // How long a leader may go on taking a disk for full that has room again.
 constexpr absl::Duration kNewsOfSpace = absl::Seconds(2);
+// The longest that a call takes on the drawn links if no node holds it up.
+constexpr absl::Duration kFastCall = absl::Milliseconds(100);
 
 class ServerRun final : private Stage {
  public:
@@ -44,6 +46,8 @@ class ServerRun final : private Stage {
   void GiveBackup(const Name& name, const std::string& which);
   void WatchSpace();
   void ExpectSpeed(const Name& slow, absl::Duration length);
+  void WatchVerdicts();
+  void Flood(const Command& step);
   void MoveSlot(const Name& name);
   void ServeWithMajority(const std::vector<Name>& wanted);
   void KeepWithinPromise(std::set<Name>& broken);
@@ -63,12 +67,17 @@ class ServerRun final : private Stage {
   Errands errands_{all_, setup_, allowance_, faults_, load_, violations_};
   std::optional<int> terms_at_measure_;
   size_t faults_at_measure_ = 0;
+  Instant blameless_until_ = Instant::InfinitePast();
   bool ends_pause_ = false, ends_handovers_ = false;
 };
 
 ServerRun::ServerRun(ServerSetup setup, SimulatedService service, bool trace)
     : Stage(std::move(setup), service.machines, trace), service_(std::move(service)) {
   checkers_.Attach(cluster_);
+  cluster_.AddRecordSink([this](const Name& /*name*/, const RecordEvent& event) {
+    if (cluster_.now() < blameless_until_ && absl::StrContains(event.text, "makes no progress"))
+      violations_.push_back({"no-needless-verdict", event.text});
+  });
   faults_.on_old_disk = [this](const Name& name) {
     checkers_.AfterAction(Command::Parse("restore " + name));
   };
@@ -99,6 +108,7 @@ void ServerRun::OnWatch() {
   }
   if (faults_.wrong_clocks() > 0) load_.ExpectForgetting();
   WatchSpace();
+  WatchVerdicts();
   faults_.Supervise();
   allowance_.Watch(faults_.calm());
   // The voters may have had no majority when the pause was ended.
@@ -141,6 +151,10 @@ bool ServerRun::Act(const Command& step) {
     load_.CallBadly();
   } else if (what == "burst") {
     load_.Burst();
+  } else if (what == "flood") {
+    Flood(step);
+  } else if (what == "blameless") {
+    blameless_until_ = cluster_.now() + step.Time("for", {}).value_or(absl::ZeroDuration());
   } else if (what == "mass-expiry") {
     load_.OpenSessions();
   } else if (what == "fast") {
@@ -160,6 +174,23 @@ bool ServerRun::Act(const Command& step) {
   return true;
 }
 
+void ServerRun::Flood(const Command& step) {
+  constexpr int64_t kMostCallers = 1000;
+  const auto time = [&](const char* key) {
+    return step.Time(key, {}).value_or(absl::ZeroDuration());
+  };
+  for (auto left = std::min(step.Number("callers", 1).value_or(1), kMostCallers); left > 0; --left)
+    load_.Flood(step.Number("slots", 1).value_or(1), time("think"), cluster_.now() + time("for"));
+}
+
+void ServerRun::WatchVerdicts() {
+  if (cluster_.now() >= blameless_until_ || record_.newest() == nullptr) return;
+  for (const record::SlowNode& slow : record_.newest()->content->slow) {
+    if (slow.wait > absl::ZeroDuration())
+      violations_.push_back({"no-needless-verdict", all_.MachineOf(slow.node) + " is called slow"});
+  }
+}
+
 // Although that node stays slow, no call waits for it, and no other node is set aside.
 void ServerRun::ExpectSpeed(const Name& slow, absl::Duration length) {
   NotePause();
@@ -170,7 +201,7 @@ void ServerRun::ExpectSpeed(const Name& slow, absl::Duration length) {
         violations_.push_back({"only-slow-nodes-go", name + " is set aside"});
     }
     const auto [longest, slot] = load_.LongestWait();
-    if (longest > setup_.options.service.placement.slow_after)
+    if (longest > std::max(setup_.options.service.placement.slow_after, kFastCall))
       violations_.push_back(
           {"latency-returns", absl::StrCat("a call for slot ", slot.value, " has waited for ",
                                            absl::FormatDuration(longest))});
@@ -193,6 +224,7 @@ void ServerRun::MoveSlot(const Name& name) {
 // Overload may slow calls down: with a tiny log, a slow replica takes one write in each round trip.
 // So the rest of a burst has to keep moving, and the other calls are timed from its end.
 bool ServerRun::AwaitBacklog() {
+  load_.EndFloods();
   while (const int before = load_.backlog()) {
     if (!Await("serves", bound_,
                [&] { return load_.backlog() < before ? "" : "no call of a burst is answered"; }))
@@ -203,6 +235,7 @@ bool ServerRun::AwaitBacklog() {
 }
 
 bool ServerRun::AwaitAnswers(const char* when) {
+  load_.EndFloods();
   load_.Stop();
   return Await("serves", bound_, [&] {
     return load_.idle()

@@ -28,6 +28,7 @@ constexpr char kServerKeys[] =
 const std::map<std::string, std::string>& ServerForms() {
   static const auto* const forms = new std::map<std::string, std::string>{
       {"bad-requests", ""},
+      {"blameless", "for=TIME"},
       {"burst", ""},
       {"busy", "SERVER for=TIME"},
       {"clock", "SERVER wall=OFFSET for=TIME"},
@@ -39,6 +40,7 @@ const std::map<std::string, std::string>& ServerForms() {
       {"disk", "SERVER slow|hangs|fails|state-fails|calls-fail|full sync=TIME for=TIME"},
       {"fast", "SERVER for=TIME"},
       {"fill", "SLOTS bytes=COUNT"},
+      {"flood", "callers=COUNT slots=COUNT think=TIME for=TIME"},
       {"give-backup", "SERVER right|none|other"},
       {"heal", ""},
       {"heal-majority", "[SERVER...]"},
@@ -199,8 +201,8 @@ absl::Status CheckServerScript(const FaultScript& script) {
       return std::ranges::any_of(
           actions, [&](const char* one) { return command.name() == one || command.HasWord(one); });
     };
-    if (setup.group ? is_among({"bad-requests", "burst", "busy", "ctl", "fast", "fill",
-                                "mass-expiry", "move", "write"})
+    if (setup.group ? is_among({"bad-requests", "blameless", "burst", "busy", "ctl", "fast", "fill",
+                                "flood", "mass-expiry", "move", "write"})
                     : is_among({"config", "leave", "load", "replaced", "restart-all"})) {
       return absl::InvalidArgumentError(absl::StrCat(
           setup.group ? "a group has no such step: " : "this step needs group=on: ", step.line));
