@@ -26,7 +26,9 @@ std::string GoldenBytes(const std::string& file) {
   REQUIRE(in.is_open());
   std::string bytes;
   for (std::string line; std::getline(in, line);) {
-    if (line.starts_with("# hex: ")) bytes += absl::HexStringToBytes(line.substr(7));
+    if (!line.starts_with("# hex: ")) continue;
+    for (size_t at = 7; at < line.size(); at += 2)
+      bytes += static_cast<char>(std::stoi(line.substr(at, 2), nullptr, 16));
   }
   return bytes;
 }
