@@ -25,6 +25,28 @@ function(clusterkit_library name)
   clusterkit_export(${target} ${ARG_HEADERS} ${ARG_INTERNAL_API})
 endfunction()
 
+# Compiles the sources of each folder as one batch, so that a change compiles little, and a new file
+# moves no other file to another batch. An argument such as `a+b` joins small folders, because each
+# batch reads the same headers again. The target's own folder is `.`.
+function(clusterkit_batch_by_folder target)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
+  get_target_property(sources ${target} SOURCES)
+  foreach(source IN LISTS sources)
+    cmake_path(GET source PARENT_PATH batch)
+    if(batch STREQUAL "")
+      set(batch .)
+    endif()
+    foreach(joined IN LISTS ARGN)
+      string(REPLACE "+" ";" folders ${joined})
+      if(batch IN_LIST folders)
+        list(GET folders 0 batch)
+      endif()
+    endforeach()
+    string(MAKE_C_IDENTIFIER ${batch} batch)
+    set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${batch})
+  endforeach()
+endfunction()
+
 # A shared library exports what these headers declare, and nothing else. So that no declaration
 # needs a mark, each source begins with those headers, read with default visibility; all that
 # follows is hidden. The version script keeps instantiations of others' templates inside.

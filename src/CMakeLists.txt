@@ -6,8 +6,9 @@ list(REMOVE_ITEM core_headers ${node_headers})
 
 clusterkit_library(core
   HEADERS ${core_headers}
-  INTERNAL_API engine/group/load_estimate.h engine/hosted/holdups.h engine/hosted/progress_watch.h
-    engine/hosted/reports.h engine/hosted/slow_nodes.h engine/shard/copy_sets.h model/shard_index.h
+  INTERNAL_API engine/group/load_estimate.h engine/health/exclusions.h engine/health/lag_meter.h
+    engine/health/probations.h engine/health/progress_watch.h engine/hosted/reports.h
+    engine/shard/copy_sets.h model/shard_index.h
   SOURCES
     base/crc16.cc
     base/hex.cc
@@ -48,10 +49,12 @@ clusterkit_library(core
     engine/group/load_estimate.cc
     engine/group/load_shares.cc
     engine/group/shares.cc
-    engine/hosted/holdups.cc
-    engine/hosted/progress_watch.cc
+    engine/health/exclusions.cc
+    engine/health/lag_meter.cc
+    engine/health/lag_scores.cc
+    engine/health/probations.cc
+    engine/health/progress_watch.cc
     engine/hosted/reports.cc
-    engine/hosted/slow_nodes.cc
     engine/hosted/vacancies.cc
     engine/membership/bulletin.cc
     engine/membership/failure_detector.cc
@@ -134,6 +137,7 @@ clusterkit_library(core
     core/record/metadata_store.cc
     core/record/leases.cc
     core/record/neighbours.cc
+    core/record/node_health.cc
     core/record/placer.cc
     core/record/probing.cc
     core/record/relay.cc
@@ -168,6 +172,10 @@ target_sources(clusterkit_core PRIVATE
 # Framing needs no protobuf. It belongs to the core library, so that a transport can cut its stream
 # into frames whatever the codec.
 target_sources(clusterkit_core PRIVATE wire/framed_stream.cc wire/framing.cc)
+
+clusterkit_batch_by_folder(clusterkit_core
+  model+base+wire+client_core engine/gossip+core/gossip engine/health+engine/hosted
+  engine/placement+engine/group engine/shard+engine/membership engine/seeds+core/seeds)
 
 # Objects without a public header, which go into several libraries and programs.
 function(clusterkit_private_objects name)

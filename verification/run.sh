@@ -26,7 +26,7 @@ trap 'rm -rf "$work"' EXIT
 # G1, G2 a forced generation costs no later write, no newer version.  G3 a side ends in one.
 # F1 founders make one cluster.  F2 all founders end in it.  E1 a repeated write counts once.
 # Q1 no read is stale.  Q2, Q3 a replica's answer is as young as its probe, and committed.
-# T1 the tokens of a slot grow.  V1 to V4: see slow_nodes.pml.
+# T1 the tokens of a slot grow.  V1 to V4: see slow_nodes.pml.  P2: see pre_votes.pml.
 # A1 one group has a mandate.  M1 a merge leaves a group alive.  M2, T2: see merge.pml.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
@@ -114,6 +114,15 @@ copies_newcomers | COUNTS_NO_LOST | C1      | -DCOUNTS_NO_LOST
 copies_newcomers | SWAP_UNNOTICED | C1      | -DSWAP_UNNOTICED
 copies_newcomers | NEW_NOTICE_NOTHING | C1      | -DNEW_NOTICE_NOTHING
 copies_newcomers | ANY_FORMER_TELLS | C1      | -DANY_FORMER_TELLS
+short_leases | -                     | pass    |
+short_leases | REACH_EARLY_GRANT     | reached | -DREACH_EARLY_GRANT
+short_leases | LONG_DESPITE_FLAG     | L1      | -DLONG_DESPITE_FLAG
+short_leases | FORGETS_THE_SAVE      | L1      | -DFORGETS_THE_SAVE
+short_leases | SAVES_NO_LONG_PROMISE | L1      | -DSAVES_NO_LONG_PROMISE
+short_leases | UNCLEAN_WAITS_BRIEFLY | L1      | -DUNCLEAN_WAITS_BRIEFLY
+pre_votes | -               | pass    |
+pre_votes | REACH_CANDIDACY | reached | -DREACH_CANDIDACY
+pre_votes | BARE_PRE_VOTE   | P2      | -DBARE_PRE_VOTE
 confirmed_reads | -                   | pass    |
 confirmed_reads | REACH_OVERLAP       | reached | -DREACH_OVERLAP
 confirmed_reads | NO_ROUND            | Q1      | -DNO_ROUND

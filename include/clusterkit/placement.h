@@ -52,6 +52,14 @@ struct Member {
   // It is not online, and a majority has found it failed. A shard that is left below
   // Policy::min_copies then gets another copy without the wait of Policy::node_timeout.
   bool failed = false;
+  // Whether steps may make it a primary.
+  enum class Primaries : uint8_t {
+    kWanted,
+    // Only if no node that wants primaries is online, or a primary has to go. It hands a shard over
+    // as soon as such a node can take the shard.
+    kLastResort,
+    kNone,  // It keeps the primaries that it has.
+  } primaries = Primaries::kWanted;
   friend bool operator==(const Member&, const Member&) = default;
 };
 
@@ -105,6 +113,8 @@ struct Policy {
   int max_handovers = 8;                           // At a time. At least 1.
   uint64_t bytes_per_second = uint64_t{64} << 20;  // For all moves together. Zero for no limit.
   bool paused = false;                             // No step begins, not even a repair.
+  // With 2, a shard whose living copies are in one zone counts as below `min_copies`. 1 or 2.
+  int min_zones = 1;
   friend bool operator==(const Policy&, const Policy&) = default;
 };
 

@@ -34,6 +34,8 @@ placement::Member MemberOf(const Overview::Node& node) {
     member.free_bytes = RoomForCopies(own.free_bytes(), own.disk_bytes()) / 4 *
                         3;  // As rounded for the controller.
   member.witness = node.witness();
+  if (node.own().standby()) member.primaries = placement::Member::Primaries::kLastResort;
+  if (node.distant()) member.primaries = placement::Member::Primaries::kNone;
   return member;
 }
 
@@ -141,7 +143,7 @@ absl::Status AwaitRest(const Session& session) {
     const bool catches_up =
         std::ranges::any_of(overview.shards(), [&](const Overview::Shard& shard) {
           return std::ranges::any_of(shard.copies(), [&](const Overview::Copy& copy) {
-            return roster.IsOnline(copy.node()) && !roster.Lives(copy) &&
+            return roster.IsOnline(copy.node()) && !roster.IsUsable(copy) &&
                    roster.Find(copy.node())->slow_ms() == 0;
           });
         });

@@ -29,6 +29,8 @@ class Decider {
   struct Questions {
     bool all_voters = false;          // Each voter has to answer a ping soon.
     std::vector<NodeId> others = {};  // These nodes are asked whenever voters are.
+    // Also a voter whose ping has been open for a while: that ping may wait for the disk here.
+    bool repeats = false;
   };
 
   virtual ~Decider() = default;

@@ -76,7 +76,7 @@ void Heartbeats::SendPings() {
 
 // Pings voters ahead of schedule when the lease or the decider needs their answers.
 void Heartbeats::AskVoters() {
-  const auto [must_hear_all, former_voters] = decider_->WhomToHear();
+  const auto [must_hear_all, former_voters, repeats] = decider_->WhomToHear();
   if (!must_hear_all && !shard_.serving.NeedsAnswers(View(), now_)) return;
   if (now_ < next_question_) return;
   // If the lease has not grown, the voters that were asked last gave too few answers.
@@ -86,7 +86,8 @@ void Heartbeats::AskVoters() {
   const std::vector<NodeId> voters =
       must_hear_all || again ? View().voters() : gossip_.PickVoters(View());
   for (const NodeId& voter : voters) {
-    if (!detector_.PingOutstandingSince(voter)) Ping(voter);
+    const std::optional<Instant> asked = detector_.PingOutstandingSince(voter);
+    if (!asked || (repeats && now_ - *asked >= options_.StallTimeout())) Ping(voter);
   }
   for (const NodeId& former : former_voters) {
     if (!detector_.PingOutstandingSince(former)) Ping(former);

@@ -55,13 +55,17 @@ const char* VoteOf(const Overview::Node& node, const Overview& overview) {
   return node.voter() ? "voter" : "-";
 }
 
+std::string ConditionOf(const Overview::Node& node) {
+  if (ops::IsOnline(node) && node.slow_ms() > 0) return "slow";
+  return ops::IsOnline(node) && node.distant() ? "far" : ops::Word(node.health());
+}
+
 void SayNodes(const Overview& overview, const ops::Roster& roster) {
   Table rows = {{"NODE", "ID", "ZONE", "HEALTH", "PRIMARIES", "COPIES", "DATA", "VOTE"}};
   for (const Overview::Node& node : overview.nodes()) {
     const ops::Roster::Load load = roster.LoadOf(node.id());
     rows.push_back({roster.NameOf(node.id()), ops::ShortId(node.id()),
-                    node.zone().empty() ? "-" : ops::Printable(node.zone()),
-                    node.slow_ms() > 0 && ops::IsOnline(node) ? "slow" : ops::Word(node.health()),
+                    node.zone().empty() ? "-" : ops::Printable(node.zone()), ConditionOf(node),
                     absl::StrCat(load.primaries), absl::StrCat(load.copies),
                     load.bytes == 0 ? "-" : BytesText(load.bytes), VoteOf(node, overview)});
   }
@@ -129,8 +133,8 @@ void SayShards(const Overview& overview, const ops::Roster& roster) {
       name = roster.NameOf(copy.node());
       if (copy.guest()) name += "(guest)";
       if (roster.Lives(copy)) continue;
-      absl::StrAppend(&name, "(", roster.IsOnline(copy.node()) ? ops::Word(copy.state()) : "away",
-                      ")");
+      const std::string state = roster.IsUsable(copy) ? "far" : ops::Word(copy.state());
+      absl::StrAppend(&name, "(", roster.IsOnline(copy.node()) ? state : "away", ")");
     }
     std::ranges::sort(replicas);
     const std::string slots = shard.slots_size() <= 4

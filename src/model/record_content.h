@@ -104,11 +104,12 @@ struct Departed {
   friend bool operator==(const Departed&, const Departed&) = default;
 };
 
-// A node that is set aside, because it is slow, or lately was. See engine/hosted/slow_nodes.h.
+// A node that is on probation ("set aside"), or lately was. See engine/health/probations.h.
 struct SlowNode {
   NodeId node;
-  uint64_t times = 0;                  // How often it has lately been set aside.
-  std::optional<absl::Duration> wait;  // For so long it has held a write up. Empty: it is back.
+  uint64_t times = 0;  // How often it has lately been set aside.
+  // For so long the node has held a write up. Zero: it is only far away. Empty: it is back.
+  std::optional<absl::Duration> wait;
 };
 
 // Orders the attempts to switch a cluster to metadata.
@@ -162,6 +163,7 @@ struct Content {
   std::vector<SlowNode> slow;
   // All voters know VoterList::swap, and no member was heard that does not. A controller of an
   // earlier release drops the flag.
+  // The voters then also promise only short exclusive leases: see engine/record/leases.h.
   bool swaps_voters = false;
   // The founders' clock for tokens. Zero: the cluster has switched from the rules of release 0.1,
   // or a controller of an earlier release has dropped the number.
@@ -174,6 +176,7 @@ struct Content {
   bool IsHosted(const NodeId& id) const;
   // SlowNode::wait, if the node is set aside.
   std::optional<absl::Duration> SlownessOf(const NodeId& node) const;
+  bool IsFar(const NodeId& node) const { return SlownessOf(node) == absl::ZeroDuration(); }
   bool IsSetAside(const NodeId& node) const { return SlownessOf(node).has_value(); }
   std::vector<NodeId> HostedBy(const NodeId& node) const;
   // In a group: the members before and after this one, which watch it as replicas would.

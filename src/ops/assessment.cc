@@ -140,6 +140,12 @@ class Assessor {
           "check its disk, processor and network; it returns by itself when it keeps up");
     }
     if (!IsOnline(node)) return LookAtAbsent(node, name);
+    if (node.distant()) {
+      findings_.Add(
+          State::kOk,
+          name + " is far away, so it leads no shard, and writes wait for it only where they must",
+          "to let all writes wait for it, raise --slow-after");
+    }
     if (!node.unanswered().empty()) {
       findings_.Add(State::kDegraded,
                     absl::StrCat(name, " counts as online, but does not answer here: ",
@@ -247,6 +253,12 @@ class Assessor {
   }
 
   void LookAtZones() {
+    const auto is_standby = [](const Overview::Node& node) { return node.own().standby(); };
+    if (!overview_.nodes().empty() && std::ranges::all_of(overview_.nodes(), is_standby)) {
+      findings_.Add(State::kOk,
+                    "no node is in a zone that --primary-zones names, so all nodes lead",
+                    "correct the names, and restart the nodes one by one");
+    }
     std::map<std::string, std::set<std::string>> spellings;
     for (const Overview::Node& node : overview_.nodes())
       spellings[ZoneKey(node.zone())].insert(Printable(node.zone()));
@@ -257,6 +269,16 @@ class Assessor {
                                  "' count as one zone, because only their spelling differs"),
                     "if several zones are meant, restart their nodes with different names");
     }
+  }
+
+  std::map<std::string, int> CopiesByZone(const Overview::Shard& shard,
+                                          bool with_far = true) const {
+    std::map<std::string, int> copies;
+    for (const Overview::Copy& copy : shard.copies()) {
+      if (with_far ? roster_.IsUsable(copy) : roster_.Lives(copy))
+        ++copies[ZoneKey(roster_.Find(copy.node())->zone())];
+    }
+    return copies;
   }
 
   int CountSurvived() const {
@@ -270,7 +292,12 @@ class Assessor {
     if (overview_.group()) return survived;
     for (const Overview::Shard& shard : overview_.shards()) {
       if (shard.slots().empty()) continue;
-      survived = std::min(survived, roster_.CountLiving(shard) - std::max(min_copies(), 1));
+      // A far copy can make up the number for a write, but only an in-sync copy can be elected.
+      survived = std::min(
+          {survived, roster_.CountUsable(shard) - min_copies(), roster_.CountLiving(shard) - 1});
+      if (!needs_two_zones_) continue;
+      for (const auto& [zone, copies] : CopiesByZone(shard))
+        survived = std::min(survived, std::max(roster_.CountUsable(shard) - copies - 1, 0));
     }
     return survived;
   }
@@ -294,12 +321,11 @@ class Assessor {
                                  [spare](const auto& zone) { return zone.second <= spare; });
     };
     const auto survives = [&](const Overview::Shard& shard) {
-      std::map<std::string, int> copies;
-      for (const Overview::Copy& copy : shard.copies()) {
-        if (roster_.Lives(copy)) ++copies[ZoneKey(roster_.Find(copy.node())->zone())];
-      }
-      return shard.slots().empty() || overview_.group() ||
-             at_most(copies, roster_.CountLiving(shard) - min_copies());
+      if (shard.slots().empty() || overview_.group()) return true;
+      const std::map<std::string, int> copies = CopiesByZone(shard);
+      return at_most(copies, roster_.CountUsable(shard) - min_copies()) &&
+             CopiesByZone(shard, /*with_far=*/false).size() > 1 &&
+             (!needs_two_zones_ || copies.size() > 2);
     };
     return result_.survives > 0 && at_most(voters, overview_.spare_voters()) &&
            std::ranges::all_of(overview_.shards(), survives);
@@ -309,6 +335,8 @@ class Assessor {
   const Roster roster_;
   const char* const noun_ = overview_.group() ? "member" : "node";
   const bool has_arbiter_ = HasArbiter(overview_);
+  const bool needs_two_zones_ = std::ranges::any_of(
+      overview_.nodes(), [](const Overview::Node& node) { return node.own().min_zones() > 1; });
   Findings findings_{overview_};
   Assessment result_;
 };

@@ -110,8 +110,8 @@ absl::Status CheckHandOver(const Overview& overview, const std::string& node) {
   if (overview.spare_voters() < 0) return Refusal("no majority of the voters is within reach");
   const auto may_succeed = [&](const Overview::Copy& copy) {
     if (copy.node() == node || !roster.Lives(copy)) return false;
-    const Overview::Own& own = roster.Find(copy.node())->own();
-    return !own.yields() && !own.leaving() && roster.Find(copy.node())->slow_ms() == 0;
+    const Overview::Node& heir = *roster.Find(copy.node());
+    return !heir.own().yields() && !heir.own().leaving() && heir.slow_ms() == 0 && !heir.distant();
   };
   for (const Overview::Shard& shard : overview.shards()) {
     if (shard.primary() != node) continue;

@@ -47,6 +47,16 @@ int Roster::CountLiving(const Overview::Shard& shard) const {
       std::ranges::count_if(shard.copies(), [this](const auto& copy) { return Lives(copy); }));
 }
 
+bool Roster::IsUsable(const Overview::Copy& copy) const {
+  return Lives(copy) || (IsOnline(copy.node()) && Find(copy.node())->distant() &&
+                         !copy.unconfirmed() && !lost_.contains(&copy));
+}
+
+int Roster::CountUsable(const Overview::Shard& shard) const {
+  return static_cast<int>(
+      std::ranges::count_if(shard.copies(), [this](const auto& copy) { return IsUsable(copy); }));
+}
+
 Roster::Load Roster::LoadOf(const std::string& id) const {
   const auto found = loads_.find(id);
   return found == loads_.end() ? Load() : found->second;

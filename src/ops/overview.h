@@ -35,6 +35,9 @@ class Roster {
     return lost_.contains(&copy) ? Overview::Copy::BEHIND : copy.state();
   }
   int CountLiving(const Overview::Shard& shard) const;
+  // The copy lives, or is on a far node and would enter the in-sync set if it were needed.
+  bool IsUsable(const Overview::Copy& copy) const;
+  int CountUsable(const Overview::Shard& shard) const;
 
   struct Load {
     int primaries = 0, copies = 0;

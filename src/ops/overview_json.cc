@@ -48,6 +48,7 @@ Json NodeJson(const Overview::Node& node, const Roster& roster) {
           {"zone", TextOrNull(node.zone())},
           {"health", Word(node.health())},
           {"slow_ms", IfKnown(node.slow_ms() > 0, node.slow_ms())},
+          {"far", node.distant()},
           {"voter", node.voter()},
           {"primaries", load.primaries},
           {"copies", load.copies},

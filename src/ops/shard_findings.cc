@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/copy_set.h"
+#include "model/zone.h"
 #include "ops/findings.h"
 
 namespace clusterkit::ops {
@@ -22,6 +23,17 @@ std::string ShardsText(const std::vector<std::string>& ids) {
   return text;
 }
 
+// A copy that is not in sync yet may already take the writes.
+bool LacksZone(const Overview::Shard& shard, const Roster& roster) {
+  const Overview::Node* primary = roster.Find(shard.primary());
+  if (primary == nullptr || primary->own().min_zones() < 2) return false;
+  return std::ranges::none_of(shard.copies(), [&](const Overview::Copy& copy) {
+    if (!roster.IsOnline(copy.node()) || copy.unconfirmed()) return false;
+    const std::string zone = ZoneKey(roster.Find(copy.node())->zone());
+    return !zone.empty() && zone != ZoneKey(primary->zone());
+  });
+}
+
 }  // namespace
 
 void LookAtShards(const Overview& overview, const Roster& roster, bool paused, Findings& findings) {
@@ -30,7 +42,7 @@ void LookAtShards(const Overview& overview, const Roster& roster, bool paused, F
   const int holders = static_cast<int>(std::ranges::count_if(
       overview.nodes(), [](const Overview::Node& node) { return !node.witness(); }));
   const int wanted = static_cast<int>(std::min<size_t>(overview.copies(), kMaxCopies));
-  std::vector<std::string> lost, weak, unled, lacking, few, tainted, restoring;
+  std::vector<std::string> lost, weak, confined, unled, lacking, few, tainted, restoring;
   SlotSet owned;
   for (const Overview::Shard& shard : overview.shards()) {
     if (shard.slots().empty()) continue;  // No client depends on it yet.
@@ -40,13 +52,15 @@ void LookAtShards(const Overview& overview, const Roster& roster, bool paused, F
     // A copy that is handed over counts as led, since its clients only wait for a moment.
     const bool idle = primary != nullptr && primary->has_own() && !shard.led();
     const int possible = overview.has_placement() ? holders : shard.copies_size();
-    if (living < min_copies) {
+    if (living > 0 && LacksZone(shard, roster)) {
+      confined.push_back(shard.id());
+    } else if (living < min_copies) {
       (living == 0 ? lost : weak).push_back(shard.id());
     } else if (!roster.IsOnline(shard.primary()) || (idle && shard.successor().empty())) {
       unled.push_back(shard.id());
-    } else if (living < std::min(wanted, possible)) {
+    } else if (roster.CountUsable(shard) < std::min(wanted, possible)) {
       lacking.push_back(shard.id());
-    } else if (living < wanted) {
+    } else if (roster.CountUsable(shard) < wanted) {
       few.push_back(shard.id());
     }
     if (shard.restoring()) restoring.push_back(shard.id());
@@ -79,6 +93,12 @@ void LookAtShards(const Overview& overview, const Roster& roster, bool paused, F
         : overview.has_placement() && here >= min_copies && !paused
             ? "wait: other nodes get copies; or start the nodes that are away"
             : "start the nodes that are away, or a new node; copies then catch up by themselves");
+  }
+  if (!confined.empty()) {
+    findings.Add(State::kDown,
+                 absl::StrCat("no second zone has a copy of ", ShardsText(confined),
+                              " online, so safe requests are refused"),
+                 "start a node in another zone, or restart the nodes with --min-zones=1");
   }
   if (!unled.empty()) {
     findings.Add(State::kDegraded,
@@ -118,6 +138,7 @@ std::vector<Assessment::Move> MovesIn(const Overview& overview) {
       // The copy waits until its node is back, or is no longer set aside, or is replaced.
       if (!roster.IsOnline(copy.node())) continue;
       if (copy.slots_to_copy() == 0 && roster.Find(copy.node())->slow_ms() > 0) continue;
+      if (copy.slots_to_copy() == 0 && roster.IsUsable(copy)) continue;
       Assessment::Move& move = add("copy", "copy to ", roster.NameOf(copy.node()));
       if (!copy.follows() || slots == 0) continue;
       move.percent =

@@ -3,6 +3,7 @@
 #include <climits>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
@@ -67,6 +68,12 @@ absl::Status TakeLogLevel(FlagText value, Group::Options& options) {
     return absl::OkStatus();
   }
   return NeedsUnless(false, "debug, info, warning or error");
+}
+
+absl::Status TakePrimaryZones(FlagText value, Group::Options& options) {
+  std::vector<std::string>& zones = options.server.service.placement.primary_zones;
+  zones = absl::StrSplit(value, ',', absl::SkipWhitespace());
+  return NeedsUnless(!zones.empty(), "the names of zones, such as east-1,east-2");
 }
 
 absl::Status TakeReads(FlagText value, Group::Options& options) {
@@ -184,13 +191,19 @@ constexpr Flag kServerFlags[] = {
                           "a time above zero with its unit, such as 30s or 5m");
      }},
     {"--slow-after", "TIME",
-     "writes stop waiting for a node that often delays them for so long\n"
-     "(100ms); inf for never",
+     "writes stop waiting for a node that delays them for so long\n"
+     "(25ms); inf for never",
      kNoUse,
      [](FlagText value, Group::Options& options) {
        absl::Duration& after = options.server.service.placement.slow_after;
        return NeedsUnless(absl::ParseDuration(value, &after) && after >= absl::Milliseconds(1),
                           "a time of at least 1ms with its unit, or inf");
+     }},
+    {"--primary-zones", "NAMES", "the zones that should lead, with commas between them (all)",
+     kNoUse, TakePrimaryZones},
+    {"--min-zones", "1|2", "a safe write must reach so many zones (1)", kNoUse,
+     [](FlagText value, Group::Options& options) {
+       return TakeNumber(value, "a number", 1, 2, options.server.service.placement.min_zones);
      }},
     {"--reads", "MODE",
      "confirmed: by a round trip to the other copies; lease: by the clock;\n"

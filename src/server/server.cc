@@ -120,6 +120,8 @@ std::vector<const char*> FlagsForData(const ServerOptions& options) {
   if (options.service.reads != usual.reads) flags.push_back("--reads");
   if (placement.shards != usual.placement.shards) flags.push_back("--shards");
   if (placement.slow_after != usual.placement.slow_after) flags.push_back("--slow-after");
+  if (!placement.primary_zones.empty()) flags.push_back("--primary-zones");
+  if (placement.min_zones != usual.placement.min_zones) flags.push_back("--min-zones");
   if (placement.replace_after != usual.placement.replace_after) flags.push_back("--replace-after");
   return flags;
 }

@@ -147,6 +147,7 @@ bool IsBehind(const ServiceReport& report, const NodeId& self) {
 void PutOwn(const Service::Status& status, const ServiceReport& report, Overview::Own& own) {
   own.set_paused(report.many_shards && report.policy.paused);
   own.set_yields(report.yields);
+  own.set_standby(report.standby);
   if (!status.health.ok()) own.set_failure(status.health.ToString());
   own.set_disagreement(std::string(status.agreement.message()));
   own.set_reads(report.reads.outcomes.Total());
@@ -201,6 +202,7 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
     PutNode(known, *view, entry);
     if (const auto slow = report.slow_nodes.find(known.view.id); slow != report.slow_nodes.end())
       entry.set_slow_ms(std::max<uint64_t>(WholeMs(slow->second), 1));
+    entry.set_distant(std::ranges::count(report.far_nodes, known.view.id) > 0);
     voters_online += entry.voter() && ops::IsOnline(entry) ? 1 : 0;
     if (!known.self) continue;
     Overview::Own& own = *entry.mutable_own();
@@ -209,7 +211,9 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
     if (valid != absl::InfiniteDuration())
       own.set_certificate_left_s(absl::ToInt64Seconds(valid) +
                                  (valid > absl::ZeroDuration() ? 1 : -1));
-    own.set_ready(status.ready && !IsBehind(report, known.view.id) && valid > absl::ZeroDuration());
+    own.set_min_zones(static_cast<uint32_t>(options.service.placement.min_zones));
+    const bool behind = !entry.distant() && IsBehind(report, known.view.id);
+    own.set_ready(status.ready && !behind && valid > absl::ZeroDuration());
     own.set_weight(static_cast<uint32_t>(options.service.placement.weight));
     own.set_leaving(departure.leaving || report.leaving);
     own.set_departure_error(departure.error);

@@ -1,6 +1,6 @@
 # The data plane of a replicated service, on top of a node.
 clusterkit_library(service
-  INTERNAL_API service/copy/bookmark.h service/replication/lag_watch.h service/requests/traffic.h
+  INTERNAL_API service/copy/bookmark.h service/requests/traffic.h
     service/single/founding.h service/single/shared_listener.h
   SOURCES
     agreed_clock.cc
@@ -41,7 +41,6 @@ clusterkit_library(service
     replication/entry_clock.cc
     replication/follower_role.cc
     replication/initial_load.cc
-    replication/lag_watch.cc
     replication/leader.cc
     replication/leader_grants.cc
     replication/leader_notices.cc
@@ -74,3 +73,4 @@ clusterkit_library(service
     single/shared_listener.cc
     single/single_shard.cc
   PUBLIC clusterkit_node)
+clusterkit_batch_by_folder(clusterkit_service copy+moves hosted+. requests+single)

@@ -17,8 +17,8 @@
 #include "clusterkit/node.h"
 #include "clusterkit/random.h"
 #include "clusterkit/service/service.h"
-#include "engine/hosted/holdups.h"
-#include "engine/hosted/overload.h"
+#include "engine/health/lag_scores.h"
+#include "engine/health/running_clock.h"
 #include "node/grants/grant_desk.h"
 #include "service/agreed_clock.h"
 #include "service/replication/shard_control.h"
@@ -85,16 +85,17 @@ class ServiceContext {
     std::atomic<size_t> uncommitted_bytes = 0;  // See Leader::HasRoom().
     size_t copies = 1;                          // Among which the limits in bytes are shared out.
     AgreedClock clock;
-    record::Overload overload;
+    health::RunningClock running{Instant()};
     bool low_on_space = false;
     bool has_clients = false;  // Only clients read at replicas, which needs CopyTrust::age.
     Instant disk_hung = Instant::InfinitePast();  // See ProgressWatch.
-    std::optional<record::Holdups> holdups;       // With many shards in each process.
+    std::optional<health::LagScores> lags;        // With many shards in each process.
     std::atomic<int64_t> held_at_ms = INT64_MIN;  // When a long call last ended.
     std::optional<GrantDesk> grants;              // From the construction of the Service on.
     const decltype(ServiceOptions::on_committed)* on_committed = nullptr;  // Outlives all shards.
   };
   Process& process() const { return *process_; }
+  bool IsOverloaded() const { return process_->lags && process_->lags->overloaded(); }
   // This is the context of a guest, or of a hosted replica, in the process of `other`.
   void JoinProcess(ServiceContext& other) { process_ = other.process_; }
   void RequestLease(LeaseRequest request) const {

@@ -20,6 +20,7 @@
 #include "os/origin.h"
 #include "service/context.h"
 #include "service/hosted/hosted_shards.h"
+#include "service/hosted/zone_rules.h"
 #include "service/reporting.h"
 #include "service/requests/read_policy.h"
 #include "service/single/single_shard.h"
@@ -104,6 +105,7 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
   if (!node->options().safe_writes) {
     return absl::InvalidArgumentError("a Service needs Options::safe_writes");
   }
+  if (single_) CLUSTERKIT_RETURN_IF_ERROR(RefuseZoneRules(context_.options().placement));
   context_.process().on_committed = &context_.options().on_committed;
   CLUSTERKIT_RETURN_IF_ERROR(CheckHandlers(grants_.handlers()));
   if (const InitialData& data = context_.options().initial_data;
@@ -147,6 +149,7 @@ absl::Status Service::Impl::Join(Seeds seeds) {
 }
 
 absl::Status Service::Impl::TakeOneShard() {
+  CLUSTERKIT_RETURN_IF_ERROR(RefuseZoneRules(context_.options().placement));
   CLUSTERKIT_ASSIGN_OR_RETURN(machine_, Guarded([this] { return machines_->Open(ShardId()); }));
   if (machine_ == nullptr) return absl::InternalError("there is no state machine");
   plane_ = &single_.emplace(context_, machine_.get(), seeded_);
@@ -186,6 +189,9 @@ void Service::Impl::WatchSpace() {
 
 void Service::Impl::Tick() {
   if (!context_.started()) return;
+  ServiceContext::Process& process = context_.process();
+  const absl::Duration ran = process.running.Tick(context_.Now());
+  if (process.lags) process.lags->Tick(ran, context_.Now());
   WatchClock();
   WatchSpace();
   if (!left_) reads_.Tick();

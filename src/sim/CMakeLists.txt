@@ -107,14 +107,7 @@ clusterkit_library(sim
   PRIVATE clusterkit_wire absl::str_format Threads::Threads
     $<BUILD_INTERFACE:clusterkit_commands> $<BUILD_INTERFACE:clusterkit_server_core>)
 clusterkit_use_ops(clusterkit_sim)
-
-# One batch for each folder, so that a change compiles little.
-set_target_properties(clusterkit_sim PROPERTIES UNITY_BUILD_MODE GROUP)
-get_target_property(sources clusterkit_sim SOURCES)
-foreach(source IN LISTS sources)
-  cmake_path(GET source PARENT_PATH folder)
-  set_source_files_properties(${source} PROPERTIES UNITY_GROUP sim_${folder})
-endforeach()
+clusterkit_batch_by_folder(clusterkit_sim)
 
 if(NOT PROJECT_IS_TOP_LEVEL)
   return()

@@ -197,6 +197,39 @@ TEST_CASE("a copy that waits for its node is no move") {
   CHECK(MovesIn(overview).empty());
 }
 
+TEST_CASE("a far node degrades nothing while its copies follow") {
+  Overview overview = Cluster(3, "abc");
+  overview.mutable_nodes(2)->set_distant(true);
+  Overview::Copy& copy = *overview.mutable_shards(0)->mutable_copies(2);
+  copy.set_state(GENERATE(Overview::Copy::BEHIND, Overview::Copy::FILLING));
+  const Assessment assessment = Assess(overview);
+  CHECK(assessment.state == State::kOk);
+  CHECK(assessment.survives == 1);
+  CHECK(assessment.survives_zone == true);
+  CHECK(assessment.moves.empty());
+  REQUIRE(assessment.findings.size() == 1);
+  CHECK_THAT(assessment.findings[0].text, Contains("node c:7000 is far away"));
+  copy.set_unconfirmed(true);
+  CHECK(Assess(overview).state == State::kDegraded);
+  CHECK(Assess(overview).survives == 0);
+}
+
+TEST_CASE("rules about zones that cannot be met are named") {
+  Overview overview = Cluster(3, "abc");
+  overview.mutable_nodes(1)->set_zone("a");
+  overview.mutable_shards(0)->set_led(true);
+  for (Overview::Node& node : *overview.mutable_nodes()) {
+    node.mutable_own()->set_ready(true);
+    node.mutable_own()->set_min_zones(2);
+    node.mutable_own()->set_standby(true);
+  }
+  CHECK(Assess(overview).survives == 0);
+  CHECK_THAT(Assess(overview).findings.at(0).text, Contains("--primary-zones"));
+  Kill('c', overview);
+  CHECK(Assess(overview).state == State::kDown);
+  CHECK_THAT(Assess(overview).findings.at(0).text, Contains("no second zone"));
+}
+
 TEST_CASE("two spellings of a zone count as one zone, and are named") {
   Overview overview = Cluster(3, "abc");
   overview.mutable_nodes(1)->set_zone("A ");

@@ -1,7 +1,7 @@
 # The data plane of a replicated service: its rules, and the whole under the simulator's faults.
 clusterkit_test(service_unit_test LABEL unit
   SOURCES catching_up_test.cc commit_watch_test.cc copies_on_disk_test.cc copies_test.cc
-          formats_test.cc founding_test.cc going_back_test.cc lag_watch_test.cc
+          formats_test.cc founding_test.cc going_back_test.cc traffic_test.cc
           moves_between_test.cc moves_test.cc moves_of_many_test.cc repeats_test.cc
           service_test.cc shard_log_test.cc
   LINK clusterkit::service)
@@ -18,7 +18,7 @@ clusterkit_test(deployment_test LABEL sim
           seeds_test.cc shared_links_test.cc shared_listener_test.cc time_and_restore_test.cc
           undialled_members_test.cc group_life_test.cc ending_calls_test.cc outage_test.cc
           group_handle_test.cc group_status_test.cc dropped_seeker_test.cc
-          lost_state_files_test.cc ../wire/allocation_meter.cc
+          lost_state_files_test.cc distance_test.cc ../wire/allocation_meter.cc
   LINK clusterkit::sim clusterkit::wire)
 # For the simulated operator. The objects of `ops` are in the simulator already.
 target_include_directories(deployment_test SYSTEM PRIVATE

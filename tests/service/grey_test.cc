@@ -12,66 +12,10 @@
 #include "clusterkit/service/report.h"
 #include "engine/hosted/hosting.h"
 #include "engine/hosted/settled_loads.h"
-#include "service/deployed.h"
+#include "service/grey_nodes.h"
 
 namespace clusterkit::deployment_test {
 namespace {
-
-struct GreyNodes : Deployed {
-  explicit GreyNodes(int nodes, absl::Duration replace_after = absl::Minutes(5),
-                     absl::Duration timeout = absl::Seconds(1))
-      : GreyNodes(SetupOf(nodes, replace_after, timeout)) {}
-  explicit GreyNodes(Setup setup) : Deployed(std::move(setup)) { REQUIRE(Settle() == kFine); }
-  static Setup SetupOf(int nodes, absl::Duration replace_after, absl::Duration timeout) {
-    Setup setup{.nodes = nodes, .zones = 0};
-    setup.service.placement.replace_after = replace_after;
-    setup.node.node_timeout = timeout;
-    setup.node.quick_detection = true;
-    return setup;
-  }
-
-  void SetSync(const Name& name, int millis) {
-    sim::DiskFaults disk = cluster.DiskFaultsOf(name);
-    disk.sync_latency = absl::Milliseconds(millis);
-    cluster.SetDiskFaults(name, disk);
-  }
-  std::set<Name> Aside() {
-    std::set<Name> aside;
-    for (const auto& node : View(Running().back())->record()->hosting->version->content->slow) {
-      if (node.wait) aside.insert(MachineOf(node.node));
-    }
-    return aside;
-  }
-  void SetAside(const Name& name) {
-    SetSync(name, 300);
-    REQUIRE(
-        Within(absl::Seconds(10), [&] { return Aside() == std::set{name} && Leads(name) == 0; }));
-    cluster.Advance(absl::Seconds(1));
-  }
-  std::vector<placement::Shard> Shards() { return service(Running().back()).shards(); }
-  int64_t Leads(const Name& name) {
-    return std::ranges::count(Shards(), cluster.IdOf(name), &placement::Shard::primary);
-  }
-  int64_t Holds(const Name& name, bool in_sync) {
-    return std::ranges::count_if(Shards(), [&](const placement::Shard& shard) {
-      const auto copy = std::ranges::find(shard.copies, cluster.IdOf(name), &placement::Copy::node);
-      return copy != shard.copies.end() &&
-             (!in_sync || copy->state == placement::Copy::State::kInSync);
-    });
-  }
-  Name Controller() { return MachineOf(View("n0")->record()->controller.value_or(NodeId())); }
-  // The nodes with copies of a shard that `name` has too, the primary first.
-  std::vector<Name> Neighbours(const Name& name) {
-    for (const placement::Shard& shard : Shards()) {
-      std::vector<Name> others = {MachineOf(shard.primary)};
-      for (const placement::Copy& copy : shard.copies) {
-        if (copy.node != shard.primary) others.push_back(MachineOf(copy.node));
-      }
-      if (std::erase(others, name) > 0) return others;
-    }
-    return {};
-  }
-};
 
 TEST_CASE(
     "a slow node loses its sets, primaries and office, is named, and returns when it is well") {
@@ -131,13 +75,9 @@ TEST_CASE("nobody is set aside if all disks are slow, or if one node pauses once
   CHECK(!nodes.Said("is set aside"));
 }
 
-// This holds for most seeds only. Of five nodes with six shards, a leader compares so few copies
-// that chance sets a healthy node aside in about one run of two, and of three nodes in one of six.
 TEST_CASE("nobody stays aside if all links lose frames alike") {
   Deployed::Setup setup = GreyNodes::SetupOf(GENERATE(3, 5), absl::Minutes(5), absl::Seconds(2));
-  if (setup.nodes == 5) setup.seed = 2;
-  // The callers are in the servers. Frames that only clients need would change what the seed draws.
-  setup.prepare = [](sim::Site& site) { site.options.serve_clients = false; };
+  setup.seed = GENERATE(1, 2, 3);
   GreyNodes nodes(std::move(setup));
   nodes.SetAside("n1");
   nodes.SetSync("n1", 1);

@@ -374,7 +374,26 @@ TEST_CASE("the vote of a node that has lost its disk does not count for its form
   CHECK((f.voter.role() == Consensus::Role::kCandidate) == (life == 2));
 }
 
-TEST_CASE("a voter stands once in a round, however many late pre-votes arrive") {
+TEST_CASE("a pre-vote counts only for the round that it answers") {
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  const auto stands = [&](uint64_t term, uint64_t round) {
+    f.note.term = term;
+    f.note.pre_vote = true;
+    f.note.answered_round = round;
+    for (int notes = 0; notes < 2; ++notes) {
+      f.Hear();
+      f.voter.Advance({online, Instant()}, rng);
+    }
+    return f.voter.role() == Consensus::Role::kCandidate;
+  };
+  REQUIRE(stands(2, 1));
+  CHECK_FALSE(stands(6, 1));
+  CHECK(stands(6, f.voter.NoteTo(TestNode(2)).round));
+}
+
+TEST_CASE("a voter stands once in a round, however many pre-votes of an older release arrive") {
   OneVoter f;
   Rng rng(1);
   const std::vector<NodeId> online = {TestNode(2)};

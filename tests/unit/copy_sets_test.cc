@@ -21,7 +21,7 @@ struct Fixture {
   ReplicationStatus replication;
   CopySet accepted;
   Epoch voted;
-  bool leads = true, drops_early = false;
+  bool leads = true, hosted = false;
   std::optional<NodeId> leaving;
   absl::Duration now;
 
@@ -40,7 +40,7 @@ struct Fixture {
     return sets.Advance(*nodes.As(1),
                         {voters, replication, voted, accepted,
                          [this](const NodeId& id) { return id == leaving; }, leads, At(now),
-                         drops_early});
+                         hosted});
   }
   // A replica has everything up to there.
   void Confirm(uint8_t replica, uint64_t offset, Epoch term = {5}) {
@@ -98,7 +98,7 @@ TEST_CASE("an operator's word for an incomplete copy shows before there are enou
 
 TEST_CASE("writes wait for a hosted copy that has missed the first set once it has come as far") {
   Fixture f;
-  f.drops_early = true;
+  f.hosted = true;
   f.Begin();
   f.Confirm(9, 99);
   f.Advance();

@@ -7,7 +7,7 @@
 #include <set>
 #include <vector>
 
-#include "engine/hosted/progress_watch.h"
+#include "engine/health/progress_watch.h"
 #include "engine/hosted/vacancies.h"
 #include "support/catch.h"
 #include "unit/test_record.h"
@@ -98,7 +98,8 @@ struct Standstill : Fixture {
   }
 
   const Options options;
-  Vacancies vacancies{options};
+  health::BackOffs back_offs{options};
+  Vacancies vacancies{options, back_offs};
   Instant now;
 };
 
@@ -177,7 +178,8 @@ TEST_CASE("the successors of shards that stall together do not depend on the ord
   const auto heard = [&](const NodeId& host) { return &f.reports.at(host); };
   const auto successors = [&](const std::vector<uint8_t>& order) {
     const Options options;
-    Vacancies vacancies(options);
+    health::BackOffs back_offs(options);
+    Vacancies vacancies(options, back_offs);
     std::map<uint8_t, NodeId> elected;
     for (Instant now; elected.empty(); now = now + absl::Milliseconds(100)) {
       REQUIRE(now < Instant{absl::Minutes(1)});
@@ -194,6 +196,7 @@ TEST_CASE("the successors of shards that stall together do not depend on the ord
 }
 
 TEST_CASE("a primary takes its word back after a stall timeout without progress") {
+  using health::ProgressWatch;
   using Obstacle = ProgressWatch::Obstacle;
   const Options options;
   ProgressWatch watch(options);

@@ -136,10 +136,77 @@ TEST_CASE("a shard that has taken slots by force waits for their former owner") 
 
 TEST_CASE("a promise outlasts a restart") {
   Voter voter;
-  voter.promises = Promises(StateOf(voter.elected), voter.promises.Stale(voter.elected), At(15));
+  voter.promises =
+      Promises(StateOf(voter.elected), voter.promises.ToSave(voter.elected, At(3)), At(15));
   CHECK_FALSE(voter.Backs(ReportOf(2, 11), voter.elected, 14));
   voter.promises = Promises(StateOf(voter.before), {}, At(15));
   CHECK_FALSE(voter.Backs(ReportOf(2, 11), voter.elected, 14));
+}
+
+// Nodes 1 and 2 host a shard, which node 1 leads. Promises last 10 s, and short ones 2 s.
+struct HostsVoter {
+  static NodeId Replica(uint8_t node) { return ReplicaAt(Node(node), Shard(16)); }
+  static Report Primary(uint8_t node, const Version& version, bool short_leases = true) {
+    Report report = ReportOf(node, version.stamp.number);
+    report.seat.node = Replica(node);
+    report.short_leases = short_leases;
+    return report;
+  }
+  Grade Back(uint8_t node, const Version& version, int now, bool short_leases = true) {
+    return promises.Back(Primary(node, version, short_leases), version, version, At(now + 10),
+                         At(now), At(now + 2));
+  }
+  void Restart(const Version& version, int now) {
+    promises =
+        Promises(StateOf(version), promises.ToSave(version, At(now)), At(now + 10), At(now + 2));
+  }
+  static Version Elected(const Version& version, uint64_t copy = 2) {
+    return After(version, [&](Proposal& proposal) {
+      proposal.Elect({ElectRequest::Cause::kForced, Replica(2), 2, copy, RowOf(version, 16).term,
+                      /*anyway=*/true});
+    });
+  }
+
+  const Version mixed = After(TwoShards(), [](Proposal& proposal) {
+    proposal.Assign({{Shard(16), Slots(0, 199), {Node(1), Node(2)}}});
+    proposal.Elect({ElectRequest::Cause::kOwnPlace, Replica(1), 1, 1, {}});
+    proposal.SetInSync(
+        Primary(1, TwoShards()),
+        {proposal.content().Find(Shard(16))->term, 1, {{Replica(1), 1}, {Replica(2), 2}}});
+  });
+  const Version upgraded =
+      After(mixed, [](Proposal& proposal) { proposal.Edit().swaps_voters = true; });
+  Promises promises{StateOf(mixed), {}, At(0)};
+};
+
+TEST_CASE("only an in-sync successor of a hosted primary waits for no more than the short lease") {
+  HostsVoter voter;
+  REQUIRE(voter.Back(1, voter.upgraded, 1) == Grade::kReads);
+  if (GENERATE(false, true)) voter.Restart(voter.upgraded, 1);
+  const bool in_sync = GENERATE(false, true);
+  const Version elected = HostsVoter::Elected(voter.upgraded, in_sync ? 2 : 99);
+  CHECK(voter.Back(2, elected, in_sync ? 2 : 10) == Grade::kNone);
+  CHECK(voter.Back(2, elected, in_sync ? 3 : 11) == Grade::kReads);
+}
+
+TEST_CASE("the long lease of an older release holds, also if the voter restarts") {
+  HostsVoter voter;
+  REQUIRE(voter.Back(1, voter.mixed, 1, /*short_leases=*/false) == Grade::kReads);
+  const Version& last = GENERATE(false, true) ? voter.upgraded : voter.mixed;
+  if (GENERATE(false, true)) voter.Restart(last, 1);
+  CHECK(voter.Back(2, HostsVoter::Elected(last), 10) == Grade::kNone);
+  CHECK(voter.Back(2, HostsVoter::Elected(last), 11) == Grade::kReads);
+}
+
+TEST_CASE("a voter makes no long promise that its state file might not imply") {
+  HostsVoter voter;
+  CHECK(voter.Back(1, voter.upgraded, 1, /*short_leases=*/false) == Grade::kSafe);
+  voter.promises.ToSave(voter.upgraded, At(1));
+  const Version again =
+      After(voter.upgraded, [](Proposal& proposal) { proposal.Edit().swaps_voters = false; });
+  const Report older = HostsVoter::Primary(1, voter.mixed, /*short_leases=*/false);
+  CHECK(voter.promises.Back(older, voter.mixed, again, At(11), At(1), At(3)) == Grade::kSafe);
+  CHECK(voter.promises.Back(older, again, again, At(11), At(1), At(3)) == Grade::kReads);
 }
 
 TEST_CASE("a primary that goes by a former list of voters is not backed") {

@@ -47,6 +47,7 @@ struct ServerOptions {
   //           [--listen=HOST] [--hostname=NAME] [--http-port=PORT] [--copies-port=PORT]
   //           [--log-level=LEVEL] [--node-timeout=TIME] [--quick-detection=on|off]
   //           [--replace-after=TIME] [--slow-after=TIME] [--reads=auto|confirmed|lease]
+  //           [--primary-zones=NAMES] [--min-zones=1|2]
   //           [--open-bus] [--no-operators] [--no-crash-evidence] [--no-record]
   // --help explains each flag. The first ADDRESS is this node's own. An address is HOST:PORT, or
   // just a PORT of 127.0.0.1. If the node's own address is a loopback address, `node` starts from

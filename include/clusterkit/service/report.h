@@ -60,6 +60,9 @@ struct ServiceReport {
   std::map<NodeId, absl::Duration> slow_nodes;
   std::vector<std::string> damaged_folders;  // See StateMachines::DamagedFolders.
   size_t waiters = 0;  // Reads of clients that wait at this node for a change.
+  // The nodes that are too far away for writes to wait for them. They are not in `slow_nodes`.
+  std::vector<NodeId> far_nodes;
+  bool standby = false;  // This node is outside PlacementOptions::primary_zones.
 };
 
 }  // namespace clusterkit

@@ -111,9 +111,16 @@ struct PlacementOptions {
   // of this. 0: no limit.
   uint64_t bytes_per_second = uint64_t{256} << 20;
   // A copy is late for a write that it confirms so much later than three times what the other
-  // copies took. A node whose copies are late again and again is set aside: see
-  // docs/placement.md. At least 1 ms; infinite for never. Each primary goes by its own value.
-  absl::Duration slow_after = absl::Milliseconds(100);
+  // copies took. Writes then stop waiting for its node, and a node that is late again and again is
+  // set aside: see docs/placement.md. At least 1 ms; infinite for never. Each primary goes by its
+  // own value.
+  absl::Duration slow_after = absl::Milliseconds(25);
+  // The zones whose nodes should be the primaries. Empty: all. Other nodes lead a shard only while
+  // no node of these zones can. Give all nodes the same list, and each a zone.
+  std::vector<std::string> primary_zones = {};
+  // In so many zones a safe write must be: 1 or 2. With 2 this node needs a zone, and its shards
+  // refuse safe requests while no copy in another zone follows. Each primary goes by its own value.
+  int min_zones = 1;
 };
 
 // How a leader knows that no successor has acknowledged a write that a read should show.
@@ -125,7 +132,8 @@ enum class ReadMode : uint8_t {
   // clock. The successor of a silent leader serves at once. A fast read at a leader that is cut
   // off or was paused may then miss the successor's writes, for up to Options::ServeLease().
   kConfirmed,
-  // Reads need no round trip. The successor of a silent leader waits for about node_timeout.
+  // Reads need no round trip. The successor of a silent leader waits for its lease: about 2 s by
+  // default, or about node_timeout with one shard in each process.
   kByLease,
 };
 

@@ -26,9 +26,10 @@ Controller::Controller(const Platform& platform, MetadataStore& metadata, const 
       metadata_(metadata),
       absences_(absences),
       relay_(relay),
-      succession_(platform, metadata, relay),
-      placer_(platform, metadata, absences, succession_),
-      assigner_(platform, metadata, succession_),
+      health_(platform, relay),
+      succession_(platform, metadata, health_),
+      placer_(platform, metadata, absences, health_),
+      assigner_(platform, metadata, health_),
       tokens_(platform, metadata) {}
 
 void Controller::OnApplied() {
@@ -79,6 +80,7 @@ void Controller::Advance(const Report& own) {
     edits_.reset();
     metadata_.ForEachReport([this](const Report& report) { renewed_.insert(report.seat.node); });
     succession_.LookAnew();
+    health_.probations().Restart();
     placer_.Restart();
     assigner_.Restart();
     tokens_.Restart();
@@ -130,7 +132,7 @@ void Controller::Steer(Proposal& proposal) {
   const HostReport* settings = placer_.Settings(reached);
   if (settings == nullptr) return;
   const auto heard = [&](const NodeId& node) {
-    return succession_.HasFailed(node) ? nullptr : reached(node);
+    return health_.HasFailed(node) ? nullptr : reached(node);
   };
   placer_.Advance(*settings, succession_.Advance(heard, proposal), heard, proposal);
 }
@@ -322,7 +324,7 @@ bool Controller::MayVote(const Member& member) const {
 // A member that only this node misses may belong to the only majority that can serve. So a member
 // loses its seat by the verdict by which it loses its shards, once a relay has had time to object.
 Controller::Absence Controller::AbsenceOf(const NodeId& node) {
-  if (!succession_.HasFailed(node)) return {};
+  if (!health_.HasFailed(node)) return {};
   const Report* last = metadata_.ReportOf(node);
   // Whoever stops a node may stop the next one soon, so its seat waits for nothing.
   const bool stopped = last != nullptr && last->departs;

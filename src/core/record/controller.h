@@ -13,6 +13,7 @@
 #include "core/record/placer.h"
 #include "core/record/relay.h"
 #include "core/record/slot_assigner.h"
+#include "core/record/succession.h"
 #include "core/record/token_base.h"
 #include "engine/record/proposal.h"
 #include "engine/record/voter_choice.h"
@@ -85,6 +86,7 @@ class Controller : private Part {
   MetadataStore& metadata_;
   const Absences& absences_;
   const Relay& relay_;
+  NodeHealth health_;
   Succession succession_;
   Placer placer_;
   SlotAssigner assigner_;

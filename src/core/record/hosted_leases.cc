@@ -89,7 +89,8 @@ bool HostedLeases::RestOnPresentVoters() const {
 bool HostedLeases::NeedAnswers() const {
   return std::ranges::any_of(terms_, [this](const auto& entry) {
     const ServeLease::Ends& ends = entry.second.ends;
-    return (options_.confirms_reads ? ends.serve : ends.reads) < now_ + options_.ServeLease() / 2;
+    return (options_.confirms_reads ? ends.serve : ends.reads) <
+           now_ + ExclusivePart(options_.ServeLease()) / 2;
   });
 }
 

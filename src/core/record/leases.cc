@@ -19,7 +19,8 @@ Leases::Leases(const Platform& platform, MetadataStore& metadata, const Saved& s
       heartbeats_(platform.heartbeats),
       metadata_(metadata),
       promises_(metadata.agreement().state(), saved.promises,
-                now_ + SurelyOver(std::max(saved.lease, options_.ServeLease()))),
+                now_ + SurelyOver(std::max(saved.lease, options_.ServeLease())),
+                now_ + SurelyOver(ExclusivePart(std::max(saved.lease, options_.ServeLease())))),
       hosted_(platform, metadata),
       listens_until_(loaded ? now_ + 2 * options_.RankUnit() : now_),
       longest_(options_.ServeLease()),
@@ -70,8 +71,8 @@ Grade Leases::PromiseTo(const Report& primary) {
   const Agreement& agreement = metadata_.agreement();
   longest_ = std::max(longest_, options_.ServeLease());
   return promises_.Back(primary, *agreement.consensus().durable().accepted,
-                        *agreement.state().accepted, now_ + SurelyOver(options_.ServeLease()),
-                        now_);
+                        *agreement.state().accepted, now_ + SurelyOver(options_.ServeLease()), now_,
+                        now_ + SurelyOver(ExclusivePart(options_.ServeLease())));
 }
 
 void Leases::Back(const Report& peer, Note& answer) {
@@ -95,6 +96,7 @@ void Leases::BackHosted(const Report& peer, Note& answer) {
   Report primary;
   primary.told = peer.told;
   primary.read_mode = peer.read_mode;
+  primary.short_leases = peer.short_leases;
   for (const Lead& lead : peer.leads) {
     primary.seat = {ReplicaAt(peer.seat.node, lead.shard), peer.seat.life};
     const Grade grade = PromiseTo(primary);
@@ -105,16 +107,18 @@ void Leases::BackHosted(const Report& peer, Note& answer) {
 
 void Leases::OnAnswer(const Note& note, Instant sent) {
   if (!note.report) return;
-  Take(note.report->seat, note, sent + std::min(note.report->lease, options_.ServeLease()));
+  Take(note.report->seat, note, sent, std::min(note.report->lease, options_.ServeLease()));
 }
 
-void Leases::Take(const Seat& voter, const Note& answer, Instant until) {
+void Leases::Take(const Seat& voter, const Note& answer, Instant sent, absl::Duration lease) {
+  const Instant until = sent + lease;
   // A voter that went by an earlier mode may yet hear that this node confirms its reads.
   const bool reads = answer.read_mode == read_mode_ && read_mode_ % 2 == 0;
   const Grade full = reads ? Grade::kReads : Grade::kServe;
   if (answer.backs) backing_.OnAnswer(voter, *answer.backs, until, full);
   if (answer.backs_safe) backing_.OnAnswer(voter, *answer.backs_safe, until, Grade::kSafe);
-  hosted_.OnAnswer(voter, answer.backed_by, answer.backed, until, full);
+  hosted_.OnAnswer(voter, answer.backed_by, answer.backed, sent + ExclusivePart(lease), full);
+  hosted_.OnAnswer(voter, answer.backed_by, answer.backed, until, Grade::kSafe);
   hosted_.OnAnswer(voter, answer.backed_by, answer.backed_safe, until, Grade::kSafe);
 }
 
@@ -202,7 +206,7 @@ void Leases::Advance() {
     answer.read_mode = read_mode_;
     if (leads) BackOwnShard(own, answer);
     if (hosts) BackHosted(own, answer);
-    Take(own.seat, answer, now_ + options_.ServeLease());
+    Take(own.seat, answer, now_, options_.ServeLease());
   }
   ends_ = leads ? backing_.Ends(metadata_.applied().voters) : ServeLease::Ends();
   hosted_.Advance();
@@ -230,12 +234,13 @@ void Leases::Describe(Report& report) const {
   report.releases = releases_;
   report.read_mode = read_mode_;
   report.lease = options_.ServeLease();
+  report.short_leases = true;
   report.drained = drained_;
 }
 
 void Leases::Save(Saved& saved) const {
   saved.lease = std::max(longest_, options_.ServeLease());
-  saved.promises = promises_.Stale(*metadata_.agreement().state().accepted);
+  saved.promises = promises_.ToSave(*metadata_.agreement().state().accepted, now_);
 }
 
 }  // namespace clusterkit::record

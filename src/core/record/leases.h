@@ -51,7 +51,7 @@ class Leases : private Part {
   Grade PromiseTo(const Report& primary);
   void BackOwnShard(const Report& peer, Note& answer);
   void BackHosted(const Report& peer, Note& answer);
-  void Take(const Seat& voter, const Note& answer, Instant until);
+  void Take(const Seat& voter, const Note& answer, Instant sent, absl::Duration lease);
   void FollowReadMode();
   void DrainFences();
 

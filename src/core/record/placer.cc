@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "absl/strings/numbers.h"
@@ -40,7 +39,7 @@ void Placer::Advance(const HostReport& own, const std::vector<ShardId>& shards, 
   FollowPause(heard, proposal);
   Found(own, heard, proposal);
   if (proposal.content().hosted.empty()) return;
-  for (const NodeId& node : slow_nodes_.Advance(heard, proposal, now_)) {
+  for (const NodeId& node : health_.probations().Advance(heard, proposal, now_)) {
     journal_.Tell(
         {RecordEvent::Kind::kPlaced,
          absl::StrCat("node ", clusterkit::Describe(proposal.content().Find(node)->client),
@@ -163,6 +162,8 @@ void Placer::Found(const HostReport& own, HeardFrom heard, Proposal& proposal) {
 }
 
 std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom heard) {
+  using health::Condition;
+  using Primaries = placement::Member::Primaries;
   absl::erase_if(doubts_, [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
   std::vector<placement::Member> nodes;
   for (const Member& member : content.members) {
@@ -180,11 +181,12 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom h
     const auto is_led_there = [&](const Row& row) {
       return row.primary == ReplicaAt(id, row.shard);
     };
-    const bool aside = content.IsSetAside(id);
+    const Condition condition = health_.ConditionOf(id, report, content);
+    const bool aside = condition == Condition::kSlow;
     node.online = report != nullptr && report->hosting != nullptr &&
                   (!aside || std::ranges::any_of(content.rows, is_led_there));
     node.leaving = report != nullptr && report->leaves && report->hosting != nullptr;
-    node.failed = report == nullptr && succession_.HasFailed(id);
+    node.failed = condition == Condition::kFailed;
     Doubt& doubt = doubts_[id];
     if (now_ - doubt.away_at >= options_.node_timeout) doubt.away_since.reset();
     if (!node.online) {
@@ -194,13 +196,15 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom h
       node.since = absences_.Replaced(id)
                        ? absl::InfiniteDuration()
                        : std::max(absences_.AwayFor(id), now_ - *doubt.away_since);
-      if (aside && slow_nodes_.Recovers(id)) node.since = absl::ZeroDuration();
+      if (aside && health_.probations().Recovers(id)) node.since = absl::ZeroDuration();
       continue;
     }
     node.weight = static_cast<int>(report->hosting->weight);
     node.free_bytes = report->hosting->free_bytes.value_or(node.free_bytes);
-    const bool settled =
-        WantsPrimaries(*report, content) && !doubt.away_since && !succession_.BacksOff(id);
+    if (report->hosting->standby) node.primaries = Primaries::kLastResort;
+    if (condition == Condition::kFar || health_.BacksOff(id)) node.primaries = Primaries::kNone;
+    const bool sound = condition == Condition::kHealthy || condition == Condition::kFar;
+    const bool settled = sound && !report->departs && !report->hosting->yields && !doubt.away_since;
     node.since = settled ? absences_.PresentFor(id) : absl::ZeroDuration();
   }
   return nodes;
@@ -208,25 +212,21 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom h
 
 void Placer::Place(const HostReport& own, HeardFrom heard, Proposal& proposal) {
   const Content& content = proposal.content();
-  succession_.Tidy(content);
+  health_.back_offs().Tidy(content);
   placement::Policy policy = PolicyOf(options_, own.replace_after, content);
+  policy.min_zones = own.needs_two_zones && policy.copies > 1 ? 2 : 1;
   policy.paused =
       content.paused || std::ranges::any_of(content.members, [&](const Member& member) {
         const Report* report = heard(member.seat.node);
         return report != nullptr && report->hosting != nullptr && report->hosting->paused;
       });
-  std::vector<placement::Shard> shards = ShardsToPlace(content, heard);
+  std::vector<placement::Shard> shards = ShardsToPlace(content, heard, /*far_counts=*/true);
   loads_.Settle(shards, now_);
   const absl::StatusOr<placement::Plan> plan =
       placement::NextSteps({Nodes(content, heard), std::move(shards)}, policy);
   if (!plan.ok()) return Warn({absl::StrCat("no placement: ", plan.status().message())});
-  for (const placement::Step& step : plan->steps) {
-    // To clear a primary's copy away, placement takes any heir, also one that has just lost a
-    // shard.
-    const auto* handover = std::get_if<placement::HandOver>(&step.action);
-    if (handover != nullptr && succession_.BacksOff(handover->node)) continue;
+  for (const placement::Step& step : plan->steps)
     journal_.Tell({RecordEvent::Kind::kPlaced, placement::Describe(Begin(step, proposal, rng_))});
-  }
   // While replicas move, most findings pass by themselves.
   if (!plan->steps.empty() || plan->moves > 0) return;
   absl::btree_set<std::string> lines;

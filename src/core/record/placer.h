@@ -12,22 +12,21 @@
 #include "core/part.h"
 #include "core/record/absences.h"
 #include "core/record/metadata_store.h"
-#include "core/record/succession.h"
+#include "core/record/node_health.h"
 #include "engine/hosted/reports.h"
 #include "engine/hosted/settled_loads.h"
-#include "engine/hosted/slow_nodes.h"
 
 namespace clusterkit::record {
 
 class Placer : private Part {
  public:
   Placer(const Platform& platform, const MetadataStore& metadata, const Absences& absences,
-         Succession& succession)
+         NodeHealth& health)
       : Part(platform),
         rng_(platform.process.rng),
         metadata_(metadata),
         absences_(absences),
-        succession_(succession) {}
+        health_(health) {}
 
   // Those of this node, or else of any node that takes replicas. Null: no such node is heard.
   const HostReport* Settings(HeardFrom reached) const;
@@ -38,10 +37,7 @@ class Placer : private Part {
   void Advance(const HostReport& own, const std::vector<ShardId>& shards, HeardFrom heard,
                Proposal& proposal);
   // This node has become the controller.
-  void Restart() {
-    slow_nodes_.Restart();
-    loads_ = {};
-  }
+  void Restart() { loads_ = {}; }
 
  private:
   // What keeps placement from trusting a node that is online.
@@ -64,8 +60,7 @@ class Placer : private Part {
   Rng& rng_;
   const MetadataStore& metadata_;
   const Absences& absences_;
-  Succession& succession_;
-  SlowNodes slow_nodes_{options_};
+  NodeHealth& health_;
   SettledLoads loads_;
   absl::btree_map<NodeId, Doubt> doubts_;
   Instant placed_at_ = Instant::InfinitePast();

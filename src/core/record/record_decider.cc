@@ -433,6 +433,7 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
 Decider::Questions RecordDecider::WhomToHear() const {
   Questions questions{(leases_.NeedsAnswers() && (table_.OwnsSlots() || options_.group)) ||
                       leases_.HostedNeedAnswers()};
+  questions.repeats = leases_.HostedNeedAnswers();
   // The view no longer shows an outgoing voter, but a lease may need its answer.
   if (const std::optional<VoterSwap>& swap = metadata_.applied().voters.swap)
     questions.others = {swap->outgoing.node};

@@ -28,7 +28,7 @@ void SlotAssigner::Advance(HeardFrom reached, Proposal& proposal) {
   for (const Member& member : metadata_.content().members) {
     const NodeId& id = member.seat.node;
     if (content.Find(id) == nullptr) continue;
-    const bool failed = succession_.HasFailed(id);
+    const bool failed = health_.HasFailed(id);
     const Report* report = failed ? nullptr : reached(id);
     if (report != nullptr && report->owner == nullptr) report = nullptr;
     if (report != nullptr) {
@@ -47,7 +47,7 @@ void SlotAssigner::Advance(HeardFrom reached, Proposal& proposal) {
   }
   absl::erase_if(standings_,
                  [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
-  succession_.Tidy(content);
+  health_.back_offs().Tidy(content);
   for (const Fence& fence : content.fences) fence.slots.AddTo(coming);
   free.Remove(coming);
   free.Remove(content.Owned());
@@ -125,7 +125,7 @@ void SlotAssigner::Seize(const NodeId& member, const char* why, HeardFrom reache
                               " slots, because it ", why)});
   proposal.Seize(member, fenced);
   standings_.erase(member);
-  succession_.BackOff(member);
+  health_.BackOff(member);
 }
 
 Partitions SlotAssigner::PartitionsOf(const NodeId& member) const {
@@ -140,7 +140,7 @@ void SlotAssigner::ChoosePartitions(HeardFrom reached, const Content& content) {
   for (const Member& member : content.members) {
     const NodeId& id = member.seat.node;
     const KnownNode* node = table_.Find(id);
-    if (node == nullptr || succession_.HasFailed(id) || Yields(node->details)) continue;
+    if (node == nullptr || health_.HasFailed(id) || Yields(node->details)) continue;
     const Report* report = reached(id);
     if (report != nullptr ? report->departs : !node->described) continue;
     auto& [members, slots] = support[Partitions::ToldIn(node->details).stated()];
@@ -180,7 +180,7 @@ SlotAssigner::Takers SlotAssigner::FindTakers(const std::vector<const Report*>& 
   for (const Report* report : willing) {
     const Row& row = *content.RowOf(report->seat.node);
     if (PartitionsOf(row.primary) != partitions_) continue;
-    Takers& list = row.slots.Empty() && succession_.BacksOff(row.primary) ? shunned : takers;
+    Takers& list = row.slots.Empty() && health_.BacksOff(row.primary) ? shunned : takers;
     SlotRuns kept = row.slots;
     if (row.revocation) kept.Remove(row.revocation->slots);
     if (partitions_.stated() != 0) kept = partitions_.Within(kept);

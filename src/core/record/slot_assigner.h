@@ -10,7 +10,7 @@
 #include "absl/container/btree_map.h"
 #include "core/part.h"
 #include "core/record/metadata_store.h"
-#include "core/record/succession.h"
+#include "core/record/node_health.h"
 #include "engine/group/load_estimate.h"
 #include "engine/group/rollout_watch.h"
 #include "engine/group/shares.h"
@@ -24,8 +24,8 @@ namespace clusterkit::record {
 // Shares, plans and loads count partitions. Without partitions each slot is one.
 class SlotAssigner : private Part {
  public:
-  SlotAssigner(const Platform& platform, const MetadataStore& metadata, Succession& succession)
-      : Part(platform), metadata_(metadata), succession_(succession) {}
+  SlotAssigner(const Platform& platform, const MetadataStore& metadata, NodeHealth& health)
+      : Part(platform), metadata_(metadata), health_(health) {}
 
   // This node has just become the controller, and its timers are out of date.
   void Restart() {
@@ -62,7 +62,7 @@ class SlotAssigner : private Part {
   void BalanceLoad(const Takers& takers, Proposal& proposal);
 
   const MetadataStore& metadata_;
-  Succession& succession_;
+  NodeHealth& health_;
   absl::btree_map<NodeId, Standing> standings_;  // Of the members that have slots.
   Partitions partitions_;
   RolloutWatch rollout_;

@@ -6,11 +6,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/sweep.h"
-#include "clusterkit/failure_detector.h"
 
 namespace clusterkit::record {
 
 std::vector<ShardId> Succession::Advance(HeardFrom heard, Proposal& proposal) {
+  vacancies_.Tidy(proposal.content(), now_);
   std::vector<ShardId> shards = ShardsToLookAt(proposal.content());
   for (const ShardId& shard : shards) {
     Grant(shard, heard, proposal);
@@ -72,33 +72,15 @@ void Succession::Grant(const ShardId& shard, HeardFrom heard, Proposal& proposal
   request.anyway = false;
   const Row& row = *content.Find(shard);
   if (request.candidate == row.primary && request.rests_on == row.term && !row.successor.IsZero())
-    BackOff(ReplicaAt(row.successor, shard));
+    health_.BackOff(ReplicaAt(row.successor, shard));
   proposal.Elect(request);
-}
-
-// Otherwise placement would give the node its share of primaries back at once, again and again.
-void Succession::BackOff(const NodeId& node) {
-  Backoff& backoff = backoffs_[node];
-  if (now_ < backoff.until) return;
-  const bool again = now_ - backoff.until < 16 * options_.node_timeout;
-  backoff.doublings = again ? std::min(backoff.doublings + 1, 4) : 1;
-  backoff.until = now_ + options_.node_timeout * (1 << backoff.doublings);
-}
-
-bool Succession::HasFailed(const NodeId& node) {
-  const KnownNode* known = table_.Find(node);
-  if (known == nullptr || known == &self() || relay_.ReportOf(node) != nullptr) return false;
-  // A node that only this one still hears gets no lease.
-  return known->health == Health::kFail ||
-         static_cast<int>(detector_.Reporters(View(), node, now_).size()) >= View().Quorum();
 }
 
 void Succession::FailOver(const ShardId& shard, HeardFrom heard, Proposal& proposal) {
   const Row& row = *proposal.content().Find(shard);
   const NodeId node = ReplicaAt(row.primary, shard);
   const Vacancies::Decision decision =
-      vacancies_.Judge(proposal.content(), row, HasFailed(node), heard, now_);
-  if (decision.backs_off) BackOff(node);
+      vacancies_.Judge(proposal.content(), row, health_.HasFailed(node), heard, now_);
   if (!decision.elect) return;
   if (decision.stalled) {
     journal_.Tell({RecordEvent::Kind::kMisplaced,
@@ -127,7 +109,9 @@ void Succession::WatchHandOver(const ShardId& shard, HeardFrom heard, Proposal& 
   if (!stops && !yields && !content.IsSetAside(report->seat.node)) return;
   // A primary that stays would get the shard back from a node that has just lost one, for ever.
   const auto fit = [&](const NodeId& node) {
-    return stops || !BacksOff(node) ? heard(node) : nullptr;
+    const Report* other = heard(node);
+    const bool healthy = health_.ConditionOf(node, other, content) == health::Condition::kHealthy;
+    return stops || healthy ? other : nullptr;
   };
   const std::optional<ElectRequest> best = ChooseSuccessor(content, row, {}, fit).best;
   if (!best) return;
@@ -136,17 +120,6 @@ void Succession::WatchHandOver(const ShardId& shard, HeardFrom heard, Proposal& 
   if (stops ? stays(best->candidate)
             : !heir.leaving && WantsPrimaries(*heard(NodeOf(heir)), content))
     proposal.Edit().Find(shard)->successor = best->candidate;
-}
-
-bool Succession::BacksOff(const NodeId& node) const {
-  const auto found = backoffs_.find(node);
-  return found != backoffs_.end() && now_ < found->second.until;
-}
-
-void Succession::Tidy(const Content& content) {
-  vacancies_.Tidy(content, now_);
-  absl::erase_if(backoffs_,
-                 [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
 }
 
 }  // namespace clusterkit::record

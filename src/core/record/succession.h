@@ -8,11 +8,10 @@
 #include <memory>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "core/part.h"
 #include "core/record/metadata_store.h"
-#include "core/record/relay.h"
+#include "core/record/node_health.h"
 #include "engine/hosted/reports.h"
 #include "engine/hosted/vacancies.h"
 
@@ -21,8 +20,8 @@ namespace clusterkit::record {
 // Hosted replicas do not stand for election. Their nodes report them, and the controller chooses.
 class Succession : private Part {
  public:
-  Succession(const Platform& platform, const MetadataStore& metadata, const Relay& relay)
-      : Part(platform), detector_(platform.detector), metadata_(metadata), relay_(relay) {}
+  Succession(const Platform& platform, const MetadataStore& metadata, NodeHealth& health)
+      : Part(platform), metadata_(metadata), health_(health) {}
 
   void OnReport(const NodeId& node) { reported_.insert(node); }
   // The next Advance() looks at all shards.
@@ -31,36 +30,24 @@ class Succession : private Part {
     vacancies_.Restart();
   }
   bool AtRest() const { return vacancies_.shards().empty(); }
-  bool HasFailed(const NodeId& node);
   // Grants what primaries ask for, and elects successors. Returns the shards that it has looked at.
   std::vector<ShardId> Advance(HeardFrom heard, Proposal& proposal);
-  // The node has lost a primary, or has not taken one over, and should get none for now.
-  bool BacksOff(const NodeId& node) const;
-  void BackOff(const NodeId& node);
-  void Tidy(const Content& content);
 
  private:
-  struct Backoff {
-    Instant until = Instant::InfinitePast();
-    int doublings = 0;
-  };
-
   std::vector<ShardId> ShardsToLookAt(const Content& content);
   void Grant(const ShardId& shard, HeardFrom heard, Proposal& proposal);
   void FailOver(const ShardId& shard, HeardFrom heard, Proposal& proposal);
   void WatchHandOver(const ShardId& shard, HeardFrom heard, Proposal& proposal);
 
-  FailureDetector& detector_;
   const MetadataStore& metadata_;
-  const Relay& relay_;
+  NodeHealth& health_;
   // The content and NodeTable::edits() at the last Advance(), and the nodes that have reported
   // since.
   std::shared_ptr<const Content> seen_;
   uint64_t edits_ = 0;
   absl::btree_set<NodeId> reported_;
   size_t next_row_ = 0;
-  Vacancies vacancies_{options_};
-  absl::btree_map<NodeId, Backoff> backoffs_;
+  Vacancies vacancies_{options_, health_.back_offs()};
 };
 
 }  // namespace clusterkit::record

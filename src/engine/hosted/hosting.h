@@ -15,7 +15,8 @@
 #include "absl/container/btree_map.h"
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/event.h"
-#include "engine/record/note.h"
+#include "engine/hosted/host_report.h"
+#include "model/record_version.h"
 
 namespace clusterkit::record {
 

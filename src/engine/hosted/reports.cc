@@ -55,6 +55,7 @@ Successor ChooseSuccessor(const Content& content, const Row& row, const std::vec
                              .history = replica->history,
                              .offset = replica->offset,
                              .stays = !member.leaving && WantsPrimaries(report, content),
+                             .preferred = !report.hosting->standby,
                              .primaries = CountLedBy(report.seat.node, content),
                              .id = id};
     if (successor.best && !rank.Precedes(first)) continue;
@@ -65,7 +66,8 @@ Successor ChooseSuccessor(const Content& content, const Row& row, const std::vec
   return successor;
 }
 
-std::vector<placement::Shard> ShardsToPlace(const Content& content, HeardFrom heard) {
+std::vector<placement::Shard> ShardsToPlace(const Content& content, HeardFrom heard,
+                                            bool far_counts) {
   using State = placement::Copy::State;
   absl::btree_map<ShardId, placement::Shard> shards;
   absl::btree_set<ShardId> measured;
@@ -77,11 +79,15 @@ std::vector<placement::Shard> ShardsToPlace(const Content& content, HeardFrom he
     const bool leads = member.seat.node == row.primary;
     const bool named = !row.in_sync.open() && row.in_sync.AdmitsCopyAt(member.seat.node);
     const State other = member.filling ? State::kFilling : State::kBehind;
-    shard.copies.push_back({node, leads || named ? State::kInSync : other});
+    const ReplicaReport* report = ReportOf(member, heard);
+    // A far copy enters no in-sync set that can spare it, so no step may wait for that.
+    const bool follows =
+        content.IsFar(node) && report != nullptr && report->synced && report->linked;
+    shard.copies.push_back(
+        {node, leads || named || (follows && far_counts) ? State::kInSync : other});
     if (member.seat.node == row.successor) shard.successor = node;
     if (node == row.outgoing) shard.outgoing = node;
     // The primary's size and load count. While these are unknown, those of any replica do.
-    const ReplicaReport* report = ReportOf(member, heard);
     if (report != nullptr && (leads || shard.bytes == 0))
       shard.bytes = std::min(report->bytes, placement::kMaxShardBytes);
     if (report != nullptr && report->load && (leads || !measured.contains(row.shard))) {

@@ -33,7 +33,9 @@ Successor ChooseSuccessor(const Content& content, const Row& row, const std::vec
                           HeardFrom heard);
 
 // The hosted shards of the metadata, for placement. Replicas that are leaving are left out.
-std::vector<placement::Shard> ShardsToPlace(const Content& content, HeardFrom heard);
+// With `far_counts`, a complete copy on a far node counts as in sync.
+std::vector<placement::Shard> ShardsToPlace(const Content& content, HeardFrom heard,
+                                            bool far_counts = false);
 
 // Whether the node would keep a primary that it is given.
 bool WantsPrimaries(const Report& report, const Content& content);

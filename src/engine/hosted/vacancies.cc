@@ -22,14 +22,15 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
       Choose(content, row, gives_up ? said->successors : std::vector<NodeId>(), heard, now);
 
   // A new term, a new set, and the return of another copy may each end the standstill.
-  const Vacancy fresh{row.term, row.in_sync.version, now};
+  const Vacancy fresh{row.term, row.in_sync.version,
+                      health::RunningClock(now, health::kLongestLook)};
   Vacancy& vacancy = vacant_.try_emplace(row.shard, fresh).first->second;
   if (vacancy.term != fresh.term || vacancy.set != fresh.set || !successor.best) vacancy = fresh;
+  vacancy.waited += vacancy.clock.Tick(now);
 
-  // The time in which this node committed, or did not run, counts against nobody.
-  vacancy.waited += std::min(now - std::exchange(vacancy.judged, now), absl::Milliseconds(150));
-
-  Decision decision{.backs_off = gives_up && !said->successors.empty()};
+  Decision decision;
+  const bool steps_down = gives_up && !said->successors.empty();
+  if (steps_down) back_offs_.Begin(NodeOf(primary), now);
   // Any candidate has all safe writes. The freshest also has the most fast ones.
   const absl::Duration for_freshest = successor.final ? absl::ZeroDuration() : options_.RankUnit();
   if (vacancy.waited < (unable ? for_freshest : Patience(row))) return decision;
@@ -38,9 +39,10 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
   if (!unable && row.in_sync.open() && row.in_sync.tainted && content.HasData(row)) return decision;
   decision.elect = successor.best;
   if (!decision.elect) return decision;
-  if (!unable) decision.stalled = decision.backs_off = true;
+  decision.stalled = !unable;
   // A primary that steps down has had its turn, too, or two nodes could pass the shard to and fro.
-  if (!decision.backs_off) return decision;
+  if (unable && !steps_down) return decision;
+  back_offs_.Begin(NodeOf(primary), now);
   std::vector<Loss>& losses = losses_[row.shard];
   losses.insert(losses.begin(), {NodeOf(primary), now});
   if (losses.size() > kMaxCopies) losses.pop_back();
@@ -58,10 +60,10 @@ absl::Duration Vacancies::Patience(const Row& row) const {
   std::span<const Loss> lost;
   if (losses != losses_.end()) lost = losses->second;
   const int64_t doublings = lost.end() - std::ranges::find_if(lost, of_other);
-  return std::min(options_.StallTimeout() * (1 << doublings), options_.node_timeout);
+  return health::BackOff(options_.StallTimeout(), doublings, options_.node_timeout);
 }
 
-// A node that only a relay reaches, or that has just lost another shard, comes after the others.
+// A node that only a relay reaches, or that backs off, comes after the others.
 // One that has lost this shard comes last of all.
 Successor Vacancies::Choose(const Content& content, const Row& row,
                             const std::vector<NodeId>& among, HeardFrom heard, Instant now) const {
@@ -69,13 +71,7 @@ Successor Vacancies::Choose(const Content& content, const Row& row,
   std::span<const Loss> barred;
   if (found != losses_.end()) barred = found->second;
   const auto is_doubtful = [&](const Report& report) {
-    // Which losses of this instant are known depends on the order in which the shards are judged.
-    const auto counts = [&](const Loss& loss) {
-      return loss.node == report.seat.node && loss.at < now;
-    };
-    return report.unheard || std::ranges::any_of(losses_, [&](const auto& shard) {
-             return std::ranges::any_of(shard.second, counts);
-           });
+    return report.unheard || back_offs_.HadBefore(report.seat.node, now);
   };
   for (bool direct = true;;) {
     const Successor successor = ChooseSuccessor(content, row, among, [&](const NodeId& node) {
@@ -91,8 +87,9 @@ Successor Vacancies::Choose(const Content& content, const Row& row,
 void Vacancies::Tidy(const Content& content, Instant now) {
   absl::erase_if(vacant_, [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
   for (auto& [shard, losses] : losses_)
-    std::erase_if(losses,
-                  [&](const Loss& loss) { return now - loss.at > 4 * options_.node_timeout; });
+    std::erase_if(losses, [&](const Loss& loss) {
+      return now - loss.at > health::kTimeoutsToRetry * options_.node_timeout;
+    });
   absl::erase_if(losses_, [](const auto& entry) { return entry.second.empty(); });
 }
 

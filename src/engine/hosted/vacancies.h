@@ -8,6 +8,8 @@
 
 #include "absl/container/btree_map.h"
 #include "clusterkit/options.h"
+#include "engine/health/back_offs.h"
+#include "engine/health/running_clock.h"
 #include "engine/hosted/reports.h"
 
 namespace clusterkit::record {
@@ -24,12 +26,13 @@ namespace clusterkit::record {
 // that the shard has lost within four node timeouts.
 class Vacancies {
  public:
-  explicit Vacancies(const Options& options) : options_(options) {}  // Outlives this.
+  // Both arguments outlive this. A node that loses a shard here begins to back off.
+  Vacancies(const Options& options, health::BackOffs& back_offs)
+      : options_(options), back_offs_(back_offs) {}
 
   struct Decision {
     std::optional<ElectRequest> elect;
-    bool stalled = false;    // The primary is replaced although it would go on.
-    bool backs_off = false;  // Its node should get no primaries for a while.
+    bool stalled = false;  // The primary is replaced although it would go on.
   };
   // Call it for each shard in shards(), and for each that news may concern. `failed`: the node of
   // the primary has.
@@ -40,8 +43,8 @@ class Vacancies {
 
   struct Vacancy {
     Epoch term;
-    uint64_t set = 0;  // The version of the in-sync set.
-    Instant judged;
+    uint64_t set = 0;            // The version of the in-sync set.
+    health::RunningClock clock;  // Also leaves out the time in which the controller commits.
     absl::Duration waited = {};
   };
   const absl::btree_map<ShardId, Vacancy>& shards() const { return vacant_; }
@@ -57,6 +60,7 @@ class Vacancies {
   absl::Duration Patience(const Row& row) const;
 
   const Options& options_;
+  health::BackOffs& back_offs_;
   absl::btree_map<ShardId, Vacancy> vacant_;
   absl::btree_map<ShardId, std::vector<Loss>> losses_;  // The latest first.
 };

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "model/record_content.h"
+
 namespace clusterkit::record {
 namespace {
 

@@ -24,7 +24,7 @@
 #include "absl/time/time.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
-#include "engine/record/note.h"
+#include "engine/membership/probe.h"
 
 namespace clusterkit::record {
 

@@ -23,6 +23,10 @@ constexpr int64_t kTolerancePercent = 15;
 // moved. Asking for five eighths leaves a margin, so a small change of bytes does not call it back.
 int64_t Margin(const Row& row) { return row.size * 5 / 8; }
 
+bool IsLastResort(const Site& site) {
+  return site.member->primaries == Member::Primaries::kLastResort;
+}
+
 // Moves copies from the fullest node to the emptiest that can take one. When a limit holds that
 // move back it stops, because a lesser move in its place would often have to be undone.
 class CopyBalancer {
@@ -98,6 +102,12 @@ class CopyBalancer {
     return found == takers_in_zone_.end() ? nullptr : &found->second;
   }
 
+  bool IsOnlyLeader(const Row& row, SiteIndex leader) const {
+    return std::ranges::all_of(row.kept, [&](SiteIndex site) {
+      return IsLastResort(board_.sites[site]) == (site != leader);
+    });
+  }
+
   std::optional<Move> BestFrom(SiteIndex from) const {
     const Site& giver = board_.sites[from];
     const int64_t tolerated = giver.Level() / (100 + kTolerancePercent) * 100;
@@ -118,6 +128,7 @@ class CopyBalancer {
             taker.Level(Margin(row)) >= halfway || !taker.Fits(row.shard->bytes)) {
           continue;
         }
+        if (IsLastResort(taker) && IsOnlyLeader(row, from)) continue;
         const Move move{.taker_level = level,
                         .held_back = !board_.Idle(row) || !board_.MayFill(row, to),
                         .gap_left = std::abs(giver.Level(-row.size) - taker.Level(row.size)),
@@ -158,7 +169,7 @@ class PrimaryBalancer {
     for (SiteIndex index = 0; index < board_.sites.size(); ++index) {
       const Site& site = board_.sites[index];
       if (!led_by_[index].empty()) givers.emplace(-site.LeadLevel(-1), index);
-      if (site.settled && site.kept > site.leads) lowest = std::min(lowest, site.LeadLevel(+1));
+      if (site.may_lead && site.kept > site.leads) lowest = std::min(lowest, site.LeadLevel(+1));
     }
     while (!givers.empty() && board_.handovers < board_.policy().max_handovers) {
       const SiteIndex from = givers.begin()->second;
@@ -199,7 +210,7 @@ class PrimaryBalancer {
         if (row.taken) continue;
         for (const SiteIndex site : row.kept) {
           if (reached_[site].length <= length + 1) continue;
-          if (!board_.sites[site].settled || !board_.Lives(row, site)) continue;
+          if (!board_.sites[site].may_lead || !board_.Lives(row, site)) continue;
           reached_[site] = Hop{index, length + 1};
           found.push_back(site);
           if (board_.sites[site].LeadLevel(+1) <= lowest) return found;
@@ -218,6 +229,20 @@ class PrimaryBalancer {
 
 void BalanceCopies(Board& board) {
   if (board.MayBeginMove()) CopyBalancer(board).Run();
+}
+
+void RelieveLastResorts(Board& board) {
+  for (Row& row : board.rows) {
+    if (board.handovers >= board.policy().max_handovers) return;
+    if (!IsLastResort(board.sites[row.primary]) || !board.MayHandOver(row)) continue;
+    std::optional<SiteIndex> best;
+    for (const SiteIndex index : row.kept) {
+      const Site& site = board.sites[index];
+      if (!site.may_lead || IsLastResort(site) || !board.Lives(row, index)) continue;
+      if (!best || site.LeadLevel(+1) < board.sites[*best].LeadLevel(+1)) best = index;
+    }
+    if (best) board.BeginHandover(row, *best, Reason::kBalance);
+  }
 }
 
 void BalancePrimaries(Board& board) { PrimaryBalancer(board).Run(); }

@@ -132,7 +132,7 @@ bool Board::RefuseLeaves() {
 
 void Board::CountStepsUnderWay() {
   const auto takes_writes = [&](const Row& row) {
-    return sites[row.primary].online && Living(row) >= needed();
+    return sites[row.primary].online && Living(row) >= needed() && !LacksZone(row);
   };
   for (Row& row : rows) {
     ++sites[row.leader].leads;
@@ -140,7 +140,7 @@ void Board::CountStepsUnderWay() {
     for (const Holder& holder : row.holders) {
       if (holder.state != Copy::State::kFilling) continue;
       sites[holder.site].incoming += row.shard->bytes;
-      if (!sites[holder.site].online || !sites[row.primary].online) continue;
+      if (!sites[holder.site].online || !sites[row.primary].online || LacksZone(row)) continue;
       ++moves;
       ++sites[holder.site].moves;
       ++sites[row.primary].moves;
@@ -181,6 +181,12 @@ size_t Board::Living(const Row& row) const {
   return static_cast<size_t>(std::ranges::count_if(row.holders, [&](const Holder& holder) {
     return holder.state == Copy::State::kInSync && sites[holder.site].online;
   }));
+}
+
+bool Board::LacksZone(const Row& row) const {
+  return policy_->min_zones > 1 && std::ranges::all_of(row.holders, [&](const Holder& holder) {
+           return sites[holder.site].silent || sites[holder.site].zone == sites[row.primary].zone;
+         });
 }
 
 bool Board::Healthy(const Row& row) const {

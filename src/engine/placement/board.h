@@ -4,7 +4,8 @@
 // only, so a move counts as done from its beginning. Each step that adds something strictly lowers
 //
 //   (missing copies, pairs of copies in a zone, pairs on a host, missing shards,
-//    sum of load^2 / weight, sum of requests^2 / weight, sum of primaries^2 / weight),
+//    sum of load^2 / weight, primaries of last resort, sum of requests^2 / weight,
+//    sum of primaries^2 / weight),
 //
 // compared from the left, and the other steps clear away what is not kept. So the cluster comes to
 // rest. The one exception is the copy for a shard below min_copies, of which there is at most one
@@ -43,12 +44,13 @@ struct Site {
   size_t zone = 0;
   size_t host = 0;
   bool online = false;
-  bool settled = false;  // Online for a node timeout.
-  bool silent = false;   // Failed, or away for a node timeout.
-  bool gone = false;     // Away for replace_after.
-  bool leaving = false;  // Asked to leave, or a witness.
-  bool refused = false;  // Leaving, but needed.
-  int held = 0;          // Copies, kept or not.
+  bool settled = false;   // Online for a node timeout.
+  bool silent = false;    // Failed, or away for a node timeout.
+  bool gone = false;      // Away for replace_after.
+  bool leaving = false;   // Asked to leave, or a witness.
+  bool refused = false;   // Leaving, but needed.
+  bool may_lead = false;  // Settled, and to be given primaries for the sake of balance.
+  int held = 0;           // Copies, kept or not.
   int kept = 0;
   int64_t load = 0;  // The sum of Row::size over the kept copies.
   int leads = 0;
@@ -118,6 +120,8 @@ class Board {
   // Online and in sync.
   bool Lives(const Row& row, SiteIndex site) const;
   size_t Living(const Row& row) const;
+  // Safe writes need a second zone, and no responsive copy of the row is in one.
+  bool LacksZone(const Row& row) const;
   // Nothing but steps under way keeps the row from being rearranged.
   bool Healthy(const Row& row) const;
   // No step of the row is under way.
@@ -171,6 +175,7 @@ void ClearAway(Board& board);
 bool SpreadCopies(Board& board);
 bool SplitShards(Board& board);
 void BalanceCopies(Board& board);
+void RelieveLastResorts(Board& board);
 void BalanceRequests(Board& board);
 void BalancePrimaries(Board& board);
 

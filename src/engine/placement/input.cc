@@ -39,6 +39,8 @@ absl::Status CheckPolicy(const Policy& policy) {
   }
   if (policy.shards_per_node < 0)
     return Invalid("shards_per_node is ", policy.shards_per_node, ": choose 0 or more");
+  if (policy.min_zones != 1 && policy.min_zones != 2)
+    return Invalid("min_zones is ", policy.min_zones, ": choose 1 or 2");
   for (const auto& [name, value] : {std::pair("max_moves", policy.max_moves),
                                     std::pair("max_moves_per_node", policy.max_moves_per_node),
                                     std::pair("max_handovers", policy.max_handovers)}) {
@@ -102,6 +104,11 @@ absl::Status Board::ReadNodes(const Layout& layout) {
                              policy_->replace_after != absl::InfiniteDuration(),
                      .leaving = node.leaving || node.witness});
   }
+  const bool any_wanted = std::ranges::any_of(sites, [](const Site& site) {
+    return site.online && !site.leaving && site.member->primaries == Member::Primaries::kWanted;
+  });
+  const auto least = any_wanted ? Member::Primaries::kWanted : Member::Primaries::kLastResort;
+  for (Site& site : sites) site.may_lead = site.settled && site.member->primaries <= least;
   std::ranges::sort(sites, {}, [](const Site& site) -> const NodeId& { return site.member->id; });
 
   // A zone or a host goes by the index of its first site.

@@ -32,6 +32,7 @@ absl::StatusOr<Plan> NextSteps(const Layout& layout, const Policy& policy) {
     const bool repaired = Repair(*board);
     ClearAway(*board);
     if (repaired && SpreadCopies(*board) && SplitShards(*board)) BalanceCopies(*board);
+    RelieveLastResorts(*board);
     BalanceRequests(*board);
     BalancePrimaries(*board);
   }

@@ -17,6 +17,7 @@ constexpr int kMaxFruitlessSearches = 64;
 
 // The copies that are, or soon will be, good for a safe write.
 size_t Responsive(const Board& board, const Row& row) {
+  if (board.LacksZone(row)) return 0;
   return static_cast<size_t>(std::ranges::count_if(
       row.holders, [&](const Holder& holder) { return !board.sites[holder.site].silent; }));
 }
@@ -47,6 +48,7 @@ std::optional<SiteIndex> BestPlace(const Board& board, const Row& row,
   for (const SiteIndex index : board.open) {
     const Site& site = board.sites[index];
     if ((urgent ? !site.CanTakeNow() : !site.Open()) || !site.Fits(row.shard->bytes)) continue;
+    if (site.zone == board.sites[row.primary].zone && board.LacksZone(row)) continue;
     const Crowding crowding = board.CrowdingAt(index, row.kept, from);
     if ((best && crowding > std::get<0>(best_rank)) || row.On(index) != nullptr) continue;
     const std::tuple rank(crowding, urgent ? board.Busy(index) : !site.CanTakeNow(),
@@ -174,9 +176,10 @@ void ClearAway(Board& board) {
     } else if (board.handovers < board.policy().max_handovers) {
       const SiteIndex heir = std::ranges::min(row.kept, {}, [&](SiteIndex index) {
         const Site& site = board.sites[index];
-        return std::tuple(site.leaving, !site.settled, site.LeadLevel(+1));
+        return std::tuple(site.leaving, site.member->primaries, !site.settled, site.LeadLevel(+1));
       });
-      board.BeginHandover(row, heir, reason);
+      if (board.sites[heir].member->primaries != Member::Primaries::kNone)
+        board.BeginHandover(row, heir, reason);
     }
   }
 }

@@ -60,7 +60,7 @@ class RequestBalancer {
       const int64_t load = LoadOf(row), margin = load * 3 / 4;
       for (const SiteIndex to : row.kept) {
         const Site& taker = board_.sites[to];
-        if (!taker.settled || taker.leaving || !board_.Lives(row, to) ||
+        if (!taker.may_lead || taker.leaving || !board_.Lives(row, to) ||
             Level(to) >= Level(from) / (100 + kLoadTolerancePercent) * 100 ||
             Level(to, margin) >= Level(from, -margin))
           continue;

@@ -67,8 +67,9 @@ ShardId UnusedId(const Board& board, const Shard& parent) {
 }
 
 void BeginSplit(Board& board, Row& row, std::vector<SiteIndex> group, int slots) {
-  std::ranges::stable_sort(group, {},
-                           [&](SiteIndex site) { return board.sites[site].LeadLevel(+1); });
+  std::ranges::stable_sort(group, {}, [&](SiteIndex site) {
+    return std::pair(!board.sites[site].may_lead, board.sites[site].LeadLevel(+1));
+  });
   Split split{UnusedId(board, *row.shard), {}, UpperSlots(row.shard->slots, slots).Ranges()};
   const int64_t half = SizeOf(row.shard->bytes / 2);
   for (const SiteIndex site : row.kept) board.sites[site].load -= row.size - half;

@@ -54,6 +54,7 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
   peer.accepted = std::max(peer.accepted, note.accepted);
   peer.committed = std::max(peer.committed, note.committed);
   peer.asks_pre_vote = note.role == Role::kPreCandidate;
+  peer.round = note.round;
   if (peer.asks_pre_vote) asking_.insert(from);
   TakeVersions(note);
   // A peer that leads or stands repeats its note until it has an answer.
@@ -71,7 +72,12 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
     controller_.reset();  // It has resigned or restarted, and may stand again already.
   }
   if (note.role == Role::kCandidate) ConsiderVote(note, now);
-  const bool supports = role_ == Role::kPreCandidate ? note.pre_vote : note.vote == state_.self;
+  // A pre-vote for an earlier round may be older than the present controller. An older release
+  // names no round, so its pre-votes count only when this node's last candidacy is long over.
+  const bool current =
+      note.answered_round != 0 ? note.answered_round == round_ : now >= round_ends_;
+  const bool supports =
+      role_ == Role::kPreCandidate ? note.pre_vote && current : note.vote == state_.self;
   if (supports) supporters_.insert(note.from);
   return absl::OkStatus();
 }
@@ -236,15 +242,12 @@ void Consensus::Campaign(const Situation& situation, Rng& rng) {
   if (role_ == Role::kPreCandidate && IsMajority(supports)) {
     AdoptTerm(NextOwnTerm(state_));
     state_.vote = state_.self;
-    // Until it wins, a voter stands once in a round. Behind a slow link it would otherwise depose
-    // each winner, with a pre-vote from before that winner's election.
-    rests_until_ = round_ends_ = now + round;
+    round_ends_ = now + round;
     Become(Role::kCandidate);
   }
   if (role_ != Role::kCandidate || durable_.term != state_.term || !IsMajority(supports)) return;
   lost_rounds_ = 0;
-  // A rival with a slower disk may yet depose this node, and cannot win with its older metadata.
-  rests_until_ = now;
+  round_ends_ = now;
   Become(Role::kController);
   // The first version of a term keeps the list. Its commit voids changes that earlier controllers
   // have begun.
@@ -316,6 +319,7 @@ void Consensus::Resign(Instant now) {
 void Consensus::Become(Role role) {
   if (std::exchange(role_, role) == role) return;
   supporters_.clear();
+  if (role == Role::kPreCandidate) ++round_;
   TellAll();
 }
 
@@ -376,6 +380,8 @@ Consensus::Note Consensus::NoteFor(const Peer& peer) const {
   note.vote = durable_.vote;
   note.pre_vote = peer.asks_pre_vote && !controller_ && role_ != Role::kController &&
                   peer.accepted >= state_.accepted->stamp;
+  note.round = round_;
+  note.answered_round = peer.round;
   note.accepted = durable_.accepted->stamp;
   note.committed = state_.committed->stamp;
   const bool lacks = state_.accepted->HasVoter(peer.seat) && peer.accepted < state_.accepted->stamp;

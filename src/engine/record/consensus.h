@@ -28,7 +28,7 @@ namespace clusterkit::record {
 // and reordered. A note tells only of terms, votes and accepted versions that are durable, so no
 // note waits for a disk.
 //
-// Thread-compatible. Model: verification/consensus.pml.
+// Thread-compatible. Models: consensus.pml and pre_votes.pml in verification/.
 class Consensus {
  public:
   enum class Role : uint8_t { kFollower, kPreCandidate, kCandidate, kController };
@@ -56,6 +56,8 @@ class Consensus {
     Stamp accepted, committed;
     // Whole versions, if the receiver seems to lack them. Only a controller sends a proposal.
     VersionPtr proposal, commit;
+    uint64_t round = 0;  // Of the sender's request for pre-votes. Zero: a release before 0.4.
+    uint64_t answered_round = 0;  // The receiver's round that `pre_vote` answers, or zero as above.
   };
 
   // `options` outlives this. `state` is durable.
@@ -141,7 +143,8 @@ class Consensus {
     bool asks_pre_vote = false;
     bool due = true;  // This node has news for the peer.
     Instant told = Instant::InfinitePast();
-    uint64_t news = 0;  // `news_` at that time.
+    uint64_t news = 0;   // `news_` at that time.
+    uint64_t round = 0;  // Note::round.
   };
 
   void AdoptTerm(uint64_t term);
@@ -170,7 +173,8 @@ class Consensus {
   absl::btree_set<Seat> supporters_;               // Their pre-votes or votes, as the role says.
   Instant rests_until_;                            // This node does not stand before.
   Instant resigned_at_ = Instant::InfinitePast();  // For its slow disk.
-  Instant round_ends_;
+  Instant round_ends_ = Instant::InfinitePast();   // Of the last candidacy.
+  uint64_t round_ = 0;                             // Note::round.
   int lost_rounds_ = 0;
   // Of the controller's version that is not committed: since when, and until when other voters had
   // their part in the wait.

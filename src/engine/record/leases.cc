@@ -28,15 +28,20 @@ bool IsStale(const Promise& promise, const Version& version) {
 
 }  // namespace
 
-Promises::Promises(const Consensus::State& state, const std::vector<Promise>& saved,
-                   Instant until) {
+Promises::Promises(const Consensus::State& state, const std::vector<Promise>& saved, Instant until,
+                   Instant short_until) {
   for (const Promise& promise : saved) held_.emplace(promise.to, Held{promise, until});
   const Content& content = *state.accepted->content;
   for (const Row& row : content.rows) {
     const Seat& seat = content.Find(row.primary)->seat;
     const Promise assumed{seat, row.shard, state.committed->stamp.number, state.accepted->stamp};
+    Held held{assumed, until};
+    if (content.swaps_voters && content.IsHosted(seat.node)) {
+      held.long_until = Instant::InfinitePast();
+      held.short_until = short_until;
+    }
     // A stale promise to a primary that is still in office may have been renewed since.
-    held_.try_emplace(seat, Held{assumed, until}).first->second.promise.stamp = assumed.stamp;
+    held_.try_emplace(seat, held).first->second.promise.stamp = assumed.stamp;
   }
   for (const auto& [seat, held] : held_) {
     by_shard_.emplace(held.promise.shard, seat);
@@ -49,6 +54,8 @@ void Promises::Hold(const Held& held) {
   const auto [at, added] = held_.try_emplace(seat, held);
   const Held before = std::exchange(at->second, held);
   at->second.until = std::max(held.until, before.until);
+  at->second.long_until = std::max(held.long_until, before.long_until);
+  at->second.short_until = std::max(held.short_until, before.short_until);
   if (!added && before.promise.shard == held.promise.shard &&
       before.promise.told == held.promise.told)
     return;
@@ -79,6 +86,7 @@ Grade Promises::Allows(const Report& primary, const Version& version, Instant no
     if (seat == primary.seat || now >= held.until || !IsStale(other, version)) continue;
     awaited_[seat].emplace(primary.seat.node, row->shard);
     const bool fenced = row->elected_process != 0 && other.told >= row->unvouched_at;
+    if (fenced && now >= std::max(held.long_until, held.short_until)) continue;
     if (!fenced || !held.confirms_reads) return Grade::kNone;
     grade = Grade::kSafe;
   }
@@ -86,13 +94,23 @@ Grade Promises::Allows(const Report& primary, const Version& version, Instant no
 }
 
 Grade Promises::Back(const Report& primary, const Version& durable, const Version& accepted,
-                     Instant until, Instant now) {
+                     Instant until, Instant now, Instant short_until) {
   Grade grade = Allows(primary, durable, now);
   if (accepted.stamp != durable.stamp) grade = std::min(grade, Allows(primary, accepted, now));
   if (grade == Grade::kNone) return grade;
-  Hold({{primary.seat, RowLedBy(primary.seat, accepted)->shard, primary.told, durable.stamp},
-        until,
-        primary.confirms_reads()});
+  Held held{{primary.seat, RowLedBy(primary.seat, accepted)->shard, primary.told, durable.stamp},
+            until,
+            primary.confirms_reads()};
+  // After a restart this voter may assume that its promises were short. An older release would
+  // take any exclusive promise for a long one, and so gets none meanwhile.
+  const bool only_short = durable.content->swaps_voters || accepted.content->swaps_voters ||
+                          saved_as_short_ > durable.stamp;
+  if (accepted.content->IsHosted(primary.seat.node) && (primary.short_leases || only_short)) {
+    held.long_until = Instant::InfinitePast();
+    held.short_until = short_until;
+    if (!primary.short_leases) grade = Grade::kSafe;
+  }
+  Hold(held);
   return grade;
 }
 
@@ -139,12 +157,16 @@ bool Promises::Upholds(const Fence& fence, Instant now,
   return false;
 }
 
-std::vector<Promise> Promises::Stale(const Version& accepted) const {
-  std::vector<Promise> stale;
+std::vector<Promise> Promises::ToSave(const Version& accepted, Instant now) const {
+  const Content& content = *accepted.content;
+  if (content.swaps_voters) saved_as_short_ = accepted.stamp;
+  std::vector<Promise> promises;
   for (const auto& [seat, held] : held_) {
-    if (IsStale(held.promise, accepted)) stale.push_back(held.promise);
+    const bool longer =
+        content.swaps_voters && now < held.long_until && content.IsHosted(seat.node);
+    if (longer || IsStale(held.promise, accepted)) promises.push_back(held.promise);
   }
-  return stale;
+  return promises;
 }
 
 void Backing::OnAnswer(const Seat& voter, Stamp stamp, Instant until, Grade grade) {

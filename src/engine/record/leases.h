@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SRC_ENGINE_RECORD_LEASES_H_
 #define CLUSTERKIT_SRC_ENGINE_RECORD_LEASES_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 #include <vector>
@@ -28,17 +29,27 @@ enum class Grade : uint8_t {
   kReads,  // And none gets one of any grade while this one lasts.
 };
 
+// A hosted primary has the grades above kSafe only for this first part of its lease, which is 2 s
+// by default. So its successor gets them soon, while safe requests outlast a stall of the voters.
+// Model: verification/short_leases.pml.
+inline absl::Duration ExclusivePart(absl::Duration lease) {
+  return std::min(lease, std::max(absl::Seconds(2), lease / 6));
+}
+
 // A voter's half. The voter backs a primary only when no rival can have a lease that the voter has
 // backed. Thread-compatible. Model: verification/record_leases.pml.
 class Promises {
  public:
   // A voter that starts does not know whom it has backed: it assumes that it has just backed each
-  // primary of its metadata, and each node in `saved`.
-  Promises(const Consensus::State& state, const std::vector<Promise>& saved, Instant until);
+  // primary of its metadata, and each node in `saved`. A version with Content::swaps_voters implies
+  // only short promises to its hosted primaries, which are exclusive until `short_until`.
+  Promises(const Consensus::State& state, const std::vector<Promise>& saved, Instant until,
+           Instant short_until = Instant::InfiniteFuture());
 
   // Promises `primary` to back no rival before `until`, as far as both versions allow that.
+  // A hosted primary with Report::short_leases is promised exclusion only until `short_until`.
   Grade Back(const Report& primary, const Version& durable, const Version& accepted, Instant until,
-             Instant now);
+             Instant now, Instant short_until = Instant::InfiniteFuture());
   // Drops promises that have run out, or of which `void_now` says that no lease rests on them.
   // Returns whether one of them may have kept a successor waiting. Of more than kFewPromises it
   // looks only now and then, at a slice in turn, and more often at those that a primary waits for.
@@ -50,14 +61,16 @@ class Promises {
   // Whether a lease that the fence's member got before the fence may still rest on this voter.
   bool Upholds(const Fence& fence, Instant now,
                absl::FunctionRef<bool(const Promise&)> void_now) const;
-  // The promises that must be saved with `accepted`.
-  std::vector<Promise> Stale(const Version& accepted) const;
+  // The promises that must be saved with `accepted`, because that version does not imply them.
+  std::vector<Promise> ToSave(const Version& accepted, Instant now) const;
 
  private:
   struct Held {
     Promise promise;
     Instant until;
     bool confirms_reads = false;  // As the holder said last.
+    // The ends of the exclusion, by the holder's last long promise and by its last short one.
+    Instant long_until = until, short_until = Instant::InfinitePast();
   };
   Grade Allows(const Report& primary, const Version& version, Instant now);
   void Hold(const Held& held);
@@ -68,6 +81,8 @@ class Promises {
   absl::btree_set<std::pair<uint64_t, Seat>> by_told_;
   absl::btree_map<Seat, Waiters> awaited_;
   Waiters released_;
+  // The last version that was given to the disk, and implies only short promises.
+  mutable Stamp saved_as_short_;
   Sweep<Seat> held_sweep_, awaited_sweep_;
   Instant next_look_ = Instant::InfinitePast(), next_look_at_all_ = Instant::InfinitePast();
 };

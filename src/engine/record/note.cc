@@ -92,7 +92,7 @@ auto FieldsOf(Is<Consensus::State> auto& x) {
 }
 auto FieldsOf(Is<Consensus::Note> auto& x) {
   return std::tie(x.cluster, x.from, x.term, x.role, x.vote, x.pre_vote, x.accepted, x.committed,
-                  x.proposal, x.commit);
+                  x.proposal, x.commit, x.round, x.answered_round);
 }
 auto FieldsOf(Is<JoinRequest> auto& x) {
   return std::tie(x.replaces, x.shard, x.primary, x.anew, x.slots, x.epoch);
@@ -114,7 +114,7 @@ auto FieldsOf(Is<ReplicaReport> auto& x) {
 auto FieldsOf(Is<Holdup> auto& x) { return std::tie(x.node, x.level, x.wait); }
 auto FieldsOf(Is<HostReport> auto& x) {
   return std::tie(x.shards, x.copies, x.weight, x.replace_after, x.paused, x.replicas, x.yields,
-                  x.free_bytes, x.pause, x.holdups);
+                  x.free_bytes, x.pause, x.holdups, x.standby, x.needs_two_zones);
 }
 auto FieldsOf(Is<LoadPiece> auto& x) { return std::tie(x.last.value, x.load); }
 auto FieldsOf(Is<LoadReport> auto& x) { return std::tie(x.measured_in, x.pieces); }
@@ -127,7 +127,8 @@ auto FieldsOf(Is<Lead> auto& x) { return std::tie(x.shard, x.floor); }
 auto FieldsOf(Is<Report> auto& x) {
   return std::tie(x.seat, x.process, x.told, x.floor, x.covered, x.lease, x.copy, x.max_voters,
                   x.departs, x.recovering, x.requests, x.releases, x.hosting, x.leads, x.applied,
-                  x.leaves, x.read_mode, x.unheard, x.owner, x.drained, x.heritage, x.has_arbiter);
+                  x.leaves, x.read_mode, x.unheard, x.owner, x.drained, x.heritage, x.has_arbiter,
+                  x.short_leases);
 }
 auto FieldsOf(Is<Relayed> auto& x) { return std::tie(x.serial, x.report); }
 auto FieldsOf(Is<HeldSet> auto& x) { return std::tie(x.shard, x.set); }

@@ -12,130 +12,15 @@
 
 #include "absl/time/time.h"
 #include "engine/group/owner_report.h"
+#include "engine/hosted/host_report.h"
 #include "engine/membership/bulletin.h"
+#include "engine/membership/probe.h"
 #include "engine/record/consensus.h"
 #include "engine/record/difference.h"
+#include "engine/record/requests.h"
 #include "model/record_content.h"
 
 namespace clusterkit::record {
-
-// A node asks to be a member with its present life.
-struct JoinRequest {
-  uint64_t replaces = 0;  // The life that the node has in the metadata, if it is a member.
-  ShardId shard;
-  bool primary = false;  // A replica waits until its shard has a row.
-  bool anew = false;     // The node was reset, and gives up its former place.
-  SlotSet slots;         // What the node owned before it met this cluster.
-  Epoch epoch;           // The greatest that the node knows.
-  friend bool operator==(const JoinRequest&, const JoinRequest&) = default;
-};
-
-struct ElectRequest {
-  enum class Cause : uint8_t {
-    kPrimaryFailed,
-    kPrimaryAsked,  // The primary lacks its data, or steps down.
-    kForced,        // By an operator.
-    kHandOver,      // Counts only when the paused primary repeats it.
-    kOwnPlace,
-    kNewHistory,  // No election: the primary goes on without its data, under a new config epoch.
-  } cause = Cause::kPrimaryFailed;
-  NodeId candidate;
-  uint64_t process = 0, copy = 0;
-  Epoch rests_on;       // The row's term; with kNewHistory its config epoch.
-  bool anyway = false;  // An operator accepts a copy outside of the in-sync set.
-  friend bool operator==(const ElectRequest&, const ElectRequest&) = default;
-};
-
-struct ExportRequest {
-  Epoch term;             // Of the row.
-  uint64_t rests_on = 0;  // Row::exports_at.
-  std::vector<Export> exports;
-  friend bool operator==(const ExportRequest&, const ExportRequest&) = default;
-};
-
-// Unlike the other requests, a command must not be carried out twice. So a node has only one under
-// way at a time.
-struct MetadataCommand {
-  enum class Kind : uint8_t {
-    kAddSlots,      // Unowned `slots` go to the sender's shard.
-    kRemoveSlots,   // The sender's `slots` lose their owner.
-    kTakeSlots,     // `slots` go to the shard of `node`, whoever owns them.
-    kFinishImport,  // Exported and unowned `slots` go to the sender's shard.
-    kGiveSlots,     // The sender's `slots` go to the shard of `node`.
-    kReplicate,     // The sender, with the copy `number`, joins the shard of `node`.
-    kForget,        // `node` is no member any more.
-    kWaive,         // `node` leads its shard, of the term `number`, whatever the in-sync set says.
-    kRaiseEpoch,    // The sender's shard gets a config epoch of `number` or more.
-    kSalvageSlots,  // As kTakeSlots, when the data of `slots` is lost.
-  } kind = Kind::kAddSlots;
-  SlotSet slots = {};
-  NodeId node = {};
-  uint64_t number = 0;  // With kFinishImport: the version that the sender had applied.
-  uint64_t id = 0;
-  uint64_t after = 0;  // Member::last_command, as the sender knows it.
-  friend bool operator==(const MetadataCommand&, const MetadataCommand&) = default;
-};
-
-// A node repeats its requests until a version that it applies makes them needless.
-struct Requests {
-  std::optional<JoinRequest> join;
-  std::optional<ElectRequest> elect;
-  std::optional<CopySet> in_sync;
-  std::optional<ExportRequest> exports;
-  std::optional<MetadataCommand> command;
-
-  bool any() const { return join || elect || in_sync || exports || command; }
-  friend bool operator==(const Requests&, const Requests&) = default;
-};
-
-// What a hosted replica says of itself. The controller fills in ElectRequest::process.
-struct ReplicaReport {
-  ShardId shard;
-  uint64_t copy = 0;
-  bool synced = false;
-  bool linked = false;  // Otherwise `history` and `offset` are its progress.
-  Epoch history = {};
-  uint64_t offset = 0;
-  uint64_t bytes = 0;
-  // The term in which this primary lacks its data or steps down, and whom it wants to succeed it.
-  std::optional<Epoch> gives_up = {};
-  std::vector<NodeId> successors = {};
-  std::optional<ElectRequest> elect = {};
-  std::optional<CopySet> in_sync = {};
-  // Slots of the parent that are safe in this shard's log. Null: none.
-  std::shared_ptr<const SlotSet> taken = nullptr;
-  // The term in which this primary makes progress, or zero. Empty: a release that does not tell.
-  std::optional<Epoch> serves = {};
-  // See placement::Shard. Empty: this replica has not lately led the shard for long enough.
-  std::optional<uint64_t> load = {};
-  friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
-};
-
-// So many replicas are filled at a time in a cluster.
-inline constexpr int kMostMoves = 4;
-
-// A node whose copies have lately held up the writes of the sender's primaries.
-struct Holdup {
-  static constexpr uint64_t kTooMuch = 6;  // This level proves that some node is slow.
-
-  NodeId node;
-  uint64_t level = 0;   // In proportion to the time lost. 1 to twice kTooMuch.
-  absl::Duration wait;  // The longest.
-  friend bool operator==(const Holdup&, const Holdup&) = default;
-};
-
-// What a process that hosts replicas says. See PlacementOptions for the settings.
-struct HostReport {
-  uint64_t shards = 1, copies = 1, weight = 1;
-  absl::Duration replace_after;
-  bool paused = false;
-  std::vector<ReplicaReport> replicas;      // Ascending by shard.
-  bool yields = false;                      // The host wants no primaries.
-  std::optional<uint64_t> free_bytes = {};  // See placement::Member. Empty: not known.
-  std::optional<bool> pause = {};           // What Content::paused is to become.
-  std::vector<Holdup> holdups = {};
-  friend bool operator==(const HostReport&, const HostReport&) = default;
-};
 
 // A shard whose primary a node hosts, and Report::floor for that primary.
 struct Lead {
@@ -170,6 +55,7 @@ struct Report {
   std::vector<uint64_t> drained;
   std::optional<Heritage> heritage;  // Until the group has taken it over.
   bool has_arbiter = false;
+  bool short_leases = false;  // The primaries that the node hosts keep to ExclusivePart().
 
   bool confirms_reads() const { return read_mode % 2 == 1; }
 };
@@ -260,22 +146,6 @@ struct Note {
   std::optional<uint64_t> clock;  // For tokens, of a founder or of a node of a group.
   std::optional<Seeking> seeking;
   std::optional<Mandate> mandate;  // In a pong.
-};
-
-// Travels in Heartbeat::record instead of a Note. See engine/membership/quick_detector.h.
-struct Probe {
-  enum class Kind : uint8_t {
-    kBeat,      // The receiver is to watch the sender.
-    kLastBeat,  // The receiver is to watch the sender no longer.
-    kAlert,     // To the voters: the beats of `subjects` are overdue.
-    kQuestion,  // A voter asks for a sign of life.
-    kAnswer,
-    kVerdict,  // Between voters: `subjects` have not answered.
-    kBusy,     // The sender lives, and answers nothing until a call of its host has ended.
-  } kind = Kind::kBeat;
-  std::vector<NodeId> subjects = {};  // At most kMaxMembers.
-  bool resigns = false;  // With kBusy: for so long that the voters need another controller.
-  friend bool operator==(const Probe&, const Probe&) = default;
 };
 
 // A voter has backed a primary, and backs no rival for one lease length.

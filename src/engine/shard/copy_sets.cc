@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/shard/hosted_copy_timeout.h"
+#include "engine/health/thresholds.h"
 
 namespace clusterkit {
 
@@ -56,6 +56,13 @@ bool CopySets::IsOnline(const CopyId& id) const {
   return node != nullptr && node->health == Health::kOnline;
 }
 
+bool CopySets::SpansZones(const Situation& situation, const CopyId& id) const {
+  if (situation.min_zones <= 1) return true;
+  const ShardMembers::Replica* node = members_->Find(id.node);
+  return node != nullptr && !node->zone.empty() && !members_->self.zone.empty() &&
+         node->zone != members_->self.zone;
+}
+
 // While a safe write waits for a copy, time counts against that copy. While none waits, a copy that
 // does not answer may still be elected, and costs nothing.
 void CopySets::JudgeLag(const Situation& situation, const CopyId& id, Copy& copy,
@@ -65,36 +72,15 @@ void CopySets::JudgeLag(const Situation& situation, const CopyId& id, Copy& copy
     copy.left_behind = false;
   }
   const std::optional<uint64_t>& waits = situation.replication.safe_write_waits;
-  if (!copy.lag && waits && confirmed < *waits)
-    copy.lag = Copy::Lag{*waits, situation.now, confirmed, situation.now};
+  if (!copy.lag && waits && confirmed < *waits) copy.lag = Copy::Lag{*waits, situation.now};
   if (!copy.lag || copy.left_behind) return;
   if (!waits) {
     copy.lag.reset();
     return;
   }
-  const auto has_it = [&](const ConfirmedCopy& told) {
-    return told.term == *term_ && told.offset >= copy.lag->offset &&
-           copies_by_id_.contains(told.copy);
-  };
-  // The longer the others took, the longer this copy may take: all disks may be slow.
-  const auto others = std::ranges::count_if(situation.replication.confirmed, has_it);
-  if (std::exchange(copy.lag->confirmed, confirmed) != confirmed ||
-      others + 1 < members_->MinCopies(*options_))
-    copy.lag->moved = situation.now;
-  const bool silent = std::ranges::count(situation.silent, id.node) > 0;
-  const absl::Duration patience =
-      options_->StallTimeout() / (silent ? 5 : 1) + (copy.lag->moved - copy.lag->since);
-  const bool stands_still = situation.drops_early && !options_->copy_timeout &&
-                            situation.now - copy.lag->moved >= patience;
   const absl::Duration longest =
-      situation.drops_early ? HostedCopyTimeout(*options_) : options_->CopyTimeout();
-  const bool leaves_early = stands_still && !situation.overloaded;
-  copy.left_behind = !IsOnline(id) || leaves_early || situation.now - copy.lag->since >= longest;
-  if (copy.left_behind && stands_still) {
-    // Otherwise the copy would count as close enough to enter again, and hold up the next write.
-    offset_before_ = std::max(offset_before_, copy.lag->offset);
-    offset_ = std::max(offset_, offset_before_);
-  }
+      situation.hosted ? health::HostedCopyTimeout(*options_) : options_->CopyTimeout();
+  copy.left_behind = !IsOnline(id) || situation.now - copy.lag->since >= longest;
 }
 
 // This node itself holds no set if it had no vote when the others accepted the set.
@@ -126,15 +112,18 @@ void CopySets::Follow(const Situation& situation) {
   }
   // In an earlier role this node may have had data that had come further.
   offset_before_ = std::min(offset_before_, replication.progress.offset);
-  const auto stay =
-      std::count_if(copies_by_id_.begin(), copies_by_id_.end(), [&](const auto& entry) {
-        return !situation.leaving(entry.first.node) && IsOnline(entry.first) &&
-               entry.second.caught_up && !entry.second.left_behind &&
-               Exists(situation, entry.first);
-      });
+  const auto stays = [&](const auto& entry) {
+    return !situation.leaving(entry.first.node) && IsOnline(entry.first) &&
+           entry.second.caught_up && !entry.second.left_behind && Exists(situation, entry.first);
+  };
+  const auto stay = std::ranges::count_if(copies_by_id_, stays);
+  const bool spread = SpansZones(situation, Own(situation)) ||
+                      std::ranges::any_of(copies_by_id_, [&](const auto& entry) {
+                        return stays(entry) && SpansZones(situation, entry.first);
+                      });
   // Others will do.
   const auto may_go = [&](const CopyId& id) {
-    return stay + 1 >= members_->MinCopies(*options_) && situation.leaving(id.node);
+    return spread && stay + 1 >= members_->MinCopies(*options_) && situation.leaving(id.node);
   };
   for (const ConfirmedCopy& told : replication.confirmed) {
     if (told.term != *term_ || told.copy.number == 0 || copies_by_id_.contains(told.copy)) continue;
@@ -176,7 +165,8 @@ std::vector<CopyId> CopySets::Wanted(const Situation& situation, Cause& cause) c
   const auto living = std::count_if(members.begin(), members.end(), [&](const CopyId& id) {
     return id.node == members_->self.id || IsOnline(id);
   });
-  if (living < members_->MinCopies(*options_)) {
+  const auto spans = [&](const CopyId& id) { return SpansZones(situation, id); };
+  if (living < members_->MinCopies(*options_) || std::ranges::none_of(members, spans)) {
     members.insert(members.end(), leaving.begin(), leaving.end());
   } else if (!leaving.empty()) {
     cause = Cause::kGone;
@@ -216,7 +206,7 @@ bool CopySets::Commit(const Situation& situation) {
   if (!committed_ && !situation.voters.MajoritySince(answers)) return false;
   // A copy that has missed the first set of a term may stand still, as that of a former primary
   // with a hung disk does. Writes wait for it only after it has come as far as that set.
-  if (!agreed_ && situation.drops_early) {
+  if (!agreed_ && situation.hosted) {
     offset_ = offset_before_ = situation.replication.progress.offset;
     absl::erase_if(copies_by_id_, [](const auto& entry) {
       return !entry.second.proposed && !entry.second.caught_up;
@@ -299,7 +289,9 @@ CopySets::Decision CopySets::Decide(const Situation& situation, bool all_agree) 
   const size_t doubles = CountDoubles([&](const NodeId& node) {
     return std::ranges::find(members, node, &CopyId::node) != members.end();
   });
-  const bool enough = release || members.size() - doubles >= least;
+  const auto spans = [&](const CopyId& id) { return SpansZones(situation, id); };
+  const bool enough =
+      release || (members.size() - doubles >= least && std::ranges::any_of(members, spans));
   const CopySet* last = proposed_ ? &*proposed_ : agreed_ ? &*agreed_ : nullptr;
   // One that enters can wait for the set before; safe writes wait for one that is to leave.
   const bool urgent = last != nullptr && !std::includes(members.begin(), members.end(),
@@ -318,8 +310,11 @@ CopySets::Decision CopySets::Decide(const Situation& situation, bool all_agree) 
 
   // Those that are about to enter will do, too: a safe write can wait for them.
   size_t following = 1;
+  bool spread = spans(Own(situation));
   for (const auto& [id, other] : copies_by_id_) {
-    following += !other.left_behind && Exists(situation, id) ? 1 : 0;
+    if (other.left_behind || !Exists(situation, id)) continue;
+    ++following;
+    spread = spread || spans(id);
   }
   following -= CountDoubles([&](const NodeId& node) {
     return node == members_->self.id || std::ranges::any_of(copies_by_id_, [&](const auto& entry) {
@@ -327,7 +322,7 @@ CopySets::Decision CopySets::Decide(const Situation& situation, bool all_agree) 
              return id.node == node && !other.left_behind && Exists(situation, id);
            });
   });
-  State state = following < least ? State::kTooFew : State::kReady;
+  State state = following < least || !spread ? State::kTooFew : State::kReady;
   if (release) {
     state = State::kOff;
   } else if (!agreed_ || agreed_->open()) {

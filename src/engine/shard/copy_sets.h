@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <span>
 #include <utility>
 #include <vector>
 
@@ -67,12 +66,8 @@ class CopySets {
     absl::FunctionRef<bool(const NodeId&)> leaving;
     bool leads;  // It is a primary with slots, and has their data.
     Instant now;
-    // Unless Options::copy_timeout is set, a copy that stands still while enough others go on is
-    // left out after Options::StallTimeout().
-    bool drops_early = false;
-    bool overloaded = false;  // Then such a copy has as long as one that advances.
-    // Replicas that have not answered heartbeats for that long, and so get only a fifth of it more.
-    std::span<const NodeId> silent = {};
+    bool hosted = false;  // The process has many shards.
+    int min_zones = 1;    // See PlacementOptions.
   };
   struct Decision : Effects {
     bool stand = false;              // This node has to be elected to its own place.
@@ -97,8 +92,6 @@ class CopySets {
     struct Lag {
       uint64_t offset;
       Instant since;
-      uint64_t confirmed;  // How far the copy has come, and when it came there:
-      Instant moved;
     };
     std::optional<Lag> lag;  // A safe write waits for this copy.
     bool left_behind = false;
@@ -114,6 +107,8 @@ class CopySets {
   void JudgeLag(const Situation& situation, const CopyId& id, Copy& copy, uint64_t confirmed);
   bool Exists(const Situation& situation, const CopyId& id) const;
   bool IsOnline(const CopyId& id) const;
+  // Whether that copy and this node's own are in as many zones as a safe write needs.
+  bool SpansZones(const Situation& situation, const CopyId& id) const;
   // The members that the next set should have, and why they differ from those of the last one.
   std::vector<CopyId> Wanted(const Situation& situation, Cause& cause) const;
   // How many of the nodes that `counts` accepts are guests of another such node.

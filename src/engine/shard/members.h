@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SRC_ENGINE_SHARD_MEMBERS_H_
 
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "clusterkit/cluster_view.h"
@@ -27,7 +28,8 @@ struct ShardMembers {
     Epoch term;
     Health health = Health::kFail;
     bool no_failover = false;
-    Endpoint address;  // See CopiesEndpoint().
+    Endpoint address;       // See CopiesEndpoint().
+    std::string zone = {};  // A ZoneKey(), of a hosted replica. Empty: not known.
   };
 
   // Those of a node that holds one shard.

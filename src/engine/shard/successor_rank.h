@@ -18,14 +18,15 @@ struct SuccessorRank {
   Epoch history = {};     // See Progress, with:
   uint64_t offset = 0;
   bool stays = true;      // Its node would keep a primary.
+  bool preferred = true;  // Its node is in a zone that should lead.
   int64_t primaries = 0;  // That its node has. Fewer come first, as do a lower priority and id.
   int priority = 0;
   NodeId id = {};
 
   bool Precedes(const SuccessorRank& other) const {
     const auto merit = [](const SuccessorRank& of, const SuccessorRank& rival) {
-      return std::tie(of.synced, of.receives, of.history, of.offset, of.stays, rival.primaries,
-                      rival.priority, rival.id);
+      return std::tie(of.synced, of.receives, of.history, of.offset, of.stays, of.preferred,
+                      rival.primaries, rival.priority, rival.id);
     };
     return merit(*this, other) > merit(other, *this);
   }

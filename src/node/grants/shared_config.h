@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "clusterkit/ownership.h"
+#include "engine/group/owner_report.h"
 #include "engine/hosted/hosting.h"
 #include "node/grants/grant_desk.h"
 

@@ -8,14 +8,19 @@
 #include <utility>
 #include <vector>
 
-#include "engine/shard/hosted_copy_timeout.h"
+#include "absl/container/inlined_vector.h"
+#include "engine/health/exclusions.h"
 #include "service/hosted/row_assignment.h"
+#include "service/hosted/zone_rules.h"
 
 namespace clusterkit::record {
 
-HostedReplica::HostedReplica(const Options& options, const ShardId& shard,
+HostedReplica::HostedReplica(const Options& options, const PlacementOptions& placement,
+                             const std::optional<health::LagScores>& lags, const ShardId& shard,
                              std::shared_ptr<const ClusterView> view)
     : options_(options),
+      placement_(placement),
+      lags_(lags),
       shard_(shard),
       id_(ReplicaAt(view->self().id, shard)),
       view_(std::move(view)) {
@@ -41,7 +46,8 @@ void HostedReplica::OnSize(uint64_t bytes) {
   report_.bytes = bytes >> dropped << dropped;
 }
 
-ProgressWatch::Obstacle HostedReplica::OnWork(const ProgressWatch::Work& work, Instant now) {
+health::ProgressWatch::Obstacle HostedReplica::OnWork(const ProgressWatch::Work& work,
+                                                      Instant now) {
   const auto lease = hosting().leases.find(shard_);
   const bool began = lease != hosting().leases.end() && lease->second.began;
   // No wait for a predecessor brings a lease to a node that does not reach the voters.
@@ -50,7 +56,6 @@ ProgressWatch::Obstacle HostedReplica::OnWork(const ProgressWatch::Work& work, I
     return node != nullptr && node->linked;
   };
   const bool due = began || std::ranges::count_if(view_->voters(), is_linked) < view_->Quorum();
-  overloaded_ = work.overloaded;
   silent_ = work.silent;
   return progress_.Judge(work,
                          {sets_.elected() ? term_ : Epoch(), now < assignment_->safe_until(), due,
@@ -72,20 +77,54 @@ bool HostedReplica::MissesData() const {
 void HostedReplica::Advance(Instant now) {
   FollowRow();
   UpdateAssignment();
-  const auto leaving = [this](const NodeId& id) {
-    const Member* member = content().Find(id);
-    return member != nullptr && (member->leaving || content().IsSetAside(NodeOf(*member)));
-  };
+  const std::vector<NodeId> excluded = Exclusions(now);
+  const auto leaving = [&](const NodeId& id) { return std::ranges::count(excluded, id) > 0; };
   const CopySet& recorded = row().in_sync;
   sets_.OnCommitted(recorded);
   const bool has_data = leads() && !MissesData();
-  const CopySets::Situation situation{no_voters_,  status_,  row().term, recorded,
-                                      leaving,     has_data, now,        /*drops_early=*/true,
-                                      overloaded_, silent_};
+  const CopySets::Situation situation{no_voters_, status_,         row().term,
+                                      recorded,   leaving,         has_data,
+                                      now,        /*hosted=*/true, placement_.min_zones};
   const bool stands = sets_.Advance(*assignment_, situation).stand;
   AdvanceHandOver(now);
   UpdateAssignment();
   UpdateReport(stands);
+}
+
+std::vector<NodeId> HostedReplica::Exclusions(Instant now) const {
+  const ShardMembers::Replica& self = assignment_->self;
+  if (self.role != Role::kPrimary || !lags_) return {};
+  const bool standby = !IsPrimaryZone(self.zone, placement_);
+  absl::InlinedVector<health::Follower, 4> followers;
+  for (const ShardMembers::Replica& replica : assignment_->replicas) {
+    if (replica.id == id_) continue;
+    const auto is_from_it = [&](const ConfirmedCopy& told) {
+      return told.copy.node == replica.id && told.offset > 0;
+    };
+    const bool linked =
+        replica.health == Health::kOnline && std::ranges::any_of(status_.confirmed, is_from_it);
+    health::Evidence evidence = lags_->EvidenceOn(replica.process, now);
+    evidence.silent = !linked && status_.safe_write_waits;
+    // A user who has set Options::copy_timeout wants a write to wait for so long.
+    if (options_.copy_timeout) evidence = {.probation = evidence.probation};
+    const bool succeeds = replica.id == row().successor;
+    followers.push_back(
+        {.id = replica.id,
+         .condition = health::Judge(evidence),
+         .zone = replica.zone,
+         .linked = linked,
+         .leaving = content().Find(replica.id)->leaving,
+         .preferred = succeeds || (standby && IsPrimaryZone(replica.zone, placement_))});
+  }
+  return health::ChooseExclusions(
+      followers, {self.zone, assignment_->MinCopies(options_), placement_.min_zones});
+}
+
+bool HostedReplica::IsSettled() const {
+  if (assignment_->self.role != Role::kPrimary) return true;
+  const Row& own = row();
+  return !hand_over_ && !sets_.proposed() && !progress_.stands_still() && own.exports.empty() &&
+         !content().IsSplitting(own);
 }
 
 void HostedReplica::FollowRow() {
@@ -115,7 +154,7 @@ void HostedReplica::AdvanceHandOver(Instant now) {
   if (!hand_over_) {
     const bool ready = sets_.copies()->state == ShardCopies::State::kReady;
     if (!leads() || row().successor.IsZero() || !ready) return;
-    hand_over_ = {row().successor, now + 2 * HostedCopyTimeout(options_)};
+    hand_over_ = {row().successor, now + 2 * health::HostedCopyTimeout(options_)};
   }
   if (row().successor != hand_over_->to && !hand_over_->consent) return EndHandOver();
   if (tenure_.pause == 0) {
@@ -125,15 +164,15 @@ void HostedReplica::AdvanceHandOver(Instant now) {
     };
     hand_over_->failed = now >= hand_over_->until;
     if (hand_over_->failed || std::ranges::none_of(status_.confirmed, follows)) return;
-    hand_over_->until = now + 2 * HostedCopyTimeout(options_);
+    hand_over_->until = now + 2 * health::HostedCopyTimeout(options_);
     tenure_.pause = ++pauses_;
     return;
   }
   // The pause begins when the host has released its grants, which has a time limit of its own.
-  if (status_.obeys_pause != pauses_) hand_over_->until = now + 2 * HostedCopyTimeout(options_);
+  if (status_.obeys_pause != pauses_)
+    hand_over_->until = now + 2 * health::HostedCopyTimeout(options_);
   // An idle shard keeps a silent replica in its in-sync set, so placement may choose that replica.
-  const bool silent =
-      !overloaded_ && !options_.copy_timeout && std::ranges::count(silent_, hand_over_->to) > 0;
+  const bool silent = !options_.copy_timeout && std::ranges::count(silent_, hand_over_->to) > 0;
   if (row().successor != hand_over_->to || now >= hand_over_->until || silent)
     hand_over_->failed = true;
   if (hand_over_->failed || status_.obeys_pause != pauses_ || status_.safe_write_waits) return;

@@ -11,9 +11,11 @@
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/options.h"
 #include "clusterkit/replication_status.h"
+#include "clusterkit/service/service.h"
 #include "clusterkit/voter_sets.h"
+#include "engine/health/lag_scores.h"
+#include "engine/health/progress_watch.h"
 #include "engine/hosted/hosting.h"
-#include "engine/hosted/progress_watch.h"
 #include "engine/shard/copy_sets.h"
 #include "service/replication/assignment.h"
 
@@ -24,9 +26,12 @@ namespace clusterkit::record {
 // Thread-compatible. Call Advance() after the inputs, and from time to time.
 class HostedReplica {
  public:
-  // `options` outlives this. REQUIRES: the metadata in `view` has a replica of `shard` at that
-  // node.
-  HostedReplica(const Options& options, const ShardId& shard,
+  using ProgressWatch = health::ProgressWatch;
+
+  // The first three arguments outlive this. REQUIRES: the metadata in `view` has a replica of
+  // `shard` at that node.
+  HostedReplica(const Options& options, const PlacementOptions& placement,
+                const std::optional<health::LagScores>& lags, const ShardId& shard,
                 std::shared_ptr<const ClusterView> view);
 
   // REQUIRES: as above.
@@ -42,6 +47,8 @@ class HostedReplica {
   void OnTaken(const SlotSet& slots);
 
   void Advance(Instant now);
+  // No change of the role, the in-sync set or the slots is under way.
+  bool IsSettled() const;
 
   const std::shared_ptr<const ShardAssignment>& assignment() const { return assignment_; }
   const Row& row() const { return *content().Find(shard_); }
@@ -61,12 +68,16 @@ class HostedReplica {
   bool leads() const { return row().primary == id_; }
   bool MissesData() const;
   void FollowRow();
+  // The replicas for which writes should not wait.
+  std::vector<NodeId> Exclusions(Instant now) const;
   void AdvanceHandOver(Instant now);
   void EndHandOver();
   void UpdateReport(bool stands);
   void UpdateAssignment();
 
   const Options& options_;
+  const PlacementOptions& placement_;
+  const std::optional<health::LagScores>& lags_;
   const ShardId shard_;
   const NodeId id_;
   std::shared_ptr<const ClusterView> view_;
@@ -76,7 +87,6 @@ class HostedReplica {
   NodeId primary_;  // As `tenure_` knows it, with:
   Epoch term_;
   Tenure tenure_;
-  bool overloaded_ = false;
   std::vector<NodeId> silent_;  // See ProgressWatch::Work.
   CopySets sets_{options_};
   ProgressWatch progress_{options_};

@@ -30,7 +30,7 @@ HostedShard::HostedShard(ServiceContext& process, SharedLinks& links, JointBatch
       on_report_(std::move(on_report)),
       machine_(std::move(machine)),
       port_(links, shard),
-      replica_(node_.options(), shard, view),
+      replica_(node_.options(), process.options().placement, process.process().lags, shard, view),
       context_(OptionsFor(process, shard), PortsFor(process, batches)),
       service_(context_, machine_.get(), &batches) {
   context_.JoinProcess(process);

@@ -29,6 +29,8 @@ class HostedShard final : private ShardControl {
   void OnView(std::shared_ptr<const ClusterView> view);
   // Call it once a second.
   void Measure();
+  // Call it at each tick. See ShardService::MaySleep.
+  bool MaySleep() { return service_.MaySleep() && replica_.IsSettled(); }
 
   ShardService& service() { return service_; }
   const record::ReplicaReport& report() const { return replica_.report(); }
@@ -44,8 +46,8 @@ class HostedShard final : private ShardControl {
   }
   void ReportReplication(const ReplicationStatus& status) override;
   void StepDown(const std::optional<std::vector<NodeId>>& successors) override;
-  std::optional<record::ProgressWatch::Obstacle> ReportWork(
-      const record::ProgressWatch::Work& work) override {
+  std::optional<health::ProgressWatch::Obstacle> ReportWork(
+      const health::ProgressWatch::Work& work) override {
     return replica_.OnWork(work, context_.Now());  // The tick's report of replication follows.
   }
   BusReport AskBus() const override;

@@ -14,12 +14,15 @@
 #include "base/status_macros.h"
 #include "clusterkit/describe.h"
 #include "engine/hosted/reports.h"
+#include "service/hosted/zone_rules.h"
 #include "service/reporting.h"
 
 namespace clusterkit {
 namespace {
 
 constexpr absl::Duration kBetweenMeasures = absl::Seconds(1);
+// Idle shards work only at every fifth tick, and all at the same one, so they share their frames.
+constexpr uint64_t kTicksOfSleep = 5;
 
 absl::Status CheckRange(const char* name, int value, int most) {
   if (value >= 1 && value <= most) return absl::OkStatus();
@@ -30,6 +33,8 @@ absl::Status CheckRange(const char* name, int value, int most) {
 }  // namespace
 
 absl::Status HostedShards::CheckCopies(int copies) const {
+  if (copies == 1 && context_.options().placement.min_zones > 1)
+    return absl::InvalidArgumentError("one copy cannot be in two zones: raise --copies");
   return CheckRange("copies", copies, static_cast<int>(kMaxCopies));
 }
 
@@ -47,7 +52,9 @@ absl::Status HostedShards::Start(Node* node, const Endpoint& listen) {
     return absl::InvalidArgumentError("replace_after must be longer than zero");
   if (options.slow_after < absl::Milliseconds(1))
     return absl::InvalidArgumentError("slow_after must be at least 1 ms, or infinite for never");
-  context_.process().holdups.emplace(options.slow_after);
+  CLUSTERKIT_RETURN_IF_ERROR(CheckRange("min_zones", options.min_zones, 2));
+  CLUSTERKIT_RETURN_IF_ERROR(CheckZoneRules(options, node->options().details));
+  context_.process().lags.emplace(node->options(), options.slow_after);
   CLUSTERKIT_RETURN_IF_ERROR(stores_.Start());
   // The node itself owns no slots.
   Options own = node->options();
@@ -85,11 +92,12 @@ void HostedShards::Tick(bool /*left*/) {
   links_.Tick();
   const bool measures = context_.Now() - measured_at_ >= kBetweenMeasures;
   if (measures) measured_at_ = context_.Now();
+  const bool wakes_all = ++ticks_ % kTicksOfSleep == 0 || context_.process().lags->unsettled();
   for (const auto& [shard, replica] : replicas_) {
     if (measures) replica->Measure();
-    replica->service().Tick();
+    if (!replica->MaySleep() || wakes_all) replica->service().Tick();
   }
-  ProbeIfIdle();
+  ProbeCopies();
   Update();
   RetryHeld();
   // A process whose data is of no use falls silent, and is replaced.
@@ -110,7 +118,7 @@ void HostedShards::GiveWay(Transport::Handler* handler) {
   links_.Bypass(handler);
   context_.node().WatchViews(nullptr);
   report_.Withdraw();
-  context_.process().holdups.reset();
+  context_.process().lags.reset();
   Options options = context_.node().options();
   options.require_full_coverage = wanted_coverage_;
   context_.node().Reconfigure(options).IgnoreError();
@@ -188,9 +196,9 @@ void HostedShards::OnDiskFree() {
   for (const auto& [shard, replica] : replicas_) replica->service().OnDiskFree();
 }
 
-void HostedShards::ProbeIfIdle() {
+void HostedShards::ProbeCopies() {
   if (context_.options().placement.slow_after == absl::InfiniteDuration()) return;
-  IdleProbe::Writes writes;
+  health::IdleProbe::Writes writes;
   std::vector<ShardService*> led;
   for (const auto& [shard, replica] : replicas_) {
     ShardService& service = replica->service();
@@ -198,7 +206,10 @@ void HostedShards::ProbeIfIdle() {
     if (service.leads()) led.push_back(&service);
   }
   if (probe_.IsDue(writes, context_.Now()) && !led.empty())
-    led[probe_.NextOf(led.size())]->WriteEmptyEntry();
+    led[probe_.NextOf(led.size())]->ProbeAllCopies();
+  const health::LagScores& lags = *context_.process().lags;
+  if (!lags.unsettled() && !lags.has_probations()) return;
+  for (ShardService* service : led) service->ProbeLateCopies();
 }
 
 void HostedShards::Report() {
@@ -310,13 +321,19 @@ std::vector<placement::Shard> HostedShards::shards() const {
 void HostedShards::AddTo(ServiceReport& report) const {
   report.many_shards = true;
   report.yields = report_.yields();
+  report.standby = report_.sent() && report_.sent()->standby;
   report.damaged_folders = stores_.DamagedFolders();
   if (content() != nullptr) {
     const PlacementOptions& options = context_.options().placement;
     report.policy = record::PolicyOf(context_.node().options(), options.replace_after, *content());
+    report.policy.min_zones = options.min_zones;
     report.policy.bytes_per_second = options.bytes_per_second;
     for (const record::SlowNode& slow : content()->slow) {
-      if (slow.wait) report.slow_nodes[slow.node] = *slow.wait;
+      if (content()->IsFar(slow.node)) {
+        report.far_nodes.push_back(slow.node);
+      } else if (slow.wait) {
+        report.slow_nodes[slow.node] = *slow.wait;
+      }
     }
   }
   report.policy.paused = report_.paused() || (content() != nullptr && content()->paused);

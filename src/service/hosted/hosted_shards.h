@@ -12,9 +12,9 @@
 
 #include "absl/status/status.h"
 #include "clusterkit/service/report.h"
+#include "engine/health/idle_probe.h"
 #include "service/data_plane.h"
 #include "service/hosted/hosted_shard.h"
-#include "service/hosted/idle_probe.h"
 #include "service/hosted/node_report.h"
 #include "service/hosted/shard_stores.h"
 #include "service/requests/held_requests.h"
@@ -67,7 +67,7 @@ class HostedShards final : public DataPlane {
   void Update();
   void OpenReplicas();
   void OnDiskFree();
-  void ProbeIfIdle();
+  void ProbeCopies();
   void FindRoutes();
   void Report();
   const Route* RouteOf(SlotId slot) const;  // Null: requests have to wait.
@@ -89,7 +89,8 @@ class HostedShards final : public DataPlane {
   std::vector<uint16_t> route_of_ = std::vector<uint16_t>(kSlotCount, kNoRoute);  // By slot.
   HeldRequests held_;  // For shards that have no replica here, and no living primary.
   NodeReport report_{context_};
-  IdleProbe probe_;
+  health::IdleProbe probe_;
+  uint64_t ticks_ = 0;
   bool update_posted_ = false;
   bool wanted_coverage_ = true;  // Options::require_full_coverage before Start().
   Instant measured_at_ = Instant::InfinitePast();

@@ -1,11 +1,13 @@
 #include "service/hosted/node_report.h"
 
 #include <memory>
+#include <string>
 #include <tuple>
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
 #include "model/disk_space.h"
+#include "service/hosted/zone_rules.h"
 
 namespace clusterkit {
 
@@ -18,6 +20,8 @@ void NodeReport::Offer(int copies) {
            paused_,
            {},
            yields_};
+  sent_->needs_two_zones = options.min_zones > 1;
+  sent_->standby = !IsPrimaryZone(ZoneKey(context_.node().options().details), options);
   context_.node().ReportHosting(std::make_shared<record::HostReport>(*sent_));
 }
 
@@ -51,16 +55,18 @@ void NodeReport::OnSpace(const StateMachines::Space& space) {
 }
 
 void NodeReport::FollowSlowNodes(const record::Content& content) {
-  std::vector<NodeId> aside;
-  for (const record::SlowNode& slow : content.slow) {
-    if (slow.wait && content.Find(slow.node) != nullptr) aside.push_back(slow.node);
-  }
-  for (const NodeId& node : context_.process().holdups->OnSetAside(std::move(aside))) {
-    const record::Member& member = *content.Find(node);
-    context_.Say(absl::UnavailableError(absl::StrCat(
-        "node ", Describe(member.client), " is set aside, because it has held writes up again ",
-        "and again, for up to ", absl::FormatDuration(*content.SlownessOf(node)),
-        ": check its disk, processor and network")));
+  context_.process().lags->OnReleases(/*older=*/!content.swaps_voters);
+  for (const record::SlowNode& slow : context_.process().lags->OnProbations(content.slow)) {
+    const record::Member* member = content.Find(slow.node);
+    if (member == nullptr) continue;
+    const std::string what =
+        content.IsFar(slow.node)
+            ? " is far away: it keeps its copies and hands its primaries over, and writes wait for "
+              "it only where a shard needs it"
+            : absl::StrCat(" is set aside, because it has held writes up again and again, for up ",
+                           "to ", absl::FormatDuration(*slow.wait),
+                           ": check its disk, processor and network");
+    context_.Say(absl::UnavailableError(absl::StrCat("node ", Describe(member->client), what)));
   }
 }
 
@@ -68,7 +74,7 @@ void NodeReport::Send(std::vector<record::ReplicaReport> replicas) {
   if (!sent_) return;
   const std::optional<bool> pause =
       pause_request_ ? std::optional(pause_request_->first) : std::nullopt;
-  std::vector<record::Holdup> holdups = context_.process().holdups->Report(context_.Now());
+  std::vector<record::Holdup> holdups = context_.process().lags->Report();
   if (std::tie(replicas, paused_, yields_, free_bytes_, pause, holdups) ==
       std::tie(sent_->replicas, sent_->paused, sent_->yields, sent_->free_bytes, sent_->pause,
                sent_->holdups))

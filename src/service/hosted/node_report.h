@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/record/note.h"
+#include "engine/hosted/host_report.h"
 #include "service/context.h"
 
 namespace clusterkit {
@@ -27,7 +27,7 @@ class NodeReport {
   void FollowPause(const record::Content* content);
   void Yield(bool yields) { yields_ = yields; }
   void OnSpace(const StateMachines::Space& space);
-  // Tells the process's Holdups, and the log, which nodes are set aside.
+  // Tells the process's LagScores, and the log, which nodes are on probation.
   void FollowSlowNodes(const record::Content& content);
   // Tells the node, if there is news.
   void Send(std::vector<record::ReplicaReport> replicas);

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "model/zone.h"
 #include "service/hosted/shared_links.h"
 
 namespace clusterkit {
@@ -53,6 +54,7 @@ ShardMembers::Replica RowAssignment::ReplicaOf(const NodeId& id, const record::R
   if (const NodeView* node = view_->Find(replica.process)) {
     replica.health = node->health;
     replica.no_failover = node->no_failover;
+    replica.zone = ZoneKey(node->details);
     replica.address = CopiesEndpoint(*node);
   }
   return replica;

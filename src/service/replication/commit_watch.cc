@@ -8,13 +8,16 @@
 namespace clusterkit {
 namespace {
 
-// Each attempt that did not help doubles the wait for the next one, so many times at most.
-constexpr int kMostDoublings = 6;
+// Each attempt that did not help doubles the wait for the next one.
+absl::Duration AfterAttempts(int attempts, absl::Duration wait) {
+  return health::BackOff(wait, attempts, 64 * wait);
+}
 
 }  // namespace
 
 void CommitWatch::OnElected(Instant now) {
-  elected_ = judged_ = now;
+  elected_ = now;
+  clock_.Tick(now);
   contacts_.clear();
   disk_lag_ = unleased_ = refused_ = absl::ZeroDuration();
 }
@@ -34,9 +37,7 @@ bool CommitWatch::Misses(const NodeId& replica, absl::Duration node_timeout, Ins
 }
 
 void CommitWatch::Judge(const Situation& situation) {
-  // The time in which this process did not run counts against nobody.
-  const absl::Duration passed =
-      std::min(situation.now - std::exchange(judged_, situation.now), 2 * Service::kTick);
+  const absl::Duration passed = clock_.Tick(situation.now);
   if (trouble_) {
     const bool over = trouble_->kind == Trouble::Kind::kDiskHangs
                           ? situation.synced != trouble_->synced
@@ -54,7 +55,7 @@ void CommitWatch::JudgeLease(const Situation& situation, absl::Duration passed) 
   unleased_ = situation.leased ? absl::ZeroDuration() : unleased_ + passed;
   refused_ = LacksLease() && situation.voters_there ? refused_ + passed : absl::ZeroDuration();
   const absl::Duration timeout = situation.node_timeout;
-  if (refused_ < timeout * 3 / 2 * (1 << std::min(attempts_, kMostDoublings))) return;
+  if (refused_ < AfterAttempts(attempts_, timeout * 3 / 2)) return;
   std::vector<NodeId> successors;
   for (const Replica& replica : situation.replicas) {
     const bool alive =
@@ -82,7 +83,7 @@ void CommitWatch::JudgeDisk(const Situation& situation, absl::Duration passed) {
 
 void CommitWatch::JudgeLinks(const Situation& situation, absl::Duration passed) {
   const absl::Duration timeout = situation.node_timeout;
-  const absl::Duration silence = timeout / 2 * (1 << std::min(attempts_, kMostDoublings));
+  const absl::Duration silence = AfterAttempts(attempts_, timeout / 2);
   int reached = 0;
   bool evidence = false;
   std::vector<NodeId> successors;

@@ -11,6 +11,7 @@
 #include "absl/time/time.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "engine/health/running_clock.h"
 
 namespace clusterkit {
 
@@ -78,7 +79,8 @@ class CommitWatch {
   void JudgeLinks(const Situation& situation, absl::Duration passed);
   void JudgeLease(const Situation& situation, absl::Duration passed);
 
-  Instant elected_, judged_;
+  Instant elected_;
+  health::RunningClock clock_{elected_};
   std::map<NodeId, Contact> contacts_;
   uint64_t synced_ = 0;
   absl::Duration disk_lag_;  // For so long a replica has been ahead of a disk that stood still.

@@ -22,30 +22,26 @@ constexpr absl::Duration kLeastRest = absl::Milliseconds(250);  // See MustWaitF
 }  // namespace
 
 void CopyFeed::Send(LinkId link, Replica& replica, CopyMessage message, size_t bytes) {
-  ++replica.sent;
   if (auto* records = std::get_if<RecordsMessage>(&message)) {
     records->time = std::exchange(replica.time_due, 0);
     records->echo = std::exchange(replica.echo_due, 0);
     records->probe = std::exchange(replica.probe_due, 0);
   }
   const bool slots = std::holds_alternative<SlotsMessage>(message);
-  replica.under_way.push_back({bytes, slots, round_, std::max(ticked_at_, replica.heard)});
+  replica.inflights.Add({bytes, slots, round_, std::max(ticked_at_, replica.heard)});
   replica.round_sent = round_;
-  replica.bytes_under_way += bytes;
-  replica.slots_under_way += slots ? 1 : 0;
   outgoing_.emplace_back(link, std::move(message));
 }
 
 bool CopyFeed::HasRoom(const Replica& replica) {
-  return replica.under_way.size() - replica.slots_under_way < kFeedWindow &&
-         replica.bytes_under_way < kFeedWindowBytes;
+  return replica.inflights.of_log() < kFeedWindow && replica.inflights.bytes() < kFeedWindowBytes;
 }
 
 // A slot that begins would have changes in it that are still to be sent.
 bool CopyFeed::MaySendSlots(const Replica& replica) const {
-  return replica.copied < kSlotCount && replica.slots_under_way < kCopyWindow &&
-         (rate_ == 0 || replica.debt <= 0) &&
-         (replica.pieces || replica.next > copy_->log().end().offset) && copy_->health().ok();
+  return replica.state() == State::kSnapshot && replica.inflights.of_snapshot() < kCopyWindow &&
+         (rate_ == 0 || replica.snapshot->debt <= 0) &&
+         (replica.amid_slot() || replica.next > copy_->log().end().offset) && copy_->health().ok();
 }
 
 bool CopyFeed::HasWork() const {
@@ -53,10 +49,19 @@ bool CopyFeed::HasWork() const {
                      [this](const auto& replica) { return MaySendSlots(replica.second); });
 }
 
+bool CopyFeed::IsIdle() const {
+  return std::ranges::all_of(replicas_, [this](const auto& entry) {
+    const Replica& replica = entry.second;
+    return replica.state() == State::kReplicate && replica.inflights.empty() &&
+           replica.confirmed.offset == copy_->log().end().offset;
+  });
+}
+
 bool CopyFeed::Holds(SlotId slot) const {
   return std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& entry) {
     const Replica& replica = entry.second;
-    return (replica.deferred_bytes > most_deferred_bytes_ && replica.copied == slot.value) ||
+    return (replica.deferred_bytes() > most_deferred_bytes_ &&
+            replica.slots_sent() == slot.value) ||
            (replica.draining && replica.draining->first == slot);
   });
 }
@@ -78,14 +83,15 @@ bool CopyFeed::MustWaitForOthers(int slots, Instant now) const {
     const Replica& other = entry.second;
     const CopyId id{other.node, other.confirmed.copy};
     const bool known = !in_sync_ || std::binary_search(in_sync_->begin(), in_sync_->end(), id);
-    const bool finished = other.confirmed.offset > 0 && known;
+    const bool finished = other.state() == State::kReplicate && known;
     // Writes may wait meanwhile. So a replica whose disk has shown no life may stand still only
     // about as long as its snapshot has run.
     const absl::Duration rest =
         other.confirmed.offset >= other.first_sync
             ? patience_
             : std::min(kLeastRest + (other.advanced - other.began), patience_);
-    return !finished && now - other.advanced <= rest && other.missing.Count() <= slots;
+    return !finished && now - other.advanced <= rest &&
+           (!other.snapshot || other.snapshot->missing.Count() <= slots);
   });
 }
 
@@ -134,8 +140,7 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
     Send(link, replica, ResumeMessage{term_, shared->offset, replica.version, end.offset});
   } else {
     replica.next = end.offset + 1;
-    replica.missing = slots;
-    replica.copied = NextSlotOf(slots, 0);
+    if (!slots.Empty()) replica.snapshot = Replica::Snapshot{slots, NextSlotOf(slots, 0)};
     Send(link, replica,
          ReplaceMessage{term_, end, copy_->ledger().Encode(), replica.version,
                         copy_->log().history(), slots, copy_->loading()});
@@ -147,18 +152,16 @@ void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now
   const auto found = replicas_.find(link);
   if (found == replicas_.end()) return;
   Replica& replica = found->second;
-  if (confirm.taken > replica.sent || confirm.offset >= replica.next) return HangUp(link);
-  while (replica.sent - replica.under_way.size() < confirm.taken) {
-    const Sent& sent = replica.under_way.front();
-    replica.bytes_under_way -= sent.bytes;
+  if (confirm.taken > replica.inflights.sent() || confirm.offset >= replica.next)
+    return HangUp(link);
+  while (replica.inflights.taken() < confirm.taken) {
+    const Inflights::Message sent = replica.inflights.TakeOldest();
     replica.round_taken = sent.round;
     replica.taken_sent_at = sent.at;
-    if (sent.slots) {
-      --replica.slots_under_way;
+    if (sent.of_snapshot) {
       replica.advanced = now;
       if (!uncopied_) advanced_ = now;
     }
-    replica.under_way.pop_front();
   }
   if (replica.draining && confirm.taken >= replica.draining->second) replica.draining.reset();
   if (replica.confirmed.offset > 0 && confirm.offset > replica.confirmed.offset) advanced_ = now;
@@ -180,7 +183,7 @@ void CopyFeed::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
   while (copy_->health().ok()) {
     if (replica.next <= log.before().offset) return HangUp(link);
     // A replica of version 0 would drop records that come in the middle of their slot.
-    const bool takes_records = replica.version > 0 || !replica.pieces;
+    const bool takes_records = replica.version > 0 || !replica.amid_slot();
     if (replica.next <= log.end().offset && takes_records && HasRoom(replica)) {
       SendRecords(link, replica);
     } else if (MaySendSlots(replica) && !turn.Over()) {
@@ -200,66 +203,69 @@ void CopyFeed::SendRecords(LinkId link, Replica& replica) {
   for (; replica.next <= last && bytes < kFeedBytes; ++replica.next) {
     if (bytes >= kFeedBytes / 4 && log.BeginsBlock(replica.next)) break;  // That spares a copy.
     bytes += log.DataBytesAt(replica.next);
-    if (!replica.pieces) continue;
+    if (!replica.amid_slot()) continue;
     const RecordView record = log.At(replica.next);
-    if (record.slot.value == replica.copied) replica.deferred_bytes += record.Bytes();
+    if (record.slot.value == replica.snapshot->slot)
+      replica.snapshot->open->deferred_bytes += record.Bytes();
   }
   Send(link, replica, RecordsMessage{term_, safe_, log.From(first, replica.next - first)}, bytes);
 }
 
 bool CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
+  Replica::Snapshot& snapshot = *replica.snapshot;
   SlotsMessage message;
   size_t bytes = 0;
   for (int looked = 0; looked < kMostSlots && bytes < kFeedBytes; ++looked) {
-    if (replica.copied == kSlotCount || (looked > 0 && turn.Over())) break;
-    const SlotId slot{static_cast<uint16_t>(replica.copied)};
-    if (!replica.pieces) {
+    if (snapshot.slot == kSlotCount || (looked > 0 && turn.Over())) break;
+    const SlotId slot{static_cast<uint16_t>(snapshot.slot)};
+    if (!snapshot.open) {
       // The next one would have changes in it that are still to be sent.
       if (replica.next <= copy_->log().end().offset) break;
-      replica.pieces = copy_->machine().Copy(slot);
+      snapshot.open = Replica::OpenSlot{copy_->machine().Copy(slot)};
     }
-    if (replica.piece.data.empty()) {
-      absl::StatusOr<SlotPiece> piece = copy_->machine().NextOf(slot, *replica.pieces);
+    Replica::OpenSlot& open = *snapshot.open;
+    if (open.piece.data.empty()) {
+      absl::StatusOr<SlotPiece> piece = copy_->machine().NextOf(slot, open.pieces);
       if (!piece.ok()) {
         uncopied_ = {slot, copy_->log().end().offset, replica.heard + patience_};
         return false;
       }
-      replica.piece = *std::move(piece);
-      replica.piece_sent = 0;
+      open.piece = *std::move(piece);
+      open.piece_sent = 0;
     }
-    if (replica.piece.data.empty()) {  // There are no more.
-      replica.pieces.reset();
+    if (open.piece.data.empty()) {  // There are no more.
       if (uncopied_ && uncopied_->slot == slot) uncopied_.reset();
       // The replica takes no new records meanwhile, and must not fall behind the log again.
-      if (std::exchange(replica.deferred_bytes, 0) > most_deferred_bytes_ / 8) {
-        replica.draining = {slot, replica.sent + 1};
-      }
-      replica.missing.Remove(slot);
-      replica.copied = NextSlotOf(replica.missing, replica.copied);
+      if (open.deferred_bytes > most_deferred_bytes_ / 8)
+        replica.draining = {slot, replica.inflights.sent() + 1};
+      snapshot.open.reset();
+      snapshot.missing.Remove(slot);
+      snapshot.slot = NextSlotOf(snapshot.missing, snapshot.slot);
       continue;
     }
-    std::string part = replica.piece.data.substr(replica.piece_sent, kFeedBytes - bytes);
+    std::string part = open.piece.data.substr(open.piece_sent, kFeedBytes - bytes);
     bytes += part.size();
-    replica.piece_sent += part.size();
-    const bool last = replica.piece_sent == replica.piece.data.size();
-    message.parts.push_back({slot, std::move(part), last, replica.piece.of_requests});
-    if (last) replica.piece = SlotPiece();  // It may have been long.
+    open.piece_sent += part.size();
+    const bool last = open.piece_sent == open.piece.data.size();
+    message.parts.push_back({slot, std::move(part), last, open.piece.of_requests});
+    if (last) open.piece = SlotPiece();  // It may have been long.
   }
-  message.complete = replica.copied;
+  message.complete = snapshot.slot;
   replica.skipped = copy_->log().end().offset;
-  replica.debt += static_cast<double>(bytes);
+  snapshot.debt += static_cast<double>(bytes);
+  if (snapshot.slot == kSlotCount) replica.snapshot.reset();
   Send(link, replica, std::move(message), bytes);
   return true;
 }
 
 bool CopyFeed::IsCurrent(const Replica& replica) const {
-  return replica.copied == kSlotCount && replica.next > copy_->log().end().offset &&
+  return replica.state() != State::kSnapshot && replica.next > copy_->log().end().offset &&
          HasRoom(replica);
 }
 
 std::optional<LinkId> CopyFeed::NextToCompare() const {
   const bool copying = std::any_of(replicas_.begin(), replicas_.end(), [](const auto& replica) {
-    return replica.second.copied < kSlotCount;
+    return replica.second.state() == State::kSnapshot;
   });
   if (replicas_.empty() || copying) return std::nullopt;
   const auto next = std::next(replicas_.begin(), compared_ % replicas_.size());
@@ -290,11 +296,13 @@ void CopyFeed::Tick(Instant now, uint64_t time, bool compares) {
   const absl::Duration passed = std::min(now - std::exchange(ticked_at_, now), absl::Seconds(1));
   // What a tick allows is not saved up for later ones.
   for (auto& [link, replica] : replicas_) {
+    replica.CheckInvariants(copy_->log().end().offset, round_);
     if (replica.version >= 2) {
       replica.time_due = time;
       replica.echo_due = replica.stamp;
     }
-    replica.debt = std::max(replica.debt, 0.0) - rate_ * absl::ToDoubleSeconds(passed);
+    if (auto& snapshot = replica.snapshot)
+      snapshot->debt = std::max(snapshot->debt, 0.0) - rate_ * absl::ToDoubleSeconds(passed);
   }
   Feed(Turn::Spent());
   const SlotDigests digests = compares ? NextDigests() : SlotDigests();
@@ -302,12 +310,12 @@ void CopyFeed::Tick(Instant now, uint64_t time, bool compares) {
   for (auto& [link, replica] : replicas_) {
     ++replica.silent_ticks;
     if (now - replica.advanced > patience_) replica.draining.reset();
-    const bool blocks_writes = replica.deferred_bytes > most_deferred_bytes_;
+    const bool blocks_writes = replica.deferred_bytes() > most_deferred_bytes_;
     if (now - (blocks_writes ? replica.advanced : replica.heard) > patience_) {
       silent.push_back(link);
     } else if (!digests.Empty() && link == compares_) {
       Send(link, replica, RecordsMessage{term_, safe_, {}, digests});
-    } else if (replica.under_way.empty() && !replica.pieces) {
+    } else if (replica.inflights.empty() && !replica.amid_slot()) {
       Send(link, replica, RecordsMessage{term_, safe_, {}});
     }
   }
@@ -389,7 +397,8 @@ void CopyFeed::AnswerProbes(uint64_t round) {
 std::vector<CopyFeed::Progress> CopyFeed::ProgressOfAll() const {
   std::vector<Progress> all;
   for (const auto& [link, replica] : replicas_) {
-    all.push_back({link, replica.node, replica.confirmed.offset, replica.copied, replica.heard});
+    all.push_back(
+        {link, replica.node, replica.confirmed.offset, replica.slots_sent(), replica.heard});
   }
   return all;
 }

@@ -5,7 +5,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -16,6 +15,7 @@
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
 #include "service/copy/shard_copy.h"
+#include "service/replication/follower_progress.h"
 #include "service/replication/message.h"
 #include "service/turn.h"
 
@@ -67,6 +67,8 @@ class CopyFeed {
   void Feed(const Turn& turn = Turn());
   // A snapshot could go on now.
   bool HasWork() const;
+  // Each replica has synced the whole log, and has confirmed each message.
+  bool IsIdle() const;
   // Writes to this slot have to wait until its snapshot has reached a replica.
   bool Holds(SlotId slot) const;
   // From time to time, so that replicas hear that the leader is there, and compare what they have.
@@ -123,45 +125,8 @@ class CopyFeed {
  private:
   static constexpr size_t kMostKeptOutgoing = 4;
 
-  struct Sent {
-    size_t bytes = 0;  // Roughly.
-    bool slots = false;
-    uint64_t round = 0;
-    Instant at;  // Or up to a tick later.
-  };
-  struct Probe {
-    uint64_t number = 0;  // Zero: there is none.
-    uint64_t round = 0;   // The answer waits for this round,
-    uint64_t offset = 0;  // and for the commit of this entry.
-  };
-  struct Replica {
-    NodeId node;
-    uint64_t version = 0;              // Of the stream.
-    uint64_t next = 1;                 // The offset that is sent next.
-    uint64_t first_sync = 0;           // The first offset that takes a sync on this link.
-    uint64_t skipped = 0;              // Up to here a snapshot may have stood for the records.
-    SlotSet missing;                   // The slots of its snapshot that are not sent yet.
-    uint32_t copied = kSlotCount;      // The first of them.
-    std::optional<SlotPieces> pieces;  // The rest of that slot. Empty: between two slots.
-    SlotPiece piece;                   // The next one, of which a part was sent.
-    size_t piece_sent = 0;
-    size_t deferred_bytes = 0;  // Of the records of that slot since its first piece.
-    // The slot whose many deferred records the replica applies, until it takes this message.
-    std::optional<std::pair<SlotId, uint64_t>> draining;
-    uint64_t sent = 0;           // Messages.
-    std::deque<Sent> under_way;  // Those that are not confirmed.
-    size_t bytes_under_way = 0, slots_under_way = 0;
-    double debt = 0;  // Bytes of its snapshot that were sent ahead of the limit.
-    ConfirmMessage confirmed;
-    int silent_ticks = 0;  // Since then. Time in which this node is held counts as one tick.
-    uint64_t round_sent = 0, round_taken = 0;
-    Probe probe;
-    uint64_t time_due = 0, echo_due = 0, probe_due = 0;  // For its next RecordsMessage.
-    uint64_t stamp = 0;                                  // The last one that it has sent.
-    Instant taken_sent_at;  // Sent::at of the last message that it has taken.
-    Instant began, heard;
-    Instant advanced;  // When the link began, or its snapshot last came further.
-  };
+  using Replica = FollowerProgress;
+  using State = FollowerProgress::State;
 
   // The slots in which the replica's data may differ from the data here.
   SlotSet SlotsToSend(const FollowMessage& follow) const;

@@ -41,6 +41,9 @@ class FollowerRole {
   void Confirm();
   // The leader has begun to feed this follower.
   bool linked() const { return upstream_ && upstream_->intake.begun(); }
+  bool IsIdle() const {
+    return linked() && !confirm_due_ && !upstream_->intake.behind() && !reads_.probes();
+  }
   ReplicaReads& reads() { return reads_; }
   void OnNewPrimary() { last_io_ = context_.Now(); }
   void HangUp() {

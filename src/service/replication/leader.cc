@@ -79,8 +79,12 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
   if (confirm.probe != 0)
     feed_.OnProbe(link, confirm.probe, /*leased=*/now < context_.Assignment()->reads_until());
   context_.HearTime(*replica, confirm.time, feed_.ConfirmedAfter(link));
-  if (auto& holdups = context_.process().holdups; holdups && confirm.held)
-    holdups->Excuse(record::ReplicaAt(*replica, context_.Assignment()->self.shard), now);
+  if (auto& lags = context_.process().lags) {
+    const NodeId node = record::ReplicaAt(*replica, context_.control().assignment()->self.shard);
+    if (const Instant sent = feed_.ConfirmedAfter(link); sent <= now)
+      lags->OnRoundTrip(node, now - sent);
+    if (confirm.held) lags->Excuse(node, now);
+  }
   copy_.machine().Remember(copy_.machine().failed().Judge(confirm.succeeded));
   if (confirm.copied_more) copy_.machine().Remember(copy_.comparison().last_error());
 }
@@ -104,7 +108,8 @@ void Leader::Tick(const ShardAssignment& assigned) {
   const Instant now = context_.Now();
   // Patience does not add up for one entry, or a dead follower could hold that entry for ever.
   constexpr absl::Duration kHeld = absl::Milliseconds(250);
-  const absl::Duration held = now - std::exchange(patience_.ticked_at, now);
+  const absl::Duration held =
+      std::min(context_.process().running.gap(), now - std::exchange(patience_.ticked_at, now));
   if (held >= kHeld && commit_index_ >= patience_.end) {
     patience_.end = copy_.log().end().offset;
     patience_.until =
@@ -185,24 +190,20 @@ ptrdiff_t Leader::ExpectedFollowers(const ShardAssignment& assigned) const {
 
 void Leader::WatchLag(const ShardAssignment& assigned,
                       const std::vector<ConfirmedCopy>& confirmed) {
-  record::Holdups& holdups = *context_.process().holdups;
-  absl::InlinedVector<LagWatch::Copy, 4> copies;
+  absl::InlinedVector<health::LagMeter::Copy, 4> copies;
   for (const ShardMembers::Replica& replica : assigned.replicas) {
     const auto is_there = [&](const CopyId& copy) { return copy.node == replica.id; };
     const auto told = std::ranges::find_if(confirmed, is_there, &ConfirmedCopy::copy);
     const uint64_t offset = replica.id == assigned.self.id ? copy_.disk().kept()
                             : told != confirmed.end()      ? told->offset
                                                            : 0;
-    const bool needed = std::ranges::any_of(assigned.copies->must_have, is_there);
-    // A copy that takes a snapshot has no offset, and is late for a good reason.
-    const bool on_trial = holdups.IsSetAside(replica.process) && offset > 0;
-    copies.push_back({replica.process, offset, needed || on_trial,
-                      needed && std::ranges::none_of(assigned.copies->agreed.members, is_there)});
+    copies.push_back(
+        {replica.process, offset, std::ranges::any_of(assigned.copies->agreed.members, is_there)});
   }
   const Instant now = context_.Now();
-  lag_.Advance({copies, std::max(assigned.MinCopies(context_.node().options()), 2),
-                copy_.log().end().offset, !HasRoom(), now, context_.process().overload.Lasts(now)},
-               holdups);
+  lag_.Advance({copies, assigned.MinCopies(context_.node().options()), copy_.log().end().offset,
+                !HasRoom(), now, context_.process().running.ResumedAt(now)},
+               *context_.process().lags);
 }
 
 bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
@@ -215,7 +216,7 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
   if (ready && copy_.health().ok()) {
     const std::vector<ConfirmedCopy> confirmed = feed_.Confirmed();
     const auto safe = copies.SafeUpTo(assigned.self.id, copy_.disk().kept(), confirmed).value_or(0);
-    if (context_.process().holdups) WatchLag(assigned, confirmed);
+    if (context_.process().lags) WatchLag(assigned, confirmed);
     commit_index_ = std::max(commit_index_, safe);
     copy_.log().Commit(commit_index_);
     FailedCalls& failed = copy_.machine().failed();

@@ -10,13 +10,13 @@
 #include <utility>
 #include <vector>
 
+#include "engine/health/lag_meter.h"
 #include "service/copy/shard_copy.h"
 #include "service/moves/slot_moves.h"
 #include "service/replication/copy_feed.h"
 #include "service/replication/copy_trust.h"
 #include "service/replication/entry_clock.h"
 #include "service/replication/initial_load.h"
-#include "service/replication/lag_watch.h"
 #include "service/replication/leader_grants.h"
 #include "service/replication/peer_links.h"
 #include "service/replication/wake_ups.h"
@@ -49,6 +49,11 @@ class Leader {
   void Work(const ShardAssignment& assigned, const Turn& turn);
   bool HasWork() const {
     return (wakes_.has_queued() && wakes_.MayGoOn(commit_index_)) || load_.HasWork();
+  }
+  // All replicas have confirmed all that was sent, and no entry or read waits for its time.
+  bool IsIdle() const {
+    return commit_index_ == copy_.log().end().offset && feed_.IsIdle() && wakes_.empty() &&
+           waiters_.empty();
   }
   // Runs the queries of waiting reads whose slots have changed, for one turn.
   void ReviewWaiters(const ShardAssignment& assigned);
@@ -125,7 +130,7 @@ class Leader {
   WakeUps wakes_{copy_, notices_};
   WriteWindow window_{context_, copy_};
   Waiters waiters_{replies_};
-  LagWatch lag_;
+  health::LagMeter lag_;
   uint64_t commit_index_ = 0;
   bool commits_ = false;       // Now or soon. Without an in-sync set, no entry waits for a commit.
   bool low_on_space_ = false;  // Fewer copies have space than a safe write needs.

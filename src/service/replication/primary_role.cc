@@ -257,7 +257,7 @@ bool PrimaryRole::FillsReplicas(const ShardAssignment& assigned) const {
 
 bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
   const Options& options = context_.node().options();
-  record::ProgressWatch::Work work{.leads = leader_.has_value(),
+  health::ProgressWatch::Work work{.leads = leader_.has_value(),
                                    .throttled = copy_.machine().throttled(),
                                    .synced = copy_.disk().kept()};
   work.checks_restart = !leader_ && !successors_ && ChecksRestart() &&
@@ -267,7 +267,7 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
     context_.process().disk_hung = Instant::InfinitePast();
   }
   work.disk_hung = context_.process().disk_hung;
-  work.overloaded = context_.process().overload.Lasts(context_.Now());
+  work.overloaded = context_.IsOverloaded();
   std::vector<Instant> heard = {context_.Now()};
   std::vector<CopyFeed::Progress> replicas;
   const bool fills = FillsReplicas(assigned);
@@ -286,10 +286,11 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
   if (fills) needed = std::min<size_t>(needed, 2);  // Replicas may get their snapshots in turn.
   if (needed <= heard.size()) work.reached = heard[needed - 1];
   for (const CopyFeed::Progress& replica : replicas) {
-    if (replica.heard + options.StallTimeout() <= work.reached) work.silent.push_back(replica.node);
+    if (replica.heard + health::StallLimit(options, work.overloaded) <= work.reached)
+      work.silent.push_back(replica.node);
   }
 
-  using Obstacle = record::ProgressWatch::Obstacle;
+  using Obstacle = health::ProgressWatch::Obstacle;
   const std::optional<Obstacle> obstacle = context_.control().ReportWork(work);
   if (obstacle == Obstacle::kDisk) {
     context_.process().disk_hung = context_.Now();

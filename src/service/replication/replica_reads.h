@@ -36,6 +36,7 @@ class ReplicaReads {
   bool Take(Request& request, bool linked, Instant now);
 
   // The rest is for a follower.
+  bool probes() const { return wants_probe_ || asked_; }
   bool wants_probe() const { return wants_probe_ && !asked_; }
   // The number for the next confirmation, which is sent at once. Zero: no probe is wanted.
   uint64_t BeginProbe();

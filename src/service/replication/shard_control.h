@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "clusterkit/replication_status.h"
-#include "engine/hosted/progress_watch.h"
+#include "engine/health/progress_watch.h"
 #include "service/replication/assignment.h"
 
 namespace clusterkit {
@@ -34,8 +34,8 @@ class ShardControl {
 
   // A primary calls this at each tick. Returns what has long kept the primary from progress. Empty:
   // nobody else judges that.
-  virtual std::optional<record::ProgressWatch::Obstacle> ReportWork(
-      const record::ProgressWatch::Work& /*work*/) {
+  virtual std::optional<health::ProgressWatch::Obstacle> ReportWork(
+      const health::ProgressWatch::Work& /*work*/) {
     return std::nullopt;
   }
 

@@ -165,6 +165,16 @@ bool ShardReplica::HasWork() const {
                                   (!paused() && leader()->HasWork())));
 }
 
+bool ShardReplica::IsIdle(const ShardAssignment& assigned) {
+  if (!copy_.whole() || !copy_.health().ok() || copy_.comparison().under_way() ||
+      copy_.machine().calls().slow() || copy_.loading().backup != 0)
+    return false;
+  if (leader() == nullptr) return follower() != nullptr && follower()->IsIdle();
+  const ShardCopies& copies = *assigned.copies;
+  return copies.state == ShardCopies::State::kReady && copies.agreed.members == copies.must_have &&
+         assigned.tenure.pause == 0 && leader()->IsIdle();
+}
+
 // --- Other nodes ---------------------------------------------------------------------------------
 
 void ShardReplica::OnLinkUp(LinkId link) {

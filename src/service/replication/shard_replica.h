@@ -37,6 +37,8 @@ class ShardReplica {
   // Goes on for one turn with what takes long: clearing, catching up, snapshots, wake-ups.
   void Work();
   bool HasWork() const;
+  // Only heartbeats and the comparison of the copies would be left for a tick to do.
+  bool IsIdle(const ShardAssignment& assigned);
 
   void OnLinkUp(LinkId link);
   void OnLinkDown(LinkId link);

@@ -33,9 +33,18 @@ void ShardService::Tick() {
   requests_.RetryHeld();
   replies_.FailLate();
   requests_.RefuseLate();
-  context_.process().overload.OnQueueMoved(requests_.moved_at());
+  if (auto& lags = context_.process().lags) lags->OnQueueMoved(requests_.moved_at());
   shard_.Report();
   Flush();
+}
+
+bool ShardService::MaySleep() {
+  const ShardAssignment& assigned = *context_.control().assignment();
+  // The grants learn of a longer lease, and of its end, only when the shard works.
+  const Instant lease = assigned.serve_until();
+  const std::tuple state(assigned.version, shard_.copy().log().end().offset, lease);
+  return std::exchange(ticked_with_, state) == state && (!leads() || context_.Now() < lease) &&
+         requests_.held() + replies_.waiting() == 0 && shard_.IsIdle(assigned);
 }
 
 void ShardService::OnAssignment() {
@@ -62,16 +71,32 @@ void ShardService::Submit(Request&& request, Instant now) {
   replies_.Deliver();
 }
 
-void ShardService::WriteEmptyEntry() {
-  ShardCopy& copy = shard_.copy();
-  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
+bool ShardService::MayProbe() {
+  return context_.control().assignment()->copies->state == ShardCopies::State::kReady &&
+         shard_.leader()->commit_index() == shard_.copy().log().end().offset && !shard_.paused() &&
+         shard_.copy().health().ok();
+}
+
+void ShardService::ProbeAllCopies() {
+  const ShardAssignment& assigned = *context_.control().assignment();
   // An entry that waits for a silent replica holds reads up, so a replica must be to spare.
-  const int needed = std::max(assigned->MinCopies(context_.node().options()), 2);
-  const bool commits = assigned->copies->state == ShardCopies::State::kReady &&
-                       std::ssize(assigned->copies->must_have) > needed &&
-                       shard_.leader()->commit_index() == copy.log().end().offset;
-  if (!commits || shard_.paused() || !copy.health().ok()) return;
-  copy.Write(Record::Kind::kTerm, {}, "");
+  const int needed = std::max(assigned.MinCopies(context_.node().options()), 2);
+  if (std::ssize(assigned.copies->must_have) <= needed || !MayProbe()) return;
+  shard_.copy().Write(Record::Kind::kTerm, {}, "");
+  ScheduleBatch();
+}
+
+void ShardService::ProbeLateCopies() {
+  if (!MayProbe()) return;
+  health::LagScores& lags = *context_.process().lags;
+  const ShardMembers::Replica& self = context_.control().assignment()->self;
+  bool due = lags.TakeProbe(self.process, context_.Now());
+  for (const ConfirmedCopy& told : shard_.leader()->feed().Confirmed()) {
+    const NodeId node = record::ReplicaAt(told.copy.node, self.shard);
+    due = (told.offset > 0 && lags.TakeProbe(node, context_.Now())) || due;
+  }
+  if (!due) return;
+  shard_.copy().Write(Record::Kind::kTerm, {}, "");
   ScheduleBatch();
 }
 

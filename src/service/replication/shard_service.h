@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <tuple>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -51,8 +52,12 @@ class ShardService final : public PeerLinks::Receiver {
   bool has_data() { return shard_.copy().whole(); }
   bool leads() const { return shard_.leader() != nullptr; }
   uint64_t writes() { return shard_.copy().machine().calls().changes(); }
-  // Gives LagWatch an entry to time, unless one is under way. REQUIRES: leads().
-  void WriteEmptyEntry();
+  // Gives LagMeter an entry to time, unless one is under way. REQUIRES: leads().
+  void ProbeAllCopies();
+  // The same, if a copy of this shard is at a node that was late, and is due to be timed again.
+  void ProbeLateCopies();
+  // Whether the next tick may be left out, because nothing has happened since the last one.
+  bool MaySleep();
   const Traffic& traffic() const { return replies_.traffic(); }
   Service::Status status() const;
 
@@ -96,6 +101,7 @@ class ShardService final : public PeerLinks::Receiver {
   // together share one message to each follower and one sync.
   void ScheduleBatch();
   void Sync();
+  bool MayProbe();
   bool WantsProbe() {
     return shard_.follower() != nullptr && shard_.follower()->reads().wants_probe();
   }
@@ -112,6 +118,8 @@ class ShardService final : public PeerLinks::Receiver {
   // The version of the assignment, and whether writes were executed, when held requests were last
   // tried.
   std::pair<uint64_t, bool> tried_ = {0, false};
+  // The version of the assignment, the end of the log and that of the lease, at the last tick.
+  std::tuple<uint64_t, uint64_t, Instant> ticked_with_;
   bool scheduled_ = false;
   bool news_ = false;  // OnAssignment() was called since Advance() last began.
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -27,6 +27,7 @@ class WakeUps {
   // Both outlive this.
   WakeUps(ShardCopy& copy, LeaderNotices& notices) : copy_(copy), notices_(notices) {}
 
+  bool empty() const { return schedule_.empty() && !has_queued(); }
   bool IsDue(SlotId slot, uint64_t time);
   // The wake-up has failed, or must not be tried, so the slot is not due for a while.
   void Rest(SlotId slot, uint64_t time);

@@ -40,6 +40,7 @@ class Waiters {
   }
   // The slot's groups cannot be reviewed now, and are stale again from the next Tick() on.
   void Postpone(SlotId slot) { postponed_.Add(slot); }
+  bool empty() const { return slots_.empty(); }
   // Whether some group has not seen the last change of its slot.
   bool has_stale() const { return !stale_.empty(); }
   // Shows one such group to `review`, which keeps the group waiting unless it calls Join() or

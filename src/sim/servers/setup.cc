@@ -22,7 +22,8 @@ constexpr char kServerKeys[] =
     " replace-after=TIME reads=auto|confirmed|lease fast-reads=SWITCH sync-threads=COUNT"
     " apply-threads=COUNT log-bytes=COUNT remembered-bytes=COUNT latency=TIME jitter=TIME"
     " drift=COUNT rests=SWITCH pause-limit=TIME faults=TEXT group=SWITCH releases=SWITCH"
-    " wait-for-leases=SWITCH weights=SWITCH all-reads=SWITCH restore=COUNT";
+    " wait-for-leases=SWITCH weights=SWITCH all-reads=SWITCH restore=COUNT min-zones=COUNT"
+    " primary-zones=TEXT";
 
 // See syntax.cc of the campaign for the notation.
 const std::map<std::string, std::string>& ServerForms() {
@@ -82,6 +83,7 @@ absl::Status ReadNumbers(const Command& command, ServerSetup& setup) {
   read("seed", setup.seed, INT64_MIN, INT64_MAX);
   read("nodes", setup.nodes, 1, 10);
   read("zones", setup.zones, 0, 10);
+  read("min-zones", service.placement.min_zones, 1, 2);
   read("copies", setup.options.copies, 1, 10);
   read("shards", service.placement.shards, 1, PlacementOptions::kMaxShards);
   read("sync-threads", setup.sync_threads, 1, 256);
@@ -141,6 +143,8 @@ absl::StatusOr<ServerSetup> ReadServerSetup(const std::string& line,
   flag("releases", setup.releases);
   flag("wait-for-leases", setup.waits_for_leases);
   flag("weights", setup.weights);
+  if (const std::string zones = command.Named("primary-zones", ""); !zones.empty())
+    setup.options.service.placement.primary_zones = absl::StrSplit(zones, ',');
   if (setup.group && setup.founders) return absl::InvalidArgumentError("a group has no founders");
   if (setup.group && setup.restored_bytes > 0)
     return absl::InvalidArgumentError("a group has no data to restore");

@@ -1,7 +1,7 @@
 // When a node whose own shards are idle has to compare their copies all the same.
 
-#ifndef CLUSTERKIT_SRC_SERVICE_HOSTED_IDLE_PROBE_H_
-#define CLUSTERKIT_SRC_SERVICE_HOSTED_IDLE_PROBE_H_
+#ifndef CLUSTERKIT_SRC_ENGINE_HEALTH_IDLE_PROBE_H_
+#define CLUSTERKIT_SRC_ENGINE_HEALTH_IDLE_PROBE_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -9,8 +9,9 @@
 
 #include "absl/time/time.h"
 #include "clusterkit/time.h"
+#include "engine/health/thresholds.h"
 
-namespace clusterkit {
+namespace clusterkit::health {
 
 // Only primaries compare copies, and a primary that pauses or has slow links finds no fault with
 // itself. If it leads all shards that are written, the other nodes need entries of their own to
@@ -29,19 +30,17 @@ class IdleProbe {
   bool IsDue(Writes writes, Instant now) {
     const Writes before = std::exchange(writes_, writes);
     if (writes.led != before.led) led_at_ = now;
-    return writes.followed != before.followed && now - led_at_ >= kIdleAfter;
+    return writes.followed != before.followed && now - led_at_ >= kSampleValidity;
   }
   // The shards take turns, because each may have its copies at other nodes.
   size_t NextOf(size_t shards) { return probes_++ % shards; }
 
  private:
-  static constexpr absl::Duration kIdleAfter = absl::Seconds(1);
-
   Writes writes_;
   Instant led_at_ = Instant::InfinitePast();
   size_t probes_ = 0;
 };
 
-}  // namespace clusterkit
+}  // namespace clusterkit::health
 
-#endif  // CLUSTERKIT_SRC_SERVICE_HOSTED_IDLE_PROBE_H_
+#endif  // CLUSTERKIT_SRC_ENGINE_HEALTH_IDLE_PROBE_H_

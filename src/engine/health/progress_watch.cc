@@ -1,9 +1,9 @@
-#include "engine/hosted/progress_watch.h"
+#include "engine/health/progress_watch.h"
 
 #include <algorithm>
 #include <utility>
 
-namespace clusterkit::record {
+namespace clusterkit::health {
 
 ProgressWatch::Obstacle ProgressWatch::Find(const Work& work, const Standing& standing,
                                             Instant now) const {
@@ -21,9 +21,7 @@ ProgressWatch::Obstacle ProgressWatch::Find(const Work& work, const Standing& st
 
 ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& standing,
                                              Instant now) {
-  // The time in which this process did not run counts against nobody.
-  const absl::Duration passed =
-      std::min(now - std::exchange(judged_, now), absl::Milliseconds(100));
+  const absl::Duration passed = clock_.Tick(now);
   if (std::exchange(term_, standing.term) != standing.term) {
     elected_ = now;
     progressed_ = now - passed;
@@ -45,7 +43,7 @@ ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& s
     return obstacle;
   }
   stalled_ += passed;
-  const bool borne = work.overloaded && stalled_ < kLongestRound &&
+  const bool borne = stalled_ < StallLimit(options_, work.overloaded) &&
                      (obstacle == Obstacle::kDisk || obstacle == Obstacle::kReplicas);
   const bool too_long = !borne && stalled_ >= timeout * (begins_ ? 2 : 1) + 2 * usual_.value();
   if (!too_long && !shares_disk) return Obstacle::kNone;
@@ -53,4 +51,4 @@ ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& s
   return too_long && obstacle != Obstacle::kNone ? obstacle : Obstacle::kNodesDisk;
 }
 
-}  // namespace clusterkit::record
+}  // namespace clusterkit::health

@@ -1,7 +1,7 @@
 // Whether a hosted primary makes progress. Vacancies replaces one that does not.
 
-#ifndef CLUSTERKIT_SRC_ENGINE_HOSTED_PROGRESS_WATCH_H_
-#define CLUSTERKIT_SRC_ENGINE_HOSTED_PROGRESS_WATCH_H_
+#ifndef CLUSTERKIT_SRC_ENGINE_HEALTH_PROGRESS_WATCH_H_
+#define CLUSTERKIT_SRC_ENGINE_HEALTH_PROGRESS_WATCH_H_
 
 #include <cstdint>
 #include <vector>
@@ -9,9 +9,10 @@
 #include "clusterkit/options.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "engine/health/running_clock.h"
 #include "engine/membership/quick_detector.h"
 
-namespace clusterkit::record {
+namespace clusterkit::health {
 
 // A primary makes progress whenever it could commit a write, so an idle shard is judged as well.
 // The primary of a shard that does not serve yet also does while its replicas come further.
@@ -34,7 +35,7 @@ class ProgressWatch {
     bool split_stands = false;  // Slots that it has handed off wait for a target that is silent.
     Instant disk_hung = Instant::InfinitePast();  // When a primary of this node last got kDisk.
     bool overloaded = false;                      // See Overload.
-    // Replicas that were last heard Options::StallTimeout() or more before `reached`.
+    // Replicas that were last heard a StallLimit() or more before `reached`.
     std::vector<NodeId> silent = {};
   };
   struct Standing {
@@ -69,13 +70,14 @@ class ProgressWatch {
 
   const Options& options_;
   Epoch term_, serves_;
-  Instant elected_, judged_, progressed_, synced_at_;
+  RunningClock clock_{Instant()};
+  Instant elected_, progressed_, synced_at_;
   absl::Duration stalled_;
   bool begins_ = false;  // The term has had no progress yet.
-  Lateness usual_;
+  record::Lateness usual_;
   uint64_t synced_ = 0;
 };
 
-}  // namespace clusterkit::record
+}  // namespace clusterkit::health
 
-#endif  // CLUSTERKIT_SRC_ENGINE_HOSTED_PROGRESS_WATCH_H_
+#endif  // CLUSTERKIT_SRC_ENGINE_HEALTH_PROGRESS_WATCH_H_

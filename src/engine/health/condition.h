@@ -1,0 +1,48 @@
+// The condition of a node: what an observer concludes from all that it knows of the node.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_HEALTH_CONDITION_H_
+#define CLUSTERKIT_SRC_ENGINE_HEALTH_CONDITION_H_
+
+#include <cstdint>
+#include <optional>
+
+#include "absl/time/time.h"
+
+namespace clusterkit::health {
+
+// From the best to the worst. docs/internals/health.md says what follows from each.
+enum class Condition : uint8_t {
+  kHealthy,
+  kUnproven,  // The node seems well now, but has lately had trouble.
+  kLate,      // The node lacks an entry that the other copies have had for a while.
+  kFar,       // The node is on probation, but only its distance makes it late.
+  kSlow,      // The node is on probation, because it is late again and again.
+  kStalled,   // The node stands still while the other copies go on.
+  kAway,      // The observer does not hear the node.
+  kFailed,    // A majority of the voters does not hear the node.
+};
+
+// The controller and the primaries each leave alone the fields that they cannot know.
+struct Evidence {
+  bool failed = false;
+  bool silent = false;
+  bool stalled = false;
+  std::optional<absl::Duration> probation = {};  // record::SlowNode::wait.
+  bool overdue = false;
+  // The node has lately been late, has lost a shard, or reaches the controller only by a relay.
+  bool suspected = false;
+};
+
+inline Condition Judge(const Evidence& evidence) {
+  if (evidence.failed) return Condition::kFailed;
+  if (evidence.silent) return Condition::kAway;
+  if (evidence.stalled) return Condition::kStalled;
+  if (evidence.probation)
+    return *evidence.probation == absl::ZeroDuration() ? Condition::kFar : Condition::kSlow;
+  if (evidence.overdue) return Condition::kLate;
+  return evidence.suspected ? Condition::kUnproven : Condition::kHealthy;
+}
+
+}  // namespace clusterkit::health
+
+#endif  // CLUSTERKIT_SRC_ENGINE_HEALTH_CONDITION_H_

@@ -1,0 +1,180 @@
+#include "engine/health/lag_scores.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstdint>
+#include <utility>
+
+namespace clusterkit::health {
+
+void LagScores::Tick(absl::Duration ran, Instant now) {
+  overloaded_ = overload_.Lasts(now);
+  absl::erase_if(peers_, [&](const auto& one) { return now - one.second.sampled > kNoiseMemory; });
+  const double drain = kToleratedShare * absl::FDivDuration(ran, unit());
+  const double fading = 1 - absl::FDivDuration(ran, kNoiseMemory);
+  unsettled_ = false;
+  for (auto& [node, peer] : peers_) {
+    peer.noise *= fading;
+    if (now - peer.sampled > kSampleValidity) peer.punctual = true;
+    if (now - peer.counted > kHabitWithin) peer.waiting = {};
+    if (peer.punctual) peer.score = std::max(peer.score - drain, 0.0);
+    if (now - peer.trips_from >= kSampleValidity) {
+      peer.former_trip = std::exchange(peer.round_trip, absl::InfiniteDuration());
+      peer.trips_from = now;
+    }
+    unsettled_ = unsettled_ || ((peer.score > 0 || !peer.punctual) && !IsOnProbation(node));
+  }
+  UpdateLimits();
+}
+
+// A node's limit rises with the noise of the noisiest other node.
+void LagScores::UpdateLimits() {
+  double loudest = 0, second = 0;
+  for (const auto& [node, peer] : peers_) {
+    if (IsOnProbation(node)) continue;
+    second = std::max(second, std::min(loudest, peer.noise));
+    loudest = std::max(loudest, peer.noise);
+  }
+  for (auto& [node, peer] : peers_) {
+    const bool on_probation = IsOnProbation(node);
+    // What a slow node has scored is no noise, and must not hide the next slow node.
+    if (on_probation) peer.noise = loudest;
+    const double noise = on_probation || peer.noise < loudest ? loudest : second;
+    peer.limit = 1 + kNoiseAllowance * std::min(noise, std::sqrt(noise));
+    // A greater score would only delay the return of a node that is well again.
+    peer.score = std::min(peer.score, peer.limit * (on_probation ? 1 : 2));
+  }
+}
+
+std::vector<record::SlowNode> LagScores::OnProbations(const std::vector<record::SlowNode>& nodes) {
+  const auto before = std::exchange(probations_, {});
+  std::vector<record::SlowNode> news;
+  for (const record::SlowNode& slow : nodes) {
+    if (!slow.wait) continue;
+    probations_[slow.node] = *slow.wait;
+    const auto known = before.find(slow.node);
+    if (known == before.end() || known->second != *slow.wait) news.push_back(slow);
+  }
+  if (probations_ == before) return news;
+  // A slow primary finds fault with its replicas, so a verdict clears the other nodes.
+  for (auto& [node, peer] : peers_) {
+    if (!IsOnProbation(node)) peer.score = 0;
+  }
+  return news;
+}
+
+void LagScores::OnRoundTrip(const NodeId& node, absl::Duration length) {
+  const auto found = peers_.find(node);
+  if (found != peers_.end()) found->second.round_trip = std::min(found->second.round_trip, length);
+}
+
+void LagScores::OnQuorum(absl::Duration took) {
+  // An outage is no measure of the usual spread.
+  const absl::Duration error = std::min(took - quorum_mean_, 2 * Margin({}, /*backlog=*/false));
+  quorum_mean_ += error / kSamplesOfAverage;
+  quorum_deviation_ += (absl::AbsDuration(error) - quorum_deviation_) / kSamplesOfAverage;
+}
+
+absl::Duration LagScores::Margin(absl::Duration quorum_took, bool backlog) const {
+  return slow_after_ * (backlog ? kMarginsOfBacklog : 1) +
+         std::max((kTimesQuorum - 1) * quorum_took, quorum_mean_ + kDeviations * quorum_deviation_);
+}
+
+void LagScores::OnOverdue(const NodeId& node, Instant since, bool stalled, Instant now) {
+  Peer& peer = peers_[node];
+  if (std::exchange(peer.punctual, false) && peer.score == 0) {
+    peer.longest_wait = peer.mean_delay = {};
+    peer.round_trip = peer.former_trip = absl::InfiniteDuration();
+  }
+  peer.waiting += now - std::max(since, std::exchange(peer.counted, now));
+  peer.longest_wait = std::max(peer.longest_wait, now - since);
+  peer.sampled = peer.overdue_at = now;
+  if (stalled) peer.stalled_at = now;
+  unsettled_ = unsettled_ || !IsOnProbation(node);
+}
+
+void LagScores::OnArrivedLate(const NodeId& node, absl::Duration delay,
+                              std::span<const NodeId> punctual, Instant now) {
+  Peer& peer = peers_[node];
+  peer.sampled = now;
+  peer.overdue_at = peer.stalled_at = Instant::InfinitePast();
+  if (peer.waiting == absl::ZeroDuration()) return;
+  if (peer.mean_delay == absl::ZeroDuration()) peer.mean_delay = delay;
+  // The average follows a shorter delay at once, so a far node's hiccup is soon forgotten.
+  peer.mean_delay += std::min(delay - peer.mean_delay, peer.mean_delay / kSamplesOfAverage);
+  Score(node, peer, punctual, now);
+}
+
+void LagScores::Score(const NodeId& node, Peer& peer, std::span<const NodeId> punctual,
+                      Instant now) {
+  double points = absl::FDivDuration(std::exchange(peer.waiting, {}), unit());
+  if (points >= kScoreOfAccident) {
+    const bool habit = now - std::exchange(peer.accident_at, now) < kHabitWithin;
+    points = habit ? 2 * points : kScoreOfAccident;
+  }
+  peer.noise += std::min(points, 1.0);
+  // A node on probation is no measure for its peers, and neither is the primary alone.
+  const auto is_measure = [this](const NodeId& other) { return !IsOnProbation(other); };
+  if (std::ranges::count_if(punctual, is_measure) >= 2) peer.score += points;
+  if (IsOnProbation(node)) return;
+  for (const NodeId& other : punctual) {
+    const auto found = peers_.find(other);
+    if (found != peers_.end()) found->second.score = std::max(found->second.score - points, 0.0);
+  }
+}
+
+void LagScores::OnArrivedInTime(const NodeId& node, Instant now) {
+  Peer& peer = peers_[node];
+  peer.sampled = now;
+  peer.punctual = now - peer.overdue_at > kLongestTick;
+}
+
+void LagScores::Excuse(const NodeId& node, Instant now) {
+  Peer& peer = peers_[node];
+  peer.waiting = {};
+  peer.sampled = peer.counted = now;
+}
+
+// Under overload some copy is always the last. If writes went on without that copy, nothing would
+// hold the clients back to its pace, and the copy would fall behind the log.
+Evidence LagScores::EvidenceOn(const NodeId& node, Instant now) const {
+  Evidence evidence;
+  if (const auto found = probations_.find(node); found != probations_.end())
+    evidence.probation = found->second;
+  if (const auto found = peers_.find(node); found != peers_.end()) {
+    const Peer& peer = found->second;
+    evidence.stalled = now - peer.stalled_at <= kLongestTick;
+    evidence.overdue = !overloaded_ && now - peer.overdue_at <= kLongestTick;
+    evidence.suspected = !overloaded_ && peer.score >= kScoreOfSuspicion;
+  }
+  return evidence;
+}
+
+bool LagScores::TakeProbe(const NodeId& node, Instant now) {
+  const auto found = peers_.find(node);
+  if (found == peers_.end()) return false;
+  Peer& peer = found->second;
+  if (peer.punctual || now - std::max(peer.sampled, peer.probed) < kProbeInterval) return false;
+  peer.probed = now;
+  return true;
+}
+
+std::vector<record::Holdup> LagScores::Report() const {
+  using record::Holdup;
+  std::vector<Holdup> holdups;
+  for (const auto& [node, peer] : peers_) {
+    const double share = std::min(peer.score / peer.limit, IsOnProbation(node) ? 0.5 : 2.0);
+    const auto level = static_cast<uint64_t>(share * Holdup::kTooMuch);
+    if (level == 0) continue;
+    // A node is far if even its quickest answers take half as long as its entries do.
+    const absl::Duration trip = std::min(peer.round_trip, peer.former_trip);
+    const bool far =
+        std::max(trip, peer.waiting) < options_.StallTimeout() && 2 * trip >= peer.mean_delay;
+    // Each new figure is news for the controller, so the wait is rounded.
+    const absl::Duration wait = absl::Ceil(peer.longest_wait, absl::Milliseconds(10));
+    holdups.push_back({node, level, far ? absl::ZeroDuration() : wait});
+  }
+  return holdups;
+}
+
+}  // namespace clusterkit::health

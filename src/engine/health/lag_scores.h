@@ -1,0 +1,116 @@
+// How late each node has been for the writes of one process, over all shards.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_HEALTH_LAG_SCORES_H_
+#define CLUSTERKIT_SRC_ENGINE_HEALTH_LAG_SCORES_H_
+
+#include <algorithm>
+#include <span>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/time/time.h"
+#include "clusterkit/options.h"
+#include "clusterkit/time.h"
+#include "clusterkit/types.h"
+#include "engine/health/condition.h"
+#include "engine/health/overload.h"
+#include "engine/hosted/host_report.h"
+
+namespace clusterkit::health {
+
+// Each node has one score, a cumulative sum. The score rises by the time that entries wait for the
+// node. It falls by the time that they wait for the node's peers, and by a share of the time in
+// which the node is punctual. So the score of a node that is like its peers stays near zero,
+// however bad the network is, and that of a slow node climbs steadily. The process's own disk is
+// scored like a peer.
+//
+// Thread-compatible. Keeps one entry for each node that has had a copy of a shard that this process
+// leads, until kNoiseMemory after its last sample.
+class LagScores {
+ public:
+  // `options` outlives this. `slow_after`: see PlacementOptions.
+  LagScores(const Options& options, absl::Duration slow_after)
+      : options_(options), configured_(slow_after) {}
+
+  // --- Inputs ------------------------------------------------------------------------------------
+
+  // `ran`: for so long the process has run since the last tick.
+  void Tick(absl::Duration ran, Instant now);
+  // Returns the nodes whose probation has begun, or has changed between slow and far.
+  std::vector<record::SlowNode> OnProbations(const std::vector<record::SlowNode>& nodes);
+  // `older`: some member may run a release before 0.4.
+  void OnReleases(bool older) {
+    slow_after_ = older ? std::max(configured_, kSlowAfterOfOlderReleases) : configured_;
+  }
+  void OnQueueMoved(Instant at) { overload_.OnQueueMoved(at); }
+  void OnRoundTrip(const NodeId& node, absl::Duration length);
+  // A quorum of the copies has needed so long for an entry.
+  void OnQuorum(absl::Duration took);
+  // An entry has waited for the node since then. Waits in several shards count once.
+  void OnOverdue(const NodeId& node, Instant since, bool stalled, Instant now);
+  // An overdue entry has arrived, `delay` after it was written. The nodes `punctual` were on time.
+  void OnArrivedLate(const NodeId& node, absl::Duration delay, std::span<const NodeId> punctual,
+                     Instant now);
+  void OnArrivedInTime(const NodeId& node, Instant now);
+  // A call of its state machine has held the node, and would have held any other node too.
+  void Excuse(const NodeId& node, Instant now);
+
+  // --- The limits that hold now ------------------------------------------------------------------
+
+  bool overloaded() const { return overloaded_; }
+  // For how long a copy may lack an entry after a quorum has it, which took that long.
+  absl::Duration Margin(absl::Duration quorum_took, bool backlog) const;
+  absl::Duration stall_limit() const { return StallLimit(options_, overloaded_); }
+  absl::Duration accident() const { return unit() * kScoreOfAccident; }
+
+  // --- Conclusions -------------------------------------------------------------------------------
+
+  Evidence EvidenceOn(const NodeId& node, Instant now) const;
+  bool IsOnProbation(const NodeId& node) const { return probations_.contains(node); }
+  // Some node may be about to leave or to enter the in-sync sets.
+  bool unsettled() const { return unsettled_; }
+  bool has_probations() const { return !probations_.empty(); }
+  // Whether an empty entry should find out if the node is still late. The caller then writes one.
+  bool TakeProbe(const NodeId& node, Instant now);
+  std::vector<record::Holdup> Report() const;  // For the controller.
+
+ private:
+  struct Peer {
+    double score = 0;
+    double noise = 0;      // All that was ever added to the score, as it fades in kNoiseMemory.
+    double limit = 1;      // From this score on the node is slow.
+    bool punctual = true;  // With its last entry.
+    Instant sampled, probed = Instant::InfinitePast();
+
+    // The present wait is scored when it ends, because the node may then have an excuse.
+    absl::Duration waiting;
+    Instant counted = Instant::InfinitePast();
+    Instant overdue_at = Instant::InfinitePast(), stalled_at = Instant::InfinitePast();
+    Instant accident_at = Instant::InfinitePast();
+
+    // These describe the time since the score was last zero.
+    absl::Duration longest_wait, mean_delay;
+    // The shortest round trips in the present kSampleValidity, and in the one before.
+    absl::Duration round_trip = absl::InfiniteDuration(), former_trip = absl::InfiniteDuration();
+    Instant trips_from;
+  };
+
+  absl::Duration unit() const {
+    return slow_after_ * kMarginsOfScore * (overloaded_ ? kMarginsOfBacklog : 1);
+  }
+  void Score(const NodeId& node, Peer& peer, std::span<const NodeId> punctual, Instant now);
+  void UpdateLimits();
+
+  const Options& options_;
+  const absl::Duration configured_;
+  absl::Duration slow_after_ = configured_;
+  Overload overload_;
+  bool overloaded_ = false, unsettled_ = false;
+  absl::Duration quorum_mean_, quorum_deviation_;
+  absl::btree_map<NodeId, absl::Duration> probations_;  // With record::SlowNode::wait.
+  absl::btree_map<NodeId, Peer> peers_;
+};
+
+}  // namespace clusterkit::health
+
+#endif  // CLUSTERKIT_SRC_ENGINE_HEALTH_LAG_SCORES_H_

@@ -1,0 +1,156 @@
+#include "engine/health/probations.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "absl/container/btree_set.h"
+#include "engine/health/thresholds.h"
+
+namespace clusterkit::health {
+namespace {
+
+using record::Content;
+using record::HeardFrom;
+using record::Holdup;
+using record::SlowNode;
+
+// So much keeps a node from returning. Less may be the hiccup of a healthy one.
+constexpr uint64_t kStillSlow = Holdup::kTooMuch / 3;
+
+struct Suspect {
+  uint64_t blame = 0;
+  bool proven = false;
+  absl::Duration wait;
+  absl::btree_set<NodeId> other_ends;  // Of its slow links. The node itself stands for its disk.
+};
+
+struct Charges {
+  absl::btree_map<NodeId, Suspect> suspects;           // None of them is set aside.
+  absl::btree_map<NodeId, absl::Duration> still_slow;  // With the longest Holdup::wait.
+  size_t nodes = 0, aside = 0;
+};
+
+// `mutual`: the fault may as well be the sender's.
+void Weigh(const NodeId& sender, const Holdup& holdup, bool mutual, const Content& content,
+           Charges& charges) {
+  if (content.members.Find(holdup.node) == nullptr) return;
+  if (content.IsSetAside(holdup.node)) {
+    if (holdup.level < kStillSlow) return;
+    absl::Duration& wait = charges.still_slow[holdup.node];
+    wait = std::max(wait, holdup.wait);
+    return;
+  }
+  if (content.IsSetAside(sender)) return;
+  const auto blame = [&](const NodeId& node, const NodeId& other_end, uint64_t quarters) {
+    Suspect& suspect = charges.suspects[node];
+    if (holdup.level >= kStillSlow) suspect.other_ends.insert(other_end);
+    suspect.blame += quarters * holdup.level;
+    suspect.proven = suspect.proven || holdup.level >= Holdup::kTooMuch;
+    if (holdup.level >= kStillSlow) suspect.wait = std::max(suspect.wait, holdup.wait);
+  };
+  blame(holdup.node, sender, 4);
+  if (mutual) blame(sender, holdup.node, 3);
+}
+
+const record::HostReport* HostingOf(const NodeId& node, HeardFrom heard) {
+  const record::Report* report = heard(node);
+  return report != nullptr ? report->hosting.get() : nullptr;
+}
+
+Charges Gather(const Content& content, HeardFrom heard) {
+  Charges charges;
+  for (const record::Member& member : content.members) {
+    const NodeId& id = member.seat.node;
+    charges.nodes += member.witness ? 0 : 1;
+    charges.aside += content.IsSetAside(id) ? 1 : 0;
+    const record::HostReport* sender = HostingOf(id, heard);
+    if (sender == nullptr) continue;
+    for (const Holdup& holdup : sender->holdups) {
+      // The zones that should lead are the centre, from which distances count.
+      const record::HostReport* accused = HostingOf(holdup.node, heard);
+      const bool outward = holdup.wait == absl::ZeroDuration() && accused != nullptr &&
+                           accused->standby != sender->standby;
+      if (outward && sender->standby) continue;
+      Weigh(id, holdup, /*mutual=*/id != holdup.node && !outward, content, charges);
+    }
+  }
+  return charges;
+}
+
+// The proven suspect with the most blame, if one more node may be set aside.
+std::optional<NodeId> Worst(const Charges& charges) {
+  const auto worst = std::ranges::max_element(charges.suspects, {}, [](const auto& entry) {
+    return std::pair(entry.second.proven, entry.second.blame);
+  });
+  if (worst == charges.suspects.end() || !worst->second.proven) return std::nullopt;
+  // Far nodes keep their copies, so two nodes that lead are enough.
+  const bool far = worst->second.wait == absl::ZeroDuration();
+  const bool room =
+      far ? charges.aside + 2 < charges.nodes : 2 * (charges.aside + 1) < charges.nodes;
+  return room ? std::optional(worst->first) : std::nullopt;
+}
+
+void SetAside(const NodeId& id, absl::Duration wait, std::vector<SlowNode>& slow) {
+  auto at = std::ranges::lower_bound(slow, id, {}, &SlowNode::node);
+  if (at == slow.end() || at->node != id) at = slow.insert(at, {id, 0, std::nullopt});
+  *at = {id, at->times + 1, wait};
+}
+
+}  // namespace
+
+std::vector<NodeId> Probations::Advance(HeardFrom heard, record::Proposal& proposal, Instant now) {
+  const Content& content = proposal.content();
+  const Charges charges = Gather(content, heard);
+  const absl::Duration passed = now - std::exchange(advanced_, now);
+  const absl::Duration timeout = options_.node_timeout;
+  auto before = std::exchange(recoveries_, {});
+  std::vector<SlowNode> slow;
+  std::vector<NodeId> returned;
+  bool changed = false;
+  for (SlowNode node : content.slow) {
+    if (content.members.Find(node.node) == nullptr) continue;
+    if (const auto still = charges.still_slow.find(node.node); still != charges.still_slow.end()) {
+      if (content.IsFar(node.node) != (still->second == absl::ZeroDuration())) {
+        node.wait = still->second;
+        changed = true;
+      }
+      slow.push_back(node);
+      continue;
+    }
+    Recovery recovery = before[node.node];
+    if (std::exchange(recovery.heard, HostingOf(node.node, heard) != nullptr) && recovery.heard)
+      recovery.well_for += passed;
+    const absl::Duration due = node.wait
+                                   ? BackOff(timeout, node.times - 1, kLongestDistrust * timeout)
+                                   : kTimeoutsToForgive * timeout;
+    if (recovery.well_for < due) {
+      slow.push_back(node);
+      recoveries_[node.node] = recovery;
+    } else if (node.wait) {
+      slow.push_back({node.node, node.times, std::nullopt});
+      returned.push_back(node.node);
+    }
+  }
+  changed = changed || !returned.empty() || slow.size() != content.slow.size();
+  absl::erase_if(proven_at_,
+                 [&](const auto& entry) { return !charges.suspects.contains(entry.first); });
+  for (const auto& [id, suspect] : charges.suspects) {
+    if (suspect.proven) proven_at_.try_emplace(id, now);
+  }
+  if (const std::optional<NodeId> worst = Worst(charges)) {
+    const Suspect& suspect = charges.suspects.at(*worst);
+    const bool one_link = suspect.other_ends.size() == 1 && !suspect.other_ends.contains(*worst);
+    if (!one_link || now - proven_at_.at(*worst) >= kWaitForOtherLinks) {
+      SetAside(*worst, suspect.wait, slow);
+      recoveries_.erase(*worst);
+      changed = true;
+    }
+  }
+  if (changed) proposal.Edit().slow = std::move(slow);
+  return returned;
+}
+
+}  // namespace clusterkit::health

@@ -1,0 +1,55 @@
+// Which nodes the controller puts on probation, because they are slow or far, and when they return.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_HEALTH_PROBATIONS_H_
+#define CLUSTERKIT_SRC_ENGINE_HEALTH_PROBATIONS_H_
+
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "clusterkit/options.h"
+#include "engine/hosted/reports.h"
+
+namespace clusterkit::health {
+
+// A node on probation, which the manual calls "set aside", still follows its shards. But it leaves
+// each in-sync set that can spare it, and hands its primaries over. These steps are safe at any
+// time, so a wrong verdict costs a copy's worth of redundancy, and no write.
+//
+// The primaries report their LagScores. Either end of a slow link may be at fault, so a report also
+// counts against its sender, by three quarters. No verdict of slowness puts half of the nodes on
+// probation. A node returns when it has run for a node timeout without a report against it. That
+// time doubles with each relapse. A restart interrupts the time, and does not begin it anew.
+//
+// Thread-compatible. Keeps one entry for each member that is a suspect, or lately was on probation.
+class Probations {
+ public:
+  explicit Probations(const Options& options) : options_(options) {}  // Outlives this.
+
+  // Makes the changes in the proposal. Returns the nodes that return.
+  std::vector<NodeId> Advance(record::HeardFrom heard, record::Proposal& proposal, Instant now);
+  // The node is on probation, or lately was. It runs now, and no primary finds it slow.
+  bool Recovers(const NodeId& node) const {
+    const auto found = recoveries_.find(node);
+    return found != recoveries_.end() && found->second.heard;
+  }
+  // This node has become the controller, and has not seen for how long any node has been well.
+  void Restart() {
+    recoveries_.clear();
+    proven_at_.clear();
+  }
+
+ private:
+  struct Recovery {
+    absl::Duration well_for;
+    bool heard = false;  // At the last Advance().
+  };
+
+  const Options& options_;
+  Instant advanced_;
+  absl::btree_map<NodeId, Recovery> recoveries_;
+  absl::btree_map<NodeId, Instant> proven_at_;  // Is kept while any report concerns the node.
+};
+
+}  // namespace clusterkit::health
+
+#endif  // CLUSTERKIT_SRC_ENGINE_HEALTH_PROBATIONS_H_

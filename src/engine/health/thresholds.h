@@ -1,0 +1,99 @@
+// The thresholds by which a running node is distrusted, each with its reason. No acknowledged write
+// depends on any of them. docs/internals/health.md shows how they work together.
+
+#ifndef CLUSTERKIT_SRC_ENGINE_HEALTH_THRESHOLDS_H_
+#define CLUSTERKIT_SRC_ENGINE_HEALTH_THRESHOLDS_H_
+
+#include <algorithm>
+#include <cstdint>
+
+#include "absl/time/time.h"
+#include "clusterkit/options.h"
+
+namespace clusterkit::health {
+
+// --- Pauses of the observer ----------------------------------------------------------------------
+
+// A service ticks every 50 ms, so a longer gap means that it has missed a whole tick.
+inline constexpr absl::Duration kLongestTick = absl::Milliseconds(100);
+// The controller looks every 100 ms, and a commit may delay a look a little.
+inline constexpr absl::Duration kLongestLook = absl::Milliseconds(150);
+
+// --- When a copy is late, in multiples of PlacementOptions::slow_after ---------------------------
+
+// A copy may take this many times as long as the quorum took, because all disks may be slow.
+inline constexpr int kTimesQuorum = 3;
+// The averages forget with this weight, so that one outlier hardly widens the margin.
+inline constexpr int kSamplesOfAverage = 32;
+// So many mean deviations cover the usual spread of the quorum's times, as in TCP's timeout.
+inline constexpr int kDeviations = 4;
+// A copy with a backlog works in large batches, between which it seems to stand still.
+inline constexpr int kMarginsOfBacklog = 8;
+// Releases before 0.4 take a far node for a broken one, which would stop a rolling upgrade. Beside
+// them, `slow_after` is at least their default.
+inline constexpr absl::Duration kSlowAfterOfOlderReleases = absl::Milliseconds(100);
+
+// --- When a node is slow -------------------------------------------------------------------------
+
+// So many margins of waiting make a score of one, which is the limit on a quiet network. With the
+// defaults that is 0.5 s: more than two retransmissions of TCP.
+inline constexpr int kMarginsOfScore = 20;
+// A node that is late for less than this share of the time costs less than moving its primaries.
+inline constexpr double kToleratedShare = 0.2;
+// From this score on, a node stays out of the in-sync sets also between its late entries.
+inline constexpr double kScoreOfSuspicion = 0.2;
+// One standstill scores at most this, however long it lasts, because one pause is an accident.
+inline constexpr double kScoreOfAccident = 2.0 / 3;
+// A second such standstill within this time is a habit, and counts twice.
+inline constexpr absl::Duration kHabitWithin = absl::Seconds(30);
+// The scores of the other nodes show the cluster's noise. Rare hiccups need a long memory.
+inline constexpr absl::Duration kNoiseMemory = absl::Minutes(10);
+// Chance makes equal nodes differ by about the square root of their noise. The limit allows for
+// this multiple of that.
+inline constexpr double kNoiseAllowance = 3;
+// A node whose last entry was late gets an empty entry so often, so that the verdict on the node
+// does not depend on the rate of writes.
+inline constexpr absl::Duration kProbeInterval = absl::Milliseconds(250);
+// A sample says nothing of the present after this time, in which several probes were due.
+inline constexpr absl::Duration kSampleValidity = absl::Seconds(1);
+// Either end of a slow link may be at fault. A lossy node's other links show that within a few
+// retransmissions of TCP.
+inline constexpr absl::Duration kWaitForOtherLinks = absl::Seconds(2);
+
+// --- Overload ------------------------------------------------------------------------------------
+
+// A queue that stops for so long shows a fault, or the end of a burst.
+inline constexpr absl::Duration kLongestQueueGap = absl::Milliseconds(500);
+// A node that has just become slow fills the queues too, and is found before this time is over.
+inline constexpr absl::Duration kOverloadBegins = absl::Seconds(1);
+// This covers the longest standstill that is borne, and the time to begin again.
+inline constexpr absl::Duration kOverloadEnds = absl::Seconds(3);
+
+// For how long a copy or a disk may stand still. Under overload healthy ones do so for longer.
+inline absl::Duration StallLimit(const Options& options, bool overloaded) {
+  return overloaded ? std::max(options.StallTimeout(), kLongestRound) : options.StallTimeout();
+}
+
+// For how long any hosted copy may keep a safe write waiting. A short node timeout is for finding
+// silent nodes, and so does not shorten this time.
+inline absl::Duration HostedCopyTimeout(const Options& options) {
+  return options.copy_timeout.value_or(kLongestRound);
+}
+
+// --- For how long a node is distrusted, in node timeouts -----------------------------------------
+
+// A node that is repaired at last should not wait for more than four minutes with the defaults.
+inline constexpr int kLongestDistrust = 16;
+// After so long without a relapse, a node begins with a clean slate.
+inline constexpr int kTimeoutsToForgive = 64;
+// A shard remembers its stalled primaries until it has had time to try each copy.
+inline constexpr int kTimeoutsToRetry = 4;
+
+// The back-off: `first`, doubled for each relapse, up to `most`.
+inline absl::Duration BackOff(absl::Duration first, uint64_t relapses, absl::Duration most) {
+  return std::min(first * (int64_t{1} << std::min<uint64_t>(relapses, 30)), most);
+}
+
+}  // namespace clusterkit::health
+
+#endif  // CLUSTERKIT_SRC_ENGINE_HEALTH_THRESHOLDS_H_
