@@ -43,6 +43,7 @@ class Assessor {
           absl::StrCat("delete it once all shards are in sync; if a shard has no other copy, ",
                        kHowToSalvage));
     }
+    LookAtFatalCalls();
     LookAtZones();
     LookAtVoters();
     if (result_.paused) {
@@ -250,6 +251,17 @@ class Assessor {
     }
     findings_.Add(State::kDegraded, text, "start it again; if it is gone for good",
                   "remove " + ShortId(node.id()));
+  }
+
+  // These are notes, because the remedy is a rolling restart, which waits while there is a problem.
+  void LookAtFatalCalls() {
+    std::set<std::string> calls;
+    for (const Overview::Node& node : overview_.nodes())
+      calls.insert(node.own().fatal_calls().begin(), node.own().fatal_calls().end());
+    for (const std::string& fatal_call : calls) {
+      findings_.Add(State::kOk, Printable(fatal_call),
+                    "correct the program at all nodes, and restart them");
+    }
   }
 
   void LookAtZones() {

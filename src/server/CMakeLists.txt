@@ -16,6 +16,7 @@ clusterkit_library(server
     log/server_log.cc
     log/sink.cc
     log/words.cc
+    note_file.cc
     restore.cc
     seeds.cc
     server.cc

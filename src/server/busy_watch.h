@@ -9,12 +9,15 @@
 #include <cstdint>
 #include <functional>
 #include <mutex>
+#include <span>
+#include <string>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "clusterkit/service/service.h"
 #include "os/thread.h"
+#include "server/note_file.h"
 
 namespace clusterkit {
 
@@ -27,6 +30,7 @@ class BusyWatch final : public Service::CallWatch {
   ~BusyWatch() override;
 
   absl::Status Start();  // ResourceExhausted: there is no thread for it.
+  absl::Status OpenNotes(const std::string& path) { return notes_.Open(path, kNoteWords); }
 
   // These two are for the loop's thread.
   void Tick() { ticked_at_ = Clock::now(); }
@@ -35,6 +39,7 @@ class BusyWatch final : public Service::CallWatch {
 
   void Begin() override;
   absl::Duration End() override;
+  std::span<uint64_t> Notes() override { return notes_.words(); }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -42,6 +47,7 @@ class BusyWatch final : public Service::CallWatch {
   void Watch();
 
   const std::function<void(absl::Duration)> on_busy_;
+  NoteFile notes_;
   uint64_t calls_ = 0;
   bool together_ = false;
   std::atomic<uint64_t> call_ = 0;  // Zero: none runs.

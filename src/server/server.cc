@@ -187,6 +187,7 @@ class Server::Impl : public Observer {
     options_.node = NodeOptionsOf(options_);
     CLUSTERKIT_ASSIGN_OR_RETURN(
         node_, Node::Start(options_.node, {&loop_, room_.bus(), &codec_, store_.get(), this}));
+    if (!data_.group) OpenNotes();
     if (peers.seeds) {
       peers.seeds->look_up = [this](const Endpoint& seed, Service::Seeds::Found found) {
         lookups_.LookUp(seed, std::move(found));
@@ -321,6 +322,16 @@ class Server::Impl : public Observer {
     };
     State* state_;  // Deletes itself when libuv is done with it.
   };
+
+  // The lock of the state file covers the notes, too. A node can serve without them.
+  void OpenNotes() {
+    const absl::Status opened =
+        busy_.OpenNotes(absl::StrCat(options_.directory, "/nodes-", options_.port, ".calls"));
+    if (opened.ok()) return;
+    log_.OnNotice(absl::UnavailableError(absl::StrCat(
+        "this node cannot note its running calls, so a call that crashes it may do so again (",
+        opened.message(), "): remove the cause, and restart the node")));
+  }
 
   // In a forked child every lease has ended, so that Service::TokenFor gives nothing.
   Instant ServiceTime() const {

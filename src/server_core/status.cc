@@ -160,6 +160,7 @@ void PutOwn(const Service::Status& status, const ServiceReport& report, Overview
   }
   constexpr int kMostFolders = 16;
   constexpr size_t kMostPathBytes = 4096;
+  for (const std::string& call : report.fatal_calls) own.add_fatal_calls(call);
   for (const std::string& folder : report.damaged_folders) {
     if (own.damaged_folders_size() < kMostFolders)
       own.add_damaged_folders(folder.substr(0, kMostPathBytes));

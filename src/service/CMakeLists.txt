@@ -1,17 +1,20 @@
 # The data plane of a replicated service, on top of a node.
 clusterkit_library(service
   INTERNAL_API service/copy/bookmark.h service/requests/traffic.h
+    service/copy/call_notes.h service/copy/harmful_calls.h
     service/single/founding.h service/single/shared_listener.h
   SOURCES
     agreed_clock.cc
     context.cc
     copy/bookmark.cc
+    copy/call_notes.cc
     copy/changed_slots.cc
     copy/copy_comparison.cc
     copy/copy_disk.cc
     copy/copy_log.cc
     copy/copy_machine.cc
     copy/failed_calls.cc
+    copy/harmful_calls.cc
     copy/machine_calls.cc
     copy/request_journal.cc
     copy/request_table.cc

@@ -21,6 +21,7 @@
 #include "engine/health/running_clock.h"
 #include "node/grants/grant_desk.h"
 #include "service/agreed_clock.h"
+#include "service/copy/harmful_calls.h"
 #include "service/replication/shard_control.h"
 #include "service/turn.h"
 
@@ -93,6 +94,7 @@ class ServiceContext {
     std::atomic<int64_t> held_at_ms = INT64_MIN;  // When a long call last ended.
     std::optional<GrantDesk> grants;              // From the construction of the Service on.
     const decltype(ServiceOptions::on_committed)* on_committed = nullptr;  // Outlives all shards.
+    HarmfulCalls harmful;
   };
   Process& process() const { return *process_; }
   bool IsOverloaded() const { return process_->lags && process_->lags->overloaded(); }

@@ -73,6 +73,7 @@ class Service::Impl {
   absl::Status TakeOneShard();
   void WatchClock();
   void WatchSpace();
+  void TellHarmfulCalls(Node& node);
 
   const os::Origin origin_;
   ServiceContext context_;
@@ -122,6 +123,9 @@ absl::Status Service::Impl::Start(Node* node, const Endpoint& listen) {
                                 Guarded([this] { return machines_->Stored(); }));
     found_shards_ = !stored.empty();
   }
+  if (ports.calls != nullptr)
+    context_.process().harmful.Start(node->view()->self().id, ports.calls->Notes(), context_.Now());
+  TellHarmfulCalls(*node);  // The first call may end this process, too.
   CLUSTERKIT_RETURN_IF_ERROR(plane_->Start(node, listen));
   Tick();
   return absl::OkStatus();
@@ -187,6 +191,19 @@ void Service::Impl::WatchSpace() {
       ": delete data, add a node, or enlarge the disk")));
 }
 
+void Service::Impl::TellHarmfulCalls(Node& node) {
+  HarmfulCalls& harmful = context_.process().harmful;
+  for (const std::string& notice : harmful.TakeNotices()) context_.Say(absl::AbortedError(notice));
+  const std::string& suspects = harmful.notes().suspects();
+  if (left_ || suspects.empty() != node.options().details.metadata.contains(HarmfulCalls::kTag))
+    return;
+  Options options = node.options();
+  options.details.metadata[HarmfulCalls::kTag] = suspects;
+  if (suspects.empty()) options.details.metadata.erase(HarmfulCalls::kTag);
+  // Without room in its metadata, a node still counts its own deaths.
+  node.Reconfigure(options).IgnoreError();
+}
+
 void Service::Impl::Tick() {
   if (!context_.started()) return;
   ServiceContext::Process& process = context_.process();
@@ -194,6 +211,8 @@ void Service::Impl::Tick() {
   if (process.lags) process.lags->Tick(ran, context_.Now());
   WatchClock();
   WatchSpace();
+  context_.process().harmful.Tick(context_.Now());
+  TellHarmfulCalls(context_.node());
   if (!left_) reads_.Tick();
   if (!single_ && opened_.ok() && hosted_->IsOutOfPlace()) {
     opened_ = TakeOneShard();
@@ -212,6 +231,8 @@ void Service::Impl::OnEvent(const Event& event) {
             (departed->kind == Departure::kLeave && departed->status.ok());
   }
   left_ = left_ || std::holds_alternative<Halted>(event);
+  if (const auto* changed = std::get_if<NodeDetailsChanged>(&event))
+    context_.process().harmful.Hear(changed->id, changed->details, context_.Now());
   plane_->OnEvent(event);
   if (seeded_) seeded_->OnEvent(event);
   if (left_) {
@@ -238,6 +259,7 @@ ServiceReport Service::Impl::Report() const {
   report.writes = write_counts_;
   report.waiters = waiters_;
   report.space = space_;
+  report.fatal_calls = context_.process().harmful.findings();
   report.clock_error = context_.process().clock.error();
   if (!context_.started()) return report;
   plane_->AddTo(report);

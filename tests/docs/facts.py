@@ -16,6 +16,7 @@ TROUBLESHOOTING = "docs/troubleshooting.md"
 STRING = r'"(?:[^"\\\n]|\\.)*"'
 # Findings whose words are made outside the call, by a part of their expression.
 FINDINGS_MADE_ELSEWHERE = {
+    "fatal_call": "processes have died within",
     "folder": "keeps a damaged database in",
     "own.disagreement()": "differed from the primary's after entry",
     "own.arbiter_trouble()": "no slot has an owner while no member can renew the value",

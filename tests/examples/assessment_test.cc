@@ -80,6 +80,19 @@ TEST_CASE("a damaged database is named, and its salvage is advised before a reco
   CHECK_THAT(Assess(overview).findings[0].remedy, !Contains("salvage"));
 }
 
+TEST_CASE("a fatal call is named once, and holds no rolling restart up") {
+  Overview overview = Cluster(3, "abc");
+  for (const int node : {1, 2}) {
+    Overview::Own& own = *overview.mutable_nodes(node)->mutable_own();
+    own.set_ready(true);
+    own.add_fatal_calls("processes have died\x1b");
+  }
+  const Assessment assessment = Assess(overview);
+  CHECK(assessment.state == State::kOk);
+  REQUIRE(assessment.findings.size() == 1);
+  CHECK(assessment.findings[0].text == "processes have died\\x1b");
+}
+
 TEST_CASE("a second cluster is told of once, with the one that is to be given up") {
   const bool elder = GENERATE(false, true);
   Overview overview = Cluster(3, "abc");

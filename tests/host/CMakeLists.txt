@@ -5,7 +5,7 @@ if(CLUSTERKIT_SANITIZE OR NOT TARGET clusterkit::rocksdb OR NOT CLUSTERKIT_HAS_H
 endif()
 
 clusterkit_test(host_test LABEL contract
-  SOURCES failing_calls.cc idle_test.cc living_test.cc starting_test.cc
+  SOURCES dying_test.cc failing_calls.cc idle_test.cc living_test.cc starting_test.cc
   LINK clusterkit::client clusterkit::rocksdb clusterkit::server clusterkit::tls clusterkit::uv
        clusterkit::wire OpenSSL::Crypto ${CMAKE_DL_LIBS}
   ARGS "~each call of*")

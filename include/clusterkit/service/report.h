@@ -63,6 +63,9 @@ struct ServiceReport {
   // The nodes that are too far away for writes to wait for them. They are not in `slow_nodes`.
   std::vector<NodeId> far_nodes;
   bool standby = false;  // This node is outside PlacementOptions::primary_zones.
+  // A sentence for each call of the state machine within which processes of the cluster have died
+  // repeatedly, for 16 calls at most. See docs/service.md.
+  std::vector<std::string> fatal_calls;
 };
 
 }  // namespace clusterkit

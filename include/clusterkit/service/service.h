@@ -15,6 +15,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -212,6 +213,13 @@ class Service : public Observer {
     virtual void Begin() = 0;
     // Returns how long the call has taken, or zero if that was less than about 100 ms.
     virtual absl::Duration End() = 0;
+
+    // Memory of kNoteWords words that the node's next process finds as this one has left it, such
+    // as a mapped file. The service notes its running calls there, and so learns to refuse a call
+    // that kills processes (docs/service.md). Start() asks once. The memory may hold anything at
+    // first, and outlives the service. Empty: no call is noted.
+    static constexpr size_t kNoteWords = 1088;
+    virtual std::span<uint64_t> Notes() { return {}; }
   };
 
   struct Ports {

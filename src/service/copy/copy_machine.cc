@@ -76,7 +76,8 @@ void CopyMachine::CarryChange(SlotId slot, const MachineCall& call, MakeBookmark
   if (has_id && requests_.newest() == 0) journal_.Append(slot, "");
   requests_.Expect(key);
   const std::string saved = bookmark(has_id ? 1 : 0, header.failed && changes);
-  Answer text = calls_.Execute(header.form, {slot, call.data, saved, TimeOf(header.time)});
+  Answer text = calls_.Execute(header.form, {slot, call.data, saved, TimeOf(header.time)},
+                               /*replays=*/answer == nullptr);
   if (!text.ok()) {
     if (answer != nullptr) {
       *answer = text.status();

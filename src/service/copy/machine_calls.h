@@ -1,9 +1,9 @@
-// The calls of a copy to its state machine: no exception passes, and slow calls are noticed.
+// The calls of a copy to its state machine: no exception passes, slow calls are noticed, and the
+// running call is noted.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_COPY_MACHINE_CALLS_H_
 #define CLUSTERKIT_SRC_SERVICE_COPY_MACHINE_CALLS_H_
 
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "clusterkit/service/service.h"
+#include "service/copy/harmful_calls.h"
 #include "service/copy/record.h"
 
 namespace clusterkit {
@@ -28,9 +29,15 @@ class MachineCalls {
     watch_ = watch;
     on_long_ = std::move(on_long);
   }
+  // From now on, each call is noted there. `harmful` outlives this.
+  void NoteIn(HarmfulCalls& harmful) {
+    harmful_ = &harmful;
+    lane_.emplace(harmful.notes());
+  }
 
-  // Apply(), Wake() or Read(), as the form says.
-  absl::StatusOr<std::string> Execute(RecordHeader::Form form, const StateMachine::Change& change);
+  // Apply(), Wake() or Read(), as the form says. `replays`: a leader has made this call before.
+  absl::StatusOr<std::string> Execute(RecordHeader::Form form, const StateMachine::Change& change,
+                                      bool replays = false);
   uint64_t changes() const { return changes_; }  // The calls of Apply() and Wake() so far.
   bool Frees(const StateMachine::Change& record);
   absl::StatusOr<absl::Time> NextWake(SlotId slot);
@@ -55,22 +62,22 @@ class MachineCalls {
   StateMachine* operator->() const { return machine_; }
 
   struct Slow {
-    SlotId slot;
-    size_t request = 0;  // The hash of its bytes.
+    CallName name;
     absl::Duration took;
   };
-  static size_t HashOf(std::string_view request) { return std::hash<std::string_view>()(request); }
   // The slowest call since the last time, if it took 250 ms or more.
   std::optional<Slow> TakeSlow() { return std::exchange(slow_, std::nullopt); }
   const std::optional<Slow>& slow() const { return slow_; }
 
  private:
   template <typename Call>
-  auto Watched(SlotId slot, std::string_view request, Call call);
+  auto Watched(CallName name, Call call);
 
   StateMachine* machine_;
   Service::CallWatch* watch_ = nullptr;
   std::function<void()> on_long_;
+  const HarmfulCalls* harmful_ = nullptr;
+  std::optional<CallNotes::Lane> lane_;
   std::optional<Slow> slow_;
   uint64_t changes_ = 0;
 };

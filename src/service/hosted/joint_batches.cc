@@ -48,7 +48,7 @@ void JointBatches::Execute(const std::vector<std::weak_ptr<ShardService>>& shard
     ShardService* service = shard.lock().get();
     if (service != nullptr && service->MustExecute()) busy.push_back(service);
   }
-  if (busy.size() > 1 && context_.ports().run_together) {
+  if (busy.size() > 1 && context_.ports().run_together && !context_.process().harmful.isolates()) {
     return context_.ports().run_together(busy.size(), [&busy](size_t i) { busy[i]->Execute(); });
   }
   for (ShardService* service : busy) service->Execute();

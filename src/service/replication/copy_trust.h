@@ -6,13 +6,9 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <string_view>
-#include <utility>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "clusterkit/time.h"
-#include "service/copy/machine_calls.h"
 #include "service/replication/assignment.h"
 
 namespace clusterkit {
@@ -34,22 +30,6 @@ struct CopyTrust {
   absl::Status agreement;  // See Service::Status.
   Instant distrusted_at =
       Instant::InfinitePast();  // When the copy was last replaced for differing.
-  // The last calls that have taken longer than a node may be busy, and until when each is refused.
-  std::vector<std::pair<MachineCalls::Slow, Instant>> overlong;
-
-  void NoteOverlong(const MachineCalls::Slow& call, Instant until) {
-    constexpr size_t kMost = 16;
-    if (overlong.size() == kMost) overlong.erase(overlong.begin());
-    overlong.emplace_back(call, until);
-  }
-  // Null: the call may be made.
-  const MachineCalls::Slow* WasOverlong(SlotId slot, std::string_view request, Instant now) const {
-    for (const auto& [call, until] : overlong) {
-      if (now < until && call.slot == slot && call.request == MachineCalls::HashOf(request))
-        return &call;
-    }
-    return nullptr;
-  }
 };
 
 }  // namespace clusterkit

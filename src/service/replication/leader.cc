@@ -92,7 +92,8 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
 void Leader::Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned) {
   const Instant now = context_.Now();
   waiters_.OnChange(slot);
-  if (trust_.WasOverlong(slot, {}, now)) return wakes_.Rest(slot, time);
+  if (context_.process().harmful.Refusal(CallName::Kind::kWake, slot))
+    return wakes_.Rest(slot, time);
   const absl::Status woken = copy_.Execute(slot, "", {RecordHeader::Form::kWake, time}).status();
   window_.OnWritten(0);
   wakes_.OnWritten();

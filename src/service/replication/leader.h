@@ -91,7 +91,7 @@ class Leader {
   // Answers the request, and returns true, unless it is a write that is to be executed.
   bool AnswersRepeat(Request& request, uint64_t time);
   // The same for a request that would harm the node.
-  bool Refuses(Request& request, uint64_t time, Instant now);
+  bool Refuses(Request& request, uint64_t time);
   void Write(Request& request, const ShardAssignment& assigned, uint64_t time);
   // The state machine has failed the last entry.
   void OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,

@@ -56,7 +56,7 @@ std::string Leader::ReadPage(const Request& request, std::string first,
     const SlotId slot{static_cast<uint16_t>(page.next)};
     const Instant now = context_.Now();
     if (now - began >= Turn::kForRequests || !Serves(slot, assigned) || wakes_.IsDue(slot, time) ||
-        trust_.WasOverlong(slot, request.data, now))
+        context_.process().harmful.Refusal(CallName::Kind::kRead, slot, request.data))
       break;
     absl::StatusOr<std::string> answer = copy_.machine().Read(slot, request.data, time);
     if (!answer.ok()) break;
@@ -79,7 +79,8 @@ void Leader::ReviewWaiters(const ShardAssignment& assigned) {
   const ServiceOptions& options = context_.options();
   const auto review = [&](SlotId slot, const std::string& query, const std::string& known,
                           Waiters::Group& group) {
-    if (!Serves(slot, assigned) || trust_.WasOverlong(slot, query, now) ||
+    if (!Serves(slot, assigned) ||
+        context_.process().harmful.Refusal(CallName::Kind::kRead, slot, query) ||
         2 * replies_.waiting() >= options.max_waiting ||
         2 * replies_.bytes() >= options.max_waiting_bytes / context_.process().copies)
       return waiters_.Refuse(group, "the slot has changed: ask again");

@@ -35,10 +35,10 @@ bool Leader::Execute(Request& request, const ShardAssignment& assigned, bool pau
     return true;
   }
   if (!request.write)
-    return Refuses(request, time, now) || Read(request, assigned, may_write(), time, now);
+    return Refuses(request, time) || Read(request, assigned, may_write(), time, now);
   if (!may_write()) return false;
   if (request.id.client != 0 && AnswersRepeat(request, time)) return true;
-  if (!Refuses(request, time, now)) Write(request, assigned, time);
+  if (!Refuses(request, time)) Write(request, assigned, time);
   return true;
 }
 
@@ -66,17 +66,15 @@ bool Leader::AnswersRepeat(Request& request, uint64_t time) {
   return true;
 }
 
-bool Leader::Refuses(Request& request, uint64_t time, Instant now) {
+bool Leader::Refuses(Request& request, uint64_t time) {
   const auto refuse = [&](absl::StatusCode code, std::string why) {
     replies_.Add(request.done, {Outcome::Kind::kRefused, std::move(why), {}, code});
     return true;
   };
-  // Its client repeats a request that has cost this node its place, and would do so for ever.
-  if (const MachineCalls::Slow* call = trust_.WasOverlong(request.slot, request.data, now)) {
-    return refuse(absl::StatusCode::kDeadlineExceeded,
-                  absl::StrCat("the same request has just held this node for ",
-                               absl::ToInt64Seconds(call->took), " s: split it into shorter ones"));
-  }
+  const CallName::Kind kind = request.write ? CallName::Kind::kApply : CallName::Kind::kRead;
+  if (const absl::Status* harm =
+          context_.process().harmful.Refusal(kind, request.slot, request.data))
+    return refuse(harm->code(), std::string(harm->message()));
   if (!request.write || !low_on_space_ ||
       copy_.machine().calls().Frees({request.slot, request.data, {}, TimeOf(time)})) {
     return false;

@@ -53,7 +53,7 @@ bool ReplicaReads::TryAnswer(Request& request, Instant now) {
   // A leader, and any copy on disk, applies entries before their commit.
   const uint64_t commit_index = copy_.log().committed().offset;
   if (copy_.log().changes().HasChanged(slot, commit_index)) return false;
-  if (trust_.WasOverlong(slot, request.data, now) ||
+  if (context_.process().harmful.Refusal(CallName::Kind::kRead, slot, request.data) ||
       replies_.bytes() >= context_.options().max_waiting_bytes / context_.process().copies)
     return false;
   const uint64_t mark = copy_.machine().requests().marks().time;

@@ -24,6 +24,7 @@ absl::Status ShardReplica::CheckData(const ShardAssignment& assigned) const {
 }
 
 void ShardReplica::Start() {
+  copy_.machine().calls().NoteIn(context_.process().harmful);
   const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
   const ShardMembers::Replica& self = assigned->self;
   if (!copy_.bookmark_status().ok()) {
@@ -78,13 +79,10 @@ void ShardReplica::TakeRole(Role role) {
 void ShardReplica::NoteSlowCall() {
   const std::optional<MachineCalls::Slow> slow = copy_.machine().calls().TakeSlow();
   if (!slow) return;
-  if (slow->took >= ServiceContext::LongestCall(context_.node().options())) {
-    // No client gives a wake-up up.
-    const bool of_client = slow->request != MachineCalls::HashOf({});
-    trust_.NoteOverlong(*slow, context_.Now() + absl::Minutes(of_client ? 1 : 60));
-  }
+  if (slow->took >= ServiceContext::LongestCall(context_.node().options()))
+    context_.process().harmful.OnOverlong(slow->name, slow->took, context_.Now());
   context_.Say(absl::DeadlineExceededError(absl::StrCat(
-      "a call of the state machine for slot ", slow->slot.value, " has held this node for ",
+      "a call of the state machine for slot ", slow->name.slot().value, " has held this node for ",
       absl::FormatDuration(absl::Trunc(slow->took, absl::Milliseconds(100))),
       ", and all its shards have waited: make such calls shorter")));
 }
