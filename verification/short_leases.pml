@@ -1,8 +1,9 @@
 /*
  * The exclusive part of a hosted primary's lease.  One voter stands for the voter that any two
  * majorities share.  The primary is of this release, and keeps to the short part, or of an older
- * one, and takes the whole lease for exclusive.  The flag of the metadata that implies short promises
- * comes and goes.  The voter saves slowly and restarts.  Each timer holds the time that is left.
+ * one, and takes the whole lease for exclusive.  The flag of the metadata that implies short
+ * promises comes and goes.  The voter saves slowly and restarts.
+ * Each timer holds the time that is left.
  *
  * L1  The voter gives a successor no exclusive lease while the primary has one.  If no in-sync set
  *     stood behind the election, the primary must have no lease at all.

@@ -68,6 +68,8 @@ absl::StatusOr<placement::Forecast> ForecastOf(const Overview& overview) {
   policy.shards_per_node = static_cast<int>(overview.placement().shards_per_node());
   policy.max_moves = static_cast<int>(overview.placement().max_moves());
   policy.bytes_per_second = overview.placement().bytes_per_second();
+  const auto needs_two = [](const Overview::Node& node) { return node.own().min_zones() > 1; };
+  if (std::ranges::any_of(overview.nodes(), needs_two)) policy.min_zones = 2;
   return placement::PlanToRest(layout, policy);
 }
 

@@ -200,8 +200,12 @@ void Service::Impl::TellHarmfulCalls(Node& node) {
   Options options = node.options();
   options.details.metadata[HarmfulCalls::kTag] = suspects;
   if (suspects.empty()) options.details.metadata.erase(HarmfulCalls::kTag);
-  // Without room in its metadata, a node still counts its own deaths.
-  node.Reconfigure(options).IgnoreError();
+  // The tag must leave room for the one that Join() adds. Without room in its metadata, a node
+  // still counts its own deaths.
+  constexpr size_t kRoomOfSeeking = 384;  // For three numbers, an id and a host.
+  NodeDetails joining = options.details;
+  joining.metadata.try_emplace(kSeeking, std::string(kRoomOfSeeking, '0'));
+  if (suspects.empty() || joining.Validate().ok()) node.Reconfigure(options).IgnoreError();
 }
 
 void Service::Impl::Tick() {

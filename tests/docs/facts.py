@@ -32,6 +32,7 @@ class Fact(NamedTuple):
 def facts(root: pathlib.Path) -> List[Fact]:
     server = (root / "include/clusterkit/server/server.h").read_text()
     service = (root / "include/clusterkit/service/service.h").read_text()
+    placement = (root / "include/clusterkit/service/placement_options.h").read_text()
     return [
         Fact("scenario", "tests/scenarios/CMakeLists.txt",
              sorted(file.stem for file in (root / "tests/scenarios").glob("*.txt")
@@ -43,7 +44,7 @@ def facts(root: pathlib.Path) -> List[Fact]:
              _members((root / "include/clusterkit/options.h").read_text(), "Options")),
         Fact("option of a server", "docs/options.md",
              _members(server, "ServerOptions") + _members(service, "ServiceOptions")
-             + _members(service, "PlacementOptions")),
+             + _members(placement, "PlacementOptions")),
         Fact("flag of a server", "docs/options.md",
              _found(r'\{"(--[a-z-]+)",', root, "src/server/flags.cc")),
         Fact("event", "docs/events.md",

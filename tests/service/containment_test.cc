@@ -93,7 +93,14 @@ TEST_CASE("many shards compare no more slots in a second than sixteen do") {
   MoodyNodes nodes([](auto& setup) { setup.service.placement.shards = 48; });
   int pieces = 0;
   Moody::on_piece = [&] { ++pieces; };
-  nodes.cluster.Advance(Seconds(3));
+  // Shards without writes would sleep, and compare less.
+  for (int tick = 0; tick < 60; ++tick) {
+    for (const placement::Shard& shard : nodes.service("n0").shards()) {
+      nodes.service(nodes.MachineOf(shard.primary))
+          .Write(shard.slots.Ranges().front().first, kCount, Safety::kSafe, [](const Outcome&) {});
+    }
+    nodes.cluster.Advance(Service::kTick);
+  }
   Moody::on_piece = nullptr;
   // In each of 60 ticks, two copies of 16 shards look at 16 slots.
   CHECK(pieces == Approx(60 * 2 * 16 * 16).epsilon(0.1));

@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "clusterkit/service/report.h"
 #include "service/grey_nodes.h"
 
@@ -14,10 +13,11 @@ namespace clusterkit::deployment_test {
 namespace {
 
 struct Regions : GreyNodes {
-  Regions(int nodes, int zones) : GreyNodes(InZones(nodes, zones)) {}
-  static Setup InZones(int nodes, int zones) {
+  Regions(int nodes, int zones, int shards = 6) : GreyNodes(InZones(nodes, zones, shards)) {}
+  static Setup InZones(int nodes, int zones, int shards) {
     Setup setup = SetupOf(nodes, absl::Seconds(5), absl::Seconds(3));
     setup.zones = zones;
+    setup.service.placement.shards = shards;
     return setup;
   }
   void MoveAway(const Name& name, int millis = 40) {
@@ -50,10 +50,10 @@ TEST_CASE("a far node keeps its copies, leads nothing, and is not called slow, a
   CHECK(nodes.Leads("n2") == 0);
   CHECK(nodes.Holds("n2", /*in_sync=*/true) == 0);
   CHECK(nodes.Holds("n2", /*in_sync=*/false) == held);
-  CHECK_FALSE(nodes.Said("is set aside"));
-  nodes.MoveAway("n2", 1);
+  nodes.MoveAway("n2", 0);
   nodes.asks = true;
   CHECK(nodes.Settle() == kFine);
+  CHECK_FALSE(nodes.Said("is set aside"));
 }
 
 TEST_CASE("a near node can leave beside a far one, and the far one stands in for the next") {
@@ -107,7 +107,7 @@ TEST_CASE("with min_zones a shard that has lost its second zone gets a copy in a
 }
 
 TEST_CASE("half of the nodes can be far") {
-  Regions nodes(4, 0);
+  Regions nodes(4, 0, /*shards=*/16);  // So that a near node can compare each far one.
   nodes.MoveAway("n2");
   nodes.MoveAway("n3");
   CHECK(nodes.Within(absl::Seconds(20), [&] {
@@ -142,8 +142,9 @@ TEST_CASE("the named zone leads, however far it is, and others lead only while i
 TEST_CASE("a node without a zone refuses the rules about zones") {
   Regions nodes(3, 0);
   nodes.site("n1").options.service.placement.min_zones = 2;
-  nodes.cluster.Crash("n1");
-  CHECK(absl::StrContains(nodes.cluster.Restart("n1").message(), "pass --zone"));
+  nodes.Restart("n1");
+  CHECK(nodes.Within(absl::Seconds(1), [&] { return nodes.Said("pass --zone"); }));
+  CHECK_FALSE(nodes.Serves("n1"));
 }
 
 TEST_CASE("idle shards send their heartbeats together, and a few times a second") {

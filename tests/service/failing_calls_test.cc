@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "service/copy/harmful_calls.h"
 #include "service/moody_nodes.h"
 
 namespace clusterkit::deployment_test {
@@ -164,8 +165,10 @@ TEST_CASE("slow requests for many shards hold the loop one at a time, and the sh
   }
   REQUIRE(slots.size() == 4);
   int executed = 0, at_once = 0, most_at_once = 0;
+  SlotId last;
   Moody::on_hook = [&] {
     if (executed == 6) return absl::OkStatus();  // The followers come later.
+    last = Moody::applied;
     most_at_once = std::max(most_at_once, ++at_once);
     nodes.cluster.After(leader, absl::ZeroDuration(), [&] { at_once = 0; });
     nodes.cluster.SetClock(leader, ++executed * Milliseconds(1001), 0);
@@ -179,7 +182,7 @@ TEST_CASE("slow requests for many shards hold the loop one at a time, and the sh
   }
   REQUIRE(nodes.Within(Seconds(1), [&] { return answered.size() == 6; }));
   CHECK(most_at_once == 1);
-  CHECK(answered.back() == slots[0]);
+  CHECK(last == slots[0]);
 }
 
 TEST_CASE("many slow requests take turns with the rest of the loop, and keep their order") {
@@ -252,6 +255,18 @@ TEST_CASE("a slot whose NextWake throws is named, and serves on") {
   nodes.cluster.Advance(Seconds(1));
   CHECK(nodes.Said("StateMachine::NextWake has failed a call for slot 7"));
   CHECK(nodes.Ask(true, "timers 0").text == "ok");
+}
+
+TEST_CASE("a slot whose NextWake has killed processes is not woken") {
+  MoodyNodes nodes;
+  NodeDetailsChanged peer;
+  peer.details.metadata[HarmfulCalls::kTag] =
+      FormatSuspects({{CallName::Of(CallName::Kind::kNextWake, SlotId{7}), 2, true}});
+  peer.id.bytes[0] = 1;
+  for (const Name& name : nodes.Running()) nodes.service(name).OnEvent(peer, Instant());
+  CHECK(nodes.Ask(true, "timers 1").text == "ok");
+  nodes.cluster.Advance(Seconds(12));
+  CHECK(nodes.Ask(false, "").text == "1");
 }
 
 TEST_CASE("a wake-up that fails is named, and its slot serves on") {

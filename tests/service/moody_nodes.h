@@ -33,9 +33,11 @@ class Moody : public StateMachine {
   static inline std::function<absl::Status()> on_hook;  // Executes the requests "hook...".
   static inline std::function<void()> on_piece;         // May be null.
   static inline std::function<void(SlotId)> on_wake;    // May be null.
+  static inline SlotId applied;                         // Of the last Apply() at any copy.
   static inline bool whole = true;                      // No copy has executed "break" yet.
 
   absl::StatusOr<std::string> Apply(const Change& record) override {
+    applied = record.slot;
     if (const absl::Status mood = MoodFor(record.data); !mood.ok()) return mood;
     if (record.data == "break") broken_ = std::exchange(whole, false);
     if (record.data == "time") return absl::StrCat(absl::ToUnixSeconds(record.time));

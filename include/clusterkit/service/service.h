@@ -29,6 +29,7 @@
 #include "clusterkit/node.h"
 #include "clusterkit/observer.h"
 #include "clusterkit/placement.h"
+#include "clusterkit/service/placement_options.h"
 #include "clusterkit/service/state_machine.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
@@ -94,36 +95,6 @@ struct InitialData {
   absl::Status status = {};
 };
 
-// For a service with many shards. See docs/placement.md.
-struct PlacementOptions {
-  static constexpr int kMaxShards = 512;
-
-  // Into how many shards a bootstrap divides the slots, from 1 to kMaxShards. Fewer are made if the
-  // shards would have more than 2,048 copies in all. Later, shards are split while there are fewer
-  // than two for each node.
-  int shards = 12;
-  // This node's share of data and primaries, beside that of others. 1 to 10,000.
-  int weight = 100;
-  // The copies of a node that is away for so long are made anew elsewhere. Longer than zero, and in
-  // effect at least Options::node_timeout. The controller goes by its own value. With one shard in
-  // each process this is the only option that applies, and the process of a guest goes by its own.
-  absl::Duration replace_after = absl::Minutes(5);
-  // At most four copies are filled at a time, and each snapshot that this node sends gets a quarter
-  // of this. 0: no limit.
-  uint64_t bytes_per_second = uint64_t{256} << 20;
-  // A copy is late for a write that it confirms so much later than three times what the other
-  // copies took. Writes then stop waiting for its node, and a node that is late again and again is
-  // set aside: see docs/placement.md. At least 1 ms; infinite for never. Each primary goes by its
-  // own value.
-  absl::Duration slow_after = absl::Milliseconds(25);
-  // The zones whose nodes should be the primaries. Empty: all. Other nodes lead a shard only while
-  // no node of these zones can. Give all nodes the same list, and each a zone.
-  std::vector<std::string> primary_zones = {};
-  // In so many zones a safe write must be: 1 or 2. With 2 this node needs a zone, and its shards
-  // refuse safe requests while no copy in another zone follows. Each primary goes by its own value.
-  int min_zones = 1;
-};
-
 // How a leader knows that no successor has acknowledged a write that a read should show.
 enum class ReadMode : uint8_t {
   // kConfirmed with Options::QuickDetection(), otherwise kByLease. But fast reads rest on the
@@ -133,8 +104,8 @@ enum class ReadMode : uint8_t {
   // clock. The successor of a silent leader serves at once. A fast read at a leader that is cut
   // off or was paused may then miss the successor's writes, for up to Options::ServeLease().
   kConfirmed,
-  // Reads need no round trip. The successor of a silent leader waits for its lease: about 2 s by
-  // default, or about node_timeout with one shard in each process.
+  // Reads need no round trip. The successor of a silent leader waits for about node_timeout. With
+  // many shards in each process and Options::quick_detection set, it waits for about 2.5 s.
   kByLease,
 };
 

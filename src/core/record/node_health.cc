@@ -7,8 +7,9 @@ namespace clusterkit::record {
 health::Condition NodeHealth::ConditionOf(const NodeId& node, const Report* report,
                                           const Content& content) {
   if (report == nullptr) return health::Judge({.failed = HasFailed(node), .silent = true});
-  return health::Judge(
-      {.probation = content.SlownessOf(node), .suspected = report->unheard || BacksOff(node)});
+  const bool isolated = report->hosting != nullptr && report->hosting->isolated;
+  return health::Judge({.probation = content.SlownessOf(node),
+                        .suspected = report->unheard || isolated || BacksOff(node)});
 }
 
 bool NodeHealth::HasFailed(const NodeId& node) {

@@ -202,7 +202,8 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom h
     node.weight = static_cast<int>(report->hosting->weight);
     node.free_bytes = report->hosting->free_bytes.value_or(node.free_bytes);
     if (report->hosting->standby) node.primaries = Primaries::kLastResort;
-    if (condition == Condition::kFar || health_.BacksOff(id)) node.primaries = Primaries::kNone;
+    if (condition == Condition::kFar || report->hosting->isolated || health_.BacksOff(id))
+      node.primaries = Primaries::kNone;
     const bool sound = condition == Condition::kHealthy || condition == Condition::kFar;
     const bool settled = sound && !report->departs && !report->hosting->yields && !doubt.away_since;
     node.since = settled ? absences_.PresentFor(id) : absl::ZeroDuration();

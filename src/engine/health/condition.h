@@ -29,7 +29,8 @@ struct Evidence {
   bool stalled = false;
   std::optional<absl::Duration> probation = {};  // record::SlowNode::wait.
   bool overdue = false;
-  // The node has lately been late, has lost a shard, or reaches the controller only by a relay.
+  // The node has lately been late, has lost a shard, or lacks links to the controller or the
+  // voters.
   bool suspected = false;
 };
 

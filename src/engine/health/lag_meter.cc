@@ -34,8 +34,10 @@ void LagMeter::Advance(const Situation& situation, LagScores& scores) {
     const bool absent = copy.offset == 0;
     if (track.node != copy.node || absent) track = {copy.node, copy.offset, situation.now};
     if (absent) continue;
-    if (track.entry && NoteQuorum(*track.entry, situation) && !std::exchange(sampled, true))
-      scores.OnQuorum(situation.now - track.entry->written);
+    if (track.entry && NoteQuorum(*track.entry, situation) && !std::exchange(sampled, true)) {
+      const absl::Duration took = situation.now - track.entry->written;
+      scores.OnJitter(absl::AbsDuration(took - std::exchange(quorum_took_, took)));
+    }
     if (track.entry && Time(track, copy, situation, scores)) {
       track.entry.reset();
       track.punctual.clear();
@@ -57,7 +59,7 @@ bool LagMeter::Time(Track& track, const Copy& copy, const Situation& situation,
   const bool backlog = scores.overloaded() || ((situation.backlogged || track.catches_up) &&
                                                !scores.IsOnProbation(copy.node));
   const Instant still_since = std::max(quorum_at, track.moved);
-  const Instant since = backlog ? still_since : quorum_at;
+  const Instant since = backlog ? still_since : std::max(quorum_at, track.linked);
   const bool stalled = now - still_since >= scores.stall_limit() + quorum_took;
   // Of two copies, one is always the later one.
   const bool overdue =
@@ -75,7 +77,8 @@ bool LagMeter::Time(Track& track, const Copy& copy, const Situation& situation,
   if (track.punctual.empty()) {
     scores.OnArrivedInTime(copy.node, now);
   } else {
-    scores.OnArrivedLate(copy.node, now - entry.written, track.punctual, now);
+    scores.OnArrivedLate(copy.node, now - std::max(entry.written, track.linked), track.punctual,
+                         now);
   }
   return true;
 }

@@ -47,7 +47,7 @@ class LagMeter {
   struct Track {
     NodeId node;
     uint64_t offset = 0;
-    Instant moved = Instant::InfinitePast();
+    Instant linked = Instant::InfinitePast(), moved = linked;
     // A copy that catches up lacks entries for a good reason, and is late only if it stands still.
     bool catches_up = true;
     std::optional<Entry> entry = {};
@@ -61,7 +61,8 @@ class LagMeter {
   bool Time(Track& track, const Copy& copy, const Situation& situation, LagScores& scores) const;
 
   Entry newest_;
-  std::vector<Track> tracks_;  // In the order of Situation::copies.
+  absl::Duration quorum_took_;  // For the last entry that was timed.
+  std::vector<Track> tracks_;   // In the order of Situation::copies.
 };
 
 }  // namespace clusterkit::health

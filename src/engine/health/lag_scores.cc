@@ -18,9 +18,10 @@ void LagScores::Tick(absl::Duration ran, Instant now) {
     if (now - peer.sampled > kSampleValidity) peer.punctual = true;
     if (now - peer.counted > kHabitWithin) peer.waiting = {};
     if (peer.punctual) peer.score = std::max(peer.score - drain, 0.0);
-    if (now - peer.trips_from >= kSampleValidity) {
-      peer.former_trip = std::exchange(peer.round_trip, absl::InfiniteDuration());
-      peer.trips_from = now;
+    if (now - peer.aged >= kSampleValidity) {
+      peer.round_trip.Age();
+      peer.delay.Age();
+      peer.aged = now;
     }
     unsettled_ = unsettled_ || ((peer.score > 0 || !peer.punctual) && !IsOnProbation(node));
   }
@@ -65,26 +66,26 @@ std::vector<record::SlowNode> LagScores::OnProbations(const std::vector<record::
 
 void LagScores::OnRoundTrip(const NodeId& node, absl::Duration length) {
   const auto found = peers_.find(node);
-  if (found != peers_.end()) found->second.round_trip = std::min(found->second.round_trip, length);
+  if (found != peers_.end()) found->second.round_trip.Add(length);
 }
 
-void LagScores::OnQuorum(absl::Duration took) {
+void LagScores::OnJitter(absl::Duration difference) {
   // An outage is no measure of the usual spread.
-  const absl::Duration error = std::min(took - quorum_mean_, 2 * Margin({}, /*backlog=*/false));
-  quorum_mean_ += error / kSamplesOfAverage;
-  quorum_deviation_ += (absl::AbsDuration(error) - quorum_deviation_) / kSamplesOfAverage;
+  jitter_ +=
+      (std::min(difference, 2 * Margin({}, /*backlog=*/false)) - jitter_) / kSamplesOfAverage;
 }
 
 absl::Duration LagScores::Margin(absl::Duration quorum_took, bool backlog) const {
   return slow_after_ * (backlog ? kMarginsOfBacklog : 1) +
-         std::max((kTimesQuorum - 1) * quorum_took, quorum_mean_ + kDeviations * quorum_deviation_);
+         std::max((kTimesQuorum - 1) * quorum_took, kTimesJitter * jitter_);
 }
 
 void LagScores::OnOverdue(const NodeId& node, Instant since, bool stalled, Instant now) {
   Peer& peer = peers_[node];
   if (std::exchange(peer.punctual, false) && peer.score == 0) {
-    peer.longest_wait = peer.mean_delay = {};
-    peer.round_trip = peer.former_trip = absl::InfiniteDuration();
+    peer.longest_wait = {};
+    peer.far = false;
+    peer.round_trip = peer.delay = {};
   }
   peer.waiting += now - std::max(since, std::exchange(peer.counted, now));
   peer.longest_wait = std::max(peer.longest_wait, now - since);
@@ -99,9 +100,13 @@ void LagScores::OnArrivedLate(const NodeId& node, absl::Duration delay,
   peer.sampled = now;
   peer.overdue_at = peer.stalled_at = Instant::InfinitePast();
   if (peer.waiting == absl::ZeroDuration()) return;
-  if (peer.mean_delay == absl::ZeroDuration()) peer.mean_delay = delay;
-  // The average follows a shorter delay at once, so a far node's hiccup is soon forgotten.
-  peer.mean_delay += std::min(delay - peer.mean_delay, peer.mean_delay / kSamplesOfAverage);
+  peer.delay.Add(delay);
+  // A node is far if even its quickest answers take half as long as its quickest entries do. When
+  // the node comes near, its last late entries arrive together with quick answers, which therefore
+  // count only later.
+  const absl::Duration trip = peer.far ? peer.round_trip.former : peer.round_trip.value();
+  if (trip != absl::InfiniteDuration())
+    peer.far = trip < options_.StallTimeout() && 2 * trip >= peer.delay.value();
   Score(node, peer, punctual, now);
 }
 
@@ -112,11 +117,11 @@ void LagScores::Score(const NodeId& node, Peer& peer, std::span<const NodeId> pu
     const bool habit = now - std::exchange(peer.accident_at, now) < kHabitWithin;
     points = habit ? 2 * points : kScoreOfAccident;
   }
-  peer.noise += std::min(points, 1.0);
   // A node on probation is no measure for its peers, and neither is the primary alone.
   const auto is_measure = [this](const NodeId& other) { return !IsOnProbation(other); };
   if (std::ranges::count_if(punctual, is_measure) >= 2) peer.score += points;
   if (IsOnProbation(node)) return;
+  peer.noise += std::min(points, 1.0);
   for (const NodeId& other : punctual) {
     const auto found = peers_.find(other);
     if (found != peers_.end()) found->second.score = std::max(found->second.score - points, 0.0);
@@ -166,10 +171,7 @@ std::vector<record::Holdup> LagScores::Report() const {
     const double share = std::min(peer.score / peer.limit, IsOnProbation(node) ? 0.5 : 2.0);
     const auto level = static_cast<uint64_t>(share * Holdup::kTooMuch);
     if (level == 0) continue;
-    // A node is far if even its quickest answers take half as long as its entries do.
-    const absl::Duration trip = std::min(peer.round_trip, peer.former_trip);
-    const bool far =
-        std::max(trip, peer.waiting) < options_.StallTimeout() && 2 * trip >= peer.mean_delay;
+    const bool far = peer.far && peer.waiting < options_.StallTimeout();
     // Each new figure is news for the controller, so the wait is rounded.
     const absl::Duration wait = absl::Ceil(peer.longest_wait, absl::Milliseconds(10));
     holdups.push_back({node, level, far ? absl::ZeroDuration() : wait});

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -17,6 +18,15 @@
 #include "engine/hosted/host_report.h"
 
 namespace clusterkit::health {
+
+// The shortest of some times in the present kSampleValidity, and in the one before.
+struct Shortest {
+  void Add(absl::Duration time) { present = std::min(present, time); }
+  void Age() { former = std::exchange(present, absl::InfiniteDuration()); }
+  absl::Duration value() const { return std::min(present, former); }
+
+  absl::Duration present = absl::InfiniteDuration(), former = absl::InfiniteDuration();
+};
 
 // Each node has one score, a cumulative sum. The score rises by the time that entries wait for the
 // node. It falls by the time that they wait for the node's peers, and by a share of the time in
@@ -44,8 +54,8 @@ class LagScores {
   }
   void OnQueueMoved(Instant at) { overload_.OnQueueMoved(at); }
   void OnRoundTrip(const NodeId& node, absl::Duration length);
-  // A quorum of the copies has needed so long for an entry.
-  void OnQuorum(absl::Duration took);
+  // By so much the times differ that a shard's quorum has needed for two entries in a row.
+  void OnJitter(absl::Duration difference);
   // An entry has waited for the node since then. Waits in several shards count once.
   void OnOverdue(const NodeId& node, Instant since, bool stalled, Instant now);
   // An overdue entry has arrived, `delay` after it was written. The nodes `punctual` were on time.
@@ -89,10 +99,10 @@ class LagScores {
     Instant accident_at = Instant::InfinitePast();
 
     // These describe the time since the score was last zero.
-    absl::Duration longest_wait, mean_delay;
-    // The shortest round trips in the present kSampleValidity, and in the one before.
-    absl::Duration round_trip = absl::InfiniteDuration(), former_trip = absl::InfiniteDuration();
-    Instant trips_from;
+    absl::Duration longest_wait;
+    Shortest round_trip, delay;
+    Instant aged;
+    bool far = false;
   };
 
   absl::Duration unit() const {
@@ -106,7 +116,7 @@ class LagScores {
   absl::Duration slow_after_ = configured_;
   Overload overload_;
   bool overloaded_ = false, unsettled_ = false;
-  absl::Duration quorum_mean_, quorum_deviation_;
+  absl::Duration jitter_;
   absl::btree_map<NodeId, absl::Duration> probations_;  // With record::SlowNode::wait.
   absl::btree_map<NodeId, Peer> peers_;
 };

@@ -23,10 +23,10 @@ inline constexpr absl::Duration kLongestLook = absl::Milliseconds(150);
 
 // A copy may take this many times as long as the quorum took, because all disks may be slow.
 inline constexpr int kTimesQuorum = 3;
-// The averages forget with this weight, so that one outlier hardly widens the margin.
+// The average jitter forgets with this weight, so that one outlier hardly widens the margin.
 inline constexpr int kSamplesOfAverage = 32;
-// So many mean deviations cover the usual spread of the quorum's times, as in TCP's timeout.
-inline constexpr int kDeviations = 4;
+// This multiple of the jitter covers the usual spread of the quorum's times, as in TCP's timeout.
+inline constexpr int kTimesJitter = 4;
 // A copy with a backlog works in large batches, between which it seems to stand still.
 inline constexpr int kMarginsOfBacklog = 8;
 // Releases before 0.4 take a far node for a broken one, which would stop a rolling upgrade. Beside

@@ -61,6 +61,8 @@ struct HostReport {
   std::vector<Holdup> holdups = {};
   bool standby = false;  // The host is outside PlacementOptions::primary_zones.
   bool needs_two_zones = false;
+  bool isolated =
+      false;  // The host has no links to a majority of the voters, and so gets no lease.
   friend bool operator==(const HostReport&, const HostReport&) = default;
 };
 

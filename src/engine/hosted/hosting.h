@@ -8,6 +8,7 @@
 #ifndef CLUSTERKIT_SRC_ENGINE_HOSTED_HOSTING_H_
 #define CLUSTERKIT_SRC_ENGINE_HOSTED_HOSTING_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -33,6 +34,14 @@ struct Hosting {
   absl::btree_map<ShardId, Lease> leases;  // Of the shards whose primary is hosted here.
   std::optional<Departure> departure;      // The node is about to stop, or to leave.
 };
+
+inline bool LinksToMajority(const ClusterView& view) {
+  const auto is_linked = [&](const NodeId& voter) {
+    const NodeView* node = view.Find(voter);
+    return node != nullptr && node->linked;
+  };
+  return std::ranges::count_if(view.voters(), is_linked) >= view.Quorum();
+}
 
 inline bool HasHostedShards(const ClusterView& view) {
   const Hosting* hosting = view.record() != nullptr ? view.record()->hosting.get() : nullptr;

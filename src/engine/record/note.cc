@@ -114,7 +114,7 @@ auto FieldsOf(Is<ReplicaReport> auto& x) {
 auto FieldsOf(Is<Holdup> auto& x) { return std::tie(x.node, x.level, x.wait); }
 auto FieldsOf(Is<HostReport> auto& x) {
   return std::tie(x.shards, x.copies, x.weight, x.replace_after, x.paused, x.replicas, x.yields,
-                  x.free_bytes, x.pause, x.holdups, x.standby, x.needs_two_zones);
+                  x.free_bytes, x.pause, x.holdups, x.standby, x.needs_two_zones, x.isolated);
 }
 auto FieldsOf(Is<LoadPiece> auto& x) { return std::tie(x.last.value, x.load); }
 auto FieldsOf(Is<LoadReport> auto& x) { return std::tie(x.measured_in, x.pieces); }

@@ -51,11 +51,7 @@ health::ProgressWatch::Obstacle HostedReplica::OnWork(const ProgressWatch::Work&
   const auto lease = hosting().leases.find(shard_);
   const bool began = lease != hosting().leases.end() && lease->second.began;
   // No wait for a predecessor brings a lease to a node that does not reach the voters.
-  const auto is_linked = [this](const NodeId& voter) {
-    const NodeView* node = view_->Find(voter);
-    return node != nullptr && node->linked;
-  };
-  const bool due = began || std::ranges::count_if(view_->voters(), is_linked) < view_->Quorum();
+  const bool due = began || !LinksToMajority(*view_);
   silent_ = work.silent;
   return progress_.Judge(work,
                          {sets_.elected() ? term_ : Epoch(), now < assignment_->safe_until(), due,

@@ -11,7 +11,7 @@
 #include "clusterkit/cluster_view.h"
 #include "clusterkit/options.h"
 #include "clusterkit/replication_status.h"
-#include "clusterkit/service/service.h"
+#include "clusterkit/service/placement_options.h"
 #include "clusterkit/voter_sets.h"
 #include "engine/health/lag_scores.h"
 #include "engine/health/progress_watch.h"

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "clusterkit/describe.h"
+#include "engine/hosted/hosting.h"
 #include "model/disk_space.h"
 #include "service/hosted/zone_rules.h"
 
@@ -75,12 +76,14 @@ void NodeReport::Send(std::vector<record::ReplicaReport> replicas) {
   const std::optional<bool> pause =
       pause_request_ ? std::optional(pause_request_->first) : std::nullopt;
   std::vector<record::Holdup> holdups = context_.process().lags->Report();
-  if (std::tie(replicas, paused_, yields_, free_bytes_, pause, holdups) ==
+  const bool isolated = !record::LinksToMajority(*context_.View());
+  if (std::tie(replicas, paused_, yields_, free_bytes_, pause, holdups, isolated) ==
       std::tie(sent_->replicas, sent_->paused, sent_->yields, sent_->free_bytes, sent_->pause,
-               sent_->holdups))
+               sent_->holdups, sent_->isolated))
     return;
   sent_->holdups = std::move(holdups);
   sent_->free_bytes = free_bytes_;
+  sent_->isolated = isolated;
   sent_->pause = pause;
   sent_->replicas = std::move(replicas);
   sent_->paused = paused_;

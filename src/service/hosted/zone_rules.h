@@ -7,7 +7,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "clusterkit/service/service.h"
+#include "clusterkit/service/placement_options.h"
 #include "model/zone.h"
 
 namespace clusterkit {

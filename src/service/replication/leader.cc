@@ -92,7 +92,10 @@ void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
 void Leader::Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned) {
   const Instant now = context_.Now();
   waiters_.OnChange(slot);
-  if (context_.process().harmful.Refusal(CallName::Kind::kWake, slot))
+  // Without NextWake() nobody knows whether the slot is due.
+  const HarmfulCalls& harmful = context_.process().harmful;
+  if (harmful.Refusal(CallName::Kind::kWake, slot) != nullptr ||
+      harmful.Refusal(CallName::Kind::kNextWake, slot) != nullptr)
     return wakes_.Rest(slot, time);
   const absl::Status woken = copy_.Execute(slot, "", {RecordHeader::Form::kWake, time}).status();
   window_.OnWritten(0);

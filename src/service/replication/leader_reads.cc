@@ -128,8 +128,9 @@ void Leader::WatchWaiters(const ShardAssignment& assigned, Instant now) {
 // has ended since the read `began`, a round shows that no successor had taken over by then.
 void Leader::AnswerRead(Request& request, absl::StatusOr<std::string> answer,
                         const ShardAssignment& assigned, Instant began) {
-  const bool may_be_stale =
-      request.safety == Safety::kFast && context_.options().reads == ReadMode::kConfirmed;
+  const bool may_be_stale = request.safety == Safety::kFast &&
+                            context_.options().reads == ReadMode::kConfirmed &&
+                            context_.Now() < assigned.serve_until();
   if (may_be_stale || context_.Now() < assigned.reads_until())
     return Answer(request, std::move(answer));
   if (assigned.copies->state == ShardCopies::State::kOff || began >= assigned.safe_until())

@@ -116,6 +116,13 @@ void Leader::Answer(Request& request, absl::StatusOr<std::string> answer, uint64
     return replies_.Fail(request.done, request.write, "the data of this node is damaged");
   // The request waits for the other copies, and has not waited while it ran.
   if (const auto& slow = copy_.machine().calls().slow()) request.until = request.until + slow->took;
+  if (request.write && request.safety == Safety::kFast && commits_) {
+    // A long call may outlast the exclusive part of the lease. A commit still settles the write.
+    const ShardAssignment& assigned = *context_.control().assignment();
+    const Instant now = context_.Now();
+    if (now >= assigned.serve_until() && now < assigned.safe_until())
+      request.safety = Safety::kSafe;
+  }
   constexpr size_t kMostErrorBytes = 4096;
   const absl::StatusCode error = answer.status().code();
   replies_.Add(request.done,

@@ -28,7 +28,7 @@ void ReadPolicy::Tick() {
   if (confirms == present.confirms_reads) return;
   if (automatic && request == LeaseRequest::kFastRead && context_.View()->record() != nullptr) {
     context_.Say(absl::UnavailableError(
-        "fast reads rest on a lease, so a successor would wait for the end of that lease if this "
+        "fast reads rest on a lease, so a successor would wait for about a node timeout if this "
         "node fell silent: use safe reads, or choose ReadMode::kConfirmed (--reads=confirmed)"));
   }
   Options options = present;

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
@@ -118,6 +119,9 @@ void Drawing::Configure() {
   sometimes(200, "max-voters=3");
   takes_refusals_ = rng_.Chance(600);
   if (!takes_refusals_) StrAppend(&line, " crash-evidence=off");
+  // The check for rest expects the primaries to be spread over all nodes.
+  if (!founders_ && absl::StrContains(line, " zones=") && !absl::StrContains(line, " rests="))
+    sometimes(400, "primary-zones=zone-", rng_.Below(2));
 }
 
 void Drawing::ConfigureGroup() {

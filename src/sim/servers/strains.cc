@@ -26,7 +26,7 @@ void DrawStrain(const Strain& strain, Rng& rng, FaultScript& script) {
     if (!absl::StrContains(script.cluster, "log-bytes")) script.cluster += " log-bytes=1000000";
     for (uint64_t node = 0; node < strain.nodes; ++node)
       lasting("disk n", node, " slow sync=", 40 + rng.Below(30), "ms");
-    lasting("flood callers=300 slots=24");
+    lasting("flood callers=300 slots=24 think=200ms");
   } else if (strain.kind == "busy-shards") {
     lasting("flood callers=4 think=40ms slots=", 1 + rng.Below(4));
   } else if (strain.kind == "distance") {
