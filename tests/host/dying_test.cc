@@ -75,10 +75,11 @@ TEST_CASE("a call that has killed two processes is refused until a restart in go
   };
   INFO(fatal);
   REQUIRE(run("", 1) == "bad; bad; OK; exit 0");
-  REQUIRE_THAT(run(fatal, 2), Catch::EndsWith("signal 6"));
-  REQUIRE_THAT(run(fatal, 3), Catch::EndsWith("signal 6"));
+  REQUIRE_THAT(run(fatal, 2), Catch::Matchers::EndsWith("signal 6"));
+  REQUIRE_THAT(run(fatal, 3), Catch::Matchers::EndsWith("signal 6"));
   const std::string third = run(fatal, 4);
-  REQUIRE_THAT(third, Catch::StartsWith("logged; bad; ") && Catch::EndsWith("exit 0"));
+  REQUIRE_THAT(third,
+               Catch::Matchers::StartsWith("logged; bad; ") && Catch::Matchers::EndsWith("exit 0"));
   if (fatal == "Apply" || fatal == "Read")
     CHECK_THAT(third, Catch::Contains("died within StateMachine::" + fatal + " for slot 12539"));
   if (fatal == "Apply") CHECK(run("", 5) == "bad; bad; OK; exit 0");

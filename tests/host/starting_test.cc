@@ -78,8 +78,8 @@ void FailEachCall(
       refusals += absl::StrContains(end, "refused; ");
       aborts += absl::StrContains(end, "signal ");
       INFO(name << ": call " << number << (lasting ? " and later ones" : ""));
-      CHECK_THAT(end, Catch::EndsWith("exit 0"));
-      REQUIRE_THAT(end, !Catch::StartsWith("none"));
+      CHECK_THAT(end, Catch::Matchers::EndsWith("exit 0"));
+      REQUIRE_THAT(end, !Catch::Matchers::StartsWith("none"));
     }
   }
   std::cout << name << ": " << calls << " calls made to fail, " << refusals << " starts refused, "
@@ -216,7 +216,7 @@ TEST_CASE("a process with few free descriptors gets a status, also for its first
         });
       });
       INFO(spare << " descriptors are free");
-      REQUIRE_THAT(end, Catch::EndsWith(spare == 0 ? "refused; exit 0" : "exit 0"));
+      REQUIRE_THAT(end, Catch::Matchers::EndsWith(spare == 0 ? "refused; exit 0" : "exit 0"));
       REQUIRE(spare < 64);
     }
   }
@@ -264,7 +264,7 @@ TEST_CASE("without random numbers a start says what to allow") {
     Say(Client::Connect({{place.host, 7400}}).status().ToString());
   });
   CHECK_THAT(end, Catch::Contains("allow this process to call getrandom()"));
-  CHECK_THAT(end, Catch::EndsWith("exit 0"));
+  CHECK_THAT(end, Catch::Matchers::EndsWith("exit 0"));
 }
 
 }  // namespace

@@ -252,7 +252,8 @@ TEST_CASE("A member's help shows only what a group uses, with a group's defaults
   const std::string usage(help.message());
   for (const char* word : {"found", "shard", "copies", "--reads", "--restore", "record"})
     CHECK_THAT(usage, !Catch::Contains(word));
-  CHECK_THAT(usage, Catch::Contains("has failed (2.5s)") && Catch::EndsWith("\n  --database=URL"));
+  CHECK_THAT(usage, Catch::Contains("has failed (2.5s)") &&
+                        Catch::Matchers::EndsWith("\n  --database=URL"));
   CHECK(ForGroup(MemberFromWords({})->server).node.node_timeout == absl::Milliseconds(2500));
   CHECK(ForGroup(MemberFromWords({"--node-timeout=1s"})->server).node.node_timeout ==
         absl::Seconds(1));

@@ -70,7 +70,7 @@ TEST_CASE("The log goes to on_log, or else to standard error unless on_notice is
   CHECK(lines == (has_on_log ? "News.Notice: some trouble." : ""));
   CHECK_THAT(
       error.Read(),
-      Catch::Matches(
+      Catch::Matchers::Matches(
           has_on_notice || has_on_log
               ? ""
               : "\\S+Z INFO clusterkit: News.\n\\S+Z WARNING clusterkit: Notice: some trouble.\n"));
@@ -82,9 +82,9 @@ TEST_CASE("The lines of a logger that throws go to standard error") {
   PipedStandardError error;
   sink.Write(LogLevel::kInfo, "One.");
   sink.Write(LogLevel::kInfo, "Two.");
-  CHECK_THAT(error.Read(),
-             Catch::Matches(".* WARNING clusterkit: The listener on_log has thrown.*full.*\n.* "
-                            "INFO clusterkit: One.\n.* INFO clusterkit: Two.\n"));
+  CHECK_THAT(error.Read(), Catch::Matchers::Matches(
+                               ".* WARNING clusterkit: The listener on_log has thrown.*full.*\n.* "
+                               "INFO clusterkit: One.\n.* INFO clusterkit: Two.\n"));
 }
 
 TEST_CASE("A line of the log is printable, and is cut between two characters") {
@@ -107,8 +107,8 @@ TEST_CASE("Standard error that nobody reads neither blocks nor ends the process"
   }
   PipedStandardError error;
   PrintLogLine(MakeLogLine(LogLevel::kInfo, "Next."));
-  CHECK_THAT(error.Read(),
-             Catch::Matches(".* WARNING clusterkit: The log lacks \\d+ lines.*\n.* Next.\n"));
+  CHECK_THAT(error.Read(), Catch::Matchers::Matches(
+                               ".* WARNING clusterkit: The log lacks \\d+ lines.*\n.* Next.\n"));
 }
 
 TEST_CASE("Lines that wait for a slow logger crowd out neither warnings nor handlers") {
@@ -134,7 +134,7 @@ TEST_CASE("Lines that wait for a slow logger crowd out neither warnings nor hand
   REQUIRE(heard.size() == Group::kMaxWaitingCalls + 4);
   CHECK(heard[1] == "revoked");
   CHECK(heard[heard.size() - 2] == "Trouble.");
-  CHECK_THAT(heard.back(), Catch::StartsWith("The log lacks 1 line,"));
+  CHECK_THAT(heard.back(), Catch::Matchers::StartsWith("The log lacks 1 line,"));
 }
 
 TEST_CASE("A Group passes its whole life to on_log, on the thread of its handlers") {

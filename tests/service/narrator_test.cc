@@ -103,11 +103,11 @@ TEST_CASE("The log warns of a bootstrap that lasts, or whose seeds are in troubl
   f.scene = {};
   f.Look();
   f.narrator.OnNotice(absl::StrCat(kBootstrapGoesOn, "it waits; if this lasts, look"), f.now);
-  CHECK_THAT(f.Look().at(0), Catch::StartsWith("INFO"));
+  CHECK_THAT(f.Look().at(0), Catch::Matchers::StartsWith("INFO"));
   CHECK(f.Look(Narrator::kLongBootstrap) ==
         LogTexts{"WARNING This member still has no group: it waits; if this lasts, look."});
   f.narrator.OnNotice(absl::StrCat(kBootstrapGoesOn, "it listens; no address for all"), f.now);
-  CHECK_THAT(f.Look().at(0), Catch::StartsWith("WARNING"));
+  CHECK_THAT(f.Look().at(0), Catch::Matchers::StartsWith("WARNING"));
 }
 
 TEST_CASE("A replaced member is no warning, and strangers silence none") {
@@ -224,8 +224,9 @@ TEST_CASE("The log warns of a lost majority, and not of a voter that has left in
   f.scene.has_majority = false;
   f.Look();
   f.narrator.OnRecordEvent({RecordEvent::Kind::kWeaker, "no majority of 3 is in reach"}, f.now);
-  CHECK_THAT(f.Rest().at(0), Catch::StartsWith("WARNING No majority of 3 is in reach. The voters "
-                                               "are n1, n2 and n3."));
+  CHECK_THAT(f.Rest().at(0),
+             Catch::Matchers::StartsWith("WARNING No majority of 3 is in reach. The voters "
+                                         "are n1, n2 and n3."));
   f.scene.has_majority = true;
   CHECK(f.Rest() == LogTexts{"INFO A majority of the voters is within reach again."});
 }
