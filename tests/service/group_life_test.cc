@@ -183,7 +183,7 @@ TEST_CASE("the last member of a dead group joins a younger one, and not the othe
 TEST_CASE("a controller that leaves keeps its role, and the voters, until its slots have moved") {
   Workers workers;
   workers.holds_releases = true;
-  Names others = workers.Found(GENERATE(2, 5));
+  Names others = workers.Found(GENERATE(3, 5));
   REQUIRE(workers.releases.empty());
   const std::optional<NodeId> controller = workers.StatusAt("n0").controller;
   const auto controls = [&](const Name& name) { return workers.cluster.IdOf(name) == controller; };
@@ -201,6 +201,18 @@ TEST_CASE("a controller that leaves keeps its role, and the voters, until its sl
   REQUIRE(workers.Share(others, absl::Milliseconds(50)));
   workers.cluster.Advance(Seconds(3));
   CHECK_FALSE(workers.cluster.node(others[0]).view()->IsVoter(*controller));
+}
+
+TEST_CASE("a group of two goes on if its only voter is killed while its slots move") {
+  Workers workers;
+  workers.holds_releases = true;
+  Names names = workers.Found(2);
+  if (workers.StatusAt("n0").controller != workers.cluster.IdOf(names[0]))
+    std::swap(names[0], names[1]);
+  REQUIRE(workers.cluster.node(names[0]).Leave(Seconds(20)).ok());
+  workers.cluster.Advance(Seconds(3));
+  workers.Lose({names[0]});
+  CHECK(workers.Share({names[1]}, Seconds(10)));
 }
 
 TEST_CASE("nodes that were never members found a group when the last member is gone") {

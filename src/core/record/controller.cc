@@ -380,9 +380,10 @@ bool Controller::PassVoteOn(Proposal& proposal) {
   if (heir == nullptr) return false;
   const VoterList& voters = proposal.voters();
   if (voters.Has(heir->seat)) {
-    // A worker refuses requests while its slots move, so no election may hold that move up. A list
-    // of two is left alone meanwhile, or it would lose the heir again.
-    if (content.group && own_->departs && serves(table_.self_id())) return voters.size() == 2;
+    // A worker refuses requests while its slots move, so no election may hold that move up. But
+    // a list of two would lose its majority for good if this node were killed amid the move.
+    if (content.group && own_->departs && serves(table_.self_id()) && voters.size() > 2)
+      return false;
     // Requests that were granted above are committed first.
     if (!proposal.changed()) metadata_.agreement().consensus().Resign(now_);
   } else if (voters.size() > 1) {
