@@ -425,7 +425,8 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
                                                       StateMachines& machines) {
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(options));
-  CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored, machines.Stored());
+  CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored,
+                              Guarded([&] { return machines.Stored(); }));
   CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
                               WithRestore(options, !stored.empty()));
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerData data,

@@ -356,5 +356,18 @@ TEST_CASE(
   CHECK(ServerThread::Start(options, &node.machine).ok());
 }
 
+TEST_CASE("An exception in the listing of the stored shards is the error of the start") {
+  struct Unlisted final : StateMachines {
+    absl::StatusOr<std::unique_ptr<StateMachine>> Open(const ShardId& /*shard*/) override {
+      return absl::UnimplementedError("");
+    }
+    absl::StatusOr<std::vector<ShardId>> Stored() override { throw std::runtime_error("no luck"); }
+  } machines;
+  ServerOptions options = ForClients();
+  options.port = 7000;  // The start ends before it listens.
+  options.seeds = {{"127.0.0.1", options.port}};
+  CHECK(IsError(Server::Start(options, machines).status(), absl::StatusCode::kInternal, "no luck"));
+}
+
 }  // namespace
 }  // namespace clusterkit
