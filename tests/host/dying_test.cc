@@ -7,6 +7,7 @@
 #include "absl/strings/match.h"
 #include "absl/time/clock.h"
 #include "host/hosts.h"
+#include "support/certificates.h"
 
 namespace clusterkit::hosts {
 namespace {
