@@ -18,11 +18,6 @@
 namespace clusterkit {
 namespace {
 
-uint16_t FreePort() {
-  RawSocket probe;
-  return probe.Listen(1);
-}
-
 class RedisServer {
  public:
   RedisServer(const TempDir& dir, uint16_t port) {
@@ -30,7 +25,7 @@ class RedisServer {
                                      "--port",
                                      std::to_string(port),
                                      "--cluster-port",
-                                     std::to_string(FreePort()),
+                                     std::to_string(ReservePort()),
                                      "--bind",
                                      "127.0.0.1",
                                      "--dir",
@@ -118,7 +113,7 @@ TEST_CASE("a Redis server starts with our state file: ids, roles and slots are o
   TempDir dir;
   const PersistentState state = ClusterOfThree();
   WriteTextFile(dir.File("nodes.conf"), FormatNodesConf(state));
-  const uint16_t port = FreePort();
+  const uint16_t port = ReservePort();
   RedisServer server(dir, port);
   if (!server.installed()) {
     WARN("redis-server is not installed: nothing was checked");
@@ -143,7 +138,7 @@ TEST_CASE("a Redis server starts with our state file: ids, roles and slots are o
 TEST_CASE("what a Redis server saves over our state file we read again") {
   TempDir dir;
   WriteTextFile(dir.File("nodes.conf"), FormatNodesConf(ClusterOfThree()));
-  const uint16_t port = FreePort();
+  const uint16_t port = ReservePort();
   RedisServer server(dir, port);
   if (!server.installed()) return;
   REQUIRE(Ask(server, port, "CLUSTER SAVECONFIG", "\r\n") == "+OK\r\n");

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "clusterkit/framing.h"
 #include "support/catch.h"
@@ -42,14 +43,20 @@ class RawSocket {
     const sockaddr_in address = LoopbackAddress(port);
     REQUIRE(connect(fd_, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0);
   }
-  // Listens on a port of the system's choice and returns it.
-  uint16_t Listen(int backlog) {
+  // Binds to a port of the system's choice and returns it. While this socket is open and does not
+  // listen, dials to the port are refused, and the system chooses the port for no other socket.
+  uint16_t Bind() {
     sockaddr_in address = LoopbackAddress(0);
     socklen_t size = sizeof(address);
     REQUIRE(bind(fd_, reinterpret_cast<sockaddr*>(&address), size) == 0);
-    REQUIRE(listen(fd_, backlog) == 0);
     REQUIRE(getsockname(fd_, reinterpret_cast<sockaddr*>(&address), &size) == 0);
     return ntohs(address.sin_port);
+  }
+  // Listens on a port of the system's choice and returns it.
+  uint16_t Listen(int backlog) {
+    const uint16_t port = Bind();
+    REQUIRE(listen(fd_, backlog) == 0);
+    return port;
   }
   RawSocket Accept() { return RawSocket(accept(fd_, nullptr, nullptr)); }
   void Send(const std::string& bytes) {
@@ -82,6 +89,16 @@ class RawSocket {
  private:
   int fd_;
 };
+
+// A port on which a server that sets SO_REUSEADDR can listen. The port stays bound until the
+// process ends, because the system may give a port that was released to the very next socket.
+inline uint16_t ReservePort() {
+  static std::vector<RawSocket> reserved;
+  RawSocket& holder = reserved.emplace_back();
+  const int on = 1;
+  REQUIRE(setsockopt(holder.fd(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0);
+  return holder.Bind();
+}
 
 inline std::string Framed(const std::string& frame) {
   std::string bytes;

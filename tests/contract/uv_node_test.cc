@@ -19,11 +19,6 @@
 namespace clusterkit {
 namespace {
 
-uint16_t FreePort() {
-  RawSocket probe;
-  return probe.Listen(1);
-}
-
 // A node and its ports, on a loop that is already there.
 struct Member {
   Member(uv_loop_t* uv_loop, const Options& options, const std::string& path)
@@ -48,8 +43,8 @@ struct Member {
 
 Options MemberOptions() {
   Options options = Options::Loopback();
-  options.bus = {"127.0.0.1", FreePort()};
-  options.client = {"127.0.0.1", FreePort()};
+  options.bus = {"127.0.0.1", ReservePort()};
+  options.client = {"127.0.0.1", ReservePort()};
   return options;
 }
 

@@ -39,10 +39,7 @@ class SecureTransports : public TransportsUnderTest {
   explicit SecureTransports(const Options& options)
       : security_(Secret().Load()),
         a_(runner_.loop(), options, security_.get()),
-        b_(runner_.loop(), options, security_.get()) {
-    RawSocket probe;
-    nobody_ = probe.Listen(1);
-  }
+        b_(runner_.loop(), options, security_.get()) {}
   Transport& a() override { return a_; }
   Transport& b() override { return b_; }
   Endpoint ListenA() override { return {"127.0.0.1", 0}; }
@@ -55,7 +52,8 @@ class SecureTransports : public TransportsUnderTest {
   UvRunner runner_;
   const std::unique_ptr<tls::Channels> security_;
   uv::Transport a_, b_;
-  uint16_t nobody_ = 0;
+  RawSocket refusing_;
+  const uint16_t nobody_ = refusing_.Bind();
 };
 
 TEST_CASE("uv::Transport with TLS is a transport") {

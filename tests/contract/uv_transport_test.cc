@@ -16,11 +16,7 @@ namespace {
 class UvTransportsUnderTest : public TransportsUnderTest {
  public:
   explicit UvTransportsUnderTest(const Options& options)
-      : a_(runner_.loop(), options), b_(runner_.loop(), options) {
-    // A port that is free, because nobody listens on it any more.
-    RawSocket probe;
-    nobody_ = probe.Listen(1);
-  }
+      : a_(runner_.loop(), options), b_(runner_.loop(), options) {}
   Transport& a() override { return a_; }
   Transport& b() override { return b_; }
   Endpoint ListenA() override { return {"127.0.0.1", 0}; }
@@ -32,7 +28,8 @@ class UvTransportsUnderTest : public TransportsUnderTest {
  private:
   UvRunner runner_;
   uv::Transport a_, b_;
-  uint16_t nobody_ = 0;
+  RawSocket refusing_;
+  const uint16_t nobody_ = refusing_.Bind();
 };
 
 TEST_CASE("uv::Transport is a transport") {
@@ -195,11 +192,8 @@ TEST_CASE("a dial that gets no answer times out") {
 
 TEST_CASE("causes come with a detail that names the address") {
   Fixture f;
-  uint16_t port = 0;
-  {
-    RawSocket probe;
-    port = probe.Listen(1);
-  }
+  RawSocket refusing;
+  const uint16_t port = refusing.Bind();
   f.DialAndWait(LinkId{1}, {"127.0.0.1", port});
   CHECK(f.handler.FindDown(LinkId{1})->detail ==
         "dial 127.0.0.1:" + std::to_string(port) + ": connection refused");

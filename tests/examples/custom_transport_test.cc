@@ -57,11 +57,7 @@ class LoopUnderTest : public clusterkit::LoopUnderTest {
 
 class TransportsUnderTest : public clusterkit::TransportsUnderTest {
  public:
-  explicit TransportsUnderTest(const Options& options) : a_(&loop_, options), b_(&loop_, options) {
-    // A port that is free, because nobody listens on it any more.
-    RawSocket probe;
-    nobody_ = probe.Listen(1);
-  }
+  explicit TransportsUnderTest(const Options& options) : a_(&loop_, options), b_(&loop_, options) {}
   Transport& a() override { return a_; }
   Transport& b() override { return b_; }
   Endpoint ListenA() override { return {"127.0.0.1", 0}; }
@@ -75,7 +71,8 @@ class TransportsUnderTest : public clusterkit::TransportsUnderTest {
  private:
   EpollLoop loop_;
   EpollTransport a_, b_;
-  uint16_t nobody_ = 0;
+  RawSocket refusing_;
+  const uint16_t nobody_ = refusing_.Bind();
 };
 
 TEST_CASE("EpollLoop is an event loop") {

@@ -12,6 +12,7 @@
 #include <string>
 #include <thread>
 
+#include "contract/raw_socket.h"
 #include "kvserver/commands/command_context.h"
 #include "kvserver/server/log.h"
 #include "support/catch.h"
@@ -19,23 +20,11 @@
 namespace kv {
 namespace {
 
-uint16_t FreePort() {
-  const int fd = socket(AF_INET, SOCK_STREAM, 0);
-  sockaddr_in address = {};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof(address);
-  bind(fd, reinterpret_cast<sockaddr*>(&address), size);
-  getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size);
-  close(fd);
-  return ntohs(address.sin_port);
-}
-
 Config TestConfig() {
   SetLogFile("/dev/null");
   Config config;
   config.save.clear();
-  config.port = FreePort();
+  config.port = clusterkit::ReservePort();
   config.bind = {"127.0.0.1"};
   return config;
 }
