@@ -24,10 +24,11 @@ clusterkit_library(service
     copy/slot_ledger.cc
     copy/snapshot_install.cc
     copy/term_history.cc
-    hosted/hosted_replica.cc
     hosted/hosted_shard.cc
+    hosted/hosted_shard_assignment.cc
     hosted/hosted_shards.cc
     hosted/joint_batches.cc
+    hosted/leadership_transfer.cc
     hosted/node_report.cc
     hosted/row_assignment.cc
     hosted/shard_stores.cc
@@ -55,7 +56,8 @@ clusterkit_library(service
     replication/replica_reads.cc
     replication/restart_check.cc
     replication/shard_replica.cc
-    replication/shard_service.cc
+    replication/shard_replica_batches.cc
+    replication/shard_replica_reports.cc
     replication/wake_ups.cc
     reporting.cc
     requests/client_gateway.cc

@@ -26,7 +26,7 @@ Controller::Controller(const Platform& platform, MetadataStore& metadata, const 
       metadata_(metadata),
       absences_(absences),
       relay_(relay),
-      health_(platform, relay),
+      health_(platform, metadata, absences, relay),
       succession_(platform, metadata, health_),
       placer_(platform, metadata, absences, health_),
       assigner_(platform, metadata, health_),
@@ -76,11 +76,10 @@ void Controller::Advance(const Report& own) {
   rests_until_ = now_ + ProposalPause(metadata_.content());
   // What this node has proposed in an earlier term may never have been committed.
   if (std::exchange(term_, consensus.state().term) != consensus.state().term) {
-    took_office_ = now_;
     edits_.reset();
     metadata_.ForEachReport([this](const Report& report) { renewed_.insert(report.seat.node); });
     succession_.LookAnew();
-    health_.probations().Restart();
+    health_.Restart();
     placer_.Restart();
     assigner_.Restart();
     tokens_.Restart();
@@ -272,10 +271,10 @@ bool Controller::ChangeVoters(VoterList voters, Proposal& proposal) {
   // of each sitting voter that has not failed.
   const auto enough = [&](auto counts) {
     const auto consents = [&](const Seat& voter) {
-      return counts(voter) || AbsenceOf(voter.node).failed;
+      return counts(voter) || health_.AbsenceOf(voter.node).failed;
     };
     const bool grows = voters.size() / 2 > proposal.voters().size() / 2 &&
-                       !(voters.swap && AbsenceOf(voters.swap->outgoing.node).failed);
+                       !(voters.swap && health_.AbsenceOf(voters.swap->outgoing.node).failed);
     return voters.IsQuorum(counts) && (!grows || std::ranges::all_of(proposal.voters(), consents));
   };
   if (!enough([this](const Seat& voter) { return metadata_.Reaches(voter); })) return false;
@@ -319,21 +318,6 @@ bool Controller::IsReady(const Member& member) const {
 bool Controller::MayVote(const Member& member) const {
   const KnownNode* node = table_.Find(member.seat.node);
   return node == nullptr || !HostOfGuest(node->details);
-}
-
-// A member that only this node misses may belong to the only majority that can serve. So a member
-// loses its seat by the verdict by which it loses its shards, once a relay has had time to object.
-Controller::Absence Controller::AbsenceOf(const NodeId& node) {
-  if (!health_.HasFailed(node)) return {};
-  const Report* last = metadata_.ReportOf(node);
-  // Whoever stops a node may stop the next one soon, so its seat waits for nothing.
-  const bool stopped = last != nullptr && last->departs;
-  const bool waited = now_ - took_office_ >= relay_.Validity();
-  if (!stopped && !waited) return {};
-  return {.failed = true,
-          .stopped = stopped,
-          .lasting = absences_.Failed(node),
-          .gone = waited && absences_.Gone(node)};
 }
 
 bool Controller::LacksSpare(const Proposal& proposal) const {
@@ -406,7 +390,7 @@ void Controller::ChooseVoters(Proposal& proposal) {
   const auto contend = [&](const Member& member) {
     if (!MayVote(member)) return;
     const bool votes = proposal.Votes(member.seat.node);
-    const Absence absence = AbsenceOf(member.seat.node);
+    const NodeHealth::Absence absence = health_.AbsenceOf(member.seat.node);
     if (absence.lasting && !votes) return;
     // One of only three voters stays until its successor has come.
     if ((absence.stopped || absence.gone) && (!votes || voters.size() > 3)) return;
@@ -478,7 +462,7 @@ void Controller::Tidy(Proposal& proposal) {
   std::vector<NodeId> gone;
   for (size_t left = std::min(members.size(), kSlice); left > 0; --left) {
     const Member& member = members.At(next_tidied_++ % members.size());
-    if (AbsenceOf(member.seat.node).gone) gone.push_back(member.seat.node);
+    if (health_.AbsenceOf(member.seat.node).gone) gone.push_back(member.seat.node);
     OpenIdleSet(member, proposal);
   }
   std::ranges::sort(gone);

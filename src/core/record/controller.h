@@ -45,14 +45,6 @@ class Controller : private Part {
   Instant NextProposal() const { return put_off_ ? rests_until_ : Instant::InfiniteFuture(); }
 
  private:
-  // Each other flag implies `failed`.
-  struct Absence {
-    bool failed = false;
-    bool stopped = false;  // The node had announced its departure.
-    bool lasting = false;  // See Absences::Failed().
-    bool gone = false;     // See Absences::Gone().
-  };
-
   // Null: the member has not spoken with its life in the metadata, or is not online.
   const Report* Heard(const Member& member) const;
   std::vector<const Report*> Requesting() const;
@@ -69,8 +61,6 @@ class Controller : private Part {
   bool IsReady(const Member& member) const;
   // A guest does not, because it fails together with its host.
   bool MayVote(const Member& member) const;
-  // The verdict by which a node loses its seat or its membership.
-  Absence AbsenceOf(const NodeId& node);
   bool LacksSpare(const Proposal& proposal) const;
   void AllowSwaps(Proposal& proposal) const;
   bool PassVoteOn(Proposal& proposal);
@@ -98,7 +88,7 @@ class Controller : private Part {
   // The numbers of the last changes, and when this node has applied them.
   std::pair<uint64_t, Instant> voters_changed_{0, now_}, removed_{0, Instant::InfinitePast()};
   std::optional<std::pair<uint64_t, Instant>> probe_;  // See ChangeVoters().
-  Instant applied_at_ = now_, took_office_ = now_;
+  Instant applied_at_ = now_;
   Instant rests_until_ = now_;
   Instant resigned_at_ = Instant::InfinitePast();  // See ResignsAsSlow().
   absl::btree_set<NodeId>

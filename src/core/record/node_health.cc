@@ -1,15 +1,25 @@
 #include "core/record/node_health.h"
 
+#include <algorithm>
+
 #include "clusterkit/failure_detector.h"
 
 namespace clusterkit::record {
 
+void NodeHealth::Restart() {
+  controls_since_ = now_;
+  probations_.Restart();
+}
+
+void NodeHealth::Tidy(const Content& content) {
+  back_offs_.Tidy(content);
+  absl::erase_if(outages_, [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
+}
+
 health::Condition NodeHealth::ConditionOf(const NodeId& node, const Report* report,
                                           const Content& content) {
   if (report == nullptr) return health::Judge({.failed = HasFailed(node), .silent = true});
-  const bool isolated = report->hosting != nullptr && report->hosting->isolated;
-  return health::Judge({.probation = content.SlownessOf(node),
-                        .suspected = report->unheard || isolated || BacksOff(node)});
+  return health::Judge(EvidenceIn(*report, content, BacksOff(node)));
 }
 
 bool NodeHealth::HasFailed(const NodeId& node) {
@@ -18,6 +28,33 @@ bool NodeHealth::HasFailed(const NodeId& node) {
   // A node that only this one still hears gets no lease.
   return known->health == Health::kFail ||
          static_cast<int>(detector_.Reporters(View(), node, now_).size()) >= View().Quorum();
+}
+
+// A member that only this node misses may belong to the only majority that can serve. So a member
+// loses its vote by the verdict by which it loses its shards, once a relay has had time to object.
+NodeHealth::Absence NodeHealth::AbsenceOf(const NodeId& node) {
+  if (!HasFailed(node)) return {};
+  const Report* last = metadata_.ReportOf(node);
+  // Whoever stops a node may stop the next one soon, so the vote passes on at once.
+  const bool stopped = last != nullptr && last->departs;
+  const bool waited = now_ - controls_since_ >= relay_.Validity();
+  if (!stopped && !waited) return {};
+  return {.failed = true,
+          .stopped = stopped,
+          .lasting = absences_.Failed(node),
+          .gone = waited && absences_.Gone(node)};
+}
+
+absl::Duration NodeHealth::NoteUsable(const NodeId& node, bool usable) {
+  if (const auto known = outages_.find(node);
+      known != outages_.end() && now_ - known->second.last_noted >= options_.node_timeout)
+    outages_.erase(known);
+  if (usable) return outages_.contains(node) ? absl::ZeroDuration() : absences_.PresentFor(node);
+  Outage& outage = outages_.try_emplace(node, Outage{now_, now_}).first->second;
+  outage.last_noted = now_;
+  // A node at whose address another one answers will hardly come back.
+  if (absences_.Replaced(node)) return absl::InfiniteDuration();
+  return std::max(absences_.AwayFor(node), now_ - outage.began);
 }
 
 }  // namespace clusterkit::record

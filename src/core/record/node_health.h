@@ -3,7 +3,10 @@
 #ifndef CLUSTERKIT_SRC_CORE_RECORD_NODE_HEALTH_H_
 #define CLUSTERKIT_SRC_CORE_RECORD_NODE_HEALTH_H_
 
+#include "absl/container/btree_map.h"
 #include "core/part.h"
+#include "core/record/absences.h"
+#include "core/record/metadata_store.h"
 #include "core/record/relay.h"
 #include "engine/health/back_offs.h"
 #include "engine/health/condition.h"
@@ -15,12 +18,35 @@ namespace clusterkit::record {
 // one of them does not give a node the work that another has just taken away.
 class NodeHealth : private Part {
  public:
-  NodeHealth(const Platform& platform, const Relay& relay)
-      : Part(platform), detector_(platform.detector), relay_(relay) {}
+  // The verdict by which a node loses its vote or its membership. Each other flag implies `failed`.
+  struct Absence {
+    bool failed = false;
+    bool stopped = false;  // The node had announced its departure.
+    bool lasting = false;  // See Absences::Failed().
+    bool gone = false;     // See Absences::Gone().
+  };
+
+  NodeHealth(const Platform& platform, const MetadataStore& metadata, const Absences& absences,
+             const Relay& relay)
+      : Part(platform),
+        detector_(platform.detector),
+        metadata_(metadata),
+        absences_(absences),
+        relay_(relay) {}
+
+  // This node has become the controller.
+  void Restart();
+  // Forgets the nodes that are no members any more.
+  void Tidy(const Content& content);
 
   // `report`: the latest that the controller has of the node, or null.
   health::Condition ConditionOf(const NodeId& node, const Report* report, const Content& content);
   bool HasFailed(const NodeId& node);
+  Absence AbsenceOf(const NodeId& node);
+  // Notes whether the node can host copies now, and returns for how long that has been so. An
+  // outage ends only when the node has been back for a node timeout, and until then the result is
+  // zero.
+  absl::Duration NoteUsable(const NodeId& node, bool usable);
   bool BacksOff(const NodeId& node) const { return back_offs_.Has(node, now_); }
   void BackOff(const NodeId& node) { back_offs_.Begin(node, now_); }
 
@@ -28,8 +54,16 @@ class NodeHealth : private Part {
   health::Probations& probations() { return probations_; }
 
  private:
+  struct Outage {
+    Instant began, last_noted;
+  };
+
   FailureDetector& detector_;
+  const MetadataStore& metadata_;
+  const Absences& absences_;
   const Relay& relay_;
+  Instant controls_since_ = now_;
+  absl::btree_map<NodeId, Outage> outages_;
   health::BackOffs back_offs_{options_};
   health::Probations probations_{options_};
 };

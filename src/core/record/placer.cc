@@ -164,7 +164,7 @@ void Placer::Found(const HostReport& own, HeardFrom heard, Proposal& proposal) {
 std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom heard) {
   using health::Condition;
   using Primaries = placement::Member::Primaries;
-  absl::erase_if(doubts_, [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
+  health_.Tidy(content);
   std::vector<placement::Member> nodes;
   for (const Member& member : content.members) {
     const NodeId& id = member.seat.node;
@@ -187,15 +187,8 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom h
                   (!aside || std::ranges::any_of(content.rows, is_led_there));
     node.leaving = report != nullptr && report->leaves && report->hosting != nullptr;
     node.failed = condition == Condition::kFailed;
-    Doubt& doubt = doubts_[id];
-    if (now_ - doubt.away_at >= options_.node_timeout) doubt.away_since.reset();
+    node.since = health_.NoteUsable(id, node.online);
     if (!node.online) {
-      doubt.away_at = now_;
-      if (!doubt.away_since) doubt.away_since = now_;
-      // A node at whose address another one answers will hardly come back.
-      node.since = absences_.Replaced(id)
-                       ? absl::InfiniteDuration()
-                       : std::max(absences_.AwayFor(id), now_ - *doubt.away_since);
       if (aside && health_.probations().Recovers(id)) node.since = absl::ZeroDuration();
       continue;
     }
@@ -205,15 +198,13 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom h
     if (condition == Condition::kFar || report->hosting->isolated || health_.BacksOff(id))
       node.primaries = Primaries::kNone;
     const bool sound = condition == Condition::kHealthy || condition == Condition::kFar;
-    const bool settled = sound && !report->departs && !report->hosting->yields && !doubt.away_since;
-    node.since = settled ? absences_.PresentFor(id) : absl::ZeroDuration();
+    if (!sound || report->departs || report->hosting->yields) node.since = absl::ZeroDuration();
   }
   return nodes;
 }
 
 void Placer::Place(const HostReport& own, HeardFrom heard, Proposal& proposal) {
   const Content& content = proposal.content();
-  health_.back_offs().Tidy(content);
   placement::Policy policy = PolicyOf(options_, own.replace_after, content);
   policy.min_zones = own.needs_two_zones && policy.copies > 1 ? 2 : 1;
   policy.paused =

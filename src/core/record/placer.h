@@ -3,11 +3,9 @@
 #ifndef CLUSTERKIT_CORE_RECORD_PLACER_H_
 #define CLUSTERKIT_CORE_RECORD_PLACER_H_
 
-#include <optional>
 #include <string>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "core/part.h"
 #include "core/record/absences.h"
@@ -40,12 +38,6 @@ class Placer : private Part {
   void Restart() { loads_ = {}; }
 
  private:
-  // What keeps placement from trusting a node that is online.
-  struct Doubt {
-    std::optional<Instant> away_since;  // Short returns do not end an absence.
-    Instant away_at = Instant::InfinitePast();
-  };
-
   void EvictLeavers(const std::vector<ShardId>& shards, HeardFrom heard, Proposal& proposal);
   void FollowPause(HeardFrom heard, Proposal& proposal);
   void AgreeOnCopies(const HostReport& own, HeardFrom heard, Proposal& proposal);
@@ -62,7 +54,6 @@ class Placer : private Part {
   const Absences& absences_;
   NodeHealth& health_;
   SettledLoads loads_;
-  absl::btree_map<NodeId, Doubt> doubts_;
   Instant placed_at_ = Instant::InfinitePast();
   absl::btree_set<std::string> warnings_;
 };

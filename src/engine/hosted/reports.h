@@ -13,6 +13,7 @@
 #include "clusterkit/options.h"
 #include "clusterkit/placement.h"
 #include "clusterkit/random.h"
+#include "engine/health/condition.h"
 #include "engine/record/proposal.h"
 
 namespace clusterkit::record {
@@ -22,6 +23,9 @@ using HeardFrom = absl::FunctionRef<const Report*(const NodeId& node)>;
 
 // Null: the node is not heard, or has not opened that replica yet.
 const ReplicaReport* ReportOf(const Member& replica, HeardFrom heard);
+
+// What the controller has against a node that it hears. `backs_off`: see health::BackOffs.
+health::Evidence EvidenceIn(const Report& report, const Content& content, bool backs_off);
 
 struct Successor {
   std::optional<ElectRequest> best;  // Empty: no replica may lead.

@@ -1,5 +1,7 @@
 #include "service/hosted/hosted_shard.h"
 
+#include <bit>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -24,17 +26,21 @@ ServiceOptions OptionsFor(ServiceContext& process, const ShardId& shard) {
 
 HostedShard::HostedShard(ServiceContext& process, SharedLinks& links, JointBatches& batches,
                          const ShardId& shard, std::shared_ptr<StateMachine> machine,
-                         const std::shared_ptr<const ClusterView>& view,
-                         std::function<void()> on_report)
+                         std::shared_ptr<const ClusterView> view, std::function<void()> on_report)
     : node_(process.node()),
+      placement_(process.options().placement),
+      shard_(shard),
+      id_(record::ReplicaAt(view->self().id, shard)),
       on_report_(std::move(on_report)),
+      view_(std::move(view)),
       machine_(std::move(machine)),
       port_(links, shard),
-      replica_(node_.options(), process.options().placement, process.process().lags, shard, view),
       context_(OptionsFor(process, shard), PortsFor(process, batches)),
-      service_(context_, machine_.get(), &batches) {
+      replica_(context_, machine_.get(), &batches) {
   context_.JoinProcess(process);
-  context_.LimitSnapshots(process.options().placement.bytes_per_second / record::kMostMoves);
+  context_.LimitSnapshots(placement_.bytes_per_second / record::kMostMoves);
+  report_.shard = shard;
+  UpdateAssignment();
 }
 
 Service::Ports HostedShard::PortsFor(ServiceContext& process, JointBatches& batches) {
@@ -51,72 +57,96 @@ Service::Ports HostedShard::PortsFor(ServiceContext& process, JointBatches& batc
   return ports;
 }
 
-absl::Status HostedShard::Start() { return service_.Start(&node_, this, Endpoint()); }
+absl::Status HostedShard::Start() { return replica_.Start(&node_, this, Endpoint()); }
 
 void HostedShard::OnView(std::shared_ptr<const ClusterView> view) {
-  replica_.OnView(std::move(view));
+  view_ = std::move(view);
+  view_changed_ = true;
   Advance();
 }
 
 void HostedShard::Measure() {
-  replica_.OnSize(machine_->Bytes());
-  meter_.Measure(service_.traffic(), assignment()->self.role == Role::kPrimary, context_.Now());
-  replica_.OnLoad(meter_.load());
+  // The size keeps four significant bits, so that few writes are news for the controller.
+  const uint64_t bytes = machine_->Bytes();
+  const auto dropped = static_cast<int>(std::bit_width(bytes >> 4));
+  report_.bytes = bytes >> dropped << dropped;
+  meter_.Measure(replica_.traffic(), assignment()->self.role == Role::kPrimary, context_.Now());
+  report_.load = meter_.load();
   PlanSplit();
 }
 
 void HostedShard::AddTrafficTo(ServiceReport::Shard& shard) const {
-  shard.requests = service_.traffic().requests;
-  shard.waited = absl::Seconds(service_.traffic().seconds);
+  shard.requests = replica_.traffic().requests;
+  shard.waited = absl::Seconds(replica_.traffic().seconds);
   shard.requests_per_second = meter_.per_second();
   shard.mean_latency = meter_.mean_latency();
 }
 
 void HostedShard::PlanSplit() {
   const std::shared_ptr<const ShardAssignment> assigned = assignment();  // Keeps the row alive.
-  for (const record::Export& entry : replica_.row().exports) {
+  for (const record::Export& entry : row().exports) {
     // What is refused now is tried again.
-    service_.Move([&](MoveCommands& moves) { return moves.MoveRest(entry.slots, entry.to); })
+    replica_.Move([&](MoveCommands& moves) { return moves.MoveRest(entry.slots, entry.to); })
         .IgnoreError();
   }
-  if (!replica_.row().exports.empty()) return;
+  if (!row().exports.empty()) return;
   // A recovery that gives up the target ends the split in the metadata, but not in the log.
   const auto cancel = [](MoveCommands& moves) {
     return moves.has_plan() ? moves.CancelMove() : absl::CancelledError();
   };
-  service_.Move(cancel).IgnoreError();
+  replica_.Move(cancel).IgnoreError();
 }
 
 void HostedShard::FinishImport(const SlotSet& slots) {
-  replica_.OnTaken(slots);
+  if (report_.taken == nullptr || *report_.taken != slots)
+    report_.taken = std::make_shared<const SlotSet>(slots);
   Advance();
 }
 
 void HostedShard::Advance() {
   const std::shared_ptr<const ShardAssignment> before = assignment();
-  replica_.Advance(context_.Now());
-  if (assignment() != before) service_.OnAssignment();
-  if (replica_.report() == told_) return;
-  told_ = replica_.report();
+  Decide(context_.Now());
+  if (assignment() != before) replica_.OnAssignment();
+  if (report_ == told_) return;
+  told_ = report_;
   on_report_();
 }
 
 void HostedShard::ReportReplication(const ReplicationStatus& status) {
-  replica_.OnReplication(status);
+  status_ = status;
   Advance();
 }
 
 void HostedShard::StepDown(const std::optional<std::vector<NodeId>>& successors) {
-  replica_.OnStepDown(successors);
+  if (!successors || leads()) {
+    // A successor may be elected without this replica's knowledge, so its term is over.
+    if (successors && !successors_) sets_.OnNewRole();
+    successors_ = successors;
+  }
   Advance();
+}
+
+// The tick's report of replication follows, and carries the result to the controller.
+std::optional<health::ProgressWatch::Obstacle> HostedShard::ReportWork(
+    const health::ProgressWatch::Work& work) {
+  const Instant now = context_.Now();
+  const auto lease = hosting().leases.find(shard_);
+  const bool began = lease != hosting().leases.end() && lease->second.began;
+  // No wait for a predecessor brings a lease to a node that does not reach the voters.
+  const bool due = began || !record::LinksToMajority(*view_);
+  silent_ = work.silent;
+  return progress_.Judge(work,
+                         {sets_.elected() ? term_ : Epoch(), now < assignment_->safe_until(), due,
+                          sets_.proposed().has_value()},
+                         now);
 }
 
 ShardControl::BusReport HostedShard::AskBus() const {
   BusReport bus;
   for (const NodeStatus& node : node_.Status().nodes) {
     // The controller knows whether a replica may lead.
-    bus.contacts.push_back({record::ReplicaAt(node.view.id, report().shard), /*synced=*/true,
-                            node.pong_age, node.failure_reports});
+    bus.contacts.push_back({record::ReplicaAt(node.view.id, shard_), /*synced=*/true, node.pong_age,
+                            node.failure_reports});
   }
   return bus;
 }

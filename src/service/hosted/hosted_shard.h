@@ -1,4 +1,4 @@
-// One replica in a process with many shards: its state machine, its role, and its data plane.
+// One copy in a process with many shards: its role, and what it asks of the controller.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_HOSTED_HOSTED_SHARD_H_
 #define CLUSTERKIT_SRC_SERVICE_HOSTED_HOSTED_SHARD_H_
@@ -8,13 +8,19 @@
 #include <optional>
 #include <vector>
 
-#include "service/hosted/hosted_replica.h"
+#include "clusterkit/voter_sets.h"
+#include "engine/health/progress_watch.h"
+#include "engine/hosted/hosting.h"
+#include "engine/shard/copy_sets.h"
 #include "service/hosted/joint_batches.h"
+#include "service/hosted/leadership_transfer.h"
 #include "service/hosted/shared_links.h"
-#include "service/replication/shard_service.h"
+#include "service/replication/shard_replica.h"
 
 namespace clusterkit {
 
+// Derives the assignment of its ShardReplica from the cluster metadata. For a primary it also
+// decides what a Node decides in a process with one shard: the in-sync set, and handovers.
 class HostedShard final : private ShardControl {
  public:
   // `process`, `links` and `batches` outlive this. `on_report` hears that report() has changed,
@@ -22,46 +28,79 @@ class HostedShard final : private ShardControl {
   // node.
   HostedShard(ServiceContext& process, SharedLinks& links, JointBatches& batches,
               const ShardId& shard, std::shared_ptr<StateMachine> machine,
-              const std::shared_ptr<const ClusterView>& view, std::function<void()> on_report);
+              std::shared_ptr<const ClusterView> view, std::function<void()> on_report);
 
   absl::Status Start();
   // REQUIRES: as above.
   void OnView(std::shared_ptr<const ClusterView> view);
   // Call it once a second.
   void Measure();
-  // Call it at each tick. See ShardService::MaySleep.
-  bool MaySleep() { return service_.MaySleep() && replica_.IsSettled(); }
+  // Call it at each tick. See ShardReplica::MaySleep.
+  bool MaySleep() { return replica_.MaySleep() && IsSettled(); }
 
-  ShardService& service() { return service_; }
-  const record::ReplicaReport& report() const { return replica_.report(); }
+  ShardReplica& replica() { return replica_; }
+  const record::ReplicaReport& report() const { return report_; }
   void AddTrafficTo(ServiceReport::Shard& shard) const;
 
  private:
-  Service::Ports PortsFor(ServiceContext& process, JointBatches& batches);
-  void Advance();
-  void PlanSplit();
-
-  const std::shared_ptr<const ShardAssignment>& assignment() override {
-    return replica_.assignment();
-  }
+  const std::shared_ptr<const ShardAssignment>& assignment() override { return assignment_; }
   void ReportReplication(const ReplicationStatus& status) override;
   void StepDown(const std::optional<std::vector<NodeId>>& successors) override;
   std::optional<health::ProgressWatch::Obstacle> ReportWork(
-      const health::ProgressWatch::Work& work) override {
-    return replica_.OnWork(work, context_.Now());  // The tick's report of replication follows.
-  }
+      const health::ProgressWatch::Work& work) override;
   BusReport AskBus() const override;
   void FinishImport(const SlotSet& slots) override;
 
+  const record::Hosting& hosting() const { return *view_->record()->hosting; }
+  const record::Content& content() const { return *hosting().version->content; }
+  const record::Row& row() const { return *content().Find(shard_); }
+  bool leads() const { return row().primary == id_; }
+  Service::Ports PortsFor(ServiceContext& process, JointBatches& batches);
+  // Decides anew, and tells the replica and the node what has changed.
+  void Advance();
+  void PlanSplit();
+
+  // hosted_shard_assignment.cc. These functions call neither the replica nor the node.
+  void Decide(Instant now);
+  void FollowRow();
+  bool MissesData() const;
+  // The replicas for which writes should not wait.
+  std::vector<NodeId> Exclusions(Instant now) const;
+  // No change of the role, the in-sync set or the slots is under way.
+  bool IsSettled() const;
+  void UpdateReport(bool stands);
+  void UpdateAssignment();
+
   Node& node_;
+  const Options& options_ = node_.options();
+  const PlacementOptions& placement_;
+  const ShardId shard_;
+  const NodeId id_;  // Of the replica.
   const std::function<void()> on_report_;
+
+  // The latest inputs from the node and the replica.
+  std::shared_ptr<const ClusterView> view_;
+  bool view_changed_ = true;
+  ReplicationStatus status_;
+  std::optional<std::vector<NodeId>> successors_;  // While the primary steps down.
+  std::vector<NodeId> silent_;                     // See ProgressWatch::Work.
+
+  // Derived state. `primary_` and `term_` are those of the row at the last decision.
+  NodeId primary_;
+  Epoch term_;
+  Tenure tenure_;
+  CopySets sets_{options_};
+  const VoterSets no_voters_;  // The metadata holds the in-sync sets of hosted shards.
+  health::ProgressWatch progress_{options_};
+  LeadershipTransfer transfer_{options_};
+  TrafficMeter meter_;
+  record::ReplicaReport report_, told_;
+  std::shared_ptr<const ShardAssignment> assignment_;
+
   const std::shared_ptr<StateMachine> machine_;
   SharedLinks::Port port_;
-  record::HostedReplica replica_;
-  record::ReplicaReport told_;
   ServiceContext context_;
-  ShardService service_;
-  TrafficMeter meter_;
+  ShardReplica replica_;
 };
 
 }  // namespace clusterkit

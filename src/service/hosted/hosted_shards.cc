@@ -93,9 +93,9 @@ void HostedShards::Tick(bool /*left*/) {
   const bool measures = context_.Now() - measured_at_ >= kBetweenMeasures;
   if (measures) measured_at_ = context_.Now();
   const bool wakes_all = ++ticks_ % kTicksOfSleep == 0 || context_.process().lags->unsettled();
-  for (const auto& [shard, replica] : replicas_) {
-    if (measures) replica->Measure();
-    if (!replica->MaySleep() || wakes_all) replica->service().Tick();
+  for (const auto& [shard, hosted] : replicas_) {
+    if (measures) hosted->Measure();
+    if (!hosted->MaySleep() || wakes_all) hosted->replica().Tick();
   }
   ProbeCopies();
   Update();
@@ -147,12 +147,12 @@ void HostedShards::Update() {
   std::vector<std::unique_ptr<HostedShard>> closed;
   const bool news = std::exchange(view_, context_.View()) != context_.View();
   for (auto next = replicas_.begin(); news && next != replicas_.end();) {
-    const auto replica = next++;
-    const NodeId id = record::ReplicaAt(view_->self().id, replica->first);
+    const auto hosted = next++;
+    const NodeId id = record::ReplicaAt(view_->self().id, hosted->first);
     if (content() != nullptr && content()->IsHosted(id)) {
-      replica->second->OnView(view_);
+      hosted->second->OnView(view_);
     } else {
-      closed.push_back(std::move(replicas_.extract(replica).mapped()));
+      closed.push_back(std::move(replicas_.extract(hosted).mapped()));
     }
   }
   OpenReplicas();
@@ -162,7 +162,7 @@ void HostedShards::Update() {
   // Reports and answers come last, because an observer or a callback may call the service.
   Report();
   if (!changed) return;
-  for (const auto& replica : closed) replica->service().FailRequests("the shard has moved");
+  for (const auto& hosted : closed) hosted->replica().FailRequests("the shard has moved");
   RetryHeld();
 }
 
@@ -183,39 +183,39 @@ void HostedShards::OpenReplicas() {
     if (replicas_.contains(member.shard)) continue;
     std::shared_ptr<StateMachine> machine = stores_.Open(member.shard);
     if (machine == nullptr) continue;
-    auto replica =
+    auto hosted =
         std::make_unique<HostedShard>(context_, links_, batches_, member.shard, std::move(machine),
                                       view_, [this] { UpdateSoon(); });
-    health_ = replica->Start();
+    health_ = hosted->Start();
     if (!health_.ok()) return context_.Say(health_);
-    replicas_.emplace(member.shard, std::move(replica));
+    replicas_.emplace(member.shard, std::move(hosted));
   }
 }
 
 void HostedShards::OnDiskFree() {
-  for (const auto& [shard, replica] : replicas_) replica->service().OnDiskFree();
+  for (const auto& [shard, hosted] : replicas_) hosted->replica().OnDiskFree();
 }
 
 void HostedShards::ProbeCopies() {
   if (context_.options().placement.slow_after == absl::InfiniteDuration()) return;
   health::IdleProbe::Writes writes;
-  std::vector<ShardService*> led;
-  for (const auto& [shard, replica] : replicas_) {
-    ShardService& service = replica->service();
-    (service.leads() ? writes.led : writes.followed) += service.writes();
-    if (service.leads()) led.push_back(&service);
+  std::vector<ShardReplica*> led;
+  for (const auto& [shard, hosted] : replicas_) {
+    ShardReplica& replica = hosted->replica();
+    (replica.leads() ? writes.led : writes.followed) += replica.writes();
+    if (replica.leads()) led.push_back(&replica);
   }
   if (probe_.IsDue(writes, context_.Now()) && !led.empty())
     led[probe_.NextOf(led.size())]->ProbeAllCopies();
   const health::LagScores& lags = *context_.process().lags;
   if (!lags.unsettled() && !lags.has_probations()) return;
-  for (ShardService* service : led) service->ProbeLateCopies();
+  for (ShardReplica* replica : led) replica->ProbeLateCopies();
 }
 
 void HostedShards::Report() {
   std::vector<record::ReplicaReport> reports;
   reports.reserve(replicas_.size());
-  for (const auto& [shard, replica] : replicas_) reports.push_back(replica->report());
+  for (const auto& [shard, hosted] : replicas_) reports.push_back(hosted->report());
   report_.Send(std::move(reports));
 }
 
@@ -232,8 +232,8 @@ void HostedShards::FindRoutes() {
                 static_cast<uint16_t>(routes_.size()));
     }
     Route& route = routes_.emplace_back();
-    const auto replica = replicas_.find(row.shard);
-    if (replica != replicas_.end()) route.replica = replica->second.get();
+    const auto hosted = replicas_.find(row.shard);
+    if (hosted != replicas_.end()) route.hosted = hosted->second.get();
     const NodeView* node = view_->Find(record::ReplicaAt(row.primary, row.shard));
     if (node != nullptr && node != &view_->self() && node->health != Health::kFail)
       route.primary = node->client;
@@ -246,7 +246,7 @@ const HostedShards::Route* HostedShards::RouteOf(SlotId slot) const {
 }
 
 void HostedShards::Forward(Request&& request, const Route& route, Instant now) {
-  if (route.replica != nullptr) return route.replica->service().Submit(std::move(request), now);
+  if (route.hosted != nullptr) return route.hosted->replica().Submit(std::move(request), now);
   replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", route.primary.value_or(Endpoint())});
 }
 
@@ -283,7 +283,7 @@ void HostedShards::RefuseHeld(Instant due, const char* why) {
 }
 
 void HostedShards::FailRequests(const char* why) {
-  for (const auto& [shard, replica] : replicas_) replica->service().FailRequests(why);
+  for (const auto& [shard, hosted] : replicas_) hosted->replica().FailRequests(why);
   RefuseHeld(Instant::InfiniteFuture(), why);
 }
 
@@ -296,8 +296,8 @@ Service::Status HostedShards::status() const {
   status.ready = !routes_.empty() && view_->record()->member &&
                  view_->record()->failures_survived >= 0 &&
                  std::ranges::all_of(routes_, &Route::served);
-  for (const auto& [shard, replica] : replicas_) {
-    const Service::Status own = replica->service().status();
+  for (const auto& [shard, hosted] : replicas_) {
+    const Service::Status own = hosted->replica().status();
     status.health.Update(own.health);
     status.agreement.Update(own.agreement);
     // A replica that is being filled keeps no client from the others.
@@ -342,17 +342,17 @@ void HostedShards::AddTo(ServiceReport& report) const {
     ServiceReport::Shard& shard = report.shards.emplace_back();
     shard.tainted = content()->Find(placed.id)->in_sync.tainted;
     shard.placed = std::move(placed);
-    const auto replica = replicas_.find(shard.placed.id);
-    if (replica == replicas_.end()) continue;
+    const auto hosted = replicas_.find(shard.placed.id);
+    if (hosted == replicas_.end()) continue;
     const CopySet& set = content()->Find(shard.placed.id)->in_sync;
     const CopyId own{record::ReplicaAt(view_->self().id, shard.placed.id),
-                     replica->second->report().copy};
+                     hosted->second->report().copy};
     shard.lost_here = !set.open() && set.AdmitsCopyAt(own.node) && !set.Admits(own);
-    Service::Status status = replica->second->service().status();
+    Service::Status status = hosted->second->replica().status();
     for (Service::Status::Replica& follower : status.replicas)
       follower.node = record::ReplicaAt(follower.node, shard.placed.id);
     AddLead(status, shard);
-    replica->second->AddTrafficTo(shard);
+    hosted->second->AddTrafficTo(shard);
   }
 }
 

@@ -56,9 +56,9 @@ class HostedShards final : public DataPlane {
 
  private:
   struct Route {
-    HostedShard* replica = nullptr;
+    HostedShard* hosted = nullptr;
     std::optional<Endpoint> primary = {};  // At another node that has not failed.
-    bool served() const { return replica != nullptr || primary.has_value(); }
+    bool served() const { return hosted != nullptr || primary.has_value(); }
   };
   static constexpr uint16_t kNoRoute = UINT16_MAX;
 

@@ -8,7 +8,7 @@
 
 namespace clusterkit {
 
-void JointBatches::Add(std::weak_ptr<ShardService> shard) {
+void JointBatches::Add(std::weak_ptr<ShardReplica> shard) {
   due_.push_back(std::move(shard));
   if (due_.size() > 1) return;
   context_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
@@ -17,41 +17,41 @@ void JointBatches::Add(std::weak_ptr<ShardService> shard) {
 }
 
 void JointBatches::Run() {
-  std::vector<std::weak_ptr<ShardService>> shards = std::exchange(due_, {});
+  std::vector<std::weak_ptr<ShardReplica>> shards = std::exchange(due_, {});
   const bool crowded = pass_.Over(context_.Now());
   if (crowded) {
-    std::ranges::stable_sort(shards, {}, [](const std::weak_ptr<ShardService>& shard) {
+    std::ranges::stable_sort(shards, {}, [](const std::weak_ptr<ShardReplica>& shard) {
       return shard.expired() ? Instant::InfiniteFuture() : shard.lock()->last_turn();
     });
   }
   pass_.End();
-  const auto for_each = [&shards](void (ShardService::*step)()) {
-    for (const std::weak_ptr<ShardService>& shard : shards) {
-      if (ShardService* service = shard.lock().get()) (service->*step)();
+  const auto for_each = [&shards](void (ShardReplica::*step)()) {
+    for (const std::weak_ptr<ShardReplica>& shard : shards) {
+      if (ShardReplica* replica = shard.lock().get()) (replica->*step)();
     }
   };
   links_.SendAfter([&] {
-    for_each(&ShardService::BeginBatch);
+    for_each(&ShardReplica::BeginBatch);
     if (const auto first = shards.front().lock(); crowded && first) first->SeizeTurn();
     if (parallel_) Execute(shards);
-    for_each(&ShardService::EndBatch);
+    for_each(&ShardReplica::EndBatch);
   });
   // After a long batch, ticks and new requests leave the turns to the shards that have waited.
   if (!pass_.Over(context_.Now())) pass_.End();
   StartSyncs();
-  for_each(&ShardService::Answer);
+  for_each(&ShardReplica::Answer);
 }
 
-void JointBatches::Execute(const std::vector<std::weak_ptr<ShardService>>& shards) {
-  std::vector<ShardService*> busy;
-  for (const std::weak_ptr<ShardService>& shard : shards) {
-    ShardService* service = shard.lock().get();
-    if (service != nullptr && service->MustExecute()) busy.push_back(service);
+void JointBatches::Execute(const std::vector<std::weak_ptr<ShardReplica>>& shards) {
+  std::vector<ShardReplica*> busy;
+  for (const std::weak_ptr<ShardReplica>& shard : shards) {
+    ShardReplica* replica = shard.lock().get();
+    if (replica != nullptr && replica->MustExecute()) busy.push_back(replica);
   }
   if (busy.size() > 1 && context_.ports().run_together && !context_.process().harmful.isolates()) {
     return context_.ports().run_together(busy.size(), [&busy](size_t i) { busy[i]->Execute(); });
   }
-  for (ShardService* service : busy) service->Execute();
+  for (ShardReplica* replica : busy) replica->Execute();
 }
 
 void JointBatches::AwaitDisk(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then) {

@@ -12,7 +12,7 @@
 #include "clusterkit/service/state_machine.h"
 #include "service/context.h"
 #include "service/hosted/shared_links.h"
-#include "service/replication/shard_service.h"
+#include "service/replication/shard_replica.h"
 
 namespace clusterkit {
 
@@ -20,7 +20,7 @@ namespace clusterkit {
 // state machines have one thread for that.
 //
 // With StateMachines::ApplyThreads above 1, their state machines execute at the same time. Only
-// ShardService::Execute runs on other threads, and the loop's thread does nothing else until all of
+// ShardReplica::Execute runs on other threads, and the loop's thread does nothing else until all of
 // them have ended. That step shares nothing between shards but the clocks and an atomic
 // maximum, so it needs no lock, and no result depends on which thread was first.
 class JointBatches {
@@ -35,7 +35,7 @@ class JointBatches {
         on_disk_free_(std::move(on_disk_free)) {}
 
   // The shard takes part in the next batch, unless it ends before.
-  void Add(std::weak_ptr<ShardService> shard);
+  void Add(std::weak_ptr<ShardReplica> shard);
   bool parallel() const { return parallel_; }
   LoopPass& pass() { return pass_; }
 
@@ -50,14 +50,14 @@ class JointBatches {
   };
 
   void Run();
-  void Execute(const std::vector<std::weak_ptr<ShardService>>& shards);
+  void Execute(const std::vector<std::weak_ptr<ShardReplica>>& shards);
   void StartSyncs();
 
   ServiceContext& context_;
   SharedLinks& links_;
   const bool parallel_, share_syncs_;
   const std::function<void()> on_disk_free_;
-  std::vector<std::weak_ptr<ShardService>> due_;
+  std::vector<std::weak_ptr<ShardReplica>> due_;
   LoopPass pass_;
   std::vector<Sync> syncs_;  // Of the running batch.
   bool disk_busy_ = false;

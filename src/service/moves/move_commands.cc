@@ -10,8 +10,13 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "service/replication/shard_replica.h"
 
 namespace clusterkit {
+
+SlotMoves* MoveCommands::moves() const {
+  return shard_.leads() ? &shard_.leader()->moves() : nullptr;
+}
 
 absl::Status MoveCommands::CheckMayMove() const {
   if (!moves()) return absl::FailedPreconditionError("this node does not lead its shard");

@@ -5,17 +5,20 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "service/copy/shard_copy.h"
+#include "service/moves/slot_moves.h"
 #include "service/replication/peer_links.h"
-#include "service/replication/shard_replica.h"
 
 namespace clusterkit {
+
+class ShardReplica;
 
 // SlotMoves, a part of the leader, decides. This class connects it with the links and the node.
 class MoveCommands {
  public:
   // All arguments must outlive this object.
-  MoveCommands(ServiceContext& context, PeerLinks& links, ShardReplica& shard)
-      : context_(context), links_(links), shard_(shard), copy_(shard.copy()) {}
+  MoveCommands(ServiceContext& context, PeerLinks& links, ShardReplica& shard, ShardCopy& copy)
+      : context_(context), links_(links), shard_(shard), copy_(copy) {}
 
   // See Service for these three.
   absl::Status MoveSlots(const SlotSet& slots, const NodeId& to);
@@ -31,9 +34,7 @@ class MoveCommands {
   void CarryOut();
 
  private:
-  SlotMoves* moves() const {
-    return shard_.leader() != nullptr ? &shard_.leader()->moves() : nullptr;
-  }
+  SlotMoves* moves() const;  // Null: the replica does not lead.
   absl::Status CheckMayMove() const;
   absl::Status Plan(const SlotSet& slots, const ShardId& to);
   void OnOffer(LinkId link, const OfferMessage& offer);

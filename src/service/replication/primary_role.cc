@@ -307,7 +307,9 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
 }
 
 void PrimaryRole::WatchCommits() {
-  // A controller of release 0.2 replaces only a primary that steps down. A later one is quicker.
+  // The controller usually replaces a stalled primary first. But a hung disk may hide that from
+  // this node. And a controller waits for the primary to step down after a recovery, or if it runs
+  // 0.2.
   if (ReportWork(*context_.Assignment()) && !watch_.trouble()) return watch_.Rest(context_.Now());
   if (!election_ || (!leader_ && !ChecksRestart() && !watch_.trouble())) return;
   if (successors_ && !watch_.trouble()) return;

@@ -15,8 +15,8 @@
 namespace clusterkit {
 
 // A primary leads once it has won an election and passed RestartCheck, and until CommitWatch or a
-// failed state machine has it step down. A hosted primary tells ProgressWatch instead of
-// CommitWatch.
+// failed state machine has it step down. For a hosted primary, CommitWatch runs only after
+// ProgressWatch has reported a standstill.
 class PrimaryRole {
  public:
   // All arguments must outlive this object.

@@ -8,9 +8,20 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "service/hosted/joint_batches.h"
 #include "service/wall_time.h"
 
 namespace clusterkit {
+
+ShardReplica::ShardReplica(ServiceContext& context, StateMachine* machine, JointBatches* joint)
+    : context_(context),
+      joint_(joint),
+      copy_(machine, context.Draw(), context.options().max_log_bytes,
+            context.options().max_remembered_bytes),
+      turn_(joint != nullptr ? &joint->pass() : nullptr) {
+  copy_.machine().calls().Watch(context.ports().calls, [&context] { context.NoteHeld(); });
+}
 
 absl::Status ShardReplica::CheckData(const ShardAssignment& assigned) const {
   if (absl::IsFailedPrecondition(copy_.bookmark_status())) return copy_.bookmark_status();
@@ -23,7 +34,11 @@ absl::Status ShardReplica::CheckData(const ShardAssignment& assigned) const {
   return absl::OkStatus();
 }
 
-void ShardReplica::Start() {
+absl::Status ShardReplica::Start(Node* node, ShardControl* control,
+                                 const std::optional<Endpoint>& listen) {
+  CLUSTERKIT_RETURN_IF_ERROR(CheckData(*control->assignment()));
+  if (listen) CLUSTERKIT_RETURN_IF_ERROR(context_.ports().transport->Listen(*listen, &links_));
+  context_.Start(node, control);
   copy_.machine().calls().NoteIn(context_.process().harmful);
   const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
   const ShardMembers::Replica& self = assigned->self;
@@ -38,6 +53,7 @@ void ShardReplica::Start() {
   trust_.lost = assigned->slot_count > 0 && !copy_.whole();
   if (trust_.lost) context_.control().ReportDataPresent(false);
   Report();
+  return absl::OkStatus();
 }
 
 // Returns false if there was no news. The calls may bring another assignment.
@@ -87,7 +103,7 @@ void ShardReplica::NoteSlowCall() {
       ", and all its shards have waited: make such calls shorter")));
 }
 
-void ShardReplica::Tick() {
+void ShardReplica::TickRole() {
   copy_.CheckInvariants();
   NoteSlowCall();
   const size_t copies = context_.process().copies;
@@ -107,7 +123,7 @@ void ShardReplica::Tick() {
     constexpr size_t kComparedAtOnce = 16;
     const size_t every = (copies + kComparedAtOnce - 1) / kComparedAtOnce;
     leader()->feed().Tick(context_.Now(), MicrosOf(context_.OwnWallTime()),
-                          /*compares=*/(++ticks_ + copy_.number() / 2) % every == 0);
+                          /*compares=*/(++ticks_as_leader_ + copy_.number() / 2) % every == 0);
   } else {
     (void)copy_.comparison().GoOn();
   }
@@ -115,7 +131,7 @@ void ShardReplica::Tick() {
   if (primary() != nullptr) primary()->WatchCommits();
 }
 
-std::shared_ptr<const ShardAssignment> ShardReplica::Advance() {
+std::shared_ptr<const ShardAssignment> ShardReplica::AdvanceRole() {
   while (FollowTenure()) {
   }
   std::shared_ptr<const ShardAssignment> shared = context_.Assignment();
@@ -126,7 +142,7 @@ std::shared_ptr<const ShardAssignment> ShardReplica::Advance() {
     EndRole();
     copy_.Clear(assigned.self.shard, context_.Draw(), context_.NewTurn());
     trust_.diverged = false;
-    return Advance();  // The control may have answered with another assignment.
+    return AdvanceRole();  // The control may have answered with another assignment.
   }
   if (!copy_.health().ok()) {
     context_.Say(
@@ -187,7 +203,7 @@ void ShardReplica::OnLinkDown(LinkId link) {
   Report();  // Elections wait for this report.
 }
 
-bool ShardReplica::Take(LinkId link, CopyMessage& message, size_t bytes) {
+bool ShardReplica::GiveToRole(LinkId link, CopyMessage& message, size_t bytes) {
   if (follower() != nullptr && follower()->Owns(link)) {
     follower()->OnMessage(std::move(message), bytes);
     return true;
@@ -203,84 +219,6 @@ bool ShardReplica::Take(LinkId link, CopyMessage& message, size_t bytes) {
     leader()->OnConfirm(link, *confirm);
   }
   return false;
-}
-
-// --- Reports -------------------------------------------------------------------------------------
-
-Progress ShardReplica::OwnProgress() const {
-  const Position end = copy_.log().end();
-  return {end.term, end.offset, copy_.whole() && copy_.health().ok()};
-}
-
-ReplicationStatus ShardReplica::Replication(const ShardAssignment& assigned) const {
-  ReplicationStatus status;
-  status.progress = OwnProgress();
-  status.copy = copy_.number();
-  status.data_unverified = leader() == nullptr && copy_.log().MayHaveGoneBack(assigned.self.term);
-  if (assigned.self.role == Role::kReplica) {
-    if (const auto* follower = std::get_if<FollowerRole>(&role_)) follower->Describe(status);
-    return status;
-  }
-  status.obeys_pause = paused() ? assigned.tenure.pause : 0;
-  status.obeys_copies = assigned.copies->number;
-  if (leader() == nullptr) return status;
-  status.confirmed = leader()->feed().Confirmed();
-  status.safe_write_waits = replies_.awaited();
-  // A replica that holds up a read, a slot move or a restore is dropped from the in-sync set, too.
-  if (!status.safe_write_waits || *status.safe_write_waits <= leader()->commit_index()) {
-    // Reads go on during a handover, which must not wait for their rounds.
-    if (!replies_.HasWrites()) status.safe_write_waits.reset();
-    if (leader()->awaited()) status.safe_write_waits = leader()->awaited();
-  }
-  if (leader()->patient() && !paused()) status.safe_write_waits.reset();
-  return status;
-}
-
-bool ShardReplica::HasNews(const ShardAssignment& assigned) const {
-  const ReplicationStatus status = Replication(assigned);
-  const ReplicationStatus& told = reported_;
-  if (status.copy != told.copy || status.linked_to != told.linked_to ||
-      status.progress.synced != told.progress.synced || status.obeys_pause != told.obeys_pause ||
-      status.obeys_copies != told.obeys_copies || status.data_unverified != told.data_unverified) {
-    return true;
-  }
-  if (assigned.tenure.awaited && status.progress != told.progress) return true;
-  if (paused() && status != told) return true;
-  const ShardCopies& copies = *assigned.copies;
-  const bool settled = copies.state == ShardCopies::State::kReady &&
-                       copies.agreed.members == copies.must_have &&
-                       copies.must_have.size() == status.confirmed.size() + 1;
-  return !settled && status.confirmed != told.confirmed;
-}
-
-void ShardReplica::Report() {
-  reported_ = Replication(*context_.Assignment());
-  context_.control().ReportReplication(reported_);
-}
-
-bool ShardReplica::IsReady() const {
-  if (trust_.diverged || !copy_.health().ok() || copy_.loading().backup != 0) return false;
-
-  const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
-  if (assigned->access != ShardAssignment::Access::kAll || assigned->data_missing) return false;
-  const std::optional<ShardAssignment::Primary> owner = assigned->PrimaryOf(assigned->self.shard);
-  if (!owner || !owner->has_slots) return true;  // A shard without slots has no data.
-  return copy_.whole() &&
-         (owner->id != assigned->self.id || (primary() != nullptr && !primary()->ChecksRestart()));
-}
-
-void ShardReplica::Describe(Service::Status& status) const {
-  status.health = copy_.health();
-  status.agreement = trust_.agreement;
-  status.leads = leader() != nullptr && context_.Now() < context_.Assignment()->safe_until();
-  status.restoring = copy_.loading().backup != 0;
-  status.progress = OwnProgress();
-  status.safe = leader() != nullptr ? leader()->commit_index() : copy_.log().applied().offset;
-  if (leader() == nullptr) return;
-  status.bytes_copied = leader()->moves().departures.streams().bytes_copied();
-  for (const CopyFeed::Progress& replica : leader()->feed().ProgressOfAll()) {
-    status.replicas.push_back({replica.node, replica.confirmed, static_cast<int>(replica.slots)});
-  }
 }
 
 }  // namespace clusterkit

@@ -1,96 +1,183 @@
-// This node's replica of one shard: its copy of the data, as a primary or as a follower.
+// This node's replica of one shard, as a primary or as a follower.
 
 #ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_REPLICA_H_
 #define CLUSTERKIT_SRC_SERVICE_REPLICATION_SHARD_REPLICA_H_
 
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <tuple>
+#include <utility>
 #include <variant>
 
 #include "absl/status/status.h"
+#include "service/context.h"
 #include "service/copy/shard_copy.h"
+#include "service/moves/move_commands.h"
 #include "service/replication/copy_trust.h"
 #include "service/replication/follower_role.h"
+#include "service/replication/peer_links.h"
 #include "service/replication/primary_role.h"
+#include "service/requests/replies.h"
+#include "service/requests/request_queue.h"
 
 namespace clusterkit {
 
-// ShardReplica takes the role that it is assigned, and reports its progress to its control.
-class ShardReplica {
+class JointBatches;
+
+// Three classes stand for a copy of a shard. A ShardControl assigns the role, a ShardCopy stores
+// the log and the data, and this class plays the role and reports its progress to the control.
+//
+// A write passes RequestQueue, Leader::Execute, CopyFeed and PeerLinks, and its confirmation passes
+// Leader::AdvanceCommitIndex and Replies.
+class ShardReplica final : public PeerLinks::Receiver {
  public:
-  // All references and `machine` must outlive this object.
-  ShardReplica(ServiceContext& context, PeerLinks& links, Replies& replies, StateMachine* machine)
-      : context_(context),
-        links_(links),
-        replies_(replies),
-        copy_(machine, context.Draw(), context.options().max_log_bytes,
-              context.options().max_remembered_bytes) {
-    copy_.machine().calls().Watch(context.ports().calls, [&context] { context.NoteHeld(); });
-  }
+  // All arguments must outlive this object. Without `joint` the replica runs its batches itself.
+  ShardReplica(ServiceContext& context, StateMachine* machine, JointBatches* joint = nullptr);
 
-  // Whether the data may be used with this node.
-  absl::Status CheckData(const ShardAssignment& assigned) const;
-  void Start();
+  // Starts the context, too. Returns the errors of Service::Start. Without `listen` the caller
+  // passes on to links() what the transport says.
+  absl::Status Start(Node* node, ShardControl* control, const std::optional<Endpoint>& listen);
+  Transport::Handler* links() { return &links_; }
+
+  // --- Inputs ------------------------------------------------------------------------------------
   void Tick();
-  // Takes the role that is assigned now, and goes on in it. Returns that assignment.
-  std::shared_ptr<const ShardAssignment> Advance();
-  // Goes on for one turn with what takes long: clearing, catching up, snapshots, wake-ups.
-  void Work();
-  bool HasWork() const;
-  // Only heartbeats and the comparison of the copies would be left for a tick to do.
-  bool IsIdle(const ShardAssignment& assigned);
-
-  void OnLinkUp(LinkId link);
-  void OnLinkDown(LinkId link);
-  // Returns true if the message was for this replica alone. `message` has then been moved from.
-  bool Take(LinkId link, CopyMessage& message, size_t bytes);
-
-  // For a read with a `max_age`. Returns false if the read has to take the way of a safe read.
-  bool ReadAtAnyCopy(Request& request, Instant now) {
-    return reads_.Take(request, follower() != nullptr && follower()->linked(), now);
+  // Whether the next tick may be left out, because nothing has happened since the last one.
+  bool MaySleep();
+  // The assignment may have changed. This may be called within any call to the control.
+  void OnAssignment();
+  void OnLinkUp(LinkId link) override;
+  void OnLinkDown(LinkId link) override;
+  void OnMessage(LinkId link, CopyMessage message, size_t bytes) override;
+  void Submit(Request&& request, Instant now);
+  // Answers all requests that wait.
+  void FailRequests(const char* why);
+  // Runs a command of MoveCommands, and what follows from that command.
+  template <typename Call>
+  auto Move(Call call) {
+    auto result = call(moves_);
+    if (result.ok()) {
+      Advance();
+      Flush();
+    }
+    return result;
   }
-  // Ends the reads that wait in the present role.
-  void FailReads(const char* why);
+  // Gives LagMeter an entry to time, unless one is under way. REQUIRES: leads().
+  void ProbeAllCopies();
+  // The same, if a copy of this shard is at a node that was late, and is due to be timed again.
+  void ProbeLateCopies();
 
-  void Report();
-  // Elections, handovers and new copies wait for some reports. The others can wait for a tick.
-  bool HasNews(const ShardAssignment& assigned) const;
+  // --- Reports -----------------------------------------------------------------------------------
+  void Report();  // To the control.
+  Service::Status status() const;
+  bool has_data() const { return copy_.whole(); }
+  bool leads() const { return leader() != nullptr; }
+  uint64_t writes() { return copy_.machine().calls().changes(); }
+  const Traffic& traffic() const { return replies_.traffic(); }
 
+  // --- For JointBatches: the four steps of a batch -----------------------------------------------
+  Instant last_turn() const { return turn_.taken_at(); }
+  void BeginBatch();
+  // The shard gets a turn in this batch, whatever the other shards take.
+  void SeizeTurn() { turn_.Seize(context_.Now()); }
+  // This step may be left out. It executes requests or entries, runs no callback, and changes
+  // nothing outside this shard. So it may run on another thread while the loop's thread waits.
+  void Execute();
+  bool MustExecute();
+  void EndBatch();
+  // Callbacks take long if they write to sockets, so the followers and the disk start before them.
+  void Answer();
+  // A sync that had to wait for that of other shards may begin.
+  void OnDiskFree() {
+    if (copy_.disk().MustSync()) ScheduleBatch();
+  }
+
+  // --- For RequestQueue and MoveCommands ---------------------------------------------------------
   ShardCopy& copy() { return copy_; }
-  FollowerRole* follower() { return std::get_if<FollowerRole>(&role_); }
   Leader* leader() { return primary() != nullptr ? primary()->leader() : nullptr; }
   const Leader* leader() const { return primary() != nullptr ? primary()->leader() : nullptr; }
-  // No entry may be written.
+  // A handover is under way, so no entry may be written.
   bool paused() const {
     return context_.started() && context_.control().assignment()->tenure.pause != 0 &&
            (leader() == nullptr || !leader()->grants().AwaitsRelease());
   }
   bool HasSteppedDown() const { return primary() != nullptr && primary()->HasSteppedDown(); }
-  // Whether this node is healthy and has the data of its shard.
-  bool IsReady() const;
-  void Describe(Service::Status& status) const;
+  // For a read with a `max_age`. Returns false if the read has to take the way of a safe read.
+  bool ReadAtAnyCopy(Request& request, Instant now) {
+    return reads_.Take(request, follower() != nullptr && follower()->linked(), now);
+  }
 
  private:
   PrimaryRole* primary() { return std::get_if<PrimaryRole>(&role_); }
   const PrimaryRole* primary() const { return std::get_if<PrimaryRole>(&role_); }
+  FollowerRole* follower() { return std::get_if<FollowerRole>(&role_); }
+
+  // shard_replica.cc: the roles.
+  absl::Status CheckData(const ShardAssignment& assigned) const;
+  // Takes the role that is assigned now, and goes on in that role. Returns the assignment.
+  std::shared_ptr<const ShardAssignment> AdvanceRole();
   bool FollowTenure();
-  void NoteSlowCall();
-  void EndRole();
   void TakeRole(Role role);
+  void EndRole();
+  void TickRole();
+  // Goes on for one turn with what takes long: clearing, catching up, snapshots, wake-ups.
+  void Work();
+  bool HasWork() const;
+  // Only heartbeats and the comparison of the copies would be left for a tick to do.
+  bool IsIdle(const ShardAssignment& assigned);
+  // Returns true if the message was for the role alone. `message` has then been moved from.
+  bool GiveToRole(LinkId link, CopyMessage& message, size_t bytes);
+  void FailReads(const char* why);
+  void NoteSlowCall();
+
+  // shard_replica_batches.cc: when the replica works.
+  // Brings the role and the held requests up to date with the assignment.
+  void Advance();
+  // Sends the queued messages.
+  void Send();
+  void Flush() {
+    Send();
+    Answer();
+  }
+  // Schedules a batch for when the loop has read all pending input. So requests that arrive
+  // together share one message to each follower and one sync.
+  void ScheduleBatch();
+  void Sync();
+  bool MayProbe();
+  bool WantsProbe() { return follower() != nullptr && follower()->reads().wants_probe(); }
+
+  // shard_replica_reports.cc
+  // Elections, handovers and new copies wait for some reports. The others can wait for a tick.
+  bool HasNews(const ShardAssignment& assigned) const;
+  // Whether this node is healthy and has the data of its shard.
+  bool IsReady() const;
   Progress OwnProgress() const;
   ReplicationStatus Replication(const ShardAssignment& assigned) const;
 
   ServiceContext& context_;
-  PeerLinks& links_;
-  Replies& replies_;
+  JointBatches* const joint_;
+  PeerLinks links_{context_, *this};
+  Replies replies_{context_};
   ShardCopy copy_;
   CopyTrust trust_;
   ReplicaReads reads_{context_, replies_, copy_, trust_};
   std::variant<std::monostate, PrimaryRole, FollowerRole> role_;
-  uint64_t followings_ = 0;  // Of the tenure that the role goes by, with:
-  uint64_t elections_ = 0;
+  ShardTurn turn_;
+  RequestQueue requests_{context_, *this, replies_, turn_};
+  MoveCommands moves_{context_, links_, *this, copy_};
+
+  // The counters of Tenure, as far as the role has followed them.
+  uint64_t followings_ = 0, elections_ = 0;
   ReplicationStatus reported_;
-  uint64_t ticks_ = 0;  // As the leader.
+  uint64_t ticks_as_leader_ = 0;
+  // The version of the assignment, and whether writes were executed, when held requests were last
+  // tried.
+  std::pair<uint64_t, bool> tried_ = {0, false};
+  // The version of the assignment, the end of the log and that of the lease, at the last tick.
+  std::tuple<uint64_t, uint64_t, Instant> ticked_with_;
+  bool scheduled_ = false;
+  bool news_ = false;  // OnAssignment() was called since Advance() last began.
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
 }  // namespace clusterkit

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "service/replication/shard_replica.h"
 
 namespace clusterkit {
 

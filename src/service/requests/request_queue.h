@@ -9,11 +9,12 @@
 #include <vector>
 
 #include "service/context.h"
-#include "service/replication/shard_replica.h"
 #include "service/requests/held_requests.h"
 #include "service/requests/replies.h"
 
 namespace clusterkit {
+
+class ShardReplica;
 
 class RequestQueue {
  public:

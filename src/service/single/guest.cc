@@ -96,7 +96,7 @@ absl::Status Guest::Start() {
   deps.observer = this;
   CLUSTERKIT_ASSIGN_OR_RETURN(own_node_, Node::Start(options, deps));
   node_ = own_node_.get();
-  return service_.Start(node_, this, Endpoint{options.bus.host, wiring_->copies_port});
+  return replica_.Start(node_, this, Endpoint{options.bus.host, wiring_->copies_port});
 }
 
 // A host that is reconfigured takes its guest along, in what the cluster needs alike or an operator
@@ -116,10 +116,10 @@ void Guest::FollowOptions() {
 void Guest::Tick(int copies) {
   if (end_) return;
   FollowOptions();
-  service_.Tick();
+  replica_.Tick();
   const std::shared_ptr<const ClusterView> own = view(), hosts = process_.View();
   const Options& options = node_->options();
-  if (service_.status().health.ok()) {
+  if (replica_.status().health.ok()) {
     healthy_at_ = context_.Now();
   } else if (own->self().slot_count == 0 || context_.Now() - healthy_at_ > options.node_timeout) {
     end_ = End::kFailed;
@@ -199,7 +199,7 @@ void Guest::Leave() {
 
 void Guest::OnEvent(const Event& event, Instant /*now*/) {
   Follow(event);
-  service_.OnAssignment();
+  replica_.OnAssignment();
   if (const auto* halted = std::get_if<Halted>(&event)) {
     context_.Say(halted->cause);
     end_ = End::kFailed;

@@ -9,7 +9,7 @@
 
 #include "absl/status/status.h"
 #include "service/context.h"
-#include "service/replication/shard_service.h"
+#include "service/replication/shard_replica.h"
 #include "service/single/guest_ports.h"
 #include "service/single/node_control.h"
 
@@ -33,7 +33,7 @@ class Guest final : private Observer, private NodeControl {
   void Tick(int copies);
 
   std::shared_ptr<const ClusterView> view() const { return node_->view(); }
-  ShardService& service() { return service_; }
+  ShardReplica& replica() { return replica_; }
   // Destroy the guest when this has a value.
   const std::optional<End>& end() const { return end_; }
 
@@ -61,7 +61,7 @@ class Guest final : private Observer, private NodeControl {
   std::optional<Departure> departing_;
   std::optional<End> end_;
   ServiceContext context_;
-  ShardService service_{context_, machine_.get()};
+  ShardReplica replica_{context_, machine_.get()};
   std::unique_ptr<Node> own_node_;
 };
 

@@ -152,7 +152,7 @@ absl::Status GuestKeeper::Start(std::unique_ptr<StateMachine> opened,
 void GuestKeeper::Close() {
   // The answers may lead to further requests, which must not reach this guest.
   const std::unique_ptr<Guest> guest = std::move(guest_);
-  guest->service().FailRequests("the copy in this process has ended");
+  guest->replica().FailRequests("the copy in this process has ended");
   if (guest->end() == Guest::End::kLeft) files_ = Files::kObsolete;
   if (guest->end() == Guest::End::kFailed) Rest();
 }
@@ -192,13 +192,13 @@ bool GuestKeeper::Take(Request& request) {
   const bool follows = guests != nullptr && owner->shard == guests->self().shard &&
                        owner->shard != view->self().shard;
   if (!leads && !follows) return false;
-  guest_->service().Submit(std::move(request), context_.Now());
+  guest_->replica().Submit(std::move(request), context_.Now());
   return true;
 }
 
 void GuestKeeper::AddTo(Service::Status& status) const {
   if (guest_ == nullptr) return;
-  const Service::Status guests = guest_->service().status();
+  const Service::Status guests = guest_->replica().status();
   status.agreement.Update(guests.agreement);
   status.leads = status.leads || guests.leads;
   status.slots_to_move += guests.slots_to_move;
@@ -209,7 +209,7 @@ void GuestKeeper::AddTo(Service::Status& status) const {
 void GuestKeeper::AddTo(ServiceReport& report) const {
   if (guest_ == nullptr) return;
   for (ServiceReport::Shard& shard : report.shards) {
-    if (shard.placed.id == guest_->view()->self().shard) AddLead(guest_->service().status(), shard);
+    if (shard.placed.id == guest_->view()->self().shard) AddLead(guest_->replica().status(), shard);
   }
 }
 

@@ -29,7 +29,7 @@ class GuestKeeper {
   void AddTo(Service::Status& status) const;
   void AddTo(ServiceReport& report) const;
   // Null: no guest runs.
-  ShardService* service() const { return guest_ != nullptr ? &guest_->service() : nullptr; }
+  ShardReplica* replica() const { return guest_ != nullptr ? &guest_->replica() : nullptr; }
 
  private:
   GuestPolicy Policy(const ClusterView& view) const;

@@ -52,7 +52,7 @@ class SingleShard final : public DataPlane, private NodeControl {
 
   void ReportReplication(const ReplicationStatus& status) override;
   void WatchPrimary();
-  ShardService* guest() const { return keeper_ ? keeper_->service() : nullptr; }
+  ShardReplica* guest() const { return keeper_ ? keeper_->replica() : nullptr; }
   template <typename Call>
   auto Move(Call call) {
     if (guest() == nullptr || !guest()->status().leads) return shard_.Move(call);
@@ -62,7 +62,7 @@ class SingleShard final : public DataPlane, private NodeControl {
   ServiceContext& context_;
   const std::optional<SeedJoining>& seeds_;
   const StateMachine* machine_;
-  ShardService shard_;
+  ShardReplica shard_;
   std::optional<Joining> joining_;
   std::optional<Rescue> rescue_;
   std::optional<GuestKeeper> keeper_;  // Once the node looks for its cluster.

@@ -1,4 +1,4 @@
-#include "service/replication/shard_service.h"
+// When a replica works: its ticks, and the batches in which it executes, sends and syncs.
 
 #include <algorithm>
 #include <cstdint>
@@ -6,132 +6,115 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "base/status_macros.h"
 #include "service/hosted/joint_batches.h"
+#include "service/replication/shard_replica.h"
 
 namespace clusterkit {
 
-ShardService::ShardService(ServiceContext& context, StateMachine* machine, JointBatches* joint)
-    : context_(context),
-      joint_(joint),
-      shard_(context_, links_, replies_, machine),
-      turn_(joint != nullptr ? &joint->pass() : nullptr) {}
-
-absl::Status ShardService::Start(Node* node, ShardControl* control,
-                                 const std::optional<Endpoint>& listen) {
-  CLUSTERKIT_RETURN_IF_ERROR(shard_.CheckData(*control->assignment()));
-  if (listen) CLUSTERKIT_RETURN_IF_ERROR(context_.ports().transport->Listen(*listen, &links_));
-  context_.Start(node, control);
-  shard_.Start();
-  return absl::OkStatus();
-}
-
-void ShardService::Tick() {
-  shard_.Tick();
+void ShardReplica::Tick() {
+  TickRole();
   links_.EndStrangers();
   Advance();
   requests_.RetryHeld();
   replies_.FailLate();
   requests_.RefuseLate();
   if (auto& lags = context_.process().lags) lags->OnQueueMoved(requests_.moved_at());
-  shard_.Report();
+  Report();
   Flush();
 }
 
-bool ShardService::MaySleep() {
+bool ShardReplica::MaySleep() {
   const ShardAssignment& assigned = *context_.control().assignment();
   // The grants learn of a longer lease, and of its end, only when the shard works.
   const Instant lease = assigned.serve_until();
-  const std::tuple state(assigned.version, shard_.copy().log().end().offset, lease);
+  const std::tuple state(assigned.version, copy_.log().end().offset, lease);
   return std::exchange(ticked_with_, state) == state && (!leads() || context_.Now() < lease) &&
-         requests_.held() + replies_.waiting() == 0 && shard_.IsIdle(assigned);
+         requests_.held() + replies_.waiting() == 0 && IsIdle(assigned);
 }
 
-void ShardService::OnAssignment() {
+void ShardReplica::OnAssignment() {
   if (!context_.started()) return;
   news_ = true;
   ScheduleBatch();
 }
 
-void ShardService::FailRequests(const char* why) {
+void ShardReplica::FailRequests(const char* why) {
   replies_.FailAll(why);
-  shard_.FailReads(why);
+  FailReads(why);
   requests_.RefuseAll();
   replies_.Deliver();
 }
 
-void ShardService::Submit(Request&& request, Instant now) {
+void ShardReplica::Submit(Request&& request, Instant now) {
   if (joint_ != nullptr && joint_->parallel() && (leads() || requests_.has_gathered())) {
     requests_.Gather(std::move(request), now);
   } else {
     requests_.Submit(std::move(request), now);
   }
   if (!scheduled_ && (leads() || WantsProbe() || requests_.awaits_turn())) ScheduleBatch();
-  if (leads() && joint_ == nullptr) shard_.leader()->SendEarly();
+  if (leads() && joint_ == nullptr) leader()->SendEarly();
   replies_.Deliver();
 }
 
-bool ShardService::MayProbe() {
+bool ShardReplica::MayProbe() {
   return context_.control().assignment()->copies->state == ShardCopies::State::kReady &&
-         shard_.leader()->commit_index() == shard_.copy().log().end().offset && !shard_.paused() &&
-         shard_.copy().health().ok();
+         leader()->commit_index() == copy_.log().end().offset && !paused() && copy_.health().ok();
 }
 
-void ShardService::ProbeAllCopies() {
+void ShardReplica::ProbeAllCopies() {
   const ShardAssignment& assigned = *context_.control().assignment();
   // An entry that waits for a silent replica holds reads up, so a replica must be to spare.
   const int needed = std::max(assigned.MinCopies(context_.node().options()), 2);
   if (std::ssize(assigned.copies->must_have) <= needed || !MayProbe()) return;
-  shard_.copy().Write(Record::Kind::kTerm, {}, "");
+  copy_.Write(Record::Kind::kTerm, {}, "");
   ScheduleBatch();
 }
 
-void ShardService::ProbeLateCopies() {
+void ShardReplica::ProbeLateCopies() {
   if (!MayProbe()) return;
   health::LagScores& lags = *context_.process().lags;
   const ShardMembers::Replica& self = context_.control().assignment()->self;
   bool due = lags.TakeProbe(self.process, context_.Now());
-  for (const ConfirmedCopy& told : shard_.leader()->feed().Confirmed()) {
+  for (const ConfirmedCopy& told : leader()->feed().Confirmed()) {
     const NodeId node = record::ReplicaAt(told.copy.node, self.shard);
     due = (told.offset > 0 && lags.TakeProbe(node, context_.Now())) || due;
   }
   if (!due) return;
-  shard_.copy().Write(Record::Kind::kTerm, {}, "");
+  copy_.Write(Record::Kind::kTerm, {}, "");
   ScheduleBatch();
 }
 
-void ShardService::OnMessage(LinkId link, CopyMessage message, size_t bytes) {
-  if (!shard_.Take(link, message, bytes) && !moves_.OnMessage(link, message))
+void ShardReplica::OnMessage(LinkId link, CopyMessage message, size_t bytes) {
+  if (!GiveToRole(link, message, bytes) && !moves_.OnMessage(link, message))
     return links_.HangUp(link);
   ScheduleBatch();
 }
 
-void ShardService::Advance() {
+void ShardReplica::Advance() {
   news_ = false;
-  const std::shared_ptr<const ShardAssignment> assigned = shard_.Advance();
+  const std::shared_ptr<const ShardAssignment> assigned = AdvanceRole();
   // A held request is retried as soon as the assignment or the leader's state changes, not at a
   // tick.
-  const bool writable =
-      shard_.leader() != nullptr && !shard_.paused() && shard_.leader()->HasRoom();
+  const bool writable = leader() != nullptr && !paused() && leader()->HasRoom();
   const auto situation = std::make_pair(assigned->version, writable);
   // Requests may have used up the room, and a commit may have made more, since the last look.
   const bool room_again = writable && requests_.lacked_room();
   if (std::exchange(tried_, situation) != situation || room_again || requests_.awaits_turn())
     requests_.RetryHeld();
-  if (Leader* leader = shard_.leader()) leader->feed().Feed(Turn::Spent());
-  if (shard_.copy().disk().MustSync() || shard_.HasWork()) ScheduleBatch();
-  if (shard_.HasNews(*assigned)) shard_.Report();
+  if (leads()) leader()->feed().Feed(Turn::Spent());
+  if (copy_.disk().MustSync() || HasWork()) ScheduleBatch();
+  if (HasNews(*assigned)) Report();
 }
 
-void ShardService::Send() {
+void ShardReplica::Send() {
   moves_.CarryOut();
-  if (Leader* leader = shard_.leader()) leader->SendRecords();
-  if (WantsProbe()) shard_.follower()->Confirm();
+  if (leads()) leader()->SendRecords();
+  if (WantsProbe()) follower()->Confirm();
 }
 
-void ShardService::ScheduleBatch() {
+void ShardReplica::ScheduleBatch() {
   if (std::exchange(scheduled_, true)) return;
-  if (joint_ != nullptr) return joint_->Add(std::shared_ptr<ShardService>(alive_, this));
+  if (joint_ != nullptr) return joint_->Add(std::shared_ptr<ShardReplica>(alive_, this));
   context_.ports().post([this, alive = std::weak_ptr<bool>(alive_)] {
     if (alive.expired()) return;
     BeginBatch();
@@ -140,28 +123,26 @@ void ShardService::ScheduleBatch() {
   });
 }
 
-void ShardService::BeginBatch() {
+void ShardReplica::BeginBatch() {
   scheduled_ = false;
   requests_.EndTurn();
   if (news_) Advance();  // A role that has ended does no more work.
 }
 
-bool ShardService::MustExecute() {
+bool ShardReplica::MustExecute() {
   return requests_.has_gathered() || requests_.awaits_turn() ||
-         (shard_.follower() != nullptr && shard_.follower()->HasWork());
+         (follower() != nullptr && follower()->HasWork());
 }
 
-void ShardService::Execute() {
+void ShardReplica::Execute() {
   if (!turn_.Take(context_.Now())) return;
   requests_.ExecuteGathered();
-  FollowerRole* follower = shard_.follower();
-  if (follower != nullptr && follower->HasWork()) follower->TakeIn(context_.NewTurn());
+  if (follower() != nullptr && follower()->HasWork()) follower()->TakeIn(context_.NewTurn());
 }
 
-void ShardService::EndBatch() {
-  ShardCopy& copy = shard_.copy();
-  if (shard_.HasWork() && turn_.Take(context_.Now())) shard_.Work();
-  const uint64_t kept = copy.disk().kept();
+void ShardReplica::EndBatch() {
+  if (HasWork() && turn_.Take(context_.Now())) Work();
+  const uint64_t kept = copy_.disk().kept();
   // The sync that Advance() asks for begins right below, and needs no batch of its own.
   const bool posted = std::exchange(scheduled_, true);
   Advance();
@@ -170,37 +151,36 @@ void ShardService::EndBatch() {
   if (!context_.ports().run_aside) Answer();  // The sync holds this thread.
   Sync();
   // A follower confirms after the sync, but a snapshot should not wait for each sync.
-  const bool synced = copy.disk().kept() == copy.log().end().offset;
-  if (shard_.follower() != nullptr && (synced || !copy.whole())) shard_.follower()->ConfirmIfDue();
-  if (news_ || shard_.HasWork() || requests_.has_gathered()) ScheduleBatch();
-  if (copy.disk().kept() == kept && copy.health().ok()) return;
+  const bool synced = copy_.disk().kept() == copy_.log().end().offset;
+  if (follower() != nullptr && (synced || !copy_.whole())) follower()->ConfirmIfDue();
+  if (news_ || HasWork() || requests_.has_gathered()) ScheduleBatch();
+  if (copy_.disk().kept() == kept && copy_.health().ok()) return;
   Advance();
   Send();
 }
 
+void ShardReplica::Answer() {
+  requests_.EndTurn();
+  if (requests_.awaits_turn()) ScheduleBatch();
+  replies_.Deliver();
+  // The host may have released slots.
+  if (context_.process().grants->Deliver() && context_.options().grants.revoked) ScheduleBatch();
+}
+
 // With Ports::run_aside, the loop goes on serving peers and clients during the sync.
-void ShardService::Sync() {
+void ShardReplica::Sync() {
   if (joint_ != nullptr && joint_->disk_busy()) return;
-  StateMachine::Wait wait = shard_.copy().disk().BeginSync();
+  StateMachine::Wait wait = copy_.disk().BeginSync();
   if (!wait) return;
-  if (!context_.ports().run_aside) return shard_.copy().disk().EndSync(wait());
+  if (!context_.ports().run_aside) return copy_.disk().EndSync(wait());
   auto result = std::make_shared<absl::Status>();
   context_.ports().run_aside([wait = std::move(wait), result]() mutable { *result = wait(); },
                              [this, alive = std::weak_ptr<bool>(alive_), result] {
                                if (alive.expired()) return;
-                               shard_.copy().disk().EndSync(*result);
-                               if (shard_.follower() != nullptr) shard_.follower()->Confirm();
+                               copy_.disk().EndSync(*result);
+                               if (follower() != nullptr) follower()->Confirm();
                                ScheduleBatch();  // The next batch syncs newer entries.
                              });
-}
-
-Service::Status ShardService::status() const {
-  Service::Status status;
-  shard_.Describe(status);
-  status.ready = context_.started() && shard_.IsReady();
-  status.slots_to_move = moves_.CountSlotsToMove();
-  status.waiting = requests_.held() + replies_.waiting();
-  return status;
 }
 
 }  // namespace clusterkit
