@@ -211,6 +211,28 @@ TEST_CASE("a node whose syncs hang gives up its primaries") {
   CHECK(fleet.CheckHistories() == kFine);
 }
 
+TEST_CASE("a primary whose hung disk hides its replacement sends its callers away") {
+  Deployed fleet({});
+  REQUIRE(fleet.Settle() == kFine);
+  std::vector<SlotId> led;
+  for (const placement::Shard& shard : fleet.service("n0").shards()) {
+    if (shard.primary == fleet.cluster.IdOf("n0"))
+      led.push_back(shard.slots.Ranges().front().first);
+  }
+  REQUIRE_FALSE(led.empty());
+  fleet.site("n0").faults.sync_hangs = true;
+  fleet.cluster.SetDiskFaults("n0", {.sync_latency = Seconds(20)});
+  fleet.cluster.Advance(Seconds(4));
+  for (const SlotId slot : led) {
+    const auto end = std::make_shared<std::optional<Outcome::Kind>>();
+    fleet.service("n0").Write(slot, kCount, Safety::kSafe,
+                              [end](const Outcome& outcome) { *end = outcome.kind; });
+    CHECK((*end == Outcome::Kind::kRefused || *end == Outcome::Kind::kElsewhere));
+  }
+  CHECK(fleet.TakesWrites());
+  CHECK(fleet.CheckHistories() == kFine);
+}
+
 TEST_CASE("a node that nobody can copy from does not get primaries back again and again") {
   Deployed fleet({});
   REQUIRE(fleet.Settle() == kFine);

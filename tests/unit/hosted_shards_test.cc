@@ -158,6 +158,27 @@ TEST_CASE("a primary has its time anew when another copy returns, and a relayed 
   CHECK(RowOf(f.version, 16).primary == Fixture::Replica(5 - relayed));
 }
 
+TEST_CASE("a healthy node succeeds before one that does not reach the voters") {
+  Standstill f;
+  const uint8_t isolated = GENERATE(2, 3);
+  auto host = std::make_shared<HostReport>(*f.reports.at(Node(isolated)).hosting);
+  host->isolated = true;
+  f.reports.at(Node(isolated)).hosting = host;
+  f.Wait(absl::Seconds(5));
+  CHECK(RowOf(f.version, 16).primary == Fixture::Replica(5 - isolated));
+}
+
+TEST_CASE("after a recovery the freshest copy succeeds, also at a suspected node") {
+  Standstill f;
+  f.Change([](Proposal& proposal) { proposal.Waive(Fixture::Replica(1)); });
+  f.Say(1, {.shard = Shard(16), .copy = 1, .gives_up = RowOf(f.version, 16).term});
+  f.Say(2, {.shard = Shard(16), .copy = 2, .synced = true, .offset = 1});
+  f.Say(3, {.shard = Shard(16), .copy = 3, .synced = true, .offset = 9});
+  f.reports.at(Node(3)).unheard = true;
+  f.Wait(absl::Seconds(5));
+  CHECK(RowOf(f.version, 16).primary == Fixture::Replica(3));
+}
+
 TEST_CASE("the successors of shards that stall together do not depend on the order of the shards") {
   Fixture f;
   const uint8_t other = GENERATE(2, 3);

@@ -63,17 +63,19 @@ absl::Duration Vacancies::Patience(const Row& row) const {
   return health::BackOff(options_.StallTimeout(), doublings, options_.node_timeout);
 }
 
-// A node that only a relay reaches, or that backs off, comes after the others.
-// One that has lost this shard comes last of all.
+// A node that EvidenceIn() finds suspected comes after the others, and a node that has lost this
+// shard comes last of all.
 Successor Vacancies::Choose(const Content& content, const Row& row,
                             const std::vector<NodeId>& among, HeardFrom heard, Instant now) const {
   const auto found = losses_.find(row.shard);
   std::span<const Loss> barred;
   if (found != losses_.end()) barred = found->second;
   const auto is_doubtful = [&](const Report& report) {
-    return report.unheard || back_offs_.HadBefore(report.seat.node, now);
+    return EvidenceIn(report, content, back_offs_.HadBefore(report.seat.node, now)).suspected;
   };
-  for (bool direct = true;;) {
+  // After a recovery the copies may differ by safe writes, so freshness outweighs a suspicion.
+  const bool recovers = row.in_sync.open() && row.in_sync.tainted;
+  for (bool direct = !recovers;;) {
     const Successor successor = ChooseSuccessor(content, row, among, [&](const NodeId& node) {
       const Report* report =
           std::ranges::count(barred, node, &Loss::node) == 0 ? heard(node) : nullptr;
