@@ -92,6 +92,19 @@ std::vector<int> LateCopies(const std::vector<int>& millis, bool backlogged = fa
   return late;
 }
 
+TEST_CASE("nodes that are late in turn, as on a saturated machine, are not kept out of sync") {
+  Scored f;
+  int suspicions = 0;
+  for (int stalls = 0; stalls < 1000; ++stalls) {
+    const auto node = static_cast<uint8_t>(2 + f.rng.Below(2));
+    f.Stall(node, f.rng.Between(Milliseconds(50), Milliseconds(300)));
+    suspicions += f.scores.EvidenceOn(Node(node), f.now).suspected ? 1 : 0;
+  }
+  CHECK(suspicions < 50);  // The noise is not known at first.
+  REQUIRE(f.TimeToFind(2) < absl::Minutes(1));
+  CHECK(f.scores.EvidenceOn(Node(2), f.now).suspected);
+}
+
 TEST_CASE("a copy is late only beside others that are far quicker") {
   CHECK(LateCopies({10, 10, 70}) == std::vector{2});
   CHECK(LateCopies({300, 10, 10}) == std::vector{0});

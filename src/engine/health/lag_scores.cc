@@ -150,7 +150,9 @@ Evidence LagScores::EvidenceOn(const NodeId& node, Instant now) const {
     const Peer& peer = found->second;
     evidence.stalled = now - peer.stalled_at <= kLongestTick;
     evidence.overdue = !overloaded_ && now - peer.overdue_at <= kLongestTick;
-    evidence.suspected = !overloaded_ && peer.score >= kScoreOfSuspicion;
+    // Chance explains as much of the score as the noise has added to the limit.
+    const double unexplained = peer.score - (peer.limit - 1);
+    evidence.suspected = !overloaded_ && unexplained >= kScoreOfSuspicion;
   }
   return evidence;
 }
