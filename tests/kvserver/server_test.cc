@@ -159,9 +159,9 @@ TEST_CASE("input behind a command that blocks waits until the client is resumed"
 }
 
 TEST_CASE("an answer for a client that is gone is dropped") {
+  std::promise<ClientId> closed;
   Running running;
   running.server.commands().Add(BlockCommand());
-  std::promise<ClientId> closed;
   running.server.OnClientClosed([&](const Client& client) { closed.set_value(client.id); });
   running.Start();
   Peer peer(running);
@@ -198,9 +198,9 @@ TEST_CASE("bytes can be sent to a client that did not ask") {
 }
 
 TEST_CASE("a transaction runs to its end though its client has gone, and others wait for that") {
+  std::atomic<ClientId> closed{0};
   Running running;
   running.server.commands().Add(BlockCommand());
-  std::atomic<ClientId> closed{0};
   running.server.OnClientClosed([&](const Client& client) { closed = client.id; });
   running.Start();
   Peer other(running);
@@ -371,9 +371,9 @@ TEST_CASE("connections beyond maxclients are told so") {
 }
 
 TEST_CASE("a shutdown waits for what it was told to wait for") {
-  Running running;
   std::function<void()> done;
   std::promise<void> asked;
+  Running running;
   running.server.OnShutdown([&](std::function<void()> when_done) {
     done = std::move(when_done);
     asked.set_value();
@@ -389,8 +389,8 @@ TEST_CASE("a shutdown waits for what it was told to wait for") {
 }
 
 TEST_CASE("a shutdown that waits can be hurried, not aborted") {
-  Running running;
   std::promise<void> asked;
+  Running running;
   running.server.OnShutdown([&](const std::function<void()>&) { asked.set_value(); });
   running.Start();
   Peer peer(running);
