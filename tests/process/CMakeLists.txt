@@ -5,7 +5,7 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # With sanitizers servers are several times slower; what is only about the dialogue with stock
 # tools is not tested a second time there.
 set(subjects startup blocking cluster redis replication resync snapshots stale_copies transactions
-             failover found_files hostile pubsub safe_writes state_file tls)
+             failover found_files hostile pubsub safe_writes soak_checker state_file tls)
 if(CLUSTERKIT_HAS_HTTP)
   list(APPEND subjects http status_page)
 endif()

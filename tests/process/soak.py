@@ -151,6 +151,8 @@ class Checker(threading.Thread):
             if self.client.wait(1, 1000):
                 self.waited += 1
                 del possible[:-1]
+            else:  # The primary may have died with these writes, so none may build on them.
+                self.resolve(key)
         except (OSError, EOFError, Unreachable):
             self.failures += 1
             self.resolve(key)
