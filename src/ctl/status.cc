@@ -99,20 +99,33 @@ std::string TokenText(const ops::GroupSummary::Member& member) {
   return bound == 0 ? "?" : absl::StrCat("<=", bound);
 }
 
+// Scripts read this table by its columns, which therefore stay those of release 0.3.
 void SayMembers(const Overview& overview, const ops::Roster& roster,
                 const ops::GroupSummary& group) {
-  const bool in_partitions = group.partitions.stated() != 0;
-  Table rows = {{"MEMBER", "ID", "ZONE", "STATE", in_partitions ? "PARTITIONS" : "SLOTS", "WEIGHT",
-                 "TOKEN", "VOTE"}};
+  Table rows = {{"MEMBER", "ID", "ZONE", "HEALTH", "SLOTS", "VOTE"}};
   for (const ops::GroupSummary::Member& member : group.members) {
     const Overview::Node& node = *member.node;
+    rows.push_back({roster.NameOf(node.id()), ops::ShortId(node.id()),
+                    node.zone().empty() ? "-" : ops::Printable(node.zone()),
+                    ops::Word(node.health()), absl::StrCat(member.slots.Count()),
+                    VoteOf(node, overview)});
+  }
+  SayTable(rows);
+}
+
+void SayShares(const ops::GroupSummary& group) {
+  const bool in_partitions = group.partitions.stated() != 0;
+  Table rows = {{"ID", "STATE"}};
+  if (in_partitions) rows.back().emplace_back("PARTITIONS");
+  rows.back().insert(rows.back().end(), {"WEIGHT", "TOKEN"});
+  for (const ops::GroupSummary::Member& member : group.members) {
     const bool idle = member.served == 0 && !member.slots.Empty();
-    rows.push_back(
-        {roster.NameOf(node.id()), ops::ShortId(node.id()),
-         node.zone().empty() ? "-" : ops::Printable(node.zone()), member.StateWord(),
-         absl::StrCat(group.partitions.Within(member.slots).Count(), idle ? " (not served)" : ""),
-         member.weight ? absl::StrCat(*member.weight) : "?", TokenText(member),
-         VoteOf(node, overview)});
+    std::vector<std::string>& row = rows.emplace_back();
+    row.push_back(ops::ShortId(member.node->id()));
+    row.push_back(absl::StrCat(member.StateWord(), idle ? " (not serving)" : ""));
+    if (in_partitions) row.push_back(absl::StrCat(group.partitions.Within(member.slots).Count()));
+    row.push_back(member.weight ? absl::StrCat(*member.weight) : "?");
+    row.push_back(TokenText(member));
   }
   SayTable(rows);
 }
@@ -176,6 +189,7 @@ Exit ShowStatus(Session& session, const Arguments& /*arguments*/) {
       const ops::GroupSummary group = ops::SummaryOfGroup(*overview);
       SayGroup(*overview, roster, group);
       SayMembers(*overview, roster, group);
+      SayShares(group);
     } else {
       SayCluster(*overview, roster);
       SayNodes(*overview, roster);

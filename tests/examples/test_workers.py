@@ -81,7 +81,10 @@ class Workers(OperatedTest):
         self.add(*ports[1:])
         self.shared_by(*ports)
         wait_until(lambda: self.ctl(ports[1], "status").returncode == 0, 30, "the status is ok")
-        self.assertRegex(self.expect(0, "3 members", ports[1], "status"), r"online +546[12] ")
+        # Scripts for release 0.3 read the members by these columns.
+        self.assertRegex(self.expect(0, "3 members", ports[1], "status"),
+                         r"\nMEMBER +ID +ZONE +HEALTH +SLOTS +VOTE\n"
+                         r"(\S+:\d+ +\w{8} +\S+ +online +546[12] +(controller|voter|-)\n){3}\n")
         self.assertEqual(get(http, "/readyz")[0], 200)
         self.assertIn("clusterkit_survives 1", get(http, "/metrics")[1])
         self.assertEqual(get(http, "/")[0], 200)
