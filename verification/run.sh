@@ -131,6 +131,15 @@ confirmed_reads | IGNORES_READ_MODE   | Q1      | -DIGNORES_READ_MODE
 confirmed_reads | TRUSTS_ANY_ELECTION | Q1      | -DTRUSTS_ANY_ELECTION
 confirmed_reads | KEEPS_READS         | Q1      | -DKEEPS_READS
 confirmed_reads | NO_ECHO             | Q1      | -DNO_ECHO
+shared_rounds | -                   | pass    |
+shared_rounds | REACH_ONE_PING      | reached | -DREACH_ONE_PING
+shared_rounds | CLOSES_LATE         | Q1      | -DCLOSES_LATE
+shared_rounds | LOSES_CLOSE         | Q1      | -DLOSES_CLOSE
+shared_rounds | PONG_OVERTAKES      | Q1      | -DPONG_OVERTAKES
+shared_rounds | TAKES_LATEST_ROUND  | Q1      | -DTAKES_LATEST_ROUND
+shared_rounds | IGNORES_PING_NUMBER | Q1      | -DIGNORES_PING_NUMBER
+shared_rounds | ANY_CONNECTION      | Q1      | -DANY_CONNECTION
+shared_rounds | NEEDS_NO_CONFIRM    | Q1      | -DNEEDS_NO_CONFIRM
 replica_reads | -                     | pass    |
 replica_reads | REACH_OUT_OF_SYNC     | reached | -DREACH_OUT_OF_SYNC
 replica_reads | PROBE_NEEDS_NO_ROUND  | Q2      | -DPROBE_NEEDS_NO_ROUND
