@@ -1,7 +1,7 @@
 # Measurements to be run by hand: see the comments at their beginning. The tests try the command
 # lines of those that are not named here.
-clusterkit_not_quick(client_load digests etcd_load hot_paths lossy_week noisy_week ownership
-  placement replication session_load slow_node)
+clusterkit_not_quick(call_counter client_load digests etcd_load floor_load hot_paths lossy_week
+  nats_load noisy_week ownership placement replication session_load slow_node)
 
 add_executable(sim_speed sim_speed.cc)
 target_link_libraries(sim_speed PRIVATE clusterkit::sim absl::str_format)
@@ -63,6 +63,24 @@ if(TARGET clusterkit_server AND TARGET clusterkit_rocksdb)
   target_link_libraries(client_load PRIVATE clusterkit::client clusterkit::rocksdb
     clusterkit::server)
   clusterkit_warnings(client_load)
+  add_executable(floor_load floor_load.cc)
+  target_link_libraries(floor_load PRIVATE clusterkit::rocksdb Threads::Threads)
+  clusterkit_warnings(floor_load)
+endif()
+
+add_executable(nats_load nats_load.cc)
+target_link_libraries(nats_load PRIVATE absl::strings Threads::Threads)
+clusterkit_warnings(nats_load)
+
+# A sanitizer replaces the same functions.
+if(NOT CLUSTERKIT_SANITIZE AND NOT CLUSTERKIT_FUZZ)
+  add_library(call_counter MODULE call_counter.cc)
+  set_target_properties(call_counter PROPERTIES CXX_VISIBILITY_PRESET default
+    LIBRARY_OUTPUT_DIRECTORY $<TARGET_FILE_DIR:nats_load>)
+  target_compile_features(call_counter PRIVATE cxx_std_20)
+  target_compile_options(call_counter PRIVATE -fno-builtin)
+  target_link_libraries(call_counter PRIVATE ${CMAKE_DL_LIBS})
+  clusterkit_warnings(call_counter)
 endif()
 
 # See examples/grpc_service for the condition.

@@ -1,16 +1,21 @@
 #!/usr/bin/env python3
-"""The default form beside etcd, each as its users run it.
+"""The default form beside NATS and etcd, each as its users run it.
 
-  bench/beside_etcd.py --bin build/release/bin rates [--seconds 4] [--rounds 3]
+  bench/fetch_peers.sh
+  bench/beside_etcd.py --bin build/release/bin rates [--seconds 8] [--rounds 3] [--only NAME...]
+  bench/beside_etcd.py --bin build/release/bin counts|cold [--seconds 8]
   bench/beside_etcd.py --bin build/release/bin grey [--seconds 20]
   bench/beside_etcd.py --bin build/release/bin overload [--seconds 600]
 
-Each system has three nodes with default options, which sync each write. clusterkit has seeds,
-RocksDB and one Client. etcd has one gRPC channel to its leader. bench/load.h describes the calls.
+Each system has three nodes, which sync each write, and otherwise have their default options.
+clusterkit has seeds, RocksDB and one Client. NATS and etcd have one connection to their leader.
+bench/load.h describes the calls.
 
   rates     calls a second, and the processor time of nodes and client. The systems take turns, and
-            each figure is the median of the rounds. The floor is three bare RocksDB stores, each of
-            which syncs all writes in flight as one batch, with no network and no client.
+            each figure is the median of the rounds. floor_load.cc describes the floor. --other
+            adds the programs of another build, such as an earlier release.
+  counts    allocations, copies of the value, sends and syncs for each call, in nodes and client.
+  cold      reads of a store that is ten times as large as its block cache.
   grey      100 writes a second while one node is slow: a follower, or the leader. clusterkit's
             "leader" is its controller, and each of its nodes leads a third of the shards.
   overload  whether a node is set aside under 64 writes in flight, beside four busy loops.
@@ -19,98 +24,22 @@ The nodes run in network namespaces. Needs root, etcd and iproute2; grey also st
 """
 
 import argparse
-import collections
 import contextlib
-import json
 import os
 import pathlib
-import resource
-import shutil
 import signal
-import statistics
 import subprocess
 import sys
-import tempfile
 import threading
 import time
-from typing import Callable, Iterator, Optional, Sequence
+from typing import Callable, Iterator
 
-import silence
-from silence import HOSTS, Cluster, System
+import rates
+import systems
+from systems import HOSTS, Cluster, System, client, ours
 
-LOADS = [("put", 1), ("put", 64), ("put", 1024), ("get", 64)]
+NEW_PRIMARY = " a new primary: "
 SLOW = 0.1  # Seconds. The latency is back when no later write takes so long.
-
-
-def ours(programs: pathlib.Path, name: str = "clusterkit", *, seeds: bool = True,
-         rocksdb: bool = True) -> System:
-    """Without seeds the nodes are founders, which make one shard."""
-    peers = ("--seeds=" if seeds else "") + ",".join(f"{host}:7000" for host in HOSTS)
-
-    def controls(host: str) -> bool:
-        asked = subprocess.run([programs / "clusterkit-ctl", f"{host}:7000", "status", "--json"],
-                               capture_output=True, check=False)
-        status = json.loads(asked.stdout or "{}")
-        controller = (status.get("record") or {}).get("controller")
-        return asked.returncode == 0 and status["self"] == controller
-
-    return System(name,
-                  lambda host: [str(programs / "client_load"), *(["--rocksdb"] if rocksdb else []),
-                                f"{host}:7000", peers, "--copies=3", "--open-bus"],
-                  lambda host, patience: False, controls, " is set aside")
-
-
-def client(programs: pathlib.Path, cluster: Cluster, host: str, *words: object) -> list[str]:
-    """etcd's client speaks to that host alone."""
-    if cluster.system.name == "etcd":
-        return [str(programs / "etcd_load"), *map(str, words), f"{host}:2379"]
-    return [str(programs / "client_load"), *map(str, words), *(f"{one}:7000" for one in HOSTS)]
-
-
-def processor_seconds(nodes: Sequence["subprocess.Popen[bytes]"]) -> float:
-    """Of these, and of the children that have ended."""
-    stats = (pathlib.Path(f"/proc/{node.pid}/stat").read_text().rpartition(")")[2].split()
-             for node in nodes)
-    ended = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return (sum(int(stat[11]) + int(stat[12]) for stat in stats) / os.sysconf("SC_CLK_TCK")
-            + ended.ru_utime + ended.ru_stime)
-
-
-def measure(command: list[str], seconds: int, nodes: Sequence["subprocess.Popen[bytes]"] = (),
-            directory: Optional[str] = None) -> list[float]:
-    """Calls a second, p50 and p99 in ms, and microseconds of processor time for each call."""
-    before = processor_seconds(nodes)
-    rate, p50, p99, _, failed = map(int, subprocess.check_output(command, cwd=directory).split())
-    if failed:
-        sys.exit(f"{failed} calls have failed: {' '.join(command)}")
-    return [rate, p50 / 1e3, p99 / 1e3, (processor_seconds(nodes) - before) * 1e6 / rate / seconds]
-
-
-def rates(programs: pathlib.Path, namespaces: list[str], seconds: int, rounds: int) -> None:
-    systems = [ours(programs), silence.etcd("etcd"), ours(programs, "one shard", seeds=False),
-               ours(programs, "in memory", rocksdb=False),
-               ours(programs, "one shard in memory", seeds=False, rocksdb=False)]
-    seen: dict[tuple[str, int, str], list[list[float]]] = collections.defaultdict(list)
-    for _ in range(rounds):
-        for system in systems:
-            with silence.running(system, namespaces) as cluster:
-                leader = cluster.leader() or HOSTS[0]
-                for call, count in LOADS if system in systems[:2] else LOADS[1:3]:
-                    command = client(programs, cluster, leader, call, count, seconds)
-                    seen[call, count, system.name].append(
-                        measure(command, seconds, cluster.processes))
-        for _, count in LOADS[:3]:
-            with tempfile.TemporaryDirectory() as directory:
-                command = [str(programs / "client_load"), "floor", str(count), str(seconds)]
-                seen["put", count, "the floor"].append(measure(command, seconds, (), directory))
-    medians = {key: [float(statistics.median(column)) for column in zip(*rows)]
-               for key, rows in seen.items()}
-    print("call  in flight  system                a second  x etcd  p50 ms  p99 ms  processor us")
-    for (call, count, name), (rate, p50, p99, micros) in sorted(
-            medians.items(), key=lambda row: LOADS.index(row[0][:2])):
-        ratio = rate / medians[call, count, "etcd"][0]
-        print(f"{call:5} {count:9}  {name:20} {rate:9.0f} {ratio:7.1f}"
-              f" {p50:7.2f} {p99:7.2f} {micros:13.0f}")
 
 
 @contextlib.contextmanager
@@ -157,7 +86,7 @@ def lossy(namespaces: list[str], victim: int) -> Iterator[None]:
         yield
     finally:
         for name in namespaces:
-            silence.ip(f"netns exec {name} nft delete table ip loss")
+            systems.ip(f"netns exec {name} nft delete table ip loss")
 
 
 def fault(kind: str, cluster: Cluster, namespaces: list[str],
@@ -167,8 +96,8 @@ def fault(kind: str, cluster: Cluster, namespaces: list[str],
         return in_turns(lambda: node.send_signal(signal.SIGSTOP),
                         lambda: node.send_signal(signal.SIGCONT), 0.3, 0.2)
     if kind == "flapping":
-        return in_turns(lambda: silence.ip(f"link set cable{victim} nomaster"),
-                        lambda: silence.ip(f"link set cable{victim} master hub"), 2, 4)
+        return in_turns(lambda: systems.ip(f"link set cable{victim} nomaster"),
+                        lambda: systems.ip(f"link set cable{victim} master hub"), 2, 4)
     if kind == "loss":
         return lossy(namespaces, victim)
     return slow_syncs(node, 300 if kind == "slow disk" else 2000)
@@ -203,40 +132,68 @@ def grey_trial(programs: pathlib.Path, cluster: Cluster, namespaces: list[str], 
 def grey(programs: pathlib.Path, namespaces: list[str], seconds: int) -> None:
     for kind in ("slow disk", "very slow disk", "pauses", "loss", "flapping"):
         for at_leader in (False, True):
-            for system in (ours(programs), silence.etcd("etcd")):
-                with silence.running(system, namespaces) as cluster:
+            for system in (ours(programs), systems.etcd("etcd")):
+                with systems.running(system, namespaces) as cluster:
                     result = grey_trial(programs, cluster, namespaces, kind, at_leader, seconds)
                 place = "leader" if at_leader else "follower"
                 print(f"{kind:15} {place:9} {system.name:11} {result}", flush=True)
 
 
 def overload(programs: pathlib.Path, namespaces: list[str], seconds: int) -> None:
-    with silence.running(ours(programs), namespaces) as cluster, contextlib.ExitStack() as stack:
+    with systems.running(ours(programs), namespaces) as cluster, contextlib.ExitStack() as stack:
         for _ in range(4):
             stack.callback(subprocess.Popen([sys.executable, "-c", "while True: pass"]).kill)
-        rate = measure(client(programs, cluster, "", "put", 64, seconds), seconds)[0]
+        before = cluster.count(NEW_PRIMARY)
+        rate = rates.measure(client(programs, cluster, "", "put", 64, seconds), seconds)[0]
         print(f"{rate:.0f} writes a second at a load of {os.getloadavg()[0]:.1f}; "
-              f"{cluster.count(cluster.system.elected)} log lines say that a node is set aside")
+              f"{cluster.count(cluster.system.elected)} log lines say that a node is set aside, "
+              f"and {cluster.count(NEW_PRIMARY) - before} that primaries have changed")
+
+
+def rivals(programs: pathlib.Path, peers: pathlib.Path) -> list[System]:
+    def version(program: str) -> str:
+        return subprocess.check_output([program, "--version"], text=True).split("\n")[0].split()[-1]
+
+    found = [systems.floor(programs), ours(programs, "one shard", "--shards=1"),
+             ours(programs, "in memory", rocksdb=False),
+             systems.etcd("etcd", "etcd " + version("etcd"))]
+    for name, file, system in ("etcd", "etcd", systems.etcd), ("NATS", "nats-server", systems.nats):
+        if (peers / file).exists():
+            found.append(system(str(peers / file), f"{name} {version(str(peers / file))}"))
+        else:
+            print(f"{peers / file} is missing: run bench/fetch_peers.sh", file=sys.stderr)
+    return found
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("measure", choices=["rates", "grey", "overload"])
+    parser.add_argument("measure", choices=["rates", "counts", "cold", "grey", "overload"])
     parser.add_argument("--bin", type=pathlib.Path, required=True)
     parser.add_argument("--seconds", type=int)
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--peers", type=pathlib.Path,
+                        default=pathlib.Path(__file__).parents[1] / "build/peers")
+    parser.add_argument("--other", type=pathlib.Path)
+    parser.add_argument("--only", nargs="*", default=[""], metavar="NAME",
+                        help="compares only with the systems whose names contain one of these")
     parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
-    needs = ["etcd", "ip", *(["strace", "nft"] if arguments.measure == "grey" else [])]
-    if os.geteuid() != 0 or not all(map(shutil.which, needs)):
-        parser.error("this needs root, and the programs " + ", ".join(needs))
-    if not arguments.isolated:
-        os.execvp("unshare", ["unshare", "--net", sys.executable, *sys.argv, "--isolated"])
+    systems.isolate(parser, arguments.isolated, "etcd",
+                    *(["strace", "nft"] if arguments.measure == "grey" else []))
     programs = arguments.bin.resolve()
-    with silence.network() as namespaces:
+    with systems.network() as namespaces:
         if arguments.measure == "rates":
-            rates(programs, namespaces, arguments.seconds or 4, arguments.rounds)
+            chosen = [system for system in rivals(programs, arguments.peers.resolve())
+                      if any(name in system.name for name in arguments.only)]
+            if arguments.other:
+                chosen.append(ours(arguments.other.resolve(), "the other"))
+            rates.rates(programs, namespaces, [ours(programs), *chosen], arguments.seconds or 8,
+                        arguments.rounds)
+        elif arguments.measure == "counts":
+            rates.counts(programs, namespaces, arguments.seconds or 8)
+        elif arguments.measure == "cold":
+            rates.cold(programs, namespaces, arguments.seconds or 8)
         elif arguments.measure == "grey":
             grey(programs, namespaces, arguments.seconds or 20)
         else:

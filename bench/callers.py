@@ -13,16 +13,14 @@ import asyncio
 import os
 import pathlib
 import re
-import shutil
 import statistics
 import subprocess
 import sys
 import time
 
-import beside_etcd
-import silence
-from beside_etcd import client
-from silence import HOSTS, Cluster
+import rates
+import systems
+from systems import HOSTS, Cluster, client
 
 import python_client
 
@@ -59,10 +57,10 @@ def idle(programs: pathlib.Path, cluster: Cluster, seconds: int, rounds: int) ->
             if number == 0:  # Later the nodes have memory to spare.
                 grown = sum(kibibytes(cluster, "VmRSS")) - before
                 print(f"a waiter takes {grown / CROWD:.2f} KiB at its node")
-                beside_etcd.measure(writes, seconds)
-            rate = beside_etcd.measure(writes, seconds)[0]
+                rates.measure(writes, seconds)
+            rate = rates.measure(writes, seconds)[0]
         time.sleep(1.5)
-        ratios.append(rate / beside_etcd.measure(writes, seconds)[0])
+        ratios.append(rate / rates.measure(writes, seconds)[0])
     print(f"64 writes in flight beside {CROWD} idle waiters: {statistics.median(ratios):.2f} of "
           f"the rate without ({min(ratios):.2f} to {max(ratios):.2f})", flush=True)
 
@@ -114,16 +112,13 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
-    if os.geteuid() != 0 or not all(map(shutil.which, ["etcd", "ip"])):
-        parser.error("this needs root, and the programs etcd and ip")
-    if not arguments.isolated:
-        os.execvp("unshare", ["unshare", "--net", sys.executable, "-B", *sys.argv, "--isolated"])
+    systems.isolate(parser, arguments.isolated, "etcd")
     programs = arguments.bin.resolve()
-    with silence.network() as namespaces:
-        for system in silence.etcd("etcd"), beside_etcd.ours(programs):
-            with silence.running(system, namespaces) as cluster:
+    with systems.network() as namespaces:
+        for system in systems.etcd("etcd"), systems.ours(programs):
+            with systems.running(system, namespaces) as cluster:
                 wakes(programs, cluster)
-        with silence.running(beside_etcd.ours(programs), namespaces) as cluster:
+        with systems.running(systems.ours(programs), namespaces) as cluster:
             idle(programs, cluster, arguments.seconds, arguments.rounds)
             python(arguments.seconds)
             lists(programs, cluster)

@@ -31,35 +31,14 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "clusterkit/client/client.h"
-#include "clusterkit/rocksdb/store.h"
 #include "clusterkit/server/server.h"
 #include "empty_machine.h"
+#include "key_store.h"
 #include "load.h"
 #include "wakes.h"
 
 namespace clusterkit::bench {
 namespace {
-
-std::string RecordOf(const std::string& key) { return absl::StrCat(key, " ", Value()); }
-
-std::unique_ptr<StateMachines> KeysInRocksDb(const ServerOptions& options) {
-  const auto apply = [](SlotData& data, std::string_view record) {
-    const size_t blank = record.find(' ');
-    data.Put(record.substr(0, blank), record.substr(blank + 1));
-    return std::string("OK");
-  };
-  const auto answer = [](const SlotData& data, std::string_view key) {
-    if (!key.empty()) return data.Get(key).value_or("");
-    std::string lines;
-    data.Scan("", [&](std::string_view name, std::string_view value) {
-      lines.append(name).append(" ").append(value).append("\n");
-      return true;
-    });
-    return lines;
-  };
-  return RocksStore::ForEachShard(
-      {.path = absl::StrCat(options.directory, "/store-", options.port)}, apply, answer);
-}
 
 int RunNode(int argc, char** argv) {
   const int rocksdb = argc > 1 && std::string_view(argv[1]) == "--rocksdb" ? 1 : 0;
@@ -67,7 +46,8 @@ int RunNode(int argc, char** argv) {
   if (!options.ok()) return std::cerr << options.status().message() << "\n", 2;
   options->serve_clients = true;
   const std::unique_ptr<StateMachines> machines =
-      rocksdb != 0 ? KeysInRocksDb(*options) : std::make_unique<InMemory<EmptyMachine>>();
+      rocksdb != 0 ? KeysInRocksDb(absl::StrCat(options->directory, "/store-", options->port))
+                   : std::make_unique<InMemory<EmptyMachine>>();
   std::vector<std::unique_ptr<Load>> loads;
   const auto server = Server::Start(*options, *machines);
   if (!server.ok()) return std::cerr << server.status() << "\n", 1;
@@ -210,7 +190,7 @@ double FillBareStore(const std::string& path, int in_flight, int seconds) {
   for (const auto end = Load::Clock::now() + std::chrono::seconds(seconds);
        Load::Clock::now() < end; written += in_flight) {
     ::rocksdb::WriteBatch batch;
-    for (int i = 0; i < in_flight; ++i) batch.Put(keys.Next(), Value()).PermitUncheckedError();
+    for (int i = 0; i < in_flight; ++i) batch.Put(keys.Next(), NextValue()).PermitUncheckedError();
     if (!db->Write(synced, &batch).ok()) return 0;
   }
   return written / seconds;

@@ -109,7 +109,8 @@ int RunEtcdLoad(char** argv) {
   grpc::GenericStub stub(channel);
   if (std::string(argv[1]) == "wake") RunWatches(stub, std::stoi(argv[2]), std::stoi(argv[3]));
   Load load(std::stoi(argv[3]), [&](Load& own, const std::string& key, auto began) {
-    CallEtcd(stub, key, put ? &Value() : nullptr,
+    const std::string value(put ? NextValue() : "");
+    CallEtcd(stub, key, put ? &value : nullptr,
              [&own, began](const grpc::Status& status) { own.OnEnd(status.ok(), began); });
   });
   load.RunAndPrint(argv[2]);

@@ -1,35 +1,54 @@
-// The load of the benchmarks, the same for each system: values of 256 bytes under 100,000 keys.
+// The load of the benchmarks, the same for each system: random values of 256 bytes under 100,000
+// keys, or under as many as the variable LOAD_KEYS says.
 
 #ifndef CLUSTERKIT_BENCH_LOAD_H_
 #define CLUSTERKIT_BENCH_LOAD_H_
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <cstdlib>
 #include <functional>
 #include <future>
 #include <iostream>
 #include <mutex>
 #include <random>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "value_mark.h"
 
 namespace clusterkit::bench {
 
-inline const std::string& Value() {
-  static const auto* const value = new std::string(256, 'v');
-  return *value;
+// No store can compress these values. They hold no line feed. Thread-safe.
+inline std::string_view NextValue() {
+  constexpr size_t kBytes = 256, kValues = 8191;
+  static const std::string* const pool = [] {
+    auto* bytes = new std::string(kBytes * kValues, ' ');
+    std::ranges::generate(*bytes, std::minstd_rand(1));
+    std::ranges::replace(*bytes, '\n', ' ');
+    for (size_t at = 0; at < bytes->size(); at += kBytes)
+      bytes->replace(at, kValueMark.size(), kValueMark);
+    return bytes;
+  }();
+  static std::atomic<size_t> next = 0;
+  return std::string_view(*pool).substr(next++ % kValues * kBytes, kBytes);
 }
 
 class Keys {
  public:
-  std::string Next() { return absl::StrCat("key", random_() % 100'000); }
+  Keys() {
+    if (const char* count = std::getenv("LOAD_KEYS")) count_ = std::max(std::stoi(count), 1);
+  }
+  std::string Next() { return absl::StrCat("key", random_() % count_); }
 
  private:
+  int count_ = 100'000;
   std::minstd_rand random_{1};
 };
 

@@ -23,7 +23,7 @@ import tempfile
 import time
 from typing import Callable, Iterator
 
-import etcd_cluster
+import systems
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 sys.path += [str(ROOT / "scripts"), str(ROOT / "tests/process")]
@@ -138,9 +138,9 @@ def group_gaps(program: str, mode: str, strike: str, trials: int) -> list[float]
 def etcd_gaps(strike: str, trials: int) -> list[float]:
     gaps = []
     with new_folder() as folder:
-        members = [etcd_cluster.Member(host) for host in folder.net.hosts[:3]]
+        members = [systems.EtcdMember(host) for host in folder.net.hosts[:3]]
         endpoints = ",".join(f"{member.host}:{member.client_port}" for member in members)
-        nodes = [folder.start(place, *etcd_cluster.command("etcd", member, members))
+        nodes = [folder.start(place, *systems.etcd_command("etcd", member, members))
                  for place, member in enumerate(members)]
 
         def lock(place: int, name: int) -> Process:  # etcd raises the lease to its minimum.

@@ -14,79 +14,19 @@ overload: both clusters take writes while so many other processes spin. Changes 
 
 import argparse
 import contextlib
-import dataclasses
-import json
 import os
 import pathlib
-import random
 import shutil
 import signal
-import socket
 import statistics
 import subprocess
 import sys
-import tempfile
 import threading
 import time
-from typing import Any, Callable, Iterator, Optional
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "scripts"))
+from systems import HOSTS, Cluster, System, etcd, exchange, ip, isolate, kvtools, network, running
 
-import etcd_cluster  # noqa: E402
-import kvtools  # noqa: E402
-
-HOSTS = [f"10.77.0.{n}" for n in (1, 2, 3)]
 PATIENCE = 0.05  # Of one attempt to write after a fault, and so the precision of the figures.
-
-
-def ip(words: str) -> None:
-    subprocess.run(["ip", *words.split()], check=True)
-
-
-@contextlib.contextmanager
-def network() -> Iterator[list[str]]:
-    """One namespace for each host, on a bridge in this process's own namespace."""
-    names = [f"silence-{os.getpid()}-{n}" for n in range(len(HOSTS))]
-    ip("link add hub type bridge")
-    ip("addr add 10.77.0.254/24 dev hub")
-    ip("link set hub up")
-    with contextlib.ExitStack() as stack:
-        for n, (name, host) in enumerate(zip(names, HOSTS)):
-            ip(f"netns add {name}")
-            stack.callback(ip, f"netns delete {name}")
-            ip(f"link add cable{n} type veth peer name eth0 netns {name}")
-            ip(f"link set cable{n} master hub up")
-            ip(f"-n {name} addr add {host}/24 dev eth0")
-            ip(f"-n {name} link set eth0 up")
-            ip(f"-n {name} link set lo up")
-        yield names
-
-
-def exchange(host: str, port: int, request: str, patience: float) -> str:
-    with contextlib.suppress(OSError), socket.create_connection((host, port), patience) as link:
-        link.sendall(request.encode())
-        return link.makefile().read() if "HTTP" in request else link.makefile().readline()
-    return ""
-
-
-def ask_etcd(host: str, path: str, body: str, patience: float) -> dict[str, Any]:
-    head = f"POST /v3/{path} HTTP/1.0\r\nContent-Length: {len(body)}\r\n\r\n"
-    answer = exchange(host, 2379, head + body, patience)
-    return dict(json.loads(answer[answer.index("{"):])) if "header" in answer else {}
-
-
-def etcd_leads(host: str) -> bool:
-    status = ask_etcd(host, "maintenance/status", "{}", 2)
-    return bool(status) and status.get("leader") == status["header"]["member_id"]
-
-
-@dataclasses.dataclass
-class System:
-    name: str
-    command: Callable[[str], list[str]]  # Of one host, as the next two.
-    write: Callable[[str, float], bool]
-    leads: Callable[[str], bool]
-    elected: str  # What a node logs when it has become the leader.
 
 
 def clusterkit(program: pathlib.Path) -> System:
@@ -97,52 +37,6 @@ def clusterkit(program: pathlib.Path) -> System:
     return System("clusterkit",
                   lambda host: [str(program), f"{host}:7000", founders, "--copies=3", "--open-bus"],
                   write, lambda host: write(host, 2), " won")
-
-
-def etcd(program: str) -> System:
-    def command(host: str) -> list[str]:
-        members = [etcd_cluster.Member(each) for each in HOSTS]
-        return etcd_cluster.command(program, etcd_cluster.Member(host), members)
-
-    def write(host: str, patience: float) -> bool:
-        return bool(ask_etcd(host, "kv/put", '{"key":"aw==","value":"dg=="}', patience))
-
-    return System("etcd", command, write, etcd_leads, "became leader at term")
-
-
-@dataclasses.dataclass
-class Cluster:
-    system: System
-    processes: list["subprocess.Popen[bytes]"]
-    directory: pathlib.Path
-
-    def leader(self) -> Optional[str]:
-        return next((host for host in HOSTS if self.system.leads(host)), None)
-
-    def count(self, words: str) -> int:
-        return sum(log.read_text(errors="replace").count(words)
-                   for log in self.directory.glob("*/log"))
-
-
-@contextlib.contextmanager
-def running(system: System, namespaces: list[str]) -> Iterator[Cluster]:
-    with tempfile.TemporaryDirectory(prefix="silence-") as directory:
-        cluster = Cluster(system, [], pathlib.Path(directory))
-        try:
-            for name, host in zip(namespaces, HOSTS):
-                home = cluster.directory / host
-                home.mkdir()
-                with open(home / "log", "wb") as log:
-                    cluster.processes.append(subprocess.Popen(
-                        ["ip", "netns", "exec", name, *system.command(host)], cwd=home, stdout=log,
-                        stderr=log, preexec_fn=kvtools.die_with_parent))
-            kvtools.wait_until(cluster.leader, 120, f"{system.name} has a leader")
-            time.sleep(3 + random.random())  # A fault comes at any phase of the heartbeats.
-            yield cluster
-        finally:
-            for process in cluster.processes:
-                process.kill()
-                process.wait()
 
 
 def trial(system: System, namespaces: list[str], fault: str) -> float:
@@ -225,10 +119,7 @@ def main() -> None:
     arguments = parser.parse_args()
     if arguments.trials < 1:
         parser.error("--trials must be 1 or more")
-    if os.geteuid() != 0 or not shutil.which("ip"):
-        parser.error("network namespaces need root and iproute2")
-    if not arguments.isolated:
-        os.execvp("unshare", ["unshare", "--net", sys.executable, *sys.argv, "--isolated"])
+    isolate(parser, arguments.isolated)
     systems = [clusterkit((arguments.bin / "sharded_counter").resolve())]
     systems += [etcd(arguments.etcd)] if arguments.etcd else []
     with network() as namespaces:
