@@ -106,7 +106,11 @@ absl::Status HttpApi::Bind(const std::string& host, uint16_t port) {
       absl::StrCat("the API cannot listen at port ", port, ": choose another by --api-port"));
 }
 
-void HttpApi::Serve() {
-  thread_ = std::thread([this] { server_.listen_after_bind(); });
-  while (!server_.is_running()) std::this_thread::yield();  // Until then stop() has no effect.
+void HttpApi::Serve(std::function<void()> on_failure) {
+  thread_ = std::thread([this, on_failure = std::move(on_failure)] {
+    failed_ = !server_.listen_after_bind();
+    if (failed_) on_failure();
+  });
+  // Until the server runs, stop() has no effect.
+  while (!server_.is_running() && !failed_) std::this_thread::yield();
 }

@@ -13,6 +13,7 @@
 #include <httplib.h>
 
 #include <atomic>
+#include <functional>
 #include <string>
 #include <thread>
 
@@ -42,10 +43,13 @@ class HttpApi {
 
   // An empty host stands for all addresses. Connections wait until Serve() is called.
   absl::Status Bind(const std::string& host, uint16_t port);
-  void Serve();
+  // If the system refuses to accept connections, the API ends, and its thread calls `on_failure`.
+  void Serve(std::function<void()> on_failure);
+  bool failed() const { return failed_; }
 
  private:
   std::atomic<int> open_ = 0;
+  std::atomic<bool> failed_ = false;
   httplib::Server server_;
   int socket_ = -1;
   std::thread thread_;

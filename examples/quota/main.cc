@@ -7,8 +7,11 @@
 //
 // CLUSTER_PEM and CLIENT_PEM name files for TLS: see docs/security.md.
 
+#include <unistd.h>
+
 #include <chrono>
 #include <condition_variable>
+#include <csignal>
 #include <cstdlib>
 #include <iostream>
 #include <memory>
@@ -84,7 +87,10 @@ int main(int argc, char** argv) {
   const auto group = clusterkit::Group::Start(*options);
   if (!group.ok()) return Fail(group.status(), 1);
 
-  api.Serve();
+  // A member that nobody can call must not keep its tenants.
+  api.Serve([] { kill(getpid(), SIGTERM); });
   const std::jthread reporter(ReportLoadUntil, std::ref(quotas));
-  return (*group)->Wait();
+  const int status = (*group)->Wait();
+  if (!api.failed()) return status;
+  return Fail(absl::UnavailableError("the API can accept no more connections: restart it"), 1);
 }

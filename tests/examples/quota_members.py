@@ -6,6 +6,7 @@ import os
 import pathlib
 import random
 import subprocess
+import sys
 import threading
 import time
 import urllib.parse
@@ -38,6 +39,10 @@ class Member:
                 [command[0], str(self.port), f"--api-port={self.api}", f"--http-port={self.http}",
                  *command[1:]], cwd=folder, stderr=log, env=dict(os.environ, DATABASE_URL=database))
 
+    def describe(self) -> str:
+        return (f"the member at {self.port} has the exit status {self.process.poll()}:\n"
+                + self.log.read_text(errors="replace")[-4000:])
+
     def is_ready(self) -> bool:
         return call(self.http, "/readyz")[0] == 200
 
@@ -63,6 +68,8 @@ class Members:
 
     def __exit__(self, *_: object) -> None:
         for member in self.all:
+            if member.process.poll():
+                print(member.describe(), file=sys.stderr)
             member.process.kill()
             member.process.wait()
 

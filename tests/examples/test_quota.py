@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -83,8 +84,9 @@ class Quota(ExampleTest):
         # The successor has only read, and the database refuses the frozen owner already.
         self.assertGreater(int(server.sql(token)), before)
         self.assertEqual(others[0].take("acme"), (200, "7"))
+        self.assertIsNone(owner.process.poll(), owner.describe())
         owner.process.send_signal(signal.SIGCONT)
-        self.assertEqual(owner.take("acme", 0), (200, "7"))
+        self.assertEqual(owner.take("acme", 0), (200, "7"), owner.describe())
 
     def check_limit(self, members):
         done = self.run_to_end("clusterkit-ctl", members[0].port, "set-config", "8")
@@ -119,6 +121,17 @@ class Quota(ExampleTest):
                 script.communicate()
         self.assertEqual((answer, script.returncode), ("1\n", 0))
         self.assertEqual(list(self.directory.iterdir()), [])
+
+    @unittest.skipUnless(shutil.which("strace"), "strace is not installed")
+    def test_a_member_whose_api_fails_leaves_its_group(self):
+        port, api = kvtools.free_ports(2)
+        done = subprocess.run(
+            ["strace", "-qqf", "-o/dev/null", "-einject=accept:error=ENOBUFS", "timeout",
+             "--signal=KILL", "30", path_of("quota_service"), str(port), f"--seeds={port}",
+             f"--api-port={api}"], cwd=self.directory, capture_output=True, text=True,
+            env=dict(os.environ, DATABASE_URL=f"host={self.directory}"))
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertIn("the API can accept no more connections", done.stderr)
 
     def test_bad_flags_are_named(self):
         for flag in "--api-port=0", "--api-prot=8000", "--partitions=100000":
