@@ -2,5 +2,5 @@
 # simulator.
 clusterkit_private_objects(server_core
   SOURCES backup_source.cc certificates.cc framed_clients.cc group_status.cc operations.cc
-    server_core.cc settings.cc status.cc
+    readiness.cc server_core.cc settings.cc status.cc
   LINK clusterkit_service clusterkit_ops)

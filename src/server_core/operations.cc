@@ -55,8 +55,10 @@ Operations::Operations(const ServerOptions& options, Node& node, Service* servic
 }
 
 ops::Overview Operations::Look(const ServiceReport& report) const {
-  if (service_ != nullptr)
-    return OverviewOf(node_, service_->status(), report, options_, departure_, Time());
+  if (service_ != nullptr) {
+    return OverviewOf(node_, service_->status(), report, options_, departure_, Time(),
+                      readiness_.IsBehind(report, node_.view()->self().id, ports_.now()));
+  }
   ops::Overview overview = OverviewOf(node_, StatusOfGroup(node_, *group_, ports_.now()), report,
                                       options_, departure_, Time());
   PutGroup(node_, ports_.now(), overview);

@@ -12,6 +12,7 @@
 #include "server_core/backup_source.h"
 #include "server_core/framed_port.h"
 #include "server_core/group_status.h"
+#include "server_core/readiness.h"
 #include "server_core/status.h"
 
 namespace clusterkit {
@@ -26,6 +27,8 @@ class Operations final : public FrameHandler {
   Operations(const ServerOptions& options, Node& node, Service* service, const Ownership* group,
              const Service::Ports& ports, FramedPort& connections, RemovalCheck check_founding);
 
+  // For a service only. `ready` is that of Service::Status.
+  void Tick(bool ready) { readiness_.Tick(*service_, *node_.view(), ready, ports_.now()); }
   void OnEvent(const Event& event);
   void OnEvent(const RecordEvent& event);
   absl::Time Time() const { return service_ != nullptr ? service_->time() : ports_.wall_clock(); }
@@ -65,6 +68,7 @@ class Operations final : public FrameHandler {
   FramedPort& connections_;
   const RemovalCheck check_founding_;
   DepartureState departure_;
+  Readiness readiness_;
   std::string arbiter_trouble_;  // For a node that has no cluster metadata, and so no RecordStatus.
   std::optional<BackupSource> backups_;  // With a service.
 };

@@ -88,7 +88,10 @@ absl::Status ServerCore::Tick() {
   if (service_) service_->Tick();
   if (clients_) clients_->gateway().Tick();
   certificates_.Tick(operations_->Time(), ports_.service.now());
-  absl::Status health = service_ ? service_->status().health : absl::OkStatus();
+  if (!service_) return absl::OkStatus();
+  const Service::Status status = service_->status();
+  operations_->Tick(status.ready);
+  const absl::Status& health = status.health;
   if (health.ok()) return health;
   const bool known = failed_at_.has_value();
   const Instant now = ports_.service.now();

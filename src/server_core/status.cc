@@ -135,15 +135,6 @@ void PutPolicy(const placement::Policy& policy, Overview& overview) {
   overview.set_min_copies(static_cast<uint32_t>(policy.min_copies));
 }
 
-// A rolling restart must not go on to the next node before this one is back in the in-sync sets.
-bool IsBehind(const ServiceReport& report, const NodeId& self) {
-  return std::ranges::any_of(report.shards, [&](const ServiceReport::Shard& shard) {
-    const std::vector<placement::Copy>& copies = shard.placed.copies;
-    return !shard.placed.slots.Empty() && copies.size() <= kMaxCopies &&
-           std::ranges::count(copies, placement::Copy{self, placement::Copy::State::kBehind}) > 0;
-  });
-}
-
 void PutOwn(const Service::Status& status, const ServiceReport& report, Overview::Own& own) {
   own.set_paused(report.many_shards && report.policy.paused);
   own.set_yields(report.yields);
@@ -187,8 +178,8 @@ void SortForReaders(Overview& overview) {
 }  // namespace
 
 Overview OverviewOf(Node& node, const Service::Status& status, const ServiceReport& report,
-                    const ServerOptions& options, const DepartureState& departure,
-                    absl::Time time) {
+                    const ServerOptions& options, const DepartureState& departure, absl::Time time,
+                    bool behind) {
   const std::shared_ptr<const ClusterView> view = node.view();
   Overview overview;
   overview.set_self(view->self().id.ToHex());
@@ -213,8 +204,7 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
       own.set_certificate_left_s(absl::ToInt64Seconds(valid) +
                                  (valid > absl::ZeroDuration() ? 1 : -1));
     own.set_min_zones(static_cast<uint32_t>(options.service.placement.min_zones));
-    const bool behind = !entry.distant() && IsBehind(report, known.view.id);
-    own.set_ready(status.ready && !behind && valid > absl::ZeroDuration());
+    own.set_ready(status.ready && (!behind || entry.distant()) && valid > absl::ZeroDuration());
     own.set_weight(static_cast<uint32_t>(options.service.placement.weight));
     own.set_leaving(departure.leaving || report.leaving);
     own.set_departure_error(departure.error);

@@ -17,9 +17,10 @@ struct DepartureState {
   std::string error;
 };
 
+// `behind`: see Readiness.
 ops::Overview OverviewOf(Node& node, const Service::Status& status, const ServiceReport& report,
                          const ServerOptions& options, const DepartureState& departure,
-                         absl::Time time);
+                         absl::Time time, bool behind = false);
 
 }  // namespace clusterkit
 

@@ -13,6 +13,8 @@
 #include "engine/hosted/hosting.h"
 #include "engine/hosted/settled_loads.h"
 #include "service/grey_nodes.h"
+#include "service/hosted/leadership_transfer.h"
+#include "sim/servers/operator.h"
 
 namespace clusterkit::deployment_test {
 namespace {
@@ -31,6 +33,40 @@ TEST_CASE(
   CHECK(nodes.Settle() == kFine);
   CHECK(nodes.Aside().empty());
   CHECK(nodes.CheckHistories() == kFine);
+}
+
+TEST_CASE("a node stays ready while its copies are behind for a moment, but not after a restart") {
+  GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
+  nodes.cluster.Advance(absl::Seconds(5));
+  sim::Operator person(nodes);
+  const auto is_ready = [&] {
+    return std::ranges::any_of(person.At("n1").Glance().value().nodes(),
+                               [](const auto& node) { return node.own().ready(); });
+  };
+  const bool restarts = GENERATE(false, true);
+  if (restarts) nodes.Restart("n1");
+  nodes.SetSync("n1", 100);
+  nodes.cluster.Advance(absl::Seconds(3));
+  REQUIRE(nodes.Holds("n1", /*in_sync=*/true) < nodes.Holds("n1", /*in_sync=*/false));
+  CHECK(is_ready() == !restarts);
+  nodes.cluster.Advance(absl::Seconds(5));
+  CHECK_FALSE(is_ready());
+}
+
+TEST_CASE("a handover ends at once when its successor falls silent") {
+  const Options options;
+  Rng rng(1);
+  record::Row row;
+  row.successor = NodeId::Random(rng);
+  ReplicationStatus status;
+  status.progress.offset = 2;
+  status.confirmed = {{{row.successor, 1}, row.term, 1}};
+  LeadershipTransfer transfer(options);
+  for (const bool silent : {false, false, true}) {
+    transfer.Advance({row, status, /*may_begin=*/true, silent, Instant()});
+    status.obeys_pause = transfer.pause();
+    CHECK(transfer.failed() == silent);
+  }
 }
 
 TEST_CASE("a copy that holds writes up whenever it tries to enter the set is slow, too") {

@@ -1,0 +1,36 @@
+// Whether a node's copies are so far behind that the node is not ready.
+
+#ifndef CLUSTERKIT_SRC_SERVER_CORE_READINESS_H_
+#define CLUSTERKIT_SRC_SERVER_CORE_READINESS_H_
+
+#include <cstdint>
+#include <map>
+
+#include "clusterkit/service/report.h"
+#include "clusterkit/service/service.h"
+
+namespace clusterkit {
+
+// A rolling restart must not go on to the next node before this one is back in the in-sync sets.
+// But on a busy machine a copy often leaves its set for a moment, and a load balancer should not
+// hear of that. So a copy that has been in sync may be behind for a grace period.
+//
+// Thread-compatible.
+class Readiness {
+ public:
+  static constexpr absl::Duration kGrace = absl::Seconds(5);
+
+  // `ready` is that of Service::Status.
+  void Tick(const Service& service, const ClusterView& view, bool ready, Instant now);
+  bool IsBehind(const ServiceReport& report, const NodeId& self, Instant now) const;
+
+ private:
+  Instant ready_at_ = Instant::InfiniteFuture();  // For the first time.
+  uint64_t version_ = 0;                          // Of the view that `left_at_` follows.
+  // When each copy has left its in-sync set, or InfiniteFuture while the copy is in that set.
+  std::map<ShardId, Instant> left_at_;
+};
+
+}  // namespace clusterkit
+
+#endif  // CLUSTERKIT_SRC_SERVER_CORE_READINESS_H_
