@@ -1,12 +1,16 @@
 # A state machine on RocksDB.
 clusterkit_library(rocksdb
   SOURCES
+    crc32c.cc
     damaged_folders.cc
     database.cc
     disowning.cc
     folder.cc
+    intent_log.cc
     log_scan.cc
+    merged_changes.cc
     opening.cc
+    pending_keys.cc
     reclaimer.cc
     recovery_env.cc
     salvage.cc
@@ -17,4 +21,5 @@ clusterkit_library(rocksdb
     synced_lengths.cc
     unsynced_writes.cc
     wal_entries.cc
+    writer.cc
   PUBLIC clusterkit_service ${CLUSTERKIT_ROCKSDB_TARGET})

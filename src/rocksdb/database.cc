@@ -1,13 +1,11 @@
 #include "rocksdb/database.h"
 
-#include <rocksdb/write_batch.h>
-
 #include <utility>
-#include <vector>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "rocksdb/crc32c.h"
 
 namespace clusterkit::rocks {
 namespace {
@@ -21,18 +19,8 @@ namespace {
 //                                         keeps them
 //   ff ff                                 the bookmark. A folder with keys and no bookmark is
 //                                         another program's, and is refused.
+// Version 2 is taken: see IntentLog::Mark.
 constexpr int kLayoutVersion = 1;
-constexpr char kVersionKey[] = "\xff\xfd";
-constexpr std::array<const char*, kLogKinds> kLogKeys = {"\xff\xfe", "\xff\xfc"};
-// Slots with more keys get a range tombstone. Each of these makes all later reads dearer, until it
-// is compacted.
-constexpr size_t kMostPointDeletes = 10000;
-
-std::string LogKey(LogKind kind, uint64_t number) {
-  std::string key = kLogKeys[kind];
-  for (int shift = 56; shift >= 0; shift -= 8) key.push_back(static_cast<char>(number >> shift));
-  return key;
-}
 
 }  // namespace
 
@@ -42,6 +30,8 @@ Database::Database(std::shared_ptr<Folder> folder, Folder::FamilyPtr family)
 absl::StatusOr<std::shared_ptr<Database>> Database::Open(std::shared_ptr<Folder> folder,
                                                          const std::string& name) {
   CLUSTERKIT_ASSIGN_OR_RETURN(Folder::FamilyPtr family, folder->Family(name));
+  // An earlier store of this process may have written to the family.
+  CLUSTERKIT_RETURN_IF_ERROR(folder->writer().Drain());
   std::shared_ptr<Database> database(new Database(std::move(folder), std::move(family)));
   CLUSTERKIT_RETURN_IF_ERROR(database->Load());
   return database;
@@ -58,6 +48,7 @@ absl::Status Database::Load() {
   has_version_ = version.has_value();
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::optional<std::string> bookmark, Get(kBookmarkKey));
   bookmark_ = bookmark.value_or("");
+  bookmark_sum_ = Crc32c(bookmark_);
   if (!bookmark) {
     // The service would take the keys for garbage, and delete them.
     const std::unique_ptr<Range> keys = Seek("", kVersionKey);
@@ -71,23 +62,20 @@ absl::Status Database::Load() {
 }
 
 absl::Status Database::LoadLogs(LogKind kind) {
-  const std::unique_ptr<Range> logs = Seek(LogKey(kind, 0), LogKey(kind, UINT64_MAX));
+  const std::unique_ptr<Range> logs =
+      Seek(NumberKey(LogPrefix(kind), 0), NumberKey(LogPrefix(kind), UINT64_MAX));
   for (; logs->at->Valid(); logs->at->Next()) {
-    uint64_t log = 0;
-    for (const char byte : logs->at->key().ToString().substr(2)) {
-      log = log << 8 | static_cast<uint8_t>(byte);
-    }
-    logs_[kind][log] = logs->at->value().ToString();
+    logs_[kind][NumberIn(logs->at->key().ToStringView())] = logs->at->value().ToString();
   }
   return Judge(logs->at->status());
 }
 
-std::map<uint64_t, std::string> Database::TakeLogs(LogKind kind) {
-  std::map<uint64_t, std::string> logs = std::move(logs_[kind]);
-  if (kind != kRecordLog || folder_->wal_entries() == nullptr) return logs;
-  if (!logs.empty()) records_end_ = logs.rbegin()->first + 1;
-  logs.merge(folder_->wal_entries()->Take(family_->GetID()));
-  return logs;
+BatchedLog::Found Database::TakeLogs(LogKind kind) {
+  BatchedLog::Found found{std::move(logs_[kind])};
+  if (kind != kRecordLog || folder_->wal_entries() == nullptr) return found;
+  found.keys_end = found.batches.empty() ? 0 : found.batches.rbegin()->first + 1;
+  found.batches.merge(folder_->wal_entries()->Take(family_->GetID()));
+  return found;
 }
 
 uint64_t Database::Bytes() const { return BytesOf(folder_->db(), family_.get()); }
@@ -105,98 +93,25 @@ absl::StatusOr<std::optional<std::string>> Database::Get(const std::string& key)
   return value;
 }
 
-std::unique_ptr<Database::Range> Database::Seek(const std::string& first, std::string end) const {
-  auto range = std::make_unique<Range>();
-  range->end = std::move(end);
-  range->bound = range->end;
+Database::Range::Range(::rocksdb::DB& db, ::rocksdb::ColumnFamilyHandle* family,
+                       std::string_view first, std::string limit)
+    : end(std::move(limit)), bound(end) {
   ::rocksdb::ReadOptions options;
-  options.iterate_upper_bound = &range->bound;
-  range->at.reset(folder_->db().NewIterator(options, family_.get()));
-  range->at->Seek(first);
-  return range;
+  options.iterate_upper_bound = &bound;
+  at.reset(db.NewIterator(options, family));
+  at->Seek(first);
 }
 
-absl::Status Database::DeleteSlots(uint32_t first, uint32_t end,
-                                   ::rocksdb::WriteBatch& batch) const {
-  const std::unique_ptr<Range> range = Seek(Key(first), Key(end));
-  std::vector<std::string> keys;
-  uint64_t bytes = 0;
-  for (; range->at->Valid(); range->at->Next()) {
-    if (keys.size() == kMostPointDeletes) {
-      const std::string from = Key(first), to = Key(end);
-      const ::rocksdb::Range all(from, to);
-      uint64_t stored = 0;
-      folder_->db().GetApproximateSizes(family_.get(), &all, 1, &stored).PermitUncheckedError();
-      folder_->reclaimer().OnDeleted(family_, bytes + stored);
-      return Judge(batch.DeleteRange(family_.get(), from, to));
-    }
-    keys.push_back(range->at->key().ToString());
-    bytes += keys.back().size() + range->at->value().size();
-  }
-  if (bytes > 0) folder_->reclaimer().OnDeleted(family_, bytes);
-  for (const std::string& key : keys)
-    CLUSTERKIT_RETURN_IF_ERROR(Judge(batch.Delete(family_.get(), key)));
-  return Judge(range->at->status());
+std::unique_ptr<Database::Range> Database::Seek(const std::string& first, std::string end) const {
+  return std::make_unique<Range>(folder_->db(), family_.get(), first, std::move(end));
 }
 
-// The sizes of a few values stand for all. An odd step meets keys that come in pairs.
-absl::Status Database::NoteDeleted(const std::vector<std::string>& keys) const {
-  constexpr size_t kSamples = 4;
-  const size_t step = keys.size() / kSamples | 1;
-  uint64_t bytes = 0;
-  for (size_t i = 0; i < keys.size(); i += step) {
-    CLUSTERKIT_ASSIGN_OR_RETURN(const std::optional<std::string> value, Get(keys[i]));
-    if (value) bytes += (keys[i].size() + value->size()) * std::min(step, keys.size() - i);
-  }
-  if (bytes > 0) folder_->reclaimer().OnDeleted(family_, bytes);
-  return absl::OkStatus();
-}
-
-StateMachine::Wait Database::Write(std::shared_ptr<const Changes> changes) {
-  return folder_->Queue([self = shared_from_this(), changes = std::move(changes)](
-                            ::rocksdb::WriteBatch& batch) { return self->Fill(*changes, batch); });
-}
-
-// Each key of a log is written once, so a flush drops it together with its tombstone.
-absl::Status Database::FillLog(LogKind kind, const LogChanges& log, ::rocksdb::WriteBatch& batch) {
-  const bool as_keys = kind != kRecordLog || folder_->wal_entries() == nullptr;
-  for (const uint64_t number : log.trimmed) {
-    if (as_keys || number < records_end_)
-      CLUSTERKIT_RETURN_IF_ERROR(Judge(batch.SingleDelete(family_.get(), LogKey(kind, number))));
-  }
-  if (!as_keys) return Judge(WalEntries::Put(family_->GetID(), log, batch));
-  if (log.entries.empty()) return absl::OkStatus();
-  return Judge(batch.Put(family_.get(), LogKey(kind, log.number), log.entries));
-}
-
-absl::Status Database::Fill(const Changes& changes, ::rocksdb::WriteBatch& batch) {
-  SlotSet cleared;
-  bool clears = false;
-  for (const auto& [slot, slot_changes] : changes.slots) {
-    if (slot_changes->cleared) cleared.Add(slot);
-    clears = clears || slot_changes->cleared;
-  }
-  // Neighbours are cleared together.
-  for (const SlotRange& run : clears ? cleared.Ranges() : std::vector<SlotRange>()) {
-    CLUSTERKIT_RETURN_IF_ERROR(DeleteSlots(run.first.value, run.last.value + 1U, batch));
-  }
-  std::vector<std::string> deleted;
-  for (const auto& [slot, slot_changes] : changes.slots) {
-    for (const auto& [key, value] : slot_changes->keys) {
-      const std::string whole = Key(slot.value, key);
-      if (!value) deleted.push_back(whole);
-      CLUSTERKIT_RETURN_IF_ERROR(Judge(value ? batch.Put(family_.get(), whole, *value)
-                                             : batch.Delete(family_.get(), whole)));
-    }
-  }
-  CLUSTERKIT_RETURN_IF_ERROR(NoteDeleted(deleted));
-  for (const LogKind kind : {kRecordLog, kRequestLog})
-    CLUSTERKIT_RETURN_IF_ERROR(FillLog(kind, changes.logs[kind], batch));
-  if (!std::exchange(has_version_, true)) {
-    CLUSTERKIT_RETURN_IF_ERROR(
-        Judge(batch.Put(family_.get(), kVersionKey, absl::StrCat(kLayoutVersion))));
-  }
-  return Judge(batch.Put(family_.get(), kBookmarkKey, changes.bookmark));
+void Database::BeginChanges(std::string_view bookmark, std::string& out) {
+  const uint64_t before = std::exchange(bookmark_sum_, Crc32c(bookmark));
+  StoredChange{StoredChange::Kind::kBegin, NumberKey("", before << 32 | family_id_), bookmark}
+      .AppendTo(out);
+  if (!std::exchange(has_version_, true))
+    StoredChange{StoredChange::Kind::kPut, kVersionKey, absl::StrCat(kLayoutVersion)}.AppendTo(out);
 }
 
 }  // namespace clusterkit::rocks

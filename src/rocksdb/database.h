@@ -12,24 +12,31 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "clusterkit/rocksdb/store.h"
 #include "clusterkit/slot.h"
+#include "rocksdb/batched_log.h"
 #include "rocksdb/changes.h"
 #include "rocksdb/folder.h"
 
 namespace clusterkit::rocks {
 
-// Thread-safe, but for one Write() at a time.
-class Database : public std::enable_shared_from_this<Database> {
+// Thread-safe, but for one BeginChanges() at a time.
+class Database {
  public:
   static constexpr char kBookmarkKey[] = "\xff\xff";  // The greatest key.
+  static constexpr char kVersionKey[] = "\xff\xfd";
 
   // The keys from `first` up to `end`, as they were when the range was made.
   struct Range {
+    Range(::rocksdb::DB& db, ::rocksdb::ColumnFamilyHandle* family, std::string_view first,
+          std::string limit);
+    Range(const Range&) = delete;
+    Range& operator=(const Range&) = delete;
+
     std::string end;
     ::rocksdb::Slice bound;  // Without it a seek would walk over the tombstones of later slots.
     std::unique_ptr<::rocksdb::Iterator> at;
@@ -41,14 +48,19 @@ class Database : public std::enable_shared_from_this<Database> {
   static std::string Key(uint32_t slot, std::string_view key = "");
 
   const std::string& path() const { return folder_->path(); }
-  // As they were found at the start. The logs by their numbers.
+  // As they were found at the start.
   const std::string& bookmark() const { return bookmark_; }
-  std::map<uint64_t, std::string> TakeLogs(LogKind kind);
+  BatchedLog::Found TakeLogs(LogKind kind);
 
   absl::StatusOr<std::optional<std::string>> Get(const std::string& key) const;
   std::unique_ptr<Range> Seek(const std::string& first, std::string end) const;
-  // See Folder::Queue.
-  StateMachine::Wait Write(std::shared_ptr<const Changes> changes);
+  // Adds what the changes of each sync begin with.
+  void BeginChanges(std::string_view bookmark, std::string& out);
+  // See Writer for these two.
+  Writer::Queued Write(std::string changes) {
+    return Writer::Queue({folder_, &folder_->writer()}, std::move(changes));
+  }
+  bool HasInserted(uint64_t write) const { return folder_->writer().HasInserted(write); }
   bool Throttled() const { return folder_->Throttled(); }
   // Of the files, and of what waits in memory to become one.
   uint64_t Bytes() const;
@@ -58,16 +70,13 @@ class Database : public std::enable_shared_from_this<Database> {
   Database(std::shared_ptr<Folder> folder, Folder::FamilyPtr family);
   absl::Status Load();
   absl::Status LoadLogs(LogKind kind);
-  absl::Status Fill(const Changes& changes, ::rocksdb::WriteBatch& batch);
-  absl::Status FillLog(LogKind kind, const LogChanges& log, ::rocksdb::WriteBatch& batch);
-  absl::Status NoteDeleted(const std::vector<std::string>& keys) const;
-  absl::Status DeleteSlots(uint32_t first, uint32_t end, ::rocksdb::WriteBatch& batch) const;
 
   const std::shared_ptr<Folder> folder_;
   const Folder::FamilyPtr family_;
+  const uint32_t family_id_ = family_->GetID();
+  uint64_t bookmark_sum_ = 0;  // Of the last sync.
   std::string bookmark_;
   std::array<std::map<uint64_t, std::string>, kLogKinds> logs_;
-  uint64_t records_end_ = 0;  // The batches of log entries that were found as keys lie below.
   bool has_version_ = false;
 };
 

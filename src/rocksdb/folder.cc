@@ -1,9 +1,9 @@
 #include "rocksdb/folder.h"
 
+#include <rocksdb/cache.h>
 #include <rocksdb/comparator.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
-#include <rocksdb/perf_level.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
 #include <rocksdb/version.h>
@@ -15,6 +15,7 @@
 #include <cerrno>
 #include <chrono>
 #include <filesystem>
+#include <mutex>
 #include <set>
 #include <system_error>
 #include <utility>
@@ -135,9 +136,18 @@ void IgnoreErrorsOfOptionsFile(auto& options) {
     options.fail_if_options_file_error = false;
 }
 
-// A read of a key that is missing then rarely touches a file.
-void UseBloomFilters(::rocksdb::Options& options) {
+// A program that has its own plans for the files or the logs, such as encryption, must not find its
+// data in a further file. Releases before 0.2 would open a single store without a look at its
+// version.
+bool UsesIntentLog(const RocksOptions& options, Folder::Use use, const Folder& folder) {
+  return options.intent_log && options.sync && use == Folder::Use::kManyStores &&
+         &folder.base_env() == ::rocksdb::Env::Default() && folder.options().wal_dir.empty();
+}
+
+void ConfigureTables(::rocksdb::Options& options, size_t cache_bytes) {
   ::rocksdb::BlockBasedTableOptions table;
+  table.block_cache = ::rocksdb::NewLRUCache(cache_bytes);
+  // A read of a key that is missing then rarely touches a file.
   table.filter_policy.reset(::rocksdb::NewBloomFilterPolicy(/*bits_per_key=*/10));
   options.table_factory.reset(::rocksdb::NewBlockBasedTableFactory(table));
 }
@@ -180,12 +190,14 @@ class Folder::StallWatch : public ::rocksdb::EventListener {
 
 Folder::Folder(const RocksOptions& options)
     : path_(options.path),
-      sync_(options.sync),
       stalls_(std::make_shared<StallWatch>()),
-      options_(UsualOptions()) {}
+      options_(UsualOptions()),
+      writer_(*this, options.sync) {}
 
 Folder::~Folder() {
-  if (!in_use_ || !failure_.ok() || !db_->FlushWAL(/*sync=*/true).ok()) return;
+  if (!in_use_ || !Guarded([this] { return writer_.Close(); }).ok() ||
+      !db_->FlushWAL(/*sync=*/true).ok())
+    return;
   env_->NoteSyncedLog();
   NoteUnsyncedWrites(base_env(), path_, false).PermitUncheckedError();
 }
@@ -217,7 +229,7 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
                                                          Check check) {
   std::shared_ptr<Folder> folder = os::OwnedByThisProcess(new Folder(options));
   ::rocksdb::Options& rocks = folder->options_;
-  UseBloomFilters(rocks);
+  ConfigureTables(rocks, options.cache_bytes);
   if (options.configure) options.configure(rocks);
   if (rocks.comparator != ::rocksdb::BytewiseComparator() || rocks.prefix_extractor != nullptr) {
     return absl::InvalidArgumentError(
@@ -276,24 +288,28 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
   }
   folder->may_have_lost_writes_ =
       FindUnsyncedWrites(env, options.path) == UnsyncedWrites::kMayBeLost;
-  if (const uint64_t bytes = folder->env_->dropped_bytes(); bytes > 0) {
-    const std::string line =
-        absl::StrCat("dropped the last ", bytes, " bytes of the write-ahead log");
-    ::rocksdb::Warn(folder->db_->GetDBOptions().info_log, "clusterkit: %s", line.c_str());
-    if (options.on_notice && !folder->may_have_lost_writes_) {
-      options.on_notice(absl::AbortedError(absl::StrCat(
-          "the store in ", options.path, " has ", line, ", which look like an unfinished write. ",
-          "That is normal after a crash or a power cut; if there was none, check the disk")));
-    }
-  }
+  if (const uint64_t bytes = folder->env_->dropped_bytes(); bytes > 0)
+    folder->TellDropped(options, absl::StrCat("the last ", bytes, " bytes of the write-ahead log"));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const bool torn, Guarded([&] { return folder->writer_.Recover(); }));
+  if (torn) folder->TellDropped(options, "the last blocks of INTENT_LOG");
   CLUSTERKIT_RETURN_IF_ERROR(check(folder));
-  folder->env_->NoteSyncedLog();  // Writers then only overwrite the note, and never wait for it.
   // RocksDB syncs what is in its folder, but not the name of that folder.
   CLUSTERKIT_RETURN_IF_ERROR(ToStatus(SyncNameOfFolder(env, options.path), options.path));
   CLUSTERKIT_RETURN_IF_ERROR(
       ToStatus(NoteUnsyncedWrites(env, options.path, !options.sync), options.path));
+  if (UsesIntentLog(options, use, *folder))
+    CLUSTERKIT_RETURN_IF_ERROR(Guarded([&] { return folder->writer_.UseIntentLog(); }));
+  folder->env_->NoteSyncedLog();  // Writers then only overwrite the note, and never wait for it.
   folder->in_use_ = true;
   return folder;
+}
+
+void Folder::TellDropped(const RocksOptions& options, const std::string& what) const {
+  ::rocksdb::Warn(db_->GetDBOptions().info_log, "clusterkit: dropped %s", what.c_str());
+  if (!options.on_notice || may_have_lost_writes_) return;
+  options.on_notice(absl::AbortedError(absl::StrCat(
+      "the store in ", path_, " has dropped ", what, ", which look like an unfinished write. ",
+      "That is normal after a crash or a power cut; if there was none, check the disk")));
 }
 
 ::rocksdb::Status Folder::OpenFamilies(const std::vector<std::string>& names) {
@@ -314,7 +330,9 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
 }
 
 void Folder::Add(::rocksdb::ColumnFamilyHandle* handle) {
-  reclaimer_->OnCreated(families_[handle->GetName()] = FamilyPtr(handle));
+  const FamilyPtr& family = families_[handle->GetName()] = FamilyPtr(handle);
+  reclaimer_->OnCreated(family);
+  writer_.OnCreated(family);
 }
 
 std::vector<std::string> Folder::Families() const {
@@ -342,47 +360,11 @@ absl::Status Folder::Drop(const std::string& name) {
   const auto found = families_.find(name);
   if (found == families_.end()) return absl::OkStatus();
   CLUSTERKIT_RETURN_IF_ERROR(Judge(db_->DropColumnFamily(found->second.get())));
+  writer_.OnDropped(found->second);
   reclaimer_->OnDropped(found->second);
   families_.erase(found);
   stalls_->Note(name, false);
   return absl::OkStatus();
-}
-
-StateMachine::Wait Folder::Queue(Fill fill) {
-  auto write = std::make_shared<Write>(Write{std::move(fill), std::nullopt});
-  const std::lock_guard queueing(queueing_);
-  queued_.push_back(write);
-  return [this, write] {
-    const std::lock_guard writing(writing_);
-    if (!write->result) WriteQueued();
-    return *write->result;
-  };
-}
-
-void Folder::WriteQueued() {
-  std::unique_lock queueing(queueing_);
-  const std::vector<std::weak_ptr<Write>> queued = std::exchange(queued_, {});
-  queueing.unlock();
-  ::rocksdb::WriteBatch batch(/*reserved_bytes=*/2 * batch_bytes_);
-  std::vector<std::shared_ptr<Write>> writes;
-  absl::Status status = failure_;
-  for (const std::weak_ptr<Write>& wanted : queued) {
-    if (std::shared_ptr<Write> write = wanted.lock()) {
-      if (status.ok()) status = write->fill(batch);
-      writes.push_back(std::move(write));
-    }
-  }
-  batch_bytes_ = batch.GetDataSize();
-  ::rocksdb::WriteOptions options;
-  options.sync = sync_;
-  // By default each comparison of two keys is counted, for a report that nobody reads here.
-  const ::rocksdb::PerfLevel counted = ::rocksdb::GetPerfLevel();
-  ::rocksdb::SetPerfLevel(::rocksdb::PerfLevel::kDisable);
-  // RocksDB aborts if it is to append to a log whose last write has failed.
-  if (status.ok()) failure_ = status = Judge(db_->Write(options, &batch));
-  ::rocksdb::SetPerfLevel(counted);
-  if (!failure_.ok()) reclaimer_->Stop();
-  for (const std::shared_ptr<Write>& write : writes) write->result = status;
 }
 
 absl::Status Folder::WriteDurably(::rocksdb::WriteBatch& batch) {

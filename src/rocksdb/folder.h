@@ -7,12 +7,10 @@
 
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "absl/functional/any_invocable.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -20,6 +18,7 @@
 #include "rocksdb/reclaimer.h"
 #include "rocksdb/recovery_env.h"
 #include "rocksdb/wal_entries.h"
+#include "rocksdb/writer.h"
 
 namespace clusterkit::rocks {
 
@@ -30,7 +29,6 @@ class Folder {
  public:
   enum class Use { kOneStore, kManyStores };
   using FamilyPtr = std::shared_ptr<::rocksdb::ColumnFamilyHandle>;  // Must not outlive the folder.
-  using Fill = absl::AnyInvocable<absl::Status(::rocksdb::WriteBatch&)>;
   using Check = absl::FunctionRef<absl::Status(const std::shared_ptr<Folder>&)>;
 
   // See RocksStore::Open. Damage that `check` finds counts as any other. If `check` fails, it must
@@ -49,6 +47,7 @@ class Folder {
   bool may_have_lost_writes() const { return may_have_lost_writes_; }
   ::rocksdb::DB& db() const { return *db_; }
   Reclaimer& reclaimer() { return *reclaimer_; }
+  Writer& writer() { return writer_; }
   // Null: log entries are keys. Its Take() is for the thread of Family().
   WalEntries* wal_entries() {
     return options_.wal_filter == &wal_entries_ ? &wal_entries_ : nullptr;
@@ -62,9 +61,6 @@ class Folder {
   // Atomic and durable. The files go with the last FamilyPtr.
   absl::Status Drop(const std::string& name);
 
-  // Queues a write. The first Wait that is called makes one batch of all that is queued, and waits
-  // for the disk and for a stall to end. `fill` keeps the folder alive, and is called at most once.
-  StateMachine::Wait Queue(Fill fill);
   // For `check`. It syncs, whatever the options say.
   absl::Status WriteDurably(::rocksdb::WriteBatch& batch);
   // RocksDB holds writes back, and its flushes or compactions make progress.
@@ -74,20 +70,15 @@ class Folder {
 
  private:
   class StallWatch;
-  struct Write {
-    Fill fill;
-    std::optional<absl::Status> result;  // Guarded by `writing_`.
-  };
 
   explicit Folder(const RocksOptions& options);
   static absl::StatusOr<std::shared_ptr<Folder>> OpenOnce(const RocksOptions& options, Use use,
                                                           Check check);
   ::rocksdb::Status OpenFamilies(const std::vector<std::string>& names);
   void Add(::rocksdb::ColumnFamilyHandle* handle);
-  void WriteQueued();
+  void TellDropped(const RocksOptions& options, const std::string& what) const;
 
   const std::string path_;
-  const bool sync_;
   const std::shared_ptr<StallWatch> stalls_;
   WalEntries wal_entries_;
   std::unique_ptr<RecoveryEnv> env_;
@@ -97,11 +88,7 @@ class Folder {
   std::unique_ptr<::rocksdb::DB> db_;
   std::map<std::string, FamilyPtr> families_;  // Destroyed before the database.
   std::optional<Reclaimer> reclaimer_;
-  std::mutex writing_;
-  absl::Status failure_;    // Of a write. Guarded by `writing_`.
-  size_t batch_bytes_ = 0;  // Of the last write. Likewise.
-  std::mutex queueing_;     // Is never held for long.
-  std::vector<std::weak_ptr<Write>> queued_;
+  Writer writer_;  // Last, because its thread uses the rest.
 };
 
 }  // namespace clusterkit::rocks

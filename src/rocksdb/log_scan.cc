@@ -4,12 +4,12 @@
 
 #include "rocksdb/log_scan.h"
 
-#include <rocksdb/file_checksum.h>
-
 #include <bit>
 #include <memory>
 #include <string>
 #include <string_view>
+
+#include "rocksdb/crc32c.h"
 
 namespace clusterkit::rocks {
 namespace {
@@ -24,16 +24,6 @@ uint64_t LittleEndian(std::string_view bytes) {
   uint64_t number = 0;
   for (size_t at = bytes.size(); at-- > 0;) number = number << 8 | static_cast<uint8_t>(bytes[at]);
   return number;
-}
-
-uint32_t Crc32c(std::string_view bytes) {
-  const std::unique_ptr<::rocksdb::FileChecksumGenerator> crc =
-      ::rocksdb::GetFileChecksumGenCrc32cFactory()->CreateFileChecksumGenerator({});
-  crc->Update(bytes.data(), bytes.size());
-  crc->Finalize();
-  uint32_t sum = 0;
-  for (const char byte : crc->GetChecksum()) sum = sum << 8 | static_cast<uint8_t>(byte);
-  return sum;
 }
 
 // In these functions `rest` reaches from the head of a fragment to the end of its block.

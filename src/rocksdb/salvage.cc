@@ -23,6 +23,8 @@
 #include "rocksdb/damaged_folders.h"
 #include "rocksdb/database.h"
 #include "rocksdb/disowning.h"
+#include "rocksdb/intent_log.h"
+#include "rocksdb/merged_changes.h"
 
 namespace clusterkit::rocks {
 namespace {
@@ -34,6 +36,8 @@ struct Wreck {
   std::unique_ptr<RecoveryEnv> env;
   std::unique_ptr<::rocksdb::DB> db;
   std::vector<std::unique_ptr<::rocksdb::ColumnFamilyHandle>> families;
+  IntentLog::Recovered log;
+  MergedChanges::ByFamily logged;  // The changes of `log`.
 };
 
 // A shard of which a wreck has a whole copy.
@@ -85,7 +89,11 @@ void MendCurrent(::rocksdb::Env& env, const std::string& path) {
   wreck.db.reset(opened);
 #endif
   for (::rocksdb::ColumnFamilyHandle* handle : handles) wreck.families.emplace_back(handle);
-  return status;
+  if (!status.ok()) return status;
+  // The writes before the damage are worth having, and a later salvage may find the file readable.
+  status = IntentLog::Recover(*wreck.db, like.base_env(), wreck.log);
+  if (!status.ok() && !(status.IsCorruption() && wreck.log.in_use)) wreck.exhausted = false;
+  return MergedChanges::Read(wreck.log.changes, wreck.logged);
 }
 
 // Copies all keys but the bookmark. Returns how many slots could not be read to their end. The
@@ -125,8 +133,16 @@ absl::Status FateOf(const Wreck& wreck, const std::string& family, const std::st
 void FindShards(Wreck& wreck, std::vector<Find>& finds, Say say) {
   for (const auto& family : wreck.families) {
     std::string bookmark;
-    const ::rocksdb::Status read =
-        wreck.db->Get({}, family.get(), Database::kBookmarkKey, &bookmark);
+    ::rocksdb::Status read = wreck.db->Get({}, family.get(), Database::kBookmarkKey, &bookmark);
+    // Families are flushed one by one. So with a damaged write-ahead log, a shard may be ahead of
+    // the intent log's mark or behind it.
+    MergedChanges& logged = wreck.logged[family->GetID()];
+    if ((read.ok() || read.IsNotFound()) && logged.Follows(bookmark)) {
+      bookmark = logged.bookmark();
+      read = {};
+    } else {
+      logged = {};
+    }
     if (read.IsNotFound()) continue;
     if (!read.ok()) {
       wreck.exhausted = false;
@@ -161,6 +177,8 @@ absl::StatusOr<Salvaged> SalvageShard(const Find& find, Folder& into) {
       const std::string bookmark,
       Disowned(find.bookmark, broken > 0 ? Loss::kAnyKeys : Loss::kLastWrites));
   ::rocksdb::WriteBatch batch;
+  MergedChanges& logged = find.wreck->logged[find.family->GetID()];
+  CLUSTERKIT_RETURN_IF_ERROR(into.Judge(logged.Fill({into.db(), to, into.reclaimer(), batch})));
   CLUSTERKIT_RETURN_IF_ERROR(into.Judge(batch.Put(to.get(), Database::kBookmarkKey, bookmark)));
   CLUSTERKIT_RETURN_IF_ERROR(into.WriteDurably(batch));
   if (broken == 0) return Salvaged{"is salvaged, and may lack its last writes", true};

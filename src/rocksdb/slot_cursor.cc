@@ -8,10 +8,11 @@ SlotCursor::SlotCursor(std::shared_ptr<const Database> database, SlotId slot, st
                        const PendingChanges& pending)
     : database_(std::move(database)) {
   bool cleared = false;
-  for (const std::shared_ptr<const SlotChanges>& changes : pending) {
-    if (changes == nullptr || cleared) continue;
-    layers_.push_back({changes, changes->keys.lower_bound(from)});
-    cleared = changes->cleared;
+  for (size_t age = 0; age < pending.size() && !cleared; ++age) {
+    if (pending[age] == nullptr) continue;
+    const Layer& layer = layers_[age].emplace(pending[age], slot, from);
+    cleared = layer.cleared();
+    if (!layer.Valid()) layers_[age].reset();  // An open cursor keeps all those keys in memory.
   }
   if (!cleared) {
     stored_ = database_->Seek(Database::Key(slot.value, from), Database::Key(slot.value + 1U));
@@ -29,31 +30,32 @@ std::string_view SlotCursor::StoredKey() const {
 }
 
 std::string_view SlotCursor::key() const {
-  return newest_ != nullptr ? newest_->at->first : StoredKey();
+  return newest_ != nullptr ? newest_->key() : StoredKey();
 }
 
 std::string_view SlotCursor::value() const {
-  return newest_ != nullptr ? *newest_->at->second : stored_->at->value().ToStringView();
+  return newest_ != nullptr ? *newest_->value() : stored_->at->value().ToStringView();
 }
 
 void SlotCursor::Settle() {
   while (true) {
     newest_ = nullptr;
-    for (const Layer& layer : layers_) {
-      if (layer.Valid() && (newest_ == nullptr || layer.at->first < key())) newest_ = &layer;
+    for (const std::optional<Layer>& layer : layers_) {
+      if (layer && layer->Valid() && (newest_ == nullptr || layer->key() < key()))
+        newest_ = &*layer;
     }
     if (newest_ != nullptr && HasStored() && StoredKey() < key()) newest_ = nullptr;
-    if (newest_ == nullptr || newest_->at->second) return;
+    if (newest_ == nullptr || newest_->value()) return;
     Advance();
   }
 }
 
 void SlotCursor::Advance() {
   if (newest_ == nullptr) return stored_->at->Next();
-  const std::string_view present = key();  // Its layer does not change.
+  const std::string_view present = key();
   if (HasStored() && StoredKey() == present) stored_->at->Next();
-  for (Layer& layer : layers_) {
-    if (layer.Valid() && layer.at->first == present) ++layer.at;
+  for (std::optional<Layer>& layer : layers_) {
+    if (layer && layer->Valid() && layer->key() == present) layer->Next();
   }
 }
 

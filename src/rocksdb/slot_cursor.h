@@ -5,18 +5,18 @@
 
 #include <array>
 #include <memory>
+#include <optional>
 #include <string_view>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "clusterkit/slot.h"
-#include "rocksdb/changes.h"
 #include "rocksdb/database.h"
+#include "rocksdb/pending_keys.h"
 
 namespace clusterkit::rocks {
 
-// Of one slot, the newest first. Either may be null.
-using PendingChanges = std::array<std::shared_ptr<const SlotChanges>, 2>;
+// The newest first. Either may be null.
+using PendingChanges = std::array<std::shared_ptr<PendingKeys>, 2>;
 
 // Shows the slot as it was when the cursor was made. Thread-compatible.
 class SlotCursor {
@@ -36,11 +36,7 @@ class SlotCursor {
   void Next();
 
  private:
-  struct Layer {
-    std::shared_ptr<const SlotChanges> changes;
-    decltype(SlotChanges::keys)::const_iterator at;
-    bool Valid() const { return at != changes->keys.end(); }
-  };
+  using Layer = PendingKeys::Cursor;
 
   bool HasStored() const { return stored_ != nullptr && stored_->at->Valid(); }
   std::string_view StoredKey() const;
@@ -50,9 +46,9 @@ class SlotCursor {
   void Advance();
 
   const std::shared_ptr<const Database> database_;
-  std::vector<Layer> layers_;                // The newest first.
-  std::unique_ptr<Database::Range> stored_;  // Null if the slot was cleared.
-  const Layer* newest_ = nullptr;            // It has the present key. Null: the database has it.
+  std::array<std::optional<Layer>, 2> layers_;  // The newest first.
+  std::unique_ptr<Database::Range> stored_;     // Null if the slot was cleared.
+  const Layer* newest_ = nullptr;  // It has the present key. Null: the database has it.
 };
 
 }  // namespace clusterkit::rocks

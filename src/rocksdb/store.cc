@@ -1,5 +1,6 @@
-// Changes gather in memory, and each sync writes them to the database on its own thread. Reads look
-// at the newest changes first, then at those of the last sync, and then at the database.
+// Each sync hands its changes to the folder's Writer. They stay in memory until RocksDB has them,
+// in two generations. Reads look at the young one first, then at the old one, and then at the
+// database.
 
 #include "rocksdb/store.h"
 
@@ -31,17 +32,15 @@ class Store final : public RocksStore {
   Store(std::shared_ptr<Database> database, Program program)
       : database_(std::move(database)),
         program_(std::move(program)),
-        records_(database_->TakeLogs(kRecordLog)),
-        requests_(database_->TakeLogs(kRequestLog)) {
-    next_.bookmark = database_->bookmark();
-  }
+        records_(kRecordLog, database_->TakeLogs(kRecordLog)),
+        requests_(kRequestLog, database_->TakeLogs(kRequestLog)) {}
 
   absl::StatusOr<std::string> Apply(const Change& record) override {
     Data data(this, record.slot, record.time);
     std::string answer = program_.apply(data, record.data);
     CLUSTERKIT_RETURN_IF_ERROR(failure_);
     data.Keep();
-    next_.bookmark = record.bookmark;
+    bookmark_ = record.bookmark;
     return answer;
   }
 
@@ -74,7 +73,7 @@ class Store final : public RocksStore {
     if (program_.wake) program_.wake(data);
     CLUSTERKIT_RETURN_IF_ERROR(failure_);
     data.Keep();
-    next_.bookmark = record.bookmark;
+    bookmark_ = record.bookmark;
     return absl::OkStatus();
   }
 
@@ -93,9 +92,7 @@ class Store final : public RocksStore {
 
   absl::Status Restore(const Change& piece, bool first) override {
     gaps_.erase(piece.slot);
-    if (first) next_.slots.erase(piece.slot);
-    SlotChanges& changes = Edit(piece.slot);
-    changes.cleared = changes.cleared || first;
+    if (first) young_->Clear(piece.slot);
     for (std::string_view rest = piece.data; !rest.empty();) {
       const auto key = TakeText(rest), value = TakeText(rest);
       if (!key || !value) {
@@ -103,32 +100,40 @@ class Store final : public RocksStore {
                    "a peer has sent a piece that no RocksStore made: run the same program on all "
                    "nodes");
       }
-      changes.keys.insert_or_assign(changes.keys.end(), std::string(*key), std::string(*value));
+      young_->Set(piece.slot, *key, std::string(*value));
     }
-    next_.bookmark = piece.bookmark;
+    bookmark_ = piece.bookmark;
     return absl::OkStatus();
   }
 
   bool IsEmpty() override {
     const auto range = database_->Seek(Database::Key(0), Database::Key(kSlotCount));
-    return next_.slots.empty() && last_->slots.empty() && !range->at->Valid() &&
-           range->at->status().ok();
+    return young_->empty() && old_ == nullptr && !range->at->Valid() && range->at->status().ok();
   }
 
-  std::string Bookmark() override { return next_.bookmark; }
+  std::string Bookmark() override { return bookmark_; }
 
   Wait Sync(std::string_view bookmark) override {
     if (!failure_.ok()) return [failure = failure_] { return failure; };
-    next_.bookmark = bookmark;
-    next_.logs = {records_.TakeChanges(), requests_.TakeChanges()};
-    auto changes = std::make_shared<const Changes>(std::exchange(next_, Changes()));
-    next_.bookmark = bookmark;
-    // The sync before has ended, so the database has its changes. They are freed off the loop.
-    return [write = database_->Write(changes), earlier = std::exchange(last_, changes)]() mutable {
-      earlier.reset();
-      return write();
+    bookmark_ = bookmark;
+    constexpr size_t kRoomForHeads = 128;
+    std::string changes;
+    changes.reserve(kRoomForHeads + bookmark.size() + young_->UnsyncedBytes() +
+                    records_.unsynced_bytes() + requests_.unsynced_bytes());
+    database_->BeginChanges(bookmark, changes);
+    young_->TakeChanges(changes);
+    records_.TakeChanges(changes);
+    requests_.TakeChanges(changes);
+    Writer::Queued queued = database_->Write(std::move(changes));
+    young_write_ = queued.number;
+    std::shared_ptr<PendingKeys> dropped = DropInserted();
+    if (dropped == nullptr) return std::move(queued.wait);
+    // A large generation takes long to free, so that happens off the loop.
+    return [wait = std::move(queued.wait), dropped = std::move(dropped)]() mutable {
+      dropped.reset();
+      return wait();
     };
-    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the lambda owns `write`.
+    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the lambda owns `wait`.
   }
 
   bool Throttled() override { return database_->Throttled(); }
@@ -137,7 +142,11 @@ class Store final : public RocksStore {
   }
   LogStore* log_store() override { return &records_; }
   LogStore* request_store() override { return &requests_; }
-  uint64_t Bytes() override { return database_->Bytes(); }
+  // This call comes regularly, so an idle store gives its memory back, too.
+  uint64_t Bytes() override {
+    DropInserted();
+    return database_->Bytes();
+  }
 
  private:
   // Its changes are undone unless they are kept, and so when the program's function throws.
@@ -152,7 +161,7 @@ class Store final : public RocksStore {
     // Whether the changes would have halved what they touch. An overwrite takes space for a while.
     bool UndoAndJudge() {
       std::set<std::string> keys;
-      for (const Former& former : undo_) keys.insert(former.key);
+      for (const Former& former : undo_) keys.emplace(former.entry->key());
       const auto measure = [&] {
         int64_t bytes = 0;
         for (const std::string& key : keys) {
@@ -183,28 +192,14 @@ class Store final : public RocksStore {
     void Delete(std::string_view key) override { Set(key, std::nullopt); }
 
    private:
-    struct Former {
-      std::string key;
-      bool pending = false;  // The key had a change, which was:
-      std::optional<std::string> value;
-    };
+    using Former = PendingKeys::Former;
 
     void Set(std::string_view key, std::optional<std::string> value) {
-      const auto [entry, added] = store_->Edit(slot_).keys.try_emplace(std::string(key));
-      undo_.push_back({entry->first, !added, std::exchange(entry->second, std::move(value))});
+      undo_.push_back(store_->young_->Set(slot_, key, std::move(value)));
     }
     void Undo() {
-      if (undo_.empty()) return;
-      store_->gaps_.erase(slot_);
-      auto& keys = store_->Edit(slot_).keys;
-      for (; !undo_.empty(); undo_.pop_back()) {
-        Former& former = undo_.back();
-        if (former.pending) {
-          keys[former.key] = std::move(former.value);
-        } else {
-          keys.erase(former.key);
-        }
-      }
+      if (!undo_.empty()) store_->gaps_.erase(slot_);
+      for (; !undo_.empty(); undo_.pop_back()) store_->young_->Undo(std::move(undo_.back()));
     }
 
     Store* store_;
@@ -239,27 +234,19 @@ class Store final : public RocksStore {
       gap->second.end = key;
   }
 
-  SlotChanges& Edit(SlotId slot) {
-    std::shared_ptr<SlotChanges>& changes = next_.slots[slot];
-    if (changes == nullptr) changes = std::make_shared<SlotChanges>();
-    if (changes.use_count() > 1) changes = std::make_shared<SlotChanges>(*changes);
-    return *changes;
-  }
-
-  PendingChanges PendingOf(SlotId slot) const {
-    const auto find = [slot](const Changes& changes) {
-      const auto found = changes.slots.find(slot);
-      return found == changes.slots.end() ? nullptr : found->second;
-    };
-    return {find(next_), find(*last_)};
+  // Returns the generation that is not needed any more, if there is one.
+  std::shared_ptr<PendingKeys> DropInserted() {
+    std::shared_ptr<PendingKeys> dropped;
+    if (database_->HasInserted(old_write_)) dropped.swap(old_);
+    if (old_ != nullptr || young_->empty() || young_->has_unsynced()) return dropped;
+    old_ = std::exchange(young_, std::make_shared<PendingKeys>());
+    old_write_ = young_write_;
+    return dropped;
   }
 
   std::optional<std::string> Get(SlotId slot, std::string_view key) {
-    for (const auto& changes : PendingOf(slot)) {
-      if (changes == nullptr) continue;
-      const auto found = changes->keys.find(key);
-      if (found != changes->keys.end()) return found->second;
-      if (changes->cleared) return std::nullopt;
+    for (const PendingKeys* keys : {young_.get(), old_.get()}) {
+      if (const auto* value = keys != nullptr ? keys->Find(slot, key) : nullptr) return *value;
     }
     absl::StatusOr<std::optional<std::string>> stored =
         database_->Get(Database::Key(slot.value, key));
@@ -268,15 +255,16 @@ class Store final : public RocksStore {
   }
 
   std::unique_ptr<SlotCursor> Walk(SlotId slot, std::string_view from) const {
-    return std::make_unique<SlotCursor>(database_, slot, from, PendingOf(slot));
+    return std::make_unique<SlotCursor>(database_, slot, from, PendingChanges{young_, old_});
   }
 
   const std::shared_ptr<Database> database_;  // Syncs and cursors may outlive the store.
   const Program program_;
-  Changes next_;
+  std::string bookmark_ = database_->bookmark();
+  std::shared_ptr<PendingKeys> young_ = std::make_shared<PendingKeys>(), old_;
+  uint64_t young_write_ = 0, old_write_ = 0;  // The last write with changes of each generation.
   absl::btree_map<SlotId, Gap> gaps_;
-  std::shared_ptr<const Changes> last_ = std::make_shared<Changes>();  // Of the last sync.
-  absl::Status failure_;  // Not OK: `next_` may hold half a record, and is never written.
+  absl::Status failure_;  // Not OK: `young_` may hold half a record, and is never written.
   BatchedLog records_, requests_;
 };
 

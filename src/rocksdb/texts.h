@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_ROCKSDB_TEXTS_H_
 #define CLUSTERKIT_ROCKSDB_TEXTS_H_
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -13,9 +14,10 @@ namespace clusterkit::rocks {
 
 // Four bytes of length, the low one first, and the text. A piece is keys and values in turn.
 inline void AppendText(std::string& out, std::string_view text) {
-  for (int shift = 0; shift < 32; shift += 8)
-    out.push_back(static_cast<char>(text.size() >> shift));
-  out.append(text);
+  std::array<char, 4> size{};
+  for (size_t byte = 0; byte < size.size(); ++byte)
+    size[byte] = static_cast<char>(text.size() >> 8 * byte);
+  out.append(size.data(), size.size()).append(text);
 }
 
 inline std::optional<std::string_view> TakeText(std::string_view& in) {

@@ -47,6 +47,11 @@ WalEntries::WalProcessingOption WalEntries::LogRecordFound(unsigned long long /*
                                                            const ::rocksdb::WriteBatch& batch,
                                                            ::rocksdb::WriteBatch* /*other*/,
                                                            bool* /*changed*/) {
+  Find(batch);
+  return WalProcessingOption::kContinueProcessing;
+}
+
+void WalEntries::Find(const ::rocksdb::WriteBatch& batch) {
   LogDataFinder finder;
   batch.Iterate(&finder).PermitUncheckedError();  // The replay meets the same damage.
   for (size_t at = 0; at + 1 < finder.pieces.size(); at += 2) {
@@ -59,7 +64,6 @@ WalEntries::WalProcessingOption WalEntries::LogRecordFound(unsigned long long /*
     for (size_t trimmed = 2; trimmed < head.size(); ++trimmed) batches.erase(head[trimmed]);
     if (!finder.pieces[at + 1].empty()) batches[head[1]] = std::move(finder.pieces[at + 1]);
   }
-  return WalProcessingOption::kContinueProcessing;
 }
 
 }  // namespace clusterkit::rocks

@@ -9,10 +9,16 @@
 #include <cstdint>
 #include <map>
 #include <string>
-
-#include "rocksdb/changes.h"
+#include <string_view>
+#include <vector>
 
 namespace clusterkit::rocks {
+
+struct LogChanges {
+  std::string_view entries;            // Each behind its length.
+  uint64_t number = 0;                 // Of the batch that they make.
+  std::vector<uint64_t> trimmed = {};  // The numbers of earlier batches that are deleted.
+};
 
 // An entry is trimmed a round trip after it was written, and only a restart reads it. As a key it
 // would cost two inserts into a memtable, and as much room there as the data. So entries are "log
@@ -28,6 +34,8 @@ class WalEntries final : public ::rocksdb::WalFilter {
 
   static ::rocksdb::Status Put(uint32_t family, const LogChanges& changes,
                                ::rocksdb::WriteBatch& batch);
+  // Notes the entries of a batch that is replayed.
+  void Find(const ::rocksdb::WriteBatch& batch);
   // What the replay has found, and was not trimmed. Once.
   Batches Take(uint32_t family);
 

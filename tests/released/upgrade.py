@@ -241,6 +241,22 @@ class ShardedRocksdb(Upgrade):
         ports = kvtools.free_ports(4)
         self.start_and_upgrade(ports, ["--seeds=" + ",".join(map(str, ports[:3])), "--shards=4"])
 
+    @unittest.skipUnless(OLD_HAS_SEEDS, "the release has one shard in each process")
+    def test_the_release_refuses_a_folder_with_writes_in_its_intent_log(self) -> None:
+        port = kvtools.free_ports(1)[0]
+        store = Store(str(NEW / "sharded_rocksdb"), self.work, port, [f"--seeds={port}"])
+        self.addCleanup(store.kill)
+        store.start()
+        kvtools.wait_until(lambda: ask_stores([store], "SET a 1") == "OK", PATIENCE, "a write")
+        store.kill()
+        store.program = str(OLD / "sharded_rocksdb")
+        store.start()
+        kvtools.wait_until(lambda: "has a later layout" in store.log_tail(), PATIENCE, "a refusal")
+        store.kill()
+        store.program = str(NEW / "sharded_rocksdb")
+        store.start()
+        kvtools.wait_until(lambda: ask_stores([store], "GET a") == "VALUE 1", PATIENCE, "the value")
+
     def start_and_upgrade(self, ports: Sequence[int], arguments: Sequence) -> None:
         self.stores = [Store(str(OLD / "sharded_rocksdb"), self.work / str(port), port,
                              [*arguments, "--node-timeout=3s"]) for port in ports]

@@ -357,6 +357,7 @@ TEST_CASE("A store refuses a folder that is not its own, and leaves it alone") {
 }
 
 struct Shards {
+  bool intent_log = true;
   TempDir dir;
   std::vector<std::string> notices;
   std::unique_ptr<StateMachines> stores;
@@ -366,8 +367,9 @@ struct Shards {
   std::vector<ShardId> Restart() {
     stores.reset();
     const auto note = [this](const absl::Status& notice) { notices.push_back(notice.ToString()); };
-    stores = RocksStore::ForEachShard({dir.path() + "/store/", true, nullptr, note}, SetOrDelete,
-                                      ListFrom);
+    stores = RocksStore::ForEachShard(
+        {.path = dir.path() + "/store/", .on_notice = note, .intent_log = intent_log}, SetOrDelete,
+        ListFrom);
     return stores->Stored().value();
   }
   // Returns the size of the shard.
@@ -402,13 +404,13 @@ TEST_CASE("Shards share a database but no data, and each is found again until it
   CHECK(f.Restart() == std::vector<ShardId>{ShardId(), f.one, f.two});
 }
 
-// Appends to the open write-ahead log then end with ENOSPC.
-void FillDisk() {
+// Writes to the open files with this ending then fail with ENOSPC.
+void FillDisk(const char* ending) {
   const int full = open("/dev/full", O_WRONLY | O_CLOEXEC);
   for (const auto& file : fs::directory_iterator("/proc/self/fd")) {
     std::error_code closed;
     const fs::path target = fs::read_symlink(file, closed);
-    if (target.extension() == ".log" && target.parent_path().extension() == ".shards")
+    if (target.string().ends_with(ending) && target.parent_path().extension() == ".shards")
       REQUIRE(dup2(full, std::stoi(file.path().filename())) >= 0);
   }
   close(full);
@@ -416,13 +418,14 @@ void FillDisk() {
 
 TEST_CASE("After a write that the disk refuses, all shards get errors, and earlier data stays") {
   Shards f;
+  f.intent_log = GENERATE(true, false);
   f.Restart();
   f.Write(f.one, "a=1");
   f.Write(f.two, "b=2");
   std::vector<absl::Status> results;
   {
     const auto one = f.stores->Open(f.one).value(), two = f.stores->Open(f.two).value();
-    FillDisk();
+    FillDisk(f.intent_log ? "INTENT_LOG" : ".log");
     for (StateMachine* store : {one.get(), two.get()}) {
       results.push_back(store->Apply({SlotId{7}, "c=3", "applied"}).status());
       results.push_back(store->Sync("lost")());
@@ -436,6 +439,24 @@ TEST_CASE("After a write that the disk refuses, all shards get errors, and earli
   f.Restart();
   CHECK(f.Read(f.one) == "a=1 after a=1");
   CHECK(f.Read(f.two) == "b=2 after b=2");
+}
+
+TEST_CASE("If an insert fails, further syncs fail, and the intent log keeps all earlier ones") {
+  Shards f;
+  f.Restart();
+  int synced = 0;
+  {
+    const auto store = f.stores->Open(f.one).value();
+    FillDisk(".log");
+    for (; synced < 100; ++synced) {
+      REQUIRE(store->Apply({SlotId{8}, "a=" + std::string(200000, 'v'), "applied"}).ok());
+      if (!store->Sync(std::to_string(synced + 1))().ok()) break;
+    }
+  }
+  CHECK((0 < synced && synced < 50));
+  f.Restart();
+  CHECK(std::stoi(f.Read(f.one)) >= synced);
+  CHECK(f.notices.empty());
 }
 
 uint64_t BytesOfFiles(const std::string& folder) {

@@ -13,6 +13,7 @@
 #ifndef CLUSTERKIT_ROCKSDB_STORE_H_
 #define CLUSTERKIT_ROCKSDB_STORE_H_
 
+#include <cstddef>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -87,10 +88,18 @@ struct RocksOptions {
   // How many threads may run your functions, with ForEachShard only. Above 1, your functions are
   // called for different shards at the same time. See StateMachines::ApplyThreads.
   int apply_threads = 1;
+  // The size of RocksDB's block cache in bytes, for all shards together. Any value is allowed. It
+  // has no effect if `configure` sets another table factory.
+  size_t cache_bytes = size_t{64} << 20;
+  // If true, a sync writes only to a small file of the store, and RocksDB gets the changes up to a
+  // second later, in large batches. That is as safe and much faster. The store does this only for
+  // PATH.shards, with `sync`, and if `configure` sets neither `env` nor `wal_dir`. You may change
+  // this option at any restart.
+  bool intent_log = true;
 };
 
-// The threading rules of StateMachine apply. The store writes to RocksDB on the thread that waits
-// for disk syncs, so a write stall slows writers down but never blocks the server's event loop.
+// The threading rules of StateMachine apply. The store writes to RocksDB on other threads, so
+// a write stall slows writers down but never blocks the server's event loop.
 class RocksStore : public StateMachine {
  public:
   // Your function that executes a write and returns the answer for the client, as

@@ -69,6 +69,17 @@ class Damage(RecoveryTest):
             byte = os.pread(file.fileno(), 1, at)[0]
             os.pwrite(file.fileno(), bytes([byte ^ 1]), at)
 
+    def write_to_rocksdb(self):
+        """Returns when the write-ahead log of each node has the new keys."""
+        self.write()
+
+        def has_all(node):
+            log = max(self.cluster.store(node).glob("*.log")).read_bytes()
+            # Each block of the log begins with a head, which may divide a key.
+            text = b"".join(log[at + 7:at + 32768] for at in range(0, len(log), 32768))
+            return all(key.encode() in text for _, key in self.ledger.acknowledged[-50:])
+        self.cluster.wait_until(lambda: all(map(has_all, ALL)), "RocksDB does not get the keys")
+
     def salvage(self, *nodes):
         for node in nodes:
             (self.cluster.set_aside()[node] / "SALVAGE").touch()
@@ -76,19 +87,22 @@ class Damage(RecoveryTest):
         self.cluster.start(*nodes)
 
     def test_the_freshest_of_three_damaged_logs_is_served(self):
-        self.write()
+        self.write_to_rocksdb()
         logs = [max(self.cluster.store(node).glob("*.log")) for node in ALL]
         early = logs[0].stat().st_size // 2
-        self.write()
+        self.write_to_rocksdb()
         kept, late = len(self.ledger.acknowledged), logs[1].stat().st_size
-        self.write()
+        self.write_to_rocksdb()
         self.cluster.end(*ALL)
         for log, at in zip(logs, (early, late + 100, early)):
             self.flip(log, at)
+            log.with_name("INTENT_LOG").unlink()  # It would bring all writes back.
         self.cluster.start(*ALL)
 
         self.wait_for_plan("loses all its data")
         self.assertEqual(len(self.cluster.set_aside()), 3)
+        for node, log in enumerate(logs):
+            self.assertIn(f"{log.name} is broken", self.cluster.log(node).read_text())
         for folder in self.cluster.set_aside():
             self.wait_for_plan(str(folder))
             self.assertIn(str(folder), self.cluster.ctl("status").stdout)
