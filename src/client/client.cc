@@ -1,7 +1,5 @@
 #include "clusterkit/client/client.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <condition_variable>
 #include <deque>
@@ -18,6 +16,7 @@
 #include "base/status_macros.h"
 #include "client/links.h"
 #include "clusterkit/uv/uv.h"
+#include "os/origin.h"
 #include "os/random_seed.h"
 #include "os/within_exit.h"
 #include "uv/host_signals.h"
@@ -73,7 +72,7 @@ class Client::Impl : private client::Links::Listener {
   }
 
   // A forked child has the parent's identity and sockets, but not its thread.
-  bool inherited() const { return getpid() != process_; }
+  bool inherited() const { return origin_.inherited(); }
 
   absl::Status Submit(ClientCore::Call call, const CallOptions& options) {
     if (inherited()) {
@@ -250,7 +249,7 @@ class Client::Impl : private client::Links::Listener {
   // While the core waits for something, the thread looks at the clock at each tick.
   static constexpr absl::Duration kTick = absl::Milliseconds(250), kStall = absl::Milliseconds(500);
 
-  const pid_t process_ = getpid();
+  const os::Origin origin_;
   const uv::HostMask host_mask_;
   const absl::Duration timeout_, silence_timeout_;
   const std::function<void(const absl::Status&)> on_notice_;

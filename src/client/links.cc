@@ -28,7 +28,8 @@ Options TransportOptions(const ClientCoreOptions& core) {
 Links::Links(uv_loop_t* loop, const ClientOptions& options, Listener* listener)
     : security_(options.security),
       listener_(listener),
-      transport_(loop, TransportOptions(options.core), nullptr, uv::Framing::kNone) {
+      transport_(loop, TransportOptions(options.core), nullptr, uv::Framing::kNone),
+      later_(loop) {
   transport_.DialOnly(this).IgnoreError();  // Only a transport that was used before fails.
 }
 
@@ -56,7 +57,16 @@ void Links::OnFrame(LinkId link, std::string_view bytes) {
   if (!wire.empty()) transport_.Send(link, std::move(wire));
   status.Update(Deliver(link, stream->second));
   if (!status.ok()) return Break(link, status);
-  listener_->OnQuiet();
+  EndTurnSoon();
+}
+
+// The calls that follow from the answers of all nodes then share one frame to each node.
+void Links::EndTurnSoon() {
+  if (std::exchange(turn_ends_, true)) return;
+  later_.Add([this] {
+    turn_ends_ = false;
+    listener_->OnQuiet();
+  });
 }
 
 absl::Status Links::Deliver(LinkId link, FramedStream& stream) {

@@ -13,6 +13,7 @@
 #include "clusterkit/client_protocol.h"
 #include "clusterkit/framed_stream.h"
 #include "clusterkit/uv/uv.h"
+#include "uv/later.h"
 
 namespace clusterkit::client {
 
@@ -26,7 +27,7 @@ class Links : private Transport::Handler {
     virtual void OnBytes(LinkId link) = 0;
     virtual void OnAnswers(LinkId link, Answers answers) = 0;
     virtual void OnLinkDown(LinkId link, const absl::Status& why) = 0;
-    // All that has arrived together was told.
+    // All that has arrived in this turn of the loop was told.
     virtual void OnQuiet() = 0;
   };
 
@@ -46,12 +47,15 @@ class Links : private Transport::Handler {
   void OnBadFrame(LinkId link, const absl::Status& error) override { Break(link, error); }
 
   absl::Status Deliver(LinkId link, FramedStream& stream);
+  void EndTurnSoon();
   void Break(LinkId link, const absl::Status& why);
 
   SecureChannels* const security_;
   Listener* const listener_;
   uv::Transport transport_;
   std::map<LinkId, FramedStream> streams_;
+  uv::Later later_;
+  bool turn_ends_ = false;
 };
 
 }  // namespace clusterkit::client

@@ -6,10 +6,10 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "absl/container/btree_map.h"
 #include "clusterkit/slot.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "model/by_slot.h"
 
 namespace clusterkit::client {
 
@@ -18,17 +18,17 @@ namespace clusterkit::client {
 class LastAnswers {
  public:
   void Note(SlotId slot, LinkId link, Instant now) {
-    Slot& last = slots_[slot.value];
+    Slot& last = slots_[slot];
     if (last.link != link) last = {.link = link, .elsewhere = last.at};
     last.at = now;
   }
   // A read that was sent at `sent` has been answered on the link of the slot's last answer. So that
   // link's data has all that the client had seen before.
-  void NoteCaughtUp(SlotId slot, Instant sent) { slots_[slot.value].caught_up = sent; }
+  void NoteCaughtUp(SlotId slot, Instant sent) { slots_[slot].caught_up = sent; }
   void NoteAll(Instant now) { all_ = now; }
 
   absl::Duration MaxAge(SlotId slot, LinkId link, Instant now) {
-    const Slot& last = slots_[slot.value];
+    const Slot& last = slots_[slot];
     const bool same = last.link == link;
     const Instant seen = std::max(all_, same ? last.elsewhere : last.at);
     if (same && last.caught_up > seen) return absl::InfiniteDuration();
@@ -44,7 +44,7 @@ class LastAnswers {
     Instant caught_up = Instant::InfinitePast();
   };
 
-  absl::btree_map<uint16_t, Slot> slots_;  // Only those that the client has used.
+  BySlot<Slot> slots_;
   Instant all_ = Instant::InfinitePast();
 };
 

@@ -40,6 +40,7 @@
 #include "server_core/server_core.h"
 #include "server_core/settings.h"
 #include "uv/blocking_threads.h"
+#include "uv/later.h"
 #include "uv/own_loop.h"
 
 namespace clusterkit {
@@ -285,44 +286,6 @@ class Server::Impl : public Observer {
   uv_loop_t* loop() { return &uv_; }
 
  private:
-  // Runs functions when all that has arrived was read. Unlike Loop::Post() without system calls.
-  class Later {
-   public:
-    explicit Later(uv_loop_t* loop) : state_(new State) {
-      uv_idle_init(loop, &state_->idle);
-      uv_check_init(loop, &state_->check);
-      state_->check.data = state_->idle.data = state_;
-    }
-    ~Later() {
-      const auto closed = [](uv_handle_t* handle) {
-        auto* state = static_cast<State*>(handle->data);
-        if (--state->open == 0) delete state;
-      };
-      uv_close(reinterpret_cast<uv_handle_t*>(&state_->idle), closed);
-      uv_close(reinterpret_cast<uv_handle_t*>(&state_->check), closed);
-    }
-    void Add(std::function<void()> then) {
-      state_->all.push_back(std::move(then));
-      if (state_->all.size() > 1) return;
-      uv_idle_start(&state_->idle, [](uv_idle_t*) {});  // So that nobody waits for more.
-      uv_check_start(&state_->check, [](uv_check_t* check) {
-        auto* state = static_cast<State*>(check->data);
-        uv_idle_stop(&state->idle);
-        uv_check_stop(check);
-        for (const auto& next : std::exchange(state->all, {})) next();
-      });
-    }
-
-   private:
-    struct State {
-      uv_idle_t idle;
-      uv_check_t check;
-      int open = 2;
-      std::vector<std::function<void()>> all;
-    };
-    State* state_;  // Deletes itself when libuv is done with it.
-  };
-
   // The lock of the state file covers the notes, too. A node can serve without them.
   void OpenNotes() {
     const absl::Status opened =
@@ -391,7 +354,7 @@ class Server::Impl : public Observer {
   LineClients clients_;
   ProtobufCodec codec_;
   std::unique_ptr<FileStateStore> store_;
-  Later later_;
+  uv::Later later_;
   SeedLookups lookups_{&uv_, options_};
   // It acts only within a call of the service, and only while the node lives.
   BusyWatch busy_{[this](absl::Duration held) {

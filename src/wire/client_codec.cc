@@ -5,7 +5,9 @@
 #include <google/protobuf/wire_format_lite.h>
 
 #include <algorithm>
+#include <array>
 #include <climits>
+#include <cstddef>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -64,14 +66,20 @@ absl::Status CheckLists(std::string_view frame, int table_field) {
   return absl::OkStatus();
 }
 
+// A frame with a few dozen calls needs no further memory.
+struct FrameArena {
+  alignas(std::max_align_t) std::array<char, 8192> first_block;
+  Arena arena{first_block.data(), first_block.size()};
+};
+
 // Unlike Arena::CreateMessage and Arena::Create, New() means the same in every version.
 template <typename Message>
-Message* NewOn(Arena& arena) {
-  return Message::default_instance().New(&arena);
+Message* NewOn(FrameArena& frame) {
+  return Message::default_instance().New(&frame.arena);
 }
 
 template <typename Message>
-absl::StatusOr<Message*> ParseOn(Arena& arena, std::string_view frame, int table_field) {
+absl::StatusOr<Message*> ParseOn(FrameArena& arena, std::string_view frame, int table_field) {
   CLUSTERKIT_RETURN_IF_ERROR(CheckLists(frame, table_field));
   auto* message = NewOn<Message>(arena);
   if (!message->ParseFromArray(frame.data(), static_cast<int>(frame.size()))) return Malformed();
@@ -164,7 +172,7 @@ std::string ToFrame(const google::protobuf::MessageLite& message) {
 }  // namespace
 
 std::string Encode(Requests requests) {
-  Arena arena;
+  FrameArena arena;
   auto& out = *NewOn<pb::Requests>(arena);
   out.mutable_requests()->Reserve(static_cast<int>(requests.requests.size()));
   for (Request& request : requests.requests) {
@@ -198,7 +206,7 @@ std::string Encode(Requests requests) {
 }
 
 absl::StatusOr<Requests> DecodeRequests(std::string_view frame) {
-  Arena arena;
+  FrameArena arena;
   CLUSTERKIT_ASSIGN_OR_RETURN(pb::Requests* const in, ParseOn<pb::Requests>(arena, frame, 0));
   Requests requests{{}, in->client(), in->answered_below(), in->wants_table(), in->ping()};
   CLUSTERKIT_ASSIGN_OR_RETURN(requests.cancel, GetNumbers(in->cancel()));
@@ -225,7 +233,7 @@ absl::StatusOr<Requests> DecodeRequests(std::string_view frame) {
 }
 
 std::string Encode(Answers answers) {
-  Arena arena;
+  FrameArena arena;
   auto& out = *NewOn<pb::Answers>(arena);
   out.mutable_answers()->Reserve(static_cast<int>(answers.answers.size()));
   for (Answer& answer : answers.answers) {
@@ -263,7 +271,7 @@ std::string Encode(Answers answers) {
 }
 
 absl::StatusOr<Answers> DecodeAnswers(std::string_view frame) {
-  Arena arena;
+  FrameArena arena;
   CLUSTERKIT_ASSIGN_OR_RETURN(pb::Answers* const in,
                               ParseOn<pb::Answers>(arena, frame, pb::Answers::kTableFieldNumber));
   Answers answers;

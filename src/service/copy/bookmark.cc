@@ -19,13 +19,13 @@
 
 namespace clusterkit {
 
-std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& history) {
+std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& history,
+                           std::string text) {
   // Room for the twenty numbers below and some more, and two for each term. A bookmark is made for
   // each change.
   constexpr size_t kNumberBytes = 10;
-  std::string text(kNumberBytes * (32 + 2 * history.ends.size()) + fields.recent.size() +
-                       fields.arriving.size() + fields.moved.size(),
-                   '\0');
+  text.resize(kNumberBytes * (32 + 2 * history.ends.size()) + fields.recent.size() +
+              fields.arriving.size() + fields.moved.size());
   BasicBytesWriter<RawBytes> out({text.data()});
   out.Number(fields.shard);
   out.Number(0);
@@ -96,13 +96,14 @@ absl::StatusOr<DecodedBookmark> DecodeBookmark(std::string_view text) {
   return bookmark;
 }
 
-std::string EncodeLogEntry(Epoch previous_term, const RecordView& record) {
-  constexpr size_t kRoomForNumbers = 72;
-  BytesWriter out;
-  out.Reserve(kRoomForNumbers + record.data.size());
+std::string EncodeLogEntry(Epoch previous_term, const RecordView& record, std::string text) {
+  constexpr size_t kTermBytes = 10;
+  text.resize(kTermBytes + kMostRecordHeadBytes + record.data.size());
+  BasicBytesWriter<RawBytes> out({text.data()});
   out.Number(previous_term.value);
   out.WholeRecord(record);
-  return out.Take();
+  text.resize(static_cast<size_t>(out.Take().end - text.data()));
+  return text;
 }
 
 absl::StatusOr<LogEntry> DecodeLogEntry(std::string_view text) {

@@ -39,8 +39,9 @@ struct BookmarkFields {
   bool doubts = false;  // The recent slots: see FailedCalls.
 };
 
-// `history` ends at the applied index.
-std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& history);
+// `history` ends at the applied index. The result uses the memory of `text`.
+std::string EncodeBookmark(const BookmarkFields& fields, const TermHistory& history,
+                           std::string text = {});
 
 struct DecodedBookmark {
   BookmarkFields fields;  // They refer to the text. All of the slot ledger is in `arriving`.
@@ -55,7 +56,7 @@ struct LogEntry {
   Epoch previous_term;
   Record record;
 };
-std::string EncodeLogEntry(Epoch previous_term, const RecordView& record);
+std::string EncodeLogEntry(Epoch previous_term, const RecordView& record, std::string text = {});
 // DataLoss: the entry is malformed.
 absl::StatusOr<LogEntry> DecodeLogEntry(std::string_view text);
 

@@ -30,20 +30,23 @@ void CopyDisk::Attach(bool on_disk) {
   log_store_ = on_disk ? machine_.calls()->log_store() : nullptr;
 }
 
-std::string CopyDisk::Bookmark(uint32_t complete, uint64_t ahead, bool marked) const {
-  if (!on_disk_) return {};
+std::string_view CopyDisk::Bookmark(uint32_t complete, uint64_t ahead, bool marked) {
+  if (!on_disk_) return "";
   const ChangedSlots& changes = log_.changes();
-  return EncodeBookmark(
+  bookmark_ = EncodeBookmark(
       {label_.shard, label_.number, complete, log_.committed(), changes.recent_from(),
        changes.recent(), label_.ledger.EncodeArriving(), label_.ledger.EncodeMoved(),
        machine_.journal().Bookmark(machine_.requests(), ahead), label_.loading,
        marked || machine_.failed().doubts()},
-      log_.history());
+      log_.history(), std::move(bookmark_));
+  return bookmark_;
 }
 
 void CopyDisk::Store(const RecordView& entry, Epoch previous) {
   if (log_store_ == nullptr) return;
-  log_store_->AppendEntry(entry.at.offset, EncodeLogEntry(previous, entry));
+  std::string text = EncodeLogEntry(previous, entry, entry_.Take());
+  log_store_->AppendEntry(entry.at.offset, text);
+  entry_.GiveBack(std::move(text));
   unsynced_ += entry.data.size();
 }
 

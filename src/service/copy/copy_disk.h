@@ -12,6 +12,7 @@
 
 #include "service/copy/copy_log.h"
 #include "service/copy/copy_machine.h"
+#include "service/copy/scratch.h"
 #include "service/copy/slot_ledger.h"
 #include "service/copy/snapshot_install.h"
 
@@ -64,8 +65,8 @@ class CopyDisk {
   void OfferBookmarks() { on_disk_ = true; }
   void Attach(bool on_disk);
   // `complete`: see BookmarkFields. `ahead`: see RequestJournal::Bookmark. `marked`: of a change
-  // that has failed at the leader.
-  std::string Bookmark(uint32_t complete, uint64_t ahead, bool marked) const;
+  // that has failed at the leader. The result lasts until the next call.
+  std::string_view Bookmark(uint32_t complete, uint64_t ahead, bool marked);
   void Store(const RecordView& entry, Epoch previous);
   void CountCall(size_t bytes) { unsynced_ += bytes + 32; }
   // The stored entries that lead up to the applied one without a gap, the latest first. `before`
@@ -85,6 +86,8 @@ class CopyDisk {
   CopyMachine& machine_;
   bool on_disk_ = false;
   LogStore* log_store_ = nullptr;  // Null: the log is in memory only.
+  std::string bookmark_;
+  Scratch entry_;
   uint64_t synced_ = 0;
   bool syncing_ = false;
   std::optional<uint64_t> synced_soon_;

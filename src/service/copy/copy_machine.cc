@@ -75,7 +75,7 @@ void CopyMachine::CarryChange(SlotId slot, const MachineCall& call, MakeBookmark
   // If this call fails, a journal without entries would look like one that was lost.
   if (has_id && requests_.newest() == 0) journal_.Append(slot, "");
   requests_.Expect(key);
-  const std::string saved = bookmark(has_id ? 1 : 0, header.failed && changes);
+  const std::string_view saved = bookmark(has_id ? 1 : 0, header.failed && changes);
   Answer text = calls_.Execute(header.form, {slot, call.data, saved, TimeOf(header.time)},
                                /*replays=*/answer == nullptr);
   if (!text.ok()) {
@@ -90,7 +90,7 @@ void CopyMachine::CarryChange(SlotId slot, const MachineCall& call, MakeBookmark
   if (header.failed && changes) failed_.Doubt(slot, failed_.last_marked());
   if (has_id) {
     requests_.Add(slot, key, *text);
-    if (journal_.keeps()) journal_.Append(slot, RequestTable::PieceOf(key, *text));
+    journal_.Append(slot, key, *text);
     journal_.Rewrite(requests_);
   }
   if (answer != nullptr) *answer = std::move(text);
@@ -113,7 +113,7 @@ absl::Status CopyMachine::CarryPiece(SlotId slot, const MachineCall& call, MakeB
     }
     if (!first) return absl::OkStatus();
   }
-  const std::string saved = bookmark(0, false);
+  const std::string_view saved = bookmark(0, false);
   return calls_.Restore({slot, of_requests ? std::string_view() : call.data, saved}, first);
 }
 

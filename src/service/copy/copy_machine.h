@@ -78,7 +78,7 @@ class CopyMachine {
   friend class ShardCopy;
 
   // Makes the bookmark of a call. See CopyDisk::Bookmark for the arguments.
-  using MakeBookmark = absl::FunctionRef<std::string(uint64_t ahead, bool marked)>;
+  using MakeBookmark = absl::FunctionRef<std::string_view(uint64_t ahead, bool marked)>;
   // Only a leader gives `answer`, and survives an error by it.
   void Carry(SlotId slot, const MachineCall& call, MakeBookmark bookmark, Answer* answer);
   void CarryChange(SlotId slot, const MachineCall& call, MakeBookmark bookmark, Answer* answer);

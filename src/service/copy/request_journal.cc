@@ -62,14 +62,22 @@ void RequestJournal::Open(LogStore* store, const RequestsBookmark& bookmark, Req
   credit_ = -kBytesBetweenRounds;
 }
 
-void RequestJournal::Write(SlotId slot, bool clears, std::string_view piece) {
-  BytesWriter out;
-  out.Reserve(16 + piece.size());
+std::string RequestJournal::BeginEntry(SlotId slot, bool clears) {
+  BytesWriter out(scratch_.Take());
   out.Number(++last_);
   out.Number(slot.value);
   out.Number(clears ? 1 : 0);
-  store_->AppendEntry(last_, out.Take().append(piece));
   written_.Add(slot);
+  return out.Take();
+}
+
+void RequestJournal::EndEntry(std::string entry) {
+  store_->AppendEntry(last_, entry);
+  scratch_.GiveBack(std::move(entry));
+}
+
+void RequestJournal::Write(SlotId slot, bool clears, std::string_view piece) {
+  EndEntry(std::move(BeginEntry(slot, clears).append(piece)));
 }
 
 void RequestJournal::WriteSlot(SlotId slot, const RequestTable& table) {
@@ -90,6 +98,15 @@ void RequestJournal::Append(SlotId slot, std::string_view piece) {
   if (store_ == nullptr) return;
   Write(slot, /*clears=*/false, piece);
   credit_ += static_cast<int64_t>(piece.size() / 2);
+}
+
+void RequestJournal::Append(SlotId slot, const RequestKey& key, std::string_view answer) {
+  if (store_ == nullptr) return;
+  std::string entry = BeginEntry(slot, /*clears=*/false);
+  const size_t head = entry.size();
+  entry = RequestTable::PieceOf(key, answer, std::move(entry));
+  credit_ += static_cast<int64_t>((entry.size() - head) / 2);
+  EndEntry(std::move(entry));
 }
 
 void RequestJournal::Rewrite(const RequestTable& table) {

@@ -10,6 +10,7 @@
 #include "clusterkit/slot.h"
 #include "service/copy/bookmark.h"
 #include "service/copy/request_table.h"
+#include "service/copy/scratch.h"
 
 namespace clusterkit {
 
@@ -28,6 +29,7 @@ class RequestJournal {
 
   void Clear(SlotId slot);
   void Append(SlotId slot, std::string_view piece);  // See RequestTable::Restore.
+  void Append(SlotId slot, const RequestKey& key, std::string_view answer);
   // Goes on with the round. REQUIRES: `table` has all that was appended.
   void Rewrite(const RequestTable& table);
 
@@ -38,10 +40,13 @@ class RequestJournal {
   bool keeps() const { return store_ != nullptr; }
 
  private:
+  std::string BeginEntry(SlotId slot, bool clears);
+  void EndEntry(std::string entry);
   void Write(SlotId slot, bool clears, std::string_view piece);
   void WriteSlot(SlotId slot, const RequestTable& table);
 
   LogStore* store_ = nullptr;
+  Scratch scratch_;
   uint64_t last_ = 0;   // The index of the last entry.
   uint64_t after_ = 0;  // The entries after this one make the table.
   // `after_` in the bookmarks of the running sync and of the last one, and at the last trim.

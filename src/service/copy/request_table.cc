@@ -3,7 +3,6 @@
 #include "service/copy/request_table.h"
 
 #include <algorithm>
-#include <memory>
 #include <string>
 #include <vector>
 
@@ -20,17 +19,25 @@ constexpr size_t kTablePieceBytes = 60000;
 }  // namespace
 
 void RequestTable::CheckInvariants() const {
-  CLUSTERKIT_CHECK(sessions_.size() == by_use_.size());
-  CLUSTERKIT_CHECK(sessions_.empty() ? bytes_ == 0 : bytes_ >= sessions_.size() * kSessionBytes);
+  CLUSTERKIT_CHECK(by_use_.empty() || Has(by_use_.front().slot));
+  CLUSTERKIT_CHECK(by_use_.empty() ? bytes_ == 0 : bytes_ >= by_use_.size() * kSessionBytes);
+}
+
+const RequestTable::Clients& RequestTable::ClientsOf(SlotId slot) const {
+  static const auto* const kNone = new Clients();
+  const Clients* const clients = by_slot_.Find(slot);
+  return clients != nullptr ? *clients : *kNone;
 }
 
 RequestTable::Verdict RequestTable::Judge(SlotId slot, const RequestKey& key) const {
   using Kind = Verdict::Kind;
-  if (const auto found = sessions_.find({slot.value, key.client}); found != sessions_.end()) {
+  const Clients& clients = ClientsOf(slot);
+  if (const auto found = clients.find(key.client); found != clients.end()) {
     const Session& session = *found->second;
     if (key.number < session.answered_below) return {Kind::kAnswered};
-    const auto answer = session.answers.find(key.number);
-    if (answer != session.answers.end()) return {Kind::kRepeat, answer->second};
+    if (key.number == session.last_number) return {Kind::kRepeat, session.last_answer};
+    const auto answer = session.earlier.find(key.number);
+    if (answer != session.earlier.end()) return {Kind::kRepeat, answer->second};
   }
   return {key.since <= marks_.horizon ? Kind::kTooOld : Kind::kNew};
 }
@@ -38,52 +45,64 @@ RequestTable::Verdict RequestTable::Judge(SlotId slot, const RequestKey& key) co
 void RequestTable::Add(SlotId slot, const RequestKey& key, std::string_view answer) {
   Expect(key);
   if (answer.size() > kMostAnswerBytes) return Raise({0, key.since});
-  const auto [found, added] = sessions_.try_emplace({slot.value, key.client});
-  if (added) found->second = std::make_unique<Session>();
-  Session& session = *found->second;
+  const auto [found, added] = by_slot_[slot].try_emplace(key.client);
   if (added) {
-    session.place = by_use_.insert(by_use_.end(), found->first);
-    bytes_ += kSessionBytes;
+    found->second = by_use_.insert(by_use_.end(), {.slot = slot,
+                                                   .client = key.client,
+                                                   .last_number = key.number,
+                                                   .last_answer = std::string(answer)});
+    bytes_ += kSessionBytes + kAnswerBytes + answer.size();
   } else {
-    by_use_.splice(by_use_.end(), by_use_, session.place);
+    by_use_.splice(by_use_.end(), by_use_, found->second);
   }
+  Session& session = *found->second;
   session.used = marks_.time;
   session.since = std::max(session.since, key.since);
   session.answered_below = std::max(session.answered_below, key.answered_below);
-  // No key has a number below its `answered_below`, so each session keeps an answer, for Copy().
-  if (key.number >= session.answered_below && session.answers.emplace(key.number, answer).second)
-    bytes_ += kAnswerBytes + answer.size();
-  while (!session.answers.empty() && session.answers.begin()->first < session.answered_below) {
-    bytes_ -= kAnswerBytes + session.answers.begin()->second.size();
-    session.answers.erase(session.answers.begin());
-  }
+  AddAnswer(session, key.number, answer);
   while (bytes_ > most_bytes_) ForgetOldest();
 }
 
-RequestTable::Sessions::iterator RequestTable::Erase(Sessions::iterator session) {
-  bytes_ -= kSessionBytes;
-  for (const auto& [number, answer] : session->second->answers)
-    bytes_ -= kAnswerBytes + answer.size();
-  by_use_.erase(session->second->place);
-  return sessions_.erase(session);
+// No key has a number below its `answered_below`, so a session never drops its last answer.
+void RequestTable::AddAnswer(Session& session, uint64_t number, std::string_view answer) {
+  auto& earlier = session.earlier;
+  std::string text(answer);
+  bytes_ += text.size();
+  if (number > session.last_number) {
+    std::swap(number, session.last_number);
+    text.swap(session.last_answer);
+  }
+  const size_t size = text.size();
+  const bool kept = number != session.last_number && number >= session.answered_below &&
+                    earlier.try_emplace(number, std::move(text)).second;
+  bytes_ = kept ? bytes_ + kAnswerBytes : bytes_ - size;
+  while (!earlier.empty() && earlier.begin()->first < session.answered_below) {
+    bytes_ -= kAnswerBytes + earlier.begin()->second.size();
+    earlier.erase(earlier.begin());
+  }
+}
+
+void RequestTable::Erase(Sessions::iterator session) {
+  bytes_ -= kSessionBytes + kAnswerBytes + session->last_answer.size();
+  for (const auto& [number, answer] : session->earlier) bytes_ -= kAnswerBytes + answer.size();
+  by_slot_[session->slot].erase(session->client);
+  by_use_.erase(session);
 }
 
 void RequestTable::ForgetOldest() {
-  const auto oldest = sessions_.find(by_use_.front());
-  Raise({0, oldest->second->since});
-  Erase(oldest);
+  Raise({0, by_use_.front().since});
+  Erase(by_use_.begin());
 }
 
 void RequestTable::Clear(SlotId slot) {
-  auto next = sessions_.lower_bound({slot.value, 0});
-  while (next != sessions_.end() && next->first.first == slot.value) next = Erase(next);
+  while (Has(slot)) Erase(ClientsOf(slot).begin()->second);
 }
 
 void RequestTable::Expire(uint64_t before) {
   // A burst of writes is forgotten over several ticks.
   constexpr int kMostAtOnce = 4096;
   for (int left = kMostAtOnce; left > 0 && !by_use_.empty(); --left) {
-    if (sessions_.at(by_use_.front())->used >= before) return;
+    if (by_use_.front().used >= before) return;
     ForgetOldest();
   }
 }
@@ -97,29 +116,31 @@ std::vector<std::string> RequestTable::Copy(SlotId slot) const {
   std::vector<std::string> pieces;
   if (marks_ == Watermarks() && !Has(slot)) return pieces;
   BytesWriter out;
+  out.Reserve(2 * kAnswerBytes);
   out.Marks(marks_);
-  for (auto next = sessions_.lower_bound({slot.value, 0});
-       next != sessions_.end() && next->first.first == slot.value; ++next) {
-    const Session& session = *next->second;
-    for (const auto& [number, answer] : session.answers) {
+  for (const auto& entry : ClientsOf(slot)) {
+    const Session& session = *entry.second;
+    const auto add = [&](uint64_t number, std::string_view answer) {
       if (out.size() >= kTablePieceBytes) {
         pieces.push_back(std::exchange(out, {}).Take());
         out.Marks(marks_);
       }
-      out.Key({next->first.second, number, session.answered_below, session.since});
+      out.Key({session.client, number, session.answered_below, session.since});
       out.Bytes(answer);
-    }
+    };
+    for (const auto& [number, answer] : session.earlier) add(number, answer);
+    add(session.last_number, session.last_answer);
   }
   pieces.push_back(out.Take());
   return pieces;
 }
 
-std::string RequestTable::PieceOf(const RequestKey& key, std::string_view answer) {
-  BytesWriter out;
+std::string RequestTable::PieceOf(const RequestKey& key, std::string_view answer,
+                                  std::string before) {
+  BytesWriter out(std::move(before));
   if (answer.size() > kMostAnswerBytes) {
     out.Marks({0, key.since});
   } else {
-    out.Reserve(48 + answer.size());
     out.Marks({});
     out.Key(key);
     out.Bytes(answer);
@@ -141,17 +162,18 @@ bool RequestTable::Restore(SlotId slot, std::string_view piece) {
 
 Watermarks RequestTable::MarksCovering(SlotId slot) const {
   Watermarks marks = marks_;
-  for (auto next = sessions_.lower_bound({slot.value, 0});
-       next != sessions_.end() && next->first.first == slot.value; ++next) {
-    marks.horizon = std::max(marks.horizon, next->second->since);
+  for (const auto& entry : ClientsOf(slot)) {
+    marks.horizon = std::max(marks.horizon, entry.second->since);
   }
   return marks;
 }
 
 std::optional<SlotId> RequestTable::NextSlot(uint32_t from) const {
-  const auto next = sessions_.lower_bound({from, 0});
-  if (next == sessions_.end()) return std::nullopt;
-  return SlotId{static_cast<uint16_t>(next->first.first)};
+  for (; from < kSlotCount; ++from) {
+    const SlotId slot{static_cast<uint16_t>(from)};
+    if (Has(slot)) return slot;
+  }
+  return std::nullopt;
 }
 
 }  // namespace clusterkit

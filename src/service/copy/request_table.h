@@ -7,7 +7,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <list>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,6 +15,7 @@
 
 #include "absl/container/btree_map.h"
 #include "clusterkit/slot.h"
+#include "model/by_slot.h"
 #include "service/copy/record.h"
 
 namespace clusterkit {
@@ -63,7 +63,9 @@ class RequestTable {
 
   // The watermarks and the writes of a slot, in pieces that stand alone. None if there is nothing.
   std::vector<std::string> Copy(SlotId slot) const;
-  static std::string PieceOf(const RequestKey& key, std::string_view answer);
+  // Returns `before`, and behind it the piece of one write.
+  static std::string PieceOf(const RequestKey& key, std::string_view answer,
+                             std::string before = {});
   // False: the piece is malformed.
   bool Restore(SlotId slot, std::string_view piece);
 
@@ -73,27 +75,34 @@ class RequestTable {
   uint64_t newest() const { return newest_; }
   // The first slot with writes from `from` on.
   std::optional<SlotId> NextSlot(uint32_t from) const;
-  bool Has(SlotId slot) const { return NextSlot(slot.value) == slot; }
+  bool Has(SlotId slot) const { return !ClientsOf(slot).empty(); }
   size_t bytes() const { return bytes_; }
   void CheckInvariants() const;
 
  private:
-  using Name = std::pair<uint32_t, uint64_t>;  // A slot and a client.
+  // The writes of one client to one slot.
   struct Session {
+    SlotId slot;
+    uint64_t client = 0;
     uint64_t answered_below = 0;
     uint64_t since = 0;  // The greatest, also of the writes whose answers are dropped.
     uint64_t used = 0;
-    absl::btree_map<uint64_t, std::string> answers;  // By number.
-    std::list<Name>::iterator place;                 // In `by_use_`.
+    // Most sessions have only the answer with the greatest number, so that one is kept in place.
+    uint64_t last_number = 0;
+    std::string last_answer = {};
+    absl::btree_map<uint64_t, std::string> earlier = {};  // By number.
   };
-  using Sessions = absl::btree_map<Name, std::unique_ptr<Session>>;
+  using Sessions = std::list<Session>;
+  using Clients = absl::btree_map<uint64_t, Sessions::iterator>;
 
-  Sessions::iterator Erase(Sessions::iterator session);
+  const Clients& ClientsOf(SlotId slot) const;
+  void AddAnswer(Session& session, uint64_t number, std::string_view answer);
+  void Erase(Sessions::iterator session);
   void ForgetOldest();
 
   size_t most_bytes_;
-  Sessions sessions_;
-  std::list<Name> by_use_;  // The least recently used first.
+  Sessions by_use_;  // The least recently used first.
+  BySlot<Clients> by_slot_;
   size_t bytes_ = 0;
   Watermarks marks_;
   uint64_t newest_ = 0;
