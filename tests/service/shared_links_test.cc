@@ -2,6 +2,7 @@
 
 #include "service/hosted/shared_links.h"
 
+#include <deque>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -63,7 +64,9 @@ TEST_CASE("shared links hang up on a peer that breaks their format, or says noth
   CHECK(Caller("hello").hung_up);
   Caller caller;
   CHECK_FALSE(caller.hung_up);
-  SECTION("an unknown kind") { caller.Send(Caller::Part(3, 1, "x")); }
+  SECTION("an unknown kind") { caller.Send(Caller::Part(5, 1, "x")); }
+  SECTION("a ping from the end that has dialled") { caller.Send(Caller::Part(3, 1, "")); }
+  SECTION("the answer to a ping that was not sent") { caller.Send(Caller::Part(4, 1, "")); }
   SECTION("a part longer than a frame") {
     const std::string part = Caller::Part(1, 1, std::string(size_t{3} << 20, 'x'));
     caller.Send(part.substr(0, size_t{1} << 20));
@@ -85,6 +88,75 @@ TEST_CASE("shared links close a channel to an unknown shard, and one beyond the 
   caller.Send(opens);
   CHECK(caller.heard.starts_with(Caller::Part(2, SharedLinks::kMaxChannels, "")));
   CHECK_FALSE(caller.hung_up);
+}
+
+// The primaries of two shards, and their follower, which has dialled.
+struct Pinging final : Transport, Transport::Handler {
+  using Rounds = std::vector<uint64_t>;
+
+  explicit Pinging(bool announced) {
+    context.Start(&fleet.cluster.node("n0"));
+    connection = links.OnAccept("127.0.0.1");
+    links.OnFrame(connection, "clusterkit shards 1");
+    if (announced) Hear(2, 0, "pings");
+    for (const uint8_t number : {1, 2}) {
+      ShardId shard;
+      shard.bytes.fill(number);
+      ports.emplace_back(links, shard, [this](LinkId, uint64_t round) { rounds.push_back(round); });
+      REQUIRE(ports.back().Listen({}, this).ok());
+      Hear(0, number, std::string(shard.bytes.begin(), shard.bytes.end()));
+    }
+  }
+  Rounds Hear(uint64_t kind, uint64_t channel, std::string_view bytes = "") {
+    links.OnFrame(connection, Caller::Part(kind, channel, bytes));
+    return std::exchange(rounds, {});
+  }
+  bool Ask(size_t shard, uint64_t round) { return ports[shard].Ping(LinkId{1}, round); }
+  std::string Flush() {
+    links.SendAfter([] {});
+    return std::exchange(sent, "");
+  }
+
+  absl::Status Listen(const Endpoint& /*at*/, Transport::Handler* /*handler*/) override {
+    return {};
+  }
+  void Dial(LinkId /*link*/, const Endpoint& /*to*/) override {}
+  void Send(LinkId /*link*/, std::string frame) override { sent += frame; }
+  void Close(LinkId /*link*/) override {}
+  void Shutdown() override {}
+  LinkId OnAccept(const std::string& /*peer_host*/) override { return LinkId{1}; }
+  void OnLinkUp(LinkId /*link*/) override {}
+  void OnLinkDown(LinkId /*link*/, LinkDownCause /*cause*/, const absl::Status& /*why*/) override {}
+  void OnFrame(LinkId /*link*/, std::string_view /*frame*/) override {}
+  void OnBadFrame(LinkId /*link*/, const absl::Status& /*error*/) override {}
+
+  Deployed fleet{{.nodes = 1}};
+  ServiceContext context{{}, {this, [] { return Instant(); }, [](const std::function<void()>&) {}}};
+  SharedLinks links{context};
+  std::deque<SharedLinks::Port> ports;
+  LinkId connection;
+  std::string sent;
+  Rounds rounds;
+};
+
+TEST_CASE("one ping confirms the earlier rounds of all shards whose channels are still open") {
+  Pinging node(/*announced=*/true);
+  REQUIRE((node.Ask(0, 10) && node.Ask(1, 20)));
+  CHECK(node.Flush() == Caller::Part(3, 1, ""));
+  REQUIRE((node.Ask(0, 11) && node.Ask(1, 21)));
+  CHECK(node.Flush() == Caller::Part(3, 2, ""));
+  CHECK(node.Hear(4, 1) == Pinging::Rounds{10, 20});
+  node.Hear(2, 1);
+  CHECK(node.Hear(4, 2) == Pinging::Rounds{21});
+  CHECK(node.Flush().empty());
+}
+
+TEST_CASE("an older peer gets no ping, and a peer that answers none gets only so many") {
+  CHECK_FALSE(Pinging(/*announced=*/false).Ask(0, 1));
+  Pinging node(/*announced=*/true);
+  size_t asked = 0;
+  while (asked <= SharedLinks::kMaxPingedRounds && node.Ask(0, asked)) ++asked;
+  CHECK(asked == SharedLinks::kMaxPingedRounds);
 }
 
 // Both ends of a PeerLinks.

@@ -34,9 +34,9 @@ HostedShard::HostedShard(ServiceContext& process, SharedLinks& links, JointBatch
       on_report_(std::move(on_report)),
       view_(std::move(view)),
       machine_(std::move(machine)),
-      port_(links, shard),
+      port_(links, shard, [this](LinkId link, uint64_t round) { replica_.OnPong(link, round); }),
       context_(OptionsFor(process, shard), PortsFor(process, batches)),
-      replica_(context_, machine_.get(), &batches) {
+      replica_(context_, machine_.get(), &batches, &port_) {
   context_.JoinProcess(process);
   context_.LimitSnapshots(placement_.bytes_per_second / record::kMostMoves);
   report_.shard = shard;
@@ -48,11 +48,8 @@ Service::Ports HostedShard::PortsFor(ServiceContext& process, JointBatches& batc
   ports.transport = &port_;
   ports.seed = process.Draw();
   if (!ports.run_aside) return ports;
-  // The replica may be closed while its state machine syncs.
   ports.run_aside = [this, &batches](auto work, auto then) {
-    batches.AwaitDisk(
-        [machine = machine_, work = std::move(work)]() mutable { std::exchange(work, nullptr)(); },
-        [machine = machine_, then = std::move(then)]() mutable { then(); });
+    batches.AwaitDisk({machine_, std::move(work), std::move(then)});
   };
   return ports;
 }

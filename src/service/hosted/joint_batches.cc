@@ -18,6 +18,7 @@ void JointBatches::Add(std::weak_ptr<ShardReplica> shard) {
 
 void JointBatches::Run() {
   std::vector<std::weak_ptr<ShardReplica>> shards = std::exchange(due_, {});
+  due_.reserve(shards.size());
   const bool crowded = pass_.Over(context_.Now());
   if (crowded) {
     std::ranges::stable_sort(shards, {}, [](const std::weak_ptr<ShardReplica>& shard) {
@@ -54,15 +55,17 @@ void JointBatches::Execute(const std::vector<std::weak_ptr<ShardReplica>>& shard
   for (ShardReplica* replica : busy) replica->Execute();
 }
 
-void JointBatches::AwaitDisk(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then) {
-  if (!share_syncs_) return context_.ports().run_aside(std::move(work), std::move(then));
-  syncs_.push_back({std::move(work), std::move(then)});
+void JointBatches::AwaitDisk(Sync sync) {
+  if (share_syncs_) return syncs_.push_back(std::move(sync));
+  const auto own = std::make_shared<Sync>(std::move(sync));
+  context_.ports().run_aside([own] { own->work(); }, [own] { own->then(); });
 }
 
 void JointBatches::StartSyncs() {
   if (syncs_.empty()) return;
   disk_busy_ = true;
   auto syncs = std::make_shared<std::vector<Sync>>(std::exchange(syncs_, {}));
+  syncs_.reserve(syncs->size());
   context_.ports().run_aside(
       [syncs] {
         for (Sync& sync : *syncs) sync.work();

@@ -25,6 +25,11 @@ namespace clusterkit {
 // maximum, so it needs no lock, and no result depends on which thread was first.
 class JointBatches {
  public:
+  struct Sync {
+    std::shared_ptr<StateMachine> machine;  // Its replica may be closed during the sync.
+    absl::AnyInvocable<void()> work, then;
+  };
+
   // `context` and `links` outlive this. `on_disk_free` hears that disk_busy() has become false.
   JointBatches(ServiceContext& context, SharedLinks& links, const StateMachines& machines,
                std::function<void()> on_disk_free)
@@ -40,15 +45,11 @@ class JointBatches {
   LoopPass& pass() { return pass_; }
 
   // As Service::Ports::run_aside, for a sync that begins within a batch.
-  void AwaitDisk(absl::AnyInvocable<void()> work, absl::AnyInvocable<void()> then);
+  void AwaitDisk(Sync sync);
   // A sync that began now would wait for the running one, and miss the entries that come meanwhile.
   bool disk_busy() const { return disk_busy_; }
 
  private:
-  struct Sync {
-    absl::AnyInvocable<void()> work, then;
-  };
-
   void Run();
   void Execute(const std::vector<std::weak_ptr<ShardReplica>>& shards);
   void StartSyncs();

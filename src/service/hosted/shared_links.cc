@@ -15,6 +15,9 @@ namespace clusterkit {
 namespace {
 
 constexpr std::string_view kGreeting = "clusterkit shards 1";
+// This text in a close of channel 0 announces pings. Older releases ignore such a close, whereas
+// they hang up on an unknown kind.
+constexpr std::string_view kAnswersPings = "pings";
 // Of a kind, a channel and a length.
 constexpr size_t kLongestHead = 30;
 
@@ -45,6 +48,7 @@ void SharedLinks::Port::Dial(LinkId link, const Endpoint& replica) {
   if (found == all.end()) {
     const LinkId id{links_.next_link_++};
     found = all.emplace(id, Connection{to, {}, true, false, links_.context_.Now()}).first;
+    links_.Put(found->second, kClose, 0, kAnswersPings);
     links_.transport_->Dial(id, to);
   }
   Connection& connection = found->second;
@@ -70,6 +74,16 @@ void SharedLinks::Port::Close(LinkId link) {
   Connection& connection = links_.connections_.at(id);
   connection.channels.erase(number);
   links_.Put(connection, kClose, number, {});
+}
+
+bool SharedLinks::Port::Ping(LinkId link, uint64_t round) {
+  const auto found = channels_.find(link);
+  if (found == channels_.end()) return false;
+  Connection& connection = links_.connections_.at(found->second.first);
+  if (!connection.answers_pings || connection.pinged.size() == kMaxPingedRounds) return false;
+  connection.pinged.push_back({connection.pings + 1, found->second.second, round});
+  links_.FlushSoon();
+  return true;
 }
 
 void SharedLinks::Port::Shutdown() {
@@ -106,6 +120,8 @@ void SharedLinks::Flush() {
   const Options& options = context_.node().options();
   for (auto& [id, connection] : connections_) {
     if (!connection.up) continue;
+    if (!connection.pinged.empty() && connection.pinged.back().ping > connection.pings)
+      Put(connection, kPing, ++connection.pings, {});
     for (const uint64_t number : std::exchange(connection.opening, {})) {
       const auto channel = connection.channels.find(number);
       if (channel != connection.channels.end())
@@ -211,8 +227,25 @@ void SharedLinks::OnFrame(LinkId link, std::string_view frame) {
   if (!connection.out.empty()) FlushSoon();
 }
 
+bool SharedLinks::TakePong(Connection& connection, uint64_t ping) {
+  if (ping > connection.pings) return false;
+  auto& pinged = connection.pinged;
+  for (; !pinged.empty() && pinged.front().ping <= ping; pinged.pop_front()) {
+    const auto open = connection.channels.find(pinged.front().channel);
+    if (open != connection.channels.end())
+      open->second.port->on_pong_(open->second.link, pinged.front().round);
+  }
+  return true;
+}
+
 bool SharedLinks::Take(LinkId link, Connection& connection, uint64_t kind, uint64_t channel,
                        std::string_view bytes) {
+  if (kind == kPong) return TakePong(connection, channel);
+  if (kind == kPing && connection.dialled) {
+    Put(connection, kPong, channel, {});  // Behind all closes so far.
+    return true;
+  }
+  if (kind == kClose && bytes == kAnswersPings) connection.answers_pings = true;
   const auto known = connection.channels.find(channel);
   if (kind == kOpen) {
     ShardId shard;

@@ -5,6 +5,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -17,6 +19,7 @@
 #include "absl/status/status.h"
 #include "clusterkit/transport.h"
 #include "service/context.h"
+#include "service/replication/pings.h"
 
 namespace clusterkit {
 
@@ -28,14 +31,18 @@ Endpoint ReplicaAddress(const ShardId& shard, const Endpoint& process);
 class SharedLinks final : public Transport::Handler {
  public:
   static constexpr size_t kMaxConnections = 4096;
-  static constexpr size_t kMaxChannels = 4096;  // Of one connection.
+  static constexpr size_t kMaxChannels = 4096;      // Of one connection.
+  static constexpr size_t kMaxPingedRounds = 4096;  // That await an answer on one connection.
 
   // The transport of one replica. A dial reaches the replica of the same shard at that address,
   // unless the address names another shard.
-  class Port final : public Transport {
+  class Port final : public Transport, public Pings {
    public:
+    using OnPong = std::function<void(LinkId, uint64_t round)>;
+
     // `links` outlives this, and has no other port for the shard.
-    Port(SharedLinks& links, const ShardId& shard) : links_(links), shard_(shard) {}
+    Port(SharedLinks& links, const ShardId& shard, OnPong on_pong)
+        : links_(links), shard_(shard), on_pong_(std::move(on_pong)) {}
     ~Port() override { Shutdown(); }
 
     absl::Status Listen(const Endpoint& /*shared*/, Handler* handler) override;
@@ -44,11 +51,13 @@ class SharedLinks final : public Transport::Handler {
     bool ProvesPeers() const override { return links_.transport_->ProvesPeers(); }
     void Close(LinkId link) override;
     void Shutdown() override;
+    bool Ping(LinkId link, uint64_t round) override;
 
    private:
     friend SharedLinks;
     SharedLinks& links_;
     const ShardId shard_;
+    const OnPong on_pong_;
     Handler* handler_ = nullptr;
     std::map<LinkId, std::pair<LinkId, uint64_t>> channels_;  // The connection, and the number.
   };
@@ -74,10 +83,13 @@ class SharedLinks final : public Transport::Handler {
   void OnBadFrame(LinkId link, const absl::Status& error) override;
 
  private:
-  enum Kind : uint8_t { kOpen = 0, kData = 1, kClose = 2 };
+  enum Kind : uint8_t { kOpen = 0, kData = 1, kClose = 2, kPing = 3, kPong = 4 };
   struct Channel {
     Port* port;
     LinkId link;
+  };
+  struct PingedRound {
+    uint64_t ping, channel, round;
   };
   struct Connection {
     std::optional<Endpoint> dialled;  // Only the end that has dialled opens channels.
@@ -88,6 +100,9 @@ class SharedLinks final : public Transport::Handler {
     std::map<uint64_t, Channel> channels = {};
     std::vector<uint64_t> opening = {};  // Their ports have not heard yet that they are up.
     std::string out = {}, in = {};
+    bool answers_pings = false;
+    uint64_t pings = 0;  // The number of the last one that was sent.
+    std::deque<PingedRound> pinged = {};
   };
 
   void Put(Connection& connection, Kind kind, uint64_t channel, std::string_view bytes);
@@ -96,6 +111,7 @@ class SharedLinks final : public Transport::Handler {
   // Returns false if the peer breaks the format.
   bool Take(LinkId link, Connection& connection, uint64_t kind, uint64_t channel,
             std::string_view bytes);
+  static bool TakePong(Connection& connection, uint64_t ping);
   void HangUp(LinkId link);
 
   ServiceContext& context_;

@@ -156,7 +156,7 @@ void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now
     return HangUp(link);
   while (replica.inflights.taken() < confirm.taken) {
     const Inflights::Message sent = replica.inflights.TakeOldest();
-    replica.round_taken = sent.round;
+    replica.round_taken = std::max(replica.round_taken, sent.round);
     replica.taken_sent_at = sent.at;
     if (sent.of_snapshot) {
       replica.advanced = now;
@@ -169,6 +169,12 @@ void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now
   replica.silent_ticks = 0;
   replica.stamp = std::max(replica.stamp, confirm.stamp);
   replica.heard = now;
+}
+
+// The replica itself has said nothing, so it does not count as heard.
+void CopyFeed::OnPong(LinkId link, uint64_t round) {
+  if (const auto found = replicas_.find(link); found != replicas_.end())
+    found->second.round_taken = std::max(found->second.round_taken, round);
 }
 
 void CopyFeed::Feed(const Turn& turn) {
@@ -189,7 +195,9 @@ void CopyFeed::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
     } else if (MaySendSlots(replica) && !turn.Over()) {
       if (!SendSlots(link, replica, turn)) return HangUp(link);
     } else if ((replica.round_sent < round_ || replica.probe_due != 0) && IsCurrent(replica)) {
-      Send(link, replica, RecordsMessage{term_, safe_, {}});
+      if (replica.probe_due != 0 || pings_ == nullptr || !pings_->Ping(link, round_))
+        Send(link, replica, RecordsMessage{term_, safe_, {}});
+      replica.round_sent = round_;
     } else {
       return;
     }

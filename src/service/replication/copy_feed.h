@@ -17,6 +17,7 @@
 #include "service/copy/shard_copy.h"
 #include "service/replication/follower_progress.h"
 #include "service/replication/message.h"
+#include "service/replication/pings.h"
 #include "service/turn.h"
 
 namespace clusterkit {
@@ -100,6 +101,9 @@ class CopyFeed {
   // calls before the next Feed() share those messages.
   uint64_t BeginRound() { return ++round_; }
   uint64_t round() const { return round_; }
+  // A round then takes a ping in place of an empty message. `pings` may be null, and outlives this.
+  void UsePings(Pings* pings) { pings_ = pings; }
+  void OnPong(LinkId link, uint64_t round);
   // The last round that all of `copies` but the one of `self` have confirmed in this leader's term.
   uint64_t ConfirmedRound(const std::vector<CopyId>& copies, const NodeId& self) const;
 
@@ -148,6 +152,7 @@ class CopyFeed {
   void HangUp(LinkId link);
 
   ShardCopy* copy_;
+  Pings* pings_ = nullptr;
   Epoch term_;
   absl::Duration patience_;
   size_t most_deferred_bytes_;

@@ -25,6 +25,7 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
           context.node().options().CopyTimeout()) {
   rounds_.led_at = began_;
   feed_.OnInSync({});
+  feed_.UsePings(links.pings());
   feed_.LimitSnapshots(context.snapshot_rate());
   moves_.departures.streams().LimitRate(context.snapshot_rate());
   moves_.departures.AwaitRelease([this](SlotId slot) { return grants_.Release(slot); });

@@ -53,14 +53,14 @@ void PeerLinks::OnFrame(LinkId link, std::string_view frame) {
   if (stranger != strangers_.end() && stranger->second == Instant::InfinitePast()) {
     return HangUp(link);
   }
-  std::string& pieces = pieces_[link];
+  std::string pieces;
+  if (auto earlier = pieces_.extract(link)) pieces = std::move(earlier.mapped());
   if (pieces.size() + frame.size() > kMostMessageBytes) return HangUp(link);
   std::string_view whole = frame.substr(1);
   if (frame[0] == kMoreFollows || !pieces.empty()) whole = pieces += whole;
-  if (frame[0] == kMoreFollows) return;
+  if (frame[0] == kMoreFollows) return void(pieces_[link] = std::move(pieces));
   const size_t bytes = whole.size();
   absl::StatusOr<CopyMessage> message = DecodeCopyMessage(whole);
-  std::string().swap(pieces);
   if (absl::IsUnimplemented(message.status())) return RefuseNewer(link);
   if (!message.ok()) return HangUp(link);
   receiver_.OnMessage(link, *std::move(message), bytes);

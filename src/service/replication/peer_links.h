@@ -13,6 +13,7 @@
 #include "clusterkit/transport.h"
 #include "service/context.h"
 #include "service/replication/message.h"
+#include "service/replication/pings.h"
 
 namespace clusterkit {
 
@@ -27,10 +28,14 @@ class PeerLinks final : public Transport::Handler {
     virtual void OnMessage(LinkId link, CopyMessage message, size_t bytes) = 0;
   };
 
-  // Both arguments must outlive this object.
-  PeerLinks(ServiceContext& context, Receiver& receiver)
-      : context_(context), transport_(context.ports().transport), receiver_(receiver) {}
+  // The arguments must outlive this object. `pings` may be null.
+  PeerLinks(ServiceContext& context, Receiver& receiver, Pings* pings = nullptr)
+      : context_(context),
+        transport_(context.ports().transport),
+        receiver_(receiver),
+        pings_(pings) {}
 
+  Pings* pings() const { return pings_; }
   LinkId NewId() { return LinkId{next_id_++}; }
   void Dial(LinkId link, const Endpoint& to) { transport_->Dial(link, to); }
   // A long message goes in several frames. The first frame of a dialled link is short.
@@ -60,6 +65,7 @@ class PeerLinks final : public Transport::Handler {
   ServiceContext& context_;
   Transport* transport_;  // Service::Start refuses null.
   Receiver& receiver_;
+  Pings* const pings_;
   uint64_t next_id_ = 1;
   std::map<LinkId, Instant> strangers_;
   std::set<LinkId> unspoken_;             // Dialled and up, and nothing was sent since.

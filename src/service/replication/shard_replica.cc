@@ -14,9 +14,11 @@
 
 namespace clusterkit {
 
-ShardReplica::ShardReplica(ServiceContext& context, StateMachine* machine, JointBatches* joint)
+ShardReplica::ShardReplica(ServiceContext& context, StateMachine* machine, JointBatches* joint,
+                           Pings* pings)
     : context_(context),
       joint_(joint),
+      links_(context, *this, pings),
       copy_(machine, context.Draw(), context.options().max_log_bytes,
             context.options().max_remembered_bytes),
       turn_(joint != nullptr ? &joint->pass() : nullptr) {

@@ -33,7 +33,8 @@ class JointBatches;
 class ShardReplica final : public PeerLinks::Receiver {
  public:
   // All arguments must outlive this object. Without `joint` the replica runs its batches itself.
-  ShardReplica(ServiceContext& context, StateMachine* machine, JointBatches* joint = nullptr);
+  ShardReplica(ServiceContext& context, StateMachine* machine, JointBatches* joint = nullptr,
+               Pings* pings = nullptr);
 
   // Starts the context, too. Returns the errors of Service::Start. Without `listen` the caller
   // passes on to links() what the transport says.
@@ -49,6 +50,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   void OnLinkUp(LinkId link) override;
   void OnLinkDown(LinkId link) override;
   void OnMessage(LinkId link, CopyMessage message, size_t bytes) override;
+  void OnPong(LinkId link, uint64_t round);  // See Pings.
   void Submit(Request&& request, Instant now);
   // Answers all requests that wait.
   void FailRequests(const char* why);
@@ -89,7 +91,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   void Answer();
   // A sync that had to wait for that of other shards may begin.
   void OnDiskFree() {
-    if (copy_.disk().MustSync()) ScheduleBatch();
+    if (std::exchange(awaits_disk_, false)) ScheduleBatch();
   }
 
   // --- For RequestQueue and MoveCommands ---------------------------------------------------------
@@ -143,6 +145,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   // together share one message to each follower and one sync.
   void ScheduleBatch();
   void Sync();
+  void OnSynced(const absl::Status& result);
   bool MayProbe();
   bool WantsProbe() { return follower() != nullptr && follower()->reads().wants_probe(); }
 
@@ -156,7 +159,7 @@ class ShardReplica final : public PeerLinks::Receiver {
 
   ServiceContext& context_;
   JointBatches* const joint_;
-  PeerLinks links_{context_, *this};
+  PeerLinks links_;
   Replies replies_{context_};
   ShardCopy copy_;
   CopyTrust trust_;
@@ -176,6 +179,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   // The version of the assignment, the end of the log and that of the lease, at the last tick.
   std::tuple<uint64_t, uint64_t, Instant> ticked_with_;
   bool scheduled_ = false;
+  bool awaits_disk_ = false;
   bool news_ = false;  // OnAssignment() was called since Advance() last began.
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -90,6 +90,16 @@ void ShardReplica::OnMessage(LinkId link, CopyMessage message, size_t bytes) {
   ScheduleBatch();
 }
 
+// Only the last answer of a round needs a batch.
+void ShardReplica::OnPong(LinkId link, uint64_t round) {
+  if (!leads()) return;
+  const ShardAssignment& assigned = *context_.control().assignment();
+  CopyFeed& feed = leader()->feed();
+  const uint64_t before = feed.ConfirmedRound(assigned.copies->must_have, assigned.self.id);
+  feed.OnPong(link, round);
+  if (feed.ConfirmedRound(assigned.copies->must_have, assigned.self.id) > before) ScheduleBatch();
+}
+
 void ShardReplica::Advance() {
   news_ = false;
   const std::shared_ptr<const ShardAssignment> assigned = AdvanceRole();
@@ -169,18 +179,34 @@ void ShardReplica::Answer() {
 
 // With Ports::run_aside, the loop goes on serving peers and clients during the sync.
 void ShardReplica::Sync() {
-  if (joint_ != nullptr && joint_->disk_busy()) return;
+  if (joint_ != nullptr && joint_->disk_busy()) {
+    awaits_disk_ = copy_.disk().MustSync();
+    return;
+  }
   StateMachine::Wait wait = copy_.disk().BeginSync();
   if (!wait) return;
   if (!context_.ports().run_aside) return copy_.disk().EndSync(wait());
-  auto result = std::make_shared<absl::Status>();
-  context_.ports().run_aside([wait = std::move(wait), result]() mutable { *result = wait(); },
-                             [this, alive = std::weak_ptr<bool>(alive_), result] {
-                               if (alive.expired()) return;
-                               copy_.disk().EndSync(*result);
-                               if (follower() != nullptr) follower()->Confirm();
-                               ScheduleBatch();  // The next batch syncs newer entries.
+  // Functions that hold only this need no memory of their own.
+  struct Running {
+    StateMachine::Wait wait;
+    std::weak_ptr<ShardReplica> shard;
+    absl::Status result = {};
+  };
+  const auto sync = std::make_shared<Running>(
+      Running{std::move(wait), std::shared_ptr<ShardReplica>(alive_, this)});
+  context_.ports().run_aside([sync = sync] { sync->result = std::exchange(sync->wait, nullptr)(); },
+                             [sync = sync] {
+                               if (ShardReplica* shard = sync->shard.lock().get())
+                                 shard->OnSynced(sync->result);
                              });
+}
+
+// A follower needs a batch only if newer entries wait.
+void ShardReplica::OnSynced(const absl::Status& result) {
+  copy_.disk().EndSync(result);
+  if (follower() != nullptr) follower()->Confirm();
+  if (follower() == nullptr || !result.ok() || copy_.disk().MustSync() || HasWork())
+    ScheduleBatch();
 }
 
 }  // namespace clusterkit
