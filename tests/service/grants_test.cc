@@ -513,6 +513,24 @@ TEST_CASE("a leader that is cut off loses its slots, and hears of no write that 
   CHECK(service.committed.empty());
 }
 
+TEST_CASE("a hosted primary keeps to the exclusive part of its lease, also while it is frozen") {
+  Deployed::Setup setup{.asks = false};
+  setup.node.node_timeout = Seconds(15);
+  setup.service.grants.gained = [](const Grant&) {};
+  Deployed all(setup);
+  all.cluster.Advance(Seconds(20));
+  const auto owners = [&] {
+    std::vector<Name> names = all.Running();
+    std::erase_if(names, [&](const Name& name) { return !all.TokenFor(name, SlotId{7}); });
+    return names;
+  };
+  const Name first = owners().at(0);
+  all.cluster.Pause(first);
+  REQUIRE(
+      all.Within(Seconds(4), [&] { return !owners().empty() && owners() != std::vector{first}; }));
+  CHECK(owners().size() == 1);
+}
+
 TEST_CASE("the first tokens of founders are above the floor, like all later ones") {
   std::vector<uint64_t> tokens;
   const auto prepare = [&](sim::Site& site) {
