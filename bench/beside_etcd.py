@@ -154,7 +154,7 @@ def rivals(programs: pathlib.Path, peers: pathlib.Path) -> list[System]:
     def version(program: str) -> str:
         return subprocess.check_output([program, "--version"], text=True).split("\n")[0].split()[-1]
 
-    found = [systems.floor(programs), ours(programs, "one shard", "--shards=1"),
+    found = [systems.floor(programs), ours(programs, "one shard", seeds=False),
              ours(programs, "in memory", rocksdb=False),
              systems.etcd("etcd", "etcd " + version("etcd"))]
     for name, file, system in ("etcd", "etcd", systems.etcd), ("NATS", "nats-server", systems.nats):

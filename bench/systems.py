@@ -120,9 +120,10 @@ def etcd(program: str, name: str = "etcd") -> System:
                   lambda host: [f"{host}:2379"])
 
 
-def ours(programs: pathlib.Path, name: str = "clusterkit", *flags: str,
+def ours(programs: pathlib.Path, name: str = "clusterkit", *, seeds: bool = True,
          rocksdb: bool = True) -> System:
-    peers = "--seeds=" + ",".join(f"{host}:7000" for host in HOSTS)
+    """Without seeds the nodes are founders, which make one shard."""
+    peers = ("--seeds=" if seeds else "") + ",".join(f"{host}:7000" for host in HOSTS)
 
     def controls(host: str) -> bool:
         asked = subprocess.run([programs / "clusterkit-ctl", f"{host}:7000", "status", "--json"],
@@ -133,7 +134,7 @@ def ours(programs: pathlib.Path, name: str = "clusterkit", *flags: str,
 
     return System(name,
                   lambda host: [str(programs / "client_load"), *(["--rocksdb"] if rocksdb else []),
-                                f"{host}:7000", peers, "--copies=3", "--open-bus", *flags],
+                                f"{host}:7000", peers, "--copies=3", "--open-bus"],
                   lambda host, patience: False, controls, " is set aside")
 
 
