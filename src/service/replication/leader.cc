@@ -193,6 +193,25 @@ ptrdiff_t Leader::ExpectedFollowers(const ShardAssignment& assigned) const {
   return std::ranges::count_if(assigned.replicas, is_online);
 }
 
+// A replica that is outside the in-sync set for being late or far still takes all entries, and
+// enters the set when a full one fails. So its space counts, too.
+bool Leader::LacksSpace(const ShardAssignment& assigned, ptrdiff_t expected) const {
+  const int own = context_.process().low_on_space ? 1 : 0;
+  if (own + feed_.CountLowOnSpace(assigned.copies->must_have) == 0) return false;
+  std::vector<CopyId> copies = assigned.copies->must_have;
+  const auto& lags = context_.process().lags;
+  for (const ConfirmedCopy& told : feed_.Confirmed()) {
+    const ShardMembers::Replica* replica = assigned.Find(told.copy.node);
+    const bool follows = lags && replica != nullptr && replica->health == Health::kOnline &&
+                         told.offset > 0 &&
+                         !lags->EvidenceOn(replica->process, context_.Now()).stalled;
+    if (follows && std::ranges::count(copies, told.copy.node, &CopyId::node) == 0)
+      copies.push_back(told.copy);
+  }
+  return std::max(std::ssize(copies), expected + 1) - own - feed_.CountLowOnSpace(copies) <
+         std::max(assigned.MinCopies(context_.node().options()), 1);
+}
+
 void Leader::WatchLag(const ShardAssignment& assigned,
                       const std::vector<ConfirmedCopy>& confirmed) {
   absl::InlinedVector<health::LagMeter::Copy, 4> copies;
@@ -240,10 +259,7 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
   const uint64_t retained = !commits_ ? UINT64_MAX : expects_follower ? 0 : commit_index_;
   copy_.log().Retain(retained);
   window_.Release(retained);
-  const int low =
-      feed_.CountLowOnSpace(copies.must_have) + (context_.process().low_on_space ? 1 : 0);
-  low_on_space_ = low > 0 && std::max(std::ssize(copies.must_have), expected + 1) - low <
-                                 std::max(assigned.MinCopies(context_.node().options()), 1);
+  low_on_space_ = LacksSpace(assigned, expected);
   // A lease that holds now shows as well that no successor has acknowledged a write.
   if (replies_.awaited_round() > rounds_.confirmed && context_.Now() < assigned.reads_until())
     rounds_.confirmed = feed_.round();

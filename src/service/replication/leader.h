@@ -84,6 +84,7 @@ class Leader {
  private:
   bool TakesWrites(SlotId slot) const { return HasRoom() && !feed_.Holds(slot); }
   ptrdiff_t ExpectedFollowers(const ShardAssignment& assigned) const;
+  bool LacksSpace(const ShardAssignment& assigned, ptrdiff_t expected) const;
   void WatchLag(const ShardAssignment& assigned, const std::vector<ConfirmedCopy>& confirmed);
   void Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned);
 
