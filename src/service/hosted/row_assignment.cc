@@ -94,7 +94,14 @@ std::optional<ShardId> RowAssignment::ShardOf(SlotId slot) const {
 
 std::optional<Endpoint> RowAssignment::ServerOf(SlotId slot) const {
   const record::Row* row = RowWith(slot);
-  if (row == nullptr) return std::nullopt;
+  if (row == nullptr) {
+    // Several splits may have passed the slot on while a request was queued here.
+    const auto found = std::ranges::find_if(content().rows, [&](const record::Row& other) {
+      return other.slots.Contains(slot) && content().IsHosted(other.primary);
+    });
+    if (found == content().rows.end()) return std::nullopt;
+    row = &*found;
+  }
   const NodeView* node = view_->Find(record::ReplicaAt(row->primary, row->shard));
   return node != nullptr ? node->client : Endpoint();
 }
