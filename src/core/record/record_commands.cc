@@ -133,14 +133,16 @@ Recovery RecordDecider::AssessLosses() const {
   for (const Member& member : metadata_.newest().content->hosted) {
     const auto survived = survivors.find(NodeOf(member));
     if (survived == survivors.end()) continue;
-    // A replica outside the in-sync set may be so new that its node has never opened it.
-    const bool in_sync =
-        metadata_.newest().content->Find(member.shard)->in_sync.AdmitsCopyAt(member.seat.node);
-    Survivor survivor{{member.seat.node, survived->second.seat.life}, 0, {{}, 0, in_sync}};
     const auto heard = [this](const NodeId& id) {
       if (id == table_.self_id()) return &report_;
       return table_.Find(id)->far ? nullptr : metadata_.ReportOf(id);
     };
+    // A replica that no in-sync set names may be so new that its node has never opened it. An open
+    // set admits any replica, but vouches for none.
+    const CopySet& set = metadata_.newest().content->Find(member.shard)->in_sync;
+    const bool in_sync =
+        set.open() ? heard(NodeOf(member)) == nullptr : set.AdmitsCopyAt(member.seat.node);
+    Survivor survivor{{member.seat.node, survived->second.seat.life}, 0, {{}, 0, in_sync}};
     if (const ReplicaReport* report = ReportOf(member, heard)) {
       survivor.copy = report->copy;
       survivor.progress = {report->history, report->offset, report->synced};
