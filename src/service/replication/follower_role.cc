@@ -52,9 +52,19 @@ void FollowerRole::Advance(const ShardAssignment& assigned) {
 // A follower that is behind confirms at each tick, so that the leader knows that it is alive.
 void FollowerRole::Tick() {
   time_due_ = true;
+  std::erase_if(early_, [this](const auto& entry) {
+    if (context_.Now() - entry.second.since < Service::kTick) return false;
+    links_.Close(entry.first);
+    return true;
+  });
   if (!upstream_) return;
   if (linked()) reads_.Tick();
   if (confirm_due_ || upstream_->intake.behind()) Confirm();
+}
+
+bool FollowerRole::KeepEarlyFollower(LinkId link, const FollowMessage& follow) {
+  return early_.size() < kMaxCopies &&
+         early_.emplace(link, EarlyFollower{follow, context_.Now()}).second;
 }
 
 void FollowerRole::OnLinkUp() {

@@ -4,6 +4,7 @@
 #define CLUSTERKIT_SRC_SERVICE_REPLICATION_FOLLOWER_ROLE_H_
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -17,6 +18,12 @@ namespace clusterkit {
 
 class FollowerRole {
  public:
+  struct EarlyFollower {
+    FollowMessage follow;
+    Instant since;
+  };
+  using EarlyFollowers = std::map<LinkId, EarlyFollower>;
+
   // All arguments must outlive this object.
   FollowerRole(ServiceContext& context, PeerLinks& links, ReplicaReads& reads, ShardCopy& copy,
                CopyTrust& trust)
@@ -42,7 +49,8 @@ class FollowerRole {
   // The leader has begun to feed this follower.
   bool linked() const { return upstream_ && upstream_->intake.begun(); }
   bool IsIdle() const {
-    return linked() && !confirm_due_ && !upstream_->intake.behind() && !reads_.probes();
+    return linked() && !confirm_due_ && !upstream_->intake.behind() && !reads_.probes() &&
+           early_.empty();
   }
   ReplicaReads& reads() { return reads_; }
   void OnNewPrimary() { last_io_ = context_.Now(); }
@@ -60,6 +68,12 @@ class FollowerRole {
   void OnLinkUp();
   void OnLinkDown();
   void OnMessage(CopyMessage message, size_t bytes);
+
+  // Another replica may hear of this one's election first. A refusal would make that replica pause
+  // while writes wait for it, so its request is kept for a tick. Returns false if it is not kept.
+  bool KeepEarlyFollower(LinkId link, const FollowMessage& follow);
+  void ForgetEarlyFollower(LinkId link) { early_.erase(link); }
+  EarlyFollowers TakeEarlyFollowers() { return std::exchange(early_, {}); }
 
   void Describe(ReplicationStatus& status) const;
 
@@ -83,6 +97,7 @@ class FollowerRole {
   ReplicaReads& reads_;
 
   std::optional<Upstream> upstream_;
+  EarlyFollowers early_;
   std::optional<NodeId> tried_;
   Instant last_io_, last_try_ = Instant::InfinitePast();
   Epoch confirmed_term_;

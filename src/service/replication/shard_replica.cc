@@ -86,9 +86,12 @@ void ShardReplica::FailReads(const char* why) {
 }
 
 void ShardReplica::TakeRole(Role role) {
+  FollowerRole::EarlyFollowers early;
+  if (follower() != nullptr) early = follower()->TakeEarlyFollowers();
   EndRole();
   if (role == Role::kPrimary) {
     role_.emplace<PrimaryRole>(context_, links_, replies_, copy_, trust_);
+    for (const auto& [link, one] : early) primary()->OnFollow(link, one.follow);
   } else {
     role_.emplace<FollowerRole>(context_, links_, reads_, copy_, trust_);
   }
@@ -200,6 +203,7 @@ void ShardReplica::OnLinkUp(LinkId link) {
 
 void ShardReplica::OnLinkDown(LinkId link) {
   if (primary() != nullptr) primary()->OnLinkDown(link);
+  if (follower() != nullptr) follower()->ForgetEarlyFollower(link);
   if (follower() == nullptr || !follower()->Owns(link)) return;
   follower()->OnLinkDown();
   Report();  // Elections wait for this report.
@@ -210,8 +214,9 @@ bool ShardReplica::GiveToRole(LinkId link, CopyMessage& message, size_t bytes) {
     follower()->OnMessage(std::move(message), bytes);
     return true;
   }
-  if (const auto* follow = std::get_if<FollowMessage>(&message);
-      follow != nullptr && primary() != nullptr) {
+  if (const auto* follow = std::get_if<FollowMessage>(&message)) {
+    if (primary() == nullptr)
+      return follower() != nullptr && follower()->KeepEarlyFollower(link, *follow);
     primary()->OnFollow(link, *follow);
     return true;
   }
