@@ -10,12 +10,10 @@ they take turns with no waiters. Needs root, etcd and iproute2.
 
 import argparse
 import asyncio
-import os
 import pathlib
 import re
 import statistics
 import subprocess
-import sys
 import time
 
 import rates

@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from typing import Sequence
 
 from systems import HOSTS, Cluster, System, client, ours, running
@@ -97,6 +98,11 @@ def cold(programs: pathlib.Path, namespaces: list[str], seconds: int) -> None:
                       f"cached key beside them: p50 {p50:.1f} ms, p99 {p99:.1f} ms", flush=True)
 
         subprocess.run(client(programs, cluster, "", "fill", 0, keys), check=True)
+        for _ in range(60):  # The compactions after the fill would take the cores.
+            before = processor_seconds(cluster.processes)
+            time.sleep(1)
+            if processor_seconds(cluster.processes) - before < 0.6:
+                break
         report("from the block cache", 1000)
         report("from the kernel's cache", keys)
         over = threading.Event()

@@ -138,7 +138,7 @@ def ours(programs: pathlib.Path, name: str = "clusterkit", *, seeds: bool = True
                   lambda host, patience: False, controls, " is set aside")
 
 
-def nats(program: str, name: str) -> System:
+def nats(program: str, name: str = "NATS") -> System:
     """One key-value bucket with three replicas, each of which syncs each write."""
     bucket = json.dumps({"name": "KV_b", "subjects": ["$KV.b.>"], "num_replicas": 3,
                          "storage": "file", "max_msgs_per_subject": 1, "discard": "new",

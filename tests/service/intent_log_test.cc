@@ -227,7 +227,7 @@ struct Twins {
     model[data.slot()] = keys;
     return "";
   }
-  static Keys KeysOf(StateMachine::Pieces pieces) {
+  static Keys KeysOf(StateMachine::Pieces& pieces) {
     Keys keys;
     for (std::string piece; !(piece = pieces().value()).empty();) {
       for (std::string_view rest = piece; const auto key = rocks::TakeText(rest);)
@@ -250,7 +250,7 @@ struct Twins {
     if (rng.Chance(300)) REQUIRE(store.Sync("synced")().ok());
     if (!rng.Chance(200)) return;
     auto& [pieces, keys] = copies[rng.Below(4)];
-    if (pieces) REQUIRE((KeysOf(std::move(pieces)) == keys));
+    if (pieces) REQUIRE((KeysOf(pieces) == keys));
     pieces = store.Copy(slot);
     keys = model[slot];
   }
