@@ -270,8 +270,8 @@ class Node {
   // Gets the cluster going again when a majority of the voters, or all in-sync copies of a shard,
   // are gone for good. Call it at one node. What `plan` names may be lost, and CopySet::tainted
   // says so. FailedPrecondition: as above, or the plan is empty, or PlanRecovery would return
-  // another plan by now. Unavailable: this node of a sparse cluster has yet to hear all members,
-  // and links to them now. An empty plan begins that, too; PlanRecovery is an estimate until then.
+  // another plan by now. Unavailable: a survivor is still opening its data, or this node has yet to
+  // hear all members. An empty plan asks them too; PlanRecovery is an estimate until then.
   absl::Status Recover(const RecoveryPlan& plan);
   // Changes options at run time: all but the cluster's name, the seed, redis_peers, and the
   // limits of nodes, frames and queues. Peers hear of another address in the next messages, and

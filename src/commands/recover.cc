@@ -89,7 +89,7 @@ void SayDamagedFolders(const Session& session, const Overview& overview) {
                            ". Then run recover again."));
 }
 
-// In a large cluster a node answers only when it has heard the members to which it had no link.
+// A node answers only when it has heard what each member holds.
 absl::StatusOr<v1::OperatorResponse> AskUntilHeard(Session& session, const Overview::Node& node,
                                                    const v1::OperatorRequest& request,
                                                    const Overview& overview) {
@@ -102,13 +102,16 @@ absl::StatusOr<v1::OperatorResponse> AskUntilHeard(Session& session, const Overv
     answer = session.Ask(node, request);
     return !absl::IsUnavailable(answer.status());
   };
-  const absl::Status waited = session.Await(absl::Milliseconds(overview.node_timeout_ms()) * 4,
-                                            "the node has not heard all members", answered);
+  const absl::Status waited =
+      session.Await(session.TimeLimit(absl::Milliseconds(overview.node_timeout_ms()) * 4),
+                    "the node has not heard all members", answered);
   if (absl::IsDeadlineExceeded(waited)) {
     // Of a node that does not answer, the last error says more.
     CLUSTERKIT_ASSIGN_OR_RETURN(const Overview last, session.Look());
     const Overview::Node* seen = ops::Roster(last).Find(node.id());
     if (seen == nullptr || !seen->has_own()) return answer;
+    return absl::DeadlineExceededError(
+        absl::StrCat(waited.message(), ": ", answer.status().message()));
   }
   CLUSTERKIT_RETURN_IF_ERROR(waited);
   return answer;

@@ -362,6 +362,26 @@ TEST_CASE("one call recovers all shards after the loss of most machines") {
   CHECK(fleet.TakesWrites(Seconds(20)));
 }
 
+TEST_CASE("a recovery waits for a survivor that is still opening its copies") {
+  Deployed fleet({});
+  REQUIRE(fleet.Settle() == kFine);
+  fleet.cluster.Crash("n2");
+  fleet.cluster.Advance(Seconds(3));
+  fleet.site("n2").faults.sync_hangs = true;
+  fleet.Restart("n2");
+  fleet.cluster.Advance(Seconds(1));
+  for (const Name name : {"n0", "n1"}) fleet.cluster.Crash(name);
+  fleet.cluster.Advance(Seconds(3));
+  Node& survivor = fleet.cluster.node("n2");
+  REQUIRE(absl::IsUnavailable(survivor.Recover(survivor.PlanRecovery().value())));
+  fleet.site("n2").faults.sync_hangs = false;
+  fleet.cluster.Advance(Seconds(1));
+  const RecoveryPlan plan = survivor.PlanRecovery().value();
+  CHECK(plan.shards.size() == 6);
+  for (const auto& shard : plan.shards) CHECK_FALSE(shard.all_data);
+  CHECK(survivor.Recover(plan) == absl::OkStatus());
+}
+
 TEST_CASE("a service with many shards moves no single slots, and checks its options") {
   Deployed fleet({.nodes = 1});
   REQUIRE(fleet.Settle() == kFine);

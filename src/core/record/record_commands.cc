@@ -115,6 +115,11 @@ absl::Status RecordDecider::Overrule() {
   return absl::OkStatus();
 }
 
+const Report* RecordDecider::LastReportOf(const NodeId& node) const {
+  if (node == table_.self_id()) return &report_;
+  return table_.Find(node)->far ? nullptr : metadata_.ReportOf(node);
+}
+
 Recovery RecordDecider::AssessLosses() const {
   Survivors survivors;
   for (const Member& member : metadata_.newest().content->members) {
@@ -133,10 +138,7 @@ Recovery RecordDecider::AssessLosses() const {
   for (const Member& member : metadata_.newest().content->hosted) {
     const auto survived = survivors.find(NodeOf(member));
     if (survived == survivors.end()) continue;
-    const auto heard = [this](const NodeId& id) {
-      if (id == table_.self_id()) return &report_;
-      return table_.Find(id)->far ? nullptr : metadata_.ReportOf(id);
-    };
+    const auto heard = [this](const NodeId& id) { return LastReportOf(id); };
     // A replica that no in-sync set names may be so new that its node has never opened it. An open
     // set admits any replica, but vouches for none.
     const CopySet& set = metadata_.newest().content->Find(member.shard)->in_sync;
@@ -173,10 +175,26 @@ absl::StatusOr<RecoveryPlan> RecordDecider::PlanRecovery() {
 
 // A member may hold a later version than this node, or have lost its data.
 absl::Status RecordDecider::Survey() {
-  if (neighbours_.Survey()) return absl::OkStatus();
-  return absl::UnavailableError(absl::StrCat(
-      "this node is asking all ", metadata_.content().members.size(),
-      " members what they hold: try again in ", absl::FormatDuration(options_.node_timeout)));
+  if (!neighbours_.Survey()) {
+    return absl::UnavailableError(absl::StrCat(
+        "this node is asking all ", metadata_.content().members.size(),
+        " members what they hold: try again in ", absl::FormatDuration(options_.node_timeout)));
+  }
+  // A node that has restarted speaks before it has opened its copies, which may be the freshest.
+  const auto heard = [this](const NodeId& id) { return LastReportOf(id); };
+  for (const auto& lost : AssessLosses().plan.shards) {
+    for (const NodeId& id : metadata_.index().NodesOf(lost.id)) {
+      const Member* replica = metadata_.newest().content->hosted.Find(ReplicaAt(id, lost.id));
+      const KnownNode* node = table_.Find(id);
+      if (replica == nullptr || node == nullptr || node->health != Health::kOnline || node->far ||
+          ReportOf(*replica, heard) != nullptr)
+        continue;
+      return absl::UnavailableError(absl::StrCat(
+          "node ", clusterkit::Describe(node->client),
+          " is still opening its data: try again soon, or stop that node if its disk hangs"));
+    }
+  }
+  return absl::OkStatus();
 }
 
 absl::Status RecordDecider::Recover(const RecoveryPlan& plan) {

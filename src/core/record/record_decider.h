@@ -121,8 +121,9 @@ class RecordDecider final : public Decider, private Part {
   absl::Status Forget(const NodeId& node);
   absl::Status Reset(ResetMode mode);
   absl::Status Overrule();
+  const Report* LastReportOf(const NodeId& node) const;  // The node is known. May return null.
   Recovery AssessLosses() const;
-  // Unavailable until this node has heard all members that it can reach.
+  // Unavailable until this node has heard what all members hold that it can reach.
   absl::Status Survey();
   absl::Status Recover(const RecoveryPlan& plan);
   void RecoverIfReplaced();
