@@ -2,6 +2,7 @@
 
 #include "server/log/narrator.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -9,7 +10,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "model/notice_words.h"
+#include "server/log/server_log.h"
 #include "support/catch.h"
+#include "support/view_builder.h"
 
 namespace clusterkit {
 namespace {
@@ -96,6 +99,33 @@ TEST_CASE("The log takes shards without copies in sync for a start, unless that 
   find("one");
   CHECK(f.Rest() == LogTexts{absl::StrCat("WARNING Notice: two", kTooFewInSync, ".")});
   CHECK(f.Look(OutlineTeller::kLongestWait).empty());  // All copies are in sync again.
+}
+
+TEST_CASE("The log does not tell a finding of the start when a copy falls behind later") {
+  Fixture f(/*group=*/false, /*partitions=*/false, /*ready=*/false);
+  f.narrator.OnRecordEvent({RecordEvent::Kind::kMisplaced, absl::StrCat("all", kTooFewInSync)},
+                           f.now);
+  f.scene.outline.ready = true;
+  f.Rest();
+  f.scene.outline.degraded = 1;
+  const LogTexts said = f.Look(OutlineTeller::kLongestWait);
+  CHECK(std::ranges::count(said, absl::StrCat("WARNING Notice: all", kTooFewInSync, ".")) == 0);
+}
+
+TEST_CASE("The log calls a far node ready, and its shards whole") {
+  using State = placement::Copy::State;
+  const bool far = GENERATE(false, true);
+  ServiceReport report;
+  placement::Shard& shard = report.shards.emplace_back().placed;
+  shard.slots = ViewBuilder::SlotsOf(1);
+  shard.copies = {{TestNode(1), State::kInSync}, {TestNode(2), State::kBehind}};
+  if (far) report.far_nodes = {TestNode(2)};
+  Scene scene;
+  scene.self = TestNode(2);
+  scene.outline.ready = true;
+  AddShardsToScene(report, *ViewBuilder(2).As(2), scene);
+  CHECK(scene.outline.ready == far);
+  CHECK((scene.outline.degraded == 0) == far);
 }
 
 TEST_CASE("The log warns of a bootstrap that lasts, or whose seeds are in trouble") {

@@ -147,6 +147,10 @@ void Narrator::OnEnd(bool failed) {
 // --- Scenes --------------------------------------------------------------------------------------
 
 void Narrator::See(Scene scene, Instant now) {
+  const auto is_whole = [](const Scene& of) {
+    return of.outline.ready && of.outline.degraded == 0;
+  };
+  if (is_whole(scene) && !is_whole(scene_)) too_few_copies_.text.clear();
   scene_ = std::move(scene);
   if (told_ && told_->cluster_id != 0 && told_->cluster_id != scene_.cluster_id) told_.reset();
   // A node that restarts knows its cluster from its disk, but has not reached it yet.

@@ -32,15 +32,22 @@ std::string AddressInLog(const NodeView& node) {
       Endpoint{node.client.host.empty() ? node.bus.host : node.client.host, node.client.port});
 }
 
+}  // namespace
+
 void AddShardsToScene(const ServiceReport& report, const ClusterView& view, Scene& scene) {
   using placement::Copy;
   const auto process_of = [&](const NodeId& id) {
     const NodeView* node = view.Find(id);
     return node != nullptr ? ProcessOf(*node) : id;
   };
+  // A far copy is outside its in-sync set on purpose.
+  const auto is_behind = [&](const Copy& copy) {
+    return copy.state == Copy::State::kBehind &&
+           std::ranges::count(report.far_nodes, copy.node) == 0;
+  };
   const auto is_amiss = [&](const Copy& copy) {
     const NodeView* node = view.Find(copy.node);
-    return copy.state == Copy::State::kBehind || node == nullptr || node->health == Health::kFail;
+    return is_behind(copy) || node == nullptr || node->health == Health::kFail;
   };
   Outline& outline = scene.outline;
   for (const ServiceReport::Shard& shard : report.shards) {
@@ -51,13 +58,10 @@ void AddShardsToScene(const ServiceReport& report, const ClusterView& view, Scen
     const auto own = std::ranges::find(placed.copies, scene.self, &Copy::node);
     if (own == placed.copies.end()) continue;
     ++outline.held;
-    // As for /readyz.
-    if (own->state == Copy::State::kBehind && placed.copies.size() <= kMaxCopies)
-      outline.ready = false;
+    // As for /readyz, but without its grace period: the log leaves short changes out by itself.
+    if (is_behind(*own) && placed.copies.size() <= kMaxCopies) outline.ready = false;
   }
 }
-
-}  // namespace
 
 LogSink SinkOf(const ServerOptions& options) {
   return {options.service.on_notice, options.on_log, options.log_level};

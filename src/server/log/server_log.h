@@ -14,6 +14,7 @@
 #include "clusterkit/node.h"
 #include "clusterkit/ownership.h"
 #include "clusterkit/server/server.h"
+#include "clusterkit/service/report.h"
 #include "server/log/narrator.h"
 #include "server/log/sink.h"
 
@@ -21,6 +22,9 @@ namespace clusterkit {
 
 // The sink that these options ask for.
 LogSink SinkOf(const ServerOptions& options);
+
+// Fills in what the outline says of a service's shards.
+void AddShardsToScene(const ServiceReport& report, const ClusterView& view, Scene& scene);
 
 // Shows a Narrator what becomes of a node. Loop thread only.
 class ServerLog {
