@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/health/thresholds.h"
+
 namespace clusterkit {
 namespace {
 
@@ -15,7 +17,9 @@ bool HasCopy(const placement::Shard& shard, const NodeId& node, placement::Copy:
 void Readiness::Tick(const Service& service, const ClusterView& view, bool ready, Instant now) {
   if (ready) ready_at_ = std::min(ready_at_, now);
   // Just after a restart, the sets may still name this node for what its last process had.
-  if (now < ready_at_ + kGrace || std::exchange(version_, view.version()) == view.version()) return;
+  if (now < ready_at_ + health::kGraceOfReadiness ||
+      std::exchange(version_, view.version()) == view.version())
+    return;
   const std::map<ShardId, Instant> before = std::exchange(left_at_, {});
   for (const placement::Shard& shard : service.shards()) {
     if (HasCopy(shard, view.self().id, placement::Copy::State::kInSync)) {
@@ -31,7 +35,7 @@ bool Readiness::IsBehind(const ServiceReport& report, const NodeId& self, Instan
     const auto left = left_at_.find(shard.placed.id);
     return !shard.placed.slots.Empty() && shard.placed.copies.size() <= kMaxCopies &&
            HasCopy(shard.placed, self, placement::Copy::State::kBehind) &&
-           (left == left_at_.end() || now >= left->second + kGrace);
+           (left == left_at_.end() || now >= left->second + health::kGraceOfReadiness);
   });
 }
 

@@ -13,13 +13,11 @@ namespace clusterkit {
 
 // A rolling restart must not go on to the next node before this one is back in the in-sync sets.
 // But on a busy machine a copy often leaves its set for a moment, and a load balancer should not
-// hear of that. So a copy that has been in sync may be behind for a grace period.
+// hear of that. So a copy that has been in sync may be behind for health::kGraceOfReadiness.
 //
 // Thread-compatible.
 class Readiness {
  public:
-  static constexpr absl::Duration kGrace = absl::Seconds(5);
-
   // `ready` is that of Service::Status.
   void Tick(const Service& service, const ClusterView& view, bool ready, Instant now);
   bool IsBehind(const ServiceReport& report, const NodeId& self, Instant now) const;

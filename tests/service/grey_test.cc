@@ -35,6 +35,18 @@ TEST_CASE(
   CHECK(nodes.CheckHistories() == kFine);
 }
 
+TEST_CASE("the commit that sets a node aside also names the successors of its primaries") {
+  GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
+  const Name controller = nodes.Controller(), slow = controller == "n0" ? "n1" : "n0";
+  const NodeId id = nodes.cluster.IdOf(slow);
+  const auto content = [&] { return nodes.View(controller)->record()->hosting->version->content; };
+  // Each commit takes long enough for this test to see it.
+  for (const Name& name : nodes.Running()) nodes.SetSync(name, name == slow ? 300 : 30);
+  REQUIRE(nodes.cluster.AdvanceUntil([&] { return content()->IsSetAside(id); }, absl::Seconds(10)));
+  const auto is_handed_over = [](const record::Row& row) { return !row.successor.IsZero(); };
+  CHECK(std::ranges::count_if(content()->rows, is_handed_over) == 2);
+}
+
 TEST_CASE("a node stays ready while its copies are behind for a moment, but not after a restart") {
   GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
   nodes.cluster.Advance(absl::Seconds(5));

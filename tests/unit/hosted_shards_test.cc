@@ -138,6 +138,14 @@ TEST_CASE("a primary that has stepped down is tried again only after the other c
   CHECK(RowOf(f.version, 16).primary == Fixture::Replica(3));
 }
 
+TEST_CASE("a healthy copy succeeds a stalled primary before a fresher one on probation") {
+  Standstill f;
+  f.Say(2, {.shard = Shard(16), .copy = 2, .synced = true, .offset = 9});
+  f.Change([](Proposal& proposal) { proposal.Edit().slow = {{Node(2), 1, absl::Seconds(1)}}; });
+  f.Wait(absl::Minutes(1));
+  CHECK(RowOf(f.version, 16).primary == Fixture::Replica(3));
+}
+
 TEST_CASE("a primary stays while it serves, and if its release does not tell") {
   Standstill f;
   const auto serves =

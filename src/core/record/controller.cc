@@ -133,6 +133,7 @@ void Controller::Steer(Proposal& proposal) {
   const auto heard = [&](const NodeId& node) {
     return health_.HasFailed(node) ? nullptr : reached(node);
   };
+  health_.Advance(heard, proposal);
   placer_.Advance(*settings, succession_.Advance(heard, proposal), heard, proposal);
 }
 
@@ -144,7 +145,7 @@ bool Controller::ResignsAsSlow(const Proposal& proposal) {
     return voter != metadata_.seat() && metadata_.Reaches(voter);
   };
   if (!metadata_.applied().voters.IsQuorum(is_other) ||
-      now_ - resigned_at_ < 4 * options_.node_timeout)
+      now_ - resigned_at_ < health::kTimeoutsToRetry * options_.node_timeout)
     return false;
   resigned_at_ = now_;
   metadata_.agreement().consensus().Resign(now_);

@@ -2,13 +2,28 @@
 
 #include <algorithm>
 
+#include "absl/strings/str_cat.h"
+#include "clusterkit/describe.h"
 #include "clusterkit/failure_detector.h"
+#include "core/record/pace.h"
 
 namespace clusterkit::record {
 
 void NodeHealth::Restart() {
   controls_since_ = now_;
   probations_.Restart();
+}
+
+void NodeHealth::Advance(HeardFrom heard, Proposal& proposal) {
+  const absl::Duration pause = std::max(health::kBetweenVerdicts, PlanPause(proposal.content()));
+  if (proposal.content().hosted.empty() || now_ - judged_at_ < pause) return;
+  judged_at_ = now_;
+  for (const NodeId& node : probations_.Advance(heard, proposal, now_)) {
+    journal_.Tell(
+        {RecordEvent::Kind::kPlaced,
+         absl::StrCat("node ", clusterkit::Describe(proposal.content().Find(node)->client),
+                      " is no longer slow, and counts for safe writes again")});
+  }
 }
 
 void NodeHealth::Tidy(const Content& content) {

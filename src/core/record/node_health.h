@@ -36,6 +36,9 @@ class NodeHealth : private Part {
 
   // This node has become the controller.
   void Restart();
+  // Begins and ends probations. The controller calls this first, so that one commit carries both a
+  // verdict and the reactions to it.
+  void Advance(HeardFrom heard, Proposal& proposal);
   // Forgets the nodes that are no members any more.
   void Tidy(const Content& content);
 
@@ -51,7 +54,7 @@ class NodeHealth : private Part {
   void BackOff(const NodeId& node) { back_offs_.Begin(node, now_); }
 
   health::BackOffs& back_offs() { return back_offs_; }
-  health::Probations& probations() { return probations_; }
+  const health::Probations& probations() const { return probations_; }
 
  private:
   struct Outage {
@@ -62,7 +65,7 @@ class NodeHealth : private Part {
   const MetadataStore& metadata_;
   const Absences& absences_;
   const Relay& relay_;
-  Instant controls_since_ = now_;
+  Instant controls_since_ = now_, judged_at_ = Instant::InfinitePast();
   absl::btree_map<NodeId, Outage> outages_;
   health::BackOffs back_offs_{options_};
   health::Probations probations_{options_};

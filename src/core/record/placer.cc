@@ -39,12 +39,6 @@ void Placer::Advance(const HostReport& own, const std::vector<ShardId>& shards, 
   FollowPause(heard, proposal);
   Found(own, heard, proposal);
   if (proposal.content().hosted.empty()) return;
-  for (const NodeId& node : health_.probations().Advance(heard, proposal, now_)) {
-    journal_.Tell(
-        {RecordEvent::Kind::kPlaced,
-         absl::StrCat("node ", clusterkit::Describe(proposal.content().Find(node)->client),
-                      " is no longer slow, and counts for safe writes again")});
-  }
   Place(own, heard, proposal);
 }
 

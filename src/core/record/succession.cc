@@ -33,6 +33,9 @@ std::vector<ShardId> Succession::ShardsToLookAt(const Content& content) {
   if (shards.size() < rows) {
     nodes.insert(edited->begin(), edited->end());
     nodes.insert(table_.self_id());
+    for (const SlowNode& slow : content.slow) {
+      if (slow.wait && !seen->IsSetAside(slow.node)) nodes.insert(slow.node);
+    }
     for (const NodeId& node : nodes) {
       for (const ShardId& shard : metadata_.index().HostedBy(node)) shards.insert(shard);
     }
@@ -116,9 +119,9 @@ void Succession::WatchHandOver(const ShardId& shard, HeardFrom heard, Proposal& 
   const std::optional<ElectRequest> best = ChooseSuccessor(content, row, {}, fit).best;
   if (!best) return;
   // Two nodes that yield must not pass a primary back and forth.
-  const Member& heir = *content.Find(best->candidate);
+  const Member& transferee = *content.Find(best->candidate);
   if (stops ? stays(best->candidate)
-            : !heir.leaving && WantsPrimaries(*heard(NodeOf(heir)), content))
+            : !transferee.leaving && WantsPrimaries(*heard(NodeOf(transferee)), content))
     proposal.Edit().Find(shard)->successor = best->candidate;
 }
 

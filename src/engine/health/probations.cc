@@ -17,11 +17,10 @@ using record::HeardFrom;
 using record::Holdup;
 using record::SlowNode;
 
-// So much keeps a node from returning. Less may be the hiccup of a healthy one.
-constexpr uint64_t kStillSlow = Holdup::kTooMuch / 3;
+constexpr auto kStillSlow = static_cast<uint64_t>(Holdup::kTooMuch * kShareStillSlow);
 
 struct Suspect {
-  uint64_t blame = 0;
+  double blame = 0;
   bool proven = false;
   absl::Duration wait;
   absl::btree_set<NodeId> other_ends;  // Of its slow links. The node itself stands for its disk.
@@ -44,15 +43,15 @@ void Weigh(const NodeId& sender, const Holdup& holdup, bool mutual, const Conten
     return;
   }
   if (content.IsSetAside(sender)) return;
-  const auto blame = [&](const NodeId& node, const NodeId& other_end, uint64_t quarters) {
+  const auto blame = [&](const NodeId& node, const NodeId& other_end, double share) {
     Suspect& suspect = charges.suspects[node];
     if (holdup.level >= kStillSlow) suspect.other_ends.insert(other_end);
-    suspect.blame += quarters * holdup.level;
+    suspect.blame += share * static_cast<double>(holdup.level);
     suspect.proven = suspect.proven || holdup.level >= Holdup::kTooMuch;
     if (holdup.level >= kStillSlow) suspect.wait = std::max(suspect.wait, holdup.wait);
   };
-  blame(holdup.node, sender, 4);
-  if (mutual) blame(sender, holdup.node, 3);
+  blame(holdup.node, sender, 1);
+  if (mutual) blame(sender, holdup.node, kShareOfSender);
 }
 
 const record::HostReport* HostingOf(const NodeId& node, HeardFrom heard) {

@@ -18,6 +18,8 @@ namespace clusterkit::health {
 inline constexpr absl::Duration kLongestTick = absl::Milliseconds(100);
 // The controller looks every 100 ms, and a commit may delay a look a little.
 inline constexpr absl::Duration kLongestLook = absl::Milliseconds(150);
+// A primary that was held for so long has probably made a long call, which its replicas repeat.
+inline constexpr absl::Duration kLongPause = absl::Milliseconds(250);
 
 // --- When a copy is late, in multiples of PlacementOptions::slow_after ---------------------------
 
@@ -40,7 +42,8 @@ inline constexpr absl::Duration kSlowAfterOfOlderReleases = absl::Milliseconds(1
 inline constexpr int kMarginsOfScore = 20;
 // A node that is late for less than this share of the time costs less than moving its primaries.
 inline constexpr double kToleratedShare = 0.2;
-// From this score on, a node stays out of the in-sync sets also between its late entries.
+// A node whose score exceeds by so much what the noise explains stays out of the in-sync sets also
+// between its late entries.
 inline constexpr double kScoreOfSuspicion = 0.2;
 // One standstill scores at most this, however long it lasts, because one pause is an accident.
 inline constexpr double kScoreOfAccident = 2.0 / 3;
@@ -59,6 +62,15 @@ inline constexpr absl::Duration kSampleValidity = absl::Seconds(1);
 // Either end of a slow link may be at fault. A lossy node's other links show that within a few
 // retransmissions of TCP.
 inline constexpr absl::Duration kWaitForOtherLinks = absl::Seconds(2);
+// A report of this share of the limit keeps a node on probation. Less may be a healthy one's
+// hiccup.
+inline constexpr double kShareStillSlow = 1.0 / 3;
+// A report counts against its sender by this share, so that the node with most slow links is found.
+inline constexpr double kShareOfSender = 0.75;
+// The controller weighs all reports no more often, because they change with each late entry.
+inline constexpr absl::Duration kBetweenVerdicts = absl::Milliseconds(100);
+// A node stays ready while a copy is behind for so long, as is common on a busy machine.
+inline constexpr absl::Duration kGraceOfReadiness = absl::Seconds(5);
 
 // --- Overload ------------------------------------------------------------------------------------
 
@@ -86,7 +98,7 @@ inline absl::Duration HostedCopyTimeout(const Options& options) {
 inline constexpr int kLongestDistrust = 16;
 // After so long without a relapse, a node begins with a clean slate.
 inline constexpr int kTimeoutsToForgive = 64;
-// A shard remembers its stalled primaries until it has had time to try each copy.
+// A stalled primary or a slow controller is remembered until each other node has had time to try.
 inline constexpr int kTimeoutsToRetry = 4;
 
 // The back-off: `first`, doubled for each relapse, up to `most`.

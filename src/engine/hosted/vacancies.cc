@@ -33,7 +33,7 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
   if (steps_down) back_offs_.Begin(NodeOf(primary), now);
   // Any candidate has all safe writes. The freshest also has the most fast ones.
   const absl::Duration for_freshest = successor.final ? absl::ZeroDuration() : options_.RankUnit();
-  if (vacancy.waited < (unable ? for_freshest : Patience(row))) return decision;
+  if (vacancy.waited < (unable ? for_freshest : Timeout(row))) return decision;
   // The copy that a recovery has chosen commits nothing until another one has caught up with it,
   // however long that takes. Any successor would have less.
   if (!unable && row.in_sync.open() && row.in_sync.tainted && content.HasData(row)) return decision;
@@ -49,29 +49,29 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
   return decision;
 }
 
-absl::Duration Vacancies::Patience(const Row& row) const {
+absl::Duration Vacancies::Timeout(const Row& row) const {
   // A new shard opens its state machines first, and has no client that waits.
   if (row.in_sync.open()) return options_.node_timeout;
   const auto losses = losses_.find(row.shard);
   const auto of_other = [&](const Loss& loss) {
     return loss.node != ReplicaAt(row.primary, row.shard);
   };
-  // A node that placement tries again has earned no patience by its own last failures.
+  // A node that placement tries again has earned no longer timeout by its own last failures.
   std::span<const Loss> lost;
   if (losses != losses_.end()) lost = losses->second;
   const int64_t doublings = lost.end() - std::ranges::find_if(lost, of_other);
   return health::BackOff(options_.StallTimeout(), doublings, options_.node_timeout);
 }
 
-// A node that EvidenceIn() finds suspected comes after the others, and a node that has lost this
-// shard comes last of all.
+// Healthy nodes come first, and a node that has lost this shard comes last of all.
 Successor Vacancies::Choose(const Content& content, const Row& row,
                             const std::vector<NodeId>& among, HeardFrom heard, Instant now) const {
   const auto found = losses_.find(row.shard);
   std::span<const Loss> barred;
   if (found != losses_.end()) barred = found->second;
   const auto is_doubtful = [&](const Report& report) {
-    return EvidenceIn(report, content, back_offs_.HadBefore(report.seat.node, now)).suspected;
+    const bool backs_off = back_offs_.HadBefore(report.seat.node, now);
+    return health::Judge(EvidenceIn(report, content, backs_off)) != health::Condition::kHealthy;
   };
   // After a recovery the copies may differ by safe writes, so freshness outweighs a suspicion.
   const bool recovers = row.in_sync.open() && row.in_sync.tainted;

@@ -57,7 +57,7 @@ class Vacancies {
 
   Successor Choose(const Content& content, const Row& row, const std::vector<NodeId>& among,
                    HeardFrom heard, Instant now) const;
-  absl::Duration Patience(const Row& row) const;
+  absl::Duration Timeout(const Row& row) const;
 
   const Options& options_;
   health::BackOffs& back_offs_;

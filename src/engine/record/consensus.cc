@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "base/check.h"
 #include "base/visits.h"
+#include "engine/health/thresholds.h"
 
 namespace clusterkit::record {
 namespace {
@@ -54,6 +55,7 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
   peer.accepted = std::max(peer.accepted, note.accepted);
   peer.committed = std::max(peer.committed, note.committed);
   peer.asks_pre_vote = note.role == Role::kPreCandidate;
+  if (peer.asks_pre_vote && peer.round != note.round) peer.due = true;
   peer.round = note.round;
   if (peer.asks_pre_vote) asking_.insert(from);
   TakeVersions(note);
@@ -238,7 +240,18 @@ void Consensus::Campaign(const Situation& situation, Rng& rng) {
     rests_until_ = now + rng.Between(absl::ZeroDuration(), round);
     Become(Role::kFollower);
   }
-  if (role_ == Role::kFollower && now >= rests_until_) Become(Role::kPreCandidate);
+  // A request for pre-votes ends too, because the voters may have found a controller since they
+  // answered it.
+  const bool asks_anew =
+      role_ == Role::kPreCandidate &&
+      now - asked_at_ >=
+          health::BackOff(options_->StallTimeout(), unanswered_rounds_, options_->node_timeout);
+  if (asks_anew) Become(Role::kFollower);
+  if (role_ == Role::kFollower && now >= rests_until_) {
+    unanswered_rounds_ = asks_anew ? unanswered_rounds_ + 1 : 0;
+    asked_at_ = now;
+    Become(Role::kPreCandidate);
+  }
   if (role_ == Role::kPreCandidate && IsMajority(supports)) {
     AdoptTerm(NextOwnTerm(state_));
     state_.vote = state_.self;
@@ -277,7 +290,7 @@ void Consensus::Control(Instant now) {
     others_done_at_ = now;
   } else if (now - others_done_at_ >=
                  options_->StallTimeout() + (others_done_at_ - *proposed_at_) &&
-             now - resigned_at_ >= 4 * options_->node_timeout) {
+             now - resigned_at_ >= health::kTimeoutsToRetry * options_->node_timeout) {
     // The longer the other disks took, the longer this one may take: all disks may be slow. If no
     // other voter does better, this one returns soon, and stays.
     resigned_at_ = now;
