@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "clusterkit/service/report.h"
 #include "service/grey_nodes.h"
 
@@ -93,6 +94,23 @@ TEST_CASE("with min_zones no write is acknowledged within one zone") {
   }
   nodes.Restart("n1");
   CHECK(nodes.TakesWrites());
+}
+
+TEST_CASE("with min_zones writes are refused before the only disk of a second zone is full") {
+  Regions nodes(3, 2);
+  const int min_zones = GENERATE(1, 2);
+  nodes.RestartWith(min_zones, {});
+  nodes.asks = false;
+  nodes.site("n1").faults.disk_full = true;
+  nodes.cluster.Advance(absl::Seconds(3));
+  for (const placement::Shard& shard : nodes.Shards()) {
+    std::optional<std::string> answer;
+    nodes.service(nodes.MachineOf(shard.primary))
+        .Write(shard.slots.Ranges().front().first, kCount, Safety::kSafe,
+               [&](const Outcome& outcome) { answer = outcome.text; });
+    REQUIRE(nodes.Within(absl::Seconds(30), [&] { return answer.has_value(); }));
+    CHECK(absl::StrContains(answer.value_or(""), "nearly full") == (min_zones == 2));
+  }
 }
 
 TEST_CASE("with min_zones a shard that has lost its second zone gets a copy in another at once") {

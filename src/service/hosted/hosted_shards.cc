@@ -22,6 +22,7 @@ namespace {
 
 constexpr absl::Duration kBetweenMeasures = absl::Seconds(1);
 // Idle shards work only at every fifth tick, and all at the same one, so they share their frames.
+// Busy shards compare their copies no more often, because that reads from the store.
 constexpr uint64_t kTicksOfSleep = 5;
 
 absl::Status CheckRange(const char* name, int value, int most) {
@@ -92,10 +93,11 @@ void HostedShards::Tick(bool /*left*/) {
   links_.Tick();
   const bool measures = context_.Now() - measured_at_ >= kBetweenMeasures;
   if (measures) measured_at_ = context_.Now();
-  const bool wakes_all = ++ticks_ % kTicksOfSleep == 0 || context_.process().lags->unsettled();
+  const bool all_due = ++ticks_ % kTicksOfSleep == 0;
+  const bool wakes_all = all_due || context_.process().lags->unsettled();
   for (const auto& [shard, hosted] : replicas_) {
     if (measures) hosted->Measure();
-    if (!hosted->MaySleep() || wakes_all) hosted->replica().Tick();
+    if (!hosted->MaySleep() || wakes_all) hosted->replica().Tick(/*compares=*/all_due);
   }
   ProbeCopies();
   Update();

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -111,14 +113,13 @@ void Leader::Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned) {
 
 void Leader::Tick(const ShardAssignment& assigned) {
   const Instant now = context_.Now();
-  // Patience does not add up for one entry, or a dead follower could hold that entry for ever.
-  constexpr absl::Duration kHeld = absl::Milliseconds(250);
+  // Grace periods do not add up for one entry, or a dead follower could hold that entry for ever.
   const absl::Duration held =
-      std::min(context_.process().running.gap(), now - std::exchange(patience_.ticked_at, now));
-  if (held >= kHeld && commit_index_ >= patience_.end) {
-    patience_.end = copy_.log().end().offset;
-    patience_.until =
-        now + std::min(held, ServiceContext::LongestCall(context_.node().options())) + kHeld;
+      std::min(context_.process().running.gap(), now - std::exchange(ticked_at_, now));
+  if (held >= health::kLongPause && commit_index_ >= grace_.log_end) {
+    grace_.log_end = copy_.log().end().offset;
+    grace_.until = now + std::min(held, ServiceContext::LongestCall(context_.node().options())) +
+                   health::kLongPause;
   }
   if (const auto uncopied = copy_.machine().TakeUncopied())
     notices_.NoteFailure(uncopied->first, "Copy", uncopied->second);
@@ -186,7 +187,7 @@ void Leader::SendEarly() {
 // The first in-sync set of a term does not wait for a replica that is a moment late, but the log
 // does, and so does a refusal for lack of space.
 ptrdiff_t Leader::ExpectedFollowers(const ShardAssignment& assigned) const {
-  if (patience_.ticked_at - began_ >= absl::Milliseconds(500)) return 0;
+  if (ticked_at_ - began_ >= absl::Milliseconds(500)) return 0;
   const auto is_online = [&](const ShardMembers::Replica& replica) {
     return replica.primary == assigned.self.id && replica.health == Health::kOnline;
   };
@@ -207,6 +208,17 @@ bool Leader::LacksSpace(const ShardAssignment& assigned, ptrdiff_t expected) con
                          !lags->EvidenceOn(replica->process, context_.Now()).stalled;
     if (follows && std::ranges::count(copies, told.copy.node, &CopyId::node) == 0)
       copies.push_back(told.copy);
+  }
+  if (context_.options().placement.min_zones > 1 && std::ssize(copies) > expected) {
+    std::set<std::string_view> zones, with_room;
+    for (const CopyId& copy : copies) {
+      const ShardMembers::Replica* replica = assigned.Find(copy.node);
+      if (replica == nullptr) continue;
+      zones.insert(replica->zone);
+      if ((copy.node == assigned.self.id ? own : feed_.CountLowOnSpace({copy})) == 0)
+        with_room.insert(replica->zone);
+    }
+    if (zones.size() > 1 && with_room.size() <= 1) return true;
   }
   return std::max(std::ssize(copies), expected + 1) - own - feed_.CountLowOnSpace(copies) <
          std::max(assigned.MinCopies(context_.node().options()), 1);

@@ -63,7 +63,7 @@ class Leader {
   bool AdvanceCommitIndex(const ShardAssignment& assigned);
   uint64_t commit_index() const { return commit_index_; }
   // A call has held this node, and the followers get as long for the same call.
-  bool patient() const { return patience_.ticked_at < patience_.until; }
+  bool in_grace() const { return ticked_at_ < grace_.until; }
   // Sends the messages that the feed has queued for the followers.
   void SendRecords();
   // Sends the writes so far, if they are enough to be worth messages of their own.
@@ -82,6 +82,22 @@ class Leader {
   const LeaderGrants& grants() const { return grants_; }
 
  private:
+  // See in_grace().
+  struct GracePeriod {
+    Instant until = Instant::InfinitePast();
+    uint64_t log_end = 0;  // No further period begins before this entry is committed.
+  };
+  // The rounds of messages by which the followers confirm that this node still leads.
+  struct ReadRounds {
+    uint64_t confirmed = 0;
+    uint64_t awaited_at_tick = 0;  // The oldest answer waited for this round at the last tick.
+    int slow_ticks = 0;            // That round has lasted for so many ticks.
+    uint64_t held_up = 0;          // The entry by which a slow round makes a replica lag.
+    uint64_t given_up = 0;         // Reads go by lease until enough replicas answer this round.
+    Instant led_at;                // The last time at which this node is known to have led.
+    std::optional<std::pair<uint64_t, AgeProof>> asked;  // A round, and what it will prove.
+  };
+
   bool TakesWrites(SlotId slot) const { return HasRoom() && !feed_.Holds(slot); }
   ptrdiff_t ExpectedFollowers(const ShardAssignment& assigned) const;
   bool LacksSpace(const ShardAssignment& assigned, ptrdiff_t expected) const;
@@ -136,20 +152,9 @@ class Leader {
   bool commits_ = false;       // Now or soon. Without an in-sync set, no entry waits for a commit.
   bool low_on_space_ = false;  // Fewer copies have space than a safe write needs.
   const Instant began_ = context_.Now();
-  struct {
-    Instant ticked_at, until = Instant::InfinitePast();
-    uint64_t end = 0;  // Of the log, when the patience began.
-  } patience_{began_};
-  // Of the rounds that confirm reads.
-  struct {
-    uint64_t confirmed = 0;
-    uint64_t awaited_at_tick = 0;  // By the oldest answer.
-    int slow_ticks = 0;            // For which that round has lasted.
-    uint64_t held_up = 0;          // The entry by which a slow round makes a replica lag.
-    uint64_t given_up = 0;         // Reads go by lease until enough replicas answer this round.
-    Instant led_at;                // The last time at which this node is known to have led.
-    std::optional<std::pair<uint64_t, AgeProof>> asked;  // A round, and what it will prove.
-  } rounds_;
+  Instant ticked_at_ = began_;
+  GracePeriod grace_;
+  ReadRounds rounds_;
 };
 
 }  // namespace clusterkit

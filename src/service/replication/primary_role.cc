@@ -276,7 +276,7 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
     work.too_few = assigned.copies->state == ShardCopies::State::kTooFew && !fills;
     work.split_stands = leader_->moves().departures.TakeStandstill(assigned, context_.Now());
     for (CopyFeed::Progress& replica : replicas) {
-      if (leader_->patient()) replica.heard = context_.Now();
+      if (leader_->in_grace()) replica.heard = context_.Now();
       heard.push_back(replica.heard);
       work.synced_elsewhere = std::max(work.synced_elsewhere, replica.confirmed);
     }

@@ -108,7 +108,7 @@ void ShardReplica::NoteSlowCall() {
       ", and all its shards have waited: make such calls shorter")));
 }
 
-void ShardReplica::TickRole() {
+void ShardReplica::TickRole(bool compares) {
   copy_.CheckInvariants();
   NoteSlowCall();
   const size_t copies = context_.process().copies;
@@ -127,8 +127,9 @@ void ShardReplica::TickRole() {
     // Beyond so many copies the shards take turns, so that comparing costs a process no more.
     constexpr size_t kComparedAtOnce = 16;
     const size_t every = (copies + kComparedAtOnce - 1) / kComparedAtOnce;
-    leader()->feed().Tick(context_.Now(), MicrosOf(context_.OwnWallTime()),
-                          /*compares=*/(++ticks_as_leader_ + copy_.number() / 2) % every == 0);
+    compares = (compares || copy_.comparison().under_way()) &&
+               (++ticks_as_leader_ + copy_.number() / 2) % every == 0;
+    leader()->feed().Tick(context_.Now(), MicrosOf(context_.OwnWallTime()), compares);
   } else {
     (void)copy_.comparison().GoOn();
   }

@@ -42,7 +42,8 @@ class ShardReplica final : public PeerLinks::Receiver {
   Transport::Handler* links() { return &links_; }
 
   // --- Inputs ------------------------------------------------------------------------------------
-  void Tick();
+  // `compares`: a leader may compare the next few slots with a follower's.
+  void Tick(bool compares = true);
   // Whether the next tick may be left out, because nothing has happened since the last one.
   bool MaySleep();
   // The assignment may have changed. This may be called within any call to the control.
@@ -121,7 +122,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   bool FollowTenure();
   void TakeRole(Role role);
   void EndRole();
-  void TickRole();
+  void TickRole(bool compares);
   // Goes on for one turn with what takes long: clearing, catching up, snapshots, wake-ups.
   void Work();
   bool HasWork() const;

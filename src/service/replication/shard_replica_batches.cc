@@ -11,8 +11,8 @@
 
 namespace clusterkit {
 
-void ShardReplica::Tick() {
-  TickRole();
+void ShardReplica::Tick(bool compares) {
+  TickRole(compares);
   links_.EndStrangers();
   Advance();
   requests_.RetryHeld();

@@ -33,7 +33,7 @@ ReplicationStatus ShardReplica::Replication(const ShardAssignment& assigned) con
     if (!replies_.HasWrites()) status.safe_write_waits.reset();
     if (leader()->awaited()) status.safe_write_waits = leader()->awaited();
   }
-  if (leader()->patient() && !paused()) status.safe_write_waits.reset();
+  if (leader()->in_grace() && !paused()) status.safe_write_waits.reset();
   return status;
 }
 
