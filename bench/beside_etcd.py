@@ -2,7 +2,7 @@
 """The default form beside NATS and etcd, each as its users run it.
 
   bench/fetch_peers.sh
-  bench/beside_etcd.py --bin build/release/bin rates [--seconds 8] [--rounds 3] [--only NAME...]
+  bench/beside_etcd.py --bin build/release/bin rates [--seconds 25] [--rounds 3] [--only NAME...]
   bench/beside_etcd.py --bin build/release/bin counts|cold [--seconds 8]
   bench/beside_etcd.py --bin build/release/bin grey [--seconds 20]
   bench/beside_etcd.py --bin build/release/bin overload [--seconds 600]
@@ -126,7 +126,7 @@ def grey_trial(programs: pathlib.Path, cluster: Cluster, namespaces: list[str], 
     lasts = back < seconds - 6
     after = p99_in_ms(calls, struck + (back + SLOW if lasts else seconds / 2), struck + seconds)
     return (f"{f'back after {back:.1f} s' if lasts else 'never back':18} p99 {after:6.1f} ms, "
-            f"before {p99_in_ms(calls, 0, struck - SLOW):.1f} ms")
+            f"before {p99_in_ms(calls, 0, struck - SLOW):.1f} ms; {len(slow)} slow writes")
 
 
 def grey(programs: pathlib.Path, namespaces: list[str], seconds: int) -> None:
@@ -188,7 +188,7 @@ def main() -> None:
                       if any(name in system.name for name in arguments.only)]
             if arguments.other:
                 chosen.append(ours(arguments.other.resolve(), "the other"))
-            rates.rates(programs, namespaces, [ours(programs), *chosen], arguments.seconds or 8,
+            rates.rates(programs, namespaces, [ours(programs), *chosen], arguments.seconds or 25,
                         arguments.rounds)
         elif arguments.measure == "counts":
             rates.counts(programs, namespaces, arguments.seconds or 8)

@@ -51,6 +51,9 @@ def rates(programs: pathlib.Path, namespaces: list[str], systems: list[System], 
             for call, count in LOADS if system.load in ("client_load", "etcd_load") else LOADS[:3]:
                 command = client(programs, cluster, leader, call, count, seconds)
                 seen[call, count, system.name].append(measure(command, seconds, cluster.processes))
+                if system is systems[0] and not any(cluster.directory.rglob("*.sst")):
+                    print(f"no memtable was flushed by the end of {call} {count}: raise --seconds",
+                          file=sys.stderr)
     print("call  in flight  system        a second   least    most  ours/this  p50 ms  p99 ms"
           "  processor us")
     for (call, count, name), rows in sorted(seen.items(), key=lambda row: LOADS.index(row[0][:2])):
