@@ -110,6 +110,26 @@ TEST_CASE("a slow primary is set aside although it leads the only shard that is 
   CHECK(nodes.Aside() == std::set{slow});
 }
 
+TEST_CASE("idle nodes bear with the primary of the only written shard while it takes a burst") {
+  GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
+  nodes.asks = false;
+  nodes.cluster.Advance(absl::Seconds(2));
+  const placement::Shard shard = nodes.Shards().front();
+  const Name busy = nodes.MachineOf(shard.primary);
+  for (int round = 0; round < 15; ++round) {
+    for (int write = 0; write < 600; ++write) {
+      nodes.service(busy).Write(shard.slots.Ranges().front().first, kCount, Safety::kSafe,
+                                [](const Outcome&) {});
+    }
+    nodes.cluster.Advance(absl::Milliseconds(10));
+    nodes.cluster.Pause(busy);
+    nodes.cluster.Advance(absl::Milliseconds(150));
+    nodes.cluster.Resume(busy);
+    REQUIRE(nodes.Holds(busy, /*in_sync=*/true) == 6);
+  }
+  CHECK(nodes.Aside().empty());
+}
+
 TEST_CASE("nobody is set aside if all disks are slow, or if one node pauses once") {
   GreyNodes nodes(3);
   nodes.cluster.Pause("n1");

@@ -21,7 +21,8 @@ namespace clusterkit::health {
 // Thread-compatible.
 class IdleProbe {
  public:
-  // How many writes the copies of this node have executed so far, by their present roles.
+  // The weight of the writes that the copies of this node have executed so far, by their present
+  // roles.
   struct Writes {
     uint64_t led = 0, followed = 0;
   };
@@ -30,8 +31,12 @@ class IdleProbe {
   bool IsDue(Writes writes, Instant now) {
     const Writes before = std::exchange(writes_, writes);
     if (writes.led != before.led) led_at_ = now;
-    return writes.followed != before.followed && now - led_at_ >= kSampleValidity;
+    const bool due = writes.followed != before.followed && now - led_at_ >= kSampleValidity;
+    follows_burst_ = due && writes.followed >= before.followed + kWeightOfBurst;
+    return due;
   }
+  // The written primary has had so much work in the last tick that it is slower than idle nodes.
+  bool follows_burst() const { return follows_burst_; }
   // The shards take turns, because each may have its copies at other nodes.
   size_t NextOf(size_t shards) { return probes_++ % shards; }
 
@@ -39,6 +44,7 @@ class IdleProbe {
   Writes writes_;
   Instant led_at_ = Instant::InfinitePast();
   size_t probes_ = 0;
+  bool follows_burst_ = false;
 };
 
 }  // namespace clusterkit::health

@@ -53,6 +53,10 @@ class LagScores {
     slow_after_ = older ? std::max(configured_, kSlowAfterOfOlderReleases) : configured_;
   }
   void OnQueueMoved(Instant at) { overload_.OnQueueMoved(at); }
+  void OnBurst(Instant now) {
+    overload_.OnBurst(now);
+    overloaded_ = true;
+  }
   void OnRoundTrip(const NodeId& node, absl::Duration length);
   // By so much the times differ that a shard's quorum has needed for two entries in a row.
   void OnJitter(absl::Duration difference);

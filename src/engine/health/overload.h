@@ -24,6 +24,8 @@ class Overload {
     if (at - std::exchange(last_, at) >= kLongestQueueGap) first_ = at;
     if (at - first_ >= kOverloadBegins) until_ = at + kOverloadEnds;
   }
+  // See IdleProbe::follows_burst().
+  void OnBurst(Instant at) { until_ = at + kOverloadEnds; }
   bool Lasts(Instant now) const { return now < until_; }
 
  private:

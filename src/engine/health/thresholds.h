@@ -80,6 +80,9 @@ inline constexpr absl::Duration kLongestQueueGap = absl::Milliseconds(500);
 inline constexpr absl::Duration kOverloadBegins = absl::Seconds(1);
 // This covers the longest standstill that is borne, and the time to begin again.
 inline constexpr absl::Duration kOverloadEnds = absl::Seconds(3);
+// A node with idle shards has no queue to go by. It takes so much weight of other nodes' writes in
+// one tick for their overload: 10 MiB or 5,000 small writes a second.
+inline constexpr uint64_t kWeightOfBurst = 512 << 10;
 
 // For how long a copy or a disk may stand still. Under overload healthy ones do so for longer.
 inline absl::Duration StallLimit(const Options& options, bool overloaded) {

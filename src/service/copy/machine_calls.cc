@@ -32,7 +32,7 @@ absl::StatusOr<std::string> MachineCalls::Execute(RecordHeader::Form form,
   return Watched(replays ? name.Replayed() : name, [&]() -> absl::StatusOr<std::string> {
     if (form == RecordHeader::Form::kQuery)
       return machine_->ReadAt(change.slot, change.data, change.time);
-    ++changes_;
+    written_weight_ += change.data.size() + kWeightOfChange;
     if (form != RecordHeader::Form::kWake) return machine_->Apply(change);
     CLUSTERKIT_RETURN_IF_ERROR(machine_->Wake(change));
     return std::string();

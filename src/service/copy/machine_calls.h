@@ -38,7 +38,10 @@ class MachineCalls {
   // Apply(), Wake() or Read(), as the form says. `replays`: a leader has made this call before.
   absl::StatusOr<std::string> Execute(RecordHeader::Form form, const StateMachine::Change& change,
                                       bool replays = false);
-  uint64_t changes() const { return changes_; }  // The calls of Apply() and Wake() so far.
+  // On disk, a change takes as long as so many more bytes of data do.
+  static constexpr uint64_t kWeightOfChange = 2048;
+  // Of the calls of Apply() and Wake() so far, in bytes.
+  uint64_t written_weight() const { return written_weight_; }
   bool Frees(const StateMachine::Change& record);
   absl::StatusOr<absl::Time> NextWake(SlotId slot);
   // The pieces of one Copy(), which must not outlive the MachineCalls.
@@ -79,7 +82,7 @@ class MachineCalls {
   const HarmfulCalls* harmful_ = nullptr;
   std::optional<CallNotes::Lane> lane_;
   std::optional<Slow> slow_;
-  uint64_t changes_ = 0;
+  uint64_t written_weight_ = 0;
 };
 
 }  // namespace clusterkit

@@ -204,12 +204,13 @@ void HostedShards::ProbeCopies() {
   std::vector<ShardReplica*> led;
   for (const auto& [shard, hosted] : replicas_) {
     ShardReplica& replica = hosted->replica();
-    (replica.leads() ? writes.led : writes.followed) += replica.writes();
+    (replica.leads() ? writes.led : writes.followed) += replica.written_weight();
     if (replica.leads()) led.push_back(&replica);
   }
   if (probe_.IsDue(writes, context_.Now()) && !led.empty())
     led[probe_.NextOf(led.size())]->ProbeAllCopies();
-  const health::LagScores& lags = *context_.process().lags;
+  health::LagScores& lags = *context_.process().lags;
+  if (probe_.follows_burst()) lags.OnBurst(context_.Now());
   if (!lags.unsettled() && !lags.has_probations()) return;
   for (ShardReplica* replica : led) replica->ProbeLateCopies();
 }

@@ -75,7 +75,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   Service::Status status() const;
   bool has_data() const { return copy_.whole(); }
   bool leads() const { return leader() != nullptr; }
-  uint64_t writes() { return copy_.machine().calls().changes(); }
+  uint64_t written_weight() { return copy_.machine().calls().written_weight(); }
   const Traffic& traffic() const { return replies_.traffic(); }
 
   // --- For JointBatches: the four steps of a batch -----------------------------------------------

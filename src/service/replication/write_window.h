@@ -64,9 +64,9 @@ class WriteWindow {
   uint64_t oldest() const { return sent_.empty() ? 0 : sent_.front().first; }
 
  private:
-  // On disk, an entry takes as long as 2 KiB of data do.
   size_t UnsentWeight() const {
-    return unsent_bytes_ + unsent_entries_ * (copy_.disk().on_disk() ? 2048 : sizeof(Record));
+    return unsent_bytes_ + unsent_entries_ * (copy_.disk().on_disk() ? MachineCalls::kWeightOfChange
+                                                                     : sizeof(Record));
   }
 
   const ServiceContext& context_;
