@@ -2,7 +2,7 @@
  * A voter, the asker, hears no controller.  Its requests reach a second voter at once, but the
  * notes of that voter come back so late that each election has ended by then.  The second voter
  * grants a pre-vote whenever it has no controller.  Pre-votes do not bear on safety, so the
- * metadata is left out: see consensus.pml.  The asker may begin a new round at any time.
+ * metadata is left out: see consensus.pml.
  *
  * P2  Late pre-votes depose one controller at most.
  */
@@ -26,7 +26,7 @@ init {
 end:
   do
   :: d_step { asks && own_term <= term -> asked = true; heard_round = round }
-  :: d_step { round < 5 -> asks = true; round++; printf("round %d begins\n", round) }
+  :: d_step { !asks && round < 5 -> asks = true; round++; printf("round %d begins\n", round) }
   :: atomic { nfull(notes) -> notes ! term, asked && !has_controller, heard_round }
   :: d_step { !has_controller && term < 5 -> term++; printf("an election in term %d\n", term) }
   :: d_step { !has_controller -> has_controller = true; printf("a controller is elected\n") }

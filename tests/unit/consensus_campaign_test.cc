@@ -393,23 +393,6 @@ TEST_CASE("a pre-vote counts only for the round that it answers") {
   CHECK(stands(6, f.voter.NoteTo(TestNode(2)).round));
 }
 
-TEST_CASE("a request for pre-votes ends, and the next one lasts longer") {
-  OneVoter f;
-  Rng rng(1);
-  const std::vector<NodeId> online = {TestNode(2)};
-  Instant now;
-  f.voter.Advance({online, now}, rng);
-  for (const auto role : {Consensus::Role::kPreCandidate, Consensus::Role::kCandidate}) {
-    f.note.term = 2;
-    f.note.pre_vote = true;
-    f.note.answered_round = f.voter.NoteTo(TestNode(2)).round;
-    now = now + f.options.StallTimeout();
-    REQUIRE(f.voter.OnNote(f.note, now).ok());
-    f.voter.Advance({online, now}, rng);
-    CHECK(f.voter.role() == role);
-  }
-}
-
 TEST_CASE("a voter stands once in a round, however many pre-votes of an older release arrive") {
   OneVoter f;
   Rng rng(1);

@@ -55,10 +55,13 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
   peer.accepted = std::max(peer.accepted, note.accepted);
   peer.committed = std::max(peer.committed, note.committed);
   peer.asks_pre_vote = note.role == Role::kPreCandidate;
-  if (peer.asks_pre_vote && peer.round != note.round) peer.due = true;
   peer.round = note.round;
   if (peer.asks_pre_vote) asking_.insert(from);
+  const bool stood = role_ == Role::kCandidate;
   TakeVersions(note);
+  // A rival has won in an earlier term, and this node's term will depose that rival. If both stood
+  // again, the same could happen again and again.
+  if (stood && role_ != Role::kCandidate) rests_until_ = round_ends_;
   // A peer that leads or stands repeats its note until it has an answer.
   const bool waits =
       note.role == Role::kController ? note.proposal || note.commit : note.role != Role::kFollower;
@@ -240,18 +243,7 @@ void Consensus::Campaign(const Situation& situation, Rng& rng) {
     rests_until_ = now + rng.Between(absl::ZeroDuration(), round);
     Become(Role::kFollower);
   }
-  // A request for pre-votes ends too, because the voters may have found a controller since they
-  // answered it.
-  const bool asks_anew =
-      role_ == Role::kPreCandidate &&
-      now - asked_at_ >=
-          health::BackOff(options_->StallTimeout(), unanswered_rounds_, options_->node_timeout);
-  if (asks_anew) Become(Role::kFollower);
-  if (role_ == Role::kFollower && now >= rests_until_) {
-    unanswered_rounds_ = asks_anew ? unanswered_rounds_ + 1 : 0;
-    asked_at_ = now;
-    Become(Role::kPreCandidate);
-  }
+  if (role_ == Role::kFollower && now >= rests_until_) Become(Role::kPreCandidate);
   if (role_ == Role::kPreCandidate && IsMajority(supports)) {
     AdoptTerm(NextOwnTerm(state_));
     state_.vote = state_.self;

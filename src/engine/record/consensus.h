@@ -175,8 +175,6 @@ class Consensus {
   Instant resigned_at_ = Instant::InfinitePast();  // For its slow disk.
   Instant round_ends_ = Instant::InfinitePast();   // Of the last candidacy.
   uint64_t round_ = 0;                             // Note::round.
-  Instant asked_at_;                               // When that round began.
-  int unanswered_rounds_ = 0;                      // Of requests for pre-votes, in a row.
   int lost_rounds_ = 0;
   // Of the controller's version that is not committed: since when, and until when other voters had
   // their part in the wait.
