@@ -116,6 +116,13 @@ TEST_CASE("a copy is late only beside others that are far quicker") {
   CHECK(LateCopies({10, 300}, /*backlogged=*/false, /*step=*/10, /*min_copies=*/1).empty());
 }
 
+TEST_CASE("the burst of another node is forgotten within a stall timeout") {
+  Overload overload;
+  overload.OnBurst(Instant());
+  CHECK(overload.Lasts(Instant() + kLongestTick));
+  CHECK_FALSE(overload.Lasts(Instant() + Options().StallTimeout()));
+}
+
 TEST_CASE("neither a backlog nor a pause of the primary makes a copy late") {
   CHECK(LateCopies({10, 10, 300}, /*backlogged=*/true).empty());
   CHECK(LateCopies({10, 10, 1500}, /*backlogged=*/false, /*step=*/200).empty());

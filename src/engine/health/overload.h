@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SRC_ENGINE_HEALTH_OVERLOAD_H_
 #define CLUSTERKIT_SRC_ENGINE_HEALTH_OVERLOAD_H_
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/time/time.h"
@@ -24,8 +25,8 @@ class Overload {
     if (at - std::exchange(last_, at) >= kLongestQueueGap) first_ = at;
     if (at - first_ >= kOverloadBegins) until_ = at + kOverloadEnds;
   }
-  // See IdleProbe::follows_burst().
-  void OnBurst(Instant at) { until_ = at + kOverloadEnds; }
+  // See IdleProbe::follows_burst(). This overload ends soon, so that it delays no failover.
+  void OnBurst(Instant at) { until_ = std::max(until_, at + kLongestQueueGap); }
   bool Lasts(Instant now) const { return now < until_; }
 
  private:
