@@ -93,7 +93,7 @@ TEST_CASE("many shards compare no more slots in a second than sixteen do") {
   MoodyNodes nodes([](auto& setup) { setup.service.placement.shards = 48; });
   int pieces = 0;
   Moody::on_piece = [&] { ++pieces; };
-  // Shards without writes would sleep, and compare less.
+  // Shards with writes work at each tick, but compare no more often than idle ones.
   for (int tick = 0; tick < 60; ++tick) {
     for (const placement::Shard& shard : nodes.service("n0").shards()) {
       nodes.service(nodes.MachineOf(shard.primary))
@@ -102,8 +102,8 @@ TEST_CASE("many shards compare no more slots in a second than sixteen do") {
     nodes.cluster.Advance(Service::kTick);
   }
   Moody::on_piece = nullptr;
-  // In each of 60 ticks, two copies of 16 shards look at 16 slots.
-  CHECK(pieces == Approx(60 * 2 * 16 * 16).epsilon(0.1));
+  // In 12 of the 60 ticks, two copies of 16 shards look at 16 slots.
+  CHECK(pieces == Approx(12 * 2 * 16 * 16).epsilon(0.1));
 }
 
 TEST_CASE("a request that has waited for its shard gets no further patience there") {
