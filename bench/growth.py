@@ -82,7 +82,7 @@ def grow(programs: pathlib.Path, megabytes: int) -> None:
         clients = start_clients(nodes)
 
         def report(what: str, began: float, least: int, moved_before: int) -> int:
-            took = time.monotonic() - began + nodes.settle(1200)
+            took = time.monotonic() - began + nodes.settle(1200, busy=True)
             moved = len(re.findall(r"copy \S+ \S+ to node", nodes.logs()))
             roles = [(port, role) for shard in nodes.shards() for port, role in shard.roles.items()]
             held = [sum(port == other for other, _ in roles) for port in nodes.running]
@@ -115,12 +115,12 @@ def zones(programs: pathlib.Path) -> None:
         time.sleep(2)
         print(f"a zone is killed: {pause(clients, began)}", flush=True)
         nodes.start(*zone)
-        nodes.settle()
+        nodes.settle(busy=True)
         for port in nodes.ports[3:]:
             began = time.monotonic()
             nodes.kill(port)
-            print(f"a machine is lost: healed in {nodes.settle():.1f} s, {pause(clients, began)}",
-                  flush=True)
+            took = nodes.settle(busy=True)
+            print(f"a machine is lost: healed in {took:.1f} s, {pause(clients, began)}", flush=True)
         print(stop_clients(clients), flush=True)
 
 

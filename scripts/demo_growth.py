@@ -35,7 +35,8 @@ def show(nodes: fleet.Fleet) -> bool:
     keys = [fleet.key_in(shard) for shard in nodes.shards()]
 
     def counter(key: str) -> fleet.Client:
-        return fleet.Client(nodes, lambda _: f"INCR {key}", pace=0.01)
+        # At this pace no shard counts as busy, so each node gets the same number of primaries.
+        return fleet.Client(nodes, lambda _: f"INCR {key}", pace=0.03)
     clients = [counter(key) for key in keys]
     for client in clients:
         client.start()

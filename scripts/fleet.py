@@ -72,24 +72,29 @@ class Fleet:
             shards.append(Shard(name, int(slots.partition("-")[0]), roles))
         return sorted(shards, key=lambda shard: shard.first_slot)
 
-    def is_balanced(self) -> bool:
-        """Each shard has three copies in sync on running nodes, and primaries are even."""
+    def is_balanced(self, busy: bool = False) -> bool:
+        """Each shard has three copies in sync on running nodes, and primaries are even.
+
+        Pass `busy` while clients send a shard 40 requests a second or more. Placement spreads
+        such primaries by their requests and not by their number, so each node need only have one.
+        """
         shards = self.shards()
         roles = [(port, role) for shard in shards for port, role in shard.roles.items()]
         led = [roles.count((port, "primary")) for port in self.running]
         return (bool(shards) and all(len(shard.roles) == min(3, len(led)) for shard in shards)
                 and all(port in self.running and role in ("primary", "in-sync")
-                        for port, role in roles) and max(led) - min(led) <= 1)
+                        for port, role in roles)
+                and (min(led) > 0 if busy else max(led) - min(led) <= 1))
 
-    def settle(self, seconds: float = 120) -> float:
+    def settle(self, seconds: float = 120, busy: bool = False) -> float:
         """Waits until the cluster is balanced and stays so, and returns how long that took."""
         began = time.monotonic()
         while True:
-            kvtools.wait_until(self.is_balanced, began + seconds - time.monotonic(),
+            kvtools.wait_until(lambda: self.is_balanced(busy), began + seconds - time.monotonic(),
                                "the shards are balanced")
             took, before = time.monotonic() - began, self.shards()
             time.sleep(1.5)  # A node gets its share when it has been there for a node timeout.
-            if self.shards() == before and self.is_balanced():
+            if self.shards() == before and self.is_balanced(busy):
                 return took
 
 

@@ -273,15 +273,15 @@ class Conformance:
             nodes.kill(port)
             go_on()
             nodes.start(port)
-            kvtools.wait_until(nodes.is_balanced, PATIENCE, "the node is back")
+            kvtools.wait_until(lambda: nodes.is_balanced(busy=True), PATIENCE, "the node is back")
         paused = nodes.running[nodes.ports[2]]
         paused.send_signal(signal.SIGSTOP)
         self.addCleanup(paused.send_signal, signal.SIGCONT)
         go_on()
         paused.send_signal(signal.SIGCONT)
         nodes.start(nodes.ports[3])
-        kvtools.wait_until(lambda: len(nodes.shards()) > 6 and nodes.is_balanced(), PATIENCE,
-                           "shards are split")
+        kvtools.wait_until(lambda: len(nodes.shards()) > 6 and nodes.is_balanced(busy=True),
+                           PATIENCE, "shards are split")
         go_on()
         stop.set()
         for caller in callers:
@@ -289,6 +289,7 @@ class Conformance:
         for key, waiter in zip(quiet, waiters):
             self.assertFalse(waiter.done())
             self.assertEqual(client.write(key, "+"), waiter.result(30))
+        kvtools.wait_until(nodes.is_balanced, PATIENCE, "the idle primaries are even")
 
 
 class CppClient(Conformance, unittest.TestCase):

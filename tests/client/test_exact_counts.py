@@ -23,7 +23,7 @@ def acknowledged(client):
 
 
 def recover(nodes, client):
-    kvtools.wait_until(nodes.is_balanced, 120, "all copies are in sync")
+    kvtools.wait_until(lambda: nodes.is_balanced(busy=True), 120, "all copies are in sync")
     before = acknowledged(client)
     kvtools.wait_until(lambda: acknowledged(client) > before + 500, 120, "the client goes on")
 
@@ -70,6 +70,7 @@ def main():
             verdict, _ = client.communicate(timeout=300)
             print(f"{verdict.strip()} increments and {rounds} rounds of faults")
             assert client.returncode == 0
+            kvtools.wait_until(nodes.is_balanced, 120, "the idle primaries are even")
         except BaseException:
             print(nodes.logs()[-6000:], nodes.shards(), file=sys.stderr)
             raise
