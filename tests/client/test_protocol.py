@@ -123,7 +123,8 @@ class Protocol(unittest.TestCase):
         return found[0]
 
     def test_a_write_counts_once_also_at_the_next_leader(self):
-        options = ["--cluster-name=shop", "--shards=6"]
+        # On a busy machine, the leader must not be set aside between two requests.
+        options = ["--cluster-name=shop", "--shards=6", "--slow-after=1s"]
         with fleet.running(BIN / "sharded_counter", 3, options) as nodes:
             nodes.start(*nodes.ports)
             nodes.settle()

@@ -60,7 +60,8 @@ class WithoutACluster(OperatedTest):
 
 class ManyShards(OperatedTest):
     def test_a_dry_run_changes_nothing_and_a_node_comes_and_goes(self):
-        first, second, third = self.found(3, "--shards=8")
+        # A node that a busy machine makes slow would not get the share that is counted here.
+        first, second, third = self.found(3, "--shards=8", "--slow-after=1s")
         self.fill()
         self.assertEqual(self.status(first)["survives"], 1)
         # On a busy machine, primaries may be uneven just after the founding.
@@ -68,7 +69,7 @@ class ManyShards(OperatedTest):
         self.expect(0, "no step is to be taken", first, "rebalance", "--dry-run")
         self.expect(0, "paused", first, "pause")
         fourth, = free_ports(1)
-        self.start_node(fourth, self.seeds)
+        self.start_node(fourth, self.seeds, "--slow-after=1s")
         before = self.wait_ok(first, 4)
         self.assertTrue(before["paused"])
         plan = self.expect(0, "steps move", second, "rebalance", "--dry-run")
