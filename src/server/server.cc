@@ -28,13 +28,13 @@
 #include "server/apply_threads.h"
 #include "server/busy_watch.h"
 #include "server/event_folder.h"
-#include "server/serving_thread.h"
-#include "server/single/founders.h"
-#include "server/single/guest_room.h"
 #include "server/line_clients.h"
 #include "server/log/server_log.h"
 #include "server/restore.h"
 #include "server/seeds.h"
+#include "server/serving_thread.h"
+#include "server/single/founders.h"
+#include "server/single/guest_room.h"
 #include "server/stop_signals.h"
 #include "server/watching.h"
 #include "server_core/server_core.h"
@@ -156,7 +156,8 @@ class Server::Impl : public Observer {
         apply_threads_(ApplyThreadsOf(data_)),
         log_(options, data_.group ? &*data_.group : nullptr,
              {[this] { return loop_.Now(); },
-              [this](std::function<void()> then) { later_.Add(std::move(then)); }}),
+              [this](std::function<void()> then) { later_.Add(std::move(then)); },
+              std::bind_front(&Impl::IsReady, this)}),
         options_(WithFixedDirectory(WithListeners(options, log_))),
         own_loop_(std::move(loop)),
         loop_(&uv_),
@@ -167,15 +168,14 @@ class Server::Impl : public Observer {
             &uv_, options_, [this](auto then) { later_.Add(std::move(then)); },
             [this] { return node_->options().open_bus; }),
         later_(&uv_),
-        core_(
-            options_, data_,
-            {{room_.copies(), [this] { return ServiceTime(); },
-              [this](std::function<void()> then) { later_.Add(std::move(then)); }, seed,
-              [this](auto work, auto then) { RunAside(std::move(work), std::move(then)); },
-              [] { return absl::Now(); }, room_.ports(),
-              [this](size_t count, auto job) { RunTogether(count, job); }, &busy_},
-             &clients_.framed(),
-             [this] { uv_stop(&uv_); }}) {}
+        core_(options_, data_,
+              {{room_.copies(), [this] { return ServiceTime(); },
+                [this](std::function<void()> then) { later_.Add(std::move(then)); }, seed,
+                [this](auto work, auto then) { RunAside(std::move(work), std::move(then)); },
+                [] { return absl::Now(); }, room_.ports(),
+                [this](size_t count, auto job) { RunTogether(count, job); }, &busy_},
+               &clients_.framed(),
+               [this] { uv_stop(&uv_); }}) {}
 
   ~Impl() override { running_ = false; }
 
@@ -199,8 +199,8 @@ class Server::Impl : public Observer {
     CLUSTERKIT_RETURN_IF_ERROR(
         clients_.Listen({options_.listen_host.value_or(options_.host), options_.port}));
     if (options_.http_port != 0) {
-      CLUSTERKIT_ASSIGN_OR_RETURN(
-          watching_, Watching::Start(options_, {loop_, *node_, *core_.operations()}));
+      CLUSTERKIT_ASSIGN_OR_RETURN(watching_,
+                                  Watching::Start(options_, {loop_, *node_, *core_.operations()}));
     }
     tick_ = std::make_unique<uv::Ticker>(&uv_, core_.tick_interval(), [this] { Tick(); });
     if (options_.handle_signals) signals_.emplace(&uv_, [this] { Stop(); });
@@ -335,6 +335,12 @@ class Server::Impl : public Observer {
     if (!failure.ok()) Log(Halted{failure});
   }
 
+  bool IsReady(const ServiceReport& report) {
+    const ops::Overview overview = core_.operations()->Look(report);
+    return std::ranges::any_of(overview.nodes(),
+                               [](const auto& node) { return node.own().ready(); });
+  }
+
   const os::Origin origin_;
   const void* const owner_ = ServingThread::Current().owner;
   std::promise<void> alive_;               // It breaks when the members below are gone.
@@ -379,8 +385,7 @@ Server::~Server() {
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
                                                       StateMachine* machine) {
   const bool has_data = !options.restore.empty() && !machine->Bookmark().empty();
-  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
-                              WithRestore(options, has_data));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole, WithRestore(options, has_data));
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(options));
   return Impl::Open(whole, ServerData{.one = machine}, std::move(peers));
 }
@@ -390,8 +395,7 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(options));
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored,
                               Guarded([&] { return machines.Stored(); }));
-  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
-                              WithRestore(options, !stored.empty()));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole, WithRestore(options, !stored.empty()));
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerData data,
                               ServerData::Open(machines, stored, peers.seeds.has_value()));
   return Impl::Open(whole, std::move(data), std::move(peers));

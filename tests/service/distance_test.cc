@@ -51,6 +51,7 @@ TEST_CASE("a far node keeps its copies, leads nothing, and is not called slow, a
   CHECK(nodes.Leads("n2") == 0);
   CHECK(nodes.Holds("n2", /*in_sync=*/true) == 0);
   CHECK(nodes.Holds("n2", /*in_sync=*/false) == held);
+  CHECK(nodes.IsReady("n2"));
   nodes.MoveAway("n2", 0);
   nodes.asks = true;
   CHECK(nodes.Settle() == kFine);

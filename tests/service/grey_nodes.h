@@ -10,6 +10,7 @@
 
 #include "engine/hosted/hosting.h"
 #include "service/deployed.h"
+#include "sim/servers/operator.h"
 
 namespace clusterkit::deployment_test {
 
@@ -55,6 +56,10 @@ struct GreyNodes : Deployed {
              (!in_sync || copy->state == placement::Copy::State::kInSync);
     });
   }
+  bool IsReady(const Name& name) {
+    return std::ranges::any_of(person.At(name).Glance().value().nodes(),
+                               [](const auto& node) { return node.own().ready(); });
+  }
   Name Controller() { return MachineOf(View("n0")->record()->controller.value_or(NodeId())); }
   // The nodes with copies of a shard that `name` has too, the primary first.
   std::vector<Name> Neighbours(const Name& name) {
@@ -67,6 +72,8 @@ struct GreyNodes : Deployed {
     }
     return {};
   }
+
+  sim::Operator person{*this};
 };
 
 }  // namespace clusterkit::deployment_test

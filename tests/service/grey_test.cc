@@ -14,7 +14,6 @@
 #include "engine/hosted/settled_loads.h"
 #include "service/grey_nodes.h"
 #include "service/hosted/leadership_transfer.h"
-#include "sim/servers/operator.h"
 
 namespace clusterkit::deployment_test {
 namespace {
@@ -50,19 +49,14 @@ TEST_CASE("the commit that sets a node aside also names the successors of its pr
 TEST_CASE("a node stays ready while its copies are behind for a moment, but not after a restart") {
   GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
   nodes.cluster.Advance(absl::Seconds(5));
-  sim::Operator person(nodes);
-  const auto is_ready = [&] {
-    return std::ranges::any_of(person.At("n1").Glance().value().nodes(),
-                               [](const auto& node) { return node.own().ready(); });
-  };
   const bool restarts = GENERATE(false, true);
   if (restarts) nodes.Restart("n1");
   nodes.SetSync("n1", 100);
   nodes.cluster.Advance(absl::Seconds(3));
   REQUIRE(nodes.Holds("n1", /*in_sync=*/true) < nodes.Holds("n1", /*in_sync=*/false));
-  CHECK(is_ready() == !restarts);
+  CHECK(nodes.IsReady("n1") == !restarts);
   nodes.cluster.Advance(absl::Seconds(5));
-  CHECK_FALSE(is_ready());
+  CHECK_FALSE(nodes.IsReady("n1"));
 }
 
 TEST_CASE("a handover ends at once when its successor falls silent") {

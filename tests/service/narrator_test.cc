@@ -112,7 +112,7 @@ TEST_CASE("The log does not tell a finding of the start when a copy falls behind
   CHECK(std::ranges::count(said, absl::StrCat("WARNING Notice: all", kTooFewInSync, ".")) == 0);
 }
 
-TEST_CASE("The log calls a far node ready, and its shards whole") {
+TEST_CASE("The log calls the shards of a far node whole") {
   using State = placement::Copy::State;
   const bool far = GENERATE(false, true);
   ServiceReport report;
@@ -122,9 +122,7 @@ TEST_CASE("The log calls a far node ready, and its shards whole") {
   if (far) report.far_nodes = {TestNode(2)};
   Scene scene;
   scene.self = TestNode(2);
-  scene.outline.ready = true;
   AddShardsToScene(report, *ViewBuilder(2).As(2), scene);
-  CHECK(scene.outline.ready == far);
   CHECK((scene.outline.degraded == 0) == far);
 }
 

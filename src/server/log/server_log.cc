@@ -17,6 +17,7 @@ namespace {
 
 // What happens within this time is told together.
 constexpr absl::Duration kBetweenLooks = absl::Milliseconds(250);
+constexpr absl::Duration kLifeOfDegradedScene = absl::Seconds(1);
 
 Narrator::Setup NarratorSetupOf(const ServerOptions& options, const Ownership* group) {
   Narrator::Setup setup{group != nullptr, group != nullptr && group->partitions != 0,
@@ -55,11 +56,7 @@ void AddShardsToScene(const ServiceReport& report, const ClusterView& view, Scen
     if (placed.slots.Empty()) continue;
     outline.primaries[placed.id] = process_of(placed.primary);
     outline.degraded += std::ranges::any_of(placed.copies, is_amiss) ? 1 : 0;
-    const auto own = std::ranges::find(placed.copies, scene.self, &Copy::node);
-    if (own == placed.copies.end()) continue;
-    ++outline.held;
-    // As for /readyz, but without its grace period: the log leaves short changes out by itself.
-    if (is_behind(*own) && placed.copies.size() <= kMaxCopies) outline.ready = false;
+    outline.held += std::ranges::count(placed.copies, scene.self, &Copy::node);
   }
 }
 
@@ -223,9 +220,13 @@ void ServerLog::Look() {
   const Gist gist{view->version(), member_.Config()->version,
                   service_ != nullptr && service_->status().ready, member_.yields(),
                   service_ == nullptr && looked_at_ < view->grant_lease()->until()};
-  if (std::exchange(gist_, gist) == gist) return narrator_.Tick(looked_at_);
+  if (std::exchange(gist_, gist) == gist && looked_at_ < scene_expires_)
+    return narrator_.Tick(looked_at_);
   PollLosses();  // A loss changes the view, or comes with the end of the lease.
-  narrator_.See(MakeScene(*view), looked_at_);
+  Scene scene = MakeScene(*view);
+  const bool degraded = service_ != nullptr && (scene.outline.degraded > 0 || !scene.outline.ready);
+  scene_expires_ = degraded ? looked_at_ + kLifeOfDegradedScene : Instant::InfiniteFuture();
+  narrator_.See(std::move(scene), looked_at_);
 }
 
 Scene ServerLog::MakeScene(const ClusterView& view) const {
@@ -241,8 +242,11 @@ Scene ServerLog::MakeScene(const ClusterView& view) const {
   scene.config_version = gist_.config_version;
   scene.yields = gist_.yields;
   scene.leased = gist_.leased;
-  scene.outline.ready = gist_.ready;
-  if (service_ != nullptr) AddShardsToScene(service_->Report(), view, scene);
+  if (service_ != nullptr) {
+    const ServiceReport report = service_->Report();
+    AddShardsToScene(report, view, scene);
+    scene.outline.ready = ports_.is_ready(report);
+  }
   const RecordStatus* record = view.record();
   if (record == nullptr) {
     scene.admitted = view.slots().AssignedCount() == kSlotCount;
@@ -258,8 +262,6 @@ Scene ServerLog::MakeScene(const ClusterView& view) const {
                           std::ranges::any_of(record->voters, [&](const NodeId& voter) {
                             return view.Find(voter)->health == Health::kFail;
                           });
-  if (service_ != nullptr && record->other_cluster && record->other_cluster->elder)
-    scene.outline.ready = false;
   return scene;
 }
 

@@ -33,6 +33,8 @@ class ServerLog {
     std::function<Instant()> now;
     // Runs a function when the loop has handled what has arrived.
     std::function<void(std::function<void()>)> post;
+    // What /readyz would answer for the service that has made this report.
+    std::function<bool(const ServiceReport&)> is_ready;
   };
 
   // `group` is null in a service. Its grants get handlers that pass through this object.
@@ -83,6 +85,8 @@ class ServerLog {
   bool polls_losses_ = false;
   std::map<uint64_t, SlotSet> held_;
   Gist gist_;
+  // Readiness can change while the gist does not: a grace period ends, or a certificate is renewed.
+  Instant scene_expires_ = Instant::InfiniteFuture();
   absl::Duration tick_interval_;
   Instant tick_due_, looked_at_;
 };
