@@ -421,9 +421,16 @@ void Controller::ChooseVoters(Proposal& proposal) {
     const Member& member = members.At((first_spare_ + looked_at) % members.size());
     if (!proposal.Votes(member.seat.node)) contend(member);
   }
-  const VoterPolicy policy{.max_voters = most,
-                           .swaps = proposal.content().swaps_voters,
-                           .failed_return = !proposal.content().group};
+  // No disk keeps a member's zone, so after a restart a dead voter would pass for a zone of its
+  // own.
+  const auto forfeits_seat = [this](const Seat& voter) {
+    return health_.AbsenceOf(voter.node).gone &&
+           (absences_.Replaced(voter.node) || !table_.Find(voter.node)->described);
+  };
+  const bool failed_return =
+      !proposal.content().group && std::ranges::none_of(voters, forfeits_seat);
+  const VoterPolicy policy{
+      .max_voters = most, .swaps = proposal.content().swaps_voters, .failed_return = failed_return};
   const auto next = NextVoters(voters, contenders, metadata_.seat(), policy);
   if (!next) {
     first_spare_ += looked_at;

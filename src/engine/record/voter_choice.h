@@ -26,7 +26,7 @@ struct Contender {
 struct VoterPolicy {
   size_t max_voters = 5;  // At least 1.
   bool swaps = true;      // False while a member runs a release that knows no swaps.
-  // False for workers. Their orchestrator replaces them in any zone, so no zone keeps a seat.
+  // If false, no zone keeps a seat. An orchestrator, for example, replaces workers in any zone.
   bool failed_return = true;
 };
 
