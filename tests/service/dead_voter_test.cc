@@ -39,8 +39,10 @@ TEST_CASE("a dead voter is replaced although a restart has made all nodes forget
 TEST_CASE("a dead voter is replaced if a node of another zone answers at its address") {
   ThreeVoters nodes(/*zones=*/3);
   nodes.Wipe("n2");
-  nodes.site("n2").options.zone = "zone-0";
   nodes.Restart("n2");
+  Options options = nodes.cluster.node("n2").options();
+  options.details.metadata[NodeDetails::kZone] = "zone-0";
+  REQUIRE(nodes.cluster.node("n2").Reconfigure(options) == absl::OkStatus());
   CHECK(nodes.IsForgottenWithin(nodes.retire_after / 2));
 }
 
