@@ -225,6 +225,8 @@ TEST_CASE("a node that stays slow is replaced, and one that recovers in time is 
   GreyNodes nodes(4, absl::Seconds(20), absl::Seconds(15));
   const int64_t held = nodes.Holds("n0", /*in_sync=*/false);
   nodes.SetAside("n0");
+  // The probation of one node timeout then lasts beyond `replace_after`.
+  nodes.cluster.Advance(absl::Seconds(10));
   const bool recovers = GENERATE(false, true);
   if (recovers) nodes.SetSync("n0", 1);
   const bool replaced =
