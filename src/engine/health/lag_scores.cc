@@ -101,12 +101,11 @@ void LagScores::OnArrivedLate(const NodeId& node, absl::Duration delay,
   peer.overdue_at = peer.stalled_at = Instant::InfinitePast();
   if (peer.waiting == absl::ZeroDuration()) return;
   peer.delay.Add(delay);
-  // A node is far if even its quickest answers take half as long as its quickest entries do. When
-  // the node comes near, its last late entries arrive together with quick answers, which therefore
-  // count only later.
+  // The quickest answers are compared with the quickest entries. When a far node comes near, its
+  // last late entries arrive together with quick answers, which therefore count only later.
   const absl::Duration trip = peer.far ? peer.round_trip.former : peer.round_trip.value();
   if (trip != absl::InfiniteDuration())
-    peer.far = trip < options_.StallTimeout() && 2 * trip >= peer.delay.value();
+    peer.far = trip < options_.StallTimeout() && trip >= kShareOfDistance * peer.delay.value();
   Score(node, peer, punctual, now);
 }
 

@@ -59,6 +59,9 @@ inline constexpr double kNoiseAllowance = 3;
 inline constexpr absl::Duration kProbeInterval = absl::Milliseconds(250);
 // A sample says nothing of the present after this time, in which several probes were due.
 inline constexpr absl::Duration kSampleValidity = absl::Seconds(1);
+// A node is far if its round trips explain this share of its delay. The share is below a half,
+// because the round trip during which a route changes is long in one direction only.
+inline constexpr double kShareOfDistance = 0.4;
 // Either end of a slow link may be at fault. A lossy node's other links show that within a few
 // retransmissions of TCP.
 inline constexpr absl::Duration kWaitForOtherLinks = absl::Seconds(2);
