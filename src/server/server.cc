@@ -28,13 +28,13 @@
 #include "server/apply_threads.h"
 #include "server/busy_watch.h"
 #include "server/event_folder.h"
+#include "server/serving_thread.h"
+#include "server/single/founders.h"
+#include "server/single/guest_room.h"
 #include "server/line_clients.h"
 #include "server/log/server_log.h"
 #include "server/restore.h"
 #include "server/seeds.h"
-#include "server/serving_thread.h"
-#include "server/single/founders.h"
-#include "server/single/guest_room.h"
 #include "server/stop_signals.h"
 #include "server/watching.h"
 #include "server_core/server_core.h"
@@ -168,14 +168,15 @@ class Server::Impl : public Observer {
             &uv_, options_, [this](auto then) { later_.Add(std::move(then)); },
             [this] { return node_->options().open_bus; }),
         later_(&uv_),
-        core_(options_, data_,
-              {{room_.copies(), [this] { return ServiceTime(); },
-                [this](std::function<void()> then) { later_.Add(std::move(then)); }, seed,
-                [this](auto work, auto then) { RunAside(std::move(work), std::move(then)); },
-                [] { return absl::Now(); }, room_.ports(),
-                [this](size_t count, auto job) { RunTogether(count, job); }, &busy_},
-               &clients_.framed(),
-               [this] { uv_stop(&uv_); }}) {}
+        core_(
+            options_, data_,
+            {{room_.copies(), [this] { return ServiceTime(); },
+              [this](std::function<void()> then) { later_.Add(std::move(then)); }, seed,
+              [this](auto work, auto then) { RunAside(std::move(work), std::move(then)); },
+              [] { return absl::Now(); }, room_.ports(),
+              [this](size_t count, auto job) { RunTogether(count, job); }, &busy_},
+             &clients_.framed(),
+             [this] { uv_stop(&uv_); }}) {}
 
   ~Impl() override { running_ = false; }
 
@@ -199,8 +200,8 @@ class Server::Impl : public Observer {
     CLUSTERKIT_RETURN_IF_ERROR(
         clients_.Listen({options_.listen_host.value_or(options_.host), options_.port}));
     if (options_.http_port != 0) {
-      CLUSTERKIT_ASSIGN_OR_RETURN(watching_,
-                                  Watching::Start(options_, {loop_, *node_, *core_.operations()}));
+      CLUSTERKIT_ASSIGN_OR_RETURN(
+          watching_, Watching::Start(options_, {loop_, *node_, *core_.operations()}));
     }
     tick_ = std::make_unique<uv::Ticker>(&uv_, core_.tick_interval(), [this] { Tick(); });
     if (options_.handle_signals) signals_.emplace(&uv_, [this] { Stop(); });
@@ -385,7 +386,8 @@ Server::~Server() {
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& options,
                                                       StateMachine* machine) {
   const bool has_data = !options.restore.empty() && !machine->Bookmark().empty();
-  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole, WithRestore(options, has_data));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
+                              WithRestore(options, has_data));
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(options));
   return Impl::Open(whole, ServerData{.one = machine}, std::move(peers));
 }
@@ -395,7 +397,8 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(const ServerOptions& optio
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerCore::Contacts peers, PeersOf(options));
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::vector<ShardId> stored,
                               Guarded([&] { return machines.Stored(); }));
-  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole, WithRestore(options, !stored.empty()));
+  CLUSTERKIT_ASSIGN_OR_RETURN(const ServerOptions whole,
+                              WithRestore(options, !stored.empty()));
   CLUSTERKIT_ASSIGN_OR_RETURN(ServerData data,
                               ServerData::Open(machines, stored, peers.seeds.has_value()));
   return Impl::Open(whole, std::move(data), std::move(peers));
