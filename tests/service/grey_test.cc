@@ -75,6 +75,15 @@ TEST_CASE("a handover ends at once when its successor falls silent") {
   }
 }
 
+TEST_CASE("a slow primary hands over, although each of its syncs outlasts a handover's deadline") {
+  auto setup = GreyNodes::SetupOf(3, absl::Minutes(5), absl::Seconds(15));
+  setup.node.copy_timeout = absl::Milliseconds(100);
+  GreyNodes nodes(std::move(setup));
+  nodes.SetSync("n1", 300);
+  CHECK(nodes.Within(absl::Seconds(15), [&] { return nodes.Leads("n1") == 0; }));
+  CHECK(nodes.Aside() == std::set<Name>{"n1"});
+}
+
 TEST_CASE("a copy that holds writes up whenever it tries to enter the set is slow, too") {
   GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
   nodes.SetSync("n1", 2500);

@@ -154,6 +154,33 @@ TEST_CASE("a node is far only while its distance explains the waits of all prima
   }
 }
 
+TEST_CASE("a slow node becomes far only after it has mostly seemed far") {
+  Verdicts verdicts;
+  const auto is_far_after = [&](absl::Duration time, int wait_ms) {
+    for (const uint8_t sender : {1, 3}) verdicts.Say(sender, {{2, Holdup::kTooMuch}}, wait_ms);
+    REQUIRE(verdicts.Wait(time) == std::vector{Node(2)});
+    return verdicts.version.content->IsFar(Node(2));
+  };
+  for (int i = 0; i < 30; ++i) {
+    CHECK_FALSE(is_far_after(absl::Seconds(2), 300));
+    CHECK_FALSE(is_far_after(absl::Seconds(1), 0));
+  }
+  if (GENERATE(false, true)) {
+    verdicts.now = verdicts.now + absl::Hours(1);  // Another node was the controller meanwhile.
+    verdicts.slow.Restart();
+  }
+  const absl::Duration timeout = verdicts.options.node_timeout;
+  CHECK_FALSE(is_far_after(timeout - absl::Seconds(2), 0));
+  CHECK(is_far_after(absl::Seconds(3), 0));
+
+  // After a hiccup the node is far again at once, but not after a lasting fault.
+  CHECK(is_far_after(10 * timeout, 0));
+  CHECK_FALSE(is_far_after(absl::Seconds(3), 300));
+  CHECK(is_far_after(absl::Seconds(1), 0));
+  CHECK_FALSE(is_far_after(2 * timeout, 300));
+  CHECK_FALSE(is_far_after(absl::Seconds(1), 0));
+}
+
 TEST_CASE("a difference carries who is set aside, so that a controller that knows none counts") {
   Verdicts verdicts;
   const Version older = verdicts.version;

@@ -74,7 +74,10 @@ void Succession::Grant(const ShardId& shard, HeardFrom heard, Proposal& proposal
   request.process = report->process;
   request.anyway = false;
   const Row& row = *content.Find(shard);
-  if (request.candidate == row.primary && request.rests_on == row.term && !row.successor.IsZero())
+  const bool handover_failed =
+      request.candidate == row.primary && request.rests_on == row.term && !row.successor.IsZero();
+  // A primary on probation is probably at fault itself, and must not run out of successors.
+  if (handover_failed && !content.IsSetAside(NodeOf(primary)))
     health_.BackOff(ReplicaAt(row.successor, shard));
   proposal.Elect(request);
 }

@@ -100,19 +100,31 @@ void SetAside(const NodeId& id, absl::Duration wait, std::vector<SlowNode>& slow
 
 }  // namespace
 
+// For a second, lost packets can look like distance, and writes may wait for a far node. So a slow
+// node becomes far only if it has mostly seemed far. A far node that has had a hiccup has done so.
+bool Probations::JudgeFar(const NodeId& node, bool was_far, bool seems_far, absl::Duration passed) {
+  const absl::Duration most = options_.node_timeout;
+  absl::Duration& balance =
+      far_balances_.try_emplace(node, was_far ? absl::ZeroDuration() : -most).first->second;
+  balance = std::clamp(balance + (seems_far ? passed : -passed), -most, most);
+  return seems_far && (was_far || balance >= absl::ZeroDuration());
+}
+
 std::vector<NodeId> Probations::Advance(HeardFrom heard, record::Proposal& proposal, Instant now) {
   const Content& content = proposal.content();
   const Charges charges = Gather(content, heard);
-  const absl::Duration passed = now - std::exchange(advanced_, now);
+  const absl::Duration passed = now - std::exchange(advanced_, now).value_or(now);
   const absl::Duration timeout = options_.node_timeout;
   auto before = std::exchange(recoveries_, {});
+  absl::erase_if(far_balances_, [&](const auto& one) { return !content.IsSetAside(one.first); });
   std::vector<SlowNode> slow;
   std::vector<NodeId> returned;
   bool changed = false;
   for (SlowNode node : content.slow) {
     if (content.members.Find(node.node) == nullptr) continue;
     if (const auto still = charges.still_slow.find(node.node); still != charges.still_slow.end()) {
-      if (content.IsFar(node.node) != (still->second == absl::ZeroDuration())) {
+      const bool was_far = content.IsFar(node.node);
+      if (was_far != JudgeFar(node.node, was_far, still->second == absl::ZeroDuration(), passed)) {
         node.wait = still->second;
         changed = true;
       }

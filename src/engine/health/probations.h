@@ -3,6 +3,7 @@
 #ifndef CLUSTERKIT_SRC_ENGINE_HEALTH_PROBATIONS_H_
 #define CLUSTERKIT_SRC_ENGINE_HEALTH_PROBATIONS_H_
 
+#include <optional>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -34,7 +35,9 @@ class Probations {
   }
   // This node has become the controller, and has not seen for how long any node has been well.
   void Restart() {
+    advanced_.reset();
     recoveries_.clear();
+    far_balances_.clear();
     proven_at_.clear();
   }
 
@@ -44,9 +47,13 @@ class Probations {
     bool heard = false;  // At the last Advance().
   };
 
+  bool JudgeFar(const NodeId& node, bool was_far, bool seems_far, absl::Duration passed);
+
   const Options& options_;
-  Instant advanced_;
+  std::optional<Instant> advanced_;
   absl::btree_map<NodeId, Recovery> recoveries_;
+  // For how much longer a node on probation has seemed far than slow, within a node timeout of 0.
+  absl::btree_map<NodeId, absl::Duration> far_balances_;
   absl::btree_map<NodeId, Instant> proven_at_;  // Is kept while any report concerns the node.
 };
 
