@@ -194,7 +194,7 @@ class Core:
         if not call.in_doubt:
             call.since = None  # No shard has seen it, so it is as good as new.
         call.reason, call.renewed_at = reason, -math.inf
-        if call.waits and now - call.at > LONGEST:  # That wait was no trouble.
+        if now - call.at > LONGEST:  # An attempt that has waited at a node has had its pause.
             call.backoff.reset()
             call.hops = 0
         call.at = now if at_once else call.backoff.next(now)

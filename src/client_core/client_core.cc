@@ -252,8 +252,8 @@ void ClientCore::Impl::Retry(Calls::iterator entry, std::string reason, bool at_
   }
   if (!open.in_doubt) open.since.reset();  // No shard has seen it, so it is as good as new.
   open.reason = std::move(reason);
-  // A read that has waited for a change has had no trouble meanwhile.
-  if (open.call.until_not && now - open.at > client::Backoff::kLongest) {
+  // An attempt that has waited at a node, for a change or for a failover, has had its pause.
+  if (now - open.at > client::Backoff::kLongest) {
     open.backoff.Reset();
     open.hops = 0;
   }

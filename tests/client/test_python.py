@@ -14,6 +14,7 @@ import sys
 import threading
 import time
 import unittest
+from unittest import mock
 
 from built import BIN, ROOT, fleet, kvtools
 from mock_nodes import PATIENCE, Cluster, hold, until
@@ -111,6 +112,23 @@ class Calls(unittest.IsolatedAsyncioTestCase):
         client = clusterkit.AsyncClient([self.node.seed], timeout=PATIENCE, **options)
         self.addAsyncCleanup(client.close)
         return client
+
+    async def test_the_pause_after_an_attempt_that_has_waited_is_the_shortest(self):
+        waits, backoff = [0, 0.6], clusterkit._backoff
+
+        def respond(_request):
+            if not waits:
+                return {"text": b"a"}
+            time.sleep(waits.pop(0))
+            return {"kind": wire.REFUSED}
+        self.node.respond, pauses, retry = respond, [], clusterkit._core.Core._retry
+
+        def note_pause(core, call, reason, now, at_once=False):
+            retry(core, call, reason, now, at_once)
+            pauses.append(call.at - now)
+        with mock.patch.object(clusterkit._core.Core, "_retry", note_pause):
+            self.assertEqual(await self.client.read("k", ""), b"a")
+        self.assertLess(pauses[1], 2 * backoff.SHORTEST)
 
     async def test_a_bad_preface_is_refused_in_words(self):
         tls = ssl.create_default_context()
