@@ -60,8 +60,14 @@ MoveTargets::Peer* MoveTargets::Reach(const ShardAssignment& assigned, const Sha
   peer.node = leader->id;
   peer.address = to;
   peer.since = now;
+  dialled_since_.try_emplace(shard, now);
   effects_->dial.push_back({peer.link, to});
   return nullptr;
+}
+
+bool MoveTargets::IsOutOfReach(const ShardId& shard, Instant now) const {
+  const auto found = dialled_since_.find(shard);
+  return found != dialled_since_.end() && now - found->second > patience_;
 }
 
 MoveTargets::Peer* MoveTargets::Find(LinkId link, ShardId* shard) {
@@ -83,7 +89,9 @@ std::vector<LinkId> MoveTargets::links() const {
 
 void MoveTargets::OnLinkUp(LinkId link) {
   for (auto& [shard, peer] : peers_) {
-    if (peer.link == link) peer.state = Peer::State::kUp;
+    if (peer.link != link) continue;
+    peer.state = Peer::State::kUp;
+    dialled_since_.erase(shard);
   }
 }
 

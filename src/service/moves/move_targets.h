@@ -63,6 +63,8 @@ class MoveTargets {
   const Peer* Of(const ShardId& shard) const;
   // Null: the link is not up.
   Peer* Find(LinkId link, ShardId* shard = nullptr);
+  // For longer than patience(), no dial of that shard's leader has succeeded.
+  bool IsOutOfReach(const ShardId& shard, Instant now) const;
   std::vector<LinkId> links() const;
   absl::Duration patience() const { return patience_; }
 
@@ -83,6 +85,7 @@ class MoveTargets {
   std::function<void(const ShardId&)> on_lost_;
   const absl::Duration patience_;
   std::map<ShardId, Peer> peers_;
+  std::map<ShardId, Instant> dialled_since_;  // Of those of `peers_` whose link has not come up.
   uint64_t judged_ = 0;  // Version of the assignment, and what it says.
   std::map<ShardId, Target> targets_;
 };

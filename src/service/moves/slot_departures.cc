@@ -45,7 +45,7 @@ void SlotDepartures::Advance(const ShardAssignment& assigned, bool leased, Insta
   for (auto& [slot, departure] : streams_.slots()) Offer(slot, departure, assigned, now);
   HandOff(assigned, now);
   if (!leased) return;
-  if (recorded_) CallOff(assigned);
+  if (recorded_) CallOff(assigned, now);
   recalls_.Ask(assigned, now);
 }
 
@@ -309,11 +309,13 @@ void SlotDepartures::DropTaken(const ShardAssignment& assigned) {
 }
 
 // The slot is served again once the record no longer exports it, and moves when its target is back.
-void SlotDepartures::CallOff(const ShardAssignment& assigned) {
+void SlotDepartures::CallOff(const ShardAssignment& assigned, Instant now) {
   std::vector<SlotId> called_off;
   for (const SlotId slot : copy_->ledger().handed_off()) {
-    if (targets_.Judge(assigned, copy_->ledger().Find(slot)->peer).lives ||
-        !EndsByRecord(assigned, slot))
+    const ShardId target = copy_->ledger().Find(slot)->peer;
+    // In a split, the controller replaces a primary that is cut off from the target instead.
+    const bool cut_off = !assigned.permanent && targets_.IsOutOfReach(target, now);
+    if ((targets_.Judge(assigned, target).lives && !cut_off) || !EndsByRecord(assigned, slot))
       continue;
     // A request for the mark may not show in the assignment yet.
     if (marked_at_.erase(slot) > 0 || assigned.PeerOf(slot)) {
