@@ -411,6 +411,32 @@ TEST_CASE("a voter stands once in a round, however many pre-votes of an older re
   CHECK(stands(6, Instant() + f.options.RoundLength()));
 }
 
+TEST_CASE("a voter stands as soon as its candidate has won and resigned, unless it resigned too") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  const auto hear = [&](Role role, uint64_t term) {
+    f.note.role = role;
+    f.note.term = term;
+    f.note.accepted = f.voter.state().accepted->stamp;
+    f.Hear();
+    f.voter.Advance({online, Instant()}, rng);
+    f.voter.OnSaved(f.voter.state());
+  };
+  const bool resigned = GENERATE(false, true);
+  if (resigned) {
+    f.note.pre_vote = true;
+    f.note.vote = OneVoter::SeatOf(1);
+    for (int notes = 0; notes < 3; ++notes) hear(Role::kFollower, f.voter.state().term);
+    REQUIRE(f.voter.role() == Role::kController);
+    f.voter.Resign(Instant());
+  }
+  const Role last = GENERATE(Role::kFollower, Role::kCandidate);
+  for (const Role role : {Role::kCandidate, Role::kController, last}) hear(role, 8);
+  CHECK((f.voter.role() == Role::kPreCandidate) == (last == Role::kFollower && !resigned));
+}
+
 TEST_CASE("two voters never stand in the same term") {
   const Options options = Options::Loopback();
   const std::vector<NodeId> online = {TestNode(1), TestNode(2), TestNode(3)};

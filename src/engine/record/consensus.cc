@@ -75,6 +75,10 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
     Become(Role::kFollower);
   } else if (controller_ == from) {
     controller_.reset();  // It has resigned or restarted, and may stand again already.
+    // A voter rests so that its candidate can win, and this candidate has won. But two voters that
+    // both resign must leave a third one time to stand. A note of a candidate has been overtaken.
+    if (state_.vote == note.from && note.role != Role::kCandidate && now >= yields_until_)
+      rests_until_ = now;
   }
   if (note.role == Role::kCandidate) ConsiderVote(note, now);
   // A pre-vote for an earlier round may be older than the present controller. An older release
@@ -286,7 +290,7 @@ void Consensus::Control(Instant now) {
     // The longer the other disks took, the longer this one may take: all disks may be slow. If no
     // other voter does better, this one returns soon, and stays.
     resigned_at_ = now;
-    rests_until_ = now + 2 * options_->RoundLength();
+    rests_until_ = yields_until_ = now + 2 * options_->RoundLength();
     return Become(Role::kFollower);
   }
   // Voters that still hear this node would otherwise refuse their pre-votes to a better one.
@@ -317,7 +321,7 @@ void Consensus::Publish(VoterList voters, std::shared_ptr<const Content> content
 
 void Consensus::Resign(Instant now) {
   if (role_ != Role::kController) return;
-  rests_until_ = now + options_->node_timeout;
+  rests_until_ = yields_until_ = now + options_->node_timeout;
   Become(Role::kFollower);
 }
 

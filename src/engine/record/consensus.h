@@ -176,6 +176,7 @@ class Consensus {
   Instant round_ends_ = Instant::InfinitePast();   // Of the last candidacy.
   uint64_t round_ = 0;                             // Note::round.
   int lost_rounds_ = 0;
+  Instant yields_until_ = Instant::InfinitePast();  // The end of the rest after a resignation.
   // Of the controller's version that is not committed: since when, and until when other voters had
   // their part in the wait.
   std::optional<Instant> proposed_at_;
