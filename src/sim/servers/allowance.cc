@@ -106,12 +106,14 @@ bool Allowance::ServesWithout(const record::Version& version, const std::set<Nam
   });
 }
 
-std::vector<record::VersionPtr> Allowance::WithLateSets(
-    std::vector<record::VersionPtr> versions) const {
+std::vector<record::VersionPtr> Allowance::WithLateSets(std::vector<record::VersionPtr> versions,
+                                                        const std::set<Name>* led_by) const {
   if (record_.newest() == nullptr) return versions;
   for (record::VersionPtr& version : versions) {
     auto content = std::make_shared<record::Content>(*version->content);
     for (record::Row& row : content->rows) {
+      const Name primary = Keeper(RecordWatch::HolderOf(row.primary, row, *version->content));
+      if (led_by != nullptr && !led_by->contains(primary)) continue;
       const record::Row* later = std::as_const(*record_.newest()->content).Find(row.shard);
       if (later != nullptr && later->in_sync.term == row.term) row.in_sync = later->in_sync;
     }

@@ -45,8 +45,9 @@ class Allowance {
   std::set<Name> MayStayBroken(std::vector<Name> wanted, const std::set<Name>& down,
                                const std::vector<record::VersionPtr>& versions) const;
   // The versions with the in-sync sets that their primaries have got agreed since. Whatever else
-  // the cluster has decided meanwhile excuses nothing.
-  std::vector<record::VersionPtr> WithLateSets(std::vector<record::VersionPtr> versions) const;
+  // the cluster has decided meanwhile excuses nothing. `led_by`: only the primaries there count.
+  std::vector<record::VersionPtr> WithLateSets(std::vector<record::VersionPtr> versions,
+                                               const std::set<Name>* led_by = nullptr) const;
 
  private:
   // Empty if the node is lost.

@@ -51,6 +51,8 @@ class ServerRun final : private Stage {
   void MoveSlot(const Name& name);
   void ServeWithMajority(const std::vector<Name>& wanted);
   void KeepWithinPromise(std::set<Name>& broken);
+  void AllowForSetsOfDownPrimaries(const std::set<Name>& broken,
+                                   const std::vector<record::VersionPtr>& at_healing);
   void EndOrders();
   void HealAll();
   void CheckAtEnd();
@@ -326,12 +328,28 @@ void ServerRun::KeepWithinPromise(std::set<Name>& broken) {
   for (const absl::Duration wait : {absl::Seconds(1), bound_ / 2}) {
     for (const Instant end = cluster_.now() + wait; !load_.idle() && cluster_.now() < end;)
       cluster_.Advance(kWatchEvery / 2);
-    if (load_.idle() || allowed() == broken) return;
+    if (load_.idle()) return;
+    if (allowed() == broken) return AllowForSetsOfDownPrimaries(broken, at_healing);
   }
   broken = allowed();
   all_.Trace("", "# the faults stay only at: " + absl::StrJoin(broken, " "));
   faults_.HealAllBut(broken);
   load_.BeginMeasure();
+}
+
+// A new controller may agree to such a set later still. That set counts only if its primary is
+// down, and so cannot have asked after the healing. The calls get no more time for it.
+void ServerRun::AllowForSetsOfDownPrimaries(const std::set<Name>& broken,
+                                            const std::vector<record::VersionPtr>& at_healing) {
+  all_.After(bound_ / 8, [this, broken, at_healing, down = faults_.Down()] {
+    const auto allowed = [&](const std::vector<record::VersionPtr>& versions) {
+      return allowance_.MayStayBroken({broken.begin(), broken.end()}, down, versions);
+    };
+    const std::set<Name> fewer = allowed(allowance_.WithLateSets(at_healing, &down));
+    if (fewer == allowed(at_healing)) return;
+    all_.Trace("", "# the faults stay only at: " + absl::StrJoin(fewer, " "));
+    faults_.HealAllBut(fewer);
+  });
 }
 
 // A pause of placement holds repairs up for as long as the operator wants. A node that was told to
