@@ -101,7 +101,7 @@ void SetAside(const NodeId& id, absl::Duration wait, std::vector<SlowNode>& slow
 }  // namespace
 
 // For a second, lost packets can look like distance, and writes may wait for a far node. So a slow
-// node becomes far only if it has mostly seemed far. A far node that has had a hiccup has done so.
+// node becomes far only if it has mostly seemed far. That holds for a far node after a hiccup.
 bool Probations::JudgeFar(const NodeId& node, bool was_far, bool seems_far, absl::Duration passed) {
   const absl::Duration most = options_.node_timeout;
   absl::Duration& balance =

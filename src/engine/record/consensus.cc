@@ -76,7 +76,7 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
   } else if (controller_ == from) {
     controller_.reset();  // It has resigned or restarted, and may stand again already.
     // A voter rests so that its candidate can win, and this candidate has won. But two voters that
-    // both resign must leave a third one time to stand. A note of a candidate has been overtaken.
+    // both resign must leave a third one time to stand. A candidate's note predates the win.
     if (state_.vote == note.from && note.role != Role::kCandidate && now >= yields_until_)
       rests_until_ = now;
   }

@@ -85,8 +85,8 @@ class MoveTargets {
   std::function<void(const ShardId&)> on_lost_;
   const absl::Duration patience_;
   std::map<ShardId, Peer> peers_;
-  std::map<ShardId, Instant> dialled_since_;  // Of those of `peers_` whose link has not come up.
-  uint64_t judged_ = 0;  // Version of the assignment, and what it says.
+  std::map<ShardId, Instant> dialled_since_;  // The first dial since a link was last up.
+  uint64_t judged_ = 0;                       // Version of the assignment, and what it says.
   std::map<ShardId, Target> targets_;
 };
 
