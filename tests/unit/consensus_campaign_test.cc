@@ -72,7 +72,9 @@ class BallotBox {
       const Version& version = *machine.disk.accepted;
       return version.stamp >= chain_.back()->stamp && !HasMajorities(version.voters, LivingSeats());
     };
-    return std::ranges::any_of(machines_, lost);
+    // A sole voter takes its last version with it, so that no disk has that version.
+    return !HasMajorities(chain_.back()->voters, LivingSeats()) ||
+           std::ranges::any_of(machines_, lost);
   }
   // The list is as long as it can be, and names only present disks.
   bool ListIsFull() const {
@@ -266,7 +268,8 @@ class BallotBox {
 };
 
 TEST_CASE("committed versions form one chain, and lost disks are replaced without an operator") {
-  const SeedRange seeds = SeedsToRun(299);
+  // About 3 % of the runs lose a majority. In fewer runs, chance alone would exceed the bound.
+  const SeedRange seeds = SeedsToRun(899);
   size_t commits = 0, terms = 0, lost = 0, swaps = 0;
   for (uint64_t seed = seeds.first; seed <= seeds.last; ++seed) {
     INFO("repeat with CLUSTERKIT_SEEDS=" << seed << "-" << seed);
