@@ -51,7 +51,7 @@ class ServerRun final : private Stage {
   void MoveSlot(const Name& name);
   void ServeWithMajority(const std::vector<Name>& wanted);
   void KeepWithinPromise(std::set<Name>& broken);
-  void AllowForSetsOfDownPrimaries(const std::set<Name>& broken,
+  void AllowForSetsOfDownPrimaries(const std::set<Name>& broken, const std::set<Name>& down,
                                    const std::vector<record::VersionPtr>& at_healing);
   void EndOrders();
   void HealAll();
@@ -325,11 +325,13 @@ void ServerRun::KeepWithinPromise(std::set<Name>& broken) {
                                     allowance_.WithLateSets(at_healing));
   };
   load_.Stop();
+  const std::set<Name> down_at_healing = faults_.Down();
   for (const absl::Duration wait : {absl::Seconds(1), bound_ / 2}) {
     for (const Instant end = cluster_.now() + wait; !load_.idle() && cluster_.now() < end;)
       cluster_.Advance(kWatchEvery / 2);
     if (load_.idle()) return;
-    if (allowed() == broken) return AllowForSetsOfDownPrimaries(broken, at_healing);
+    if (allowed() == broken)
+      return AllowForSetsOfDownPrimaries(broken, down_at_healing, at_healing);
   }
   broken = allowed();
   all_.Trace("", "# the faults stay only at: " + absl::StrJoin(broken, " "));
@@ -337,11 +339,12 @@ void ServerRun::KeepWithinPromise(std::set<Name>& broken) {
   load_.BeginMeasure();
 }
 
-// A new controller may agree to such a set later still. That set counts only if its primary is
-// down, and so cannot have asked after the healing. The calls get no more time for it.
+// A new controller may agree to such a set later still. That set counts only if its primary was
+// `down` at the healing, and so has asked before. The calls get no more time for it.
 void ServerRun::AllowForSetsOfDownPrimaries(const std::set<Name>& broken,
+                                            const std::set<Name>& down,
                                             const std::vector<record::VersionPtr>& at_healing) {
-  all_.After(bound_ / 8, [this, broken, at_healing, down = faults_.Down()] {
+  all_.After(bound_ / 8, [this, broken, at_healing, down] {
     const auto allowed = [&](const std::vector<record::VersionPtr>& versions) {
       return allowance_.MayStayBroken({broken.begin(), broken.end()}, down, versions);
     };
