@@ -438,6 +438,24 @@ TEST_CASE("a voter stands as soon as its candidate has won and resigned, unless 
   const Role last = GENERATE(Role::kFollower, Role::kCandidate);
   for (const Role role : {Role::kCandidate, Role::kController, last}) hear(role, 8);
   CHECK((f.voter.role() == Role::kPreCandidate) == (last == Role::kFollower && !resigned));
+  f.voter.Advance({online, Instant() + f.options.RoundLength()}, rng);
+  CHECK((f.voter.role() == Role::kPreCandidate) == (last == Role::kFollower));
+}
+
+TEST_CASE("a voter's rest ends with its candidate's win, so a winner that hangs is replaced") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  f.note.term = 8;
+  f.note.accepted = f.voter.state().accepted->stamp;
+  const Role last = GENERATE(Role::kCandidate, Role::kController);
+  for (const Role role : {Role::kCandidate, last}) {
+    f.note.role = role;
+    f.Hear();
+  }
+  const std::vector<NodeId> without_the_winner = {TestNode(3)};
+  f.voter.Advance({without_the_winner, Instant()}, rng);
+  CHECK((f.voter.role() == Role::kPreCandidate) == (last == Role::kController));
 }
 
 TEST_CASE("two voters never stand in the same term") {

@@ -72,13 +72,11 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
     controller_ = from;
     controller_heard_ = now;
     lost_rounds_ = 0;
+    rests_until_ = now;  // A voter rests so that an election can end, and this one has ended.
     Become(Role::kFollower);
-  } else if (controller_ == from) {
-    controller_.reset();  // It has resigned or restarted, and may stand again already.
-    // A voter rests so that its candidate can win, and this candidate has won. But two voters that
-    // both resign must leave a third one time to stand. A candidate's note predates the win.
-    if (state_.vote == note.from && note.role != Role::kCandidate && now >= yields_until_)
-      rests_until_ = now;
+  } else if (controller_ == from && note.role != Role::kCandidate) {
+    // The controller has resigned or restarted. A candidate's note would predate its win.
+    controller_.reset();
   }
   if (note.role == Role::kCandidate) ConsiderVote(note, now);
   // A pre-vote for an earlier round may be older than the present controller. An older release
@@ -132,6 +130,9 @@ void Consensus::ConsiderVote(const Note& note, Instant now) {
   unsaved_ = true;
   Become(Role::kFollower);
   rests_until_ = now + options_->RoundLength();
+  // A voter that has resigned may soon be the only one with the newest version. It yields for just
+  // one more round, in which a third voter can stand if the winner resigns too.
+  yields_until_ = std::min(yields_until_, rests_until_);
 }
 
 void Consensus::OnSaved(State state) {
@@ -247,7 +248,8 @@ void Consensus::Campaign(const Situation& situation, Rng& rng) {
     rests_until_ = now + rng.Between(absl::ZeroDuration(), round);
     Become(Role::kFollower);
   }
-  if (role_ == Role::kFollower && now >= rests_until_) Become(Role::kPreCandidate);
+  if (role_ == Role::kFollower && now >= std::max(rests_until_, yields_until_))
+    Become(Role::kPreCandidate);
   if (role_ == Role::kPreCandidate && IsMajority(supports)) {
     AdoptTerm(NextOwnTerm(state_));
     state_.vote = state_.self;
@@ -290,7 +292,7 @@ void Consensus::Control(Instant now) {
     // The longer the other disks took, the longer this one may take: all disks may be slow. If no
     // other voter does better, this one returns soon, and stays.
     resigned_at_ = now;
-    rests_until_ = yields_until_ = now + 2 * options_->RoundLength();
+    yields_until_ = now + 2 * options_->RoundLength();
     return Become(Role::kFollower);
   }
   // Voters that still hear this node would otherwise refuse their pre-votes to a better one.
@@ -321,7 +323,7 @@ void Consensus::Publish(VoterList voters, std::shared_ptr<const Content> content
 
 void Consensus::Resign(Instant now) {
   if (role_ != Role::kController) return;
-  rests_until_ = yields_until_ = now + options_->node_timeout;
+  yields_until_ = now + options_->node_timeout;
   Become(Role::kFollower);
 }
 
