@@ -36,8 +36,8 @@ void Addresses::OnHeader(const Link& link, const Header& header) {
   outbox_.SaveLater();
   Set(header.sender, bus, client, AddressChanged::Cause::kSaidSo);
   if (!moved) return;
-  const Link* outbound = connections_.Outbound(header.sender);
-  if (outbound != nullptr && outbound->id != link.id) connections_.Close(outbound->id);
+  // A pending dial ends too: the old address may never answer, and a peer gets one dial at a time.
+  if (!link.outbound) connections_.CloseOutbound(header.sender);
   detector_.OnLinkUp(header.sender);
   connections_.WantDial(header.sender, /*at_once=*/true);
 }

@@ -103,6 +103,8 @@ void Handshake::OnHello(Link& link, const Hello& hello) {
     if (known->shard.IsZero()) table_.Edit(hello.sender, /*config=*/true).shard = hello.shard;
     PeerFacts& facts = table_.facts(hello.sender);
     if (facts.incarnation != hello.incarnation) {
+      // A link or a dial to the old process may never answer, if the peer's name has moved on.
+      if (facts.incarnation != 0 && !link.outbound) connections_.CloseOutbound(hello.sender);
       // The peer has restarted, so the old process's versions no longer order its headers.
       facts.incarnation = hello.incarnation;
       facts.facts_version = 0;

@@ -106,6 +106,8 @@ class CoreWithPeers {
     CarryOut();
   }
   void EndSilence(uint8_t peer) { silent_.erase(TestNode(peer)); }
+  // From now on this process of a peer answers the core's dials.
+  void Listen(uint8_t peer, uint64_t incarnation) { listening_[TestNode(peer)] = incarnation; }
   // Nobody listens at a peer's address any more.
   void Refuse(uint8_t peer) { refusing_.insert(TestNode(peer)); }
   // The link that the core dialled ends.
@@ -214,11 +216,11 @@ class CoreWithPeers {
   bool Bears(uint8_t peer) const { return inbound_.contains(TestNode(peer)); }
 
  private:
-  static Hello HelloOf(const NodeView& peer) {
+  Hello HelloOf(const NodeView& peer) const {
     Hello hello;
     hello.sender = peer.id;
     hello.shard = peer.shard;
-    hello.incarnation = 1;
+    hello.incarnation = listening_.contains(peer.id) ? listening_.at(peer.id) : 1;
     return hello;
   }
   Header HeaderOf(const NodeId& id) const {
@@ -305,6 +307,7 @@ class CoreWithPeers {
   std::map<NodeId, LinkId> inbound_;
   std::map<LinkId, NodeId> outbound_;
   std::set<NodeId> silent_, refusing_;
+  std::map<NodeId, uint64_t> listening_;
   std::map<NodeId, Header> said_;
   std::map<NodeId, std::vector<Voter>> counts_;
   std::vector<Event> events_;

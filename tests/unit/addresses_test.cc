@@ -55,7 +55,7 @@ class Unannounced {
     Header header;
     header.sender = TestNode(peer);
     header.shard = TestShard(peer);
-    header.bus = header.client = {"", kUnannouncedPort};
+    header.bus = header.client = {announced_by_peers, kUnannouncedPort};
     core_->OnFrame(link, Message{header, heartbeat}, now_);
     CarryOut();
   }
@@ -91,11 +91,14 @@ class Unannounced {
                          [&host](const Dial& dial) { return dial.to.host == host; });
   }
 
+  std::string announced_by_peers;
+  uint64_t incarnation_of_peers = 1;
+
  private:
   void Greet(LinkId link, uint8_t peer, const std::string& own_host) {
     Hello hello;
     hello.sender = TestNode(peer);
-    hello.incarnation = 1;
+    hello.incarnation = incarnation_of_peers;
     hello.receiver_host = own_host;
     core_->OnFrame(link, hello, now_);
     CarryOut();
@@ -145,6 +148,27 @@ TEST_CASE("a peer that is silent at its address is looked for where its link com
     node.Answer(3, "2001:db8::2", "10.0.0.1");
     CHECK(node.Peer(2).client.host == "10.0.0.2");
     CHECK(node.Peer(3).client.host == "10.0.0.3");
+  }
+}
+
+TEST_CASE("a dial that hangs does not keep a node from a peer that has moved") {
+  Unannounced node;
+  node.announced_by_peers = "db-2";
+  node.Break(node.Join(2, "db-2", "10.0.0.1").second);
+  node.Advance();
+  REQUIRE(node.DialsTo("db-2") == 2);
+  SECTION("the peer announces another host") {
+    node.announced_by_peers = "10.0.0.7";
+    node.Hear(node.Accept(2, "10.0.0.7", "10.0.0.1"), 2);
+    node.Advance();
+    CHECK(node.DialsTo("10.0.0.7") == 1);
+  }
+  SECTION("the peer keeps its name, and only a new process is dialled anew") {
+    const bool restarted = GENERATE(false, true);
+    node.incarnation_of_peers = restarted ? 2 : 1;
+    node.Hear(node.Accept(2, "10.0.0.7", "10.0.0.1"), 2);
+    node.Advance();
+    CHECK(node.DialsTo("db-2") == (restarted ? 3 : 2));
   }
 }
 

@@ -27,6 +27,7 @@ TEST_CASE("what a node said before it restarted is history") {
   CoreWithPeers node(ViewBuilder(3), 1);
   const LinkId old = *node.LinkTo(2);
   node.Silence(2);
+  node.Listen(2, /*incarnation=*/2);
   node.DialIn(2, /*incarnation=*/2);
   node.Advance(node.core().options().RoundLength());
   node.DialIn(2, /*incarnation=*/2);
@@ -35,6 +36,22 @@ TEST_CASE("what a node said before it restarted is history") {
   header.voting = Voting::kAlways;
   node.HearOn(old, Message{header, Heartbeat()});
   CHECK(node.Events<VotingChanged>().empty());
+  node.Hear(header);
+  CHECK(node.Events<VotingChanged>().size() == 1);
+}
+
+TEST_CASE("what a node said before it restarted is history, also if a dial finds the new process") {
+  CoreWithPeers node(ViewBuilder(3), 1);
+  node.Silence(2);
+  node.Listen(2, /*incarnation=*/2);
+  node.BreakLink(2, LinkDownCause::kReset);
+  node.Advance(absl::Milliseconds(10));
+  Header header = node.HeaderOf(2);
+  header.facts_version = 5;
+  header.voting = Voting::kAlways;
+  node.Hear(header);
+  CHECK(node.Events<VotingChanged>().empty());
+  node.DialIn(2, /*incarnation=*/2);
   node.Hear(header);
   CHECK(node.Events<VotingChanged>().size() == 1);
 }
