@@ -190,13 +190,14 @@ bool PodRun::IsOver(Application& app) {
     orchestrator.Scale(least, Orchestrator::kGrace);
   if (!orchestrator.IsDone()) return false;
   if (unused) return true;
-  if (app.stops.stopped()) {
+  const auto replace_all = [&] {
     world_.Trace("", "# all pods are replaced");
     app.stops.ExcuseNoMore();
     const int unavailable = world_.rng().Chance(500) ? 0 : orchestrator.replicas();
     orchestrator.RollOut({.unavailable = unavailable}, Orchestrator::kGrace);
     return false;
-  }
+  };
+  if (app.stops.stopped()) return replace_all();
   // Yields do not count here, because pods that all yield are at rest without slots.
   const absl::Duration calm =
       world_.now() - std::max({world_.CalmSince(app.number), world_.NameIsTrueSince(app.number),
@@ -208,6 +209,8 @@ bool PodRun::IsOver(Application& app) {
       2 * StopWatch::kBound + 16 * world_.node_timeout() +
       std::max(setup_.release_timeout - GrantHandlers().release_timeout, absl::ZeroDuration());
   if (!why.empty() && calm > limit) {
+    // While all pods yield, no slot is expected to have an owner, so a stop shows only here.
+    if (app.owners.unowned() > 0 && app.stops.ExcuseStop()) return replace_all();
     world_.Break("comes-to-rest",
                  absl::StrCat(why, ", ", absl::FormatDuration(limit), " after the last fault"));
   }

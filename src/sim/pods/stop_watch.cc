@@ -48,6 +48,15 @@ bool StopWatch::AreAllStranded() const {
   return !members.empty() && std::ranges::none_of(members, is_backed);
 }
 
+bool StopWatch::ExcuseStop() {
+  if (!excuses_ || !AreAllStranded() || too_frail_ || std::ssize(dead_) <= DeathsToSurvive())
+    return false;
+  world_.Trace("", "# the group has stopped, because a majority of its voters has died");
+  world_.Excuse("a majority of the voters died");
+  stopped_ = true;
+  return true;
+}
+
 void StopWatch::Probe(Instant calm_since) {
   const Instant now = world_.now();
   const std::vector<Pod*>& pods = world_.Living(app_);
@@ -72,13 +81,8 @@ void StopWatch::Probe(Instant calm_since) {
   waited_ = now - std::max(calm_since, owned_at_);
   // A slot that moves in good order has no owner for a moment.
   if (now - calm_since <= kBound || waited_ < absl::Seconds(1)) return;
+  if (ExcuseStop()) return;
   const bool stranded = AreAllStranded();
-  if (excuses_ && stranded && !too_frail_ && std::ssize(dead_) > DeathsToSurvive()) {
-    world_.Trace("", "# the group has stopped, because a majority of its voters has died");
-    world_.Excuse("a majority of the voters died");
-    stopped_ = true;
-    return;
-  }
   world_.Break(
       "slots-are-owned",
       absl::StrCat(

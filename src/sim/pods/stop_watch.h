@@ -26,6 +26,8 @@ class StopWatch {
   // Call it every 100 ms. The slots must have owners kBound after `calm_since`.
   void Probe(Instant calm_since);
   bool stopped() const { return stopped_; }  // With an excuse.
+  // Notes that the group has stopped, if it has that excuse. Returns whether it has.
+  bool ExcuseStop();
   // The next stop has no excuse, nor has the present one if it lasts.
   void ExcuseNoMore();
 
