@@ -458,6 +458,28 @@ TEST_CASE("a voter's rest ends with its candidate's win, so a winner that hangs 
   CHECK((f.voter.role() == Role::kPreCandidate) == (last == Role::kController));
 }
 
+TEST_CASE("a candidate that a rival has overtaken sits out its round") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  f.voter.Advance({online, Instant()}, rng);
+  f.note.term = f.voter.state().term;
+  f.note.pre_vote = true;
+  f.Hear();
+  f.voter.Advance({online, Instant()}, rng);
+  REQUIRE(f.voter.role() == Role::kCandidate);
+  f.note.role = Role::kController;
+  f.note.term = f.voter.state().term - 1;
+  f.note.commit = OneVoter::VersionAt({f.note.term, 5});
+  f.note.committed = f.note.commit->stamp;
+  f.Hear();
+  f.voter.Advance({online, Instant()}, rng);
+  CHECK(f.voter.role() == Role::kFollower);
+  f.voter.Advance({online, Instant() + f.options.RoundLength()}, rng);
+  CHECK(f.voter.role() == Role::kPreCandidate);
+}
+
 TEST_CASE("two voters never stand in the same term") {
   const Options options = Options::Loopback();
   const std::vector<NodeId> online = {TestNode(1), TestNode(2), TestNode(3)};
