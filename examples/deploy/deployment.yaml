@@ -81,7 +81,7 @@ spec:
     metadata:
       labels: {app: quota}
     spec:
-      # The pause before SIGTERM takes 2 s, and the member's stop up to 20 s.
+      # The pause before SIGTERM takes 2 s, and the member's stop up to 27.5 s.
       terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
       securityContext:

@@ -121,7 +121,10 @@ void ServerCore::Stop() {
   // Even a member that cannot wait tells its host of the slots that it loses.
   const bool leaves = !again && node_->view()->record() != nullptr;
   // Beside a dead voter, a vote passes on only after an election and the end of that voter's lease.
-  const absl::Duration to_leave = at_most + 2 * node_->options().node_timeout;
+  // Voters that stop together leave one by one, and each waits for the lease of the one before.
+  const Options& node = node_->options();
+  const int voters = std::min(node.max_voters, static_cast<int>(node_->view()->voters().size()));
+  const absl::Duration to_leave = at_most + std::max(2, voters) * node.node_timeout;
   if (!(leaves ? node_->Leave(to_leave) : node_->Stop(absl::ZeroDuration())).ok() || again)
     ports_.exit();
 }

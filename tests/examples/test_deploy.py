@@ -141,7 +141,7 @@ class FilesOfAGroup(unittest.TestCase):
                              {variable["name"] for variable in self.container["env"]})
 
     def test_the_times_fit_those_of_a_member(self):
-        longest_stop, wait_in_a_rollout = 20, 5
+        longest_stop, wait_in_a_rollout = 27.5, 5
         pause = self.container["lifecycle"]["preStop"]["sleep"]["seconds"]
         self.assertGreater(self.template["spec"]["terminationGracePeriodSeconds"],
                            pause + longest_stop)
