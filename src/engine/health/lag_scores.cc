@@ -42,8 +42,7 @@ void LagScores::UpdateLimits() {
     if (on_probation) peer.noise = loudest;
     const double noise = on_probation || peer.noise < loudest ? loudest : second;
     peer.limit = 1 + kNoiseAllowance * std::min(noise, std::sqrt(noise));
-    // A greater score would only delay the return of a node that is well again.
-    peer.score = std::min(peer.score, peer.limit * (on_probation ? 1 : 2));
+    peer.score = std::min(peer.score, peer.limit * (on_probation ? 1 : kHighestShare));
   }
 }
 
@@ -70,9 +69,8 @@ void LagScores::OnRoundTrip(const NodeId& node, absl::Duration length) {
 }
 
 void LagScores::OnJitter(absl::Duration difference) {
-  // An outage is no measure of the usual spread.
-  jitter_ +=
-      (std::min(difference, 2 * Margin({}, /*backlog=*/false)) - jitter_) / kSamplesOfAverage;
+  const absl::Duration most = kMarginsOfJitter * Margin({}, /*backlog=*/false);
+  jitter_ += (std::min(difference, most) - jitter_) / kSamplesOfAverage;
 }
 
 absl::Duration LagScores::Margin(absl::Duration quorum_took, bool backlog) const {
@@ -114,7 +112,7 @@ void LagScores::Score(const NodeId& node, Peer& peer, std::span<const NodeId> pu
   double points = absl::FDivDuration(std::exchange(peer.waiting, {}), unit());
   if (points >= kScoreOfAccident) {
     const bool habit = now - std::exchange(peer.accident_at, now) < kHabitWithin;
-    points = habit ? 2 * points : kScoreOfAccident;
+    points = habit ? kWeightOfHabit * points : kScoreOfAccident;
   }
   // A node on probation is no measure for its peers, and neither is the primary alone.
   const auto is_measure = [this](const NodeId& other) { return !IsOnProbation(other); };
@@ -169,7 +167,8 @@ std::vector<record::Holdup> LagScores::Report() const {
   using record::Holdup;
   std::vector<Holdup> holdups;
   for (const auto& [node, peer] : peers_) {
-    const double share = std::min(peer.score / peer.limit, IsOnProbation(node) ? 0.5 : 2.0);
+    const double highest = IsOnProbation(node) ? kHighestShareOnProbation : kHighestShare;
+    const double share = std::min(peer.score / peer.limit, highest);
     const auto level = static_cast<uint64_t>(share * Holdup::kTooMuch);
     if (level == 0) continue;
     const bool far = peer.far && peer.waiting < options_.StallTimeout();

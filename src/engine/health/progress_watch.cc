@@ -32,8 +32,8 @@ ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& s
   const Obstacle obstacle = Find(work, standing, now);
   if (std::exchange(synced_, work.synced) != work.synced) synced_at_ = now;
   const absl::Duration timeout = options_.StallTimeout();
-  const bool shares_disk =
-      now - work.disk_hung < 2 * timeout && work.disk_hung - synced_at_ >= timeout;
+  const bool shares_disk = now - work.disk_hung < kStallsOfSharedDisk * timeout &&
+                           work.disk_hung - synced_at_ >= timeout;
   if (obstacle == Obstacle::kNone && !shares_disk) {
     usual_.Add(work.overloaded ? std::min(stalled_, timeout) : stalled_, now);
     begins_ = begins_ && !(work.leads && standing.leased);
@@ -45,7 +45,9 @@ ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& s
   stalled_ += passed;
   const bool borne = stalled_ < StallLimit(options_, work.overloaded) &&
                      (obstacle == Obstacle::kDisk || obstacle == Obstacle::kReplicas);
-  const bool too_long = !borne && stalled_ >= timeout * (begins_ ? 2 : 1) + 2 * usual_.value();
+  const absl::Duration limit =
+      timeout * (begins_ ? kStallsOfNewPrimary : 1) + kTimesUsualStall * usual_.value();
+  const bool too_long = !borne && stalled_ >= limit;
   if (!too_long && !shares_disk) return Obstacle::kNone;
   serves_ = {};
   return too_long && obstacle != Obstacle::kNone ? obstacle : Obstacle::kNodesDisk;

@@ -27,6 +27,8 @@ inline constexpr absl::Duration kLongPause = absl::Milliseconds(250);
 inline constexpr int kTimesQuorum = 3;
 // The average jitter forgets with this weight, so that one outlier hardly widens the margin.
 inline constexpr int kSamplesOfAverage = 32;
+// One sample adds at most so many margins, because an outage is no measure of the usual spread.
+inline constexpr int kMarginsOfJitter = 2;
 // This multiple of the jitter covers the usual spread of the quorum's times, as in TCP's timeout.
 inline constexpr int kTimesJitter = 4;
 // A copy with a backlog works in large batches, between which it seems to stand still.
@@ -47,8 +49,12 @@ inline constexpr double kToleratedShare = 0.2;
 inline constexpr double kScoreOfSuspicion = 0.2;
 // One standstill scores at most this, however long it lasts, because one pause is an accident.
 inline constexpr double kScoreOfAccident = 2.0 / 3;
-// A second such standstill within this time is a habit, and counts twice.
+// A second such standstill within this time is a habit, and weighs enough to reach the limit.
 inline constexpr absl::Duration kHabitWithin = absl::Seconds(30);
+inline constexpr double kWeightOfHabit = 2;
+// A score stops at this multiple of its limit. More would only delay the return of a node that is
+// well again.
+inline constexpr double kHighestShare = 2;
 // The scores of the other nodes show the cluster's noise. Rare hiccups need a long memory.
 inline constexpr absl::Duration kNoiseMemory = absl::Minutes(10);
 // Chance makes equal nodes differ by about the square root of their noise. The limit allows for
@@ -68,6 +74,9 @@ inline constexpr absl::Duration kWaitForOtherLinks = absl::Seconds(2);
 // A report of this share of the limit keeps a node on probation. Less may be a healthy one's
 // hiccup.
 inline constexpr double kShareStillSlow = 1.0 / 3;
+// A node on probation is reported with this share at most, which is too little for a new verdict.
+inline constexpr double kHighestShareOnProbation = 0.5;
+static_assert(kHighestShareOnProbation > kShareStillSlow);
 // A report counts against its sender by this share, so that the node with most slow links is found.
 inline constexpr double kShareOfSender = 0.75;
 // The controller weighs all reports no more often, because they change with each late entry.
@@ -98,11 +107,22 @@ inline absl::Duration HostedCopyTimeout(const Options& options) {
   return options.copy_timeout.value_or(kLongestRound);
 }
 
+// --- When a primary makes no progress ------------------------------------------------------------
+
+// A new primary gets so many stall timeouts, because it must first get its lease and its replicas.
+inline constexpr int kStallsOfNewPrimary = 2;
+// Each primary gets this multiple of its recent standstills on top, because they did end.
+inline constexpr int kTimesUsualStall = 2;
+// A hung sync of one shard counts for the node's other shards for so many stall timeouts. They
+// share the disk, and would otherwise each wait for a timeout of their own.
+inline constexpr int kStallsOfSharedDisk = 2;
+
 // --- For how long a node is distrusted, in node timeouts -----------------------------------------
 
 // A node that is repaired at last should not wait for more than four minutes with the defaults.
+// BackOffs also forgets a node's incidents after this time.
 inline constexpr int kLongestDistrust = 16;
-// After so long without a relapse, a node begins with a clean slate.
+// After so long without a relapse, a node's next probation is as short as its first.
 inline constexpr int kTimeoutsToForgive = 64;
 // A stalled primary or a slow controller is remembered until each other node has had time to try.
 inline constexpr int kTimeoutsToRetry = 4;
