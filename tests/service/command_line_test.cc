@@ -15,6 +15,7 @@
 #include "server/seeds.h"
 #include "server/single/founders.h"
 #include "server_core/settings.h"
+#include "service/hosted/zone_rules.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 
@@ -100,6 +101,19 @@ TEST_CASE("A server at a wildcard is refused, in any spelling") {
     const std::string directory = "--directory=" + dir.File("none");
     CHECK_THAT(Server::Start(*FromWords({own, directory.c_str()}), &machine).status().ToString(),
                Catch::Contains("nobody can call this node") && Catch::Contains("--listen="));
+  }
+}
+
+TEST_CASE("The flags about zones are read as meant, or refused by name") {
+  for (const char* list : {"east 1,west", "east 1, west", " east 1 ,\r\nwest, "}) {
+    const auto placement = FromWords({"7001", "--primary-zones", list})->service.placement;
+    for (const std::string zone : {"east 1", "west", "east", ""})
+      CHECK(IsPrimaryZone(ZoneKey(zone), placement) == (zone == "east 1" || zone == "west"));
+  }
+  CHECK(FromWords({"7001", "--min-zones=2"})->service.placement.min_zones == 2);
+  for (const std::string flag : {"--primary-zones= ,", "--min-zones=0", "--min-zones=3"}) {
+    CHECK_THAT(FromWords({"7001", flag.c_str()}).status().ToString(),
+               Catch::Contains(flag.substr(0, flag.find('='))));
   }
 }
 
