@@ -178,6 +178,7 @@ std::vector<std::string> Rules(const Arguments& arguments) {
              "time-is-agreed",
              "data-ends",
              "tokens-grow",
+             "two-zones",
              "one-owner",
              "grants-end-once",
              "slots-are-owned",

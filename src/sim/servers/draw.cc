@@ -479,6 +479,11 @@ FaultScript Drawing::Script() {
   if (measures_ && aged_ && kinds_.front() != &KindNamed("grey") &&
       kinds_.front() != &KindNamed("newcomer"))
     Age();
+  // The checks expect answers from any majority, and a single zone rightly gives none. With two
+  // zones, or after a disaster, a single zone is often all that is left.
+  if (!defaults_ && !group_ && !founders_ && absl::StrContains(script_.cluster, " zones=3") &&
+      std::ranges::count(kinds_, &KindNamed("disaster")) == 0 && rng_.Chance(500))
+    StrAppend(&script_.cluster, " min-zones=2");
   std::ranges::stable_sort(script_.steps, {}, &FaultScript::Step::at);
   return std::move(script_);
 }

@@ -1,6 +1,7 @@
 #include "sim/servers/record_watch.h"
 
 #include <algorithm>
+#include <set>
 #include <tuple>
 #include <utility>
 #include <variant>
@@ -76,6 +77,7 @@ void RecordWatch::Follow(const record::VersionPtr& version) {
     ++terms_;
     all_.Trace(Controller(), absl::StrCat("is the controller of term ", version->stamp.term));
   }
+  CheckZones(*version->content);
   FindMoments(*before, *version);
 }
 
@@ -119,6 +121,22 @@ void RecordWatch::FindMoments(const record::Version& before, const record::Versi
         const record::Row& row = *content.Find(is->shard);
         on_moment_({"copy", machine(is->seat.node, row), machine(row.primary, row)});
       });
+}
+
+// A safe write waits for a whole in-sync set, so each set shows which zones have the write.
+void RecordWatch::CheckZones(const record::Content& content) {
+  if (all_.site(all_.cluster.names().front()).options.service.placement.min_zones < 2) return;
+  for (const record::Row& row : content.rows) {
+    std::set<std::string> zones;
+    for (const CopyId& copy : row.in_sync.members) {
+      const Name machine = all_.MachineOf(HolderOf(copy.node, row, content));
+      if (all_.Has(machine)) zones.insert(all_.site(machine).options.zone);
+    }
+    if (row.in_sync.open() || zones.size() > 1) continue;
+    return violations_.push_back(
+        {"two-zones",
+         absl::StrCat("the in-sync set of shard ", row.shard.ToHex(), " lies within one zone")});
+  }
 }
 
 // A paused process counts, because it may go on at any time.

@@ -15,7 +15,7 @@
 
 namespace clusterkit::sim {
 
-// Checks `one-cluster`, `one-chain` and, for hosted shards, `one-server`.
+// Checks `one-cluster`, `one-chain` and, for hosted shards, `one-server` and `two-zones`.
 class RecordWatch {
  public:
   // A moment that is too short for a fault to hit by chance, and the two machines that it is about.
@@ -49,6 +49,7 @@ class RecordWatch {
   void Look(const Name& name);
   void Follow(const record::VersionPtr& version);
   void FindMoments(const record::Version& before, const record::Version& after);
+  void CheckZones(const record::Content& content);
   void CheckLeases();
 
   Deployment& all_;
