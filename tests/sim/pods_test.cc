@@ -61,6 +61,14 @@ TEST_CASE("the death of most voters is counted as excused, but not with an arbit
   CHECK(PlayPods("pods replicas=3 arbiter=on" + steps).excuses.empty());
 }
 
+TEST_CASE("a spare that has just died does not hold up two voters that leave") {
+  CHECK(PlayPods("pods seed=3 replicas=3 release=0s\n"
+                 "+2s scale replicas=4\n"
+                 "+9.9s lose newest replaced=20s\n"
+                 "+10s delete oldest count=2 grace=5s replaced=20s")
+            .excuses.empty());
+}
+
 TEST_CASE("new pods that are cut off found a second group only as a majority of their name") {
   const std::string steps = "\n+20s late-routes for=16s\n+20.1s scale replicas=";
   CHECK(PlayPods("pods replicas=2" + steps + "4").excuses.empty());

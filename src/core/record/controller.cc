@@ -249,19 +249,31 @@ bool Controller::Unseat(const NodeId& node, Proposal& proposal) {
   const VoterList voters = proposal.voters();
   const Seat seat = *std::ranges::find(voters, node, &Seat::node);
   if (voters.swap && !voters.swap->Has(seat)) return false;  // ChooseVoters() ends the swap first.
-  if (!ChangeVoters(voters.Without(seat), proposal)) return false;
-  // A list of two would lose its majority for good with either disk. The two have just answered,
-  // and are a quorum of a swap too. A worker has no time to wait for the end of a swap.
-  const Content& content = proposal.content();
-  const bool may_swap = content.swaps_voters && !content.group && !metadata_.HasOlderMember();
-  if (voters.size() != 3 || !may_swap) return true;
-  for (const Member& spare : content.members) {
-    const Report* report = Heard(spare);
-    if (report == nullptr || report->departs || voters.Has(spare.seat) || !MayVote(spare)) continue;
-    proposal.SetVoters(voters.Swapping(seat, spare.seat));
+  // A list of two would lose its majority for good with either disk.
+  const Member* spare = voters.size() == 3 ? SpareToSwapIn(proposal) : nullptr;
+  // A spare that has just died would hold a worker up for several leases of its grace period.
+  const bool doubtful = spare != nullptr && proposal.content().group && probe_ &&
+                        table_.facts(spare->seat.node).answered_ping_of < probe_->second;
+  if (doubtful && now_ - probe_->second < options_.StallTimeout()) {
+    heartbeats_.Ping(spare->seat.node);
     return false;
   }
-  return true;
+  if (!ChangeVoters(voters.Without(seat), proposal)) return false;
+  if (spare == nullptr || doubtful) return true;
+  // The two other voters have just answered, and are a quorum of the swap too.
+  proposal.SetVoters(voters.Swapping(seat, spare->seat));
+  return false;
+}
+
+const Member* Controller::SpareToSwapIn(const Proposal& proposal) const {
+  if (!proposal.content().swaps_voters || metadata_.HasOlderMember()) return nullptr;
+  for (const Member& member : proposal.content().members) {
+    const Report* report = Heard(member);
+    if (report != nullptr && !report->departs && !proposal.voters().Has(member.seat) &&
+        MayVote(member))
+      return &member;
+  }
+  return nullptr;
 }
 
 // A list without a living majority would commit nothing, not even its own repair. A voter may have
