@@ -93,13 +93,25 @@ std::string GroupWatch::WhyTooFew(const std::vector<const Pod*>& founders, Insta
   const auto is_of_founder = [&](const std::string& address) {
     return std::ranges::count(founders, address, &Pod::address) > 0;
   };
+  const auto allows = [&](const Listing& answer) {
+    const auto listed = std::ssize(answer.addresses);
+    return answer.at >= since &&
+           (listed < 2 || 2 * std::ranges::count_if(answer.addresses, is_of_founder) > listed);
+  };
+  // A new node looks its name up every second, and a ballot takes up to half a second.
+  constexpr absl::Duration kOldestAnswerInUse = absl::Milliseconds(1500);
+  const auto saw_majority = [&](const Pod* pod) {
+    return std::ranges::any_of(pod->answers, allows);
+  };
   for (const Pod* founder : founders) {
-    const auto allows = [&](const Listing& answer) {
-      const auto listed = std::ssize(answer.addresses);
-      return answer.at >= since &&
-             (listed < 2 || 2 * std::ranges::count_if(answer.addresses, is_of_founder) > listed);
+    // An answer that lacks the founder is stale, so that founder may rely on the others' answers.
+    const auto is_stale = [&](const Listing& answer) {
+      return answer.at >= world_.now() - kOldestAnswerInUse &&
+             std::ranges::count(answer.addresses, founder->address) == 0;
     };
-    if (std::ranges::none_of(founder->answers, allows))
+    const bool relies = std::ranges::any_of(founder->answers, is_stale) &&
+                        std::ranges::any_of(founders, saw_majority);
+    if (!relies && !saw_majority(founder))
       return absl::StrCat("the founders were no majority of the name at ", founder->name);
   }
   return "";
