@@ -53,6 +53,7 @@ void Allegiance::OnOtherCluster(const SeedGreeting& other, const std::string& ho
   // left for which members of the younger one could still be yielding.
   const bool has_stopped = now_ - at_work_at_ >= 2 * options_.node_timeout;
   if (other.leased && (elder || has_stopped)) {
+    if (platform_.shard.handover.goes()) return GiveUpLease(host);
     Heritage heritage = Known();
     // A later generation of this group, or an arbiter's takeover, is no second group.
     heritage.yielded =
@@ -76,6 +77,17 @@ void Allegiance::OnOtherCluster(const SeedGreeting& other, const std::string& ho
                now_};
 }
 
+// A departing member joins no other group. Its guards and releases would give its slots two owners
+// for a whole release timeout, which may be minutes.
+void Allegiance::GiveUpLease(const std::string& host) {
+  if (std::exchange(outranked_, true)) return;
+  platform_.shard.serving.Revoke();
+  journal_.Tell(
+      {RecordEvent::Kind::kOtherCluster,
+       absl::StrCat("this node is leaving, and owns no slots from now on because the group at ",
+                    PrintableAscii(host), " gives them out")});
+}
+
 std::optional<OtherCluster> Allegiance::other_cluster() const {
   if (!sighting_ || sighting_->last < sighting_->shown_from) return std::nullopt;
   return sighting_->other;
@@ -93,6 +105,7 @@ void Allegiance::OnMandate(const Note& note, Instant sent) {
 }
 
 Instant Allegiance::LeaseLimit() const {
+  if (outranked_) return Instant::InfinitePast();
   return platform_.arbitration.LeaseLimit(metadata_.applied().cluster,
                                           metadata_.content().GreatestToken());
 }
@@ -137,6 +150,7 @@ void Allegiance::Advance() {
                                        "the one that you do not want, and empty their disks")});
   }
   if (!options_.group) return;
+  outranked_ = outranked_ && platform_.shard.handover.goes();
   if (MayBeAtWork()) at_work_at_ = now_;
   if (platform_.arbitration.enabled()) AskArbiter();
 }

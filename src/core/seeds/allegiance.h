@@ -33,7 +33,7 @@ class Allegiance : private Part {
   // Call it after the leases have advanced.
   void Advance();
 
-  // When the arbiter ends this member's lease. InfiniteFuture: there is no arbiter.
+  // When the arbiter or another group ends this member's lease. InfiniteFuture: neither does.
   Instant LeaseLimit() const;
   std::optional<OtherCluster> other_cluster() const;
   // Empty: the node stays.
@@ -50,6 +50,7 @@ class Allegiance : private Part {
   bool IsLeased() const;
   bool MayBeAtWork() const;
   bool HoldsNoPromise() const;
+  void GiveUpLease(const std::string& host);
   void AskArbiter();
   Heritage Known() const;
   void Leave(FreshStart start);
@@ -59,6 +60,7 @@ class Allegiance : private Part {
   const Leases& leases_;
   Instant at_work_at_ = now_;   // When MayBeAtWork() last held.
   Instant in_touch_at_ = now_;  // When this node last reached a member, or was one.
+  bool outranked_ = false;      // This member would have yielded, if it were not departing.
   std::optional<Sighting> sighting_;
   std::optional<FreshStart> fresh_start_;
 };

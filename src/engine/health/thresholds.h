@@ -49,7 +49,7 @@ inline constexpr double kToleratedShare = 0.2;
 inline constexpr double kScoreOfSuspicion = 0.2;
 // One standstill scores at most this, however long it lasts, because one pause is an accident.
 inline constexpr double kScoreOfAccident = 2.0 / 3;
-// A second such standstill within this time is a habit, and weighs enough to reach the limit.
+// A second such standstill within this time is a habit, and reaches a quiet network's limit.
 inline constexpr absl::Duration kHabitWithin = absl::Seconds(30);
 inline constexpr double kWeightOfHabit = 2;
 // A score stops at this multiple of its limit. More would only delay the return of a node that is
@@ -111,7 +111,7 @@ inline absl::Duration HostedCopyTimeout(const Options& options) {
 
 // A new primary gets so many stall timeouts, because it must first get its lease and its replicas.
 inline constexpr int kStallsOfNewPrimary = 2;
-// Each primary gets this multiple of its recent standstills on top, because they did end.
+// Each primary gets this multiple of its usual standstill on top, because those did end.
 inline constexpr int kTimesUsualStall = 2;
 // A hung sync of one shard counts for the node's other shards for so many stall timeouts. They
 // share the disk, and would otherwise each wait for a timeout of their own.

@@ -29,6 +29,8 @@ void OwnerWatch::OnGained(Pod& pod, const Grant& grant) {
     if (!held.releasing && held.grant.slots.Intersects(grant.slots))
       world_.Break("grants-end-once", pod.name + " gains a slot twice");
   }
+  const FoundedGroup* former = std::exchange(holder.gained_in, group);
+  if (former != nullptr && former != group) holder.changed_group = world_.now();
   holder.held.push_back({grant, LeastSlot(grant.slots), group});
   holder.busy_until = std::max(holder.busy_until, world_.now()) + pod.gained_takes;
   Refresh(pod);
@@ -137,16 +139,12 @@ void OwnerWatch::JudgeOverlap(const Pod& one, const Pod& other) {
     return world_.Break("one-owner", absl::StrCat(both, " in two groups, although ", why));
   OnFault();
   world_.Excuse("a second group was unavoidable");
+  // Two pods that reached each other within one group did not thereby connect two groups.
   const absl::Duration known =
       world_.now() -
       std::max({PodWorld::InTouchSince(one, other), first.group->seen_at, second.group->seen_at,
-                PodWorld::ListedSince(one, other), PodWorld::ListedSince(other, one)});
-  // A member that is leaving joins no other group, and finishes the releases that it has begun.
-  const auto finishes = [this](const Pod& pod) {
-    return pod.terminating && std::ranges::all_of(holders_.at(&pod).held, &Held::releasing);
-  };
-  if (known > kMergeBound && (finishes(one) || finishes(other)))
-    return world_.Excuse("a leaving member did not merge");
+                PodWorld::ListedSince(one, other), PodWorld::ListedSince(other, one),
+                first.changed_group, second.changed_group});
   world_.result().doubled = std::max(world_.result().doubled, known);
   if (known > kMergeBound) {
     world_.Break("groups-merge", absl::StrCat(both, ", ", absl::FormatDuration(kMergeBound),

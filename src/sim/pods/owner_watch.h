@@ -61,6 +61,8 @@ class OwnerWatch {
     SlotSet answering;                    // The slots for which TokenFor answered at the last look.
     const FoundedGroup* group = nullptr;  // Of those slots. Null: there are none.
     Instant busy_until;                   // The thread of its handlers.
+    const FoundedGroup* gained_in = nullptr;  // The group of the last grant.
+    Instant changed_group = Instant::InfinitePast();
   };
 
   void OnEnded(const Pod& pod, const Grant& grant, const char* how);
