@@ -35,6 +35,6 @@ clusterkit_test(server_test LABEL contract
 
 if(TARGET clusterkit::rocksdb)
   clusterkit_test(rocks_store_test LABEL unit
-    SOURCES intent_log_test.cc rocks_recovery_test.cc rocks_store_test.cc
+    SOURCES intent_log_test.cc rocks_recovery_test.cc rocks_store_test.cc rocks_cache_test.cc
     LINK clusterkit::rocksdb)
 endif()

@@ -1,10 +1,8 @@
 // The state machine on RocksDB: what it reads before and after a sync, and what becomes of damage.
 
 #include <fcntl.h>
-#include <rocksdb/cache.h>
 #include <rocksdb/db.h>
 #include <rocksdb/slice_transform.h>
-#include <rocksdb/table.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -356,23 +354,6 @@ TEST_CASE("A store refuses a folder that is not its own, and leaves it alone") {
     CHECK(absl::IsInvalidArgument(f.Open()));
   }
   CHECK(f.notices.empty());
-}
-
-TEST_CASE("Reading more data than cache_bytes keeps the block cache within that size") {
-  Fixture f;
-  const std::string record = "a=" + std::string(4000, 'v');
-  constexpr uint16_t kSlots = 500;
-  for (uint16_t slot = 0; slot < kSlots; ++slot) f.Apply(slot, record);
-  f.Sync();
-  std::shared_ptr<::rocksdb::Cache> cache;
-  f.options.cache_bytes = GENERATE(0, 200'000);
-  f.options.configure = [&](::rocksdb::Options& options) {
-    cache = options.table_factory->GetOptions<::rocksdb::BlockBasedTableOptions>()->block_cache;
-  };
-  REQUIRE(f.Open().ok());
-  for (uint16_t slot = 0; slot < kSlots; ++slot) REQUIRE(f.List(slot) == record + " ");
-  CHECK(cache->GetUsage() >= f.options.cache_bytes / 2);
-  CHECK(cache->GetUsage() - cache->GetPinnedUsage() <= f.options.cache_bytes);
 }
 
 struct Shards {
