@@ -13,9 +13,8 @@ SlotId FirstOf(const SlotSet& slots) { return slots.Ranges().front().first; }
 
 }  // namespace
 
-GrantWatch::GrantWatch(Deployment& all, const ServerSetup& setup, const RecordWatch& record,
-                       Violations& violations)
-    : all_(all), setup_(setup), record_(record), violations_(violations) {
+GrantWatch::GrantWatch(Deployment& all, const ServerSetup& setup, Violations& violations)
+    : all_(all), setup_(setup), violations_(violations) {
   all.make_handlers = [this](const Name& name) { return HandlersOf(name); };
 }
 
@@ -68,14 +67,13 @@ void GrantWatch::OnGained(Host& host, const Grant& grant) {
                absl::StrCat("gains ", grant.slots.Count(), " slots with token ", grant.token));
   // A member that is not waited for may take up a grant that has been taken from it meanwhile.
   const std::shared_ptr<const ClusterView> view = all_.cluster.node(host.name).view();
-  const bool may_be_late = !setup_.waits_for_leases && view->record() != nullptr &&
-                           record_.newest() != nullptr &&
-                           view->record()->version < record_.newest()->stamp.number;
+  const uint64_t version = view->record() != nullptr ? view->record()->version : 0;
   grant.slots.ForEach([&](SlotId slot) {
     Tenant& last = last_[slot.value];
     const bool again = !setup_.group && last.token == grant.token && last.host == host.number;
+    const bool may_be_late = !setup_.waits_for_leases && version < last.version;
     if (grant.token > last.token) {
-      last = {grant.token, host.number};
+      last = {grant.token, host.number, version};
     } else if (!again && (!may_be_late || grant.token == last.token)) {
       Break("tokens-grow", host, slot,
             absl::StrCat("token ", grant.token, " follows ", last.token));

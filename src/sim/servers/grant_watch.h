@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "clusterkit/sim/checker.h"
-#include "sim/servers/record_watch.h"
 #include "sim/servers/setup.h"
 
 namespace clusterkit::sim {
@@ -23,8 +22,7 @@ class GrantWatch {
   static constexpr absl::Duration kReleaseTimeout = absl::Seconds(2);
 
   // All arguments outlive this, and `all` has no machine yet.
-  GrantWatch(Deployment& all, const ServerSetup& setup, const RecordWatch& record,
-             Violations& violations);
+  GrantWatch(Deployment& all, const ServerSetup& setup, Violations& violations);
 
   // Call it every 100 ms.
   void Probe();
@@ -57,6 +55,7 @@ class GrantWatch {
   struct Tenant {
     uint64_t token = 0;
     uint32_t host = 0;
+    uint64_t version = 0;  // Of the metadata that the host had at the gain.
   };
 
   Ownership HandlersOf(const Name& name);
@@ -72,7 +71,6 @@ class GrantWatch {
 
   Deployment& all_;
   const ServerSetup& setup_;
-  const RecordWatch& record_;
   Violations& violations_;
   Rng rng_{setup_.seed};
   std::map<Name, std::shared_ptr<Host>> hosts_;

@@ -55,7 +55,7 @@ class Stage {
   RecordWatch record_{all_, violations_, [this](const auto& moment) { OnMoment(moment); }};
   Allowance allowance_{all_, record_};
   Faults faults_{all_, allowance_};
-  GrantWatch grants_{all_, setup_, record_, violations_};
+  GrantWatch grants_{all_, setup_, violations_};
   bool healing_ = false;  // New faults are left out.
 
  private:
