@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "service/copy/bookmark.h"
@@ -74,9 +75,19 @@ bool Allowance::ServesWithout(const record::Version& version, const std::set<Nam
   };
   const auto is_healed = [&](const record::Seat& voter) { return healed(voter.node); };
   if (!version.voters.IsQuorum(is_healed)) return false;
-  const auto votes = std::ranges::count_if(version.voters, is_healed);
+  std::vector<Name> voters;
+  for (const record::Seat& voter : version.voters) {
+    if (is_healed(voter)) voters.push_back(Keeper(voter.node));
+  }
   if (content.group) return true;
   if (content.Owned().Count() < kSlotCount) return false;
+  const ServerOptions& options = all_.site(all_.cluster.names().front()).options;
+  const auto suffice = [&](const auto& machines) {
+    std::set<std::string> zones;
+    for (const Name& name : machines) zones.insert(all_.site(name).options.zone);
+    return std::ssize(machines) >= options.node.min_copies &&
+           std::ssize(zones) >= options.service.placement.min_zones;
+  };
   return std::ranges::all_of(content.rows, [&](const record::Row& row) {
     if (!content.HasData(row)) return true;
     // A shard begins with all of its nodes, or after the failure of those that are missing.
@@ -97,12 +108,10 @@ bool Allowance::ServesWithout(const record::Version& version, const std::set<Nam
       never_restarted =
           never_restarted || (starts_.at(Keeper(holder)) == 1 && all_.Serves(Keeper(holder)));
     }
-    const int needed = all_.site(all_.cluster.names().front()).options.node.min_copies;
     // A process has room for one guest, but for any number of hosted replicas.
     const bool vouched = never_restarted || all_down || 2 * in_sync > row.in_sync.members.size();
     return in_sync > 0 && vouched &&
-           (std::ssize(holders) >= needed ||
-            (all_down && content.IsHosted(row.primary) && votes >= needed));
+           (suffice(holders) || (all_down && content.IsHosted(row.primary) && suffice(voters)));
   });
 }
 
