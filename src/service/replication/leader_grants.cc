@@ -37,6 +37,12 @@ void LeaderGrants::Advance(const ShardAssignment& assigned) {
   absl::Duration patience = handlers.release_timeout;
   if (assigned.tenure.pause != 0) patience = std::min(patience, assigned.tenure.pause_lasts / 4);
   grants_.Assign(kept, leaving, token_, now + patience);
+  // All waiting writes take a new grant's token together. The grant may end between their commits,
+  // and the host's store would refuse a later write with the former token.
+  for (Write& write : uncommitted_) {
+    if (write.token == 0) write.token = token_;
+    write.token = std::max(write.token, grants_.TokenOf(write.slot));
+  }
   OnCommit(commit_index_);
 }
 
@@ -76,8 +82,6 @@ void LeaderGrants::OnCommit(uint64_t commit_index) {
        uncommitted_.pop_front()) {
     Write& write = uncommitted_.front();
     uncommitted_bytes_ -= write.bytes();
-    if (write.token == 0) write.token = token_;
-    write.token = std::max(write.token, grants_.TokenOf(write.slot));
     desk_.Post("on_committed",
                [&hear = *context_.process().on_committed, write = std::move(write)] {
                  hear({write.slot, write.record, write.answer, write.token});
