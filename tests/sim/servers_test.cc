@@ -180,6 +180,17 @@ TEST_CASE("a disk that has hung for less than the controller's patience moves no
   CHECK_FALSE(absl::StrContains(result.trace, "makes no progress"));
 }
 
+TEST_CASE("a spare member takes the vote of one that leaves, also if commits are slow") {
+  std::string script = "servers seed=1 group=on nodes=4\n";
+  for (int node = 0; node < 4; ++node)
+    absl::StrAppend(&script, "+8s disk n", node, " slow sync=600ms\n");
+  const int leaver = GENERATE(0, 1, 2, 3);
+  const RunResult result =
+      RunServerText(absl::StrCat(script, "+10s stop n", leaver, "\n+25s heal"));
+  CHECK(FirstBrokenRule(result).empty());
+  CHECK_FALSE(absl::StrContains(result.trace, "of its 2 voters"));
+}
+
 TEST_CASE("a controller that cannot dial makes room for one that replaces a lost voter") {
   const RunResult result = RunServerText(
       "servers seed=1 nodes=4 latency=100us jitter=0us node-timeout=1000ms replace-after=5s\n"

@@ -254,10 +254,11 @@ bool Controller::Unseat(const NodeId& node, Proposal& proposal) {
   // A spare that has just died would hold a worker up for several leases of its grace period.
   const bool doubtful = spare != nullptr && proposal.content().group && probe_ &&
                         table_.facts(spare->seat.node).answered_ping_of < probe_->second;
-  if (doubtful && now_ - probe_->second < options_.StallTimeout()) {
+  if (doubtful && spare_pinged_at_ < probe_->second) {
     heartbeats_.Ping(spare->seat.node);
-    return false;
+    spare_pinged_at_ = now_;
   }
+  if (doubtful && now_ - spare_pinged_at_ < options_.StallTimeout()) return false;
   if (!ChangeVoters(voters.Without(seat), proposal)) return false;
   if (spare == nullptr || doubtful) return true;
   // The two other voters have just answered, and are a quorum of the swap too.

@@ -89,6 +89,7 @@ class Controller : private Part {
   // The numbers of the last changes, and when this node has applied them.
   std::pair<uint64_t, Instant> voters_changed_{0, now_}, removed_{0, Instant::InfinitePast()};
   std::optional<std::pair<uint64_t, Instant>> probe_;  // See ChangeVoters().
+  Instant spare_pinged_at_ = Instant::InfinitePast();  // A spare gets one ping for each probe.
   Instant applied_at_ = now_;
   Instant rests_until_ = now_;
   Instant resigned_at_ = Instant::InfinitePast();  // See ResignsAsSlow().

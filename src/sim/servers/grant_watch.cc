@@ -71,7 +71,7 @@ void GrantWatch::OnGained(Host& host, const Grant& grant) {
   grant.slots.ForEach([&](SlotId slot) {
     Tenant& last = last_[slot.value];
     const bool again = !setup_.group && last.token == grant.token && last.host == host.number;
-    const bool may_be_late = !setup_.waits_for_leases && version < last.version;
+    const bool may_be_late = !setup_.waits_for_leases && version != 0 && version < last.version;
     if (grant.token > last.token) {
       last = {grant.token, host.number, version};
     } else if (!again && (!may_be_late || grant.token == last.token)) {
