@@ -53,6 +53,76 @@ TEST_CASE("With a log on disk it gets only those records, and stays the copy tha
   CHECK(replica.copy.number() == number);
 }
 
+TEST_CASE("A write that has failed at a leader, but not at its successor, reaches all copies") {
+  DiskCopy first(1), second(2, /*keeps_log=*/true), third(3);
+  FillAndCommit(first, second);
+  const bool by_snapshot = GENERATE(false, true);
+  Follow(third, first);
+  first.feed->OnLinkDown(third.link());
+  first.machine.broken = third.machine.broken = true;
+  REQUIRE_FALSE(first.copy.Execute(SlotId{7}, "new").ok());
+  Talk(first, second);
+  REQUIRE(second.machine.texts[7] == "oldnew");
+  if (by_snapshot) {  // The first leader forgets its log.
+    Sync(first.copy);
+    first.Restart();
+    first.feed.emplace(&first.copy, Epoch{1}, kPatience);
+  }
+  Follow(third, first);
+  third.machine.broken = false;
+  REQUIRE(third.end() == second.end());
+  REQUIRE(third.machine.texts[7] == "old");
+
+  const int restarts = GENERATE(0, 1, 2, 3);
+  CAPTURE(by_snapshot, restarts);
+  if (restarts == 1) second.Restart();
+  second.Lead(2);
+  if (restarts == 2) second.copy.log().Commit(second.end());
+  if (restarts >= 2) {
+    second.copy.machine().failed().OnCommit(second.end());
+    Sync(second.copy);
+    second.Restart();
+    second.Lead(3);
+  }
+  third.machine.restored = 0;
+  Follow(third, second);
+  CHECK(third.copy.whole());
+  CHECK(third.machine.texts[7] == "oldnew");
+  if (restarts != 2) CHECK(third.machine.restored == 1);
+}
+
+TEST_CASE("A replica that has executed a failed write takes that slot anew, also after a restart") {
+  DiskCopy leader(1), replica(2);
+  FillAndCommit(leader, replica);
+  leader.machine.broken = true;
+  REQUIRE_FALSE(leader.copy.Execute(SlotId{7}, "new").ok());
+  for (leader.feed->Feed(); const CopyFeed::Outgoing& out : leader.feed->Take())
+    REQUIRE(Take(replica, OverTheWire(*out.message)).ok());
+  REQUIRE(replica.machine.texts[7] == "oldnew");
+  replica.copy.log().Commit(leader.end());  // The leader has not waited for this replica.
+  Sync(replica.copy);
+  replica.Restart();
+  Follow(replica, leader);
+  CHECK(replica.machine.texts[7] == "old");
+}
+
+TEST_CASE("A write that all copies have failed costs no snapshot after the leader's restart") {
+  DiskCopy leader(1), replica(2);
+  FillAndCommit(leader, replica);
+  leader.machine.broken = replica.machine.broken = true;
+  REQUIRE_FALSE(leader.copy.Execute(SlotId{7}, "bad").ok());
+  leader.copy.machine().failed().Doubt(SlotId{7}, leader.end());
+  Sync(leader.copy);
+  Talk(leader, replica);
+  leader.copy.machine().failed().OnCommit(leader.end());
+  Sync(leader.copy);
+  leader.Restart();
+  leader.Lead(2);
+  Follow(replica, leader);
+  CHECK(replica.end() == leader.end());
+  CHECK(replica.machine.restored == 0);
+}
+
 TEST_CASE("A former leader gives up its uncommitted records by their slots alone") {
   DiskCopy first(1), second(2);
   FillAndCommit(first, second);

@@ -27,7 +27,7 @@ namespace clusterkit {
 class LogStore {
  public:
   virtual ~LogStore() = default;
-  // Saves an entry together with the next change or Sync(). An index may come again.
+  // Saves an entry together with the next change or Sync(). Indexes may repeat, and have gaps.
   virtual void AppendEntry(uint64_t index, std::string_view entry) = 0;
   // The entries appended so far with at most this index may be deleted.
   virtual void TrimEntries(uint64_t index) = 0;

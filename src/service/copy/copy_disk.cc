@@ -33,9 +33,17 @@ void CopyDisk::Attach(bool on_disk) {
 std::string_view CopyDisk::Bookmark(uint32_t complete, uint64_t ahead, bool marked) {
   if (!on_disk_) return "";
   const ChangedSlots& changes = log_.changes();
+  // A follower may hear that a doubted change is committed, and its slot is then no longer recent.
+  std::string with_doubted;
+  if (machine_.failed().executed()) {
+    SlotSet slots = changes.After(changes.recent_from()).value_or(SlotsFrom(0));
+    slots.Add(machine_.failed().doubted());
+    with_doubted = EncodeSlots(slots);
+  }
+  const std::string_view recent = with_doubted.empty() ? changes.recent() : with_doubted;
   bookmark_ = EncodeBookmark(
-      {label_.shard, label_.number, complete, log_.committed(), changes.recent_from(),
-       changes.recent(), label_.ledger.EncodeArriving(), label_.ledger.EncodeMoved(),
+      {label_.shard, label_.number, complete, log_.committed(), changes.recent_from(), recent,
+       label_.ledger.EncodeArriving(), label_.ledger.EncodeMoved(),
        machine_.journal().Bookmark(machine_.requests(), ahead), label_.loading,
        marked || machine_.failed().doubts()},
       log_.history(), std::move(bookmark_));
@@ -78,6 +86,7 @@ void CopyDisk::OnTruncated(uint64_t offset) {
 StateMachine::Wait CopyDisk::BeginSync() {
   if (!MustSync()) return nullptr;
   syncing_ = true;
+  saved_doubt_ = machine_.failed().doubts();
   synced_soon_ = log_.applied().offset;
   syncing_bytes_ = std::exchange(unsynced_, 0);
   // Each in-sync replica has the committed entries on its own disk.

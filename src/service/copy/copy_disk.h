@@ -41,7 +41,8 @@ class CopyDisk {
   uint64_t kept() const { return on_disk_ ? synced_ : log_.end().offset; }
   bool MustSync() const {
     return on_disk_ && !syncing_ && machine_.health().ok() &&
-           (synced_ != log_.applied().offset || unsynced_ > 0);
+           (synced_ != log_.applied().offset || unsynced_ > 0 ||
+            (saved_doubt_ && !machine_.failed().doubts()));
   }
   // Begins to make kept() all entries. The result takes its time, on any thread, and EndSync() is
   // owed what it returns. Null: there is nothing to wait for, or the last sync has not ended.
@@ -90,6 +91,8 @@ class CopyDisk {
   Scratch entry_;
   uint64_t synced_ = 0;
   bool syncing_ = false;
+  // The last sync has saved a doubt, which would cost snapshots after a restart.
+  bool saved_doubt_ = false;
   std::optional<uint64_t> synced_soon_;
   // Bytes of changes, roughly: since the last sync began, and in the sync that is under way.
   size_t unsynced_ = 0, syncing_bytes_ = 0;

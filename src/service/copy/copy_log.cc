@@ -30,6 +30,14 @@ void CopyLog::EndApplyOfTerm(const Position& at, bool unclean) {
   applied_ = at;
 }
 
+void CopyLog::SkipEntry(Epoch term, const SlotSet& slots) {
+  const Position gap{term, end().offset + 1};
+  BeginApply(gap);
+  slots.ForEach([&](SlotId slot) { NoteChange(slot, gap.offset); });
+  EndApply(gap);
+  Restart(gap);
+}
+
 bool CopyLog::Truncate(uint64_t offset) {
   const uint64_t least = std::max(changed_.offset, before().offset);
   if (offset < least || offset > end().offset) return false;

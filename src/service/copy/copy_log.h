@@ -68,6 +68,10 @@ class CopyLog : private ShardLog {
   void EndApply(const Position& at) { applied_ = changed_ = at; }
   // The first entry of a term changes nothing, and can be undone.
   void EndApplyOfTerm(const Position& at, bool unclean);
+  // Passes a position of `term` that has no entry, and counts as a change of these slots. No log
+  // leads across such a gap, here or on disk, so another copy gets beyond it only by a snapshot
+  // that holds the slots. REQUIRES: all entries are applied.
+  void SkipEntry(Epoch term, const SlotSet& slots);
   std::vector<Position> Ends() const { return EndsDownTo(std::max(changed_, before())); }
   // False: an entry after `offset` has changed the state machine, or the log lacks that offset.
   bool Truncate(uint64_t offset);

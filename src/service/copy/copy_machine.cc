@@ -87,7 +87,7 @@ void CopyMachine::CarryChange(SlotId slot, const MachineCall& call, MakeBookmark
     return;
   }
   if (header.failed) failed_.OnSucceeded();
-  if (header.failed && changes) failed_.Doubt(slot, failed_.last_marked());
+  if (header.failed && changes) failed_.OnExecuted(slot, failed_.last_marked());
   if (has_id) {
     requests_.Add(slot, key, *text);
     journal_.Append(slot, key, *text);

@@ -18,6 +18,11 @@ void FailedCalls::Doubt(SlotId slot, uint64_t offset) {
   doubted_to_ = offset;
 }
 
+void FailedCalls::OnExecuted(SlotId slot, uint64_t offset) {
+  Doubt(slot, offset);
+  executed_ = true;
+}
+
 bool FailedCalls::TakeUntried(uint64_t skipped) {
   if (suspicious_.ok() || skipped <= failed_after_) return false;
   usual_until_ = {};

@@ -20,6 +20,10 @@ namespace clusterkit {
 // failed the change is in doubt, and so is a follower that has executed it. A doubt ends when the
 // copy commits that entry as a leader. Otherwise the copy takes those slots anew from a leader.
 //
+// A copy that has failed the change too, or has got the slot by a snapshot, is in no doubt and may
+// still differ from the next leader. So a new leader that has executed the change makes all other
+// copies take those slots anew; see CopyLog::SkipEntry().
+//
 // Thread-compatible.
 class FailedCalls {
  public:
@@ -30,10 +34,14 @@ class FailedCalls {
   const SlotSet& doubted() const { return doubted_; }
   // The entry at `offset`, or an earlier one, may have left this slot unlike that of other copies.
   void Doubt(SlotId slot, uint64_t offset);
+  // The same for a marked change that this copy has executed, or may have before a restart.
+  void OnExecuted(SlotId slot, uint64_t offset);
+  bool executed() const { return executed_; }  // Since this copy last began a term.
   uint64_t last_marked() const { return last_marked_; }
   void OnMarked(uint64_t offset) { last_marked_ = offset; }
 
   // --- As the leader -------------------------------------------------------------------------
+  void OnTermBegun() { executed_ = false; }
   // Whether a query has gone to the followers with this code within a second. If not, one does now.
   bool IsUsual(const absl::Status& error, Instant now);
   void OnFailed(uint64_t offset, absl::Status error);
@@ -53,6 +61,7 @@ class FailedCalls {
 
  private:
   SlotSet doubted_;
+  bool executed_ = false;
   uint64_t doubted_to_ = 0, last_marked_ = 0, succeeded_ = 0;
   // The calls that have failed here and are not committed lie after the first, up to the second.
   uint64_t failed_after_ = 0, failed_to_ = 0;

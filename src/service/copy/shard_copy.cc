@@ -46,7 +46,7 @@ absl::Status ShardCopy::Load(std::string_view text) {
   label_.loading = fields.loading;
   log_.Recover(std::move(bookmark.history), fields.committed, fields.recent_from, *recent, whole_);
   FailedCalls& failed = machine_.failed();
-  if (fields.doubts) recent->ForEach([&](SlotId slot) { failed.Doubt(slot, applied.offset); });
+  if (fields.doubts) recent->ForEach([&](SlotId slot) { failed.OnExecuted(slot, applied.offset); });
   machine_.OpenJournal(fields.requests);
   Position before;
   const std::vector<Record> latest_first = disk_.LoadEntries(before);
@@ -122,6 +122,9 @@ bool ShardCopy::Lead(Epoch term, bool unclean, const ShardOrigin& origin) {
   comparison_.Trust();
 
   ApplyUpTo(log_.end().offset);
+  FailedCalls& failed = machine_.failed();
+  if (failed.executed()) log_.SkipEntry(term, failed.doubted());
+  failed.OnTermBegun();
   const Position at{term, log_.end().offset + 1};
   Record first{at, Record::Kind::kTerm, {}, unclean ? "unclean" : ""};
   if (origin.backup != 0) first = {at, Record::Kind::kLoadBegins, {}, EncodeMove(origin.backup)};

@@ -108,8 +108,7 @@ void SlotStreams::BoundChanges(Instant now) {
 
 bool SlotStreams::Resume(SlotId slot, SlotStream& departure, const Position& at) {
   const CopyLog& log = copy_->log();
-  // An entry that has failed at an earlier leader may have succeeded here.
-  if (!log.Has(at) || copy_->machine().failed().succeeded() > at.offset) return false;
+  if (!log.Has(at)) return false;
   for (uint64_t offset = at.offset + 1; offset <= noted_; ++offset) {
     const RecordView record = log.At(offset);
     if (record.kind != Record::Kind::kChange || record.header.failed || record.slot != slot)
