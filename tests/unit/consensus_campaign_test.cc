@@ -323,6 +323,19 @@ struct OneVoter {
     REQUIRE(voter.OnNote(note, Instant()).ok());
     return voter.state();
   }
+  // Becomes the controller by the vote of node 2, and has not saved its first version yet.
+  void Win(Rng& rng) {
+    const std::vector<NodeId> online = {TestNode(2)};
+    note.pre_vote = true;
+    note.vote = SeatOf(1);
+    for (int notes = 0; notes < 3; ++notes) {
+      voter.OnSaved(voter.state());
+      note.term = voter.state().term;
+      Hear();
+      voter.Advance({online, Instant()}, rng);
+    }
+    REQUIRE(voter.role() == Consensus::Role::kController);
+  }
 
   const Options options = Options::Loopback();
   Consensus voter{options, Consensus::Join(SeatOf(1), VersionAt({2, 4})), Instant()};
@@ -440,6 +453,31 @@ TEST_CASE("a voter stands as soon as its candidate has won and resigned, unless 
   CHECK((f.voter.role() == Role::kPreCandidate) == (last == Role::kFollower && !resigned));
   f.voter.Advance({online, Instant() + f.options.RoundLength()}, rng);
   CHECK((f.voter.role() == Role::kPreCandidate) == (last == Role::kFollower));
+}
+
+TEST_CASE("a controller that has heard no majority lets the other voters stand first") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  f.Win(rng);
+  f.voter.StepDown(Instant());
+  f.voter.Advance({online, Instant() + f.options.StallTimeout() / 2}, rng);
+  CHECK(f.voter.role() == Role::kFollower);
+  f.voter.Advance({online, Instant() + f.options.StallTimeout()}, rng);
+  CHECK(f.voter.role() == Role::kPreCandidate);
+}
+
+TEST_CASE("a controller resigns when a commit waits for its own disk alone") {
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  f.Win(rng);
+  const bool other_has_saved = GENERATE(false, true);
+  if (other_has_saved) f.note.accepted = f.voter.state().accepted->stamp;
+  f.Hear();
+  f.voter.Advance({online, Instant() + f.options.StallTimeout()}, rng);
+  CHECK((f.voter.role() == Consensus::Role::kController) == !other_has_saved);
 }
 
 TEST_CASE("a voter's rest ends with its candidate's win, so a winner that hangs is replaced") {

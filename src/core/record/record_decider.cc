@@ -245,7 +245,7 @@ void RecordDecider::Decide() {
   }
   probing_.Advance();
   if (probing_.ControlsDeaf()) {
-    metadata_.agreement().consensus().StepDown();
+    metadata_.agreement().consensus().StepDown(now_);
     metadata_.agreement().Wake();
   }
   const bool released = projection_.TakeReleases();

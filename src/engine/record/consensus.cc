@@ -327,6 +327,14 @@ void Consensus::Resign(Instant now) {
   Become(Role::kFollower);
 }
 
+// Pre-votes still cross a link that loses packets. If this node stood at once, it would win the
+// office back, or depose its successor.
+void Consensus::StepDown(Instant now) {
+  if (role_ != Role::kController) return;
+  yields_until_ = now + options_->StallTimeout();
+  Become(Role::kFollower);
+}
+
 void Consensus::Become(Role role) {
   if (std::exchange(role_, role) == role) return;
   supporters_.clear();

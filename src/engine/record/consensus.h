@@ -115,10 +115,9 @@ class Consensus {
   void Propose(VoterList voters, std::shared_ptr<const Content> content);
   // Lets another voter take over, as before this node is removed from the list.
   void Resign(Instant now);
-  // Gives up the office, and stands again at once: a node that hears no majority cannot win.
-  void StepDown() {
-    if (role_ == Role::kController) Become(Role::kFollower);
-  }
+  // The same for a controller that hears no majority. That node yields only briefly, because it may
+  // be the only one with the newest version.
+  void StepDown(Instant now);
   // The newest version that an online peer has told to have accepted with this seat.
   Stamp AcceptedBy(const Seat& peer) const;
   // The seat of an online peer whose notes show that it holds the newest committed version.
