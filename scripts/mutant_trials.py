@@ -28,6 +28,7 @@ KINDS = {
 LIMIT_BYTES = 4 << 30
 LIMIT_FACTOR = 10
 LIMIT_WALL_SECONDS = 1800
+MOST_NEW_SEEDS = 150
 
 # Precedes each source with mutants. A program without a mutant names the mutants that it passes by.
 SWITCH = """#include <atomic>
@@ -162,4 +163,19 @@ def judge(number: int, tests: Iterable[Test]) -> Verdict:
         if verdict.kind and ask(test, number)[0].kind:
             measured(test)
             return verdict._replace(seconds=seconds)
+    return Verdict(None, seconds, "")
+
+
+def reseed(number: int, script: Path) -> Verdict:
+    """Gives the script the first seed under which it fails with the mutant, and passes without.
+    A script needs a certain order of events, which any change of the protocol can shift."""
+    variant, seconds = OUT / f"reseeded_{number}.txt", 0.0
+    for seed in range(1, MOST_NEW_SEEDS + 1):
+        text = re.sub(r" seed=\d+", f" seed={seed}", script.read_text(), count=1)
+        variant.write_text(text)
+        verdict, _ = ask(replay(variant), number)
+        seconds += verdict.seconds
+        if verdict.kind and not ask(replay(variant), 0)[0].kind:
+            script.write_text(text)
+            return Verdict("servers", seconds, f"{script.stem}, which now has seed {seed}")
     return Verdict(None, seconds, "")

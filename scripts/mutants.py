@@ -6,6 +6,7 @@
   scripts/mutants.sh --sample 6        six of them; which ones depends on the commit, or on --seed
   scripts/mutants.sh --by campaign     asks tests of this kind only: unit, scenario, script, or the
                                        seeds of campaign, servers, groups or pods
+  scripts/mutants.sh --reseed NAME     gives a script that no longer notices its mutant a new seed
   scripts/mutants.sh --list            tells the mutants, with the rule that each breaks
   scripts/mutants.sh --check           whether each is still about one place in the sources
   scripts/mutants.sh --selftest        proves that --check finds what it is for
@@ -37,7 +38,7 @@ from typing import Dict, Iterator, List, NamedTuple, Optional, Sequence, Tuple
 
 sys.dont_write_bytecode = True
 from mutant_trials import (KINDS, OUT, ROOT, SWITCH, Problem, Test, Verdict,  # noqa: E402
-                           drawn_tests, judge, likeliest_first, survey)
+                           drawn_tests, judge, likeliest_first, reseed, survey)
 
 BUILD = ROOT / "build/release"
 LAYERS = ("model", "engine", "core", "node", "service")
@@ -291,15 +292,20 @@ def tests_for(number: int, mutant: Mutant, kinds: Sequence[str],
             *(test for kind in kinds for test in drawn_tests(kind, mutant.faults))]
 
 
-def run(mutants: Sequence[Mutant], sources: Sources, by: Sequence[str], jobs: int) -> int:
+def run(mutants: Sequence[Mutant], sources: Sources, by: Sequence[str], jobs: int,
+        reseeds: bool) -> int:
     kinds = [kind for kind in KINDS if any(kind in kinds_for(mutant, by) for mutant in mutants)]
     build(plant(mutants, sources), sorted({name for kind in kinds for name in KINDS[kind]}), jobs)
     written = survey(kinds, jobs)
+
+    def try_one(number: int, mutant: Mutant) -> Verdict:
+        verdict = judge(number, tests_for(number, mutant, kinds_for(mutant, by), written))
+        stale = reseeds and not verdict.kind and mutant.faults.endswith(".txt")
+        return reseed(number, ROOT / mutant.faults) if stale else verdict
+
     verdicts = []
     with ThreadPoolExecutor(jobs) as pool:
-        trials = [pool.submit(judge, number,
-                              tests_for(number, mutant, kinds_for(mutant, by), written))
-                  for number, mutant in enumerate(mutants, 1)]
+        trials = [pool.submit(try_one, number, mutant) for number, mutant in enumerate(mutants, 1)]
         for mutant, trial in zip(mutants, trials):
             verdicts.append(trial.result())
             tell(mutant.name, verdicts[-1].kind or "NOBODY", verdicts[-1])
@@ -374,6 +380,7 @@ def main() -> int:
     parser.add_argument("--seed", default="")
     parser.add_argument("--by", choices=list(KINDS), action="append")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
+    parser.add_argument("--reseed", action="store_true")
     parser.add_argument("--list", action="store_true")
     parser.add_argument("--check", action="store_true")
     parser.add_argument("--selftest", action="store_true")
@@ -398,7 +405,7 @@ def main() -> int:
             return 0
         if arguments.sample:
             print(f"the same again: scripts/mutants.sh --sample {arguments.sample} --seed {seed}")
-        return run(chosen, sources, arguments.by or [], arguments.jobs)
+        return run(chosen, sources, arguments.by or [], arguments.jobs, arguments.reseed)
     except Problem as problem:
         print(f"mutants: {problem}", file=sys.stderr)
         return 2

@@ -179,6 +179,17 @@ TEST_CASE("After a restart a write is a repeat, or too old if the store lacks it
   }
 }
 
+TEST_CASE("A first write that has failed is new to the journal after a restart") {
+  DiskCopy copy(1);
+  copy.Lead(1);
+  copy.machine.broken = true;
+  const RequestKey key = KeyOf(1);
+  REQUIRE_FALSE(copy.copy.Execute(kAsked, "x", {RecordHeader::Form::kTimed, key.since, key}).ok());
+  Sync(copy.copy);
+  copy.Restart();
+  CHECK(Knows(copy.copy, kAsked, key) == Known::kNew);
+}
+
 TEST_CASE("The journal stays small, and fits the data wherever a crash cuts that off") {
   Rng rng(1);
   DiskCopy copy(1);

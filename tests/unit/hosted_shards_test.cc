@@ -261,6 +261,20 @@ TEST_CASE("a primary takes its word back after a stall timeout without progress"
   CHECK(watch.serves() == (expected == Obstacle::kNone ? Epoch{3} : Epoch()));
 }
 
+TEST_CASE("an idle primary gives up when the disk of its node hangs for another shard") {
+  using Obstacle = health::ProgressWatch::Obstacle;
+  const Options options;
+  health::ProgressWatch watch(options);
+  const health::ProgressWatch::Standing standing{Epoch{3}, /*leased=*/true, /*lease_due=*/true};
+  Instant now{absl::Hours(1)};
+  health::ProgressWatch::Work work{.leads = true, .synced = 5, .reached = now};
+  REQUIRE(watch.Judge(work, standing, now) == Obstacle::kNone);
+  work.disk_hung = work.reached = now = now + options.StallTimeout();
+  work.synced = GENERATE(5, 6);
+  CHECK(watch.Judge(work, standing, now) ==
+        (work.synced == 5 ? Obstacle::kNodesDisk : Obstacle::kNone));
+}
+
 TEST_CASE("a note relays a limited number of reports") {
   Note note;
   note.relayed.resize(kMostRelayed, {7, test::ReportOf(2)});

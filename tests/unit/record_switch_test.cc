@@ -77,6 +77,22 @@ TEST_CASE("a recovery names what is lost, and nothing that heals by itself") {
   CHECK(RowOf(*next, 4).in_sync.tainted);
 }
 
+TEST_CASE("the moving slots of a lost source go to the heir if their target is lost too") {
+  const Version moving = After(TwoShards(), [](Proposal& proposal) {
+    Content& content = proposal.Edit();
+    content.members.Insert({SeatOf(5), Shard(5), {}, {}});
+    content.rows.Insert({Shard(5), Node(5), {3}, {3}, SlotSet(), {{3}, 1, {CopyOf(5)}}, 5, 5});
+    content.Find(Shard(4))->exports.push_back({Shard(5), Slots(150, 199)});
+  });
+  SlotSet salvaged;
+  for (const MetadataCommand& command : PlanRecovery(moving, Only({1, 2})).commands) {
+    if (command.kind != MetadataCommand::Kind::kSalvageSlots) continue;
+    CHECK(command.node == Node(1));
+    salvaged.Add(command.slots);
+  }
+  CHECK(salvaged == Slots(100, 199));
+}
+
 TEST_CASE("a generation outranks its parent only as long as the parent has not gone on") {
   const VersionPtr child = NextGeneration(TwoShards(), SeatOf(3), 8, {});
   const VersionPtr sibling = NextGeneration(TwoShards(), SeatOf(4), 9, {});
