@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/container/inlined_vector.h"
 #include "base/status_macros.h"
 #include "rocksdb/batched_log.h"
@@ -39,7 +40,7 @@ class Store final : public RocksStore {
     Data data(this, record.slot, record.time);
     std::string answer = program_.apply(data, record.data);
     CLUSTERKIT_RETURN_IF_ERROR(failure_);
-    data.Keep();
+    CLUSTERKIT_RETURN_IF_ERROR(data.Keep());
     bookmark_ = record.bookmark;
     return answer;
   }
@@ -72,7 +73,7 @@ class Store final : public RocksStore {
     Data data(this, record.slot, record.time);
     if (program_.wake) program_.wake(data);
     CLUSTERKIT_RETURN_IF_ERROR(failure_);
-    data.Keep();
+    CLUSTERKIT_RETURN_IF_ERROR(data.Keep());
     bookmark_ = record.bookmark;
     return absl::OkStatus();
   }
@@ -157,7 +158,12 @@ class Store final : public RocksStore {
 
     ~Data() override { Undo(); }
 
-    void Keep() { undo_.clear(); }
+    absl::Status Keep() {
+      if (too_large_)
+        return absl::OutOfRangeError("a key or a value has more than 4,095 MiB: store it in parts");
+      undo_.clear();
+      return absl::OkStatus();
+    }
     // Whether the changes would have halved what they touch. An overwrite takes space for a while.
     bool UndoAndJudge() {
       std::set<std::string> keys;
@@ -186,16 +192,30 @@ class Store final : public RocksStore {
       store_->failure_.Update(cursor->status());
     }
     void Put(std::string_view key, std::string_view value) override {
+      if (!Fits(key) || !Fits(value)) return;
       store_->CloseGap(slot_, key);
       Set(key, std::string(value));
     }
-    void Delete(std::string_view key) override { Set(key, std::nullopt); }
+    void Delete(std::string_view key) override {
+      if (Fits(key)) Set(key, std::nullopt);
+    }
 
    private:
     using Former = PendingKeys::Former;
 
+    // The intent log and RocksDB have 32 bits for a length.
+    bool Fits(std::string_view text) {
+      too_large_ = too_large_ || text.size() > size_t{4095} << 20;
+      return !too_large_;
+    }
     void Set(std::string_view key, std::optional<std::string> value) {
+      // A failed allocation can leave the pending keys half changed, beyond any undoing.
+      absl::Cleanup give_up = [this] {
+        undo_.clear();
+        store_->failure_ = store_->out_of_memory_;
+      };
       undo_.push_back(store_->young_->Set(slot_, key, std::move(value)));
+      std::move(give_up).Cancel();
     }
     void Undo() {
       if (!undo_.empty()) store_->gaps_.erase(slot_);
@@ -206,6 +226,7 @@ class Store final : public RocksStore {
     SlotId slot_;
     absl::Time time_;
     absl::InlinedVector<Former, 4> undo_;
+    bool too_large_ = false;
   };
 
   // No key of a slot lies from `first` up to `end`.
@@ -264,6 +285,9 @@ class Store final : public RocksStore {
   std::shared_ptr<PendingKeys> young_ = std::make_shared<PendingKeys>(), old_;
   uint64_t young_write_ = 0, old_write_ = 0;  // The last write with changes of each generation.
   absl::btree_map<SlotId, Gap> gaps_;
+  // Made in advance, because its text needs memory.
+  const absl::Status out_of_memory_ = absl::ResourceExhaustedError(
+      "the memory has run out amid a write: restart the node with more memory");
   absl::Status failure_;  // Not OK: `young_` may hold half a record, and is never written.
   BatchedLog records_, requests_;
 };

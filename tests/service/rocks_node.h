@@ -5,6 +5,7 @@
 
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <rocksdb/listener.h>
 #include <rocksdb/options.h>
 #include <rocksdb/system_clock.h>
 
@@ -55,6 +56,17 @@ inline void Append(const fs::path& path, const std::string& bytes) {
   Overwrite(path, fs::file_size(path), bytes);
 }
 
+// As on a file system that finds its lack of space only at the sync.
+struct LateFullFile : ::rocksdb::FSWritableFileOwnerWrapper {
+  LateFullFile(std::unique_ptr<FSWritableFile> file, const std::atomic<bool>& full)
+      : FSWritableFileOwnerWrapper(std::move(file)), full(full) {}
+  ::rocksdb::IOStatus Sync(const ::rocksdb::IOOptions& options,
+                           ::rocksdb::IODebugContext* debug) override {
+    return full ? ::rocksdb::IOStatus::NoSpace() : target()->Sync(options, debug);
+  }
+  const std::atomic<bool>& full;
+};
+
 struct HookedFiles : ::rocksdb::FileSystemWrapper {
   HookedFiles() : FileSystemWrapper(::rocksdb::FileSystem::Default()) {}
   const char* Name() const override { return "hooked"; }
@@ -64,7 +76,17 @@ struct HookedFiles : ::rocksdb::FileSystemWrapper {
     if (before_rename) before_rename(fs::path(to).filename());
     return target()->RenameFile(from, to, options, debug);
   }
+  ::rocksdb::IOStatus NewWritableFile(const std::string& name,
+                                      const ::rocksdb::FileOptions& options,
+                                      std::unique_ptr<::rocksdb::FSWritableFile>* file,
+                                      ::rocksdb::IODebugContext* debug) override {
+    ::rocksdb::IOStatus made = target()->NewWritableFile(name, options, file, debug);
+    if (made.ok() && name.ends_with(".log"))
+      *file = std::make_unique<LateFullFile>(std::move(*file), log_is_full);
+    return made;
+  }
   std::function<void(const std::string& new_name)> before_rename;
+  std::atomic<bool> log_is_full = false;
 };
 
 struct LeapingClock : ::rocksdb::SystemClockWrapper {
@@ -99,6 +121,7 @@ struct Node {
   std::unique_ptr<StateMachines> stores;
   std::unique_ptr<StateMachine> store;
   std::vector<std::string> values;
+  std::shared_ptr<::rocksdb::EventListener> listener;
   bool own_env = true;     // The store then has no intent log.
   bool many_logs = false;  // Each full memtable begins a new log, and none is flushed.
 
@@ -106,6 +129,7 @@ struct Node {
     Stop();
     options.configure = [this](::rocksdb::Options& rocks) {
       if (own_env) rocks.env = &machine;
+      if (listener) rocks.listeners.push_back(listener);
       // No file is deleted amid a Crash().
       rocks.avoid_unnecessary_blocking_io = false;
       rocks.disable_auto_compactions = true;

@@ -9,6 +9,27 @@
 namespace clusterkit::recovery_test {
 namespace {
 
+TEST_CASE("RocksDB does not flush past a write whose sync has failed for lack of space") {
+  struct Resumes : ::rocksdb::EventListener {
+    void OnErrorRecoveryBegin(::rocksdb::BackgroundErrorReason /*reason*/,
+                              ::rocksdb::Status /*error*/, bool* resumes) override {
+      seen = *resumes;
+    }
+    std::atomic<bool> seen = false;
+  };
+  const auto resumes = std::make_shared<Resumes>();
+  Node node;
+  node.listener = resumes;
+  node.Start();
+  node.Write(3);
+  node.machine.files->log_is_full = true;
+  REQUIRE(absl::IsResourceExhausted(node.store->Sync(node.store->Bookmark())()));
+  CHECK_FALSE(resumes->seen);
+  node.machine.files->log_is_full = false;
+  node.Start();
+  CHECK(node.Kept() == 3);
+}
+
 TEST_CASE("A write that was torn before its sync is dropped, and all earlier writes stay") {
   Node node;
   node.Start();

@@ -12,8 +12,10 @@ namespace {
 std::atomic<ptrdiff_t> live{0};
 std::atomic<ptrdiff_t> most{0};
 std::atomic<size_t> calls{0}, bytes{0};
+thread_local size_t until_failure = 0;
 
 void* Allocate(size_t size) {
+  if (until_failure > 0 && --until_failure == 0) throw std::bad_alloc();
   void* block = std::malloc(size);
   if (block == nullptr) throw std::bad_alloc();
   ++calls;
@@ -51,5 +53,7 @@ size_t AllocationMeter::held() const {
 size_t AllocationMeter::allocations() const { return calls - calls_before_; }
 size_t AllocationMeter::total() const { return bytes - bytes_before_; }
 size_t AllocationMeter::peak() const { return static_cast<size_t>(most - start_); }
+
+void FailAllocation(size_t number) { until_failure = number; }
 
 }  // namespace clusterkit::testing

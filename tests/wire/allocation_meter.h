@@ -21,6 +21,9 @@ class AllocationMeter {
   size_t calls_before_, bytes_before_;
 };
 
+// The allocation of this thread with that number, counted from now, throws. Zero: none does.
+void FailAllocation(size_t number);
+
 }  // namespace clusterkit::testing
 
 #endif  // CLUSTERKIT_TESTS_WIRE_ALLOCATION_METER_H_

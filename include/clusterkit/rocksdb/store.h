@@ -52,6 +52,7 @@ class SlotData {
   virtual void Scan(
       std::string_view from,
       absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const = 0;
+  // A key or a value of more than 4,095 MiB fails the whole write with OutOfRange.
   virtual void Put(std::string_view key, std::string_view value) = 0;
   virtual void Delete(std::string_view key) = 0;
   // Returns the time of the current write or query. Use it instead of the system clock, because all
