@@ -123,6 +123,21 @@ TEST_CASE("A write that all copies have failed costs no snapshot after the leade
   CHECK(replica.machine.restored == 0);
 }
 
+TEST_CASE("Two copies that were adopted amid their snapshots have no entry in common") {
+  TestCopy first(1), second(2);
+  for (TestCopy* part : {&first, &second}) {
+    part->copy.BeginReplacement(7, TermHistory::EndingAt({Epoch{1}, 50}), {}, SlotsFrom(0));
+    for (int slot = 0; slot < part->name; ++slot) {
+      part->copy.ReplaceNext({"data"});
+      part->copy.EndSlot();
+    }
+    part->Lead(1 + part->name);
+  }
+  REQUIRE(first.machine.texts != second.machine.texts);
+  Follow(first, second);
+  CHECK(first.machine.texts == second.machine.texts);
+}
+
 TEST_CASE("A former leader gives up its uncommitted records by their slots alone") {
   DiskCopy first(1), second(2);
   FillAndCommit(first, second);

@@ -262,6 +262,7 @@ TEST_CASE("A shard without slots begins with one in which there is nothing to lo
 TEST_CASE("A new shard keeps what was written to its first slot before its log took the slot") {
   Fixture f;
   f.target.Write("new");
+  if (GENERATE(false, true)) f.Plan(kSlot, /*from=*/2, /*to=*/3);
   const OfferMessage offer{kSlot, 1, OfferMessage::Stage::kEmpty, {}};
   f.target.moves->arrivals.OnOffer(LinkId{9}, offer, NodeAssignment(f.nodes.As(2)), true, At({}));
   CHECK(f.target.text() == "new");

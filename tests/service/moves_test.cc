@@ -200,6 +200,19 @@ TEST_CASE("A successor sends the changes that its predecessor did not") {
   CHECK(f.target.text() == "data!?");
 }
 
+TEST_CASE("A slot with too large a piece stays, however soon its move is planned again") {
+  Fixture f;
+  f.source.machine.piece_bytes = kMostPieceBytes + 1;
+  f.source.machine.texts[kSlot.value] = std::string(kMostPieceBytes + 10, 'x');
+  for (int round = 0; round < 30; ++round) {
+    f.Plan();
+    f.Round();
+    REQUIRE(f.source.serves());
+  }
+  CHECK(f.source.machine.given > kMostPieceBytes);
+  CHECK(f.source.text().size() == kMostPieceBytes + 10);
+}
+
 TEST_CASE("A target whose leader was replaced in the middle of a copy gets it from the beginning") {
   Fixture f;
   f.source.machine.texts[kSlot.value] = std::string(1000000, 'x');

@@ -143,8 +143,10 @@ void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const ShardAs
                   : !MayCome(slot, offer.number, assigned);
   } else if (!taken && (offer.stage == Stage::kEmpty ||
                         (offer.stage == Stage::kComplete && at != Position() && at == offer.at))) {
+    // A new shard serves its first slot before this entry, and may even have planned to move it on.
+    const bool served = number == 0 && ledger.leaving().contains(slot);
     records_->Write(Record::Kind::kTake, slot,
-                    EncodeTake(offer.number, offer.stage == Stage::kEmpty, offer.marks));
+                    EncodeTake(offer.number, offer.stage == Stage::kEmpty && !served, offer.marks));
     taken = true;
   } else if (!taken && offer.stage == Stage::kComplete) {
     return HangUp(link);  // The source begins anew.

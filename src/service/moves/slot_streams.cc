@@ -164,18 +164,17 @@ void SlotStreams::SendPieces(SlotId slot, SlotStream& departure, Peer& peer, Ins
   }
   while (departure.pieces && MaySendPiece(slot, peer)) {
     absl::StatusOr<SlotPiece> piece = copy_->machine().NextOf(slot, *departure.pieces);
-    if (!piece.ok()) {
-      departure.Restart();
+    const bool may_stay = copy_->ledger().leaving().contains(slot);
+    if (!piece.ok() || (may_stay && piece->data.size() > kMostPieceBytes)) {
+      departure.Restart();  // The slot may be planned again before its stream is removed.
       departure.again = now + targets_->patience();
-      if (copy_->ledger().leaving().contains(slot)) Stay(slot);
+      if (may_stay) Stay(slot);
       return;
     }
     if (piece->data.empty()) {
       departure.pieces.reset();
       departure.measured = true;
       window_->OnCopied(departure.bytes);
-    } else if (piece->data.size() > kMostPieceBytes && copy_->ledger().leaving().contains(slot)) {
-      return Stay(slot);
     } else {
       departure.bytes += piece->data.size();
       debt_ += static_cast<double>(piece->data.size());
