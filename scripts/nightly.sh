@@ -45,6 +45,13 @@ packages() {
     tests/consumer/debs.sh build/shared
 }
 
+# RocksDB itself is not instrumented, so TSan would not see its synchronisation.
+store_with_tsan() {
+  scripts/build.sh tsan rocks_store_test &&
+    TSAN_OPTIONS=ignore_noninstrumented_modules=1 \
+      build/tsan/bin/rocks_store_test -# '[#rocks_store_test]'
+}
+
 scripts/install_deps.sh --all
 stage "the release build" scripts/build.sh release
 stage "fuzzing: $seconds s for each target" scripts/fuzz.sh "$seconds"
@@ -89,6 +96,7 @@ stage "programs of users and of each release" \
 stage "upgrades from each release, node by node" logged releases tests/released/upgrade.sh
 
 stage "the threaded parts with TSan" scripts/test.sh --tsan
+stage "the threads of the RocksDB store with TSan" store_with_tsan
 stage "all tests with ASan+UBSan" scripts/test.sh --asan
 stage "soak: $minutes minutes" logged soak \
   env KVSERVER="$PWD/build/asan/bin/kvserver" python3 -B tests/process/soak.py "$minutes"
