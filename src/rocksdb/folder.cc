@@ -154,7 +154,7 @@ void ConfigureTables(::rocksdb::Options& options, size_t cache_bytes) {
 
 // A batch whose sync has failed may be in the write-ahead log, though in no memtable. RocksDB would
 // resume by flushing one family after the other. A restart amid that replays the batch for only
-// some families, so the intent log's mark could pass changes that a shard lacks.
+// some families, so the intent log could count changes as inserted that a shard lacks.
 class NoResumeAfterFailedWrite : public ::rocksdb::EventListener {
  public:
   void OnErrorRecoveryBegin(::rocksdb::BackgroundErrorReason reason, ::rocksdb::Status /*error*/,
@@ -250,6 +250,7 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& opt
   if (use == Use::kManyStores && rocks.wal_filter == nullptr)
     rocks.wal_filter = &folder->wal_entries_;
   rocks.listeners.push_back(folder->stalls_);
+  // It comes first, so that the program's listeners hear of no recovery that does not begin.
   rocks.listeners.insert(rocks.listeners.begin(), std::make_shared<NoResumeAfterFailedWrite>());
   IgnoreErrorsOfOptionsFile(rocks);
   KeepLogsRecoverable(rocks, options.sync);

@@ -79,6 +79,7 @@ class Store final : public RocksStore {
   }
 
   Pieces Copy(SlotId slot) override {
+    if (!failure_.ok()) return [failure = failure_] { return failure; };
     return [cursor = Walk(slot, "")]() -> absl::StatusOr<std::string> {
       std::string piece;
       for (; piece.size() < kPieceBytes && cursor->Valid(); cursor->Next()) {
@@ -205,8 +206,9 @@ class Store final : public RocksStore {
 
     // The intent log and RocksDB have 32 bits for a length.
     bool Fits(std::string_view text) {
-      too_large_ = too_large_ || text.size() > size_t{4095} << 20;
-      return !too_large_;
+      const bool fits = text.size() <= size_t{4095} << 20;
+      too_large_ = too_large_ || !fits;
+      return fits;
     }
     void Set(std::string_view key, std::optional<std::string> value) {
       // A failed allocation can leave the pending keys half changed, beyond any undoing.

@@ -54,6 +54,7 @@ TEST_CASE("A write that runs out of memory is undone, or the store saves nothing
       const absl::StatusOr<std::string> kept = store->Read(kSlot, "kept");
       REQUIRE(kept.value_or("old") == "old");
       REQUIRE(store->Read(kSlot, "a").value_or("").empty());
+      CHECK(store->Copy(kSlot)().ok() == kept.ok());
       CHECK(store->Sync("synced")().ok() == kept.ok());
     }
   }
@@ -69,6 +70,8 @@ TEST_CASE("A value that RocksDB cannot hold fails its write, and harms nothing e
   const auto store = OpenWithOneKey(dir, [huge](SlotData& data) {
     data.Put("kept", "new");
     data.Put("huge", {static_cast<const char*>(huge), kBytes});
+    data.Delete("kept");
+    CHECK_FALSE(data.Get("kept"));  // A program may loop until a key is gone.
   });
   CHECK(absl::IsOutOfRange(store->Apply({kSlot, "second", "applied"}).status()));
   CHECK(store->Read(kSlot, "kept").value() == "old");

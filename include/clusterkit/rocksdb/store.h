@@ -39,6 +39,7 @@ namespace clusterkit {
 // Your code need not handle disk errors. If a read from the disk fails, the read finds nothing, the
 // store discards the changes and the answer of your function, and the node stops serving. If your
 // function throws, the store discards its changes, and the caller of the request gets an error.
+// If the memory runs out within Put() or Delete(), the node may stop serving too.
 class SlotData {
  public:
   virtual ~SlotData() = default;
@@ -52,7 +53,8 @@ class SlotData {
   virtual void Scan(
       std::string_view from,
       absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const = 0;
-  // A key or a value of more than 4,095 MiB fails the whole write with OutOfRange.
+  // Keep a key with its value well below 8 MiB, or backups and moves of the slot fail. A key or a
+  // value of more than 4,095 MiB fails the whole write with OutOfRange.
   virtual void Put(std::string_view key, std::string_view value) = 0;
   virtual void Delete(std::string_view key) = 0;
   // Returns the time of the current write or query. Use it instead of the system clock, because all
