@@ -138,6 +138,14 @@ TEST_CASE("Two copies that were adopted amid their snapshots have no entry in co
   CHECK(first.machine.texts == second.machine.texts);
 }
 
+TEST_CASE("The followers try each query whose error may speak of the leader's copy") {
+  FailedCalls failed;
+  for (const bool again : {false, true}) {
+    CHECK(failed.IsUsual(absl::NotFoundError("no such key"), At({})) == again);
+    CHECK_FALSE(failed.IsUsual(absl::InternalError("input/output error"), At({})));
+  }
+}
+
 TEST_CASE("A former leader gives up its uncommitted records by their slots alone") {
   DiskCopy first(1), second(2);
   FillAndCommit(first, second);

@@ -23,10 +23,8 @@ void FailedCalls::OnExecuted(SlotId slot, uint64_t offset) {
   executed_ = true;
 }
 
-bool FailedCalls::TakeUntried(uint64_t skipped) {
-  if (suspicious_.ok() || skipped <= failed_after_) return false;
-  usual_until_ = {};
-  return true;
+bool FailedCalls::HasUntried(uint64_t skipped) const {
+  return !suspicious_.ok() && skipped > failed_after_;
 }
 
 void FailedCalls::OnCommit(uint64_t offset) {
@@ -38,6 +36,7 @@ void FailedCalls::OnCommit(uint64_t offset) {
 }
 
 bool FailedCalls::IsUsual(const absl::Status& error, Instant now) {
+  if (!BlamesRequest(error)) return false;
   Instant& until = usual_until_[static_cast<size_t>(error.code()) % usual_until_.size()];
   if (now < until) return true;
   until = now + absl::Seconds(1);

@@ -27,7 +27,7 @@ namespace clusterkit {
 // Thread-compatible.
 class FailedCalls {
  public:
-  // For a leader that has nobody to ask: whether the code speaks of the request.
+  // Whether the code speaks of the request, and not of the copy that has failed it.
   static bool BlamesRequest(const absl::Status& error);
 
   bool doubts() const { return doubted_to_ > 0; }
@@ -43,6 +43,7 @@ class FailedCalls {
   // --- As the leader -------------------------------------------------------------------------
   void OnTermBegun() { executed_ = false; }
   // Whether a query has gone to the followers with this code within a second. If not, one does now.
+  // Always false unless BlamesRequest(error), or a bad query could hide a failing disk.
   bool IsUsual(const absl::Status& error, Instant now);
   void OnFailed(uint64_t offset, absl::Status error);
   // The error that this copy is to blame for, if a follower has succeeded with that entry.
@@ -50,9 +51,8 @@ class FailedCalls {
   // The same if there is no follower.
   const absl::Status& JudgeAlone() const { return suspicious_; }
   // Whether the entries up to `skipped`, which no follower may have tried, can hold an uncommitted
-  // call whose error does not blame the request. If so, no code is usual any more, so that the
-  // repeat of that call goes to the followers.
-  bool TakeUntried(uint64_t skipped);
+  // call whose error does not blame the request.
+  bool HasUntried(uint64_t skipped) const;
   void OnCommit(uint64_t offset);
 
   // --- As a follower -------------------------------------------------------------------------

@@ -11,7 +11,7 @@
 namespace clusterkit {
 namespace {
 
-// Of a copy that was adopted amid a snapshot. No record has this position, so no other copy does.
+// Of a copy that was adopted amid a snapshot. No entry has this position.
 constexpr Position kAdoptedPart{Epoch{}, 1};
 
 }  // namespace

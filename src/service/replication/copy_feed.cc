@@ -118,7 +118,7 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
   }
   if (replicas_.size() >= kMostReplicas) return HangUp(link);
   std::optional<Position> shared = copy_->log().LastShared(follow.ends);
-  // Term zero has no leader: each copy that an operator adopted in part begins with it.
+  // All copies that were adopted amid a snapshot begin at one such position, whatever their data.
   if (shared && shared->term == Epoch{} && shared->offset > 0) shared.reset();
   if (shared && follow.version < 2 && shared->offset < copy_->machine().failed().last_marked())
     shared.reset();

@@ -257,7 +257,7 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
     copy_.log().Commit(commit_index_);
     FailedCalls& failed = copy_.machine().failed();
     if (!failed.JudgeAlone().ok() &&
-        failed.TakeUntried(std::min(commit_index_, feed_.SkippedByAll(copies.must_have))))
+        failed.HasUntried(std::min(commit_index_, feed_.SkippedByAll(copies.must_have))))
       replies_.FailErrors(FailedCalls::BlamesRequest,
                           "the request has failed here, and no other copy has tried it");
     failed.OnCommit(commit_index_);
