@@ -13,7 +13,7 @@
 # - Cluster current epoch; Configuration epoch: `epoch_story`
 # - Replica election and promotion: `failover_basic`, `failover_power_cut`, `two_shards_fail`,
 #   `seven_shards`, `data_too_old`, `stale_copy`, `never_synced`
-# - Replica migration: `replica_migration`, `replica_of_replica`
+# - Replica migration: `replica_migration`, `replica_of_replica`, `replica_of_witness`
 # - Replica rank: `rank_by_progress`, `rank_without_final_progress`, `tie_by_smaller_id`,
 #   `replica_priority`
 # - The reply to a vote request: `freshness_refusal`, `freshness_gives_in`, `new_voter_abstains`,
