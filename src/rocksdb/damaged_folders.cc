@@ -22,8 +22,33 @@ std::string Beside(const std::string& path, int number) {
 std::string Inside(const std::string& path, int number) {
   return absl::StrCat(WithoutLastSlash(path), "/damaged-", number);
 }
+std::string Unfinished(const std::string& path) {
+  return WithoutLastSlash(path) + "/damaged-unfinished";
+}
+
+// The files move one by one, so their folder gets its name only when it has them all.
+std::error_code MoveFilesInto(const std::string& inside, const std::string& folder) {
+  std::error_code error;
+  std::vector<fs::path> files;
+  for (fs::directory_iterator file(folder, error), end; !error && file != end;
+       file.increment(error)) {
+    if (file->is_regular_file(error)) files.push_back(file->path());
+  }
+  const fs::path unfinished = Unfinished(folder);
+  if (!error) fs::create_directory(unfinished, error);
+  for (const fs::path& file : files) {
+    if (!error) fs::rename(file, unfinished / file.filename(), error);
+  }
+  if (!error) fs::rename(unfinished, inside, error);
+  return error;
+}
 
 }  // namespace
+
+bool IsPartlySetAside(const std::string& path) {
+  std::error_code error;
+  return fs::is_directory(Unfinished(path), error);
+}
 
 absl::StatusOr<std::string> SetAside(const std::string& path) {
   const std::string folder = WithoutLastSlash(path);
@@ -31,19 +56,11 @@ absl::StatusOr<std::string> SetAside(const std::string& path) {
   for (int number = 1; number <= kMostDamagedFolders; ++number) {
     const std::string beside = Beside(path, number), inside = Inside(path, number);
     if (fs::exists(beside, error) || fs::exists(inside, error)) continue;
-    if (!fs::is_symlink(folder, error)) {
+    if (!fs::is_symlink(folder, error) && !IsPartlySetAside(path)) {
       fs::rename(folder, beside, error);
       if (!error) return beside;
     }
-    std::vector<fs::path> files;
-    for (fs::directory_iterator file(folder, error), end; !error && file != end;
-         file.increment(error)) {
-      if (file->is_regular_file(error)) files.push_back(file->path());
-    }
-    if (!error) fs::create_directory(inside, error);
-    for (const fs::path& file : files) {
-      if (!error) fs::rename(file, fs::path(inside) / file.filename(), error);
-    }
+    error = MoveFilesInto(inside, folder);
     if (!error) return inside;
     return absl::DataLossError(absl::StrCat("it cannot be set aside: ", error.message()));
   }

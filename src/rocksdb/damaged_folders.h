@@ -17,6 +17,8 @@ inline constexpr char kSalvageRequest[] = "/SALVAGE", kSalvageReceipt[] = "/SALV
 // Returns the folder that holds the database of `path` now. A folder that cannot be renamed, such
 // as the root of a volume, gets that folder inside of it.
 absl::StatusOr<std::string> SetAside(const std::string& path);
+// Whether a process has ended amid SetAside. The database must not be opened before another call.
+bool IsPartlySetAside(const std::string& path);
 
 // The absolute paths of those that were set aside from `path`, and have not been salvaged since.
 std::vector<std::string> UnsalvagedFolders(const std::string& path);

@@ -238,6 +238,9 @@ absl::StatusOr<std::shared_ptr<Folder>> Folder::Open(const RocksOptions& options
 
 absl::StatusOr<std::shared_ptr<Folder>> Folder::OpenOnce(const RocksOptions& options, Use use,
                                                          Check check) {
+  if (IsPartlySetAside(options.path))
+    return absl::DataLossError(
+        absl::StrCat("an earlier process has found damage in ", options.path));
   std::shared_ptr<Folder> folder = os::OwnedByThisProcess(new Folder(options));
   ::rocksdb::Options& rocks = folder->options_;
   ConfigureTables(rocks, options.cache_bytes);

@@ -43,7 +43,9 @@ class Stores final : public StateMachines {
   absl::StatusOr<std::vector<ShardId>> Stored() override {
     std::vector<ShardId> stored;
     std::error_code error;
-    if (std::filesystem::exists(options_.path + "/CURRENT", error)) stored.emplace_back();
+    if (std::filesystem::exists(options_.path + "/CURRENT", error) ||
+        rocks::IsPartlySetAside(options_.path))
+      stored.emplace_back();
     if (!std::filesystem::exists(SharedPath(), error) && !error) return stored;
     CLUSTERKIT_RETURN_IF_ERROR(OpenFolder());
     for (const std::string& name : folder_->Families()) {

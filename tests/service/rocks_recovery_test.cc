@@ -354,6 +354,33 @@ TEST_CASE("A folder that has lost a table is still named after its salvage") {
   CHECK_FALSE(fs::exists(node.aside / "SALVAGE"));
 }
 
+TEST_CASE("A database whose folder cannot be renamed is set aside whole, also across a crash") {
+  Node node;
+  fs::create_directory(node.dir.path() + "/volume");
+  fs::create_directory_symlink("volume", node.folder);
+  node.Start();
+  node.Write(10);
+  node.Stop();
+  std::ofstream(node.folder / "DAMAGED") << "by a test\n";
+  if (const std::string moved = GENERATE("", "DAMAGED", "CURRENT"); !moved.empty()) {
+    fs::create_directory(node.folder / "damaged-unfinished");
+    fs::rename(node.folder / moved, node.folder / "damaged-unfinished" / moved);
+  }
+  node.Start();
+  CHECK(node.Kept() == 0);
+  CHECK(fs::exists(node.folder / "damaged-1/CURRENT"));
+  std::ofstream(node.folder / "damaged-1/SALVAGE").flush();
+  node.Start();
+  CHECK(node.Kept() == 10);
+}
+
+TEST_CASE("A single shard's database still counts as stored while it is partly set aside") {
+  Node node;
+  fs::create_directories(node.options.path + "/damaged-unfinished");
+  node.Start();
+  CHECK(node.stores->Stored().value() == std::vector{ShardId(), node.shard});
+}
+
 TEST_CASE("Of two damaged folders the one with the furthest history is salvaged") {
   Node node;
   node.Start();
