@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
@@ -72,7 +73,15 @@ void SayLosses(const Session& session, const v1::Losses& losses, const Overview&
                     : "Any shard may lose the last writes, if the others took some without the "
                       "nodes that are left.");
   }
+  std::string last;
   for (const v1::Losses::Shard& shard : losses.shards()) {
+    // A lost shard has a second entry for the slots that were moving to it.
+    if (std::exchange(last, shard.id()) == shard.id() && !shard.slots().empty()) {
+      session.Say(absl::StrCat("The slots ", ops::RangesText(shard.slots()),
+                               " were moving to that shard, whose copies are forgotten. These ",
+                               "slots stay where they are, and may lack the last writes."));
+      continue;
+    }
     session.Say(absl::StrCat(
         "Shard ", ops::ShortId(shard.id()), " with the slots ", ops::RangesText(shard.slots()),
         shard.all_data() ? " loses all its data."

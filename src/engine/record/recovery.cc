@@ -51,6 +51,7 @@ void GiveUpArrivals(const Row& lost, const Content& content, const Survivors& su
           {MetadataCommand::Kind::kSalvageSlots, entry.slots, source.primary});
     }
   }
+  if (slots.Empty() && !lost.slots.Empty() && !content.IsSplitting(lost)) return;
   recovery.plan.shards.push_back({lost.shard, slots, /*all_data=*/false});
   for (const Member& member : content.members) {
     if (member.shard == lost.shard)
@@ -98,8 +99,7 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
     if (heals) continue;
     if (freshest == nullptr) {
       give_up(row.shard, row.slots);
-      if (row.slots.Empty() || content.IsSplitting(row))
-        GiveUpArrivals(row, content, survivors, recovery);
+      GiveUpArrivals(row, content, survivors, recovery);
       continue;
     }
     plan.shards.push_back({row.shard, row.slots, !freshest->progress.synced});
