@@ -7,7 +7,7 @@ clusterkit_test(service_unit_test LABEL unit
   LINK clusterkit::service)
 
 clusterkit_test(service_sim_test LABEL sim
-  SOURCES bad_days_test.cc difference_test.cc lost_shard_test.cc
+  SOURCES bad_days_test.cc difference_test.cc first_slot_test.cc lost_shard_test.cc
   LINK clusterkit::sim)
 
 # Directed tests of whole servers in the simulator.

@@ -7,7 +7,7 @@
 
 #include "clusterkit/service/service.h"
 #include "clusterkit/sim/cluster.h"
-#include "service/text_machine.h"
+#include "service/plain_host.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {
@@ -15,41 +15,11 @@ namespace {
 
 constexpr SlotId kSlot{7};  // Of p1.
 
-struct Host : Observer {
-  Host(const Name& name, Cluster& cluster)
-      : name(name),
-        cluster(cluster),
-        transport(cluster.NewTransport(name)),
-        service({}, &machine,
-                {transport.get(), [this] { return this->cluster.LocalNow(this->name); },
-                 [this](std::function<void()> then) {
-                   this->cluster.After(this->name, absl::ZeroDuration(), std::move(then));
-                 },
-                 1}) {
-    cluster.After(name, absl::ZeroDuration(), [this] {
-      Node& node = this->cluster.node(this->name);
-      REQUIRE(service.Start(&node, node.options().client).ok());
-      Tick();
-    });
-  }
-  void Tick() {
-    service.Tick();
-    cluster.After(name, Service::kTick, [this] { Tick(); });
-  }
-  void OnEvent(const Event& event, Instant now) override { service.OnEvent(event, now); }
-
-  const Name name;
-  Cluster& cluster;
-  TextMachine machine;
-  std::unique_ptr<Transport> transport;
-  Service service;
-};
-
 // Three shards of one copy each.
 struct Shards {
   explicit Shards(const Options& options) : cluster(1, options) {
     cluster.SetHostFactory([this](const Name& name, Cluster&) {
-      auto host = std::make_unique<Host>(name, cluster);
+      auto host = std::make_unique<PlainHost>(name, cluster);
       if (name == "p1") source = &host->service;
       return host;
     });

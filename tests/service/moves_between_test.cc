@@ -259,6 +259,25 @@ TEST_CASE("A shard without slots begins with one in which there is nothing to lo
   CHECK(f.RunUntil([&] { return f.target.copy.ledger().Find(empty).has_value(); }));
 }
 
+TEST_CASE("A first slot that cannot be copied for a while is offered as empty afterwards") {
+  Fixture f;
+  f.source.machine.texts.clear();
+  f.nodes.slots().Release(TestNode(2));
+  f.nodes[2].slot_count = 0;
+  // A shard without a log answers no other offer.
+  f.lost = [](const CopyMessage& message) {
+    const auto* offer = std::get_if<OfferMessage>(&message);
+    return offer != nullptr && offer->stage != OfferMessage::Stage::kEmpty;
+  };
+  f.Plan();
+  REQUIRE(f.RunUntil([&] { return !f.source.serves(); }));
+  f.source.machine.uncopyable = true;
+  const auto taken = [&] { return f.Owns(f.target); };
+  CHECK_FALSE(f.RunUntil(taken));
+  f.source.machine.uncopyable = false;
+  CHECK(f.RunUntil(taken));
+}
+
 TEST_CASE("A new shard keeps what was written to its first slot before its log took the slot") {
   Fixture f;
   f.target.Write("new");

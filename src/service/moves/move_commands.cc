@@ -141,10 +141,7 @@ void MoveCommands::OnOffer(LinkId link, const OfferMessage& offer) {
     return links_.Send(link, HasMessage{offer.slot, number, offer.at});
   }
   if (offer.stage != OfferMessage::Stage::kEmpty || number >= offer.number) return;
-  copy_.machine().Raise(offer.marks);  // For PrimaryRole::Origin().
-  SlotSet first;
-  first.Add(offer.slot);
-  context_.control().FinishImport(first);  // The source repeats the offer.
+  if (shard_.primary() != nullptr) shard_.primary()->ClaimFirstSlot(offer);
 }
 
 void MoveCommands::CarryOut() {

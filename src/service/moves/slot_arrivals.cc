@@ -143,10 +143,7 @@ void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const ShardAs
                   : !MayCome(slot, offer.number, assigned);
   } else if (!taken && (offer.stage == Stage::kEmpty ||
                         (offer.stage == Stage::kComplete && at != Position() && at == offer.at))) {
-    // A new shard serves its first slot before this entry, and may even have planned to move it on.
-    const bool served = number == 0 && ledger.leaving().contains(slot);
-    records_->Write(Record::Kind::kTake, slot,
-                    EncodeTake(offer.number, offer.stage == Stage::kEmpty && !served, offer.marks));
+    Take(offer);
     taken = true;
   } else if (!taken && offer.stage == Stage::kComplete) {
     return HangUp(link);  // The source begins anew.
@@ -159,6 +156,17 @@ void SlotArrivals::OnOffer(LinkId link, const OfferMessage& offer, const ShardAs
   } else if (questions_.size() < kMostQuestions) {
     questions_.push_back({link, slot, offer.number});
   }
+}
+
+void SlotArrivals::Take(const OfferMessage& offer) {
+  const SlotLedger& ledger = copy_->ledger();
+  const uint64_t number = ledger.Find(offer.slot).value_or(SlotLedger::Entry()).number;
+  if (number >= offer.number) return;
+  // A primary that has restarted since it claimed its shard's first slot serves the slot before
+  // this entry, and may even have planned to move the slot on.
+  const bool served = number == 0 && ledger.leaving().contains(offer.slot);
+  records_->Write(Record::Kind::kTake, offer.slot,
+                  EncodeTake(offer.number, offer.stage == Stage::kEmpty && !served, offer.marks));
 }
 
 // After that the source hears that the slot was taken.

@@ -38,6 +38,8 @@ class SlotArrivals {
   void OnParts(LinkId link, const PartsMessage& parts, const ShardAssignment& assigned,
                Instant now);
   void OnLinkDown(LinkId link);
+  // Writes the entry that takes an empty or complete slot, unless the log knows that move already.
+  void Take(const OfferMessage& offer);
 
  private:
   struct Source {

@@ -62,14 +62,15 @@ void SlotDepartures::Choose(const ShardAssignment& assigned, Instant now) {
   if (std::exchange(lost_link_, false)) PutOffExcess();
   for (const SlotId slot : ledger.handed_off()) {
     const auto [found, added] = streams_.slots().try_emplace(slot);
-    if (!added) continue;
+    const bool looks_again = !found->second.empty.has_value() && now - chose_at_ >= Service::kTick;
+    if (!added && !looks_again) continue;
     const SlotLedger::Entry entry = *ledger.Find(slot);
     found->second.to = entry.peer;
     found->second.number = entry.number;
     // The first slot of a shard goes without pieces, and so without its requests.
     const bool first =
         !targets_.Judge(assigned, entry.peer).has_slots || assigned.ShardOf(slot) == entry.peer;
-    found->second.empty = IsEmpty(slot) && (first || !copy_->machine().requests().Has(slot));
+    found->second.empty = first || !copy_->machine().requests().Has(slot) ? IsEmpty(slot) : false;
   }
   // Those that wait for a lost shard may be many, so they are not looked at each time.
   const auto before = std::make_pair(streams_.slots().size(), ledger.leaving().size());
@@ -119,16 +120,17 @@ void SlotDepartures::BeginShard(const ShardAssignment& assigned, Instant now) {
 bool SlotDepartures::MayBegin(const ShardAssignment& assigned, const ShardId& to, Instant now) {
   const MoveTargets::Target& target = targets_.Judge(assigned, to);
   if (!target.lives || target.has_slots || target.copies < LeastCopies(assigned)) return false;
-  const bool begins =
-      std::any_of(streams_.slots().begin(), streams_.slots().end(),
-                  [&](const auto& other) { return other.second.to == to && other.second.empty; });
+  const bool begins = std::ranges::any_of(streams_.slots(), [&](const auto& other) {
+    return other.second.to == to && other.second.empty.value_or(false);
+  });
   return !begins && targets_.Reach(assigned, to, now) != nullptr;
 }
 
-bool SlotDepartures::IsEmpty(SlotId slot) {
+std::optional<bool> SlotDepartures::IsEmpty(SlotId slot) {
   SlotPieces pieces = copy_->machine().Copy(slot);
   const absl::StatusOr<SlotPiece> first = copy_->machine().NextOf(slot, pieces);
-  return first.ok() && (first->data.empty() || first->of_requests);
+  if (!first.ok()) return std::nullopt;
+  return first->data.empty() || first->of_requests;
 }
 
 // Only a copy shows whether a slot is empty, so this looks into a few, and goes on later.
@@ -140,7 +142,8 @@ std::optional<SlotId> SlotDepartures::NextEmpty(const ShardAssignment& assigned,
     auto slot = ledger.leaving().lower_bound(look_from_);
     if (slot == ledger.leaving().end()) slot = ledger.leaving().begin();
     look_from_ = *slot;
-    if (MayBegin(assigned, ledger.Find(*slot)->peer, now) && IsEmpty(*slot)) return *slot;
+    if (MayBegin(assigned, ledger.Find(*slot)->peer, now) && IsEmpty(*slot).value_or(false))
+      return *slot;
     ++look_from_.value;
   }
   return std::nullopt;
@@ -166,7 +169,8 @@ void SlotDepartures::Offer(SlotId slot, SlotStream& departure, const ShardAssign
   Stage stage = Stage::kPlanned;
   if (copy_->ledger().handed_off().contains(slot) && records_->IsSafe(slot)) {
     const bool sent = departure.step == SlotStream::Step::kFollows && departure.changes.empty();
-    stage = departure.empty ? Stage::kEmpty : sent ? Stage::kComplete : Stage::kHandedOff;
+    const bool empty = departure.empty.value_or(false);
+    stage = empty ? Stage::kEmpty : sent ? Stage::kComplete : Stage::kHandedOff;
   }
   const bool complete = stage == Stage::kEmpty || stage == Stage::kComplete;
   if (now < departure.again && (!complete || departure.complete)) return;

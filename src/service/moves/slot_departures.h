@@ -82,8 +82,8 @@ class SlotDepartures {
   bool MayBegin(const ShardAssignment& assigned, const ShardId& to, Instant now);
   // Of the slots that are to go to shards without slots, one without data.
   std::optional<SlotId> NextEmpty(const ShardAssignment& assigned, Instant now);
-  // Whether the state machine has nothing in the slot.
-  bool IsEmpty(SlotId slot);
+  // Whether the state machine has nothing in the slot. No value: the copy has failed.
+  std::optional<bool> IsEmpty(SlotId slot);
   void Offer(SlotId slot, SlotStream& departure, const ShardAssignment& assigned, Instant now);
   void HandOff(const ShardAssignment& assigned, Instant now);
   // What keeps the slots for one shard from being marked or handed off.

@@ -19,7 +19,8 @@ namespace clusterkit {
 struct SlotStream {
   ShardId to;
   uint64_t number = 0;
-  bool empty = false;  // It was handed off, and there is nothing in it.
+  // It was handed off, and there is nothing in it. No value: the state machine has failed to say.
+  std::optional<bool> empty = false;
   enum class Step : uint8_t {
     kAsks,     // What does the target have?
     kCopies,   // The slot as it was at `at`.

@@ -95,9 +95,28 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
   if (leader_->AdvanceCommitIndex(assigned)) watch_.OnCommit();
   // A successor that is about to be elected must have all entries, and outbid all claims.
   if (paused || copy_.loading().backup != 0) return;
+  TakeFirstSlots(assigned, leader_->moves().arrivals);
   leader_->moves().Advance(assigned, leader_->commit_index(),
                            context_.Now() < assigned.serve_until(), context_.Now());
   if (leader_->grants().changed()) leader_->grants().Advance(assigned);
+}
+
+void PrimaryRole::ClaimFirstSlot(const OfferMessage& offer) {
+  OfferMessage& kept = first_offers_[offer.slot];
+  if (kept.number < offer.number) kept = offer;
+  copy_.machine().Raise(offer.marks);  // For Origin().
+  // The source repeats the offer if the claim fails.
+  context_.control().FinishImport(SlotSet::Of({offer.slot, offer.slot}));
+}
+
+// The log must know the number of a move before the slot moves on. Otherwise a late repeat of the
+// offer would pass for a newer move, and bring the slot back empty.
+void PrimaryRole::TakeFirstSlots(const ShardAssignment& assigned, SlotArrivals& arrivals) {
+  std::erase_if(first_offers_, [&](const auto& claimed) {
+    if (!assigned.slots.Contains(claimed.first)) return false;
+    arrivals.Take(claimed.second);
+    return true;
+  });
 }
 
 bool PrimaryRole::IsTainted(const ShardAssignment& assigned) const {
@@ -137,11 +156,12 @@ absl::StatusOr<ShardOrigin> PrimaryRole::Origin(const ShardAssignment& assigned)
     return ShardOrigin{backup};
   }
   if (slots == 0 || !assigned.recorded()) return ShardOrigin();
-  // Those slots are served before their entries kTake. If the node that got their offers has
-  // failed since, only the clock can tell which writes their former shards may have executed.
-  const Watermarks& offered = copy_.machine().requests().marks();
+  // If the process that got the offers of those slots has ended since, only the clock can tell
+  // which writes their former shards may have executed.
+  SlotSet unoffered = assigned.slots;
+  for (const auto& [slot, offer] : first_offers_) unoffered.Remove(slot);
   const uint64_t now = MicrosOf(context_.WallTime());
-  if (offered != Watermarks() || now == 0) return ShardOrigin{0, offered};
+  if (unoffered.Empty() || now == 0) return ShardOrigin{0, copy_.machine().requests().marks()};
   return ShardOrigin{0, {now, std::min(now + 2 * kMostLeadMicros, kLatestTime)}};
 }
 

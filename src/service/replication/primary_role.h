@@ -34,6 +34,8 @@ class PrimaryRole {
 
   void OnFollow(LinkId link, const FollowMessage& follow);
   void OnLinkDown(LinkId link);
+  // A shard without slots has no log yet, so it claims an empty slot before its log takes the slot.
+  void ClaimFirstSlot(const OfferMessage& offer);
 
   Leader* leader() { return leader_ ? &*leader_ : nullptr; }
   const Leader* leader() const { return leader_ ? &*leader_ : nullptr; }
@@ -53,6 +55,7 @@ class PrimaryRole {
   bool DropsPart(const ShardAssignment& assigned);
   // An error: the shard must not begin yet.
   absl::StatusOr<ShardOrigin> Origin(const ShardAssignment& assigned) const;
+  void TakeFirstSlots(const ShardAssignment& assigned, SlotArrivals& arrivals);
   // Always returns false, for FitToLead() to pass on.
   bool StepDown(std::vector<NodeId> successors);
 
@@ -72,6 +75,7 @@ class PrimaryRole {
   std::optional<std::vector<NodeId>> successors_;  // While this node steps down.
   Instant stepped_down_;
   std::optional<uint64_t> hung_at_;  // The offset at which this copy has told that the disk hangs.
+  std::map<SlotId, OfferMessage> first_offers_;  // These slots are claimed, and not in the log yet.
   std::optional<Leader> leader_;
 };
 

@@ -97,6 +97,7 @@ class ShardReplica final : public PeerLinks::Receiver {
 
   // --- For RequestQueue and MoveCommands ---------------------------------------------------------
   ShardCopy& copy() { return copy_; }
+  PrimaryRole* primary() { return std::get_if<PrimaryRole>(&role_); }
   Leader* leader() { return primary() != nullptr ? primary()->leader() : nullptr; }
   const Leader* leader() const { return primary() != nullptr ? primary()->leader() : nullptr; }
   // A handover is under way, so no entry may be written.
@@ -111,7 +112,6 @@ class ShardReplica final : public PeerLinks::Receiver {
   }
 
  private:
-  PrimaryRole* primary() { return std::get_if<PrimaryRole>(&role_); }
   const PrimaryRole* primary() const { return std::get_if<PrimaryRole>(&role_); }
   FollowerRole* follower() { return std::get_if<FollowerRole>(&role_); }
 
