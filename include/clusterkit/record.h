@@ -101,7 +101,10 @@ struct RecoveryPlan {
   // The voters that are out of reach, if they are so many that no majority is left. Their last
   // decisions are lost, so each shard is tainted. None of these nodes may be running.
   std::vector<NodeId> lost_voters = {};
-  std::vector<Shard> shards = {};  // Those without an in-sync copy within reach. Ascending.
+  // The shards without an in-sync copy within reach, in ascending order. If slots were moving to a
+  // shard of which no copy is left, that shard has a further entry for those slots, with `all_data`
+  // false. Those slots stay at their source, without the keys that have gone ahead.
+  std::vector<Shard> shards = {};
   // This node is no member of its group, and founds a new group alone. No member may be running
   // that this node does not reach.
   bool founds_group = false;
