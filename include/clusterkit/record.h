@@ -103,7 +103,7 @@ struct RecoveryPlan {
   std::vector<NodeId> lost_voters = {};
   // The shards without an in-sync copy within reach, in ascending order. If slots were moving to a
   // shard of which no copy is left, that shard has a further entry for those slots, with `all_data`
-  // false. Those slots stay at their source, without the keys that have gone ahead.
+  // false. Those slots stay at their source, and lack any keys that only the lost shard had.
   std::vector<Shard> shards = {};
   // This node is no member of its group, and founds a new group alone. No member may be running
   // that this node does not reach.
