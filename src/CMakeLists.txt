@@ -6,9 +6,9 @@ list(REMOVE_ITEM core_headers ${node_headers})
 
 clusterkit_library(core
   HEADERS ${core_headers}
-  INTERNAL_API engine/group/load_estimate.h engine/health/exclusions.h engine/health/lag_meter.h
-    engine/health/probations.h engine/health/progress_watch.h engine/hosted/reports.h
-    engine/shard/copy_sets.h model/shard_index.h
+  INTERNAL_API engine/group/load_estimate.h engine/health/commit_watch.h engine/health/exclusions.h
+    engine/health/lag_meter.h engine/health/probations.h engine/health/progress_watch.h
+    engine/hosted/reports.h engine/shard/copy_sets.h model/shard_index.h
   SOURCES
     base/crc16.cc
     base/hex.cc
@@ -49,18 +49,20 @@ clusterkit_library(core
     engine/group/load_estimate.cc
     engine/group/load_shares.cc
     engine/group/shares.cc
+    engine/health/commit_watch.cc
     engine/health/exclusions.cc
     engine/health/lag_meter.cc
     engine/health/lag_scores.cc
+    engine/health/owner_watch.cc
     engine/health/probations.cc
     engine/health/progress_watch.cc
+    engine/health/quick_detector.cc
     engine/hosted/reports.cc
     engine/hosted/vacancies.cc
     engine/membership/bulletin.cc
     engine/membership/failure_detector.cc
     engine/membership/gossip_engine.cc
     engine/membership/membership.cc
-    engine/membership/quick_detector.cc
     engine/placement/balance.cc
     engine/placement/board.cc
     engine/placement/forecast.cc

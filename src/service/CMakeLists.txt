@@ -39,7 +39,6 @@ clusterkit_library(service
     moves/slot_departures.cc
     moves/slot_recalls.cc
     moves/slot_streams.cc
-    replication/commit_watch.cc
     replication/copy_feed.cc
     replication/copy_intake.cc
     replication/entry_clock.cc

@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/guarded.h"
 #include "base/status_macros.h"
+#include "engine/health/thresholds.h"
 #include "model/disk_space.h"
 #include "model/record_content.h"
 #include "node/bootstrap/seed_joining.h"
@@ -30,6 +31,7 @@ namespace clusterkit {
 static_assert(std::string_view(Service::kCopiesPort) == kCopiesPortKey &&
               std::string_view(Service::kSeeking) == kSeekingKey &&
               std::string_view(Service::kInitialData) == record::kInitialDataKey);
+static_assert(Service::kTick == health::kTick);
 static_assert(Service::Seeds::kMaxSeeds == SeedOptions::kMaxSeeds &&
               Service::Seeds::kMaxAddresses == SeedOptions::kMaxAddresses &&
               Service::Seeds::kMaxExpect == SeedOptions::kMaxExpect);

@@ -1,6 +1,6 @@
 # The data plane of a replicated service: its rules, and the whole under the simulator's faults.
 clusterkit_test(service_unit_test LABEL unit
-  SOURCES catching_up_test.cc commit_watch_test.cc copies_on_disk_test.cc copies_test.cc
+  SOURCES catching_up_test.cc copies_on_disk_test.cc copies_test.cc
           formats_test.cc founding_test.cc going_back_test.cc traffic_test.cc
           moves_between_test.cc moves_test.cc moves_of_many_test.cc repeats_test.cc
           service_test.cc shard_log_test.cc harmful_calls_test.cc leader_grants_test.cc

@@ -211,14 +211,14 @@ class BallotBox {
     for (size_t other = 0; other < machines_.size(); ++other) {
       if (other == n) continue;
       const NodeId id = IdOf(other);
-      Contender member{{id}, std::to_string(other), Contender::Standing::kAway};
+      Contender member{{id}, std::to_string(other), health::Condition::kAway};
       for (const Seat& seat : state.committed->voters) {
         if (seat.node == id) member.seat = seat;
       }
       if (machines_[n].heard.contains(id)) member.seat = machines_[n].heard[id];
-      if (controller.UpToDate(id) == member.seat) member.standing = Contender::Standing::kReady;
+      if (controller.UpToDate(id) == member.seat) member.condition = health::Condition::kHealthy;
       if (std::ranges::find(online, id) == online.end())
-        member.standing = Contender::Standing::kFailed;
+        member.condition = health::Condition::kFailed;
       members.push_back(member);
     }
     const VoterList& voters = state.committed->voters;

@@ -1,6 +1,6 @@
 // One voter of three, which watches the two others.
 
-#include "engine/membership/quick_detector.h"
+#include "engine/health/quick_detector.h"
 
 #include <algorithm>
 #include <string>
@@ -31,7 +31,7 @@ struct Watcher {
     return now.since_origin;
   }
 
-  QuickDetector detector{Node(1)};
+  health::QuickDetector detector{Node(1)};
   Instant now;
 };
 

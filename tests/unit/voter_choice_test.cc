@@ -15,16 +15,18 @@ namespace {
 // Contender n lives on the host that letter n names, and has failed if that letter is a capital.
 // Contender 1 is the controller. Returns the lists that follow `voters`, which has a digit for each
 // voter. A swap of voter 2 for voter 4 is written "13(2>4)", and may end `voters`. `zones` is
-// empty, or has a letter for each contender.
+// empty, or has a letter for each contender. `slow` has a digit for each contender on probation.
 std::string Changes(std::string_view hosts, std::string_view voters, VoterPolicy policy = {},
-                    std::string_view zones = "") {
+                    std::string_view zones = "", std::string_view slow = "") {
   const auto seat = [](size_t n) { return Seat{TestNode(static_cast<uint8_t>(n)), n}; };
   const auto named = [&](char digit) { return seat(static_cast<size_t>(digit - '0')); };
   std::vector<Contender> members;
   for (const char host : hosts) {
-    const auto standing = host < 'a' ? Contender::Standing::kFailed : Contender::Standing::kReady;
-    members.push_back(
-        {seat(members.size() + 1), std::string(1, static_cast<char>(host | 0x20)), standing});
+    health::Evidence evidence{.failed = host < 'a'};
+    if (slow.find(std::to_string(members.size() + 1)) != std::string_view::npos)
+      evidence.probation = absl::Seconds(1);
+    members.push_back({seat(members.size() + 1), std::string(1, static_cast<char>(host | 0x20)),
+                       health::Judge(evidence)});
     if (!zones.empty()) members.back().zone = zones[members.size() - 1];
   }
   VoterList list;
@@ -54,6 +56,19 @@ TEST_CASE("the list of voters gets the greatest odd length, one voter at a time"
   CHECK(Changes("abcd", "1") == "12 123");
   CHECK(Changes("abcdefg", "123") == "1234 12345");
   CHECK(Changes("abcde", "12345", {4}) == "1234 123");
+}
+
+TEST_CASE("a healthy member gets a vote before a slow one, and loses it after a slow one") {
+  CHECK(Changes("abcd", "1", {}, "", "2") == "13 134");
+  CHECK(Changes("abCde", "123", {3}) == "12(3>4) 124");
+  CHECK(Changes("abCde", "123", {3}, "", "4") == "12(3>5) 125");
+  CHECK(Changes("abcde", "12345", {3}, "", "2") == "1345 134");
+}
+
+TEST_CASE("slowness alone changes no list of voters, and does not outweigh a third zone") {
+  CHECK(Changes("abcd", "123", {}, "", "2").empty());
+  CHECK(Changes("abcd", "123", {}, "xxyz", "4") == "13(2>4) 134");
+  CHECK(Changes("abcd", "123", {}, "xxyz", "3") == "13(2>4) 134");
 }
 
 TEST_CASE("the list of voters does not grow to an even length and stop there") {

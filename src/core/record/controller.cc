@@ -266,15 +266,24 @@ bool Controller::Unseat(const NodeId& node, Proposal& proposal) {
   return false;
 }
 
-const Member* Controller::SpareToSwapIn(const Proposal& proposal) const {
-  if (!proposal.content().swaps_voters || metadata_.HasOlderMember()) return nullptr;
-  for (const Member& member : proposal.content().members) {
+const Member* Controller::SpareToSwapIn(const Proposal& proposal) {
+  const Content& content = proposal.content();
+  if (!content.swaps_voters || metadata_.HasOlderMember()) return nullptr;
+  const Member* best = nullptr;
+  health::Condition of_best = health::Condition::kAway;
+  for (const Member& member : content.members) {
     const Report* report = Heard(member);
-    if (report != nullptr && !report->departs && !proposal.voters().Has(member.seat) &&
-        MayVote(member))
-      return &member;
+    if (report == nullptr || report->departs || proposal.voters().Has(member.seat) ||
+        !MayVote(member))
+      continue;
+    const health::Condition condition =
+        health_.ConditionOfVoter(member.seat.node, /*ready=*/true, content);
+    if (condition == health::Condition::kHealthy) return &member;
+    if (condition >= of_best) continue;
+    best = &member;
+    of_best = condition;
   }
-  return nullptr;
+  return best;
 }
 
 // A list without a living majority would commit nothing, not even its own repair. A voter may have
@@ -368,16 +377,16 @@ bool Controller::PassVoteOn(Proposal& proposal) {
   const bool lone = content.max_voters < 3 || std::ranges::none_of(content.members, is_third);
   if (!must_go_ && (!lone || serves(table_.self_id()))) return false;
   if (!MayChangeVoters(proposal)) return true;
-  const Member* heir = nullptr;
+  const Member* transferee = nullptr;
   for (const Member& member : content.members) {
     const Report* report = Heard(member);
     if (report == nullptr || report == own_ || report->departs || !MayVote(member)) continue;
     if (!must_go_ && !serves(member.seat.node)) continue;
-    if (heir == nullptr || proposal.voters().Has(member.seat)) heir = &member;
+    if (transferee == nullptr || proposal.voters().Has(member.seat)) transferee = &member;
   }
-  if (heir == nullptr) return false;
+  if (transferee == nullptr) return false;
   const VoterList& voters = proposal.voters();
-  if (voters.Has(heir->seat)) {
+  if (voters.Has(transferee->seat)) {
     // A worker refuses requests while its slots move, so no election may hold that move up. But
     // a list of two would lose its majority for good if this node were killed amid the move.
     if (content.group && own_->departs && serves(table_.self_id()) && voters.size() > 2)
@@ -386,8 +395,8 @@ bool Controller::PassVoteOn(Proposal& proposal) {
     if (!proposal.changed()) metadata_.agreement().consensus().Resign(now_);
   } else if (voters.size() > 1) {
     return false;
-  } else if (IsReady(*heir)) {
-    ChangeVoters(voters.With(heir->seat), proposal);
+  } else if (IsReady(*transferee)) {
+    ChangeVoters(voters.With(transferee->seat), proposal);
   }
   return true;
 }
@@ -415,13 +424,11 @@ void Controller::ChooseVoters(Proposal& proposal) {
     if (proposal.content().group && (absence.gone || (blocks && LacksSpare(proposal)))) return;
     const KnownNode* node = table_.Find(member.seat.node);
     const Report* report = Heard(member);
-    using Standing = Contender::Standing;
-    // A voter that is merely slow must not go, or it would come back and go again without end.
-    Standing standing =
-        (votes ? report != nullptr : IsReady(member)) ? Standing::kReady : Standing::kAway;
-    if (report != nullptr && report->departs && !votes) standing = Standing::kAway;
-    if (absence.stopped || absence.lasting) standing = Standing::kFailed;
-    Contender& contender = contenders.emplace_back(Contender{member.seat, {}, standing});
+    // A voter that is merely behind must not go, or it would come back and go again without end.
+    const bool ready =
+        votes ? report != nullptr : IsReady(member) && (report == nullptr || !report->departs);
+    Contender& contender = contenders.emplace_back(Contender{
+        member.seat, {}, health_.ConditionOfVoter(member.seat.node, ready, proposal.content())});
     if (node == nullptr) return;
     contender.host = node->bus.host;
     contender.zone = ZoneKey(node->details);

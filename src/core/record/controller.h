@@ -61,7 +61,8 @@ class Controller : private Part {
   bool IsReady(const Member& member) const;
   // A guest does not, because it fails together with its host.
   bool MayVote(const Member& member) const;
-  const Member* SpareToSwapIn(const Proposal& proposal) const;  // Null: there is none.
+  // The member without a vote that is in the best condition, or null.
+  const Member* SpareToSwapIn(const Proposal& proposal);
   bool LacksSpare(const Proposal& proposal) const;
   void AllowSwaps(Proposal& proposal) const;
   bool PassVoteOn(Proposal& proposal);

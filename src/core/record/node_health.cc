@@ -37,6 +37,20 @@ health::Condition NodeHealth::ConditionOf(const NodeId& node, const Report* repo
   return health::Judge(EvidenceIn(*report, content, BacksOff(node)));
 }
 
+health::Condition NodeHealth::ConditionOfVoter(const NodeId& node, bool ready,
+                                               const Content& content) {
+  const Absence absence = AbsenceOf(node);
+  return health::Judge({.failed = absence.stopped || absence.lasting,
+                        .silent = !ready,
+                        .probation = content.SlownessOf(node),
+                        .suspected = BacksOff(node)});
+}
+
+health::Condition NodeHealth::ConditionOfOwner(const NodeId& node, bool stalled) {
+  return health::Judge(
+      {.failed = HasFailed(node), .stalled = stalled, .suspected = BacksOff(node)});
+}
+
 bool NodeHealth::HasFailed(const NodeId& node) {
   const KnownNode* known = table_.Find(node);
   if (known == nullptr || known == &self() || relay_.ReportOf(node) != nullptr) return false;

@@ -42,8 +42,16 @@ class NodeHealth : private Part {
   // Forgets the nodes that are no members any more.
   void Tidy(const Content& content);
 
-  // `report`: the latest that the controller has of the node, or null.
+  // Each kind of work has its own evidence, from which health::Judge() makes the condition.
+  // This one is for copies and primaries. `report` is the node's latest, or null.
   health::Condition ConditionOf(const NodeId& node, const Report* report, const Content& content);
+  // A vote passes on only after a lasting absence, so the node is merely away until then. `ready`:
+  // the node is heard, and could vote now.
+  health::Condition ConditionOfVoter(const NodeId& node, bool ready, const Content& content);
+  // A member of a group gets its leases from the voters, so its link to the controller does not
+  // count. `stalled`: see health::OwnerWatch.
+  health::Condition ConditionOfOwner(const NodeId& node, bool stalled);
+
   bool HasFailed(const NodeId& node);
   Absence AbsenceOf(const NodeId& node);
   // Notes whether the node can host copies now, and returns for how long that has been so. An

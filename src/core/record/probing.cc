@@ -59,7 +59,7 @@ void Probing::OnProbe(const Link& link, std::string_view bytes) {
 
 void Probing::Advance() {
   // A large cluster may change with each input, so the detector follows at its own pace.
-  if (now_ - followed_at_ >= QuickDetector::kBeatInterval / 4) FollowView();
+  if (now_ - followed_at_ >= health::kBeatInterval / 4) FollowView();
   Carry(quick_.Advance(now_));
   if (metadata_.agreement().consensus().role() != Consensus::Role::kController) return;
   // A voter whose beats do not arrive is heard only when it is asked.
@@ -138,7 +138,7 @@ std::vector<NodeId> Probing::ChooseWatchers(const ClusterView& view) const {
   return watchers;
 }
 
-void Probing::Carry(const QuickDetector::Decision& decision) {
+void Probing::Carry(const health::QuickDetector::Decision& decision) {
   // A node whose host hangs is silent, and is to be found so.
   if (process_.gone || HostIsStalled()) return;
   for (const auto& [peer, probe] : decision.probes) {

@@ -10,7 +10,7 @@
 #include "core/links.h"
 #include "core/part.h"
 #include "core/record/metadata_store.h"
-#include "engine/membership/quick_detector.h"
+#include "engine/health/quick_detector.h"
 
 namespace clusterkit::record {
 
@@ -33,7 +33,7 @@ class Probing : private Part {
   // The nodes that hold other copies of this node's shards.
   std::vector<NodeId> Siblings() const;
   std::vector<NodeId> ChooseWatchers(const ClusterView& view) const;
-  void Carry(const QuickDetector::Decision& decision);
+  void Carry(const health::QuickDetector::Decision& decision);
 
   const Process& process_;
   FailureDetector& detector_;
@@ -42,7 +42,7 @@ class Probing : private Part {
   Heartbeats& heartbeats_;
   HealthMonitor& health_;
   MetadataStore& metadata_;
-  QuickDetector quick_;
+  health::QuickDetector quick_;
   uint64_t view_version_ = 0;
   Instant followed_at_ = Instant::InfinitePast();
   bool on_ = false;

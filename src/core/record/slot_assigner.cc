@@ -13,9 +13,20 @@
 namespace clusterkit::record {
 namespace {
 
-bool HoldsTerm(const Report* report, const Row& row) {
-  return report != nullptr && report->owner->state == OwnerReport::State::kHolds &&
-         report->owner->term == row.term;
+using Stall = health::OwnerWatch::Stall;
+
+const char* Explain(Stall stall) {
+  switch (stall) {
+    case Stall::kRevocation:
+      return "does not answer a revocation: check its disk";
+    case Stall::kLease:
+      return "cannot keep a lease: check the round trips to the voters";
+    case Stall::kGrants:
+      return "does not take up its grants: check its disk, and that it can dial the voters";
+    case Stall::kNone:
+      break;
+  }
+  return "";
 }
 
 }  // namespace
@@ -37,23 +48,22 @@ void SlotAssigner::Advance(HeardFrom reached, Proposal& proposal) {
       if (report->departs) rollout_.NoteDeparture(now_);
     }
     const Row& row = *content.RowOf(id);
-    if (row.slots.Empty()) {
-      standings_.erase(id);
-    } else if (const char* why = failed ? "has failed" : Complaint(row, report)) {
-      Seize(id, why, reached, proposal);
+    const Stall stall = owners_.Watch(row, report != nullptr ? report->owner.get() : nullptr, now_);
+    if (row.slots.Empty()) continue;
+    if (health_.ConditionOfOwner(id, stall != Stall::kNone) >= health::Condition::kStalled) {
+      Seize(id, failed ? "has failed" : Explain(stall), reached, proposal);
     } else if (row.revocation) {
       row.revocation->slots.AddTo(coming);
     }
   }
-  absl::erase_if(standings_,
-                 [&](const auto& entry) { return content.Find(entry.first) == nullptr; });
-  health_.back_offs().Tidy(content);
+  owners_.Tidy(content);
+  health_.Tidy(content);
   for (const Fence& fence : content.fences) fence.slots.AddTo(coming);
   free.Remove(coming);
   free.Remove(content.Owned());
   std::erase_if(heard, [&](const Report* report) {
     const KnownNode* node = table_.Find(report->seat.node);
-    return !HoldsTerm(report, *content.RowOf(report->seat.node)) || report->departs ||
+    return !report->owner->Holds(content.RowOf(report->seat.node)->term) || report->departs ||
            (node != nullptr && Yields(node->details));
   });
   ChoosePartitions(reached, content);
@@ -84,31 +94,6 @@ void SlotAssigner::EndFences(HeardFrom reached, Proposal& proposal) const {
   }
 }
 
-// A member may answer pings, and yet get no lease, or wait for its disk.
-const char* SlotAssigner::Complaint(const Row& row, const Report* report) {
-  Standing& standing = standings_[row.primary];
-  if (HoldsTerm(report, row)) {
-    const Epoch told = report->owner->config_epoch;
-    if (std::exchange(standing.confirmed, told) < told || told == row.config_epoch)
-      standing.behind_since.reset();
-  }
-  if (!standing.behind_since && (!HoldsTerm(report, row) || standing.confirmed != row.config_epoch))
-    standing.behind_since = now_;
-  if (!row.revocation || standing.revoked.first != row.revocation->at)
-    standing.revoked = {row.revocation ? row.revocation->at : 0, now_};
-  if (report != nullptr &&
-      now_ - standing.revoked.second > report->owner->release_timeout + options_.node_timeout)
-    return "does not answer a revocation: check its disk";
-  if (standing.term.first != row.term) {
-    const bool is_short = now_ - standing.term.second < 2 * options_.node_timeout;
-    standing.short_terms = is_short ? standing.short_terms + 1 : 0;
-    standing.term = {row.term, now_};
-  }
-  if (standing.short_terms > 3) return "cannot keep a lease: check the round trips to the voters";
-  if (now_ - standing.behind_since.value_or(now_) < options_.node_timeout) return nullptr;
-  return "does not take up its grants: check its disk, and that it can dial the voters";
-}
-
 void SlotAssigner::Seize(const NodeId& member, const char* why, HeardFrom reached,
                          Proposal& proposal) {
   // One member alone cannot give up the promise of one owner for the others.
@@ -124,7 +109,7 @@ void SlotAssigner::Seize(const NodeId& member, const char* why, HeardFrom reache
                               " loses its ", content.RowOf(member)->slots.Count(),
                               " slots, because it ", why)});
   proposal.Seize(member, fenced);
-  standings_.erase(member);
+  owners_.Forget(member);
   health_.BackOff(member);
 }
 
@@ -176,18 +161,21 @@ SlotLoads SlotAssigner::Loads() const {
 
 SlotAssigner::Takers SlotAssigner::FindTakers(const std::vector<const Report*>& willing,
                                               const Content& content) const {
-  Takers takers, shunned;
+  Takers takers, last_resort;
   for (const Report* report : willing) {
     const Row& row = *content.RowOf(report->seat.node);
     if (PartitionsOf(row.primary) != partitions_) continue;
-    Takers& list = row.slots.Empty() && health_.BacksOff(row.primary) ? shunned : takers;
+    const bool doubted =
+        row.slots.Empty() &&
+        health_.ConditionOfOwner(row.primary, /*stalled=*/false) != health::Condition::kHealthy;
+    Takers& list = doubted ? last_resort : takers;
     SlotRuns kept = row.slots;
     if (row.revocation) kept.Remove(row.revocation->slots);
     if (partitions_.stated() != 0) kept = partitions_.Within(kept);
     list.reports.push_back(report);
     list.shares.push_back({report->owner->weight, std::move(kept)});
   }
-  return takers.shares.empty() ? shunned : takers;
+  return takers.shares.empty() ? last_resort : takers;
 }
 
 void SlotAssigner::GiveOut(const SlotSet& free, const SlotSet& coming, Takers takers,

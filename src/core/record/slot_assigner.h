@@ -14,6 +14,7 @@
 #include "engine/group/load_estimate.h"
 #include "engine/group/rollout_watch.h"
 #include "engine/group/shares.h"
+#include "engine/health/owner_watch.h"
 #include "model/partitions.h"
 
 namespace clusterkit::record {
@@ -29,19 +30,12 @@ class SlotAssigner : private Part {
 
   // This node has just become the controller, and its timers are out of date.
   void Restart() {
-    standings_.clear();
+    owners_.Restart();
     rollout_.Restart(now_);
   }
   void Advance(HeardFrom reached, Proposal& proposal);
 
  private:
-  struct Standing {
-    Epoch confirmed;                       // The config epoch that the member has told last.
-    std::optional<Instant> behind_since;   // It has not confirmed its slots.
-    std::pair<uint64_t, Instant> revoked;  // Revocation::at, and when this node saw that first.
-    std::pair<Epoch, Instant> term;        // The same for its term.
-    int short_terms = 0;                   // In a row.
-  };
   // The members that take partitions.
   struct Takers {
     std::vector<const Report*> reports;
@@ -49,8 +43,6 @@ class SlotAssigner : private Part {
   };
 
   void EndFences(HeardFrom reached, Proposal& proposal) const;
-  // Why a member that has not failed is to lose its slots. Null: it keeps them.
-  const char* Complaint(const Row& row, const Report* report);
   void Seize(const NodeId& member, const char* why, HeardFrom reached, Proposal& proposal);
   Partitions PartitionsOf(const NodeId& member) const;
   void ChoosePartitions(HeardFrom reached, const Content& content);
@@ -63,7 +55,7 @@ class SlotAssigner : private Part {
 
   const MetadataStore& metadata_;
   NodeHealth& health_;
-  absl::btree_map<NodeId, Standing> standings_;  // Of the members that have slots.
+  health::OwnerWatch owners_{options_};
   Partitions partitions_;
   RolloutWatch rollout_;
   LoadEstimate estimate_;

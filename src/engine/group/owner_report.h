@@ -56,6 +56,8 @@ struct OwnerReport {
   // of their release, so that AuthorityFor never answers at two nodes.
   uint64_t hides_revocation = 0;
   std::optional<Epoch> hides_term = {};
+
+  bool Holds(Epoch row_term) const { return state == State::kHolds && term == row_term; }
   friend bool operator==(const OwnerReport&, const OwnerReport&) = default;
 };
 

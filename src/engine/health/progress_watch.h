@@ -9,8 +9,8 @@
 #include "clusterkit/options.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "engine/health/lateness.h"
 #include "engine/health/running_clock.h"
-#include "engine/membership/quick_detector.h"
 
 namespace clusterkit::health {
 
@@ -74,7 +74,7 @@ class ProgressWatch {
   Instant elected_, progressed_, synced_at_;
   absl::Duration stalled_;
   bool begins_ = false;  // The term has had no progress yet.
-  record::Lateness usual_;
+  Lateness usual_;
   uint64_t synced_ = 0;
 };
 

@@ -32,6 +32,12 @@ class RunningClock {
   // The time between the last two ticks, pauses included.
   absl::Duration gap() const { return gap_; }
 
+  // For an observer that sleeps until a deadline instead of ticking: the length of the pause that
+  // has kept the observer from that deadline, or zero.
+  static absl::Duration PauseAfter(Instant deadline, Instant now) {
+    return now <= deadline + kTimerSlack ? absl::ZeroDuration() : now - deadline;
+  }
+
  private:
   absl::Duration longest_step_, gap_;
   Instant ticked_, resumed_ = Instant::InfinitePast();

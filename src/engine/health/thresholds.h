@@ -14,12 +14,37 @@ namespace clusterkit::health {
 
 // --- Pauses of the observer ----------------------------------------------------------------------
 
-// A service ticks every 50 ms, so a longer gap means that it has missed a whole tick.
+// A process that runs has read its input after this time, which is the interval of Service::Tick().
+inline constexpr absl::Duration kTick = absl::Milliseconds(50);
+// A longer gap between two ticks means that the service has missed a whole tick.
 inline constexpr absl::Duration kLongestTick = absl::Milliseconds(100);
+// A busy event loop fires a timer so late. A longer delay shows that the process did not run.
+inline constexpr absl::Duration kTimerSlack = absl::Milliseconds(10);
 // The controller looks every 100 ms, and a commit may delay a look a little.
 inline constexpr absl::Duration kLongestLook = absl::Milliseconds(150);
 // A primary that was held for so long has probably made a long call, which its replicas repeat.
 inline constexpr absl::Duration kLongPause = absl::Milliseconds(250);
+
+// --- When a node is silent -----------------------------------------------------------------------
+
+// Each node sends a beat so often, which costs little and lets a failover end within a second.
+// Alerts, questions and verdicts are repeated at the same pace.
+inline constexpr absl::Duration kBeatInterval = absl::Milliseconds(200);
+// A watcher alerts the voters when a beat is later than usual by this margin. The margin can be
+// short, because a false alert costs only a few messages.
+inline constexpr absl::Duration kBeatMargin = absl::Milliseconds(150);
+// A voter waits so long for an answer, beyond two round trips. TCP can retransmit once meanwhile.
+inline constexpr absl::Duration kAnswerMargin = absl::Milliseconds(350);
+// An alert or a verdict counts for so long, and so outlasts the loss of one repetition.
+inline constexpr absl::Duration kVerdictValidity = absl::Milliseconds(500);
+// So many alerts take about as long as the voters need to fail a node.
+inline constexpr int kAlertsOfSilence = 3;
+// So many alerts take the default node timeout, after which FailureDetector finds the node anyway.
+inline constexpr int kMostAlerts = 75;
+// Usual delays are remembered for one or two such windows, so two pauses in one are a habit.
+inline constexpr absl::Duration kLatenessWindow = absl::Seconds(40);
+// A longer delay is an outage, and says nothing about the next delay.
+inline constexpr absl::Duration kLongestLateness = absl::Seconds(3);
 
 // --- When a copy is late, in multiples of PlacementOptions::slow_after ---------------------------
 
@@ -63,7 +88,8 @@ inline constexpr double kNoiseAllowance = 3;
 // A node whose last entry was late gets an empty entry so often, so that the verdict on the node
 // does not depend on the rate of writes.
 inline constexpr absl::Duration kProbeInterval = absl::Milliseconds(250);
-// A sample says nothing of the present after this time, in which several probes were due.
+// A sample of a node's delay or of its free space says nothing of the present after this time, in
+// which several newer ones were due.
 inline constexpr absl::Duration kSampleValidity = absl::Seconds(1);
 // A node is far if its round trips explain this share of its delay. The share is below a half,
 // because the round trip during which a route changes is long in one direction only.
@@ -107,6 +133,19 @@ inline absl::Duration HostedCopyTimeout(const Options& options) {
   return options.copy_timeout.value_or(kLongestRound);
 }
 
+// --- When a replica keeps reads waiting ----------------------------------------------------------
+
+// A round of reads that has lasted for so many ticks gets a log entry, by which replicas are timed.
+// A round of a few milliseconds can span one tick by chance.
+inline constexpr int kTicksOfSlowRound = 2;
+// A round for which no read waits only tells the copies the age of their data, and may take longer.
+inline constexpr absl::Duration kLongestIdleRound = absl::Milliseconds(500);
+// If the shard cannot spare a failed replica, reads go on by lease after so many ticks.
+inline constexpr int kTicksBeforeLease = 10;
+// If no replica has failed, the primary may be the one that hears nothing. Its lease would then
+// hold up its successor, so the primary waits until the controller has had time to replace it.
+inline constexpr int kTicksBeforeLeaseIfAllOnline = 50;
+
 // --- When a primary makes no progress ------------------------------------------------------------
 
 // A new primary gets so many stall timeouts, because it must first get its lease and its replicas.
@@ -116,6 +155,37 @@ inline constexpr int kTimesUsualStall = 2;
 // A hung sync of one shard counts for the node's other shards for so many stall timeouts. They
 // share the disk, and would otherwise each wait for a timeout of their own.
 inline constexpr int kStallsOfSharedDisk = 2;
+// A primary whose shard does not serve yet needs only some replica to come further within this
+// time. The time is for one message or one sync, and so does not depend on the size of the shard.
+inline constexpr absl::Duration kLongestFillStep = absl::Minutes(1);
+
+// --- When a primary steps down by itself, in node timeouts ---------------------------------------
+
+// A replica's disk has been ahead for twice the longest stall timeout, so no controller has acted.
+inline constexpr double kTimeoutsOfHungDisk = 2.0 / 3;
+// The lease of a predecessor can keep a primary waiting for most of one node timeout.
+inline constexpr double kTimeoutsWithoutLease = 1.5;
+// The primary counts a replica as silent before FailureDetector does, which takes a whole timeout.
+inline constexpr double kTimeoutsOfSilentReplica = 0.5;
+// A pong on the bus shows that a silent replica is alive only if it is this much newer than the
+// replica's last message. A replica that has died may have sent both at about the same time.
+inline constexpr double kTimeoutsOfNewerPong = 1.0 / 16;
+// A silent replica must go on answering the bus for so long, so that a restart proves nothing.
+inline constexpr double kTimeoutsOfLivingReplica = 0.25;
+// A replica that the bus does not reach either is alive if no other voter misses it for so long.
+// The reports of those voters take up to half a node timeout.
+inline constexpr double kTimeoutsWithoutReports = 0.75;
+// The voters can find a silent primary failed in this time, and elect another one. The primary
+// then tries to lead again.
+inline constexpr int kTimeoutsOfStepDown = 3;
+
+// --- When a member of a group makes no progress --------------------------------------------------
+
+// A member needs a new term whenever its lease runs out. A term that ends within so many node
+// timeouts has lasted for less than three leases.
+inline constexpr int kTimeoutsOfShortTerm = 2;
+// So many short terms in a row can be the restarts or pauses of a member that is otherwise well.
+inline constexpr int kMostShortTerms = 3;
 
 // --- For how long a node is distrusted, in node timeouts -----------------------------------------
 

@@ -10,7 +10,7 @@
 
 namespace clusterkit::record {
 
-// Travels in Heartbeat::record instead of a Note. See engine/membership/quick_detector.h.
+// Travels in Heartbeat::record instead of a Note. See engine/health/quick_detector.h.
 struct Probe {
   enum class Kind : uint8_t {
     kBeat,      // The receiver is to watch the sender.

@@ -13,7 +13,14 @@
 namespace clusterkit::record {
 namespace {
 
-using Standing = Contender::Standing;
+// Any condition that is better than kAway lets a member vote, and so counts as healthy here.
+health::Condition Availability(const Contender& member) {
+  return member.condition < health::Condition::kAway ? health::Condition::kHealthy
+                                                     : member.condition;
+}
+bool IsReady(const Contender& member) {
+  return Availability(member) == health::Condition::kHealthy;
+}
 
 // Counts the voters that would fail together with a member.
 class Spread {
@@ -57,11 +64,11 @@ struct Census {
       if (voters.Has(member.seat)) {
         sitting.push_back(&member);
         spread.Add(member);
-      } else if (member.standing == Standing::kReady) {
+      } else if (IsReady(member)) {
         spares.push_back(&member);
       }
-      if (member.standing != Standing::kFailed) ++living;
-      if (member.standing == Standing::kReady) spread_of_ready.Add(member);
+      if (member.condition != health::Condition::kFailed) ++living;
+      if (IsReady(member)) spread_of_ready.Add(member);
     }
   }
   // Null: no member has that seat.
@@ -96,7 +103,7 @@ const Contender* WorstVoter(Census& census, const Seat& controller, bool spread_
   const auto rank = [&](const Contender* member) {
     const std::pair<size_t, size_t> beside = census.spread.Beside(*member);
     return std::make_tuple(member->seat != controller, spread_comes_first ? beside.first : 0,
-                           member->standing, beside, member->seat);
+                           Availability(*member), beside, member->condition, member->seat);
   };
   const auto worst = std::ranges::max_element(census.sitting, {}, rank);
   return worst == census.sitting.end() || (*worst)->seat == controller ? nullptr : *worst;
@@ -107,7 +114,7 @@ VoterList EndSwap(const VoterList& voters, const Census& census, const Seat& con
   const auto trouble = [&](const Seat& seat) {
     const Contender* member = census.Sitting(seat);
     return std::tuple(seat != controller, member == nullptr,
-                      member != nullptr ? member->standing : Standing::kReady);
+                      member != nullptr ? Availability(*member) : health::Condition::kHealthy);
   };
   const auto& [outgoing, incoming] = *voters.swap;
   return voters.Without(trouble(outgoing) < trouble(incoming) ? incoming : outgoing);
@@ -118,12 +125,12 @@ const Contender* SuccessorOf(const Contender& leaving, Census& census, bool keep
   Spread& spread = census.spread;
   std::vector<const Contender*> spares = census.spares;
   std::erase_if(spares, [&](const Contender* spare) {
-    if (leaving.standing == Standing::kFailed)
+    if (leaving.condition == health::Condition::kFailed)
       return keeps_spread && spread.GainsMajority(*spare, leaving, census.sitting.size());
     return spread.BesideInPlaceOf(*spare, leaving) >= spread.BesideInPlaceOf(leaving, leaving);
   });
   const auto best = std::ranges::min_element(spares, {}, [&](const Contender* spare) {
-    return std::make_tuple(spread.BesideInPlaceOf(*spare, leaving), spare->seat);
+    return std::make_tuple(spread.BesideInPlaceOf(*spare, leaving), spare->condition, spare->seat);
   });
   return best == spares.end() ? nullptr : *best;
 }
@@ -148,14 +155,14 @@ std::optional<VoterList> NextVoters(const VoterList& voters, const std::vector<C
   // An even list survives no more failures than the odd one below it, and needs one vote more. If
   // one of its voters is missing, that vote has to be the newcomer's.
   const bool grows = voters.size() < wanted;
-  const bool all_ready = worst == nullptr || worst->standing == Standing::kReady;
+  const bool all_ready = worst == nullptr || IsReady(*worst);
   if (grows && (voters.size() % 2 == 0 || (all_ready && census.spares.size() >= 2))) {
     const auto best = std::ranges::min_element(census.spares, {}, [&](const Contender* spare) {
-      return std::make_tuple(census.spread.Beside(*spare), spare->seat);
+      return std::make_tuple(census.spread.Beside(*spare), spare->condition, spare->seat);
     });
     return voters.With((*best)->seat);
   }
-  if (worst == nullptr || worst->standing == Standing::kAway || (all_ready && grows))
+  if (worst == nullptr || worst->condition == health::Condition::kAway || (all_ready && grows))
     return std::nullopt;
 
   // In a list that grows, the later voters can restore the spread.

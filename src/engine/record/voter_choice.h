@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/health/condition.h"
 #include "model/voter_list.h"
 
 namespace clusterkit::record {
@@ -15,12 +16,10 @@ namespace clusterkit::record {
 struct Contender {
   Seat seat;
   std::string host;  // Members with the same host fail together.
-  enum class Standing : uint8_t {
-    kReady,   // Online, and holds the newest committed version.
-    kAway,    // Behind, or silent for a short while.
-    kFailed,  // Silent for so long that its vote had better go to another member.
-  } standing = Standing::kReady;
-  std::string zone = {};  // So do members with the same zone. Empty: the host is a zone of its own.
+  // kAway: the member is behind, or silent for a short while. kFailed: the member has been silent
+  // for so long that its vote had better go to another one.
+  health::Condition condition = health::Condition::kHealthy;
+  std::string zone = {};  // Members with the same zone fail together. Empty: the host is a zone.
 };
 
 struct VoterPolicy {
@@ -37,6 +36,10 @@ struct VoterPolicy {
 // voters or three zones. A seat that no member has goes at once. A failed voter is swapped for a
 // successor that is ready, unless the successor would give its zone or host a majority. The
 // controller stays.
+//
+// Among members that are equally good for the spread, the one in the best condition gets a vote,
+// and the one in the worst condition loses it. A slow voter goes only if the spread gains by
+// that, because a commit does not wait for a slow minority.
 //
 // Where failed members do not return, any successor will do, and their zones do not count.
 //

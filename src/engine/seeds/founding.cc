@@ -36,7 +36,7 @@ VoterList FirstVoters(const std::vector<Founder>& founders, const Options& optio
   std::vector<Contender> contenders;
   contenders.reserve(founders.size());
   for (const auto& [member, zone] : founders)
-    contenders.push_back({member.seat, member.bus.host, Contender::Standing::kReady, zone});
+    contenders.push_back({member.seat, member.bus.host, health::Condition::kHealthy, zone});
   const Seat& proposer = founders.front().member.seat;
   const VoterPolicy policy{.max_voters = static_cast<size_t>(options.max_voters)};
   VoterList voters({proposer});

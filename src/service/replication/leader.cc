@@ -36,13 +36,10 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
 // A replica leaves the in-sync set when it keeps an entry waiting, so a slow round gets an entry.
 // If no replica can be spared, reads go on by lease instead.
 void Leader::WatchRounds(const ShardAssignment& assigned) {
-  // A lease would hold up the successor that a deaf leader is about to get.
-  constexpr int kTicksBeforeLease = 10, kTicksIfAllAreOnline = 50;
-  // If no read waits, a silent replica still keeps all copies from knowing the age of their data.
-  constexpr absl::Duration kLongestOwnRound = absl::Milliseconds(500);
   uint64_t round = replies_.awaited_round();
+  // If no read waits, a silent replica still keeps all copies from knowing the age of their data.
   if (round == 0 && rounds_.asked &&
-      context_.Now() - rounds_.asked->second.as_of > kLongestOwnRound)
+      context_.Now() - rounds_.asked->second.as_of > health::kLongestIdleRound)
     round = rounds_.asked->first;
   const bool slow =
       std::exchange(rounds_.awaited_at_tick, round) == round && round > rounds_.confirmed;
@@ -55,16 +52,17 @@ void Leader::WatchRounds(const ShardAssignment& assigned) {
   };
   if (rounds_.given_up != 0 && !too_few_answer(rounds_.given_up)) rounds_.given_up = 0;
   if (rounds_.given_up != 0) context_.RequestLease(ServiceContext::LeaseRequest::kSilentCopy);
-  if (rounds_.slow_ticks < 2 || !copy_.health().ok()) return;
+  if (rounds_.slow_ticks < health::kTicksOfSlowRound || !copy_.health().ok()) return;
   if (commit_index_ == copy_.log().end().offset) {
     if (too_few_answer(round)) {
       const auto has_failed = [&](const CopyId& copy) {
         const ShardMembers::Replica* node = assigned.Find(copy.node);
         return node == nullptr || node->health == Health::kFail;
       };
-      if (rounds_.slow_ticks >=
-          (std::ranges::any_of(copies, has_failed) ? kTicksBeforeLease : kTicksIfAllAreOnline))
-        rounds_.given_up = round;
+      const int limit = std::ranges::any_of(copies, has_failed)
+                            ? health::kTicksBeforeLease
+                            : health::kTicksBeforeLeaseIfAllOnline;
+      if (rounds_.slow_ticks >= limit) rounds_.given_up = round;
       return;
     }
     copy_.Write(Record::Kind::kTerm, {}, "");

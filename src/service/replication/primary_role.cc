@@ -15,6 +15,8 @@
 namespace clusterkit {
 namespace {
 
+using health::CommitWatch;
+
 std::string PositionText(const Position& at) {
   return absl::StrCat("entry ", at.offset, " of term ", at.term.value);
 }
@@ -267,12 +269,10 @@ bool PrimaryRole::StepDown(std::vector<NodeId> successors) {
 // successor would have to repeat what this node has loaded and sent. So its replicas need only come
 // further.
 bool PrimaryRole::FillsReplicas(const ShardAssignment& assigned) const {
-  // For one message or one sync, so this limit does not depend on the size of the shard.
-  constexpr absl::Duration kLongestStep = absl::Minutes(1);
   if (!leader_ || !election_) return false;
   const bool has_set = !election_->in_sync.open() || !assigned.copies->agreed.open();
   return (!has_set || copy_.loading().backup != 0) &&
-         leader_->feed().advanced() > context_.Now() - kLongestStep;
+         leader_->feed().advanced() > context_.Now() - health::kLongestFillStep;
 }
 
 bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {

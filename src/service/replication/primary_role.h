@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "service/replication/commit_watch.h"
+#include "engine/health/commit_watch.h"
 #include "service/replication/copy_trust.h"
 #include "service/replication/leader.h"
 #include "service/replication/restart_check.h"
@@ -70,7 +70,7 @@ class PrimaryRole {
   std::optional<Epoch> won_;                  // Its epoch, unless this node has stepped down since.
   Instant since_;                             // When this primary won its first election.
   RestartCheck check_;
-  CommitWatch watch_;
+  health::CommitWatch watch_;
   std::map<LinkId, FollowMessage> followers_;      // They wait until this node leads.
   std::optional<std::vector<NodeId>> successors_;  // While this node steps down.
   Instant stepped_down_;

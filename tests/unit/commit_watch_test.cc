@@ -1,15 +1,14 @@
 // A primary steps down when another copy would do better, and only then.
 
-#include "service/replication/commit_watch.h"
+#include "engine/health/commit_watch.h"
 
 #include <functional>
 #include <vector>
 
-#include "clusterkit/service/service.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
 
-namespace clusterkit {
+namespace clusterkit::health {
 namespace {
 
 // The leader has synced record 10, as have its replicas 8 and 9.
@@ -28,7 +27,7 @@ struct Fixture {
   // Returns whether there is trouble within that time.
   bool Run(absl::Duration time) {
     for (const Instant end = situation.now + time; situation.now < end;) {
-      situation.now = situation.now + Service::kTick;
+      situation.now = situation.now + kTick;
       for (CommitWatch::Replica& replica : situation.replicas) {
         if (heard) watch.OnHeard(replica.id, situation.now);
         if (answers) replica.answered = situation.now;
@@ -47,7 +46,7 @@ TEST_CASE("A primary whose disk stands still behind a replica's steps down until
   CHECK_FALSE(f.Run(f.kTimeout / 2));
   REQUIRE(f.Run(f.kTimeout / 4));
   CHECK(f.watch.trouble()->successors == std::vector{TestNode(9)});
-  CHECK(f.Run(Service::kTick));
+  CHECK(f.Run(kTick));
   f.situation.synced = 11;
   CHECK_FALSE(f.Run(f.kTimeout));
 }
@@ -69,7 +68,7 @@ TEST_CASE("Neither a store that throttles nor a pause of the process is a hung d
   CHECK_FALSE(f.Run(5 * f.kTimeout));
   f.situation.throttled = false;
   f.situation.now = f.situation.now + absl::Minutes(1);
-  CHECK_FALSE(f.Run(2 * Service::kTick));
+  CHECK_FALSE(f.Run(2 * kTick));
 }
 
 TEST_CASE("A primary that its living replicas do not reach steps down, less and less often") {
@@ -108,4 +107,4 @@ TEST_CASE("Replicas that only this node misses are alive, if it reaches the othe
 }
 
 }  // namespace
-}  // namespace clusterkit
+}  // namespace clusterkit::health

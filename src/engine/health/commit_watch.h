@@ -1,7 +1,7 @@
 // Whether a primary that is alive can still commit, or had better step down.
 
-#ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_COMMIT_WATCH_H_
-#define CLUSTERKIT_SRC_SERVICE_REPLICATION_COMMIT_WATCH_H_
+#ifndef CLUSTERKIT_SRC_ENGINE_HEALTH_COMMIT_WATCH_H_
+#define CLUSTERKIT_SRC_ENGINE_HEALTH_COMMIT_WATCH_H_
 
 #include <cstdint>
 #include <map>
@@ -13,7 +13,7 @@
 #include "clusterkit/types.h"
 #include "engine/health/running_clock.h"
 
-namespace clusterkit {
+namespace clusterkit::health {
 
 // A primary steps down only on evidence that another copy would do better: a replica has synced
 // what the disk here has not, a replica is alive and does not get through to this node, or the
@@ -80,7 +80,7 @@ class CommitWatch {
   void JudgeLease(const Situation& situation, absl::Duration passed);
 
   Instant elected_;
-  health::RunningClock clock_{elected_};
+  RunningClock clock_{elected_};
   std::map<NodeId, Contact> contacts_;
   uint64_t synced_ = 0;
   absl::Duration disk_lag_;  // For so long a replica has been ahead of a disk that stood still.
@@ -89,6 +89,6 @@ class CommitWatch {
   std::optional<Trouble> trouble_;
 };
 
-}  // namespace clusterkit
+}  // namespace clusterkit::health
 
-#endif  // CLUSTERKIT_SRC_SERVICE_REPLICATION_COMMIT_WATCH_H_
+#endif  // CLUSTERKIT_SRC_ENGINE_HEALTH_COMMIT_WATCH_H_

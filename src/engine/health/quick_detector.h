@@ -10,8 +10,8 @@
 // nor does time in which a voter misses the beats of half of the voters. No step changes the node's
 // health before the last, so a suspicion that no majority shares has no effect.
 
-#ifndef CLUSTERKIT_SRC_ENGINE_MEMBERSHIP_QUICK_DETECTOR_H_
-#define CLUSTERKIT_SRC_ENGINE_MEMBERSHIP_QUICK_DETECTOR_H_
+#ifndef CLUSTERKIT_SRC_ENGINE_HEALTH_QUICK_DETECTOR_H_
+#define CLUSTERKIT_SRC_ENGINE_HEALTH_QUICK_DETECTOR_H_
 
 #include <array>
 #include <cstdint>
@@ -24,33 +24,16 @@
 #include "absl/time/time.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
+#include "engine/health/lateness.h"
+#include "engine/health/thresholds.h"
 #include "engine/membership/probe.h"
 
-namespace clusterkit::record {
-
-// How late the beats of one node tend to be: the second greatest delay of the last minute or so.
-// One pause is an accident, and two are a habit.
-class Lateness {
- public:
-  // A longer delay is an outage, and says nothing about the next beat.
-  static constexpr absl::Duration kMost = absl::Seconds(3);
-
-  void Add(absl::Duration delay, Instant now);
-  absl::Duration value() const;
-
- private:
-  std::array<absl::Duration, 2> recent_ = {}, earlier_ = {};  // The greatest first.
-  Instant recent_from_ = Instant::InfinitePast();
-};
+namespace clusterkit::health {
 
 // Thread-compatible. Keeps at most one watch and one inquiry for each tracked peer.
 class QuickDetector {
  public:
-  static constexpr absl::Duration kBeatInterval = absl::Milliseconds(200);
-  // A watcher waits so long beyond the interval, and a voter so long for an answer. The watcher
-  // adds the lateness, and the voter two round trips.
-  static constexpr absl::Duration kBeatMargin = absl::Milliseconds(150);
-  static constexpr absl::Duration kAnswerMargin = absl::Milliseconds(350);
+  using Probe = record::Probe;
 
   struct Decision {
     std::vector<std::pair<NodeId, Probe>> probes;
@@ -73,7 +56,7 @@ class QuickDetector {
   // The peer's beats have been missing for about as long as it takes to fail a node.
   bool Misses(const NodeId& peer) const {
     const auto watch = watches_.find(peer);
-    return watch != watches_.end() && watch->second.alerts >= 3;
+    return watch != watches_.end() && watch->second.alerts >= kAlertsOfSilence;
   }
 
   // Call it at NextDeadline(). Earlier calls cost next to nothing.
@@ -89,8 +72,8 @@ class QuickDetector {
     Lateness lateness;
   };
   struct Inquiry {
-    absl::Duration patience;
-    Instant due;  // From then on this voter misses the node.
+    absl::Duration timeout;  // For the answer to a question.
+    Instant due;             // From then on this voter misses the node.
     Instant alerted = Instant::InfinitePast(), repeat = Instant::InfinitePast();
     bool caught_up = false;
     bool told = false;                          // The other voters have heard this verdict.
@@ -118,6 +101,6 @@ class QuickDetector {
   Instant next_ = Instant::InfiniteFuture();
 };
 
-}  // namespace clusterkit::record
+}  // namespace clusterkit::health
 
-#endif  // CLUSTERKIT_SRC_ENGINE_MEMBERSHIP_QUICK_DETECTOR_H_
+#endif  // CLUSTERKIT_SRC_ENGINE_HEALTH_QUICK_DETECTOR_H_

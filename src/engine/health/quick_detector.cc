@@ -1,4 +1,4 @@
-#include "engine/membership/quick_detector.h"
+#include "engine/health/quick_detector.h"
 
 #include <algorithm>
 #include <array>
@@ -6,40 +6,16 @@
 #include <utility>
 #include <vector>
 
+#include "engine/health/running_clock.h"
 #include "model/record_content.h"
 
-namespace clusterkit::record {
+namespace clusterkit::health {
 namespace {
 
-constexpr absl::Duration kLatenessWindow = absl::Seconds(40);
-// Alerts, questions and verdicts are repeated so often, and count for so long.
-constexpr absl::Duration kRepeat = absl::Milliseconds(200);
-constexpr absl::Duration kValidity = absl::Milliseconds(500);
-// After so many alerts a silence is left to Options::node_timeout.
-constexpr int kMostAlerts = 75;
 // A voter with many inquiries looks through them no more often than this.
 constexpr absl::Duration kInquiryStep = absl::Milliseconds(20);
-// A timer that is later than this shows that the process did not run. What has arrived meanwhile
-// is then read before anybody counts as silent.
-constexpr absl::Duration kTimerSlack = absl::Milliseconds(10);
-constexpr absl::Duration kCatchUp = absl::Milliseconds(50);
 
 }  // namespace
-
-void Lateness::Add(absl::Duration delay, Instant now) {
-  if (now - recent_from_ >= kLatenessWindow) {
-    earlier_ = std::exchange(recent_, {});
-    if (now - recent_from_ >= 2 * kLatenessWindow) earlier_ = {};
-    recent_from_ = now;
-  }
-  if (delay > kMost) return;
-  recent_[1] = std::max(recent_[1], delay);
-  if (recent_[1] > recent_[0]) std::swap(recent_[0], recent_[1]);
-}
-
-absl::Duration Lateness::value() const {
-  return std::max({recent_[1], earlier_[1], std::min(recent_[0], earlier_[0])});
-}
 
 void QuickDetector::SetVoters(std::vector<NodeId> voters, std::vector<NodeId> absent) {
   voters_ = std::move(voters);
@@ -90,13 +66,14 @@ void QuickDetector::Untrack(const NodeId& peer) {
 }
 
 void QuickDetector::ExcuseOwnDelay(Instant now) {
-  if (now <= next_ + kTimerSlack) return;
-  const absl::Duration delay = now - next_;
-  // Timers that are always a little late must not put a deadline off for ever.
+  const absl::Duration delay = RunningClock::PauseAfter(next_, now);
+  if (delay == absl::ZeroDuration()) return;
+  // What has arrived during the pause is read before anybody counts as silent. But timers that are
+  // always a little late must not put a deadline off for ever.
   const auto put_off = [&](auto& wait) {
     wait.due = wait.due + delay;
-    if (wait.due < now + kCatchUp && (!std::exchange(wait.caught_up, true) || delay > kRepeat))
-      wait.due = now + kCatchUp;
+    if (wait.due < now + kTick && (!std::exchange(wait.caught_up, true) || delay > kBeatInterval))
+      wait.due = now + kTick;
   };
   for (auto& [peer, watch] : watches_) {
     put_off(watch);
@@ -164,11 +141,11 @@ void QuickDetector::Inquire(const NodeId& subject, Instant now, Decision& decisi
   Inquiry& inquiry = found->second;
   inquiry.alerted = now;
   if (!added) return;
-  inquiry.patience = kAnswerMargin;
+  inquiry.timeout = kAnswerMargin;
   if (const auto trips = round_trips_.find(subject); trips != round_trips_.end())
-    inquiry.patience += 2 * std::min({trips->second[0], trips->second[1], Lateness::kMost});
-  inquiry.due = now + inquiry.patience;
-  inquiry.repeat = now + kRepeat;
+    inquiry.timeout += 2 * std::min({trips->second[0], trips->second[1], kLongestLateness});
+  inquiry.due = now + inquiry.timeout;
+  inquiry.repeat = now + kBeatInterval;
   decision.probes.emplace_back(subject, Probe{Probe::Kind::kQuestion});
   next_inquiry_ = std::min(next_inquiry_, inquiry.repeat);
 }
@@ -190,7 +167,8 @@ bool QuickDetector::Conclude(const NodeId& subject, const Inquiry& inquiry, Inst
   std::vector<NodeId> missing;
   for (const NodeId& voter : voters_) {
     const auto verdict = inquiry.verdicts.find(voter);
-    if (voter == self_ || (verdict != inquiry.verdicts.end() && now - verdict->second < kValidity))
+    if (voter == self_ ||
+        (verdict != inquiry.verdicts.end() && now - verdict->second < kVerdictValidity))
       missing.push_back(voter);
   }
   if (2 * missing.size() <= voters_.size()) return false;
@@ -216,7 +194,7 @@ void QuickDetector::AdvanceWatches(Instant now, Decision& decision) {
   Probe alert{Probe::Kind::kAlert};
   for (auto& [peer, watch] : watches_) {
     if (now < watch.due) continue;
-    watch.due = now + kRepeat;
+    watch.due = now + kBeatInterval;
     ++watch.alerts;
     alert.subjects.push_back(peer);
     Inquire(peer, now, decision);
@@ -231,16 +209,16 @@ void QuickDetector::AdvanceInquiries(Instant now, Decision& decision) {
   Instant next = Instant::InfiniteFuture();
   for (auto entry = inquiries_.begin(); entry != inquiries_.end();) {
     auto& [subject, inquiry] = *entry;
-    if (now - inquiry.alerted >= kValidity) {  // The watchers hear the node again.
+    if (now - inquiry.alerted >= kVerdictValidity) {  // The watchers hear the node again.
       entry = inquiries_.erase(entry);
       continue;
     }
     const bool repeats = now >= inquiry.repeat;
     if (repeats) {
-      inquiry.repeat = now + kRepeat;
+      inquiry.repeat = now + kBeatInterval;
       decision.probes.emplace_back(subject, Probe{Probe::Kind::kQuestion});
     }
-    if (!hears_majority) inquiry.due = std::max(inquiry.due, inquiry.repeat + inquiry.patience);
+    if (!hears_majority) inquiry.due = std::max(inquiry.due, inquiry.repeat + inquiry.timeout);
     const bool missed = now >= inquiry.due;
     const bool told = std::exchange(inquiry.told, missed);
     if (missed && (repeats || !told)) verdict.subjects.push_back(subject);
@@ -253,7 +231,7 @@ void QuickDetector::AdvanceInquiries(Instant now, Decision& decision) {
 
 void QuickDetector::TellVoters(Probe probe, Decision& decision) const {
   if (probe.subjects.empty()) return;
-  if (probe.subjects.size() > kMaxMembers) probe.subjects.resize(kMaxMembers);
+  if (probe.subjects.size() > record::kMaxMembers) probe.subjects.resize(record::kMaxMembers);
   for (const NodeId& voter : voters_) {
     if (voter != self_) decision.probes.emplace_back(voter, probe);
   }
@@ -264,4 +242,4 @@ void QuickDetector::PlanNext() {
   for (const auto& [peer, watch] : watches_) next_ = std::min(next_, watch.due);
 }
 
-}  // namespace clusterkit::record
+}  // namespace clusterkit::health

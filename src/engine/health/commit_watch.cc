@@ -1,16 +1,16 @@
-#include "service/replication/commit_watch.h"
+#include "engine/health/commit_watch.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "clusterkit/service/service.h"
+#include "engine/health/thresholds.h"
 
-namespace clusterkit {
+namespace clusterkit::health {
 namespace {
 
 // Each attempt that did not help doubles the wait for the next one.
 absl::Duration AfterAttempts(int attempts, absl::Duration wait) {
-  return health::BackOff(wait, attempts, 64 * wait);
+  return BackOff(wait, attempts, 64 * wait);
 }
 
 }  // namespace
@@ -33,7 +33,7 @@ Instant CommitWatch::LastHeard(const NodeId& replica) const {
 }
 
 bool CommitWatch::Misses(const NodeId& replica, absl::Duration node_timeout, Instant now) const {
-  return now - LastHeard(replica) > node_timeout / 16 + Service::kTick;
+  return now - LastHeard(replica) > kTimeoutsOfNewerPong * node_timeout + kTick;
 }
 
 void CommitWatch::Judge(const Situation& situation) {
@@ -50,12 +50,11 @@ void CommitWatch::Judge(const Situation& situation) {
   if (!trouble_) JudgeLease(situation, passed);
 }
 
-// The lease of a predecessor may keep this one waiting for most of a node timeout.
 void CommitWatch::JudgeLease(const Situation& situation, absl::Duration passed) {
   unleased_ = situation.leased ? absl::ZeroDuration() : unleased_ + passed;
   refused_ = LacksLease() && situation.voters_there ? refused_ + passed : absl::ZeroDuration();
   const absl::Duration timeout = situation.node_timeout;
-  if (refused_ < AfterAttempts(attempts_, timeout * 3 / 2)) return;
+  if (refused_ < AfterAttempts(attempts_, kTimeoutsWithoutLease * timeout)) return;
   std::vector<NodeId> successors;
   for (const Replica& replica : situation.replicas) {
     const bool alive =
@@ -65,7 +64,8 @@ void CommitWatch::JudgeLease(const Situation& situation, absl::Duration passed) 
   if (successors.empty()) return;
   ++attempts_;
   refused_ = absl::ZeroDuration();
-  trouble_ = {Trouble::Kind::kNoLease, std::move(successors), situation.now + 3 * timeout};
+  trouble_ = {Trouble::Kind::kNoLease, std::move(successors),
+              situation.now + kTimeoutsOfStepDown * timeout};
 }
 
 void CommitWatch::JudgeDisk(const Situation& situation, absl::Duration passed) {
@@ -77,13 +77,13 @@ void CommitWatch::JudgeDisk(const Situation& situation, absl::Duration passed) {
   const bool advanced = std::exchange(synced_, situation.synced) != situation.synced;
   const bool lags = !advanced && !situation.throttled && !ahead.empty();
   disk_lag_ = lags ? disk_lag_ + passed : absl::ZeroDuration();
-  if (disk_lag_ < situation.node_timeout * 2 / 3) return;
+  if (disk_lag_ < kTimeoutsOfHungDisk * situation.node_timeout) return;
   trouble_ = {Trouble::Kind::kDiskHangs, std::move(ahead), Instant::InfiniteFuture(), synced_};
 }
 
 void CommitWatch::JudgeLinks(const Situation& situation, absl::Duration passed) {
   const absl::Duration timeout = situation.node_timeout;
-  const absl::Duration silence = AfterAttempts(attempts_, timeout / 2);
+  const absl::Duration silence = AfterAttempts(attempts_, kTimeoutsOfSilentReplica * timeout);
   int reached = 0;
   bool evidence = false;
   std::vector<NodeId> successors;
@@ -93,19 +93,19 @@ void CommitWatch::JudgeLinks(const Situation& situation, absl::Duration passed) 
     reached += silent ? 0 : 1;
     if (!replica.may_succeed || replica.health == Health::kFail) continue;
     successors.push_back(replica.id);
-    // A replica that the bus does not reach either is alive if no other voter misses it. Their
-    // reports take up to half a node timeout.
+    // A replica that the bus does not reach either is alive if no other voter misses it.
     const bool online = replica.health == Health::kOnline;
-    const bool alive = online ? replica.answered > heard + timeout / 16
+    const bool alive = online ? replica.answered > heard + kTimeoutsOfNewerPong * timeout
                               : replica.failure_reports == 0 && situation.leased;
     absl::Duration& alive_for = contacts_[replica.id].alive_for;
     alive_for = alive ? alive_for + passed : absl::ZeroDuration();
-    evidence = evidence || (silent && alive_for >= (online ? timeout / 4 : timeout * 3 / 4));
+    const double proof = online ? kTimeoutsOfLivingReplica : kTimeoutsWithoutReports;
+    evidence = evidence || (silent && alive_for >= proof * timeout);
   }
   if (reached >= situation.needed || !evidence) return;
   ++attempts_;
-  // That is time enough for the voters to find a silent node failed, and to elect another.
-  trouble_ = {Trouble::Kind::kCutOff, std::move(successors), situation.now + 3 * timeout};
+  trouble_ = {Trouble::Kind::kCutOff, std::move(successors),
+              situation.now + kTimeoutsOfStepDown * timeout};
 }
 
-}  // namespace clusterkit
+}  // namespace clusterkit::health
