@@ -315,6 +315,45 @@ TEST_CASE("writes are refused while too few copies have space, and reads go on")
   CHECK(nodes.Ask(true, "fine").text == "ok");
 }
 
+TEST_CASE("a primary that wakes from a pause judges writes by the space that there is by then") {
+  const bool still_full = GENERATE(false, true), confirmations_wait = GENERATE(false, true);
+  MoodyNodes nodes([](auto& setup) { setup.node = Options(); });
+  const Name leader = nodes.Leader();
+  nodes.cluster.SetDefaultFaults({.latency = Milliseconds(5)});
+  for (const Name& name : nodes.cluster.names()) nodes.site(name).faults.disk_full = name != leader;
+  nodes.cluster.Advance(Seconds(1));
+  REQUIRE(nodes.Ask(true, "fine").error == StatusCode::kResourceExhausted);
+  // The replicas answer this heartbeat while the primary is paused, and then pause too.
+  if (confirmations_wait) {
+    for (int tick = 0; tick < 5; ++tick) nodes.service(leader).Tick();
+    nodes.cluster.Advance(Milliseconds(1));
+  }
+  nodes.cluster.Pause(leader);
+  nodes.cluster.Advance(Milliseconds(20));
+  for (const Name& name : nodes.cluster.names()) {
+    if (name != leader) nodes.cluster.Pause(name);
+    if (!still_full) nodes.site(name).faults.disk_full = false;
+  }
+  nodes.cluster.Advance(Seconds(3));
+
+  std::vector<std::optional<Outcome>> ends(2);
+  nodes.cluster.Resume(leader);
+  for (std::optional<Outcome>& end : ends) {  // The first write comes before the first tick.
+    nodes.service(leader).Write(kSlot, "fine", Safety::kSafe,
+                                [&end](const Outcome& outcome) { end = outcome; });
+    nodes.cluster.Advance(Milliseconds(100));
+  }
+  for (const Name& name : nodes.cluster.names()) {
+    if (name != leader) nodes.cluster.Resume(name);
+  }
+  nodes.cluster.Advance(Seconds(2));
+  for (const std::optional<Outcome>& end : ends) {
+    REQUIRE(end.has_value());
+    INFO(end->text);
+    CHECK((still_full ? end->error == StatusCode::kResourceExhausted : end->text == "ok"));
+  }
+}
+
 TEST_CASE("a node gets no copy until its disk has room") {
   MoodyNodes nodes;
   const Name late = nodes.Grow();

@@ -25,10 +25,15 @@ class RunningClock {
   absl::Duration Tick(Instant now) {
     resumed_ = ResumedAt(now);
     gap_ = now - std::exchange(ticked_, now);
+    if (gap_ >= kSampleValidity) woke_ = now;
     return std::min(gap_, longest_step_);
   }
   // When the last pause ended. A process may wake up and work before its next tick.
   Instant ResumedAt(Instant now) const { return now - ticked_ > longest_step_ ? now : resumed_; }
+  // A long pause has just ended. Messages have waited unread, so samples are older than they seem.
+  bool HasJustWoken(Instant now) const {
+    return now - ticked_ >= kSampleValidity || now - woke_ < kSampleValidity;
+  }
   // The time between the last two ticks, pauses included.
   absl::Duration gap() const { return gap_; }
 
@@ -40,7 +45,7 @@ class RunningClock {
 
  private:
   absl::Duration longest_step_, gap_;
-  Instant ticked_, resumed_ = Instant::InfinitePast();
+  Instant ticked_, resumed_ = Instant::InfinitePast(), woke_ = Instant::InfinitePast();
 };
 
 }  // namespace clusterkit::health

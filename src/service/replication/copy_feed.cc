@@ -168,7 +168,6 @@ void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now
   if (replica.draining && confirm.taken >= replica.draining->second) replica.draining.reset();
   if (replica.confirmed.offset > 0 && confirm.offset > replica.confirmed.offset) advanced_ = now;
   replica.confirmed = confirm;
-  replica.silent_ticks = 0;
   replica.stamp = std::max(replica.stamp, confirm.stamp);
   replica.heard = now;
 }
@@ -318,7 +317,6 @@ void CopyFeed::Tick(Instant now, uint64_t time, bool compares) {
   const SlotDigests digests = compares ? NextDigests() : SlotDigests();
   std::vector<LinkId> silent;
   for (auto& [link, replica] : replicas_) {
-    ++replica.silent_ticks;
     if (now - replica.advanced > patience_) replica.draining.reset();
     const bool blocks_writes = replica.deferred_bytes() > most_deferred_bytes_;
     if (now - (blocks_writes ? replica.advanced : replica.heard) > patience_) {
@@ -355,11 +353,10 @@ bool CopyFeed::TakesFailedRecords() const {
 
 // A silent replica may have room again, and this leader may be the one that is cut off. A refusal
 // would be final for the client, whereas a write that waits is repeated at the successor.
-int CopyFeed::CountLowOnSpace(const std::vector<CopyId>& copies) const {
-  constexpr int kTicksOfASecond = 20;
+int CopyFeed::CountLowOnSpace(const std::vector<CopyId>& copies, Instant since) const {
   return static_cast<int>(std::ranges::count_if(replicas_, [&](const auto& entry) {
     const Replica& replica = entry.second;
-    return replica.confirmed.low_on_space && replica.silent_ticks < kTicksOfASecond &&
+    return replica.confirmed.low_on_space && replica.heard > since &&
            std::ranges::count(copies, replica.node, &CopyId::node) > 0;
   }));
 }

@@ -94,8 +94,8 @@ class CopyFeed {
   // Each replica among `copies` may have got the records up to here as a snapshot, and
   // so has not tried their calls.
   uint64_t SkippedByAll(const std::vector<CopyId>& copies) const;
-  // How many of `copies` have said in the last second that they are low on space.
-  int CountLowOnSpace(const std::vector<CopyId>& copies) const;
+  // How many of `copies` were low on space when they last spoke, if that was after `since`.
+  int CountLowOnSpace(const std::vector<CopyId>& copies, Instant since) const;
 
   // Returns the number of a round in which each replica is sent a message that is not sent yet. All
   // calls before the next Feed() share those messages.

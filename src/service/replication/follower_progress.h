@@ -120,8 +120,7 @@ struct FollowerProgress {
   // What the replica has said.
   ConfirmMessage confirmed;
   Instant heard;
-  int silent_ticks = 0;  // Since then. Time in which this node is held counts as one tick.
-  Instant advanced;      // When the link began, or its snapshot last came further.
+  Instant advanced;  // When the link began, or its snapshot last came further.
   uint64_t round_taken = 0;
   Instant taken_sent_at;  // When the last message that the replica has taken was sent.
   uint64_t stamp = 0;     // The replica's last ConfirmMessage::stamp.

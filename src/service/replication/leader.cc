@@ -194,16 +194,20 @@ ptrdiff_t Leader::ExpectedFollowers(const ShardAssignment& assigned) const {
 
 // A replica that is outside the in-sync set for being late or far still takes all entries, and
 // enters the set when a full one fails. So its space counts, too.
-bool Leader::LacksSpace(const ShardAssignment& assigned, ptrdiff_t expected) const {
+bool Leader::LacksSpace(const ShardAssignment& assigned, Instant now) const {
+  // Replicas that this node could not hear during its own pause have not been silent.
+  const Instant since = context_.process().running.HasJustWoken(now)
+                            ? Instant::InfinitePast()
+                            : now - health::kSampleValidity;
   const int own = context_.process().low_on_space ? 1 : 0;
-  if (own + feed_.CountLowOnSpace(assigned.copies->must_have) == 0) return false;
+  if (own + feed_.CountLowOnSpace(assigned.copies->must_have, since) == 0) return false;
+  const ptrdiff_t expected = ExpectedFollowers(assigned);
   std::vector<CopyId> copies = assigned.copies->must_have;
   const auto& lags = context_.process().lags;
   for (const ConfirmedCopy& told : feed_.Confirmed()) {
     const ShardMembers::Replica* replica = assigned.Find(told.copy.node);
     const bool follows = lags && replica != nullptr && replica->health == Health::kOnline &&
-                         told.offset > 0 &&
-                         !lags->EvidenceOn(replica->process, context_.Now()).stalled;
+                         told.offset > 0 && !lags->EvidenceOn(replica->process, now).stalled;
     if (follows && std::ranges::count(copies, told.copy.node, &CopyId::node) == 0)
       copies.push_back(told.copy);
   }
@@ -213,12 +217,12 @@ bool Leader::LacksSpace(const ShardAssignment& assigned, ptrdiff_t expected) con
       const ShardMembers::Replica* replica = assigned.Find(copy.node);
       if (replica == nullptr) continue;
       zones.insert(replica->zone);
-      if ((copy.node == assigned.self.id ? own : feed_.CountLowOnSpace({copy})) == 0)
+      if ((copy.node == assigned.self.id ? own : feed_.CountLowOnSpace({copy}, since)) == 0)
         with_room.insert(replica->zone);
     }
     if (zones.size() > 1 && with_room.size() <= 1) return true;
   }
-  return std::max(std::ssize(copies), expected + 1) - own - feed_.CountLowOnSpace(copies) <
+  return std::max(std::ssize(copies), expected + 1) - own - feed_.CountLowOnSpace(copies, since) <
          std::max(assigned.MinCopies(context_.node().options()), 1);
 }
 
@@ -269,7 +273,6 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
   const uint64_t retained = !commits_ ? UINT64_MAX : expects_follower ? 0 : commit_index_;
   copy_.log().Retain(retained);
   window_.Release(retained);
-  low_on_space_ = LacksSpace(assigned, expected);
   // A lease that holds now shows as well that no successor has acknowledged a write.
   if (replies_.awaited_round() > rounds_.confirmed && context_.Now() < assigned.reads_until())
     rounds_.confirmed = feed_.round();

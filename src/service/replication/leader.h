@@ -100,15 +100,16 @@ class Leader {
 
   bool TakesWrites(SlotId slot) const { return HasRoom() && !feed_.Holds(slot); }
   ptrdiff_t ExpectedFollowers(const ShardAssignment& assigned) const;
-  bool LacksSpace(const ShardAssignment& assigned, ptrdiff_t expected) const;
+  // Fewer copies have space than a safe write needs.
+  bool LacksSpace(const ShardAssignment& assigned, Instant now) const;
   void WatchLag(const ShardAssignment& assigned, const std::vector<ConfirmedCopy>& confirmed);
   void Wake(SlotId slot, uint64_t time, const ShardAssignment& assigned);
 
   // leader_requests.cc
   // Answers the request, and returns true, unless it is a write that is to be executed.
   bool AnswersRepeat(Request& request, uint64_t time);
-  // The same for a request that would harm the node.
-  bool Refuses(Request& request, uint64_t time);
+  // The same for a request whose call has harmed a node before.
+  bool Refuses(Request& request);
   void Write(Request& request, const ShardAssignment& assigned, uint64_t time);
   // The state machine has failed the last entry.
   void OnFailed(SlotId slot, const char* call, const absl::Status& error, bool changes,
@@ -149,8 +150,7 @@ class Leader {
   Waiters waiters_{replies_};
   health::LagMeter lag_;
   uint64_t commit_index_ = 0;
-  bool commits_ = false;       // Now or soon. Without an in-sync set, no entry waits for a commit.
-  bool low_on_space_ = false;  // Fewer copies have space than a safe write needs.
+  bool commits_ = false;  // Now or soon. Without an in-sync set, no entry waits for a commit.
   const Instant began_ = context_.Now();
   Instant ticked_at_ = began_;
   GracePeriod grace_;

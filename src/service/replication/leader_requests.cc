@@ -34,11 +34,22 @@ bool Leader::Execute(Request& request, const ShardAssignment& assigned, bool pau
     AnswerRead(request, std::string(), assigned, now);
     return true;
   }
-  if (!request.write)
-    return Refuses(request, time) || Read(request, assigned, may_write(), time, now);
+  if (!request.write) return Refuses(request) || Read(request, assigned, may_write(), time, now);
   if (!may_write()) return false;
   if (request.id.client != 0 && AnswersRepeat(request, time)) return true;
-  if (!Refuses(request, time)) Write(request, assigned, time);
+  if (Refuses(request)) return true;
+  if (!LacksSpace(assigned, now) ||
+      copy_.machine().calls().Frees({slot, request.data, {}, TimeOf(time)})) {
+    Write(request, assigned, time);
+    return true;
+  }
+  // A refusal is final for the client, and the disks may have got room while this node was paused.
+  if (context_.process().running.HasJustWoken(now)) return false;
+  replies_.Add(request.done,
+               {Outcome::Kind::kRefused,
+                "the disks of this shard are nearly full: delete data, add a node, or enlarge them",
+                {},
+                absl::StatusCode::kResourceExhausted});
   return true;
 }
 
@@ -66,22 +77,13 @@ bool Leader::AnswersRepeat(Request& request, uint64_t time) {
   return true;
 }
 
-bool Leader::Refuses(Request& request, uint64_t time) {
-  const auto refuse = [&](absl::StatusCode code, std::string why) {
-    replies_.Add(request.done, {Outcome::Kind::kRefused, std::move(why), {}, code});
-    return true;
-  };
+bool Leader::Refuses(Request& request) {
   const CallName::Kind kind = request.write ? CallName::Kind::kApply : CallName::Kind::kRead;
-  if (const absl::Status* harm =
-          context_.process().harmful.Refusal(kind, request.slot, request.data))
-    return refuse(harm->code(), std::string(harm->message()));
-  if (!request.write || !low_on_space_ ||
-      copy_.machine().calls().Frees({request.slot, request.data, {}, TimeOf(time)})) {
-    return false;
-  }
-  return refuse(
-      absl::StatusCode::kResourceExhausted,
-      "the disks of this shard are nearly full: delete data, add a node, or enlarge them");
+  const absl::Status* harm = context_.process().harmful.Refusal(kind, request.slot, request.data);
+  if (harm == nullptr) return false;
+  replies_.Add(request.done,
+               {Outcome::Kind::kRefused, std::string(harm->message()), {}, harm->code()});
+  return true;
 }
 
 void Leader::Write(Request& request, const ShardAssignment& assigned, uint64_t time) {
