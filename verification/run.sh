@@ -26,7 +26,7 @@ trap 'rm -rf "$work"' EXIT
 # G1, G2 a forced generation costs no later write, no newer version.  G3 a side ends in one.
 # F1 founders make one cluster.  F2 all founders end in it.  E1 a repeated write counts once.
 # Q1 no read is stale.  Q2, Q3 a replica's answer is as young as its probe, and committed.
-# T1 the tokens of a slot grow.  V1 to V4: see slow_nodes.pml.  P2: see pre_votes.pml.
+# T1 the tokens of a slot grow.  V1 to V4: see slow_nodes.pml.  P2, P3: see pre_votes.pml.
 # A1 one group has a mandate.  M1 a merge leaves a group alive.  M2, T2: see merge.pml.
 # "reached": the property is an inverted one and shows that something can happen.
 runs='
@@ -123,6 +123,7 @@ short_leases | UNCLEAN_WAITS_BRIEFLY | L1      | -DUNCLEAN_WAITS_BRIEFLY
 pre_votes | -               | pass    |
 pre_votes | REACH_CANDIDACY | reached | -DREACH_CANDIDACY
 pre_votes | BARE_PRE_VOTE   | P2      | -DBARE_PRE_VOTE
+pre_votes | ROUND_NEVER_EXPIRES | P3  | -DROUND_NEVER_EXPIRES
 confirmed_reads | -                   | pass    |
 confirmed_reads | REACH_OVERLAP       | reached | -DREACH_OVERLAP
 confirmed_reads | NO_ROUND            | Q1      | -DNO_ROUND

@@ -409,6 +409,59 @@ TEST_CASE("a pre-vote counts only for the round that it answers") {
   CHECK(stands(6, f.voter.NoteTo(TestNode(2)).round));
 }
 
+TEST_CASE("a voter that has waited long for its pre-votes asks once more before it stands") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  Instant now;
+  const auto hear = [&] {
+    REQUIRE(f.voter.OnNote(f.note, now).ok());
+    f.voter.Advance({online, now}, rng);
+  };
+  const auto hear_late_pre_vote = [&] {
+    now = now + 2 * f.options.RankUnit();
+    f.note.answered_round = f.voter.NoteTo(TestNode(2)).round;
+    hear();
+  };
+  f.voter.Advance({online, now}, rng);
+  const uint64_t term = f.note.term = f.voter.state().term;
+  f.note.pre_vote = true;
+  hear_late_pre_vote();
+  hear();  // A repetition of the same answer counts no more.
+  REQUIRE(f.voter.role() == Role::kPreCandidate);
+
+  SECTION("and does not depose the controller that was elected meanwhile") {
+    f.note.term = term + 1;
+    f.note.role = Role::kController;
+    f.note.pre_vote = false;
+    hear();
+    CHECK(f.voter.state().term == term + 1);
+    CHECK(f.voter.controller() == TestNode(2));
+  }
+  SECTION("and stands however late the second answer comes") {
+    hear_late_pre_vote();
+    CHECK(f.voter.role() == Role::kCandidate);
+  }
+}
+
+TEST_CASE("a voter that asks for pre-votes itself answers each new request at once") {
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  f.note.term = f.voter.state().term;
+  f.note.role = Consensus::Role::kPreCandidate;
+  const auto answers = [&](uint64_t round) {
+    f.note.round = round;
+    f.Hear();
+    return !f.voter.Advance({online, Instant()}, rng).notes.empty();
+  };
+  REQUIRE(answers(1));
+  REQUIRE(f.voter.role() == Consensus::Role::kPreCandidate);
+  CHECK_FALSE(answers(1));
+  CHECK(answers(2));
+}
+
 TEST_CASE("a voter stands once in a round, however many pre-votes of an older release arrive") {
   OneVoter f;
   Rng rng(1);

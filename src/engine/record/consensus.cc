@@ -55,7 +55,8 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
   peer.accepted = std::max(peer.accepted, note.accepted);
   peer.committed = std::max(peer.committed, note.committed);
   peer.asks_pre_vote = note.role == Role::kPreCandidate;
-  peer.round = note.round;
+  // A pre-candidate too answers a new request at once, and not with its next repetition.
+  if (std::exchange(peer.round, note.round) != note.round && peer.asks_pre_vote) peer.due = true;
   if (peer.asks_pre_vote) asking_.insert(from);
   const bool stood = role_ == Role::kCandidate;
   TakeVersions(note);
@@ -248,8 +249,18 @@ void Consensus::Campaign(const Situation& situation, Rng& rng) {
     rests_until_ = now + rng.Between(absl::ZeroDuration(), round);
     Become(Role::kFollower);
   }
-  if (role_ == Role::kFollower && now >= std::max(rests_until_, yields_until_))
+  if (role_ == Role::kFollower && now >= std::max(rests_until_, yields_until_)) {
     Become(Role::kPreCandidate);
+    pre_votes_expire_ = now + options_->RankUnit();
+  }
+  // By now the next voter may have stood and won. A link that has been down delivers an old
+  // pre-vote just before that news, but the answer to a new request comes after the news. The new
+  // round does not expire, so that no delay of the network can prevent an election.
+  if (role_ == Role::kPreCandidate && now > pre_votes_expire_ && IsMajority(supports)) {
+    Become(Role::kFollower);
+    Become(Role::kPreCandidate);
+    pre_votes_expire_ = Instant::InfiniteFuture();
+  }
   if (role_ == Role::kPreCandidate && IsMajority(supports)) {
     AdoptTerm(NextOwnTerm(state_));
     state_.vote = state_.self;

@@ -174,6 +174,8 @@ class Consensus {
   Instant resigned_at_ = Instant::InfinitePast();  // For its slow disk.
   Instant round_ends_ = Instant::InfinitePast();   // Of the last candidacy.
   uint64_t round_ = 0;                             // Note::round.
+  // After this time, a majority of pre-votes only begins a second round.
+  Instant pre_votes_expire_;
   int lost_rounds_ = 0;
   Instant yields_until_ = Instant::InfinitePast();  // The end of the rest after a resignation.
   // Of the controller's version that is not committed: since when, and until when other voters had
