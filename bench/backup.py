@@ -10,7 +10,6 @@ shard writes 100 times a second. A restore has ended when each shard has taken a
 import argparse
 import os
 import pathlib
-import re
 import subprocess
 import sys
 import tempfile
@@ -22,12 +21,6 @@ import fleet  # noqa: E402
 import growth  # noqa: E402
 
 
-def peak_mebibytes(nodes: fleet.Fleet) -> int:
-    texts = (pathlib.Path(f"/proc/{node.pid}/status").read_text()
-             for node in nodes.running.values())
-    return max(int(re.findall(r"VmHWM:\s*(\d+)", text)[0]) for text in texts) >> 10
-
-
 def back_up(programs: pathlib.Path, megabytes: int, folder: pathlib.Path) -> None:
     with fleet.running(programs / "sharded_rocksdb", 3) as nodes:
         nodes.start(*nodes.ports)
@@ -37,7 +30,7 @@ def back_up(programs: pathlib.Path, megabytes: int, folder: pathlib.Path) -> Non
         clients = growth.start_clients(nodes)
         for node in nodes.running.values():
             pathlib.Path(f"/proc/{node.pid}/clear_refs").write_text("5")  # Resets the peak.
-        before, began = peak_mebibytes(nodes), time.monotonic()
+        before, began = nodes.peak_mebibytes(), time.monotonic()
         tool = subprocess.Popen(
             [str(programs / "clusterkit-ctl"), str(nodes.ports[0]), "backup", str(folder)],
             stdout=subprocess.DEVNULL)
@@ -46,7 +39,7 @@ def back_up(programs: pathlib.Path, megabytes: int, folder: pathlib.Path) -> Non
             sys.exit("the backup has failed")
         print(f"backup of {megabytes} MB: {time.monotonic() - began:.2f} s, "
               f"{growth.pause(clients, began)}; the tool took {usage.ru_maxrss >> 10} MiB, and a "
-              f"node {peak_mebibytes(nodes)} MiB after {before} MiB before; "
+              f"node {nodes.peak_mebibytes()} MiB after {before} MiB before; "
               f"{growth.stop_clients(clients)}", flush=True)
 
 
@@ -67,8 +60,8 @@ def restore(programs: pathlib.Path, folder: pathlib.Path) -> None:
         for shard in nodes.shards():
             while client.answer(f"SET {fleet.key_in(shard)} restored") is None:
                 print("the restore goes on", flush=True)
-        print(f"restore: {time.monotonic() - began:.2f} s, a node took {peak_mebibytes(nodes)} MiB",
-              flush=True)
+        print(f"restore: {time.monotonic() - began:.2f} s, "
+              f"a node took {nodes.peak_mebibytes()} MiB", flush=True)
 
 
 def main() -> None:

@@ -58,10 +58,6 @@ class Cluster:
     def processes(self) -> list[pathlib.Path]:
         return [pathlib.Path(f"/proc/{node.pid}") for node in self.nodes.running.values()]
 
-    def peak_mebibytes(self) -> int:
-        return max(int((process / "status").read_text().partition("VmHWM:")[2].split()[0]) >> 10
-                   for process in self.processes())
-
 
 @contextlib.contextmanager
 def started(programs: pathlib.Path, shards: int = 12) -> Iterator[Cluster]:
@@ -81,7 +77,8 @@ def overload(programs: pathlib.Path) -> None:
             done, failed, longest, leaders = cluster.watch(*clients)
             print(f"{size} bytes: at best {best:.0f}/s, with {window} in flight; ten such clients "
                   f"{done / 60:.0f}/s ({done / 60 / best:.2f}), {failed} failed, longest {longest} "
-                  f"ms, {cluster.peak_mebibytes()} MiB, {leaders} leaders replaced", flush=True)
+                  f"ms, {cluster.nodes.peak_mebibytes()} MiB, {leaders} leaders replaced",
+                  flush=True)
             if leaders:
                 print(cluster.nodes.logs())
 
@@ -107,7 +104,7 @@ def many_shards(programs: pathlib.Path) -> None:
             _, failed, _, leaders = cluster.watch(cluster.write("k", 256, 256, 100000, 0))
             files = max(len(list((process / "fd").iterdir())) for process in cluster.processes())
             print(f"{shards} shards: at rest after {took:.1f} s; with 100,000 sessions "
-                  f"{cluster.peak_mebibytes()} MiB, {files} open files, {failed} failed, "
+                  f"{cluster.nodes.peak_mebibytes()} MiB, {files} open files, {failed} failed, "
                   f"{leaders} leaders replaced", flush=True)
 
 

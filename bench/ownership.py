@@ -30,8 +30,8 @@ sys.path += [str(ROOT / "scripts"), str(ROOT / "tests/process")]
 
 import kvtools  # noqa: E402
 import network  # noqa: E402
+from launcher import Launcher, Process  # noqa: E402
 
-Process = subprocess.Popen[bytes]
 STRIKES = ("SIGTERM", "SIGKILL", "SIGSTOP", "cut off")
 MEMBERS = 6  # One of them is no voter.
 
@@ -44,21 +44,21 @@ def wait_until(holds: Callable[[], object]) -> None:
         time.sleep(0.05)
 
 
-class Folder:
-    """Starts processes, each at a place of the network, and with its output in a file."""
+class Folder(Launcher[int]):
+    """Processes by their places in the network. The log of a place has its newest one's output."""
 
     def __init__(self, path: pathlib.Path, net: network.Network) -> None:
-        self.path, self.net = path, net
-        self.started: list[Process] = []
+        super().__init__(path)
+        self.net = net
 
     def start(self, place: int, *command: str, piped: bool = False) -> Process:
+        if place in self.running:  # A process that was cut off must not speak again.
+            self.kill(place)
         self.net.join(place)
-        with open(self.path / f"{place}.out", "wb") as output:
-            self.started.append(subprocess.Popen(
-                ["ip", "netns", "exec", self.net.places[place], *command], cwd=self.path,
-                stdout=subprocess.PIPE if piped else output, stderr=subprocess.DEVNULL,
-                env=dict(os.environ, ETCDCTL_API="3")))
-        return self.started[-1]
+        self.log(place).unlink(missing_ok=True)
+        return self.launch(place, command, self.net.places[place], stderr=subprocess.DEVNULL,
+                           env=dict(os.environ, ETCDCTL_API="3"),
+                           **({"stdout": subprocess.PIPE} if piped else {}))
 
     def strike(self, how: str, place: int, process: Process) -> None:
         if how == "cut off":
@@ -67,20 +67,15 @@ class Folder:
             process.send_signal(signal.Signals[how])
 
     def calls(self, member: int) -> list[tuple[float, int]]:
-        lines = (self.path / f"{member}.out").read_text().splitlines()
+        lines = self.log(member).read_text().splitlines()
         return [(float(at), int(slots)) for at, slots in map(str.split, lines)]
 
 
 @contextlib.contextmanager
 def new_folder() -> Iterator[Folder]:
     with tempfile.TemporaryDirectory(prefix="ownership-") as path, network.Network(MEMBERS) as net:
-        folder = Folder(pathlib.Path(path), net)
-        try:
+        with Folder(pathlib.Path(path), net) as folder:
             yield folder
-        finally:
-            for process in folder.started:
-                process.kill()
-                process.wait()
 
 
 def used(process: Process) -> tuple[int, int]:
@@ -112,7 +107,7 @@ def group_gaps(program: str, mode: str, strike: str, trials: int) -> list[float]
             addresses = [f"{host}:7000" for host in folder.net.hosts]
             return folder.start(place, program, mode, addresses[place], "--open-bus",
                                 "--seeds=" + ",".join(addresses[:3]),
-                                f"--directory={tempfile.mkdtemp(dir=folder.path)}")
+                                f"--directory={tempfile.mkdtemp(dir=folder.directory)}")
 
         running = [start(place) for place in places]
         for trial in range(trials):
@@ -129,8 +124,6 @@ def group_gaps(program: str, mode: str, strike: str, trials: int) -> list[float]
                 running[place].wait()
                 began = folder.calls(place)[-1][0]
             gaps.append(max(folder.calls(other)[-1][0] for other in others) - began)
-            running[place].kill()
-            running[place].wait()
             running[place] = start(place)
     return gaps
 
@@ -188,7 +181,7 @@ def main() -> None:
             group_gaps(program, "hurries", strike, arguments.trials))
     with new_folder() as folder:
         port = kvtools.free_ports(1)[0]
-        subprocess.run([program, "token", str(port), f"--seeds={port}"], cwd=folder.path,
+        subprocess.run([program, "token", str(port), f"--seeds={port}"], cwd=folder.directory,
                        stderr=subprocess.DEVNULL, check=True)
     subprocess.run([program, "shares"], check=True)
 

@@ -16,6 +16,7 @@ import json
 import os
 import pathlib
 import random
+import signal
 import statistics
 import subprocess
 import sys
@@ -30,6 +31,7 @@ import kvtools  # noqa: E402
 import network  # noqa: E402
 import postgres_rounds  # noqa: E402
 import postgres_server  # noqa: E402
+from launcher import Launcher  # noqa: E402
 
 PROBE_PERIOD = 2  # Seconds between two questions for /readyz.
 
@@ -38,45 +40,40 @@ def wait_until(holds: Callable[[], object], what: str, pause: float = 0.1) -> No
     kvtools.wait_until(holds, 120, what, pause=pause)
 
 
-class Pods:
+class Pods(Launcher[int]):
     """Members by the numbers of their places in the network."""
 
     def __init__(self, path: pathlib.Path, net: network.Network, command: list[str]) -> None:
-        self.path, self.net, self.command = path, net, command
-        self.running: dict[int, subprocess.Popen[bytes]] = {}
+        super().__init__(path)
+        self.net, self.command = net, command
         (path / "hosts").touch()
 
     def publish(self, places: Sequence[int]) -> None:
         lines = "".join(f"{self.net.hosts[place]} members.test\n" for place in places)
-        with open(self.path / "hosts", "r+") as hosts:  # The members have this very file mounted.
+        with open(self.directory / "hosts", "r+") as hosts:  # The members have this file mounted.
             hosts.write(lines.ljust(4000, "\n"))
 
     def start(self, places: Sequence[int], *flags: str) -> None:
         self.publish([*self.running, *places])
         for place in places:
-            with open(self.path / f"{place}.out", "wb") as output:
-                self.running[place] = subprocess.Popen(
-                    ["ip", "netns", "exec", self.net.places[place],
-                     "sh", "-c", 'mount --bind hosts /etc/hosts && exec "$@"', "sh", *self.command,
-                     f"{self.net.hosts[place]}:7000", "--open-bus", "--http-port=7002",
-                     f"--directory={tempfile.mkdtemp(dir=self.path)}",
-                     *(flags or ["--seeds=members.test:7000"])],
-                    cwd=self.path, stdout=output, stderr=subprocess.DEVNULL,
-                    env=dict(os.environ, RESOLV_MULTI="on"))
+            self.log(place).unlink(missing_ok=True)
+            self.launch(place,
+                        ["sh", "-c", 'mount --bind hosts /etc/hosts && exec "$@"', "sh",
+                         *self.command, f"{self.net.hosts[place]}:7000", "--open-bus",
+                         "--http-port=7002", f"--directory={tempfile.mkdtemp(dir=self.directory)}",
+                         *(flags or ["--seeds=members.test:7000"])],
+                        self.net.places[place], stderr=subprocess.DEVNULL,
+                        env=dict(os.environ, RESOLV_MULTI="on"))
 
     def end(self, places: Sequence[int], planned: bool) -> None:
-        for place in places:
-            if planned:
-                self.running[place].terminate()
-            else:
+        if not planned:
+            for place in places:
                 self.net.cut(place)
-                self.running[place].kill()
-        for place in places:
-            self.running.pop(place).wait()
+        self.kill(*places, how=signal.SIGTERM if planned else signal.SIGKILL)
         self.publish(list(self.running))
 
     def lines(self, place: int) -> list[str]:
-        return (self.path / f"{place}.out").read_text().split("\n")[:-1]
+        return self.log(place).read_text().split("\n")[:-1]
 
     def calls(self, place: int) -> list[tuple[float, int]]:
         """The time of each call, and the slots that it has brought or taken."""
@@ -117,9 +114,7 @@ def new_pods(size: int, command: list[str]) -> Iterator[Pods]:
             yield pods
         finally:
             go_back()
-            for process in pods.running.values():
-                process.kill()
-                process.wait()
+            pods.kill(*pods.running)
 
 
 def start_together(command: list[str], size: int) -> tuple[float, ...]:

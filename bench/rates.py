@@ -112,5 +112,4 @@ def cold(programs: pathlib.Path, namespaces: list[str], seconds: int) -> None:
         stack.callback(over.set)
         threading.Thread(target=evict_tables, args=(cluster, over)).start()
         report("from the disk", keys)
-        status = pathlib.Path(f"/proc/{cluster.processes[0].pid}/status").read_text().split()
-        print(f"{keys} keys; a node peaks at {int(status[status.index('VmHWM:') + 1]) >> 10} MiB")
+        print(f"{keys} keys; a node peaks at {cluster.peak_mebibytes(HOSTS[0])} MiB")

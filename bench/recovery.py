@@ -18,7 +18,6 @@ import contextlib
 import re
 import shutil
 import socket
-import subprocess
 import sys
 import tempfile
 import threading
@@ -29,6 +28,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "scripts"))
 
 import kvtools  # noqa: E402
+from launcher import Launcher  # noqa: E402
 
 THREE_IN_SYNC = re.compile(r"safe writes are on \w+ \w+ \w+ .*caught up")
 
@@ -48,24 +48,15 @@ def sets(keys: int, letter: str) -> Iterator[str]:
     return (f"SET key{n} {letter * 100}\n" for n in range(keys))
 
 
-class Shard:
+class Shard(Launcher[int]):
     def __init__(self, program: Path, folder: Path, limit: float) -> None:
-        self.program, self.folder, self.limit = program, folder, limit
+        super().__init__(folder)
+        self.program, self.limit = program, limit
         self.ports = kvtools.free_ports(3)
-        self.running: dict[int, subprocess.Popen[bytes]] = {}
 
     def start(self, *ports: int) -> None:
         for port in ports:
-            with open(self.folder / f"{port}.log", "ab") as log:
-                self.running[port] = subprocess.Popen(
-                    [str(self.program), str(port), *map(str, self.ports), "--node-timeout=2s"],
-                    cwd=self.folder, stdout=log, stderr=log)
-
-    def kill(self, *ports: int) -> None:
-        for port in ports:
-            self.running[port].kill()
-        for port in ports:
-            self.running.pop(port).wait()
+            self.launch(port, [self.program, port, *self.ports, "--node-timeout=2s"])
 
     def until(self, done: Callable[[], object]) -> None:
         end = time.monotonic() + self.limit
@@ -88,13 +79,6 @@ class Shard:
             return bool(found)
         self.until(look)
         return found[0]
-
-    def log(self, port: int) -> str:
-        return (self.folder / f"{port}.log").read_text()
-
-    def peak_megabytes(self, port: int) -> int:
-        status = Path(f"/proc/{self.running[port].pid}/status").read_text()
-        return int(status.split("VmHWM:")[1].split()[0]) // 1024
 
 
 def restart_all(shard: Shard, keys: int) -> str:
@@ -119,12 +103,12 @@ def rebuild(shard: Shard, keys: int, empty: bool) -> str:
     replica = next(port for port in shard.ports if port != leader)
     shard.kill(replica)
     if empty:
-        shutil.rmtree(shard.folder / f"store-{replica}")
+        shutil.rmtree(shard.directory / f"store-{replica}")
     else:
         write(leader, sets(keys, "c"), 1000)
     # More than the log holds, so that the replica needs a snapshot at each size.
     write(leader, [f"SET filler {'f' * 400000}\n"] * 180 + ["DEL filler\n"], 10)
-    seen, began, slowest = len(shard.log(leader)), time.monotonic(), 0.0
+    seen, began, slowest = len(shard.log(leader).read_text()), time.monotonic(), 0.0
     shard.start(replica)
 
     def in_sync() -> bool:
@@ -132,15 +116,15 @@ def rebuild(shard: Shard, keys: int, empty: bool) -> str:
         asked = time.monotonic()
         shard.takes_writes(leader, shard.limit)
         slowest = max(slowest, time.monotonic() - asked)
-        return THREE_IN_SYNC.search(shard.log(leader), seen) is not None
+        return THREE_IN_SYNC.search(shard.log(leader).read_text(), seen) is not None
     shard.until(in_sync)
-    return (f"{time.monotonic() - began:.1f} s, {shard.peak_megabytes(replica)} MiB, "
+    return (f"{time.monotonic() - began:.1f} s, {shard.peak_mebibytes(replica)} MiB, "
             f"slowest write {slowest * 1000:.0f} ms")
 
 
 def measure(program: Path, keys: int, limit: float) -> None:
-    with tempfile.TemporaryDirectory(prefix="recovery-") as folder:
-        shard = Shard(program, Path(folder), limit)
+    with tempfile.TemporaryDirectory(prefix="recovery-") as folder, \
+            Shard(program, Path(folder), limit) as shard:
         steps: dict[str, Callable[[], str]] = {
             "empty": lambda: rebuild(shard, keys, empty=True),
             "restart": lambda: restart_all(shard, keys),
@@ -155,8 +139,6 @@ def measure(program: Path, keys: int, limit: float) -> None:
         except OSError as error:
             why = str(error) or f"not within {limit:.0f} s"
             print(f"{program}, {keys} keys, {name}: {why}", flush=True)
-        finally:
-            shard.kill(*shard.running)
 
 
 def main() -> None:

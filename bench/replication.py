@@ -97,9 +97,7 @@ def load(nodes: fleet.Fleet, in_flight: int, size: int, millis: int) -> Trial:
 def one_shard(program: pathlib.Path) -> Iterator[Row]:
     with fleet.running(program, 3, zones=False) as nodes:
         for port in nodes.ports:  # The release takes each founder as a word of its own.
-            nodes.running[port] = subprocess.Popen(
-                [str(nodes.program), *map(str, (port, *nodes.ports)), "--copies=3"],
-                cwd=nodes.directory, stderr=subprocess.DEVNULL, preexec_fn=kvtools.die_with_parent)
+            nodes.launch(port, [nodes.program, port, *nodes.ports, "--copies=3"])
         kvtools.wait_until(lambda: any(map(led_slots, nodes.ports)), 60,
                            "a node leads three copies")
         time.sleep(2)  # Until all three vote.

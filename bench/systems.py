@@ -18,6 +18,7 @@ from typing import Any, Callable, Iterator, NamedTuple, Optional, Sequence
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "scripts"))
 
 import kvtools as kvtools  # noqa: E402
+from launcher import Launcher, Process  # noqa: E402
 
 HOSTS = [f"10.77.0.{n}" for n in (1, 2, 3)]
 
@@ -171,41 +172,40 @@ def floor(programs: pathlib.Path) -> System:
                   lambda host: HOSTS)
 
 
-@dataclasses.dataclass
-class Cluster:
-    system: System
-    processes: list["subprocess.Popen[bytes]"]
-    directory: pathlib.Path
+class Cluster(Launcher[str]):
+    """The nodes of one system by their hosts, each with a directory of its own."""
+
+    def __init__(self, system: System, directory: pathlib.Path) -> None:
+        super().__init__(directory)
+        self.system = system
+
+    @property
+    def processes(self) -> list[Process]:
+        return list(self.running.values())
+
+    def start(self, host: str, namespace: str) -> None:
+        home = self.directory / host
+        home.mkdir()
+        for file, text in self.system.files(host).items():
+            (home / file).write_text(text)
+        self.launch(host, self.system.command(host), namespace, cwd=home)
 
     def leader(self) -> Optional[str]:
         return next((host for host in HOSTS if self.system.leads(host)), None)
 
     def count(self, words: str) -> int:
-        return sum(log.read_text(errors="replace").count(words)
-                   for log in self.directory.glob("*/log"))
+        return sum(self.log(host).read_text(errors="replace").count(words) for host in HOSTS)
 
 
 @contextlib.contextmanager
 def running(system: System, namespaces: list[str]) -> Iterator[Cluster]:
-    with tempfile.TemporaryDirectory(prefix="bench-") as directory:
-        cluster = Cluster(system, [], pathlib.Path(directory))
-        try:
-            for name, host in zip(namespaces, HOSTS):
-                home = cluster.directory / host
-                home.mkdir()
-                for file, text in system.files(host).items():
-                    (home / file).write_text(text)
-                with open(home / "log", "wb") as log:
-                    cluster.processes.append(subprocess.Popen(
-                        ["ip", "netns", "exec", name, *system.command(host)], cwd=home, stdout=log,
-                        stderr=log, preexec_fn=kvtools.die_with_parent))
-            kvtools.wait_until(cluster.leader, 120, f"{system.name} has a leader")
-            time.sleep(3 + random.random())  # A fault comes at any phase of the heartbeats.
-            yield cluster
-        finally:
-            for process in cluster.processes:
-                process.kill()
-                process.wait()
+    with tempfile.TemporaryDirectory(prefix="bench-") as directory, \
+            Cluster(system, pathlib.Path(directory)) as cluster:
+        for namespace, host in zip(namespaces, HOSTS):
+            cluster.start(host, namespace)
+        kvtools.wait_until(cluster.leader, 120, f"{system.name} has a leader")
+        time.sleep(3 + random.random())  # A fault comes at any phase of the heartbeats.
+        yield cluster
 
 
 def client(programs: pathlib.Path, cluster: Cluster, host: str, *words: object) -> list[str]:

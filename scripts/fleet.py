@@ -4,13 +4,13 @@ import contextlib
 import dataclasses
 import pathlib
 import socket
-import subprocess
 import tempfile
 import threading
 import time
 from typing import Callable, Iterator, Optional, Sequence
 
 import kvtools
+from launcher import Launcher
 
 
 def ask(port: int, line: str) -> str:
@@ -29,15 +29,15 @@ class Shard:
     roles: dict[int, str]  # By port.
 
 
-class Fleet:
+class Fleet(Launcher[int]):
     """The first three ports are the seeds. Node n is in zone n modulo 3 if there are zones."""
 
     def __init__(self, program: pathlib.Path, directory: pathlib.Path, nodes: int,
                  options: Sequence[str], zones: bool) -> None:
-        self.program, self.directory = program.resolve(), directory
+        super().__init__(directory)
+        self.program = program.resolve()
         self.options, self.zones = options, zones
         self.ports = sorted(kvtools.free_ports(nodes))
-        self.running: dict[int, subprocess.Popen[bytes]] = {}
 
     def zone(self, port: int) -> str:
         return "abc"[self.ports.index(port) % 3]
@@ -47,17 +47,7 @@ class Fleet:
         peers = ("--seeds=" if seeds else "") + ",".join(map(str, self.ports[:3]))
         for port in ports:
             zone = [f"--zone={self.zone(port)}"] if self.zones else []
-            with open(self.directory / f"{port}.log", "ab") as log:
-                self.running[port] = subprocess.Popen(
-                    [str(self.program), str(port), peers, *zone, *self.options],
-                    cwd=self.directory, stdout=log, stderr=log, preexec_fn=kvtools.die_with_parent)
-
-    def kill(self, *ports: int) -> None:
-        killed = [self.running.pop(port) for port in ports]
-        for process in killed:
-            process.kill()
-        for process in killed:
-            process.wait()
+            self.launch(port, [self.program, port, peers, *zone, *self.options])
 
     def logs(self) -> str:
         return "".join(path.read_text(errors="replace") for path in self.directory.glob("*.log"))
@@ -103,11 +93,8 @@ def running(program: pathlib.Path, nodes: int, options: Sequence[str] = (),
             zones: bool = True) -> Iterator[Fleet]:
     """No node is started yet."""
     with tempfile.TemporaryDirectory(prefix="clusterkit-fleet-") as directory:
-        fleet = Fleet(program, pathlib.Path(directory), nodes, options, zones)
-        try:
+        with Fleet(program, pathlib.Path(directory), nodes, options, zones) as fleet:
             yield fleet
-        finally:
-            fleet.kill(*fleet.running)
 
 
 def key_in(shard: Shard) -> str:

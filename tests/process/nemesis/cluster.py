@@ -11,7 +11,7 @@ import subprocess
 import time
 from typing import Optional
 
-import kvtools
+from launcher import Launcher
 
 PORT, BUS_PORT, COPIES_PORT = 7000, 17000, 7100
 FOUNDERS = 3
@@ -48,6 +48,13 @@ class Node:
             self.process.send_signal(number)
 
 
+class SharedLogs(Launcher):
+    """A process is named by its log and a number, because several tools may run at a time."""
+
+    def log(self, name):
+        return self.directory / f"{name[0]}.log"
+
+
 class Cluster:
     """Its processes end with a `with` block, or with this process."""
 
@@ -60,17 +67,14 @@ class Cluster:
         # copies survive.
         self.lost = None
         self._free = list(range(len(net.places)))
-        self._processes = []
+        self._launcher = SharedLogs(directory)
         self._numbers = itertools.count(1)
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
-        for process in self._processes:
-            process.kill()
-        for process in self._processes:
-            process.wait()
+        self._launcher.kill(*self._launcher.running)
 
     def say(self, text):
         line = f"{time.monotonic():.3f} {text}"
@@ -83,12 +87,9 @@ class Cluster:
         self.say(f"PROBLEM: {text}")
 
     def spawn(self, namespace, log_name, program, *arguments, **streams):
-        with open(self.directory / f"{log_name}.log", "ab") as log:
-            self._processes.append(subprocess.Popen(
-                ["ip", "netns", "exec", namespace, self.programs / program, *map(str, arguments)],
-                **{"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log, **streams},
-                preexec_fn=kvtools.die_with_parent))
-        return self._processes[-1]
+        return self._launcher.launch((log_name, len(self._launcher.running)),
+                                     [self.programs / program, *arguments], namespace, cwd=None,
+                                     **streams)
 
     def host(self, node):
         return self.net.hosts[node.place]

@@ -8,7 +8,7 @@ import socket
 import subprocess
 import time
 
-import kvtools
+from launcher import Launcher
 
 PROGRAMS = ("sharded_rocksdb", "clusterkit-ctl")
 PATIENCE = 120  # Seconds.
@@ -18,23 +18,20 @@ class Broken(Exception):
     """The cluster does not do what it should."""
 
 
-class Cluster:
-    """Nodes are numbered from 0. Their processes end with a `with` block, or with this process."""
+class Cluster(Launcher):
+    """Nodes are numbered from 0."""
 
     def __init__(self, programs, logs, directories, ports, arguments=(), sync=True):
+        super().__init__(logs)
         self.programs, self.logs = programs, logs
         self.directories, self.ports = directories, ports
         self.arguments = ["--seeds=" + ",".join(map(str, ports)), *arguments]
         self.nodes = range(len(ports))
         self._environment = {} if sync else {"NO_SYNC": "1"}
-        self._processes = {}
 
     def __enter__(self):
         self.start(*self.nodes)
         return self
-
-    def __exit__(self, *_):
-        self.end(*self._processes)
 
     def log(self, node):
         return self.logs / f"node{node}.log"
@@ -46,21 +43,13 @@ class Cluster:
 
     def start(self, *nodes):
         for node in nodes:
-            with open(self.log(node), "ab") as log:
-                self._processes[node] = subprocess.Popen(
-                    [self.programs / "sharded_rocksdb", str(self.ports[node]),
-                     f"--directory={self.directories[node]}", *self.arguments],
-                    stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self._environment,
-                    preexec_fn=kvtools.die_with_parent)
+            self.launch(node, [self.programs / "sharded_rocksdb", self.ports[node],
+                               f"--directory={self.directories[node]}", *self.arguments],
+                        cwd=None, env=self._environment)
 
     def send(self, number, *nodes):
         for node in nodes:
-            self._processes[node].send_signal(number)
-
-    def end(self, *nodes, how=signal.SIGKILL):
-        self.send(how, *nodes)
-        for node in nodes:
-            self._processes.pop(node).wait()
+            self.running[node].send_signal(number)
 
     def cut_power(self, disks, *nodes):
         """The nodes stay down. They are stopped first, so that none acts on a disk error."""
@@ -68,10 +57,10 @@ class Cluster:
         self.send(signal.SIGSTOP, *nodes)
         for node in nodes:
             disks[node].cut()
-        self.end(*nodes)
+        self.kill(*nodes)
 
     def check_processes(self):
-        for node, process in self._processes.items():
+        for node, process in self.running.items():
             if process.poll() is not None:
                 raise Broken(f"node {node} has ended with status {process.returncode}")
 
@@ -105,7 +94,7 @@ class Cluster:
             return status["state"] == "ok" and all(
                 shard["in_sync"] == len(self.nodes) for shard in status["shards"])
         # Each look starts a process, so none is made while it would be in vain.
-        self.wait_until(lambda: self.listens(*self._processes), "the nodes do not start", 0.05)
+        self.wait_until(lambda: self.listens(*self.running), "the nodes do not start", 0.05)
         time.sleep(0.5)
         self.wait_until(whole, "the copies are not all in sync", pause=0.5)
 

@@ -83,7 +83,7 @@ class Damage(RecoveryTest):
     def salvage(self, *nodes):
         for node in nodes:
             (self.cluster.set_aside()[node] / "SALVAGE").touch()
-        self.cluster.end(*nodes)
+        self.cluster.kill(*nodes)
         self.cluster.start(*nodes)
 
     def test_the_freshest_of_three_damaged_logs_is_served(self):
@@ -93,7 +93,7 @@ class Damage(RecoveryTest):
         self.write_to_rocksdb()
         kept, late = len(self.ledger.acknowledged), logs[1].stat().st_size
         self.write_to_rocksdb()
-        self.cluster.end(*ALL)
+        self.cluster.kill(*ALL)
         for log, at in zip(logs, (early, late + 100, early)):
             self.flip(log, at)
             log.with_name("INTENT_LOG").unlink()  # It would bring all writes back.
@@ -117,10 +117,10 @@ class Damage(RecoveryTest):
 
     def test_one_salvaged_folder_with_a_damaged_table_fills_the_other_nodes(self):
         self.write(1500)
-        self.cluster.end(*ALL)
+        self.cluster.kill(*ALL)
         self.cluster.start(*ALL)
         self.cluster.wait_until_whole()
-        self.cluster.end(*ALL)
+        self.cluster.kill(*ALL)
         table = max(self.cluster.store(0).glob("*.sst"), key=lambda file: file.stat().st_size)
         self.flip(table, table.stat().st_size // 2)
         for node in ALL:
@@ -132,7 +132,7 @@ class Damage(RecoveryTest):
         self.recover()
         self.assertIn("of its slots lack keys", self.cluster.log(0).read_text())
         self.assertIn(self.ledger.look_for(), range(1, 150))
-        self.cluster.end(0)
+        self.cluster.kill(0)
         self.assertEqual(self.ledger.look_for(), 0)
 
     def test_the_ledger_misses_a_key_that_is_gone_or_has_another_value(self):
@@ -178,10 +178,10 @@ class WithoutSyncs(RecoveryTest):
 
     def test_only_a_power_cut_of_all_nodes_needs_a_recovery_and_it_keeps_the_older_writes(self):
         self.write()
-        self.cluster.end(*ALL)
+        self.cluster.kill(*ALL)
         self.cluster.start(*ALL)
         self.cluster.wait_until_whole()
-        self.cluster.end(*ALL, how=signal.SIGTERM)
+        self.cluster.kill(*ALL, how=signal.SIGTERM)
         for disk in self.disks:
             disk.cut()
             disk.power_on()
