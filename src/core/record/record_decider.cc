@@ -325,7 +325,11 @@ void RecordDecider::DecideOwnPart(Requests& requests) {
   // A slot that moved without its data would lose safe writes, and nothing would say so.
   if (!shard_.data_guard.active()) platform_.moves.Advance(Confirmed());
   requests.elect = candidacy_.Advance(/*own_place=*/in_sync_.Advance());
-  if (!options_.group || !shard_.handover.goes()) requests.join = metadata_.RequestToJoin();
+  // A worker that stops joins no group. But if the metadata lists the worker under a former life,
+  // only its readmission lets that life's vote pass on.
+  if (!options_.group || !shard_.handover.goes() ||
+      metadata_.content().Find(table_.self_id()) != nullptr)
+    requests.join = metadata_.RequestToJoin();
   if (metadata_.admitted()) requests.in_sync = shard_.copy_sets.proposed();
   exports_.Advance();
   requests.exports = exports_.request();
