@@ -334,7 +334,7 @@ TEST_CASE("a primary that wakes from a pause judges writes by the space that the
     if (name != leader) nodes.cluster.Pause(name);
     if (!still_full) nodes.site(name).faults.disk_full = false;
   }
-  nodes.cluster.Advance(Seconds(3));
+  nodes.cluster.Advance(Milliseconds(1500));
 
   std::vector<std::optional<Outcome>> ends(2);
   nodes.cluster.Resume(leader);
@@ -343,6 +343,8 @@ TEST_CASE("a primary that wakes from a pause judges writes by the space that the
                                 [&end](const Outcome& outcome) { end = outcome; });
     nodes.cluster.Advance(Milliseconds(100));
   }
+  // Replicas that repeat a slow call of the primary are silent for as long as the primary was.
+  nodes.cluster.Advance(Milliseconds(1100));
   for (const Name& name : nodes.cluster.names()) {
     if (name != leader) nodes.cluster.Resume(name);
   }

@@ -195,10 +195,7 @@ ptrdiff_t Leader::ExpectedFollowers(const ShardAssignment& assigned) const {
 // A replica that is outside the in-sync set for being late or far still takes all entries, and
 // enters the set when a full one fails. So its space counts, too.
 bool Leader::LacksSpace(const ShardAssignment& assigned, Instant now) const {
-  // Replicas that this node could not hear during its own pause have not been silent.
-  const Instant since = context_.process().running.HasJustWoken(now)
-                            ? Instant::InfinitePast()
-                            : now - health::kSampleValidity;
+  const Instant since = AwaitsNews(now) ? Instant::InfinitePast() : now - health::kSampleValidity;
   const int own = context_.process().low_on_space ? 1 : 0;
   if (own + feed_.CountLowOnSpace(assigned.copies->must_have, since) == 0) return false;
   const ptrdiff_t expected = ExpectedFollowers(assigned);

@@ -100,6 +100,10 @@ class Leader {
 
   bool TakesWrites(SlotId slot) const { return HasRoom() && !feed_.Holds(slot); }
   ptrdiff_t ExpectedFollowers(const ShardAssignment& assigned) const;
+  // After a pause of this node, the followers have not had their time to answer yet.
+  bool AwaitsNews(Instant now) const {
+    return context_.process().running.HasJustWoken(now) || in_grace();
+  }
   // Fewer copies have space than a safe write needs.
   bool LacksSpace(const ShardAssignment& assigned, Instant now) const;
   void WatchLag(const ShardAssignment& assigned, const std::vector<ConfirmedCopy>& confirmed);

@@ -44,7 +44,7 @@ bool Leader::Execute(Request& request, const ShardAssignment& assigned, bool pau
     return true;
   }
   // A refusal is final for the client, and the disks may have got room while this node was paused.
-  if (context_.process().running.HasJustWoken(now)) return false;
+  if (AwaitsNews(now)) return false;
   replies_.Add(request.done,
                {Outcome::Kind::kRefused,
                 "the disks of this shard are nearly full: delete data, add a node, or enlarge them",
