@@ -325,10 +325,9 @@ void RecordDecider::DecideOwnPart(Requests& requests) {
   // A slot that moved without its data would lose safe writes, and nothing would say so.
   if (!shard_.data_guard.active()) platform_.moves.Advance(Confirmed());
   requests.elect = candidacy_.Advance(/*own_place=*/in_sync_.Advance());
-  // A worker that stops joins no group. But if the metadata lists the worker under a former life,
-  // only its readmission lets that life's vote pass on.
-  if (!options_.group || !shard_.handover.goes() ||
-      metadata_.content().Find(table_.self_id()) != nullptr)
+  // A worker that stops joins no group. But if the worker's disk was restored, only its readmission
+  // lets the vote of its former life pass on.
+  if (!options_.group || !shard_.handover.goes() || metadata_.recovering())
     requests.join = metadata_.RequestToJoin();
   if (metadata_.admitted()) requests.in_sync = shard_.copy_sets.proposed();
   exports_.Advance();
