@@ -3,11 +3,12 @@
 import pathlib
 import signal
 import subprocess
-from typing import Any, Generic, Optional, Self, Sequence, TypeVar
+from typing import Any, Generic, Optional, Sequence, TypeVar
 
 import kvtools
 
 Name = TypeVar("Name")
+Self = TypeVar("Self")  # typing.Self needs Python 3.11, and the demo also runs with 3.10.
 Process = subprocess.Popen[bytes]
 
 
@@ -18,7 +19,7 @@ class Launcher(Generic[Name]):
         self.directory = directory
         self.running: dict[Name, Process] = {}
 
-    def __enter__(self) -> Self:
+    def __enter__(self: Self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

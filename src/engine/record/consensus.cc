@@ -55,7 +55,7 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
   peer.accepted = std::max(peer.accepted, note.accepted);
   peer.committed = std::max(peer.committed, note.committed);
   peer.asks_pre_vote = note.role == Role::kPreCandidate;
-  // A pre-candidate too answers a new request at once, and not with its next repetition.
+  // A new request for pre-votes is answered at once, also by a node that asks for them itself.
   if (std::exchange(peer.round, note.round) != note.round && peer.asks_pre_vote) peer.due = true;
   if (peer.asks_pre_vote) asking_.insert(from);
   const bool stood = role_ == Role::kCandidate;
