@@ -128,6 +128,13 @@ class WithFourFounders(StoreTest):
         for program in self.programs.values():
             program.wait_for(f"^the voters are ({running}), ({running}), ({running})$", 90)
 
+        # That line comes when a swap of voters begins. Until it ends, the former list counts too.
+        def has_spare_vote(program: Program) -> bool:
+            told = [line for line in program.printed() if line.startswith("the cluster survives")]
+            return not told or "of 1 more" in told[-1]
+        wait_until(lambda: all(map(has_spare_vote, self.programs.values())), 90,
+                   "the swap of voters has ended")
+
 
 class OnSixMachines(StoreTest):
     """Three shards. Each node has a network of its own, and a client in it."""
