@@ -6,6 +6,7 @@ The tests here have real nodes, and those of connection_rules.py scripted ones.
 
 import concurrent.futures
 import contextlib
+import faulthandler
 import itertools
 import math
 import os
@@ -325,4 +326,5 @@ def load_tests(_loader, suites, _pattern):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    faulthandler.dump_traceback_later(570)  # A hang then shows where it is, before ctest ends it.
+    unittest.main(verbosity=2)
