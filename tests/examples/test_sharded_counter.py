@@ -21,6 +21,10 @@ class ShardedCounter(ExampleTest):
         self.ports = free_ports(count)
         self.programs = {port: self.start_node(port) for port in self.ports}
         wait_until(lambda: all(self.count("INCR", key) for key in KEYS), 60, "all keys count")
+        # Founders take writes a moment before three of them vote, which a failover needs.
+        if count >= 3:
+            for program in self.programs.values():
+                program.wait_for(r"the voters are \w+, \w+, \w+")
         return self.ports
 
     def start_node(self, port: int) -> Program:
