@@ -422,13 +422,15 @@ TEST_CASE("a handle of no group owns nothing, and a worker excludes handlers") {
   CHECK(absl::IsInvalidArgument(node.JoinGroup(both)));
 }
 
-TEST_CASE("a member that has left is not reported as failed, although it is a seed") {
+TEST_CASE("a member that has left is not met again or reported as failed, although it is a seed") {
   Team team(3);
   sim::Cluster& cluster = team.cluster;
   const NodeId leaver = cluster.IdOf("n0");
-  bool departed = false, failed = false;
+  bool departed = false, failed = false, met_again = false;
   cluster.AddEventSink([&](const sim::Cluster::TracedEvent& traced) {
     const auto* health = std::get_if<HealthChanged>(&traced.event);
+    const auto* added = std::get_if<NodeAdded>(&traced.event);
+    met_again = met_again || (added != nullptr && added->id == leaver);
     departed = departed || std::holds_alternative<Departed>(traced.event);
     failed = failed || (health != nullptr && health->id == leaver && health->to == Health::kFail);
   });
@@ -440,6 +442,7 @@ TEST_CASE("a member that has left is not reported as failed, although it is a se
   REQUIRE(cluster.AdvanceUntil([&] { return departed; }, Seconds(20)));
   cluster.Crash("n0");
   cluster.Advance(Seconds(10));
+  CHECK_FALSE(met_again);
   CHECK_FALSE(failed);
   CHECK(cluster.node("n1").view()->Find(leaver) == nullptr);
 }

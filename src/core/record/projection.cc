@@ -13,6 +13,7 @@
 #include "core/own_role.h"
 #include "core/own_shard.h"
 #include "core/peers.h"
+#include "core/seeds/seed_dialer.h"
 #include "core/slot_transfers.h"
 #include "model/slot_sets.h"
 
@@ -29,6 +30,7 @@ Projection::Projection(const Platform& platform, MetadataStore& metadata)
       peers_(platform.peers),
       role_(platform.role),
       moves_(platform.moves),
+      seeds_(platform.seeds),
       metadata_(metadata) {}
 
 Projection::Changes Projection::FindChanges() {
@@ -159,6 +161,7 @@ void Projection::RemoveDeparted(const Changes& changes) {
     if (Link* link = HostIsStalled() ? nullptr : connections_.Any(id)) {
       heartbeats_.Send(*link, Heartbeat::Kind::kPong, 0);
     }
+    seeds_.OnRemoved(id);
     Drop(id, metadata_.agreement().consensus().controller());
   }
 }

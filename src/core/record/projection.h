@@ -66,6 +66,7 @@ class Projection : private Part {
   Peers& peers_;
   OwnRole& role_;
   SlotTransfers& moves_;
+  SeedDialer& seeds_;
   MetadataStore& metadata_;
   bool doubted_ = true;
   std::pair<uint64_t, std::optional<Epoch>> hidden_;  // See OwnerReport::hides_revocation.

@@ -217,8 +217,8 @@ void RecordDecider::OnCron() {
   const bool strangers =
       table_.size() > metadata_.content().members.size() || !metadata_.admitted();
   if (!strangers) return;
-  // The members dial a seed as soon as the node there is removed, and may meet it just before its
-  // goodbye. Its silence must not be reported as a failure.
+  // A member that had no link to a removed process may meet it at a seed, just before its goodbye.
+  // Its silence must not be reported as a failure.
   for (const NodeId& peer : platform_.membership.TakeLeft(table_)) {
     if (metadata_.content().Find(peer) == nullptr) projection_.Drop(peer, std::nullopt);
   }

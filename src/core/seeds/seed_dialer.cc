@@ -31,6 +31,7 @@ void SeedDialer::StartOver(uint64_t shunned) {
   book_.ForgetAnswers();
   dials_.clear();
   callers_.clear();
+  ending_.clear();
   shunned_ = shunned;
   shuns_until_ = shunned != 0 ? now_ + 2 * options_.node_timeout : Instant::InfinitePast();
 }
@@ -76,6 +77,7 @@ bool SeedDialer::FollowDial(const Endpoint& bus, const SeedBook::Address& addres
 
 void SeedDialer::Advance() {
   if (!has_seeds()) return;
+  std::erase_if(ending_, [this](const auto& process) { return now_ >= process.second; });
   book_.SetLost(LostMembers(), now_);
   std::erase_if(dials_,
                 [&](const auto& entry) { return !book_.addresses().contains(entry.first); });
@@ -170,7 +172,8 @@ bool SeedDialer::JudgeAnswer(const Link& link, const Hello& hello) {
   if (!hello.seeds) dials->second.next = now_ + options_.HandshakeTimeout();
   // A name goes on listing a removed node until the orchestrator has ended it.
   const bool stays_out =
-      address->second.has_answered && !book_.IsSoleAddress(bus) && WasRemoved(hello.sender);
+      ending_.contains(hello.incarnation) ||
+      (address->second.has_answered && !book_.IsSoleAddress(bus) && WasRemoved(hello.sender));
   return book_.OnAnswer(bus, hello.sender, hello.seeds, OwnGreeting(), now_) && !stays_out;
 }
 
@@ -180,6 +183,11 @@ bool SeedDialer::NoteCaller(const NodeId& caller) {
   if (callers_.size() == kMostCallers) callers_.pop_front();
   callers_.push_back(caller);
   return false;
+}
+
+void SeedDialer::OnRemoved(const NodeId& node) {
+  if (has_seeds() && table_.HasFacts(node) && ending_.size() < options_.max_nodes)
+    ending_[std::as_const(table_).facts(node).incarnation] = now_ + options_.HandshakeTimeout();
 }
 
 // A member of a group removes itself whenever it stops.

@@ -37,6 +37,9 @@ class SeedDialer : private Part {
   // Returns false if the link is to be closed.
   bool OnHello(const Link& link, const Hello& hello);
   void OnOwnHello(const Hello& hello);
+  // The metadata no longer names this known node. Its process may answer at a seed for a moment
+  // longer, and is not met again for a handshake timeout.
+  void OnRemoved(const NodeId& node);
   // This node has forgotten all peers. It keeps away from that cluster for a while, unless that is
   // 0.
   void StartOver(uint64_t shunned);
@@ -66,6 +69,8 @@ class SeedDialer : private Part {
   SeedBook book_;
   std::map<Endpoint, Dials> dials_;
   std::deque<NodeId> callers_;  // The last unknown nodes whose seeds have led here.
+  // The incarnation of each removed process, and when that process may be met again.
+  std::map<uint64_t, Instant> ending_;
   const Instant began_ = now_;
   bool wants_lookup_ = false;
   uint64_t shunned_ = 0;
