@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "commands/commands.h"
+#include "model/slot_sets.h"
 
 namespace clusterkit::ctl {
 namespace {
@@ -50,6 +51,42 @@ absl::Status CheckPlan(const v1::Losses& losses, const Overview& overview) {
   return losses.founds_group() ? CheckNoMemberWorks(overview) : absl::OkStatus();
 }
 
+// The slots that some surviving copy of the shard lacks, as far as its node has answered.
+SlotSet AbsentFrom(const std::string& shard, const Overview& overview) {
+  SlotSet slots;
+  for (const Overview::Node& node : overview.nodes()) {
+    for (const Overview::AbsentSlots& absent : node.own().absent_slots()) {
+      if (absent.shard() == shard) slots.Add(ops::SlotsIn(absent.slots()));
+    }
+  }
+  return slots;
+}
+
+// After a split the surviving metadata can give a slot to a shard whose surviving copy has not
+// received the slot yet, or has given it away already. The plan does not say which copy goes on.
+void SayAbsentSlots(const Session& session, const v1::Losses::Shard& loss,
+                    const Overview& overview) {
+  const auto shard = std::ranges::find_if(
+      overview.shards(), [&](const Overview::Shard& one) { return one.id() == loss.id(); });
+  SlotSet absent = AbsentFrom(loss.id(), overview);
+  if (shard != overview.shards().end()) {
+    // If no copy of a split's target is left, the slots stay with the source.
+    if (absent.Empty()) absent = AbsentFrom(shard->split_from(), overview);
+    const ops::Roster roster(overview);
+    for (const Overview::Copy& copy : shard->copies()) {
+      if (!roster.IsOnline(copy.node()) || roster.Find(copy.node())->has_own()) continue;
+      session.Say(absl::StrCat("Node ", roster.NameOf(copy.node()), " has not answered, so it is ",
+                               "not known whether its copy lacks whole slots."));
+    }
+  }
+  ops::SlotBounds lost;
+  ops::PutSlots(Common(absent, ops::SlotsIn(loss.slots())), lost);
+  if (lost.empty()) return;
+  session.Say(
+      absl::StrCat("Of those slots, ", ops::RangesText(lost), " may lose all their data, ",
+                   "because a surviving copy has no record of holding them after a split."));
+}
+
 void SayLosses(const Session& session, const v1::Losses& losses, const Overview& overview) {
   const ops::Roster roster(overview);
   if (losses.founds_group()) {
@@ -80,12 +117,13 @@ void SayLosses(const Session& session, const v1::Losses& losses, const Overview&
       session.Say(absl::StrCat("The slots ", ops::RangesText(shard.slots()),
                                " were moving to that shard, whose copies are forgotten. These ",
                                "slots stay where they are, and may lack the last writes."));
-      continue;
+    } else {
+      session.Say(absl::StrCat(
+          "Shard ", ops::ShortId(shard.id()), " with the slots ", ops::RangesText(shard.slots()),
+          shard.all_data() ? " loses all its data."
+                           : " goes on from a copy that may lack the last writes."));
     }
-    session.Say(absl::StrCat(
-        "Shard ", ops::ShortId(shard.id()), " with the slots ", ops::RangesText(shard.slots()),
-        shard.all_data() ? " loses all its data."
-                         : " goes on from a copy that may lack the last writes."));
+    if (!shard.all_data()) SayAbsentSlots(session, shard, overview);
   }
 }
 

@@ -148,6 +148,10 @@ void PutOwn(const Service::Status& status, const ServiceReport& report, Overview
   own.set_clock_error_ms(absl::ToInt64Milliseconds(report.clock_error));
   for (const ServiceReport::Shard& shard : report.shards) {
     if (shard.lost_here) own.add_lost_shards(shard.placed.id.ToHex());
+    if (shard.absent_here.Empty()) continue;
+    Overview::AbsentSlots& absent = *own.add_absent_slots();
+    absent.set_shard(shard.placed.id.ToHex());
+    ops::PutSlots(shard.absent_here, *absent.mutable_slots());
   }
   constexpr int kMostFolders = 16;
   constexpr size_t kMostPathBytes = 4096;

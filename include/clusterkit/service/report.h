@@ -41,6 +41,10 @@ struct ServiceReport {
     absl::Duration waited;             // The sum of their latencies.
     uint64_t requests_per_second = 0;  // In the last five seconds, as is:
     absl::Duration mean_latency;
+
+    // With many shards in each process, if this node has a complete copy of the shard: the slots
+    // that have left that copy, and all slots that it has not received if a split made the shard.
+    SlotSet absent_here;
   };
 
   Requests reads, writes;

@@ -79,6 +79,18 @@ void HostedShard::AddTrafficTo(ServiceReport::Shard& shard) const {
   shard.mean_latency = meter_.mean_latency();
 }
 
+SlotSet HostedShard::AbsentSlots() {
+  if (!report_.synced) return {};
+  const SlotLedger& ledger = replica_.copy().ledger();
+  SlotSet absent = ledger.away();
+  if (!row().parent.IsZero()) {
+    absent = SlotSet::Of({SlotId{0}, SlotId{kSlotCount - 1}});
+    absent.Remove(ledger.taken());
+  }
+  for (const SlotId slot : ledger.handed_off()) absent.Remove(slot);  // Its data is still here.
+  return absent;
+}
+
 void HostedShard::PlanSplit() {
   const std::shared_ptr<const ShardAssignment> assigned = assignment();  // Keeps the row alive.
   for (const record::Export& entry : row().exports) {

@@ -41,6 +41,8 @@ class HostedShard final : private ShardControl {
   ShardReplica& replica() { return replica_; }
   const record::ReplicaReport& report() const { return report_; }
   void AddTrafficTo(ServiceReport::Shard& shard) const;
+  // See ServiceReport::Shard::absent_here.
+  SlotSet AbsentSlots();
 
  private:
   const std::shared_ptr<const ShardAssignment>& assignment() override { return assignment_; }

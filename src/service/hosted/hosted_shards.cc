@@ -356,6 +356,7 @@ void HostedShards::AddTo(ServiceReport& report) const {
       follower.node = record::ReplicaAt(follower.node, shard.placed.id);
     AddLead(status, shard);
     hosted->second->AddTrafficTo(shard);
+    shard.absent_here = hosted->second->AbsentSlots();
   }
 }
 

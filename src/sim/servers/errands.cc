@@ -25,6 +25,8 @@ struct Announced {
   void Read(const std::string& line) {
     if (absl::StartsWith(line, "Any shard may lose")) any_shard = true;
     const std::vector<std::string> words = absl::StrSplit(line, ' ');
+    if (absl::StartsWith(line, "Of those slots, ") && absl::StrContains(line, "all their data"))
+      all_data.Add(ParseSlots(words[3]).value_or(SlotSet()));
     if (words.size() < 6 || words[0] != "Shard") return;
     (absl::StrContains(line, "loses all its data") ? all_data : last_writes)
         .Add(ParseSlots(words[5]).value_or(SlotSet()));
