@@ -99,8 +99,11 @@ bool RequestQueue::Try(Request& request, Instant now) {
   const bool owned = assigned->slots.Contains(request.slot);
   // This copy may be able to answer in the next turn.
   if (request.As<ReplicaRead>() != nullptr && awaits_turn_) return false;
-  if (std::optional<Endpoint> owner =
-          open && !owned ? assigned->ServerOf(request.slot) : std::nullopt) {
+  // A request does not wait for this shard's next primary if a split has taken its slot away.
+  const bool elsewhere =
+      !owned &&
+      (open || (assigned->permanent && assigned->ShardOf(request.slot) != assigned->self.shard));
+  if (std::optional<Endpoint> owner = elsewhere ? assigned->ServerOf(request.slot) : std::nullopt) {
     replies_.Add(request.done, {Outcome::Kind::kElsewhere, "", *std::move(owner)});
     return true;
   }

@@ -228,9 +228,12 @@ void ServerRun::MoveSlot(const Name& name) {
 bool ServerRun::AwaitBacklog() {
   load_.EndFloods();
   while (const int before = load_.backlog()) {
-    if (!Await("serves", bound_,
-               [&] { return load_.backlog() < before ? "" : "no call of a burst is answered"; }))
-      return false;
+    const auto why_not = [&]() -> std::string {
+      if (load_.backlog() < before) return "";
+      return absl::StrCat("no call of a burst is answered, and that for slot ",
+                          load_.LongestWait().second.value, " has waited longest");
+    };
+    if (!Await("serves", bound_, why_not)) return false;
     load_.BeginMeasure();
   }
   return true;
