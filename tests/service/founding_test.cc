@@ -120,6 +120,16 @@ TEST_CASE("Founders keep to their shards when the slots have owners before they 
   CHECK(std::holds_alternative<WaitForOthers>(f.Next(4)));
 }
 
+TEST_CASE("Once the slots have owners, a founder does not meet one that may have been removed") {
+  Fixture f;
+  f.nodes.Remove(6);
+  f.founding.patient = true;
+  f.Own(1, 0, 8000);
+  CHECK(std::holds_alternative<MeetNodes>(f.Next(4)));
+  f.Own(2, 8001, 16383);
+  CHECK(std::holds_alternative<WaitForOthers>(f.Next(4)));
+}
+
 TEST_CASE("A member meets the founders again only while it reaches no majority") {
   ViewBuilder nodes(3);
   const Founding founding{{nodes[1].bus, {"10.9.0.2", 17000}, {"10.9.0.3", 17000}}};

@@ -239,7 +239,9 @@ FoundingStep NextFoundingStep(const Founding& founding, const Endpoint& self,
   }
   if (!roll.complete) {
     if (covered && !founding.patient) return FollowNeediest(founding, view);
-    if (!roll.strangers.empty()) return MeetNodes{roll.strangers, roll.trouble};
+    // Once all slots have owners, gossip names every founder that is still a member. Meeting a
+    // removed one would lift its ban at this node only, and the nodes could not agree on a record.
+    if (!covered && !roll.strangers.empty()) return MeetNodes{roll.strangers, roll.trouble};
     return WaitForOthers{roll.trouble};
   }
   const std::vector<const NodeView*>& founders = roll.founders;

@@ -90,8 +90,12 @@ absl::Status Errands::Remove(ctl::Session& session, const Name& name) {
     return absl::CancelledError("left out");
   allowance_.OnHiddenLoss();
   allowance_.set_removing(true);
+  const NodeId id = all_.cluster.IdOf(name);
   absl::Status status = ctl::Remove(session, operator_.AddressOf(name));
   all_.cluster.Advance(absl::Milliseconds(500));
+  // The operator switches the machine off. Before the first record, nothing else shows the removal.
+  if (status.ok() && setup_.founders && all_.cluster.IdOf(name) == id && all_.cluster.DiskOf(name))
+    faults_.Abandon(name);
   allowance_.set_removing(false);
   return status;
 }
