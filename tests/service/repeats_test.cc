@@ -24,6 +24,12 @@ std::string WriteOnce(ShardCopy& copy, SlotId slot, const RequestKey& key) {
   return copy.Execute(slot, "x", {RecordHeader::Form::kTimed, key.since, key}).value();
 }
 
+void FailWrite(DiskCopy& disk, const RequestKey& key) {
+  disk.machine.broken = true;
+  REQUIRE_FALSE(disk.copy.Execute(kAsked, "x", {RecordHeader::Form::kTimed, key.since, key}).ok());
+  disk.machine.broken = false;
+}
+
 Known Knows(const ShardCopy& copy, SlotId slot, const RequestKey& key) {
   return copy.machine().requests().Judge(slot, key).kind;
 }
@@ -182,12 +188,46 @@ TEST_CASE("After a restart a write is a repeat, or too old if the store lacks it
 TEST_CASE("A first write that has failed is new to the journal after a restart") {
   DiskCopy copy(1);
   copy.Lead(1);
-  copy.machine.broken = true;
-  const RequestKey key = KeyOf(1);
-  REQUIRE_FALSE(copy.copy.Execute(kAsked, "x", {RecordHeader::Form::kTimed, key.since, key}).ok());
+  FailWrite(copy, KeyOf(1));
   Sync(copy.copy);
   copy.Restart();
-  CHECK(Knows(copy.copy, kAsked, key) == Known::kNew);
+  CHECK(Knows(copy.copy, kAsked, KeyOf(1)) == Known::kNew);
+}
+
+TEST_CASE("The journal fits a bookmark that the state machine has saved with a failed write") {
+  DiskCopy copy(1);
+  copy.Lead(1);
+  copy.machine.saves_despite_error = true;
+  WriteOnce(copy.copy, kAsked, KeyOf(1));
+  FailWrite(copy, KeyOf(2));
+  const bool loses_a_later_write = GENERATE(false, true);
+  if (loses_a_later_write) {
+    const auto texts = copy.machine.texts;
+    const std::string bookmark = copy.machine.bookmark;
+    WriteOnce(copy.copy, kAsked, KeyOf(3));
+    copy.machine.texts = texts;
+    copy.machine.bookmark = bookmark;
+  }
+  copy.Restart();
+  CHECK(Knows(copy.copy, kAsked, KeyOf(1)) == Known::kRepeat);
+  CHECK(Knows(copy.copy, kAsked, KeyOf(2)) == Known::kNew);
+  CHECK(Knows(copy.copy, kAsked, KeyOf(3)) == Known::kNew);
+}
+
+TEST_CASE("The journal stays small if all writes fail") {
+  DiskCopy copy(1);
+  copy.Lead(1);
+  WriteOnce(copy.copy, kAsked, KeyOf(1));
+  size_t longest = 0;
+  for (uint64_t number = 2; number < 150000; ++number) {
+    FailWrite(copy, KeyOf(number));
+    if (number % 100 == 0) Sync(copy.copy);
+    longest = std::max(longest, copy.machine.requests.entries.size());
+  }
+  CHECK(longest < 70000);
+  Sync(copy.copy);
+  copy.Restart();
+  CHECK(Knows(copy.copy, kAsked, KeyOf(1)) == Known::kRepeat);
 }
 
 TEST_CASE("The journal stays small, and fits the data wherever a crash cuts that off") {

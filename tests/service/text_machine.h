@@ -40,10 +40,12 @@ struct TextMachine : StateMachine, LogStore {
   int applied = 0, copied = 0, restored = 0;
   size_t given = 0;  // Bytes, by copies.
   bool broken = false, uncopyable = false, tells_if_empty = false;
+  bool saves_despite_error = false;  // A failed Apply() saves its bookmark too.
   size_t piece_bytes = 60000;
   bool saved = true;  // Nothing has changed since the last Sync().
 
   absl::StatusOr<std::string> Apply(const Change& record) override {
+    if (saves_despite_error) bookmark = record.bookmark;
     if (broken) return absl::ResourceExhaustedError("the disk is full");
     ++applied;
     saved = false;

@@ -72,12 +72,21 @@ void CopyMachine::CarryChange(SlotId slot, const MachineCall& call, MakeBookmark
   const RecordHeader& header = call.header;
   const RequestKey& key = header.request;
   const bool has_id = key.client != 0, changes = header.form != RecordHeader::Form::kQuery;
-  // If this call fails, a journal without entries would look like one that was lost.
-  if (has_id && requests_.newest() == 0) journal_.Append(slot, "");
   requests_.Expect(key);
   const std::string_view saved = bookmark(has_id ? 1 : 0, header.failed && changes);
   Answer text = calls_.Execute(header.form, {slot, call.data, saved, TimeOf(header.time)},
                                /*replays=*/answer == nullptr);
+  if (has_id) {
+    // The bookmark names one more entry, and a state machine may save that bookmark despite an
+    // error. The entry of a later write would then be replayed for data that lacks that write.
+    if (text.ok()) {
+      requests_.Add(slot, key, *text);
+      journal_.Append(slot, key, *text);
+    } else {
+      journal_.AppendEmpty(slot);
+    }
+    journal_.Rewrite(requests_);
+  }
   if (!text.ok()) {
     if (answer != nullptr) {
       *answer = text.status();
@@ -88,11 +97,6 @@ void CopyMachine::CarryChange(SlotId slot, const MachineCall& call, MakeBookmark
   }
   if (header.failed) failed_.OnSucceeded();
   if (header.failed && changes) failed_.OnExecuted(slot, failed_.last_marked());
-  if (has_id) {
-    requests_.Add(slot, key, *text);
-    journal_.Append(slot, key, *text);
-    journal_.Rewrite(requests_);
-  }
   if (answer != nullptr) *answer = std::move(text);
 }
 

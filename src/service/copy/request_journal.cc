@@ -109,6 +109,13 @@ void RequestJournal::Append(SlotId slot, const RequestKey& key, std::string_view
   EndEntry(std::move(entry));
 }
 
+void RequestJournal::AppendEmpty(SlotId slot) {
+  if (store_ == nullptr) return;
+  std::string entry = BeginEntry(slot, /*clears=*/false);
+  credit_ += static_cast<int64_t>(entry.size());
+  EndEntry(std::move(entry));
+}
+
 void RequestJournal::Rewrite(const RequestTable& table) {
   while (store_ != nullptr && credit_ > 0) {
     if (const std::optional<SlotId> slot = table.NextSlot(next_slot_)) {

@@ -30,6 +30,7 @@ class RequestJournal {
   void Clear(SlotId slot);
   void Append(SlotId slot, std::string_view piece);  // See RequestTable::Restore.
   void Append(SlotId slot, const RequestKey& key, std::string_view answer);
+  void AppendEmpty(SlotId slot);  // An entry that changes nothing.
   // Goes on with the round. REQUIRES: `table` has all that was appended.
   void Rewrite(const RequestTable& table);
 
