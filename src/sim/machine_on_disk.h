@@ -22,7 +22,8 @@ namespace clusterkit::sim {
 
 // Keeps a journal of the changes to a state machine in memory, each with its bookmark. The disk
 // promises no more than StateMachine::Sync() asks for: a restart may lose the end of the journal,
-// back to the last sync that was completed.
+// back to the last sync that was completed. Like a careless store, it saves the bookmark also if
+// the state machine rejects the change.
 class MachineOnDisk : public StateMachine {
  public:
   // `make` returns a state machine without data. `keeps_log`: the disk has a LogStore.

@@ -110,6 +110,9 @@ class StateMachine {
   // 200 bytes, two for each slot with an uncommitted change (2,048 at most), some 10 for each slot
   // that is arriving (1,000 at most), and 30 for each run of slots that have moved together.
   // Empty: there is no data yet, or it ends with the process.
+  //
+  // A call that fails or throws must not save its bookmark. After a restart, this copy would
+  // otherwise count as having a change that it lacks.
   virtual std::string Bookmark() { return {}; }
   // Saves this bookmark, too, and returns what waits for the disk. Another thread calls that, while
   // other calls go on here; when it has returned, the bookmark and all changes before it survive

@@ -77,8 +77,9 @@ void CopyMachine::CarryChange(SlotId slot, const MachineCall& call, MakeBookmark
   Answer text = calls_.Execute(header.form, {slot, call.data, saved, TimeOf(header.time)},
                                /*replays=*/answer == nullptr);
   if (has_id) {
-    // The bookmark names one more entry, and a state machine may save that bookmark despite an
-    // error. The entry of a later write would then be replayed for data that lacks that write.
+    // A failed write gets the entry that its bookmark has named too. Otherwise a journal whose
+    // first write has failed would look lost, and a store that wrongly saves that bookmark could
+    // have the entry of a later write replayed for data that lacks that write.
     if (text.ok()) {
       requests_.Add(slot, key, *text);
       journal_.Append(slot, key, *text);
