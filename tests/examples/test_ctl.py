@@ -135,6 +135,8 @@ class ManyShards(OperatedTest):
                      "17 nodes with sanitizers need more than two cores")
     def test_a_recovery_of_a_large_cluster_hears_the_nodes_that_have_come_back(self):
         founders = self.found(3, "--shards=3")
+        # Placement would soon give a copy to each node, and the test needs two nodes without one.
+        self.expect(0, "paused", founders[0], "pause")
         ports = founders + free_ports(14)
         for port in ports[3:]:
             self.start_node(port, self.seeds)
