@@ -111,8 +111,8 @@ class StateMachine {
   // that is arriving (1,000 at most), and 30 for each run of slots that have moved together.
   // Empty: there is no data yet, or it ends with the process.
   //
-  // A call that fails or throws must not save its bookmark. After a restart, this copy would
-  // otherwise count as having a change that it lacks.
+  // If Apply(), Wake() or Restore() fails or throws, it must not save the bookmark of its change.
+  // After a restart the node would take that change for applied, and would not fetch it again.
   virtual std::string Bookmark() { return {}; }
   // Saves this bookmark, too, and returns what waits for the disk. Another thread calls that, while
   // other calls go on here; when it has returned, the bookmark and all changes before it survive
