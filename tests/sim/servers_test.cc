@@ -191,6 +191,17 @@ TEST_CASE("a spare member takes the vote of one that leaves, also if commits are
   CHECK_FALSE(absl::StrContains(result.trace, "of its 2 voters"));
 }
 
+TEST_CASE("the copies of a node that cannot dial are replaced, unless it can again in time") {
+  const bool recovers = GENERATE(false, true);
+  const RunResult result = RunServerText(
+      absl::StrCat("servers seed=1 nodes=4 shards=4 node-timeout=1000ms replace-after=6s\n"
+                   "+5s link n3 all blocks out",
+                   recovers ? " for=3s" : "", "\n+20s heal\n"));
+  CHECK(FirstBrokenRule(result).empty());
+  const size_t removal = result.trace.find("remove the copy on node");
+  CHECK((removal < result.trace.find("# heal")) != recovers);
+}
+
 TEST_CASE("a controller that cannot dial makes room for one that replaces a lost voter") {
   const RunResult result = RunServerText(
       "servers seed=1 nodes=4 latency=100us jitter=0us node-timeout=1000ms replace-after=5s\n"

@@ -155,6 +155,23 @@ void Placer::Found(const HostReport& own, HeardFrom heard, Proposal& proposal) {
                               " has counted: for another one, bootstrap a new cluster")});
 }
 
+// A shard that only an unfit node can lead must be repaired from there. A slow node leads no other
+// shards, because it hands them over. An isolated node also gets those that have stalled elsewhere.
+bool Placer::IsNeeded(const NodeId& node, health::Condition condition, const Content& content,
+                      HeardFrom heard) {
+  // The first shards are dealt out while the nodes still connect to each other.
+  if (content.hosted.empty()) return true;
+  const auto fit = [&](const NodeId& other) {
+    const Report* report = heard(other);
+    return health_.ConditionOf(other, report, content) < health::Condition::kAway ? report
+                                                                                  : nullptr;
+  };
+  return std::ranges::any_of(content.rows, [&](const Row& row) {
+    return row.primary == ReplicaAt(node, row.shard) &&
+           (condition == health::Condition::kSlow || !ChooseSuccessor(content, row, {}, fit).best);
+  });
+}
+
 std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom heard) {
   using health::Condition;
   using Primaries = placement::Member::Primaries;
@@ -171,14 +188,10 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom h
       if (zone != known->details.metadata.end()) node.zone = zone->second;
     }
     const Report* report = heard(id);
-    // A shard that only a slow node can lead must be repaired from there.
-    const auto is_led_there = [&](const Row& row) {
-      return row.primary == ReplicaAt(id, row.shard);
-    };
     const Condition condition = health_.ConditionOf(id, report, content);
     const bool aside = condition == Condition::kSlow;
     node.online = report != nullptr && report->hosting != nullptr &&
-                  (!aside || std::ranges::any_of(content.rows, is_led_there));
+                  (condition < Condition::kSlow || IsNeeded(id, condition, content, heard));
     node.leaving = report != nullptr && report->leaves && report->hosting != nullptr;
     node.failed = condition == Condition::kFailed;
     node.since = health_.NoteUsable(id, node.online);
@@ -189,7 +202,7 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom h
     node.weight = static_cast<int>(report->hosting->weight);
     node.free_bytes = report->hosting->free_bytes.value_or(node.free_bytes);
     if (report->hosting->standby) node.primaries = Primaries::kLastResort;
-    if (condition == Condition::kFar || report->hosting->isolated || health_.BacksOff(id))
+    if (condition == Condition::kFar || condition == Condition::kAway || health_.BacksOff(id))
       node.primaries = Primaries::kNone;
     const bool sound = condition == Condition::kHealthy || condition == Condition::kFar;
     if (!sound || report->departs || report->hosting->yields) node.since = absl::ZeroDuration();

@@ -45,6 +45,9 @@ class Placer : private Part {
   absl::btree_set<std::string> NamedBackups(const Content& content) const;
   void Found(const HostReport& own, HeardFrom heard, Proposal& proposal);
   void Place(const HostReport& own, HeardFrom heard, Proposal& proposal);
+  // Whether placement must use the node although it is slow or isolated.
+  bool IsNeeded(const NodeId& node, health::Condition condition, const Content& content,
+                HeardFrom heard);
   std::vector<placement::Member> Nodes(const Content& content, HeardFrom heard);
   // Tells each line that was not among those of the last call.
   void Warn(absl::btree_set<std::string> lines);

@@ -18,7 +18,7 @@ enum class Condition : uint8_t {
   kFar,       // The node is on probation, but only its distance makes it late.
   kSlow,      // The node is on probation, because it is late again and again.
   kStalled,   // The node stands still while the other copies go on.
-  kAway,      // The observer does not hear the node.
+  kAway,      // The observer does not hear the node, or the node does not reach most voters.
   kFailed,    // A majority of the voters does not hear the node.
 };
 
@@ -29,8 +29,7 @@ struct Evidence {
   bool stalled = false;
   std::optional<absl::Duration> probation = {};  // record::SlowNode::wait.
   bool overdue = false;
-  // The node has lately been late, has lost a shard, or lacks links to the controller or the
-  // voters.
+  // The node has lately been late, has lost a shard, or lacks a link to the controller.
   bool suspected = false;
 };
 

@@ -35,8 +35,9 @@ const ReplicaReport* ReportOf(const Member& replica, HeardFrom heard) {
 
 health::Evidence EvidenceIn(const Report& report, const Content& content, bool backs_off) {
   const bool isolated = report.hosting != nullptr && report.hosting->isolated;
-  return {.probation = content.SlownessOf(report.seat.node),
-          .suspected = report.unheard || isolated || backs_off};
+  return {.silent = isolated,
+          .probation = content.SlownessOf(report.seat.node),
+          .suspected = report.unheard || backs_off};
 }
 
 Successor ChooseSuccessor(const Content& content, const Row& row, const std::vector<NodeId>& among,
