@@ -200,6 +200,8 @@ TEST_CASE("the copies of a node that cannot dial are replaced, unless it can aga
   CHECK(FirstBrokenRule(result).empty());
   const size_t removal = result.trace.find("remove the copy on node");
   CHECK((removal < result.trace.find("# heal")) != recovers);
+  const size_t warning = result.trace.find("counts as unreachable, because it cannot connect");
+  CHECK(warning < removal);
 }
 
 TEST_CASE("a controller that cannot dial makes room for one that replaces a lost voter") {

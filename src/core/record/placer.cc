@@ -155,8 +155,9 @@ void Placer::Found(const HostReport& own, HeardFrom heard, Proposal& proposal) {
                               " has counted: for another one, bootstrap a new cluster")});
 }
 
-// A shard that only an unfit node can lead must be repaired from there. A slow node leads no other
-// shards, because it hands them over. An isolated node also gets those that have stalled elsewhere.
+// A shard that only a slow or isolated node can lead must be repaired from there. A slow node hands
+// all other shards over. But a stalled shard may fail over to an isolated node, so that node is
+// needed only if the shard has no other successor.
 bool Placer::IsNeeded(const NodeId& node, health::Condition condition, const Content& content,
                       HeardFrom heard) {
   // The first shards are dealt out while the nodes still connect to each other.
@@ -221,8 +222,8 @@ void Placer::Place(const HostReport& own, HeardFrom heard, Proposal& proposal) {
       });
   std::vector<placement::Shard> shards = ShardsToPlace(content, heard, /*far_counts=*/true);
   loads_.Settle(shards, now_);
-  const absl::StatusOr<placement::Plan> plan =
-      placement::NextSteps({Nodes(content, heard), std::move(shards)}, policy);
+  const placement::Layout layout{Nodes(content, heard), std::move(shards)};
+  const absl::StatusOr<placement::Plan> plan = placement::NextSteps(layout, policy);
   if (!plan.ok()) return Warn({absl::StrCat("no placement: ", plan.status().message())});
   for (const placement::Step& step : plan->steps)
     journal_.Tell({RecordEvent::Kind::kPlaced, placement::Describe(Begin(step, proposal, rng_))});
@@ -232,6 +233,16 @@ void Placer::Place(const HostReport& own, HeardFrom heard, Proposal& proposal) {
   for (const placement::Finding& finding : plan->findings) {
     if (finding.kind != placement::Finding::Kind::kNodesAway)
       lines.insert(placement::Describe(finding));
+  }
+  // The other nodes hear an isolated node, so nothing else tells why its copies are replaced.
+  for (const placement::Member& node : layout.nodes) {
+    const Report* report = heard(node.id);
+    if (node.online || node.since < options_.node_timeout || report == nullptr ||
+        health_.ConditionOf(node.id, report, content) != health::Condition::kAway)
+      continue;
+    lines.insert(absl::StrCat("node ", clusterkit::Describe(content.Find(node.id)->client),
+                              " counts as unreachable, because it cannot connect to most voters: "
+                              "check the network and the firewall between it and their bus ports"));
   }
   Warn(std::move(lines));
 }

@@ -25,7 +25,7 @@ enum class Condition : uint8_t {
 // The controller and the primaries each leave alone the fields that they cannot know.
 struct Evidence {
   bool failed = false;
-  bool silent = false;
+  bool silent = false;  // See Condition::kAway.
   bool stalled = false;
   std::optional<absl::Duration> probation = {};  // record::SlowNode::wait.
   bool overdue = false;
