@@ -39,7 +39,9 @@ Goodbye::Reason ReasonFor(const absl::Status& error) {
 
 void NodeCore::Impl::Begin(Instant now) {
   journal_.BeginInput();
-  if (now - process_.now > process_.options.HandshakeTimeout()) shard_.copy.OnWake(now);
+  if (now - process_.now > process_.options.HandshakeTimeout()) {
+    shard_.copy.OnSleep(process_.now, now);
+  }
   process_.now = std::max(process_.now, now);
 }
 

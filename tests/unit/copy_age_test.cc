@@ -107,6 +107,22 @@ TEST_CASE("what a host reads right after a long sleep does not make its copy you
   CHECK(Stands(replica) == goes_on);
 }
 
+TEST_CASE("a copy whose first bytes are read right after a sleep is as old as that sleep") {
+  CoreWithPeers replica(Nodes(), 8);
+  const Options& options = replica.core().options();
+  const absl::Duration stall = options.HandshakeTimeout() + absl::Milliseconds(200);
+  const bool long_sleep = GENERATE(false, true);
+  replica.Sleep(long_sleep ? options.ReplicaValidity() + absl::Seconds(1) : stall);
+  if (GENERATE(false, true)) {  // The process stalls again before it has emptied its buffers.
+    replica.Report({});
+    replica.Sleep(stall);
+  }
+  replica.Report({.progress = kFullCopy, .linked_to = TestNode(1)});
+  replica.Report({.progress = kFullCopy});
+  replica.HearOfFailure(1, 2, 3);
+  CHECK(Stands(replica) == !long_sleep);
+}
+
 TEST_CASE("a link that is made after a long sleep makes a copy young at once") {
   CoreWithPeers replica(Nodes(), 8);
   const absl::Duration limit = replica.core().options().ReplicaValidity();

@@ -1,6 +1,13 @@
 #include "engine/shard/own_copy.h"
 
+#include <algorithm>
+
 namespace clusterkit {
+
+void OwnCopy::OnSleep(Instant since, Instant until) {
+  if (!HasJustWoken(since)) slept_at_ = since;
+  woke_at_ = until;
+}
 
 bool OwnCopy::OnReport(const ReplicationStatus& status, const std::optional<NodeId>& primary,
                        Instant now) {
@@ -18,10 +25,12 @@ bool OwnCopy::OnReport(const ReplicationStatus& status, const std::optional<Node
   // Also when the host finds more in its buffers after the break.
   const bool late = !linked && told_final_ && progressed;
   if (linked || late) told_final_ = false;
-  // Whatever else a host says of its last byte may be about a former primary. And bytes that are
-  // read right after a long sleep may have waited in buffers for as long.
-  const bool awake = now - woke_at_ > options_->HandshakeTimeout();
-  if ((linked || broke) && awake) current_at_ = now - status.since_last_io;
+  // Whatever else a host says of its last byte may be about a former primary.
+  if (linked || broke) {
+    current_at_ = now - status.since_last_io;
+    // Bytes that are read right after a sleep may have waited in buffers since that sleep began.
+    if (HasJustWoken(now)) current_at_ = std::min(current_at_, slept_at_);
+  }
   // The next link is made after the sleep: nothing old waits in its buffers.
   if (broke) woke_at_ = Instant::InfinitePast();
   return broke || late;

@@ -27,8 +27,8 @@ class OwnCopy {
     return status_.linked_to.has_value() && status_.linked_to == primary;
   }
 
-  // The process was stopped, or its machine asleep, until now.
-  void OnWake(Instant now) { woke_at_ = now; }
+  // The process was stopped, or its machine asleep, between these two times.
+  void OnSleep(Instant since, Instant until);
   // `primary`: the one that this node follows. True if nothing more will come from that primary for
   // now: those that compare copies for an election are to know how far this one has come.
   bool OnReport(const ReplicationStatus& status, const std::optional<NodeId>& primary, Instant now);
@@ -41,6 +41,9 @@ class OwnCopy {
   bool OnTelling(bool final);
 
  private:
+  // The host may still be reading bytes that arrived while the process slept.
+  bool HasJustWoken(Instant now) const { return now - woke_at_ <= options_->HandshakeTimeout(); }
+
   const Options* options_;
   ReplicationStatus status_;
   bool reported_ = false;
@@ -49,6 +52,7 @@ class OwnCopy {
   // about that link.
   bool old_link_up_ = false;
   Instant current_at_ = Instant::InfinitePast();
+  Instant slept_at_ = Instant::InfinitePast();
   Instant woke_at_ = Instant::InfinitePast();
 };
 
