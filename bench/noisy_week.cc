@@ -45,9 +45,9 @@ void AddNoise(Deployment& all, const Name& name) {
   });
 }
 
-bool IsSetAside(Deployment& all, const Name& name) {
+bool IsOnProbation(Deployment& all, const Name& name) {
   const std::shared_ptr<const ClusterView> view = all.cluster.node("n0").view();
-  return view->record()->hosting->version->content->IsSetAside(all.cluster.IdOf(name));
+  return view->record()->hosting->version->content->IsOnProbation(all.cluster.IdOf(name));
 }
 
 int Run(double days, uint32_t loss, int rate) {
@@ -77,7 +77,7 @@ int Run(double days, uint32_t loss, int rate) {
   for (int64_t second = 1; second <= static_cast<int64_t>(days * 86400); ++second) {
     all.cluster.Advance(absl::Seconds(1));
     for (size_t i = 0; i < names.size(); ++i) {
-      const bool now = IsSetAside(all, names[i]);
+      const bool now = IsOnProbation(all, names[i]);
       verdicts += now && !aside[i] ? 1 : 0;
       aside[i] = now;
     }
@@ -89,7 +89,8 @@ int Run(double days, uint32_t loss, int rate) {
 
   const Instant slowed = all.cluster.now();
   all.cluster.SetDiskFaults("n1", {.sync_latency = absl::Milliseconds(300)});
-  if (!all.cluster.AdvanceUntil([&] { return IsSetAside(all, "n1"); }, absl::Minutes(1))) return 1;
+  if (!all.cluster.AdvanceUntil([&] { return IsOnProbation(all, "n1"); }, absl::Minutes(1)))
+    return 1;
   std::cout << "then a node whose syncs take 300 ms is set aside after "
             << all.cluster.now() - slowed << "\n";
   return 0;

@@ -10,8 +10,8 @@
 
 #include "base/check.h"
 #include "service/copy/bookmark.h"
-#include "service/replication/copy_feed.h"
-#include "service/replication/copy_intake.h"
+#include "service/replication/copy_receiver.h"
+#include "service/replication/copy_sender.h"
 #include "service/text_machine.h"
 
 namespace clusterkit {
@@ -24,14 +24,14 @@ std::string_view TakeText(std::string_view& input) {
   return text;
 }
 
-void TellLeader(CopyFeed& feed, const CopyMessage& message) {
+void TellLeader(CopySender& sender, const CopyMessage& message) {
   if (const auto* follow = std::get_if<FollowMessage>(&message)) {
-    feed.OnFollow(LinkId{1}, *follow, Instant());
+    sender.OnFollow(LinkId{1}, *follow, Instant());
   } else if (const auto* confirm = std::get_if<ConfirmMessage>(&message)) {
-    feed.OnConfirm(LinkId{1}, *confirm, Instant());
+    sender.OnConfirm(LinkId{1}, *confirm, Instant());
   }
-  feed.Feed(Turn::Spent());
-  for (const CopyFeed::Outgoing& out : feed.Take()) {
+  sender.Feed(Turn::Spent());
+  for (const CopySender::Outgoing& out : sender.Take()) {
     if (out.message) CLUSTERKIT_CHECK(DecodeCopyMessage(EncodeCopyMessage(*out.message)).ok());
   }
 }
@@ -44,16 +44,16 @@ void Run(std::string_view input) {
   (void)DecodeLogEntry(disk.bookmark);
   ShardCopy replica(&disk, 1, kLogBytes), leader(&memory, 2, kLogBytes);
   replica.CheckInvariants();
-  CopyIntake intake(&replica, [] { return 3; });
+  CopyReceiver receiver(&replica, [] { return 3; });
   leader.Adopt();
   CLUSTERKIT_CHECK(leader.Lead(Epoch{1}) && leader.Execute(SlotId{1}, "x").ok());
-  CopyFeed feed(&leader, Epoch{1}, absl::Seconds(1));
+  CopySender sender(&leader, Epoch{1}, absl::Seconds(1));
   bool follows = !replica.snapshot().clearing();
   while (!input.empty()) {
     const absl::StatusOr<CopyMessage> message = DecodeCopyMessage(TakeText(input));
     if (!message.ok()) continue;
-    TellLeader(feed, *message);
-    follows = follows && intake.Queue(*message, 0).ok() && intake.Work(Turn()).ok();
+    TellLeader(sender, *message);
+    follows = follows && receiver.Queue(*message, 0).ok() && receiver.Work(Turn()).ok();
     replica.CheckInvariants();
   }
   // Whatever a copy has taken, it can read its own bookmark.

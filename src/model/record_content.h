@@ -177,7 +177,7 @@ struct Content {
   // SlowNode::wait, if the node is set aside.
   std::optional<absl::Duration> SlownessOf(const NodeId& node) const;
   bool IsFar(const NodeId& node) const { return SlownessOf(node) == absl::ZeroDuration(); }
-  bool IsSetAside(const NodeId& node) const { return SlownessOf(node).has_value(); }
+  bool IsOnProbation(const NodeId& node) const { return SlownessOf(node).has_value(); }
   std::vector<NodeId> HostedBy(const NodeId& node) const;
   // In a group: the members before and after this one, which watch it as replicas would.
   std::vector<NodeId> RingAround(const NodeId& member) const;

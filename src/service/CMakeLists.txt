@@ -39,8 +39,8 @@ clusterkit_library(service
     moves/slot_departures.cc
     moves/slot_recalls.cc
     moves/slot_streams.cc
-    replication/copy_feed.cc
-    replication/copy_intake.cc
+    replication/copy_receiver.cc
+    replication/copy_sender.cc
     replication/entry_clock.cc
     replication/follower_role.cc
     replication/initial_load.cc

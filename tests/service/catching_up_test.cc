@@ -96,7 +96,7 @@ TEST_CASE("A replica that has executed a failed write takes that slot anew, also
   FillAndCommit(leader, replica);
   leader.machine.broken = true;
   REQUIRE_FALSE(leader.copy.Execute(SlotId{7}, "new").ok());
-  for (leader.feed->Feed(); const CopyFeed::Outgoing& out : leader.feed->Take())
+  for (leader.feed->Feed(); const CopySender::Outgoing& out : leader.feed->Take())
     REQUIRE(Take(replica, OverTheWire(*out.message)).ok());
   REQUIRE(replica.machine.texts[7] == "oldnew");
   replica.copy.log().Commit(leader.end());  // The leader has not waited for this replica.
@@ -281,7 +281,7 @@ TEST_CASE("Snapshots and clearing stop when their turn is over") {
   CHECK(leader.feed->HasWork());
 
   leader.feed->Feed();
-  for (const CopyFeed::Outgoing& out : leader.feed->Take()) {
+  for (const CopySender::Outgoing& out : leader.feed->Take()) {
     REQUIRE(replica.intake->Queue(*out.message, 0).ok());
   }
   REQUIRE(replica.intake->Work(Turn(&clock)).ok());

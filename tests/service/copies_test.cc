@@ -158,7 +158,7 @@ TEST_CASE("A slow replica is sent no more than it confirms, and costs no memory"
   for (int i = 0; i < 1000; ++i) {
     leader.Write(1, "0123456789");
     leader.feed->Feed();
-    for (const CopyFeed::Outgoing& out : leader.feed->Take()) sent += out.message ? 1 : 0;
+    for (const CopySender::Outgoing& out : leader.feed->Take()) sent += out.message ? 1 : 0;
   }
   CHECK(sent <= 32);
   CHECK(leader.feed->ProgressOfAll().empty());  // It has fallen behind the log, and begins anew.

@@ -130,7 +130,7 @@ TEST_CASE("half of the nodes can be far") {
   nodes.MoveAway("n2");
   nodes.MoveAway("n3");
   CHECK(nodes.Within(absl::Seconds(20), [&] {
-    return nodes.Aside() == std::set<Name>{"n2", "n3"};
+    return nodes.OnProbation() == std::set<Name>{"n2", "n3"};
   }));
 }
 

@@ -32,17 +32,17 @@ struct GreyNodes : Deployed {
     disk.sync_latency = absl::Milliseconds(millis);
     cluster.SetDiskFaults(name, disk);
   }
-  std::set<Name> Aside() {
+  std::set<Name> OnProbation() {
     std::set<Name> aside;
     for (const auto& node : View(Running().back())->record()->hosting->version->content->slow) {
       if (node.wait) aside.insert(MachineOf(node.node));
     }
     return aside;
   }
-  void SetAside(const Name& name) {
+  void PutOnProbation(const Name& name) {
     SetSync(name, 300);
-    REQUIRE(
-        Within(absl::Seconds(10), [&] { return Aside() == std::set{name} && Leads(name) == 0; }));
+    REQUIRE(Within(absl::Seconds(10),
+                   [&] { return OnProbation() == std::set{name} && Leads(name) == 0; }));
     cluster.Advance(absl::Seconds(1));
   }
   std::vector<placement::Shard> Shards() { return service(Running().back()).shards(); }

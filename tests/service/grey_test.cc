@@ -22,15 +22,15 @@ TEST_CASE(
     "a slow node loses its sets, primaries and office, is named, and returns when it is well") {
   GreyNodes nodes(3);
   const Name slow = nodes.Controller();
-  nodes.SetAside(slow);
+  nodes.PutOnProbation(slow);
   nodes.cluster.Advance(absl::Seconds(30));
-  CHECK(nodes.Aside() == std::set{slow});
+  CHECK(nodes.OnProbation() == std::set{slow});
   CHECK(nodes.Holds(slow, /*in_sync=*/true) == 0);
   CHECK(nodes.Controller() != slow);
   CHECK(nodes.Said("is set aside, because it has held writes up"));
   nodes.SetSync(slow, 1);
   CHECK(nodes.Settle() == kFine);
-  CHECK(nodes.Aside().empty());
+  CHECK(nodes.OnProbation().empty());
   CHECK(nodes.CheckHistories() == kFine);
 }
 
@@ -41,7 +41,8 @@ TEST_CASE("the commit that sets a node aside also names the successors of its pr
   const auto content = [&] { return nodes.View(controller)->record()->hosting->version->content; };
   // Each commit takes long enough for this test to see it.
   for (const Name& name : nodes.Running()) nodes.SetSync(name, name == slow ? 300 : 30);
-  REQUIRE(nodes.cluster.AdvanceUntil([&] { return content()->IsSetAside(id); }, absl::Seconds(10)));
+  REQUIRE(
+      nodes.cluster.AdvanceUntil([&] { return content()->IsOnProbation(id); }, absl::Seconds(10)));
   const auto is_handed_over = [](const record::Row& row) { return !row.successor.IsZero(); };
   CHECK(std::ranges::count_if(content()->rows, is_handed_over) == 2);
 }
@@ -81,13 +82,14 @@ TEST_CASE("a slow primary hands over, although each of its syncs outlasts a hand
   GreyNodes nodes(std::move(setup));
   nodes.SetSync("n1", 300);
   CHECK(nodes.Within(absl::Seconds(15), [&] { return nodes.Leads("n1") == 0; }));
-  CHECK(nodes.Aside() == std::set<Name>{"n1"});
+  CHECK(nodes.OnProbation() == std::set<Name>{"n1"});
 }
 
 TEST_CASE("a copy that holds writes up whenever it tries to enter the set is slow, too") {
   GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
   nodes.SetSync("n1", 2500);
-  CHECK(nodes.Within(absl::Seconds(12), [&] { return nodes.Aside() == std::set<Name>{"n1"}; }));
+  CHECK(
+      nodes.Within(absl::Seconds(12), [&] { return nodes.OnProbation() == std::set<Name>{"n1"}; }));
 }
 
 TEST_CASE("a slow primary is set aside although it leads the only shard that is written") {
@@ -100,7 +102,7 @@ TEST_CASE("a slow primary is set aside although it leads the only shard that is 
     nodes.cluster.SetFaults(slow, other, {.latency = absl::Milliseconds(150)});
     nodes.cluster.SetFaults(other, slow, {.latency = absl::Milliseconds(150)});
   }
-  for (int round = 0; round < 20 && nodes.Aside().empty(); ++round) {
+  for (int round = 0; round < 20 && nodes.OnProbation().empty(); ++round) {
     for (int step = 0; step < 25; ++step) {
       if (pauses && step == 10) nodes.cluster.Pause(slow);
       if (!nodes.cluster.Paused(slow))
@@ -110,7 +112,7 @@ TEST_CASE("a slow primary is set aside although it leads the only shard that is 
     }
     nodes.cluster.Resume(slow);
   }
-  CHECK(nodes.Aside() == std::set{slow});
+  CHECK(nodes.OnProbation() == std::set{slow});
 }
 
 TEST_CASE("idle nodes bear with the primary of the only written shard while it takes a burst") {
@@ -130,7 +132,7 @@ TEST_CASE("idle nodes bear with the primary of the only written shard while it t
     nodes.cluster.Resume(busy);
     REQUIRE(nodes.Holds(busy, /*in_sync=*/true) == 6);
   }
-  CHECK(nodes.Aside().empty());
+  CHECK(nodes.OnProbation().empty());
 }
 
 TEST_CASE("nobody is set aside if all disks are slow, or if one node pauses once") {
@@ -150,11 +152,11 @@ TEST_CASE("nobody stays aside if all links lose frames alike") {
   Deployed::Setup setup = GreyNodes::SetupOf(GENERATE(3, 5), absl::Minutes(5), absl::Seconds(2));
   setup.seed = GENERATE(1, 2, 3);
   GreyNodes nodes(std::move(setup));
-  nodes.SetAside("n1");
+  nodes.PutOnProbation("n1");
   nodes.SetSync("n1", 1);
   nodes.cluster.SetDefaultFaults({.loss_per_mille = 10});
   nodes.cluster.Advance(absl::Seconds(30));
-  CHECK_FALSE(nodes.Within(absl::Seconds(40), [&] { return !nodes.Aside().empty(); }));
+  CHECK_FALSE(nodes.Within(absl::Seconds(40), [&] { return !nodes.OnProbation().empty(); }));
 }
 
 TEST_CASE("under overload a disk may stand still now and then, but may not hang or stay slow") {
@@ -195,7 +197,7 @@ TEST_CASE("under overload a disk may stand still now and then, but may not hang 
     flood(2600);
   }
   CHECK(sets() == before);
-  CHECK(nodes.Aside().empty());
+  CHECK(nodes.OnProbation().empty());
   if (GENERATE(false, true)) {
     nodes.site("n1").faults.sync_hangs = true;
     flood(2700);
@@ -207,7 +209,7 @@ TEST_CASE("under overload a disk may stand still now and then, but may not hang 
   } else {
     nodes.SetSync("n1", 500);
     for (int i = 0; i < 30 && nodes.Leads("n1") > 0; ++i) flood(1000);
-    CHECK(nodes.Aside() == std::set<Name>{"n1"});
+    CHECK(nodes.OnProbation() == std::set<Name>{"n1"});
   }
   CHECK(nodes.Leads("n1") == 0);
   CHECK(nodes.Within(absl::Seconds(30), [&] {
@@ -217,7 +219,7 @@ TEST_CASE("under overload a disk may stand still now and then, but may not hang 
 
 TEST_CASE("a node that is set aside counts again when another copy fails") {
   GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
-  nodes.SetAside("n0");
+  nodes.PutOnProbation("n0");
   if (GENERATE(false, true)) {
     nodes.cluster.Crash("n1");
   } else {
@@ -233,7 +235,7 @@ TEST_CASE("a node that is set aside counts again when another copy fails") {
 TEST_CASE("a node that stays slow is replaced, and one that recovers in time is not") {
   GreyNodes nodes(4, absl::Seconds(20), absl::Seconds(15));
   const int64_t held = nodes.Holds("n0", /*in_sync=*/false);
-  nodes.SetAside("n0");
+  nodes.PutOnProbation("n0");
   // The probation of one node timeout then lasts beyond `replace_after`.
   nodes.cluster.Advance(absl::Seconds(10));
   const bool recovers = GENERATE(false, true);
@@ -245,7 +247,7 @@ TEST_CASE("a node that stays slow is replaced, and one that recovers in time is 
 
 TEST_CASE("a shard whose last copy is on a slow node gets further ones") {
   GreyNodes nodes(5);
-  nodes.SetAside("n4");
+  nodes.PutOnProbation("n4");
   const std::vector<Name> others = nodes.Neighbours("n4");
   REQUIRE(others.size() == 2);
   nodes.service(others[0]).PauseCluster(true);
@@ -254,7 +256,7 @@ TEST_CASE("a shard whose last copy is on a slow node gets further ones") {
     nodes.cluster.Crash(name);
     nodes.cluster.Advance(absl::Seconds(5));
   }
-  REQUIRE(nodes.Aside() == std::set<Name>{"n4"});
+  REQUIRE(nodes.OnProbation() == std::set<Name>{"n4"});
   nodes.service("n4").PauseCluster(false);
   CHECK(nodes.TakesWrites(absl::Seconds(12)));
 }

@@ -8,8 +8,8 @@
 #include <string>
 
 #include "service/copy/shard_copy.h"
-#include "service/replication/copy_feed.h"
-#include "service/replication/copy_intake.h"
+#include "service/replication/copy_receiver.h"
+#include "service/replication/copy_sender.h"
 #include "service/text_machine.h"
 #include "support/catch.h"
 #include "support/view_builder.h"
@@ -34,9 +34,9 @@ struct TestCopy {
   uint64_t draws = 0;
   TextMachine machine;
   ShardCopy copy;
-  std::optional<CopyFeed> feed;      // Of a leader.
-  std::optional<CopyIntake> intake;  // Of a replica.
-  absl::Status broken;               // Why the replica has hung up.
+  std::optional<CopySender> feed;      // Of a leader.
+  std::optional<CopyReceiver> intake;  // Of a replica.
+  absl::Status broken;                 // Why the replica has hung up.
 
   int links = 0;
   LinkId link() const { return LinkId{name * 1000u + static_cast<unsigned>(links)}; }
@@ -104,7 +104,7 @@ inline int Talk(TestCopy& leader, TestCopy& replica, int most = 100000, absl::Du
   leader.feed->Feed();
   for (bool more = true; more && count < most;) {
     more = false;
-    for (const CopyFeed::Outgoing& out : leader.feed->Take()) {
+    for (const CopySender::Outgoing& out : leader.feed->Take()) {
       if (out.link != replica.link() || !replica.intake) continue;
       if (out.message) replica.broken = Take(replica, OverTheWire(*out.message));
       if (!out.message || !replica.broken.ok()) {

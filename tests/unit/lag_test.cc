@@ -15,7 +15,7 @@ namespace clusterkit::health {
 namespace {
 
 using absl::Milliseconds;
-using record::Holdup;
+using record::LagReport;
 using record::test::Node;
 
 struct Scored {
@@ -35,12 +35,12 @@ struct Scored {
     scores.OnArrivedLate(Node(node), length, std::vector{Node(1), Node(node ^ 1U)}, now);
     scores.OnArrivedInTime(Node(node), now);
   }
-  Holdup ReportOf(uint8_t node) const {
-    const std::vector<Holdup> report = scores.Report();
-    const auto found = std::ranges::find(report, Node(node), &Holdup::node);
-    return found == report.end() ? Holdup() : *found;
+  LagReport ReportOf(uint8_t node) const {
+    const std::vector<LagReport> report = scores.Report();
+    const auto found = std::ranges::find(report, Node(node), &LagReport::node);
+    return found == report.end() ? LagReport() : *found;
   }
-  bool IsSlow(uint8_t node) const { return ReportOf(node).level >= Holdup::kTooMuch; }
+  bool IsSlow(uint8_t node) const { return ReportOf(node).level >= LagReport::kTooMuch; }
   // Returns for how long the node has to be late all the time until it counts as slow.
   absl::Duration TimeToFind(uint8_t node) {
     const Instant began = now;
@@ -190,12 +190,12 @@ TEST_CASE("among peers with hiccups, a node on probation is reported while it is
   f.PutOnProbation(2);
   for (int i = 0; i < 4000; ++i) {
     f.Stall(2, Milliseconds(300));
-    REQUIRE(f.ReportOf(2).level == Holdup::kTooMuch / 2);
+    REQUIRE(f.ReportOf(2).level == LagReport::kTooMuch / 2);
   }
   f.Hiccup(absl::Seconds(5), absl::Minutes(2));
   for (int i = 0; i < 20; ++i) {
     f.Hiccup(absl::Seconds(5), absl::Seconds(3));
-    CHECK(f.ReportOf(2).level < Holdup::kTooMuch / 3);  // Which lets the node return.
+    CHECK(f.ReportOf(2).level < LagReport::kTooMuch / 3);  // Which lets the node return.
   }
 }
 

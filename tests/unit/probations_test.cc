@@ -18,7 +18,7 @@ struct Verdicts {
   void Say(uint8_t node, const std::map<uint8_t, uint64_t>& levels, int wait_ms = 300) {
     auto host = std::make_shared<HostReport>();
     for (const auto& [other, level] : levels)
-      host->holdups.push_back({Node(other), level, absl::Milliseconds(wait_ms)});
+      host->lag_reports.push_back({Node(other), level, absl::Milliseconds(wait_ms)});
     reports[Node(node)].hosting = host;
   }
   // Returns the nodes that are set aside after that time.
@@ -51,36 +51,36 @@ struct Verdicts {
 
 TEST_CASE("the node that a primary reports is set aside, unless that primary reports two") {
   Verdicts verdicts;
-  verdicts.Say(1, {{2, Holdup::kTooMuch - 1}});
-  verdicts.Say(3, {{2, Holdup::kTooMuch - 1}});
+  verdicts.Say(1, {{2, LagReport::kTooMuch - 1}});
+  verdicts.Say(3, {{2, LagReport::kTooMuch - 1}});
   CHECK(verdicts.Wait().empty());
   verdicts.Say(3, {});
   const bool two = GENERATE(false, true);
-  verdicts.Say(1, {{2, Holdup::kTooMuch}, {3, two ? 3 : 1}, {77, Holdup::kTooMuch}});
+  verdicts.Say(1, {{2, LagReport::kTooMuch}, {3, two ? 3 : 1}, {77, LagReport::kTooMuch}});
   CHECK(verdicts.Wait(absl::Seconds(two ? 1 : 3)) == std::vector{Node(two ? 1 : 2)});
 }
 
 TEST_CASE("evidence from one link waits for two seconds, in which other links may overturn it") {
   Verdicts verdicts;
-  verdicts.Say(1, {{2, Holdup::kTooMuch}});
-  verdicts.Say(2, {{1, Holdup::kTooMuch / 2}});
+  verdicts.Say(1, {{2, LagReport::kTooMuch}});
+  verdicts.Say(2, {{1, LagReport::kTooMuch / 2}});
   verdicts.Say(3, {{2, 1}});  // A hiccup is no second link.
   CHECK(verdicts.Wait(absl::Seconds(2)).empty());
   verdicts.Say(3, {});
   SECTION("no other link is slow") { CHECK(verdicts.Wait() == std::vector{Node(2)}); }
   SECTION("the sender is late elsewhere") {
-    verdicts.Say(3, {{1, Holdup::kTooMuch / 2}});
+    verdicts.Say(3, {{1, LagReport::kTooMuch / 2}});
     CHECK(verdicts.Wait() == std::vector{Node(1)});
   }
   SECTION("evidence that drains between standstills does not begin the wait again") {
-    verdicts.Say(1, {{2, Holdup::kTooMuch - 1}});
+    verdicts.Say(1, {{2, LagReport::kTooMuch - 1}});
     CHECK(verdicts.Wait().empty());
-    verdicts.Say(1, {{2, Holdup::kTooMuch}});
+    verdicts.Say(1, {{2, LagReport::kTooMuch}});
     CHECK(verdicts.Wait() == std::vector{Node(2)});
   }
   SECTION("another link has a wait of its own") {
     verdicts.Say(2, {});
-    verdicts.Say(3, {{4, Holdup::kTooMuch + 1}});
+    verdicts.Say(3, {{4, LagReport::kTooMuch + 1}});
     CHECK(verdicts.Wait(absl::Seconds(2)).empty());
     CHECK(verdicts.Wait() == std::vector{Node(4)});
   }
@@ -91,7 +91,7 @@ TEST_CASE("evidence from one link waits for two seconds, in which other links ma
       verdicts.Say(1, {});
       verdicts.Say(2, {});
       verdicts.Wait();
-      verdicts.Say(1, {{2, Holdup::kTooMuch}});
+      verdicts.Say(1, {{2, LagReport::kTooMuch}});
     }
     CHECK(verdicts.Wait(absl::Seconds(2)).empty());
     CHECK(verdicts.Wait() == std::vector{Node(2)});
@@ -101,15 +101,15 @@ TEST_CASE("evidence from one link waits for two seconds, in which other links ma
 TEST_CASE("a node that two primaries report, or that reports its own disk, is set aside at once") {
   Verdicts verdicts;
   const uint8_t sender = GENERATE(1, 2);
-  verdicts.Say(sender, {{2, Holdup::kTooMuch}});
-  if (sender == 1) verdicts.Say(3, {{2, Holdup::kTooMuch / 3}});
+  verdicts.Say(sender, {{2, LagReport::kTooMuch}});
+  if (sender == 1) verdicts.Say(3, {{2, LagReport::kTooMuch / 3}});
   CHECK(verdicts.Wait() == std::vector{Node(2)});
 }
 
 TEST_CASE("fewer than half of the nodes are set aside") {
   Verdicts verdicts;
   const size_t members = verdicts.version.content->members.size();
-  for (uint8_t n = 1; n <= members; ++n) verdicts.Say(n, {{n, Holdup::kTooMuch}});
+  for (uint8_t n = 1; n <= members; ++n) verdicts.Say(n, {{n, LagReport::kTooMuch}});
   CHECK(verdicts.Wait(absl::Seconds(10)).size() == (members - 1) / 2);
 }
 
@@ -122,7 +122,7 @@ TEST_CASE("a node returns when it has been well for a time that doubles with eac
       CHECK(verdicts.version.content->slow.empty());
       continue;
     }
-    verdicts.Say(1, {{2, Holdup::kTooMuch}});
+    verdicts.Say(1, {{2, LagReport::kTooMuch}});
     REQUIRE(verdicts.Wait(20 * timeout).size() == 1);
     verdicts.Say(1, {});
     CHECK(verdicts.Wait(timeouts * timeout - absl::Seconds(1)).size() == 1);
@@ -132,7 +132,7 @@ TEST_CASE("a node returns when it has been well for a time that doubles with eac
 
 TEST_CASE("a node that restarts more often than its probation lasts still returns") {
   Verdicts verdicts;
-  verdicts.Say(2, {{2, Holdup::kTooMuch}});
+  verdicts.Say(2, {{2, LagReport::kTooMuch}});
   REQUIRE(verdicts.Wait().size() == 1);
   verdicts.Say(2, {});
   const absl::Duration uptime = verdicts.options.node_timeout * 2 / 3;
@@ -146,9 +146,9 @@ TEST_CASE("a node that restarts more often than its probation lasts still return
 
 TEST_CASE("a node is far only while its distance explains the waits of all primaries") {
   Verdicts verdicts;
-  verdicts.Say(1, {{2, Holdup::kTooMuch}}, /*wait_ms=*/0);
+  verdicts.Say(1, {{2, LagReport::kTooMuch}}, /*wait_ms=*/0);
   for (const int wait_ms : {0, 300, 0}) {
-    verdicts.Say(3, {{2, Holdup::kTooMuch / 2}}, wait_ms);
+    verdicts.Say(3, {{2, LagReport::kTooMuch / 2}}, wait_ms);
     CHECK(verdicts.Wait() == std::vector{Node(2)});
     CHECK(verdicts.version.content->IsFar(Node(2)) == (wait_ms == 0));
   }
@@ -157,7 +157,7 @@ TEST_CASE("a node is far only while its distance explains the waits of all prima
 TEST_CASE("a slow node becomes far only after it has mostly seemed far") {
   Verdicts verdicts;
   const auto is_far_after = [&](absl::Duration time, int wait_ms) {
-    for (const uint8_t sender : {1, 3}) verdicts.Say(sender, {{2, Holdup::kTooMuch}}, wait_ms);
+    for (const uint8_t sender : {1, 3}) verdicts.Say(sender, {{2, LagReport::kTooMuch}}, wait_ms);
     REQUIRE(verdicts.Wait(time) == std::vector{Node(2)});
     return verdicts.version.content->IsFar(Node(2));
   };
@@ -184,11 +184,11 @@ TEST_CASE("a slow node becomes far only after it has mostly seemed far") {
 TEST_CASE("a difference carries who is set aside, so that a controller that knows none counts") {
   Verdicts verdicts;
   const Version older = verdicts.version;
-  verdicts.Say(1, {{2, Holdup::kTooMuch}});
+  verdicts.Say(1, {{2, LagReport::kTooMuch}});
   REQUIRE(verdicts.Wait(absl::Seconds(3)).size() == 1);
   const VersionPtr next = Add(*verdicts.version.content, Subtract(older, *older.content), nullptr);
   REQUIRE(next != nullptr);
-  CHECK(!next->content->IsSetAside(Node(2)));
+  CHECK(!next->content->IsOnProbation(Node(2)));
 }
 
 }  // namespace

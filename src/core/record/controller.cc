@@ -140,7 +140,7 @@ void Controller::Steer(Proposal& proposal) {
 // A slow controller would be slow to commit its own verdict, so its successor does that. A node
 // that is elected again all the same may be the only one that can be, and stays.
 bool Controller::ResignsAsSlow(const Proposal& proposal) {
-  if (!proposal.content().IsSetAside(table_.self_id())) return false;
+  if (!proposal.content().IsOnProbation(table_.self_id())) return false;
   const auto is_other = [this](const Seat& voter) {
     return voter != metadata_.seat() && metadata_.Reaches(voter);
   };

@@ -190,14 +190,14 @@ std::vector<placement::Member> Placer::Nodes(const Content& content, HeardFrom h
     }
     const Report* report = heard(id);
     const Condition condition = health_.ConditionOf(id, report, content);
-    const bool aside = condition == Condition::kSlow;
+    const bool on_probation = condition == Condition::kSlow;
     node.online = report != nullptr && report->hosting != nullptr &&
                   (condition < Condition::kSlow || IsNeeded(id, condition, content, heard));
     node.leaving = report != nullptr && report->leaves && report->hosting != nullptr;
     node.failed = condition == Condition::kFailed;
     node.since = health_.NoteUsable(id, node.online);
     if (!node.online) {
-      if (aside && health_.probations().Recovers(id)) node.since = absl::ZeroDuration();
+      if (on_probation && health_.probations().Recovers(id)) node.since = absl::ZeroDuration();
       continue;
     }
     node.weight = static_cast<int>(report->hosting->weight);

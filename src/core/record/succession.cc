@@ -34,7 +34,7 @@ std::vector<ShardId> Succession::ShardsToLookAt(const Content& content) {
     nodes.insert(edited->begin(), edited->end());
     nodes.insert(table_.self_id());
     for (const SlowNode& slow : content.slow) {
-      if (slow.wait && !seen->IsSetAside(slow.node)) nodes.insert(slow.node);
+      if (slow.wait && !seen->IsOnProbation(slow.node)) nodes.insert(slow.node);
     }
     for (const NodeId& node : nodes) {
       for (const ShardId& shard : metadata_.index().HostedBy(node)) shards.insert(shard);
@@ -77,7 +77,7 @@ void Succession::Grant(const ShardId& shard, HeardFrom heard, Proposal& proposal
   const bool handover_failed =
       request.candidate == row.primary && request.rests_on == row.term && !row.successor.IsZero();
   // A primary on probation is probably at fault itself, and must not run out of successors.
-  if (handover_failed && !content.IsSetAside(NodeOf(primary)))
+  if (handover_failed && !content.IsOnProbation(NodeOf(primary)))
     health_.BackOff(ReplicaAt(row.successor, shard));
   proposal.Elect(request);
 }
@@ -112,7 +112,7 @@ void Succession::WatchHandOver(const ShardId& shard, HeardFrom heard, Proposal& 
   if (report == nullptr || row.in_sync.open()) return;
   const bool stops = !stays(row.primary);
   const bool yields = report->hosting != nullptr && report->hosting->yields;
-  if (!stops && !yields && !content.IsSetAside(report->seat.node)) return;
+  if (!stops && !yields && !content.IsOnProbation(report->seat.node)) return;
   // A primary that stays would get the shard back from a node that has just lost one, for ever.
   const auto fit = [&](const NodeId& node) {
     const Report* other = heard(node);

@@ -10,7 +10,7 @@ namespace {
 
 // Each attempt that did not help doubles the wait for the next one.
 absl::Duration AfterAttempts(int attempts, absl::Duration wait) {
-  return BackOff(wait, attempts, 64 * wait);
+  return BackOff(wait, attempts, kMostTimesFirstWait * wait);
 }
 
 }  // namespace

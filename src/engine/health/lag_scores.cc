@@ -163,20 +163,20 @@ bool LagScores::TakeProbe(const NodeId& node, Instant now) {
   return true;
 }
 
-std::vector<record::Holdup> LagScores::Report() const {
-  using record::Holdup;
-  std::vector<Holdup> holdups;
+std::vector<record::LagReport> LagScores::Report() const {
+  using record::LagReport;
+  std::vector<LagReport> lag_reports;
   for (const auto& [node, peer] : peers_) {
     const double highest = IsOnProbation(node) ? kHighestShareOnProbation : kHighestShare;
     const double share = std::min(peer.score / peer.limit, highest);
-    const auto level = static_cast<uint64_t>(share * Holdup::kTooMuch);
+    const auto level = static_cast<uint64_t>(share * LagReport::kTooMuch);
     if (level == 0) continue;
     const bool far = peer.far && peer.waiting < options_.StallTimeout();
     // Each new figure is news for the controller, so the wait is rounded.
     const absl::Duration wait = absl::Ceil(peer.longest_wait, absl::Milliseconds(10));
-    holdups.push_back({node, level, far ? absl::ZeroDuration() : wait});
+    lag_reports.push_back({node, level, far ? absl::ZeroDuration() : wait});
   }
-  return holdups;
+  return lag_reports;
 }
 
 }  // namespace clusterkit::health

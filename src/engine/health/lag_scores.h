@@ -86,7 +86,7 @@ class LagScores {
   bool has_probations() const { return !probations_.empty(); }
   // Whether an empty entry should find out if the node is still late. The caller then writes one.
   bool TakeProbe(const NodeId& node, Instant now);
-  std::vector<record::Holdup> Report() const;  // For the controller.
+  std::vector<record::LagReport> Report() const;  // For the controller.
 
  private:
   struct Peer {

@@ -14,10 +14,10 @@ namespace {
 
 using record::Content;
 using record::HeardFrom;
-using record::Holdup;
+using record::LagReport;
 using record::SlowNode;
 
-constexpr auto kStillSlow = static_cast<uint64_t>(Holdup::kTooMuch * kShareStillSlow);
+constexpr auto kStillSlow = static_cast<uint64_t>(LagReport::kTooMuch * kShareStillSlow);
 
 struct Suspect {
   double blame = 0;
@@ -27,31 +27,31 @@ struct Suspect {
 };
 
 struct Charges {
-  absl::btree_map<NodeId, Suspect> suspects;           // None of them is set aside.
-  absl::btree_map<NodeId, absl::Duration> still_slow;  // With the longest Holdup::wait.
-  size_t nodes = 0, aside = 0;
+  absl::btree_map<NodeId, Suspect> suspects;           // None of them is on probation.
+  absl::btree_map<NodeId, absl::Duration> still_slow;  // With the longest LagReport::wait.
+  size_t nodes = 0, on_probation = 0;
 };
 
 // `mutual`: the fault may as well be the sender's.
-void Weigh(const NodeId& sender, const Holdup& holdup, bool mutual, const Content& content,
+void Weigh(const NodeId& sender, const LagReport& lag, bool mutual, const Content& content,
            Charges& charges) {
-  if (content.members.Find(holdup.node) == nullptr) return;
-  if (content.IsSetAside(holdup.node)) {
-    if (holdup.level < kStillSlow) return;
-    absl::Duration& wait = charges.still_slow[holdup.node];
-    wait = std::max(wait, holdup.wait);
+  if (content.members.Find(lag.node) == nullptr) return;
+  if (content.IsOnProbation(lag.node)) {
+    if (lag.level < kStillSlow) return;
+    absl::Duration& wait = charges.still_slow[lag.node];
+    wait = std::max(wait, lag.wait);
     return;
   }
-  if (content.IsSetAside(sender)) return;
+  if (content.IsOnProbation(sender)) return;
   const auto blame = [&](const NodeId& node, const NodeId& other_end, double share) {
     Suspect& suspect = charges.suspects[node];
-    if (holdup.level >= kStillSlow) suspect.other_ends.insert(other_end);
-    suspect.blame += share * static_cast<double>(holdup.level);
-    suspect.proven = suspect.proven || holdup.level >= Holdup::kTooMuch;
-    if (holdup.level >= kStillSlow) suspect.wait = std::max(suspect.wait, holdup.wait);
+    if (lag.level >= kStillSlow) suspect.other_ends.insert(other_end);
+    suspect.blame += share * static_cast<double>(lag.level);
+    suspect.proven = suspect.proven || lag.level >= LagReport::kTooMuch;
+    if (lag.level >= kStillSlow) suspect.wait = std::max(suspect.wait, lag.wait);
   };
-  blame(holdup.node, sender, 1);
-  if (mutual) blame(sender, holdup.node, kShareOfSender);
+  blame(lag.node, sender, 1);
+  if (mutual) blame(sender, lag.node, kShareOfSender);
 }
 
 const record::HostReport* HostingOf(const NodeId& node, HeardFrom heard) {
@@ -64,22 +64,22 @@ Charges Gather(const Content& content, HeardFrom heard) {
   for (const record::Member& member : content.members) {
     const NodeId& id = member.seat.node;
     charges.nodes += member.witness ? 0 : 1;
-    charges.aside += content.IsSetAside(id) ? 1 : 0;
+    charges.on_probation += content.IsOnProbation(id) ? 1 : 0;
     const record::HostReport* sender = HostingOf(id, heard);
     if (sender == nullptr) continue;
-    for (const Holdup& holdup : sender->holdups) {
+    for (const LagReport& lag : sender->lag_reports) {
       // The zones that should lead are the centre, from which distances count.
-      const record::HostReport* accused = HostingOf(holdup.node, heard);
-      const bool outward = holdup.wait == absl::ZeroDuration() && accused != nullptr &&
+      const record::HostReport* accused = HostingOf(lag.node, heard);
+      const bool outward = lag.wait == absl::ZeroDuration() && accused != nullptr &&
                            accused->standby != sender->standby;
       if (outward && sender->standby) continue;
-      Weigh(id, holdup, /*mutual=*/id != holdup.node && !outward, content, charges);
+      Weigh(id, lag, /*mutual=*/id != lag.node && !outward, content, charges);
     }
   }
   return charges;
 }
 
-// The proven suspect with the most blame, if one more node may be set aside.
+// The proven suspect with the most blame, if one more node may be put on probation.
 std::optional<NodeId> Worst(const Charges& charges) {
   const auto worst = std::ranges::max_element(charges.suspects, {}, [](const auto& entry) {
     return std::pair(entry.second.proven, entry.second.blame);
@@ -87,12 +87,12 @@ std::optional<NodeId> Worst(const Charges& charges) {
   if (worst == charges.suspects.end() || !worst->second.proven) return std::nullopt;
   // Far nodes keep their copies, so two nodes that lead are enough.
   const bool far = worst->second.wait == absl::ZeroDuration();
-  const bool room =
-      far ? charges.aside + 2 < charges.nodes : 2 * (charges.aside + 1) < charges.nodes;
+  const bool room = far ? charges.on_probation + 2 < charges.nodes
+                        : 2 * (charges.on_probation + 1) < charges.nodes;
   return room ? std::optional(worst->first) : std::nullopt;
 }
 
-void SetAside(const NodeId& id, absl::Duration wait, std::vector<SlowNode>& slow) {
+void PutOnProbation(const NodeId& id, absl::Duration wait, std::vector<SlowNode>& slow) {
   auto at = std::ranges::lower_bound(slow, id, {}, &SlowNode::node);
   if (at == slow.end() || at->node != id) at = slow.insert(at, {id, 0, std::nullopt});
   *at = {id, at->times + 1, wait};
@@ -116,7 +116,7 @@ std::vector<NodeId> Probations::Advance(HeardFrom heard, record::Proposal& propo
   const absl::Duration passed = now - std::exchange(advanced_, now).value_or(now);
   const absl::Duration timeout = options_.node_timeout;
   auto before = std::exchange(recoveries_, {});
-  absl::erase_if(far_balances_, [&](const auto& one) { return !content.IsSetAside(one.first); });
+  absl::erase_if(far_balances_, [&](const auto& one) { return !content.IsOnProbation(one.first); });
   std::vector<SlowNode> slow;
   std::vector<NodeId> returned;
   bool changed = false;
@@ -155,7 +155,7 @@ std::vector<NodeId> Probations::Advance(HeardFrom heard, record::Proposal& propo
     const Suspect& suspect = charges.suspects.at(*worst);
     const bool one_link = suspect.other_ends.size() == 1 && !suspect.other_ends.contains(*worst);
     if (!one_link || now - proven_at_.at(*worst) >= kWaitForOtherLinks) {
-      SetAside(*worst, suspect.wait, slow);
+      PutOnProbation(*worst, suspect.wait, slow);
       recoveries_.erase(*worst);
       changed = true;
     }

@@ -58,7 +58,7 @@ class ProgressWatch {
 
   // Returns what has kept the primary from progress for too long, if anything. That is
   // Options::StallTimeout(), twice at the beginning of a term, and more where slow disks or links
-  // have lately made standstills that ended by themselves. Under overload, disks and replicas have
+  // have lately made stalls that ended by themselves. Under overload, disks and replicas have
   // 2 s at least.
   Obstacle Judge(const Work& work, const Standing& standing, Instant now);
   // For ReplicaReport::serves.

@@ -10,12 +10,6 @@
 #include "model/record_content.h"
 
 namespace clusterkit::health {
-namespace {
-
-// A voter with many inquiries looks through them no more often than this.
-constexpr absl::Duration kInquiryStep = absl::Milliseconds(20);
-
-}  // namespace
 
 void QuickDetector::SetVoters(std::vector<NodeId> voters, std::vector<NodeId> absent) {
   voters_ = std::move(voters);

@@ -35,6 +35,8 @@ inline constexpr absl::Duration kBeatInterval = absl::Milliseconds(200);
 inline constexpr absl::Duration kBeatMargin = absl::Milliseconds(150);
 // A voter waits so long for an answer, beyond two round trips. TCP can retransmit once meanwhile.
 inline constexpr absl::Duration kAnswerMargin = absl::Milliseconds(350);
+// A voter with many inquiries looks through them no more often, which adds little to that wait.
+inline constexpr absl::Duration kInquiryStep = absl::Milliseconds(20);
 // An alert or a verdict counts for so long, and so outlasts the loss of one repetition.
 inline constexpr absl::Duration kVerdictValidity = absl::Milliseconds(500);
 // So many alerts take about as long as the voters need to fail a node.
@@ -72,9 +74,9 @@ inline constexpr double kToleratedShare = 0.2;
 // A node whose score exceeds by so much what the noise explains stays out of the in-sync sets also
 // between its late entries.
 inline constexpr double kScoreOfSuspicion = 0.2;
-// One standstill scores at most this, however long it lasts, because one pause is an accident.
+// One stall scores at most this, however long it lasts, because one pause is an accident.
 inline constexpr double kScoreOfAccident = 2.0 / 3;
-// A second such standstill within this time is a habit, and reaches a quiet network's limit.
+// A second such stall within this time is a habit, and reaches a quiet network's limit.
 inline constexpr absl::Duration kHabitWithin = absl::Seconds(30);
 inline constexpr double kWeightOfHabit = 2;
 // A score stops at this multiple of its limit. More would only delay the return of a node that is
@@ -116,7 +118,7 @@ inline constexpr absl::Duration kGraceOfReadiness = absl::Seconds(5);
 inline constexpr absl::Duration kLongestQueueGap = absl::Milliseconds(500);
 // A node that has just become slow fills the queues too, and is found before this time is over.
 inline constexpr absl::Duration kOverloadBegins = absl::Seconds(1);
-// This covers the longest standstill that is borne, and the time to begin again.
+// This covers the longest stall that is borne, and the time to begin again.
 inline constexpr absl::Duration kOverloadEnds = absl::Seconds(3);
 // A node with idle shards has no queue to go by. It takes so much weight of other nodes' writes in
 // one tick for their overload: 10 MiB or 5,000 small writes a second.
@@ -150,7 +152,7 @@ inline constexpr int kTicksBeforeLeaseIfAllOnline = 50;
 
 // A new primary gets so many stall timeouts, because it must first get its lease and its replicas.
 inline constexpr int kStallsOfNewPrimary = 2;
-// Each primary gets this multiple of its usual standstill on top, because those did end.
+// Each primary gets this multiple of its usual stall on top, because those did end.
 inline constexpr int kTimesUsualStall = 2;
 // A hung sync of one shard counts for the node's other shards for so many stall timeouts. They
 // share the disk, and would otherwise each wait for a timeout of their own.
@@ -178,6 +180,9 @@ inline constexpr double kTimeoutsWithoutReports = 0.75;
 // The voters can find a silent primary failed in this time, and elect another one. The primary
 // then tries to lead again.
 inline constexpr int kTimeoutsOfStepDown = 3;
+// Each attempt that did not help doubles a wait, up to this multiple. A fault that no successor can
+// cure then interrupts the shard only rarely.
+inline constexpr int kMostTimesFirstWait = 64;
 
 // --- When a member of a group makes no progress --------------------------------------------------
 

@@ -40,13 +40,13 @@ struct ReplicaReport {
 inline constexpr int kMostMoves = 4;
 
 // A node whose copies have lately held up the writes of the sender's primaries.
-struct Holdup {
+struct LagReport {
   static constexpr uint64_t kTooMuch = 6;  // This level proves that some node is slow.
 
   NodeId node;
-  uint64_t level = 0;   // In proportion to the time lost. 1 to twice kTooMuch.
-  absl::Duration wait;  // The longest. Zero: the distance to the node explains the waits.
-  friend bool operator==(const Holdup&, const Holdup&) = default;
+  uint64_t level = 0;   // From 1 to twice kTooMuch, in proportion to the time lost.
+  absl::Duration wait;  // The longest wait, or zero if the node's distance explains the waits.
+  friend bool operator==(const LagReport&, const LagReport&) = default;
 };
 
 // What a process that hosts replicas says. See PlacementOptions for the settings.
@@ -58,11 +58,11 @@ struct HostReport {
   bool yields = false;                      // The host wants no primaries.
   std::optional<uint64_t> free_bytes = {};  // See placement::Member. Empty: not known.
   std::optional<bool> pause = {};           // What Content::paused is to become.
-  std::vector<Holdup> holdups = {};
+  std::vector<LagReport> lag_reports = {};
   bool standby = false;  // The host is outside PlacementOptions::primary_zones.
   bool needs_two_zones = false;
-  bool isolated =
-      false;  // The host has no links to a majority of the voters, and so gets no lease.
+  // The host has no links to a majority of the voters, and so gets no lease.
+  bool isolated = false;
   friend bool operator==(const HostReport&, const HostReport&) = default;
 };
 

@@ -114,7 +114,7 @@ std::vector<placement::Shard> ShardsToPlace(const Content& content, HeardFrom he
 }
 
 bool WantsPrimaries(const Report& report, const Content& content) {
-  return !content.IsSetAside(report.seat.node) && !report.departs && !report.unheard &&
+  return !content.IsOnProbation(report.seat.node) && !report.departs && !report.unheard &&
          (report.hosting == nullptr || !report.hosting->yields);
 }
 

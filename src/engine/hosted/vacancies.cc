@@ -21,7 +21,7 @@ Vacancies::Decision Vacancies::Judge(const Content& content, const Row& row, boo
   const Successor successor =
       Choose(content, row, gives_up ? said->successors : std::vector<NodeId>(), heard, now);
 
-  // A new term, a new set, and the return of another copy may each end the standstill.
+  // A new term, a new set, and the return of another copy may each end the stall.
   const Vacancy fresh{row.term, row.in_sync.version,
                       health::RunningClock(now, health::kLongestLook)};
   Vacancy& vacancy = vacant_.try_emplace(row.shard, fresh).first->second;

@@ -15,7 +15,7 @@
 namespace clusterkit::record {
 
 // The rule: a primary keeps its shard only while the controller hears that it makes progress, as
-// ProgressWatch judges. The cause of a standstill does not matter.
+// ProgressWatch judges. The cause of a stall does not matter.
 //
 // A primary that is known to be unable is replaced at once. Any other has Options::StallTimeout(),
 // twice as long for each primary that the shard has lately lost in this way, or that has stepped

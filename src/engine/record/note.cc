@@ -111,10 +111,10 @@ auto FieldsOf(Is<ReplicaReport> auto& x) {
   return std::tie(x.shard, x.copy, x.synced, x.linked, x.history, x.offset, x.bytes, x.gives_up,
                   x.successors, x.elect, x.in_sync, x.taken, x.serves, x.load);
 }
-auto FieldsOf(Is<Holdup> auto& x) { return std::tie(x.node, x.level, x.wait); }
+auto FieldsOf(Is<LagReport> auto& x) { return std::tie(x.node, x.level, x.wait); }
 auto FieldsOf(Is<HostReport> auto& x) {
   return std::tie(x.shards, x.copies, x.weight, x.replace_after, x.paused, x.replicas, x.yields,
-                  x.free_bytes, x.pause, x.holdups, x.standby, x.needs_two_zones, x.isolated);
+                  x.free_bytes, x.pause, x.lag_reports, x.standby, x.needs_two_zones, x.isolated);
 }
 auto FieldsOf(Is<LoadPiece> auto& x) { return std::tie(x.last.value, x.load); }
 auto FieldsOf(Is<LoadReport> auto& x) { return std::tie(x.measured_in, x.pieces); }
@@ -408,9 +408,10 @@ bool IsSound(const HostReport& hosting) {
     return replica.successors.size() <= placement::kMaxListedCopies &&
            (!replica.in_sync || record::IsSound(*replica.in_sync));
   };
-  const auto is_level = [](const Holdup& one) { return one.level <= 2 * Holdup::kTooMuch; };
-  return hosting.holdups.size() <= kMaxMembers && std::ranges::all_of(hosting.holdups, is_level) &&
-         hosting.copies >= 1 && hosting.copies <= kMaxCopies && hosting.weight >= 1 &&
+  const auto is_level = [](const LagReport& one) { return one.level <= 2 * LagReport::kTooMuch; };
+  return hosting.lag_reports.size() <= kMaxMembers &&
+         std::ranges::all_of(hosting.lag_reports, is_level) && hosting.copies >= 1 &&
+         hosting.copies <= kMaxCopies && hosting.weight >= 1 &&
          hosting.weight <= placement::kMaxWeight && hosting.replicas.size() <= kMaxHosted &&
          std::ranges::is_sorted(hosting.replicas, {}, &ReplicaReport::shard) &&
          std::ranges::all_of(hosting.replicas, sound);

@@ -90,7 +90,7 @@ class HostedShard final : private ShardControl {
   // Derived state. `primary_` and `term_` are those of the row at the last decision.
   NodeId primary_;
   Epoch term_;
-  Tenure tenure_;
+  Leadership leadership_;
   CopySets sets_{options_};
   const VoterSets no_voters_;  // The metadata holds the in-sync sets of hosted shards.
   health::ProgressWatch progress_{options_};

@@ -84,16 +84,16 @@ void HostedShard::FollowRow() {
     if (holds) {
       const CopySet& set = now.in_sync;
       sets_.OnElected(now.term, {!set.open(), set.tainted || now.unclean, set, now.unclean});
-      tenure_.election = {now.term, set, now.unclean};
-      ++tenure_.elections;
+      leadership_.election = {now.term, set, now.unclean};
+      ++leadership_.elections;
     }
   }
   if (!holds && sets_.elected()) sets_.OnNewRole();
   if (std::exchange(primary_, now.primary) == now.primary) return;
   successors_.reset();
   if (leads()) return;
-  ++tenure_.followings;
-  tenure_.election.reset();
+  ++leadership_.followings;
+  leadership_.election.reset();
 }
 
 void HostedShard::UpdateReport(bool stands) {
@@ -115,22 +115,22 @@ void HostedShard::UpdateReport(bool stands) {
     report_.taken = nullptr;
   }
   report_.elect = transfer_.consent();
-  // A new term would wipe out a standstill, for which the controller is about to elect another.
+  // A new term would wipe out a stall, for which the controller is about to elect another.
   const bool resumes = transfer_.failed() && !progress_.stands_still();
   if (MissesData() || !progress.synced || !(stands || resumes)) return;
   report_.elect = {record::ElectRequest::Cause::kOwnPlace, id_, 0, status_.copy, term_};
 }
 
 void HostedShard::UpdateAssignment() {
-  tenure_.pause = transfer_.pause();
+  leadership_.pause = transfer_.pause();
   const bool missing = MissesData();
   const bool changed = std::exchange(view_changed_, false) ||
                        assignment_->data_missing != missing ||
                        assignment_->copies != sets_.copies();
-  if (!changed && assignment_->tenure == tenure_) return;
+  if (!changed && assignment_->leadership == leadership_) return;
   auto next = std::make_shared<RowAssignment>(view_, shard_, options_.min_copies, missing);
   next->version = (assignment_ != nullptr ? assignment_->version : 0) + (changed ? 1 : 0);
-  next->tenure = tenure_;
+  next->leadership = leadership_;
   next->copies = sets_.copies();
   assignment_ = std::move(next);
 }

@@ -36,7 +36,7 @@ class LeadershipTransfer {
 
   bool under_way() const { return attempt_.has_value(); }
   bool failed() const { return attempt_ && attempt_->failed; }
-  uint64_t pause() const { return attempt_ ? attempt_->pause : 0; }  // For Tenure::pause.
+  uint64_t pause() const { return attempt_ ? attempt_->pause : 0; }  // For Leadership::pause.
   std::optional<record::ElectRequest> consent() const {
     return attempt_ && !attempt_->failed ? attempt_->consent : std::nullopt;
   }

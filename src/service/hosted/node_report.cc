@@ -75,13 +75,13 @@ void NodeReport::Send(std::vector<record::ReplicaReport> replicas) {
   if (!sent_) return;
   const std::optional<bool> pause =
       pause_request_ ? std::optional(pause_request_->first) : std::nullopt;
-  std::vector<record::Holdup> holdups = context_.process().lags->Report();
+  std::vector<record::LagReport> lag_reports = context_.process().lags->Report();
   const bool isolated = !record::LinksToMajority(*context_.View());
-  if (std::tie(replicas, paused_, yields_, free_bytes_, pause, holdups, isolated) ==
+  if (std::tie(replicas, paused_, yields_, free_bytes_, pause, lag_reports, isolated) ==
       std::tie(sent_->replicas, sent_->paused, sent_->yields, sent_->free_bytes, sent_->pause,
-               sent_->holdups, sent_->isolated))
+               sent_->lag_reports, sent_->isolated))
     return;
-  sent_->holdups = std::move(holdups);
+  sent_->lag_reports = std::move(lag_reports);
   sent_->free_bytes = free_bytes_;
   sent_->isolated = isolated;
   sent_->pause = pause;

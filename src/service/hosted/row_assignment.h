@@ -15,7 +15,7 @@
 namespace clusterkit {
 
 // Of other shards it knows those with which slots may move: the parent and the children. The caller
-// sets `version`, `tenure` and `copies`.
+// sets `version`, `leadership` and `copies`.
 class RowAssignment final : public ShardAssignment {
  public:
   // `view` is the node's. REQUIRES: its metadata has a replica of `shard` at that node.

@@ -19,7 +19,7 @@ constexpr size_t kMostLooks = 100;
 
 }  // namespace
 
-bool SlotDepartures::TakeStandstill(const ShardAssignment& assigned, Instant now) {
+bool SlotDepartures::TakeStall(const ShardAssignment& assigned, Instant now) {
   const SlotLedger& ledger = copy_->ledger();
   const Instant failed_since = std::exchange(target_failed_since_, std::nullopt).value_or(now);
   if (std::exchange(answered_, false)) return false;

@@ -66,7 +66,7 @@ class SlotDepartures {
 
   // Whether slots that were handed off wait for a living target that has said nothing since the
   // last call.
-  bool TakeStandstill(const ShardAssignment& assigned, Instant now);
+  bool TakeStall(const ShardAssignment& assigned, Instant now);
   void CheckInvariants() const {
     streams_.CheckInvariants();
     recalls_.CheckInvariants();
@@ -118,10 +118,10 @@ class SlotDepartures {
   std::pair<size_t, size_t> chose_;
   SlotId look_from_;  // See NextEmpty().
   Instant looked_at_ = Instant::InfinitePast();
-  std::optional<Instant> target_failed_since_;  // Without a break, by TakeStandstill().
+  std::optional<Instant> target_failed_since_;  // Without a break, by TakeStall().
   bool answered_ = false;
   bool lost_link_ = false;  // Since slots were chosen last.
-  bool recorded_ = false;  // The cluster keeps a record.
+  bool recorded_ = false;   // The cluster keeps a record.
   std::map<SlotId, uint64_t>
       taken_;  // By the word of their targets, in the moves of these numbers.
 };

@@ -16,22 +16,23 @@
 
 namespace clusterkit {
 
-// What has happened to a replica's role. A replica that looks only now and then misses none of it.
-struct Tenure {
+// The changes of a replica's role. They are counted, so a replica that reads this struct only now
+// and then misses none of them.
+struct Leadership {
   struct Election {
     Epoch term;
-    CopySet in_sync;  // As the voters held it.
+    CopySet in_sync;  // The set that the voters held at the election.
     bool unclean = false;
     friend bool operator==(const Election&, const Election&) = default;
   };
 
-  std::optional<Election> election;  // The last one that the replica has won as this primary.
-  uint64_t elections = 0;   // Counts them, because a reset node may win a term number again.
+  std::optional<Election> election;  // The last election that this primary has won.
+  uint64_t elections = 0;   // Counts the wins, because a reset node may win a term number again.
   uint64_t followings = 0;  // Grows whenever the replica is to follow another primary.
   uint64_t pause = 0;       // Not 0: writes wait for a handover. See WritePauseChanged.
-  absl::Duration pause_lasts = absl::InfiniteDuration();  // At most.
+  absl::Duration pause_lasts = absl::InfiniteDuration();  // The limit of that pause.
   bool awaited = false;  // The replica is to take over as soon as it has everything.
-  friend bool operator==(const Tenure&, const Tenure&) = default;
+  friend bool operator==(const Leadership&, const Leadership&) = default;
 };
 
 // NodeAssignment derives this from the view of a node with one shard, and RowAssignment from the
@@ -74,8 +75,8 @@ class ShardAssignment : public ShardMembers {
   }
   bool recorded() const { return recorded_min_copies.has_value(); }
 
-  uint64_t version = 0;  // Grows with each change of anything but `tenure`.
-  Tenure tenure;
+  uint64_t version = 0;  // Grows with each change of anything but `leadership`.
+  Leadership leadership;
   std::shared_ptr<const ShardCopies> copies;  // The in-sync set. Never null.
   SlotSet slots;                              // That this replica owns, as the primary.
   int slot_count = 0;

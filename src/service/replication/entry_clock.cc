@@ -16,13 +16,13 @@ bool EntryClock::WritesHeaders(const ShardAssignment& assigned) const {
 // The time of entries never goes back. Were it to stand still until the clock reaches a mark that
 // is far ahead, no data would end meanwhile. So it goes on from that mark.
 uint64_t EntryClock::Time(const ShardAssignment& assigned, Instant now) {
-  constexpr absl::Duration kLongestStandstill = absl::Seconds(5);
+  constexpr absl::Duration kLongestStall = absl::Seconds(5);
   if (!WritesHeaders(assigned)) return 0;
   const uint64_t mark = copy_.machine().requests().marks().time;
   if (!context_.ports().wall_clock) return mark;
   absl::Time time = context_.WallTime(now);
   if (ahead_) time = std::max(time, ahead_->first + (now - ahead_->second));
-  if (TimeOf(mark) - time > kLongestStandstill && !AwaitsClocks(assigned)) {
+  if (TimeOf(mark) - time > kLongestStall && !AwaitsClocks(assigned)) {
     ahead_ = {TimeOf(mark), now};
     notices_.Set(absl::OutOfRangeError(absl::StrCat(
         "a wrong clock has put the time of this shard ",

@@ -93,7 +93,7 @@ struct FollowerProgress {
   // The slots below this number need no further snapshot.
   uint32_t slots_sent() const { return snapshot ? snapshot->slot : kSlotCount; }
 
-  // CopyFeed hangs up on a replica whose confirmation would break one of these.
+  // CopySender hangs up on a replica whose confirmation would break one of these.
   void CheckInvariants(uint64_t log_end, uint64_t round) const {
     CLUSTERKIT_CHECK(confirmed.offset < next && next <= log_end + 1 && skipped <= log_end);
     CLUSTERKIT_CHECK(confirmed.taken <= inflights.taken());

@@ -26,14 +26,14 @@ void FollowerRole::Advance(const ShardAssignment& assigned) {
   const Endpoint unknown;
   const Endpoint& to = leader != nullptr ? leader->address : unknown;
   const bool silent = context_.Now() - std::max(last_io_, last_try_) > context_.silence() &&
-                      !(upstream_ && upstream_->intake.behind());
+                      !(upstream_ && upstream_->receiver.behind());
   if (upstream_ &&
       (silent || !copy_.health().ok() || id != upstream_->leader || to != upstream_->address)) {
     links_.HangUp(upstream_->link);
   }
   if (upstream_) {
     // The leader waits for a confirmation under its term.
-    const Epoch term = upstream_->intake.Confirmation().term;
+    const Epoch term = upstream_->receiver.Confirmation().term;
     if (term != confirmed_term_ && term == assigned.copies->term) Confirm();
     return;
   }
@@ -45,7 +45,7 @@ void FollowerRole::Advance(const ShardAssignment& assigned) {
   tried_ = id;
   last_try_ = context_.Now();
   upstream_.emplace(Upstream{links_.NewId(), *id, to,
-                             CopyIntake(&copy_, [this] { return context_.Draw(); }), last_try_});
+                             CopyReceiver(&copy_, [this] { return context_.Draw(); }), last_try_});
   links_.Dial(upstream_->link, to);
 }
 
@@ -59,7 +59,7 @@ void FollowerRole::Tick() {
   });
   if (!upstream_) return;
   if (linked()) reads_.Tick();
-  if (confirm_due_ || upstream_->intake.behind()) Confirm();
+  if (confirm_due_ || upstream_->receiver.behind()) Confirm();
 }
 
 bool FollowerRole::KeepEarlyFollower(LinkId link, const FollowMessage& follow) {
@@ -71,13 +71,13 @@ void FollowerRole::OnLinkUp() {
   CLUSTERKIT_CHECK(upstream_);
   time_due_ = true;
   copy_.comparison().TakeCopiedMore();  // That was about an earlier leader.
-  links_.Send(upstream_->link, upstream_->intake.Request(context_.Assignment()->self.id));
+  links_.Send(upstream_->link, upstream_->receiver.Request(context_.Assignment()->self.id));
 }
 
 void FollowerRole::OnLinkDown() {
   CLUSTERKIT_CHECK(upstream_);
   // The last messages of a dead leader may hold entries that no other replica has.
-  if (upstream_->intake.begun()) (void)upstream_->intake.Work(context_.NewTurn());
+  if (upstream_->receiver.begun()) (void)upstream_->receiver.Work(context_.NewTurn());
   upstream_.reset();
   reads_.Reset();
 }
@@ -88,13 +88,13 @@ void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
         upstream_->leader, records->time,
         upstream_->dialled + absl::Microseconds(std::min(records->echo, kLatestTime)));
   }
-  if (!upstream_->intake.Queue(std::move(message), bytes).ok())
+  if (!upstream_->receiver.Queue(std::move(message), bytes).ok())
     return links_.HangUp(upstream_->link);
   last_io_ = context_.Now();
 }
 
 void FollowerRole::TakeIn(const Turn& turn) {
-  if (upstream_ && !upstream_->taken) upstream_->taken = upstream_->intake.Work(turn);
+  if (upstream_ && !upstream_->taken) upstream_->taken = upstream_->receiver.Work(turn);
 }
 
 void FollowerRole::Work(const Turn& turn) {
@@ -108,14 +108,14 @@ void FollowerRole::Work(const Turn& turn) {
     }
     return links_.HangUp(upstream_->link);
   }
-  if (upstream_->intake.begun() && std::exchange(trust_.diverged, false))
+  if (upstream_->receiver.begun() && std::exchange(trust_.diverged, false))
     trust_.agreement = absl::OkStatus();
   last_io_ = context_.Now();
   if (Disagrees()) return links_.HangUp(upstream_->link);  // The next link begins with a snapshot.
   confirm_due_ = true;
   if (copy_.whole() && std::exchange(trust_.lost, false))
     context_.control().ReportDataPresent(true);
-  if (upstream_) reads_.OnProgress(upstream_->intake.proven());
+  if (upstream_) reads_.OnProgress(upstream_->receiver.proven());
 }
 
 // A snapshot repairs local damage. A snapshot does not repair a state machine that makes replicas
@@ -144,7 +144,7 @@ bool FollowerRole::Disagrees() {
 // term only after its own node has heard of that term.
 void FollowerRole::Confirm() {
   if (!upstream_) return;
-  ConfirmMessage confirm = upstream_->intake.Confirmation();
+  ConfirmMessage confirm = upstream_->receiver.Confirmation();
   if (confirm.term != context_.Assignment()->copies->term) confirm.term = Epoch{};
   // The confirmation that lets a new leader write must not arrive before this node's time.
   if (std::exchange(confirmed_term_, confirm.term) != confirm.term) time_due_ = true;
@@ -162,7 +162,7 @@ void FollowerRole::Confirm() {
 
 void FollowerRole::Describe(ReplicationStatus& status) const {
   status.since_last_io = context_.Now() - last_io_;
-  if (!upstream_ || !upstream_->intake.begun()) return;
+  if (!upstream_ || !upstream_->receiver.begun()) return;
   // The link to a silent leader lingers, and the choice of a successor would wait for its end.
   const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
   const auto* leader = assigned->recorded() ? assigned->Find(upstream_->leader) : nullptr;

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "service/copy/shard_copy.h"
-#include "service/replication/copy_intake.h"
+#include "service/replication/copy_receiver.h"
 #include "service/replication/copy_trust.h"
 #include "service/replication/peer_links.h"
 #include "service/replication/replica_reads.h"
@@ -40,16 +40,16 @@ class FollowerRole {
   void Work(const Turn& turn);
   // Does ahead of the next Work() the part of it that changes nothing but the copy.
   void TakeIn(const Turn& turn);
-  bool HasWork() const { return upstream_ && (upstream_->taken || upstream_->intake.HasWork()); }
+  bool HasWork() const { return upstream_ && (upstream_->taken || upstream_->receiver.HasWork()); }
   void Tick();
   void ConfirmIfDue() {
     if (confirm_due_) Confirm();
   }
   void Confirm();
   // The leader has begun to feed this follower.
-  bool linked() const { return upstream_ && upstream_->intake.begun(); }
+  bool linked() const { return upstream_ && upstream_->receiver.begun(); }
   bool IsIdle() const {
-    return linked() && !confirm_due_ && !upstream_->intake.behind() && !reads_.probes() &&
+    return linked() && !confirm_due_ && !upstream_->receiver.behind() && !reads_.probes() &&
            early_.empty();
   }
   ReplicaReads& reads() { return reads_; }
@@ -82,7 +82,7 @@ class FollowerRole {
     LinkId link;
     NodeId leader;
     Endpoint address;
-    CopyIntake intake;
+    CopyReceiver receiver;
     Instant dialled;  // Stamps count from here, so that no echo is one of another process.
     std::optional<absl::Status> taken = std::nullopt;  // By TakeIn(), for Work().
   };

@@ -20,15 +20,15 @@ Leader::Leader(ServiceContext& context, PeerLinks& links, Replies& replies, Shar
       replies_(replies),
       copy_(copy),
       trust_(trust),
-      feed_(&copy, term, context.silence(),
-            CopyFeed::kMostDeferredBytes / context.process().copies),
+      sender_(&copy, term, context.silence(),
+              CopySender::kMostDeferredBytes / context.process().copies),
       moves_(
           &copy, [&links] { return links.NewId(); }, context.node().options().min_copies,
           context.node().options().CopyTimeout()) {
   rounds_.led_at = began_;
-  feed_.OnInSync({});
-  feed_.UsePings(links.pings());
-  feed_.LimitSnapshots(context.snapshot_rate());
+  sender_.OnInSync({});
+  sender_.UsePings(links.pings());
+  sender_.LimitSnapshots(context.snapshot_rate());
   moves_.departures.streams().LimitRate(context.snapshot_rate());
   moves_.departures.AwaitRelease([this](SlotId slot) { return grants_.Release(slot); });
 }
@@ -47,7 +47,7 @@ void Leader::WatchRounds(const ShardAssignment& assigned) {
   const std::vector<CopyId>& copies = assigned.copies->must_have;
   const auto too_few_answer = [&](uint64_t asked) {
     return std::ranges::count_if(copies, [&](const CopyId& copy) {
-             return feed_.ConfirmedRound({copy}, assigned.self.id) >= asked;
+             return sender_.ConfirmedRound({copy}, assigned.self.id) >= asked;
            }) < assigned.MinCopies(context_.node().options());
   };
   if (rounds_.given_up != 0 && !too_few_answer(rounds_.given_up)) rounds_.given_up = 0;
@@ -74,15 +74,15 @@ bool Leader::HasRoom() const { return !copy_.disk().backlogged() && window_.HasR
 
 void Leader::OnConfirm(LinkId link, const ConfirmMessage& confirm) {
   const Instant now = context_.Now();
-  feed_.OnConfirm(link, confirm, now);
-  const NodeId* replica = feed_.NodeAt(link);
+  sender_.OnConfirm(link, confirm, now);
+  const NodeId* replica = sender_.NodeAt(link);
   if (replica == nullptr) return;
   if (confirm.probe != 0)
-    feed_.OnProbe(link, confirm.probe, /*leased=*/now < context_.Assignment()->reads_until());
-  context_.HearTime(*replica, confirm.time, feed_.ConfirmedAfter(link));
+    sender_.OnProbe(link, confirm.probe, /*leased=*/now < context_.Assignment()->reads_until());
+  context_.HearTime(*replica, confirm.time, sender_.ConfirmedAfter(link));
   if (auto& lags = context_.process().lags) {
     const NodeId node = record::ReplicaAt(*replica, context_.control().assignment()->self.shard);
-    if (const Instant sent = feed_.ConfirmedAfter(link); sent <= now)
+    if (const Instant sent = sender_.ConfirmedAfter(link); sent <= now)
       lags->OnRoundTrip(node, now - sent);
     if (confirm.held) lags->Excuse(node, now);
   }
@@ -143,7 +143,7 @@ void Leader::Work(const ShardAssignment& assigned, const Turn& turn) {
   for (Turn::Steps steps(turn); wakes_.has_queued();) {
     const auto [slot, requested] = wakes_.Next();
     // A slot that has left is asked, too, and has no more time once its data is dropped.
-    const bool wakes = wakes_.IsDue(slot, time) && Serves(slot, assigned) && !feed_.Holds(slot);
+    const bool wakes = wakes_.IsDue(slot, time) && Serves(slot, assigned) && !sender_.Holds(slot);
     if (wakes) {
       Wake(slot, time, assigned);
       wakes_.OnWokenFromQueue();
@@ -164,7 +164,7 @@ std::optional<uint64_t> Leader::awaited() const {
 }
 
 void Leader::SendRecords() {
-  feed_.Drain([this](const CopyFeed::Outgoing& out) {
+  sender_.Drain([this](const CopySender::Outgoing& out) {
     if (out.message) {
       links_.Send(out.link, *out.message);
     } else {
@@ -178,7 +178,7 @@ void Leader::SendRecords() {
 // disk they would only sync more often.
 void Leader::SendEarly() {
   if (!window_.FillsMessage() || copy_.disk().on_disk()) return;
-  feed_.Feed(Turn::Spent());
+  sender_.Feed(Turn::Spent());
   SendRecords();
 }
 
@@ -197,11 +197,11 @@ ptrdiff_t Leader::ExpectedFollowers(const ShardAssignment& assigned) const {
 bool Leader::LacksSpace(const ShardAssignment& assigned, Instant now) const {
   const Instant since = AwaitsNews(now) ? Instant::InfinitePast() : now - health::kSampleValidity;
   const int own = context_.process().low_on_space ? 1 : 0;
-  if (own + feed_.CountLowOnSpace(assigned.copies->must_have, since) == 0) return false;
+  if (own + sender_.CountLowOnSpace(assigned.copies->must_have, since) == 0) return false;
   const ptrdiff_t expected = ExpectedFollowers(assigned);
   std::vector<CopyId> copies = assigned.copies->must_have;
   const auto& lags = context_.process().lags;
-  for (const ConfirmedCopy& told : feed_.Confirmed()) {
+  for (const ConfirmedCopy& told : sender_.Confirmed()) {
     const ShardMembers::Replica* replica = assigned.Find(told.copy.node);
     const bool follows = lags && replica != nullptr && replica->health == Health::kOnline &&
                          told.offset > 0 && !lags->EvidenceOn(replica->process, now).stalled;
@@ -214,12 +214,12 @@ bool Leader::LacksSpace(const ShardAssignment& assigned, Instant now) const {
       const ShardMembers::Replica* replica = assigned.Find(copy.node);
       if (replica == nullptr) continue;
       zones.insert(replica->zone);
-      if ((copy.node == assigned.self.id ? own : feed_.CountLowOnSpace({copy}, since)) == 0)
+      if ((copy.node == assigned.self.id ? own : sender_.CountLowOnSpace({copy}, since)) == 0)
         with_room.insert(replica->zone);
     }
     if (zones.size() > 1 && with_room.size() <= 1) return true;
   }
-  return std::max(std::ssize(copies), expected + 1) - own - feed_.CountLowOnSpace(copies, since) <
+  return std::max(std::ssize(copies), expected + 1) - own - sender_.CountLowOnSpace(copies, since) <
          std::max(assigned.MinCopies(context_.node().options()), 1);
 }
 
@@ -245,37 +245,38 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
   const uint64_t before = commit_index_;
   const ShardCopies& copies = *assigned.copies;
   if (assigned.CommitsAlone()) copy_.machine().Remember(copy_.machine().failed().JudgeAlone());
-  const bool ready = copies.state == ShardCopies::State::kReady && copies.term == feed_.term();
+  const bool ready = copies.state == ShardCopies::State::kReady && copies.term == sender_.term();
   commits_ = ready || copies.state == ShardCopies::State::kBeginning;
   window_.Limit(commits_ && !assigned.CommitsAlone());
   if (ready && copy_.health().ok()) {
-    const std::vector<ConfirmedCopy> confirmed = feed_.Confirmed();
+    const std::vector<ConfirmedCopy> confirmed = sender_.Confirmed();
     const auto safe = copies.SafeUpTo(assigned.self.id, copy_.disk().kept(), confirmed).value_or(0);
     if (context_.process().lags) WatchLag(assigned, confirmed);
     commit_index_ = std::max(commit_index_, safe);
     copy_.log().Commit(commit_index_);
     FailedCalls& failed = copy_.machine().failed();
     if (!failed.JudgeAlone().ok() &&
-        failed.HasUntried(std::min(commit_index_, feed_.SkippedByAll(copies.must_have))))
+        failed.HasUntried(std::min(commit_index_, sender_.SkippedByAll(copies.must_have))))
       replies_.FailErrors(FailedCalls::BlamesRequest,
                           "the request has failed here, and no other copy has tried it");
     failed.OnCommit(commit_index_);
-    feed_.OnSafe(commit_index_);
-    feed_.OnInSync(copies.agreed.members);
+    sender_.OnSafe(commit_index_);
+    sender_.OnInSync(copies.agreed.members);
     rounds_.confirmed =
-        std::max(rounds_.confirmed, feed_.ConfirmedRound(copies.must_have, assigned.self.id));
+        std::max(rounds_.confirmed, sender_.ConfirmedRound(copies.must_have, assigned.self.id));
   }
   const ptrdiff_t expected = ExpectedFollowers(assigned);
-  const bool expects_follower = expected > 0 && std::ssize(feed_.Confirmed()) < expected;
+  const bool expects_follower = expected > 0 && std::ssize(sender_.Confirmed()) < expected;
   const uint64_t retained = !commits_ ? UINT64_MAX : expects_follower ? 0 : commit_index_;
   copy_.log().Retain(retained);
   window_.Release(retained);
   // A lease that holds now shows as well that no successor has acknowledged a write.
   if (replies_.awaited_round() > rounds_.confirmed && context_.Now() < assigned.reads_until())
-    rounds_.confirmed = feed_.round();
+    rounds_.confirmed = sender_.round();
   replies_.OnCommit(commit_index_, rounds_.confirmed);
-  if (feed_.has_probes() && ready && context_.Now() < assigned.safe_until())
-    feed_.AnswerProbes(context_.Now() < assigned.reads_until() ? feed_.round() : rounds_.confirmed);
+  if (sender_.has_probes() && ready && context_.Now() < assigned.safe_until())
+    sender_.AnswerProbes(context_.Now() < assigned.reads_until() ? sender_.round()
+                                                                 : rounds_.confirmed);
   if (ready) NoteIfLeading(assigned);
   load_.OnCommit(commit_index_);
   grants_.OnCommit(commit_index_);
@@ -286,7 +287,7 @@ bool Leader::AdvanceCommitIndex(const ShardAssignment& assigned) {
 }
 
 void Leader::Stop() {
-  for (const CopyFeed::Progress& replica : feed_.ProgressOfAll()) links_.Close(replica.link);
+  for (const CopySender::Progress& replica : sender_.ProgressOfAll()) links_.Close(replica.link);
   for (const LinkId link : moves_.departures.targets().links()) links_.Close(link);
   replies_.FailAll("another node has taken over");
   waiters_.RefuseAllBut({}, "another node has taken over");

@@ -13,7 +13,7 @@
 #include "engine/health/lag_meter.h"
 #include "service/copy/shard_copy.h"
 #include "service/moves/slot_moves.h"
-#include "service/replication/copy_feed.h"
+#include "service/replication/copy_sender.h"
 #include "service/replication/copy_trust.h"
 #include "service/replication/entry_clock.h"
 #include "service/replication/initial_load.h"
@@ -52,7 +52,7 @@ class Leader {
   }
   // All replicas have confirmed all that was sent, and no entry or read waits for its time.
   bool IsIdle() const {
-    return commit_index_ == copy_.log().end().offset && feed_.IsIdle() && wakes_.empty() &&
+    return commit_index_ == copy_.log().end().offset && sender_.IsIdle() && wakes_.empty() &&
            waiters_.empty();
   }
   // Runs the queries of waiting reads whose slots have changed, for one turn.
@@ -64,7 +64,7 @@ class Leader {
   uint64_t commit_index() const { return commit_index_; }
   // A call has held this node, and the followers get as long for the same call.
   bool in_grace() const { return ticked_at_ < grace_.until; }
-  // Sends the messages that the feed has queued for the followers.
+  // Sends the messages that the sender has queued for the followers.
   void SendRecords();
   // Sends the writes so far, if they are enough to be worth messages of their own.
   void SendEarly();
@@ -74,8 +74,8 @@ class Leader {
   const EntryClock& clock() const { return clock_; }
   Waiters& waiters() { return waiters_; }
   const Waiters& waiters() const { return waiters_; }
-  CopyFeed& feed() { return feed_; }
-  const CopyFeed& feed() const { return feed_; }
+  CopySender& sender() { return sender_; }
+  const CopySender& sender() const { return sender_; }
   SlotMoves& moves() { return moves_; }
   const SlotMoves& moves() const { return moves_; }
   LeaderGrants& grants() { return grants_; }
@@ -98,7 +98,7 @@ class Leader {
     std::optional<std::pair<uint64_t, AgeProof>> asked;  // A round, and what it will prove.
   };
 
-  bool TakesWrites(SlotId slot) const { return HasRoom() && !feed_.Holds(slot); }
+  bool TakesWrites(SlotId slot) const { return HasRoom() && !sender_.Holds(slot); }
   ptrdiff_t ExpectedFollowers(const ShardAssignment& assigned) const;
   // After a pause of this node, the followers have not had their time to answer yet.
   bool AwaitsNews(Instant now) const {
@@ -143,7 +143,7 @@ class Leader {
   Replies& replies_;
   ShardCopy& copy_;
   CopyTrust& trust_;
-  CopyFeed feed_;
+  CopySender sender_;
   SlotMoves moves_;
   LeaderGrants grants_{context_, copy_.ledger()};
   InitialLoad load_{context_, copy_};

@@ -24,7 +24,7 @@ void LeaderGrants::Advance(const ShardAssignment& assigned) {
     leaving_.Remove(away_);
     changed_ = true;
   }
-  const std::tuple seen(assigned.version, assigned.tenure.pause != 0, grants_.leased());
+  const std::tuple seen(assigned.version, assigned.leadership.pause != 0, grants_.leased());
   if (std::exchange(seen_, seen) == seen && !changed_) return;
   changed_ = false;
   // The metadata has the base of the tokens, and a founder may lead before it has that.
@@ -32,10 +32,11 @@ void LeaderGrants::Advance(const ShardAssignment& assigned) {
   token_ = early ? 0 : assigned.token;
   SlotSet kept = early ? SlotSet() : assigned.slots;
   kept.Remove(away_);
-  const SlotSet leaving = assigned.tenure.pause != 0 ? kept : Common(kept, leaving_);
+  const SlotSet leaving = assigned.leadership.pause != 0 ? kept : Common(kept, leaving_);
   kept.Remove(leaving);
   absl::Duration patience = handlers.release_timeout;
-  if (assigned.tenure.pause != 0) patience = std::min(patience, assigned.tenure.pause_lasts / 4);
+  if (assigned.leadership.pause != 0)
+    patience = std::min(patience, assigned.leadership.pause_lasts / 4);
   grants_.Assign(kept, leaving, token_, now + patience);
   // All waiting writes take a new grant's token together. The grant may end between their commits,
   // and the host's store would refuse a later write with the former token.

@@ -26,7 +26,7 @@ bool Leader::Read(Request& request, const ShardAssignment& assigned, bool may_wr
   const bool unknown =
       absl::IsInvalidArgument(answer.status()) || absl::IsUnimplemented(answer.status());
   if (!answer.ok() && !unknown && copy_.health().ok()) {
-    if (assigned.CommitsAlone() || !feed_.TakesFailedRecords()) {
+    if (assigned.CommitsAlone() || !sender_.TakesFailedRecords()) {
       if (!FailedCalls::BlamesRequest(answer.status())) copy_.machine().Remember(answer.status());
     } else {
       request.safety = Safety::kSafe;
@@ -103,7 +103,7 @@ void Leader::AskIfLeading(Instant now) {
   constexpr absl::Duration kBetweenRounds = absl::Milliseconds(250);
   if (!context_.process().has_clients || rounds_.asked || now - rounds_.led_at < kBetweenRounds)
     return;
-  rounds_.asked = {feed_.BeginRound(), {now, copy_.number(), context_.Assignment()}};
+  rounds_.asked = {sender_.BeginRound(), {now, copy_.number(), context_.Assignment()}};
 }
 
 void Leader::NoteIfLeading(const ShardAssignment& assigned) {
@@ -137,7 +137,7 @@ void Leader::AnswerRead(Request& request, absl::StatusOr<std::string> answer,
     return replies_.Add(request.done,
                         {Outcome::Kind::kRefused, "another node may have taken over", {}});
   request.safety = Safety::kSafe;
-  Answer(request, std::move(answer), feed_.BeginRound());
+  Answer(request, std::move(answer), sender_.BeginRound());
 }
 
 }  // namespace clusterkit

@@ -48,7 +48,7 @@ absl::Status Explain(const CommitWatch::Trouble& trouble) {
 
 }  // namespace
 
-void PrimaryRole::OnElected(const Tenure::Election& election) {
+void PrimaryRole::OnElected(const Leadership::Election& election) {
   won_ = election.term;
   if (!election_) since_ = context_.Now();
   election_ = election;
@@ -78,17 +78,17 @@ void PrimaryRole::Advance(const ShardAssignment& assigned, bool paused) {
   }
   if (copy_.partial() && election_ && DropsPart(assigned)) return;
   if (won_ && election_ && assigned.self.term == *won_ &&
-      (!leader_ || leader_->feed().term() != *won_)) {
+      (!leader_ || leader_->sender().term() != *won_)) {
     const absl::StatusOr<ShardOrigin> origin = Origin(assigned);
     if (!origin.ok()) return context_.Say(origin.status());
     if (!copy_.Lead(*won_, election_->unclean, *origin)) return StopLeading();
     trust_.diverged = false;
     if (leader_) {
-      leader_->feed().OnTerm(*won_);
+      leader_->sender().OnTerm(*won_);
     } else {
       leader_.emplace(context_, links_, replies_, copy_, trust_, *won_);
       for (const auto& [link, follow] : std::exchange(followers_, {})) {
-        leader_->feed().OnFollow(link, follow, context_.Now());
+        leader_->sender().OnFollow(link, follow, context_.Now());
       }
     }
   }
@@ -188,7 +188,7 @@ void PrimaryRole::OnFollow(LinkId link, const FollowMessage& follow) {
   if (self.role != Role::kPrimary || !ours) return links_.HangUp(link);  // The peer tries again.
   links_.Keep(link);
   watch_.OnHeard(follow.node, context_.Now());
-  if (leader_) return leader_->feed().OnFollow(link, follow, context_.Now());
+  if (leader_) return leader_->sender().OnFollow(link, follow, context_.Now());
   check_.OnFollow(follow);
   std::erase_if(followers_, [&](const auto& former) {
     if (former.second.node != follow.node) return false;
@@ -201,7 +201,7 @@ void PrimaryRole::OnFollow(LinkId link, const FollowMessage& follow) {
 void PrimaryRole::OnLinkDown(LinkId link) {
   followers_.erase(link);
   if (!leader_) return;
-  leader_->feed().OnLinkDown(link);
+  leader_->sender().OnLinkDown(link);
   leader_->moves().departures.targets().OnLinkDown(link);
   leader_->moves().arrivals.OnLinkDown(link);
 }
@@ -272,7 +272,7 @@ bool PrimaryRole::FillsReplicas(const ShardAssignment& assigned) const {
   if (!leader_ || !election_) return false;
   const bool has_set = !election_->in_sync.open() || !assigned.copies->agreed.open();
   return (!has_set || copy_.loading().backup != 0) &&
-         leader_->feed().advanced() > context_.Now() - health::kLongestFillStep;
+         leader_->sender().advanced() > context_.Now() - health::kLongestFillStep;
 }
 
 bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
@@ -289,13 +289,13 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
   work.disk_hung = context_.process().disk_hung;
   work.overloaded = context_.IsOverloaded();
   std::vector<Instant> heard = {context_.Now()};
-  std::vector<CopyFeed::Progress> replicas;
+  std::vector<CopySender::Progress> replicas;
   const bool fills = FillsReplicas(assigned);
   if (leader_) {
-    replicas = leader_->feed().ProgressOfAll();
+    replicas = leader_->sender().ProgressOfAll();
     work.too_few = assigned.copies->state == ShardCopies::State::kTooFew && !fills;
-    work.split_stands = leader_->moves().departures.TakeStandstill(assigned, context_.Now());
-    for (CopyFeed::Progress& replica : replicas) {
+    work.split_stands = leader_->moves().departures.TakeStall(assigned, context_.Now());
+    for (CopySender::Progress& replica : replicas) {
       if (leader_->in_grace()) replica.heard = context_.Now();
       heard.push_back(replica.heard);
       work.synced_elsewhere = std::max(work.synced_elsewhere, replica.confirmed);
@@ -305,7 +305,7 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
   auto needed = static_cast<size_t>(std::max(assigned.MinCopies(options), 1));
   if (fills) needed = std::min<size_t>(needed, 2);  // Replicas may get their snapshots in turn.
   if (needed <= heard.size()) work.reached = heard[needed - 1];
-  for (const CopyFeed::Progress& replica : replicas) {
+  for (const CopySender::Progress& replica : replicas) {
     if (replica.heard + health::StallLimit(options, work.overloaded) <= work.reached)
       work.silent.push_back(replica.node);
   }
@@ -347,8 +347,8 @@ void PrimaryRole::WatchCommits() {
                                    copy_.machine().throttled(),
                                    now < assigned->safe_until(),
                                    now};
-  const std::vector<CopyFeed::Progress> fed =
-      leader_ ? leader_->feed().ProgressOfAll() : std::vector<CopyFeed::Progress>();
+  const std::vector<CopySender::Progress> fed =
+      leader_ ? leader_->sender().ProgressOfAll() : std::vector<CopySender::Progress>();
   std::optional<ShardControl::BusReport> bus;
   for (const ShardMembers::Replica& member : assigned->replicas) {
     if (member.primary != assigned->self.id) continue;
@@ -356,7 +356,7 @@ void PrimaryRole::WatchCommits() {
     CommitWatch::Replica replica{member.id, in_sync.AdmitsCopyAt(member.id) && !member.no_failover,
                                  member.health};
     if (!leader_ && check_.Heard(member.id)) watch_.OnHeard(member.id, now);
-    for (const CopyFeed::Progress& progress : fed) {
+    for (const CopySender::Progress& progress : fed) {
       if (progress.node != member.id) continue;
       watch_.OnHeard(member.id, progress.heard);
       replica.confirmed = progress.confirmed;

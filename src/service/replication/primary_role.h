@@ -16,7 +16,7 @@ namespace clusterkit {
 
 // A primary leads once it has won an election and passed RestartCheck, and until CommitWatch or a
 // failed state machine has it step down. For a hosted primary, CommitWatch runs only after
-// ProgressWatch has reported a standstill.
+// ProgressWatch has reported a stall.
 class PrimaryRole {
  public:
   // All arguments must outlive this object.
@@ -24,7 +24,7 @@ class PrimaryRole {
               CopyTrust& trust)
       : context_(context), links_(links), replies_(replies), copy_(copy), trust_(trust) {}
 
-  void OnElected(const Tenure::Election& election);
+  void OnElected(const Leadership::Election& election);
   // Starts or stops leading as needed, and advances the commit index.
   void Advance(const ShardAssignment& assigned, bool paused);
   void WatchCommits();
@@ -66,9 +66,9 @@ class PrimaryRole {
   CopyTrust& trust_;
   const Instant began_ = context_.Now();
 
-  std::optional<Tenure::Election> election_;  // The last one that this primary has won.
-  std::optional<Epoch> won_;                  // Its epoch, unless this node has stepped down since.
-  Instant since_;                             // When this primary won its first election.
+  std::optional<Leadership::Election> election_;  // The last one that this primary has won.
+  std::optional<Epoch> won_;  // Its epoch, unless this node has stepped down since.
+  Instant since_;             // When this primary won its first election.
   RestartCheck check_;
   health::CommitWatch watch_;
   std::map<LinkId, FollowMessage> followers_;      // They wait until this node leads.

@@ -40,7 +40,7 @@ class ReplicaReads {
   bool wants_probe() const { return wants_probe_ && !asked_; }
   // The number for the next confirmation, which is sent at once. Zero: no probe is wanted.
   uint64_t BeginProbe();
-  // See CopyIntake::proven().
+  // See CopyReceiver::proven().
   void OnProgress(uint64_t proven);
   // While the link to the leader is up.
   void Tick();

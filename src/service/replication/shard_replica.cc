@@ -59,17 +59,18 @@ absl::Status ShardReplica::Start(Node* node, ShardControl* control,
 }
 
 // Returns false if there was no news. The calls may bring another assignment.
-bool ShardReplica::FollowTenure() {
+bool ShardReplica::FollowLeadership() {
   const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
-  const Tenure& tenure = assigned->tenure;
-  if (std::exchange(followings_, tenure.followings) != tenure.followings) {
+  const Leadership& leadership = assigned->leadership;
+  if (std::exchange(followings_, leadership.followings) != leadership.followings) {
     follower() != nullptr ? follower()->OnNewPrimary() : EndRole();
     return true;
   }
-  if (!tenure.election || std::exchange(elections_, tenure.elections) == tenure.elections)
+  if (!leadership.election ||
+      std::exchange(elections_, leadership.elections) == leadership.elections)
     return false;
   if (primary() == nullptr) TakeRole(Role::kPrimary);
-  primary()->OnElected(*tenure.election);
+  primary()->OnElected(*leadership.election);
   return true;
 }
 
@@ -129,7 +130,7 @@ void ShardReplica::TickRole(bool compares) {
     const size_t every = (copies + kComparedAtOnce - 1) / kComparedAtOnce;
     compares = (compares || copy_.comparison().under_way()) &&
                (++ticks_as_leader_ + copy_.number() / 2) % every == 0;
-    leader()->feed().Tick(context_.Now(), MicrosOf(context_.OwnWallTime()), compares);
+    leader()->sender().Tick(context_.Now(), MicrosOf(context_.OwnWallTime()), compares);
   } else {
     (void)copy_.comparison().GoOn();
   }
@@ -138,7 +139,7 @@ void ShardReplica::TickRole(bool compares) {
 }
 
 std::shared_ptr<const ShardAssignment> ShardReplica::AdvanceRole() {
-  while (FollowTenure()) {
+  while (FollowLeadership()) {
   }
   std::shared_ptr<const ShardAssignment> shared = context_.Assignment();
   const ShardAssignment& assigned = *shared;
@@ -173,7 +174,7 @@ void ShardReplica::Work() {
   if (follower() != nullptr) follower()->Work(turn);
   if (leader() == nullptr) return;
   leader()->ReviewWaiters(*context_.Assignment());
-  leader()->feed().Feed(turn);
+  leader()->sender().Feed(turn);
   if (!paused() && leader()->HasWork()) leader()->Work(*context_.Assignment(), turn);
 }
 
@@ -181,7 +182,7 @@ bool ShardReplica::HasWork() const {
   const auto* follower = std::get_if<FollowerRole>(&role_);
   return (copy_.snapshot().clearing() && copy_.health().ok()) ||
          (follower != nullptr && follower->HasWork()) ||
-         (leader() != nullptr && (leader()->feed().HasWork() || leader()->waiters().has_stale() ||
+         (leader() != nullptr && (leader()->sender().HasWork() || leader()->waiters().has_stale() ||
                                   (!paused() && leader()->HasWork())));
 }
 
@@ -192,7 +193,7 @@ bool ShardReplica::IsIdle(const ShardAssignment& assigned) {
   if (leader() == nullptr) return follower() != nullptr && follower()->IsIdle();
   const ShardCopies& copies = *assigned.copies;
   return copies.state == ShardCopies::State::kReady && copies.agreed.members == copies.must_have &&
-         assigned.tenure.pause == 0 && leader()->IsIdle();
+         assigned.leadership.pause == 0 && leader()->IsIdle();
 }
 
 // --- Other nodes ---------------------------------------------------------------------------------

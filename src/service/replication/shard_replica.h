@@ -28,8 +28,8 @@ class JointBatches;
 // Three classes stand for a copy of a shard. A ShardControl assigns the role, a ShardCopy stores
 // the log and the data, and this class plays the role and reports its progress to the control.
 //
-// A write passes RequestQueue, Leader::Execute, CopyFeed and PeerLinks, and its confirmation passes
-// Leader::AdvanceCommitIndex and Replies.
+// A write passes RequestQueue, Leader::Execute, CopySender and PeerLinks, and its confirmation
+// passes Leader::AdvanceCommitIndex and Replies.
 class ShardReplica final : public PeerLinks::Receiver {
  public:
   // All arguments must outlive this object. Without `joint` the replica runs its batches itself.
@@ -102,7 +102,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   const Leader* leader() const { return primary() != nullptr ? primary()->leader() : nullptr; }
   // A handover is under way, so no entry may be written.
   bool paused() const {
-    return context_.started() && context_.control().assignment()->tenure.pause != 0 &&
+    return context_.started() && context_.control().assignment()->leadership.pause != 0 &&
            (leader() == nullptr || !leader()->grants().AwaitsRelease());
   }
   bool HasSteppedDown() const { return primary() != nullptr && primary()->HasSteppedDown(); }
@@ -119,7 +119,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   absl::Status CheckData(const ShardAssignment& assigned) const;
   // Takes the role that is assigned now, and goes on in that role. Returns the assignment.
   std::shared_ptr<const ShardAssignment> AdvanceRole();
-  bool FollowTenure();
+  bool FollowLeadership();
   void TakeRole(Role role);
   void EndRole();
   void TickRole(bool compares);
@@ -170,7 +170,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   RequestQueue requests_{context_, *this, replies_, turn_};
   MoveCommands moves_{context_, links_, *this, copy_};
 
-  // The counters of Tenure, as far as the role has followed them.
+  // The counters of Leadership, as far as the role has followed them.
   uint64_t followings_ = 0, elections_ = 0;
   ReplicationStatus reported_;
   uint64_t ticks_as_leader_ = 0;

@@ -75,7 +75,7 @@ void ShardReplica::ProbeLateCopies() {
   health::LagScores& lags = *context_.process().lags;
   const ShardMembers::Replica& self = context_.control().assignment()->self;
   bool due = lags.TakeProbe(self.process, context_.Now());
-  for (const ConfirmedCopy& told : leader()->feed().Confirmed()) {
+  for (const ConfirmedCopy& told : leader()->sender().Confirmed()) {
     const NodeId node = record::ReplicaAt(told.copy.node, self.shard);
     due = (told.offset > 0 && lags.TakeProbe(node, context_.Now())) || due;
   }
@@ -94,10 +94,10 @@ void ShardReplica::OnMessage(LinkId link, CopyMessage message, size_t bytes) {
 void ShardReplica::OnPong(LinkId link, uint64_t round) {
   if (!leads()) return;
   const ShardAssignment& assigned = *context_.control().assignment();
-  CopyFeed& feed = leader()->feed();
-  const uint64_t before = feed.ConfirmedRound(assigned.copies->must_have, assigned.self.id);
-  feed.OnPong(link, round);
-  if (feed.ConfirmedRound(assigned.copies->must_have, assigned.self.id) > before) ScheduleBatch();
+  CopySender& sender = leader()->sender();
+  const uint64_t before = sender.ConfirmedRound(assigned.copies->must_have, assigned.self.id);
+  sender.OnPong(link, round);
+  if (sender.ConfirmedRound(assigned.copies->must_have, assigned.self.id) > before) ScheduleBatch();
 }
 
 void ShardReplica::Advance() {
@@ -111,7 +111,7 @@ void ShardReplica::Advance() {
   const bool room_again = writable && requests_.lacked_room();
   if (std::exchange(tried_, situation) != situation || room_again || requests_.awaits_turn())
     requests_.RetryHeld();
-  if (leads()) leader()->feed().Feed(Turn::Spent());
+  if (leads()) leader()->sender().Feed(Turn::Spent());
   if (copy_.disk().MustSync() || HasWork()) ScheduleBatch();
   if (HasNews(*assigned)) Report();
 }

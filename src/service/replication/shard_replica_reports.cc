@@ -22,10 +22,10 @@ ReplicationStatus ShardReplica::Replication(const ShardAssignment& assigned) con
     if (const auto* follower = std::get_if<FollowerRole>(&role_)) follower->Describe(status);
     return status;
   }
-  status.obeys_pause = paused() ? assigned.tenure.pause : 0;
+  status.obeys_pause = paused() ? assigned.leadership.pause : 0;
   status.obeys_copies = assigned.copies->number;
   if (leader() == nullptr) return status;
-  status.confirmed = leader()->feed().Confirmed();
+  status.confirmed = leader()->sender().Confirmed();
   status.safe_write_waits = replies_.awaited();
   // A replica that holds up a read, a slot move or a restore is dropped from the in-sync set, too.
   if (!status.safe_write_waits || *status.safe_write_waits <= leader()->commit_index()) {
@@ -45,7 +45,7 @@ bool ShardReplica::HasNews(const ShardAssignment& assigned) const {
       status.obeys_copies != told.obeys_copies || status.data_unverified != told.data_unverified) {
     return true;
   }
-  if (assigned.tenure.awaited && status.progress != told.progress) return true;
+  if (assigned.leadership.awaited && status.progress != told.progress) return true;
   if (paused() && status != told) return true;
   const ShardCopies& copies = *assigned.copies;
   const bool settled = copies.state == ShardCopies::State::kReady &&
@@ -83,7 +83,7 @@ Service::Status ShardReplica::status() const {
   status.safe = leader() != nullptr ? leader()->commit_index() : copy_.log().applied().offset;
   if (leader() == nullptr) return status;
   status.bytes_copied = leader()->moves().departures.streams().bytes_copied();
-  for (const CopyFeed::Progress& replica : leader()->feed().ProgressOfAll()) {
+  for (const CopySender::Progress& replica : leader()->sender().ProgressOfAll()) {
     status.replicas.push_back({replica.node, replica.confirmed, static_cast<int>(replica.slots)});
   }
   return status;

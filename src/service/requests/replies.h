@@ -23,7 +23,7 @@ class Replies {
     uint64_t offset = 0;  // A safe answer leaves when the commit index has come this far.
     bool write = false;
     Instant until;
-    // Of a read that no lease covers: the answer also waits for this round of the leader's feed.
+    // Of a read that no lease covers: the answer also waits for this round of CopySender.
     uint64_t round = 0;
     absl::StatusCode error =
         absl::StatusCode::kOk;  // Of the state machine. The answer is its text.

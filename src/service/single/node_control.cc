@@ -8,12 +8,12 @@
 
 namespace clusterkit {
 
-NodeAssignment::NodeAssignment(std::shared_ptr<const ClusterView> view, Tenure so_far,
+NodeAssignment::NodeAssignment(std::shared_ptr<const ClusterView> view, Leadership so_far,
                                const NodeAssignment* before)
     : view_(std::move(view)) {
   static_cast<ShardMembers&>(*this) = Of(*view_);
   version = view_->version();
-  tenure = std::move(so_far);
+  leadership = std::move(so_far);
   copies = {view_, &view_->copies()};
   slot_count = view_->self().slot_count;
   lease = view_->grant_lease();
@@ -85,32 +85,33 @@ std::optional<NodeId> NodeAssignment::PeerOf(SlotId slot) const {
 
 void NodeControl::Follow(const Event& event) {
   if (const auto* pause = std::get_if<WritePauseChanged>(&event)) {
-    tenure_.pause = pause->number;
-    tenure_.pause_lasts = pause->at_most;
+    leadership_.pause = pause->number;
+    leadership_.pause_lasts = pause->at_most;
   } else if (const auto* ended = std::get_if<ElectionEnded>(&event)) {
     // A win without votes is an operator's takeover, and another takeover may exist elsewhere.
     if (ended->how != ElectionEnded::How::kWon || ended->needed == 0) return;
-    tenure_.election = {ended->epoch, ended->in_sync, ended->unclean};
-    ++tenure_.elections;
+    leadership_.election = {ended->epoch, ended->in_sync, ended->unclean};
+    ++leadership_.elections;
   } else if (const auto* role = std::get_if<RoleChanged>(&event)) {
     if (node_ == nullptr || role->id != node_->view()->self().id) return;
-    tenure_.awaited = false;
+    leadership_.awaited = false;
     if (role->to == Role::kReplica) {
-      ++tenure_.followings;
-      tenure_.election.reset();
+      ++leadership_.followings;
+      leadership_.election.reset();
     }
   } else if (const auto* failover = std::get_if<FailoverProgress>(&event)) {
-    tenure_.awaited = failover->step != FailoverProgress::Step::kTimedOut;
+    leadership_.awaited = failover->step != FailoverProgress::Step::kTimedOut;
   } else {
     return;
   }
-  tenure_changed_ = true;
+  leadership_changed_ = true;
 }
 
 const std::shared_ptr<const ShardAssignment>& NodeControl::assignment() {
-  if (std::exchange(tenure_changed_, false) || assignment_->version != node_->views().version()) {
+  if (std::exchange(leadership_changed_, false) ||
+      assignment_->version != node_->views().version()) {
     assignment_ = std::make_shared<NodeAssignment>(
-        node_->view(), tenure_, static_cast<const NodeAssignment*>(assignment_.get()));
+        node_->view(), leadership_, static_cast<const NodeAssignment*>(assignment_.get()));
   }
   return assignment_;
 }

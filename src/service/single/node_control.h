@@ -16,7 +16,7 @@ namespace clusterkit {
 class NodeAssignment final : public ShardAssignment {
  public:
   // `before` may be null, and saves a look at all slots.
-  explicit NodeAssignment(std::shared_ptr<const ClusterView> view, Tenure so_far = {},
+  explicit NodeAssignment(std::shared_ptr<const ClusterView> view, Leadership so_far = {},
                           const NodeAssignment* before = nullptr);
 
   Instant serve_until() const override { return view_->serve_until(); }
@@ -59,14 +59,14 @@ class NodeControl : public ShardControl {
   // Call it before any of the calls of ShardControl.
   void Attach(Node* node) {
     node_ = node;
-    tenure_changed_ = true;
+    leadership_changed_ = true;
   }
 
   Node* node_ = nullptr;
 
  private:
-  Tenure tenure_;
-  bool tenure_changed_ = true;
+  Leadership leadership_;
+  bool leadership_changed_ = true;
   std::shared_ptr<const ShardAssignment> assignment_;  // A NodeAssignment.
 };
 

@@ -199,7 +199,7 @@ void ServerRun::ExpectSpeed(const Name& slow, absl::Duration length) {
   all_.After(length, [this, slow] {
     if (record_.newest() == nullptr) return;
     for (const Name& name : cluster_.names()) {
-      if (name != slow && record_.newest()->content->IsSetAside(cluster_.IdOf(name)))
+      if (name != slow && record_.newest()->content->IsOnProbation(cluster_.IdOf(name)))
         violations_.push_back({"only-slow-nodes-go", name + " is set aside"});
     }
     const auto [longest, slot] = load_.LongestWait();

@@ -1,7 +1,7 @@
 // What a replica does with what its leader sends.
 
-#ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_INTAKE_H_
-#define CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_INTAKE_H_
+#ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_RECEIVER_H_
+#define CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_RECEIVER_H_
 
 #include <algorithm>
 #include <cstddef>
@@ -19,30 +19,30 @@
 
 namespace clusterkit {
 
-// Of one link to a leader. Thread-compatible.
-class CopyIntake {
+// Each link to a leader has a receiver of its own. Thread-compatible.
+class CopyReceiver {
  public:
-  // `copy` outlives this. `draw`: a number for the copy that replaces what is here; see CopyId.
-  CopyIntake(ShardCopy* copy, std::function<uint64_t()> draw)
+  // `copy` outlives the receiver. `draw` numbers the new copy when a snapshot begins; see CopyId.
+  CopyReceiver(ShardCopy* copy, std::function<uint64_t()> draw)
       : copy_(copy), draw_(std::move(draw)) {}
 
-  // What the replica `node` says first on the link.
+  // Returns the first message that the replica `node` sends on the link.
   FollowMessage Request(const NodeId& node) const;
 
-  // A message of `bytes` has arrived. ResourceExhausted: more wait than a leader sends ahead.
+  // Queues a message of `bytes`. Returns ResourceExhausted if the leader has exceeded its window.
   absl::Status Queue(CopyMessage message, size_t bytes);
-  // Carries out what has arrived, until the turn is over or the disk has to catch up.
-  // An error: the leader is none to follow, or what it sends does not fit what is here. The link
-  // is of no use any more. A new one begins with what this copy has then. DataLoss while the state
-  // machine is healthy: the leader lacks committed records, and this copy keeps them.
+  // Processes queued messages until the turn is over or the disk has to catch up. An error means
+  // that the leader must not be followed, or that its messages do not fit this copy. The caller
+  // then closes the link, and the next link begins with the data that the copy has. DataLoss from a
+  // healthy state machine means that the leader lacks committed records, which this copy keeps.
   absl::Status Work(const Turn& turn);
   bool HasWork() const;
-  // Messages wait here, so that the leader has good reason to send nothing.
+  // Messages are queued, so the leader's silence may only mean that its window is full.
   bool behind() const { return !inbox_.empty(); }
 
-  // The leader has taken up or begun to replace what is here.
+  // The leader has resumed the log of this copy, or has begun a snapshot.
   bool begun() const { return begun_; }
-  // To be sent after each message that was taken.
+  // Returns the confirmation to send after each processed message.
   ConfirmMessage Confirmation() const;
   // The last probe that the leader has answered, once the entries that it names are applied.
   uint64_t proven() const { return copy_->log().applied().offset >= probe_offset_ ? probe_ : 0; }
@@ -53,7 +53,7 @@ class CopyIntake {
     size_t bytes = 0;
   };
 
-  // Each does one step of the first message. True: that was its last step.
+  // Each overload does one step of the first queued message, and returns true after the last step.
   absl::StatusOr<bool> On(const ResumeMessage& resume);
   absl::StatusOr<bool> On(const ReplaceMessage& replace);
   absl::StatusOr<bool> On(SlotsMessage& slots);
@@ -74,10 +74,10 @@ class CopyIntake {
   bool begun_ = false;
   Epoch term_;
   uint64_t taken_ = 0;
-  std::string part_;                  // Of the next piece.
-  std::list<Arrived> inbox_, spare_;  // One spare at most.
+  std::string part_;                  // The beginning of a piece whose end has not arrived.
+  std::list<Arrived> inbox_, spare_;  // `spare_` keeps one list node for the next message.
   size_t inbox_bytes_ = 0;
-  size_t done_ = 0;    // Parts of the first message, or bytes of its records.
+  size_t done_ = 0;    // The parts or the bytes of the first message that are processed.
   uint64_t safe_ = 0;  // The commit index of the leader.
   uint64_t probe_ = 0, probe_offset_ = 0;
 
@@ -87,4 +87,4 @@ class CopyIntake {
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_INTAKE_H_
+#endif  // CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_RECEIVER_H_

@@ -1,4 +1,4 @@
-#include "service/replication/copy_feed.h"
+#include "service/replication/copy_sender.h"
 
 #include <algorithm>
 #include <utility>
@@ -6,22 +6,22 @@
 namespace clusterkit {
 namespace {
 
-// Of one message, but for the last record or slot in it.
-constexpr size_t kFeedBytes = 64 << 10;
+// A message ends with the record or the slot that reaches one of these limits.
+constexpr size_t kMessageBytes = 64 << 10;
 constexpr size_t kMostRecords = 1024;
-// Slots are looked at in one go, though they may all be empty.
+// One message covers at most so many slots, because even empty slots take time.
 constexpr int kMostSlots = 1024;
-// Messages that a replica has not confirmed yet. Those of a snapshot have a window of their own,
-// so that neither they nor the records can starve the others.
-constexpr size_t kFeedWindow = 32;
-constexpr size_t kCopyWindow = 4;
-constexpr size_t kFeedWindowBytes = size_t{2} << 20;
+// These windows limit the messages that a replica has not confirmed yet. A snapshot has a window of
+// its own, so that the snapshot and the log cannot starve each other.
+constexpr size_t kLogWindow = 32;
+constexpr size_t kSnapshotWindow = 4;
+constexpr size_t kLogWindowBytes = size_t{2} << 20;
 constexpr size_t kMostReplicas = 64;
-constexpr absl::Duration kLeastRest = absl::Milliseconds(250);  // See MustWaitForOthers().
+constexpr absl::Duration kLeastSnapshotStall = absl::Milliseconds(250);  // See MustWaitForOthers().
 
 }  // namespace
 
-void CopyFeed::Send(LinkId link, Replica& replica, CopyMessage message, size_t bytes) {
+void CopySender::Send(LinkId link, Replica& replica, CopyMessage message, size_t bytes) {
   if (auto* records = std::get_if<RecordsMessage>(&message)) {
     records->time = std::exchange(replica.time_due, 0);
     records->echo = std::exchange(replica.echo_due, 0);
@@ -33,23 +33,24 @@ void CopyFeed::Send(LinkId link, Replica& replica, CopyMessage message, size_t b
   outgoing_.emplace_back(link, std::move(message));
 }
 
-bool CopyFeed::HasRoom(const Replica& replica) {
-  return replica.inflights.of_log() < kFeedWindow && replica.inflights.bytes() < kFeedWindowBytes;
+bool CopySender::HasRoom(const Replica& replica) {
+  return replica.inflights.of_log() < kLogWindow && replica.inflights.bytes() < kLogWindowBytes;
 }
 
-// A slot that begins would have changes in it that are still to be sent.
-bool CopyFeed::MaySendSlots(const Replica& replica) const {
-  return replica.state() == State::kSnapshot && replica.inflights.of_snapshot() < kCopyWindow &&
+// A slot begins only when the whole log is sent. Otherwise its snapshot would contain changes that
+// the replica then gets again as records.
+bool CopySender::MaySendSlots(const Replica& replica) const {
+  return replica.state() == State::kSnapshot && replica.inflights.of_snapshot() < kSnapshotWindow &&
          (rate_ == 0 || replica.snapshot->debt <= 0) &&
          (replica.amid_slot() || replica.next > copy_->log().end().offset) && copy_->health().ok();
 }
 
-bool CopyFeed::HasWork() const {
+bool CopySender::HasWork() const {
   return std::any_of(replicas_.begin(), replicas_.end(),
                      [this](const auto& replica) { return MaySendSlots(replica.second); });
 }
 
-bool CopyFeed::IsIdle() const {
+bool CopySender::IsIdle() const {
   return std::ranges::all_of(replicas_, [this](const auto& entry) {
     const Replica& replica = entry.second;
     return replica.state() == State::kReplicate && replica.inflights.empty() &&
@@ -57,7 +58,7 @@ bool CopyFeed::IsIdle() const {
   });
 }
 
-bool CopyFeed::Holds(SlotId slot) const {
+bool CopySender::Holds(SlotId slot) const {
   return std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& entry) {
     const Replica& replica = entry.second;
     return (replica.deferred_bytes() > most_deferred_bytes_ &&
@@ -66,7 +67,7 @@ bool CopyFeed::Holds(SlotId slot) const {
   });
 }
 
-SlotSet CopyFeed::SlotsToSend(const FollowMessage& follow) const {
+SlotSet CopySender::SlotsToSend(const FollowMessage& follow) const {
   const std::optional<Position> shared = copy_->log().history().LastShared(follow.history);
   if (!shared || shared->offset < follow.recent_from) return SlotsFrom(0);
   SlotSet slots = copy_->log().changes().After(shared->offset).value_or(SlotsFrom(0));
@@ -78,7 +79,7 @@ SlotSet CopyFeed::SlotsToSend(const FollowMessage& follow) const {
 // A replica cannot be elected from the beginning of its snapshot until the voters know its new
 // copy. If all were in that state at once, the safe writes would be here alone. But neither a
 // snapshot that stands still nor a longer one keeps the shard from getting its second copy back.
-bool CopyFeed::MustWaitForOthers(int slots, Instant now) const {
+bool CopySender::MustWaitForOthers(int slots, Instant now) const {
   return std::any_of(replicas_.begin(), replicas_.end(), [&](const auto& entry) {
     const Replica& other = entry.second;
     const CopyId id{other.node, other.confirmed.copy};
@@ -86,34 +87,34 @@ bool CopyFeed::MustWaitForOthers(int slots, Instant now) const {
     const bool finished = other.state() == State::kReplicate && known;
     // Writes may wait meanwhile. So a replica whose disk has shown no life may stand still only
     // about as long as its snapshot has run.
-    const absl::Duration rest =
+    const absl::Duration tolerated =
         other.confirmed.offset >= other.first_sync
-            ? patience_
-            : std::min(kLeastRest + (other.advanced - other.began), patience_);
-    return !finished && now - other.advanced <= rest &&
+            ? timeout_
+            : std::min(kLeastSnapshotStall + (other.advanced - other.began), timeout_);
+    return !finished && now - other.advanced <= tolerated &&
            (!other.snapshot || other.snapshot->missing.Count() <= slots);
   });
 }
 
 // Only a replica that has nothing to lose tries again, until the slot has changed.
-bool CopyFeed::WouldFail(const SlotSet& slots, bool has_data, Instant now) const {
+bool CopySender::WouldFail(const SlotSet& slots, bool has_data, Instant now) const {
   return uncopied_ && slots.Contains(uncopied_->slot) &&
          (now < uncopied_->again ||
           (has_data && !copy_->log().changes().HasChanged(uncopied_->slot, uncopied_->offset)));
 }
 
-void CopyFeed::HangUp(LinkId link) {
+void CopySender::HangUp(LinkId link) {
   replicas_.erase(link);
   outgoing_.emplace_back(link, std::nullopt);
 }
 
-void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
+void CopySender::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
   std::vector<LinkId> former;
   for (const auto& [other, replica] : replicas_) {
     if (replica.node == follow.node || other == link) former.push_back(other);
   }
   for (const LinkId other : former) {
-    if (other == link) return HangUp(link);  // It asks twice.
+    if (other == link) return HangUp(link);  // The replica has asked twice on one link.
     HangUp(other);
   }
   if (replicas_.size() >= kMostReplicas) return HangUp(link);
@@ -150,7 +151,7 @@ void CopyFeed::OnFollow(LinkId link, const FollowMessage& follow, Instant now) {
   replica.skipped = replica.next - 1;
 }
 
-void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now) {
+void CopySender::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now) {
   const auto found = replicas_.find(link);
   if (found == replicas_.end()) return;
   Replica& replica = found->second;
@@ -173,19 +174,19 @@ void CopyFeed::OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now
 }
 
 // The replica itself has said nothing, so it does not count as heard.
-void CopyFeed::OnPong(LinkId link, uint64_t round) {
+void CopySender::OnPong(LinkId link, uint64_t round) {
   if (const auto found = replicas_.find(link); found != replicas_.end())
     found->second.round_taken = std::max(found->second.round_taken, round);
 }
 
-void CopyFeed::Feed(const Turn& turn) {
+void CopySender::Feed(const Turn& turn) {
   for (auto next = replicas_.begin(); next != replicas_.end();) {
-    const auto replica = next++;  // It may be given up.
+    const auto replica = next++;  // FeedOne() may erase the replica.
     FeedOne(replica->first, replica->second, turn);
   }
 }
 
-void CopyFeed::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
+void CopySender::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
   const CopyLog& log = copy_->log();
   while (copy_->health().ok()) {
     if (replica.next <= log.before().offset) return HangUp(link);
@@ -205,12 +206,12 @@ void CopyFeed::FeedOne(LinkId link, Replica& replica, const Turn& turn) {
   }
 }
 
-void CopyFeed::SendRecords(LinkId link, Replica& replica) {
+void CopySender::SendRecords(LinkId link, Replica& replica) {
   const CopyLog& log = copy_->log();
   const uint64_t first = replica.next, last = std::min(log.end().offset, first + kMostRecords - 1);
   size_t bytes = 0;
-  for (; replica.next <= last && bytes < kFeedBytes; ++replica.next) {
-    if (bytes >= kFeedBytes / 4 && log.BeginsBlock(replica.next)) break;  // That spares a copy.
+  for (; replica.next <= last && bytes < kMessageBytes; ++replica.next) {
+    if (bytes >= kMessageBytes / 4 && log.BeginsBlock(replica.next)) break;  // That spares a copy.
     bytes += log.DataBytesAt(replica.next);
     if (!replica.amid_slot()) continue;
     const RecordView record = log.At(replica.next);
@@ -220,15 +221,15 @@ void CopyFeed::SendRecords(LinkId link, Replica& replica) {
   Send(link, replica, RecordsMessage{term_, safe_, log.From(first, replica.next - first)}, bytes);
 }
 
-bool CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
+bool CopySender::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
   Replica::Snapshot& snapshot = *replica.snapshot;
   SlotsMessage message;
   size_t bytes = 0;
-  for (int looked = 0; looked < kMostSlots && bytes < kFeedBytes; ++looked) {
+  for (int looked = 0; looked < kMostSlots && bytes < kMessageBytes; ++looked) {
     if (snapshot.slot == kSlotCount || (looked > 0 && turn.Over())) break;
     const SlotId slot{static_cast<uint16_t>(snapshot.slot)};
     if (!snapshot.open) {
-      // The next one would have changes in it that are still to be sent.
+      // The next slot must wait for the log: see MaySendSlots().
       if (replica.next <= copy_->log().end().offset) break;
       snapshot.open = Replica::OpenSlot{copy_->machine().Copy(slot)};
     }
@@ -236,13 +237,13 @@ bool CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
     if (open.piece.data.empty()) {
       absl::StatusOr<SlotPiece> piece = copy_->machine().NextOf(slot, open.pieces);
       if (!piece.ok()) {
-        uncopied_ = {slot, copy_->log().end().offset, replica.heard + patience_};
+        uncopied_ = {slot, copy_->log().end().offset, replica.heard + timeout_};
         return false;
       }
       open.piece = *std::move(piece);
       open.piece_sent = 0;
     }
-    if (open.piece.data.empty()) {  // There are no more.
+    if (open.piece.data.empty()) {  // The slot has no more pieces.
       if (uncopied_ && uncopied_->slot == slot) uncopied_.reset();
       // The replica takes no new records meanwhile, and must not fall behind the log again.
       if (open.deferred_bytes > most_deferred_bytes_ / 8)
@@ -252,12 +253,12 @@ bool CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
       snapshot.slot = NextSlotOf(snapshot.missing, snapshot.slot);
       continue;
     }
-    std::string part = open.piece.data.substr(open.piece_sent, kFeedBytes - bytes);
+    std::string part = open.piece.data.substr(open.piece_sent, kMessageBytes - bytes);
     bytes += part.size();
     open.piece_sent += part.size();
     const bool last = open.piece_sent == open.piece.data.size();
     message.parts.push_back({slot, std::move(part), last, open.piece.of_requests});
-    if (last) open.piece = SlotPiece();  // It may have been long.
+    if (last) open.piece = SlotPiece();  // This frees the memory of a long piece.
   }
   message.complete = snapshot.slot;
   replica.skipped = copy_->log().end().offset;
@@ -267,12 +268,12 @@ bool CopyFeed::SendSlots(LinkId link, Replica& replica, const Turn& turn) {
   return true;
 }
 
-bool CopyFeed::IsCurrent(const Replica& replica) const {
+bool CopySender::IsCurrent(const Replica& replica) const {
   return replica.state() != State::kSnapshot && replica.next > copy_->log().end().offset &&
          HasRoom(replica);
 }
 
-std::optional<LinkId> CopyFeed::NextToCompare() const {
+std::optional<LinkId> CopySender::NextToCompare() const {
   const bool copying = std::any_of(replicas_.begin(), replicas_.end(), [](const auto& replica) {
     return replica.second.state() == State::kSnapshot;
   });
@@ -282,12 +283,12 @@ std::optional<LinkId> CopyFeed::NextToCompare() const {
   return next->first;
 }
 
-SlotDigests CopyFeed::NextDigests() {
+SlotDigests CopySender::NextDigests() {
   if (copy_->comparison().under_way()) return copy_->comparison().GoOn().value_or(SlotDigests());
   compares_ = NextToCompare();
   if (!compares_) return {};
-  // A state machine that makes copies differ shows it where the last write was. What was damaged
-  // otherwise shows when it is its turn.
+  // A state machine that is not deterministic makes copies differ in the slot of the last write.
+  // Other damage is found by the pass through all slots.
   const CopyLog& log = copy_->log();
   const uint64_t end = log.end().offset;
   if (std::exchange(compare_written_, !compare_written_) && log.before().offset < end &&
@@ -301,7 +302,7 @@ SlotDigests CopyFeed::NextDigests() {
   return digests;
 }
 
-void CopyFeed::Tick(Instant now, uint64_t time, bool compares) {
+void CopySender::Tick(Instant now, uint64_t time, bool compares) {
   const absl::Duration passed = std::min(now - std::exchange(ticked_at_, now), absl::Seconds(1));
   // What a tick allows is not saved up for later ones.
   for (auto& [link, replica] : replicas_) {
@@ -317,9 +318,9 @@ void CopyFeed::Tick(Instant now, uint64_t time, bool compares) {
   const SlotDigests digests = compares ? NextDigests() : SlotDigests();
   std::vector<LinkId> silent;
   for (auto& [link, replica] : replicas_) {
-    if (now - replica.advanced > patience_) replica.draining.reset();
+    if (now - replica.advanced > timeout_) replica.draining.reset();
     const bool blocks_writes = replica.deferred_bytes() > most_deferred_bytes_;
-    if (now - (blocks_writes ? replica.advanced : replica.heard) > patience_) {
+    if (now - (blocks_writes ? replica.advanced : replica.heard) > timeout_) {
       silent.push_back(link);
     } else if (!digests.Empty() && link == compares_) {
       Send(link, replica, RecordsMessage{term_, safe_, {}, digests});
@@ -330,7 +331,7 @@ void CopyFeed::Tick(Instant now, uint64_t time, bool compares) {
   for (const LinkId link : silent) HangUp(link);
 }
 
-std::vector<ConfirmedCopy> CopyFeed::Confirmed() const {
+std::vector<ConfirmedCopy> CopySender::Confirmed() const {
   std::vector<ConfirmedCopy> confirmed;
   confirmed.reserve(replicas_.size());
   for (const auto& [link, replica] : replicas_) {
@@ -341,19 +342,19 @@ std::vector<ConfirmedCopy> CopyFeed::Confirmed() const {
   return confirmed;
 }
 
-const NodeId* CopyFeed::NodeAt(LinkId link) const {
+const NodeId* CopySender::NodeAt(LinkId link) const {
   const auto found = replicas_.find(link);
   return found == replicas_.end() ? nullptr : &found->second.node;
 }
 
-bool CopyFeed::TakesFailedRecords() const {
+bool CopySender::TakesFailedRecords() const {
   return std::ranges::all_of(replicas_,
                              [](const auto& entry) { return entry.second.version >= 2; });
 }
 
 // A silent replica may have room again, and this leader may be the one that is cut off. A refusal
 // would be final for the client, whereas a write that waits is repeated at the successor.
-int CopyFeed::CountLowOnSpace(const std::vector<CopyId>& copies, Instant since) const {
+int CopySender::CountLowOnSpace(const std::vector<CopyId>& copies, Instant since) const {
   return static_cast<int>(std::ranges::count_if(replicas_, [&](const auto& entry) {
     const Replica& replica = entry.second;
     return replica.confirmed.low_on_space && replica.heard > since &&
@@ -361,7 +362,7 @@ int CopyFeed::CountLowOnSpace(const std::vector<CopyId>& copies, Instant since) 
   }));
 }
 
-uint64_t CopyFeed::ConfirmedRound(const std::vector<CopyId>& copies, const NodeId& self) const {
+uint64_t CopySender::ConfirmedRound(const std::vector<CopyId>& copies, const NodeId& self) const {
   uint64_t round = round_;
   for (const CopyId& copy : copies) {
     if (copy.node == self) continue;
@@ -374,7 +375,7 @@ uint64_t CopyFeed::ConfirmedRound(const std::vector<CopyId>& copies, const NodeI
   return round;
 }
 
-uint64_t CopyFeed::SkippedByAll(const std::vector<CopyId>& copies) const {
+uint64_t CopySender::SkippedByAll(const std::vector<CopyId>& copies) const {
   std::optional<uint64_t> least;
   for (const auto& [link, replica] : replicas_) {
     if (std::ranges::count(copies, replica.node, &CopyId::node) > 0)
@@ -383,25 +384,25 @@ uint64_t CopyFeed::SkippedByAll(const std::vector<CopyId>& copies) const {
   return least.value_or(0);
 }
 
-void CopyFeed::OnProbe(LinkId link, uint64_t number, bool leased) {
+void CopySender::OnProbe(LinkId link, uint64_t number, bool leased) {
   const auto found = replicas_.find(link);
   if (found != replicas_.end())
     found->second.probe = {number, leased ? 0 : BeginRound(), copy_->log().end().offset};
 }
 
-bool CopyFeed::has_probes() const {
+bool CopySender::has_probes() const {
   return std::ranges::any_of(replicas_,
                              [](const auto& entry) { return entry.second.probe.number != 0; });
 }
 
-void CopyFeed::AnswerProbes(uint64_t round) {
+void CopySender::AnswerProbes(uint64_t round) {
   for (auto& [link, replica] : replicas_) {
     if (replica.probe.number != 0 && replica.probe.round <= round && replica.probe.offset <= safe_)
       replica.probe_due = std::exchange(replica.probe, {}).number;
   }
 }
 
-std::vector<CopyFeed::Progress> CopyFeed::ProgressOfAll() const {
+std::vector<CopySender::Progress> CopySender::ProgressOfAll() const {
   std::vector<Progress> all;
   for (const auto& [link, replica] : replicas_) {
     all.push_back(

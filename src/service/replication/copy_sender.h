@@ -1,7 +1,7 @@
 // What a leader sends to the replicas of its shard.
 
-#ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_FEED_H_
-#define CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_FEED_H_
+#ifndef CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_SENDER_H_
+#define CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_SENDER_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -22,13 +22,13 @@
 
 namespace clusterkit {
 
-// A replica goes on where it stopped, if the log here still has what it missed. Otherwise it gets a
-// snapshot of the slots that may differ, a few at a time, and in between the records since. A slow
-// replica is sent no more than it confirms, and costs no memory: if it falls behind the log, it has
-// to ask again.
+// A replica continues where it stopped if the leader's log still has the records that it missed.
+// Otherwise the replica gets a snapshot of the slots that may differ, a few at a time, interleaved
+// with new records. Each replica has a window of unconfirmed messages, so a slow one costs no
+// memory. A replica that falls behind the start of the log loses its link, and has to ask again.
 //
-// Thread-compatible. What is to be sent gathers in here until Take().
-class CopyFeed {
+// Thread-compatible. The sender does no I/O: it queues messages until Take() or Drain().
+class CopySender {
  public:
   struct Outgoing {
     Outgoing(LinkId to, std::optional<CopyMessage> what) : link(to), message(std::move(what)) {}
@@ -37,34 +37,34 @@ class CopyFeed {
     Outgoing& operator=(Outgoing&&) noexcept = default;
 
     LinkId link;
-    std::optional<CopyMessage> message;  // Empty: hang up.
+    std::optional<CopyMessage> message;  // Without a message, the link is to be closed.
   };
 
   static constexpr size_t kMostDeferredBytes = size_t{256} << 20;  // For all shards of a process.
 
-  // `copy` outlives this, and leads in `term`. A link that confirms nothing for `patience` is given
-  // up. A replica keeps the records of a slot in memory while that slot arrives; beyond
-  // `most_deferred_bytes` writes to the slot wait.
-  CopyFeed(ShardCopy* copy, Epoch term, absl::Duration patience,
-           size_t most_deferred_bytes = kMostDeferredBytes)
-      : copy_(copy), term_(term), patience_(patience), most_deferred_bytes_(most_deferred_bytes) {}
+  // `copy` outlives the sender, and leads in `term`. A link that confirms nothing for `timeout` is
+  // closed. While a slot's snapshot arrives, the replica keeps that slot's new records in memory.
+  // Once those records exceed `most_deferred_bytes`, writes to the slot wait.
+  CopySender(ShardCopy* copy, Epoch term, absl::Duration timeout,
+             size_t most_deferred_bytes = kMostDeferredBytes)
+      : copy_(copy), term_(term), timeout_(timeout), most_deferred_bytes_(most_deferred_bytes) {}
 
   Epoch term() const { return term_; }
-  // This leader was elected to its own place, and has written the first record of that term.
+  // The leader was elected again, and has written the first record of its new term.
   void OnTerm(Epoch term) { term_ = term; }
-  // No failover takes back the records up to here.
+  // Sets the commit index, up to which no failover takes a record back.
   void OnSafe(uint64_t offset) { safe_ = offset; }
-  // The copies that the voters would elect. Without a call all copies count as such.
+  // Sets the in-sync replicas, in ascending order. Until the first call, all copies count as such.
   void OnInSync(const std::vector<CopyId>& members) { in_sync_ = members; }
-  // No replica gets more bytes of a snapshot in a second. Zero: no limit.
+  // Limits each snapshot to `rate` bytes a second. Zero means that there is no limit.
   void LimitSnapshots(uint64_t rate) { rate_ = static_cast<double>(rate); }
 
-  // A replica of this shard has asked for a copy. Its former link is given up.
+  // A replica of this shard asks to follow the leader. Its former link is closed.
   void OnFollow(LinkId link, const FollowMessage& follow, Instant now);
   void OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now);
   void OnLinkDown(LinkId link) { replicas_.erase(link); }
-  // Call it after each change of the data, and after the above. Records are sent at once, and
-  // snapshots go on until the turn is over.
+  // Queues the messages that are due. Call it after each change of the data, and after each event
+  // above. All records are queued at once, and snapshots continue until `turn` is over.
   void Feed(const Turn& turn = Turn());
   // A snapshot could go on now.
   bool HasWork() const;
@@ -72,11 +72,11 @@ class CopyFeed {
   bool IsIdle() const;
   // Writes to this slot have to wait until its snapshot has reached a replica.
   bool Holds(SlotId slot) const;
-  // From time to time, so that replicas hear that the leader is there, and compare what they have.
-  // `time`: see RecordsMessage.
+  // Sends heartbeats and closes silent links. With `compares`, one replica also gets digests by
+  // which it checks its data. `time` becomes RecordsMessage::time.
   void Tick(Instant now, uint64_t time = 0, bool compares = true);
   std::vector<Outgoing> Take() { return std::exchange(outgoing_, {}); }
-  // The same without an allocation. `take` must not call the feed.
+  // Does what Take() does, without an allocation. `take` must not call the sender.
   template <typename Take>
   void Drain(Take take) {
     for (const Outgoing& out : outgoing_) take(out);
@@ -85,14 +85,15 @@ class CopyFeed {
   }
 
   std::vector<ConfirmedCopy> Confirmed() const;
-  const NodeId* NodeAt(LinkId link) const;  // Null: no replica has that link.
-  // The last confirmation on that link was made no earlier. InfiniteFuture: it confirms no message.
+  const NodeId* NodeAt(LinkId link) const;  // Null if no replica has that link.
+  // Returns a time before which the replica cannot have made its last confirmation. The result is
+  // InfiniteFuture while the replica has confirmed no message.
   // REQUIRES: NodeAt(link).
   Instant ConfirmedAfter(LinkId link) const { return replicas_.at(link).taken_sent_at; }
-  // No replica is too old for a record that is RecordHeader::failed.
+  // The release of each replica understands records that are marked RecordHeader::failed.
   bool TakesFailedRecords() const;
-  // Each replica among `copies` may have got the records up to here as a snapshot, and
-  // so has not tried their calls.
+  // Returns the offset up to which each replica among `copies` may have received a snapshot in
+  // place of records. None of those replicas need have executed the calls in such records.
   uint64_t SkippedByAll(const std::vector<CopyId>& copies) const;
   // How many of `copies` were low on space when they last spoke, if that was after `since`.
   int CountLowOnSpace(const std::vector<CopyId>& copies, Instant since) const;
@@ -101,7 +102,8 @@ class CopyFeed {
   // calls before the next Feed() share those messages.
   uint64_t BeginRound() { return ++round_; }
   uint64_t round() const { return round_; }
-  // A round then takes a ping in place of an empty message. `pings` may be null, and outlives this.
+  // Lets a round use a ping that the shards of a node share, in place of an empty message. `pings`
+  // may be null, and must outlive the sender.
   void UsePings(Pings* pings) { pings_ = pings; }
   void OnPong(LinkId link, uint64_t round);
   // The last round that all of `copies` but the one of `self` have confirmed in this leader's term.
@@ -111,19 +113,19 @@ class CopyFeed {
   // a lease, that takes a round.
   void OnProbe(LinkId link, uint64_t number, bool leased);
   bool has_probes() const;
-  // This node has still led when `round` began.
+  // Answers the probes that are proven, given that this node still led when `round` began.
   void AnswerProbes(uint64_t round);
 
   struct Progress {
     LinkId link;
     NodeId node;
-    uint64_t confirmed = 0;       // Offset. Zero while the first copy is on its way.
-    uint32_t slots = kSlotCount;  // Of the copy, that were sent.
+    uint64_t confirmed = 0;       // An offset, which is zero during the first snapshot.
+    uint32_t slots = kSlotCount;  // How many slots of the snapshot have been sent.
     Instant heard = {};
   };
   std::vector<Progress> ProgressOfAll() const;
-  // When any replica last came further, or else when the first one asked. A new link is no advance,
-  // and neither is a snapshot that begins a slot again after a failure.
+  // Returns when any replica last made progress, or else when the first replica asked to follow.
+  // Neither a new link nor a snapshot that repeats a failed slot counts as progress.
   Instant advanced() const { return advanced_; }
 
  private:
@@ -138,15 +140,15 @@ class CopyFeed {
   void FeedOne(LinkId link, Replica& replica, const Turn& turn);
   void SendRecords(LinkId link, Replica& replica);
   bool WouldFail(const SlotSet& slots, bool has_data, Instant now) const;
-  // False: a slot cannot be copied.
+  // Returns false if the state machine cannot copy a slot.
   bool SendSlots(LinkId link, Replica& replica, const Turn& turn);
   void Send(LinkId link, Replica& replica, CopyMessage message, size_t bytes = 0);
   static bool HasRoom(const Replica& replica);
   bool MaySendSlots(const Replica& replica) const;
-  // It has been sent everything.
+  // The replica has been sent the whole log, and its window has room.
   bool IsCurrent(const Replica& replica) const;
-  // Replicas take turns, for all slots each: should the copy here be the wrong one, the others are
-  // not all replaced by it at once. Empty: nobody is to compare anything now.
+  // Returns the replica that compares digests next, if any. One replica compares all slots before
+  // the next begins, so that a damaged leader does not overwrite all sound copies at once.
   std::optional<LinkId> NextToCompare() const;
   SlotDigests NextDigests();
   void HangUp(LinkId link);
@@ -154,7 +156,7 @@ class CopyFeed {
   ShardCopy* copy_;
   Pings* pings_ = nullptr;
   Epoch term_;
-  absl::Duration patience_;
+  absl::Duration timeout_;
   size_t most_deferred_bytes_;
   double rate_ = 0;
   Instant ticked_at_ = Instant::InfinitePast();
@@ -162,16 +164,16 @@ class CopyFeed {
   uint64_t safe_ = 0;
   uint64_t round_ = 0;
   std::optional<std::vector<CopyId>> in_sync_;
-  bool compare_written_ = true;
+  bool compare_written_ = true;  // Every second comparison is of the slot that was written last.
   uint64_t compared_write_ = 0;  // The offset of the last record whose slot was compared.
   SlotId compare_next_;
-  uint32_t compared_ = 0;
-  std::optional<LinkId> compares_;  // Who gets the digests.
+  uint32_t compared_ = 0;           // Counts the finished passes through all slots.
+  std::optional<LinkId> compares_;  // The replica that gets the digests.
   // The slot at which a snapshot has failed, until a snapshot passes that slot.
   struct Uncopied {
     SlotId slot;
-    uint64_t offset = 0;  // The end of the log then.
-    Instant again;
+    uint64_t offset = 0;  // The end of the log at the failure.
+    Instant again;        // No snapshot of the slot begins before this time.
   };
   std::optional<Uncopied> uncopied_;
   std::map<LinkId, Replica> replicas_;
@@ -180,4 +182,4 @@ class CopyFeed {
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_FEED_H_
+#endif  // CLUSTERKIT_SRC_SERVICE_REPLICATION_COPY_SENDER_H_

@@ -1,4 +1,4 @@
-#include "service/replication/copy_intake.h"
+#include "service/replication/copy_receiver.h"
 
 #include <algorithm>
 #include <utility>
@@ -11,7 +11,7 @@ namespace clusterkit {
 namespace {
 
 // Of a slot. It is in memory as a whole, here and at the leader.
-constexpr size_t kMostIntakeBytes = size_t{1} << 30;
+constexpr size_t kMostReceivedBytes = size_t{1} << 30;
 // Of records that wait for the end of their slot. A leader holds writes back long before.
 constexpr size_t kMostDeferredBytes = size_t{1} << 30;
 // Of messages that wait. A leader sends far fewer ahead.
@@ -20,7 +20,7 @@ constexpr size_t kMostInboxBytes = size_t{128} << 20;
 
 }  // namespace
 
-FollowMessage CopyIntake::Request(const NodeId& node) const {
+FollowMessage CopyReceiver::Request(const NodeId& node) const {
   FollowMessage follow{node, copy_->Ends(), kStreamVersion};
   follow.copy = copy_->number();
   follow.committed = copy_->log().committed();
@@ -33,7 +33,7 @@ FollowMessage CopyIntake::Request(const NodeId& node) const {
   return follow;
 }
 
-absl::Status CopyIntake::Queue(CopyMessage message, size_t bytes) {
+absl::Status CopyReceiver::Queue(CopyMessage message, size_t bytes) {
   if (inbox_.size() >= kMostMessages || inbox_bytes_ + bytes > kMostInboxBytes) {
     return absl::ResourceExhaustedError("the leader sends more than this replica has confirmed");
   }
@@ -45,11 +45,11 @@ absl::Status CopyIntake::Queue(CopyMessage message, size_t bytes) {
   return absl::OkStatus();
 }
 
-bool CopyIntake::HasWork() const {
+bool CopyReceiver::HasWork() const {
   return copy_->health().ok() && (MustApply() || (!inbox_.empty() && !copy_->disk().backlogged()));
 }
 
-absl::Status CopyIntake::Work(const Turn& turn) {
+absl::Status CopyReceiver::Work(const Turn& turn) {
   Turn::Steps steps(turn);
   while (copy_->health().ok()) {
     if (MustApply()) {
@@ -70,7 +70,7 @@ absl::Status CopyIntake::Work(const Turn& turn) {
   return copy_->health();
 }
 
-absl::Status CopyIntake::Step() {
+absl::Status CopyReceiver::Step() {
   CLUSTERKIT_ASSIGN_OR_RETURN(
       const bool last, std::visit([this](auto& body) { return On(body); }, inbox_.front().message));
   if (!last) return absl::OkStatus();
@@ -87,13 +87,13 @@ absl::Status CopyIntake::Step() {
   return absl::OkStatus();
 }
 
-ConfirmMessage CopyIntake::Confirmation() const {
+ConfirmMessage CopyReceiver::Confirmation() const {
   if (!begun_ || !copy_->whole()) return {taken_, 0, Epoch{}, 0};
   return {taken_, copy_->number(), term_, copy_->disk().kept(),
           copy_->machine().failed().succeeded()};
 }
 
-absl::Status CopyIntake::Follow(Epoch term) {
+absl::Status CopyReceiver::Follow(Epoch term) {
   if (!copy_->log().Follow(term)) {
     return absl::FailedPreconditionError(
         absl::StrCat("the leader of term ", term.value, " was replaced"));
@@ -102,7 +102,7 @@ absl::Status CopyIntake::Follow(Epoch term) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<bool> CopyIntake::On(const ResumeMessage& resume) {
+absl::StatusOr<bool> CopyReceiver::On(const ResumeMessage& resume) {
   CLUSTERKIT_RETURN_IF_ERROR(Follow(resume.term));
   if (begun_ || !copy_->GoBack(resume.offset)) {
     return absl::FailedPreconditionError(absl::StrCat("cannot go on from entry ", resume.offset));
@@ -111,7 +111,7 @@ absl::StatusOr<bool> CopyIntake::On(const ResumeMessage& resume) {
   return begun_ = true;
 }
 
-absl::StatusOr<bool> CopyIntake::On(const ReplaceMessage& replace) {
+absl::StatusOr<bool> CopyReceiver::On(const ReplaceMessage& replace) {
   CLUSTERKIT_RETURN_IF_ERROR(Follow(replace.term));
   if (begun_) return absl::InvalidArgumentError("a copy begins in the middle of the stream");
   SlotLedger ledger;
@@ -136,7 +136,7 @@ absl::StatusOr<bool> CopyIntake::On(const ReplaceMessage& replace) {
   return begun_ = true;
 }
 
-absl::StatusOr<bool> CopyIntake::On(SlotsMessage& slots) {
+absl::StatusOr<bool> CopyReceiver::On(SlotsMessage& slots) {
   if (!begun_) return absl::InvalidArgumentError("slots before the beginning");
   if (done_ == slots.parts.size()) {
     if (!part_.empty() || copy_->snapshot().replaced() >= slots.complete) return true;
@@ -152,7 +152,7 @@ absl::StatusOr<bool> CopyIntake::On(SlotsMessage& slots) {
     copy_->EndSlot();
     return false;
   }
-  if (part_.size() + part.data.size() > kMostIntakeBytes) {
+  if (part_.size() + part.data.size() > kMostReceivedBytes) {
     return absl::ResourceExhaustedError(
         absl::StrCat("a piece of slot ", part.slot.value, " is too large"));
   }
@@ -164,7 +164,7 @@ absl::StatusOr<bool> CopyIntake::On(SlotsMessage& slots) {
 }
 
 // A step ends with the first record that may be executed, since that may take long.
-absl::Status CopyIntake::AppendSome(std::string_view records) {
+absl::Status CopyReceiver::AppendSome(std::string_view records) {
   done_ += copy_->AppendRun(records.substr(done_));
   if (done_ == records.size()) return absl::OkStatus();
   BytesReader in(records.substr(done_));
@@ -180,7 +180,7 @@ absl::Status CopyIntake::AppendSome(std::string_view records) {
       absl::StrCat("entry ", record.at.offset, " does not follow ", copy_->log().end().offset));
 }
 
-absl::StatusOr<bool> CopyIntake::On(RecordsMessage& records) {
+absl::StatusOr<bool> CopyReceiver::On(RecordsMessage& records) {
   if (!begun_) return absl::InvalidArgumentError("entries before the beginning");
   if (done_ == 0) CLUSTERKIT_RETURN_IF_ERROR(Follow(records.term));
 
