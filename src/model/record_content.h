@@ -107,7 +107,7 @@ struct Departed {
 // A node that is on probation ("set aside"), or lately was. See engine/health/probations.h.
 struct SlowNode {
   NodeId node;
-  uint64_t times = 0;  // How often it has lately been set aside.
+  uint64_t times = 0;  // How often it has lately been on probation.
   // For so long the node has held a write up. Zero: it is only far away. Empty: it is back.
   std::optional<absl::Duration> wait;
 };
@@ -174,7 +174,7 @@ struct Content {
   uint64_t GreatestToken() const { return token_base + epoch.value; }
   bool decides() const { return phase >= Phase::kProvisional; }
   bool IsHosted(const NodeId& id) const;
-  // SlowNode::wait, if the node is set aside.
+  // SlowNode::wait, if the node is on probation.
   std::optional<absl::Duration> SlownessOf(const NodeId& node) const;
   bool IsFar(const NodeId& node) const { return SlownessOf(node) == absl::ZeroDuration(); }
   bool IsOnProbation(const NodeId& node) const { return SlownessOf(node).has_value(); }

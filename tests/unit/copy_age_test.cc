@@ -123,6 +123,27 @@ TEST_CASE("a copy whose first bytes are read right after a sleep is as old as th
   CHECK(Stands(replica) == !long_sleep);
 }
 
+TEST_CASE("a report that has waited through a sleep keeps the silence before that sleep") {
+  CoreWithPeers replica(Nodes(), 8);
+  const Options& options = replica.core().options();
+  const absl::Duration silence = options.ReplicaValidity() - absl::Seconds(1);
+  replica.Report({.progress = kFullCopy, .linked_to = TestNode(1), .since_last_io = silence});
+  replica.Sleep(options.HandshakeTimeout() + absl::Seconds(2));
+  replica.Report({.progress = kFullCopy, .since_last_io = silence});
+  replica.HearOfFailure(1, 2, 3);
+  CHECK_FALSE(Stands(replica));
+}
+
+TEST_CASE("a silence that includes a sleep does not count that sleep twice") {
+  CoreWithPeers replica(Nodes(), 8);
+  const absl::Duration sleep = replica.core().options().ReplicaValidity() * 3 / 4;
+  replica.Report({.progress = kFullCopy, .linked_to = TestNode(1)});
+  replica.Sleep(sleep);
+  replica.Report({.progress = kFullCopy, .since_last_io = sleep});
+  replica.HearOfFailure(1, 2, 3);
+  CHECK(Stands(replica));
+}
+
 TEST_CASE("a link that is made after a long sleep makes a copy young at once") {
   CoreWithPeers replica(Nodes(), 8);
   const absl::Duration limit = replica.core().options().ReplicaValidity();

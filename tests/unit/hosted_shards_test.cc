@@ -74,8 +74,8 @@ TEST_CASE("only a hosted copy of the in-sync set succeeds its primary, and the f
 }
 
 // All three copies are in sync, and none of them makes progress as a primary.
-struct Standstill : Fixture {
-  Standstill() {
+struct StalledShard : Fixture {
+  StalledShard() {
     Change([&](Proposal& proposal) {
       proposal.SetInSync(Primary(), {RowOf(version, 16).term, 2, Copies({1, 2, 3})});
     });
@@ -104,7 +104,7 @@ struct Standstill : Fixture {
 };
 
 TEST_CASE("a shard that no copy can serve tries each in turn, ever more slowly") {
-  Standstill f;
+  StalledShard f;
   std::vector<NodeId> primaries = {Fixture::Replica(1)};
   for (const int milliseconds : {500, 1000, 2000, 4000, 8000, 15000, 15000}) {
     CHECK(f.Wait(absl::Minutes(1)) == absl::Milliseconds(milliseconds));
@@ -115,7 +115,7 @@ TEST_CASE("a shard that no copy can serve tries each in turn, ever more slowly")
 }
 
 TEST_CASE("the copy that a recovery has chosen stays, and no copy without data succeeds it") {
-  Standstill f;
+  StalledShard f;
   f.Change([](Proposal& proposal) { proposal.Waive(Fixture::Replica(1)); });
   CHECK(f.Wait(absl::Minutes(1)) == absl::Minutes(1));
   f.Say(2, {.shard = Shard(16), .copy = 2});
@@ -125,7 +125,7 @@ TEST_CASE("the copy that a recovery has chosen stays, and no copy without data s
 }
 
 TEST_CASE("a primary that has stepped down is tried again only after the other copies") {
-  Standstill f;
+  StalledShard f;
   f.reports.at(Node(3)).unheard = true;
   f.Say(1, {.shard = Shard(16),
             .copy = 1,
@@ -139,7 +139,7 @@ TEST_CASE("a primary that has stepped down is tried again only after the other c
 }
 
 TEST_CASE("a healthy copy succeeds a stalled primary before a fresher one on probation") {
-  Standstill f;
+  StalledShard f;
   f.Say(2, {.shard = Shard(16), .copy = 2, .synced = true, .offset = 9});
   f.Change([](Proposal& proposal) { proposal.Edit().slow = {{Node(2), 1, absl::Seconds(1)}}; });
   f.Wait(absl::Minutes(1));
@@ -147,7 +147,7 @@ TEST_CASE("a healthy copy succeeds a stalled primary before a fresher one on pro
 }
 
 TEST_CASE("a primary stays while it serves, and if its release does not tell") {
-  Standstill f;
+  StalledShard f;
   const auto serves =
       GENERATE(true, false) ? std::optional(RowOf(f.version, 16).term) : std::nullopt;
   f.Say(1, {.shard = Shard(16), .copy = 1, .synced = true, .serves = serves});
@@ -156,7 +156,7 @@ TEST_CASE("a primary stays while it serves, and if its release does not tell") {
 }
 
 TEST_CASE("a primary has its time anew when another copy returns, and a relayed host comes last") {
-  Standstill f;
+  StalledShard f;
   const auto all = std::exchange(f.reports, {{Node(1), f.reports.at(Node(1))}});
   CHECK(f.Wait(absl::Seconds(5)) == absl::Seconds(5));
   f.reports = all;
@@ -167,7 +167,7 @@ TEST_CASE("a primary has its time anew when another copy returns, and a relayed 
 }
 
 TEST_CASE("a healthy node succeeds before one that does not reach the voters") {
-  Standstill f;
+  StalledShard f;
   const uint8_t isolated = GENERATE(2, 3);
   auto host = std::make_shared<HostReport>(*f.reports.at(Node(isolated)).hosting);
   host->isolated = true;
@@ -177,7 +177,7 @@ TEST_CASE("a healthy node succeeds before one that does not reach the voters") {
 }
 
 TEST_CASE("after a recovery the freshest copy succeeds, also at a suspected node") {
-  Standstill f;
+  StalledShard f;
   f.Change([](Proposal& proposal) { proposal.Waive(Fixture::Replica(1)); });
   f.Say(1, {.shard = Shard(16), .copy = 1, .gives_up = RowOf(f.version, 16).term});
   f.Say(2, {.shard = Shard(16), .copy = 2, .synced = true, .offset = 1});

@@ -27,9 +27,9 @@ bool OwnCopy::OnReport(const ReplicationStatus& status, const std::optional<Node
   if (linked || late) told_final_ = false;
   // Whatever else a host says of its last byte may be about a former primary.
   if (linked || broke) {
-    current_at_ = now - status.since_last_io;
-    // Bytes that are read right after a sleep may have waited in buffers since that sleep began.
-    if (HasJustWoken(now)) current_at_ = std::min(current_at_, slept_at_);
+    // Right after a sleep, the bytes and the report itself may have waited since that sleep began.
+    const Instant after_sleep = std::max(current_at_, slept_at_ - status.since_last_io);
+    current_at_ = HasJustWoken(now) ? after_sleep : now - status.since_last_io;
   }
   // The next link is made after the sleep: nothing old waits in its buffers.
   if (broke) woke_at_ = Instant::InfinitePast();

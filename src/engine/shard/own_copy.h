@@ -20,7 +20,8 @@ class OwnCopy {
   const ReplicationStatus& status() const { return status_; }
   const Progress& progress() const { return status_.progress; }
   bool reported() const { return reported_; }  // Since this process began.
-  // When the last byte came from the present primary; InfinitePast if the link to it was never up.
+  // The last byte from the present primary came no earlier than this. InfinitePast if the link to
+  // that primary was never up.
   Instant current_at() const { return current_at_; }
   // The replication link leads to `primary`, which this node follows, and is up.
   bool Replicates(const std::optional<NodeId>& primary) const {

@@ -29,7 +29,7 @@ class CopyReceiver {
   // Returns the first message that the replica `node` sends on the link.
   FollowMessage Request(const NodeId& node) const;
 
-  // Queues a message of `bytes`. Returns ResourceExhausted if the leader has exceeded its window.
+  // Queues a message of `bytes`. Returns ResourceExhausted far beyond a leader's window.
   absl::Status Queue(CopyMessage message, size_t bytes);
   // Processes queued messages until the turn is over or the disk has to catch up. An error means
   // that the leader must not be followed, or that its messages do not fit this copy. The caller

@@ -6,7 +6,7 @@
 namespace clusterkit {
 namespace {
 
-// A message ends with the record or the slot that reaches one of these limits.
+// A message ends with the record that reaches one of these limits. A larger slot is split.
 constexpr size_t kMessageBytes = 64 << 10;
 constexpr size_t kMostRecords = 1024;
 // One message covers at most so many slots, because even empty slots take time.

@@ -64,7 +64,7 @@ class CopySender {
   void OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now);
   void OnLinkDown(LinkId link) { replicas_.erase(link); }
   // Queues the messages that are due. Call it after each change of the data, and after each event
-  // above. All records are queued at once, and snapshots continue until `turn` is over.
+  // above. Records fill each replica's window, and snapshots continue until `turn` is over.
   void Feed(const Turn& turn = Turn());
   // A snapshot could go on now.
   bool HasWork() const;
@@ -119,8 +119,8 @@ class CopySender {
   struct Progress {
     LinkId link;
     NodeId node;
-    uint64_t confirmed = 0;       // An offset, which is zero during the first snapshot.
-    uint32_t slots = kSlotCount;  // How many slots of the snapshot have been sent.
+    uint64_t confirmed = 0;       // An offset, which is zero during a snapshot.
+    uint32_t slots = kSlotCount;  // The slots below this number need no further snapshot.
     Instant heard = {};
   };
   std::vector<Progress> ProgressOfAll() const;
@@ -164,7 +164,7 @@ class CopySender {
   uint64_t safe_ = 0;
   uint64_t round_ = 0;
   std::optional<std::vector<CopyId>> in_sync_;
-  bool compare_written_ = true;  // Every second comparison is of the slot that was written last.
+  bool compare_written_ = true;  // Every second comparison prefers the slot of a new write.
   uint64_t compared_write_ = 0;  // The offset of the last record whose slot was compared.
   SlotId compare_next_;
   uint32_t compared_ = 0;           // Counts the finished passes through all slots.
@@ -173,7 +173,7 @@ class CopySender {
   struct Uncopied {
     SlotId slot;
     uint64_t offset = 0;  // The end of the log at the failure.
-    Instant again;        // No snapshot of the slot begins before this time.
+    Instant again;        // Until then, a replica that needs this slot is refused.
   };
   std::optional<Uncopied> uncopied_;
   std::map<LinkId, Replica> replicas_;

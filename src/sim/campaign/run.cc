@@ -20,6 +20,7 @@
 #include "sim/campaign/losses.h"
 #include "sim/campaign/record_care.h"
 #include "sim/campaign/setup.h"
+#include "sim/campaign/sleeps.h"
 #include "sim/campaign/strikes.h"
 #include "sim/pods/setup.h"
 #include "sim/servers/setup.h"
@@ -136,8 +137,7 @@ class Run {
       const auto age = workload_->AgeOf(traced.node);
       const absl::Duration oldest = cluster_.node(traced.node).options().ReplicaValidity();
       // What a process reads when it goes on may have waited for it all the time.
-      const auto woke = woken_.find(traced.node);
-      const bool slept = woke != woken_.end() && cluster_.now() - woke->second <= oldest;
+      const bool slept = sleeps_.AgesData(traced.node, cluster_.now(), oldest);
       if (may_not->reason == Ineligible::kDataTooOld && (!age || *age > oldest || slept)) {
         too_old_.insert(traced.node);
       } else {
@@ -252,8 +252,7 @@ class Run {
         new std::set<std::string>{"wipe",     "damage", "restore", "readdress", "addslots",
                                   "delslots", "forget", "reset",   "bind",      "stable"};
     const std::string& name = command.name();
-    // To a process, a clock that leaps ahead is a long sleep.
-    if (name == "resume" || name == "clock") woken_[command.words()[0]] = cluster_.now();
+    sleeps_.OnCommand(command, cluster_.now(), cluster_.base_options().HandshakeTimeout());
     needs_repair_ = needs_repair_ || repaired->contains(name);
     static const auto* const harms = new std::set<std::string>{
         "wipe", "damage", "restore", "reset", "forget", "leave", "data", "delslots", "service"};
@@ -539,7 +538,7 @@ class Run {
   Strikes strikes_;
   Rng clocks_;
   std::set<Name> campaigning_, halted_, too_old_, damaged_;
-  std::map<Name, Instant> woken_;  // When a stopped process went on the last time.
+  Sleeps sleeps_;
 };
 
 }  // namespace
