@@ -204,6 +204,15 @@ TEST_CASE("the copies of a node that cannot dial are replaced, unless it can aga
   CHECK(warning < removal);
 }
 
+// A shard with copies on both nodes stalls, and so passes from one of them to the other.
+TEST_CASE("two isolated nodes lose their copies in time, although stalled shards come to them") {
+  const RunResult result = RunServerText(absl::StrCat(
+      "servers seed=", GENERATE(1, 2), " nodes=5 shards=4 node-timeout=1000ms replace-after=6s\n",
+      "+5s link n3 all blocks out\n+5s link n4 all blocks out\n+15s heal\n"));
+  CHECK(FirstBrokenRule(result).empty());
+  CHECK(result.trace.find("remove the copy on node") < result.trace.find("# heal"));
+}
+
 TEST_CASE("a controller that cannot dial makes room for one that replaces a lost voter") {
   const RunResult result = RunServerText(
       "servers seed=1 nodes=4 latency=100us jitter=0us node-timeout=1000ms replace-after=5s\n"
