@@ -97,10 +97,7 @@ int MoveCommands::CountSlotsToMove() const {
   if (!context_.started()) return 0;
   const std::shared_ptr<const ShardAssignment> assigned = context_.Assignment();
   const auto waits = [&](SlotId slot) {
-    const std::optional<ShardId> owner = assigned->ShardOf(slot);
-    // A hosted shard sees only the owners that it was split from or into. A recovery can give the
-    // slots of a lost target to any other shard.
-    return owner ? *owner == assigned->self.shard : !assigned->permanent;
+    return assigned->ShardOf(slot).value_or(assigned->self.shard) == assigned->self.shard;
   };
   const auto handed_off =
       std::count_if(ledger.handed_off().begin(), ledger.handed_off().end(), waits);

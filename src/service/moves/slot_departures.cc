@@ -45,6 +45,7 @@ void SlotDepartures::Advance(const ShardAssignment& assigned, bool leased, Insta
   for (auto& [slot, departure] : streams_.slots()) Offer(slot, departure, assigned, now);
   HandOff(assigned, now);
   if (!leased) return;
+  if (assigned.permanent) DropAbandoned(assigned);
   if (recorded_) CallOff(assigned, now);
   recalls_.Ask(assigned, now);
 }
@@ -310,6 +311,18 @@ void SlotDepartures::DropTaken(const ShardAssignment& assigned) {
     Drop(slot, number);
     return true;
   });
+}
+
+// A recovery has given up the target, which will never confirm the slots that it had claimed. Those
+// slots have begun anew in another shard, so their data here is stale.
+void SlotDepartures::DropAbandoned(const ShardAssignment& assigned) {
+  const SlotLedger& ledger = copy_->ledger();
+  std::vector<SlotId> abandoned;
+  for (const SlotId slot : ledger.handed_off()) {
+    if (assigned.ShardOf(slot) == assigned.self.shard) continue;
+    if (!assigned.PrimaryOf(ledger.Find(slot)->peer)) abandoned.push_back(slot);
+  }
+  for (const SlotId slot : abandoned) Drop(slot, ledger.Find(slot)->number);
 }
 
 // The slot is served again once the record no longer exports it, and moves when its target is back.

@@ -101,6 +101,7 @@ class SlotDepartures {
   void BeginAnew(SlotId slot);
   void Drop(SlotId slot, uint64_t number);
   void DropTaken(const ShardAssignment& assigned);
+  void DropAbandoned(const ShardAssignment& assigned);
   void CallOff(const ShardAssignment& assigned, Instant now);
 
   ShardCopy* copy_;

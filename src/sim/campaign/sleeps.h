@@ -4,7 +4,10 @@
 #ifndef CLUSTERKIT_SRC_SIM_CAMPAIGN_SLEEPS_H_
 #define CLUSTERKIT_SRC_SIM_CAMPAIGN_SLEEPS_H_
 
+#include <algorithm>
 #include <map>
+#include <string>
+#include <vector>
 
 #include "absl/time/time.h"
 #include "clusterkit/sim/cluster.h"
@@ -18,24 +21,27 @@ class Sleeps {
  public:
   // Two sleeps count as one if the process runs for less than `gap` between them.
   void OnCommand(const Command& command, Instant now, absl::Duration gap) {
-    if (command.name() == "pause" || command.name() == "suspend") {
-      Sleep& sleep = sleeps_[command.words()[0]];
-      if (!sleep.lasts && now - sleep.ended > gap + kSlack) sleep.began = now;
-      sleep.lasts = true;
-    } else if (command.name() == "resume") {
-      Sleep& sleep = sleeps_[command.words()[0]];
-      sleep = {.began = sleep.began, .ended = now};
-    } else if (command.name() == "clock") {
+    const std::string& name = command.name();
+    if (name == "pause" || name == "suspend") {
+      stopped_at_.try_emplace(command.words()[0], now);
+    } else if (name == "clock") {
       // To a process, a clock that leaps ahead is a long sleep.
-      sleeps_[command.words()[0]] = {.ended = now};
+      sleeps_[command.words()[0]].push_back({Instant::InfinitePast(), now});
+    } else if (name == "resume") {
+      const auto stopped = stopped_at_.extract(command.words()[0]);
+      if (stopped.empty()) return;
+      std::vector<Sleep>& own = sleeps_[stopped.key()];
+      const bool continues = !own.empty() && stopped.mapped() - own.back().ended <= gap + kSlack;
+      own.push_back({continues ? own.back().began : stopped.mapped(), now});
     }
   }
 
   // The node has woken within `oldest` from a sleep that began before that time.
   bool AgesData(const Name& node, Instant now, absl::Duration oldest) const {
     const auto found = sleeps_.find(node);
-    return found != sleeps_.end() && now - found->second.ended <= oldest &&
-           now - found->second.began > oldest - kSlack;
+    return found != sleeps_.end() && std::ranges::any_of(found->second, [&](const Sleep& sleep) {
+             return now - sleep.ended <= oldest && now - sleep.began > oldest - kSlack;
+           });
   }
 
  private:
@@ -43,11 +49,10 @@ class Sleeps {
   static constexpr absl::Duration kSlack = absl::Seconds(1);
 
   struct Sleep {
-    Instant began = Instant::InfinitePast();
-    Instant ended = Instant::InfinitePast();
-    bool lasts = false;
+    Instant began, ended;
   };
-  std::map<Name, Sleep> sleeps_;
+  std::map<Name, Instant> stopped_at_;
+  std::map<Name, std::vector<Sleep>> sleeps_;
 };
 
 }  // namespace clusterkit::sim
