@@ -370,15 +370,15 @@ TEST_CASE("Requests wait while the answers of others take all the room") {
   TestServer f(options);
   Service& service = f.server->service();
   int answered = 0;
-  size_t room = 0;  // What waited when the first answer came.
+  int most_answers = 0;  // The answers that the service has held at one time.
   const auto count = [&](const Outcome& outcome) {
     CHECK(outcome.kind == Outcome::Kind::kDone);
-    if (answered++ == 0) room = service.status().waiting;
+    most_answers = std::max(most_answers, f.machine.applied + f.machine.reads - answered++);
   };
   service.Write(SlotId{1}, std::string(1000, 'x'), Safety::kSafe, count);
   for (int i = 0; i < 9; ++i) service.Read(SlotId{1}, "", Safety::kSafe, count);
   CHECK(f.RunUntil([&] { return answered == 10; }));
-  CHECK(room == 7);
+  CHECK(most_answers == 3);  // Each has 1,000 bytes, so the third one exceeds the limit.
 }
 
 // Apply() tells whether another call of it has been under way at the same time.

@@ -37,7 +37,7 @@ struct TextMachine : StateMachine, LogStore {
   std::vector<std::pair<uint64_t, std::string>> log;
   bool keeps_requests = true;
   TextLog requests;
-  int applied = 0, copied = 0, restored = 0;
+  int applied = 0, reads = 0, copied = 0, restored = 0;
   size_t given = 0;  // Bytes, by copies.
   bool broken = false, uncopyable = false, tells_if_empty = false;
   bool saves_despite_error = false;  // A failed Apply() saves its bookmark too.
@@ -53,6 +53,7 @@ struct TextMachine : StateMachine, LogStore {
     return texts[record.slot.value] += record.data;
   }
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view) override {
+    ++reads;
     return texts[slot.value];
   }
   Pieces Copy(SlotId slot) override {
