@@ -313,8 +313,8 @@ void SlotDepartures::DropTaken(const ShardAssignment& assigned) {
   });
 }
 
-// A recovery has given up the target, which will never confirm the slots that it had claimed. Those
-// slots have begun anew in another shard, so their data here is stale.
+// A recovery has given up the target, or all its nodes were forgotten, so it will never confirm the
+// slots that it had claimed. Those slots begin anew in another shard, so their data here is stale.
 void SlotDepartures::DropAbandoned(const ShardAssignment& assigned) {
   const SlotLedger& ledger = copy_->ledger();
   std::vector<SlotId> abandoned;
