@@ -7,7 +7,7 @@ clusterkit_warnings(sim_support)
 clusterkit_test(sim_unit_test LABEL unit
   SOURCES scheduler_test.cc network_test.cc disk_test.cc checkers_test.cc copies_checkers_test.cc
           history_test.cc machine_on_disk_test.cc safe_writes_kept_test.cc script_test.cc
-          bulletin_checker_test.cc
+          bulletin_checker_test.cc sleeps_test.cc
   LINK sim_support clusterkit::sim)
 
 clusterkit_test(sim_contract_test LABEL contract
