@@ -14,6 +14,7 @@
 #include "clusterkit/sim/data_plane.h"
 #include "clusterkit/wire/protobuf_codec.h"
 #include "engine/record/note.h"
+#include "sim/zones.h"
 #include "support/catch.h"
 
 namespace clusterkit::sim {
@@ -153,6 +154,32 @@ TEST_CASE("a cluster with a node of release 0.3 replaces a voter in two single c
   CHECK(f.Soon([&] { return !f.Votes(f.leaving); }));
   CHECK(f.four_without_swap);
   CHECK(f.saved_a_swap.empty());
+}
+
+// Four voters need three answers, so here the spare must save before it can be added.
+TEST_CASE("a large cluster with a node of release 0.3 does not wait for a spare to save") {
+  Options options;
+  options.safe_writes = options.confirms_reads = true;
+  options.max_voters = 3;
+  std::set<NodeId> older;
+  Cluster cluster(1, options);
+  cluster.SetThorough(false);
+  cluster.SetDialects([&](Transport&) { return std::make_unique<CodecOfTwoReleases>(older); });
+  Zones zones(cluster, 60);
+  REQUIRE(zones.Form().ok());
+  for (const Name& name : cluster.names()) older.insert(cluster.IdOf(name));
+  cluster.Advance(options.node_timeout);
+  const RecordStatus formed = *cluster.node("n0").view()->record();
+  const NodeId controller = formed.controller.value_or(NodeId());
+  const auto status = [&] { return *cluster.node(cluster.NameOf(controller)).view()->record(); };
+
+  cluster.Crash(cluster.NameOf(formed.voters[formed.voters[0] == controller ? 1 : 0]));
+  zones.RunUntil([] { return false; }, options.node_timeout - absl::Seconds(1));
+  // The controller first commits a version that changes nothing, to see who answers.
+  const uint64_t before = status().version;
+  REQUIRE(cluster.AdvanceUntil([&] { return status().version > before; }, absl::Seconds(3)));
+  // With 60 members a save is put off for 120 ms.
+  CHECK(cluster.AdvanceUntil([&] { return status().voters.size() == 4; }, absl::Milliseconds(40)));
 }
 
 TEST_CASE("a controller that has not heard a failed voter goes by what its predecessor heard") {

@@ -71,7 +71,7 @@ void Neighbours::Choose() {
   if (!all_) all_since_ = now_;
   all_ = !content.sparse || votes_ || now_ < surveys_until_;
   platform_.heartbeats.SetSparse(content.sparse);
-  // To replace one of three voters, the controller waits until a spare has saved the last version.
+  // Without a swap, one of three voters is replaced only when a spare has saved the last version.
   const auto reached = [this](const Seat& voter) { return metadata_.Reaches(voter); };
   const VoterList& seats = metadata_.applied().voters;
   const bool needs_spare = seats.size() == 3 && std::ranges::count_if(seats, reached) == 2;
