@@ -227,7 +227,7 @@ TEST_CASE("A replica that hears nothing answers only while its data is young eno
   CHECK(all.Nearby(Seconds(10), Seconds(1)) == "ab");
 }
 
-TEST_CASE("A replica shows neither a write that is not committed, nor data that has expired") {
+TEST_CASE("A replica shows no write that is not committed") {
   Readers all;
   const Name primary = all.Primary(), replica = all.Replica();
   all.Connect(replica);
@@ -242,8 +242,20 @@ TEST_CASE("A replica shows neither a write that is not committed, nor data that 
   all.cluster.Heal();
   all.cluster.Advance(Milliseconds(200));
   CHECK(all.Nearby(Seconds(10)) == "lease");
+}
+
+TEST_CASE("A replica shows no data that has expired") {
+  Readers all;
+  const Name primary = all.Primary(), replica = all.Replica();
+  all.Connect(replica);
+  CHECK(all.Write("lease") == "lease");
+  all.cluster.Advance(Milliseconds(970));
+  const uint64_t before = all.ReadsAt(replica);
+  CHECK(all.Nearby(absl::ZeroDuration()) == "lease");
+  CHECK(all.ReadsAt(replica) == before + 1);
+  // The stall begins just before the expiry, so that the client still asks this replica.
   all.cluster.SetFaults(primary, replica, {.stalled = true});
-  all.cluster.Advance(Milliseconds(900));
+  all.cluster.Advance(Milliseconds(30));
   CHECK(all.Nearby(Seconds(10), Seconds(3)).empty());
 }
 

@@ -61,6 +61,7 @@ clusterkit_test(unit_test LABEL unit
     vote_ledger_test.cc
     voter_admission_test.cc
     voter_choice_test.cc
+    voter_list_test.cc
     record_difference_test.cc
     record_proposal_test.cc
     quick_detector_test.cc
