@@ -223,6 +223,31 @@ TEST_CASE("the copies that a safe write needs rise with the cluster, and no fail
   CHECK(f.View("p1")->copies().state == ShardCopies::State::kTooFew);
 }
 
+// Such a voter could win by the links that the others have opened, and would then give up at once.
+TEST_CASE("a voter that takes the other voters for failed does not stand for controller") {
+  Fixture f({1, 2});
+  REQUIRE(f.Soon([&] { return f.Status("p1").voters.size() == 3; }));
+  const Name controller = f.cluster.NameOf(f.Status("p1").controller.value_or(NodeId()));
+  std::vector<Name> others = f.cluster.names();
+  std::erase(others, controller);
+  if (GENERATE(false, true)) std::swap(others[0], others[1]);
+  const Name isolated = others[0], healthy = others[1];
+  bool stood = false;
+  f.cluster.AddSaveSink([&](Instant, const Name& name, const PersistentState& state) {
+    const std::optional<record::Saved> saved = record::DecodeSaved(state.record);
+    if (name != isolated || !saved || !saved->consensus || f.cluster.Running(controller)) return;
+    stood = stood || saved->consensus->vote == saved->consensus->self;
+  });
+  for (const Name& peer : {controller, healthy}) {
+    f.cluster.SetFaults(isolated, peer, {.refused = true});
+    f.cluster.ResetLinks(isolated, peer);
+  }
+  f.cluster.Advance(2 * SafeOptions().node_timeout);
+  f.cluster.Crash(controller);
+  CHECK(f.Soon([&] { return f.Status(healthy).controller == f.cluster.IdOf(healthy); }));
+  CHECK_FALSE(stood);
+}
+
 TEST_CASE("voters are chosen from all zones") {
   Options options = SafeOptions();
   options.max_voters = 3;
