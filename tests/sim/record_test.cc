@@ -113,6 +113,33 @@ TEST_CASE("max_voters changes when all members have the new value") {
   CHECK(f.Soon([&] { return f.View("p1")->voters().size() == 3; }));
 }
 
+// The missed voter may serve behind its broken link, where a greater majority could outvote it.
+TEST_CASE("the list of voters does not grow while one voter does not answer the controller") {
+  Options options = SafeOptions();
+  options.max_voters = 3;
+  Fixture f({1, 4}, options);
+  const RecordStatus before = f.Status("p1");
+  REQUIRE(before.voters.size() == 3);
+  const Name controller = f.cluster.NameOf(before.controller.value_or(NodeId()));
+  const Name missed =
+      f.cluster.NameOf(before.voters[before.voters[0] == before.controller ? 1 : 0]);
+  const auto allow_five = [&](const Name& name) {
+    Options own = f.cluster.node(name).options();
+    own.max_voters = 5;
+    REQUIRE(f.cluster.node(name).Reconfigure(own).ok());
+  };
+  for (const Name& name : f.cluster.names()) {
+    if (name != controller) allow_five(name);
+  }
+  f.cluster.Advance(options.node_timeout);
+  f.cluster.SetFaults(missed, controller, {.stalled = true});
+  allow_five(controller);
+  const auto grown = [&] { return f.Status(controller).voters.size() > 3; };
+  CHECK_FALSE(f.cluster.AdvanceUntil(grown, options.node_timeout / 2));
+  f.cluster.Heal();
+  CHECK(f.Soon(grown));
+}
+
 TEST_CASE("the ids of lost disks are retired, and the cluster survives the next failure") {
   Fixture f({1, 2});
   for (const Name name : {"r1", "r2"}) {

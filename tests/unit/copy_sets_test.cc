@@ -150,6 +150,23 @@ TEST_CASE("a copy whose node is down does not make up for one that wants to go")
   CHECK(f.Advance().propose);
 }
 
+TEST_CASE("a replica that wants to go is needed again when the remaining copy hangs") {
+  Fixture f;
+  f.options.min_copies = 2;
+  f.Begin();
+  f.leaving = TestNode(8);
+  f.Confirm(9, 100);
+  f.Advance();
+  f.Obey();
+  f.Agree();
+  REQUIRE(f.sets.LeftOut(TestNode(8)));
+  f.replication.progress.offset = 200;
+  f.replication.safe_write_waits = 150;
+  f.Confirm(8, 200);
+  for (int tick = 0; tick < 30; ++tick) f.Advance(f.options.CopyTimeout() / 10);
+  CHECK_FALSE(f.sets.LeftOut(TestNode(8)));
+}
+
 TEST_CASE("what a primary has won ends with its role, and with its data") {
   Fixture f;
   f.Begin();
