@@ -1,6 +1,7 @@
 #include "model/node_table.h"
 #include "base/check.h"
 #include "base/visits.h"
+#include "model/successor_rank.h"
 
 #include <algorithm>
 #include <tuple>
@@ -170,9 +171,10 @@ SlotSet NodeTable::Heritage(const NodeId& id) const {
 }
 
 bool NodeTable::IsBetterSuccessor(const NodeId& node, const NodeId& than) const {
-  const auto order = Progress::Compare(facts(node).progress, facts(than).progress);
-  if (order != 0) return order > 0;
-  return Find(node)->replica_priority < Find(than)->replica_priority;
+  const auto rank_of = [this](const NodeId& id) {
+    return SuccessorRank::Of(facts(id).progress, Find(id)->replica_priority);
+  };
+  return rank_of(node).Precedes(rank_of(than));
 }
 
 const SlotSet& NodeTable::OwnSlots() const {

@@ -7,7 +7,7 @@
 
 #include "core/effect_runner.h"
 #include "core/own_shard.h"
-#include "engine/shard/successor_rank.h"
+#include "model/successor_rank.h"
 
 namespace clusterkit::record {
 namespace {
@@ -147,10 +147,7 @@ bool Candidacy::MayStand(const Row& row, Cause cause, bool anyway) {
 // How many siblings go first: by their data, then by the operator's priority, then by their ids.
 int Candidacy::Rank(const Row& row) {
   const auto rank_of = [](const KnownNode& node, const Progress& progress) {
-    return SuccessorRank{.history = progress.history,
-                         .offset = progress.offset,
-                         .priority = node.replica_priority,
-                         .id = node.id};
+    return SuccessorRank::Of(progress, node.replica_priority, node.id);
   };
   const auto precedes = [&](const NodeView* mate) {
     const KnownNode* node =

@@ -1,9 +1,9 @@
 // The replica's side of FailoverCoordinator: when to stand, and when it has won.
 
 #include <algorithm>
-#include <tuple>
 
 #include "clusterkit/failover_coordinator.h"
+#include "model/successor_rank.h"
 
 namespace clusterkit {
 namespace {
@@ -39,8 +39,8 @@ std::vector<const NodeView*> SiblingsThatMayStand(const ClusterView& view) {
 // The order in which replicas stand: data first, then what the operator wishes, then the ids.
 bool Precedes(const NodeView& sibling, const Progress& theirs, const NodeView& self,
               const Progress& mine) {
-  if (auto order = Progress::Compare(theirs, mine); order != 0) return order > 0;
-  return std::tie(sibling.replica_priority, sibling.id) < std::tie(self.replica_priority, self.id);
+  return SuccessorRank::Of(theirs, sibling.replica_priority, sibling.id)
+      .Precedes(SuccessorRank::Of(mine, self.replica_priority, self.id));
 }
 
 }  // namespace

@@ -11,7 +11,7 @@
 #include "absl/container/btree_set.h"
 #include "base/overloaded.h"
 #include "base/status_macros.h"
-#include "engine/shard/successor_rank.h"
+#include "model/successor_rank.h"
 
 namespace clusterkit::record {
 namespace {

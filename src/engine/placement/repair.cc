@@ -174,12 +174,12 @@ void ClearAway(Board& board) {
     if (going != row.primary) {
       board.BeginRemoval(row, *going, reason);
     } else if (board.handovers < board.policy().max_handovers) {
-      const SiteIndex heir = std::ranges::min(row.kept, {}, [&](SiteIndex index) {
+      const SiteIndex successor = std::ranges::min(row.kept, {}, [&](SiteIndex index) {
         const Site& site = board.sites[index];
         return std::tuple(site.leaving, site.member->primaries, !site.settled, site.LeadLevel(+1));
       });
-      if (board.sites[heir].member->primaries != Member::Primaries::kNone)
-        board.BeginHandover(row, heir, reason);
+      if (board.sites[successor].member->primaries != Member::Primaries::kNone)
+        board.BeginHandover(row, successor, reason);
     }
   }
 }

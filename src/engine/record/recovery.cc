@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "engine/record/proposal.h"
+#include "model/successor_rank.h"
 
 namespace clusterkit::record {
 namespace {
@@ -17,8 +18,10 @@ bool MayLead(const Row& row, const Survivor& survivor) {
   return in_sync && (survivor.progress.synced || row.primary == id);
 }
 
-bool IsFresher(const Progress& one, const Progress& other) {
-  return one.synced != other.synced ? one.synced : Progress::Compare(one, other) > 0;
+// A recovery also takes a copy that is not synced, if the shard has no other.
+SuccessorRank RankOf(const Survivor& survivor) {
+  const Progress& progress = survivor.progress;
+  return {.synced = progress.synced, .history = progress.history, .offset = progress.offset};
 }
 
 // A survivor of the shard that has the fewest slots, but has some.
@@ -93,8 +96,7 @@ Recovery PlanRecovery(const Version& version, const Survivors& survivors) {
     for (const Survivor* one : by_shard[row.shard]) {
       const Survivor& survivor = *one;
       heals = heals || MayLead(row, survivor);
-      if (freshest == nullptr || IsFresher(survivor.progress, freshest->progress))
-        freshest = &survivor;
+      if (freshest == nullptr || RankOf(survivor).Precedes(RankOf(*freshest))) freshest = &survivor;
     }
     if (heals) continue;
     if (freshest == nullptr) {

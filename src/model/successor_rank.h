@@ -1,7 +1,7 @@
 // The order in which the replicas of a shard succeed its primary.
 
-#ifndef CLUSTERKIT_SRC_ENGINE_SHARD_SUCCESSOR_RANK_H_
-#define CLUSTERKIT_SRC_ENGINE_SHARD_SUCCESSOR_RANK_H_
+#ifndef CLUSTERKIT_SRC_MODEL_SUCCESSOR_RANK_H_
+#define CLUSTERKIT_SRC_MODEL_SUCCESSOR_RANK_H_
 
 #include <cstdint>
 #include <tuple>
@@ -10,8 +10,9 @@
 
 namespace clusterkit {
 
-// The controller ranks hosted replicas by this, and a node with one shard its siblings. Each leaves
-// alone the fields that it cannot know. An earlier field outweighs all later ones.
+// Failovers, handovers by a primary and recoveries all compare replicas by this rank, so that they
+// agree on the successor. Each caller leaves alone the fields that it cannot know. An earlier field
+// outweighs all later ones.
 struct SuccessorRank {
   bool synced = true;
   bool receives = false;  // Log entries still arrive, so no other replica is fresher.
@@ -22,6 +23,11 @@ struct SuccessorRank {
   int64_t primaries = 0;  // That its node has. Fewer come first, as do a lower priority and id.
   int priority = 0;
   NodeId id = {};
+
+  // The rank of a replica that may be elected, as the nodes of its shard see that replica.
+  static SuccessorRank Of(const Progress& progress, int priority, const NodeId& id = {}) {
+    return {.history = progress.history, .offset = progress.offset, .priority = priority, .id = id};
+  }
 
   bool Precedes(const SuccessorRank& other) const {
     const auto merit = [](const SuccessorRank& of, const SuccessorRank& rival) {
@@ -34,4 +40,4 @@ struct SuccessorRank {
 
 }  // namespace clusterkit
 
-#endif  // CLUSTERKIT_SRC_ENGINE_SHARD_SUCCESSOR_RANK_H_
+#endif  // CLUSTERKIT_SRC_MODEL_SUCCESSOR_RANK_H_
