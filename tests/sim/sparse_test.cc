@@ -186,6 +186,23 @@ TEST_CASE("a node joins a sparse cluster through a member that is no voter") {
   CHECK(f.Links(member) == kShardLinks);
 }
 
+TEST_CASE("a node that is no member yet learns the address of a voter that has moved") {
+  Fixture f(24);
+  const Name member = f.Remote(Role::kReplica), moved = f.OtherVoter();
+  REQUIRE(f.cluster.AddNode("new").ok());
+  // The new node reaches a majority of the voters, but the controller cannot admit it.
+  for (const Name& voter : {f.Controller(), moved})
+    f.cluster.SetFaults("new", voter, {.cut = true});
+  REQUIRE(f.cluster.node("new").Meet(f.cluster.BusOf(member)).ok());
+  REQUIRE(f.Soon([&] { return f.View("new")->record() != nullptr; }));
+  f.Wait(absl::Seconds(5));
+  f.cluster.Crash(moved);
+  f.cluster.Readdress(moved);
+  REQUIRE(f.cluster.Restart(moved).ok());
+  CHECK(f.AllSee(moved, [&](const NodeView& node) { return node.bus == f.cluster.BusOf(moved); }));
+  CHECK_FALSE(f.View("new")->record()->member);
+}
+
 TEST_CASE("a sparse cluster whose addresses have all changed comes together at one seed") {
   Fixture f(24);
   const Name seed = f.Remote(Role::kReplica);
