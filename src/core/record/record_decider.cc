@@ -408,25 +408,27 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
   if (asked != nullptr)
     note.mandate = platform_.arbitration.MandateOf(metadata_.applied().cluster, now_);
   std::optional<Note> theirs;
+  bool former_member = false;
   if (const KnownNode* node = table_.Find(peer)) {
     note.knows_receiver = true;
     heartbeat.known_claim_digest = table_.facts(node->id).claim_digest;
     const Report* report = metadata_.ReportOf(peer);
     if (asked != nullptr && report != nullptr) leases_.Back(*report, note);
   } else {
-    // Of the nodes that this one does not know, only former members get the metadata.
+    // Of the nodes that this one does not know, only former members get the metadata and gossip.
     if (asked != nullptr) theirs = DecodeNote(asked->record);
     const Consensus::Note* said = theirs && theirs->consensus ? &*theirs->consensus : nullptr;
-    const bool lags = said != nullptr && said->committed < note.consensus->committed &&
-                      (said->cluster == note.consensus->cluster ||
-                       said->cluster == metadata_.content().generation.parent);
+    former_member = said != nullptr && (said->cluster == note.consensus->cluster ||
+                                        said->cluster == metadata_.content().generation.parent);
+    const bool lags = former_member && said->committed < note.consensus->committed;
     if (!lags) note.consensus->commit = nullptr;
   }
   replication_.Pack(note, peer, theirs ? &*theirs : nullptr);
   health_publisher_.Complete(note, peer);
   health_subscriber_.Complete(note, peer);
   relay_.Complete(note, peer);
-  if (metadata_.content().sparse && heartbeat.stamp != 0 && note.knows_receiver) {
+  if (metadata_.content().sparse && heartbeat.stamp != 0 &&
+      (note.knows_receiver || former_member)) {
     heartbeat.gossip = neighbours_.GossipFor(peer, asked != nullptr && note_ && note_->searches);
   }
   heartbeat.withholds_lease = heartbeat.kind == Heartbeat::Kind::kPong && !note.backs;
