@@ -4,9 +4,9 @@
 #   scripts/test.sh            the release build, all tests but the slow ones, which have label ci
 #   scripts/test.sh --all      the release build, all tests
 #   scripts/test.sh --ci       what the last run left out: label ci, and what was skipped
-#   scripts/test.sh --asan     instead the build with AddressSanitizer and UBSan
+#   scripts/test.sh --asan     instead the build with AddressSanitizer and UBSan, by clang
 #   scripts/test.sh --asan-library
-#                              the same by clang, for the contract tests and the fuzz corpora alone
+#                              the same unoptimised, for the contract tests and the fuzz corpora alone
 #   scripts/test.sh --tsan     instead that with ThreadSanitizer, for the tests that use threads
 #   scripts/test.sh --skipped  of the release build only what was skipped the last time
 #   scripts/test.sh -L unit    only tests whose label matches (unit contract scenario sim examples
@@ -78,7 +78,8 @@ run_tests() {  # run_tests <preset>
 
 say "dependencies"
 more=()
-if [[ ${presets[*]} == *asan-library* ]]; then more=(--all); fi
+# These presets use clang, because g++ takes about twice as long to compile with the sanitizers.
+if [[ ${presets[*]} == *asan* ]]; then more=(--all); fi
 scripts/install_deps.sh "${more[@]}"
 
 for preset in "${presets[@]}"; do
