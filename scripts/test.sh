@@ -6,7 +6,7 @@
 #   scripts/test.sh --ci       what the last run left out: label ci, and what was skipped
 #   scripts/test.sh --asan     instead the build with AddressSanitizer and UBSan, by clang
 #   scripts/test.sh --asan-library
-#                              the same unoptimised, for the contract tests and the fuzz corpora alone
+#                              the same at -O0, for the contract tests and the fuzz corpora alone
 #   scripts/test.sh --tsan     instead that with ThreadSanitizer, for the tests that use threads
 #   scripts/test.sh --skipped  of the release build only what was skipped the last time
 #   scripts/test.sh -L unit    only tests whose label matches (unit contract scenario sim examples
