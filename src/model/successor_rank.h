@@ -10,9 +10,9 @@
 
 namespace clusterkit {
 
-// Failovers, handovers by a primary and recoveries all compare replicas by this rank, so that they
-// agree on the successor. Each caller leaves alone the fields that it cannot know. An earlier field
-// outweighs all later ones.
+// Failovers, handovers by a primary and recoveries all compare replicas by this rank. An earlier
+// field outweighs all later ones. A caller sets only the fields that matter to it: a recovery, for
+// example, compares only the replicas' data.
 struct SuccessorRank {
   bool synced = true;
   bool receives = false;  // Log entries still arrive, so no other replica is fresher.

@@ -191,8 +191,8 @@ std::vector<GossipEntry> Neighbours::GossipFor(const NodeId& peer, bool peer_sea
     entries.push_back(
         {node.id, node.bus, node.client, node.role, node.health, absl::Hours(1), node.voting});
   };
-  // A peer that may get no bulletins learns only here that a voter has moved. A new node needs the
-  // controller's address in order to become a member.
+  // A peer without bulletins may have no other way to learn that a voter has moved. A new node
+  // needs the controller's address in order to become a member.
   const bool lacks_bulletins = peer_searches || metadata_.content().Find(peer) == nullptr;
   for (const NodeId& id : lacks_bulletins ? voters_ : std::vector<NodeId>()) {
     const KnownNode* node = table_.Find(id);

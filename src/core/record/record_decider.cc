@@ -415,7 +415,7 @@ void RecordDecider::Complete(Heartbeat& heartbeat, const NodeId& peer, const Hea
     const Report* report = metadata_.ReportOf(peer);
     if (asked != nullptr && report != nullptr) leases_.Back(*report, note);
   } else {
-    // Of the nodes that this one does not know, only former members get the metadata and gossip.
+    // An unknown node gets the metadata only if it holds an older version of that metadata.
     if (asked != nullptr) theirs = DecodeNote(asked->record);
     const Consensus::Note* said = theirs && theirs->consensus ? &*theirs->consensus : nullptr;
     former_member = said != nullptr && (said->cluster == note.consensus->cluster ||
