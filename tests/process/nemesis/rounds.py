@@ -150,8 +150,12 @@ class Rounds:
         outside = [node for node in cluster.nodes if node.place in places and node.process]
         restarted = [node.id() for node in cluster.others(*outside)
                      if node.process is not processes.get(node)]
-        return any(is_needed_after_restarts(cluster.status(asked=other), node.id(), restarted)
+        return any(is_needed_after_restarts(self._await_status(other), node.id(), restarted)
                    for node in outside for other in cluster.others(node)[:1])
+
+    def _await_status(self, node):
+        """The end of a fault may have just restarted the node, which then does not listen yet."""
+        return self._watch(PAUSE, lambda: self.cluster.status(asked=node)) or {}
 
     def _has_served(self):
         return not self.history.unserved("INCR", self.load.slots, 0)
