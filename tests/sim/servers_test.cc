@@ -223,5 +223,18 @@ TEST_CASE("a controller that cannot dial makes room for one that replaces a lost
   CHECK(result.trace.find("the voters are", weak) < result.trace.find("# heal"));
 }
 
+// The copy on n2 is removed a second before the disaster, and the planner then chooses n2 again.
+TEST_CASE("a recovery from a removed copy keeps the writes that the copy took while in sync") {
+  const RunResult result = RunServerText(
+      "servers seed=95111395 nodes=5 latency=2000us jitter=0us zones=3 drift=241 shards=4 "
+      "reads=confirmed\n"
+      "+18.026s join\n+18.121s link $controller all cut out\n"
+      "+23.651s link $controller all cut out for=1472ms\n+24.669s busy $controller\n"
+      "+27.192s disaster n0 n5 n4\n");
+  CHECK(FirstBrokenRule(result).empty());
+  CHECK(result.trace.find("remove the copy on node") < result.trace.find("# is gone for good"));
+  CHECK(absl::StrContains(result.trace, "goes on from a copy that may lack the last writes"));
+}
+
 }  // namespace
 }  // namespace clusterkit::sim

@@ -155,7 +155,7 @@ void Errands::Disaster(const Command& step) {
   std::erase_if(left, [&](const Name& name) { return step.HasWord(name); });
   if (std::ssize(left) < setup_.options.node.min_copies)
     return all_.LeaveOut("disaster", "too few nodes would be left");
-  const Load::Counts kept = load_.counts();
+  const Load::Counts kept = load_.CountsKeptBy(left);
   if (step.HasWord("isolated")) {
     faults_.Strike(Command::Parse("partition " + absl::StrJoin(lost, " ")));
     all_.cluster.Advance(absl::Seconds(3));

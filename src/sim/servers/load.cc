@@ -1,8 +1,11 @@
 #include "sim/servers/load.h"
 
 #include <algorithm>
+#include <iterator>
+#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
@@ -150,7 +153,7 @@ void Load::Count(SlotId slot, Start start, bool write, const std::string& answer
   uint64_t value = 0;
   if (!absl::SimpleAtoi(answer, &value) || value == 0) return;
   counts_[slot].least = std::max(counts_[slot].least, value);
-  if (all_reads_) counts_[slot].least_since[all_.cluster.now()] = counts_[slot].least;
+  counts_[slot].least_since[all_.cluster.now()] = counts_[slot].least;
   if (write && !counts_[slot].answers.insert(value).second)
     violations_.push_back({"exact-counts", absl::StrCat("slot ", slot.value,
                                                         ": two writes have counted to ", value)});
@@ -281,6 +284,20 @@ void Load::Fill(SlotId slot, uint64_t bytes) {
   filled_.Add(slot);
   Call({slot, true, false, WithBallast::Record(bytes, calls_)},
        [](const ClientCore::Result& /*result*/) {});
+}
+
+// A node keeps the data of a removed copy for a while, and the planner may place a copy there
+// again. A recovery from that data keeps the writes that were acknowledged while it was in sync.
+Load::Counts Load::CountsKeptBy(const std::vector<Name>& names) const {
+  Counts kept = counts_;
+  for (auto& [slot, count] : kept) {
+    const std::optional<Instant> left_at = record_.LeftInSyncSetAt(names, slot);
+    if (!left_at) continue;
+    const auto later = count.least_since.lower_bound(*left_at);
+    count.least =
+        later == count.least_since.begin() ? 0 : std::min(count.least, std::prev(later)->second);
+  }
+  return kept;
 }
 
 void Load::GiveUp(const SlotSet& slots, const Counts& kept, bool all_data) {

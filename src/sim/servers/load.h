@@ -84,6 +84,8 @@ class Load {
   // The longest that a call has waited, whether it is answered or not, and its slot.
   std::pair<absl::Duration, SlotId> LongestWait() const;
   const Counts& counts() const { return counts_; }
+  // What a recovery must keep if only these machines survive, unless it gives up all data.
+  Counts CountsKeptBy(const std::vector<Name>& names) const;
   std::vector<SlotId> UsedSlots() const;
   uint64_t answered() const { return answered_; }
   void CheckHistories();

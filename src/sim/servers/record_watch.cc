@@ -1,6 +1,7 @@
 #include "sim/servers/record_watch.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -43,6 +44,25 @@ bool RecordWatch::Leads(const Name& name, SlotId slot) const {
          });
 }
 
+std::optional<Instant> RecordWatch::LeftInSyncSetAt(const std::vector<Name>& names,
+                                                    SlotId slot) const {
+  if (newest_ == nullptr) return std::nullopt;
+  std::optional<Instant> first;
+  for (const record::Row& row : newest_->content->rows) {
+    if (!row.slots.Contains(slot) || row.in_sync.open()) continue;
+    for (const CopyId& copy : row.in_sync.members) {
+      const Name machine = all_.MachineOf(HolderOf(copy.node, row, *newest_->content));
+      if (std::ranges::count(names, machine) > 0) return std::nullopt;
+    }
+    for (const Name& name : names) {
+      const auto until = in_sync_until_.find({row.shard, name});
+      if (until != in_sync_until_.end() && all_.site(name).volume.shards.contains(row.shard))
+        first = std::min(first.value_or(until->second), until->second);
+    }
+  }
+  return first;
+}
+
 void RecordWatch::Look(const Name& name) {
   if (!all_.cluster.Running(name)) return;
   const std::shared_ptr<const ClusterView> view = all_.cluster.node(name).view();
@@ -77,6 +97,7 @@ void RecordWatch::Follow(const record::VersionPtr& version) {
     ++terms_;
     all_.Trace(Controller(), absl::StrCat("is the controller of term ", version->stamp.term));
   }
+  FollowInSyncSets(*before->content, *version->content);
   CheckZones(*version->content);
   FindMoments(*before, *version);
 }
@@ -121,6 +142,16 @@ void RecordWatch::FindMoments(const record::Version& before, const record::Versi
         const record::Row& row = *content.Find(is->shard);
         on_moment_({"copy", machine(is->seat.node, row), machine(row.primary, row)});
       });
+}
+
+void RecordWatch::FollowInSyncSets(const record::Content& before, const record::Content& after) {
+  after.rows.ForEachChange(before.rows, [&](const record::Row* was, const record::Row* /*is*/) {
+    if (was == nullptr) return;
+    for (const CopyId& copy : was->in_sync.members) {
+      const Name machine = all_.MachineOf(HolderOf(copy.node, *was, before));
+      in_sync_until_[{was->shard, machine}] = all_.cluster.now();
+    }
+  });
 }
 
 // A safe write waits for a whole in-sync set, so each set shows which zones have the write.

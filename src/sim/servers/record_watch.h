@@ -6,7 +6,9 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "clusterkit/sim/checker.h"
@@ -39,6 +41,9 @@ class RecordWatch {
                          const record::Content& content);
   // Whether the newest version has the slot's primary on this machine.
   bool Leads(const Name& name, SlotId slot) const;
+  // When the oldest copy of the slot's shard on these machines left the in-sync set. Nothing if
+  // one of the machines is in that set, or if none stores a copy that ever was.
+  std::optional<Instant> LeftInSyncSetAt(const std::vector<Name>& names, SlotId slot) const;
   // Empty if no node that runs takes itself for the controller.
   Name Controller() const;
   // All machines have lost their disks, so another cluster may be founded.
@@ -49,6 +54,7 @@ class RecordWatch {
   void Look(const Name& name);
   void Follow(const record::VersionPtr& version);
   void FindMoments(const record::Version& before, const record::Version& after);
+  void FollowInSyncSets(const record::Content& before, const record::Content& after);
   void CheckZones(const record::Content& content);
   void CheckLeases();
 
@@ -59,6 +65,8 @@ class RecordWatch {
   record::VersionPtr newest_;
   // The term and the mark of each version, by its cluster and its number.
   std::map<std::pair<uint64_t, uint64_t>, std::pair<uint64_t, uint64_t>> chain_;
+  // By shard and machine: when the shard's row last changed while that machine was in sync.
+  std::map<std::pair<ShardId, Name>, Instant> in_sync_until_;
   int terms_ = 0;
 };
 
