@@ -134,6 +134,10 @@ class Node {
   // is lost, but others may be. If all successors are suspected here, the node falls silent
   // instead, so that the voters find it failed. Call it again to name other successors.
   //
+  // With safe writes, if a later primary steps down within 16 node timeouts, this node lets the
+  // other replicas stand first, whatever their priority. It waits for about one ping interval,
+  // unless it has more data than that primary.
+  //
   // The view shows data_missing() until this node is a replica, CancelStepDown is called, or an
   // operator calls OverruleDataGuard. No effect on a node without slots, or with redis_peers.
   void StepDown(const std::vector<NodeId>& successors);

@@ -78,7 +78,7 @@ struct Options {
   // At least 1 ms.
   absl::Duration manual_failover_timeout = absl::Seconds(5);
   // Of replicas with equal progress the one with the smaller number stands first; equal numbers
-  // leave it to the smaller id. 0 to 1,000,000.
+  // leave it to the smaller id. Node::StepDown has an exception. 0 to 1,000,000.
   int replica_priority = kUsualReplicaPriority;
   // A primary that lost its last slot to a node of another shard follows that node. And a replica
   // moves to a primary that has had no working replica for five seconds, from one that has more

@@ -117,6 +117,15 @@ TEST_CASE("A primary whose port for copies is cut is replaced within one node ti
   CHECK(day.Said("firewall") == 1);
 }
 
+TEST_CASE("Two nodes whose ports for copies are cut do not pass the shard back and forth") {
+  const std::string record = GENERATE("on", "off");
+  const std::string replica = GENERATE("r1", "r2", "r3", "r4");
+  const Day day = Live(absl::StrCat("+3s service cut-port p1\n+3s service cut-port ", replica,
+                                    "\n+3.1s service expect\n+8s service check\n"),
+                       "primaries=1 replicas=4 record=" + record);
+  CHECK(day.result.violations.empty());
+}
+
 TEST_CASE("A primary that reaches the other voters and none of its replicas is replaced") {
   Live("+3s split p1 r1\n+3s split p1 r2\n+3.1s service expect\n+11s service check\n",
        "primaries=1 replicas=2 witnesses=3");

@@ -223,6 +223,19 @@ TEST_CASE("a controller that cannot dial makes room for one that replaces a lost
   CHECK(result.trace.find("the voters are", weak) < result.trace.find("# heal"));
 }
 
+// The shard has its copies on n1, n2 and n5.
+TEST_CASE("a healthy replica is elected when the two other copies have stepped down") {
+  const std::string faults = GENERATE("+3s link n2 all slow latency=30ms\n+4.5s cut-port n5\n",
+                                      "+4.5s link n5 all blocks out\n");
+  const RunResult result = RunServerText(
+      "servers seed=95113979 nodes=6 latency=2000us jitter=1000us node-timeout=1000ms "
+      "replace-after=60s quick-detection=on founders=on copies=3\n" +
+      faults + "+4.5s cut-port n1\n+15s heal\n");
+  CHECK(FirstBrokenRule(result).empty());
+  CHECK(result.trace.find("n2   leads shard", result.trace.find("# cut-port")) <
+        result.trace.find("# heal"));
+}
+
 // The copy on n2 is removed a second before the disaster, and the planner then chooses n2 again.
 TEST_CASE("a recovery from a removed copy keeps the writes that the copy took while in sync") {
   const RunResult result = RunServerText(

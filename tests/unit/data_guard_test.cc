@@ -43,11 +43,13 @@ struct Fixture {
     facts.progress_unknown = false;
     facts.progress = {Epoch{}, offset, /*synced=*/true};
   }
-  DataGuard::Decision Advance(absl::Duration t = {}, bool serves = false, bool confirmed = true) {
+  std::shared_ptr<const ClusterView> View() {
     OwnSituation own;
     own.lease = std::make_shared<ServeLease>();
-    return guard.Advance(table, *table.BuildView(++version, own), kOldCopy,
-                         {confirmed, serves, safe_writes}, At(t));
+    return table.BuildView(++version, own);
+  }
+  DataGuard::Decision Advance(absl::Duration t = {}, bool serves = false, bool confirmed = true) {
+    return guard.Advance(table, *View(), kOldCopy, {confirmed, serves, safe_writes}, At(t));
   }
 };
 
@@ -82,6 +84,38 @@ TEST_CASE("a primary that steps down asks the successors that its host names") {
   CHECK_FALSE(f.guard.active());
   CHECK(f.Advance().begins_history);
   CHECK_FALSE(f.Advance().begins_history);
+}
+
+TEST_CASE("a node that has lately stepped down lets the other replicas stand first") {
+  Fixture f;
+  f.guard.OnStepDown(std::vector{TestNode(9)});
+  f.Advance();
+  // The successor steps down as well, and node 8 could replace it.
+  f.guard.OnNewRole();
+  f.table.Edit(TestNode(1)).term = Epoch{5};
+  f.Says(8, 90);
+  Header request;
+  request.config_epoch = Epoch{5};
+  request.progress = kOldCopy;
+  const auto heeds = [&](absl::Duration after = absl::ZeroDuration()) {
+    return f.guard.HeedsStandRequest(f.table, *f.View(), kOldCopy, request, At(after));
+  };
+  SECTION("for one round of each primary") {
+    const absl::Duration round = f.options.RoundLength();
+    CHECK_FALSE(heeds());
+    CHECK(heeds(round));
+    request.config_epoch = Epoch{6};
+    CHECK_FALSE(heeds(round));
+    return;
+  }
+  SECTION("unless that was long ago") {
+    CHECK(heeds(16 * f.options.node_timeout));
+    return;
+  }
+  SECTION("unless the primary has lost data") { request.progress.offset -= 1; }
+  SECTION("unless the shard has no safe writes") { f.table.Edit(TestNode(1)).term = Epoch(); }
+  SECTION("unless no other replica can stand") { f.table.Edit(TestNode(8)).health = Health::kFail; }
+  CHECK(heeds());
 }
 
 TEST_CASE("the guard asks all replicas that have more, again and again, and names the best") {

@@ -116,7 +116,8 @@ void GossipDecider::OnBody(Link& link, const Message& message) {
         if (body.catch_up) {
           candidate_.OnHandover(
               shard_.handover.Begin(header.sender, /*force=*/false, /*anyway=*/false, now_));
-        } else {
+        } else if (shard_.data_guard.HeedsStandRequest(table_, View(), shard_.copy.progress(),
+                                                       header, now_)) {
           voters_.coordinator().OnStandRequest(header.sender, header.config_epoch, header.progress,
                                                now_);
         }

@@ -86,6 +86,11 @@ void Candidacy::OnHandover(Handover::Next next) {
   if (next.stand) command_ = next.stand;
 }
 
+void Candidacy::OnStandRequest(const Header& header) {
+  if (shard_.data_guard.HeedsStandRequest(table_, View(), shard_.copy.progress(), header, now_))
+    asked_until_ = now_ + options_.ReportValidity();
+}
+
 void Candidacy::OnPrimaryHeader(const Header& header) {
   if (!header.data_missing) asked_until_ = Instant::InfinitePast();
   if (header.writes_paused) {

@@ -20,7 +20,7 @@ class Candidacy : private Part {
   void Failover(FailoverMode mode, const NodeId& primary);
   void OnHandover(Handover::Next next);
   void OnPrimaryHeader(const Header& header);
-  void OnStandRequest() { asked_until_ = now_ + options_.ReportValidity(); }
+  void OnStandRequest(const Header& header);
   // An operator has had this node take over, and the node is not elected yet.
   bool takes_over() const { return takeover_; }
 

@@ -156,7 +156,7 @@ void RecordDecider::OnBody(Link& link, const Message& message) {
   const Overloaded dispatch{
       [&](const StandRequest& body) {
         if (self().primary != header.sender) return;
-        if (!body.catch_up) return candidacy_.OnStandRequest();
+        if (!body.catch_up) return candidacy_.OnStandRequest(header);
         candidacy_.OnHandover(
             shard_.handover.Begin(header.sender, /*force=*/false, /*anyway=*/false, now_));
       },

@@ -195,7 +195,7 @@ inline constexpr int kMostShortTerms = 3;
 // --- For how long a node is distrusted, in node timeouts -----------------------------------------
 
 // A node that is repaired at last should not wait for more than four minutes with the defaults.
-// BackOffs also forgets a node's incidents after this time.
+// After this time BackOffs also forgets a node's incidents, and DataGuard that it stepped down.
 inline constexpr int kLongestDistrust = 16;
 // After so long without a relapse, a node's next probation is as short as its first.
 inline constexpr int kTimeoutsToForgive = 64;

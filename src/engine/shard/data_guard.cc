@@ -1,6 +1,9 @@
 #include "engine/shard/data_guard.h"
 
+#include <algorithm>
 #include <utility>
+
+#include "engine/health/thresholds.h"
 
 namespace clusterkit {
 
@@ -17,6 +20,23 @@ bool DataGuard::OnStepDown(const std::optional<std::vector<NodeId>>& successors)
   stepped_down_ = true;
   EndOverruling();
   return true;
+}
+
+bool DataGuard::HeedsStandRequest(const NodeTable& table, const ClusterView& view,
+                                  const Progress& own, const Header& request, Instant now) {
+  const NodeView& self = view.self();
+  const Progress& theirs = request.progress;
+  if (std::exchange(asked_in_, request.config_epoch) != request.config_epoch) first_asked_ = now;
+  const bool lately = now < last_stepped_down_ + health::kLongestDistrust * options_->node_timeout;
+  const bool primary_has_less = !theirs.synced || Progress::Compare(own, theirs) > 0;
+  if (!lately || self.term.value == 0 || primary_has_less) return true;
+  // A suspected replica counts too, because the fault may be at this node.
+  const auto may_stand = [&](const NodeView* node) {
+    return node->id != self.id && node->role == Role::kReplica && node->health != Health::kFail &&
+           !node->no_failover && table.facts(node->id).progress.synced;
+  };
+  return now >= first_asked_ + options_->RoundLength() ||
+         std::ranges::none_of(view.shard_nodes(), may_stand);
 }
 
 DataGuard::Situation DataGuard::AssessSuccessors(const NodeTable& table) const {
@@ -78,6 +98,7 @@ DataGuard::Decision DataGuard::Advance(const NodeTable& table, const ClusterView
   Situation found;
   if (stepped_down && successors_ && !overruled_ && authority.safe_writes != SafeWrites::kMissing) {
     found = AssessSuccessors(table);
+    last_stepped_down_ = now;
   } else if (lost && (options_->guard_missing_data || lacks) && !overruled_) {
     // Safe writes are guarded whatever the option says.
     if (!guarded_since_) guarded_since_ = now;

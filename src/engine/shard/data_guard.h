@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "clusterkit/message.h"
 #include "clusterkit/options.h"
 #include "clusterkit/time.h"
 #include "clusterkit/types.h"
@@ -81,6 +82,13 @@ class DataGuard {
   Decision Advance(const NodeTable& table, const ClusterView& view, const Progress& own,
                    const Authority& authority, Instant now);
 
+  // Whether this replica acts on its primary's request to stand, which the primary repeats. A node
+  // that has lately stepped down lets the other replicas go first, because two faulty nodes would
+  // otherwise pass the shard back and forth. The freshest replica still goes first if the primary
+  // has lost data, or if the shard has no safe writes.
+  bool HeedsStandRequest(const NodeTable& table, const ClusterView& view, const Progress& own,
+                         const Header& request, Instant now);
+
   // This node must not serve its slots.
   bool active() const { return stage_ != Stage::kOff; }
   // The replica with the most data, of those that can stand.
@@ -108,6 +116,10 @@ class DataGuard {
   std::optional<std::vector<NodeId>> successors_;  // While the host steps down.
   // Replicas may hold a request to stand, which only a greater config epoch makes void.
   bool stepped_down_ = false;
+  Instant last_stepped_down_ = Instant::InfinitePast();  // Outlasts the role.
+  // The config epoch of the primary that has last asked this node to stand, and when it began to.
+  Epoch asked_in_;
+  Instant first_asked_;
   bool overruled_ = false;
   // The operator has overruled the voters, too. Only the voters can end that, not the host.
   bool waives_safe_writes_ = false;
