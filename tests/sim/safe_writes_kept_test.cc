@@ -45,6 +45,33 @@ TEST_CASE("safe writes are looked for at the shard that owns their slots") {
   CHECK(checker.excuses() == excuses);
 }
 
+TEST_CASE("a replaced primary may acknowledge late, also for slots that have moved on since") {
+  SafeWritesKept checker;
+  const bool replaced = GENERATE(true, false);
+  checker.OnAcknowledged(Leads(1, 1, {{1, 0, 90}}));
+  if (replaced) checker.OnAcknowledged(Leads(1, 2, {{1, 0, 100}, {2, 100, 110}}));
+  auto taker = Leads(2, 3, {{1, 0, 100}, {2, 100, 110}, {3, 110, 120}});
+  taker.slots.Add(Slots(1));
+  checker.OnAcknowledged(taker);
+  checker.OnAcknowledged(Leads(1, 1, {{1, 0, 100}}));
+  CHECK(checker.violations().size() == (replaced ? 0 : 1));
+  // What the successors lack is still missed.
+  checker.OnAcknowledged(Leads(1, 1, {{1, 0, 105}}));
+  checker.AtRest(taker);
+  CHECK(checker.violations().size() == (replaced ? 1 : 2));
+}
+
+TEST_CASE("a replaced primary must have the writes of other shards from before its replacement") {
+  SafeWritesKept checker;
+  checker.OnAcknowledged(Leads(1, 1, {{1, 0, 100}}));
+  checker.OnAcknowledged(Leads(2, 2, {{2, 0, 100}}));
+  checker.OnAcknowledged(Leads(1, 4, {{1, 0, 100}, {3, 100, 110}, {4, 110, 120}}));
+  auto late = Leads(1, 3, {{1, 0, 100}, {3, 100, 110}});
+  late.slots.Add(Slots(2));
+  checker.OnAcknowledged(late);
+  CHECK(checker.violations().size() == 1);
+}
+
 TEST_CASE("a taint excuses only the safe writes before it") {
   SafeWritesKept checker;
   checker.OnAcknowledged(Leads(1, 1, {{1, 0, 100}}));

@@ -86,12 +86,15 @@ void SafeWritesKept::Compare(const Primary& primary, bool at_rest) {
   uint64_t lost = 0;
   SlotSet lost_in;
   NodeId by;
+  bool replaced = false;  // The primary's shard had a later term before this batch.
   for (Batch& batch : batches_) {
-    if (!batch.slots.Intersects(primary.slots)) continue;
     const bool same_shard = batch.shard == primary.shard;
     // A primary that was replaced may not know that yet. Its successor has to have what it
-    // acknowledges, not the other way round.
-    if (!at_rest && same_shard && primary.set.term < batch.term) continue;
+    // acknowledges, not the other way round. The same holds for a later owner of the slots.
+    const bool of_successor = !at_rest && same_shard && primary.set.term < batch.term;
+    replaced = replaced || (of_successor && primary.set.term < batch.acknowledged_in);
+    if (of_successor || (replaced && !same_shard) || !batch.slots.Intersects(primary.slots))
+      continue;
     const uint64_t missing = Missing(batch.writes, primary.data);
     if (missing == 0 && !at_rest && same_shard && primary.set.term > batch.term) {
       // The writes have survived, and the in-sync copies of this term have them. What excused their
@@ -142,6 +145,7 @@ void SafeWritesKept::Add(const Primary& primary) {
   }
   batches_.push_back({.writes = writes,
                       .by = primary.id,
+                      .acknowledged_in = primary.set.term,
                       .slots = primary.slots,
                       .shard = primary.shard,
                       .term = primary.set.term,

@@ -55,6 +55,7 @@ class SafeWritesKept : public Checker {
   struct Batch {
     Segment writes;
     NodeId by;
+    Epoch acknowledged_in;
     SlotSet slots;  // Without those for which the loss is reported already.
     // Who acknowledged the writes, or the latest successor that has made them safe again.
     ShardId shard;
