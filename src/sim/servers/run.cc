@@ -384,6 +384,7 @@ void ServerRun::HealAll() {
 }
 
 void ServerRun::CheckAtEnd() {
+  healing_ = true;  // Nothing would end a delayed fault that falls due from now on.
   HealAll();
   if (setup_.rests)
     Await("comes-to-rest",

@@ -85,7 +85,7 @@ void Stage::Begin(const std::string& line) {
   } else if (Act(step)) {
     return;
   } else if (healing_) {
-    all_.LeaveOut(named, "a majority is healed");
+    all_.LeaveOut(named, "the faults are being healed");
   } else {
     Strike(step);
   }
