@@ -177,7 +177,7 @@ TEST_CASE("only the first frame after a link is up is short, whatever was sent b
   Deployed fleet({.nodes = 1});
   Node& node = fleet.cluster.node("n0");
   FrameSizes frames;
-  ServiceContext context({}, {&frames, nullptr, nullptr});
+  ServiceContext context({}, {&frames, [] { return Instant(); }, nullptr});
   context.Start(&node);
   PeerLinks links(context, frames);
   const LinkId link = links.NewId();
