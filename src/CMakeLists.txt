@@ -58,6 +58,7 @@ clusterkit_library(core
     engine/health/progress_watch.cc
     engine/health/quick_detector.cc
     engine/hosted/reports.cc
+    engine/hosted/stalled_splits.cc
     engine/hosted/vacancies.cc
     engine/membership/bulletin.cc
     engine/membership/failure_detector.cc

@@ -11,9 +11,11 @@ namespace clusterkit::record {
 
 std::vector<ShardId> Succession::Advance(HeardFrom heard, Proposal& proposal) {
   vacancies_.Tidy(proposal.content(), now_);
+  stalled_splits_.Tidy(proposal.content());
   std::vector<ShardId> shards = ShardsToLookAt(proposal.content());
   for (const ShardId& shard : shards) {
     Grant(shard, heard, proposal);
+    WatchSplit(shard, heard, proposal);
     FailOver(shard, heard, proposal);
     WatchHandOver(shard, heard, proposal);
   }
@@ -94,6 +96,20 @@ void Succession::FailOver(const ShardId& shard, HeardFrom heard, Proposal& propo
                                 node.ToHex().substr(0, 8), " makes no progress, and is replaced")});
   }
   proposal.Elect(*decision.elect);
+}
+
+void Succession::WatchSplit(const ShardId& source, HeardFrom heard, Proposal& proposal) {
+  const Content& content = proposal.content();
+  const std::optional<NodeId> next =
+      stalled_splits_.Judge(content, *content.Find(source), heard, now_);
+  if (!next) return;
+  const ShardId target = content.Find(*next)->shard;
+  journal_.Tell({RecordEvent::Kind::kMisplaced,
+                 absl::StrCat("shard ", target.ToHex().substr(0, 8),
+                              ": the primary hands over, because it does not answer shard ",
+                              source.ToHex().substr(0, 8),
+                              ", from which it splits: check the network between their nodes")});
+  proposal.Edit().Find(target)->successor = *next;
 }
 
 void Succession::WatchHandOver(const ShardId& shard, HeardFrom heard, Proposal& proposal) {

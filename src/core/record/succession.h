@@ -13,6 +13,7 @@
 #include "core/record/metadata_store.h"
 #include "core/record/node_health.h"
 #include "engine/hosted/reports.h"
+#include "engine/hosted/stalled_splits.h"
 #include "engine/hosted/vacancies.h"
 
 namespace clusterkit::record {
@@ -37,6 +38,7 @@ class Succession : private Part {
   std::vector<ShardId> ShardsToLookAt(const Content& content);
   void Grant(const ShardId& shard, HeardFrom heard, Proposal& proposal);
   void FailOver(const ShardId& shard, HeardFrom heard, Proposal& proposal);
+  void WatchSplit(const ShardId& source, HeardFrom heard, Proposal& proposal);
   void WatchHandOver(const ShardId& shard, HeardFrom heard, Proposal& proposal);
 
   const MetadataStore& metadata_;
@@ -48,6 +50,7 @@ class Succession : private Part {
   absl::btree_set<NodeId> reported_;
   size_t next_row_ = 0;
   Vacancies vacancies_{options_, health_.back_offs()};
+  StalledSplits stalled_splits_{options_};
 };
 
 }  // namespace clusterkit::record

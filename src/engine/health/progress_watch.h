@@ -63,6 +63,8 @@ class ProgressWatch {
   Obstacle Judge(const Work& work, const Standing& standing, Instant now);
   // For ReplicaReport::serves.
   Epoch serves() const { return serves_; }
+  // What Judge() has returned last.
+  Obstacle obstacle() const { return obstacle_; }
   bool stands_still() const { return stalled_ > absl::ZeroDuration(); }
 
  private:
@@ -70,6 +72,7 @@ class ProgressWatch {
 
   const Options& options_;
   Epoch term_, serves_;
+  Obstacle obstacle_ = Obstacle::kNone;
   RunningClock clock_{Instant()};
   Instant elected_, progressed_, synced_at_;
   absl::Duration stalled_;

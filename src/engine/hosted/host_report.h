@@ -33,6 +33,8 @@ struct ReplicaReport {
   std::optional<Epoch> serves = {};
   // See placement::Shard. Empty: this replica has not lately led the shard for long enough.
   std::optional<uint64_t> load = {};
+  // Only the silence of the target of its split keeps this primary from progress.
+  bool awaits_target = false;
   friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
 };
 
