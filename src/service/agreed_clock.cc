@@ -18,7 +18,7 @@ void AgreedClock::Hear(const NodeId& peer, const Sample& sample, absl::Time own,
   const absl::Time origin =
       believed > latest + kTolerance ? earliest : std::clamp(believed, earliest, latest);
   const bool is_new = peers_.insert_or_assign(peer, Peer{origin, now}).second;
-  if (is_new) FindMedian(own, now);
+  if (is_new || origin != believed) FindMedian(own, now);
 }
 
 void AgreedClock::FindMedian(absl::Time own, Instant now) {
