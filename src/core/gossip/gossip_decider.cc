@@ -43,12 +43,12 @@ GossipDecider::GossipDecider(const Platform& platform, std::optional<VoteLedgerS
 
 void GossipDecider::Decide() {
   roles_.FollowIfDue();
+  roles_.PassOnFromDead();  // First, or this node would stand against a primary that is replaced.
   voters_.Follow();
   candidate_.OnHandover(shard_.handover.AdvanceReplica(role_.HandoverSituation()));
   candidate_.Advance();
   forgetting_.ForgetLeaving();
   role_.AdvanceDeparture();
-  roles_.PassOnFromDead();
   slots_.TakeDue();
   // A slot that moved without its data would lose safe writes.
   if (shard_.slot_marks.open()->plan())
