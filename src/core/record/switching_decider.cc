@@ -66,14 +66,19 @@ bool SwitchingDecider::OnRecordShown(Link& link, const Note& note) {
 }
 
 // Metadata that lacks this node is another cluster's if it gives away slots whose safe writes are
-// in a shard that it lacks, too.
+// in a shard that it lacks, too. A primary that was reset passes its new shard's id on to its
+// former replicas, so the metadata must also know the term of the shard's primary.
 bool SwitchingDecider::IsForeign(const Content& content) {
+  const auto lacks_shard = [&](const auto& node) {
+    const Row* row = content.Find(node.shard);
+    return row == nullptr || (row->term < node.term && content.Find(node.id) == nullptr);
+  };
   const auto lacks = [&](const auto& node) {
-    return content.Find(node.shard) == nullptr && content.Find(node.id) == nullptr;
+    return lacks_shard(node) && content.Find(node.id) == nullptr;
   };
   const SlotSet owned = content.Owned();
   return lacks(self()) && std::ranges::any_of(View().slot_owners(), [&](const NodeView* owner) {
-           return owner->term.value != 0 && content.Find(owner->shard) == nullptr &&
+           return owner->term.value != 0 && lacks_shard(*owner) &&
                   table_.slots().SlotsOf(owner->id).Intersects(owned) &&
                   (owner->shard == self().shard || lacks(*owner));
          });
