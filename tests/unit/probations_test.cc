@@ -64,7 +64,7 @@ TEST_CASE("evidence from one link waits for two seconds, in which other links ma
   Verdicts verdicts;
   verdicts.Say(1, {{2, LagReport::kTooMuch}});
   verdicts.Say(2, {{1, LagReport::kTooMuch / 2}});
-  verdicts.Say(3, {{2, 1}});  // A hiccup is no second link.
+  verdicts.Say(3, {{2, 2}});  // One retransmission is no second link.
   CHECK(verdicts.Wait(absl::Seconds(2)).empty());
   verdicts.Say(3, {});
   SECTION("no other link is slow") { CHECK(verdicts.Wait() == std::vector{Node(2)}); }

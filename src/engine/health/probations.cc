@@ -18,6 +18,7 @@ using record::LagReport;
 using record::SlowNode;
 
 constexpr auto kStillSlow = static_cast<uint64_t>(LagReport::kTooMuch * kShareStillSlow);
+constexpr auto kSlowLink = static_cast<uint64_t>(LagReport::kTooMuch * kShareOfSlowLink);
 
 struct Suspect {
   double blame = 0;
@@ -45,7 +46,7 @@ void Weigh(const NodeId& sender, const LagReport& lag, bool mutual, const Conten
   if (content.IsOnProbation(sender)) return;
   const auto blame = [&](const NodeId& node, const NodeId& other_end, double share) {
     Suspect& suspect = charges.suspects[node];
-    if (lag.level >= kStillSlow) suspect.other_ends.insert(other_end);
+    if (lag.level >= kSlowLink) suspect.other_ends.insert(other_end);
     suspect.blame += share * static_cast<double>(lag.level);
     suspect.proven = suspect.proven || lag.level >= LagReport::kTooMuch;
     if (lag.level >= kStillSlow) suspect.wait = std::max(suspect.wait, lag.wait);
