@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -58,10 +59,12 @@ struct StalledSplit {
         ReplicaReport& replica =
             host->replicas.emplace_back(ReplicaReport{Shard(shard), n, /*synced=*/true});
         replica.serves = shard == kTarget && target_serves ? RowOf(version, shard).term : Epoch();
-        replica.awaits_target = shard == kSource && blames_target;
+        if (shard == kSource)
+          replica.awaits_target = blames_in.value_or(RowOf(version, shard).term);
       }
       reports[Node(n)] = ReportOf(n);
       reports[Node(n)].hosting = host;
+      reports[Node(n)].unheard = n == relayed;
     }
   }
   // Returns the pairs of nodes that have led the source and the target together.
@@ -83,8 +86,9 @@ struct StalledSplit {
   }
 
   const std::map<uint8_t, std::vector<uint8_t>> sets;
-  bool blames_target = true, target_serves = true;
-  uint8_t yielding = 0, unreachable = 0;
+  std::optional<Epoch> blames_in;  // The term in which the source blames the target. Empty: each.
+  bool target_serves = true;
+  uint8_t yielding = 0, unreachable = 0, relayed = 0;
   std::vector<Instant> handovers;
 
   Version version;
@@ -99,7 +103,9 @@ struct StalledSplit {
 TEST_CASE("a stalled split tries each in-sync copy of the source with each of the target") {
   const auto set =
       GENERATE(std::vector<uint8_t>{1}, std::vector<uint8_t>{1, 2}, std::vector<uint8_t>{1, 2, 3});
-  CHECK(StalledSplit(set).Run(absl::Minutes(2)).size() == 3 * set.size());
+  StalledSplit f(set);
+  f.relayed = 3;
+  CHECK(f.Run(absl::Minutes(2)).size() == 3 * set.size());
 }
 
 TEST_CASE("the target of a split keeps its primary until each copy of the source has had a term") {
@@ -112,10 +118,10 @@ TEST_CASE("the target of a split keeps its primary until each copy of the source
 
 TEST_CASE("the target of a split hands over ever more slowly, until it claims a slot") {
   StalledSplit f({1});
-  f.Run(absl::Seconds(1 + 2 + 4 + 8 + 15 + 15 + 15 + 1));
+  f.Run(absl::Seconds(1 + 2 + 4 + 8 + 16 + 32 + 60 + 1));
   REQUIRE(f.handovers.size() == 7);
   CHECK(f.handovers[1] - f.handovers[0] < absl::Seconds(3));
-  CHECK(f.handovers[6] - f.handovers[5] > absl::Seconds(14));
+  CHECK(f.handovers[6] - f.handovers[5] > absl::Seconds(59));
   f.version =
       After(f.version, [](Proposal& proposal) { proposal.Claim(Shard(kTarget), Slots(100, 100)); });
   f.Run(absl::Milliseconds(1200));
@@ -124,7 +130,10 @@ TEST_CASE("the target of a split hands over ever more slowly, until it claims a 
 
 TEST_CASE("the target of a split does not hand over for a stall of another kind") {
   StalledSplit f;
-  SECTION("the source has trouble of its own") { f.blames_target = false; }
+  SECTION("the source has trouble of its own") { f.blames_in = Epoch(); }
+  SECTION("the source's later primaries repeat the report of its first") {
+    f.blames_in = RowOf(f.version, kSource).term;
+  }
   SECTION("the target is about to be failed over") { f.target_serves = false; }
   f.Run(absl::Minutes(1));
   CHECK(f.handovers.empty());

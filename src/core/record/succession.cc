@@ -104,11 +104,14 @@ void Succession::WatchSplit(const ShardId& source, HeardFrom heard, Proposal& pr
       stalled_splits_.Judge(content, *content.Find(source), heard, now_);
   if (!next) return;
   const ShardId target = content.Find(*next)->shard;
+  const auto node_of = [&](const NodeId& replica) {
+    return NodeOf(*content.Find(replica)).ToHex().substr(0, 8);
+  };
   journal_.Tell({RecordEvent::Kind::kMisplaced,
-                 absl::StrCat("shard ", target.ToHex().substr(0, 8),
-                              ": the primary hands over, because it does not answer shard ",
-                              source.ToHex().substr(0, 8),
-                              ", from which it splits: check the network between their nodes")});
+                 absl::StrCat("shard ", target.ToHex().substr(0, 8), ": node ",
+                              node_of(content.Find(target)->primary), " hands over to node ",
+                              node_of(*next), ", because no copy of shard ",
+                              source.ToHex().substr(0, 8), " gets an answer during the split")});
   proposal.Edit().Find(target)->successor = *next;
 }
 

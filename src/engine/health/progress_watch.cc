@@ -22,7 +22,7 @@ ProgressWatch::Obstacle ProgressWatch::Find(const Work& work, const Standing& st
 ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& standing,
                                              Instant now) {
   const absl::Duration passed = clock_.Tick(now);
-  obstacle_ = Obstacle::kNone;
+  awaits_target_ = {};
   if (std::exchange(term_, standing.term) != standing.term) {
     elected_ = now;
     progressed_ = now - passed;
@@ -51,8 +51,8 @@ ProgressWatch::Obstacle ProgressWatch::Judge(const Work& work, const Standing& s
   const bool too_long = !borne && stalled_ >= limit;
   if (!too_long && !shares_disk) return Obstacle::kNone;
   serves_ = {};
-  obstacle_ = too_long && obstacle != Obstacle::kNone ? obstacle : Obstacle::kNodesDisk;
-  return obstacle_;
+  if (too_long && obstacle == Obstacle::kSplit) awaits_target_ = term_;
+  return too_long && obstacle != Obstacle::kNone ? obstacle : Obstacle::kNodesDisk;
 }
 
 }  // namespace clusterkit::health

@@ -63,16 +63,15 @@ class ProgressWatch {
   Obstacle Judge(const Work& work, const Standing& standing, Instant now);
   // For ReplicaReport::serves.
   Epoch serves() const { return serves_; }
-  // What Judge() has returned last.
-  Obstacle obstacle() const { return obstacle_; }
+  // For ReplicaReport::awaits_target.
+  Epoch awaits_target() const { return awaits_target_; }
   bool stands_still() const { return stalled_ > absl::ZeroDuration(); }
 
  private:
   Obstacle Find(const Work& work, const Standing& standing, Instant now) const;
 
   const Options& options_;
-  Epoch term_, serves_;
-  Obstacle obstacle_ = Obstacle::kNone;
+  Epoch term_, serves_, awaits_target_;
   RunningClock clock_{Instant()};
   Instant elected_, progressed_, synced_at_;
   absl::Duration stalled_;

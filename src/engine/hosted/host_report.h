@@ -33,8 +33,9 @@ struct ReplicaReport {
   std::optional<Epoch> serves = {};
   // See placement::Shard. Empty: this replica has not lately led the shard for long enough.
   std::optional<uint64_t> load = {};
-  // Only the silence of the target of its split keeps this primary from progress.
-  bool awaits_target = false;
+  // The term in which only the silent target of its split keeps this primary from progress, or
+  // zero.
+  Epoch awaits_target = {};
   friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
 };
 

@@ -6,7 +6,7 @@
 namespace clusterkit::record {
 namespace {
 
-// Otherwise a handover is under way already, or Vacancies is about to replace the primary.
+// A primary cannot if it is handing over already, or if Vacancies is about to replace it.
 bool CanHandOver(const Content& content, const Row& row, HeardFrom heard) {
   const ReplicaReport* said = ReportOf(*content.Find(row.primary), heard);
   return said != nullptr && said->serves.value_or(row.term) == row.term && row.successor.IsZero() &&
@@ -18,7 +18,9 @@ bool CanHandOver(const Content& content, const Row& row, HeardFrom heard) {
 std::optional<NodeId> StalledSplits::Judge(const Content& content, const Row& source,
                                            HeardFrom heard, Instant now) {
   const ReplicaReport* said = ReportOf(*content.Find(source.primary), heard);
-  if (said == nullptr || !said->awaits_target || source.exports.empty()) return std::nullopt;
+  if (said == nullptr || source.exports.empty() || source.term == Epoch() ||
+      said->awaits_target != source.term)
+    return std::nullopt;
   const Row* target = content.Find(source.exports.front().to);
   if (target == nullptr || !CanHandOver(content, *target, heard)) return std::nullopt;
 
@@ -31,9 +33,10 @@ std::optional<NodeId> StalledSplits::Judge(const Content& content, const Row& so
 
   // The source needs time to reach a new primary, and a split that no pair can finish must not keep
   // the target's clients waiting for one handover after another.
-  if (turn.waited <
-      health::BackOff(options_.StallTimeout(), stall.handovers + 1, options_.node_timeout))
+  if (turn.waited < health::BackOff(options_.StallTimeout(), stall.handovers + 1,
+                                    health::kTimeoutsToRetry * options_.node_timeout))
     return std::nullopt;
+  // A source without a successor has no further copy to try, whatever its in-sync set says.
   if (turn.source_terms < source.in_sync.members.size() &&
       ChooseSuccessor(content, source, {}, heard).best)
     return std::nullopt;
@@ -49,7 +52,9 @@ std::optional<NodeId> StalledSplits::ChooseUntried(const Content& content, const
                                                    HeardFrom heard, std::vector<NodeId>& tried) {
   const auto untried = [&](const NodeId& node) {
     const Report* report = heard(node);
-    const bool fits = report != nullptr && WantsPrimaries(*report, content) &&
+    // A node that the controller does not hear itself may still be the one that the source reaches.
+    const bool fits = report != nullptr && !report->departs &&
+                      (report->hosting == nullptr || !report->hosting->yields) &&
                       std::ranges::count(tried, ReplicaAt(node, target.shard)) == 0;
     return fits ? report : nullptr;
   };

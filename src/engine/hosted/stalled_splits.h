@@ -19,7 +19,7 @@ namespace clusterkit::record {
 // a term. When all those terms have been in vain, the next copy of the target takes over, and the
 // source's copies begin again.
 //
-// The target's primary still makes progress, so it hands over and loses no fast write.
+// The target's primary still makes progress, so it hands over instead of being failed over.
 //
 // Thread-compatible. Keeps at most one entry for each running split.
 class StalledSplits {
@@ -27,7 +27,7 @@ class StalledSplits {
   explicit StalledSplits(const Options& options) : options_(options) {}  // Outlives this.
 
   // Returns the replica to which the target of the split of `source` is to hand over now, if any.
-  // Call it for each shard in Vacancies::shards().
+  // Call it at each look of the controller, at least for the shards whose primaries are stalled.
   std::optional<NodeId> Judge(const Content& content, const Row& source, HeardFrom heard,
                               Instant now);
   void Tidy(const Content& content);
@@ -44,7 +44,7 @@ class StalledSplits {
   struct Stall {
     int claimed = 0;
     Turn turn = {};
-    int64_t handovers = 0;
+    uint64_t handovers = 0;
     std::vector<NodeId> tried = {};  // Replicas of the target.
   };
 

@@ -109,8 +109,7 @@ void HostedShard::UpdateReport(bool stands) {
   report_.successors = successors_.value_or(std::vector<NodeId>());
   report_.in_sync = sets_.proposed();
   report_.serves = leads() ? progress_.serves() : Epoch();
-  report_.awaits_target =
-      leads() && progress_.obstacle() == health::ProgressWatch::Obstacle::kSplit;
+  report_.awaits_target = leads() ? progress_.awaits_target() : Epoch();
   // The log claims anew what is left of a claim.
   if (report_.taken != nullptr &&
       (!leads() || !content().IsSplitting(row()) || report_.taken->Intersects(row().slots))) {

@@ -322,6 +322,10 @@ bool PrimaryRole::ReportWork(const ShardAssignment& assigned) {
     context_.Say(absl::UnavailableError(
         "this node may lose the shard, because its replicas do not reach it: check the network and "
         "the firewall before this node's port for copies"));
+  } else if (obstacle == Obstacle::kSplit) {
+    context_.Say(absl::UnavailableError(
+        "this node may lose the shard, because the new shard of its split does not answer: check "
+        "the network to the node that leads the new shard, and the disks of that shard"));
   }
   return obstacle == Obstacle::kNone;
 }
