@@ -259,6 +259,7 @@ TEST_CASE("a primary takes its word back after a stall timeout without progress"
   CHECK(watch.serves() == Epoch{3});
   CHECK(run(4) == expected);
   CHECK(watch.serves() == (expected == Obstacle::kNone ? Epoch{3} : Epoch()));
+  CHECK(watch.awaits_target() == (expected == Obstacle::kSplit ? Epoch{3} : Epoch()));
 }
 
 TEST_CASE("an idle primary gives up when the disk of its node hangs for another shard") {
