@@ -110,8 +110,8 @@ void Succession::WatchSplit(const ShardId& source, HeardFrom heard, Proposal& pr
   journal_.Tell({RecordEvent::Kind::kMisplaced,
                  absl::StrCat("shard ", target.ToHex().substr(0, 8), ": node ",
                               node_of(content.Find(target)->primary), " hands over to node ",
-                              node_of(*next), ", because no copy of shard ",
-                              source.ToHex().substr(0, 8), " gets an answer during the split")});
+                              node_of(*next), ", because the split from shard ",
+                              source.ToHex().substr(0, 8), " stands still")});
   proposal.Edit().Find(target)->successor = *next;
 }
 
