@@ -102,7 +102,7 @@ TEST_CASE("a node that two primaries report, or that reports its own disk, is se
   Verdicts verdicts;
   const uint8_t sender = GENERATE(1, 2);
   verdicts.Say(sender, {{2, LagReport::kTooMuch}});
-  if (sender == 1) verdicts.Say(3, {{2, LagReport::kTooMuch / 3}});
+  if (sender == 1) verdicts.Say(3, {{2, LagReport::kTooMuch / 2}});
   CHECK(verdicts.Wait() == std::vector{Node(2)});
 }
 
