@@ -237,7 +237,6 @@ std::string GroupRun::WhyUneven() const {
 }
 
 void GroupRun::CheckAtEnd() {
-  healing_ = true;  // Nothing would end a delayed fault that falls due from now on.
   if (!HealAll()) return;
   Await("config-agrees", bound_, [this] {
     for (const Name& name : all_.Running()) {

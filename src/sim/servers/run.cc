@@ -271,7 +271,7 @@ void ServerRun::Attend(const Command& step) {
     return;
   }
   if (step.name() == "disaster") {
-    healing_ = true;  // Nothing would end the fault of an ambush that is still under way.
+    healing_ = true;
     HealAll();
     load_.Run(kBusyThinking);
     const bool steady = Await(
@@ -384,7 +384,6 @@ void ServerRun::HealAll() {
 }
 
 void ServerRun::CheckAtEnd() {
-  healing_ = true;  // Nothing would end a delayed fault that falls due from now on.
   HealAll();
   if (setup_.rests)
     Await("comes-to-rest",

@@ -49,11 +49,11 @@ void Stage::Watch() {
 void Stage::OnMoment(const RecordWatch::Moment& moment) {
   const auto ambush = std::ranges::find(ambushes_, moment.name, &Ambush::moment);
   if (ambush == ambushes_.end() || moment.node.empty() || moment.other.empty()) return;
-  all_.After(ambush->delay,
-             [this, line = absl::StrReplaceAll(
-                        ambush->action, {{"$node", moment.node}, {"$other", moment.other}})] {
-               Begin(line);
-             });
+  const std::string line =
+      absl::StrReplaceAll(ambush->action, {{"$node", moment.node}, {"$other", moment.other}});
+  all_.After(ambush->delay, [this, line, healings = healings_] {
+    healings == healings_ ? Begin(line) : all_.LeaveOut(line, "the faults have been healed");
+  });
   ambushes_.erase(ambush);
 }
 
@@ -108,6 +108,7 @@ std::set<Name> Stage::HealMajority(std::vector<Name> wanted) {
 }
 
 void Stage::EndAmbushes() {
+  ++healings_;
   for (const Ambush& ambush : std::exchange(ambushes_, {}))
     all_.LeaveOut(ambush.action, "its moment has not come");
 }

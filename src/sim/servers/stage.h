@@ -65,6 +65,7 @@ class Stage {
   void Begin(const std::string& line);
 
   std::vector<Ambush> ambushes_;
+  int healings_ = 0;  // Calls of EndAmbushes(), each of which also cancels the delayed faults.
   std::deque<Command> waiting_;  // For Attend().
   bool one_stopped_ = false;
 };
