@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "clusterkit/service/report.h"
 #include "service/copy/bookmark.h"
 #include "sim/servers/rest.h"
 
@@ -35,6 +36,12 @@ bool Allowance::IsIntact(const CopyId& copy, const record::Row& row,
                          const record::Content& content) const {
   const Name name = Keeper(RecordWatch::HolderOf(copy.node, row, content));
   if (name.empty()) return false;
+  // Data in memory has no bookmark, so its process has to tell.
+  if (!all_.on_disk() && all_.Serves(name)) {
+    return std::ranges::none_of(all_.service(name).Report().shards, [&](const auto& shard) {
+      return shard.placed.id == row.shard && shard.lost_here;
+    });
+  }
   const auto& stored = all_.site(name).volume.shards;
   const auto disk =
       stored.find(content.IsHosted(row.primary) ? row.shard : StoreOf(all_, name, copy.node));
