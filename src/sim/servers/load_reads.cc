@@ -184,7 +184,8 @@ void Load::ReadPages(SlotId first, int pages) {
            if (!filled_.Contains(slot))
              Judge(slot, {known == least.end() ? 0 : known->second, at}, answer, "a page");
          }
-         if (pages > 1 && page->next < kSlotCount)
+         // A reader stops with the load, because its pages may follow a slow split to its end.
+         if (think_ && pages > 1 && page->next < kSlotCount)
            ReadPages(SlotId{static_cast<uint16_t>(page->next)}, pages - 1);
        });
 }
