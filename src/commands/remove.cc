@@ -22,9 +22,12 @@ absl::Status RefuseIfPaused(const Overview& overview) {
 }
 
 // A node that has just died counts as online for a while, and as a primary for a little longer.
+absl::Duration TimeToSettle(const Overview& overview) {
+  return absl::Milliseconds(overview.node_timeout_ms()) * 3 + absl::Seconds(5);
+}
+
 absl::StatusOr<Overview> AwaitVerdict(const Session& session, const Overview& first,
                                       const std::string& id) {
-  const absl::Duration limit = absl::Milliseconds(first.node_timeout_ms()) * 3 + absl::Seconds(5);
   Overview latest = first;
   const auto settled = [&](const Overview& overview) -> absl::StatusOr<bool> {
     latest = overview;
@@ -34,7 +37,7 @@ absl::StatusOr<Overview> AwaitVerdict(const Session& session, const Overview& fi
            !absl::IsUnavailable(ops::CheckRemoval(overview, id));
   };
   if (settled(first).value_or(false)) return latest;
-  const absl::Status waited = session.Await(limit, "", settled);
+  const absl::Status waited = session.Await(TimeToSettle(first), "", settled);
   if (!absl::IsDeadlineExceeded(waited)) {
     CLUSTERKIT_RETURN_IF_ERROR(waited);
     return latest;
@@ -49,6 +52,23 @@ absl::StatusOr<Overview> AwaitVerdict(const Session& session, const Overview& fi
   }
   return absl::UnavailableError("the node is online, but does not answer here: " +
                                 node->unanswered());
+}
+
+// The node that is asked checks the removal of `id` once more. If a shard has changed its primary
+// since the tool's own check, that node refuses for a moment.
+absl::Status AskToRemove(const Session& session, const Overview& overview,
+                         const Overview::Node& asked, const std::string& id,
+                         const v1::OperatorRequest& request) {
+  absl::Status answer = session.Ask(asked, request).status();
+  if (!absl::IsUnavailable(answer)) return answer;
+  const auto answered = [&](const Overview& now) {
+    const Overview::Node* node = ops::Roster(now).Find(id);
+    const bool obeyed = node == nullptr || node->own().leaving();  // Only the answer was lost.
+    answer = obeyed ? absl::OkStatus() : session.Ask(asked, request).status();
+    return !absl::IsUnavailable(answer);
+  };
+  session.Await(TimeToSettle(overview), "", answered).IgnoreError();  // `answer` says more.
+  return answer;
 }
 
 absl::Status Empty(Session& session, const Overview& overview, const Overview::Node& node) {
@@ -67,7 +87,7 @@ absl::Status Empty(Session& session, const Overview& overview, const Overview::N
   v1::OperatorRequest request;
   const absl::Time end = session.console().Now() + limit;
   request.mutable_leave()->set_at_most_ms(LimitInMs(limit));
-  CLUSTERKIT_RETURN_IF_ERROR(session.Ask(node, request).status());
+  CLUSTERKIT_RETURN_IF_ERROR(AskToRemove(session, overview, node, node.id(), request));
   Progress progress(session);
   std::optional<absl::Time> stays_since;
   absl::Time moved_at = session.console().Now();
@@ -106,8 +126,8 @@ absl::Status Empty(Session& session, const Overview& overview, const Overview::N
 absl::Status ForgetAbsent(const Session& session, const Overview& overview, const std::string& id) {
   v1::OperatorRequest request;
   request.mutable_forget()->set_node(id);
-  CLUSTERKIT_RETURN_IF_ERROR(
-      session.Ask(*ops::Roster(overview).Find(overview.self()), request).status());
+  const Overview::Node& self = *ops::Roster(overview).Find(overview.self());
+  CLUSTERKIT_RETURN_IF_ERROR(AskToRemove(session, overview, self, id, request));
   return session.Await(session.TimeLimit(absl::Minutes(2)),
                        "the voters have not removed the node yet",
                        [&](const Overview& now) { return ops::Roster(now).Find(id) == nullptr; });

@@ -1,74 +1,33 @@
 // What `clusterkit-ctl recover` tells the operator about the slots of a split, before it asks.
 
-#include <memory>
 #include <string>
-#include <string_view>
 
 #include "commands/commands.h"
 #include "service/deployed.h"
+#include "service/scripted_console.h"
 
 namespace clusterkit::recover_plan_test {
 namespace {
 
 using v1::Overview;
 
-// The node "a" gives these answers, other nodes give none, and the operator does not agree.
-class ScriptedConsole final : public ctl::Console {
- public:
-  Overview overview;
-  v1::Losses plan;
-  std::string printed;
-
-  absl::StatusOr<std::unique_ptr<Channel>> Open(const Endpoint& node,
-                                                absl::Duration /*timeout*/) override {
-    if (node.port != 1) return absl::UnavailableError("no answer");
-    return std::make_unique<Answers>(*this);
-  }
-  absl::Time Now() override { return now_; }
-  void Sleep(absl::Duration time) override { now_ += time; }
-  void InParallel(int /*count*/, absl::FunctionRef<void()> work) override { work(); }
-  void Print(const std::string& line) override { printed += line + "\n"; }
-  absl::Status Confirm(const std::string& /*question*/) override { return absl::CancelledError(); }
-
- private:
-  class Answers final : public Channel {
-   public:
-    explicit Answers(const ScriptedConsole& console) : console_(console) {}
-    absl::Status Send(std::string_view frame) override {
-      REQUIRE(request_.ParseFromString(std::string(frame)));
-      return absl::OkStatus();
-    }
-    absl::StatusOr<std::string> Receive(absl::Duration /*timeout*/) override {
-      v1::OperatorResponse response;
-      if (request_.has_status()) *response.mutable_overview() = console_.overview;
-      if (request_.has_plan_recovery()) *response.mutable_losses() = console_.plan;
-      return response.SerializeAsString();
-    }
-
-   private:
-    const ScriptedConsole& console_;
-    v1::OperatorRequest request_;
-  };
-
-  absl::Time now_;
-};
-
 // The shard "child" is being split from "parent", and the plan concerns the child's slots 10 to 19.
 class Split {
  public:
   Split() {
-    console_.overview.set_self("a");
-    AddNode("a").mutable_own();
+    console_.answer = [this](const v1::OperatorRequest& request, v1::OperatorResponse& response) {
+      if (request.has_plan_recovery()) *response.mutable_losses() = plan_;
+    };
     console_.overview.add_shards()->set_id("parent");
     child().set_id("child");
     child().set_split_from("parent");
-    v1::Losses::Shard& loss = *console_.plan.add_shards();
+    v1::Losses::Shard& loss = *plan_.add_shards();
     loss.set_id("child");
     ops::PutSlots(SlotSet::Of({SlotId{10}, SlotId{19}}), *loss.mutable_slots());
   }
 
   void AddSilentCopy() {
-    AddNode("b");
+    console_.AddNode("b");
     child().add_copies()->set_node("b");
   }
   void ReportAbsent(const std::string& shard, SlotRange slots) {
@@ -84,19 +43,13 @@ class Split {
   }
 
  private:
-  Overview::Node& AddNode(const std::string& id) {
-    Overview::Node& node = *console_.overview.add_nodes();
-    node.set_id(id);
-    node.set_host("host");
-    node.set_port(static_cast<uint32_t>(console_.overview.nodes_size()));
-    return node;
-  }
   Overview::Shard& child() {
     if (console_.overview.shards_size() < 2) console_.overview.add_shards();
     return *console_.overview.mutable_shards(1);
   }
 
   ScriptedConsole console_;
+  v1::Losses plan_;
 };
 
 TEST_CASE("recover names the slots that the surviving copy of a split's target has not received") {
