@@ -57,8 +57,9 @@ void CommitWatch::JudgeLease(const Situation& situation, absl::Duration passed) 
   if (refused_ < AfterAttempts(attempts_, kTimeoutsWithoutLease * timeout)) return;
   std::vector<NodeId> successors;
   for (const Replica& replica : situation.replicas) {
+    // A node that cannot dial misses replicas that the voters reach, so its own suspicion is void.
     const bool alive =
-        replica.health == Health::kOnline || situation.now - LastHeard(replica.id) < timeout;
+        replica.health != Health::kFail || situation.now - LastHeard(replica.id) < timeout;
     if (replica.may_succeed && alive) successors.push_back(replica.id);
   }
   if (successors.empty()) return;
