@@ -176,6 +176,18 @@ void Errands::Disaster(const Command& step) {
   const absl::Status status = ctl::Recover(session);
   operator_.on_line = operator_.on_question = nullptr;
   if (!status.ok()) violations_.push_back({"recovers", status.ToString()});
+  // A node that only the isolated side has admitted refuses the new generation until it is reset.
+  for (const Name& name : all_.Running()) {
+    if (!status.ok() || !step.HasWord("isolated") || std::ranges::count(left, name) > 0) continue;
+    const std::shared_ptr<const ClusterView> own = all_.cluster.node(name).view(),
+                                             survivor = all_.cluster.node(left.front()).view();
+    if (own->record() == nullptr || !own->record()->member ||
+        own->record()->generation >= survivor->record()->generation)
+      continue;
+    all_.Trace(name, "# is reset");
+    allowance_.OnLost(name);
+    faults_.Wipe(name);
+  }
 }
 
 }  // namespace clusterkit::sim

@@ -44,6 +44,7 @@ class ServerRun final : private Stage {
 
   std::vector<Name> SeedsOfClients() const;
   void GiveBackup(const Name& name, const std::string& which);
+  void ReplaceLostSeeds(const Name& name);
   void WatchSpace();
   void ExpectSpeed(const Name& slow, absl::Duration length);
   void WatchVerdicts();
@@ -107,6 +108,7 @@ void ServerRun::OnWatch() {
     const record::Departed* departed =
         record_.newest() ? record_.newest()->content->FindDeparted(cluster_.IdOf(name)) : nullptr;
     if (departed != nullptr && !departed->retired && cluster_.DiskOf(name)) faults_.Abandon(name);
+    ReplaceLostSeeds(name);
   }
   if (faults_.wrong_clocks() > 0) load_.ExpectForgetting();
   WatchSpace();
@@ -115,6 +117,29 @@ void ServerRun::OnWatch() {
   allowance_.Watch(faults_.calm());
   // The voters may have had no majority when the pause was ended.
   if (ends_pause_ && record_.newest() != nullptr && record_.newest()->content->paused) EndOrders();
+}
+
+// A new node cannot find its cluster if all of its seeds or founders are gone for good. Once its
+// log asks for it, the operator restarts it with the addresses of the members.
+void ServerRun::ReplaceLostSeeds(const Name& name) {
+  Site& site = all_.site(name);
+  std::vector<Endpoint>& seeds = setup_.founders ? site.options.founders : site.options.seeds;
+  const auto is_gone = [this](const Endpoint& seed) { return faults_.gone(seed.host); };
+  const auto has_record = [this](const Name& one) {
+    return cluster_.node(one).view()->record() != nullptr;
+  };
+  if (!std::ranges::all_of(seeds, is_gone) || !faults_.calm() || !all_.Serves(name) ||
+      has_record(name) ||
+      !absl::StrContains(site.notices, setup_.founders ? "correct the list" : "correct the seeds"))
+    return;
+  std::vector<Endpoint> members;
+  for (const Name& other : all_.Running()) {
+    if (has_record(other)) members.push_back({other, site.options.port});
+  }
+  if (members.empty()) return;
+  seeds = std::move(members);
+  all_.Trace(name, "# is restarted with the members as its seeds");
+  cluster_.Crash(name, /*lose_unsynced=*/false);
 }
 
 void ServerRun::Prepare(const Name& name, Site& site) {
@@ -274,8 +299,10 @@ void ServerRun::Attend(const Command& step) {
     healing_ = true;
     HealAll();
     load_.Run(kBusyThinking);
-    const bool steady = Await(
-        "heals", bound_, [this] { return allowance_.Steady() ? "" : "the cluster is not steady"; });
+    // Steady() misses a node that has started since the last watch, which is no member yet.
+    const bool steady = Await("heals", bound_, [this] {
+      return allowance_.Steady() ? WhyNotWhole(all_) : "the cluster is not steady";
+    });
     healing_ = false;
     if (steady) errands_.Disaster(step);
     return;
