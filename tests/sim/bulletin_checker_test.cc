@@ -64,6 +64,22 @@ TEST_CASE("FailNeedsMajority takes a bulletin only for a FAIL that its sender st
     hear("a", 4);
     CHECK(objects() == (decided > 2));
   }
+  SECTION("the voter gets a second proof while the note is under way") {
+    const double decided = GENERATE(2.0, 2.5);
+    checker.OnNoteSent(voter, "a", Second(2));
+    checker.OnHeld(voter, subject, Second(decided));
+    checker.OnHeld(voter, subject, Second(3));
+    hear("a", 4);
+    CHECK(objects() == (decided > 2));
+  }
+  SECTION("the note was sent between two failures") {
+    checker.OnHeld(voter, subject, Second(1));
+    checker.OnCleared(voter, subject, Second(2), Second(2));
+    checker.OnNoteSent(voter, "a", Second(3));
+    checker.OnHeld(voter, subject, Second(4));
+    hear("a", 5);
+    CHECK(objects());
+  }
   SECTION("the end of a failure is told after the next has begun") {
     checker.OnHeld(voter, subject, Second(3));
     checker.OnCleared(voter, subject, Second(2), Second(4));

@@ -159,7 +159,7 @@ class FailNeedsMajority : public Checker {
   struct Heard {
     std::map<std::pair<NodeId, NodeId>, Instant> reports;  // (subject, reporter): when.
     std::map<std::pair<NodeId, NodeId>, Instant> verdicts;
-    std::map<NodeId, std::set<NodeId>> concluded;          // Subject: who was fresh then.
+    std::map<NodeId, std::set<NodeId>> concluded;  // Subject: who was fresh then.
     struct Notice {
       Instant at;
       std::set<NodeId> reporters;
@@ -167,6 +167,7 @@ class FailNeedsMajority : public Checker {
     std::map<NodeId, std::vector<Notice>> notices;
     struct Held {
       Instant since, until;
+      Instant renewed;  // The latest proof. An end that was decided before it ends nothing.
     };
     std::map<NodeId, Held> held;
     // By sender and subject: since when that sender's notes have come without the FAIL.

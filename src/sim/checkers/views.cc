@@ -76,7 +76,10 @@ void FailNeedsMajority::OnConcluded(const NodeId& observer, const NodeId& subjec
 
 void FailNeedsMajority::OnHeld(const NodeId& observer, const NodeId& subject, Instant since) {
   Heard::Held& held = heard_[observer].held[subject];
-  held = {std::max(held.since, since), Instant::InfiniteFuture()};
+  // A second proof must not disown the notes that were sent on the first, and are still under way.
+  held.since = held.until == Instant::InfiniteFuture() ? std::min(held.since, since) : since;
+  held.until = Instant::InfiniteFuture();
+  held.renewed = std::max(held.renewed, since);
 }
 
 void FailNeedsMajority::OnCleared(const NodeId& observer, const NodeId& subject, Instant decided,
@@ -84,7 +87,7 @@ void FailNeedsMajority::OnCleared(const NodeId& observer, const NodeId& subject,
   auto& held = heard_[observer].held;
   const auto found = held.find(subject);
   // A notice may have come while the event waited for the disk. Notes have waited with it.
-  if (found != held.end() && found->second.since <= decided) found->second.until = now;
+  if (found != held.end() && found->second.renewed <= decided) found->second.until = now;
 }
 
 void FailNeedsMajority::OnNoteSent(const NodeId& sender, std::string_view note, Instant now) {
