@@ -84,6 +84,21 @@ class DataPlane::Impl {
     return cluster.Running(name) ? cluster.node(name).view()->self().shard : data[name].shard;
   }
 
+  // Such a primary keeps its data. No event tells its host, whose next process would otherwise take
+  // the data for that of another shard.
+  void OnSaved(const Name& name, const PersistentState& state) {
+    const auto led = [](const PersistentState& file) -> std::optional<ShardId> {
+      const auto self = std::ranges::find(file.nodes, file.self, &NodeRecord::id);
+      if (self == file.nodes.end() || self->role != Role::kPrimary) return std::nullopt;
+      return self->shard;
+    };
+    PersistentState& last = saved[state.self];
+    const auto own = data.find(name);
+    if (own != data.end() && led(last) == own->second.shard)
+      own->second.shard = led(state).value_or(own->second.shard);
+    last = state;
+  }
+
   Cluster& cluster;
   const DataPlaneOptions options;
   std::map<Name, Data> data;
@@ -461,8 +476,8 @@ DataPlane::DataPlane(Cluster& cluster, const DataPlaneOptions& options)
   cluster.SetHostFactory([impl = impl_](const Name& name, Cluster&) {
     return std::make_unique<Impl::Host>(impl, name);
   });
-  cluster.AddSaveSink([impl = impl_](Instant, const Name&, const PersistentState& state) {
-    impl->saved.insert_or_assign(state.self, state);
+  cluster.AddSaveSink([impl = impl_](Instant, const Name& name, const PersistentState& state) {
+    impl->OnSaved(name, state);
   });
 }
 
