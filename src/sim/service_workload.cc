@@ -220,7 +220,11 @@ class ServiceWorkload : public Workload {
     void JoinAgain() {
       std::vector<Endpoint> buses;
       for (const Name& name : cluster_.names()) buses.push_back(cluster_.BusOf(name));
-      service_.Join(std::move(buses), static_cast<int>(cluster_.names().size()));
+      // The cluster was formed with one shard for each of p1, p2 and so on.
+      const auto founded = [](const Name& name) { return name.starts_with('p'); };
+      const auto shards = std::max<int64_t>(1, std::ranges::count_if(cluster_.names(), founded));
+      const auto copies = static_cast<int>(std::ssize(buses) / shards);
+      service_.Join(std::move(buses), copies);
     }
 
     void WriteBallast(SlotId slot, uint64_t bytes) {

@@ -33,12 +33,13 @@ struct Day {
   }
 };
 
-Day Live(const FaultScript& script) {
+Day Live(const FaultScript& script, uint16_t first_slot = 0) {
   Day day;
   ServiceUnderTest service;
   service.machine = [] { return std::make_unique<Tally>(); };
-  service.request = [](Rng& rng) {
-    return ServiceUnderTest::Request{SlotId{static_cast<uint16_t>(rng.Below(2))}, true, "x"};
+  service.request = [first_slot](Rng& rng) {
+    const SlotId slot{static_cast<uint16_t>(first_slot + rng.Below(2))};
+    return ServiceUnderTest::Request{slot, true, "x"};
   };
   service.moves = false;
   service.options.on_notice = [&](const absl::Status& notice) {
@@ -150,6 +151,15 @@ TEST_CASE("News that reach a node while it clears its data start no second chain
       "+16s service check\n",
       "primaries=2 replicas=4 latency=3ms jitter=20ms");
   CHECK(day.result.violations.empty());
+}
+
+TEST_CASE("A machine that replaces another joins the shard that lacks a copy") {
+  const auto script = ParseScript(
+      "cluster seed=2 primaries=2 replicas=4 voting=always safe-writes=on min-copies=2 "
+      "migration=off node-timeout=2s\n+0s service unattended\n"
+      "+3s crash r2\n+3s wipe r2\n+3s service wipe r2\n+3s readdress r2\n+8s restart r2\n"
+      "+15s crash p2\n+15.2s service expect\n+23s service check\n");
+  Live(script.value(), /*first_slot=*/kSlotCount - 2);
 }
 
 TEST_CASE("A service heals from each kind of bad day by itself") {
