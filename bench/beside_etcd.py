@@ -4,7 +4,7 @@
   bench/fetch_peers.sh
   bench/beside_etcd.py --bin build/release/bin rates [--seconds 25] [--rounds 3] [--only NAME...]
   bench/beside_etcd.py --bin build/release/bin counts|cold [--seconds 8]
-  bench/beside_etcd.py --bin build/release/bin grey [--seconds 20]
+  bench/beside_etcd.py --bin build/release/bin grey [--seconds 20] [--rounds 3]
   bench/beside_etcd.py --bin build/release/bin overload [--seconds 600]
 
 Each system has three nodes, which sync each write, and otherwise have their default options.
@@ -17,7 +17,8 @@ bench/load.h describes the calls.
   counts    allocations, copies of the value, sends and syncs for each call, in nodes and client.
   cold      reads of a store that is ten times as large as its block cache.
   grey      100 writes a second while one node is slow: a follower, or the leader. clusterkit's
-            "leader" is its controller, and each of its nodes leads a third of the shards.
+            "leader" is its controller, and each of its nodes leads a third of the shards. The
+            trials differ much, so each round gets a line, and the quickest comes first.
   overload  whether a node is set aside under 64 writes in flight, beside four busy loops.
 
 The nodes run in network namespaces. Needs root, etcd and iproute2; grey also strace and nftables.
@@ -109,7 +110,8 @@ def p99_in_ms(calls: list[tuple[float, float]], start: float, end: float) -> flo
 
 
 def grey_trial(programs: pathlib.Path, cluster: Cluster, namespaces: list[str], kind: str,
-               at_leader: bool, seconds: int) -> str:
+               at_leader: bool, seconds: int) -> tuple[float, str]:
+    """The seconds until the latency is back, and a description of the trial."""
     leader = HOSTS.index(cluster.leader() or "")
     victim = leader if at_leader else (leader + 1) % len(HOSTS)
     asked = HOSTS[(leader + 1) % len(HOSTS) if at_leader else leader]
@@ -125,18 +127,23 @@ def grey_trial(programs: pathlib.Path, cluster: Cluster, namespaces: list[str], 
     # A flap comes every six seconds.
     lasts = back < seconds - 6
     after = p99_in_ms(calls, struck + (back + SLOW if lasts else seconds / 2), struck + seconds)
-    return (f"{f'back after {back:.1f} s' if lasts else 'never back':18} p99 {after:6.1f} ms, "
-            f"before {p99_in_ms(calls, 0, struck - SLOW):.1f} ms; {len(slow)} slow writes")
+    return back, (f"{f'back after {back:.1f} s' if lasts else 'never back':18} "
+                  f"p99 {after:6.1f} ms, before {p99_in_ms(calls, 0, struck - SLOW):.1f} ms; "
+                  f"{len(slow)} slow writes")
 
 
-def grey(programs: pathlib.Path, namespaces: list[str], seconds: int) -> None:
+def grey(programs: pathlib.Path, namespaces: list[str], seconds: int, rounds: int) -> None:
     for kind in ("slow disk", "very slow disk", "pauses", "loss", "flapping"):
         for at_leader in (False, True):
             for system in (ours(programs), systems.etcd("etcd")):
-                with systems.running(system, namespaces) as cluster:
-                    result = grey_trial(programs, cluster, namespaces, kind, at_leader, seconds)
+                trials = []
+                for _ in range(rounds):
+                    with systems.running(system, namespaces) as cluster:
+                        trials.append(
+                            grey_trial(programs, cluster, namespaces, kind, at_leader, seconds))
                 place = "leader" if at_leader else "follower"
-                print(f"{kind:15} {place:9} {system.name:11} {result}", flush=True)
+                for _, result in sorted(trials):
+                    print(f"{kind:15} {place:9} {system.name:11} {result}", flush=True)
 
 
 def overload(programs: pathlib.Path, namespaces: list[str], seconds: int) -> None:
@@ -195,7 +202,7 @@ def main() -> None:
         elif arguments.measure == "cold":
             rates.cold(programs, namespaces, arguments.seconds or 8)
         elif arguments.measure == "grey":
-            grey(programs, namespaces, arguments.seconds or 20)
+            grey(programs, namespaces, arguments.seconds or 20, arguments.rounds)
         else:
             overload(programs, namespaces, arguments.seconds or 600)
 
