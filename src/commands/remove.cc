@@ -63,8 +63,11 @@ absl::Status AskToRemove(const Session& session, const Overview& overview,
   if (!absl::IsUnavailable(answer)) return answer;
   const auto answered = [&](const Overview& now) {
     const Overview::Node* node = ops::Roster(now).Find(id);
-    const bool obeyed = node == nullptr || node->own().leaving();  // Only the answer was lost.
-    answer = obeyed ? absl::OkStatus() : session.Ask(asked, request).status();
+    if (node == nullptr || node->own().leaving()) {
+      answer = absl::OkStatus();                                    // Only the answer was lost.
+    } else if (answer = ops::CheckRemoval(now, id); answer.ok()) {  // No single node sees as much.
+      answer = session.Ask(asked, request).status();
+    }
     return !absl::IsUnavailable(answer);
   };
   session.Await(TimeToSettle(overview), "", answered).IgnoreError();  // `answer` says more.

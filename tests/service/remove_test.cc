@@ -15,6 +15,7 @@ using v1::Overview;
 class Removal {
  public:
   int requests = 0;
+  bool loses_majority = false;  // At the first request.
 
   // The node "a" answers its first `refusals` requests with `code`. With `obeys`, it carries the
   // first request out all the same, as if only its answer had been lost.
@@ -25,6 +26,7 @@ class Removal {
       REQUIRE(request.forget().node() == "gone");
       const bool refuses = ++requests <= refusals;
       if (!refuses || obeys) console_.overview.mutable_nodes()->RemoveLast();
+      if (loses_majority) console_.overview.set_spare_voters(-1);
       if (!refuses) return;
       response.set_code(static_cast<uint32_t>(code));
       response.set_text("the node's reason");
@@ -46,6 +48,13 @@ TEST_CASE("remove asks again while the node refuses for a reason that passes by 
 TEST_CASE("remove does not repeat a request whose answer alone was lost") {
   Removal removal;
   CHECK(removal.Run(absl::StatusCode::kUnavailable, 1, /*obeys=*/true).ok());
+  CHECK(removal.requests == 1);
+}
+
+TEST_CASE("remove repeats its own check before it asks again") {
+  Removal removal;
+  removal.loses_majority = true;
+  CHECK(absl::IsFailedPrecondition(removal.Run(absl::StatusCode::kUnavailable, 1)));
   CHECK(removal.requests == 1);
 }
 

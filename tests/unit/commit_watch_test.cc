@@ -61,13 +61,15 @@ TEST_CASE("A primary that gets no lease steps down only if the voters are there"
   CHECK(f.watch.trouble()->kind == CommitWatch::Trouble::Kind::kNoLease);
 }
 
-TEST_CASE("A primary without a lease names a replica that it alone misses, but no failed one") {
+TEST_CASE(
+    "A primary without a lease waits longer for a suspected replica, and names no failed one") {
   Fixture f;
   f.heard = f.answers = f.situation.leased = false;
   f.situation.voters_there = true;
   f.situation.replicas[0].health = Health::kFail;
   f.situation.replicas[1].health = Health::kPfail;
-  REQUIRE(f.Run(2 * f.kTimeout));
+  CHECK_FALSE(f.Run(f.kTimeout * 5 / 2));
+  REQUIRE(f.Run(f.kTimeout));
   CHECK(f.watch.trouble()->successors == std::vector{TestNode(9)});
 }
 

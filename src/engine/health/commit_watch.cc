@@ -54,12 +54,15 @@ void CommitWatch::JudgeLease(const Situation& situation, absl::Duration passed) 
   unleased_ = situation.leased ? absl::ZeroDuration() : unleased_ + passed;
   refused_ = LacksLease() && situation.voters_there ? refused_ + passed : absl::ZeroDuration();
   const absl::Duration timeout = situation.node_timeout;
-  if (refused_ < AfterAttempts(attempts_, kTimeoutsWithoutLease * timeout)) return;
+  const absl::Duration wait = AfterAttempts(attempts_, kTimeoutsWithoutLease * timeout);
+  if (refused_ < wait) return;
   std::vector<NodeId> successors;
   for (const Replica& replica : situation.replicas) {
-    // A node that cannot dial misses replicas that the voters reach, so its own suspicion is void.
-    const bool alive =
-        replica.health != Health::kFail || situation.now - LastHeard(replica.id) < timeout;
+    // A node that cannot dial also suspects replicas that the voters reach. But stepping down for
+    // a dead replica prolongs the outage, so a suspected replica counts only after a second wait.
+    const bool alive = replica.health == Health::kOnline ||
+                       situation.now - LastHeard(replica.id) < timeout ||
+                       (replica.health == Health::kPfail && refused_ >= 2 * wait);
     if (replica.may_succeed && alive) successors.push_back(replica.id);
   }
   if (successors.empty()) return;

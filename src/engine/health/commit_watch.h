@@ -17,8 +17,8 @@ namespace clusterkit::health {
 
 // A primary steps down only on evidence that another copy would do better: a replica has synced
 // what the disk here has not, a replica is alive and does not get through to this node, or the
-// voters are there and give it no lease. So disks that are all slow, or nodes that are dead, cause
-// no election.
+// voters are there and give it no lease. So disks that are all slow, or nodes that the voters have
+// declared failed, cause no election.
 //
 // Thread-compatible.
 class CommitWatch {
