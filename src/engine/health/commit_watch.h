@@ -40,8 +40,7 @@ class CommitWatch {
     bool throttled = false;  // See StateMachine::Throttled().
     bool leased = false;     // A majority of the voters answers this node.
     Instant now;
-    // A majority of them has a link with this node, or with a voter that this node hears. See
-    // LacksLease().
+    // This node hears a majority of them, directly or through another voter. See LacksLease().
     bool voters_there = false;
   };
   struct Trouble {
