@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -134,6 +135,22 @@ bool HasMajority(const Cluster& cluster, const std::set<Name>& clique, const Nam
     if (std::any_of(view->slot_owners().begin(), view->slot_owners().end(), replaced)) --all;
   }
   return 2 * voting > all;
+}
+
+// Whether a voter is being swapped, and the clique lacks a majority of the former list or of the
+// next. A view shows only the next. The latest version decides, because the others must follow it.
+bool LacksQuorumOfSwap(const Cluster& cluster, const std::set<Name>& clique) {
+  std::shared_ptr<const record::Version> latest;
+  std::set<NodeId> here;
+  for (const Name& name : clique) {
+    here.insert(cluster.IdOf(name));
+    const auto saved = record::DecodeSaved(cluster.DiskOf(name).value_or(PersistentState()).record);
+    if (!saved || !saved->consensus) continue;
+    const auto& accepted = saved->consensus->accepted;
+    if (latest == nullptr || latest->stamp < accepted->stamp) latest = accepted;
+  }
+  const auto sits_here = [&](const record::Seat& seat) { return here.contains(seat.node); };
+  return latest != nullptr && latest->voters.swap && !latest->voters.IsQuorum(sits_here);
 }
 
 // A primary serves its slots if each node of its clique finds a majority of its voters there.
@@ -307,7 +324,7 @@ absl::Status CheckHealedInSpite(Cluster& cluster, const Workload& workload,
       if (votes && view->IsVoter(cluster.IdOf(member))) ++voters;
       agreed = agreed && theirs->voters() == view->voters() && !theirs->data_missing();
     }
-    if (!agreed || voters < view->Quorum()) continue;
+    if (!agreed || voters < view->Quorum() || LacksQuorumOfSwap(cluster, clique)) continue;
     return Wrong(replica, absl::StrCat("follows ", owner, ", which is lost, with ", voters, " of ",
                                        view->voters().size(), " voters at hand"));
   }
