@@ -167,7 +167,7 @@ class FailNeedsMajority : public Checker {
     std::map<NodeId, std::vector<Notice>> notices;
     struct Held {
       Instant since, until;
-      Instant renewed;  // The latest proof. An end that was decided before it ends nothing.
+      Instant renewed;  // The latest proof. OnCleared() ignores a decision that is older.
     };
     std::map<NodeId, Held> held;
     // By sender and subject: since when that sender's notes have come without the FAIL.
