@@ -125,18 +125,21 @@ ShardControl::BusReport NodeControl::AskBus() const {
     report.contacts.push_back(
         {node.view.id, node.progress.synced, node.pong_age, node.failure_reports});
   }
-  // The link of a machine that has lost its power stays open, so a link alone proves nothing.
-  const auto is_heard = [&](const NodeStatus& node) {
-    return node.view.health == Health::kOnline &&
-           std::ranges::count(bus.links, node.view.id, &LinkStatus::node) > 0;
+  const auto is_linked = [&](const NodeStatus& node) {
+    return std::ranges::count(bus.links, node.view.id, &LinkStatus::node) > 0;
   };
-  // A voter that this node misses is there if the voters that this node hears do not miss it.
+  const auto is_heard = [&](const NodeStatus& node) {
+    return is_linked(node) && node.view.health == Health::kOnline;
+  };
   const bool hears = std::ranges::any_of(bus.nodes, [&](const NodeStatus& node) {
     return !node.self && view->IsVoter(node.view.id) && is_heard(node);
   });
+  // A node that cannot dial suspects living voters, and the link of a machine that has lost its
+  // power stays open. So a suspected voter is there only if the other voters do not miss it.
   const auto is_there = [&](const NodeStatus& node) {
     const bool unreported = node.view.health != Health::kFail && node.failure_reports == 0;
-    return view->IsVoter(node.view.id) && (node.self || is_heard(node) || (hears && unreported));
+    return view->IsVoter(node.view.id) &&
+           (node.self || is_heard(node) || (unreported && (is_linked(node) || hears)));
   };
   report.voters_there = std::ranges::count_if(bus.nodes, is_there) >= view->Quorum();
   return report;
