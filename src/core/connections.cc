@@ -152,9 +152,11 @@ void Connections::ResetDeaf() {
     const std::optional<Instant> ping = detector_.PingOutstandingSince(peer);
     if (link == nullptr || !ping || now_ - link->since <= options_.node_timeout) continue;
     // Redis keeps this link while the peer is heard on the other one. But a lease needs answers,
-    // and after an outage TCP may wait for minutes before it sends the ping again.
-    const bool silent = now_ - *detector_.LastHeard(peer) > half;
-    if (now_ - *ping > (silent ? half : options_.node_timeout)) Close(link->id);
+    // and so does the end of a suspicion. After an outage TCP may wait for minutes before it sends
+    // the ping again.
+    const bool doubted =
+        now_ - *detector_.LastHeard(peer) > half || table_.Find(peer)->health != Health::kOnline;
+    if (now_ - *ping > (doubted ? half : options_.node_timeout)) Close(link->id);
   }
 }
 

@@ -37,6 +37,23 @@ TEST_CASE("a link that brings no answers is dialled anew, though the peer speaks
   CHECK((node.LinkTo(2) == first) == answers);
 }
 
+TEST_CASE("a suspected peer that speaks on its own link does not delay the new dial") {
+  CoreWithPeers node(ViewBuilder(3), 1);
+  const absl::Duration timeout = node.core().options().node_timeout;
+  node.Advance(2 * timeout);
+  const std::optional<LinkId> first = node.LinkTo(2);
+  node.Silence(2);
+  node.HearOfFailure(2, 3, 1);
+  const auto pinged = [&] { return node.Status().nodes[1].ping_age.has_value(); };
+  for (int i = 0; i < 8 && !pinged(); ++i) node.Advance(timeout / 8);
+  REQUIRE(pinged());
+  for (int i = 0; i < 5; ++i) {
+    node.Hear(2);
+    node.Advance(timeout / 8);
+  }
+  CHECK(node.LinkTo(2) != first);
+}
+
 TEST_CASE("an answer on a new link to what was asked on an old one is no answer") {
   CoreWithPeers node(ViewBuilder(3), 1);
   const auto answered = [&] {
