@@ -51,6 +51,17 @@ TEST_CASE("each drawn script of servers can be read, and the seeds draw each kin
   }
 }
 
+TEST_CASE("the seeds draw a lasting refusal among founders that take refusals for crashes") {
+  int drawn = 0;
+  for (uint64_t seed = 0; seed < 500; ++seed) {
+    const std::string script = FormatScript(DrawServerScript(seed));
+    const auto has = [&](const char* text) { return absl::StrContains(script, text); };
+    if (has("founders=on") && has(" refuses") && !has("crash-evidence=off") && !has(" for="))
+      ++drawn;
+  }
+  CHECK(drawn >= 3);
+}
+
 TEST_CASE("each drawn script of a group can be read, and steps of the other kind are refused") {
   std::string all;
   for (uint64_t seed = 0; seed < 500; ++seed) {

@@ -53,12 +53,13 @@ class Drawing {
   void FailNewcomer(absl::Duration at);
   void SingleFault(const ServerKind& kind);
   void SingleStrain(std::string_view kind);
+  void LastingRefusal();
   void Age();
   void Storm();
 
   const DrawOptions& options_;
   Rng rng_;
-  const bool defaults_, group_, releases_, aged_, strained_;
+  const bool defaults_, group_, releases_, aged_, strained_, refused_;
   std::vector<const ServerKind*> kinds_;
   FaultScript script_;
   uint64_t nodes_ = 3;
@@ -75,7 +76,8 @@ Drawing::Drawing(uint64_t seed, const DrawOptions& options, bool group)
       group_(group),
       releases_(group ? seed % 8 > 1 : seed % 8 > 5),
       aged_(!group && seed % 4 == 2),
-      strained_(!group && seed % 16 / 2 == 6) {
+      strained_(!group && seed % 16 / 2 == 6),
+      refused_(!group && seed % 32 == 9 && options.kinds.empty()) {
   script_.cluster = StrCat("servers seed=", static_cast<int64_t>(seed));
   if (!group && seed % 3 == 2) StrAppend(&script_.cluster, " all-reads=on");
   for (const ServerKind& kind : AllServerKinds()) {
@@ -90,7 +92,7 @@ void Drawing::Configure() {
   const auto sometimes = [&](uint32_t per_mille, const auto&... words) {
     if (rng_.Chance(per_mille)) StrAppend(&line, " ", words...);
   };
-  founders_ = !defaults_ && rng_.Chance(150);
+  founders_ = !defaults_ && rng_.Chance(refused_ ? 500 : 150);
   nodes_ = founders_ ? 4 + rng_.Below(3) : OneOf<uint64_t>({3, 3, 3, 3, 3, 4, 5, 5});
   StrAppend(&line, " nodes=", nodes_, " latency=", OneOf({100, 100, 500, 2000}),
             "us jitter=", OneOf({0, 100, 1000, 3000}), "us");
@@ -117,7 +119,7 @@ void Drawing::Configure() {
   sometimes(200, "apply-threads=2");
   sometimes(200, "max-mesh=2");
   sometimes(200, "max-voters=3");
-  takes_refusals_ = rng_.Chance(600);
+  takes_refusals_ = refused_ || rng_.Chance(600);
   if (!takes_refusals_) StrAppend(&line, " crash-evidence=off");
   // The check for rest expects the primaries to be spread over all nodes.
   if (!founders_ && absl::StrContains(line, " zones=") && !absl::StrContains(line, " rests="))
@@ -158,7 +160,7 @@ std::string Drawing::Fault(const ServerKind& kind, const std::string& victim, bo
   const bool single = measures_;
   // Options::crash_evidence takes a refusal for the end of a process. Alone, one node that is
   // refused misleads no majority.
-  if (takes_refusals_ && (name == "no-accept" || !measures_))
+  if (takes_refusals_ && (name == "no-accept" || !(measures_ || refused_)))
     absl::StrReplaceAll({{"refuses-bus", "blocks"}, {"refuses", "blocks"}}, &line);
   if (name == "partition" && !single && rng_.Chance(400)) StrAppend(&line, " ", other);
   if (name == "loss") StrAppend(&line, " loss=", 10 + rng_.Below(single ? 40 : 200));
@@ -393,6 +395,15 @@ void Drawing::SingleStrain(std::string_view kind) {
   Add(strain.at + strain.length + Seconds(1), "heal");
 }
 
+// One node's connections are refused for the rest of the run, with crash evidence on. A storm
+// leaves that fault out, because it must be the only one, and SingleFault() has only default
+// options.
+void Drawing::LastingRefusal() {
+  const absl::Duration at = timeout_ + Seconds(3) + rng_.Between({}, Seconds(1));
+  Add(at, Fault(*kinds_.front(), StrCat("n", rng_.Below(nodes_)), /*ends=*/false));
+  Add(at, "heal-majority " + victims_.front());
+}
+
 // In a new cluster the first voter is the controller, and equal disks end each race in one order.
 void Drawing::Age() {
   const absl::Duration formed = timeout_ + Seconds(1);
@@ -440,6 +451,7 @@ void Drawing::Storm() {
 FaultScript Drawing::Script() {
   group_ ? ConfigureGroup() : Configure();
   const bool measures = defaults_ && kinds_.size() <= 1 && rng_.Chance(500);
+  if (refused_) kinds_ = {&KindNamed(OneOf({"no-dial", "no-bus-dial", "few-dials"}))};
   const bool adds_strain = strained_ && kinds_.empty();
   while (kinds_.empty()) {
     for (const ServerKind& kind : AllServerKinds()) {
@@ -471,6 +483,8 @@ FaultScript Drawing::Script() {
     StrAppend(&script_.cluster, " releases=on");
   if (only_strain) {
     SingleStrain(kinds_.front()->name);
+  } else if (refused_) {
+    LastingRefusal();
   } else {
     measures_ ? SingleFault(*kinds_.front()) : Storm();
   }
