@@ -61,6 +61,9 @@ struct NodeStatus {
   int failure_reports = 0;                 // Unexpired, by others.
   Progress progress;
   Epoch shown_epoch;  // A replica shows its primary's config epoch.
+  // Since its last message on any link, or else since this node began to watch it. Unset for this
+  // node itself, and for a node that it does not watch.
+  std::optional<absl::Duration> silence = std::nullopt;
 };
 
 // An established link with a known node, for operators.

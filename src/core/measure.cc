@@ -68,6 +68,7 @@ CoreStatus NodeCore::Impl::Status(Instant now) const {
     };
     entry.ping_age = age(detector_.PingOutstandingSince(node->id));
     entry.pong_age = age(detector_.LastPong(node->id));
+    entry.silence = age(detector_.LastHeard(node->id));
     entry.failure_reports =
         static_cast<int>(detector_.Reporters(topology_.published(), node->id, now).size());
     if (entry.self) {

@@ -62,6 +62,20 @@ TEST_CASE("the seeds draw a lasting refusal among founders that take refusals fo
   CHECK(drawn >= 3);
 }
 
+TEST_CASE("a primary among founders steps down only for a majority of voters that lives") {
+  const auto [faults, steps_down] = GENERATE(table<std::string, bool>({
+      {"+7s link n0 all refuses out\n", true},
+      {"+7s crash n1 n2 power\n", false},
+      {"+7s crash n1\n+7s crash n2 for=800ms\n+7.9s crash n2 for=800ms\n+8.8s crash n2 for=800ms\n",
+       false},
+  }));
+  INFO(faults);
+  const RunResult result = RunServerText(absl::StrCat(
+      "servers seed=9 nodes=3 founders=on copies=3 node-timeout=1s\n", faults, "+19s heal\n"));
+  CHECK(FirstBrokenRule(result).empty());
+  CHECK(absl::StrContains(result.trace, "this node steps down") == steps_down);
+}
+
 TEST_CASE("each drawn script of a group can be read, and steps of the other kind are refused") {
   std::string all;
   for (uint64_t seed = 0; seed < 500; ++seed) {

@@ -54,6 +54,21 @@ TEST_CASE("a suspected peer that speaks on its own link does not delay the new d
   CHECK(node.LinkTo(2) != first);
 }
 
+TEST_CASE("the status tells when a peer last spoke, even if that peer answers no ping") {
+  CoreWithPeers node(ViewBuilder(3), 1);
+  const auto silence_of = [&](uint8_t peer) {
+    const std::vector<NodeStatus> nodes = node.Status().nodes;
+    const auto id_of = [](const NodeStatus& entry) { return entry.view.id; };
+    return std::ranges::find(nodes, TestNode(peer), id_of)->silence;
+  };
+  node.Silence(2);
+  node.Advance(node.core().options().node_timeout);
+  node.Hear(2);
+  node.Advance(absl::Milliseconds(100));
+  CHECK(silence_of(2) == absl::Milliseconds(100));
+  CHECK_FALSE(silence_of(1).has_value());
+}
+
 TEST_CASE("an answer on a new link to what was asked on an old one is no answer") {
   CoreWithPeers node(ViewBuilder(3), 1);
   const auto answered = [&] {

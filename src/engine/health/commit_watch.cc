@@ -58,11 +58,10 @@ void CommitWatch::JudgeLease(const Situation& situation, absl::Duration passed) 
   if (refused_ < wait) return;
   std::vector<NodeId> successors;
   for (const Replica& replica : situation.replicas) {
-    // A node that cannot dial also suspects replicas that the voters reach. But stepping down for
-    // a dead replica prolongs the outage, so a suspected replica counts only after a second wait.
-    const bool alive = replica.health == Health::kOnline ||
-                       situation.now - LastHeard(replica.id) < timeout ||
-                       (replica.health == Health::kPfail && refused_ >= 2 * wait);
+    // A node that cannot dial also suspects replicas that the voters reach.
+    const bool alive =
+        replica.health == Health::kOnline || situation.now - LastHeard(replica.id) < timeout ||
+        (replica.health == Health::kPfail && refused_ >= kTimesWaitForSuspects * wait);
     if (replica.may_succeed && alive) successors.push_back(replica.id);
   }
   if (successors.empty()) return;

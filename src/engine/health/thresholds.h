@@ -170,6 +170,9 @@ inline constexpr absl::Duration kLongestFillStep = absl::Minutes(1);
 inline constexpr double kTimeoutsOfHungDisk = 2.0 / 3;
 // The lease of a predecessor can keep a primary waiting for most of one node timeout.
 inline constexpr double kTimeoutsWithoutLease = 1.5;
+// Stepping down for a dead replica prolongs the outage. A primary waits this many times as long if
+// it suspects all of its replicas, so that the voters can fail those that are dead.
+inline constexpr int kTimesWaitForSuspects = 2;
 // The primary counts a replica as silent before FailureDetector does, which takes a whole timeout.
 inline constexpr double kTimeoutsOfSilentReplica = 0.5;
 // A pong on the bus shows that a silent replica is alive only if it is this much newer than the

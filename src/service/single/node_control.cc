@@ -125,21 +125,19 @@ ShardControl::BusReport NodeControl::AskBus() const {
     report.contacts.push_back(
         {node.view.id, node.progress.synced, node.pong_age, node.failure_reports});
   }
-  const auto is_linked = [&](const NodeStatus& node) {
-    return std::ranges::count(bus.links, node.view.id, &LinkStatus::node) > 0;
-  };
+  // A crash closes the links of a voter, and a power cut leaves them open but silent. The health of
+  // the voter is no guide, because a node that cannot dial suspects voters that still reach it.
   const auto is_heard = [&](const NodeStatus& node) {
-    return is_linked(node) && node.view.health == Health::kOnline;
+    const bool linked = std::ranges::count(bus.links, node.view.id, &LinkStatus::node) > 0;
+    const bool speaks = node.silence && *node.silence < node_->options().node_timeout;
+    return view->IsVoter(node.view.id) && linked && speaks;
   };
-  const bool hears = std::ranges::any_of(bus.nodes, [&](const NodeStatus& node) {
-    return !node.self && view->IsVoter(node.view.id) && is_heard(node);
-  });
-  // A node that cannot dial suspects living voters, and the link of a machine that has lost its
-  // power stays open. So a suspected voter is there only if the other voters do not miss it.
+  // A voter that is heard reports the other voters once it misses them.
+  const bool hears_a_voter = std::ranges::any_of(bus.nodes, is_heard);
   const auto is_there = [&](const NodeStatus& node) {
     const bool unreported = node.view.health != Health::kFail && node.failure_reports == 0;
     return view->IsVoter(node.view.id) &&
-           (node.self || is_heard(node) || (unreported && (is_linked(node) || hears)));
+           (node.self || is_heard(node) || (hears_a_voter && unreported));
   };
   report.voters_there = std::ranges::count_if(bus.nodes, is_there) >= view->Quorum();
   return report;
