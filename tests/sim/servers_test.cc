@@ -51,15 +51,15 @@ TEST_CASE("each drawn script of servers can be read, and the seeds draw each kin
   }
 }
 
-TEST_CASE("the seeds draw a lasting refusal among founders that take refusals for crashes") {
-  int drawn = 0;
-  for (uint64_t seed = 0; seed < 500; ++seed) {
+TEST_CASE("the seeds draw lasting refusals that make a founder with crash evidence step down") {
+  int steps_down = 0;
+  for (uint64_t seed = 0; seed < 1000 && steps_down < 2; ++seed) {
     const std::string script = FormatScript(DrawServerScript(seed));
     const auto has = [&](const char* text) { return absl::StrContains(script, text); };
-    if (has("founders=on") && has(" refuses") && !has("crash-evidence=off") && !has(" for="))
-      ++drawn;
+    if (!has("founders=on") || !has(" refuses") || has("crash-evidence=off")) continue;
+    if (absl::StrContains(RunServerText(script).trace, "this node steps down")) ++steps_down;
   }
-  CHECK(drawn >= 3);
+  CHECK(steps_down == 2);
 }
 
 TEST_CASE("a primary among founders steps down only for a majority of voters that lives") {

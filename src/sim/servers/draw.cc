@@ -94,6 +94,8 @@ void Drawing::Configure() {
   };
   founders_ = !defaults_ && rng_.Chance(refused_ ? 500 : 150);
   nodes_ = founders_ ? 4 + rng_.Below(3) : OneOf<uint64_t>({3, 3, 3, 3, 3, 4, 5, 5});
+  // Four founders have no copy to spare, so the allowance would end the refusal at once.
+  if (refused_ && founders_ && nodes_ == 4) nodes_ = 6;
   StrAppend(&line, " nodes=", nodes_, " latency=", OneOf({100, 100, 500, 2000}),
             "us jitter=", OneOf({0, 100, 1000, 3000}), "us");
   sometimes(300, "zones=", 2 + rng_.Below(2));
@@ -395,7 +397,7 @@ void Drawing::SingleStrain(std::string_view kind) {
   Add(strain.at + strain.length + Seconds(1), "heal");
 }
 
-// One node's connections are refused for the rest of the run, with crash evidence on. A storm
+// One node's connections are refused until all faults end, with crash evidence on. A storm
 // leaves that fault out, because it must be the only one, and SingleFault() has only default
 // options.
 void Drawing::LastingRefusal() {
