@@ -61,8 +61,9 @@ struct NodeStatus {
   int failure_reports = 0;                 // Unexpired, by others.
   Progress progress;
   Epoch shown_epoch;  // A replica shows its primary's config epoch.
-  // Since its last message on any link, or else since this node began to watch it. Unset for this
-  // node itself, and for a node that it does not watch.
+  // Since this node last heard the peer on any link, or else since it began to ping the peer. The
+  // beats of quick detection do not count. Unset for this node itself, during a handshake, and for
+  // a peer that this node does not ping.
   std::optional<absl::Duration> silence = std::nullopt;
 };
 

@@ -153,7 +153,7 @@ void Connections::ResetDeaf() {
     if (link == nullptr || !ping || now_ - link->since <= options_.node_timeout) continue;
     // Redis keeps this link while the peer is heard on the other one. But a lease needs answers,
     // and so does the end of a suspicion. After an outage TCP may wait for minutes before it sends
-    // the ping again.
+    // the ping again. So a silent or suspected peer gets only half of the time.
     const bool doubted =
         now_ - *detector_.LastHeard(peer) > half || table_.Find(peer)->health != Health::kOnline;
     if (now_ - *ping > (doubted ? half : options_.node_timeout)) Close(link->id);

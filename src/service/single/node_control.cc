@@ -132,7 +132,7 @@ ShardControl::BusReport NodeControl::AskBus() const {
     const bool speaks = node.silence && *node.silence < node_->options().node_timeout;
     return view->IsVoter(node.view.id) && linked && speaks;
   };
-  // A voter that is heard reports the other voters once it misses them.
+  // A voter that is heard reports the voters that it misses, so the unreported ones count as there.
   const bool hears_a_voter = std::ranges::any_of(bus.nodes, is_heard);
   const auto is_there = [&](const NodeStatus& node) {
     const bool unreported = node.view.health != Health::kFail && node.failure_reports == 0;
