@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/overloaded.h"
 #include "base/status_macros.h"
+#include "clusterkit/describe.h"
 #include "core/own_role.h"
 #include "core/peers.h"
 #include "core/record/record_decider.h"
