@@ -114,6 +114,8 @@ for compiler in g++ clang++-14; do
   stage "each public header alone, by $compiler" \
     logged "headers-$compiler" python3 -B tests/consumer/headers.py build/release "$compiler"
 done
+# In a batch, a source can use what only another source has included.
+stage "the simulator and its libraries without batches" scripts/build.sh debug clusterkit-sim
 stage "without exceptions" python3 -B tests/consumer/no_exceptions.py build/release
 stage "the newest compiler and libraries" logged newest scripts/newest.sh
 stage "the Python client with the newest Python, if there is one" \

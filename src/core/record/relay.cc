@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "clusterkit/failure_detector.h"
 #include "core/heartbeats.h"
 #include "core/record/pace.h"
 

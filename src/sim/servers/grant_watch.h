@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "clusterkit/sim/checker.h"
+#include "sim/servers/deployment.h"
 #include "sim/servers/setup.h"
 
 namespace clusterkit::sim {
