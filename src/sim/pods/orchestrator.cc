@@ -111,9 +111,7 @@ void Orchestrator::Crash(Pod& pod, absl::Duration down, bool power) {
   pod.machine->Crash(/*lose_unsynced=*/power, /*host_gone=*/power);
   if (pod.terminating) return End(pod, /*in_good_order=*/false);
   world_.Trouble(pod, down);
-  world_.After(down, [this, &pod] {
-    if (!pod.terminating) world_.Start(pod);
-  });
+  world_.After(down, [this, &pod] { world_.Start(pod); });
 }
 
 void Orchestrator::Snapshot() {

@@ -136,7 +136,7 @@ bool PodWorld::MayPassOn(const Pod& former) const {
 }
 
 void PodWorld::Start(Pod& pod) {
-  if (!pod.exists || pod.Runs()) return;
+  if (!pod.exists || pod.terminating || pod.Runs()) return;
   pod.started_at = changed_at_[pod.app] = now();
   if (const absl::Status status = pod.machine->Start(); !status.ok())
     return Break("members-run", absl::StrCat(pod.name, " does not start: ", status.message()));
