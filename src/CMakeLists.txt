@@ -8,6 +8,7 @@ clusterkit_library(core
   HEADERS ${core_headers}
   INTERNAL_API engine/group/load_estimate.h engine/health/commit_watch.h engine/health/exclusions.h
     engine/health/lag_meter.h engine/health/probations.h engine/health/progress_watch.h
+    engine/health/voters_there.h
     engine/hosted/reports.h engine/shard/copy_sets.h model/shard_index.h
   SOURCES
     base/crc16.cc
@@ -57,6 +58,7 @@ clusterkit_library(core
     engine/health/probations.cc
     engine/health/progress_watch.cc
     engine/health/quick_detector.cc
+    engine/health/voters_there.cc
     engine/hosted/reports.cc
     engine/hosted/stalled_splits.cc
     engine/hosted/vacancies.cc

@@ -54,6 +54,7 @@ clusterkit_test(unit_test LABEL unit
     slot_moves_test.cc
     slot_test.cc
     probations_test.cc lag_test.cc back_offs_test.cc commit_watch_test.cc owner_watch_test.cc
+    voters_there_test.cc
     stalled_splits_test.cc
     successor_test.cc
     twins_test.cc

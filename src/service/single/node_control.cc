@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 #include <variant>
+#include <vector>
 
+#include "engine/health/voters_there.h"
 #include "engine/hosted/hosting.h"
 
 namespace clusterkit {
@@ -125,21 +127,16 @@ ShardControl::BusReport NodeControl::AskBus() const {
     report.contacts.push_back(
         {node.view.id, node.progress.synced, node.pong_age, node.failure_reports});
   }
-  // A crash closes the links of a voter, and a power cut leaves them open but silent. The health of
-  // the voter is no guide, because a node that cannot dial suspects voters that still reach it.
-  const auto is_heard = [&](const NodeStatus& node) {
-    const bool linked = std::ranges::count(bus.links, node.view.id, &LinkStatus::node) > 0;
-    const bool speaks = node.silence && *node.silence < node_->options().node_timeout;
-    return view->IsVoter(node.view.id) && linked && speaks;
-  };
-  // A voter that is heard reports the voters that it misses, so the unreported ones count as there.
-  const bool hears_a_voter = std::ranges::any_of(bus.nodes, is_heard);
-  const auto is_there = [&](const NodeStatus& node) {
-    const bool unreported = node.view.health != Health::kFail && node.failure_reports == 0;
-    return view->IsVoter(node.view.id) &&
-           (node.self || is_heard(node) || (hears_a_voter && unreported));
-  };
-  report.voters_there = std::ranges::count_if(bus.nodes, is_there) >= view->Quorum();
+  std::vector<health::VoterContact> voters;
+  for (const NodeStatus& node : bus.nodes) {
+    if (!view->IsVoter(node.view.id)) continue;
+    voters.push_back({.self = node.self,
+                      .linked = std::ranges::count(bus.links, node.view.id, &LinkStatus::node) > 0,
+                      .silence = node.silence,
+                      .reported = node.view.health == Health::kFail || node.failure_reports > 0});
+  }
+  report.voters_there =
+      health::VotersAreThere(voters, view->Quorum(), node_->options().node_timeout);
   return report;
 }
 
