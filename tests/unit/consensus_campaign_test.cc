@@ -571,6 +571,50 @@ TEST_CASE("a candidate that a rival has overtaken sits out its round") {
   CHECK(f.voter.role() == Role::kPreCandidate);
 }
 
+TEST_CASE("the voters stand in order after a controller that a later term has deposed") {
+  using Role = Consensus::Role;
+  const Options options = Options::Loopback();
+  const auto self = GENERATE(as<uint8_t>(), 2, 3);
+  const uint8_t other = self == 2 ? 3 : 2;
+  const std::vector<NodeId> online = {TestNode(1), TestNode(other)};
+  Consensus voter(options, Consensus::Join(OneVoter::SeatOf(self), OneVoter::VersionAt({2, 4})),
+                  Instant());
+  const auto hear = [&](uint8_t from, Role role, uint64_t term) {
+    Consensus::Note note;
+    note.cluster = 1;
+    note.from = OneVoter::SeatOf(from);
+    note.role = role;
+    note.term = term;
+    REQUIRE(voter.OnNote(note, Instant()).ok());
+  };
+  hear(1, Role::kController, 2);
+  hear(other, Role::kFollower, 3);
+  Rng rng(1);
+  const Instant turn = Instant() + options.RankUnit() * (self - 1);
+  voter.Advance({online, turn + Milliseconds(-1)}, rng);
+  CHECK_FALSE(voter.controller());
+  CHECK(voter.role() == Role::kFollower);
+  voter.Advance({online, turn}, rng);
+  CHECK(voter.role() == Role::kPreCandidate);
+}
+
+TEST_CASE("a deposed controller asks for pre-votes as soon as the later term is durable") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  f.Win(rng);
+  ++f.note.term;
+  f.note.vote.reset();
+  f.note.pre_vote = false;
+  f.Hear();
+  f.voter.Advance({online, Instant()}, rng);
+  f.voter.OnSaved(f.voter.state());
+  const Consensus::Decision decision = f.voter.Advance({online, Instant()}, rng);
+  REQUIRE(decision.notes.size() == 1);
+  CHECK(decision.notes.front().second.role == Role::kPreCandidate);
+}
+
 TEST_CASE("two voters never stand in the same term") {
   const Options options = Options::Loopback();
   const std::vector<NodeId> online = {TestNode(1), TestNode(2), TestNode(3)};
