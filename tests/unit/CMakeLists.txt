@@ -6,6 +6,7 @@ clusterkit_test(unit_test LABEL unit
     cluster_view_test.cc
     configuration_test.cc
     consensus_campaign_test.cc
+    consensus_test.cc
     copies_test.cc
     copy_age_test.cc
     copy_sets_test.cc

@@ -1,0 +1,350 @@
+// What one voter does when it gets certain notes.
+
+#include "engine/record/consensus.h"
+
+#include <cstdint>
+#include <memory>
+#include <set>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "support/catch.h"
+#include "support/view_builder.h"
+
+namespace clusterkit::record {
+namespace {
+
+// Voter 1 of three, which holds version 4 of term 2, and a note of voter 2.
+struct OneVoter {
+  static Seat SeatOf(uint8_t n) { return {TestNode(n), n}; }
+  static VersionPtr VersionAt(Stamp stamp) {
+    return std::make_shared<const Version>(
+        Version{1, stamp, {SeatOf(1), SeatOf(2), SeatOf(3)}, nullptr});
+  }
+  OneVoter() {
+    note.cluster = 1;
+    note.from = SeatOf(2);
+  }
+  const Consensus::State& Hear() {
+    REQUIRE(voter.OnNote(note, Instant()).ok());
+    return voter.state();
+  }
+  // Becomes the controller by the vote of node 2, and has not saved its first version yet.
+  void Win(Rng& rng) {
+    const std::vector<NodeId> online = {TestNode(2)};
+    note.pre_vote = true;
+    note.vote = SeatOf(1);
+    for (int notes = 0; notes < 3; ++notes) {
+      voter.OnSaved(voter.state());
+      note.term = voter.state().term;
+      Hear();
+      voter.Advance({online, Instant()}, rng);
+    }
+    REQUIRE(voter.role() == Consensus::Role::kController);
+  }
+
+  const Options options = Options::Loopback();
+  Consensus voter{options, Consensus::Join(SeatOf(1), VersionAt({2, 4})), Instant()};
+  Consensus::Note note;
+};
+
+TEST_CASE("a note of another cluster is refused, and changes nothing") {
+  OneVoter f;
+  f.note.cluster = 2;
+  f.note.term = 9;
+  CHECK(absl::IsFailedPrecondition(f.voter.OnNote(f.note, Instant())));
+  CHECK(f.voter.state().term == 2);
+}
+
+TEST_CASE("a voter votes for no candidate with an older record, and then accepts no older term") {
+  OneVoter f;
+  f.note.role = Consensus::Role::kCandidate;
+  f.note.term = 3;
+  f.note.accepted = {2, 3};
+  CHECK_FALSE(f.Hear().vote);
+  f.note.accepted = {2, 4};
+  CHECK(f.Hear().vote == OneVoter::SeatOf(2));
+
+  f.note.from = OneVoter::SeatOf(3);
+  f.note.role = Consensus::Role::kController;
+  f.note.term = 2;
+  f.note.proposal = OneVoter::VersionAt({2, 5});
+  CHECK(f.Hear().accepted->stamp == Stamp{2, 4});
+}
+
+TEST_CASE("a voter votes once in a term") {
+  OneVoter f;
+  f.note.role = Consensus::Role::kCandidate;
+  f.note.term = 3;
+  f.note.accepted = {2, 4};
+  REQUIRE(f.Hear().vote == OneVoter::SeatOf(2));
+  f.note.from = OneVoter::SeatOf(3);
+  CHECK(f.Hear().vote == OneVoter::SeatOf(2));
+}
+
+TEST_CASE("the vote of a node that has lost its disk does not count for its former seat") {
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  const uint64_t life = GENERATE(2, 7);
+  f.note.from.life = life;
+  f.note.term = 2;
+  f.note.pre_vote = true;
+  f.voter.Advance({online, Instant()}, rng);
+  f.Hear();
+  f.voter.Advance({online, Instant()}, rng);
+  CHECK((f.voter.role() == Consensus::Role::kCandidate) == (life == 2));
+}
+
+TEST_CASE("a pre-vote counts only for the round that it answers") {
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  const auto stands = [&](uint64_t term, uint64_t round) {
+    f.note.term = term;
+    f.note.pre_vote = true;
+    f.note.answered_round = round;
+    for (int notes = 0; notes < 2; ++notes) {
+      f.Hear();
+      f.voter.Advance({online, Instant()}, rng);
+    }
+    return f.voter.role() == Consensus::Role::kCandidate;
+  };
+  REQUIRE(stands(2, 1));
+  CHECK_FALSE(stands(6, 1));
+  CHECK(stands(6, f.voter.NoteTo(TestNode(2)).round));
+}
+
+TEST_CASE("a voter that has waited long for its pre-votes asks once more before it stands") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  Instant now;
+  const auto hear = [&] {
+    REQUIRE(f.voter.OnNote(f.note, now).ok());
+    f.voter.Advance({online, now}, rng);
+  };
+  const auto hear_late_pre_vote = [&] {
+    now = now + 2 * f.options.RankUnit();
+    f.note.answered_round = f.voter.NoteTo(TestNode(2)).round;
+    hear();
+  };
+  f.voter.Advance({online, now}, rng);
+  const uint64_t term = f.note.term = f.voter.state().term;
+  f.note.pre_vote = true;
+  hear_late_pre_vote();
+  hear();  // A repetition of the same answer counts no more.
+  REQUIRE(f.voter.role() == Role::kPreCandidate);
+
+  SECTION("and does not depose the controller that was elected meanwhile") {
+    f.note.term = term + 1;
+    f.note.role = Role::kController;
+    f.note.pre_vote = false;
+    hear();
+    CHECK(f.voter.state().term == term + 1);
+    CHECK(f.voter.controller() == TestNode(2));
+  }
+  SECTION("and stands however late the second answer comes") {
+    hear_late_pre_vote();
+    CHECK(f.voter.role() == Role::kCandidate);
+  }
+}
+
+TEST_CASE("a voter that asks for pre-votes itself answers each new request at once") {
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  f.note.term = f.voter.state().term;
+  f.note.role = Consensus::Role::kPreCandidate;
+  const auto answers = [&](uint64_t round) {
+    f.note.round = round;
+    f.Hear();
+    return !f.voter.Advance({online, Instant()}, rng).notes.empty();
+  };
+  REQUIRE(answers(1));
+  REQUIRE(f.voter.role() == Consensus::Role::kPreCandidate);
+  CHECK_FALSE(answers(1));
+  CHECK(answers(2));
+}
+
+TEST_CASE("a voter stands once in a round, however many pre-votes of an older release arrive") {
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  const auto stands = [&](uint64_t term, Instant now) {
+    f.note.term = term;
+    f.note.pre_vote = true;
+    for (int notes = 0; notes < 2; ++notes) {
+      REQUIRE(f.voter.OnNote(f.note, now).ok());
+      f.voter.Advance({online, now}, rng);
+    }
+    return f.voter.role() == Consensus::Role::kCandidate;
+  };
+  REQUIRE(stands(2, Instant()));
+  CHECK_FALSE(stands(6, Instant() + f.options.RoundLength() / 2));
+  CHECK(stands(6, Instant() + f.options.RoundLength()));
+}
+
+TEST_CASE("a voter stands as soon as its candidate has won and resigned, unless it resigned too") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  const auto hear = [&](Role role, uint64_t term) {
+    f.note.role = role;
+    f.note.term = term;
+    f.note.accepted = f.voter.state().accepted->stamp;
+    f.Hear();
+    f.voter.Advance({online, Instant()}, rng);
+    f.voter.OnSaved(f.voter.state());
+  };
+  const bool resigned = GENERATE(false, true);
+  if (resigned) {
+    f.note.pre_vote = true;
+    f.note.vote = OneVoter::SeatOf(1);
+    for (int notes = 0; notes < 3; ++notes) hear(Role::kFollower, f.voter.state().term);
+    REQUIRE(f.voter.role() == Role::kController);
+    f.voter.Resign(Instant());
+  }
+  const Role last = GENERATE(Role::kFollower, Role::kCandidate);
+  for (const Role role : {Role::kCandidate, Role::kController, last}) hear(role, 8);
+  CHECK((f.voter.role() == Role::kPreCandidate) == (last == Role::kFollower && !resigned));
+  f.voter.Advance({online, Instant() + f.options.RoundLength()}, rng);
+  CHECK((f.voter.role() == Role::kPreCandidate) == (last == Role::kFollower));
+}
+
+TEST_CASE("a controller that has heard no majority lets the other voters stand first") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  f.Win(rng);
+  f.voter.StepDown(Instant());
+  f.voter.Advance({online, Instant() + f.options.StallTimeout() / 2}, rng);
+  CHECK(f.voter.role() == Role::kFollower);
+  f.voter.Advance({online, Instant() + f.options.StallTimeout()}, rng);
+  CHECK(f.voter.role() == Role::kPreCandidate);
+}
+
+TEST_CASE("a controller resigns when a commit waits for its own disk alone") {
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  f.Win(rng);
+  const bool other_has_saved = GENERATE(false, true);
+  if (other_has_saved) f.note.accepted = f.voter.state().accepted->stamp;
+  f.Hear();
+  f.voter.Advance({online, Instant() + f.options.StallTimeout()}, rng);
+  CHECK((f.voter.role() == Consensus::Role::kController) == !other_has_saved);
+}
+
+TEST_CASE("a voter's rest ends with its candidate's win, so a winner that hangs is replaced") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  f.note.term = 8;
+  f.note.accepted = f.voter.state().accepted->stamp;
+  const Role last = GENERATE(Role::kCandidate, Role::kController);
+  for (const Role role : {Role::kCandidate, last}) {
+    f.note.role = role;
+    f.Hear();
+  }
+  const std::vector<NodeId> without_the_winner = {TestNode(3)};
+  f.voter.Advance({without_the_winner, Instant()}, rng);
+  CHECK((f.voter.role() == Role::kPreCandidate) == (last == Role::kController));
+}
+
+TEST_CASE("a candidate that a rival has overtaken sits out its round") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  f.voter.Advance({online, Instant()}, rng);
+  f.note.term = f.voter.state().term;
+  f.note.pre_vote = true;
+  f.Hear();
+  f.voter.Advance({online, Instant()}, rng);
+  REQUIRE(f.voter.role() == Role::kCandidate);
+  f.note.role = Role::kController;
+  f.note.term = f.voter.state().term - 1;
+  f.note.commit = OneVoter::VersionAt({f.note.term, 5});
+  f.note.committed = f.note.commit->stamp;
+  f.Hear();
+  f.voter.Advance({online, Instant()}, rng);
+  CHECK(f.voter.role() == Role::kFollower);
+  f.voter.Advance({online, Instant() + f.options.RoundLength()}, rng);
+  CHECK(f.voter.role() == Role::kPreCandidate);
+}
+
+TEST_CASE("the voters stand in order after a controller that a later term has deposed") {
+  using Role = Consensus::Role;
+  const Options options = Options::Loopback();
+  const auto self = GENERATE(as<uint8_t>(), 2, 3);
+  const uint8_t other = self == 2 ? 3 : 2;
+  const std::vector<NodeId> online = {TestNode(1), TestNode(other)};
+  Consensus voter(options, Consensus::Join(OneVoter::SeatOf(self), OneVoter::VersionAt({2, 4})),
+                  Instant());
+  const auto hear = [&](uint8_t from, Role role, uint64_t term) {
+    Consensus::Note note;
+    note.cluster = 1;
+    note.from = OneVoter::SeatOf(from);
+    note.role = role;
+    note.term = term;
+    REQUIRE(voter.OnNote(note, Instant()).ok());
+  };
+  Rng rng(1);
+  hear(1, Role::kController, 2);
+  voter.Advance({online, Instant()}, rng);
+  hear(other, Role::kFollower, 3);
+  const Instant turn = Instant() + options.RankUnit() * (self - 1);
+  voter.Advance({online, turn + absl::Milliseconds(-1)}, rng);
+  CHECK_FALSE(voter.controller());
+  CHECK(voter.role() == Role::kFollower);
+  voter.Advance({online, turn}, rng);
+  CHECK(voter.role() == Role::kPreCandidate);
+}
+
+TEST_CASE("a deposed controller asks for pre-votes as soon as the later term is durable") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  const std::vector<NodeId> online = {TestNode(2)};
+  f.Win(rng);
+  ++f.note.term;
+  f.note.vote.reset();
+  f.note.pre_vote = false;
+  f.Hear();
+  f.voter.Advance({online, Instant()}, rng);
+  f.voter.OnSaved(f.voter.state());
+  const Consensus::Decision decision = f.voter.Advance({online, Instant()}, rng);
+  REQUIRE(decision.notes.size() == 1);
+  CHECK(decision.notes.front().second.role == Role::kPreCandidate);
+}
+
+TEST_CASE("two voters never stand in the same term") {
+  const Options options = Options::Loopback();
+  const std::vector<NodeId> online = {TestNode(1), TestNode(2), TestNode(3)};
+  Rng rng(1);
+  std::set<uint64_t> terms;
+  for (uint8_t n = 1; n <= 3; ++n) {
+    Consensus voter(options, Consensus::Join(OneVoter::SeatOf(n), OneVoter::VersionAt({2, 4})),
+                    Instant());
+    const Instant later = Instant() + options.node_timeout;
+    voter.Advance({online, later}, rng);
+    Consensus::Note note;
+    note.cluster = 1;
+    note.from = OneVoter::SeatOf(n == 1 ? 2 : 1);
+    note.term = 2;
+    note.pre_vote = true;
+    REQUIRE(voter.OnNote(note, later).ok());
+    voter.Advance({online, later}, rng);
+    REQUIRE(voter.role() == Consensus::Role::kCandidate);
+    terms.insert(voter.state().term);
+  }
+  CHECK(terms == std::set<uint64_t>{3, 4, 5});
+}
+
+}  // namespace
+}  // namespace clusterkit::record
