@@ -167,6 +167,11 @@ TEST_CASE("a voter that asks for pre-votes itself answers each new request at on
   REQUIRE(f.voter.role() == Consensus::Role::kPreCandidate);
   CHECK_FALSE(answers(1));
   CHECK(answers(2));
+  // Until its term is durable, the other voter names its new round in the role of a follower.
+  f.note.role = Consensus::Role::kFollower;
+  CHECK_FALSE(answers(3));
+  f.note.role = Consensus::Role::kPreCandidate;
+  CHECK(answers(3));
 }
 
 TEST_CASE("a voter stands once in a round, however many pre-votes of an older release arrive") {

@@ -57,9 +57,10 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
   if (peer.seat != note.from) peer = {note.from, {}, {}};
   peer.accepted = std::max(peer.accepted, note.accepted);
   peer.committed = std::max(peer.committed, note.committed);
-  peer.asks_pre_vote = note.role == Role::kPreCandidate;
+  const bool has_asked = std::exchange(peer.asks_pre_vote, note.role == Role::kPreCandidate);
+  const bool same_round = std::exchange(peer.round, note.round) == note.round;
   // A new request for pre-votes is answered at once, also by a node that asks for them itself.
-  if (std::exchange(peer.round, note.round) != note.round && peer.asks_pre_vote) peer.due = true;
+  if (!(has_asked && same_round) && peer.asks_pre_vote) peer.due = true;
   if (peer.asks_pre_vote) asking_.insert(from);
   const bool stood = role_ == Role::kCandidate;
   TakeVersions(note);
@@ -79,8 +80,8 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
     rests_until_ = now;  // A voter rests so that an election can end, and this one has ended.
     Become(Role::kFollower);
   } else if (controller_ == from && note.role != Role::kCandidate) {
-    // The controller has resigned or restarted. A candidate's note would predate its win. All
-    // voters stand at once, because a handover of slots may be waiting for the next controller.
+    // The controller has resigned or restarted. A candidate's note would predate its win. The
+    // other voters stand at once, because a handover of slots may wait for the next controller.
     controller_.reset();
   }
   if (note.role == Role::kCandidate) ConsiderVote(note, now);
