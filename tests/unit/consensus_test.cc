@@ -283,34 +283,6 @@ TEST_CASE("a candidate that a rival has overtaken sits out its round") {
   CHECK(f.voter.role() == Role::kPreCandidate);
 }
 
-TEST_CASE("the voters stand in order after a controller that a later term has deposed") {
-  using Role = Consensus::Role;
-  const Options options = Options::Loopback();
-  const auto self = GENERATE(as<uint8_t>(), 2, 3);
-  const uint8_t other = self == 2 ? 3 : 2;
-  const std::vector<NodeId> online = {TestNode(1), TestNode(other)};
-  Consensus voter(options, Consensus::Join(OneVoter::SeatOf(self), OneVoter::VersionAt({2, 4})),
-                  Instant());
-  const auto hear = [&](uint8_t from, Role role, uint64_t term) {
-    Consensus::Note note;
-    note.cluster = 1;
-    note.from = OneVoter::SeatOf(from);
-    note.role = role;
-    note.term = term;
-    REQUIRE(voter.OnNote(note, Instant()).ok());
-  };
-  Rng rng(1);
-  hear(1, Role::kController, 2);
-  voter.Advance({online, Instant()}, rng);
-  hear(other, Role::kFollower, 3);
-  const Instant turn = Instant() + options.RankUnit() * (self - 1);
-  voter.Advance({online, turn + absl::Milliseconds(-1)}, rng);
-  CHECK_FALSE(voter.controller());
-  CHECK(voter.role() == Role::kFollower);
-  voter.Advance({online, turn}, rng);
-  CHECK(voter.role() == Role::kPreCandidate);
-}
-
 TEST_CASE("a deposed controller asks for pre-votes as soon as the later term is durable") {
   using Role = Consensus::Role;
   OneVoter f;

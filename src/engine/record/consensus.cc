@@ -46,9 +46,6 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
     return absl::FailedPreconditionError(
         "the peer belongs to another cluster: reset one of the two nodes");
   }
-  // A later term deposes the controller, and this voter lets that controller stand first. If all
-  // voters stood at once, a candidate with a slow disk could depose each winner in turn.
-  if (controller_ && note.term > state_.term) AwaitTurn(now + options_->RankUnit());
   // The term comes first, because the rest is judged by it.
   AdoptTerm(note.term);
   const NodeId& from = note.from.node;
@@ -80,8 +77,7 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
     rests_until_ = now;  // A voter rests so that an election can end, and this one has ended.
     Become(Role::kFollower);
   } else if (controller_ == from && note.role != Role::kCandidate) {
-    // The controller has resigned or restarted. A candidate's note would predate its win. The
-    // other voters stand at once, because a handover of slots may wait for the next controller.
+    // The controller has resigned or restarted. A candidate's note would predate its win.
     controller_.reset();
   }
   if (note.role == Role::kCandidate) ConsiderVote(note, now);
@@ -152,10 +148,18 @@ void Consensus::OnSaved(State state) {
 // --- Roles ---------------------------------------------------------------------------------------
 
 Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
+  const auto online = [&](const NodeId& id) {
+    return std::ranges::binary_search(situation.online, id);
+  };
   FollowOnline(situation);
-  if (controller_ && (!peers_.contains(*controller_) ||
-                      situation.now - controller_heard_ > options_->node_timeout)) {
-    AwaitTurn(situation.now);
+  if (controller_ &&
+      (!online(*controller_) || situation.now - controller_heard_ > options_->node_timeout)) {
+    // The voters stand one after the other, in the order of the list.
+    const auto precedes = [&](const Seat& seat) {
+      return seat < state_.self && seat.node != *controller_ && online(seat.node);
+    };
+    const auto rank = std::ranges::count_if(state_.accepted->voters, precedes);
+    rests_until_ = std::max(rests_until_, situation.now + options_->RankUnit() * rank);
     controller_.reset();
     absl::erase_if(asking_, [this](const NodeId& id) { return !peers_.at(id).asks_pre_vote; });
     for (const NodeId& id : asking_) Tell(id);
@@ -168,16 +172,6 @@ Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
   WriteNotes(situation, decision);
   touched_.clear();
   return decision;
-}
-
-// The online voters other than the controller stand one after the other, in the order of the list.
-// Call this before `controller_` is reset.
-void Consensus::AwaitTurn(Instant first_turn) {
-  const auto precedes = [this](const Seat& seat) {
-    return seat < state_.self && seat.node != controller_ && peers_.contains(seat.node);
-  };
-  const auto rank = std::ranges::count_if(state_.accepted->voters, precedes);
-  rests_until_ = std::max(rests_until_, first_turn + options_->RankUnit() * rank);
 }
 
 void Consensus::FollowOnline(const Situation& situation) {

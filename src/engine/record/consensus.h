@@ -150,7 +150,6 @@ class Consensus {
   void TakeVersions(const Note& note);
   void Accept(VersionPtr version);
   void ConsiderVote(const Note& note, Instant now);
-  void AwaitTurn(Instant first_turn);
   void FollowOnline(const Situation& situation);
   void WriteNotes(const Situation& situation, Decision& decision);
   void Campaign(const Situation& situation, Rng& rng);
