@@ -59,7 +59,10 @@ struct Scored {
     }
     return slow;
   }
-  void PutOnProbation(uint8_t node) { scores.OnProbations({{Node(node), 1, absl::Seconds(1)}}); }
+  // This process is node 1.
+  void PutOnProbation(uint8_t node) {
+    scores.OnProbations({{Node(node), 1, absl::Seconds(1)}}, Node(1));
+  }
 
   const Options options = {};
   LagScores scores{options, Milliseconds(25)};
@@ -199,11 +202,36 @@ TEST_CASE("among peers with hiccups, a node on probation is reported while it is
   }
 }
 
-TEST_CASE("a node whose only peer is on probation is not reported") {
+TEST_CASE("a node whose only peer is slow and on probation is not reported") {
   Scored f;
-  f.PutOnProbation(3);
+  SECTION("the peer was found slow before the verdict") {
+    f.TimeToFind(3);
+    f.PutOnProbation(3);
+  }
+  SECTION("the peer is found slow after the verdict, which clears the node") {
+    f.PutOnProbation(3);
+    f.TimeToFind(2);
+    f.Stall(2, Milliseconds(300));
+    f.Stall(3, Milliseconds(300));
+    f.Stall(3, Milliseconds(300));
+    f.Stall(3, Milliseconds(300));
+  }
+  SECTION("the peer is this process") { f.PutOnProbation(1); }
   for (int i = 0; i < 10; ++i) f.Stall(2, Milliseconds(300));
-  CHECK(f.scores.Report().empty());
+  CHECK(f.ReportOf(2).level == 0);
+}
+
+TEST_CASE("a node on probation that this process finds punctual is a measure for its peer") {
+  Scored f;
+  SECTION("this is the first probation") {}
+  SECTION("the node was slow in an earlier probation") {
+    f.TimeToFind(3);
+    f.PutOnProbation(3);
+    f.Pass(absl::Minutes(1));
+    f.scores.OnProbations({}, Node(1));
+  }
+  f.PutOnProbation(3);
+  CHECK(f.TimeToFind(2) <= Milliseconds(600));
 }
 
 TEST_CASE("a node that was slow does not hide the next one") {
@@ -212,7 +240,7 @@ TEST_CASE("a node that was slow does not hide the next one") {
     if (i == 100) f.PutOnProbation(2);
     f.Stall(2, Milliseconds(300));
   }
-  f.scores.OnProbations({});
+  f.scores.OnProbations({}, Node(1));
   CHECK(f.TimeToFind(3) <= Milliseconds(600));
 }
 

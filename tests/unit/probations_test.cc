@@ -113,6 +113,34 @@ TEST_CASE("fewer than half of the nodes are set aside") {
   CHECK(verdicts.Wait(absl::Seconds(10)).size() == (members - 1) / 2);
 }
 
+TEST_CASE("a node returns at once if its only accuser is found slow") {
+  Verdicts verdicts;
+  verdicts.Say(1, {{2, LagReport::kTooMuch}});
+  REQUIRE(verdicts.Wait(absl::Seconds(3)) == std::vector{Node(2)});
+  uint8_t aside = 1;
+  SECTION("the accuser goes on accusing") {}
+  SECTION("a new controller knows of no accuser") {
+    verdicts.Say(1, {});
+    verdicts.slow.Restart();
+  }
+  SECTION("another primary has found the node slow meanwhile") {
+    verdicts.Say(4, {{2, LagReport::kTooMuch / 2}});
+    verdicts.Wait();
+    verdicts.Say(4, {});
+    aside = 2;
+  }
+  verdicts.Say(3, {{1, LagReport::kTooMuch}});
+  CHECK(verdicts.Wait(absl::Seconds(3)) == std::vector{Node(aside)});
+}
+
+TEST_CASE("a node stays set aside if another node than its accuser is found slow") {
+  Verdicts verdicts;
+  verdicts.Say(1, {{2, LagReport::kTooMuch}});
+  REQUIRE(verdicts.Wait(absl::Seconds(3)) == std::vector{Node(2)});
+  verdicts.Say(1, {{3, LagReport::kTooMuch}});
+  CHECK(verdicts.Wait(absl::Seconds(5)) == std::vector{Node(2)});
+}
+
 TEST_CASE("a node returns when it has been well for a time that doubles with each relapse") {
   Verdicts verdicts;
   const absl::Duration timeout = verdicts.options.node_timeout;

@@ -25,28 +25,44 @@ void LagScores::Tick(absl::Duration ran, Instant now) {
     }
     unsettled_ = unsettled_ || ((peer.score > 0 || !peer.punctual) && !IsOnProbation(node));
   }
+  UpholdProbations();
   UpdateLimits();
+}
+
+void LagScores::UpholdProbations() {
+  for (const auto& [node, peer] : peers_) {
+    const bool agrees = IsOnProbation(node) && peer.score >= kShareStillSlow * peer.limit;
+    if (agrees && upheld_.insert(node).second) ClearOtherScores();
+  }
+}
+
+// A slow primary finds fault with its replicas, so a verdict resets the scores of the other nodes.
+void LagScores::ClearOtherScores() {
+  for (auto& [node, peer] : peers_) {
+    if (!IsOnProbation(node)) peer.score = 0;
+  }
 }
 
 // A node's limit rises with the noise of the noisiest other node.
 void LagScores::UpdateLimits() {
   double loudest = 0, second = 0;
   for (const auto& [node, peer] : peers_) {
-    if (IsOnProbation(node)) continue;
+    if (upheld_.contains(node)) continue;
     second = std::max(second, std::min(loudest, peer.noise));
     loudest = std::max(loudest, peer.noise);
   }
   for (auto& [node, peer] : peers_) {
-    const bool on_probation = IsOnProbation(node);
+    const bool slow = upheld_.contains(node);
     // What a slow node has scored is no noise, and must not hide the next slow node.
-    if (on_probation) peer.noise = loudest;
-    const double noise = on_probation || peer.noise < loudest ? loudest : second;
+    if (slow) peer.noise = loudest;
+    const double noise = slow || peer.noise < loudest ? loudest : second;
     peer.limit = 1 + kNoiseAllowance * std::min(noise, std::sqrt(noise));
-    peer.score = std::min(peer.score, peer.limit * (on_probation ? 1 : kHighestShare));
+    peer.score = std::min(peer.score, peer.limit * (IsOnProbation(node) ? 1 : kHighestShare));
   }
 }
 
-std::vector<record::SlowNode> LagScores::OnProbations(const std::vector<record::SlowNode>& nodes) {
+std::vector<record::SlowNode> LagScores::OnProbations(const std::vector<record::SlowNode>& nodes,
+                                                      const NodeId& self) {
   const auto before = std::exchange(probations_, {});
   std::vector<record::SlowNode> news;
   for (const record::SlowNode& slow : nodes) {
@@ -56,10 +72,11 @@ std::vector<record::SlowNode> LagScores::OnProbations(const std::vector<record::
     if (known == before.end() || known->second != *slow.wait) news.push_back(slow);
   }
   if (probations_ == before) return news;
-  // A slow primary finds fault with its replicas, so a verdict clears the other nodes.
-  for (auto& [node, peer] : peers_) {
-    if (!IsOnProbation(node)) peer.score = 0;
-  }
+  absl::erase_if(upheld_, [this](const NodeId& node) { return !IsOnProbation(node); });
+  // If this process is the slow one, its peers only seem late.
+  if (IsOnProbation(self)) upheld_.insert(self);
+  UpholdProbations();
+  ClearOtherScores();
   return news;
 }
 
@@ -114,10 +131,10 @@ void LagScores::Score(const NodeId& node, Peer& peer, std::span<const NodeId> pu
     const bool habit = now - std::exchange(peer.accident_at, now) < kHabitWithin;
     points = habit ? kWeightOfHabit * points : kScoreOfAccident;
   }
-  // A node on probation is no measure for its peers, and neither is the primary alone.
-  const auto is_measure = [this](const NodeId& other) { return !IsOnProbation(other); };
+  // A slow node is no measure for its peers, and neither is the primary alone.
+  const auto is_measure = [this](const NodeId& other) { return !upheld_.contains(other); };
   if (std::ranges::count_if(punctual, is_measure) >= 2) peer.score += points;
-  if (IsOnProbation(node)) return;
+  if (upheld_.contains(node)) return;
   peer.noise += std::min(points, 1.0);
   for (const NodeId& other : punctual) {
     const auto found = peers_.find(other);

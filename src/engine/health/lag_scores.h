@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "absl/time/time.h"
 #include "clusterkit/options.h"
 #include "clusterkit/time.h"
@@ -34,6 +35,9 @@ struct Shortest {
 // however bad the network is, and that of a slow node climbs steadily. The process's own disk is
 // scored like a peer.
 //
+// A node on probation is no measure for its peers once this process has found that node slow too.
+// Until then the verdict may have hit the wrong end of a link, and the other end must be judged.
+//
 // Thread-compatible. Keeps one entry for each node that has had a copy of a shard that this process
 // leads, until kNoiseMemory after its last sample.
 class LagScores {
@@ -47,7 +51,8 @@ class LagScores {
   // `ran`: for so long the process has run since the last tick.
   void Tick(absl::Duration ran, Instant now);
   // Returns the nodes whose probation has begun, or has changed between slow and far.
-  std::vector<record::SlowNode> OnProbations(const std::vector<record::SlowNode>& nodes);
+  std::vector<record::SlowNode> OnProbations(const std::vector<record::SlowNode>& nodes,
+                                             const NodeId& self);
   // `older`: some member may run a release before 0.4.
   void OnReleases(bool older) {
     slow_after_ = older ? std::max(configured_, kSlowAfterOfOlderReleases) : configured_;
@@ -113,6 +118,8 @@ class LagScores {
     return slow_after_ * kMarginsOfScore * (overloaded_ ? kMarginsOfBacklog : 1);
   }
   void Score(const NodeId& node, Peer& peer, std::span<const NodeId> punctual, Instant now);
+  void UpholdProbations();
+  void ClearOtherScores();
   void UpdateLimits();
 
   const Options& options_;
@@ -122,6 +129,7 @@ class LagScores {
   bool overloaded_ = false, unsettled_ = false;
   absl::Duration jitter_;
   absl::btree_map<NodeId, absl::Duration> probations_;  // With record::SlowNode::wait.
+  absl::btree_set<NodeId> upheld_;  // The probations that this process does not doubt.
   absl::btree_map<NodeId, Peer> peers_;
 };
 

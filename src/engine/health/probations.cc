@@ -27,9 +27,14 @@ struct Suspect {
   absl::btree_set<NodeId> other_ends;  // Of its slow links. The node itself stands for its disk.
 };
 
+struct StillSlow {
+  absl::Duration wait;  // The longest LagReport::wait.
+  std::vector<NodeId> senders;
+};
+
 struct Charges {
-  absl::btree_map<NodeId, Suspect> suspects;           // None of them is on probation.
-  absl::btree_map<NodeId, absl::Duration> still_slow;  // With the longest LagReport::wait.
+  absl::btree_map<NodeId, Suspect> suspects;  // None of them is on probation.
+  absl::btree_map<NodeId, StillSlow> still_slow;
   size_t nodes = 0, on_probation = 0;
 };
 
@@ -39,8 +44,9 @@ void Weigh(const NodeId& sender, const LagReport& lag, bool mutual, const Conten
   if (content.members.Find(lag.node) == nullptr) return;
   if (content.IsOnProbation(lag.node)) {
     if (lag.level < kStillSlow) return;
-    absl::Duration& wait = charges.still_slow[lag.node];
-    wait = std::max(wait, lag.wait);
+    StillSlow& still = charges.still_slow[lag.node];
+    still.wait = std::max(still.wait, lag.wait);
+    still.senders.push_back(sender);
     return;
   }
   if (content.IsOnProbation(sender)) return;
@@ -80,17 +86,20 @@ Charges Gather(const Content& content, HeardFrom heard) {
   return charges;
 }
 
-// The proven suspect with the most blame, if one more node may be put on probation.
+// The proven suspect with the most blame.
 std::optional<NodeId> Worst(const Charges& charges) {
   const auto worst = std::ranges::max_element(charges.suspects, {}, [](const auto& entry) {
     return std::pair(entry.second.proven, entry.second.blame);
   });
   if (worst == charges.suspects.end() || !worst->second.proven) return std::nullopt;
+  return worst->first;
+}
+
+// Whether the suspect may be put on probation beside so many `others`.
+bool HasRoom(const Suspect& suspect, size_t others, size_t nodes) {
   // Far nodes keep their copies, so two nodes that lead are enough.
-  const bool far = worst->second.wait == absl::ZeroDuration();
-  const bool room = far ? charges.on_probation + 2 < charges.nodes
-                        : 2 * (charges.on_probation + 1) < charges.nodes;
-  return room ? std::optional(worst->first) : std::nullopt;
+  const bool far = suspect.wait == absl::ZeroDuration();
+  return far ? others + 2 < nodes : 2 * (others + 1) < nodes;
 }
 
 void PutOnProbation(const NodeId& id, absl::Duration wait, std::vector<SlowNode>& slow) {
@@ -111,13 +120,29 @@ bool Probations::JudgeFar(const NodeId& node, bool was_far, bool seems_far, absl
   return seems_far && (was_far || balance >= absl::ZeroDuration());
 }
 
+// The nodes that return if `accuser` is put on probation. They include those of which a new
+// controller knows no accuser at all, because a controller that loses packets often resigns.
+std::vector<NodeId> Probations::AccusedByNoneBut(const NodeId& accuser,
+                                                 const std::vector<SlowNode>& slow) const {
+  std::vector<NodeId> accused;
+  for (const SlowNode& node : slow) {
+    const auto found = accusers_.find(node.node);
+    const bool others =
+        found != accusers_.end() && found->second != absl::btree_set<NodeId>{accuser};
+    if (node.wait && !others) accused.push_back(node.node);
+  }
+  return accused;
+}
+
 std::vector<NodeId> Probations::Advance(HeardFrom heard, record::Proposal& proposal, Instant now) {
   const Content& content = proposal.content();
   const Charges charges = Gather(content, heard);
   const absl::Duration passed = now - std::exchange(advanced_, now).value_or(now);
   const absl::Duration timeout = options_.node_timeout;
   auto before = std::exchange(recoveries_, {});
-  absl::erase_if(far_balances_, [&](const auto& one) { return !content.IsOnProbation(one.first); });
+  const auto is_free = [&](const auto& entry) { return !content.IsOnProbation(entry.first); };
+  absl::erase_if(far_balances_, is_free);
+  absl::erase_if(accusers_, is_free);
   std::vector<SlowNode> slow;
   std::vector<NodeId> returned;
   bool changed = false;
@@ -125,10 +150,13 @@ std::vector<NodeId> Probations::Advance(HeardFrom heard, record::Proposal& propo
     if (content.members.Find(node.node) == nullptr) continue;
     if (const auto still = charges.still_slow.find(node.node); still != charges.still_slow.end()) {
       const bool was_far = content.IsFar(node.node);
-      if (was_far != JudgeFar(node.node, was_far, still->second == absl::ZeroDuration(), passed)) {
-        node.wait = still->second;
+      const auto& [wait, senders] = still->second;
+      if (was_far != JudgeFar(node.node, was_far, wait == absl::ZeroDuration(), passed)) {
+        node.wait = wait;
         changed = true;
       }
+      absl::btree_set<NodeId>& accusers = accusers_[node.node];
+      if (accusers.size() < 2) accusers.insert(senders.begin(), senders.end());
       slow.push_back(node);
       continue;
     }
@@ -155,8 +183,16 @@ std::vector<NodeId> Probations::Advance(HeardFrom heard, record::Proposal& propo
   if (const std::optional<NodeId> worst = Worst(charges)) {
     const Suspect& suspect = charges.suspects.at(*worst);
     const bool one_link = suspect.other_ends.size() == 1 && !suspect.other_ends.contains(*worst);
-    if (!one_link || now - proven_at_.at(*worst) >= kWaitForOtherLinks) {
+    const std::vector<NodeId> wronged = AccusedByNoneBut(*worst, slow);
+    if (HasRoom(suspect, charges.on_probation - wronged.size(), charges.nodes) &&
+        (!one_link || now - proven_at_.at(*worst) >= kWaitForOtherLinks)) {
+      for (const NodeId& node : wronged) {
+        std::ranges::find(slow, node, &SlowNode::node)->wait.reset();
+        recoveries_.erase(node);
+        returned.push_back(node);
+      }
       PutOnProbation(*worst, suspect.wait, slow);
+      accusers_[*worst] = suspect.other_ends;
       recoveries_.erase(*worst);
       changed = true;
     }

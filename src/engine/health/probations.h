@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "clusterkit/options.h"
 #include "engine/hosted/reports.h"
 
@@ -19,7 +20,8 @@ namespace clusterkit::health {
 // The primaries report their LagScores. Either end of a slow link may be at fault, so a report also
 // counts against its sender, by three quarters. No verdict of slowness puts half of the nodes on
 // probation. A node returns when it has run for a node timeout without a report against it. That
-// time doubles with each relapse. A restart interrupts the time, and does not begin it anew.
+// time doubles with each relapse. A restart interrupts the time, and does not begin it anew. A node
+// returns at once if its only known accuser is put on probation, because the fault was at that end.
 //
 // Thread-compatible. Keeps one entry for each member that is a suspect, or lately was on probation.
 class Probations {
@@ -39,6 +41,7 @@ class Probations {
     recoveries_.clear();
     far_balances_.clear();
     proven_at_.clear();
+    accusers_.clear();
   }
 
  private:
@@ -48,6 +51,8 @@ class Probations {
   };
 
   bool JudgeFar(const NodeId& node, bool was_far, bool seems_far, absl::Duration passed);
+  std::vector<NodeId> AccusedByNoneBut(const NodeId& accuser,
+                                       const std::vector<record::SlowNode>& slow) const;
 
   const Options& options_;
   std::optional<Instant> advanced_;
@@ -55,6 +60,9 @@ class Probations {
   // For how much longer a node on probation has seemed far than slow, within a node timeout of 0.
   absl::btree_map<NodeId, absl::Duration> far_balances_;
   absl::btree_map<NodeId, Instant> proven_at_;  // Is kept while any report concerns the node.
+  // The members that have caused a node's probation, or have found the node slow since. A set
+  // stops growing at two, because only a single accuser matters.
+  absl::btree_map<NodeId, absl::btree_set<NodeId>> accusers_;
 };
 
 }  // namespace clusterkit::health

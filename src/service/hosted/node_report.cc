@@ -57,7 +57,8 @@ void NodeReport::OnSpace(const StateMachines::Space& space) {
 
 void NodeReport::FollowSlowNodes(const record::Content& content) {
   context_.process().lags->OnReleases(/*older=*/!content.swaps_voters);
-  for (const record::SlowNode& slow : context_.process().lags->OnProbations(content.slow)) {
+  const NodeId self = context_.node().view()->self().id;
+  for (const record::SlowNode& slow : context_.process().lags->OnProbations(content.slow, self)) {
     const record::Member* member = content.Find(slow.node);
     if (member == nullptr) continue;
     const std::string what =
