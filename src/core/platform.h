@@ -48,6 +48,7 @@ struct Process {
   std::shared_ptr<const record::HostReport> host = nullptr;    // See Node::ReportHosting.
   std::shared_ptr<const record::OwnerReport> owner = nullptr;  // Of a member of a group.
   Instant began = now;
+  bool began_empty = false;  // The process has found no stored state.
   uint64_t token_floor = options.token_floor.value_or(0);
 
   // For tokens. See Options::token_floor.

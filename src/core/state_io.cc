@@ -81,10 +81,11 @@ absl::Status CheckRecord(const PersistentState& state, bool carried, bool group)
   const record::Content* content =
       saved->consensus ? saved->consensus->committed->content.get() : nullptr;
   if (content != nullptr && content->decides() && content->group != group) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "state: the file is of ", group ? "a cluster with data, and this node is of a group"
-                                        : "a group, and this node is not",
-        ". Give this node another directory or port"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("state: the file is of ",
+                     group ? "a cluster with data, and this node is of a group"
+                           : "a group, and this node is not",
+                     ". Give this node another directory or port"));
   }
   if (carried) return absl::OkStatus();
   return absl::InvalidArgumentError(
@@ -192,6 +193,7 @@ NodeCore::Impl::Impl(Process process, KnownNode self, const PersistentState* loa
              process_.now),
       topology_(std::move(self), process_.options, shard_) {
   process_.incarnation = process_.rng.Next() | 1;
+  process_.began_empty = loaded == nullptr;
   const std::optional<VoteLedgerState> ledger = loaded != nullptr ? loaded->ledger : std::nullopt;
   record::Saved saved =
       record::DecodeSaved(loaded != nullptr ? loaded->record : "").value_or(record::Saved());
@@ -204,9 +206,8 @@ NodeCore::Impl::Impl(Process process, KnownNode self, const PersistentState* loa
     decider_ = std::make_unique<record::FoundingDecider>(platform_, ledger, saved);
   } else {
     std::unique_ptr<GossipDecider> decider =
-        process_.store
-            ? std::make_unique<record::SwitchingDecider>(platform_, ledger, saved)
-            : std::make_unique<GossipDecider>(platform_, ledger);
+        process_.store ? std::make_unique<record::SwitchingDecider>(platform_, ledger, saved)
+                       : std::make_unique<GossipDecider>(platform_, ledger);
     gossip = decider.get();
     decider_ = std::move(decider);
   }

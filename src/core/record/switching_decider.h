@@ -74,7 +74,8 @@ class SwitchingDecider final : public GossipDecider {
   bool InMinority() const { return platform_.shard.serving.reason() == DownReason::kMinority; }
   bool SealLacksMajority() const;
   bool MayAgreeTo(const Version& first);
-  bool TakesPartNow(const NodeId& node) const;
+  bool TakesPartNow(const NodeId& node);
+  bool MayLeaveOutEarly();
   void Explain(const std::string& why);
   Seal OwnSeal();
   std::optional<VoteLedgerState> Ledger() const;
