@@ -171,17 +171,17 @@ bool SwitchingDecider::MayAgreeTo(const Version& first) {
 
 // A node that cannot keep metadata could never return, so only the loss of its disk leaves it out.
 bool SwitchingDecider::TakesPartNow(const NodeId& node) {
-  const bool away = absences_.Gone(node) || (absences_.Failed(node) && MayLeaveOutEarly());
+  const bool away = absences_.Gone(node) || (absences_.Failed(node) && MayLeaveOutEarly(node));
   return !away || (unwilling_.contains(node) && !table_.facts(node).stranger);
 }
 
 // After an upgrade, a silent node may still run release 0.1, so the switch waits until that node is
 // gone. A process that began empty and has heard only willing peers takes its cluster for new.
-// The voters that remain must survive one more failure.
-bool SwitchingDecider::MayLeaveOutEarly() {
+// The node must leave no slots without a primary, and the other voters must survive a failure.
+bool SwitchingDecider::MayLeaveOutEarly(const NodeId& node) {
   constexpr int kFewestVoters = 3;
   const auto remains = [this](const NodeId& id) { return !absences_.Failed(id); };
-  return platform_.process.began_empty && unwilling_.empty() &&
+  return platform_.process.began_empty && unwilling_.empty() && table_.slots().CountOf(node) == 0 &&
          std::ranges::count_if(View().voters(), remains) >= kFewestVoters;
 }
 

@@ -75,7 +75,7 @@ class SwitchingDecider final : public GossipDecider {
   bool SealLacksMajority() const;
   bool MayAgreeTo(const Version& first);
   bool TakesPartNow(const NodeId& node);
-  bool MayLeaveOutEarly();
+  bool MayLeaveOutEarly(const NodeId& node);
   void Explain(const std::string& why);
   Seal OwnSeal();
   std::optional<VoteLedgerState> Ledger() const;
