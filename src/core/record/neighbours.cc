@@ -192,11 +192,13 @@ std::vector<GossipEntry> Neighbours::GossipFor(const NodeId& peer, bool peer_sea
         {node.id, node.bus, node.client, node.role, node.health, absl::Hours(1), node.voting});
   };
   // A peer without bulletins may have no other way to learn that a voter has moved. A new node
-  // needs the controller's address in order to become a member.
+  // needs the controller's address in order to become a member. A peer that reaches no majority
+  // also hears which voters this node misses, or health::VotersAreThere() would count them.
   const bool lacks_bulletins = peer_searches || metadata_.content().Find(peer) == nullptr;
   for (const NodeId& id : lacks_bulletins ? voters_ : std::vector<NodeId>()) {
     const KnownNode* node = table_.Find(id);
-    if (node != nullptr && node->linked && node->health == Health::kOnline) tell(*node);
+    if (node == nullptr) continue;
+    if (node->health == Health::kOnline ? node->linked : peer_searches) tell(*node);
   }
   // Voters tell each other of a suspicion at once. This repeats it, because reports expire.
   if (!votes_ || !std::ranges::binary_search(voters_, peer)) return entries;
