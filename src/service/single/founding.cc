@@ -143,7 +143,8 @@ bool LeftNoCopy(const ClusterView& view, const NodeId& lost) {
   for (const auto& node : view.nodes()) {
     if (node->id == lost || node->id == view.self().id) continue;
     if (!HasSpoken(*node) || node->primary == lost) return false;
-    unfinished = unfinished || (TagOf(*node) && !node->primary && node->slot_count == 0);
+    const bool waits = node->primary ? node->primary == view.self().id : node->slot_count == 0;
+    unfinished = unfinished || (TagOf(*node) && waits);
   }
   return unfinished;
 }
@@ -198,6 +199,20 @@ std::optional<NodeId> FormerSelf(const Founding& founding, const ClusterView& vi
   for (const auto& node : view.nodes()) {
     if (node->bus == view.self().bus && node->health == Health::kFail && node->slot_count == 0 &&
         (covered || LeftNoCopy(view, node->id)))
+      return node->id;
+  }
+  return std::nullopt;
+}
+
+std::optional<NodeId> ReturnedPrimary(const Founding& founding, const ClusterView& view) {
+  const NodeView& self = view.self();
+  if (!founding.allow_record || view.record() != nullptr || !self.primary || self.term.value != 0)
+    return std::nullopt;
+  const NodeView* lost = view.Find(*self.primary);
+  if (lost == nullptr || lost->health != Health::kFail) return std::nullopt;
+  for (const auto& node : view.nodes()) {
+    if (node.get() != lost && node->bus == lost->bus && HasSpoken(*node) && TagOf(*node) &&
+        TagOf(*node) == TagOf(*lost))
       return node->id;
   }
   return std::nullopt;

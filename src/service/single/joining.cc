@@ -31,7 +31,7 @@ Joining::Joining(ServiceContext& context, Founding founding)
   (void)context_.node().Reconfigure(options);
 }
 
-void Joining::Tick() {
+void Joining::Tick(bool has_data) {
   const std::shared_ptr<const ClusterView> view = context_.View();
   const Instant now = context_.Now();
   founding_.allow_record = context_.node().options().allow_record;
@@ -49,6 +49,9 @@ void Joining::Tick() {
       NoteMissingFounders(founding_, *view, missing_);
     meet({missing_.begin(), missing_.end()});
     if (const auto former = FormerSelf(founding_, *view)) (void)context_.node().Forget(*former);
+    // A replica with data is elected instead.
+    const auto primary = has_data ? std::nullopt : ReturnedPrimary(founding_, *view);
+    if (primary) (void)context_.node().Replicate(*primary);
   }
   if (placed_) return;
   if (!slots_owned_since_ && view->slots().AssignedCount() == kSlotCount) {

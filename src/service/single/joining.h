@@ -17,8 +17,9 @@ class Joining {
   // `context` must outlive this object.
   Joining(ServiceContext& context, Founding founding);
 
-  // What the node refuses now is tried again at the next tick.
-  void Tick();
+  // What the node refuses now is tried again at the next tick. `has_data`: this node has a
+  // complete copy of its shard.
+  void Tick(bool has_data);
   bool placed() const { return placed_; }
 
  private:

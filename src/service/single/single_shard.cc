@@ -26,7 +26,7 @@ void SingleShard::OnSeeds(int copies) {
 }
 
 void SingleShard::Tick(bool left) {
-  if (joining_ && !left) joining_->Tick();
+  if (joining_ && !left) joining_->Tick(shard_.has_data());
   if (seeds_ && !left) WatchPrimary();
   shard_.Tick();
   if (keeper_ && !left) keeper_->Tick();
