@@ -186,6 +186,27 @@ TEST_CASE("A founder forgets its former id amid the founding, unless a node may 
   CHECK(former() == std::nullopt);
 }
 
+TEST_CASE("A replica without a term follows the founder that has returned for its primary") {
+  Fixture f;
+  f.nodes.Replica(7, 1);
+  f.nodes[7].primary.reset();
+  f.nodes[7].role = Role::kPrimary;
+  f.nodes[7].bus = f.nodes[1].bus;
+  f.nodes[7].health = Health::kFail;
+  f.nodes[6].primary = TestNode(7);
+  f.nodes[1].details.metadata[Service::kFounder] = "0/6";
+  f.nodes[7].details.metadata[Service::kFounder] = "0/6";
+  const auto returned = [&] { return ReturnedPrimary(f.founding, *f.nodes.As(6)); };
+  CHECK(returned() == TestNode(1));
+  SECTION("the replica knows of a term") { f.nodes[6].term = Epoch{1}; }
+  SECTION("the primary is only suspected") { f.nodes[7].health = Health::kPfail; }
+  SECTION("another founder has taken the address") {
+    f.nodes[1].details.metadata[Service::kFounder] = "1/6";
+  }
+  SECTION("there will be no record") { f.founding.allow_record = false; }
+  CHECK(returned() == std::nullopt);
+}
+
 TEST_CASE("Before the record, no node chooses a shard while a primary has failed") {
   Fixture f;
   f.Own(1, 0, 8000);

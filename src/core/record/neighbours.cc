@@ -193,7 +193,7 @@ std::vector<GossipEntry> Neighbours::GossipFor(const NodeId& peer, bool peer_sea
   };
   // A peer without bulletins may have no other way to learn that a voter has moved. A new node
   // needs the controller's address in order to become a member. A peer that reaches no majority
-  // also hears which voters this node misses, or health::VotersAreThere() would count them.
+  // also hears which voters are PFAIL or FAIL here, or health::VotersAreThere() would count them.
   const bool lacks_bulletins = peer_searches || metadata_.content().Find(peer) == nullptr;
   for (const NodeId& id : lacks_bulletins ? voters_ : std::vector<NodeId>()) {
     const KnownNode* node = table_.Find(id);

@@ -53,8 +53,8 @@ void NoteMissingFounders(const Founding& founding, const ClusterView& view,
 // for that id. Once there is a record, the controller removes failed members.
 std::optional<NodeId> FormerSelf(const Founding& founding, const ClusterView& view);
 
-// The new id of this replica's primary, if that founder has lost its disk before the shard's first
-// term. Such a shard has no safe write, so a replica without data may begin anew with that node.
+// The new id of this replica's primary, if that founder has lost its disk and this replica knows
+// of no term. Such a replica has confirmed no safe write, so it may follow the new id.
 std::optional<NodeId> ReturnedPrimary(const Founding& founding, const ClusterView& view);
 
 // Refuses the removal of a founder that the others wait for. `founders`: buses, if there is a list.
