@@ -30,7 +30,14 @@ GuestKeeper::GuestKeeper(ServiceContext& context, int copies)
     : context_(context),
       ports_(context.ports().guest),
       copies_(copies),
-      files_(ports_ != nullptr && ports_->HasState() ? Files::kNeeded : Files::kNone) {}
+      files_(ports_ != nullptr ? FindFiles(*ports_) : Files::kNone) {}
+
+GuestKeeper::Files GuestKeeper::FindFiles(GuestPorts& ports) {
+  if (ports.HasState()) return Files::kNeeded;
+  const auto stored = Guarded([&] { return ports.machines().Stored(); });
+  const bool stray = stored.ok() && std::ranges::count(*stored, GuestStoreId()) > 0;
+  return stray ? Files::kStray : Files::kNone;
+}
 
 GuestPolicy GuestKeeper::Policy(const ClusterView& view) const {
   const Options& options = context_.node().options();
@@ -67,7 +74,7 @@ void GuestKeeper::Tick() {
   if (record == nullptr || record->hosting == nullptr) return;
   const std::optional<Departure>& departure = record->hosting->departure;
   if (departure == Departure::kStop) return;
-  if (files_ == Files::kNeeded || (decision.host && !departure)) Open(decision.host);
+  if (files_ != Files::kNone || (decision.host && !departure)) Open(decision.host);
 }
 
 void GuestKeeper::WatchDials(const ClusterView& view) {
@@ -133,6 +140,13 @@ absl::Status GuestKeeper::Start(std::unique_ptr<StateMachine> opened,
   if (opened == nullptr) return absl::InternalError("StateMachines::Open has returned null");
   const std::shared_ptr<StateMachine> machine = std::move(opened);
   in_use_ = machine;
+  if (files_ == Files::kStray) {
+    // A store with data has lost its state file in another way, and an operator may want that data.
+    const auto empty = Guarded(
+        [&] { return absl::StatusOr<bool>(machine->IsEmpty() || machine->Bookmark().empty()); });
+    files_ = empty.value_or(false) ? Files::kObsolete : Files::kNone;
+    return absl::OkStatus();
+  }
   // A guest that resumes has its shard, or leaves.
   const bool is_new = std::exchange(files_, Files::kNeeded) == Files::kNone;
   CLUSTERKIT_ASSIGN_OR_RETURN(std::unique_ptr<GuestPorts::Wiring> wiring, ports_->Wire());

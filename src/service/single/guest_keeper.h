@@ -32,6 +32,11 @@ class GuestKeeper {
   ShardReplica* replica() const { return guest_ != nullptr ? &guest_->replica() : nullptr; }
 
  private:
+  // What the disk holds of a guest. kStray is a store without a state file, which a crash between
+  // the creation of the two leaves behind.
+  enum class Files : uint8_t { kNone, kNeeded, kStray, kObsolete };
+
+  static Files FindFiles(GuestPorts& ports);
   GuestPolicy Policy(const ClusterView& view) const;
   // Keeps kCannotDialKey up to date.
   void WatchDials(const ClusterView& view);
@@ -49,8 +54,7 @@ class GuestKeeper {
   GuestPorts* const ports_;
   const int copies_;
   GuestPlan plan_;
-  // What the disk holds of a guest.
-  enum class Files : uint8_t { kNone, kNeeded, kObsolete } files_;
+  Files files_;
   std::unique_ptr<Guest> guest_;
   std::weak_ptr<StateMachine> in_use_;  // Also by a sync of a guest that has ended.
   bool listed_ = false;     // The view has a guest at this address, perhaps one of a lost disk.
