@@ -181,6 +181,7 @@ void SharedLinks::OnLinkUp(LinkId link) {
   const auto found = connections_.find(link);
   if (found == connections_.end() || !found->second.dialled) return;
   found->second.up = true;
+  found->second.heard = context_.Now();  // The first answer takes a round trip of its own.
   transport_->Send(link, std::string(kGreeting));
   FlushSoon();
 }
