@@ -19,7 +19,8 @@ clusterkit_test(deployment_test LABEL sim
           undialled_members_test.cc group_life_test.cc ending_calls_test.cc outage_test.cc
           group_handle_test.cc group_status_test.cc dropped_seeker_test.cc
           lost_state_files_test.cc distance_test.cc server_log_test.cc dead_voter_test.cc
-          handover_test.cc recover_plan_test.cc remove_test.cc ../wire/allocation_meter.cc
+          handover_test.cc overload_test.cc recover_plan_test.cc remove_test.cc
+          ../wire/allocation_meter.cc
   LINK clusterkit::sim clusterkit::server clusterkit::wire)
 # For the simulated operator. The objects of `ops` are in the simulator already.
 target_include_directories(deployment_test SYSTEM PRIVATE

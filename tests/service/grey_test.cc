@@ -1,7 +1,6 @@
 // A node that is slow or busy, and not dead.
 
 #include <algorithm>
-#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -115,26 +114,6 @@ TEST_CASE("a slow primary is set aside although it leads the only shard that is 
   CHECK(nodes.OnProbation() == std::set{slow});
 }
 
-TEST_CASE("idle nodes bear with the primary of the only written shard while it takes a burst") {
-  GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
-  nodes.asks = false;
-  nodes.cluster.Advance(absl::Seconds(2));
-  const placement::Shard shard = nodes.Shards().front();
-  const Name busy = nodes.MachineOf(shard.primary);
-  for (int round = 0; round < 15; ++round) {
-    for (int write = 0; write < 600; ++write) {
-      nodes.service(busy).Write(shard.slots.Ranges().front().first, kCount, Safety::kSafe,
-                                [](const Outcome&) {});
-    }
-    nodes.cluster.Advance(absl::Milliseconds(10));
-    nodes.cluster.Pause(busy);
-    nodes.cluster.Advance(absl::Milliseconds(150));
-    nodes.cluster.Resume(busy);
-    REQUIRE(nodes.Holds(busy, /*in_sync=*/true) == 6);
-  }
-  CHECK(nodes.OnProbation().empty());
-}
-
 TEST_CASE("nobody is set aside if all disks are slow, or if one node pauses once") {
   GreyNodes nodes(3);
   nodes.cluster.Pause("n1");
@@ -157,64 +136,6 @@ TEST_CASE("nobody stays aside if all links lose frames alike") {
   nodes.cluster.SetDefaultFaults({.loss_per_mille = 10});
   nodes.cluster.Advance(absl::Seconds(30));
   CHECK_FALSE(nodes.Within(absl::Seconds(40), [&] { return !nodes.OnProbation().empty(); }));
-}
-
-TEST_CASE("under overload a disk may stand still now and then, but may not hang or stay slow") {
-  Deployed::Setup setup = GreyNodes::SetupOf(3, absl::Minutes(5), absl::Seconds(15));
-  setup.service.max_log_bytes = 2 << 20;  // A shard has about 20 writes on their way.
-  GreyNodes nodes(std::move(setup));
-  nodes.asks = false;
-  for (const Name& name : nodes.Running()) nodes.SetSync(name, 40);
-  std::map<ShardId, int> open;
-  int done = 0;
-  const auto flood = [&](int millis) {
-    for (; millis > 0; millis -= 50) {
-      for (const placement::Shard& shard : nodes.Shards()) {
-        const auto end = [&, id = shard.id](const Outcome& outcome) {
-          --open[id];
-          done += outcome.kind == Outcome::Kind::kDone ? 1 : 0;
-        };
-        for (int room = 100 - std::exchange(open[shard.id], 100); room > 0; --room) {
-          nodes.service(nodes.MachineOf(shard.primary))
-              .Write(shard.slots.Ranges().front().first, kCount, Safety::kSafe, end);
-        }
-      }
-      nodes.cluster.Advance(absl::Milliseconds(50));
-    }
-  };
-  flood(2500);
-  const auto sets = [&] {
-    std::vector<std::pair<uint64_t, uint64_t>> all;
-    for (const record::Row& row : nodes.View("n0")->record()->hosting->version->content->rows)
-      all.emplace_back(row.term.value, row.in_sync.version);
-    return all;
-  };
-  const auto before = sets();
-  for (int i = 0; i < 2; ++i) {
-    nodes.SetSync("n1", 1200);
-    flood(100);
-    nodes.SetSync("n1", 40);
-    flood(2600);
-  }
-  CHECK(sets() == before);
-  CHECK(nodes.OnProbation().empty());
-  if (GENERATE(false, true)) {
-    nodes.site("n1").faults.sync_hangs = true;
-    flood(2700);
-    // The copy that has left its sets does not enter them again.
-    const int by_then = done;
-    flood(800);
-    CHECK(done - by_then > 400);
-    flood(500);
-  } else {
-    nodes.SetSync("n1", 500);
-    for (int i = 0; i < 30 && nodes.Leads("n1") > 0; ++i) flood(1000);
-    CHECK(nodes.OnProbation() == std::set<Name>{"n1"});
-  }
-  CHECK(nodes.Leads("n1") == 0);
-  CHECK(nodes.Within(absl::Seconds(30), [&] {
-    return std::ranges::all_of(open, [](const auto& entry) { return entry.second == 0; });
-  }));
 }
 
 TEST_CASE("a node that is set aside counts again when another copy fails") {

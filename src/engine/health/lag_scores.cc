@@ -80,6 +80,11 @@ std::vector<record::SlowNode> LagScores::OnProbations(const std::vector<record::
   return news;
 }
 
+// A slow primary has a queue too, and must not hide behind the margins of overload.
+void LagScores::OnQueueMovedAt(const NodeId& primary, Instant now) {
+  if (Judge(EvidenceOn(primary, now)) == Condition::kHealthy) overload_.OnQueueMoved(now);
+}
+
 void LagScores::OnRoundTrip(const NodeId& node, absl::Duration length) {
   const auto found = peers_.find(node);
   if (found != peers_.end()) found->second.round_trip.Add(length);

@@ -58,6 +58,8 @@ class LagScores {
     slow_after_ = older ? std::max(configured_, kSlowAfterOfOlderReleases) : configured_;
   }
   void OnQueueMoved(Instant at) { overload_.OnQueueMoved(at); }
+  // The same has happened at a primary that this process follows.
+  void OnQueueMovedAt(const NodeId& primary, Instant now);
   void OnBurst(Instant now) {
     overload_.OnBurst(now);
     overloaded_ = true;

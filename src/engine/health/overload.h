@@ -1,4 +1,4 @@
-// Whether a process gets more requests than it can execute.
+// Whether the shards of a process get more requests than they can execute.
 
 #ifndef CLUSTERKIT_SRC_ENGINE_HEALTH_OVERLOAD_H_
 #define CLUSTERKIT_SRC_ENGINE_HEALTH_OVERLOAD_H_
@@ -15,6 +15,9 @@ namespace clusterkit::health {
 // Under overload, healthy disks stand still now and then, and the loss of a copy or a primary would
 // only add work. So the rules that judge copies are more patient. A queue that does not move shows
 // a fault, and a node that has just become slow is found before the overload has lasted.
+//
+// Clients soon have all their open requests waiting at the slowest primary, and the queues of the
+// other nodes run empty. So the queue of a shard counts at each node that has a copy of the shard.
 //
 // Thread-compatible.
 class Overload {

@@ -26,6 +26,7 @@ void CopySender::Send(LinkId link, Replica& replica, CopyMessage message, size_t
     records->time = std::exchange(replica.time_due, 0);
     records->echo = std::exchange(replica.echo_due, 0);
     records->probe = std::exchange(replica.probe_due, 0);
+    records->queue_moved = std::exchange(replica.queue_due, false);
   }
   const bool slots = std::holds_alternative<SlotsMessage>(message);
   replica.inflights.Add({bytes, slots, round_, std::max(ticked_at_, replica.heard)});
@@ -300,6 +301,11 @@ SlotDigests CopySender::NextDigests() {
   compare_next_.value = next % kSlotCount;
   if (next >= kSlotCount) ++compared_;
   return digests;
+}
+
+void CopySender::OnQueueMoved(Instant at) {
+  if (std::exchange(queue_moved_at_, at) == at) return;
+  for (auto& [link, replica] : replicas_) replica.queue_due = replica.version >= 2;
 }
 
 void CopySender::Tick(Instant now, uint64_t time, bool compares) {

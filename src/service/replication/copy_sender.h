@@ -72,6 +72,8 @@ class CopySender {
   bool IsIdle() const;
   // Writes to this slot have to wait until its snapshot has reached a replica.
   bool Holds(SlotId slot) const;
+  // The shard's queue of requests has last moved then. If that is news, the replicas are told.
+  void OnQueueMoved(Instant at);
   // Sends heartbeats and closes silent links. With `compares`, one replica also gets digests by
   // which it checks its data. `time` becomes RecordsMessage::time.
   void Tick(Instant now, uint64_t time = 0, bool compares = true);
@@ -159,7 +161,7 @@ class CopySender {
   absl::Duration timeout_;
   size_t most_deferred_bytes_;
   double rate_ = 0;
-  Instant ticked_at_ = Instant::InfinitePast();
+  Instant ticked_at_ = Instant::InfinitePast(), queue_moved_at_ = Instant::InfinitePast();
   Instant advanced_ = Instant::InfinitePast();
   uint64_t safe_ = 0;
   uint64_t round_ = 0;

@@ -115,7 +115,9 @@ struct FollowerProgress {
   std::optional<Snapshot> snapshot;
   // The slot whose many deferred entries the replica applies, until it takes this message.
   std::optional<std::pair<SlotId, uint64_t>> draining;
-  uint64_t time_due = 0, echo_due = 0, probe_due = 0;  // For the next RecordsMessage.
+  // For the next RecordsMessage.
+  uint64_t time_due = 0, echo_due = 0, probe_due = 0;
+  bool queue_due = false;
 
   // What the replica has said.
   ConfirmMessage confirmed;

@@ -7,6 +7,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "model/record_content.h"
 #include "service/wall_time.h"
 
 namespace clusterkit {
@@ -87,6 +88,10 @@ void FollowerRole::OnMessage(CopyMessage message, size_t bytes) {
     context_.HearTime(
         upstream_->leader, records->time,
         upstream_->dialled + absl::Microseconds(std::min(records->echo, kLatestTime)));
+    if (auto& lags = context_.process().lags; lags && records->queue_moved) {
+      const ShardId& shard = context_.control().assignment()->self.shard;
+      lags->OnQueueMovedAt(record::ReplicaAt(upstream_->leader, shard), context_.Now());
+    }
   }
   if (!upstream_->receiver.Queue(std::move(message), bytes).ok())
     return links_.HangUp(upstream_->link);

@@ -12,6 +12,7 @@ namespace clusterkit {
 namespace {
 
 constexpr uint64_t kLastPart = 1, kPartOfRequests = 2;
+constexpr uint64_t kQueueMoved = 1;
 
 struct WriteBody {
   BytesWriter& out;
@@ -77,7 +78,7 @@ struct WriteBody {
     out.At({message.term, message.safe});
     out.Number(message.records.count);
     out.Raw(message.records.bytes);
-    const bool longest = message.probe != 0 || message.echo != 0;
+    const bool longest = message.probe != 0 || message.echo != 0 || message.queue_moved;
     if (message.digests.Empty() && message.time == 0 && !longest) return;
     out.Number(message.digests.first.value);
     out.Number(message.digests.more ? 1 : 0);
@@ -86,7 +87,8 @@ struct WriteBody {
     for (const uint64_t digest : message.digests.digests) out.Number(digest);
     if (message.time != 0 || longest) out.Number(message.time);
     if (longest) out.Number(message.probe);
-    if (message.echo != 0) out.Number(message.echo);
+    if (message.echo != 0 || message.queue_moved) out.Number(message.echo);
+    if (message.queue_moved) out.Number(kQueueMoved);
   }
   void operator()(const OfferMessage& message) const {
     out.Number(message.slot.value);
@@ -209,6 +211,7 @@ void Read(BytesReader& in, RecordsMessage& message) {
   if (!in.rest().empty()) message.time = in.Number(kLatestTime);
   if (!in.rest().empty()) message.probe = in.Number();
   if (!in.rest().empty()) message.echo = in.Number();
+  if (!in.rest().empty()) message.queue_moved = (in.Number() & kQueueMoved) != 0;
 }
 
 void Read(BytesReader& in, OfferMessage& message) {

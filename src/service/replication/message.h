@@ -110,6 +110,7 @@ struct RecordsMessage {
   // reading. Zero: none had, or the leader is of release 0.3. ConfirmMessage::taken does the same
   // for the other direction.
   uint64_t echo = 0;
+  bool queue_moved = false;  // Since the last such message. See health::Overload.
 };
 
 // What does the target have of a slot that is to move, or was handed off?

@@ -18,7 +18,10 @@ void ShardReplica::Tick(bool compares) {
   requests_.RetryHeld();
   replies_.FailLate();
   requests_.RefuseLate();
-  if (auto& lags = context_.process().lags) lags->OnQueueMoved(requests_.moved_at());
+  if (auto& lags = context_.process().lags) {
+    lags->OnQueueMoved(requests_.moved_at());
+    if (leads()) leader()->sender().OnQueueMoved(requests_.moved_at());
+  }
   Report();
   Flush();
 }
