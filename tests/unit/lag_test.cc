@@ -95,6 +95,21 @@ std::vector<int> LateCopies(const std::vector<int>& millis, bool backlogged = fa
   return late;
 }
 
+TEST_CASE("the queue of another primary shows overload, unless that primary is late itself") {
+  Scored process;
+  const bool late = GENERATE(false, true);
+  process.Stall(2, Milliseconds(late ? 100 : 0));
+  for (int step = 0; step < 20; ++step) {
+    process.Stall(2, Milliseconds(late ? 100 : 0));
+    process.Pass(Milliseconds(late ? 50 : 150));
+    process.scores.OnQueueMovedAt(Node(2), process.now);
+  }
+  CHECK(process.scores.overloaded() == !late);
+  CHECK(process.IsSlow(2) == late);
+  process.Pass(kOverloadEnds);
+  CHECK_FALSE(process.scores.overloaded());
+}
+
 TEST_CASE("nodes that are late in turn, as on a saturated machine, are not kept out of sync") {
   Scored f;
   int suspicions = 0;
