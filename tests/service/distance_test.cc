@@ -1,5 +1,6 @@
 // Nodes that are far away, zones that should lead, and writes that must reach a second zone.
 
+#include <cstdint>
 #include <optional>
 #include <set>
 #include <string>
@@ -174,6 +175,24 @@ TEST_CASE("idle shards send their heartbeats together, and a few times a second"
   nodes.cluster.Advance(absl::Seconds(10));
   // A heartbeat and its answer at each tick would alone be 2,400 frames.
   CHECK(nodes.cluster.frames_sent() - before < 2000);
+}
+
+TEST_CASE("a replica with a connection of its own waits for the first answer of a far primary") {
+  Deployed::Setup setup{.founder_copies = 3, .service = {}};
+  setup.node.node_timeout = absl::Seconds(1);
+  Deployed nodes(std::move(setup));
+  REQUIRE(nodes.Settle() == kFine);
+  Name primary, replica;
+  for (const Name& name : nodes.Running())
+    (nodes.service(name).status().leads ? primary : replica) = name;
+  REQUIRE(nodes.service(primary).status().replicas.size() == 2);
+  // Connecting and the first answer take a round trip each, and together more than the timeout.
+  nodes.cluster.SetFaults(primary, replica, {.latency = absl::Milliseconds(315)});
+  nodes.cluster.SetFaults(replica, primary, {.latency = absl::Milliseconds(315)});
+  nodes.Restart(replica);
+  const auto safe = [&](const Name& name) { return nodes.service(name).status().safe; };
+  const uint64_t before = safe(primary);
+  CHECK(nodes.Within(absl::Seconds(10), [&] { return safe(replica) > before; }));
 }
 
 }  // namespace

@@ -70,6 +70,7 @@ bool FollowerRole::KeepEarlyFollower(LinkId link, const FollowMessage& follow) {
 
 void FollowerRole::OnLinkUp() {
   CLUSTERKIT_CHECK(upstream_);
+  last_try_ = context_.Now();  // The first answer takes a round trip of its own.
   time_due_ = true;
   copy_.comparison().TakeCopiedMore();  // That was about an earlier leader.
   links_.Send(upstream_->link, upstream_->receiver.Request(context_.Assignment()->self.id));
