@@ -142,6 +142,7 @@ absl::Status GuestKeeper::Start(std::unique_ptr<StateMachine> opened,
   in_use_ = machine;
   if (files_ == Files::kStray) {
     // A store with data has lost its state file in another way, and an operator may want that data.
+    // Data without a bookmark counts as none, because any copy would replace such data.
     const auto empty = Guarded(
         [&] { return absl::StatusOr<bool>(machine->IsEmpty() || machine->Bookmark().empty()); });
     files_ = empty.value_or(false) ? Files::kObsolete : Files::kNone;
