@@ -56,7 +56,8 @@ TEST_CASE("the node that a primary reports is set aside, unless that primary rep
   CHECK(verdicts.Wait().empty());
   verdicts.Say(3, {});
   const bool two = GENERATE(false, true);
-  verdicts.Say(1, {{2, LagReport::kTooMuch}, {3, two ? 3 : 1}, {77, LagReport::kTooMuch}});
+  verdicts.Say(
+      1, {{2, LagReport::kTooMuch}, {3, two ? LagReport::kTooMuch : 1}, {77, LagReport::kTooMuch}});
   CHECK(verdicts.Wait(absl::Seconds(two ? 1 : 3)) == std::vector{Node(two ? 1 : 2)});
 }
 
@@ -64,7 +65,7 @@ TEST_CASE("evidence from one link waits for two seconds, in which other links ma
   Verdicts verdicts;
   verdicts.Say(1, {{2, LagReport::kTooMuch}});
   verdicts.Say(2, {{1, LagReport::kTooMuch / 2}});
-  verdicts.Say(3, {{2, 2}});  // One retransmission is no second link.
+  verdicts.Say(3, {{2, LagReport::kTooMuch - 1}});  // Below the limit, it is no second link.
   CHECK(verdicts.Wait(absl::Seconds(2)).empty());
   verdicts.Say(3, {});
   SECTION("no other link is slow") { CHECK(verdicts.Wait() == std::vector{Node(2)}); }
@@ -102,7 +103,7 @@ TEST_CASE("a node that two primaries report, or that reports its own disk, is se
   Verdicts verdicts;
   const uint8_t sender = GENERATE(1, 2);
   verdicts.Say(sender, {{2, LagReport::kTooMuch}});
-  if (sender == 1) verdicts.Say(3, {{2, LagReport::kTooMuch / 2}});
+  if (sender == 1) verdicts.Say(3, {{2, LagReport::kTooMuch}});
   CHECK(verdicts.Wait() == std::vector{Node(2)});
 }
 
@@ -175,6 +176,7 @@ TEST_CASE("a node that restarts more often than its probation lasts still return
 TEST_CASE("a node is far only while its distance explains the waits of all primaries") {
   Verdicts verdicts;
   verdicts.Say(1, {{2, LagReport::kTooMuch}}, /*wait_ms=*/0);
+  REQUIRE(verdicts.Wait(absl::Seconds(3)) == std::vector{Node(2)});
   for (const int wait_ms : {0, 300, 0}) {
     verdicts.Say(3, {{2, LagReport::kTooMuch / 2}}, wait_ms);
     CHECK(verdicts.Wait() == std::vector{Node(2)});

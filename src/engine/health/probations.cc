@@ -18,13 +18,14 @@ using record::LagReport;
 using record::SlowNode;
 
 constexpr auto kStillSlow = static_cast<uint64_t>(LagReport::kTooMuch * kShareStillSlow);
-constexpr auto kSlowLink = static_cast<uint64_t>(LagReport::kTooMuch * kShareOfSlowLink);
 
 struct Suspect {
   double blame = 0;
-  bool proven = false;
   absl::Duration wait;
-  absl::btree_set<NodeId> other_ends;  // Of its slow links. The node itself stands for its disk.
+  // Of its links whose score has reached the limit. The node itself stands for its disk.
+  absl::btree_set<NodeId> other_ends;
+
+  bool proven() const { return !other_ends.empty(); }
 };
 
 struct StillSlow {
@@ -52,9 +53,8 @@ void Weigh(const NodeId& sender, const LagReport& lag, bool mutual, const Conten
   if (content.IsOnProbation(sender)) return;
   const auto blame = [&](const NodeId& node, const NodeId& other_end, double share) {
     Suspect& suspect = charges.suspects[node];
-    if (lag.level >= kSlowLink) suspect.other_ends.insert(other_end);
+    if (lag.level >= LagReport::kTooMuch) suspect.other_ends.insert(other_end);
     suspect.blame += share * static_cast<double>(lag.level);
-    suspect.proven = suspect.proven || lag.level >= LagReport::kTooMuch;
     if (lag.level >= kStillSlow) suspect.wait = std::max(suspect.wait, lag.wait);
   };
   blame(lag.node, sender, 1);
@@ -89,9 +89,9 @@ Charges Gather(const Content& content, HeardFrom heard) {
 // The proven suspect with the most blame.
 std::optional<NodeId> Worst(const Charges& charges) {
   const auto worst = std::ranges::max_element(charges.suspects, {}, [](const auto& entry) {
-    return std::pair(entry.second.proven, entry.second.blame);
+    return std::pair(entry.second.proven(), entry.second.blame);
   });
-  if (worst == charges.suspects.end() || !worst->second.proven) return std::nullopt;
+  if (worst == charges.suspects.end() || !worst->second.proven()) return std::nullopt;
   return worst->first;
 }
 
@@ -178,7 +178,7 @@ std::vector<NodeId> Probations::Advance(HeardFrom heard, record::Proposal& propo
   absl::erase_if(proven_at_,
                  [&](const auto& entry) { return !charges.suspects.contains(entry.first); });
   for (const auto& [id, suspect] : charges.suspects) {
-    if (suspect.proven) proven_at_.try_emplace(id, now);
+    if (suspect.proven()) proven_at_.try_emplace(id, now);
   }
   if (const std::optional<NodeId> worst = Worst(charges)) {
     const Suspect& suspect = charges.suspects.at(*worst);

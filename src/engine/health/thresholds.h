@@ -97,11 +97,8 @@ inline constexpr absl::Duration kSampleValidity = absl::Seconds(1);
 // because the round trip during which a route changes is long in one direction only.
 inline constexpr double kShareOfDistance = 0.4;
 // Either end of a slow link may be at fault. A lossy node's other links show that within a few
-// retransmissions of TCP.
+// retransmissions of TCP. A score that chance has raised on one link falls again meanwhile.
 inline constexpr absl::Duration kWaitForOtherLinks = absl::Seconds(2);
-// A second link that reaches this share of the limit ends that wait. With the defaults, a single
-// retransmission of TCP scores 0.4, and must not end the wait.
-inline constexpr double kShareOfSlowLink = 0.5;
 // A report of this share of the limit keeps a node on probation. Less may be a healthy one's
 // hiccup.
 inline constexpr double kShareStillSlow = 1.0 / 3;
