@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/health/thresholds.h"
 #include "support/catch.h"
 #include "unit/test_record.h"
 
@@ -85,13 +86,31 @@ TEST_CASE("evidence from one link waits for two seconds, in which other links ma
     CHECK(verdicts.Wait(absl::Seconds(2)).empty());
     CHECK(verdicts.Wait() == std::vector{Node(4)});
   }
-  SECTION("the wait begins again when all evidence was gone, or under a new controller") {
+  SECTION("a link that reaches its limit again within half a minute does not wait again") {
+    verdicts.Say(1, {});
+    verdicts.Say(2, {});
+    CHECK(verdicts.Wait(absl::Seconds(20)).empty());
+    verdicts.Say(1, {{2, LagReport::kTooMuch}});
+    CHECK(verdicts.Wait() == std::vector{Node(2)});
+  }
+  SECTION("a verdict makes the evidence against other nodes wait again") {
+    verdicts.Say(1, {});
+    verdicts.Say(2, {});
+    verdicts.Say(4, {{4, LagReport::kTooMuch}});
+    REQUIRE(verdicts.Wait() == std::vector{Node(4)});
+    verdicts.Say(4, {});
+    REQUIRE(verdicts.Wait(verdicts.options.node_timeout + absl::Seconds(2)).empty());
+    verdicts.Say(1, {{2, LagReport::kTooMuch}});
+    CHECK(verdicts.Wait(absl::Seconds(2)).empty());
+    CHECK(verdicts.Wait() == std::vector{Node(2)});
+  }
+  SECTION("the wait begins again when all evidence is long gone, or under a new controller") {
     if (GENERATE(false, true)) {
       verdicts.slow.Restart();
     } else {
       verdicts.Say(1, {});
       verdicts.Say(2, {});
-      verdicts.Wait();
+      verdicts.Wait(health::kHabitWithin);
       verdicts.Say(1, {{2, LagReport::kTooMuch}});
     }
     CHECK(verdicts.Wait(absl::Seconds(2)).empty());

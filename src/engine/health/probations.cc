@@ -175,8 +175,10 @@ std::vector<NodeId> Probations::Advance(HeardFrom heard, record::Proposal& propo
     }
   }
   changed = changed || !returned.empty() || slow.size() != content.slow.size();
-  absl::erase_if(proven_at_,
-                 [&](const auto& entry) { return !charges.suspects.contains(entry.first); });
+  // The scores of a node that pauses again and again fall to zero between its pauses.
+  absl::erase_if(proven_at_, [&](const auto& entry) {
+    return !charges.suspects.contains(entry.first) && now - entry.second > kHabitWithin;
+  });
   for (const auto& [id, suspect] : charges.suspects) {
     if (suspect.proven()) proven_at_.try_emplace(id, now);
   }
@@ -194,6 +196,7 @@ std::vector<NodeId> Probations::Advance(HeardFrom heard, record::Proposal& propo
       PutOnProbation(*worst, suspect.wait, slow);
       accusers_[*worst] = suspect.other_ends;
       recoveries_.erase(*worst);
+      proven_at_.clear();  // The verdict may explain the evidence against other nodes.
       changed = true;
     }
   }

@@ -23,7 +23,7 @@ namespace clusterkit::health {
 // time doubles with each relapse. A restart interrupts the time, and does not begin it anew. A node
 // returns at once if its only known accuser is put on probation, because the fault was at that end.
 //
-// Thread-compatible. Keeps one entry for each member that is a suspect, or lately was on probation.
+// Thread-compatible. Keeps one entry for each member that lately was a suspect or on probation.
 class Probations {
  public:
   explicit Probations(const Options& options) : options_(options) {}  // Outlives this.
@@ -59,7 +59,9 @@ class Probations {
   absl::btree_map<NodeId, Recovery> recoveries_;
   // For how much longer a node on probation has seemed far than slow, within a node timeout of 0.
   absl::btree_map<NodeId, absl::Duration> far_balances_;
-  absl::btree_map<NodeId, Instant> proven_at_;  // Is kept while any report concerns the node.
+  // When a link of the node first reached its limit. An entry is kept for kHabitWithin, and then
+  // while any report concerns the node.
+  absl::btree_map<NodeId, Instant> proven_at_;
   // The members that have caused a node's probation, or have found the node slow since. A set
   // stops growing at two, because only a single accuser matters.
   absl::btree_map<NodeId, absl::btree_set<NodeId>> accusers_;
