@@ -220,6 +220,28 @@ TEST_CASE("a voter stands as soon as its candidate has won and resigned, unless 
   CHECK((f.voter.role() == Role::kPreCandidate) == (last == Role::kFollower));
 }
 
+TEST_CASE("the voters stand in short turns after their controller has resigned") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  const Options defaults;
+  Consensus last(defaults, Consensus::Join(OneVoter::SeatOf(3), OneVoter::VersionAt({2, 4})),
+                 Instant());
+  const bool first_is_online = GENERATE(false, true);
+  std::vector<NodeId> online = {TestNode(2)};
+  if (first_is_online) online.insert(online.begin(), TestNode(1));
+  f.note.term = 2;
+  for (const Role role : {Role::kController, Role::kFollower}) {
+    f.note.role = role;
+    REQUIRE(last.OnNote(f.note, Instant()).ok());
+    last.Advance({online, Instant()}, rng);
+  }
+  CHECK(last.role() == (first_is_online ? Role::kFollower : Role::kPreCandidate));
+  // A whole RankUnit would delay each graceful stop during which the first voter is slow.
+  last.Advance({online, Instant() + defaults.RankUnit() / 10}, rng);
+  CHECK(last.role() == Role::kPreCandidate);
+}
+
 TEST_CASE("a controller that has heard no majority lets the other voters stand first") {
   using Role = Consensus::Role;
   OneVoter f;

@@ -77,8 +77,9 @@ absl::Status Consensus::OnNote(const Note& note, Instant now) {
     rests_until_ = now;  // A voter rests so that an election can end, and this one has ended.
     Become(Role::kFollower);
   } else if (controller_ == from && note.role != Role::kCandidate) {
-    // The controller has resigned or restarted. A candidate's note would predate its win.
-    controller_.reset();
+    // The controller has resigned or restarted. A candidate's note would predate its win. All
+    // voters get this note at about the same time, so short turns keep them apart.
+    DropController(now, std::min(options_->RankUnit(), health::kTick));
   }
   if (note.role == Role::kCandidate) ConsiderVote(note, now);
   // A pre-vote for an earlier round may be older than the present controller. An older release
@@ -148,21 +149,10 @@ void Consensus::OnSaved(State state) {
 // --- Roles ---------------------------------------------------------------------------------------
 
 Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
-  const auto online = [&](const NodeId& id) {
-    return std::ranges::binary_search(situation.online, id);
-  };
   FollowOnline(situation);
-  if (controller_ &&
-      (!online(*controller_) || situation.now - controller_heard_ > options_->node_timeout)) {
-    // The voters stand one after the other, in the order of the list.
-    const auto precedes = [&](const Seat& seat) {
-      return seat < state_.self && seat.node != *controller_ && online(seat.node);
-    };
-    const auto rank = std::ranges::count_if(state_.accepted->voters, precedes);
-    rests_until_ = std::max(rests_until_, situation.now + options_->RankUnit() * rank);
-    controller_.reset();
-    absl::erase_if(asking_, [this](const NodeId& id) { return !peers_.at(id).asks_pre_vote; });
-    for (const NodeId& id : asking_) Tell(id);
+  if (controller_ && (!peers_.contains(*controller_) ||
+                      situation.now - controller_heard_ > options_->node_timeout)) {
+    DropController(situation.now, options_->RankUnit());
   }
   if (role_ != Role::kController) Campaign(situation, rng);
   if (role_ == Role::kController) Control(situation.now);
@@ -172,6 +162,19 @@ Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
   WriteNotes(situation, decision);
   touched_.clear();
   return decision;
+}
+
+// The voters stand one `turn` after the other, in the order of the list. If they stood at once,
+// each could win and be deposed by the next.
+void Consensus::DropController(Instant now, absl::Duration turn) {
+  const auto precedes = [this](const Seat& seat) {
+    return seat < state_.self && seat.node != *controller_ && peers_.contains(seat.node);
+  };
+  const auto rank = std::ranges::count_if(state_.accepted->voters, precedes);
+  rests_until_ = std::max(rests_until_, now + turn * rank);
+  controller_.reset();
+  absl::erase_if(asking_, [this](const NodeId& id) { return !peers_.at(id).asks_pre_vote; });
+  for (const NodeId& id : asking_) Tell(id);
 }
 
 void Consensus::FollowOnline(const Situation& situation) {

@@ -150,6 +150,7 @@ class Consensus {
   void TakeVersions(const Note& note);
   void Accept(VersionPtr version);
   void ConsiderVote(const Note& note, Instant now);
+  void DropController(Instant now, absl::Duration turn);
   void FollowOnline(const Situation& situation);
   void WriteNotes(const Situation& situation, Decision& decision);
   void Campaign(const Situation& situation, Rng& rng);
