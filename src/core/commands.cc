@@ -134,6 +134,8 @@ absl::Status NodeCore::Impl::SetConfigEpoch(Epoch epoch, Instant now) {
 
 absl::Status NodeCore::Impl::Failover(FailoverMode mode, Instant now) {
   Begin(now);
+  // A takeover needs no votes, so nothing else keeps a node that has left from claiming slots.
+  if (process_.gone) return absl::FailedPreconditionError("this node has stopped");
   if (IsPrimary()) return absl::FailedPreconditionError("this node is a primary");
   const KnownNode* primary = self().primary ? table().Find(*self().primary) : nullptr;
   if (primary == nullptr) return absl::NotFoundError("the primary of this node is not known");
