@@ -349,6 +349,26 @@ TEST_CASE("Messages between copies are refused when they are cut or strange") {
   CHECK_FALSE(DecodeCopyMessage(std::string("\x05\x01\x01\xff\xff\xff\xff\x7f", 8)).ok());
 }
 
+TEST_CASE("The flag of a leader's queue is appended to the fields that older releases read") {
+  RecordsMessage sent{Epoch{3}, 4, {}};
+  sent.time = GENERATE(0, 5);
+  sent.probe = GENERATE(0, 6);
+  sent.echo = GENERATE(0, 7);
+  const std::string without = EncodeCopyMessage(sent);
+  sent.queue_moved = true;
+  const std::string with = EncodeCopyMessage(sent);
+  CHECK(with.starts_with(without));
+  for (const std::string& frame : {without, with}) {
+    const auto read = DecodeCopyMessage(frame);
+    REQUIRE(read.ok());
+    const auto& got = std::get<RecordsMessage>(*read);
+    CHECK(got.queue_moved == (frame == with));
+    CHECK(got.time == sent.time);
+    CHECK(got.probe == sent.probe);
+    CHECK(got.echo == sent.echo);
+  }
+}
+
 TEST_CASE("A message without the digest of the slot that is compared changes nothing") {
   TestCopy leader(1), replica(2);
   leader.Lead(1);
