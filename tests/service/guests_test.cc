@@ -113,6 +113,24 @@ TEST_CASE("a shard that has lost one of two nodes takes writes after one node ti
   CHECK(f.Check() == kFine);
 }
 
+TEST_CASE("a guest stands in while the two nodes of a shard do not reach each other") {
+  Formed f;
+  const std::vector<Name> nodes = f.NodesOf(kLow);
+  f.cluster.SetFaults(nodes[0], nodes[1], {.cut = true});
+  if (GENERATE(false, true)) f.cluster.SetFaults(nodes[1], nodes[0], {.cut = true});
+  REQUIRE(f.Within(kHealing, [&] { return f.GuestsBegun() == 1; }));
+  CHECK(f.TakesWrites(kHealing));
+  f.cluster.Advance(3 * kHealing);
+  CHECK(f.Hosts().size() == 1);
+  CHECK(f.TakesWrites());
+
+  f.cluster.Heal();
+  CHECK(f.Within(3 * kHealing, [&] { return f.Hosts().empty(); }));
+  CHECK(f.Settle() == kFine);
+  CHECK(f.GuestsBegun() == 1);
+  CHECK(f.Check() == kFine);
+}
+
 TEST_CASE("guests keep a shard whose last founder dies, also through a restart of all") {
   Formed f;
   f.LoseOne();

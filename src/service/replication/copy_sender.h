@@ -63,6 +63,7 @@ class CopySender {
   void OnFollow(LinkId link, const FollowMessage& follow, Instant now);
   void OnConfirm(LinkId link, const ConfirmMessage& confirm, Instant now);
   void OnLinkDown(LinkId link) { replicas_.erase(link); }
+  bool HasFollowers() const { return !replicas_.empty(); }
   // Queues the messages that are due. Call it after each change of the data, and after each event
   // above. Records fill each replica's window, and snapshots continue until `turn` is over.
   void Feed(const Turn& turn = Turn());

@@ -74,6 +74,8 @@ class ShardReplica final : public PeerLinks::Receiver {
   void Report();  // To the control.
   Service::Status status() const;
   bool has_data() const { return copy_.whole(); }
+  // Whether a leader feeds this copy, or this copy feeds a follower.
+  bool HasLink() const;
   bool leads() const { return leader() != nullptr; }
   uint64_t written_weight() { return copy_.machine().calls().written_weight(); }
   const Traffic& traffic() const { return replies_.traffic(); }

@@ -54,6 +54,11 @@ bool ShardReplica::HasNews(const ShardAssignment& assigned) const {
   return !settled && status.confirmed != told.confirmed;
 }
 
+bool ShardReplica::HasLink() const {
+  if (const auto* follower = std::get_if<FollowerRole>(&role_)) return follower->linked();
+  return leader() != nullptr && leader()->sender().HasFollowers();
+}
+
 void ShardReplica::Report() {
   reported_ = Replication(*context_.Assignment());
   context_.control().ReportReplication(reported_);

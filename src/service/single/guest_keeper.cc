@@ -46,9 +46,9 @@ GuestPolicy GuestKeeper::Policy(const ClusterView& view) const {
           context_.options().placement.replace_after};
 }
 
-void GuestKeeper::Tick() {
+void GuestKeeper::Tick(bool linked) {
   const std::shared_ptr<const ClusterView> view = context_.View();
-  WatchDials(*view);
+  WatchLinks(*view, linked);
   const RecordStatus* record = view->record();
   const GuestPolicy policy = Policy(*view);
   GuestPlan::Decision decision;
@@ -77,16 +77,25 @@ void GuestKeeper::Tick() {
   if (files_ != Files::kNone || (decision.host && !departure)) Open(decision.host);
 }
 
-void GuestKeeper::WatchDials(const ClusterView& view) {
+void GuestKeeper::WatchLinks(const ClusterView& view, bool linked) {
+  const Instant now = context_.Now();
+  const absl::Duration timeout = context_.node().options().node_timeout;
   const auto dialled = [&](const NodeId& voter) { return view.Find(voter)->linked; };
   if (view.record() == nullptr || std::ranges::count_if(view.voters(), dialled) >= view.Quorum())
-    could_dial_at_ = context_.Now();
+    could_dial_at_ = now;
+  SetTag(kCannotDialKey, now - could_dial_at_ >= timeout);
+  // The time runs on while this node leads, because two nodes without a link lead by turns.
+  const bool follows = view.self().role == Role::kReplica;
+  if (linked || (!follows && view.self().slot_count == 0)) linked_at_ = now;
+  SetTag(kLinkDownKey, follows && now - linked_at_ >= timeout);
+}
+
+void GuestKeeper::SetTag(const char* key, bool holds) {
   Node& node = context_.node();
-  const bool cannot = context_.Now() - could_dial_at_ >= node.options().node_timeout;
-  if (cannot == node.options().details.metadata.contains(kCannotDialKey)) return;
+  if (holds == node.options().details.metadata.contains(key)) return;
   Options options = node.options();
-  options.details.metadata.erase(kCannotDialKey);
-  if (cannot) options.details.metadata[kCannotDialKey] = absl::StrCat(1);
+  options.details.metadata.erase(key);
+  if (holds) options.details.metadata[key] = absl::StrCat(1);
   if (const absl::Status set = node.Reconfigure(options); !set.ok()) context_.Say(set);
 }
 

@@ -20,8 +20,16 @@ constexpr absl::Duration kShortestTurn = absl::Seconds(3);
 
 bool CanFollow(const NodeView& node) { return node.health == Health::kOnline && !CannotDial(node); }
 
-bool HoldsLastingCopy(const NodeView& node) {
-  return CanFollow(node) && !node.details.metadata.contains(kGuestLeavesKey);
+// The replicas of a primary that is away have no link either, but they will follow its successor.
+bool IsCutOff(const ClusterView& view, const NodeView& node) {
+  if (!node.details.metadata.contains(kLinkDownKey)) return false;
+  const NodeView* primary = view.PrimaryOf(node.shard);
+  return primary != nullptr && primary->id != node.id && primary->health == Health::kOnline;
+}
+
+bool HoldsLastingCopy(const ClusterView& view, const NodeView& node) {
+  return CanFollow(node) && !node.details.metadata.contains(kGuestLeavesKey) &&
+         !IsCutOff(view, node);
 }
 
 bool ShareZone(const NodeView& a, const NodeView& b) {
@@ -42,7 +50,7 @@ std::vector<NodeId> RankHosts(const ClusterView& view, const ShardId& shard) {
   std::vector<const NodeView*> copies;
   std::set<NodeId> taken;
   for (const auto& node : view.nodes()) {
-    if (node->shard == shard && HoldsLastingCopy(*node)) copies.push_back(node.get());
+    if (node->shard == shard && HoldsLastingCopy(view, *node)) copies.push_back(node.get());
     if (node->health == Health::kOnline && IsGuest(*node)) taken.insert(ProcessOf(*node));
   }
   std::vector<std::tuple<int64_t, int64_t, bool, ShardId, bool, NodeId>> ranks;
@@ -71,7 +79,7 @@ bool IsSurplus(const ClusterView& view, const CopySet& in_sync, int copies) {
   std::set<NodeId> others;
   for (const NodeView* node : view.shard_nodes()) {
     if (node->id == self.id || node->shard != self.shard) continue;
-    if (!HoldsLastingCopy(*node) || !in_sync.AdmitsCopyAt(node->id)) continue;
+    if (!HoldsLastingCopy(view, *node) || !in_sync.AdmitsCopyAt(node->id)) continue;
     if (node->id == ProcessOf(self)) return true;
     // Two guests must not each leave for the sake of the other.
     if (IsGuest(*node) && node->id > self.id && in_sync.AdmitsCopyAt(self.id)) continue;
@@ -89,7 +97,7 @@ void GuestPlan::Look(const ClusterView& view, const GuestPolicy& policy, Instant
   for (const NodeView* owner : view.slot_owners()) seen[owner->shard] = {{}, {}, now, now};
   for (const auto& node : view.nodes()) {
     const auto shard = seen.find(node->shard);
-    if (shard == seen.end() || !HoldsLastingCopy(*node)) continue;
+    if (shard == seen.end() || !HoldsLastingCopy(view, *node)) continue;
     shard->second.processes.insert(ProcessOf(*node));
     if (!IsGuest(*node)) shard->second.ordinary.insert(node->id);
   }
