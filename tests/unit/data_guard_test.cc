@@ -106,16 +106,28 @@ TEST_CASE("a node that has lately stepped down lets the other replicas stand fir
     CHECK(heeds(round));
     request.config_epoch = Epoch{6};
     CHECK_FALSE(heeds(round));
-    return;
   }
-  SECTION("unless that was long ago") {
-    CHECK(heeds(16 * f.options.node_timeout));
-    return;
+  SECTION("unless that was long ago") { CHECK(heeds(16 * f.options.node_timeout)); }
+  SECTION("also if the primary has lost data, and the other replica may be as fresh as this node") {
+    request.progress.offset -= 1;
+    const bool heard = GENERATE(false, true);
+    f.table.facts(TestNode(8)).progress = heard ? kOldCopy : Progress();
+    f.table.Edit(TestNode(8)).health = heard ? Health::kOnline : Health::kPfail;
+    CHECK_FALSE(heeds());
+    CHECK(heeds(f.options.RoundLength()));
   }
-  SECTION("unless the primary has lost data") { request.progress.offset -= 1; }
-  SECTION("unless the shard has no safe writes") { f.table.Edit(TestNode(1)).term = Epoch(); }
-  SECTION("unless no other replica can stand") { f.table.Edit(TestNode(8)).health = Health::kFail; }
-  CHECK(heeds());
+  SECTION("unless the primary has lost data, and this node is the freshest") {
+    request.progress.offset -= 1;
+    CHECK(heeds());
+  }
+  SECTION("unless the shard has no safe writes") {
+    f.table.Edit(TestNode(1)).term = Epoch();
+    CHECK(heeds());
+  }
+  SECTION("unless no other replica can stand") {
+    f.table.Edit(TestNode(8)).health = Health::kFail;
+    CHECK(heeds());
+  }
 }
 
 TEST_CASE("the guard asks all replicas that have more, again and again, and names the best") {

@@ -29,11 +29,13 @@ bool DataGuard::HeedsStandRequest(const NodeTable& table, const ClusterView& vie
   if (std::exchange(asked_in_, request.config_epoch) != request.config_epoch) first_asked_ = now;
   const bool lately = now < last_stepped_down_ + health::kLongestDistrust * options_->node_timeout;
   const bool primary_has_less = !theirs.synced || Progress::Compare(own, theirs) > 0;
-  if (!lately || self.term.value == 0 || primary_has_less) return true;
-  // A suspected replica counts too, because the fault may be at this node.
+  if (!lately || self.term.value == 0) return true;
   const auto may_stand = [&](const NodeView* node) {
-    return node->id != self.id && node->role == Role::kReplica && node->health != Health::kFail &&
-           !node->no_failover && table.facts(node->id).progress.synced;
+    if (node->id == self.id || node->role != Role::kReplica || node->no_failover) return false;
+    // The fault may be at this node, which then knows nothing recent of a suspected replica's data.
+    if (node->health != Health::kOnline) return node->health == Health::kPfail;
+    const Progress& other = table.facts(node->id).progress;
+    return other.synced && (!primary_has_less || Progress::Compare(other, own) >= 0);
   };
   return now >= first_asked_ + options_->RoundLength() ||
          std::ranges::none_of(view.shard_nodes(), may_stand);

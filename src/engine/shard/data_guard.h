@@ -84,8 +84,8 @@ class DataGuard {
 
   // Whether this replica acts on its primary's request to stand, which the primary repeats. A node
   // that has lately stepped down lets the other replicas go first, because two faulty nodes would
-  // otherwise pass the shard back and forth. The freshest replica still goes first if the primary
-  // has lost data, or if the shard has no safe writes.
+  // otherwise pass the shard back and forth. If the primary has lost data, this node yields only to
+  // replicas that may be as fresh. Without safe writes the freshest replica always goes first.
   bool HeedsStandRequest(const NodeTable& table, const ClusterView& view, const Progress& own,
                          const Header& request, Instant now);
 
