@@ -247,8 +247,8 @@ class Node {
   // --- Planned changes of a primary. Spec: "Manual failover" --------------------------------
   // Makes this replica the primary of its shard. Ends in the event RoleChanged, or, after
   // Options::manual_failover_timeout, in FailoverProgress with kTimedOut.
-  // FailedPrecondition: this node is a primary. NotFound: its primary is not known. Unavailable,
-  // for kCatchUp only: its primary has failed, or is not connected to this node.
+  // FailedPrecondition: this node is a primary, or has stopped or left. NotFound: its primary is
+  // not known. Unavailable, for kCatchUp only: its primary has failed, or is not connected.
   absl::Status Failover(FailoverMode mode);
   // Gives the slots of this primary to its freshest replica. Writes pause meanwhile, until the
   // replica has all of the data. Ends in the event Departed. FailedPrecondition: this node owns no

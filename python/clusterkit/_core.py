@@ -153,6 +153,9 @@ class Core:
         kind, reason = answer.kind, link.node.quote(wire.printable(answer.text))
         if kind == wire.ELSEWHERE:
             self._on_redirection(call, link, answer.to, now)
+        elif kind == wire.UNTIMELY and call.in_doubt and answer.use_since < (call.since or 0):
+            # The shard's clock may be behind, and a repeat succeeds once that clock is corrected.
+            self._retry(call, reason, now)
         elif kind == wire.UNTIMELY and call.in_doubt:
             self._fail(call, Code.UNKNOWN, "it is too old to tell: " + reason, now)
         elif kind == wire.UNTIMELY:

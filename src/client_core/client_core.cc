@@ -170,6 +170,8 @@ void ClientCore::Impl::OnAnswer(KnownNode& node, client::Answer& answer, bool be
     }
     case Kind::kUntimely:
       if (open.in_doubt) {
+        // The shard's clock is behind, and a repeat can succeed once that clock is corrected.
+        if (answer.use_since < open.since) break;
         return Fail(entry, absl::StatusCode::kUnknown, "it is too old to tell: " + reason);
       }
       hints_[open.call.slot] = {answer.use_since - now.since_origin, now + client::kHintLife};

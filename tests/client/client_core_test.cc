@@ -300,6 +300,10 @@ TEST_CASE("A write takes the time that its shard names, unless an attempt is in 
   CHECK(f.Submit().ok());
   CHECK(f.Reply(Kind::kUnknown).request.since == named + Seconds(2));
   CHECK(f.Reply(Kind::kUntimely, {.use_since = kNoon}).request.since == named + Seconds(2));
+  // A time that is too far ahead does not end the write, because the shard may catch up with it.
+  CHECK(f.results.size() == 1);
+  CHECK(f.Reply(Kind::kUntimely, {.use_since = named + Seconds(3)}).request.since ==
+        named + Seconds(2));
   CHECK(f.Failed(absl::StatusCode::kUnknown, "too old to tell"));
 }
 

@@ -130,6 +130,19 @@ class Calls(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(await self.client.read("k", ""), b"a")
         self.assertLess(pauses[1], 2 * backoff.SHORTEST)
 
+    async def test_a_write_in_doubt_goes_on_unless_it_is_too_old(self):
+        times = []
+
+        def respond(request):
+            times.append(request.since)
+            if len(times) == 1:
+                return {"kind": wire.UNKNOWN}
+            return {"kind": wire.UNTIMELY, "use_since": request.since + (-1, 1)[len(times) > 2]}
+        self.node.respond = respond
+        with self.assertRaisesRegex(clusterkit.Unknown, "too old to tell"):
+            await self.client.write("k", "")
+        self.assertEqual(times, times[:1] * 3)
+
     async def test_a_bad_preface_is_refused_in_words(self):
         tls = ssl.create_default_context()
         for line, words, options in ((b"clusterkit/1 tls\nplain", "before TLS", {"tls": tls}),

@@ -80,8 +80,8 @@ struct Receipt {
   Outcome outcome;
   // Set if the attempt was refused for its RequestId::since: the shard has forgotten writes of that
   // age, or the time is more than a minute ahead. If no earlier attempt may have been executed,
-  // send the write again with this time. Otherwise nobody can tell any more whether it was
-  // executed.
+  // send the write again with this time. Otherwise its outcome is unknown. If this time is earlier
+  // than RequestId::since, a later repeat with the unchanged id may still tell that outcome.
   std::optional<absl::Time> use_since = std::nullopt;
 };
 
