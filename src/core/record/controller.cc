@@ -137,10 +137,13 @@ void Controller::Steer(Proposal& proposal) {
   placer_.Advance(*settings, succession_.Advance(heard, proposal), heard, proposal);
 }
 
-// A slow controller would be slow to commit its own verdict, so its successor does that. A node
-// that is elected again all the same may be the only one that can be, and stays.
+// A slow controller would be slow to commit its own verdict, so its successor does that. But a
+// verdict on one link is committed first, because the successor may be the link's other end, and
+// would blame itself. A node that is elected again may be the only one that can be, and stays.
 bool Controller::ResignsAsSlow(const Proposal& proposal) {
-  if (!proposal.content().IsOnProbation(table_.self_id())) return false;
+  const bool commits_first = health_.probations().RestsOnOneLink(table_.self_id());
+  const Content& judged = commits_first ? metadata_.content() : proposal.content();
+  if (!judged.IsOnProbation(table_.self_id())) return false;
   const auto is_other = [this](const Seat& voter) {
     return voter != metadata_.seat() && metadata_.Reaches(voter);
   };

@@ -35,6 +35,11 @@ class Probations {
     const auto found = recoveries_.find(node);
     return found != recoveries_.end() && found->second.heard;
   }
+  // The verdict has a single accuser, which may as well be the one at fault.
+  bool RestsOnOneLink(const NodeId& node) const {
+    const auto found = accusers_.find(node);
+    return found != accusers_.end() && found->second.size() == 1 && !found->second.contains(node);
+  }
   // This node has become the controller, and has not seen for how long any node has been well.
   void Restart() {
     advanced_.reset();
