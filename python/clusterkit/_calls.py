@@ -38,6 +38,7 @@ class Call:
         # Of a read that waits: the links whose nodes watch it, and when one last found no change.
         self.watchers: list[Link] = []
         self.renewed_at = -math.inf
+        self.untimely_at = math.inf  # When the first UNTIMELY came while the write was in doubt.
         self.hops = 0
         self.backoff = Backoff()
         self.reason = ""  # Why the last attempt has failed.

@@ -12,6 +12,9 @@ from ._errors import Code, Error, Unchanged, error_of, in_doubt
 
 _FREE_HOPS = 2  # Redirections of one call that are followed without a pause.
 _HINT_LIFE = 60  # A slot's own time overrides that of its leader's clock for so long.
+# A write in doubt that is ahead of its shard's time is repeated for so long. Peers soon correct a
+# shard's late clock, but nothing corrects a write that has got its time from a wrong clock.
+_CLOCK_PATIENCE = 5
 _LONGEST_WAIT = 60
 # A read still counts as watched while its node is silent, or its next attempt travels, for so long.
 _WATCH_GAP = 1
@@ -153,11 +156,12 @@ class Core:
         kind, reason = answer.kind, link.node.quote(wire.printable(answer.text))
         if kind == wire.ELSEWHERE:
             self._on_redirection(call, link, answer.to, now)
-        elif kind == wire.UNTIMELY and call.in_doubt and answer.use_since < (call.since or 0):
-            # The shard's clock may be behind, and a repeat succeeds once that clock is corrected.
-            self._retry(call, reason, now)
         elif kind == wire.UNTIMELY and call.in_doubt:
-            self._fail(call, Code.UNKNOWN, "it is too old to tell: " + reason, now)
+            call.untimely_at = min(call.untimely_at, now)
+            if answer.use_since < (call.since or 0) and now - call.untimely_at < _CLOCK_PATIENCE:
+                self._retry(call, reason, now)
+            else:
+                self._fail(call, Code.UNKNOWN, "it is too old to tell: " + reason, now)
         elif kind == wire.UNTIMELY:
             self._hints[call.slot] = answer.use_since - int(now * 1e9), now + _HINT_LIFE
             call.hops += 1

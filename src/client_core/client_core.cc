@@ -17,6 +17,9 @@ namespace {
 constexpr int kFreeHops = 2;
 // A slot's own time overrides that of its leader's clock for so long.
 constexpr absl::Duration kHintLife = absl::Minutes(1);
+// A write in doubt that is ahead of its shard's time is repeated for so long. Peers soon correct a
+// shard's late clock, but nothing corrects a write that has got its time from a wrong clock.
+constexpr absl::Duration kClockPatience = absl::Seconds(5);
 constexpr char kUnchanged[] = "clusterkit/unchanged";  // The payload behind IsUnchanged().
 
 std::string TroubleOf(const KnownNode& node) {
@@ -170,8 +173,8 @@ void ClientCore::Impl::OnAnswer(KnownNode& node, client::Answer& answer, bool be
     }
     case Kind::kUntimely:
       if (open.in_doubt) {
-        // The shard's clock is behind, and a repeat can succeed once that clock is corrected.
-        if (answer.use_since < open.since) break;
+        open.untimely_at = std::min(open.untimely_at, now);
+        if (answer.use_since < open.since && now - open.untimely_at < client::kClockPatience) break;
         return Fail(entry, absl::StatusCode::kUnknown, "it is too old to tell: " + reason);
       }
       hints_[open.call.slot] = {answer.use_since - now.since_origin, now + client::kHintLife};

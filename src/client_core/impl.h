@@ -31,6 +31,7 @@ struct OpenCall {
   // Of a read that waits: the links whose nodes watch it, and when a node last found no change.
   std::vector<LinkId> watchers = {};
   Instant renewed_at = Instant::InfinitePast();
+  Instant untimely_at = Instant::InfiniteFuture();  // The first kUntimely while in doubt.
   int hops = 0;
   Backoff backoff = {};
   std::string reason = {};  // Why the last attempt has failed.

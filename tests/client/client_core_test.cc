@@ -300,10 +300,13 @@ TEST_CASE("A write takes the time that its shard names, unless an attempt is in 
   CHECK(f.Submit().ok());
   CHECK(f.Reply(Kind::kUnknown).request.since == named + Seconds(2));
   CHECK(f.Reply(Kind::kUntimely, {.use_since = kNoon}).request.since == named + Seconds(2));
-  // A time that is too far ahead does not end the write, because the shard may catch up with it.
+  // A time that is too far ahead does not end the write at once, because the shard may catch up
+  // with it.
   CHECK(f.results.size() == 1);
-  CHECK(f.Reply(Kind::kUntimely, {.use_since = named + Seconds(3)}).request.since ==
-        named + Seconds(2));
+  const bool too_old = GENERATE(false, true);
+  if (!too_old) f.Pass(Seconds(5));
+  const absl::Time use_since = too_old ? named + Seconds(3) : kNoon;
+  CHECK(f.Reply(Kind::kUntimely, {.use_since = use_since}).request.since == named + Seconds(2));
   CHECK(f.Failed(absl::StatusCode::kUnknown, "too old to tell"));
 }
 

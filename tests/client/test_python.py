@@ -143,6 +143,14 @@ class Calls(unittest.IsolatedAsyncioTestCase):
             await self.client.write("k", "")
         self.assertEqual(times, times[:1] * 3)
 
+    async def test_a_write_in_doubt_does_not_wait_long_for_its_time(self):
+        kinds = [wire.UNKNOWN]
+        self.node.respond = lambda request: {"kind": kinds.pop() if kinds else wire.UNTIMELY,
+                                             "use_since": request.since - 1}
+        with mock.patch.object(clusterkit._core, "_CLOCK_PATIENCE", 0.05):
+            with self.assertRaisesRegex(clusterkit.Unknown, "too old to tell"):
+                await self.client.write("k", "")
+
     async def test_a_bad_preface_is_refused_in_words(self):
         tls = ssl.create_default_context()
         for line, words, options in ((b"clusterkit/1 tls\nplain", "before TLS", {"tls": tls}),
