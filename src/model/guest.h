@@ -23,9 +23,10 @@ inline constexpr char kGuestLeavesKey[] = "guest-leaves";
 // In the metadata of a node, and of its guest, that has no links of its own to a majority of the
 // voters. Such a node may answer pings, but can neither lead nor follow, so it is no copy.
 inline constexpr char kCannotDialKey[] = "cannot-dial";
-// In the metadata of a replica that has had no replication link for a node timeout. A guest never
-// has this key, or a primary that nobody reaches would draw a guest from every process.
-inline constexpr char kLinkDownKey[] = "primary-link-down";
+// In the metadata of a replica that has had no replication link, or has waited for one sync, for a
+// node timeout. A guest never has this key, or a primary that nobody reaches would draw a guest
+// from every process.
+inline constexpr char kNotReplicatingKey[] = "not-replicating";
 
 // Empty: the node is no guest.
 inline std::optional<NodeId> HostOfGuest(const NodeDetails& details) {

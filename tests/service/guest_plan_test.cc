@@ -110,7 +110,7 @@ TEST_CASE("a node that cannot dial is neither a copy nor a host") {
 
 TEST_CASE("a replica without a link to a primary that is online is no copy, but may be a host") {
   ThreeShards f;
-  f.nodes[11].details.metadata[kLinkDownKey] = "1";
+  f.nodes[11].details.metadata[kNotReplicatingKey] = "1";
   CHECK(f.FirstActs(12) == 10);
   CHECK(f.Hosts(3) == std::vector{11, 1, 12, 2});
   f.AddGuest(20, 1, 12);
@@ -120,7 +120,7 @@ TEST_CASE("a replica without a link to a primary that is online is no copy, but 
 TEST_CASE("the time without a link counts only while the primary is online") {
   ThreeShards f;
   f.nodes.Replica(21, 1).Set(1, Health::kFail);
-  for (const uint8_t n : {11, 21}) f.nodes[n].details.metadata[kLinkDownKey] = "1";
+  for (const uint8_t n : {11, 21}) f.nodes[n].details.metadata[kNotReplicatingKey] = "1";
   GuestPlan plan;
   const auto hosts = [&](int second) {
     return plan.Advance(*f.nodes.As(12), f.policy, At(absl::Seconds(second))).host;

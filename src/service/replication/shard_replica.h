@@ -74,8 +74,9 @@ class ShardReplica final : public PeerLinks::Receiver {
   void Report();  // To the control.
   Service::Status status() const;
   bool has_data() const { return copy_.whole(); }
-  // Whether a leader feeds this copy, or this copy feeds a follower.
-  bool HasLink() const;
+  // When this copy was last known to replicate: now, or at the start of a sync that has not ended.
+  // The infinite past: no leader feeds this copy, and this copy feeds no follower.
+  Instant ReplicatedAt() const;
   bool leads() const { return leader() != nullptr; }
   uint64_t written_weight() { return copy_.machine().calls().written_weight(); }
   const Traffic& traffic() const { return replies_.traffic(); }
@@ -183,6 +184,7 @@ class ShardReplica final : public PeerLinks::Receiver {
   std::tuple<uint64_t, uint64_t, Instant> ticked_with_;
   bool scheduled_ = false;
   bool awaits_disk_ = false;
+  Instant sync_began_ = Instant::InfiniteFuture();  // Of the sync that is under way.
   bool news_ = false;  // OnAssignment() was called since Advance() last began.
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -189,6 +189,7 @@ void ShardReplica::Sync() {
   StateMachine::Wait wait = copy_.disk().BeginSync();
   if (!wait) return;
   if (!context_.ports().run_aside) return copy_.disk().EndSync(wait());
+  sync_began_ = context_.Now();
   // Functions that hold only this need no memory of their own.
   struct Running {
     StateMachine::Wait wait;
@@ -206,6 +207,7 @@ void ShardReplica::Sync() {
 
 // A follower needs a batch only if newer entries wait.
 void ShardReplica::OnSynced(const absl::Status& result) {
+  sync_began_ = Instant::InfiniteFuture();
   copy_.disk().EndSync(result);
   if (follower() != nullptr) follower()->Confirm();
   if (follower() == nullptr || !result.ok() || copy_.disk().MustSync() || HasWork())

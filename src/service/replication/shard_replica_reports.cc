@@ -1,5 +1,6 @@
 // What a replica says of itself, to its control and to the host.
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <variant>
@@ -54,9 +55,12 @@ bool ShardReplica::HasNews(const ShardAssignment& assigned) const {
   return !settled && status.confirmed != told.confirmed;
 }
 
-bool ShardReplica::HasLink() const {
-  if (const auto* follower = std::get_if<FollowerRole>(&role_)) return follower->linked();
-  return leader() != nullptr && leader()->sender().HasFollowers();
+Instant ShardReplica::ReplicatedAt() const {
+  const auto* follower = std::get_if<FollowerRole>(&role_);
+  const bool linked = follower != nullptr
+                          ? follower->linked()
+                          : leader() != nullptr && leader()->sender().HasFollowers();
+  return linked ? std::min(context_.Now(), sync_began_) : Instant::InfinitePast();
 }
 
 void ShardReplica::Report() {

@@ -46,9 +46,10 @@ GuestPolicy GuestKeeper::Policy(const ClusterView& view) const {
           context_.options().placement.replace_after};
 }
 
-void GuestKeeper::Tick(bool linked) {
+void GuestKeeper::Tick(Instant replicated_at) {
   const std::shared_ptr<const ClusterView> view = context_.View();
-  WatchLinks(*view, linked);
+  replicated_at_ = std::max(replicated_at_, replicated_at);
+  UpdateTags(*view);
   const RecordStatus* record = view->record();
   const GuestPolicy policy = Policy(*view);
   GuestPlan::Decision decision;
@@ -77,7 +78,7 @@ void GuestKeeper::Tick(bool linked) {
   if (files_ != Files::kNone || (decision.host && !departure)) Open(decision.host);
 }
 
-void GuestKeeper::WatchLinks(const ClusterView& view, bool linked) {
+void GuestKeeper::UpdateTags(const ClusterView& view) {
   const Instant now = context_.Now();
   const absl::Duration timeout = context_.node().options().node_timeout;
   const auto dialled = [&](const NodeId& voter) { return view.Find(voter)->linked; };
@@ -86,8 +87,8 @@ void GuestKeeper::WatchLinks(const ClusterView& view, bool linked) {
   SetTag(kCannotDialKey, now - could_dial_at_ >= timeout);
   // The time runs on while this node leads, because two nodes without a link lead by turns.
   const bool follows = view.self().role == Role::kReplica;
-  if (linked || (!follows && view.self().slot_count == 0)) linked_at_ = now;
-  SetTag(kLinkDownKey, follows && now - linked_at_ >= timeout);
+  if (!follows && view.self().slot_count == 0) replicated_at_ = now;
+  SetTag(kNotReplicatingKey, follows && now - replicated_at_ >= timeout);
 }
 
 void GuestKeeper::SetTag(const char* key, bool holds) {

@@ -22,8 +22,8 @@ class GuestKeeper {
   // `context` outlives this. `copies`: that each shard is to have.
   GuestKeeper(ServiceContext& context, int copies);
 
-  // `linked`: see ShardReplica::HasLink().
-  void Tick(bool linked);
+  // `replicated_at`: see ShardReplica::ReplicatedAt().
+  void Tick(Instant replicated_at);
   // Returns true if the request is for the guest's shard. It has then been moved from.
   bool Take(Request& request);
   // Adds what concerns the whole process. A guest that fails leaves its host healthy.
@@ -39,8 +39,8 @@ class GuestKeeper {
 
   static Files FindFiles(GuestPorts& ports);
   GuestPolicy Policy(const ClusterView& view) const;
-  // Keeps kCannotDialKey and kLinkDownKey up to date.
-  void WatchLinks(const ClusterView& view, bool linked);
+  // Keeps kCannotDialKey and kNotReplicatingKey up to date.
+  void UpdateTags(const ClusterView& view);
   void SetTag(const char* key, bool holds);
   void Explain(int copies, const GuestPolicy& policy);
   void Open(const std::optional<ShardId>& shard);
@@ -62,7 +62,7 @@ class GuestKeeper {
   bool listed_ = false;     // The view has a guest at this address, perhaps one of a lost disk.
   uint64_t listed_in_ = 0;  // The version of that view.
   bool busy_ = false;       // With Open() or Erase().
-  Instant could_dial_at_ = context_.Now(), linked_at_ = context_.Now();
+  Instant could_dial_at_ = context_.Now(), replicated_at_ = context_.Now();
   Instant not_before_ = Instant::InfinitePast();
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

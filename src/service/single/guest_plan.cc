@@ -21,15 +21,15 @@ constexpr absl::Duration kShortestTurn = absl::Seconds(3);
 bool CanFollow(const NodeView& node) { return node.health == Health::kOnline && !CannotDial(node); }
 
 // The replicas of a primary that is away have no link either, but they will follow its successor.
-bool IsCutOff(const ClusterView& view, const NodeView& node) {
-  if (!node.details.metadata.contains(kLinkDownKey)) return false;
+bool IsStuck(const ClusterView& view, const NodeView& node) {
+  if (!node.details.metadata.contains(kNotReplicatingKey)) return false;
   const NodeView* primary = view.PrimaryOf(node.shard);
   return primary != nullptr && primary->id != node.id && primary->health == Health::kOnline;
 }
 
 bool HoldsLastingCopy(const ClusterView& view, const NodeView& node) {
   return CanFollow(node) && !node.details.metadata.contains(kGuestLeavesKey) &&
-         !IsCutOff(view, node);
+         !IsStuck(view, node);
 }
 
 bool ShareZone(const NodeView& a, const NodeView& b) {

@@ -29,7 +29,7 @@ void SingleShard::Tick(bool left) {
   if (joining_ && !left) joining_->Tick(shard_.has_data());
   if (seeds_ && !left) WatchPrimary();
   shard_.Tick();
-  if (keeper_ && !left) keeper_->Tick(shard_.HasLink());
+  if (keeper_ && !left) keeper_->Tick(shard_.ReplicatedAt());
 }
 
 // If a founder is lost before any replica has copied its empty shard, no replica stands for
