@@ -92,6 +92,11 @@ void Agreement::Advance() {
   // A node whose host hangs is silent, and must not stay the controller.
   if (HostIsStalled()) consensus_.Resign(now_);
   const Content& content = *state().committed->content;
+  std::vector<NodeId> on_probation;  // Such a voter would resign as soon as it had won.
+  for (const Seat& voter : state().committed->voters) {
+    if (content.IsOnProbation(voter.node)) on_probation.push_back(voter.node);
+  }
+  consensus_.SetStandLast(std::move(on_probation));
   // Notes that were lost are repeated in a wave, too.
   const bool begins =
       !consensus_.in_wave() &&

@@ -167,8 +167,12 @@ Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
 // The voters stand one `turn` after the other, in the order of the list. If they stood at once,
 // each could win and be deposed by the next.
 void Consensus::DropController(Instant now, absl::Duration turn) {
-  const auto precedes = [this](const Seat& seat) {
-    return seat < state_.self && seat.node != *controller_ && peers_.contains(seat.node);
+  const auto place = [this](const Seat& seat) {
+    return std::pair(std::ranges::count(stand_last_, seat.node) > 0, seat);
+  };
+  const auto precedes = [&](const Seat& seat) {
+    return place(seat) < place(state_.self) && seat.node != *controller_ &&
+           peers_.contains(seat.node);
   };
   const auto rank = std::ranges::count_if(state_.accepted->voters, precedes);
   rests_until_ = std::max(rests_until_, now + turn * rank);

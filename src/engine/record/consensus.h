@@ -79,6 +79,8 @@ class Consensus {
   void OnResigned(const NodeId& peer) {
     if (controller_ == peer) controller_heard_ = Instant::InfinitePast();
   }
+  // These voters stand after the others when the controller is lost.
+  void SetStandLast(std::vector<NodeId> voters) { stand_last_ = std::move(voters); }
   // A state that Advance() has named is durable. Saves end in the order in which they were named.
   void OnSaved(State state);
 
@@ -183,6 +185,7 @@ class Consensus {
   // their part in the wait.
   std::optional<Instant> proposed_at_;
   Instant others_done_at_;
+  std::vector<NodeId> stand_last_;
   absl::btree_map<NodeId, Peer> peers_;
   absl::btree_set<NodeId> asking_;  // The peers that may have `asks_pre_vote`.
   uint64_t news_ = 0;               // Counts the news for all peers.
