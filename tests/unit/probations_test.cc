@@ -59,15 +59,15 @@ TEST_CASE("the node that a primary reports is set aside, unless that primary rep
   const bool two = GENERATE(false, true);
   verdicts.Say(
       1, {{2, LagReport::kTooMuch}, {3, two ? LagReport::kTooMuch : 1}, {77, LagReport::kTooMuch}});
-  CHECK(verdicts.Wait(absl::Seconds(two ? 1 : 3)) == std::vector{Node(two ? 1 : 2)});
+  CHECK(verdicts.Wait(absl::Seconds(two ? 1 : 4)) == std::vector{Node(two ? 1 : 2)});
 }
 
-TEST_CASE("evidence from one link waits for two seconds, in which other links may overturn it") {
+TEST_CASE("evidence from one link waits for three seconds, in which other links may overturn it") {
   Verdicts verdicts;
   verdicts.Say(1, {{2, LagReport::kTooMuch}});
   verdicts.Say(2, {{1, LagReport::kTooMuch / 2}});
   verdicts.Say(3, {{2, LagReport::kTooMuch - 1}});  // Below the limit, it is no second link.
-  CHECK(verdicts.Wait(absl::Seconds(2)).empty());
+  CHECK(verdicts.Wait(absl::Seconds(3)).empty());
   verdicts.Say(3, {});
   SECTION("no other link is slow") { CHECK(verdicts.Wait() == std::vector{Node(2)}); }
   SECTION("the sender is late elsewhere") {
@@ -83,7 +83,7 @@ TEST_CASE("evidence from one link waits for two seconds, in which other links ma
   SECTION("another link has a wait of its own") {
     verdicts.Say(2, {});
     verdicts.Say(3, {{4, LagReport::kTooMuch + 1}});
-    CHECK(verdicts.Wait(absl::Seconds(2)).empty());
+    CHECK(verdicts.Wait(absl::Seconds(3)).empty());
     CHECK(verdicts.Wait() == std::vector{Node(4)});
   }
   SECTION("a link that reaches its limit again within half a minute does not wait again") {
@@ -101,7 +101,7 @@ TEST_CASE("evidence from one link waits for two seconds, in which other links ma
     verdicts.Say(4, {});
     REQUIRE(verdicts.Wait(verdicts.options.node_timeout + absl::Seconds(2)).empty());
     verdicts.Say(1, {{2, LagReport::kTooMuch}});
-    CHECK(verdicts.Wait(absl::Seconds(2)).empty());
+    CHECK(verdicts.Wait(absl::Seconds(3)).empty());
     CHECK(verdicts.Wait() == std::vector{Node(2)});
   }
   SECTION("the wait begins again when all evidence is long gone, or under a new controller") {
@@ -113,7 +113,7 @@ TEST_CASE("evidence from one link waits for two seconds, in which other links ma
       verdicts.Wait(health::kHabitWithin);
       verdicts.Say(1, {{2, LagReport::kTooMuch}});
     }
-    CHECK(verdicts.Wait(absl::Seconds(2)).empty());
+    CHECK(verdicts.Wait(absl::Seconds(3)).empty());
     CHECK(verdicts.Wait() == std::vector{Node(2)});
   }
 }
@@ -136,7 +136,7 @@ TEST_CASE("fewer than half of the nodes are set aside") {
 TEST_CASE("a node returns at once if its only accuser is found slow") {
   Verdicts verdicts;
   verdicts.Say(1, {{2, LagReport::kTooMuch}});
-  REQUIRE(verdicts.Wait(absl::Seconds(3)) == std::vector{Node(2)});
+  REQUIRE(verdicts.Wait(absl::Seconds(4)) == std::vector{Node(2)});
   uint8_t aside = 1;
   SECTION("the accuser goes on accusing") {}
   SECTION("a new controller knows of no accuser") {
@@ -150,13 +150,13 @@ TEST_CASE("a node returns at once if its only accuser is found slow") {
     aside = 2;
   }
   verdicts.Say(3, {{1, LagReport::kTooMuch}});
-  CHECK(verdicts.Wait(absl::Seconds(3)) == std::vector{Node(aside)});
+  CHECK(verdicts.Wait(absl::Seconds(4)) == std::vector{Node(aside)});
 }
 
 TEST_CASE("a node stays set aside if another node than its accuser is found slow") {
   Verdicts verdicts;
   verdicts.Say(1, {{2, LagReport::kTooMuch}});
-  REQUIRE(verdicts.Wait(absl::Seconds(3)) == std::vector{Node(2)});
+  REQUIRE(verdicts.Wait(absl::Seconds(4)) == std::vector{Node(2)});
   verdicts.Say(1, {{3, LagReport::kTooMuch}});
   CHECK(verdicts.Wait(absl::Seconds(5)) == std::vector{Node(2)});
 }
@@ -195,7 +195,7 @@ TEST_CASE("a node that restarts more often than its probation lasts still return
 TEST_CASE("a node is far only while its distance explains the waits of all primaries") {
   Verdicts verdicts;
   verdicts.Say(1, {{2, LagReport::kTooMuch}}, /*wait_ms=*/0);
-  REQUIRE(verdicts.Wait(absl::Seconds(3)) == std::vector{Node(2)});
+  REQUIRE(verdicts.Wait(absl::Seconds(4)) == std::vector{Node(2)});
   for (const int wait_ms : {0, 300, 0}) {
     verdicts.Say(3, {{2, LagReport::kTooMuch / 2}}, wait_ms);
     CHECK(verdicts.Wait() == std::vector{Node(2)});
@@ -234,7 +234,7 @@ TEST_CASE("a difference carries who is set aside, so that a controller that know
   Verdicts verdicts;
   const Version older = verdicts.version;
   verdicts.Say(1, {{2, LagReport::kTooMuch}});
-  REQUIRE(verdicts.Wait(absl::Seconds(3)).size() == 1);
+  REQUIRE(verdicts.Wait(absl::Seconds(4)).size() == 1);
   const VersionPtr next = Add(*verdicts.version.content, Subtract(older, *older.content), nullptr);
   REQUIRE(next != nullptr);
   CHECK(!next->content->IsOnProbation(Node(2)));

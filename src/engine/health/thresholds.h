@@ -97,8 +97,9 @@ inline constexpr absl::Duration kSampleValidity = absl::Seconds(1);
 // because the round trip during which a route changes is long in one direction only.
 inline constexpr double kShareOfDistance = 0.4;
 // Either end of a slow link may be at fault. A lossy node's other links show that within a few
-// retransmissions of TCP. A score that chance has raised on one link falls again meanwhile.
-inline constexpr absl::Duration kWaitForOtherLinks = absl::Seconds(2);
+// retransmissions of TCP. A score that chance has raised on one link falls again meanwhile: where
+// the other nodes have no hiccups, even the highest score is below the limit after 2.5 s.
+inline constexpr absl::Duration kWaitForOtherLinks = absl::Seconds(3);
 // A report of this share of the limit keeps a node on probation. Less may be a healthy one's
 // hiccup.
 inline constexpr double kShareStillSlow = 1.0 / 3;
