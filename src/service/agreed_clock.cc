@@ -9,9 +9,9 @@ namespace clusterkit {
 // changes what was believed only as far as it contradicts that.
 void AgreedClock::Hear(const NodeId& peer, const Sample& sample, absl::Time own, Instant now) {
   const auto known = peers_.find(peer);
-  if (known == peers_.end() ? peers_.size() == kMostPeers : sample.not_before > now) return;
+  if (sample.not_before > now || (known == peers_.end() && peers_.size() == kMostPeers)) return;
   const absl::Time earliest = sample.time - now.since_origin;
-  const absl::Time latest = sample.time - std::min(sample.not_before, now).since_origin;
+  const absl::Time latest = sample.time - sample.not_before.since_origin;
   const absl::Time believed =
       known != peers_.end() ? known->second.origin : Time(own, now) - now.since_origin;
   // A belief that is far off says nothing of where in the range the origin is.

@@ -26,7 +26,7 @@ class AgreedClock {
   struct Sample {
     absl::Time time;
     // By the monotonic clock here, the peer has read its clock since then. A moment in the future
-    // means that the age is not known: such a sample counts only as the first of its peer.
+    // means that the age is not known: such a sample is ignored.
     Instant not_before;
   };
 

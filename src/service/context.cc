@@ -18,9 +18,6 @@ std::string ServiceContext::TooManyWait() const {
 
 void ServiceContext::HearTime(const NodeId& copy, uint64_t time, Instant not_before) {
   if (time == 0 || !ports_.wall_clock) return;
-  // A reading of an unknown age may have waited out a pause. The reading is no older than the
-  // service, so it still corrects a clock that is wrong after a reboot.
-  if (not_before > Now() && process_->running.HasJustWoken(Now())) not_before = process_->started;
   // A process has one clock, however many copies it holds.
   const ShardMembers::Replica* replica = control().assignment()->Find(copy);
   if (replica != nullptr)

@@ -36,7 +36,6 @@ class ServiceContext {
   void Start(Node* node, ShardControl* control = nullptr) {
     node_ = node;
     control_ = control;
-    process_->started = std::min(process_->started, Now());
     silence_ = std::clamp(node->options().node_timeout, absl::Seconds(1), absl::Seconds(5));
   }
   bool started() const { return node_ != nullptr; }
@@ -87,7 +86,6 @@ class ServiceContext {
     std::atomic<size_t> uncommitted_bytes = 0;  // See Leader::HasRoom().
     size_t copies = 1;                          // Among which the limits in bytes are shared out.
     AgreedClock clock;
-    Instant started = Instant::InfiniteFuture();  // The first Start().
     health::RunningClock running{Instant()};
     bool low_on_space = false;
     bool has_clients = false;  // Only clients read at replicas, which needs CopyTrust::age.

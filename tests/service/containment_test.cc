@@ -267,11 +267,13 @@ TEST_CASE("samples that have waited do not overrule a clock that is right") {
   CHECK(clock.error() == absl::ZeroDuration());
 }
 
-TEST_CASE("samples of an unknown age do not overrule what was heard before") {
+TEST_CASE("samples of an unknown age neither overrule a clock nor vouch for it") {
   HeardClock clock;
-  clock.HearAll(Seconds(9.9), Seconds(10), Seconds(10));
+  const bool heard_before = GENERATE(false, true);
+  if (heard_before) clock.HearAll(Seconds(9.9), Seconds(10), Seconds(10));
   clock.HearAll(absl::InfiniteDuration(), Seconds(10.1), Seconds(14));
   CHECK(clock.Lead(Seconds(14)) == absl::ZeroDuration());
+  CHECK(clock.has_peers() == heard_before);
 }
 
 TEST_CASE("samples that have waited do not excuse a clock that is wrong") {
