@@ -29,7 +29,7 @@ struct Verdicts {
       if (report.hosting == nullptr) report.hosting = std::make_shared<HostReport>();
       return host == down ? nullptr : &report;
     };
-    for (const Instant end = now + time; now < end; now = now + absl::Seconds(1)) {
+    for (const Instant end = now + time; now < end; now = now + step) {
       Proposal proposal(version);
       slow.Advance(heard, proposal, now);
       if (proposal.changed()) version.content = proposal.Take();
@@ -48,6 +48,7 @@ struct Verdicts {
   std::map<NodeId, Report> reports;
   NodeId down;
   Instant now;
+  absl::Duration step = absl::Seconds(1);  // Between two looks of the controller.
 };
 
 TEST_CASE("the node that a primary reports is set aside, unless that primary reports two") {
@@ -115,6 +116,28 @@ TEST_CASE("evidence from one link waits for three seconds, in which other links 
     }
     CHECK(verdicts.Wait(absl::Seconds(3)).empty());
     CHECK(verdicts.Wait() == std::vector{Node(2)});
+  }
+}
+
+TEST_CASE("a link that touches its limit for moments gets a verdict only at the fourth") {
+  Verdicts verdicts;
+  verdicts.step = absl::Milliseconds(100);
+  const auto touch = [&](int then_quiet_seconds) {
+    verdicts.Say(1, {{2, LagReport::kTooMuch}});
+    const std::vector<NodeId> aside = verdicts.Wait(absl::Milliseconds(900));
+    verdicts.Say(1, {{2, LagReport::kTooMuch / 2}});
+    verdicts.Wait(absl::Seconds(then_quiet_seconds));
+    return aside;
+  };
+  CHECK(touch(3).empty());
+  CHECK(touch(25).empty());
+  SECTION("each comes within half a minute of the one before") {
+    CHECK(touch(25).empty());
+    CHECK(touch(0) == std::vector{Node(2)});
+  }
+  SECTION("half a minute below the limit begins the count again") {
+    CHECK(touch(30).empty());
+    CHECK(touch(0).empty());
   }
 }
 

@@ -110,6 +110,12 @@ void PutOnProbation(const NodeId& id, absl::Duration wait, std::vector<SlowNode>
 
 }  // namespace
 
+void Probations::Strike(const NodeId& node, Instant now) {
+  Strikes& strikes = strikes_[node];
+  if (now - strikes.last < kSampleValidity) return;
+  strikes = {std::min(strikes.count + 1, kStrikesOfOneLink), now};
+}
+
 // For a second, lost packets can look like distance, and writes may wait for a far node. So a slow
 // node becomes far only if it has mostly seemed far. That holds for a far node after a hiccup.
 bool Probations::JudgeFar(const NodeId& node, bool was_far, bool seems_far, absl::Duration passed) {
@@ -176,18 +182,16 @@ std::vector<NodeId> Probations::Advance(HeardFrom heard, record::Proposal& propo
   }
   changed = changed || !returned.empty() || slow.size() != content.slow.size();
   // The scores of a node that pauses again and again fall to zero between its pauses.
-  absl::erase_if(proven_at_, [&](const auto& entry) {
-    return !charges.suspects.contains(entry.first) && now - entry.second > kHabitWithin;
-  });
+  absl::erase_if(strikes_, [&](const auto& one) { return now - one.second.last > kHabitWithin; });
   for (const auto& [id, suspect] : charges.suspects) {
-    if (suspect.proven()) proven_at_.try_emplace(id, now);
+    if (suspect.proven()) Strike(id, now);
   }
   if (const std::optional<NodeId> worst = Worst(charges)) {
     const Suspect& suspect = charges.suspects.at(*worst);
     const bool one_link = suspect.other_ends.size() == 1 && !suspect.other_ends.contains(*worst);
     const std::vector<NodeId> wronged = AccusedByNoneBut(*worst, slow);
     if (HasRoom(suspect, charges.on_probation - wronged.size(), charges.nodes) &&
-        (!one_link || now - proven_at_.at(*worst) >= kWaitForOtherLinks)) {
+        (!one_link || strikes_.at(*worst).count == kStrikesOfOneLink)) {
       for (const NodeId& node : wronged) {
         std::ranges::find(slow, node, &SlowNode::node)->wait.reset();
         recoveries_.erase(node);
@@ -196,7 +200,7 @@ std::vector<NodeId> Probations::Advance(HeardFrom heard, record::Proposal& propo
       PutOnProbation(*worst, suspect.wait, slow);
       accusers_[*worst] = suspect.other_ends;
       recoveries_.erase(*worst);
-      proven_at_.clear();  // The verdict may explain the evidence against other nodes.
+      strikes_.clear();  // The verdict may explain the evidence against other nodes.
       changed = true;
     }
   }

@@ -45,7 +45,7 @@ class Probations {
     advanced_.reset();
     recoveries_.clear();
     far_balances_.clear();
-    proven_at_.clear();
+    strikes_.clear();
     accusers_.clear();
   }
 
@@ -55,6 +55,13 @@ class Probations {
     bool heard = false;  // At the last Advance().
   };
 
+  // The samples in which a link of a node was at its limit.
+  struct Strikes {
+    int count = 0;  // Up to kStrikesOfOneLink.
+    Instant last = Instant::InfinitePast();
+  };
+
+  void Strike(const NodeId& node, Instant now);
   bool JudgeFar(const NodeId& node, bool was_far, bool seems_far, absl::Duration passed);
   std::vector<NodeId> AccusedByNoneBut(const NodeId& accuser,
                                        const std::vector<record::SlowNode>& slow) const;
@@ -64,9 +71,7 @@ class Probations {
   absl::btree_map<NodeId, Recovery> recoveries_;
   // For how much longer a node on probation has seemed far than slow, within a node timeout of 0.
   absl::btree_map<NodeId, absl::Duration> far_balances_;
-  // When a link of the node first reached its limit. An entry is kept for kHabitWithin, and then
-  // while any report concerns the node.
-  absl::btree_map<NodeId, Instant> proven_at_;
+  absl::btree_map<NodeId, Strikes> strikes_;  // Until kHabitWithin after the last one.
   // The members that have caused a node's probation, or have found the node slow since. A set
   // stops growing at two, because only a single accuser matters.
   absl::btree_map<NodeId, absl::btree_set<NodeId>> accusers_;

@@ -96,10 +96,10 @@ inline constexpr absl::Duration kSampleValidity = absl::Seconds(1);
 // A node is far if its round trips explain this share of its delay. The share is below a half,
 // because the round trip during which a route changes is long in one direction only.
 inline constexpr double kShareOfDistance = 0.4;
-// Either end of a slow link may be at fault. A lossy node's other links show that within a few
-// retransmissions of TCP. A score that chance has raised on one link falls again meanwhile: where
-// the other nodes have no hiccups, even the highest score is below the limit after 2.5 s.
-inline constexpr absl::Duration kWaitForOtherLinks = absl::Seconds(3);
+// A verdict on one link needs so many samples with a link of the node at its limit, kSampleValidity
+// or more apart. Chance rarely keeps a score there for so long, or brings it back so often. The
+// three seconds also let the other links of a lossy node show which end is at fault.
+inline constexpr int kStrikesOfOneLink = 4;
 // A report of this share of the limit keeps a node on probation. Less may be a healthy one's
 // hiccup.
 inline constexpr double kShareStillSlow = 1.0 / 3;
