@@ -124,7 +124,7 @@ TEST_CASE("a link that touches its limit for moments gets a verdict only at the 
   verdicts.step = absl::Milliseconds(100);
   const auto touch = [&](int then_quiet_seconds) {
     verdicts.Say(1, {{2, LagReport::kTooMuch}});
-    const std::vector<NodeId> aside = verdicts.Wait(absl::Milliseconds(900));
+    std::vector<NodeId> aside = verdicts.Wait(absl::Milliseconds(900));
     verdicts.Say(1, {{2, LagReport::kTooMuch / 2}});
     verdicts.Wait(absl::Seconds(then_quiet_seconds));
     return aside;
