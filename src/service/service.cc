@@ -214,7 +214,10 @@ void Service::Impl::Tick() {
   if (!context_.started()) return;
   ServiceContext::Process& process = context_.process();
   const absl::Duration ran = process.running.Tick(context_.Now());
-  if (process.lags) process.lags->Tick(ran, context_.Now());
+  if (process.lags) {
+    process.lags->OnPending(process.waiting_bytes + process.uncommitted_bytes, context_.Now());
+    process.lags->Tick(ran, context_.Now());
+  }
   WatchClock();
   WatchSpace();
   context_.process().harmful.Tick(context_.Now());

@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -15,7 +16,7 @@ namespace clusterkit::deployment_test {
 namespace {
 
 struct FloodedNodes : GreyNodes {
-  FloodedNodes() : GreyNodes(WithShortLogs()) {
+  explicit FloodedNodes(Setup setup = WithShortLogs()) : GreyNodes(std::move(setup)) {
     asks = false;
     for (const Name& name : Running()) SetSync(name, 40);
   }
@@ -37,7 +38,7 @@ struct FloodedNodes : GreyNodes {
         const int wanted = bottleneck.value_or(primary) == primary ? 100 : 1;
         for (int room = wanted - open[shard.id]; room > 0; --room) {
           ++open[shard.id];
-          service(primary).Write(shard.slots.Ranges().front().first, kCount, Safety::kSafe, end);
+          service(primary).Write(shard.slots.Ranges().front().first, record, Safety::kSafe, end);
         }
       }
       cluster.Advance(absl::Milliseconds(50));
@@ -51,6 +52,7 @@ struct FloodedNodes : GreyNodes {
     return all;
   }
 
+  std::string record = kCount;
   std::optional<Name> bottleneck;
   std::map<ShardId, int> open;
   int done = 0;
@@ -105,6 +107,65 @@ TEST_CASE("under overload a disk may stand still now and then, but may not hang 
   CHECK(nodes.Within(absl::Seconds(30), [&] {
     return std::ranges::all_of(nodes.open, [](const auto& entry) { return entry.second == 0; });
   }));
+}
+
+TEST_CASE("a disk may stand still at the start of a flood of large writes, but may not hang") {
+  FloodedNodes nodes(GreyNodes::SetupOf(3, absl::Minutes(5), absl::Seconds(15)));
+  // Each node has 5 MB of open writes. Half of them are queued, and half wait for their commit.
+  nodes.record.resize(25000);
+  const auto before = nodes.Versions();
+  nodes.Flood(200);
+  SECTION("the disk stands still") {
+    nodes.SetSync("n1", GENERATE(400, 1200));
+    nodes.Flood(100);
+    nodes.SetSync("n1", 40);
+    nodes.Flood(1400);
+    CHECK(nodes.done > 0);
+    CHECK(nodes.Versions() == before);
+  }
+  SECTION("the disk hangs") {
+    nodes.site("n1").faults.sync_hangs = true;
+    nodes.Flood(3000);
+    CHECK(nodes.Leads("n1") == 0);
+  }
+}
+
+TEST_CASE("writes that pile up behind a hung disk win no patience for that disk") {
+  Deployed::Setup setup = GreyNodes::SetupOf(3, absl::Minutes(5), absl::Seconds(15));
+  setup.service.placement.shards = 12;
+  GreyNodes nodes(setup);
+  nodes.asks = false;
+  for (const Name& name : nodes.Running()) nodes.SetSync(name, 20);
+  nodes.cluster.Advance(absl::Seconds(1));
+  std::string record = kCount;
+  record.resize(64 << 10);
+  size_t written = 0;
+  // 900 writes arrive each second, whether the earlier ones have ended or not.
+  const auto write_for = [&](int millis) {
+    for (; millis > 0; millis -= 10) {
+      const std::vector<placement::Shard> shards = nodes.Shards();
+      for (int i = 0; i < 9; ++i) {
+        const placement::Shard& shard = shards[written++ % shards.size()];
+        nodes.service(nodes.MachineOf(shard.primary))
+            .Write(shard.slots.Ranges().front().first, record, Safety::kSafe,
+                   [](const Outcome&) {});
+      }
+      nodes.cluster.Advance(absl::Milliseconds(10));
+    }
+  };
+  write_for(GENERATE(700, 710, 720, 730, 740));  // The fault meets each phase of a tick.
+  REQUIRE(nodes.Leads("n1") == 4);
+  nodes.site("n1").faults.sync_hangs = true;
+  write_for(1500);
+  CHECK(nodes.Leads("n1") == 0);
+}
+
+TEST_CASE("a disk that hangs at the start of a flood of small writes gets no patience") {
+  FloodedNodes nodes;
+  nodes.Flood(200);
+  nodes.site("n1").faults.sync_hangs = true;
+  nodes.Flood(1500);
+  CHECK(nodes.Leads("n1") == 0);
 }
 
 TEST_CASE("nodes without a queue of their own bear with the overload of another primary") {

@@ -24,6 +24,22 @@ TEST_CASE("bursts are no overload, and an overload outlasts a standstill") {
   CHECK_FALSE(move(1, 1900));
 }
 
+TEST_CASE("much pending work is overload only if a queue has just moved") {
+  health::Overload overload;
+  const auto at = [](int millis) { return Instant() + absl::Milliseconds(millis); };
+  const auto lasts = [&](int millis) {
+    overload.OnMuchPending(at(millis));
+    return overload.Lasts(at(millis));
+  };
+  CHECK_FALSE(lasts(0));
+  overload.OnQueueMoved(at(0));
+  CHECK_FALSE(lasts(500));
+  overload.OnQueueMoved(at(1000));
+  CHECK(lasts(1400));
+  CHECK(lasts(3900));
+  CHECK_FALSE(lasts(4000));
+}
+
 TEST_CASE("a shard's load is what has lasted, and outlasts a handover") {
   TrafficMeter meter;
   Traffic total;

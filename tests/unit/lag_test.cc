@@ -110,6 +110,25 @@ TEST_CASE("the queue of another primary shows overload, unless that primary is l
   CHECK_FALSE(process.scores.overloaded());
 }
 
+TEST_CASE("the piles behind a node's pauses do not prolong an overload") {
+  Scored process;
+  const auto work_off = [&](uint64_t pile) {
+    process.scores.OnQueueMoved(process.now);
+    process.scores.OnPending(pile, process.now);
+    process.Pass(Milliseconds(2000));
+  };
+  work_off(kPendingBytesOfOverload - 1);
+  CHECK_FALSE(process.scores.overloaded());
+  work_off(kPendingBytesOfOverload);
+  CHECK(process.scores.overloaded());
+  for (int pauses = 0; pauses < 6; ++pauses) {
+    process.Stall(2, Milliseconds(400));
+    work_off(kPendingBytesOfOverload);
+  }
+  CHECK_FALSE(process.scores.overloaded());
+  CHECK(process.IsSlow(2));
+}
+
 TEST_CASE("nodes that are late in turn, as on a saturated machine, are not kept out of sync") {
   Scored f;
   int suspicions = 0;

@@ -85,6 +85,16 @@ void LagScores::OnQueueMovedAt(const NodeId& primary, Instant now) {
   if (Judge(EvidenceOn(primary, now)) == Condition::kHealthy) overload_.OnQueueMoved(now);
 }
 
+// Work also piles up behind a faulty node, and that pile must not win patience for the node.
+// Overload hides which nodes are late, so pending work never prolongs an overload.
+void LagScores::OnPending(uint64_t bytes, Instant now) {
+  if (overloaded_ || bytes < kPendingBytesOfOverload) return;
+  const auto is_healthy = [&](const auto& one) {
+    return Judge(EvidenceOn(one.first, now)) == Condition::kHealthy;
+  };
+  if (std::ranges::all_of(peers_, is_healthy)) overload_.OnMuchPending(now);
+}
+
 void LagScores::OnRoundTrip(const NodeId& node, absl::Duration length) {
   const auto found = peers_.find(node);
   if (found != peers_.end()) found->second.round_trip.Add(length);

@@ -60,6 +60,8 @@ class LagScores {
   void OnQueueMoved(Instant at) { overload_.OnQueueMoved(at); }
   // The same has happened at a primary that this process follows.
   void OnQueueMovedAt(const NodeId& primary, Instant now);
+  // So many bytes of requests and answers wait in this process, in a queue or for their commit.
+  void OnPending(uint64_t bytes, Instant now);
   void OnBurst(Instant now) {
     overload_.OnBurst(now);
     overloaded_ = true;

@@ -124,6 +124,9 @@ inline constexpr absl::Duration kOverloadEnds = absl::Seconds(3);
 // A node with idle shards has no queue to go by. It takes so much weight of other nodes' writes in
 // one tick for their overload: 10 MiB or 5,000 small writes a second.
 inline constexpr uint64_t kWeightOfBurst = 512 << 10;
+// With so much pending work, overload begins with the first move of a queue. A flood of large
+// writes soon passes this amount, but the queues of small writes rarely do.
+inline constexpr uint64_t kPendingBytesOfOverload = 4 << 20;
 
 // For how long a copy or a disk may stand still. Under overload healthy ones do so for longer.
 inline absl::Duration StallLimit(const Options& options, bool overloaded) {
