@@ -99,4 +99,12 @@ Losses CountLosses(uint64_t cluster_id, const Cluster& cluster, const Workload& 
   return losses;
 }
 
+bool LacksInSyncSet(const Cluster& cluster, const Name& name) {
+  const PersistentState state = cluster.DiskOf(name).value_or(PersistentState());
+  const std::optional<record::Saved> saved = record::DecodeSaved(state.record);
+  if (!saved || !saved->consensus) return false;
+  const record::Row* row = saved->consensus->committed->content->RowOf(state.self);
+  return row != nullptr && row->in_sync.open();
+}
+
 }  // namespace clusterkit::sim

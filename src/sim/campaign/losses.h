@@ -24,6 +24,9 @@ struct Losses {
 
 Losses CountLosses(uint64_t cluster_id, const Cluster& cluster, const Workload& workload);
 
+// Whether the metadata on that machine's disk gives the node's shard no in-sync set.
+bool LacksInSyncSet(const Cluster& cluster, const Name& name);
+
 }  // namespace clusterkit::sim
 
 #endif  // CLUSTERKIT_SIM_CAMPAIGN_LOSSES_H_

@@ -402,15 +402,15 @@ class Run {
     return result_.repaired = true;
   }
 
-  // Without safe writes a replica with old data waits for its primary, as it does under gossip. No
-  // recovery applies to that, so the operator forces a failover if the primary is gone for good.
+  // Without an in-sync set a replica with old data waits for its primary, as it does under gossip.
+  // No recovery applies to that, so the operator forces a failover if the primary is gone for good.
   bool ForceOldReplicas() {
-    if (setup_.options.safe_writes) return false;
     std::set<NodeId> settled;  // Nodes that exist, and primaries that get a successor.
     for (const Name& name : cluster_.names()) settled.insert(cluster_.IdOf(name));
     bool forced = false;
     for (const Name& name : std::set(too_old_)) {
       if (!cluster_.Running(name)) continue;
+      if (setup_.options.safe_writes && !LacksInSyncSet(cluster_, name)) continue;
       const std::optional<NodeId> primary = cluster_.node(name).view()->self().primary;
       if (!primary || !settled.insert(*primary).second) continue;
       result_.coverage.Count("action: force an old replica");
