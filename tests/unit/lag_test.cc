@@ -129,6 +129,18 @@ TEST_CASE("the piles behind a node's pauses do not prolong an overload") {
   CHECK(process.IsSlow(2));
 }
 
+TEST_CASE("a flood of large writes is overload at once, even if it reached another node first") {
+  Scored process;
+  const bool faulty = GENERATE(false, true);  // A node that was slow before wins no patience.
+  if (faulty) process.TimeToFind(2);
+  process.scores.OnBurst(process.now);
+  process.Pass(Milliseconds(100));
+  process.scores.OnQueueMoved(process.now);
+  process.scores.OnPending(kPendingBytesOfOverload, process.now);
+  process.Pass(Milliseconds(1200));
+  CHECK(process.scores.overloaded() == !faulty);
+}
+
 TEST_CASE("nodes that are late in turn, as on a saturated machine, are not kept out of sync") {
   Scored f;
   int suspicions = 0;

@@ -9,6 +9,7 @@ namespace clusterkit::health {
 
 void LagScores::Tick(absl::Duration ran, Instant now) {
   overloaded_ = overload_.Lasts(now);
+  shown_by_queues_ = overload_.IsShownByQueues(now);
   absl::erase_if(peers_, [&](const auto& one) { return now - one.second.sampled > kNoiseMemory; });
   const double drain = kToleratedShare * absl::FDivDuration(ran, unit());
   const double fading = 1 - absl::FDivDuration(ran, kNoiseMemory);
@@ -86,11 +87,12 @@ void LagScores::OnQueueMovedAt(const NodeId& primary, Instant now) {
 }
 
 // Work also piles up behind a faulty node, and that pile must not win patience for the node.
-// Overload hides which nodes are late, so pending work never prolongs an overload.
+// Overload hides which nodes are late, so pending work never prolongs an overload of the queues.
+// A flood reaches some node first, so that node's burst is no obstacle, but it excuses nobody.
 void LagScores::OnPending(uint64_t bytes, Instant now) {
-  if (overloaded_ || bytes < kPendingBytesOfOverload) return;
+  if (shown_by_queues_ || bytes < kPendingBytesOfOverload) return;
   const auto is_healthy = [&](const auto& one) {
-    return Judge(EvidenceOn(one.first, now)) == Condition::kHealthy;
+    return Judge(EvidenceOn(one.first, /*overloaded=*/false, now)) == Condition::kHealthy;
   };
   if (std::ranges::all_of(peers_, is_healthy)) overload_.OnMuchPending(now);
 }
@@ -171,17 +173,17 @@ void LagScores::Excuse(const NodeId& node, Instant now) {
 
 // Under overload some copy is always the last. If writes went on without that copy, nothing would
 // hold the clients back to its pace, and the copy would fall behind the log.
-Evidence LagScores::EvidenceOn(const NodeId& node, Instant now) const {
+Evidence LagScores::EvidenceOn(const NodeId& node, bool overloaded, Instant now) const {
   Evidence evidence;
   if (const auto found = probations_.find(node); found != probations_.end())
     evidence.probation = found->second;
   if (const auto found = peers_.find(node); found != peers_.end()) {
     const Peer& peer = found->second;
     evidence.stalled = now - peer.stalled_at <= kLongestTick;
-    evidence.overdue = !overloaded_ && now - peer.overdue_at <= kLongestTick;
+    evidence.overdue = !overloaded && now - peer.overdue_at <= kLongestTick;
     // Chance explains as much of the score as the noise has added to the limit.
     const double unexplained = peer.score - (peer.limit - 1);
-    evidence.suspected = !overloaded_ && unexplained >= kScoreOfSuspicion;
+    evidence.suspected = !overloaded && unexplained >= kScoreOfSuspicion;
   }
   return evidence;
 }

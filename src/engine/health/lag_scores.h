@@ -88,7 +88,9 @@ class LagScores {
 
   // --- Conclusions -------------------------------------------------------------------------------
 
-  Evidence EvidenceOn(const NodeId& node, Instant now) const;
+  Evidence EvidenceOn(const NodeId& node, Instant now) const {
+    return EvidenceOn(node, overloaded_, now);
+  }
   bool IsOnProbation(const NodeId& node) const { return probations_.contains(node); }
   // Some node may be about to leave or to enter the in-sync sets.
   bool unsettled() const { return unsettled_; }
@@ -121,6 +123,7 @@ class LagScores {
   absl::Duration unit() const {
     return slow_after_ * kMarginsOfScore * (overloaded_ ? kMarginsOfBacklog : 1);
   }
+  Evidence EvidenceOn(const NodeId& node, bool overloaded, Instant now) const;
   void Score(const NodeId& node, Peer& peer, std::span<const NodeId> punctual, Instant now);
   void UpholdProbations();
   void ClearOtherScores();
@@ -130,7 +133,7 @@ class LagScores {
   const absl::Duration configured_;
   absl::Duration slow_after_ = configured_;
   Overload overload_;
-  bool overloaded_ = false, unsettled_ = false;
+  bool overloaded_ = false, shown_by_queues_ = false, unsettled_ = false;
   absl::Duration jitter_;
   absl::btree_map<NodeId, absl::Duration> probations_;  // With record::SlowNode::wait.
   absl::btree_set<NodeId> upheld_;  // The probations that this process does not doubt.

@@ -36,11 +36,13 @@ class Overload {
     if (now - last_ < kLongestQueueGap) until_ = std::max(until_, last_ + kOverloadEnds);
   }
   // See IdleProbe::follows_burst(). This overload ends soon, so that it delays no failover.
-  void OnBurst(Instant at) { until_ = std::max(until_, at + kLongestQueueGap); }
-  bool Lasts(Instant now) const { return now < until_; }
+  void OnBurst(Instant at) { burst_until_ = at + kLongestQueueGap; }
+  bool IsShownByQueues(Instant now) const { return now < until_; }
+  bool Lasts(Instant now) const { return IsShownByQueues(now) || now < burst_until_; }
 
  private:
   Instant first_, last_ = Instant::InfinitePast(), until_ = Instant::InfinitePast();
+  Instant burst_until_ = Instant::InfinitePast();
 };
 
 }  // namespace clusterkit::health

@@ -23,12 +23,12 @@
 // restored in place excuses a second winner of the elections that it lacks. When the faults end,
 // the hosts introduce nodes that are no members, and give spare nodes to shards that lack copies;
 // that is no repair. The operator runs `recover` only if the disks show that a majority of the
-// voters is gone, or all in-sync copies of the shards in the plan. Without safe writes the operator
-// forces the failover of a replica whose data is too old, if its primary is gone for good. The
-// operator also resets the nodes of a second cluster that the script has made. The excuses are
-// `taint`, `overrule`, `two clusters` and `all members lost`. For `forgotten-stay`, an invitation
-// at any node with metadata undoes a `forget`, as does a switch that a majority made without
-// hearing of the `forget`. A lost replica may stay a member while its shard lacks copies.
+// voters is gone, or all in-sync copies of the shards in the plan. In a shard without an in-sync
+// set the operator forces the failover of a replica whose data is too old, if its primary is gone
+// for good. The operator also resets the nodes of a second cluster that the script has made. The
+// excuses are `taint`, `overrule`, `two clusters` and `all members lost`. For `forgotten-stay`, an
+// invitation at any node with metadata undoes a `forget`, as does a switch that a majority made
+// without hearing of the `forget`. A lost replica may stay a member while its shard lacks copies.
 //
 // Clusters without metadata have four excuses that begin with "known defect:". A script with
 // `excuse-known-defects=off` reports these defects, and tests/sim/record shows that clusters with
