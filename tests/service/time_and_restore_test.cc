@@ -499,5 +499,41 @@ TEST_CASE("a split keeps to the limit of bytes a second") {
   CHECK(nodes.Within(Seconds(30), [&] { return !splits(); }));
 }
 
+// `recover` rests on this report when it names the slots that a surviving copy lacks.
+TEST_CASE("a copy of a split's target reports the slots that it has not received") {
+  TimedNodes nodes(1, 1, {.placement = {.bytes_per_second = uint64_t{4} * 200000}});
+  for (uint64_t number = 0; number < kUsedSlots; ++number)
+    REQUIRE(nodes.Write(UsedSlot(number), std::string(200000, 'x'), {1, 1, 0, nodes.WallClock()}) ==
+            "1");
+  nodes.Grow();
+  std::optional<ServiceReport::Shard> early;
+  Name holder;
+  REQUIRE(nodes.Within(Seconds(60), [&] {
+    for (const Name& name : nodes.Running()) {
+      for (const ServiceReport::Shard& shard : nodes.service(name).Report().shards) {
+        if (early || !shard.placed.split_from || shard.absent_here.Empty()) continue;
+        early = shard;
+        holder = name;
+      }
+    }
+    return early.has_value();
+  }));
+  ServiceReport::Shard late;
+  REQUIRE(nodes.Within(Seconds(30), [&] {
+    for (const ServiceReport::Shard& shard : nodes.service(holder).Report().shards) {
+      if (shard.placed.id == early->placed.id) late = shard;
+    }
+    return !late.placed.split_from;
+  }));
+  REQUIRE_FALSE(late.placed.slots.Empty());
+  const auto lacks_own_slots = [&](const SlotSet& absent) {
+    SlotSet present = late.placed.slots;
+    present.Remove(absent);
+    return present != late.placed.slots;
+  };
+  CHECK(lacks_own_slots(early->absent_here));
+  CHECK_FALSE(lacks_own_slots(late.absent_here));
+}
+
 }  // namespace
 }  // namespace clusterkit::deployment_test

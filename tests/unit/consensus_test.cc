@@ -242,6 +242,27 @@ TEST_CASE("the voters stand in short turns after their controller has resigned")
   CHECK(last.role() == Role::kPreCandidate);
 }
 
+TEST_CASE("a voter does not wait for the turn of an earlier voter that is to stand last") {
+  using Role = Consensus::Role;
+  OneVoter f;
+  Rng rng(1);
+  const Options defaults;
+  Consensus third(defaults, Consensus::Join(OneVoter::SeatOf(3), OneVoter::VersionAt({2, 4})),
+                  Instant());
+  const bool both_stand_last = GENERATE(false, true);  // The order of the list then holds again.
+  std::vector<NodeId> stand_last = {TestNode(1)};
+  if (both_stand_last) stand_last.push_back(TestNode(3));
+  third.SetStandLast(stand_last);
+  const std::vector<NodeId> online = {TestNode(1), TestNode(2)};
+  f.note.term = 2;
+  for (const Role role : {Role::kController, Role::kFollower}) {
+    f.note.role = role;
+    REQUIRE(third.OnNote(f.note, Instant()).ok());
+    third.Advance({online, Instant()}, rng);
+  }
+  CHECK(third.role() == (both_stand_last ? Role::kFollower : Role::kPreCandidate));
+}
+
 TEST_CASE("a controller that has heard no majority lets the other voters stand first") {
   using Role = Consensus::Role;
   OneVoter f;
