@@ -207,6 +207,19 @@ TEST_CASE("A replica without a term follows the founder that has returned for it
   CHECK(returned() == std::nullopt);
 }
 
+TEST_CASE("A replica that has forgotten its primary's tag follows only a surplus founder") {
+  Fixture f;
+  f.nodes[1].details.metadata[Service::kFounder] = "0/6";
+  f.nodes[6].primary = TestNode(2);
+  f.nodes[2].health = Health::kFail;
+  f.nodes[2].bus = f.nodes[1].bus;
+  const auto returned = [&] { return ReturnedPrimary(f.founding, *f.nodes.As(6)); };
+  CHECK(returned() == std::nullopt);  // The two founders may have swapped their addresses.
+  f.nodes.Replica(7, 3);
+  f.nodes[7].bus = f.founding.founders[1];
+  CHECK(returned() == TestNode(1));
+}
+
 TEST_CASE("Before the record, no node chooses a shard while a primary has failed") {
   Fixture f;
   f.Own(1, 0, 8000);

@@ -137,6 +137,12 @@ Roll CallRoll(const std::vector<Endpoint>& list, const Endpoint& self, const Clu
   return roll;
 }
 
+// Founders that have only swapped their addresses are no more than the list has.
+bool HasSurplusFounder(const Founding& founding, const ClusterView& view) {
+  const std::vector<Endpoint>& list = founding.founders;
+  return CallRoll(list, view.self().bus, view).founders.size() > list.size();
+}
+
 // Whether the founding is unfinished, and no node has a copy of what `lost` may have owned.
 bool LeftNoCopy(const ClusterView& view, const NodeId& lost) {
   bool unfinished = false;
@@ -191,9 +197,7 @@ void NoteMissingFounders(const Founding& founding, const ClusterView& view,
 std::optional<NodeId> FormerSelf(const Founding& founding, const ClusterView& view) {
   if (!founding.allow_record) return std::nullopt;
   if (view.record() != nullptr || !TagOf(view.self())) return std::nullopt;
-  // Founders that have only swapped their addresses are no more than the list has.
-  const std::vector<Endpoint>& list = founding.founders;
-  if (CallRoll(list, view.self().bus, view).founders.size() <= list.size()) return std::nullopt;
+  if (!HasSurplusFounder(founding, view)) return std::nullopt;
   // Gossip tells no slots, so those that have no owner here may be the former self's.
   const bool covered = view.slots().AssignedCount() == kSlotCount;
   for (const auto& node : view.nodes()) {
@@ -211,8 +215,10 @@ std::optional<NodeId> ReturnedPrimary(const Founding& founding, const ClusterVie
   const NodeView* lost = view.Find(*self.primary);
   if (lost == nullptr || lost->health != Health::kFail) return std::nullopt;
   for (const auto& node : view.nodes()) {
-    if (node.get() != lost && node->bus == lost->bus && HasSpoken(*node) && TagOf(*node) &&
-        TagOf(*node) == TagOf(*lost))
+    if (node.get() == lost || node->bus != lost->bus || !HasSpoken(*node) || !TagOf(*node))
+      continue;
+    // Tags are not stored, so a replica that has restarted does not know its lost primary's tag.
+    if (TagOf(*lost) ? TagOf(*node) == TagOf(*lost) : HasSurplusFounder(founding, view))
       return node->id;
   }
   return std::nullopt;
