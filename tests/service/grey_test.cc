@@ -33,6 +33,26 @@ TEST_CASE(
   CHECK(nodes.CheckHistories() == kFine);
 }
 
+TEST_CASE("a voter on probation lets the other voter succeed the controller") {
+  GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
+  const Name controller = nodes.Controller();
+  std::vector<Name> others = nodes.Running();
+  std::erase(others, controller);
+  // In one of the two runs the voter on probation comes first in the list of voters.
+  if (GENERATE(false, true)) std::swap(others[0], others[1]);
+  const Name slow = others[0], healthy = others[1];
+  nodes.PutOnProbation(slow);
+  // With a slow disk, the voter would lose the election whatever its turn is.
+  nodes.SetSync(slow, 1);
+  nodes.cluster.Advance(absl::Milliseconds(500));
+  REQUIRE(nodes.OnProbation() == std::set{slow});
+  nodes.cluster.Crash(controller);
+  const NodeId former = nodes.cluster.IdOf(controller);
+  const auto next = [&] { return nodes.View(healthy)->record()->controller.value_or(former); };
+  REQUIRE(nodes.cluster.AdvanceUntil([&] { return next() != former; }, absl::Seconds(5)));
+  CHECK(nodes.MachineOf(next()) == healthy);
+}
+
 TEST_CASE("the commit that sets a node aside also names the successors of its primaries") {
   GreyNodes nodes(3, absl::Minutes(5), absl::Seconds(15));
   const Name controller = nodes.Controller(), slow = controller == "n0" ? "n1" : "n0";

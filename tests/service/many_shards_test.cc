@@ -46,6 +46,37 @@ TEST_CASE("three nodes share the primaries, and with three more the shards are s
   CHECK(fleet.CheckHistories() == kFine);
 }
 
+TEST_CASE("the target of a split hands over if its primary reaches no copy of the source") {
+  // The only shard is split at once, and the new shard goes to nodes that have no copy yet.
+  Deployed::Setup setup{.nodes = 5, .zones = 0, .asks = false};
+  setup.service.placement.shards = 1;
+  setup.prepare = [](sim::Site& site) { site.options.copies_with_seeds = 2; };
+  Deployed fleet(setup);
+  const auto shards = [&] { return fleet.service("n0").shards(); };
+  // An earlier cut would not stall the source, which keeps its slots until the target answers.
+  const auto takes_slots = [](const placement::Shard& shard) {
+    return shard.split_from && shard.slots.Count() > 0;
+  };
+  REQUIRE(fleet.cluster.AdvanceUntil([&] { return std::ranges::any_of(shards(), takes_slots); },
+                                     Seconds(10)));
+  const size_t at = takes_slots(shards()[0]) ? 0 : 1;
+  const placement::Shard target = shards()[at], source = shards()[1 - at];
+  const Name primary = fleet.MachineOf(target.primary);
+  for (const placement::Copy& copy : source.copies) {
+    REQUIRE(std::ranges::count(target.copies, copy.node, &placement::Copy::node) == 0);
+    fleet.cluster.SetFaults(fleet.MachineOf(copy.node), primary, {.cut = true});
+    fleet.cluster.SetFaults(primary, fleet.MachineOf(copy.node), {.cut = true});
+  }
+  CHECK(fleet.Within(Seconds(10), [&] { return fleet.Said("stands still"); }));
+  // The slots that were on their way arrive. The others stay at the source for as long as the
+  // source suspects a copy of the target.
+  const auto has_gained = [&](const placement::Shard& shard) {
+    return shard.id == target.id && shard.primary != target.primary &&
+           shard.slots.Count() > target.slots.Count();
+  };
+  CHECK(fleet.Within(Seconds(5), [&] { return std::ranges::any_of(shards(), has_gained); }));
+}
+
 TEST_CASE("a copy that has moved is evicted only after its primary has left it out of the set") {
   Deployed fleet({});
   REQUIRE(fleet.Settle() == kFine);

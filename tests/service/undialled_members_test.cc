@@ -138,6 +138,26 @@ TEST_CASE("without gossip a retraction shows the controller that a failed founde
   CHECK(nodes.Within(absl::Seconds(5), [&] { return health() == Health::kPfail; }));
 }
 
+TEST_CASE("a restarted primary steps down for replicas that it has not heard since its start") {
+  // Without gossip the primary does not learn of its replicas' data from other nodes either.
+  Deployed::Setup setup{.nodes = 6, .zones = 0, .founder_copies = 3};
+  setup.node.max_mesh_nodes = 2;
+  Deployed nodes(setup);
+  REQUIRE(nodes.Settle() == kFine);
+  std::vector<Name> replicas;
+  for (const Name& name : nodes.Running()) {
+    if (nodes.View(name)->self().primary == nodes.cluster.IdOf("n0")) replicas.push_back(name);
+  }
+  REQUIRE(replicas.size() == 2);
+  for (const Name& name : replicas) {
+    nodes.cluster.SetFaults("n0", name, {.cut = true});
+    nodes.cluster.SetFaults(name, "n0", {.cut = true});
+  }
+  nodes.Restart("n0");
+  CHECK(nodes.Within(absl::Seconds(10), [&] { return nodes.Said("this node steps down"); }));
+  CHECK(nodes.TakesWrites());
+}
+
 TEST_CASE("a guest stands in for a founder for as long as the founder cannot dial") {
   Deployed nodes({.nodes = 4, .zones = 0, .founder_copies = 2});
   REQUIRE(nodes.Settle() == kFine);

@@ -223,6 +223,22 @@ TEST_CASE("a node whose state went back in time is readmitted") {
   CHECK(f.Soon([&] { return f.Status("r2").member && f.Status("r1").failures_survived == 1; }));
 }
 
+TEST_CASE("a replica with a greater term than its shard's takes the shard's term") {
+  Fixture f({1, 2});
+  REQUIRE(f.Soon([&] { return f.Serves("p1"); }));
+  const Epoch term = f.View("p1")->self().term;
+  f.cluster.Crash("r2");
+  // A takeover just before the switch to the record can leave such a state.
+  PersistentState state = f.cluster.DiskOf("r2").value_or(PersistentState());
+  const auto self = std::ranges::find(state.nodes, state.self, &NodeRecord::id);
+  REQUIRE(self != state.nodes.end());
+  self->term = {++state.current_epoch.value};
+  f.Restore("r2", state, /*copied=*/false);
+  REQUIRE(f.cluster.Restart("r2").ok());
+  CHECK(f.Soon([&] { return f.View("r2")->self().term == term; }));
+  CHECK(f.View("p1")->self().term == term);
+}
+
 TEST_CASE("the only voter resumes its seat with a state from before the switch") {
   Options options = SafeOptions();
   options.allow_record = false;
