@@ -1,5 +1,6 @@
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(clusterkit VERSION 0.4.0 LANGUAGES CXX)
+include(cmake/Compiler.cmake)
 
 option(BUILD_SHARED_LIBS "Build shared libraries" OFF)
 # The tests reach into the libraries, which shared ones do not let them.
@@ -17,9 +18,6 @@ set(CLUSTERKIT_COMPONENTS ${clusterkit_all_components} CACHE STRING
   "Libraries to build; what they need is built too. Without wire no protobuf, without uv no libuv, without tls no OpenSSL")
 set(CLUSTERKIT_SANITIZE "" CACHE STRING "Sanitizers for everything, as for -fsanitize=")
 
-set(CMAKE_CXX_STANDARD 20)
-set(CMAKE_CXX_STANDARD_REQUIRED ON)
-set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 # In position-independent code, g++ would else inline no function that has external linkage.
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
@@ -41,7 +39,7 @@ if(CLUSTERKIT_SANITIZE)
   add_link_options(-fsanitize=${CLUSTERKIT_SANITIZE})
 endif()
 
-# Where g++ 12 inlines other than in a plain build, it sees uninitialised values inside <regex> and
+# Where g++ inlines other than in a plain build, it sees uninitialised values inside <regex> and
 # <variant> that are none.
 if(CLUSTERKIT_SANITIZE OR CLUSTERKIT_UNITY OR BUILD_SHARED_LIBS)
   add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)

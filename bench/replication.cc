@@ -33,6 +33,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "clusterkit/server/server.h"
 #include "empty_machine.h"
@@ -165,12 +166,20 @@ std::vector<SlotId> LedSlots(Server& server) {
   return slots;
 }
 
+// Ends the program if the argument is no number.
+int NumberIn(const char* argument) {
+  int number = 0;
+  if (absl::SimpleAtoi(argument, &number)) return number;
+  std::cerr << "replication: expected a whole number, and got \"" << argument << "\"\n";
+  std::exit(2);
+}
+
 // Removes the flag from `words`, and returns its value.
 int TakeFlag(std::vector<const char*>& words, std::string_view flag, int otherwise) {
   const auto found =
       std::ranges::find_if(words, [flag](std::string_view word) { return word.starts_with(flag); });
   if (found == words.end()) return otherwise;
-  const int value = std::atoi(*found + flag.size());
+  const int value = NumberIn(*found + flag.size());
   words.erase(found);
   return value;
 }
@@ -218,7 +227,7 @@ struct Round {
 sockaddr_in Loopback(const char* port) {
   sockaddr_in address{};
   address.sin_family = AF_INET;
-  address.sin_port = htons(static_cast<uint16_t>(std::atoi(port)));
+  address.sin_port = htons(static_cast<uint16_t>(NumberIn(port)));
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   return address;
 }
@@ -257,7 +266,7 @@ int RunPeer(const char* port) {
 }
 
 int RunFloor(const std::vector<const char*>& words) {
-  const Shape shape{std::atoi(words[3]), std::atoi(words[4]), std::atoi(words[5])};
+  const Shape shape{NumberIn(words[3]), NumberIn(words[4]), NumberIn(words[5])};
   std::string bytes(static_cast<size_t>(std::max(1, shape.in_flight * shape.bytes)), 'x');
   const auto size = static_cast<uint32_t>(bytes.size());
   const Round round{size, std::string_view(words[2]) == "echo" ? size : 1};

@@ -92,6 +92,8 @@ endif()
 set(CLUSTERKIT_COMPONENTS ${components})
 
 find_package(absl REQUIRED)
+# The Abseil of Debian 12 includes <ciso646>, which has a #warning for every file that reads it.
+add_compile_options(-Wno-cpp)
 find_package(Threads REQUIRED)
 if("wire" IN_LIST CLUSTERKIT_COMPONENTS)
   # Since version 22 protobuf needs Abseil's libraries, which only its own package file tells.

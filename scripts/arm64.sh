@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Cross-compiles all libraries for arm64, and runs the core's tests under the emulator qemu-user.
-# It compiles without optimisation, to save time. It needs Debian, installs the cross compiler and
-# the emulator, and unpacks Debian's arm64 libraries under ~/.cache/clusterkit.
+# It compiles without optimisation, to save time. It needs Debian and micromamba. It installs the
+# emulator, and puts Debian's arm64 libraries and conda-forge's cross compiler under
+# ~/.cache/clusterkit.
 #
 #   scripts/arm64.sh
 #
@@ -16,8 +17,9 @@ cd "$(dirname "$0")/.."
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/clusterkit/arm64
 sysroot=$cache/sysroot
-packages=(libabsl-dev libprotobuf-dev libuv1-dev libssl-dev libcpp-httplib-dev nlohmann-json3-dev
-          librocksdb-dev catch2)
+compiler=$cache-gcc
+packages=(libc6-dev libabsl-dev libprotobuf-dev libuv1-dev libssl-dev libcpp-httplib-dev
+          nlohmann-json3-dev librocksdb-dev catch2)
 
 # With a state of its own, apt takes this for an arm64 machine on which nothing is installed.
 arm64_apt() {
@@ -43,7 +45,14 @@ make_sysroot() {
   rm -r "$cache/apt"
 }
 
+if ! command -v micromamba >/dev/null; then
+  printf 'arm64: micromamba is missing: install it, and put it into PATH\n' >&2
+  exit 2
+fi
 scripts/install_deps.sh --arm64
+action=create
+if [[ -d $compiler/conda-meta ]]; then action=update; fi
+micromamba "$action" --yes --quiet --prefix "$compiler" --channel conda-forge gxx_impl_linux-aarch64
 # The code that protoc writes needs the library of the same version.
 contents="${packages[*]} for $(protoc --version)"
 if [[ ! -f $cache/contents || $(<"$cache/contents") != "$contents" ]]; then
@@ -52,8 +61,9 @@ if [[ ! -f $cache/contents || $(<"$cache/contents") != "$contents" ]]; then
 fi
 
 # As in scripts/build.sh.
-export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
+export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_COMPILERCHECK='%compiler% --version'
 cmake -S . -B build/arm64 -G Ninja --toolchain "$PWD/cmake/Arm64Toolchain.cmake" \
+  -DCMAKE_CXX_COMPILER="$compiler/bin/aarch64-conda-linux-gnu-g++" \
   -DCMAKE_SYSROOT="$sysroot" -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG=-O0 \
   -DCLUSTERKIT_BUILD_EXAMPLES=OFF -DCLUSTERKIT_BUILD_BENCH=OFF -DCLUSTERKIT_BUILD_TOOLS=OFF \
   -UCLUSTERKIT_COMPONENTS

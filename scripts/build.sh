@@ -13,8 +13,9 @@ fi
 preset=$1
 shift
 
-# What another clone of the project has compiled need not be compiled here again.
-export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
+# What another clone of the project has compiled need not be compiled here again. The compiler may
+# be a wrapper script, whose age says nothing about its version.
+export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_COMPILERCHECK='%compiler% --version'
 
 targets=()
 for target in "$@"; do targets+=(--target "$target"); done

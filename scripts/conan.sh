@@ -26,7 +26,7 @@ rm -rf "$CONAN_HOME"
 "$conan" profile detect -vwarning >/dev/null
 
 # With the flags of the preset `release`, ccache has the objects of scripts/build.sh already.
-export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
+export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_COMPILERCHECK='%compiler% --version'
 as_release='{"CMAKE_CXX_FLAGS": "", "CMAKE_CXX_FLAGS_RELEASE": "-O2 -DNDEBUG",
              "CLUSTERKIT_WERROR": "ON"}'
 "$conan" create . --no-remote --settings compiler.cppstd=20 --options '&:with_rocksdb=True' \

@@ -2,7 +2,7 @@
 """What a project pays for clusterkit: size of its program, time to compile each public header.
 
   scripts/footprint.py size BUILD [SHARED_BUILD]   programs of tests/consumer, shared libraries
-  scripts/footprint.py headers [COMPILER...]       g++ and clang++-14, if none is named
+  scripts/footprint.py headers [COMPILER...]       g++ and clang++-22, if none is named
 
 Tables in Markdown. Times are processor time, the lesser of two runs, so that they can be taken on a
 busy machine. Abseil, protobuf and libuv are shared libraries, and in no size.
@@ -122,7 +122,7 @@ def main() -> int:
     parser.add_argument("arguments", nargs="*")
     arguments = parser.parse_args()
     if arguments.what == "headers":
-        headers(arguments.arguments or ["g++", "clang++-14"])
+        headers(arguments.arguments or ["g++", "clang++-22"])
     elif 1 <= len(arguments.arguments) <= 2:
         build, *shared = map(pathlib.Path, arguments.arguments)
         sizes(build, shared)

@@ -4,41 +4,44 @@
 #   scripts/install_deps.sh          what building and testing need
 #   scripts/install_deps.sh --demo   what building kvserver and running scripts/demo.sh need
 #   scripts/install_deps.sh --quota  what examples/quota needs, with PostgreSQL
-#   scripts/install_deps.sh --arm64  what scripts/arm64.sh needs: a cross compiler and an emulator
+#   scripts/install_deps.sh --arm64  what scripts/arm64.sh needs of Debian, above all an emulator
 #   scripts/install_deps.sh --all    also clang with its sanitizers and fuzzer, linters, gcovr,
 #                                    what draws the diagrams and the API reference, the browser
 #                                    that kvserver's page is tested with, and gRPC and PostgreSQL
 #                                    for the examples
+#
+# GCC 16 and CMake 4.4 must be in PATH already: see scripts/install_toolchain.sh. The tests with
+# JavaScript clients also need Node.js 26, and are skipped without it.
 set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 
-build=(g++ make cmake ninja-build ccache pkg-config libabsl-dev libprotobuf-dev protobuf-compiler
+build=(libc6-dev make ninja-build ccache pkg-config libabsl-dev libprotobuf-dev protobuf-compiler
        libuv1-dev libssl-dev libcpp-httplib-dev libncurses-dev nlohmann-json3-dev python3 openssl)
 demo=(redis-tools libsqlite3-dev)
 test=(catch2 libbenchmark-dev redis-server spin python3-redis python3-yaml iproute2 librocksdb-dev
       python3-protobuf python3-setuptools python3-wheel python3-gevent python3-gunicorn curl git)
-# Any node will do that has npm.
-if ! command -v node >/dev/null || ! command -v npm >/dev/null; then test+=(nodejs npm); fi
-extra=(clang-14 libclang-rt-14-dev clang-format clang-tidy flake8 mypy shellcheck gcovr doxygen
-       graphviz mscgen chromium dpkg-dev file libgrpc++-dev protobuf-compiler-grpc nftables
+extra=(clang-22 libclang-rt-22-dev clang-format-22 clang-tidy-22 flake8 mypy shellcheck gcovr
+       doxygen graphviz mscgen chromium dpkg-dev file libgrpc++-dev protobuf-compiler-grpc nftables
        e2fsprogs postgresql libpq-dev)
 
-apt_options=()
 case "${1:-}" in
   "") wanted=("${build[@]}" "${demo[@]}" "${test[@]}") ;;
   --demo) wanted=("${build[@]}" "${demo[@]}") ;;
   --quota) wanted=("${build[@]}" curl postgresql libpq-dev) ;;
-  --arm64)
-    wanted=(g++-aarch64-linux-gnu qemu-user cmake ninja-build ccache pkg-config protobuf-compiler
-            python3)
-    # Cross compilers conflict with gcc-multilib, which apt would remove without asking.
-    apt_options=(--no-remove)
-    ;;
+  --arm64) wanted=(qemu-user ninja-build ccache pkg-config protobuf-compiler python3) ;;
   --all) wanted=("${build[@]}" "${demo[@]}" "${test[@]}" "${extra[@]}") ;;
   *) sed -n '2,11s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac
 
 say() { printf 'install_deps: %s\n' "$*"; }
+
+# CMake checks the compiler, but an old CMake would only say that it cannot read the presets.
+cmake_version=$(cmake --version 2>/dev/null | sed -n '1s/^cmake version //p' || true)
+if ! sort --check=quiet --version-sort <<<$'4.4\n'"${cmake_version:-0}"; then
+  say "clusterkit needs CMake 4.4 and GCC 16, but the CMake in PATH is ${cmake_version:-missing};" \
+    "scripts/install_toolchain.sh installs both" >&2
+  exit 1
+fi
 
 if ! command -v dpkg-query >/dev/null; then
   say "this is not a Debian system; please see to it that these are here: ${wanted[*]}"
@@ -81,7 +84,7 @@ fi
 say "installing: ${missing[*]}"
 "${root[@]}" apt-get update -qq
 "${root[@]}" env DEBIAN_FRONTEND=noninteractive \
-  apt-get install -y -qq --no-install-recommends "${apt_options[@]}" "${missing[@]}"
+  apt-get install -y -qq --no-install-recommends "${missing[@]}"
 if [[ -n ${on_boot:-} ]] && command -v systemctl >/dev/null; then
   "${root[@]}" systemctl disable --quiet "${servers[@]}" 2>/dev/null || true
 fi

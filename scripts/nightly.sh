@@ -110,7 +110,7 @@ for others in valkey-server redis-server,valkey-server; do
     KVSERVER_MIXED_WITH="$others" python3 -B tests/process/test_mixed_cluster.py
 done
 
-for compiler in g++ clang++-14; do
+for compiler in g++ clang++-22; do
   stage "each public header alone, by $compiler" \
     logged "headers-$compiler" python3 -B tests/consumer/headers.py build/release "$compiler"
 done
@@ -120,7 +120,7 @@ stage "without exceptions" python3 -B tests/consumer/no_exceptions.py build/rele
 stage "the newest compiler and libraries" logged newest scripts/newest.sh
 stage "the Python client with the newest Python, if there is one" \
   logged newest-python scripts/newest_python.sh "$bin"
-stage "a project built by clang" logged subproject tests/consumer/subproject.sh clang++-14
+stage "a project built by clang" logged subproject tests/consumer/subproject.sh clang++-22
 stage "arm64: the libraries, and the core's tests under QEMU" logged arm64 scripts/arm64.sh
 stage "the Conan package, and a program that uses it" logged conan scripts/conan.sh
 sum_up_stages

@@ -17,7 +17,7 @@ build=${1:-build/shared}
 shift || true
 
 # As in scripts/build.sh.
-export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
+export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_COMPILERCHECK='%compiler% --version'
 
 # Libraries of a package go where the architecture's are, which CMake knows for this prefix only.
 cmake --preset release -B "$build" -DCMAKE_INSTALL_PREFIX=/usr -DBUILD_SHARED_LIBS=ON \

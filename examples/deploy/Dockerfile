@@ -14,9 +14,15 @@
 
 FROM debian:12 AS source
 RUN apt-get update && apt-get install -y --no-install-recommends \
-    g++ cmake ninja-build pkg-config libabsl-dev libprotobuf-dev protobuf-compiler libuv1-dev \
-    libssl-dev libcpp-httplib-dev libncurses-dev nlohmann-json3-dev librocksdb-dev libpq-dev
+    ca-certificates dpkg-dev libc6-dev ninja-build pkg-config libabsl-dev libprotobuf-dev \
+    protobuf-compiler libuv1-dev libssl-dev libcpp-httplib-dev libncurses-dev nlohmann-json3-dev \
+    librocksdb-dev libpq-dev
 WORKDIR /source
+# Debian 12's own compiler and CMake are too old.
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY scripts/install_toolchain.sh scripts/
+RUN scripts/install_toolchain.sh /opt/toolchain
+ENV PATH=/opt/toolchain/bin:$PATH
 COPY CMakeLists.txt LICENSE ./
 COPY cmake cmake
 COPY examples examples
@@ -33,6 +39,9 @@ FROM debian:12-slim AS quota
 RUN apt-get update && apt-get install -y --no-install-recommends \
     libabsl20220623 libprotobuf-lite32 libuv1 libssl3 libcpp-httplib0.11 libncursesw6 libpq5 \
     && rm -rf /var/lib/apt/lists/* && install -d -o 10001 -g 10001 /state
+# The programs need the C++ library of the compiler that built them, and look for it here.
+COPY --from=source /opt/toolchain/gcc/lib/libstdc++.so.6 /opt/toolchain/gcc/lib/libgcc_s.so.1 \
+    /opt/toolchain/gcc/lib/
 COPY --from=quota-build /source/build/bin/ /usr/local/bin/
 USER 10001:10001
 WORKDIR /state
@@ -52,6 +61,9 @@ RUN apt-get update && apt-get install -y --no-install-recommends \
     libabsl20220623 libprotobuf-lite32 libuv1 libssl3 libcpp-httplib0.11 libncursesw6 \
     librocksdb7.8 \
     && rm -rf /var/lib/apt/lists/* && install -d -o 10001 -g 10001 /data
+# The programs need the C++ library of the compiler that built them, and look for it here.
+COPY --from=source /opt/toolchain/gcc/lib/libstdc++.so.6 /opt/toolchain/gcc/lib/libgcc_s.so.1 \
+    /opt/toolchain/gcc/lib/
 COPY --from=build /source/build/bin/ /usr/local/bin/
 USER 10001:10001
 VOLUME /data

@@ -53,8 +53,7 @@ class Quotas : public clusterkit::GroupWorker {
     }
     if (amount == 0) return tenant->used;
     if (tenant->used + amount > Limit()) return absl::ResourceExhaustedError("over the limit");
-    const absl::Status saved =
-        ledger_.Save(name, guard.token(), tenant->used, tenant->used + amount);
+    absl::Status saved = ledger_.Save(name, guard.token(), tenant->used, tenant->used + amount);
     if (saved.ok()) return tenant->used += amount;
     tenant->token = 0;  // The write may have arrived, so the next request loads again.
     return saved;
@@ -63,6 +62,7 @@ class Quotas : public clusterkit::GroupWorker {
   // Call it every five seconds. An idle slot counts a little, so that a few requests move nothing.
   absl::Status ReportLoad() {
     std::vector<clusterkit::SlotLoad> loads;
+    loads.reserve(clusterkit::kSlotCount);
     const std::lock_guard lock(mutex_);
     for (uint16_t slot = 0; slot < clusterkit::kSlotCount; ++slot)
       loads.push_back({{slot}, 0.1 + std::exchange(requests_[slot], 0)});

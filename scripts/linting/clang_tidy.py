@@ -56,7 +56,7 @@ def flags_of(root: Path, build: Path) -> list[str]:
                 flags[word] = ""
             elif word.startswith("-D"):
                 definitions.setdefault(word.partition("=")[0], word)
-    return ["-std=c++20", "-Wno-everything", "-Wreserved-identifier", *flags,
+    return ["-std=c++23", "-Wno-everything", "-Wreserved-identifier", *flags,
             *definitions.values()]
 
 
@@ -68,7 +68,7 @@ def text_of(path: Path) -> str:
 class Tidy:
     def __init__(self, root: Path, build: Path) -> None:
         self.root = root
-        self.program = find("clang-tidy-14", "clang-tidy")
+        self.program = find("clang-tidy-22")
         self.flags = flags_of(root, build)
         # The project's include paths count by what is found there, generated headers too.
         own = {flag: Path(found[2]) for flag in self.flags

@@ -43,8 +43,8 @@ def run(linter: str, command: list[str], root: Path,
 def clang_format(root: Path, names: list[str]) -> list[Job]:
     if not names:
         return []
-    # Versions disagree on details, so the version of Debian 12 decides where it is installed.
-    command = [find("clang-format-14", "clang-format"), "--dry-run", "--Werror",
+    # Versions disagree on details, so one version decides.
+    command = [find("clang-format-22"), "--dry-run", "--Werror",
                "--ferror-limit=3", *names]
     return [partial(run, "clang-format", command, root)]
 

@@ -103,7 +103,7 @@ void ClientCore::Impl::OnAnswers(LinkId link, client::Answers answers, Instant n
   }
   for (const uint64_t number : answers.waiting) {
     const auto entry = waiters_.by_number.find(number);
-    if (entry != waiters_.by_number.end() && std::ranges::count(entry->second.watchers, link) == 0)
+    if (entry != waiters_.by_number.end() && !std::ranges::contains(entry->second.watchers, link))
       entry->second.watchers.push_back(link);
   }
   for (client::Answer& answer : answers.answers) OnAnswer(*node, answer, behind, now);
@@ -292,7 +292,7 @@ bool ClientCore::Impl::IsWatched(const OpenCall& open, Instant now) const {
   const KnownNode* const node = open.link ? directory_.Find(*open.link) : nullptr;
   if (node == nullptr || !node->hello || now >= node->awaited_since + kGap) return false;
   // A node of release 0.3 does not say when a read begins to wait.
-  return !node->hello->tracks_calls || std::ranges::count(open.watchers, open.link) > 0;
+  return !node->hello->tracks_calls || std::ranges::contains(open.watchers, open.link);
 }
 
 void ClientCore::Impl::Expire(Calls::iterator entry, Instant now) {

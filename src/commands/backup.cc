@@ -68,9 +68,9 @@ class Fetch {
       fatal_ = Save(answer);
       CLUSTERKIT_RETURN_IF_ERROR(fatal_);
       if (more) continue;
-      const Endpoint next{answer.host().empty() ? node.host : answer.host(),
-                          static_cast<uint16_t>(answer.port())};
-      if (std::ranges::count(nodes_, next) == 0) nodes_.push_back(next);
+      Endpoint next{answer.host().empty() ? node.host : answer.host(),
+                    static_cast<uint16_t>(answer.port())};
+      if (!std::ranges::contains(nodes_, next)) nodes_.push_back(next);
       return next;
     }
   }

@@ -232,7 +232,7 @@ CommandLine Parse(const Arguments& all) {
   }
   // Most tools take the command first.
   const std::vector<Command> commands = Commands();
-  if (parsed.words.size() >= 2 && std::ranges::count(commands, parsed.words[0], &Command::name) > 0)
+  if (parsed.words.size() >= 2 && std::ranges::contains(commands, parsed.words[0], &Command::name))
     std::swap(parsed.words[0], parsed.words[1]);
   return parsed;
 }
@@ -256,7 +256,7 @@ absl::StatusOr<Command> FindCommand(const CommandLine& line) {
     if (std::ranges::count(command->flags, flag) + std::ranges::count(CommonFlags(), flag) == 0)
       return absl::InvalidArgumentError(absl::StrCat(command->name, " has no option --", flag));
   }
-  if (std::ranges::count(command->flags, "file") > 0 &&
+  if (std::ranges::contains(command->flags, "file") &&
       std::ssize(line.words) - 2 + std::ranges::count(line.flags, "file") != 1) {
     const std::string& what = command->arguments;
     return absl::InvalidArgumentError(absl::StrCat(

@@ -17,9 +17,7 @@
 namespace clusterkit::http {
 
 template <typename Stream>
-concept HasWaitReadable = requires(const Stream& stream) {
-  stream.wait_readable();
-};
+concept HasWaitReadable = requires(const Stream& stream) { stream.wait_readable(); };
 
 class BoundedStream final : public httplib::Stream {
  public:

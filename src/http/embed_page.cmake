@@ -1,5 +1,5 @@
 # Joins the files of the page into a source file: cmake -DIN=page -DOUT=page.cc -P embed_page.cmake
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 file(READ ${IN}/style.css style)
 set(script "")
 foreach(part common figures node service group events main)

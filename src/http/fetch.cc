@@ -40,9 +40,7 @@ class BoundedClient final : public httplib::ClientImpl {
 
 // That parameter came together with Stream::duration().
 template <typename Stream>
-concept HasDuration = requires(const Stream& stream) {
-  stream.duration();
-};
+concept HasDuration = requires(const Stream& stream) { stream.duration(); };
 using Client =
     std::conditional_t<HasDuration<httplib::Stream>,
                        BoundedClient<std::chrono::steady_clock::time_point>, BoundedClient<>>;

@@ -118,7 +118,7 @@ SlotSet Content::Owned() const {
 
 bool Content::HasData(const Row& row) const {
   const auto exports_to_it = [&](const Row& source) {
-    return std::ranges::find(source.exports, row.shard, &Export::to) != source.exports.end();
+    return std::ranges::contains(source.exports, row.shard, &Export::to);
   };
   return !row.slots.Empty() || std::ranges::any_of(rows, exports_to_it);
 }

@@ -29,7 +29,7 @@ absl::Status CheckRemoval(const Overview& overview, const std::string& node) {
   const int64_t others = std::ranges::count_if(overview.nodes(), stays);
   const bool empties = overview.has_placement() && roster.IsOnline(node);
   for (const Overview::Shard& shard : overview.shards()) {
-    if (overview.group() || std::ranges::count(shard.copies(), node, &Overview::Copy::node) == 0)
+    if (overview.group() || !std::ranges::contains(shard.copies(), node, &Overview::Copy::node))
       continue;
     const int64_t living = std::ranges::count_if(shard.copies(), [&](const Overview::Copy& copy) {
       return roster.Lives(copy) && stays(*roster.Find(copy.node()));

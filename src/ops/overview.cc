@@ -14,7 +14,7 @@ Roster::Roster(const Overview& overview) {
     ++loads_[shard.primary()].primaries;
     for (const Overview::Copy& copy : shard.copies()) {
       const Overview::Node* node = Find(copy.node());
-      if (node != nullptr && std::ranges::count(node->own().lost_shards(), shard.id()) > 0)
+      if (node != nullptr && std::ranges::contains(node->own().lost_shards(), shard.id()))
         lost_.insert(&copy);
       ++loads_[copy.node()].copies;
       loads_[copy.node()].bytes += shard.bytes();

@@ -54,7 +54,7 @@ absl::StatusOr<std::string> SetAside(const std::string& path) {
   const std::string folder = WithoutLastSlash(path);
   std::error_code error;
   for (int number = 1; number <= kMostDamagedFolders; ++number) {
-    const std::string beside = Beside(path, number), inside = Inside(path, number);
+    std::string beside = Beside(path, number), inside = Inside(path, number);
     if (fs::exists(beside, error) || fs::exists(inside, error)) continue;
     if (!fs::is_symlink(folder, error) && !IsPartlySetAside(path)) {
       fs::rename(folder, beside, error);

@@ -112,10 +112,9 @@ std::optional<std::string> SyncedLengths::LostLogBeside(const std::string& path)
 
 SyncedLengths::FilePtr SyncedLengths::WatchManifest(FilePtr file, const std::string& path) {
   DeleteOrphansBeside(path);
-  return std::make_unique<WatchedFile>(std::move(file),
-                                       [this, path, note = NotePtr()](uint64_t bytes) mutable {
-                                         Write({path, bytes}, note);
-                                       });
+  return std::make_unique<WatchedFile>(
+      std::move(file),
+      [this, path, note = NotePtr()](uint64_t bytes) mutable { Write({path, bytes}, note); });
 }
 
 SyncedLengths::FilePtr SyncedLengths::WatchLog(FilePtr file, const std::string& path) {

@@ -20,7 +20,7 @@ constexpr char kUnsyncedNote[] = "/UNSYNCED_WRITES";
 // These file systems get a new entry in sysfs each time. The id of the mount would not do, because
 // it also changes with each start of a container, which loses nothing.
 std::string MountOf(const std::string& folder) {
-  struct stat found {};
+  struct stat found{};
   if (stat(folder.c_str(), &found) != 0) return "";
   std::error_code error;
   const std::filesystem::path device = std::filesystem::read_symlink(
@@ -82,8 +82,8 @@ UnsyncedWrites FindUnsyncedWrites(::rocksdb::Env& env, const std::string& folder
 // mount point, and may be on a file system that refuses syncs, such as squashfs.
 ::rocksdb::Status SyncNameOfFolder(::rocksdb::Env& env, const std::string& folder) {
   const std::string parent = folder + "/..";
-  struct stat inner {};
-  struct stat outer {};
+  struct stat inner{};
+  struct stat outer{};
   const bool mounted = stat(folder.c_str(), &inner) == 0 && stat(parent.c_str(), &outer) == 0 &&
                        inner.st_dev != outer.st_dev;
   if (mounted || access(parent.c_str(), R_OK) != 0) return {};

@@ -6,7 +6,7 @@ namespace clusterkit {
 namespace {
 
 // Of a call within RunTogether(). Such calls are long enough for a look at the clock.
-thread_local std::chrono::steady_clock::time_point call_began;
+constinit thread_local std::chrono::steady_clock::time_point call_began;
 
 }  // namespace
 

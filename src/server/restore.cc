@@ -78,7 +78,7 @@ absl::StatusOr<ServerOptions> WithRestore(ServerOptions options, bool has_data) 
     if (!backup.ok()) return options;
   }
   // A member may have ended its restore long ago, and must start on a full disk too.
-  if (const absl::Status written = noted ? absl::OkStatus() : NoteRestore(options);
+  if (absl::Status written = noted ? absl::OkStatus() : NoteRestore(options);
       !written.ok() && is_new)
     return written;
   options.service.initial_data = {backup->info().id,

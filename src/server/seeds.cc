@@ -96,7 +96,7 @@ void SeedLookups::LookUp(const Endpoint& seed, Service::Seeds::Found found) {
     Resolve(seed, own.host,
             [this, seed, hosts, found](const Hosts& ours) { found(BusesAt(seed, hosts, ours)); });
   });
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the std::function owns the lambda.
 
 void SeedLookups::Resolve(const Endpoint& seed, const std::string& host,
                           std::function<void(Hosts)> then) {

@@ -9,7 +9,7 @@ namespace clusterkit {
 namespace {
 
 bool HasCopy(const placement::Shard& shard, const NodeId& node, placement::Copy::State state) {
-  return std::ranges::count(shard.copies, placement::Copy{node, state}) > 0;
+  return std::ranges::contains(shard.copies, placement::Copy{node, state});
 }
 
 }  // namespace

@@ -198,7 +198,7 @@ Overview OverviewOf(Node& node, const Service::Status& status, const ServiceRepo
     PutNode(known, *view, entry);
     if (const auto slow = report.slow_nodes.find(known.view.id); slow != report.slow_nodes.end())
       entry.set_slow_ms(std::max<uint64_t>(WholeMs(slow->second), 1));
-    entry.set_distant(std::ranges::count(report.far_nodes, known.view.id) > 0);
+    entry.set_distant(std::ranges::contains(report.far_nodes, known.view.id));
     voters_online += entry.voter() && ops::IsOnline(entry) ? 1 : 0;
     if (!known.self) continue;
     Overview::Own& own = *entry.mutable_own();

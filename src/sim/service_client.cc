@@ -111,7 +111,7 @@ void SimulatedClient::Poll() {
   ClientCore::Effects effects = core_->Poll(cluster_.LocalNow(name_));
   for (const LinkId link : effects.closes) transport_->Close(link);
   for (const auto& [link, to] : effects.dials) {
-    const bool is_name = std::ranges::count(cluster_.names(), to.host) > 0;
+    const bool is_name = std::ranges::contains(cluster_.names(), to.host);
     transport_->Dial(link, PortOfRole({is_name ? cluster_.BusOf(to.host).host : to.host, to.port},
                                       StreamRole::kClient));
   }

@@ -72,7 +72,7 @@ absl::StatusOr<PemText> ReadPem(const Role& role, const std::string& file) {
   CLUSTERKIT_ASSIGN_OR_RETURN(const std::string bytes, ReadBytes(role, file));
   absl::StatusOr<PemText> text = SplitPem(bytes);
   if (!text.ok()) return BadFile(role, file, std::string(text.status().message()));
-  if (std::ranges::count(text->blocks, role.kind, &PemBlock::kind) > 0) return text;
+  if (std::ranges::contains(text->blocks, role.kind, &PemBlock::kind)) return text;
   const bool wide = bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff");
   return BadFile(role, file,
                  absl::StrCat("holds no ", role.content, " in PEM format",

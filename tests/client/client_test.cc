@@ -266,8 +266,7 @@ TEST_CASE("A client works in a cluster without a record") {
 }
 
 TEST_CASE("A server on its own thread runs tasks, leaves signals alone, and stops on request") {
-  struct sigaction before {
-  }, during{};
+  struct sigaction before{}, during{};
   sigaction(SIGTERM, nullptr, &before);
   const OneNode node;
   sigaction(SIGTERM, nullptr, &during);

@@ -128,7 +128,8 @@ function steps(adapter, ports) {
       assert.deepEqual(await connection.transaction('tag', [
         ['SET', '{tag}n', '1'], ['INCR', '{tag}n'], ['DEL', ...keys.slice(1)],
       ]), ['OK', 2, 49]);
-      await assert.rejects(connection.command('a', 'MGET', 'a', 'b'), /CROSSSLOT/);
+      // node-redis would split an MGET by slots, so that no server would see both keys.
+      await assert.rejects(connection.command('a', 'RENAME', 'a', 'b'), /CROSSSLOT/);
       return 'MSET, MGET, MULTI, and a refusal without them';
     },
     'messages': async () => {

@@ -70,6 +70,9 @@ class Clients(harness.ProcessTest):
     def run_node(self, program):
         if not (shutil.which("node") and shutil.which("npm")):
             self.skipTest("no node or no npm")
+        version = subprocess.check_output(["node", "--version"], text=True).strip()
+        if int(version.lstrip("v").partition(".")[0]) < 26:
+            self.skipTest(f"the clients need Node.js 26, and this is {version}")
         self.run_program(["node", str(HERE / program)], NODE_PATH=str(install().resolve()))
 
     def run_program(self, command, **environment):

@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(app LANGUAGES CXX)
 
 find_package(clusterkit 0.4 REQUIRED COMPONENTS server tls)

@@ -20,6 +20,6 @@ clusterkit_consumer_test(consumer_headers ${if_interface_changed}
 clusterkit_consumer_test(consumer_subproject ${if_interface_changed} ${here}/subproject.sh)
 # A second compiler has its say where it is there.
 clusterkit_consumer_test(consumer_headers_clang ${if_interface_changed}
-  ${Python3_EXECUTABLE} -B ${here}/headers.py --together ${PROJECT_BINARY_DIR} clang++-14)
+  ${Python3_EXECUTABLE} -B ${here}/headers.py --together ${PROJECT_BINARY_DIR} clang++-22)
 clusterkit_slow_tests(consumer consumer_subproject consumer_headers consumer_headers_clang)
 clusterkit_long_tests(consumer consumer_subproject)

@@ -24,6 +24,13 @@ WARNINGS = ["-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wsign-conversion
             "-Wnon-virtual-dtor", "-Werror"]
 PLAIN = ["-fno-exceptions", "-fno-rtti"]
 
+# Debian's Abseil includes this header, which has a #warning. Any other #warning still counts.
+PRELUDE = """#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wcpp"
+#include <ciso646>
+#pragma GCC diagnostic pop
+"""
+
 # What headers leave to be compiled where it is used.
 TEMPLATES = """
 template class clusterkit::RandomId<clusterkit::NodeIdTag>;
@@ -38,7 +45,7 @@ int Count(const clusterkit::SlotSet& slots) {
 def compiles(compiler: str, include: pathlib.Path, headers: List[str], flags: List[str],
              uses: str = "") -> str:
     """What the compiler has to say about a file that includes these headers."""
-    text = "".join(f'#include "{header}"\n' for header in headers) + uses
+    text = PRELUDE + "".join(f'#include "{header}"\n' for header in headers) + uses
     command = [compiler, "-std=c++20", "-fsyntax-only", *WARNINGS, *flags, f"-I{include}",
                "-xc++", "-"]
     done = subprocess.run(command, input=text, universal_newlines=True, stdout=subprocess.PIPE,

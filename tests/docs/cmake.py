@@ -12,7 +12,7 @@ from typing import Iterator, Sequence
 from pages import Block
 
 COMPONENTS = ("core", "wire", "node", "file", "uv", "tls", "service", "server", "sim")
-HEAD = """cmake_minimum_required(VERSION 3.22)
+HEAD = """cmake_minimum_required(VERSION 4.4)
 project(documented LANGUAGES CXX)
 add_executable(app app.cc)
 """

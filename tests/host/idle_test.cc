@@ -4,6 +4,7 @@
 #include <uv.h>
 
 #include <string>
+#include <tuple>
 
 #include "clusterkit/client/connection.h"
 #include "clusterkit/wire/client_codec.h"
@@ -27,7 +28,7 @@ void AskInFrames(const Place& place, SecureChannels* security, const std::string
   while (
       Must(client::DecodeAnswers(Must(connection->Receive(absl::Seconds(30))))).answers.empty()) {
   }
-  static_cast<void>(connection.release());
+  std::ignore = connection.release();
 }
 
 void AskInALine(const Place& place, const std::string& query) {

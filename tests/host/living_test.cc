@@ -209,8 +209,7 @@ TEST_CASE("jobs of the host that fill libuv's pool hold up no save") {
   CHECK(RunHost([&] {
           std::array<uv_work_t, 4> jobs = {};
           for (uv_work_t& job : jobs) {
-            uv_queue_work(
-                uv_default_loop(), &job, [](uv_work_t*) { Idle(); }, nullptr);
+            uv_queue_work(uv_default_loop(), &job, [](uv_work_t*) { Idle(); }, nullptr);
           }
           const auto group = Must(Group::Start(place.Member()));
           AwaitSlots(*group);
@@ -246,8 +245,7 @@ TEST_CASE("a host that hears SIGTERM through libuv does so beside a member, and 
           auto group = Must(Group::Start(place.Member()));
           uv_signal_t own;
           uv_signal_init(uv_default_loop(), &own);
-          uv_signal_start(
-              &own, [](uv_signal_t*, int) { Say("heard"); }, SIGTERM);
+          uv_signal_start(&own, [](uv_signal_t*, int) { Say("heard"); }, SIGTERM);
           raise(SIGTERM);
           uv_run(uv_default_loop(), UV_RUN_ONCE);
           group->Wait();
@@ -376,22 +374,23 @@ TEST_CASE("a callback of a global member may call exit(), or destroy the member"
   const std::string callback = GENERATE("gained", "lost", "event");
   CAPTURE(by_exit, callback);
   const Place place;
-  CHECK(
-      RunHost([&] {
-        static std::unique_ptr<Group> group;
-        const auto end = [ender = Ender{by_exit, [] { group.reset(); }}](const auto&) { ender(); };
-        Group::Options options = place.Member();
-        options.grants.release_timeout = absl::Hours(1);
-        if (callback == "gained") options.grants.gained = end;
-        if (callback == "lost") options.grants.lost = end;
-        if (callback == "event") options.server.on_record_event = end;
-        group = Must(Group::Start(options));
-        if (callback == "lost") {
-          AwaitSlots(*group);
-          group->Stop();
-        }
-        Ender::Await();
-      }) == "exit 7");
+  CHECK(RunHost([&] {
+          static std::unique_ptr<Group> group;
+          const auto end = [ender = Ender{by_exit, [] { group.reset(); }}](const auto&) {
+            ender();
+          };
+          Group::Options options = place.Member();
+          options.grants.release_timeout = absl::Hours(1);
+          if (callback == "gained") options.grants.gained = end;
+          if (callback == "lost") options.grants.lost = end;
+          if (callback == "event") options.server.on_record_event = end;
+          group = Must(Group::Start(options));
+          if (callback == "lost") {
+            AwaitSlots(*group);
+            group->Stop();
+          }
+          Ender::Await();
+        }) == "exit 7");
 }
 
 TEST_CASE("a handler may call exit() while main() waits for its global member, which has TLS") {
@@ -517,8 +516,7 @@ TEST_CASE("exit() on a disk's thread stops Run() before the older globals are de
           });
           static const auto kServer = Must(Server::Start(place.Alone(), machines));
           uv_timer_init(kServer->loop(), &timer);
-          uv_timer_start(
-              &timer, [](uv_timer_t*) { ++turns; }, 5, 5);
+          uv_timer_start(&timer, [](uv_timer_t*) { ++turns; }, 5, 5);
           std::thread([&] { place.Connect()->Write("key", "x").IgnoreError(); }).detach();
           kServer->Run();
         }) == "exit 7");
@@ -555,11 +553,7 @@ TEST_CASE("a callback of a global client may call exit(), or destroy the client"
           };
           Need(client->ReadAsync("key", "", tell, {.until_not = ""}).ok(), "no read");
           const CallOptions patience = {.timeout = absl::Milliseconds(answered ? 30000 : 50)};
-          Need(client
-                   ->ReadAsync(
-                       "other", "", [&](const auto&) { ender(); }, patience)
-                   .ok(),
-               "");
+          Need(client->ReadAsync("other", "", [&](const auto&) { ender(); }, patience).ok(), "");
           Ender::Await();
         }) == "CANCELLED; exit 7");
   if (answered) EndOf(server, 0);

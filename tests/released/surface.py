@@ -55,7 +55,7 @@ def lost_includes(then: Path, now: Path) -> List[str]:
 def declarations(clang: str, include: Path, source: Path) -> Iterator[Dict[str, Any]]:
     """The syntax tree of each block `namespace clusterkit`."""
     text = subprocess.run(
-        [clang, "-std=c++20", "-fsyntax-only", f"-I{include}", "-Xclang", "-ast-dump=json",
+        [clang, "-std=c++20", "-fsyntax-only", "-w", f"-I{include}", "-Xclang", "-ast-dump=json",
          "-Xclang", "-ast-dump-filter=clusterkit", str(source)],
         check=True, stdout=subprocess.PIPE, text=True).stdout
     decoder, at = json.JSONDecoder(), 0
@@ -103,7 +103,7 @@ def main() -> int:
     parser.add_argument("build", type=Path)
     parser.add_argument("--keep", type=Path, help="where to keep the program")
     arguments = parser.parse_args()
-    clang = shutil.which("clang++-14") or shutil.which("clang++") or skip("clang++ is missing")
+    clang = shutil.which("clang++-22") or skip("clang++-22 is missing")
 
     with sources_of(arguments.commit, "include") as work:
         today = Installation(arguments.build, work / "prefix")

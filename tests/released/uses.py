@@ -217,7 +217,7 @@ def uses_of(node: Node, scope: Scope) -> Iterator[Use]:
         yield from calls(node, scope, kind == "CXXMethodDecl" and "storageClass" not in node)
     elif kind == "CXXConversionDecl":
         yield scope.statement(name, f"(void)static_cast<{signature_of(node)[0]}>(Some<Self&>());")
-    elif kind == "FunctionTemplateDecl" and name.startswith("operator CountBy"):
+    elif kind == "FunctionTemplateDecl" and name.startswith("operator clusterkit::CountBy"):
         yield scope.statement(name, "CountBy<Enum, kSize - 1> fewer = Some<Self&>();")
     elif kind == "FunctionTemplateDecl" and scope.classes:
         yield scope.use(name, f"using Self::{name};")

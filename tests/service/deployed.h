@@ -33,6 +33,7 @@ using sim::Name;
 // Checks return what is wrong, in words. A test that compares them with this prints those words.
 inline const std::string kFine;
 // As a record it adds one to the count of its slot. As a record or a query it tells that count.
+// NOLINTNEXTLINE(bugprone-throwing-static-initialization): a test may end without memory.
 inline const std::string kCount = sim::WithBallast::Record(1, 0);
 
 // The machines are n0, n1 and so on, and machine n is in zone n modulo `zones`.

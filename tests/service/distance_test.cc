@@ -130,9 +130,8 @@ TEST_CASE("half of the nodes can be far") {
   Regions nodes(4, 0, /*shards=*/16);  // So that a near node can compare each far one.
   nodes.MoveAway("n2");
   nodes.MoveAway("n3");
-  CHECK(nodes.Within(absl::Seconds(20), [&] {
-    return nodes.OnProbation() == std::set<Name>{"n2", "n3"};
-  }));
+  CHECK(nodes.Within(absl::Seconds(20),
+                     [&] { return nodes.OnProbation() == std::set<Name>{"n2", "n3"}; }));
 }
 
 TEST_CASE("a far node whose disk hangs is slow") {

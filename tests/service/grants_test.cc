@@ -114,8 +114,8 @@ struct BareGroup {
   absl::StatusOr<uint64_t> SetConfig(const Name& name, std::string value,
                                      std::optional<uint64_t> if_version = {}) {
     std::optional<absl::StatusOr<uint64_t>> result;
-    const absl::Status taken = cluster.node(name).SetConfig(std::move(value), if_version,
-                                                            [&](auto done) { result = done; });
+    absl::Status taken = cluster.node(name).SetConfig(std::move(value), if_version,
+                                                      [&](auto done) { result = std::move(done); });
     if (!taken.ok()) return taken;
     REQUIRE(cluster.AdvanceUntil([&] { return result.has_value(); }, Seconds(20)));
     return result.value_or(0);
@@ -373,7 +373,7 @@ TEST_CASE("all members hear the configuration in order, and a change may name it
     REQUIRE(group.cluster.node("n0").SetConfig("d", {}, nullptr).ok());
   absl::Status last;
   REQUIRE(group.cluster.node("n0")
-              .SetConfig("d", {}, [&](auto result) { last = result.status(); })
+              .SetConfig("d", {}, [&](const auto& result) { last = result.status(); })
               .ok());
   CHECK(absl::IsResourceExhausted(group.SetConfig("n0", "d").status()));
   group.cluster.Advance(Seconds(11));

@@ -227,7 +227,8 @@ TEST_CASE("the primaries of busy shards are spread, shown, and come to rest") {
   const auto read = [&](int seconds) {
     for (int left = 10 * seconds; left > 0; --left) {
       for (size_t i = 0; i < 20; ++i)
-        nodes.service(leader(hot[i % 2])).Read(hot[i % 2], kCount, Safety::kSafe, [](auto) {});
+        nodes.service(leader(hot[i % 2])).Read(hot[i % 2], kCount, Safety::kSafe, [](const auto&) {
+        });
       nodes.cluster.Advance(absl::Milliseconds(100));
     }
   };
@@ -256,7 +257,7 @@ TEST_CASE("a load that rises at all shards alike moves no primary") {
     for (const placement::Shard& shard : nodes.Shards()) {
       for (int i = 0; i < 10; ++i) {
         nodes.service(nodes.MachineOf(shard.primary))
-            .Read(shard.slots.Ranges().front().first, kCount, Safety::kSafe, [](auto) {});
+            .Read(shard.slots.Ranges().front().first, kCount, Safety::kSafe, [](const auto&) {});
       }
     }
     nodes.cluster.Advance(absl::Milliseconds(100));

@@ -278,7 +278,7 @@ TEST_CASE("with an arbiter any one member goes on, with the configuration") {
   const NodeId controller = workers.StatusAt("n0").controller.value_or(NodeId());
   const auto survivor = std::ranges::find_if(
       names, [&](const Name& name) { return workers.cluster.IdOf(name) != controller; });
-  const Name last = *survivor;
+  const Name last = std::move(*survivor);
   names.erase(survivor);
   workers.Lose(names);
   REQUIRE(workers.Share({last}, Seconds(15), floor));

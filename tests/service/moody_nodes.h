@@ -38,7 +38,7 @@ class Moody : public StateMachine {
 
   absl::StatusOr<std::string> Apply(const Change& record) override {
     applied = record.slot;
-    if (const absl::Status mood = MoodFor(record.data); !mood.ok()) return mood;
+    if (absl::Status mood = MoodFor(record.data); !mood.ok()) return mood;
     if (record.data == "break") broken_ = std::exchange(whole, false);
     if (record.data == "time") return absl::StrCat(absl::ToUnixSeconds(record.time));
     if (record.data.starts_with("timers "))
@@ -46,7 +46,7 @@ class Moody : public StateMachine {
     return "ok";
   }
   absl::StatusOr<std::string> Read(SlotId slot, std::string_view query) override {
-    if (const absl::Status mood = MoodFor(query); !mood.ok()) return mood;
+    if (absl::Status mood = MoodFor(query); !mood.ok()) return mood;
     return absl::StrCat(TimersOf(slot));
   }
   absl::Time NextWake(SlotId slot) override {

@@ -31,7 +31,7 @@ struct QueriedTexts : TextMachine {
   }
   absl::StatusOr<std::string> ReadAt(SlotId slot, std::string_view query, absl::Time now) override {
     ++*queries;
-    const std::string text = texts.contains(slot.value) ? texts[slot.value] : "";
+    std::string text = texts.contains(slot.value) ? texts[slot.value] : "";
     if (query == "time") return absl::StrCat(absl::ToUnixMillis(now));
     if (query == "long") return std::string(text.size() * 100'000, 'x');
     if (query == "fail" && text == "bad" && now > absl::UnixEpoch())

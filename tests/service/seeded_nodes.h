@@ -16,6 +16,7 @@
 
 namespace clusterkit::deployment_test {
 
+// NOLINTNEXTLINE(bugprone-throwing-static-initialization): a test may end without memory.
 inline const std::vector<Name> kThree = {"a", "b", "c"};
 
 // Each machine has one shard, and seeds of its own.

@@ -145,6 +145,7 @@ TEST_CASE_METHOD(Fixture, "simulated workers settle when they yield, or report u
   REQUIRE(group.Settle() == ok);
   const Recorder* const busy = group.workers().front();
   std::vector<SlotLoad> loads;
+  loads.reserve(6);
   for (uint16_t number = 0; number < 6; ++number)
     loads.push_back({{number}, busy->slots.Contains({number}) ? 9.0 : 1.0});
   for (int round = 0; round < 3; ++round) {

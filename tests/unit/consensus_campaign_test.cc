@@ -30,6 +30,7 @@ class BallotBox {
   explicit BallotBox(uint64_t seed)
       : rng_(seed), machines_(3 + rng_.Below(5)), max_voters_(3 + 2 * rng_.Below(2)) {
     std::vector<Seat> seats;
+    seats.reserve(machines_.size());
     for (size_t n = 0; n < machines_.size(); ++n) seats.push_back({IdOf(n), rng_.Next()});
     chain_.push_back(
         std::make_shared<const Version>(Version{1, {}, {seats[0], seats[1], seats[2]}, nullptr}));

@@ -152,7 +152,8 @@ TEST_CASE("a node that two primaries report, or that reports its own disk, is se
 TEST_CASE("fewer than half of the nodes are set aside") {
   Verdicts verdicts;
   const size_t members = verdicts.version.content->members.size();
-  for (uint8_t n = 1; n <= members; ++n) verdicts.Say(n, {{n, LagReport::kTooMuch}});
+  for (uint8_t n = 1; n <= static_cast<uint8_t>(members); ++n)
+    verdicts.Say(n, {{n, LagReport::kTooMuch}});
   CHECK(verdicts.Wait(absl::Seconds(10)).size() == (members - 1) / 2);
 }
 

@@ -143,9 +143,7 @@ TEST_CASE("a difference is refused just when the whole version would be") {
           [&] { content.rows.Erase(row.shard); },
           [&] { proposal.Host(NodeId(member.seat.node), ShardId::Random(rng), false); },
           [&] { ++member.seat.life; },
-          [&] {
-            proposal.Reassign({member.seat.node, rng.Next()});
-          },
+          [&] { proposal.Reassign({member.seat.node, rng.Next()}); },
           [&] {
             if (!content.hosted.empty()) content.hosted.Erase(content.hosted.At(0).seat.node);
           },

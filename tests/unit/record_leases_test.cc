@@ -211,9 +211,8 @@ TEST_CASE("a voter makes no long promise that its state file might not imply") {
 
 TEST_CASE("a primary that goes by a former list of voters is not backed") {
   Voter voter;
-  const Version fewer = After(voter.before, [](Proposal& d) {
-    d.SetVoters({SeatOf(2), SeatOf(4)});
-  });
+  const Version fewer =
+      After(voter.before, [](Proposal& d) { d.SetVoters({SeatOf(2), SeatOf(4)}); });
   CHECK_FALSE(voter.Backs(ReportOf(1, 10), fewer, 3));
   CHECK(voter.Backs(ReportOf(1, 11), fewer, 3));
 }

@@ -181,9 +181,8 @@ void Candidate::Apply(const Promote& step) {
   heartbeats_.AnnounceToVoters();
   Emit(ConfigEpochChanged{ConfigEpochChanged::Cause::kElection, from, step.epoch, std::nullopt});
   SlotsRebound rebound;
-  moved.ForEach([&](SlotId slot) {
-    rebound.changes.push_back({slot, step.primary, table_.self_id()});
-  });
+  moved.ForEach(
+      [&](SlotId slot) { rebound.changes.push_back({slot, step.primary, table_.self_id()}); });
   Emit(RoleChanged{RoleChanged::Cause::kElected, table_.self_id(), Role::kPrimary, std::nullopt,
                    false, step.epoch});
   Emit(std::move(rebound));

@@ -37,9 +37,8 @@ absl::Status OwnSlots::Add(const SlotSet& slots) {
   }
   table_.EditSlots(slots, table_.self_id()) = std::move(map);
   SlotsRebound rebound;
-  slots.ForEach([&](SlotId slot) {
-    rebound.changes.push_back({slot, std::nullopt, table_.self_id()});
-  });
+  slots.ForEach(
+      [&](SlotId slot) { rebound.changes.push_back({slot, std::nullopt, table_.self_id()}); });
   Emit(std::move(rebound));
   outbox_.SaveFirst();  // The operator will not repeat the command.
   heartbeats_.Announce();

@@ -86,7 +86,7 @@ void HealthSubscriber::ReadConditions(Unwell unwell) {
     placed_.push_back(id);
     // The failure of a voter concerns all nodes, and so comes by no notice.
     const KnownNode* node = table_.Find(id);
-    const bool votes = std::ranges::count(metadata_.applied().voters, id, &Seat::node) > 0;
+    const bool votes = std::ranges::contains(metadata_.applied().voters, id, &Seat::node);
     if (votes && node != nullptr && node != &self() && ConditionOf(id) == Condition::kFail)
       health_.OnTold(id, Health::kFail, told_by_);
   }

@@ -179,7 +179,7 @@ bool SeedDialer::JudgeAnswer(const Link& link, const Hello& hello) {
 
 bool SeedDialer::NoteCaller(const NodeId& caller) {
   constexpr size_t kMostCallers = 64;
-  if (std::ranges::count(callers_, caller) > 0) return true;
+  if (std::ranges::contains(callers_, caller)) return true;
   if (callers_.size() == kMostCallers) callers_.pop_front();
   callers_.push_back(caller);
   return false;

@@ -47,7 +47,7 @@ Successor ChooseSuccessor(const Content& content, const Row& row, const std::vec
   for (const Member& member : content.hosted) {
     const NodeId& id = member.seat.node;
     if (member.shard != row.shard || id == row.primary) continue;
-    if (!among.empty() && std::ranges::find(among, id) == among.end()) continue;
+    if (!among.empty() && !std::ranges::contains(among, id)) continue;
     const ReplicaReport* replica = ReportOf(member, heard);
     if (replica == nullptr || replica->copy == 0) continue;
     // A shard without a set has had no safe write, so it may begin anew without data.

@@ -55,7 +55,7 @@ std::optional<NodeId> StalledSplits::ChooseUntried(const Content& content, const
     // A node that the controller does not hear itself may still be the one that the source reaches.
     const bool fits = report != nullptr && !report->departs &&
                       (report->hosting == nullptr || !report->hosting->yields) &&
-                      std::ranges::count(tried, ReplicaAt(node, target.shard)) == 0;
+                      !std::ranges::contains(tried, ReplicaAt(node, target.shard));
     return fits ? report : nullptr;
   };
   std::optional<ElectRequest> best = ChooseSuccessor(content, target, {}, untried).best;

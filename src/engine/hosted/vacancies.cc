@@ -78,7 +78,7 @@ Successor Vacancies::Choose(const Content& content, const Row& row,
   for (bool direct = !recovers;;) {
     const Successor successor = ChooseSuccessor(content, row, among, [&](const NodeId& node) {
       const Report* report =
-          std::ranges::count(barred, node, &Loss::node) == 0 ? heard(node) : nullptr;
+          !std::ranges::contains(barred, node, &Loss::node) ? heard(node) : nullptr;
       return report != nullptr && direct && is_doubtful(*report) ? nullptr : report;
     });
     if (successor.best || (!direct && barred.empty())) return successor;

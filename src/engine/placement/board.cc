@@ -14,7 +14,7 @@ const Holder* Row::On(SiteIndex site) const {
   return found == holders.end() ? nullptr : &*found;
 }
 
-bool Row::Keeps(SiteIndex site) const { return std::ranges::find(kept, site) != kept.end(); }
+bool Row::Keeps(SiteIndex site) const { return std::ranges::contains(kept, site); }
 
 int64_t SizeOf(uint64_t bytes) {
   return static_cast<int64_t>(std::max(bytes, kSmallShardBytes) >> 16);

@@ -44,7 +44,7 @@ std::vector<SiteIndex> NewGroup(const Board& board, const Row& row, size_t copie
     std::optional<std::tuple<Crowding, int64_t, SiteIndex>> best;
     for (const SiteIndex index : board.open) {
       const Site& site = board.sites[index];
-      if (!site.settled || !site.CanTakeNow() || std::ranges::count(group, index) > 0) continue;
+      if (!site.settled || !site.CanTakeNow() || std::ranges::contains(group, index)) continue;
       if (!site.Fits(row.shard->bytes / 2)) continue;
       const int64_t relief = row.Keeps(index) ? row.size - half : 0;
       const std::tuple rank(board.CrowdingAt(index, group), site.Level(half / 2 - relief), index);
@@ -82,7 +82,7 @@ void BeginSplit(Board& board, Row& row, std::vector<SiteIndex> group, int slots)
     ++site.kept;
     ++site.moves;
   }
-  if (std::ranges::count(group, row.primary) == 0) ++board.sites[row.primary].moves;
+  if (!std::ranges::contains(group, row.primary)) ++board.sites[row.primary].moves;
   ++board.sites[group.front()].leads;
   ++board.moves;
   row.size = half;

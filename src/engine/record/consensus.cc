@@ -168,7 +168,7 @@ Consensus::Decision Consensus::Advance(const Situation& situation, Rng& rng) {
 // each could win and be deposed by the next.
 void Consensus::DropController(Instant now, absl::Duration turn) {
   const auto place = [this](const Seat& seat) {
-    return std::pair(std::ranges::count(stand_last_, seat.node) > 0, seat);
+    return std::pair(std::ranges::contains(stand_last_, seat.node), seat);
   };
   const auto precedes = [&](const Seat& seat) {
     return place(seat) < place(state_.self) && seat.node != *controller_ &&

@@ -184,7 +184,7 @@ void Backing::EndReads() {
 
 ServeLease::Ends Backing::Ends(const VoterList& voters) const {
   using Ends = ServeLease::Ends;
-  const auto by_quorum = [&](Instant Ends::*part) {
+  const auto by_quorum = [&](Instant Ends::* part) {
     const auto end_of = [&](const Seat& voter) {
       const auto found = until_.find(voter.node);
       const bool answered = found != until_.end() && found->second.first == voter.life;

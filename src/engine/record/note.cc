@@ -168,9 +168,7 @@ constexpr auto LastOf(Probe::Kind /*any*/) { return Probe::Kind::kBusy; }
 template <typename T>
 concept Scalar = std::is_integral_v<T> || std::is_enum_v<T>;
 template <typename T>
-concept Compound = requires(T& value) {
-  FieldsOf(value);
-};
+concept Compound = requires(T& value) { FieldsOf(value); };
 
 class Writer {
  public:

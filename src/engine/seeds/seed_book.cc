@@ -18,7 +18,7 @@ enum class IpFamily : uint8_t { kV4, kV6, kUnknown };
 
 IpFamily FamilyOf(const std::string& host) {
   if (host.empty()) return IpFamily::kUnknown;
-  if (host.find(':') != std::string::npos) return IpFamily::kV6;
+  if (host.contains(':')) return IpFamily::kV6;
   const bool numeric = host.find_first_not_of("0123456789.") == std::string::npos;
   return numeric ? IpFamily::kV4 : IpFamily::kUnknown;
 }
@@ -145,7 +145,7 @@ void SeedBook::Judge(const Endpoint& bus, const SeedGreeting& own, Answer& answe
   }
   // Without this invitation, a first node that has lost its disk would found a second cluster.
   answer.trusted =
-      answer.trusted || (theirs.cluster == 0 && theirs.alone && std::ranges::count(lost_, bus) > 0);
+      answer.trusted || (theirs.cluster == 0 && theirs.alone && std::ranges::contains(lost_, bus));
   answer.doubted = answer.doubted && !answer.trusted;
 }
 

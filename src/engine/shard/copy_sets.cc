@@ -286,9 +286,8 @@ CopySets::Decision CopySets::Decide(const Situation& situation, bool all_agree) 
   std::vector<CopyId> members;
   if (!release) members = Wanted(situation, cause);
   const size_t least = static_cast<size_t>(members_->MinCopies(*options_));
-  const size_t doubles = CountDoubles([&](const NodeId& node) {
-    return std::ranges::find(members, node, &CopyId::node) != members.end();
-  });
+  const size_t doubles = CountDoubles(
+      [&](const NodeId& node) { return std::ranges::contains(members, node, &CopyId::node); });
   const auto spans = [&](const CopyId& id) { return SpansZones(situation, id); };
   const bool enough =
       release || (members.size() - doubles >= least && std::ranges::any_of(members, spans));

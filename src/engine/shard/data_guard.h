@@ -112,7 +112,7 @@ class DataGuard {
   void EndOverruling() { overruled_ = waives_safe_writes_ = false; }
 
   const Options* options_;
-  bool present_ = true;  // As the host said last.
+  bool present_ = true;                            // As the host said last.
   std::optional<std::vector<NodeId>> successors_;  // While the host steps down.
   // Replicas may hold a request to stand, which only a greater config epoch makes void.
   bool stepped_down_ = false;

@@ -86,9 +86,7 @@ SlotMarks::Decision SlotMarks::Advance(const NodeTable& table, const ClusterView
   settled_ = table.generation();  // Unless something changes below.
   SlotSet done, gone, abandoned, arrived;
   absl::btree_map<std::pair<SlotMigration, NodeId>, SlotSet> replaced;
-  for (const auto& group : open_->Groups()) {
-    const OpenSlots::Mark& mark = group.mark;  // clang 14 hands no binding to a lambda.
-    const SlotSet& slots = group.slots;
+  for (const auto& [mark, slots] : open_->Groups()) {
     if (table.Find(mark.peer) == nullptr) {
       gone.Add(slots);
       continue;

@@ -101,7 +101,7 @@ class SlotMarks {
   // arrived slots waits until a majority holds any claim that has them all.
   struct Settling {
     SlotSet slots;
-    absl::btree_set<uint64_t> claims;  // Digests of all claims with these slots.
+    absl::btree_set<uint64_t> claims;      // Digests of all claims with these slots.
     absl::btree_set<NodeId> knowing = {};  // Voters that were seen to hold one of these claims.
     size_t looked_at = 0;
   } settling_;

@@ -314,7 +314,7 @@ void Narrator::OnEvent(const Event& event, Instant now) {
       [&](const HealthChanged& change) {
         if (change.to == Health::kFail) return failures_.push_back(change.id);
         if (change.to != Health::kOnline) suspicions_[change.id] = change.cause;
-        if (change.to == Health::kOnline && std::ranges::count(failures_, change.id) == 0)
+        if (change.to == Health::kOnline && !std::ranges::contains(failures_, change.id))
           suspicions_.erase(change.id);
       },
       [&](const PeerRefused& refused) { TellRefusal(refused, now); },

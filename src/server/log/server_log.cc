@@ -44,7 +44,7 @@ void AddShardsToScene(const ServiceReport& report, const ClusterView& view, Scen
   // A far copy is outside its in-sync set on purpose.
   const auto is_behind = [&](const Copy& copy) {
     return copy.state == Copy::State::kBehind &&
-           std::ranges::count(report.far_nodes, copy.node) == 0;
+           !std::ranges::contains(report.far_nodes, copy.node);
   };
   const auto is_amiss = [&](const Copy& copy) {
     const NodeView* node = view.Find(copy.node);

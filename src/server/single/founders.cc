@@ -54,13 +54,13 @@ absl::StatusOr<std::vector<Endpoint>> FounderBuses(const ServerOptions& options)
   CLUSTERKIT_RETURN_IF_ERROR(CheckPort(options.port));
   const Endpoint own{options.host, options.port};
   const std::vector<Endpoint>& founders = options.founders;
-  const bool listed = std::find(founders.begin(), founders.end(), own) != founders.end();
+  const bool listed = std::ranges::contains(founders, own);
   const bool closed = options.security == nullptr && !options.node.open_bus;
   std::vector<Endpoint> buses;
   for (Endpoint founder : founders) {
     CLUSTERKIT_RETURN_IF_ERROR(CheckPort(founder.port));
     if (!listed && founder.port == own.port && SameMachine(founder.host, own.host)) founder = own;
-    if (std::find(buses.begin(), buses.end(), BusOf(founder)) != buses.end()) {
+    if (std::ranges::contains(buses, BusOf(founder))) {
       return absl::InvalidArgumentError(
           absl::StrCat("the founder ", Describe(founder), " is named twice: list each one once"));
     }

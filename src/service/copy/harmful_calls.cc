@@ -96,7 +96,7 @@ void HarmfulCalls::Judge() {
     std::string advice = finding + ": correct the program at all nodes, and restart them";
     if (name.refusable()) refused_[name] = absl::FailedPreconditionError(advice);
     if (findings_.size() == kMostFindings) continue;
-    if (std::ranges::count(before, finding) == 0 && notices_.size() < 2 * kMostFindings)
+    if (!std::ranges::contains(before, finding) && notices_.size() < 2 * kMostFindings)
       notices_.push_back(std::move(advice));
     findings_.push_back(std::move(finding));
   }

@@ -24,8 +24,7 @@ class MachineCalls {
  public:
   explicit MachineCalls(StateMachine* machine) : machine_(machine) {}  // `machine` outlives this.
   // `on_long` hears of each call that has held the process noticeably, on the thread of that call.
-  void Watch(
-      Service::CallWatch* watch, std::function<void()> on_long = [] {}) {
+  void Watch(Service::CallWatch* watch, std::function<void()> on_long = [] {}) {
     watch_ = watch;
     on_long_ = std::move(on_long);
   }

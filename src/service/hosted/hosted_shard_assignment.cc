@@ -24,7 +24,7 @@ void HostedShard::Decide(Instant now) {
   FollowRow();
   UpdateAssignment();
   const std::vector<NodeId> excluded = Exclusions(now);
-  const auto leaving = [&](const NodeId& id) { return std::ranges::count(excluded, id) > 0; };
+  const auto leaving = [&](const NodeId& id) { return std::ranges::contains(excluded, id); };
   const CopySet& recorded = row().in_sync;
   sets_.OnCommitted(recorded);
   const bool has_data = leads() && !MissesData();
@@ -33,7 +33,7 @@ void HostedShard::Decide(Instant now) {
                                       now,        /*hosted=*/true, placement_.min_zones};
   const bool stands = sets_.Advance(*assignment_, situation).stand;
   const bool ready = leads() && sets_.copies()->state == ShardCopies::State::kReady;
-  transfer_.Advance({row(), status_, ready, std::ranges::count(silent_, row().successor) > 0, now});
+  transfer_.Advance({row(), status_, ready, std::ranges::contains(silent_, row().successor), now});
   UpdateAssignment();
   UpdateReport(stands);
 }

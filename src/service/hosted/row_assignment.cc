@@ -71,7 +71,7 @@ std::optional<ShardAssignment::Primary> RowAssignment::PrimaryOf(const ShardId& 
 
 ShardAssignment::Census RowAssignment::CensusOf(const ShardId& shard) const {
   Census census;
-  if (std::ranges::count(kin_, shard, &record::Row::shard) == 0) return census;
+  if (!std::ranges::contains(kin_, shard, &record::Row::shard)) return census;
   for (const record::Member& member : content().hosted) {
     const NodeView* node = member.shard == shard ? view_->Find(record::NodeOf(member)) : nullptr;
     if (node == nullptr) continue;

@@ -82,7 +82,7 @@ absl::StatusOr<SlotSet> MoveCommands::TakeBackSlots() {
   if (context_.Now() >= assigned->serve_until()) {
     return absl::FailedPreconditionError("this node does not reach a majority of the voters");
   }
-  const SlotSet back = moves()->departures.TakeBack(*assigned);
+  SlotSet back = moves()->departures.TakeBack(*assigned);
   if (back.Empty()) {
     return absl::FailedPreconditionError(
         "no slot waits for a shard whose nodes have all failed or were forgotten");

@@ -70,10 +70,10 @@ class SlotArrivals {
   MoveRecords* records_;
   MoveEffects* effects_;
   std::map<LinkId, Source> sources_;
-  std::map<SlotId, Instant> heard_;  // Of slots that arrive.
-  uint64_t copied_ = 0;              // The last record with a part.
-  std::vector<Question> questions_;  // "Was it taken?"
-  uint64_t seen_ = 0;                // Version of the assignment.
+  std::map<SlotId, Instant> heard_;                           // Of slots that arrive.
+  uint64_t copied_ = 0;                                       // The last record with a part.
+  std::vector<Question> questions_;                           // "Was it taken?"
+  uint64_t seen_ = 0;                                         // Version of the assignment.
   std::map<SlotId, std::pair<LinkId, OfferMessage>> fenced_;  // Offers that wait for their fences.
   uint64_t inherited_ = 0;                                    // Version of the assignment.
   Instant claimed_at_ = Instant::InfinitePast();

@@ -364,7 +364,7 @@ int CopySender::CountLowOnSpace(const std::vector<CopyId>& copies, Instant since
   return static_cast<int>(std::ranges::count_if(replicas_, [&](const auto& entry) {
     const Replica& replica = entry.second;
     return replica.confirmed.low_on_space && replica.heard > since &&
-           std::ranges::count(copies, replica.node, &CopyId::node) > 0;
+           std::ranges::contains(copies, replica.node, &CopyId::node);
   }));
 }
 
@@ -384,7 +384,7 @@ uint64_t CopySender::ConfirmedRound(const std::vector<CopyId>& copies, const Nod
 uint64_t CopySender::SkippedByAll(const std::vector<CopyId>& copies) const {
   std::optional<uint64_t> least;
   for (const auto& [link, replica] : replicas_) {
-    if (std::ranges::count(copies, replica.node, &CopyId::node) > 0)
+    if (std::ranges::contains(copies, replica.node, &CopyId::node))
       least = std::min(least.value_or(UINT64_MAX), replica.skipped);
   }
   return least.value_or(0);

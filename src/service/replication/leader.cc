@@ -205,7 +205,7 @@ bool Leader::LacksSpace(const ShardAssignment& assigned, Instant now) const {
     const ShardMembers::Replica* replica = assigned.Find(told.copy.node);
     const bool follows = lags && replica != nullptr && replica->health == Health::kOnline &&
                          told.offset > 0 && !lags->EvidenceOn(replica->process, now).stalled;
-    if (follows && std::ranges::count(copies, told.copy.node, &CopyId::node) == 0)
+    if (follows && !std::ranges::contains(copies, told.copy.node, &CopyId::node))
       copies.push_back(told.copy);
   }
   if (context_.options().placement.min_zones > 1 && std::ssize(copies) > expected) {

@@ -403,8 +403,8 @@ void ClientGateway::SendFrame(LinkId link, Peer& peer) {
     if (!table_) table_ = SlotTableOf(service_, *view);
     frame.table = table_;
   }
-  const bool routes = frame.table || std::ranges::count(frame.answers, AnswerKind::kElsewhere,
-                                                        &client::Answer::kind) > 0;
+  const bool routes = frame.table || std::ranges::contains(frame.answers, AnswerKind::kElsewhere,
+                                                           &client::Answer::kind);
   if (const RecordStatus* record = view->record(); record != nullptr && routes)
     frame.version = {record->cluster_id, record->generation, record->version};
   ports_.send(link, std::move(frame));

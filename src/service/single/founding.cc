@@ -229,7 +229,7 @@ absl::Status CheckFoundingSpares(const std::vector<Endpoint>& founders, const Cl
   const NodeView* node = view.Find(leaving);
   if (view.record() != nullptr || view.slots().AssignedCount() == kSlotCount || node == nullptr)
     return absl::OkStatus();
-  const bool founds = TagOf(*node) || std::ranges::count(founders, node->bus) > 0;
+  const bool founds = TagOf(*node) || std::ranges::contains(founders, node->bus);
   // The former id of a founder that has lost its disk is what holds the founding up.
   const auto succeeds = [&](const auto& other) {
     return other->id != leaving && other->bus == node->bus &&

@@ -35,7 +35,7 @@ GuestKeeper::GuestKeeper(ServiceContext& context, int copies)
 GuestKeeper::Files GuestKeeper::FindFiles(GuestPorts& ports) {
   if (ports.HasState()) return Files::kNeeded;
   const auto stored = Guarded([&] { return ports.machines().Stored(); });
-  const bool stray = stored.ok() && std::ranges::count(*stored, GuestStoreId()) > 0;
+  const bool stray = stored.ok() && std::ranges::contains(*stored, GuestStoreId());
   return stray ? Files::kStray : Files::kNone;
 }
 

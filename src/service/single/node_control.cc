@@ -131,7 +131,7 @@ ShardControl::BusReport NodeControl::AskBus() const {
   for (const NodeStatus& node : bus.nodes) {
     if (!view->IsVoter(node.view.id)) continue;
     voters.push_back({.self = node.self,
-                      .linked = std::ranges::count(bus.links, node.view.id, &LinkStatus::node) > 0,
+                      .linked = std::ranges::contains(bus.links, node.view.id, &LinkStatus::node),
                       .silence = node.silence,
                       .reported = node.view.health == Health::kFail || node.failure_reports > 0});
   }

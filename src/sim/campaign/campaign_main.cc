@@ -202,14 +202,14 @@ std::vector<std::string> Rules(const Arguments& arguments) {
 std::optional<Wrong> ParseRule(const std::string& name, Arguments& arguments) {
   arguments.rule = name;
   const std::vector<std::string> rules = Rules(arguments);
-  if (std::find(rules.begin(), rules.end(), name) != rules.end()) return std::nullopt;
+  if (std::ranges::contains(rules, name)) return std::nullopt;
   return Wrong(absl::StrCat("there is no rule ", name, "; see --list-rules"));
 }
 
 bool TakesValue(const std::string& flag) {
   const auto flags = {"--seeds", "--nodes", "--seconds", "--faults", "--rule",
                       "--for",   "--jobs",  "--out",     "--replay"};
-  return std::find(flags.begin(), flags.end(), flag) != flags.end();
+  return std::ranges::contains(flags, flag);
 }
 
 std::optional<Wrong> ParseArguments(int argc, char** argv, Arguments& arguments) {
@@ -220,7 +220,7 @@ std::optional<Wrong> ParseArguments(int argc, char** argv, Arguments& arguments)
     const std::string flag = joined ? word.substr(0, equals) : word;
     const auto of_nodes = {"--nodes",  "--no-large",   "--safe-writes", "--upgrade",
                            "--sparse", "--use-record", "--decisions"};
-    if (arguments.servers && std::ranges::count(of_nodes, flag) > 0)
+    if (arguments.servers && std::ranges::contains(of_nodes, flag))
       return Wrong(flag + " is for runs of bare nodes, and not of servers");
     if (flag == "--servers" || (flag == "--groups" && arguments.groups)) continue;
     if (flag == "--pods" && arguments.pods) continue;

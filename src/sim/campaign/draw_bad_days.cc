@@ -142,7 +142,7 @@ const std::vector<DrawnFault>& BadDays() {
 std::vector<const DrawnFault*> ChooseBadDays(Draft& d, const std::vector<std::string>& wanted) {
   std::vector<const DrawnFault*> kinds;
   for (const DrawnFault& day : BadDays()) {
-    const bool named = std::find(wanted.begin(), wanted.end(), day.kind.name) != wanted.end();
+    const bool named = std::ranges::contains(wanted, day.kind.name);
     if (named || wanted.empty()) kinds.push_back(&day);
   }
   if (wanted.empty() && d.rng.Chance(300)) return {kinds[d.rng.Below(kinds.size())]};

@@ -122,8 +122,7 @@ void GiveUp(const RecoveryPlan& plan, const Cluster& cluster, Workload& workload
       return shard.slots.Intersects(slots);
     };
     if (std::ranges::any_of(plan.shards, loses)) workload.OnOverruled(name);
-    const bool named =
-        std::ranges::find(plan.shards, own, &RecoveryPlan::Shard::id) != plan.shards.end();
+    const bool named = std::ranges::contains(plan.shards, own, &RecoveryPlan::Shard::id);
     if (named || !plan.lost_voters.empty()) workload.OnOverruled(name);
   }
 }

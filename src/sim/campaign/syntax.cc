@@ -178,7 +178,7 @@ class FormChecker {
       return kind == "NUMBER" || number >= 0 ? absl::OkStatus() : Nonsense(text, " is negative");
     }
     const Tokens choices = absl::StrSplit(kind, '|');
-    const bool chosen = std::find(choices.begin(), choices.end(), text) != choices.end();
+    const bool chosen = std::ranges::contains(choices, text);
     return chosen ? absl::OkStatus() : Nonsense("unexpected word ", text);
   }
 

@@ -116,7 +116,7 @@ bool ArbiterRow::Swap(const Pod& pod, std::string_view expected, std::string_vie
 const ArbiterRow::Fault* ArbiterRow::FaultAt(const Pod& pod) const {
   const auto found = std::ranges::find_if(faults_, [&](const Fault& fault) {
     return world_.now() < fault.until &&
-           (fault.pods.empty() || std::ranges::count(fault.pods, &pod) > 0);
+           (fault.pods.empty() || std::ranges::contains(fault.pods, &pod));
   });
   return found == faults_.end() ? nullptr : &*found;
 }

@@ -23,7 +23,7 @@ std::function<void(uint64_t, std::string_view)> ConfigWatch::HandlerOf(const Pod
     Heard& heard = heard_.at(&pod);
     if (version <= heard.version)
       world_.Break("config-agrees", absl::StrCat(pod.name, " goes back to version ", version));
-    if (std::ranges::count(requests_, value, &Request::value) == 0)
+    if (!std::ranges::contains(requests_, value, &Request::value))
       world_.Break("config-agrees", pod.name + " hears a value that its application never set");
     heard = {version, std::string(value)};
   };

@@ -157,7 +157,7 @@ const std::vector<PodDrawing::Kind>& PodDrawing::Kinds() {
 PodDrawing::PodDrawing(uint64_t seed, const DrawOptions& options, const PodSetup* user)
     : seed_(seed), options_(options), user_(user), rng_(seed ^ 0x706f6473) {
   for (const Kind& kind : Kinds()) {
-    if (std::ranges::count(options.kinds, kind.name) == 0) continue;
+    if (!std::ranges::contains(options.kinds, kind.name)) continue;
     kinds_.push_back(&kind);
     arbiter_ = arbiter_ || kind.needs_arbiter();
   }
@@ -178,7 +178,7 @@ PodDrawing::PodDrawing(uint64_t seed, const DrawOptions& options, const PodSetup
   for (const size_t count = kinds_.size() + (large_ ? 1 : OneOf({1, 1, 2, 2, 3}));
        kinds_.size() < count;) {
     const Kind& kind = Kinds()[rng_.Below(Kinds().size())];
-    if (kind.Suits(arbiter_, user_ != nullptr) && std::ranges::count(kinds_, &kind) == 0)
+    if (kind.Suits(arbiter_, user_ != nullptr) && !std::ranges::contains(kinds_, &kind))
       kinds_.push_back(&kind);
   }
 }

@@ -91,7 +91,7 @@ std::string GroupWatch::WhyTooFew(const std::vector<const Pod*>& founders, Insta
   if (std::ssize(founders) < world_.setup().expect)
     return "there were fewer founders than expected";
   const auto is_of_founder = [&](const std::string& address) {
-    return std::ranges::count(founders, address, &Pod::address) > 0;
+    return std::ranges::contains(founders, address, &Pod::address);
   };
   const auto allows = [&](const Listing& answer) {
     const auto listed = std::ssize(answer.addresses);
@@ -107,7 +107,7 @@ std::string GroupWatch::WhyTooFew(const std::vector<const Pod*>& founders, Insta
     // An answer that lacks the founder is stale, so that founder may rely on the others' answers.
     const auto is_stale = [&](const Listing& answer) {
       return answer.at >= world_.now() - kOldestAnswerInUse &&
-             std::ranges::count(answer.addresses, founder->address) == 0;
+             !std::ranges::contains(answer.addresses, founder->address);
     };
     const bool relies = std::ranges::any_of(founder->answers, is_stale) &&
                         std::ranges::any_of(founders, saw_majority);

@@ -39,7 +39,7 @@ std::string RosterWatch::WhyUnsettled(const std::vector<Pod*>& pods) const {
     if (listed.size() != pods.size() || !std::ranges::is_sorted(listed, {}, &MemberInfo::id))
       return absl::StrCat(viewer->name, " lists ", listed.size(), " members of ", pods.size());
     for (const Pod* pod : pods) {
-      if (std::ranges::count(listed, TruthOf(*pod, *viewer)) == 0)
+      if (!std::ranges::contains(listed, TruthOf(*pod, *viewer)))
         return absl::StrCat(viewer->name, " lacks ", pod->name, ", its address or its metadata");
       if (std::string why = WhyOwnerIsUnknown(*pod, *viewer); !why.empty()) return why;
     }

@@ -64,7 +64,7 @@ std::vector<Pod*> PodRun::Choose(const Application& app, const Command& step, Rn
     const std::shared_ptr<const ClusterView> view = pod->machine->node()->view();
     if (view->record() == nullptr) return 2;
     if (step.HasWord("controller") && view->record()->controller == view->self().id) return 0;
-    return std::ranges::count(view->record()->voters, view->self().id) > 0 ? 1 : 2;
+    return std::ranges::contains(view->record()->voters, view->self().id) ? 1 : 2;
   };
   if (step.HasWord("controller") || step.HasWord("voter")) std::ranges::stable_sort(pods, {}, rank);
   const size_t count = step.HasWord("all-but-one") ? pods.size() - 1 : NumberOf(step, "count", 1);
@@ -80,7 +80,7 @@ void PodRun::Begin(const FaultScript::Step& timed) {
                         "rollout", "scale",  "snapshot", "take", "yield"};
   // Routes come late to the new pods of both applications.
   for (Application& one : apps_) {
-    if (std::ranges::count(planned, step.name()) == 0) one.owners.OnFault();
+    if (!std::ranges::contains(planned, step.name())) one.owners.OnFault();
   }
   if (Act(app, step)) return;
   // The choice of a step stays the same when other steps are left out.

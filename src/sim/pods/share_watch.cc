@@ -103,7 +103,7 @@ std::string ShareWatch::WhyNotOwned(const std::vector<Pod*>& pods) const {
   SlotSet owned;
   for (const Pod* pod : pods) {
     owned.Add(owners_.SlotsOf(*pod));
-    if (!owners_.Owns(*pod) || std::ranges::count(takers, pod) > 0) continue;
+    if (!owners_.Owns(*pod) || std::ranges::contains(takers, pod)) continue;
     return absl::StrCat(pod->name, " owns slots, although ",
                         pod->Member().yields() ? "it yields" : "most have other partitions");
   }

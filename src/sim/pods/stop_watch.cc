@@ -40,7 +40,7 @@ bool StopWatch::AreAllStranded() const {
     if (auto state = ConsensusOnDisk(*pod)) members.push_back(*std::move(state));
   }
   const auto lives = [&](const record::Seat& seat) {
-    return std::ranges::count(members, seat, &record::Consensus::State::self) > 0;
+    return std::ranges::contains(members, seat, &record::Consensus::State::self);
   };
   const auto is_backed = [&](const record::Consensus::State& member) {
     return member.accepted->voters.IsQuorum(lives) && member.committed->voters.IsQuorum(lives);

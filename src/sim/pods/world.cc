@@ -121,12 +121,11 @@ bool PodWorld::MayPassOn(const Pod& former) const {
   const Instant stale_since = now() - setup_.name_lag - 2 * node_timeout_;
   const auto is_foreign = [&](const std::string& address) {
     return address == former.address ||
-           std::ranges::count(living_[1 - former.app], address, &Pod::address) > 0;
+           std::ranges::contains(living_[1 - former.app], address, &Pod::address);
   };
   for (size_t i = 0; i + 1 < name.size(); ++i) {
     const std::vector<std::string>& addresses = name[i].addresses;
-    if (name[i + 1].at < stale_since || std::ranges::count(addresses, former.address) == 0)
-      continue;
+    if (name[i + 1].at < stale_since || !std::ranges::contains(addresses, former.address)) continue;
     if (addresses.size() == 1) return false;
     if (setup_.alike && (former.app != 0 ||
                          2 * std::ranges::count_if(addresses, is_foreign) > std::ssize(addresses)))

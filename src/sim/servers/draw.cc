@@ -23,7 +23,7 @@ using absl::StrCat;
 
 std::string TimeText(absl::Duration time) { return StrCat(absl::ToInt64Milliseconds(time), "ms"); }
 
-bool IsStrain(std::string_view kind) { return std::ranges::count(kStrains, kind) > 0; }
+bool IsStrain(std::string_view kind) { return std::ranges::contains(kStrains, kind); }
 
 class Drawing {
  public:
@@ -81,7 +81,7 @@ Drawing::Drawing(uint64_t seed, const DrawOptions& options, bool group)
   script_.cluster = StrCat("servers seed=", static_cast<int64_t>(seed));
   if (!group && seed % 3 == 2) StrAppend(&script_.cluster, " all-reads=on");
   for (const ServerKind& kind : AllServerKinds()) {
-    if (std::ranges::count(options.kinds, kind.name) > 0 && Applies(kind, group))
+    if (std::ranges::contains(options.kinds, kind.name) && Applies(kind, group))
       kinds_.push_back(&kind);
   }
 }
@@ -420,8 +420,7 @@ void Drawing::Age() {
 void Drawing::Storm() {
   const absl::Duration begin = rng_.Chance(300) ? timeout_ - Seconds(1) : timeout_ + Seconds(2);
   absl::Duration end = begin + rng_.Between(options_.length / 4, options_.length);
-  if (std::ranges::count(kinds_, &KindNamed("restore")) > 0)
-    end = std::max(end, InterruptRestore());
+  if (std::ranges::contains(kinds_, &KindNamed("restore"))) end = std::max(end, InterruptRestore());
   std::vector<std::pair<absl::Duration, const ServerKind*>> episodes(2 + rng_.Below(10));
   for (auto& [at, kind] : episodes) {
     at = rng_.Between(rng_.Chance(begin < timeout_ ? 200 : 0) ? absl::ZeroDuration() : begin, end);
@@ -433,7 +432,7 @@ void Drawing::Storm() {
     const std::string victim = !victims_.empty() && rng_.Chance(300) ? victims_.front() : AnyNode();
     *kind->step == '\0' ? Other(kind->name, at) : Add(at, Fault(*kind, victim, rng_.Chance(600)));
   }
-  if (std::ranges::count(kinds_, &KindNamed("disaster")) > 0) {
+  if (std::ranges::contains(kinds_, &KindNamed("disaster"))) {
     std::string lost;
     const uint64_t first = rng_.Below(nodes_);
     for (uint64_t left = std::max<uint64_t>(nodes_ - 2 - rng_.Below(2), 1); left > 0; --left)
@@ -445,7 +444,7 @@ void Drawing::Storm() {
     victims_.push_back(StrCat("n", (first + node) % nodes_));
   std::vector<std::string> wanted;
   for (const std::string& victim : victims_) {
-    if (std::ranges::count(wanted, victim) == 0) wanted.push_back(victim);
+    if (!std::ranges::contains(wanted, victim)) wanted.push_back(victim);
   }
   Add(end, "heal-majority " + absl::StrJoin(wanted, " "));
 }
@@ -498,7 +497,7 @@ FaultScript Drawing::Script() {
   // The checks expect answers from any majority, and a single zone rightly gives none. With two
   // zones, or after a disaster, a single zone is often all that is left.
   if (!defaults_ && !group_ && !founders_ && absl::StrContains(script_.cluster, " zones=3") &&
-      std::ranges::count(kinds_, &KindNamed("disaster")) == 0 && rng_.Chance(500))
+      !std::ranges::contains(kinds_, &KindNamed("disaster")) && rng_.Chance(500))
     StrAppend(&script_.cluster, " min-zones=2");
   std::ranges::stable_sort(script_.steps, {}, &FaultScript::Step::at);
   return std::move(script_);

@@ -178,7 +178,7 @@ void Errands::Disaster(const Command& step) {
   if (!status.ok()) violations_.push_back({"recovers", status.ToString()});
   // A node that only the isolated side has admitted refuses the new generation until it is reset.
   for (const Name& name : all_.Running()) {
-    if (!status.ok() || !step.HasWord("isolated") || std::ranges::count(left, name) > 0) continue;
+    if (!status.ok() || !step.HasWord("isolated") || std::ranges::contains(left, name)) continue;
     const std::shared_ptr<const ClusterView> own = all_.cluster.node(name).view(),
                                              survivor = all_.cluster.node(left.front()).view();
     if (own->record() == nullptr || !own->record()->member ||

@@ -187,7 +187,7 @@ bool GroupRun::KnowsOnlyPresentAddresses(const Name& name) const {
     present.push_back(cluster_.node(other).view()->self().bus);
   const std::shared_ptr<const ClusterView> view = cluster_.node(name).view();
   return std::ranges::all_of(
-      view->nodes(), [&](const auto& node) { return std::ranges::count(present, node->bus) > 0; });
+      view->nodes(), [&](const auto& node) { return std::ranges::contains(present, node->bus); });
 }
 
 // The machines either return with empty disks, which needs no operator, or never.

@@ -19,16 +19,15 @@ class Operator::Link final : public Channel {
   }
 
   absl::Status AwaitUp(absl::Duration timeout) {
-    return owner_.Await(
-        inbox_, [this] { return inbox_.up; }, timeout);
+    return owner_.Await(inbox_, [this] { return inbox_.up; }, timeout);
   }
   absl::Status Send(std::string_view frame) override {
     owner_.transport_->Send(id_, std::string(frame));
     return inbox_.ended;
   }
   absl::StatusOr<std::string> Receive(absl::Duration timeout) override {
-    CLUSTERKIT_RETURN_IF_ERROR(owner_.Await(
-        inbox_, [this] { return !inbox_.frames.empty(); }, timeout));
+    CLUSTERKIT_RETURN_IF_ERROR(
+        owner_.Await(inbox_, [this] { return !inbox_.frames.empty(); }, timeout));
     std::string frame = std::move(inbox_.frames.front());
     inbox_.frames.pop_front();
     return frame;

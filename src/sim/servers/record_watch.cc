@@ -52,7 +52,7 @@ std::optional<Instant> RecordWatch::LeftInSyncSetAt(const std::vector<Name>& nam
     if (!row.slots.Contains(slot) || row.in_sync.open()) continue;
     for (const CopyId& copy : row.in_sync.members) {
       const Name machine = all_.MachineOf(HolderOf(copy.node, row, *newest_->content));
-      if (std::ranges::count(names, machine) > 0) return std::nullopt;
+      if (std::ranges::contains(names, machine)) return std::nullopt;
     }
     for (const Name& name : names) {
       const auto until = in_sync_until_.find({row.shard, name});

@@ -85,7 +85,7 @@ std::string WhyHostedNotAtRest(Deployment& all, const std::vector<Name>& running
     const auto is_untold = [&](const auto& stored) {
       return !absl::StrContains(all.site(name).notices,
                                 "keeps data of shard " + stored.first.ToHex()) ||
-             std::ranges::count(shards, stored.first, &placement::Shard::id) > 0;
+             std::ranges::contains(shards, stored.first, &placement::Shard::id);
     };
     const auto kept = std::ranges::count_if(all.site(name).volume.shards, is_untold);
     if (all.on_disk() && static_cast<size_t>(kept) != tally.held[id])

@@ -21,6 +21,7 @@ endif()
 
 foreach(part IN LISTS PARTS)
   add_executable(${part}_app ${part}.cc)
-  target_compile_options(${part}_app PRIVATE -Wall -Wextra -Wpedantic -Wconversion -Werror)
+  # Debian's Abseil causes a #warning. tests/consumer/headers.py checks that our headers have none.
+  target_compile_options(${part}_app PRIVATE -Wall -Wextra -Wpedantic -Wconversion -Werror -Wno-cpp)
   target_link_libraries(${part}_app PRIVATE clusterkit::${part})
 endforeach()

@@ -1,5 +1,5 @@
 # debs.sh copies examples/sharded_counter into this project.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(clusterkit_service_consumer LANGUAGES CXX)
 
 find_package(clusterkit 0.3 REQUIRED COMPONENTS server tls)

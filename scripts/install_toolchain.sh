@@ -1,0 +1,39 @@
+#!/usr/bin/env bash
+# Installs GCC 16 and CMake 4.4 from conda-forge into a directory, for a Debian whose own are older.
+# Needs micromamba and the package dpkg-dev. Afterwards put DIRECTORY/bin at the front of PATH.
+#
+#   scripts/install_toolchain.sh DIRECTORY
+#
+# This compiler uses Debian's C library and Debian's other libraries. Its C++ library is its own, in
+# DIRECTORY/gcc/lib, where the programs that it links look for it.
+set -euo pipefail
+usage() { sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0"; }
+case ${1:-} in -h | --help) usage; exit ;; esac
+if [[ $# -ne 1 || -z $1 || $1 == -* ]]; then
+  usage >&2
+  exit 2
+fi
+for program in micromamba dpkg-architecture; do
+  if ! command -v "$program" >/dev/null; then
+    printf 'install_toolchain: %s is missing: install it, and put it into PATH\n' "$program" >&2
+    exit 2
+  fi
+done
+
+prefix=$(realpath --canonicalize-missing "$1")
+# Each has a directory of its own. In a shared one, the compiler would find the OpenSSL and the
+# libuv that CMake brings with it before it finds Debian's.
+micromamba create --yes --quiet --prefix "$prefix/gcc" --channel conda-forge gxx=16
+micromamba create --yes --quiet --prefix "$prefix/cmake" --channel conda-forge cmake=4.4
+
+mkdir -p "$prefix/bin"
+ln --symbolic --force "$prefix"/cmake/bin/{cmake,ctest,cpack} "$prefix/gcc/bin/gcov" "$prefix/bin"
+# Debian keeps some headers and all libraries in directories that are named for the architecture.
+multiarch=$(dpkg-architecture --query DEB_HOST_MULTIARCH 2>/dev/null)
+for compiler in gcc cc g++ c++; do
+  printf '#!/usr/bin/env bash\nexec %q --sysroot=/ -idirafter %q -B%q -Wl,-rpath-link,%q "$@"\n' \
+    "$prefix/gcc/bin/$compiler" "/usr/include/$multiarch" "/usr/lib/$multiarch"{,} \
+    >"$prefix/bin/$compiler"
+  chmod +x "$prefix/bin/$compiler"
+done
+printf 'install_toolchain: done; now put %s at the front of PATH\n' "$prefix/bin"
