@@ -75,6 +75,7 @@ set(CPACK_COMPONENT_OPERATORS_DESCRIPTION "clusterkit-ctl and clusterkit-top, fo
 
 # Each library's own component holds the shared library too, which here is the other package's.
 set(CPACK_PRE_BUILD_SCRIPTS ${PROJECT_SOURCE_DIR}/cmake/PackageSplit.cmake)
+list(APPEND CPACK_PRE_BUILD_SCRIPTS ${PROJECT_SOURCE_DIR}/cmake/PackageSearchPaths.cmake)
 
 install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/${development_package}
   RENAME copyright COMPONENT development-doc EXCLUDE_FROM_ALL)

@@ -49,6 +49,10 @@ tools=$(find "$build/deb" -maxdepth 1 -name 'clusterkit-tools_*.deb')
 [[ -f $tools ]] || fail "no package of the tools in $build/deb"
 says "$(dpkg-deb --field "$tools" Depends)" "$(dpkg-deb --field "$runtime" Package) \(= $version\)"
 step "unpack the tools" dpkg-deb --extract "$tools" "$work/alone"
+# A search path of their own would lead them to Debian's libstdc++, although a newer one is there.
+while read -r file; do
+  if readelf --dynamic "$file" | grep -E 'RPATH|RUNPATH'; then fail "$file has a search path"; fi
+done < <(find "$work/alone" -type f \( -path '*/bin/*' -o -name '*.so.*' \))
 for tool in clusterkit-ctl clusterkit-top; do
   step "run $tool" "$work/alone/usr/bin/$tool" --help
 done
