@@ -123,6 +123,67 @@ TEST_CASE("A service does not start without a node or without one of its ports")
   CHECK(absl::IsInvalidArgument(status));
 }
 
+template <typename Port>
+struct WithMetadata : Port {
+  using Port::Port;
+  bool CarriesRecord() const override { return true; }
+};
+
+// One life of a node that is a cluster by itself. What its service posts waits for Step().
+struct LoneNode {
+  template <typename Data>
+  LoneNode(Data&& data, const absl::StatusOr<PersistentState>& state) {
+    store.loaded = state;
+    store.at_once = absl::OkStatus();
+    options.bus = {"10.0.0.1", 17000};
+    options.client = {"10.0.0.1", 7000};
+    options.safe_writes = true;
+    options.min_copies = 1;
+    const auto post = [this](std::function<void()> then) { loop.Post(std::move(then)); };
+    service.emplace(ServiceOptions(), std::forward<Data>(data),
+                    Service::Ports{&copies, [this] { return loop.now; }, post, 1});
+    node = Node::Start(options, {&loop, &bus, &codec, &store, &*service}).value();
+    REQUIRE(service->Start(node.get(), options.client).ok());
+  }
+  void Step() {
+    loop.now = loop.now + absl::Milliseconds(100);
+    loop.Wake();
+    service->Tick();
+    loop.RunPosted();
+  }
+
+  Log log;
+  FakeLoop loop;
+  FakeTransport bus{&log}, copies{&log};
+  WithMetadata<FakeCodec> codec;
+  WithMetadata<FakeStore> store{&log};
+  Options options;
+  std::optional<Service> service;
+  std::unique_ptr<Node> node;
+};
+
+// The fault was an access to an empty std::optional, which only a checked standard library notices.
+TEST_CASE("A service that falls back to one shard drops the work that it posted for many") {
+  TextMachine machine;
+  LoneNode founder(&machine, absl::NotFoundError("first start"));
+  founder.service->Join({founder.options.bus}, 1);
+  for (int step = 0; step < 300; ++step) founder.Step();
+  REQUIRE(founder.service->status().ready);
+
+  InMemory<TextMachine> machines;
+  LoneNode restarted(machines, founder.store.saved.back());
+  // A slow save holds back the view which says that the node no longer offers many shards.
+  restarted.store.at_once.reset();
+  restarted.service->PausePlacement(false);
+  restarted.node->SaveState([](const absl::Status&) {});
+  restarted.Step();
+  restarted.store.at_once = absl::OkStatus();
+  while (!restarted.store.pending.empty()) restarted.store.Complete();
+  for (int step = 0; step < 300; ++step) restarted.Step();
+  CHECK(restarted.service->status().health.ok());
+  CHECK(restarted.node->view()->slots().CountOf(restarted.node->view()->self().id) == kSlotCount);
+}
+
 TEST_CASE("A new copy clears each slot, unless its state machine says that it is empty") {
   TextMachine machine;
   machine.on_disk = machine.tells_if_empty = true;

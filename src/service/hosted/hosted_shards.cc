@@ -117,6 +117,7 @@ bool HostedShards::IsOutOfPlace() const {
 }
 
 void HostedShards::GiveWay(Transport::Handler* handler) {
+  alive_.reset();
   links_.Bypass(handler);
   context_.node().WatchViews(nullptr);
   report_.Withdraw();

@@ -95,7 +95,8 @@ class HostedShards final : public DataPlane {
   bool wanted_coverage_ = true;  // Options::require_full_coverage before Start().
   Instant measured_at_ = Instant::InfinitePast();
   absl::Status health_;  // Of a replica that could not start.
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  // Posted updates hold it weakly, so they lapse after GiveWay() or the destructor.
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
 }  // namespace clusterkit
