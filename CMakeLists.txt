@@ -47,7 +47,7 @@ endif()
 
 if(CLUSTERKIT_FUZZ)
   if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-    message(FATAL_ERROR "CLUSTERKIT_FUZZ needs clang: -DCMAKE_CXX_COMPILER=clang++")
+    message(FATAL_ERROR "CLUSTERKIT_FUZZ needs clang: -DCMAKE_CXX_COMPILER=clang++-22")
   endif()
   add_compile_options(-fsanitize=fuzzer-no-link,address,undefined -fno-omit-frame-pointer
                       -fno-sanitize-recover=all)

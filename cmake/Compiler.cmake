@@ -12,7 +12,7 @@ set(oldest_compiler 0)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   set(oldest_compiler 22)
 elseif(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CROSSCOMPILING)
-  set(oldest_compiler 15)  # The cross compiler that scripts/arm64.sh tests.
+  set(oldest_compiler 15)  # scripts/arm64.sh may get no newer cross compiler.
 elseif(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   set(oldest_compiler 16)
 endif()
@@ -27,7 +27,6 @@ include(CheckCXXSymbolExists)
 check_cxx_symbol_exists(__cpp_lib_ranges_contains version CLUSTERKIT_HAS_CXX23_LIBRARY)
 if(NOT CLUSTERKIT_HAS_CXX23_LIBRARY)
   message(FATAL_ERROR "The standard library of ${CMAKE_CXX_COMPILER} is too old for C++23. "
-    "Configure again with --fresh, and give clang the library of GCC 16 with "
-    "-DCMAKE_CXX_FLAGS=--gcc-install-dir=DIRECTORY. DIRECTORY holds the file that "
-    "`g++ -print-libgcc-file-name` names.")
+    "Configure again with --fresh, and with a clang that uses the library of GCC 16. "
+    "scripts/install_toolchain.sh sets one up.")
 endif()

@@ -1,4 +1,4 @@
-# libFuzzer targets: cmake -DCLUSTERKIT_FUZZ=ON -DCMAKE_CXX_COMPILER=clang++
+# libFuzzer targets: cmake -DCLUSTERKIT_FUZZ=ON -DCMAKE_CXX_COMPILER=clang++-22
 #
 # Everything is instrumented (the flags are in the top-level file, before the first target); the
 # fuzzer's main is linked only here. scripts/fuzz.sh runs them.

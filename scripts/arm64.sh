@@ -50,9 +50,10 @@ if ! command -v micromamba >/dev/null; then
   exit 2
 fi
 scripts/install_deps.sh --arm64
-action=create
-if [[ -d $compiler/conda-meta ]]; then action=update; fi
-micromamba "$action" --yes --quiet --prefix "$compiler" --channel conda-forge gxx_impl_linux-aarch64
+if [[ ! -x $compiler/bin/aarch64-conda-linux-gnu-g++ ]]; then
+  micromamba create --yes --quiet --prefix "$compiler" --channel conda-forge \
+    'gxx_impl_linux-aarch64>=15'
+fi
 # The code that protoc writes needs the library of the same version.
 contents="${packages[*]} for $(protoc --version)"
 if [[ ! -f $cache/contents || $(<"$cache/contents") != "$contents" ]]; then

@@ -20,9 +20,9 @@ build=(libc6-dev make ninja-build ccache pkg-config libabsl-dev libprotobuf-dev 
 demo=(redis-tools libsqlite3-dev)
 test=(catch2 libbenchmark-dev redis-server spin python3-redis python3-yaml iproute2 librocksdb-dev
       python3-protobuf python3-setuptools python3-wheel python3-gevent python3-gunicorn curl git)
-extra=(clang-22 libclang-rt-22-dev clang-format-22 clang-tidy-22 flake8 mypy shellcheck gcovr
-       doxygen graphviz mscgen chromium dpkg-dev file libgrpc++-dev protobuf-compiler-grpc nftables
-       e2fsprogs postgresql libpq-dev)
+extra=(clang-22 libclang-rt-22-dev clang-format-22 clang-tidy-22 llvm-22 flake8 mypy shellcheck
+       gcovr doxygen graphviz mscgen chromium dpkg-dev file libgrpc++-dev protobuf-compiler-grpc
+       nftables e2fsprogs postgresql libpq-dev)
 
 case "${1:-}" in
   "") wanted=("${build[@]}" "${demo[@]}" "${test[@]}") ;;
@@ -30,7 +30,7 @@ case "${1:-}" in
   --quota) wanted=("${build[@]}" curl postgresql libpq-dev) ;;
   --arm64) wanted=(qemu-user ninja-build ccache pkg-config protobuf-compiler python3) ;;
   --all) wanted=("${build[@]}" "${demo[@]}" "${test[@]}" "${extra[@]}") ;;
-  *) sed -n '2,11s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+  *) sed -n '2,14s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac
 
 say() { printf 'install_deps: %s\n' "$*"; }

@@ -5,7 +5,8 @@
 #   scripts/install_toolchain.sh DIRECTORY
 #
 # This compiler uses Debian's C library and Debian's other libraries. Its C++ library is its own, in
-# DIRECTORY/gcc/lib, where the programs that it links look for it.
+# DIRECTORY/gcc/lib, where the programs that it links look for it. DIRECTORY/bin also gets a script
+# that runs Debian's clang++-22 with that C++ library.
 set -euo pipefail
 usage() { sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0"; }
 case ${1:-} in -h | --help) usage; exit ;; esac
@@ -36,4 +37,9 @@ for compiler in gcc cc g++ c++; do
     >"$prefix/bin/$compiler"
   chmod +x "$prefix/bin/$compiler"
 done
+printf '#!/usr/bin/env bash\nexec /usr/bin/clang++-22 %q %s %q %s "$@"\n' \
+  "--gcc-install-dir=$(dirname "$("$prefix/bin/g++" -print-libgcc-file-name)")" \
+  --start-no-unused-arguments "-Wl,-rpath,$prefix/gcc/lib" --end-no-unused-arguments \
+  >"$prefix/bin/clang++-22"
+chmod +x "$prefix/bin/clang++-22"
 printf 'install_toolchain: done; now put %s at the front of PATH\n' "$prefix/bin"

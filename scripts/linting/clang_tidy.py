@@ -56,8 +56,10 @@ def flags_of(root: Path, build: Path) -> list[str]:
                 flags[word] = ""
             elif word.startswith("-D"):
                 definitions.setdefault(word.partition("=")[0], word)
-    return ["-std=c++23", "-Wno-everything", "-Wreserved-identifier", *flags,
-            *definitions.values()]
+    # Clang would read the C++ library of Debian's own GCC, which may be older than the one in PATH.
+    gcc = Path(run("", ["g++", "-print-libgcc-file-name"], root).output.strip()).resolve().parent
+    return ["-std=c++23", f"--gcc-install-dir={gcc}", "-Wno-everything", "-Wreserved-identifier",
+            *flags, *definitions.values()]
 
 
 @cache
