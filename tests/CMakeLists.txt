@@ -24,6 +24,8 @@ endif()
 add_library(catch_main STATIC support/catch_main.cc)
 target_include_directories(catch_main PUBLIC ${PROJECT_SOURCE_DIR}/tests ${PROJECT_SOURCE_DIR}/src)
 target_compile_features(catch_main PUBLIC cxx_std_20)
+# The macros of Catch2 use __COUNTER__, which -Wpedantic of clang reports where they are expanded.
+target_compile_options(catch_main PUBLIC $<$<CXX_COMPILER_ID:Clang>:-Wno-c2y-extensions>)
 # Version 2 is one header; version 3 is a library.
 find_package(Catch2 QUIET)
 if(TARGET Catch2::Catch2)
