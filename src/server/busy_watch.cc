@@ -6,6 +6,7 @@ namespace clusterkit {
 namespace {
 
 // Of a call within RunTogether(). Such calls are long enough for a look at the clock.
+// NOLINTNEXTLINE(bugprone-throwing-static-initialization): the compiler initializes it.
 constinit thread_local std::chrono::steady_clock::time_point call_began;
 
 }  // namespace
