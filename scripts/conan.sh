@@ -24,6 +24,9 @@ export CONAN_HOME=$PWD/build/conan PYTHONDONTWRITEBYTECODE=1
 rm -rf "$CONAN_HOME"
 "$conan" --version
 "$conan" profile detect -vwarning >/dev/null
+# Conan refuses a compiler that is newer than its own list, as GCC 16 is for Conan 2.26.
+printf 'compiler: {gcc: {version: ["%s"]}}\n' "$(g++ -dumpversion | cut -d. -f1)" \
+  >"$CONAN_HOME/settings_user.yml"
 
 # With the flags of the preset `release`, ccache has the objects of scripts/build.sh already.
 export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_COMPILERCHECK='%compiler% --version'
