@@ -19,8 +19,10 @@ build_release() {  # build_release <commit> <directory>
   fi
   mkdir -p "$2/sources"
   git -C "$root" archive "$1" | tar -x -C "$2/sources"
-  cmake -S "$2/sources" -B "$2" -DCMAKE_CXX_FLAGS=-O0 -DCLUSTERKIT_UNITY=ON \
-    -DCLUSTERKIT_WERROR=OFF -DCLUSTERKIT_BUILD_TESTS=OFF -DCLUSTERKIT_BUILD_BENCH=OFF >"$2/log"
+  # The hash tables of Debian's Abseil need <cstdint>, and with GCC 16 they no longer get it.
+  cmake -S "$2/sources" -B "$2" -DCMAKE_CXX_FLAGS="-O0 -Wno-cpp -include cstdint" \
+    -DCLUSTERKIT_UNITY=ON -DCLUSTERKIT_WERROR=OFF -DCLUSTERKIT_BUILD_TESTS=OFF \
+    -DCLUSTERKIT_BUILD_BENCH=OFF >"$2/log"
   local targets=(kvserver)
   for example in sharded_rocksdb session_store smallest_worker lock_service; do
     if [[ -x $today/$example ]] && grep -rqF "add_executable($example " "$2/sources/examples"; then

@@ -1,5 +1,6 @@
 // SRANDMEMBER, HRANDFIELD and ZRANDMEMBER: elements drawn at random, which stay where they are.
 
+#include <cstdint>  // Debian's flat_hash_set.h needs it first.
 #include <cstdlib>
 #include <limits>
 #include <string>
