@@ -45,6 +45,12 @@ if(CLUSTERKIT_SANITIZE OR CLUSTERKIT_UNITY OR BUILD_SHARED_LIBS)
   add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 endif()
 
+# The library of GCC 16 asks for some loops to be unrolled, and clang warns that it cannot do so once
+# a sanitizer has instrumented them.
+if(CLUSTERKIT_SANITIZE OR CLUSTERKIT_FUZZ)
+  add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wno-pass-failed>)
+endif()
+
 if(CLUSTERKIT_FUZZ)
   if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     message(FATAL_ERROR "CLUSTERKIT_FUZZ needs clang: -DCMAKE_CXX_COMPILER=clang++-22")
