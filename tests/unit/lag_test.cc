@@ -304,6 +304,25 @@ TEST_CASE("beside an older release, a copy has the margin of that release") {
   }
 }
 
+TEST_CASE("the worst piece of evidence decides a node's condition") {
+  Evidence evidence;
+  CHECK(Judge(evidence) == Condition::kHealthy);
+  evidence.suspected = true;
+  CHECK(Judge(evidence) == Condition::kUnproven);
+  evidence.overdue = true;
+  CHECK(Judge(evidence) == Condition::kLate);
+  evidence.probation = absl::ZeroDuration();
+  CHECK(Judge(evidence) == Condition::kFar);
+  evidence.probation = Milliseconds(1);
+  CHECK(Judge(evidence) == Condition::kSlow);
+  evidence.stalled = true;
+  CHECK(Judge(evidence) == Condition::kStalled);
+  evidence.silent = true;
+  CHECK(Judge(evidence) == Condition::kAway);
+  evidence.failed = true;
+  CHECK(Judge(evidence) == Condition::kFailed);
+}
+
 TEST_CASE("the worst replicas are excluded first, and only those that the shard can spare") {
   std::vector<Follower> followers = {{Node(2), Condition::kSlow, "a"},
                                      {Node(3), Condition::kLate, "b"}};
