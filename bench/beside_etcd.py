@@ -4,7 +4,7 @@
   bench/fetch_peers.sh
   bench/beside_etcd.py --bin build/release/bin rates [--seconds 25] [--rounds 3] [--only NAME...]
   bench/beside_etcd.py --bin build/release/bin counts|cold [--seconds 8]
-  bench/beside_etcd.py --bin build/release/bin grey [--seconds 20] [--rounds 3]
+  bench/beside_etcd.py --bin build/release/bin grey [--seconds 20] [--rounds 3] [--only NAME...]
   bench/beside_etcd.py --bin build/release/bin overload [--seconds 600]
 
 Each system has three nodes, which sync each write, and otherwise have their default options.
@@ -132,10 +132,11 @@ def grey_trial(programs: pathlib.Path, cluster: Cluster, namespaces: list[str], 
                   f"{len(slow)} slow writes")
 
 
-def grey(programs: pathlib.Path, namespaces: list[str], seconds: int, rounds: int) -> None:
+def grey(programs: pathlib.Path, namespaces: list[str], compared: list[System], seconds: int,
+         rounds: int) -> None:
     for kind in ("slow disk", "very slow disk", "pauses", "loss", "flapping"):
         for at_leader in (False, True):
-            for system in (ours(programs), systems.etcd("etcd")):
+            for system in compared:
                 trials = []
                 for _ in range(rounds):
                     with systems.running(system, namespaces) as cluster:
@@ -183,16 +184,20 @@ def main() -> None:
                         default=pathlib.Path(__file__).parents[1] / "build/peers")
     parser.add_argument("--other", type=pathlib.Path)
     parser.add_argument("--only", nargs="*", default=[""], metavar="NAME",
-                        help="compares only with the systems whose names contain one of these")
+                        help="compares only with the systems whose names contain one of these; "
+                             "without a name, clusterkit runs alone")
     parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     systems.isolate(parser, arguments.isolated, "etcd",
                     *(["strace", "nft"] if arguments.measure == "grey" else []))
     programs = arguments.bin.resolve()
+
+    def choose(peers: list[System]) -> list[System]:
+        return [peer for peer in peers if any(name in peer.name for name in arguments.only)]
+
     with systems.network() as namespaces:
         if arguments.measure == "rates":
-            chosen = [system for system in rivals(programs, arguments.peers.resolve())
-                      if any(name in system.name for name in arguments.only)]
+            chosen = choose(rivals(programs, arguments.peers.resolve()))
             if arguments.other:
                 chosen.append(ours(arguments.other.resolve(), "the other"))
             rates.rates(programs, namespaces, [ours(programs), *chosen], arguments.seconds or 25,
@@ -202,7 +207,8 @@ def main() -> None:
         elif arguments.measure == "cold":
             rates.cold(programs, namespaces, arguments.seconds or 8)
         elif arguments.measure == "grey":
-            grey(programs, namespaces, arguments.seconds or 20, arguments.rounds)
+            grey(programs, namespaces, [ours(programs), *choose([systems.etcd("etcd")])],
+                 arguments.seconds or 20, arguments.rounds)
         else:
             overload(programs, namespaces, arguments.seconds or 600)
 
