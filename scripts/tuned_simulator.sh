@@ -31,7 +31,8 @@ run "$tuned" 48-95
 wait $!
 build "-fprofile-use -Wno-missing-profile"
 
-if [[ -x $plain ]] && ! diff <(run "$plain" 96-111 2>/dev/null) <(run "$tuned" 96-111 2>/dev/null); then
+summary() { run "$1" 96-111 2>/dev/null; }
+if [[ -x $plain ]] && ! diff <(summary "$plain") <(summary "$tuned"); then
   echo "tuned_simulator: $plain has other results; if it is out of date, build it again" >&2
   exit 1
 fi
