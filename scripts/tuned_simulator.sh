@@ -4,7 +4,9 @@
 # gives the same results as that of the release build, which this script checks on a few seeds if
 # that program is there.
 #
-#   scripts/tuned_simulator.sh [option of the campaign to tune for, --servers]
+#   scripts/tuned_simulator.sh [--servers|--groups|--pods|--chaos]
+#
+# The option names the campaign to tune for. The default is --servers.
 set -euo pipefail
 case ${1:-} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
@@ -27,7 +29,7 @@ run() { "$1" "$campaign" --seeds "$2" --jobs 1 --no-coverage --out "$directory/f
 build -fprofile-generate
 find "$directory" -name '*.gcda' -delete
 run "$tuned" 0-47 &
-run "$tuned" 48-95
+run "$tuned" 48-95 || { wait; exit 1; }
 wait $!
 build "-fprofile-use -Wno-missing-profile"
 
