@@ -10,7 +10,7 @@ set -euo pipefail
 case ${1:--h} in -h | --help) exec sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "$0" ;; esac
 
 # After a change of these paths, put a commit here in which .ci/run has passed.
-passed=44eb2a68
+passed=7cecf793
 paths=(CMakeLists.txt cmake include proto 'src/*CMakeLists.txt' tests/consumer tests/released
        ':(exclude,glob)tests/*/CMakeLists.txt')
 
