@@ -282,6 +282,15 @@ class Huge(Load):
         self.wait_clients(1)
         wait_until(lambda: self.grown() < 32, 10, "the memory comes back")
 
+    def test_the_memory_of_a_deleted_value_below_32_megabytes_comes_back(self):
+        """By default glibc keeps freed pieces of this size, once it has freed a larger one."""
+        with self.target.connect(60) as client:
+            for size in (30 * MEGABYTE, 24 * MEGABYTE):
+                self.assertEqual(client.call("SETRANGE", "large", size - 1, "x"), size)
+                self.assertEqual(client.call("DEL", "large"), 1)
+        self.wait_clients(1)
+        wait_until(lambda: self.grown() < 12, 10, "the memory comes back")
+
     def test_a_command_of_a_million_arguments(self):
         words = ["MSET"]
         for n in range(500_000):

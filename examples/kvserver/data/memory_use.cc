@@ -54,7 +54,14 @@ void CountedFree(void* memory) {
   std::free(memory);
 }
 
-void BoundAllocatorSteps() { mallopt(M_MXFAST, 0); }
+void BoundAllocatorSteps() {
+  mallopt(M_MXFAST, 0);
+  // Unless these limits are set, glibc raises them as it frees large pieces, and then keeps up to
+  // 64 MiB of deleted values and outgrown buffers from the system.
+  constexpr int kOwnMappingBytes = 4 << 20;
+  mallopt(M_MMAP_THRESHOLD, kOwnMappingBytes);
+  mallopt(M_TRIM_THRESHOLD, 2 * kOwnMappingBytes);
+}
 
 }  // namespace kv
 
