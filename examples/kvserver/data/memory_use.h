@@ -20,6 +20,7 @@ void CountedFree(void* memory);
 // Before all else: has the allocator do its work in small steps. By default glibc's lets small
 // pieces that were freed pile up, and joins them all at the next large request: after a million
 // keys were deleted, half a second in the middle of somebody's command.
+// Also limits how much freed memory at the top of the heap the allocator keeps from the system.
 void BoundAllocatorSteps();
 
 }  // namespace kv
